@@ -3,7 +3,10 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, missing_docs)]
 
+mod answers;
+mod failures;
 mod hosted;
+mod offline;
 
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};

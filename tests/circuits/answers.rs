@@ -1,0 +1,1 @@
+//! Proofs in the response of a request, and the routes of other provers.

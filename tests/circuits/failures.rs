@@ -1,0 +1,1 @@
+//! Whose fault a failure is: that of the input, the circuit or the worker.

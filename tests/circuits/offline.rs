@@ -1,0 +1,1 @@
+//! The commands that prove without a service.
