@@ -306,7 +306,7 @@ impl RulesVersion {
     /// The rules of 0.1.0. A ledger without a stored version uses them.
     pub const FIRST: Self = Self(1);
     /// The newest rules that this build knows.
-    pub const NEWEST: Self = Self(4);
+    pub const NEWEST: Self = Self(5);
 }
 
 impl Default for RulesVersion {
