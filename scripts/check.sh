@@ -25,6 +25,9 @@ mkdir -p "$CARGO_TARGET_DIR"
 CARGO_MANIFEST_DIR="$PWD" rustc --edition 2024 --test tests/tidy.rs -o "$CARGO_TARGET_DIR/tidy"
 "$CARGO_TARGET_DIR/tidy" --quiet
 
+step "lints and types of Python, JavaScript and shell"
+./scripts/lint.sh
+
 step "lints"
 cargo clippy --workspace --locked --all-targets --quiet -- -D warnings
 # The suites that plain `cargo test` leaves out (Cargo.toml).
