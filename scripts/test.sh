@@ -7,6 +7,11 @@
 #                               rounds of killing and fuzzing, all scenarios once more with an
 #                               archive, AddressSanitizer, and the evidence against little_raft
 #
+# Some tests need a program that no registry has. Without it they are reported as skipped:
+#
+#   with_circom     need `circom` on the PATH
+#   with_release    need ZKPNET_RELEASED, the path of the last release's `zkpnet`
+#
 # The build goes to $CARGO_TARGET_DIR if that is set, otherwise to a cache outside of the tree, so
 # that a fresh clone can use it: ${XDG_CACHE_HOME:-~/.cache}/zkpnet/target.
 set -euo pipefail
@@ -44,6 +49,7 @@ systemd-analyze                     systemd
 python3                             python3
 /usr/lib/python3*/ensurepip         python3-venv
 tsc                                 node-typescript
+shellcheck                          shellcheck
 docker                              docker.io
 docker-compose                      docker-compose
 debootstrap                         debootstrap
@@ -61,6 +67,25 @@ missing() {
         esac
     done <<< "$tools"
 }
+
+# The parts of the names of the ignored tests that can run here, and of those that cannot.
+possible=()
+impossible=()
+if command -v circom > /dev/null; then
+    possible+=(with_circom)
+else
+    impossible+=(with_circom)
+fi
+if [ -z "${ZKPNET_RELEASED:-}" ]; then
+    impossible+=(with_release)
+elif released="$(command -v "$ZKPNET_RELEASED")" && [ -x "$released" ]; then
+    # The tests of each crate run in its own folder.
+    ZKPNET_RELEASED="$(realpath "$released")"
+    possible+=(with_release)
+else
+    echo "ZKPNET_RELEASED names no program: $ZKPNET_RELEASED" >&2
+    exit 2
+fi
 
 step "tools"
 command -v cargo > /dev/null || { echo "missing: cargo; see https://rustup.rs" >&2; exit 1; }
@@ -106,10 +131,16 @@ step "the documentation as a book"
 ./scripts/book.sh
 
 step "licences, bans and sources of the dependencies"
+deny="${XDG_CACHE_HOME:-$HOME/.cache}/zkpnet/cargo-deny-0.19.0"
+PATH="$PATH:$deny/bin"
 if ! cargo deny --version > /dev/null 2>&1; then
     echo "installing cargo-deny (once)"
-    cargo install --locked --quiet cargo-deny --target-dir "$CARGO_TARGET_DIR/cargo-deny"
-    rm -rf "$CARGO_TARGET_DIR/cargo-deny"
+    if command -v micromamba > /dev/null; then
+        micromamba create -y -q -p "$deny" -c conda-forge cargo-deny=0.19.0
+    else
+        cargo install --locked --quiet cargo-deny --target-dir "$CARGO_TARGET_DIR/cargo-deny"
+        rm -rf "$CARGO_TARGET_DIR/cargo-deny"
+    fi
 fi
 cargo deny --log-level error check licenses bans sources
 # The advisory database lives in a git repository that not every machine can reach.
@@ -173,9 +204,7 @@ computing=$!
 # would take the processor from each other, and some need the same ports. So they run one at a time.
 suite units cargo test "${build[@]}" --no-fail-fast --lib
 targets() { cargo metadata --format-version 1 --no-deps --locked | jq -r "$1" | sort; }
-for package in $(targets '.packages[] | select(any(.targets[]; .doctest)).name'); do
-    suite "$package-doc" cargo test --locked --package "$package" --doc
-done
+suite doc cargo test "${build[@]}" --no-fail-fast --doc
 suites="$(targets '.packages[].targets[] | select(.kind == ["test"]).name')"
 for name in $suites; do
     if [[ "$patient compose scenarios " != *" $name "* ]]; then run "$name"; fi
@@ -184,6 +213,11 @@ wait "$computing"
 wait "$images" || { cat "$logs/images"; echo "the images were not made: the tests of the containers will fail"; }
 run compose
 run scenarios
+if [ ${#possible[@]} -gt 0 ]; then
+    # A test that needs both programs runs only if both are there.
+    suite optional cargo test "${build[@]}" --no-fail-fast --lib --test '*' -- \
+        --ignored "${possible[@]}" "${impossible[@]/#/--skip=}"
+fi
 
 archived() {
     suite "$1" env ZKPNET_SCENARIO_ARCHIVE=1 cargo test "${build[@]}" --no-fail-fast --test scenarios -- "${@:2}"
@@ -202,8 +236,15 @@ step "planted defects, each of which a test must find"
 suite planted ./scripts/planted.sh ${long:+--control}
 grep -E '^(found|MISSED|UNCLEAR) ' "$logs/planted.log" || true
 
-# One line for the whole run, from the lines in which each test program counts its tests.
-count() { cat "$logs"/*.log | awk -v what="$1" '/^test result:/ { for (i = 1; i < NF; i++) if ($(i + 1) == what ";") sum += $i } END { print sum + 0 }'; }
+# count WHAT LOG…: the sum over the lines in which each test program counts its tests.
+count() { cat "${@:2}" | awk -v what="$1" '/^test result:/ { for (i = 1; i < NF; i++) if ($(i + 1) == what ";") sum += $i } END { print sum + 0 }'; }
 step "summary"
-echo "$(count passed) passed, $(count failed) failed, $(count ignored) skipped"
+declare -A needs=([with_circom]="circom on the PATH" [with_release]="a program in ZKPNET_RELEASED")
+for name in "${impossible[@]}"; do echo "the tests $name were skipped: they need ${needs[$name]}"; done
+skipped="$(count ignored "$logs"/*.log)"
+if [ -e "$logs/optional.log" ]; then
+    # The logs of their own suites count these tests as ignored.
+    skipped=$((skipped - $(count passed "$logs/optional.log") - $(count failed "$logs/optional.log")))
+fi
+echo "$(count passed "$logs"/*.log) passed, $(count failed "$logs"/*.log) failed, $skipped skipped"
 [ ! -e "$logs/failed" ]
