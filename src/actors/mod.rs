@@ -33,6 +33,7 @@ pub mod disk_room;
 pub mod input_files;
 pub mod key_keeper;
 pub mod key_spread;
+mod old_paths;
 pub mod prover_pool;
 pub mod raft_node;
 pub mod resealer;
@@ -43,3 +44,7 @@ pub mod tasks;
 pub mod verifier;
 pub mod webhooks;
 pub mod worker_registry;
+
+#[doc(hidden)]
+#[allow(deprecated)]
+pub use old_paths::{ask, clock, cpu_pool, events, guardian};

@@ -36,6 +36,10 @@ const GAP_TICK: Duration = Duration::from_millis(100);
 /// Receives the decision about a command.
 pub type TakeDecision = Box<dyn FnOnce(Result<Decided, ProposeError>) + Send>;
 
+#[doc(hidden)]
+#[deprecated(note = "use `zkpnet::raft::ReadError`")]
+pub type QueryError = ReadError;
+
 /// The command is committed, and the ledger has decided.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Decided {

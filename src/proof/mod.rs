@@ -11,6 +11,7 @@
 pub mod circom;
 pub mod circuits;
 pub mod files;
+pub mod groth16;
 pub mod keys;
 pub mod merkle;
 pub mod poseidon;
@@ -27,7 +28,6 @@ pub use keys::{
     verify_independently,
 };
 pub use merkle::{MerkleError, MerkleTree};
-pub use zkpnet_groth16 as groth16;
 
 use ff::PrimeField;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};

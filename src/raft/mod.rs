@@ -35,6 +35,7 @@ mod log_store;
 mod membership;
 mod network;
 mod offline;
+mod old_names;
 mod service;
 mod snapshot;
 mod state_machine;
@@ -56,6 +57,9 @@ pub use offline::{
     Founder, ImageError, ImageSummary, InspectedMember, InspectedSnapshot, Inspection, LedgerImage,
     RestorePlan, SalvageError, Salvaged, inspect, read_image, salvage,
 };
+#[doc(hidden)]
+#[allow(deprecated)]
+pub use old_names::{AdmitReply, AdmitRequest, Aim, EnlistError, Enrolment, Refounding, Standing};
 pub use service::{Committed, Deliver, RaftService};
 pub use state_machine::{AppliedEvents, AppliedNotice, EventStream};
 pub use transport::{

@@ -14,4 +14,5 @@ mod old_files;
 mod restored;
 mod rolling;
 mod rules;
+mod rust_paths;
 mod upgraded;

@@ -7,6 +7,9 @@
 mod activity;
 mod batch;
 mod events;
+#[doc(hidden)]
+#[deprecated(note = "use `zkpnet::actors::tasks`")]
+pub mod messages;
 mod read;
 mod retry;
 mod submit;

@@ -1,0 +1,50 @@
+//! The paths that an earlier release had for the requests and answers of the task service.
+
+use crate::actors::{raft_node, tasks};
+
+#[deprecated(note = "use `tasks::Accepted`")]
+pub type Accepted = tasks::Accepted;
+#[deprecated(note = "use `tasks::ArchiveView`")]
+pub type ArchiveView = tasks::ArchiveView;
+#[deprecated(note = "use `tasks::AwaitTask`")]
+pub type AwaitTask = tasks::AwaitTask;
+#[deprecated(note = "use `tasks::Cancel`")]
+pub type Cancel = tasks::Cancel;
+#[deprecated(note = "use `tasks::Cancelled`")]
+pub type Cancelled = tasks::Cancelled;
+#[deprecated(note = "use `tasks::CapacityView`")]
+pub type CapacityView = tasks::CapacityView;
+#[deprecated(note = "use `tasks::CircuitView`")]
+pub type CircuitView = tasks::CircuitView;
+#[deprecated(note = "use `tasks::GetTask`")]
+pub type GetTask = tasks::GetTask;
+#[deprecated(note = "use `tasks::HealthView`")]
+pub type HealthView = tasks::HealthView;
+#[deprecated(note = "use `tasks::ListPlace`")]
+pub type ListPlace = tasks::ListPlace;
+#[deprecated(note = "use `tasks::ListTasks`")]
+pub type ListTasks = tasks::ListTasks;
+#[deprecated(note = "use `tasks::RaftView`")]
+pub type RaftView = tasks::RaftView;
+#[deprecated(note = "use `tasks::Statement`")]
+pub type Statement = tasks::Statement;
+#[deprecated(note = "use `tasks::Submit`")]
+pub type Submit = tasks::Submit;
+#[deprecated(note = "use `tasks::TaskError`")]
+pub type TaskError = tasks::TaskError;
+#[deprecated(note = "use `tasks::TaskList`")]
+pub type TaskList = tasks::TaskList;
+#[deprecated(note = "use `tasks::TaskOptions`")]
+pub type TaskOptions = tasks::TaskOptions;
+#[deprecated(note = "use `tasks::TaskView`")]
+pub type TaskView = tasks::TaskView;
+#[deprecated(note = "use `tasks::VerifyProof`")]
+pub type VerifyProof = tasks::VerifyProof;
+#[deprecated(note = "use `tasks::WorkerView`")]
+pub type WorkerView = tasks::WorkerView;
+#[deprecated(note = "use `tasks::WorkersView`")]
+pub type WorkersView = tasks::WorkersView;
+#[deprecated(note = "use `raft_node::AsOf`")]
+pub type AsOf = raft_node::AsOf;
+#[deprecated(note = "use `raft_node::Consistency`")]
+pub type Consistency = raft_node::Consistency;
