@@ -5,7 +5,7 @@
 //! must contain the messages that `docs/troubleshooting.md` quotes. The programs in
 //! `docs/merkle-trees.md` must compute the same roots as the service. systemd must accept the
 //! units, and the script next to them must keep the right backups. A Git checkout must not change
-//! any file.
+//! any file. The linters must check new files.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, missing_docs)]
 
@@ -15,7 +15,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use zkpnet::proof::{Bytes32, MerkleTree};
-use zkpnet_test_support::succeeded;
+use zkpnet_test_support::{said_with, succeeded};
 
 fn folder(kind: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts").join(kind)
@@ -262,6 +262,65 @@ fn systemd_restarts_every_role_without_end_unless_a_person_must_act() {
             assert_eq!(setting(&unit, section, name), Some(value), "{name} of {role}");
         }
     }
+}
+
+/// wasmtime makes the memory with a generator's machine code executable. systemd denies that with
+/// `MemoryDenyWriteExecute=yes`, and a filter of system calls could deny it, too.
+#[test]
+fn systemd_allows_the_jit_for_the_roles_that_run_generators_and_for_no_other() {
+    for (role, denied) in
+        [("coordinator", "no"), ("worker", "no"), ("gateway", "yes"), ("backup", "yes")]
+    {
+        let path = root().join(format!("config/systemd/zkpnet-{role}.service"));
+        let unit = fs::read_to_string(path).unwrap();
+        assert_eq!(setting(&unit, "Service", "MemoryDenyWriteExecute"), Some(denied), "{role}");
+        if denied == "no" {
+            // wasmtime also reserves gigabytes of address space for each generator.
+            for name in ["SystemCallFilter", "LimitAS"] {
+                assert_eq!(setting(&unit, "Service", name), None, "{name} of {role}");
+            }
+        }
+    }
+}
+
+#[test]
+fn the_linters_report_faults_in_new_files_and_leave_old_files_and_fixtures_alone() {
+    let folder = tempfile::tempdir().unwrap();
+    succeeded(Command::new("cp").arg("-r").arg(root().join("scripts")).arg(folder.path()));
+    let write = |files: &[(&str, &str)]| {
+        for (name, text) in files {
+            let path = folder.path().join(name);
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(path, text).unwrap();
+        }
+    };
+    let lint = || Command::new(folder.path().join("scripts/lint.sh")).output().unwrap();
+    let (untyped_js, untyped_py) =
+        ("export const same = (x) => x;\n", "def same(x):\n    return x\n");
+    write(&[
+        ("clients/js/index.js", untyped_js),
+        ("clients/js/imports_old.js", "export { same } from './index.js';\n"),
+        ("clients/js/package.json", r#"{"type": "module"}"#),
+        ("benches/chain_circuit.py", "import os\n"),
+        ("tests/fixtures/data.py", "import os\n"),
+        ("tests/untyped.js", untyped_js),
+        ("tests/untyped.py", untyped_py),
+    ]);
+    said_with(0, &lint());
+    let faulty = [
+        ("tests/unused.py", "import os\n"),
+        ("tests/unused.mjs", "const unused = 1;\n"),
+        ("tests/unquoted.sh", "#!/bin/sh\nls $1\n"),
+        ("docker/unquoted", "#!/usr/bin/env bash\nls $1\n"),
+        ("clients/js/untyped.js", untyped_js),
+        ("clients/untyped.py", untyped_py),
+    ];
+    write(&faulty);
+    let said = said_with(1, &lint());
+    for (name, _) in faulty {
+        assert!(said.contains(name), "{name} is not in:\n{said}");
+    }
+    assert_eq!(said.matches("FAILED").count(), 5, "{said}");
 }
 
 #[test]
