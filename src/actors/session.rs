@@ -6,7 +6,8 @@
 //! once. The session knows neither the network nor the leader. That is the task of the
 //! [`Coordinator`].
 
-use super::prover_pool::{NoProof, Prove, ProverPoolHandle};
+use super::prover_pool::self_test::challenge;
+use super::prover_pool::{NoProof, Prove, Proven, ProverPoolHandle};
 use super::runtime::{Address, Ask, GuardianHandle, Supervised, Thread};
 use super::worker_registry::{
     Assignment, Drain, Heartbeat, LeaseName, News, Order, Register, Registered, Report,
@@ -586,17 +587,12 @@ impl ProofJob {
         let notes_start = actix_rt::spawn(async move {
             let _ = coordinator.report(started).await;
         });
-        let Assignment { circuit, proving_key, input, .. } = assignment;
-        let stop = Stop::new();
-        let mut proving =
-            pin!(pool.prove(Prove { circuit, proving_key, input, stop: stop.clone() }));
-        let proven = tokio::select! {
-            biased;
-            proven = &mut proving => proven,
-            () = revoked.notified() => {
-                stop.stop();
-                proving.await
+        let proven = prove(&pool, assignment, &revoked).await;
+        let self_test = match &proven {
+            Err(NoProof::Failed(cause)) if cause.kind.is_verdict() => {
+                pool.self_test(challenge(task, attempt)).await
             }
+            _ => None,
         };
         drop(slot);
         // A proof that was finished in spite of the revocation is reported, too. The ledger accepts
@@ -612,7 +608,10 @@ impl ProofJob {
             }
             Err(NoProof::Failed(cause)) => {
                 span.fail();
-                News::Failed(cause)
+                match self_test {
+                    Some(self_test) => News::Verdict { cause, self_test },
+                    None => News::Failed(cause),
+                }
             }
             Err(NoProof::Stopped) => {
                 span.fail();
@@ -664,6 +663,25 @@ impl ProofJob {
                 Err(error) => tracing::debug!(%task, attempt = attempt.0, %error, "reports again"),
             }
             tokio::time::sleep(pause.next_length()).await;
+        }
+    }
+}
+
+/// Proves a task, and stops early if its lease is revoked.
+async fn prove(
+    pool: &ProverPoolHandle,
+    assignment: Assignment,
+    revoked: &Notify,
+) -> Result<Proven, NoProof> {
+    let Assignment { circuit, proving_key, input, .. } = assignment;
+    let stop = Stop::new();
+    let mut proving = pin!(pool.prove(Prove { circuit, proving_key, input, stop: stop.clone() }));
+    tokio::select! {
+        biased;
+        proven = &mut proving => proven,
+        () = revoked.notified() => {
+            stop.stop();
+            proving.await
         }
     }
 }
@@ -762,8 +780,9 @@ impl Held {
 // The file is first written completely under another name. Only its owner may read it, although
 // proofs are no secrets. A proof that is reported twice counts once, so the file may be outdated.
 
-/// The largest file. A thousand proofs take half a megabyte.
-const BYTES_MAX: u64 = 4 << 20;
+/// The largest file. A thousand proofs take half a megabyte, and their public signals may take a
+/// hundred times as much.
+const BYTES_MAX: u64 = 256 << 20;
 
 /// A finished proof that is not yet acknowledged.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -497,6 +497,7 @@ const fn is_of_one_task(command: &Command) -> bool {
         | Command::StartAttempt { .. }
         | Command::CompleteTask { .. }
         | Command::FailAttempt { .. }
+        | Command::FailTask { .. }
         | Command::ReturnLease { .. }
         | Command::ExpireLease { .. }
         | Command::RecallLease { .. }

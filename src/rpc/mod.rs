@@ -13,6 +13,7 @@ mod client;
 mod otlp;
 mod server;
 mod wire;
+mod worker_text;
 
 pub use client::{ClientError, ClientOptions, RemoteCoordinator};
 pub use otlp::{OtlpOptions, export as export_spans};

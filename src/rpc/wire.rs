@@ -1,11 +1,14 @@
 //! The generated gRPC messages, and their translation to and from the registry's messages. Invalid
 //! fields are refused here. The error contains the field's name and never its value.
 
+use super::worker_text::shown;
+use crate::actors::prover_pool::SelfTestProof;
 use crate::actors::worker_registry::{
     Assignment, Heartbeat, LeaseName, News, Order, Register, Report, WorkerLink, WorkerStanding,
 };
 use crate::ledger::{
-    Attempt, CircuitId, Digest, FailureCause, FailureKind, Incarnation, TaskId, WorkerId,
+    Attempt, CircuitId, Digest, FailureCause, FailureKind, Incarnation, RulesVersion, TaskId,
+    USERS_PUBLIC_INPUTS_MAX, WorkerId,
 };
 use crate::proof::{Bytes32, CircuitInput, Digest32, MerkleWitness, UserInput};
 use crate::telemetry::trace::TraceContext;
@@ -20,9 +23,11 @@ pub(super) mod proto {
     include!("../../proto/zkpnet/worker/v1/worker.rs");
 }
 
-/// A proof has at most 256 bytes, and may have 128 public signals. Anything much larger is no
+/// A proof has at most 256 bytes, and is followed by its public signals. Anything much larger is no
 /// proof.
-const PROOF_BYTES_MAX: usize = 8192;
+const PROOF_BYTES_MAX: usize = 4096 + 32 * USERS_PUBLIC_INPUTS_MAX;
+/// The most bytes of a self-test's keys and proofs. A key has about one thousand.
+const SELF_TEST_BYTES_MAX: usize = 4096;
 /// The most leases, circuits or keys in one message.
 const NAMES_MAX: usize = 8192;
 
@@ -160,22 +165,6 @@ pub(super) fn heartbeat_message(heartbeat: &Heartbeat) -> proto::HeartbeatReques
     }
 }
 
-/// The most digits, and the longest word, in a worker's text. Its own texts have less, and a
-/// printed witness has more.
-const SHOWN_DIGITS_MAX: usize = 12;
-const SHOWN_WORD_LENGTH_MAX: usize = 32;
-
-/// A worker's text is stored unencrypted and shown to every client. A faulty worker could write its
-/// input into it.
-fn shown(text: &str) -> &str {
-    let digits = text.bytes().filter(u8::is_ascii_digit).count();
-    let has_long_word = text.split(' ').any(|word| word.len() > SHOWN_WORD_LENGTH_MAX);
-    if digits > SHOWN_DIGITS_MAX || has_long_word || text.chars().any(char::is_control) {
-        return "the worker's text is not shown, because it may contain the input";
-    }
-    text
-}
-
 pub(super) fn report(request: proto::ReportRequest) -> Result<Report, Status> {
     use proto::report_request::News as Said;
     let (task, attempt) = lease(request.lease.as_ref())?;
@@ -189,10 +178,7 @@ pub(super) fn report(request: proto::ReportRequest) -> Result<Report, Status> {
             let proving = Duration::from_millis(proven.proving_ms);
             News::Proven { proof: proven.proof, proving, checked: None }
         }
-        Said::Failed(failed) => {
-            let kind = failure_kind(failed.kind()).ok_or_else(|| malformed("failed.kind"))?;
-            News::Failed(FailureCause::new(kind, shown(&failed.message)))
-        }
+        Said::Failed(failed) => failure(failed)?,
     };
     let trace = TraceContext::parse(request.traceparent.as_bytes());
     let session = session(request.session);
@@ -208,10 +194,8 @@ pub(super) fn report_message(report: &Report) -> proto::ReportRequest {
             proof: proof.clone(),
             proving_ms: crate::common::nearest_millis(*proving),
         }),
-        News::Failed(cause) => Said::Failed(proto::Failed {
-            kind: failure_kind_message(cause.kind).into(),
-            message: cause.message().to_owned(),
-        }),
+        News::Failed(cause) => Said::Failed(failure_message(cause, None)),
+        News::Verdict { cause, self_test } => Said::Failed(failure_message(cause, Some(self_test))),
     };
     proto::ReportRequest {
         worker: report.worker.as_str().to_owned(),
@@ -226,6 +210,35 @@ fn traceparent(span: Option<TraceContext>) -> String {
     span.and_then(|span| span.traceparent()).unwrap_or_default()
 }
 
+fn failure(failed: proto::Failed) -> Result<News, Status> {
+    let kind = failure_kind(failed.exact_kind()).or_else(|| failure_kind(failed.kind()));
+    let kind = kind.ok_or_else(|| malformed("failed.kind"))?;
+    let text = FailureCause::new(kind, &failed.message);
+    let cause = FailureCause::new(kind, &shown(text.message()));
+    let Some(proto::SelfTest { proofs }) = failed.self_test else { return Ok(News::Failed(cause)) };
+    let bytes = proofs.iter().map(|test| test.verifying_key.len() + test.proof.len());
+    if bytes.sum::<usize>() > SELF_TEST_BYTES_MAX {
+        return Err(malformed("failed.self_test"));
+    }
+    let proofs = proofs.into_iter();
+    let self_test = proofs.map(|test| SelfTestProof { key: test.verifying_key, proof: test.proof });
+    Ok(News::Verdict { cause, self_test: self_test.collect() })
+}
+
+fn failure_message(cause: &FailureCause, self_test: Option<&[SelfTestProof]>) -> proto::Failed {
+    let proof = |test: &SelfTestProof| proto::SelfTestProof {
+        verifying_key: test.key.clone(),
+        proof: test.proof.clone(),
+    };
+    proto::Failed {
+        // An older coordinator refuses a report whose kind it does not know.
+        kind: failure_kind_message(cause.kind.known_to(RulesVersion::FIRST)).into(),
+        message: cause.message().to_owned(),
+        exact_kind: failure_kind_message(cause.kind).into(),
+        self_test: self_test.map(|all| proto::SelfTest { proofs: all.iter().map(proof).collect() }),
+    }
+}
+
 fn failure_kind(kind: proto::FailureKind) -> Option<FailureKind> {
     Some(match kind {
         proto::FailureKind::Unspecified => return None,
@@ -235,6 +248,10 @@ fn failure_kind(kind: proto::FailureKind) -> Option<FailureKind> {
         proto::FailureKind::InputUnreadable => FailureKind::InputUnreadable,
         proto::FailureKind::KeyUnavailable => FailureKind::KeyUnavailable,
         proto::FailureKind::InvalidProof => FailureKind::InvalidProof,
+        proto::FailureKind::GeneratorFailed => FailureKind::GeneratorFailed,
+        proto::FailureKind::CircuitUnusable => FailureKind::CircuitUnusable,
+        proto::FailureKind::WitnessOrKeyWrong => FailureKind::WitnessOrKeyWrong,
+        proto::FailureKind::FileUnavailable => FailureKind::FileUnavailable,
     })
 }
 
@@ -246,6 +263,10 @@ const fn failure_kind_message(kind: FailureKind) -> proto::FailureKind {
         FailureKind::InputUnreadable => proto::FailureKind::InputUnreadable,
         FailureKind::KeyUnavailable => proto::FailureKind::KeyUnavailable,
         FailureKind::InvalidProof => proto::FailureKind::InvalidProof,
+        FailureKind::GeneratorFailed => proto::FailureKind::GeneratorFailed,
+        FailureKind::CircuitUnusable => proto::FailureKind::CircuitUnusable,
+        FailureKind::WitnessOrKeyWrong => proto::FailureKind::WitnessOrKeyWrong,
+        FailureKind::FileUnavailable => proto::FailureKind::FileUnavailable,
     }
 }
 
@@ -375,13 +396,21 @@ mod tests {
     }
 
     #[test]
-    fn a_workers_text_is_shown_only_if_it_cannot_hold_a_witness() {
-        let fine = "the witness does not satisfy constraint level 31/round 63 element 2";
-        assert_eq!(shown(fine), fine);
-        let leaf: Vec<u8> = (0..32).map(|i| i * 7 + 3).collect();
-        let (bytes, letters) = (format!("wrong leaf: {leaf:?}"), "f".repeat(64));
-        for text in [hex::encode(&leaf), bytes, letters, "\x1b[2J".to_owned()] {
-            assert!(shown(&text).contains("not shown"), "{text}");
+    fn a_failure_is_readable_for_coordinators_and_from_workers_that_know_fewer_kinds() {
+        let self_test = vec![SelfTestProof { key: vec![1], proof: vec![2] }];
+        for kind in FailureKind::ALL {
+            let cause = FailureCause::new(kind, "x");
+            let sent = failure_message(&cause, Some(&self_test));
+            assert!((1..=6).contains(&sent.kind), "{kind:?}");
+            let news = failure(sent.clone()).unwrap();
+            assert!(
+                matches!(news, News::Verdict { cause: c, self_test: t } if c == cause && t == self_test)
+            );
+            for exact_kind in [0, 99] {
+                let news = failure(proto::Failed { exact_kind, self_test: None, ..sent.clone() });
+                let known = kind.known_to(RulesVersion::FIRST);
+                assert!(matches!(news, Ok(News::Failed(cause)) if cause.kind == known));
+            }
         }
     }
 

@@ -250,6 +250,20 @@ fn label_commands() -> Vec<(&'static str, Command)> {
     vec![("submit tasks", Command::SubmitTasks(all))]
 }
 
+/// A worker's verdict, of version 5 of the rules.
+fn verdict_commands() -> Vec<(&'static str, Command)> {
+    let (worker, incarnation) = (WorkerId::new("worker-2").unwrap(), Incarnation(1));
+    let (term, task, attempt, at) = (Term(1), task(8), Attempt(1), AT);
+    let cause = FailureCause::new(FailureKind::CircuitUnusable, "key and constraints differ");
+    let grant =
+        Command::GrantLease { term, task, attempt, worker: worker.clone(), incarnation, at };
+    vec![
+        ("raise rules", Command::RaiseRules { to: RulesVersion(5) }),
+        ("grant", grant),
+        ("fail task", Command::FailTask { task, attempt, worker, cause, at }),
+    ]
+}
+
 #[test]
 fn the_bytes_of_commands_and_records_are_those_of_the_file() {
     let mut ledger = Ledger::default();
@@ -273,6 +287,7 @@ fn the_bytes_of_commands_and_records_are_those_of_the_file() {
     write_records(&ledger, is_of_tenant, &mut text);
     label_commands().into_iter().for_each(|command| apply(&mut ledger, command, &mut text));
     write_records(&ledger, |key| matches!(key, RecordKey::TaskExtra(_)), &mut text);
+    verdict_commands().into_iter().for_each(|command| apply(&mut ledger, command, &mut text));
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/formats.txt");
     if std::env::var_os("REGENERATE").is_some() {
         std::fs::write(&file, &text).unwrap();

@@ -53,6 +53,7 @@ pub(crate) fn check_revocations(
     let by_its_holder = match command {
         Command::CompleteTask { task, attempt, worker, .. }
         | Command::FailAttempt { task, attempt, worker, .. }
+        | Command::FailTask { task, attempt, worker, .. }
         | Command::ReturnLease { task, attempt, worker, .. } => {
             Some((*task, *attempt, worker.clone()))
         }

@@ -293,14 +293,13 @@ impl Cluster {
                 let result = Box::new(self.result(task, *result));
                 Command::CompleteTask { task, attempt, worker, result, at }
             }
-            Op::Fail { task, attempt, worker, kind } => {
+            Op::Fail { task, attempt, worker, kind, is_alone } => {
                 let (task, attempt, worker) = self.lease(*task, *attempt, *worker);
-                Command::FailAttempt {
-                    task,
-                    attempt,
-                    worker,
-                    cause: FailureCause::new(*kind, "because"),
-                    at,
+                let cause = FailureCause::new(*kind, "because");
+                if *is_alone {
+                    Command::FailTask { task, attempt, worker, cause, at }
+                } else {
+                    Command::FailAttempt { task, attempt, worker, cause, at }
                 }
             }
             Op::Return { task, attempt, worker } => {

@@ -76,7 +76,7 @@ pub(crate) struct ModelLease {
     incarnation: Incarnation,
     is_started: bool,
     is_returned: bool,
-    finds_unsatisfied: bool,
+    failure: Option<FailureKind>,
 }
 
 #[derive(Clone, Debug)]
@@ -279,6 +279,17 @@ impl Model {
                 let is_over = !held.is_open();
                 self.counters.attempts_failed += 1;
                 self.counters.tasks_failed += u64::from(is_over);
+                Ok(Reply::Done)
+            }
+            Command::FailTask { task, attempt, worker, cause, at } => {
+                self.pass(*at);
+                if !attempts::VERDICTS.contains(&cause.kind) {
+                    return Err(Rejection::Malformed("".into()));
+                }
+                let now = self.now;
+                self.held_mut(*task, *attempt, Some(worker))?.fail_for_good(now, cause);
+                self.counters.attempts_failed += 1;
+                self.counters.tasks_failed += 1;
                 Ok(Reply::Done)
             }
             Command::ReturnLease { task, attempt, worker, at } => {
@@ -486,7 +497,7 @@ impl Model {
             incarnation: *incarnation,
             is_started: false,
             is_returned: false,
-            finds_unsatisfied: false,
+            failure: None,
         });
         self.counters.leases_granted += 1;
         Ok(Reply::Done)

@@ -80,6 +80,8 @@ pub(crate) enum Op {
         attempt: AttemptPick,
         worker: WorkerPick,
         kind: FailureKind,
+        /// Whether the leader lets the worker's verdict stand alone.
+        is_alone: bool,
     },
     Return {
         task: TaskPick,
@@ -271,8 +273,10 @@ fn op() -> impl Strategy<Value = Op> {
                 worker,
                 result,
             }),
-        7 => (task(), attempt(), holder(), failure())
-            .prop_map(|(task, attempt, worker, kind)| Op::Fail { task, attempt, worker, kind }),
+        7 => (task(), attempt(), holder(), failure(), proptest::bool::weighted(0.15))
+            .prop_map(|(task, attempt, worker, kind, is_alone)| {
+                Op::Fail { task, attempt, worker, kind, is_alone }
+            }),
         4 => (task(), attempt(), holder())
             .prop_map(|(task, attempt, worker)| Op::Return { task, attempt, worker }),
         4 => (task(), attempt()).prop_map(|(task, attempt)| Op::Expire { task, attempt }),
@@ -394,7 +398,9 @@ fn failure() -> impl Strategy<Value = FailureKind> {
     prop_oneof![
         6 => Just(FailureKind::ProverError),
         2 => Just(FailureKind::InvalidProof),
-        1 => Just(FailureKind::WitnessUnsatisfied),
+        2 => Just(FailureKind::WitnessUnsatisfied),
+        2 => Just(FailureKind::CircuitUnusable),
+        1 => Just(FailureKind::FileUnavailable),
         1 => Just(FailureKind::InputUnreadable),
     ]
 }

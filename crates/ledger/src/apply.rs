@@ -120,8 +120,16 @@ impl Ledger {
             Command::FailAttempt { task, attempt, worker, cause, at } => {
                 self.advance_now(*at);
                 self.check_lease(*task, *attempt, Some(worker))?;
-                self.meta.counters.attempts_failed += 1;
-                self.fail_attempt(*task, cause, effects);
+                self.fail_attempt(*task, cause, self.consequence(*task, cause), effects);
+                Ok(Reply::Done)
+            }
+            Command::FailTask { task, attempt, worker, cause, at } => {
+                self.advance_now(*at);
+                if self.rules < RulesVersion(5) || !cause.kind.is_verdict() {
+                    return Err(Rejection::Malformed("this is no verdict on a task".into()));
+                }
+                self.check_lease(*task, *attempt, Some(worker))?;
+                self.fail_attempt(*task, cause, Consequence::Final, effects);
                 Ok(Reply::Done)
             }
             Command::ReturnLease { task, attempt, worker, at } => {
@@ -433,9 +441,16 @@ impl Ledger {
         Ok(Reply::Done)
     }
 
-    fn fail_attempt(&mut self, id: TaskId, cause: &FailureCause, effects: &mut Effects) {
+    fn fail_attempt(
+        &mut self,
+        id: TaskId,
+        cause: &FailureCause,
+        consequence: Consequence,
+        effects: &mut Effects,
+    ) {
+        self.meta.counters.attempts_failed += 1;
         let end = AttemptEnd::Failed(cause.clone());
-        match self.consequence(id, cause) {
+        match consequence {
             Consequence::Final => {
                 let now = self.meta.now;
                 self.change_task(id, effects, |task| {
@@ -485,7 +500,12 @@ impl Ledger {
         let Some(task) = self.tasks.get(&id) else { return };
         let used = task.attempts_used + cost;
         let is_exhausted = used >= task.max_attempts;
-        let not_before = now.plus(backoff_ms(&self.meta.policy, id, used.max(1)));
+        // A verdict waits for another worker, and not for a fault to pass.
+        let not_before = if cost == 0 && self.rules >= RulesVersion(5) {
+            now
+        } else {
+            now.plus(backoff_ms(&self.meta.policy, id, used.max(1)))
+        };
         self.change_task(id, effects, |task| {
             task.attempts_used = used;
             end_attempt(task, now, end);

@@ -183,6 +183,15 @@ pub enum Command {
     /// Submits tasks with labels, or several tasks at once. All of them are accepted, or none.
     SubmitTasks(Vec<Submission>),
     Webhook(Box<WebhookCommand>),
+    /// Fails a task on the verdict of the worker that holds its lease, because no other worker can
+    /// confirm it. The leader has verified the worker's self-test. Needs version 5 of the rules.
+    FailTask {
+        task: TaskId,
+        attempt: Attempt,
+        worker: WorkerId,
+        cause: FailureCause,
+        at: UnixMillis,
+    },
 }
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]

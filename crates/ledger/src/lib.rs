@@ -13,6 +13,7 @@ mod activity;
 mod apply;
 mod archive;
 mod batch;
+mod blame;
 mod candidates;
 mod circuits;
 mod command;
@@ -41,6 +42,7 @@ mod workers;
 
 pub use activity::Queue;
 pub use archive::{ArchiveStatus, OutboxContent};
+pub use blame::{Evidence, Owner, Ruling, SelfTest};
 pub use candidates::FleetMember;
 pub use command::{CacheUse, Command, NewTask, ProvenResult, Submission};
 pub use history::ChangeId;

@@ -20,24 +20,23 @@ pub(super) enum Consequence {
 impl Ledger {
     /// What the failure of a task's current attempt means.
     ///
-    /// The coordinator checks the witness before it accepts a task. If a worker then reports that
-    /// the witness is unsatisfied, the worker is more likely to be wrong than the task. The first
-    /// such report therefore costs no attempt. Only a report by a second worker is final.
+    /// A worker's verdict on the input or the circuit may be wrong. The first one therefore costs
+    /// no attempt. Only the same verdict of a second worker is final.
     pub(super) fn consequence(&self, id: TaskId, cause: &FailureCause) -> Consequence {
-        if cause.kind != FailureKind::WitnessUnsatisfied || self.rules < RulesVersion(2) {
-            return if cause.kind.is_permanent() {
+        let Some(task) = self.task(id) else { return Consequence::UsesUpAttempt };
+        let kind = cause.kind.known_to(self.rules);
+        if !kind.is_verdict() || self.rules < RulesVersion(2) {
+            // The file may come back. If it does not, the task names it as the cause.
+            let is_lost =
+                kind == FailureKind::FileUnavailable && task.attempts_used + 1 >= task.max_attempts;
+            return if kind.is_permanent() || is_lost {
                 Consequence::Final
             } else {
                 Consequence::UsesUpAttempt
             };
         }
-        let attempts = self.tasks.get(&id).map(|task| task.attempts.as_slice()).unwrap_or_default();
-        let says_the_same = |end: &AttemptEnd| matches!(end, AttemptEnd::Failed(cause) if cause.kind == FailureKind::WitnessUnsatisfied);
-        let mut earlier = attempts
-            .iter()
-            .filter(|record| record.end.as_ref().is_some_and(|(_, end)| says_the_same(end)));
-        let reporter = attempts.last().map(|record| &record.worker);
-        match earlier.next() {
+        let reporter = task.attempts.last().map(|record| &record.worker);
+        match task.attempts.iter().find(|record| record.failure() == Some(kind)) {
             None => Consequence::Free,
             // All earlier reports come from one worker. Otherwise the task would have failed
             // already.

@@ -140,6 +140,16 @@ pub struct AttemptRecord {
     pub end: Option<(UnixMillis, AttemptEnd)>,
 }
 
+impl AttemptRecord {
+    /// The kind of the attempt's failure, if it has failed.
+    pub(super) const fn failure(&self) -> Option<FailureKind> {
+        match &self.end {
+            Some((_, AttemptEnd::Failed(cause))) => Some(cause.kind),
+            _ => None,
+        }
+    }
+}
+
 /// An idempotency key that refers to a task.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyUse {
@@ -269,13 +279,35 @@ pub enum FailureKind {
     /// The stored input cannot be decrypted or decoded.
     InputUnreadable,
     WitnessUnsatisfied,
+    /// The witness generator crashed or reached a limit. This kind and the following ones need
+    /// version 5 of the rules.
+    GeneratorFailed,
+    /// The circuit's files cannot be loaded, or its key and its constraints differ.
+    CircuitUnusable,
+    /// The proof is false, and without the circuit's constraints the cause cannot be told.
+    WitnessOrKeyWrong,
+    /// A file that the task needs is lost or damaged on the coordinators.
+    FileUnavailable,
 }
 
 impl FailureKind {
+    pub const ALL: [Self; 10] = [
+        Self::ProverPanicked,
+        Self::ProverError,
+        Self::InvalidProof,
+        Self::KeyUnavailable,
+        Self::InputUnreadable,
+        Self::WitnessUnsatisfied,
+        Self::GeneratorFailed,
+        Self::CircuitUnusable,
+        Self::WitnessOrKeyWrong,
+        Self::FileUnavailable,
+    ];
+
     /// Whether another attempt cannot help.
     #[must_use]
     pub const fn is_permanent(self) -> bool {
-        matches!(self, Self::InputUnreadable | Self::WitnessUnsatisfied)
+        matches!(self, Self::InputUnreadable) || self.is_verdict()
     }
 
     /// The name in the API.
@@ -288,6 +320,10 @@ impl FailureKind {
             Self::KeyUnavailable => "key_unavailable",
             Self::InputUnreadable => "input_unreadable",
             Self::WitnessUnsatisfied => "witness_unsatisfied",
+            Self::GeneratorFailed => "generator_failed",
+            Self::CircuitUnusable => "circuit_unusable",
+            Self::WitnessOrKeyWrong => "witness_or_key_wrong",
+            Self::FileUnavailable => "file_unavailable",
         }
     }
 }
@@ -300,9 +336,9 @@ pub struct FailureCause {
 }
 
 impl FailureCause {
-    /// How many bytes of a message are kept. A task's record holds the causes of up to sixteen
-    /// attempts.
-    pub const MESSAGE_BYTES_MAX: usize = 160;
+    /// How many bytes of a message are kept: enough for the place of an assertion and several of
+    /// its callers. A task's record holds the causes of up to twenty attempts.
+    pub const MESSAGE_BYTES_MAX: usize = 400;
 
     /// Cuts the message to at most [`Self::MESSAGE_BYTES_MAX`] bytes.
     #[must_use]

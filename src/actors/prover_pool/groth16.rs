@@ -3,6 +3,7 @@
 //! A key that the folder lacks is fetched from a [`KeySource`], checked, and stored. Everything
 //! here blocks, and runs on the prover's own threads.
 
+use super::self_test::{SelfTestProof, SelfTester};
 use super::users::{self, KeySource, UserCircuits};
 use super::{
     Limits, Made, NoShare, ProofMaker, Prove, Shares, USER_CIRCUIT, circuit_label, label_of_curve,
@@ -35,6 +36,7 @@ pub struct Groth16Prover {
     users: UserCircuits,
     loading: Loading,
     shares: Arc<Shares>,
+    tester: SelfTester,
 }
 
 impl Groth16Prover {
@@ -45,7 +47,8 @@ impl Groth16Prover {
         let limits = Limits { threads: num_cpus::get(), memory_bytes_max: u64::MAX };
         let shares = Arc::new(Shares::new(limits));
         let users = UserCircuits::new(store.files().clone());
-        Self { store, source: None, memory, users, loading: Loading::default(), shares }
+        let (loading, tester) = Default::default();
+        Self { store, source: None, memory, users, loading, shares, tester }
     }
 
     /// Sets the limits for all proofs together.
@@ -326,7 +329,8 @@ impl Groth16Prover {
 impl ProofMaker for Groth16Prover {
     fn make(&self, request: &Prove) -> Result<Made, FailureCause> {
         if let CircuitInput::User(input) = &request.input {
-            return self.prove_user_circuit(input, request);
+            let prove = || self.prove_user_circuit(input, request);
+            return self.users.with_intact_files(input, request.proving_key, prove);
         }
         let key = self.key(request.proving_key, &request.stop)?;
         if key.circuit().name != request.circuit.as_str() {
@@ -342,6 +346,14 @@ impl ProofMaker for Groth16Prover {
 
     fn held_keys(&self) -> BTreeSet<CircuitId> {
         self.memory().circuits()
+    }
+
+    fn self_test(&self, challenge: u64) -> Option<Vec<SelfTestProof>> {
+        let share = self.shares.take(MemoryBound::default(), &Stop::new()).ok()?;
+        let proofs = share.run(|| self.tester.prove(challenge));
+        let proofs =
+            proofs.inspect_err(|error| tracing::error!(%error, "the self-test has failed"));
+        Some(proofs.unwrap_or_default())
     }
 
     fn label(&self, request: &Prove) -> &'static str {

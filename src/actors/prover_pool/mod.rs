@@ -3,9 +3,11 @@
 //! none.
 
 mod groth16;
+pub(super) mod self_test;
 mod users;
 
 pub use groth16::Groth16Prover;
+pub use self_test::SelfTestProof;
 pub use users::KeySource;
 
 use super::runtime::{
@@ -107,7 +109,17 @@ pub trait ProofMaker: Send + Sync + 'static {
     fn label(&self, request: &Prove) -> &'static str {
         circuit_label(&request.circuit)
     }
+
+    /// Makes the proofs of a self-test for this challenge. The list is empty if that fails, and
+    /// `None` if there is no such test. Blocks.
+    fn self_test(&self, _challenge: u64) -> Option<Vec<SelfTestProof>> {
+        None
+    }
 }
+
+#[derive(Message)]
+#[rtype(result = "Option<Vec<SelfTestProof>>")]
+struct TestSelf(u64);
 
 #[derive(Clone)]
 pub struct ProverPoolHandle {
@@ -126,6 +138,11 @@ impl ProverPoolHandle {
                 }
             })
         })
+    }
+
+    /// See [`ProofMaker::self_test`]. `None` also if the pool has no room for it.
+    pub(super) async fn self_test(&self, challenge: u64) -> Option<Vec<SelfTestProof>> {
+        self.address.ask(TestSelf(challenge), PROVE_LIMIT).await.ok()?
     }
 
     /// How many proofs are made at once.
@@ -214,6 +231,22 @@ impl Handler<Ask<Prove>> for ProverPool {
             };
             record_outcome(circuit, result.as_ref().map(|proven| proven.took));
             reply.send(result);
+        });
+    }
+}
+
+impl Handler<Ask<TestSelf>> for ProverPool {
+    type Result = ();
+
+    fn handle(&mut self, ask: Ask<TestSelf>, _: &mut Self::Context) {
+        let (pool, maker) = (self.pool.clone(), Arc::clone(&self.maker));
+        let Ask { message: TestSelf(challenge), reply } = ask;
+        actix_rt::spawn(async move {
+            reply.send(match pool.run(move || maker.self_test(challenge)).await {
+                Ok(proofs) => proofs,
+                Err(JobError::Panicked(_)) => Some(Vec::new()),
+                Err(_) => None,
+            });
         });
     }
 }

@@ -1,6 +1,8 @@
 //! Proves circuits that users added. Their files are fetched when a task needs them, and stay in a
 //! folder and in memory for later tasks.
 
+mod damage;
+
 use crate::common::lock;
 use crate::ledger::{Digest, FailureCause, FailureKind};
 use crate::proof::circom::{
@@ -55,6 +57,7 @@ pub(super) struct UserCircuits {
     needed: Mutex<Vec<Weak<Files>>>,
     /// Held while a circuit is loaded, so that no two of them count on the same free memory.
     loading: Mutex<()>,
+    checks: damage::Checks,
 }
 
 impl UserCircuits {
@@ -67,6 +70,7 @@ impl UserCircuits {
             loaded: Mutex::default(),
             needed: Mutex::default(),
             loading: Mutex::default(),
+            checks: damage::Checks::default(),
         }
     }
 
@@ -118,7 +122,7 @@ impl UserCircuits {
         // This counts as a failed attempt. Otherwise a task whose input is lost would never end.
         let unavailable = |reason: String| {
             let reason = format!("the task's input cannot be fetched: {reason}");
-            FailureCause::new(FailureKind::ProverError, &reason)
+            FailureCause::new(FailureKind::FileUnavailable, &reason)
         };
         let files = Arc::new([Some(*file.digest()), None, None, None]);
         lock(&self.needed).push(Arc::downgrade(&files));
@@ -130,7 +134,7 @@ impl UserCircuits {
             let _ = self.files.delete_older(file.digest(), Duration::ZERO);
         }
         let opened = file.open(&content);
-        opened.map_err(|error| FailureCause::new(FailureKind::InputUnreadable, &error.to_string()))
+        opened.map_err(|error| unavailable(error.to_string()))
     }
 
     fn fetch(&self, files: &Files, source: Option<&dyn KeySource>) -> Result<(), String> {
@@ -230,6 +234,7 @@ fn is_of_inputs(error: &zkpnet_witness::GeneratorError) -> bool {
 mod tests {
     use super::*;
     use crate::proof::files::sha256;
+    use std::cell::Cell;
     use std::fs::{self, File};
     use std::path::PathBuf;
 
@@ -293,6 +298,42 @@ mod tests {
         drop(proving);
         circuits.delete_old_files();
         assert_eq!(stored(), 2);
+    }
+
+    /// Stands for a proof: loads the circuit, and blames it if its key has the planted damage.
+    fn prove(circuits: &UserCircuits, calls: &Cell<u32>) -> Result<(), FailureCause> {
+        let (input, key) = circuit(CURVES[0]);
+        circuits.with_intact_files(&input, key, || {
+            calls.set(calls.get() + 1);
+            if circuits.get(&input, key).is_none() {
+                circuits.load(&input, key, Some(&Fixtures))?;
+            }
+            let stored = fs::read(circuits.files.path(&Digest32::new(key.0))).unwrap();
+            if stored.ends_with(b"damage") {
+                return Err(FailureCause::new(FailureKind::CircuitUnusable, "a false proof"));
+            }
+            Ok(())
+        })
+    }
+
+    #[test]
+    fn a_damaged_file_is_fetched_again_and_the_circuit_is_not_blamed() {
+        for is_own_folder in [true, false] {
+            let folder = tempfile::tempdir().unwrap();
+            let mut circuits = UserCircuits::new(FileStore::at(folder.path()));
+            circuits.files_bytes_max = is_own_folder.then_some(u64::MAX);
+            let calls = Cell::new(0);
+            prove(&circuits, &calls).unwrap();
+            let key = circuits.files.path(&digest(CURVES[0], "circuit.zkey"));
+            fs::write(&key, b"damage").unwrap();
+            let result = prove(&circuits, &calls).map_err(|cause| cause.kind);
+            if is_own_folder {
+                assert_eq!((result, calls.get()), (Ok(()), 3));
+            } else {
+                assert_eq!((result, calls.get()), (Err(FailureKind::FileUnavailable), 2));
+                assert!(key.exists(), "the coordinator's file was deleted");
+            }
+        }
     }
 
     #[test]

@@ -4,6 +4,7 @@
 //! and return the [`Action`]s that the registry must carry out. The ledger checks every command
 //! that follows.
 
+use crate::actors::prover_pool::SelfTestProof;
 use crate::actors::runtime::AskError;
 use crate::ledger::{
     Attempt, CircuitId, Digest, Event, FailureCause, FleetMember, Incarnation, Placement,
@@ -391,6 +392,23 @@ impl<L: Clone> Fleet<L> {
         members.collect()
     }
 
+    /// The workers that are not paused: the live ones, and those of `there` that have not
+    /// registered with this leader yet. The memory of these is not known.
+    pub(super) fn expected_members(&self, there: BTreeSet<Life>, now: Instant) -> Vec<FleetMember> {
+        let awaited = there.into_iter().filter(|life| {
+            !self.is_live(life) && self.failures.treatment(&life.0, now) != Treatment::Paused
+        });
+        let awaited = awaited.map(|(worker, incarnation)| FleetMember {
+            worker,
+            incarnation,
+            slots: 1,
+            is_on_trial: false,
+            held_keys: BTreeSet::new(),
+            memory_bytes: u64::MAX,
+        });
+        awaited.chain(self.members(now)).collect()
+    }
+
     /// The memory of the largest worker that takes tasks, or would without its pause. `None` if a
     /// worker does not say how much it has.
     pub(super) fn memory_max(&self) -> Option<u64> {
@@ -473,8 +491,8 @@ impl Leases {
     }
 }
 
-// Pauses workers whose attempts fail. After some failures in a row a worker gets no task for a
-// while, and then a single one on trial. A success ends the trial.
+// Pauses workers whose attempts fail by their own fault. After some such failures in a row a worker
+// gets no task for a while, and then a single one on trial. A success ends the trial.
 //
 // Only the leader keeps this state. A new leader starts without it, which costs a few attempts.
 
@@ -779,6 +797,12 @@ pub enum News {
     Failed(FailureCause),
     /// The worker returns the lease. The task does not lose an attempt.
     GivenBack,
+    /// The attempt has failed, and the worker blames the input or the circuit.
+    Verdict {
+        cause: FailureCause,
+        /// Shows that the worker can prove. Empty if it could not.
+        self_test: Vec<SelfTestProof>,
+    },
 }
 
 /// The worker accepts no new tasks from now on.

@@ -5,6 +5,7 @@
 //! [`fleet::Fleet`] decides what follows from workers' messages and from the time. The actor
 //! carries that out. It also turns reports into commands, and the ledger decides on them.
 
+mod failures;
 mod fleet;
 
 pub use fleet::{
@@ -31,6 +32,7 @@ use crate::sealing::{DataKey, OpenError, OpenInputError};
 use crate::telemetry::table;
 use crate::telemetry::trace::{self, Span, SpanKind, TraceContext};
 use actix::{Actor, ActorFutureExt, Addr, AsyncContext, Context, Handler, Message};
+use failures::Failure;
 use fleet::{Action, Ended, Fleet, GIVEN_BACK, Life, Process, Speaker};
 use futures_util::future::join_all;
 use metrics::Counter;
@@ -148,12 +150,16 @@ impl WorkerRegistry {
         WorkerRegistryHandle { address, fleet_changes, suspect_count }
     }
 
-    fn tick(&mut self, context: &mut Context<Self>) {
-        let there: BTreeSet<Life> = self.parts.raft.with_ledger(|ledger| {
+    /// The workers that the ledger does not count as lost.
+    fn there(&self) -> BTreeSet<Life> {
+        self.parts.raft.with_ledger(|ledger| {
             let there = ledger.workers().filter(|worker| worker.state != WorkerState::Lost);
             there.map(|worker| (worker.id.clone(), worker.incarnation)).collect()
-        });
-        let actions = self.fleet.tick(&there, Instant::now());
+        })
+    }
+
+    fn tick(&mut self, context: &mut Context<Self>) {
+        let actions = self.fleet.tick(&self.there(), Instant::now());
         self.perform(actions, context);
         self.publish();
     }
@@ -625,11 +631,22 @@ impl Handler<Ask<Report>> for WorkerRegistry {
         let Ask { message, reply } = ask;
         let speaker = self.fleet.hear(&message.worker, message.session, Instant::now());
         let (own_address, worker) = (context.address(), message.worker.clone());
+        let fleet = match message.news {
+            News::Failed(_) | News::Verdict { .. } => {
+                self.fleet.expected_members(self.there(), Instant::now())
+            }
+            News::Started | News::Proven { .. } | News::GivenBack => Vec::new(),
+        };
         actix_rt::spawn(async move {
-            let counted = report(&parts, message, speaker).await;
+            let task = message.task;
+            let counted = report(&parts, message, speaker, fleet).await;
+            // There are only a few such messages for each report in progress, so they may exceed
+            // the mailbox's limit.
+            if counted == Ok(Some(Ended::Well)) {
+                let wrong = |ledger: &Ledger| failures::disproved(ledger, task, &worker);
+                parts.raft.with_ledger(wrong).into_iter().for_each(|it| own_address.do_send(it));
+            }
             if let (Ok(Some(ended)), Speaker::Registered(session)) = (&counted, speaker) {
-                // There is at most one such message for each report in progress, so it may exceed
-                // the mailbox's limit.
                 own_address.do_send(Counted { worker, session, ended: *ended });
             }
             reply.send(counted.map(drop));
@@ -656,11 +673,13 @@ impl Handler<Counted> for WorkerRegistry {
     }
 }
 
-/// Records a worker's report in the ledger. Returns how the attempt has ended, if it has.
+/// Records a worker's report in the ledger. Returns how the attempt has ended, if that says
+/// something about the worker.
 async fn report(
     parts: &Parts,
     report: Report,
     speaker: Speaker,
+    fleet: Vec<FleetMember>,
 ) -> Result<Option<Ended>, WorkerError> {
     let Report { worker, session, task, attempt, news, trace } = report;
     parts.meters.count(&news);
@@ -681,24 +700,15 @@ async fn report(
             (Command::ReturnLease { task, attempt, worker, at }, Some(Ended::Badly(GIVEN_BACK)))
         }
         News::Failed(cause) => {
-            let cause = as_a_workers(cause);
-            let ended = Ended::Badly(cause.kind.as_str());
-            (Command::FailAttempt { task, attempt, worker, cause, at }, Some(ended))
+            let failure = Failure { worker, task, attempt, cause, self_test: None };
+            return failures::record(parts, failure, fleet).await;
+        }
+        News::Verdict { cause, self_test } => {
+            let failure = Failure { worker, task, attempt, cause, self_test: Some(self_test) };
+            return failures::record(parts, failure, fleet).await;
         }
     };
     propose(&parts.raft, command).await.map(|()| ended)
-}
-
-/// The coordinator has opened the input before it sent it. If a worker cannot read it, the worker
-/// is more likely to be at fault. As `WitnessUnsatisfied` the report is final only if a second
-/// worker agrees.
-fn as_a_workers(cause: FailureCause) -> FailureCause {
-    match cause.kind {
-        FailureKind::InputUnreadable => {
-            FailureCause::new(FailureKind::WitnessUnsatisfied, cause.message())
-        }
-        _ => cause,
-    }
 }
 
 /// A proof that a worker has sent.
@@ -883,7 +893,7 @@ impl Meters {
         let counter = match news {
             News::Started => &self.0.started,
             News::Proven { .. } => &self.0.proven,
-            News::Failed(_) => &self.0.failed,
+            News::Failed(_) | News::Verdict { .. } => &self.0.failed,
             News::GivenBack => &self.0.given_back,
         };
         counter.increment(1);

@@ -3,6 +3,14 @@
 use super::{ModelTask, RESTARTS_FREE, RETURNED_KEPT, State, Wait};
 use zkpnet::ledger::*;
 
+/// The failures with which a worker blames the input or the circuit.
+pub(super) const VERDICTS: [FailureKind; 4] = [
+    FailureKind::WitnessUnsatisfied,
+    FailureKind::GeneratorFailed,
+    FailureKind::CircuitUnusable,
+    FailureKind::WitnessOrKeyWrong,
+];
+
 impl ModelTask {
     /// How many leases in a row were returned before the current one.
     pub(super) fn returned_in_a_row(&self) -> usize {
@@ -18,26 +26,31 @@ impl ModelTask {
         }
     }
 
-    /// Two workers must report that the witness is unsatisfied. The first report costs no attempt.
+    /// Two workers must give the same verdict. The first one costs neither an attempt nor time.
     pub(super) fn fail(&mut self, now: UnixMillis, worker: &WorkerId, cause: &FailureCause) {
         let accusers: Vec<WorkerId> = self
             .leases
             .iter()
-            .filter(|lease| lease.finds_unsatisfied)
+            .filter(|lease| lease.failure == Some(cause.kind))
             .map(|lease| lease.worker.clone())
             .collect();
-        let accuses = cause.kind == FailureKind::WitnessUnsatisfied;
-        self.leases.last_mut().unwrap().finds_unsatisfied = accuses;
+        self.leases.last_mut().unwrap().failure = Some(cause.kind);
+        let accuses = VERDICTS.contains(&cause.kind);
         if accuses && accusers.is_empty() {
-            self.state = State::Waiting(Wait::Backoff { from: now, number: self.used.max(1) });
-            return;
-        }
-        self.use_up(now);
-        if cause.kind == FailureKind::InputUnreadable
+            self.state = State::Waiting(Wait::Until(now));
+        } else if cause.kind == FailureKind::InputUnreadable
+            || cause.kind == FailureKind::FileUnavailable && self.used + 1 == self.max_attempts
             || accuses && accusers.iter().any(|by| by != worker)
         {
-            self.state = State::Failed { at: now, reason: FailureReason::Permanent(cause.clone()) };
+            self.fail_for_good(now, cause);
+        } else {
+            self.use_up(now);
         }
+    }
+
+    pub(super) fn fail_for_good(&mut self, now: UnixMillis, cause: &FailureCause) {
+        self.used += 1;
+        self.state = State::Failed { at: now, reason: FailureReason::Permanent(cause.clone()) };
     }
 
     /// The first returned lease in a row causes no back-off. Further ones do, to slow down a worker

@@ -4,6 +4,7 @@
 
 mod activity;
 mod batch;
+mod blame;
 mod circuits;
 mod history;
 mod keys;

@@ -162,7 +162,7 @@ pub struct HeartbeatReply {
     #[prost(enumeration = "WorkerStanding", tag = "2")]
     pub standing: i32,
 }
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ReportRequest {
     #[prost(string, tag = "1")]
     pub worker: ::prost::alloc::string::String,
@@ -181,7 +181,7 @@ pub struct ReportRequest {
 }
 /// Nested message and enum types in `ReportRequest`.
 pub mod report_request {
-    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
     pub enum News {
         #[prost(message, tag = "3")]
         Started(super::Started),
@@ -203,13 +203,35 @@ pub struct Proven {
     #[prost(uint64, tag = "2")]
     pub proving_ms: u64,
 }
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Failed {
+    /// One of the first six kinds, which every coordinator knows.
     #[prost(enumeration = "FailureKind", tag = "1")]
     pub kind: i32,
     /// Never contains any part of the input.
     #[prost(string, tag = "2")]
     pub message: ::prost::alloc::string::String,
+    /// Replaces `kind` if the coordinator knows it.
+    #[prost(enumeration = "FailureKind", tag = "3")]
+    pub exact_kind: i32,
+    /// Sent with a failure that blames the input or the circuit.
+    #[prost(message, optional, tag = "4")]
+    pub self_test: ::core::option::Option<SelfTest>,
+}
+/// Proofs of a statement that is known to be true, on BN254 and on BLS12-381. Their public signal is
+/// the last eight bytes of the task's id as a big-endian number, halved, XOR the attempt.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct SelfTest {
+    /// Empty if the worker could not make them.
+    #[prost(message, repeated, tag = "1")]
+    pub proofs: ::prost::alloc::vec::Vec<SelfTestProof>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SelfTestProof {
+    #[prost(bytes = "vec", tag = "1")]
+    pub verifying_key: ::prost::alloc::vec::Vec<u8>,
+    #[prost(bytes = "vec", tag = "2")]
+    pub proof: ::prost::alloc::vec::Vec<u8>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct GivenBack {}
@@ -285,6 +307,10 @@ pub enum FailureKind {
     InputUnreadable = 4,
     KeyUnavailable = 5,
     InvalidProof = 6,
+    GeneratorFailed = 7,
+    CircuitUnusable = 8,
+    WitnessOrKeyWrong = 9,
+    FileUnavailable = 10,
 }
 impl FailureKind {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -300,6 +326,10 @@ impl FailureKind {
             Self::InputUnreadable => "FAILURE_KIND_INPUT_UNREADABLE",
             Self::KeyUnavailable => "FAILURE_KIND_KEY_UNAVAILABLE",
             Self::InvalidProof => "FAILURE_KIND_INVALID_PROOF",
+            Self::GeneratorFailed => "FAILURE_KIND_GENERATOR_FAILED",
+            Self::CircuitUnusable => "FAILURE_KIND_CIRCUIT_UNUSABLE",
+            Self::WitnessOrKeyWrong => "FAILURE_KIND_WITNESS_OR_KEY_WRONG",
+            Self::FileUnavailable => "FAILURE_KIND_FILE_UNAVAILABLE",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -312,6 +342,10 @@ impl FailureKind {
             "FAILURE_KIND_INPUT_UNREADABLE" => Some(Self::InputUnreadable),
             "FAILURE_KIND_KEY_UNAVAILABLE" => Some(Self::KeyUnavailable),
             "FAILURE_KIND_INVALID_PROOF" => Some(Self::InvalidProof),
+            "FAILURE_KIND_GENERATOR_FAILED" => Some(Self::GeneratorFailed),
+            "FAILURE_KIND_CIRCUIT_UNUSABLE" => Some(Self::CircuitUnusable),
+            "FAILURE_KIND_WITNESS_OR_KEY_WRONG" => Some(Self::WitnessOrKeyWrong),
+            "FAILURE_KIND_FILE_UNAVAILABLE" => Some(Self::FileUnavailable),
             _ => None,
         }
     }
