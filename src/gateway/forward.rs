@@ -50,7 +50,7 @@ pub(super) async fn idempotent_write(
     let method = Method::from_bytes(request.method().as_str().as_bytes());
     let method = method.map_err(|error| Problem::internal(error.to_string()))?;
     let outgoing = outgoing(&request, &state, method, &id)?;
-    put_write(&request, payload, &state, &limits, outgoing).await
+    answer(put_write(&request, payload, &state, &limits, outgoing).await?)
 }
 
 /// Forwards a write that must not be repeated, because each repetition creates something new.
@@ -86,8 +86,7 @@ pub(super) async fn single_write(
     }
 }
 
-/// Forwards a submission. If it has no idempotency key, the gateway adds one, so that the request
-/// can be repeated.
+/// Forwards a submission.
 pub(super) async fn submission(
     request: HttpRequest,
     payload: web::Payload,
@@ -95,7 +94,18 @@ pub(super) async fn submission(
     state: web::Data<GatewayState>,
     limits: web::Data<Limits>,
 ) -> Result<HttpResponse, Problem> {
-    let mut outgoing = outgoing(&request, &state, Method::POST, &id)?;
+    let outgoing = repeatable(&request, &state, &id)?;
+    answer(put_write(&request, payload, &state, &limits, outgoing).await?)
+}
+
+/// A submission with an idempotency key. If the client sent none, the gateway adds one, so that the
+/// request can be repeated.
+pub(super) fn repeatable(
+    request: &HttpRequest,
+    state: &GatewayState,
+    id: &RequestId,
+) -> Result<Outgoing, Problem> {
+    let mut outgoing = outgoing(request, state, Method::POST, id)?;
     if !outgoing.headers.contains_key(IDEMPOTENCY_KEY) {
         let key = format!("{RETRY_KEY_PREFIX}{}", uuid::Uuid::now_v7());
         let key = key
@@ -103,16 +113,16 @@ pub(super) async fn submission(
             .map_err(|_| Problem::internal("the generated key is not a valid header"))?;
         outgoing.headers.insert(IDEMPOTENCY_KEY, key);
     }
-    put_write(&request, payload, &state, &limits, outgoing).await
+    Ok(outgoing)
 }
 
-async fn put_write(
+pub(super) async fn put_write(
     request: &HttpRequest,
     payload: web::Payload,
     state: &web::Data<GatewayState>,
     limits: &Limits,
     mut outgoing: Outgoing,
-) -> Result<HttpResponse, Problem> {
+) -> Result<Reply, Problem> {
     let mut received = receive(request, payload, limits).await?;
     // The slot is taken only now, after the body has arrived. Otherwise slow clients could take all
     // slots.
@@ -125,7 +135,7 @@ async fn put_write(
         let _held = (room, received);
         write(&coordinators, outgoing, retries, limit).await
     });
-    answer(work.await.map_err(|error| lost(&error))??)
+    work.await.map_err(|error| lost(&error))?
 }
 
 /// Forwards a read with a body. Any coordinator can answer it.
@@ -153,9 +163,17 @@ pub(super) async fn get(
     state: web::Data<GatewayState>,
 ) -> Result<HttpResponse, Problem> {
     let outgoing = outgoing(&request, &state, Method::GET, &id)?;
+    answer(read_in_slot(&state, outgoing).await?)
+}
+
+/// Sends a read without a body, if there is a slot for it.
+pub(super) async fn read_in_slot(
+    state: &web::Data<GatewayState>,
+    outgoing: Outgoing,
+) -> Result<Reply, Problem> {
     let waiting = waits(&outgoing.target).map(|_| room(&state.waits)).transpose()?;
     let room = room(&state.reads)?;
-    answer(put_read(&state, outgoing, (room, waiting)).await?)
+    put_read(state, outgoing, (room, waiting)).await
 }
 
 async fn put_read<H: Send + 'static>(
@@ -207,7 +225,7 @@ fn outgoing(
 }
 
 /// Converts a coordinator's answer into the answer for the client.
-fn answer(reply: Reply) -> Result<HttpResponse, Problem> {
+pub(super) fn answer(reply: Reply) -> Result<HttpResponse, Problem> {
     let status = actix_web::http::StatusCode::from_u16(reply.status().as_u16())
         .map_err(|error| Problem::internal(error.to_string()))?;
     let mut answer = HttpResponse::build(status);
@@ -559,7 +577,7 @@ pub(super) fn waits(target: &PathAndQuery) -> Option<Duration> {
 }
 
 /// Returns the same target with another `wait`.
-fn with_wait(target: &PathAndQuery, wait: Duration) -> Result<PathAndQuery, Problem> {
+pub(super) fn with_wait(target: &PathAndQuery, wait: Duration) -> Result<PathAndQuery, Problem> {
     let pairs =
         target.query().unwrap_or_default().split('&').filter(|pair| !pair.starts_with("wait="));
     let mut query: Vec<String> = pairs.filter(|pair| !pair.is_empty()).map(str::to_owned).collect();
@@ -575,7 +593,7 @@ struct TaskStatus<'a> {
 }
 
 /// Whether the answer is a task that has not ended.
-fn is_open_task(reply: &Reply) -> bool {
+pub(super) fn is_open_task(reply: &Reply) -> bool {
     let status = |reply: &Reply| {
         let task = serde_json::from_slice::<TaskStatus<'_>>(reply.body()).ok()?;
         Some(matches!(task.status?, "pending" | "assigned" | "in_progress"))

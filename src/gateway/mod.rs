@@ -8,10 +8,11 @@
 //! known headers, and bodies of limited size that it frames itself.
 //!
 //! This file has the paths and the gateway's own endpoints. `forward` sends a request until its
-//! answer is final, and `coordinators` knows where.
+//! answer is final, `waiting` waits for submitted tasks, and `coordinators` knows where to send.
 
 mod coordinators;
 mod forward;
+mod waiting;
 
 use crate::http::{
     self, Check, HttpError, HttpOptions, Limits, Phase, Problem, ProblemCode, Readiness, RequestId,
@@ -132,7 +133,7 @@ fn configure(config: &mut web::ServiceConfig) {
     config
         .service(http::get("/", first_page))
         .service(http::get("/api/v1/tasks", forward::get))
-        .service(http::post("/api/v1/tasks/merkle", forward::submission))
+        .service(http::post("/api/v1/tasks/merkle", waiting::submission))
         .service(http::post("/api/v1/tasks/batch", forward::submission))
         .service(http::post("/api/v1/tasks/results", forward::question))
         .service(http::get("/api/v1/tasks/{id}", forward::get))
@@ -152,9 +153,10 @@ fn configure(config: &mut web::ServiceConfig) {
             http::get("/api/v1/circuits/{id}", forward::get)
                 .route(web::delete().to(forward::idempotent_write)),
         )
-        .service(http::post("/api/v1/circuits/{id}/prove", forward::submission))
+        .service(http::post("/api/v1/circuits/{id}/prove", waiting::submission))
         .service(
-            http::get("/api/v1/uploads/{digest}", forward::get)
+            // Only the leader knows how much of a file it has received.
+            http::get("/api/v1/uploads/{digest}", forward::idempotent_write)
                 .route(web::put().to(forward::idempotent_write)),
         )
         .service(http::get("/api/v1/circuits/{id}/verifying-key", forward::get))
@@ -171,6 +173,7 @@ fn configure(config: &mut web::ServiceConfig) {
         .service(http::post("/api/v1/keys/{id}/rotate", forward::single_write))
         .configure(configure_webhooks)
         .configure(configure_hosted)
+        .configure(configure_iden3)
         .configure(configure_dashboard)
         .service(
             http::get("/api/v1/tenants", forward::get).route(web::post().to(forward::single_write)),
@@ -256,6 +259,14 @@ fn configure_hosted(config: &mut web::ServiceConfig) {
         .service(http::get("/api/v1/circuit/{id}/{part}", forward::get))
         .service(delete("/api/v1/proof/{id}/delete"))
         .service(http::get("/api/v1/proof/{id}/{part}", forward::get));
+}
+
+/// The paths for clients of iden3's prover-server.
+fn configure_iden3(config: &mut web::ServiceConfig) {
+    config
+        .service(http::get("/api/v1/status", http::iden3::status))
+        .service(http::post(http::iden3::GENERATE_PATH, waiting::generation))
+        .service(http::post("/api/v1/proof/verify", forward::question));
 }
 
 async fn not_here() -> Result<HttpResponse, Problem> {

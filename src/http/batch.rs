@@ -2,10 +2,12 @@
 //! `POST /api/v1/tasks/results` shows how they ended.
 
 use super::access::{Caller, count_submissions};
+use super::catch_up::current_circuit;
 use super::problem::{FieldError, Problem};
+use super::prove::{self, INPUTS, Inputs, decode_inputs, while_replaced};
 use super::request::{
-    Fields, Json, PARSED_APART_FROM_BYTES, Query, RequestId, array, parse, parse_duration,
-    read_json, receive, text,
+    Fields, Json, Query, RequestId, array, parse_duration, parse_verbatim, read_body, read_json,
+    text,
 };
 use super::state::{AppState, Limits};
 use super::tasks::read::TaskDocument;
@@ -13,21 +15,16 @@ use super::tasks::{
     LEAVES_MAX, OPTIONS, SubmitStatus, commit_index_header, decode_merkle, decode_options,
     idempotency_key, task_id,
 };
-use super::user_circuits::{decode_inputs, service};
 use crate::actors::tasks::{BatchError, GetResults, Statement, SubmitBatch, TaskOptions};
 use crate::ledger::{Policy, TaskId};
 use crate::proof::catalog;
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, web};
-use futures_util::future::{Either, select};
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use serde::Serialize;
-use serde_json::value::RawValue;
-use std::collections::{BTreeMap, BTreeSet};
-use std::pin::pin;
+use std::collections::BTreeSet;
 use std::time::Duration;
 use utoipa::ToSchema;
-use zeroize::Zeroizing;
 
 /// How many inputs of a batch are checked at once. Other requests need the threads too.
 const CHECKS_AT_ONCE: usize = 4;
@@ -102,27 +99,25 @@ pub(super) async fn submit(
     limits: web::Data<Limits>,
 ) -> Result<HttpResponse, Problem> {
     let idempotency_key = idempotency_key(request.headers())?;
-    let mut received = receive(&request, payload, &limits).await?;
-    let body = Zeroizing::new(received.take_bytes());
-    let wanted = match body.len() {
-        0..PARSED_APART_FROM_BYTES => decode_batch(&body)?,
-        _ => web::block(move || decode_batch(&body))
-            .await
-            .map_err(|error| Problem::internal(format!("reading a body: {error}")))??,
-    };
+    let (wanted, _room) = read_body(&request, payload, &limits, decode_batch).await?;
     count_submissions(&request, &state, &caller, wanted.len() as u64)?;
     let (app, caller): (&AppState, &Caller) = (&state, &caller);
-    let checked = stream::iter((0..).zip(wanted)).map(|(place, (wanted, options))| async move {
-        let statement = wanted.check(app, caller).await;
-        statement.map(|statement| (statement, options)).map_err(|problem| at(place, problem))
+    let accepted = while_replaced(async || {
+        let checked =
+            stream::iter((0..).zip(&wanted)).map(|(place, (wanted, options))| async move {
+                let statement =
+                    wanted.check(app, caller).await.map_err(|problem| at(place, problem))?;
+                Ok::<_, Problem>((statement, options.clone()))
+            });
+        let tasks: Vec<_> = checked.buffered(CHECKS_AT_ONCE).try_collect().await?;
+        let idempotency_key = idempotency_key.clone();
+        let batch = SubmitBatch { tenant: caller.tenant, tasks, idempotency_key };
+        app.tasks.submit_batch(batch).await.map_err(|BatchError { place, error }| match place {
+            Some(place) => at(place, error.into()),
+            None => error.into(),
+        })
     });
-    let tasks: Vec<_> = checked.buffered(CHECKS_AT_ONCE).try_collect().await?;
-    let batch = SubmitBatch { tenant: caller.tenant, tasks, idempotency_key };
-    let accepted = state.tasks.submit_batch(batch).await;
-    let accepted = accepted.map_err(|BatchError { place, error }| match place {
-        Some(place) => at(place, error.into()),
-        None => error.into(),
-    })?;
+    let accepted = accepted.await?;
     let header = commit_index_header(accepted.commit_index);
     Ok(HttpResponse::Accepted().insert_header(header).json(BatchAnswer {
         success: true,
@@ -136,7 +131,7 @@ pub(super) async fn submit(
 /// What to prove. The inputs of a circuit have not been checked yet.
 enum Wanted {
     Merkle(Statement),
-    Circuit { name: String, inputs: Zeroizing<Vec<u8>> },
+    Circuit { name: String, inputs: Inputs },
 }
 
 impl Wanted {
@@ -147,34 +142,45 @@ impl Wanted {
         }
     }
 
-    async fn check(self, state: &AppState, caller: &Caller) -> Result<Statement, Problem> {
+    async fn check(&self, state: &AppState, caller: &Caller) -> Result<Statement, Problem> {
         let (name, inputs) = match self {
-            Self::Merkle(statement) => return Ok(statement),
+            Self::Merkle(statement) => return Ok(copy(statement)),
             Self::Circuit { name, inputs } => (name, inputs),
         };
-        let circuit = caller.circuit(&name);
+        let circuit = caller.circuit(name);
         let circuit = circuit.map_err(|error| Problem::field("circuit", error.to_string()))?;
-        let (input, public_inputs) = service(state)?.check(&circuit, inputs).await?;
-        Ok(Statement::User { circuit, input, public_inputs })
+        current_circuit(state, &circuit).await?;
+        prove::check(state, &circuit, inputs).await
+    }
+}
+
+/// A batch is submitted again if one of its circuits is replaced meanwhile.
+fn copy(statement: &Statement) -> Statement {
+    match *statement {
+        Statement::MerkleLeaves { ref leaves, leaf_index } => {
+            Statement::MerkleLeaves { leaves: leaves.clone(), leaf_index }
+        }
+        Statement::MerklePath { leaf, leaf_index, ref path, root } => {
+            Statement::MerklePath { leaf, leaf_index, path: path.clone(), root }
+        }
+        Statement::User { ref circuit, ref input, ref public_inputs } => Statement::User {
+            circuit: circuit.clone(),
+            input: input.clone(),
+            public_inputs: public_inputs.clone(),
+        },
     }
 }
 
 fn decode_batch(body: &[u8]) -> Result<Vec<(Wanted, TaskOptions)>, Problem> {
-    let mut fields = Fields::of_body(parse(body)?, &[&["tasks"]])?;
+    // A submission is inside the body and its list.
+    let mut fields = Fields::of_body(parse_verbatim(body, "inputs", 2)?, &[&["tasks"]])?;
     let tasks = array("tasks", fields.required("tasks")?)?;
     if !(1..=Policy::BATCH_MAX).contains(&tasks.len()) {
         let reason = format!("must have 1 to {} elements, got {}", Policy::BATCH_MAX, tasks.len());
         return Err(Problem::field("tasks", reason));
     }
-    // The inputs of circuits are needed as the client wrote them.
-    let raw: BTreeMap<&str, Vec<&RawValue>> = serde_json::from_slice(body)
-        .map_err(|_| Problem::field("body", "must be an object without escaped names"))?;
-    let raw = raw.into_values().flatten();
-    let decode = |(place, (json, raw)): (usize, (Json, &RawValue))| {
-        decode_submission(json, raw).map_err(|problem| at(place, problem))
-    };
-    let wanted: Vec<_> =
-        tasks.into_iter().zip(raw).enumerate().map(decode).collect::<Result<_, _>>()?;
+    let decode = |(place, json)| decode_submission(json).map_err(|problem| at(place, problem));
+    let wanted: Vec<_> = tasks.into_iter().enumerate().map(decode).collect::<Result<_, _>>()?;
     let leaves: usize = wanted.iter().map(|(wanted, _)| wanted.leaves()).sum();
     if leaves > LEAVES_MAX {
         let reason = format!("must have at most {LEAVES_MAX} leaves together, got {leaves}");
@@ -183,7 +189,7 @@ fn decode_batch(body: &[u8]) -> Result<Vec<(Wanted, TaskOptions)>, Problem> {
     Ok(wanted)
 }
 
-fn decode_submission(json: Json, raw: &RawValue) -> Result<(Wanted, TaskOptions), Problem> {
+fn decode_submission(json: Json) -> Result<(Wanted, TaskOptions), Problem> {
     if let Json::Object(fields) = &json
         && let Some(Json::Text(circuit)) = fields.get("circuit")
         && catalog::find(circuit).is_some()
@@ -197,7 +203,8 @@ fn decode_submission(json: Json, raw: &RawValue) -> Result<(Wanted, TaskOptions)
         let (statement, options) = decode_merkle(json)?;
         return Ok((Wanted::Merkle(statement), options));
     }
-    let (inputs, mut fields) = decode_inputs(raw.get().as_bytes(), &[&["circuit"], OPTIONS])?;
+    let mut fields = Fields::of_body(json, &[&["circuit"], INPUTS, OPTIONS])?;
+    let inputs = decode_inputs(&mut fields)?;
     let name = text("circuit", fields.required("circuit")?)?;
     Ok((Wanted::Circuit { name, inputs }, decode_options(&mut fields)?))
 }
@@ -285,19 +292,22 @@ pub(super) async fn results(
     let limit = wait.unwrap_or_default().min(limits.wait_max);
     let tasks = read_json(&request, payload, &limits, decode_ids).await?;
     let get = |limit| GetResults { tenant: caller.tenant, tasks: tasks.clone(), limit };
-    let ended = state.tasks.results(get(limit));
-    let views = match select(pin!(ended), pin!(state.readiness.until_draining())).await {
-        Either::Left((views, _)) => views?,
+    let views = tokio::select! {
+        biased;
+        views = state.tasks.results(get(limit)) => views?,
         // Waiting requests must not delay the shutdown.
-        Either::Right(_) => state.tasks.results(get(Duration::ZERO)).await?,
+        () = state.readiness.until_draining() => state.tasks.results(get(Duration::ZERO)).await?,
     };
     let known: BTreeSet<TaskId> = views.iter().map(|view| view.task.id).collect();
     let unknown = tasks.iter().filter(|task| !known.contains(*task));
     let has_open = views.iter().any(|view| view.task.is_open());
+    // Decoding a hundred proofs would delay the other clients of this thread.
+    let show = move || views.iter().map(|view| TaskDocument::of_result(&state, view)).collect();
+    let documents = web::block(show).await.map_err(|error| Problem::internal(error.to_string()))?;
     Ok(HttpResponse::Ok().json(ResultsAnswer {
         success: true,
         status: if has_open { ResultsStatus::InProgress } else { ResultsStatus::Finished },
-        tasks: views.iter().map(|view| TaskDocument::of_result(&state, view)).collect(),
+        tasks: documents,
         unknown: unknown.map(TaskId::to_string).collect(),
         request_id: id.0,
     }))

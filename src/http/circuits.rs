@@ -1,23 +1,20 @@
-//! Circuits, their verifying keys, how operators replace a key, and the verification of proofs.
+//! Circuits, their verifying keys, and how operators replace a key.
 
 use super::access::Caller;
+use super::catch_up::read_current;
 use super::problem::{FieldError, Problem, ProblemCode};
-use super::request::{Fields, Json, Query, RequestId, bytes32, bytes32_array, read_json, text};
+use super::request::{Fields, Json, Query, RequestId, read_json, text};
+use super::snarkjs::SnarkjsKey;
 use super::state::{AppState, Limits};
-use super::tasks::read::{input_names, named_inputs};
-use super::tasks::task_id;
 use crate::actors::circuits::UserCircuitView;
 use crate::actors::key_keeper::{ReplaceKey, ReplaceKeyError};
-use crate::actors::raft_node::Consistency;
-use crate::actors::tasks::{CircuitView, GetTask, VerifyProof};
-use crate::ledger::{Circuit, CircuitId, Digest, TaskId, TaskState, USERS_PUBLIC_INPUTS_MAX};
+use crate::actors::tasks::{CircuitView, TaskError};
+use crate::ledger::{Circuit, CircuitId, Digest};
 use crate::proof::circuits::built_in::BuiltIn;
-use crate::proof::{
-    AnyVerifyingKey, Bytes32, CircuitSpec, Digest32, KeyOrigin, ProofBytes, catalog,
-};
+use crate::proof::groth16::circom::Verifier;
+use crate::proof::{AnyVerifyingKey, Digest32, KeyOrigin, catalog};
 use actix_web::{HttpRequest, HttpResponse, web};
 use serde::Serialize;
-use std::collections::BTreeMap;
 use utoipa::ToSchema;
 use zkpnet_circom::{Curve, KeyPoints, Signal};
 use zkpnet_export::{arkworks, evm, gnark, snarkjs};
@@ -120,14 +117,15 @@ pub(super) struct CircuitAnswer {
     request_id: String,
 }
 
-/// A verifying key.
+/// A verifying key. Whatever its format, the response is also a `verification_key.json` of snarkjs.
 #[derive(Serialize, ToSchema)]
 pub(super) struct VerifyingKeyAnswer {
     /// Always true.
     success: bool,
     /// The circuit's name.
     circuit: String,
-    /// The names of the public inputs, in order.
+    /// The names of the public inputs, in order. They are numbered if the names are gone with a
+    /// removed circuit.
     public_inputs: Vec<String>,
     /// The encoding of `verifying_key`.
     encoding: &'static str,
@@ -137,6 +135,12 @@ pub(super) struct VerifyingKeyAnswer {
     key_origin: String,
     /// The key in hexadecimal. In the formats of snarkjs and Solidity, JSON and source code.
     verifying_key: serde_json::Value,
+    /// What users should know about the key, or about its contract.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    warnings: Vec<String>,
+    #[serde(flatten)]
+    snarkjs: SnarkjsKey,
     /// The request's id.
     request_id: String,
 }
@@ -165,12 +169,15 @@ pub(super) async fn known(
     state: &AppState,
     caller: &Caller,
 ) -> Result<Vec<CircuitDocument>, Problem> {
-    let mut circuits: Vec<_> =
-        state.tasks.circuits().await?.into_iter().map(CircuitDocument::from).collect();
-    if let Some(users) = &state.circuits {
-        circuits.extend(users.list(caller.tenant).into_iter().map(CircuitDocument::from));
-    }
-    Ok(circuits)
+    read_current(state, async || {
+        let mut circuits: Vec<_> =
+            state.tasks.circuits().await?.into_iter().map(CircuitDocument::from).collect();
+        if let Some(users) = &state.circuits {
+            circuits.extend(users.list(caller.tenant).into_iter().map(CircuitDocument::from));
+        }
+        Ok(circuits)
+    })
+    .await
 }
 
 /// Get a circuit
@@ -203,13 +210,16 @@ pub(super) async fn one(
     caller: &Caller,
     name: &str,
 ) -> Result<CircuitDocument, Problem> {
-    let (id, mut circuit): (CircuitId, CircuitDocument) = match user_circuit(state, caller, name) {
-        Some(view) => (view.circuit.id.clone(), view.into()),
-        None => {
-            let view = found(state, name).await?;
-            (view.id.clone(), view.into())
-        }
+    let find = async || {
+        Ok(match user_circuit(state, caller, name) {
+            Some(view) => (view.circuit.id.clone(), view.into()),
+            None => {
+                let view = found(state, name).await?;
+                (view.id.clone(), view.into())
+            }
+        })
     };
+    let (id, mut circuit): (CircuitId, CircuitDocument) = read_current(state, find).await?;
     let keys = state.keys.as_ref().filter(|_| !circuit.has_key);
     circuit.key_progress = keys.and_then(|keys| keys.progress(id.as_str()));
     Ok(circuit)
@@ -247,43 +257,83 @@ pub(super) async fn verifying_key(
         "json" => Ok(None),
         other => Format::parse(other).map(Some),
     })?;
-    let (circuit, public_inputs, registered) = match user_circuit(&state, &caller, &path) {
-        Some(view) => (view.circuit.id.clone(), view.description.public_names(), view.key),
-        None => {
-            let view = found(&state, &path).await?;
-            (view.id, names(view.spec.public_inputs), view.registered)
-        }
+    let registered = read_current(&state, async || key_named(&state, &caller, &path)).await?;
+    let public_inputs = names_of_key(&state, &registered);
+    let format = format.flatten();
+    // A key with thousands of public signals takes a good part of a second to read.
+    let show = move || {
+        let key = read_key(&registered)?;
+        let (encoding, text) = match format {
+            Some((name, format)) => (name, format.verifying_key(key.points(), &registered)),
+            None if key.curve() == Curve::Bn254 => {
+                (AnyVerifyingKey::BN254_ENCODING, hex::encode(key.as_bytes()).into())
+            }
+            None => (KEY_ENCODING, hex::encode(&registered.verifying_key_bytes).into()),
+        };
+        let format = format.map_or(Format::Snarkjs, |(_, format)| format);
+        Ok::<_, Problem>(VerifyingKeyAnswer {
+            success: true,
+            circuit: registered.id.name().to_owned(),
+            public_inputs,
+            encoding,
+            digest: registered.verifying_key.to_string(),
+            key_origin: registered.key_origin.to_string(),
+            verifying_key: text,
+            warnings: format.warnings(key.points(), &registered),
+            snarkjs: SnarkjsKey::of(key.points()),
+            request_id: id.0,
+        })
     };
-    let Some(Circuit { verifying_key, verifying_key_bytes, key_origin, .. }) = registered else {
-        let detail = format!(
-            "circuit {} has no key yet; one is made when its first task comes",
-            circuit.name()
-        );
-        return Err(Problem::new(ProblemCode::NoKeyYet, detail));
-    };
-    let key = AnyVerifyingKey::read(&verifying_key_bytes);
-    let key = key.map_err(|error| Problem::internal(error.to_string()))?;
-    let (encoding, text) = match format.flatten() {
-        Some((name, format)) => (name, format.verifying_key(key.points(), circuit.name())),
-        None if key.curve() == Curve::Bn254 => {
-            (AnyVerifyingKey::BN254_ENCODING, hex::encode(key.as_bytes()).into())
-        }
-        None => (KEY_ENCODING, hex::encode(verifying_key_bytes).into()),
-    };
-    Ok(HttpResponse::Ok().json(VerifyingKeyAnswer {
-        success: true,
-        circuit: circuit.name().to_owned(),
-        public_inputs,
-        encoding,
-        digest: verifying_key.to_string(),
-        key_origin: key_origin.into(),
-        verifying_key: text,
-        request_id: id.0,
-    }))
+    let answer = web::block(show).await.map_err(|error| Problem::internal(error.to_string()))??;
+    Ok(HttpResponse::Ok().json(answer))
 }
 
+/// The key of the circuit with this name, or the key with this digest, even if it was replaced.
+pub(super) fn key_named(state: &AppState, caller: &Caller, name: &str) -> Result<Circuit, Problem> {
+    state.tasks.circuit_with_key(caller.tenant, name).map_err(|error| {
+        let circuit = match (error, user_circuit(state, caller, name)) {
+            (TaskError::NoKeyYet(circuit), _) => circuit,
+            (_, Some(view)) => view.circuit.id,
+            (error, None) => return error.into(),
+        };
+        let name = circuit.name();
+        let detail =
+            format!("circuit {name} has no key yet; one is made when its first task comes");
+        Problem::new(ProblemCode::NoKeyYet, detail)
+    })
+}
+
+pub(super) fn read_key(registered: &Circuit) -> Result<Verifier, Problem> {
+    let key = AnyVerifyingKey::read(&registered.verifying_key_bytes);
+    key.map_err(|error| Problem::internal(error.to_string()))
+}
+
+/// The names of the public signals that a key checks. Numbers stand for names that are gone.
+pub(super) fn names_of_key(state: &AppState, key: &Circuit) -> Vec<String> {
+    if let Some(spec) = catalog::find(key.id.as_str()) {
+        return names(spec.public_inputs);
+    }
+    match circuit_of_key(state, key) {
+        Some(view) => view.description.public_names(),
+        None => (0..key.public_inputs).map(|place| format!("input_{place}")).collect(),
+    }
+}
+
+/// The user's circuit that a key was made for. Another version may have taken its name.
+fn circuit_of_key(state: &AppState, key: &Circuit) -> Option<UserCircuitView> {
+    let view = state.circuits.as_ref()?.find(&key.id)?;
+    let is_its_own = view.key.as_ref().is_some_and(|own| own.verifying_key == key.verifying_key);
+    (is_its_own || view.circuit.constraints.digest == key.constraint_digest).then_some(view)
+}
+
+/// The user's circuit with this name, or as it was with the key of this digest.
 fn user_circuit(state: &AppState, caller: &Caller, name: &str) -> Option<UserCircuitView> {
-    state.circuits.as_ref()?.find(&caller.circuit(name).ok()?)
+    let by_name = || state.circuits.as_ref()?.find(&caller.circuit(name).ok()?);
+    by_name().or_else(|| {
+        let key = state.tasks.circuit_with_key(caller.tenant, name).ok()?;
+        let view = circuit_of_key(state, &key)?;
+        Some(UserCircuitView { key: Some(key), ..view })
+    })
 }
 
 /// A program that checks proofs.
@@ -304,21 +354,36 @@ impl Format {
     ];
 
     /// A verifying key in this format: JSON, source code, or hexadecimal.
-    pub(super) fn verifying_key(self, key: &KeyPoints, circuit: &str) -> serde_json::Value {
+    pub(super) fn verifying_key(self, key: &KeyPoints, registered: &Circuit) -> serde_json::Value {
         match self {
             Self::Snarkjs => json(&snarkjs::verification_key_json(key)),
             Self::Arkworks => {
                 hex::encode(arkworks::verifying_key(key, arkworks::Form::Compressed)).into()
             }
             Self::Gnark => hex::encode(gnark::verifying_key(key)).into(),
-            Self::Evm => evm::solidity(key, circuit).into(),
+            Self::Evm => contract(key, registered).into(),
         }
+    }
+
+    /// What users should know before they rely on a key in this format.
+    pub(super) fn warnings(self, key: &KeyPoints, registered: &Circuit) -> Vec<String> {
+        let _ = (self, key);
+        forgery_warning(registered).into_iter().collect()
     }
 
     pub(super) fn parse(text: &str) -> Result<(&'static str, Format), &'static str> {
         let found = Self::ALL.into_iter().find(|(name, _)| *name == text);
         found.ok_or("must be snarkjs, arkworks, gnark or evm")
     }
+}
+
+/// The Solidity verifier of a key. Its warnings are comments, because the file travels alone.
+pub(super) fn contract(key: &KeyPoints, registered: &Circuit) -> String {
+    let source = evm::solidity(key, registered.id.name());
+    let comment = |warning: &String| format!("// WARNING: {warning}\n");
+    let comments: String = Format::Evm.warnings(key, registered).iter().map(comment).collect();
+    // Tools expect the licence in the first line.
+    source.replacen('\n', &format!("\n{comments}"), 1)
 }
 
 /// `zkpnet-export` writes snarkjs' files as text.
@@ -351,9 +416,12 @@ fn names(names: &[&str]) -> Vec<String> {
 }
 
 fn key_warning(key: Option<&Circuit>) -> Option<String> {
-    let is_dev = key.is_some_and(|key| &*key.key_origin == KeyOrigin::Dev.as_str());
+    key.and_then(forgery_warning)
+}
+
+fn forgery_warning(key: &Circuit) -> Option<String> {
     let warning = "one machine made this key: anyone who controlled that machine can forge proofs";
-    is_dev.then(|| warning.to_owned())
+    (&*key.key_origin == KeyOrigin::Dev.as_str()).then(|| warning.to_owned())
 }
 
 impl CircuitAnswer {
@@ -536,7 +604,7 @@ fn decode_key_replacement(caller: &Caller, body: Json) -> Result<NewKey, FieldEr
     Ok(NewKey { circuit, replaces, key, ptau })
 }
 
-fn digest(field: &str, json: Json) -> Result<Digest, FieldError> {
+pub(super) fn digest(field: &str, json: Json) -> Result<Digest, FieldError> {
     let digest = text(field, json)?.parse::<Digest32>();
     digest
         .map(|digest| Digest(*digest.as_bytes()))
@@ -553,285 +621,5 @@ impl From<ReplaceKeyError> for Problem {
             ReplaceKeyError::OutcomeUnknown(_) => ProblemCode::OutcomeUnknown,
         };
         Self::new(code, error.to_string())
-    }
-}
-
-const KNOWN: &[&str] = &["circuit", "proof", "public_inputs", "verifying_key", "task_id"];
-/// The most public inputs that are read. No circuit has more.
-const PUBLIC_INPUTS_MAX: usize = USERS_PUBLIC_INPUTS_MAX;
-/// Longest name or digest of a circuit, in characters.
-const CIRCUIT_LENGTH_MAX: usize = 64;
-
-/// A proof and the statement to check it against.
-#[derive(ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(super) struct VerifyRequest {
-    /// The circuit's name, or the digest of its verifying key.
-    #[schema(example = "merkle-poseidon-4")]
-    circuit: String,
-    /// The proof in hexadecimal, as in a task's `proof`.
-    #[schema(
-        value_type = String,
-        min_length = 384,
-        max_length = 512,
-        pattern = "^([0-9a-fA-F]{384}|[0-9a-fA-F]{512})$"
-    )]
-    proof: Vec<u8>,
-    /// The public inputs: the object from a task's `public_inputs`, or an array in the circuit's
-    /// order.
-    public_inputs: PublicInputs,
-    /// The digest of the key that the proof belongs to, as in a task's `verifying_key`. The proof
-    /// is not valid if the circuit has another key.
-    #[schema(required = false, nullable = false, value_type = String)]
-    verifying_key: Option<Digest>,
-    /// The task that the proof belongs to. The proof is not valid if the task has another key or
-    /// other public inputs.
-    #[schema(required = false, nullable = false, value_type = String, format = Uuid)]
-    task_id: Option<TaskId>,
-}
-
-/// Public inputs, by name or in the circuit's order.
-#[derive(ToSchema)]
-#[serde(untagged)]
-pub(super) enum PublicInputs {
-    /// Values by name.
-    #[schema(value_type = BTreeMap<String, String>)]
-    Named(BTreeMap<String, Bytes32>),
-    /// Values in the circuit's order.
-    #[schema(value_type = Vec<String>)]
-    Ordered(Vec<Bytes32>),
-}
-
-/// Whether the proof is valid.
-#[derive(Serialize, ToSchema)]
-pub(super) struct VerifyAnswer {
-    /// Always true: the proof was checked.
-    success: bool,
-    /// Whether the proof is valid.
-    valid: bool,
-    /// Why the proof is not valid, for people. Absent if it is.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(required = false, nullable = false)]
-    reason: Option<String>,
-    /// The circuit, as in the request.
-    circuit: String,
-    /// The request's id.
-    request_id: String,
-}
-
-/// Verify a proof
-///
-/// Checks the proof with the circuit's registered key. If the encoding is correct but the proof
-/// does not hold, the answer is `"valid": false`, with a `reason`. Points that are not on the curve
-/// or not in the subgroup, inputs at or above the modulus, and wrong counts are answered with 400.
-#[utoipa::path(
-    post, path = "/api/v1/proofs/verify", tag = "proofs", operation_id = "verifyProof",
-    request_body = VerifyRequest,
-    responses(
-        (status = 200, description = "It was checked", body = VerifyAnswer),
-        (status = 400, description = "It is no encoding of a proof or of its inputs"),
-        (status = 404, description = "There is no such circuit or task"),
-        (status = 409,
-            description = "The circuit has no key yet, so that there can be no proof of it, or the \
-                           task has no proof"),
-        (status = 413, description = "The body is too large"),
-        (status = 415, description = "The body is not application/json"),
-        (status = 503, description = "Too much at once, or the task cannot be read")
-    )
-)]
-pub(super) async fn verify(
-    request: HttpRequest,
-    payload: web::Payload,
-    id: RequestId,
-    caller: Caller,
-    state: web::Data<AppState>,
-    limits: web::Data<Limits>,
-) -> Result<HttpResponse, Problem> {
-    let VerifyRequest { circuit, proof, public_inputs, verifying_key, task_id } =
-        read_json(&request, payload, &limits, decode_proof).await?;
-    let public_inputs = match public_inputs {
-        PublicInputs::Ordered(inputs) => inputs,
-        PublicInputs::Named(inputs) => match user_circuit(&state, &caller, &circuit) {
-            Some(view) => in_order(&circuit, &view.description.public_names(), inputs)?,
-            None => {
-                let spec = spec_of(&state, &circuit).await?;
-                in_order(spec.name, &names(spec.public_inputs), inputs)?
-            }
-        },
-    };
-    let tenant = caller.tenant;
-    let key = state.tasks.circuit_with_key(tenant, &circuit)?.verifying_key;
-    let is_other = |named: &Digest| *named != key;
-    let other_key =
-        |named: Digest| format!("the proof is of verifying key {named}, and the circuit has {key}");
-    let mut reason = verifying_key.filter(is_other).map(other_key);
-    if let Some(task) = task_id {
-        let get = GetTask { tenant, task, consistency: Consistency::Linearizable };
-        let task = state.tasks.get(get).await?.task;
-        let TaskState::Completed { verifying_key, .. } = task.state else {
-            return Err(Problem::new(ProblemCode::NoProof, "the task has no proof"));
-        };
-        let names = input_names(state.circuits.as_ref(), &task);
-        reason = reason
-            .or_else(|| Some(verifying_key).filter(is_other).map(other_key))
-            .or_else(|| other_input(&named_inputs(&task, &names), &public_inputs));
-    }
-    let request = VerifyProof { tenant, circuit: circuit.clone(), proof, public_inputs };
-    let is_valid = state.tasks.verify(request).await?;
-    let fails = || format!("the proof does not hold for these inputs and verifying key {key}");
-    let reason = reason.or_else(|| (!is_valid).then(fails));
-    Ok(HttpResponse::Ok().json(VerifyAnswer {
-        success: true,
-        valid: reason.is_none(),
-        reason,
-        circuit,
-        request_id: id.0,
-    }))
-}
-
-/// Names the first public input that differs from that of the task.
-fn other_input(of_task: &[(String, String)], given: &[Bytes32]) -> Option<String> {
-    let mut pairs = of_task.iter().zip(given);
-    let ((name, value), _) = pairs.find(|((_, value), given)| *value != given.to_string())?;
-    Some(format!("the task's public input {name} is {value}"))
-}
-
-fn decode_proof(body: Json) -> Result<VerifyRequest, FieldError> {
-    let mut fields = Fields::of_body(body, &[KNOWN])?;
-    let circuit = text("circuit", fields.required("circuit")?)?;
-    if circuit.is_empty() || circuit.chars().count() > CIRCUIT_LENGTH_MAX {
-        return Err(FieldError::new(
-            "circuit",
-            format!("must have 1 to {CIRCUIT_LENGTH_MAX} characters"),
-        ));
-    }
-    let proof = text("proof", fields.required("proof")?)?;
-    // A proof on BN254 has 256 bytes. Everything else must have the form of one on BLS12-381.
-    let proof = match hex::decode(&proof) {
-        Ok(bytes) if bytes.len() == 256 => bytes,
-        _ => {
-            let proof = proof.parse::<ProofBytes>();
-            let proof = proof.map_err(|error| FieldError::new("proof", format!("{error}")))?;
-            proof.as_bytes().to_vec()
-        }
-    };
-    let public_inputs = match fields.required("public_inputs")? {
-        Json::Object(inputs) => PublicInputs::Named(
-            inputs
-                .into_iter()
-                .map(|(name, json)| {
-                    let value = bytes32(&input_field(&name), &json)?;
-                    Ok((name, value))
-                })
-                .collect::<Result<_, FieldError>>()?,
-        ),
-        json @ Json::Array(_) => {
-            PublicInputs::Ordered(bytes32_array("public_inputs", json, PUBLIC_INPUTS_MAX)?)
-        }
-        other => {
-            let reason = format!("expected an object or an array, got {}", other.kind());
-            return Err(FieldError::new("public_inputs", reason));
-        }
-    };
-    let verifying_key = fields.optional("verifying_key");
-    let verifying_key = verifying_key.map(|json| digest("verifying_key", json)).transpose()?;
-    let task = fields.optional("task_id").map(|json| text("task_id", json)).transpose()?;
-    let task_id = task.map(|id| task_id(&id)).transpose();
-    let task_id = task_id.map_err(|_| FieldError::new("task_id", "must be a UUID"))?;
-    Ok(VerifyRequest { circuit, proof, public_inputs, verifying_key, task_id })
-}
-
-fn input_field(name: &str) -> String {
-    match super::request::shown_key(name) {
-        Some(name) => format!("public_inputs.{name}"),
-        None => "public_inputs".to_owned(),
-    }
-}
-
-/// Returns the inputs in the circuit's order. Fails if one is missing or unknown.
-fn in_order(
-    circuit: &str,
-    names: &[String],
-    mut named: BTreeMap<String, Bytes32>,
-) -> Result<Vec<Bytes32>, FieldError> {
-    let ordered = names
-        .iter()
-        .map(|name| {
-            named.remove(name).ok_or_else(|| FieldError::new(input_field(name), "is missing"))
-        })
-        .collect::<Result<_, _>>()?;
-    match named.keys().next() {
-        None => Ok(ordered),
-        Some(name) => {
-            Err(FieldError::new(input_field(name), format!("is not a public input of {circuit}")))
-        }
-    }
-}
-
-async fn spec_of(state: &AppState, circuit: &str) -> Result<&'static CircuitSpec, Problem> {
-    if let Some(spec) = catalog::find(circuit) {
-        return Ok(spec);
-    }
-    Ok(found(state, circuit).await?.spec)
-}
-
-#[cfg(test)]
-#[allow(clippy::unwrap_used)]
-mod tests {
-    use super::*;
-    use crate::http::request::parse;
-
-    fn refusal(body: &str) -> String {
-        decode_proof(parse(body.as_bytes()).unwrap())
-            .err()
-            .map(|error| error.to_string())
-            .unwrap_or_default()
-    }
-
-    fn body(proof: &str, inputs: &str) -> String {
-        format!(r#"{{"circuit":"merkle-poseidon-4","proof":"{proof}","public_inputs":{inputs}}}"#)
-    }
-
-    #[test]
-    fn the_object_and_the_array_of_inputs_are_taken() {
-        let proof = "ab".repeat(192);
-        assert_eq!(refusal(&body(&proof, r#"{"merkle_root":"0x1"}"#)), "");
-        assert_eq!(refusal(&body(&proof, r#"["0x1"]"#)), "");
-    }
-
-    #[test]
-    fn each_wrong_part_is_named() {
-        let proof = "ab".repeat(192);
-        let with_inputs = |inputs: &str| refusal(&body(&proof, inputs));
-        assert_eq!(with_inputs("7"), "public_inputs: expected an object or an array, got a number");
-        assert!(with_inputs("[\"1\"]").starts_with("public_inputs[0]: must begin with 0x"));
-        assert_eq!(
-            with_inputs(r#"{"merkle_root":"0xg"}"#),
-            "public_inputs.merkle_root: character 1 after 0x is not a hex digit"
-        );
-        assert!(refusal(&body("ab", "[]")).starts_with("proof: "));
-        assert!(refusal(&body(&"zz".repeat(192), "[]")).starts_with("proof: "));
-        assert_eq!(refusal(r#"{"proof":"","public_inputs":[]}"#), "circuit: is missing");
-        assert!(
-            refusal(r#"{"circuit":"","proof":"","public_inputs":[]}"#)
-                .starts_with("circuit: must have")
-        );
-    }
-
-    #[test]
-    fn named_inputs_must_be_the_circuits_own() {
-        let spec = catalog::find("merkle-poseidon-4").unwrap();
-        let named = |names: &[&str]| {
-            let inputs = names.iter().map(|name| ((*name).to_owned(), Bytes32::ZERO)).collect();
-            in_order(spec.name, &super::names(spec.public_inputs), inputs)
-                .map(|inputs| inputs.len())
-                .map_err(|error| error.to_string())
-        };
-        assert_eq!(named(&["merkle_root"]), Ok(1));
-        assert_eq!(named(&[]), Err("public_inputs.merkle_root: is missing".into()));
-        assert_eq!(
-            named(&["merkle_root", "nullifier"]),
-            Err("public_inputs.nullifier: is not a public input of merkle-poseidon-4".into())
-        );
     }
 }

@@ -4,24 +4,23 @@
 //! Field names and statuses are Sindri's. This file translates them, and has no functions of its
 //! own. What zkpnet does not have is refused with the way to do it here.
 
-use super::access::{Caller, count_submissions};
-use super::circuits::{Format, json};
+use super::access::Caller;
+use super::catch_up::{current_circuit, read_current};
+use super::circuits::{contract, json, read_key};
 use super::problem::{Problem, ProblemCode};
-use super::request::{Fields, Json, Query, parse, receive, rfc3339, span_of};
+use super::prove::{Inputs, Order, submit};
+use super::request::{Fields, Json, Query, parse, parse_verbatim, read_body, receive, rfc3339};
 use super::state::{AppState, Limits};
 use super::tasks::read::failure;
 use super::tasks::{decode_options, idempotency_key, task_id};
 use super::user_circuits::{FinishedProof, circuit, service};
-use crate::actors::circuits::{CircuitError, UserCircuitView};
+use crate::actors::circuits::UserCircuitView;
 use crate::actors::raft_node::{Consistency, RaftNodeHandle};
-use crate::actors::tasks::{
-    Cancel, GetTask, ListTasks, Statement, Submit, TaskError, TaskOptions, TaskView,
-};
-use crate::ledger::{Circuit, Labels, Task, TaskFilter, TaskState, TaskStatus};
+use crate::actors::tasks::{Cancel, GetTask, ListTasks, TaskError, TaskOptions, TaskView};
+use crate::ledger::{Labels, Task, TaskFilter, TaskState, TaskStatus};
 use crate::proof::AnyVerifyingKey;
 use actix_web::{HttpRequest, HttpResponse, web};
-use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
+use serde::Serialize;
 use std::collections::BTreeMap;
 use utoipa::ToSchema;
 use zeroize::Zeroizing;
@@ -127,7 +126,7 @@ impl CircuitInfo {
             num_private_inputs: schema.map(|schema| sum(&schema.inputs, false)),
             has_smart_contract_verifier: view.key.is_some(),
             has_verification_key: view.key.is_some(),
-            verification_key: key.map(|key| Format::Snarkjs.verifying_key(key.points(), id.name())),
+            verification_key: key.map(|key| json(&snarkjs::verification_key_json(key.points()))),
             error: None,
         }
     }
@@ -269,14 +268,12 @@ fn name_and_tag(circuit: &str) -> (&str, &str) {
     circuit.split_once(':').unwrap_or((circuit, "latest"))
 }
 
-fn known_circuit(
+async fn known_circuit(
     state: &AppState,
     caller: &Caller,
     name: &str,
 ) -> Result<UserCircuitView, Problem> {
-    let circuit = circuit(caller, name)?;
-    let found = service(state)?.find(&circuit);
-    found.ok_or_else(|| CircuitError::Unknown(circuit).into())
+    current_circuit(state, &circuit(caller, name)?).await
 }
 
 /// Sindri's client for Python writes `True` and `False`.
@@ -314,7 +311,8 @@ pub(super) async fn list_circuits(
     caller: Caller,
     state: web::Data<AppState>,
 ) -> Result<HttpResponse, Problem> {
-    let (circuits, team) = (service(&state)?.list(caller.tenant), Team::of(&state, &caller));
+    let circuits = read_current(&state, async || Ok(service(&state)?.list(caller.tenant))).await?;
+    let team = Team::of(&state, &caller);
     let info = |view| CircuitInfo::of(view, team.clone(), false);
     Ok(HttpResponse::Ok().json(circuits.iter().map(info).collect::<Vec<_>>()))
 }
@@ -340,7 +338,7 @@ pub(super) async fn get_circuit(
     let includes_key = "include_verification_key";
     let includes_key =
         Query::of(&request, &[includes_key])?.take_as(includes_key, yes_or_no)?.unwrap_or(true);
-    let view = known_circuit(&state, &caller, &path)?;
+    let view = known_circuit(&state, &caller, &path).await?;
     let info = CircuitInfo::of(&view, Team::of(&state, &caller), includes_key);
     Ok(HttpResponse::Ok().json(info))
 }
@@ -360,7 +358,7 @@ pub(super) async fn get_circuit_status(
     caller: Caller,
     state: web::Data<AppState>,
 ) -> Result<HttpResponse, Problem> {
-    let view = known_circuit(&state, &caller, &path)?;
+    let view = known_circuit(&state, &caller, &path).await?;
     Ok(HttpResponse::Ok().json(StatusInfo {
         circuit_id: Some(view.circuit.id.name().to_owned()),
         proof_id: None,
@@ -385,14 +383,12 @@ pub(super) async fn get_contract(
     caller: Caller,
     state: web::Data<AppState>,
 ) -> Result<HttpResponse, Problem> {
-    let view = known_circuit(&state, &caller, &path)?;
-    let Some(Circuit { id, verifying_key_bytes, .. }) = view.key else {
+    let view = known_circuit(&state, &caller, &path).await?;
+    let Some(registered) = view.key else {
         let detail = "the circuit has no key yet; one is made when its first task comes";
         return Err(Problem::new(ProblemCode::NoKeyYet, detail));
     };
-    let key = AnyVerifyingKey::read(&verifying_key_bytes)
-        .map_err(|error| Problem::internal(error.to_string()))?;
-    let contract_code = evm::solidity(key.points(), id.name());
+    let contract_code = contract(read_key(&registered)?.points(), &registered);
     Ok(HttpResponse::Ok().json(ContractInfo { contract_code }))
 }
 
@@ -412,7 +408,7 @@ pub(super) async fn list_proofs(
     caller: Caller,
     state: web::Data<AppState>,
 ) -> Result<HttpResponse, Problem> {
-    let circuit = known_circuit(&state, &caller, &path)?.circuit.id;
+    let circuit = known_circuit(&state, &caller, &path).await?.circuit.id;
     let list = ListTasks {
         tenant: caller.tenant,
         filter: TaskFilter { circuit: Some(circuit), ..TaskFilter::default() },
@@ -497,17 +493,12 @@ pub(super) async fn prove(
     limits: web::Data<Limits>,
 ) -> Result<HttpResponse, Problem> {
     let idempotency_key = idempotency_key(request.headers())?;
-    let mut received = receive(&request, payload, &limits).await?;
-    let circuit = known_circuit(&state, &caller, &path)?.circuit.id;
-    let body = Zeroizing::new(received.take_bytes());
-    let decoded = web::block(move || decode(&body)).await;
-    let (inputs, options) =
-        decoded.map_err(|error| Problem::internal(format!("reading a body: {error}")))??;
-    count_submissions(&request, &state, &caller, 1)?;
-    let (input, public_inputs) = service(&state)?.check(&circuit, inputs).await?;
-    let statement = Statement::User { circuit, input, public_inputs };
-    let submit = Submit { tenant: caller.tenant, statement, options, idempotency_key };
-    let accepted = state.tasks.submit_traced(submit, span_of(&request)).await?;
+    // An unknown circuit is reported before a wrong field.
+    let (decoded, _room) = read_body(&request, payload, &limits, |body| Ok(decode(body))).await?;
+    let circuit = known_circuit(&state, &caller, &path).await?.circuit.id;
+    let (inputs, options) = decoded?;
+    let order = Order { circuit, inputs, options, idempotency_key };
+    let accepted = submit(&request, &state, caller, order).await?;
     let consistency = Consistency::AtLeast(accepted.commit_index);
     let get = GetTask { tenant: caller.tenant, task: accepted.task, consistency };
     let TaskView { task, labels, .. } = state.tasks.get(get).await?;
@@ -516,9 +507,9 @@ pub(super) async fn prove(
 }
 
 /// The inputs, as far as there are any, and the other fields.
-type Body = (Option<Zeroizing<Vec<u8>>>, Json);
+type Body = (Option<Inputs>, Json);
 
-fn decode(body: &[u8]) -> Result<(Zeroizing<Vec<u8>>, TaskOptions), Problem> {
+fn decode(body: &[u8]) -> Result<(Inputs, TaskOptions), Problem> {
     // `curl -d` gives JSON the type of a form. A form never begins with a brace.
     let is_json = body.trim_ascii_start().starts_with(b"{");
     let (inputs, rest) = if is_json { from_json(body) } else { from_form(body) }?;
@@ -530,23 +521,18 @@ fn decode(body: &[u8]) -> Result<(Zeroizing<Vec<u8>>, TaskOptions), Problem> {
 
 /// Takes the inputs as the client wrote them, because numbers can be larger than 64 bits.
 fn from_json(body: &[u8]) -> Result<Body, Problem> {
-    #[derive(Deserialize)]
-    struct Inputs<'a> {
-        #[serde(borrow)]
-        proof_input: Option<&'a RawValue>,
-    }
-    let mut rest = parse(body)?;
-    if let Json::Object(fields) = &mut rest {
-        fields.remove("proof_input");
-    }
-    let unreadable = |_| Problem::field("proof_input", "cannot be read");
-    let Inputs { proof_input } = serde_json::from_slice(body).map_err(unreadable)?;
-    let Some(raw) = proof_input.map(RawValue::get) else { return Ok((None, rest)) };
-    let inputs = match raw.starts_with('"') {
-        true => serde_json::from_str::<String>(raw).map_err(unreadable)?,
-        false => raw.to_owned(),
+    let mut rest = parse_verbatim(body, "proof_input", 0)?;
+    let Json::Object(fields) = &mut rest else { return Ok((None, rest)) };
+    let inputs = match fields.remove("proof_input") {
+        Some(Json::Verbatim(text)) if text.starts_with(b"\"") => {
+            let text: String = serde_json::from_slice(&text)
+                .map_err(|_| Problem::field("proof_input", "cannot be read"))?;
+            Some(Zeroizing::new(text.into_bytes()))
+        }
+        Some(Json::Verbatim(text)) if *text != b"null" => Some(text),
+        _ => None,
     };
-    Ok((Some(Zeroizing::new(inputs.into_bytes())), rest))
+    Ok((inputs, rest))
 }
 
 fn from_form(body: &[u8]) -> Result<Body, Problem> {
@@ -609,7 +595,7 @@ pub(super) async fn get_proof(
         let public = || serde_json::from_str(&snarkjs::public_json(signals)).unwrap_or_default();
         info.public = includes.1.then(public);
         info.smart_contract_calldata = includes.2.then(|| arguments(&finished)).flatten();
-        let key = || Format::Snarkjs.verifying_key(key.points(), view.task.circuit.name());
+        let key = || json(&snarkjs::verification_key_json(key.points()));
         info.verification_key = includes.3.then(key);
     }
     Ok(HttpResponse::Ok().json(info))

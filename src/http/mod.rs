@@ -9,12 +9,14 @@
 //! `observe` (the middleware around every request), `access` (API keys and permissions), `jwt`
 //! (tokens of an identity provider), `browser` (logins of people), `cors` (web pages), `forwarded`
 //! (clients behind proxies), `request` (strict parsing), `problem` (errors), then the handlers:
-//! `tasks`, `batch`, `events`, `merkle`, `circuits`, `hosted` (for clients of Sindri), `keys`,
-//! `cluster`, `health`. `dashboard` shows the same to people.
+//! `tasks`, `prove`, `batch`, `events`, `merkle`, `circuits`, `verify`, `hosted` (for clients of
+//! Sindri), `iden3` (for clients of its prover-server), `keys`, `cluster`, `health`. `dashboard`
+//! shows the same to people.
 
 mod access;
 mod batch;
 mod browser;
+mod catch_up;
 mod circuits;
 mod clients;
 mod cluster;
@@ -25,16 +27,20 @@ mod events;
 mod forwarded;
 mod health;
 mod hosted;
+pub(crate) mod iden3;
 mod jwt;
 mod keys;
 mod merkle;
 mod observe;
 mod problem;
+mod prove;
 mod request;
 mod server;
+mod snarkjs;
 mod state;
 mod tasks;
 mod user_circuits;
+mod verify;
 mod webhooks;
 
 pub use access::{PAGES, Permission, RULES};
@@ -55,3 +61,4 @@ pub(crate) use request::{RequestId, TRACEPARENT, parse_duration, receive, span_o
 pub(crate) use server::{get, limits, post, root, serve, unknown_path};
 pub(crate) use state::Limits;
 pub(crate) use tasks::read::requested_wait;
+pub(crate) use tasks::wait::{ENDED_MESSAGE, Wait};

@@ -15,6 +15,7 @@ use super::connection::Serving;
 use super::cors::{self, Cors};
 use super::dashboard;
 use super::forwarded::client_address;
+use super::iden3::GENERATE_PATH;
 use super::problem::{Context, Problem, ProblemCode, ProblemPage, X_REQUEST_ID};
 use super::request::{RequestId, context_of};
 use super::state::{AppState, Limits};
@@ -135,9 +136,12 @@ fn meant_for_another_cluster(request: &ServiceRequest) -> Option<Problem> {
 }
 
 /// The longest time for the request, including the time of `wait`.
-fn time_limit(request: &ServiceRequest) -> Duration {
+fn time_limit(request: &ServiceRequest, route: &str) -> Duration {
     let Some(limits) = request.app_data::<web::Data<Limits>>() else { return Duration::MAX };
-    let wait = requested_wait(request.query_string()).unwrap_or_default().min(limits.wait_max);
+    let wait = match route {
+        GENERATE_PATH => limits.wait_max,
+        _ => requested_wait(request.query_string()).unwrap_or_default().min(limits.wait_max),
+    };
     limits.request_timeout + wait + limits.answer_grace
 }
 
@@ -225,7 +229,7 @@ impl Seen {
         request: ServiceRequest,
         next: Next<B>,
     ) -> Result<ServiceResponse<BoxBody>, Problem> {
-        let limit = time_limit(&request);
+        let limit = time_limit(&request, &self.route);
         let serving =
             AssertUnwindSafe(tokio::time::timeout(limit, next.call(request))).catch_unwind();
         match serving.await {
@@ -413,7 +417,7 @@ impl Seen {
 
 /// Whether monitoring or a load balancer requests this route every few seconds.
 fn is_probe(route: &str) -> bool {
-    matches!(route, "/readyz" | "/ready" | "/health" | "/livez" | "/metrics")
+    matches!(route, "/readyz" | "/ready" | "/health" | "/livez" | "/metrics" | "/api/v1/status")
 }
 
 /// The method as a label of metrics. Clients may send any word, so unknown methods share one label.

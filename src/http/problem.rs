@@ -248,7 +248,7 @@ pub struct ProblemBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required = false, nullable = false, example = "leaves[1]")]
     pub field: Option<String>,
-    /// The id of the task that may have been stored. Only with `outcome_unknown`.
+    /// The task that the error is about. With `outcome_unknown`, it may have been stored.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required = false, nullable = false)]
     pub task_id: Option<String>,

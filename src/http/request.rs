@@ -16,6 +16,7 @@ use actix_web::http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, He
 use actix_web::{FromRequest, HttpMessage, HttpRequest, web};
 use futures_util::StreamExt;
 use serde::de::{DeserializeSeed, Deserializer, Error as _, MapAccess, SeqAccess, Visitor};
+use serde_json::value::RawValue;
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -25,10 +26,11 @@ use std::time::Duration;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use zeroize::Zeroizing;
 
 /// Bodies of at least this size are parsed on the pool for blocking work. Parsing a megabyte takes
 /// milliseconds and would delay the other clients of the serving thread.
-pub(super) const PARSED_APART_FROM_BYTES: usize = 32 << 10;
+const PARSED_APART_FROM_BYTES: usize = 32 << 10;
 
 /// A body in memory. Its share of [`Limits::body_room`] is released when this is dropped.
 pub(crate) struct Received {
@@ -50,14 +52,22 @@ pub(super) async fn read_json<T: Send + 'static>(
     decode: impl FnOnce(Json) -> Result<T, FieldError> + Send + 'static,
 ) -> Result<T, Problem> {
     check_content_type(request)?;
-    let received = receive(request, payload, limits).await?;
-    let is_large = received.bytes.len() >= PARSED_APART_FROM_BYTES;
-    let run = move || {
-        let json = parse(&received.bytes)?;
-        // The tree is complete, so the text is freed before decoding.
-        drop(received);
-        Ok(decode(json)?)
-    };
+    let decode = |body: &[u8]| Ok(decode(parse(body)?)?);
+    Ok(read_body(request, payload, limits, decode).await?.0)
+}
+
+/// Reads and decodes a body of any `Content-Type`, because `curl -d` does not send that of JSON.
+/// Also returns the body's share of the memory, for callers that keep large parts of it.
+pub(super) async fn read_body<T: Send + 'static>(
+    request: &HttpRequest,
+    payload: web::Payload,
+    limits: &Limits,
+    decode: impl FnOnce(&[u8]) -> Result<T, Problem> + Send + 'static,
+) -> Result<(T, Received), Problem> {
+    let mut received = receive(request, payload, limits).await?;
+    let body = Zeroizing::new(received.take_bytes());
+    let is_large = body.len() >= PARSED_APART_FROM_BYTES;
+    let run = move || Ok((decode(&body)?, received));
     if !is_large {
         return run();
     }
@@ -217,6 +227,8 @@ pub(super) enum Json {
     Text(String),
     Array(Vec<Json>),
     Object(BTreeMap<String, Json>),
+    /// A value as the client wrote it. See [`parse_verbatim`].
+    Verbatim(Zeroizing<Vec<u8>>),
 }
 
 /// Why a number is not a whole number of 64 bits.
@@ -240,6 +252,7 @@ impl Json {
             Self::Text(_) => "a string",
             Self::Array(_) => "an array",
             Self::Object(_) => "an object",
+            Self::Verbatim(_) => "inputs",
         }
     }
 }
@@ -275,12 +288,27 @@ impl From<JsonError> for Problem {
 }
 
 pub(super) fn parse(bytes: &[u8]) -> Result<Json, JsonError> {
+    parse_with(bytes, None)
+}
+
+/// Like [`parse`], but keeps the values of `key` in objects at this depth as text. The body itself
+/// is at depth 0. This is for the inputs of circuits: their own parser decides which numbers and
+/// shapes are right, and has its own limits.
+pub(super) fn parse_verbatim(
+    bytes: &[u8],
+    key: &'static str,
+    depth: usize,
+) -> Result<Json, JsonError> {
+    parse_with(bytes, Some((key, depth)))
+}
+
+fn parse_with(bytes: &[u8], verbatim: Option<(&'static str, usize)>) -> Result<Json, JsonError> {
     let text = std::str::from_utf8(bytes)
         .map_err(|error| JsonError::NotUtf8 { offset: error.valid_up_to() })?;
     let left = Cell::new(VALUES_MAX);
     let mut reader = serde_json::Deserializer::from_str(text);
-    let json =
-        Reading { left: &left }.deserialize(&mut reader).map_err(|error| malformed(&error))?;
+    let reading = Reading { left: &left, depth: 0, verbatim };
+    let json = reading.deserialize(&mut reader).map_err(|error| malformed(&error))?;
     reader.end().map_err(|error| malformed(&error))?;
     Ok(json)
 }
@@ -306,6 +334,8 @@ pub(super) fn shown_key(key: &str) -> Option<&str> {
 #[derive(Clone, Copy)]
 struct Reading<'c> {
     left: &'c Cell<u32>,
+    depth: usize,
+    verbatim: Option<(&'static str, usize)>,
 }
 
 impl<'de> DeserializeSeed<'de> for Reading<'_> {
@@ -318,6 +348,10 @@ impl<'de> DeserializeSeed<'de> for Reading<'_> {
 }
 
 impl Reading<'_> {
+    const fn inner(self) -> Self {
+        Self { depth: self.depth + 1, ..self }
+    }
+
     fn charge<E: serde::de::Error>(self, values: u32) -> Result<(), E> {
         let left = self.left.get().checked_sub(values);
         let left = left.ok_or_else(|| E::custom(format_args!("more than {VALUES_MAX} values")))?;
@@ -369,7 +403,7 @@ impl<'de> Visitor<'de> for Reading<'_> {
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Json, A::Error> {
         let mut array = Vec::new();
-        while let Some(item) = items.next_element_seed(self)? {
+        while let Some(item) = items.next_element_seed(self.inner())? {
             array.push(item);
         }
         Ok(Json::Array(array))
@@ -379,7 +413,12 @@ impl<'de> Visitor<'de> for Reading<'_> {
         self.charge(VALUES_PER_OBJECT)?;
         let mut object = BTreeMap::new();
         while let Some(key) = entries.next_key::<String>()? {
-            let value = entries.next_value_seed(self)?;
+            let value = if self.verbatim == Some((key.as_str(), self.depth)) {
+                let text = entries.next_value::<&RawValue>()?.get();
+                Json::Verbatim(Zeroizing::new(text.as_bytes().to_vec()))
+            } else {
+                entries.next_value_seed(self.inner())?
+            };
             if object.contains_key(&key) {
                 let shown = shown_key(&key)
                     .map_or_else(|| "a key".to_owned(), |key| format!("key `{key}`"));
@@ -405,17 +444,28 @@ pub(super) struct Fields {
 impl Fields {
     /// Returns the fields of a request's body. Fails if one of them is not in `known`.
     pub(super) fn of_body(body: Json, known: &[&[&str]]) -> Result<Self, FieldError> {
-        let Json::Object(left) = body else {
-            return Err(FieldError::new(
-                "body",
-                format!("expected a JSON object, got {}", body.kind()),
-            ));
-        };
+        let Self { left } = Self::of_any("body", body)?;
         let known = || known.iter().copied().flatten().copied();
         if let Some(name) = left.keys().find(|name| !known().any(|known| known == *name)) {
             return Err(unknown("field", "body", name, known()));
         }
         Ok(Self { left })
+    }
+
+    /// Returns the fields of an object, whatever their names.
+    pub(super) fn of_any(field: &str, json: Json) -> Result<Self, FieldError> {
+        match json {
+            Json::Object(left) => Ok(Self { left }),
+            other => Err(wrong_kind(field, "a JSON object", &other)),
+        }
+    }
+
+    /// Takes the field that [`parse_verbatim`] has kept as text.
+    pub(super) fn verbatim(&mut self, name: &str) -> Option<Zeroizing<Vec<u8>>> {
+        match self.left.remove(name)? {
+            Json::Verbatim(text) if *text != b"null" => Some(text),
+            _ => None,
+        }
     }
 
     /// Whether the field is present and not null.

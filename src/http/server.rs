@@ -9,8 +9,8 @@ use super::observe::{HostNames, observe};
 use super::problem::{PROBLEM_JSON, Problem, ProblemBody, ProblemCode};
 use super::state::{AppState, Limits};
 use super::{
-    batch, circuits, cluster, dashboard, events, health, hosted, keys, merkle, tasks,
-    user_circuits, webhooks,
+    batch, circuits, cluster, dashboard, events, health, hosted, iden3, keys, merkle, prove, tasks,
+    user_circuits, verify, webhooks,
 };
 use crate::config::Network;
 use crate::tls::TlsMaterial;
@@ -334,17 +334,18 @@ pub(super) fn configure(config: &mut web::ServiceConfig) {
     configure_tasks(config);
     configure_webhooks(config);
     configure_hosted(config);
+    configure_iden3(config);
     configure_dashboard(config);
     config
         .service(get("/", first_page))
         .service(post("/api/v1/merkle/root", merkle::root))
-        .service(post("/api/v1/proofs/verify", circuits::verify))
+        .service(post("/api/v1/proofs/verify", verify::verify))
         .service(
             get("/api/v1/circuits", circuits::list)
                 .route(web::post().to(user_circuits::add))
                 .default_service(web::to(only_get_or_post)),
         )
-        .service(post("/api/v1/circuits/{id}/prove", user_circuits::prove))
+        .service(post("/api/v1/circuits/{id}/prove", prove::prove))
         .service(
             get("/api/v1/uploads/{digest}", user_circuits::received)
                 .route(web::put().to(user_circuits::upload))
@@ -444,6 +445,13 @@ fn configure_hosted(config: &mut web::ServiceConfig) {
         .service(get("/api/v1/proof/{id}/detail", hosted::get_proof))
         .service(get("/api/v1/proof/{id}/status", hosted::get_proof_status))
         .service(delete("/api/v1/proof/{id}/delete").route(web::delete().to(hosted::delete_proof)));
+}
+
+fn configure_iden3(config: &mut web::ServiceConfig) {
+    config
+        .service(get("/api/v1/status", iden3::status))
+        .service(post(iden3::GENERATE_PATH, iden3::generate))
+        .service(post("/api/v1/proof/verify", iden3::verify));
 }
 
 fn configure_tasks(config: &mut web::ServiceConfig) {
@@ -562,7 +570,7 @@ pub(crate) async fn unknown_path() -> Result<HttpResponse, Problem> {
         events::of_tenant,
         events::of_task,
         merkle::root,
-        circuits::verify,
+        verify::verify,
         circuits::list,
         circuits::get,
         circuits::verifying_key,
@@ -571,7 +579,7 @@ pub(crate) async fn unknown_path() -> Result<HttpResponse, Problem> {
         user_circuits::add,
         user_circuits::file,
         user_circuits::remove,
-        user_circuits::prove,
+        prove::prove,
         user_circuits::export_proof,
         hosted::list_circuits,
         hosted::create_circuit,
@@ -584,6 +592,9 @@ pub(crate) async fn unknown_path() -> Result<HttpResponse, Problem> {
         hosted::get_proof,
         hosted::get_proof_status,
         hosted::delete_proof,
+        iden3::status,
+        iden3::generate,
+        iden3::verify,
         keys::usage,
         keys::list,
         keys::create,
@@ -619,6 +630,7 @@ pub(crate) async fn unknown_path() -> Result<HttpResponse, Problem> {
         (name = "proofs", description = "Check proofs"),
         (name = "circuits", description = "What can be proved, and the keys to check it with"),
         (name = "hosted", description = "The paths of Sindri, for clients that move from there"),
+        (name = "iden3", description = "The paths of iden3's prover-server"),
         (name = "keys", description = "API keys, and the tenants they belong to"),
         (name = "webhooks", description = "Messages to your server when tasks end"),
         (name = "cluster", description = "The members, and changes of them"),

@@ -232,6 +232,8 @@ pub(crate) struct Limits {
     /// Memory that the bodies of all requests share, in units of [`BODY_UNIT_BYTES`]. The first
     /// [`BODY_FREE_BYTES`] of each body do not count.
     pub(super) body_room: Arc<Semaphore>,
+    /// Limits the checks of proofs with a key that came in the request.
+    pub(super) key_checks: Arc<Semaphore>,
 }
 
 const ANSWER_GRACE: Duration = Duration::from_secs(5);
@@ -245,6 +247,8 @@ pub(super) const BODY_FREE_BYTES: usize = 16 * 1024;
 /// Memory for all bodies together: about a dozen bodies of the default size limit. A parsed body
 /// takes a small multiple of its size.
 const BODIES_BYTES_MAX: usize = 128 << 20;
+/// How many keys of clients are read at once. Each keeps a CPU core busy.
+const KEY_CHECKS_MAX: usize = 2;
 
 impl Limits {
     pub(crate) fn new(
@@ -257,7 +261,14 @@ impl Limits {
             .div_ceil(BODY_UNIT_BYTES)
             .min(Semaphore::MAX_PERMITS);
         let body_room = Arc::new(Semaphore::new(room));
-        Self { body_bytes_max, wait_max, request_timeout, answer_grace: ANSWER_GRACE, body_room }
+        Self {
+            body_bytes_max,
+            wait_max,
+            request_timeout,
+            answer_grace: ANSWER_GRACE,
+            body_room,
+            key_checks: Arc::new(Semaphore::new(KEY_CHECKS_MAX)),
+        }
     }
 
     /// Extends the grace time of answers by `more`.

@@ -1,32 +1,25 @@
-//! Circuits that users add: uploads, new circuits, their tasks, and proofs in the formats of other
-//! programs.
+//! Circuits that users add: uploads, new circuits, and proofs in the formats of other programs.
 
-use super::access::{Caller, count_submissions};
-use super::circuits::{CircuitAnswer, Format, json};
+use super::access::Caller;
+use super::catch_up::read_current;
+use super::circuits::{CircuitAnswer, Format, json, read_key};
 use super::problem::{FieldError, Problem, ProblemCode};
-use super::request::{
-    Fields, Json, PARSED_APART_FROM_BYTES, Query, RequestId, parse, read_json, receive, span_of,
-    text,
-};
+use super::request::{Fields, Json, Query, RequestId, read_json, receive, text};
+use super::snarkjs::little_endian;
 use super::state::{AppState, Limits};
-use super::tasks::{OPTIONS, answer, decode_options, idempotency_key, task_id};
+use super::tasks::task_id;
 use crate::actors::circuits::{CircuitError, CircuitFile, CircuitService, NewCircuit};
 use crate::actors::raft_node::Consistency;
-use crate::actors::tasks::{GetTask, Statement, Submit, TaskOptions, TaskView};
-use crate::ledger::{CircuitId, Digest, TaskState, TenantId};
+use crate::actors::tasks::{GetTask, TaskView};
+use crate::ledger::{Circuit, CircuitId, Digest, Task, TaskState, TenantId};
 use crate::proof::circuits::built_in::BuiltIn;
 use crate::proof::files::{PIECE_BYTES_MAX, Progress};
 use crate::proof::groth16::circom::{Proof, Verifier};
-use crate::proof::{AnyVerifyingKey, Digest32, FileError};
+use crate::proof::{Digest32, FileError};
 use actix_web::http::header::CONTENT_RANGE;
 use actix_web::{HttpRequest, HttpResponse, web};
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use serde::Serialize;
-use serde_json::value::RawValue;
-use std::collections::BTreeMap;
 use utoipa::ToSchema;
-use zeroize::Zeroizing;
 use zkpnet_circom::ProofPoints;
 use zkpnet_export::{arkworks, evm, gnark, snarkjs};
 
@@ -266,7 +259,8 @@ pub(super) async fn file(
     let kind = CircuitFile::parse(&kind)
         .ok_or_else(|| Problem::field("kind", "must be r1cs, sym, wasm or zkey"))?;
     let circuit = circuit(&caller, &name)?;
-    let (piece, total) = service(&state)?.read_file(&circuit, kind, offset).await?;
+    let read = async || Ok(service(&state)?.read_file(&circuit, kind, offset).await?);
+    let (piece, total) = read_current(&state, read).await?;
     if offset > total {
         return Err(Problem::field("offset", format!("the file has only {total} bytes")));
     }
@@ -303,126 +297,6 @@ pub(super) async fn remove(
     Ok(HttpResponse::NoContent().finish())
 }
 
-/// The inputs of a task, and its options.
-#[derive(ToSchema)]
-#[serde(deny_unknown_fields)]
-#[allow(dead_code)] // Only for OpenAPI.
-pub(super) struct ProveRequest {
-    /// A value for each input of the circuit, by name. Numbers can have any size, and can be
-    /// written as text: `"12"` or `"0xc"`.
-    #[schema(value_type = Object, required = false, nullable = false)]
-    inputs: Option<serde_json::Value>,
-    /// A finished witness (`.wtns`) in base64, instead of `inputs`.
-    #[schema(required = false, nullable = false)]
-    witness: Option<String>,
-    /// The task's priority.
-    #[schema(required = false, nullable = false, example = "normal")]
-    priority: Option<String>,
-    /// The task fails if it is not completed within this many seconds.
-    #[schema(required = false, nullable = false, minimum = 1, maximum = 31_536_000)]
-    deadline_seconds: Option<u64>,
-    /// How many attempts may fail before the task fails.
-    #[schema(required = false, nullable = false, minimum = 1, maximum = 16)]
-    max_attempts: Option<u64>,
-    /// A text for people. It must not contain secrets.
-    #[schema(required = false, nullable = false, max_length = 200)]
-    summary: Option<String>,
-    /// Up to 16 labels, by which lists can be searched. They must not contain secrets.
-    #[schema(required = false, nullable = false, example = json!({"order": "4711"}))]
-    meta: Option<BTreeMap<String, String>>,
-}
-
-/// Prove with a circuit that a user added
-///
-/// The answer is sent after the task is durable. The inputs are checked before, except for very
-/// large circuits.
-#[utoipa::path(
-    post, path = "/api/v1/circuits/{id}/prove", tag = "tasks", operation_id = "prove",
-    request_body = ProveRequest,
-    params(
-        ("id" = String, Path, description = "The circuit's name"),
-        ("Idempotency-Key" = Option<String>, Header,
-            description = "The same key with the same public request gives the first answer again")
-    ),
-    responses(
-        (status = 202, description = "The task is taken and durable",
-            body = super::tasks::SubmitAnswer),
-        (status = 400, description = "A field is wrong; nothing is stored"),
-        (status = 404, description = "There is no such circuit"),
-        (status = 409, description = "The circuit's key is not accepted"),
-        (status = 413, description = "The body is too large"),
-        (status = 422, description = "The inputs are wrong, or do not satisfy the circuit; nothing \
-                                      is stored"),
-        (status = 429, description = "A limit is reached; nothing is stored"),
-        (status = 503, description = "Try again, or `outcome_unknown`: it may have been taken")
-    )
-)]
-pub(super) async fn prove(
-    request: HttpRequest,
-    payload: web::Payload,
-    path: web::Path<String>,
-    id: RequestId,
-    caller: Caller,
-    state: web::Data<AppState>,
-    limits: web::Data<Limits>,
-) -> Result<HttpResponse, Problem> {
-    if crate::proof::catalog::find(&path).is_some() {
-        let detail = "this circuit is built in: submit its tasks to /api/v1/tasks/merkle";
-        return Err(Problem::new(ProblemCode::UnknownCircuit, detail));
-    }
-    let (circuit, service) = (circuit(&caller, &path)?, service(&state)?);
-    let idempotency_key = idempotency_key(request.headers())?;
-    // Any `Content-Type` is accepted, because `curl -d` does not send that of JSON.
-    let mut received = receive(&request, payload, &limits).await?;
-    if service.find(&circuit).is_none() {
-        return Err(CircuitError::Unknown(circuit).into());
-    }
-    let body = Zeroizing::new(received.take_bytes());
-    let (inputs, options) = match body.len() {
-        0..PARSED_APART_FROM_BYTES => decode_task(&body)?,
-        _ => web::block(move || decode_task(&body))
-            .await
-            .map_err(|error| Problem::internal(format!("reading a body: {error}")))??,
-    };
-    count_submissions(&request, &state, &caller, 1)?;
-    let (input, public_inputs) = service.check(&circuit, inputs).await?;
-    let statement = Statement::User { circuit, input, public_inputs };
-    let submit = Submit { tenant: caller.tenant, statement, options, idempotency_key };
-    let accepted = state.tasks.submit_traced(submit, span_of(&request)).await?;
-    Ok(answer(&accepted, id))
-}
-
-fn decode_task(body: &[u8]) -> Result<(Zeroizing<Vec<u8>>, TaskOptions), Problem> {
-    let (inputs, mut fields) = decode_inputs(body, &[OPTIONS])?;
-    Ok((inputs, decode_options(&mut fields)?))
-}
-
-/// Takes the inputs as the client wrote them, because numbers can be larger than 64 bits. Also
-/// returns the other fields, which must be in `known`.
-pub(super) fn decode_inputs(
-    body: &[u8],
-    known: &[&[&str]],
-) -> Result<(Zeroizing<Vec<u8>>, Fields), Problem> {
-    // This checks the form, and names the place of an error.
-    let Json::Object(_) = parse(body)? else {
-        return Err(Problem::field("body", "must be an object"));
-    };
-    let mut raw: BTreeMap<&str, &RawValue> = serde_json::from_slice(body)
-        .map_err(|_| Problem::field("body", "must be an object without escaped names"))?;
-    let inputs = match (raw.remove("inputs"), raw.remove("witness")) {
-        (Some(inputs), None) => Zeroizing::new(inputs.get().as_bytes().to_vec()),
-        (None, Some(witness)) => {
-            let text: Option<&str> = serde_json::from_str(witness.get()).ok();
-            let bytes = text.and_then(|text| STANDARD.decode(text).ok()).map(Zeroizing::new);
-            bytes.ok_or_else(|| Problem::field("witness", "must be base64"))?
-        }
-        (None, None) => return Err(Problem::field("inputs", "is missing")),
-        (Some(_), Some(_)) => return Err(Problem::field("witness", "does not go with `inputs`")),
-    };
-    let rest = serde_json::to_vec(&raw).map_err(|error| Problem::internal(error.to_string()))?;
-    Ok((inputs, Fields::of_body(parse(&rest)?, known)?))
-}
-
 /// A proof for another program. The values are JSON for snarkjs, and otherwise hexadecimal.
 #[derive(Serialize, ToSchema)]
 pub(super) struct ExportAnswer {
@@ -443,6 +317,10 @@ pub(super) struct ExportAnswer {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required = false, nullable = false)]
     calldata: Option<String>,
+    /// What users should know about the key, or about its contract.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    warnings: Vec<String>,
     /// The request's id.
     request_id: String,
 }
@@ -457,22 +335,25 @@ pub(super) struct FinishedProof {
 impl FinishedProof {
     /// Returns `None` if the task is not completed.
     pub(super) fn of(state: &AppState, view: &TaskView) -> Result<Option<Self>, Problem> {
-        let (TaskState::Completed { verifying_key, .. }, Some(proof)) =
-            (&view.task.state, &view.proof)
-        else {
+        let (Some(registered), Some(proof)) = (key_of_task(state, &view.task)?, &view.proof) else {
             return Ok(None);
         };
-        let circuit = service(state)?.with_key(*verifying_key);
-        let circuit =
-            circuit.ok_or_else(|| Problem::internal("the proof's key is gone".to_owned()))?;
-        let key = AnyVerifyingKey::read(&circuit.verifying_key_bytes)
-            .map_err(|error| Problem::internal(error.to_string()))?;
+        let key = read_key(&registered)?;
         let proof = Proof::from_bytes(key.curve(), proof)
             .map_err(|error| Problem::internal(error.to_string()))?
             .points();
-        let signals = view.task.public_inputs.iter().map(reversed).collect();
+        let signals = view.task.public_inputs.iter().map(|input| little_endian(&input.0)).collect();
         Ok(Some(Self { key, proof, signals }))
     }
+}
+
+/// The key that verified the task's proof. `None` if the task is not completed.
+pub(super) fn key_of_task(state: &AppState, task: &Task) -> Result<Option<Circuit>, Problem> {
+    let TaskState::Completed { verifying_key, .. } = task.state else { return Ok(None) };
+    // Another tenant may have the same key with another origin.
+    let own = state.tasks.circuit_with_key(task.tenant, &verifying_key.to_string()).ok();
+    let key = own.or_else(|| state.circuits.as_ref()?.with_key(verifying_key));
+    key.map(Some).ok_or_else(|| Problem::internal("the proof's key is gone"))
 }
 
 /// Get a proof for another program
@@ -504,7 +385,8 @@ pub(super) async fn export_proof(
     let (name, format) = format.unwrap_or(("snarkjs", Format::Snarkjs));
     let consistency = Consistency::Linearizable;
     let view = state.tasks.get(GetTask { tenant: caller.tenant, task, consistency }).await?;
-    let Some(FinishedProof { key, proof, signals }) = FinishedProof::of(&state, &view)? else {
+    let finished = FinishedProof::of(&state, &view)?.zip(key_of_task(&state, &view.task)?);
+    let Some((FinishedProof { key, proof, signals }, registered)) = finished else {
         let status = view.task.status().as_str();
         let detail = format!("the task has no proof: it is {status}");
         return Err(Problem::new(ProblemCode::NoProof, detail));
@@ -528,7 +410,7 @@ pub(super) async fn export_proof(
             (hex::encode(evm::proof(&proof)).into(), signals_json(), Some(calldata))
         }
     };
-    let verifying_key = format.verifying_key(key.points(), view.task.circuit.name());
+    let verifying_key = format.verifying_key(key.points(), &registered);
     Ok(HttpResponse::Ok().json(ExportAnswer {
         success: true,
         format: name,
@@ -537,15 +419,9 @@ pub(super) async fn export_proof(
         public_signals,
         verifying_key,
         calldata,
+        warnings: format.warnings(key.points(), &registered),
         request_id: id.0,
     }))
-}
-
-/// The ledger has field elements as big-endian numbers, and other programs as little-endian ones.
-fn reversed(input: &Digest) -> [u8; 32] {
-    let mut bytes = input.0;
-    bytes.reverse();
-    bytes
 }
 
 impl From<CircuitError> for Problem {

@@ -481,12 +481,20 @@ fn kind(delivery: &Delivery) -> String {
 }
 
 /// Writes the bodies of messages. `data` is the task, as a request for it shows it. If that is too
-/// large, or the ledger has deleted the task, `data` has only its id, status and circuit.
+/// large, `snarkjs` is left out. If it is still too large, or the ledger has deleted the task,
+/// `data` has only its id, status and circuit.
 #[must_use]
 pub fn message_writer(circuits: CircuitService) -> Arc<WriteBody> {
     Arc::new(move |delivery: &Delivery, ended: Option<&EndedTask>| {
-        let whole = ended.map(|ended| message(delivery, &ended_task(&circuits, ended)));
-        let whole = whole.filter(|body| body.len() < BODY_BYTES_MAX);
+        let fitting =
+            |data: &Value| Some(message(delivery, data)).filter(|body| body.len() < BODY_BYTES_MAX);
+        let whole = ended.and_then(|ended| {
+            let mut task = ended_task(&circuits, ended);
+            fitting(&task).or_else(|| {
+                task.as_object_mut()?.remove("snarkjs")?;
+                fitting(&task)
+            })
+        });
         whole.unwrap_or_else(|| message(delivery, &essence(delivery)))
     })
 }

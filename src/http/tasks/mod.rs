@@ -1,8 +1,9 @@
-//! The task endpoints. This file submits and cancels tasks, `read` shows them, and `explain` says
-//! why they wait.
+//! The task endpoints. This file submits and cancels tasks, `wait` holds a submission until its
+//! task has ended, `read` shows tasks, and `explain` says why they wait.
 
 pub(super) mod explain;
 pub(super) mod read;
+pub(super) mod wait;
 
 use super::access::{Caller, count_submissions};
 use super::problem::{FieldError, Problem, ProblemCode};
@@ -14,13 +15,15 @@ use super::state::{AppState, Limits, Phase};
 use crate::actors::tasks::{Accepted, Cancel, Retry, Statement, Submit, TaskOptions};
 use crate::ledger::{IdempotencyKey, Labels, LogIndex, Policy, Priority, TaskId};
 use crate::proof::{Bytes32, catalog};
+use actix_web::http::StatusCode;
 use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue, LOCATION};
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpRequest, HttpResponse, HttpResponseBuilder, web};
 use serde::Serialize;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use utoipa::ToSchema;
+use wait::{Wait, answer_after};
 
 /// The header with the index of the log entry that committed a write.
 pub(super) const X_COMMIT_INDEX: HeaderName = HeaderName::from_static("x-commit-index");
@@ -68,11 +71,17 @@ pub(super) enum SubmitStatus {
 /// Submit a Merkle task
 ///
 /// Proves knowledge of one leaf of a Poseidon Merkle tree with a public root. The client sends
-/// either all leaves, or one leaf with its path. The answer is sent after the task is durable.
+/// either all leaves, or one leaf with its path. The answer is sent after the task is durable, or
+/// with `wait` after it has ended.
 #[utoipa::path(
     post, path = "/api/v1/tasks/merkle", tag = "tasks", operation_id = "submitMerkle",
     request_body = MerkleRequest,
     params(
+        ("wait" = Option<String>, Query,
+            description = "Hold the request until the task has ended, for at most this long: \
+                           `500ms`, `30s`, `1m`. Cut to the server's limit. Any other text is \
+                           ignored",
+            example = "30s"),
         ("Idempotency-Key" = Option<String>, Header,
             description = "1 to 128 printable ASCII characters. The same key with the same public \
                            request gives the first answer again, with another one 422. Choose a \
@@ -81,6 +90,9 @@ pub(super) enum SubmitStatus {
             description = "1 to 128 visible ASCII characters; made when absent")
     ),
     responses(
+        (status = 200, description = "The task has ended within `wait`: it is completed, has \
+                                      failed or was cancelled",
+            body = wait::EndedAnswer),
         (status = 202, description = "The task is taken and durable", body = SubmitAnswer,
             headers(
                 ("Location" = String, description = "The task's path"),
@@ -108,22 +120,33 @@ pub(super) async fn submit_merkle(
             "the node is shutting down; nothing was stored",
         ));
     }
+    let wait = Wait::requested(&request, &limits);
     let idempotency_key = idempotency_key(request.headers())?;
     let (statement, options) = read_json(&request, payload, &limits, decode_merkle).await?;
     count_submissions(&request, &state, &caller, 1)?;
     let submit = Submit { tenant: caller.tenant, statement, options, idempotency_key };
     let accepted = state.tasks.submit_traced(submit, span_of(&request)).await?;
-    Ok(answer(&accepted, id))
+    Ok(answer_after(wait, &state, caller, &accepted, id).await)
 }
 
-pub(super) fn answer(accepted: &Accepted, RequestId(request_id): RequestId) -> HttpResponse {
-    let task_id = accepted.task.to_string();
-    let location = format!("/api/v1/tasks/{task_id}");
-    let (status, message) = (SubmitStatus::Pending, "the task is stored and waits for a worker");
-    HttpResponse::Accepted()
-        .insert_header((LOCATION, location))
-        .insert_header(commit_index_header(accepted.commit_index))
-        .json(SubmitAnswer { success: true, task_id, status, message, request_id })
+impl SubmitAnswer {
+    fn of(accepted: &Accepted, RequestId(request_id): RequestId) -> Self {
+        let (status, message) =
+            (SubmitStatus::Pending, "the task is stored and waits for a worker");
+        Self { success: true, task_id: accepted.task.to_string(), status, message, request_id }
+    }
+}
+
+pub(super) fn answer(accepted: &Accepted, id: RequestId) -> HttpResponse {
+    accepted_with(StatusCode::ACCEPTED, accepted).json(SubmitAnswer::of(accepted, id))
+}
+
+/// Begins a response with the headers of an accepted submission.
+pub(super) fn accepted_with(status: StatusCode, accepted: &Accepted) -> HttpResponseBuilder {
+    let mut response = HttpResponse::build(status);
+    response.insert_header((LOCATION, format!("/api/v1/tasks/{}", accepted.task)));
+    response.insert_header(commit_index_header(accepted.commit_index));
+    response
 }
 
 pub(super) fn idempotency_key(headers: &HeaderMap) -> Result<Option<IdempotencyKey>, Problem> {

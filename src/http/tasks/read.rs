@@ -8,6 +8,7 @@ use crate::actors::webhooks::EndedTask;
 use crate::http::access::Caller;
 use crate::http::problem::Problem;
 use crate::http::request::{Query, RequestId, parse_duration, parse_rfc3339, rfc3339};
+use crate::http::snarkjs::SnarkjsResult;
 use crate::http::state::{AppState, Limits};
 use crate::ledger::{
     AttemptEnd, AttemptRecord, FailureCause, FailureReason, Labels, LogIndex, Priority, Task,
@@ -241,6 +242,10 @@ pub(in crate::http) struct TaskDocument {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required = false, nullable = false)]
     proof: Option<String>,
+    /// The proof and the public signals in the form of snarkjs. Absent in lists.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    snarkjs: Option<SnarkjsResult>,
     /// The root of the Merkle tree.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required = false, nullable = false)]
@@ -453,6 +458,7 @@ impl TaskDocument {
         Self {
             success: Some(true),
             proof: view.proof.as_ref().map(hex::encode),
+            snarkjs: view.proof.as_ref().and_then(|proof| SnarkjsResult::of(&view.task, proof)),
             meta: meta(&view.labels),
             waiting_for: view.waiting_for.as_ref().map(waiting_for_text),
             queue_position: view.queue_position,
@@ -467,6 +473,11 @@ impl TaskDocument {
         let names = input_names(state.circuits.as_ref(), &view.task);
         let document = Self::of_view(view, &names, None, String::new());
         Self { success: None, request_id: None, ..document }
+    }
+
+    /// The task that a submission has waited for.
+    pub(super) fn of_answer(state: &AppState, view: &TaskView, id: RequestId) -> Self {
+        Self { success: Some(true), request_id: Some(id.0), ..Self::of_result(state, view) }
     }
 
     /// A task as an element of a list, without its labels.
@@ -491,6 +502,7 @@ impl TaskDocument {
             circuit_type: spec.map(|spec| spec.kind.as_str()),
             circuit: task.circuit.name().to_owned(),
             proof: None,
+            snarkjs: None,
             merkle_root: public_inputs.get("merkle_root").cloned(),
             public_inputs,
             verifying_key,
@@ -521,6 +533,7 @@ pub(in crate::http) fn ended_task(circuits: &CircuitService, ended: &EndedTask) 
     let EndedTask { task, labels, proof } = ended;
     let document = TaskDocument {
         proof: proof.as_ref().map(hex::encode),
+        snarkjs: proof.as_ref().and_then(|proof| SnarkjsResult::of(task, proof)),
         meta: meta(labels),
         ..TaskDocument::of_record(task, &input_names(Some(circuits), task))
     };

@@ -1,0 +1,107 @@
+//! `?wait=` of a submission: the response is held until the new task has ended.
+//!
+//! The task is durable before the wait begins. Whatever interrupts the wait, the client therefore
+//! gets 202 with the task's id, and never an error that would make it submit again.
+
+use super::read::{TaskDocument, requested_wait};
+use super::{accepted_with, answer};
+use crate::actors::runtime::wipe_soon;
+use crate::actors::tasks::{Accepted, AwaitTask, TaskView};
+use crate::http::access::{self, Caller};
+use crate::http::request::RequestId;
+use crate::http::state::{AppState, Limits};
+use actix_web::http::StatusCode;
+use actix_web::{HttpRequest, HttpResponse};
+use serde::Serialize;
+use std::time::Duration;
+use tokio::time::{Instant, timeout_at};
+use utoipa::ToSchema;
+
+/// The `message` of a response with a task that has ended.
+pub(crate) const ENDED_MESSAGE: &str = "the task has ended";
+/// Time for the last read of the task after the wait. It is shorter than the middleware's grace.
+const LAST_READ: Duration = Duration::from_secs(3);
+
+/// A submitted task that has ended. It has every field of the response 202, too.
+#[derive(Serialize, ToSchema)]
+pub(in crate::http) struct EndedAnswer {
+    #[serde(flatten)]
+    task: TaskDocument,
+    /// A text for people.
+    message: &'static str,
+}
+
+/// How long a submission may wait for its task.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Wait {
+    length: Duration,
+    /// A slow submission shortens the wait, so that the request stays within its time limit.
+    latest_end: Instant,
+}
+
+impl Wait {
+    /// Must be called when the request begins. `length` is cut to the server's limit.
+    pub(crate) fn new(length: Duration, limits: &Limits) -> Self {
+        let length = length.min(limits.wait_max);
+        Self { length, latest_end: Instant::now() + limits.request_timeout + length }
+    }
+
+    /// The request's `wait`, if it has one. An invalid or repeated one is ignored, like any other
+    /// parameter of a submission: programs may rely on that.
+    pub(crate) fn requested(request: &HttpRequest, limits: &Limits) -> Option<Self> {
+        let query = request.query_string();
+        let times = query.split('&').filter(|pair| pair.starts_with("wait=")).count();
+        requested_wait(query).filter(|_| times == 1).map(|length| Self::new(length, limits))
+    }
+
+    /// Runs `read` with the time that it may wait. Returns `None` if it overruns that time.
+    pub(crate) async fn run<T>(self, read: impl AsyncFnOnce(Duration) -> Option<T>) -> Option<T> {
+        if self.length.is_zero() {
+            return None;
+        }
+        let now = Instant::now();
+        let end = self.latest_end.min(now + self.length);
+        timeout_at(end + LAST_READ, read(end.saturating_duration_since(now))).await.ok()?
+    }
+}
+
+/// The task, if it ends in time and the caller may still see it.
+pub(in crate::http) async fn ended(
+    state: &AppState,
+    caller: Caller,
+    accepted: &Accepted,
+    wait: Wait,
+) -> Option<TaskView> {
+    // The inputs were decoded on this thread, and the middleware wipes it only after the response.
+    wipe_soon();
+    let (tenant, task) = (caller.tenant, accepted.task);
+    let read = async |limit| state.tasks.wait(AwaitTask { tenant, task, limit }).await.ok();
+    let view = tokio::select! {
+        view = wait.run(read) => view?,
+        // Waiting requests must not delay the shutdown.
+        () = state.readiness.until_draining() => return None,
+    };
+    (!view.task.is_open() && access::recheck(state, caller).is_ok()).then_some(view)
+}
+
+/// The response to an accepted submission: its task if that ends within `wait`, otherwise 202.
+pub(in crate::http) async fn answer_after(
+    wait: Option<Wait>,
+    state: &AppState,
+    caller: Caller,
+    accepted: &Accepted,
+    id: RequestId,
+) -> HttpResponse {
+    let view = match wait {
+        Some(wait) => ended(state, caller, accepted, wait).await,
+        None => None,
+    };
+    match view {
+        Some(view) => {
+            let task = TaskDocument::of_answer(state, &view, id);
+            let body = EndedAnswer { task, message: ENDED_MESSAGE };
+            accepted_with(StatusCode::OK, accepted).json(body)
+        }
+        None => answer(accepted, id),
+    }
+}
