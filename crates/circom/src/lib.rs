@@ -18,7 +18,7 @@ mod zkey;
 pub use self::curve::{Curve, UnknownCurve};
 pub use self::inputs::{InputError, Inputs};
 pub use self::points::{Coordinate, G1Point, G2Point, KeyPoints, ProofPoints};
-pub use self::ptau::{Powers, Ptau};
+pub use self::ptau::{Powers, PowersContribution, Ptau};
 pub use self::r1cs::{Matrix, R1cs, Term};
 pub use self::sections::{AnyFile, FormatError, Section, Sections, Writer};
 pub use self::symbols::{Schema, Signal, Symbols};

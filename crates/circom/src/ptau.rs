@@ -5,11 +5,15 @@
 
 use std::io::{Read, Seek};
 
+use crate::zkey::{CONTRIBUTIONS_MAX, PARAMETERS_MAX};
 use crate::{Curve, FormatError, Section, Sections};
 
 const MAGIC: [u8; 4] = *b"ptau";
 const VERSION: u32 = 1;
 const HEADER: u32 = 1;
+const CONTRIBUTIONS: u32 = 7;
+/// The state of a hash and the next challenge, in a contribution.
+const HASHES_BYTES: usize = 216 + 64;
 
 /// A list of points in the file. All are in G1, except those of `Tau2` and `Beta2`.
 ///
@@ -33,6 +37,20 @@ pub enum Powers {
     LagrangeAlpha = 14,
     /// beta times each Lagrange polynomial at tau.
     LagrangeBeta = 15,
+}
+
+/// A contribution to the first phase, as the file records it. Nothing of it has been checked.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PowersContribution {
+    /// tau, alpha and beta in G1 after the contribution.
+    pub secrets1: [Vec<u8>; 3],
+    /// tau in G2 after the contribution.
+    pub tau2: Vec<u8>,
+    /// For tau, alpha and beta: a random point of G1, and the same times the contributor's factor.
+    pub ratios: [[Vec<u8>; 2]; 3],
+    /// Whether the factors were derived from a public value.
+    pub is_beacon: bool,
 }
 
 /// An open file with powers of tau, whose lists can be read one after the other.
@@ -92,6 +110,29 @@ impl<R: Read + Seek> Ptau<R> {
         };
         self.sections.section_from(list as u32, first.saturating_mul(bytes as u64))
     }
+
+    /// Reads the record of contributions, the oldest first. It is empty if the file has none.
+    ///
+    /// # Errors
+    /// Fails if the record is damaged or has more than 16,384 contributions.
+    pub fn contributions(&mut self) -> Result<Vec<PowersContribution>, FormatError> {
+        if self.sections.length(CONTRIBUTIONS) == 0 {
+            return Ok(Vec::new());
+        }
+        let mut section = self.sections.section(CONTRIBUTIONS)?;
+        let count = section.u32()?;
+        if count > CONTRIBUTIONS_MAX {
+            return Err(FormatError::malformed(format!("claims to have {count} contributions")));
+        }
+        // Grows with the bytes that are read, because the count may be false.
+        let mut contributions = Vec::new();
+        for _ in 0..count {
+            contributions.push(read_contribution(&mut section, self.curve)?);
+        }
+        section.end()?;
+        Ok(contributions)
+    }
+
     /// The bytes after the first `count` powers of tau in G1, as many as a point has. If the file
     /// has no more powers, they belong to the next section. snarkjs hashes them nevertheless.
     ///
@@ -104,4 +145,26 @@ impl<R: Read + Seek> Ptau<R> {
         self.sections.fill_across(Powers::Tau1 as u32, skipped, &mut bytes)?;
         Ok(bytes)
     }
+}
+
+fn read_contribution<R: Read>(
+    section: &mut Section<'_, R>,
+    curve: Curve,
+) -> Result<PowersContribution, FormatError> {
+    let mut take = |length: usize| {
+        let mut bytes = vec![0; length];
+        section.fill(&mut bytes).map(|()| bytes)
+    };
+    let (g1, g2) = (curve.g1_bytes(), curve.g2_bytes());
+    let [tau1, tau2, alpha1, beta1, _beta2] =
+        [take(g1)?, take(g2)?, take(g1)?, take(g1)?, take(g2)?];
+    let ratios = [[take(g1)?, take(g1)?], [take(g1)?, take(g1)?], [take(g1)?, take(g1)?]];
+    // The proofs that the contributor knew the three factors.
+    take(3 * g2 + HASHES_BYTES)?;
+    let (kind, length) = (section.u32()?, section.u32()? as usize);
+    if kind > 1 || length > PARAMETERS_MAX {
+        return Err(FormatError::malformed("has a contribution with unknown parameters"));
+    }
+    section.fill(&mut [0; PARAMETERS_MAX][..length])?;
+    Ok(PowersContribution { secrets1: [tau1, alpha1, beta1], tau2, ratios, is_beacon: kind == 1 })
 }

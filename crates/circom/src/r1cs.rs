@@ -54,6 +54,12 @@ pub struct Term {
 }
 
 impl Matrix {
+    /// A matrix without rows, with room for that many rows and terms.
+    #[must_use]
+    pub fn with_capacity(rows: usize, terms: usize) -> Matrix {
+        Matrix { ends: Vec::with_capacity(rows), terms: Vec::with_capacity(terms) }
+    }
+
     /// The terms of a row. A wire can occur several times in it.
     #[must_use]
     pub fn row(&self, row: usize) -> &[Term] {

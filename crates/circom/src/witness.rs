@@ -9,6 +9,7 @@ use crate::r1cs::read_field;
 use crate::{Curve, FormatError, Sections, Writer};
 
 const MAGIC: [u8; 4] = *b"wtns";
+/// Version 1 has the same layout.
 const VERSION: u32 = 2;
 const HEADER: u32 = 1;
 const VALUES: u32 = 2;
@@ -59,7 +60,7 @@ impl Witness {
     /// # Errors
     /// Fails if the file is damaged, or is for another curve.
     pub fn read(file: impl Read + Seek) -> Result<Witness, FormatError> {
-        let mut sections = Sections::open(file, MAGIC, &[VERSION])?;
+        let mut sections = Sections::open(file, MAGIC, &[1, VERSION])?;
         let mut header = sections.section(HEADER)?;
         let curve = read_field(&mut header)?;
         let count = header.u32()?;

@@ -15,8 +15,10 @@ const PROTOCOL: u32 = 1;
 const HEADER: u32 = 2;
 const CONTRIBUTIONS: u32 = 10;
 const GROTH16: u32 = 1;
+const PLONK: u32 = 2;
+const FFLONK: u32 = 10;
 /// Checking a contribution takes milliseconds.
-const CONTRIBUTIONS_MAX: u32 = 1 << 14;
+pub(crate) const CONTRIBUTIONS_MAX: u32 = 1 << 14;
 
 /// A list of the key that has one entry for each wire, constraint or row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -124,14 +126,12 @@ impl<R: Read + Seek> Zkey<R> {
     /// Reads the header, and checks the length of each list of points.
     ///
     /// # Errors
-    /// Fails if the file is damaged, is for another curve, or is no key for Groth16. Also fails if
-    /// the key has no contribution, because anyone could forge proofs for it.
+    /// Fails if the file is damaged, is for another curve, or is no key for Groth16. Whether
+    /// anyone could forge proofs for the key is checked when it is loaded.
     pub fn open(file: R) -> Result<Zkey<R>, FormatError> {
         let malformed = |reason: String| Err(FormatError::malformed(reason));
         let mut sections = Sections::open(file, MAGIC, &[VERSION])?;
-        if sections.section(PROTOCOL)?.u32()? != GROTH16 {
-            return malformed("is no key for Groth16".into());
-        }
+        check_protocol(sections.section(PROTOCOL)?.u32()?)?;
         let mut section = sections.section(HEADER)?;
         let base_bytes = section.u32()? as usize;
         if !Curve::ALL.iter().any(|curve| curve.base_modulus().len() == base_bytes) {
@@ -153,13 +153,6 @@ impl<R: Read + Seek> Zkey<R> {
         let [beta2, gamma2] = [point(g2)?, point(g2)?];
         let (delta1, delta2) = (point(g1)?, point(g2)?);
         section.end()?;
-        if gamma2 == delta2 {
-            return malformed(
-                "has no phase-2 contribution, so anyone could forge proofs for it: gamma equals \
-                 delta. `snarkjs zkey contribute` makes a key that can be used"
-                    .into(),
-            );
-        }
         let header = ZkeyHeader {
             curve,
             wires,
@@ -195,6 +188,12 @@ impl<R: Read + Seek> Zkey<R> {
         self.sections.section(part as u32)
     }
 
+    /// Whether the key has a record of its setup. Keys that other programs converted may have none.
+    #[must_use]
+    pub fn has_setup_record(&self) -> bool {
+        self.sections.length(CONTRIBUTIONS) > 0
+    }
+
     /// Reads the record of the setup's second phase.
     ///
     /// # Errors
@@ -214,6 +213,18 @@ impl<R: Read + Seek> Zkey<R> {
         section.end()?;
         Ok(SetupRecord { circuit_hash, contributions })
     }
+}
+
+fn check_protocol(protocol: u32) -> Result<(), FormatError> {
+    let name = match protocol {
+        GROTH16 => return Ok(()),
+        PLONK => "PLONK",
+        FFLONK => "FFLONK",
+        _ => return Err(FormatError::malformed("is no key for Groth16")),
+    };
+    Err(FormatError::malformed(format!(
+        "is a {name} key, and zkpnet proves only Groth16: make a key with `snarkjs groth16 setup`"
+    )))
 }
 
 fn read_contribution<R: Read>(
@@ -243,7 +254,7 @@ fn read_contribution<R: Read>(
 }
 
 /// A name, the logarithm of a number of iterations and the value of a beacon.
-const PARAMETERS_MAX: usize = (2 + 255) + 2 + (2 + 255);
+pub(crate) const PARAMETERS_MAX: usize = (2 + 255) + 2 + (2 + 255);
 
 /// The parameters of a contribution: each has a number, and they are in ascending order. Returns
 /// `None` if that is not so.

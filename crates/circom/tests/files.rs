@@ -95,6 +95,4 @@ fn hostile_files_are_refused_with_the_reason() {
     }
     let truncated = Zkey::open(open("truncated.zkey")).err().unwrap().to_string();
     assert_eq!(truncated, "section 7 goes past the end of the file");
-    let forgeable = Zkey::open(open("no_contribution_bn128.zkey")).err().unwrap().to_string();
-    assert!(forgeable.contains("anyone could forge proofs"), "{forgeable}");
 }

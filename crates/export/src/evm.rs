@@ -57,6 +57,32 @@ pub fn solidity(key: &KeyPoints, name: &str) -> String {
     replace(&source, "copy", &constants(key)).replace("\n\n\n", "\n\n")
 }
 
+/// The bytes that the code of a contract may have (EIP-170).
+const CODE_BYTES_MAX: usize = 24_576;
+
+/// The code of the contract of [`solidity`] without its signals. `solar` needs a little less.
+const FIXED_CODE_BYTES: usize = 2_000;
+
+/// The code that each public signal adds: the digits of its point, and 9 bytes of instructions for
+/// each of the point's words.
+const fn signal_code_bytes(curve: Curve) -> usize {
+    curve.g1_bytes() + 9 * (2 * coordinate(curve) / 32)
+}
+
+/// A warning if the contract of [`solidity`] for this key is too large for Ethereum.
+#[must_use]
+pub fn size_warning(key: &KeyPoints) -> Option<String> {
+    let signals = key.ic.len().saturating_sub(1);
+    let max = (CODE_BYTES_MAX - FIXED_CODE_BYTES) / signal_code_bytes(key.curve);
+    (signals > max).then(|| {
+        format!(
+            "a Solidity verifier for {signals} public signals outgrows the 24,576 bytes of a \
+             contract (EIP-170): about {max} fit on {}, so make only a hash of the signals public",
+            key.curve
+        )
+    })
+}
+
 /// Replaces the lines from `// The PART: begin.` to `// The PART: end.`
 fn replace(source: &str, part: &str, with: &str) -> String {
     let lines = source.split_inclusive('\n');

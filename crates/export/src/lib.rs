@@ -9,6 +9,7 @@ pub mod arkworks;
 pub mod evm;
 pub mod gnark;
 mod number;
+mod pairing;
 pub mod snarkjs;
 
 #[cfg(test)]

@@ -1,14 +1,18 @@
 //! The JSON files of snarkjs: `verification_key.json`, `proof.json` and `public.json`.
 //!
-//! What this module reads may come from a stranger. It accepts only canonical numbers, and says
-//! which field is wrong. It does not check that points are on the curve: the verifier does.
+//! What this module reads may come from a stranger. It accepts the spellings of numbers that
+//! snarkjs accepts, but none at or above the modulus, and says which field is wrong. It does not
+//! check that points are on the curve: the verifier does.
 
 use num_bigint::BigUint;
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
+use serde_json::value::RawValue;
 use zkpnet_circom::{Coordinate, Curve, G1Point, G2Point, KeyPoints, ProofPoints};
 
 use crate::number::{is_zero, padded, width};
+use crate::pairing::{Target, alpha_beta};
 
 /// The largest file that is read: a key with about 16,000 public signals on BLS12-381.
 pub const MAX_BYTES: usize = 4 << 20;
@@ -67,7 +71,24 @@ pub fn public_json(signals: &[[u8; 32]]) -> String {
     write(&signals)
 }
 
-/// `verification_key.json`, without `vk_alphabeta_12`. No verifier of snarkjs reads that field.
+/// The arguments of `verifyProof`, as `snarkjs zkey export soliditycalldata` prints them.
+///
+/// On BN254, the contracts of snarkjs and of [`crate::evm::solidity`] take them. On BLS12-381, a
+/// coordinate is too large for these arguments: use [`crate::evm::calldata`].
+#[must_use]
+pub fn solidity_calldata(proof: &ProofPoints, signals: &[[u8; 32]]) -> String {
+    let hex = |number: BigUint| format!("\"0x{number:064x}\"");
+    let pair = |numbers: [&Coordinate; 2]| {
+        format!("[{}]", numbers.map(|number| hex(BigUint::from_bytes_be(number))).join(", "))
+    };
+    let [a, c] = [&proof.a, &proof.c].map(|point| pair([&point.x, &point.y]));
+    let [x, y] = [&proof.b.x, &proof.b.y].map(|[c0, c1]| pair([c1, c0]));
+    let signals: Vec<_> =
+        signals.iter().map(|signal| hex(BigUint::from_bytes_le(signal))).collect();
+    format!("{a},[{x},{y}],{c},[{}]", signals.join(","))
+}
+
+/// `verification_key.json`. It has no `vk_alphabeta_12` if alpha or beta is not in its group.
 #[must_use]
 pub fn verification_key_json(key: &KeyPoints) -> String {
     #[derive(Serialize)]
@@ -80,6 +101,8 @@ pub fn verification_key_json(key: &KeyPoints) -> String {
         vk_beta_2: G2Json,
         vk_gamma_2: G2Json,
         vk_delta_2: G2Json,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        vk_alphabeta_12: Option<Target>,
         #[serde(rename = "IC")]
         ic: Vec<G1Json>,
     }
@@ -91,17 +114,27 @@ pub fn verification_key_json(key: &KeyPoints) -> String {
         vk_beta_2: g2(&key.beta),
         vk_gamma_2: g2(&key.gamma),
         vk_delta_2: g2(&key.delta),
+        vk_alphabeta_12: alpha_beta(key),
         ic: key.ic.iter().map(g1).collect(),
     })
 }
 
-/// Reads `proof.json`. Some programs leave out `curve`; they know only BN254.
+/// Reads `proof.json`. Without `curve`, as rapidsnark writes it, the proof is on BN254.
 ///
 /// # Errors
 /// If the file is too large, no JSON, or a field is missing or wrong.
 pub fn read_proof(json: &[u8]) -> Result<ProofPoints, ReadError> {
+    read_proof_on(json, Curve::Bn254)
+}
+
+/// Reads `proof.json` for a key on `curve`. A file that names its curve is read on that one, and
+/// the verifier then reports that the curves differ.
+///
+/// # Errors
+/// As [`read_proof`].
+pub fn read_proof_on(json: &[u8], curve: Curve) -> Result<ProofPoints, ReadError> {
     let file = File::open(json)?;
-    let curve = if file.0.get("curve").is_some() { file.curve()? } else { Curve::Bn254 };
+    let curve = if file.0.get("curve").is_some() { file.curve()? } else { curve };
     Ok(ProofPoints {
         curve,
         a: file.field("pi_a")?.g1(curve)?,
@@ -112,12 +145,34 @@ pub fn read_proof(json: &[u8]) -> Result<ProofPoints, ReadError> {
 
 /// Reads `public.json`. The file does not say which curve the signals are for.
 ///
+/// A signal is a string in base 10, a string in base 16 after `0x`, or an integer of any size.
+/// rapidsnark writes `null` if there is no signal.
+///
 /// # Errors
 /// If the file is too large, no JSON, or a signal is not below the order of the curve's group.
 pub fn read_public(json: &[u8], curve: Curve) -> Result<Vec<[u8; 32]>, ReadError> {
-    let file = parse(json)?;
-    let signals = Field { name: "signals".to_owned(), value: &file };
-    signals.elements()?.map(|signal| signal.scalar(curve)).collect()
+    let file: Box<RawValue> = parse(json)?;
+    let signals: Option<Vec<&RawValue>> =
+        serde_json::from_str(file.get()).map_err(|_| wrong("signals", "is no list"))?;
+    let read = |(index, signal): (usize, &RawValue)| {
+        // As a `Value`, a large integer would be rounded.
+        let value = match integer_digits(signal.get()) {
+            Some(digits) => Value::String(digits),
+            None => parse(signal.get().as_bytes())?,
+        };
+        Field { name: format!("signals[{index}]"), value: &value }.scalar(curve)
+    };
+    signals.unwrap_or_default().into_iter().enumerate().map(read).collect()
+}
+
+/// The digits of a JSON number that is a natural number, such as `120`, `120.0` or `1.2e2`.
+fn integer_digits(json: &str) -> Option<String> {
+    let (number, exponent) = json.split_once(['e', 'E']).unwrap_or((json, "0"));
+    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+    let fraction = fraction.trim_end_matches('0');
+    let zeros = usize::from(exponent.parse::<u8>().ok()?).checked_sub(fraction.len())?;
+    let is_number = whole.starts_with(|first: char| first.is_ascii_digit());
+    is_number.then(|| [whole, fraction, &"0".repeat(zeros)].concat())
 }
 
 /// Reads `verification_key.json`.
@@ -183,7 +238,7 @@ fn g2(point: &G2Point) -> G2Json {
     [x, y, ["1", "0"].map(str::to_owned)]
 }
 
-fn parse(json: &[u8]) -> Result<Value, ReadError> {
+fn parse<T: DeserializeOwned>(json: &[u8]) -> Result<T, ReadError> {
     if json.len() > MAX_BYTES {
         return Err(ReadError::TooLarge);
     }
@@ -211,9 +266,11 @@ impl File {
 
     /// snarkjs knows each curve by several names.
     fn curve(&self) -> Result<Curve, ReadError> {
-        match self.field("curve")?.value.as_str() {
-            Some("bn128" | "bn254") => Ok(Curve::Bn254),
-            Some("bls12381" | "bls12-381") => Ok(Curve::Bls12_381),
+        let mut name = self.field("curve")?.value.as_str().unwrap_or_default().to_lowercase();
+        name.retain(|character| character.is_ascii_alphanumeric());
+        match name.as_str() {
+            "bn128" | "bn254" | "altbn128" => Ok(Curve::Bn254),
+            "bls12381" => Ok(Curve::Bls12_381),
             _ => Err(wrong("curve", "is neither bn128 nor bls12381")),
         }
     }
@@ -240,18 +297,21 @@ impl<'a> Field<'a> {
         elements.try_into().map_err(|_| wrong(&self.name, problem))
     }
 
-    /// A number in base 10 below the modulus, as little-endian bytes.
+    /// A number below the modulus, as little-endian bytes.
     fn number(&self, modulus: &[u8]) -> Result<Vec<u8>, ReadError> {
-        let text = self.value.as_str().ok_or_else(|| wrong(&self.name, "is no string"))?;
-        if text.is_empty() || !text.bytes().all(|digit| digit.is_ascii_digit()) {
+        let small = self.value.as_u64().map(|number| number.to_string());
+        let text = small.as_deref().or(self.value.as_str());
+        let text = text.ok_or_else(|| wrong(&self.name, "is no string"))?;
+        let (digits, base) = text.strip_prefix("0x").map_or((text, 10), |digits| (digits, 16));
+        if digits.is_empty() || !digits.chars().all(|digit| digit.is_digit(base)) {
             return Err(wrong(&self.name, "is no decimal number"));
         }
-        if text.len() > 1 && text.starts_with('0') {
-            return Err(wrong(&self.name, "begins with a 0"));
-        }
         // The modulus has 255 or 381 bits. The limit keeps the conversion fast.
-        let number =
-            if text.len() > 120 { None } else { BigUint::parse_bytes(text.as_bytes(), 10) };
+        let number = match digits.trim_start_matches('0') {
+            "" => Some(BigUint::ZERO),
+            digits if digits.len() > 120 => None,
+            digits => BigUint::parse_bytes(digits.as_bytes(), base),
+        };
         match number {
             Some(number) if number < BigUint::from_bytes_le(modulus) => {
                 let mut bytes = number.to_bytes_le();
@@ -317,11 +377,8 @@ mod tests {
             let Example { proof, key, signals } = fixtures::example(curve);
             assert_eq!(proof_json(&proof), file(curve, "proof.json").trim_end());
             assert_eq!(public_json(&signals), file(curve, "public.json").trim_end());
-            let mut expected: Value =
-                serde_json::from_str(&file(curve, "verification_key.json")).unwrap();
-            expected.as_object_mut().unwrap().remove("vk_alphabeta_12");
             let json = verification_key_json(&key);
-            assert_eq!(serde_json::from_str::<Value>(&json).unwrap(), expected);
+            assert_eq!(json, file(curve, "verification_key.json").trim_end());
             assert_eq!(read_verification_key(json.as_bytes()).unwrap(), key);
         }
     }
@@ -341,6 +398,58 @@ mod tests {
     fn a_proof_without_a_curve_is_on_bn254() {
         let json = file(Curve::Bn254, "proof.json").replace("\"curve\"", "\"other\"");
         assert_eq!(read_proof(json.as_bytes()).unwrap().curve, Curve::Bn254);
+    }
+
+    #[test]
+    fn a_proof_without_a_curve_is_on_that_of_the_key() {
+        for curve in Curve::ALL {
+            let (proof, json) = (fixtures::example(curve).proof, file(curve, "proof.json"));
+            let without = json.replace("\"curve\"", "\"other\"");
+            assert_eq!(read_proof_on(without.as_bytes(), curve).unwrap(), proof);
+            for key in Curve::ALL {
+                assert_eq!(read_proof_on(json.as_bytes(), key).unwrap(), proof);
+            }
+        }
+    }
+
+    #[test]
+    fn every_spelling_of_a_signal_keeps_its_value() {
+        let read = |json: &str| read_public(json.as_bytes(), Curve::Bn254);
+        let spellings = r#"["120", "0120", "0x78", "0x0078", 120, 120.0, 1.2e2, 12E+1]"#;
+        assert_eq!(read(spellings).unwrap(), read(r#"["120"]"#).unwrap().repeat(8));
+        let large = "9".repeat(75);
+        assert_eq!(read(&format!("[{large}]")).unwrap(), read(&format!("[\"{large}\"]")).unwrap());
+        assert_eq!(read(r#"[0, "00", "0x0"]"#).unwrap(), [[0; 32]; 3]);
+        assert_eq!((read("null"), read(" [] ")), (Ok(Vec::new()), Ok(Vec::new())));
+        for wrong in
+            ["1.5", "-1", "1e-1", "1e99", "1e999", "null", "true", "[1]", "\"1e2\"", "\"\""]
+        {
+            assert!(read(&format!("[{wrong}]")).is_err(), "{wrong}");
+        }
+        assert_eq!(read("{}").unwrap_err().to_string(), "signals is no list");
+    }
+
+    #[test]
+    fn calldata_has_the_layout_of_snarkjs() {
+        let point = |x: u8, y: u8| G1Point { x: vec![x], y: vec![y] };
+        let b = G2Point { x: [vec![4], vec![3]], y: [vec![6], vec![5]] };
+        let proof = ProofPoints { curve: Curve::Bn254, a: point(1, 2), b, c: point(7, 8) };
+        let signals = read_public(b"[9, 10]", Curve::Bn254).unwrap();
+        let short = |signals| solidity_calldata(&proof, signals).replace(&"0".repeat(63), "");
+        let points = r#"["0x1", "0x2"],[["0x3", "0x4"],["0x5", "0x6"]],["0x7", "0x8"]"#;
+        assert_eq!(short(&signals), format!(r#"{points},["0x9","0xa"]"#));
+        assert_eq!(short(&[]), format!("{points},[]"));
+    }
+
+    #[test]
+    fn files_with_4096_signals_are_written_and_read() {
+        for curve in Curve::ALL {
+            let Example { mut key, signals, .. } = fixtures::example(curve);
+            key.ic.resize(1 + 4096, key.alpha.clone());
+            let signals = vec![signals[0]; 4096];
+            assert_eq!(read_verification_key(verification_key_json(&key).as_bytes()).unwrap(), key);
+            assert_eq!(read_public(public_json(&signals).as_bytes(), curve).unwrap(), signals);
+        }
     }
 
     /// Replaces a value in a file that is right, and expects the error.
@@ -368,12 +477,12 @@ mod tests {
         let modulus = "is not below the modulus of the curve's field";
         refused("/pi_a/0", "q", &format!("pi_a[0] {modulus}"));
         refused("/pi_b/1/0", "q", &format!("pi_b[1][0] {modulus}"));
-        refused("/pi_b/1/0", "7", "pi_b[1][0] is no string");
+        refused("/pi_b/1/0", "7.5", "pi_b[1][0] is no string");
         refused("/pi_b/1", r#"["1"]"#, "pi_b[1] has not 2 coefficients");
         refused("/pi_c", r#"["1", "2", "1", "1"]"#, "pi_c has not 3 coordinates");
         refused("/pi_c/1", r#""-1""#, "pi_c[1] is no decimal number");
         refused("/pi_c/1", r#""""#, "pi_c[1] is no decimal number");
-        refused("/pi_c/1", r#""07""#, "pi_c[1] begins with a 0");
+        refused("/pi_c/1", r#""0x""#, "pi_c[1] is no decimal number");
         refused("/pi_c/2", r#""2""#, "pi_c[2] is not 1: the point is not in affine form");
         refused("/curve", r#""secp256k1""#, "curve is neither bn128 nor bls12381");
         refused("/protocol", r#""plonk""#, "protocol is not groth16");

@@ -16,8 +16,6 @@ use ark_ec::{AffineRepr, CurveGroup};
 use ark_ff::{AdditiveGroup, Field, PrimeField};
 use ark_poly::EvaluationDomain;
 use blake2::{Blake2b512, Digest};
-use rand_chacha::ChaCha20Rng;
-use rand_core::{RngCore, SeedableRng};
 use rayon::prelude::*;
 use sha2::{Digest as _, Sha256};
 use thiserror::Error;
@@ -27,11 +25,13 @@ use zkpnet_circom::{
 
 use super::circuit_hash::circuit_hash;
 use super::constraints::Constraints;
-use super::engine::{Engine, integer, psi};
-use super::key::Key;
-use super::points::{Element, Point, from_zkey, to_be};
-use super::powers::{Powers, random, roots, same_ratio, sum};
-use super::{LoadError, PointChecks};
+use super::derived::Derived;
+use super::engine::{Engine, integer, psi, same_ratio};
+use super::key::{Key, check_generators, fixed_points};
+use super::points::{Element, in_group, to_be};
+use super::powers::{Powers, random, roots, sum};
+use super::secret::{check_powers_record, check_record};
+use super::{LoadError, PointChecks, TestKeys};
 use crate::msm::Instructions;
 
 /// How often the values of all beacons of a key may be hashed together. This takes seconds. Usual
@@ -109,7 +109,10 @@ pub enum SetupError {
     )]
     NotPrepared,
     /// Tau is 1.
-    #[error("nobody has contributed to the .ptau file, so anyone can forge proofs")]
+    #[error(
+        "nobody has contributed to the .ptau file, so anyone can forge proofs: make a new key from \
+         a file with a contribution (`snarkjs powersoftau contribute`)"
+    )]
     NoPowers,
     /// The points are not powers of one tau.
     #[error("section {section} of the .ptau file does not follow from the same tau as the others")]
@@ -149,9 +152,37 @@ pub enum SetupError {
          hash of the key is wrong"
     )]
     CircuitHash,
+    /// All contributions to the first phase are beacons.
+    #[error(
+        "the only contributions to the .ptau file are beacons, so anyone could forge proofs: make \
+         a new key from a file with a contribution (`snarkjs powersoftau contribute`)"
+    )]
+    OnlyBeacons,
+    /// Tau, alpha or beta is a small number, a root of unity, or a product of public factors.
+    #[error(
+        "a secret of the .ptau file follows from public data, so anyone could forge proofs: make a \
+         new key from a file with a contribution (`snarkjs powersoftau contribute`)"
+    )]
+    PublicPowers,
+    /// The last contribution to the first phase has other secrets than the file.
+    #[error(
+        "the contributions that the .ptau file records do not lead to its powers, so its secrets \
+         may be public: check it with `snarkjs powersoftau verify`"
+    )]
+    ForeignRecord,
 }
 
 impl SetupError {
+    /// Whether the setup is refused because its secrets are public, and not for damage.
+    #[must_use]
+    pub const fn is_forgeable(&self) -> bool {
+        match self {
+            Self::Key(error) => error.is_forgeable(),
+            Self::NoPowers | Self::OnlyBeacons | Self::PublicPowers | Self::ForeignRecord => true,
+            _ => false,
+        }
+    }
+
     pub(super) fn key_file(error: FormatError) -> Self {
         Self::Key(LoadError::File(error))
     }
@@ -161,8 +192,9 @@ impl SetupError {
 /// of contributions is complete and valid.
 ///
 /// `ptau` must be the prepared file with which the key was made. This function checks that it has
-/// powers of one tau, but not who contributed to it. For that, compare the file's own hash with the
-/// published one, or run `snarkjs powersoftau verify`.
+/// powers of one tau, and that no secret of either phase follows from public data. It does not
+/// check who contributed to `ptau`. For that, compare the file's own hash with the published one,
+/// or run `snarkjs powersoftau verify`.
 ///
 /// # Errors
 /// Fails if a check fails, or if a file is damaged. The work is bounded by the sizes of the files.
@@ -189,14 +221,18 @@ fn verify_on<E: Engine>(
     mut ptau: Ptau<impl Read + Seek>,
     mut file: Zkey<impl Read + Seek>,
 ) -> Result<Setup, SetupError> {
-    let key = Key::<E>::load(r1cs, &mut file, PointChecks::Full, Instructions::Best)?;
+    // The record comes later, so that a changed contribution is named.
+    let fixed = fixed_points::<E>(&mut file, TestKeys::Refuse)?;
+    check_generators(&fixed)?;
+    let key = Key::load(Some(r1cs), &mut file, fixed, PointChecks::Full, Instructions::Best)?;
     let record = file.setup_record().map_err(SetupError::key_file)?;
     let (delta1, contributions) = check_contributions::<E>(&record)?;
     if delta1 != key.fixed().delta1 {
         return Err(SetupError::Delta);
     }
-    let powers = Powers::<E>::read(&mut ptau, key.domain.size())?;
     let fixed = key.fixed();
+    check_record(fixed, &mut file)?;
+    let powers = Powers::<E>::read(&mut ptau, key.domain.size())?;
     let others = [
         ("alpha", fixed.alpha1 != powers.alpha1),
         ("beta", fixed.beta1 != powers.beta1),
@@ -210,6 +246,9 @@ fn verify_on<E: Engine>(
     if circuit_hash(&mut file, &mut ptau, &powers, &sums)? != record.circuit_hash {
         return Err(SetupError::CircuitHash);
     }
+    // A domain of one element has no power of tau, and no key of snarkjs has that domain.
+    let tau = *powers.tau.get(1).ok_or(SetupError::CircuitHash)?;
+    check_powers_record::<E>([tau, powers.alpha1, powers.beta1], &mut ptau)?;
     Ok(Setup { circuit_hash: record.circuit_hash, contributions })
 }
 
@@ -263,15 +302,11 @@ impl<E: Engine> PublicKey<E> {
     }
 
     fn read(record: &ContributionRecord) -> Option<Self> {
-        fn point<A: Point>(bytes: &[u8]) -> Option<A> {
-            let point: A = from_zkey(bytes, true).ok()?;
-            (!point.is_zero() && point.is_in_subgroup()).then_some(point)
-        }
         Some(Self {
-            delta1: point(&record.delta1)?,
-            base1: point(&record.base1)?,
-            product1: point(&record.product1)?,
-            product2: point(&record.product2)?,
+            delta1: in_group(&record.delta1)?,
+            base1: in_group(&record.base1)?,
+            product1: in_group(&record.product1)?,
+            product2: in_group(&record.product2)?,
         })
     }
 
@@ -319,34 +354,6 @@ impl<E: Engine> PublicKey<E> {
             Ok(())
         } else {
             Err("does not have the secret that follows from its beacon")
-        }
-    }
-}
-
-/// Values that snarkjs derives from a hash.
-struct Derived(ChaCha20Rng);
-
-impl Derived {
-    /// Takes the first 32 bytes.
-    fn of<const N: usize>(hash: &[u8; N]) -> Self {
-        let mut seed = [0; 32];
-        for (to, from) in seed.chunks_mut(4).zip(hash.chunks(4)) {
-            to.iter_mut().zip(from.iter().rev()).for_each(|(to, from)| *to = *from);
-        }
-        Self(ChaCha20Rng::from_seed(seed))
-    }
-
-    fn word(&mut self) -> u64 {
-        u64::from(self.0.next_u32()) << 32 | u64::from(self.0.next_u32())
-    }
-
-    fn point<A: Point>(&mut self) -> A {
-        loop {
-            let x = A::BaseField::derive(&mut || self.word());
-            let greater = self.0.next_u32() & 1 == 1;
-            if let Some(point) = A::with_x(x, greater) {
-                return point.times_cofactor();
-            }
         }
     }
 }

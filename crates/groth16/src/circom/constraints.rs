@@ -17,6 +17,8 @@ const TASK_LEN: usize = 512;
 /// signal, which makes their polynomials independent. These rows are not stored.
 pub(super) struct Constraints<F> {
     matrices: [Matrix; 3],
+    /// Without C, its matrix has no rows, and every witness is taken to satisfy the constraints.
+    has_c: bool,
     coefficients: Vec<F>,
     constraints: usize,
     public_signals: usize,
@@ -27,11 +29,28 @@ impl<F: Element> Constraints<F> {
     pub(super) fn of(r1cs: &R1cs) -> Result<Self, LoadError> {
         Ok(Self {
             matrices: r1cs.matrices.clone(),
+            has_c: true,
             coefficients: coefficients(r1cs).ok_or(LoadError::Coefficient)?,
             constraints: r1cs.constraints(),
             public_signals: r1cs.public_signals() as usize,
             wires: r1cs.wires as usize,
         })
+    }
+
+    /// Takes the matrices A and B, which have the same number of rows.
+    pub(super) fn without_c(
+        [a, b]: [Matrix; 2],
+        coefficients: Vec<F>,
+        public_signals: usize,
+        wires: usize,
+    ) -> Self {
+        let constraints = a.rows().count();
+        let matrices = [a, b, Matrix::default()];
+        Self { matrices, has_c: false, coefficients, constraints, public_signals, wires }
+    }
+
+    pub(super) fn has_c(&self) -> bool {
+        self.has_c
     }
 
     /// All wires, with the constant 1.
@@ -49,15 +68,22 @@ impl<F: Element> Constraints<F> {
         self.constraints
     }
 
-    /// The size of the smallest domain that holds all rows.
+    /// The number of all rows.
+    pub(super) fn rows_len(&self) -> usize {
+        self.constraints + self.public_signals + 1
+    }
+
+    /// The size of the smallest domain that holds all rows. Those of snarkjs have at least two
+    /// elements.
     pub(super) fn domain(&self) -> usize {
-        (self.constraints + self.public_signals + 1).next_power_of_two()
+        self.rows_len().next_power_of_two().max(2)
     }
 
     pub(super) fn bytes(&self) -> u64 {
         let terms: usize = self.matrices.iter().map(Matrix::terms).sum();
         let coefficients = self.coefficients.len() * size_of::<F>();
-        (12 * self.constraints + size_of::<Term>() * terms + coefficients) as u64
+        let ends = (2 + usize::from(self.has_c)) * 4 * self.constraints;
+        (ends + size_of::<Term>() * terms + coefficients) as u64
     }
 
     /// The rows of A·w, B·w and C·w in the order of the domain, or the first constraint that the
@@ -78,9 +104,12 @@ impl<F: Element> Constraints<F> {
                 }
                 return None;
             }
-            let values = products(&self.matrices, &self.coefficients, row, witness);
-            [*a, *b, *c] = values.map(V::of_prime);
-            (!holds(values)).then_some(row)
+            let of =
+                |matrix: usize| product(&self.matrices[matrix], &self.coefficients, row, witness);
+            let (of_a, of_b) = (of(0), of(1));
+            let of_c = of_a * of_b;
+            [*a, *b, *c] = [of_a, of_b, of_c].map(V::of_prime);
+            (self.has_c && of(2) != of_c).then_some(row)
         });
         failed.min().map_or(Ok(rows), Err)
     }
@@ -143,23 +172,11 @@ fn times<F: Field>(value: &F, coefficient: &F) -> F {
     }
 }
 
-/// A·w, B·w and C·w in a row.
-fn products<F: Field>(
-    matrices: &[Matrix; 3],
-    coefficients: &[F],
-    row: usize,
-    witness: &[F],
-) -> [F; 3] {
-    matrices.each_ref().map(|matrix| {
-        let term = |term: &Term| {
-            times(&witness[term.wire as usize], &coefficients[term.coefficient as usize])
-        };
-        matrix.row(row).iter().map(term).sum()
-    })
-}
-
-fn holds<F: Field>([a, b, c]: [F; 3]) -> bool {
-    a * b == c
+/// A row of the matrix times the witness.
+fn product<F: Field>(matrix: &Matrix, coefficients: &[F], row: usize, witness: &[F]) -> F {
+    let term =
+        |term: &Term| times(&witness[term.wire as usize], &coefficients[term.coefficient as usize]);
+    matrix.row(row).iter().map(term).sum()
 }
 
 /// The values of all wires.
@@ -175,7 +192,11 @@ pub(super) fn values<F: Element>(witness: &Witness) -> Wiped<F> {
 pub(super) fn check<F: Element>(r1cs: &R1cs, witness: &Witness) -> Result<(), ProveError> {
     let coefficients = coefficients::<F>(r1cs).ok_or(ProveError::OtherCircuit)?;
     let witness = values::<F>(witness);
-    let fails = |row: &usize| !holds(products(&r1cs.matrices, &coefficients, *row, &witness));
+    let fails = |row: &usize| {
+        let of = |matrix| product(matrix, &coefficients, *row, &witness);
+        let [a, b, c] = r1cs.matrices.each_ref().map(of);
+        a * b != c
+    };
     let failed = (0..r1cs.constraints()).into_par_iter().with_min_len(TASK_LEN).find_first(fails);
     failed.map_or(Ok(()), |constraint| Err(ProveError::Unsatisfied { constraint }))
 }

@@ -1,8 +1,8 @@
 //! What this crate needs of a curve to prove, beyond the arithmetic of arkworks.
 
-use ark_ec::AffineRepr;
 use ark_ec::pairing::Pairing;
-use ark_ff::{Field, PrimeField};
+use ark_ec::{AffineRepr, CurveGroup};
+use ark_ff::{Field, PrimeField, Zero};
 use rand_core::{CryptoRng, RngCore};
 use zeroize::Zeroizing;
 use zkpnet_circom::Curve;
@@ -225,4 +225,11 @@ pub(super) fn random_factor<F: PrimeField>(rng: &mut (impl RngCore + CryptoRng))
         rng.fill_bytes(&mut bytes);
     }
     F::from(u128::from_le_bytes(bytes))
+}
+
+/// Whether the second point of G1 is the same multiple of the first as in G2.
+pub(super) fn same_ratio<E: Pairing>(in_g1: [E::G1Affine; 2], in_g2: [E::G2Affine; 2]) -> bool {
+    let [first, second] = in_g1;
+    let negated = (-second.into_group()).into_affine();
+    E::multi_pairing([first, negated], [in_g2[1], in_g2[0]]).is_zero()
 }

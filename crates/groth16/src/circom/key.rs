@@ -3,18 +3,19 @@
 use std::collections::HashSet;
 use std::io::{Read, Seek};
 
-use ark_ec::pairing::Pairing;
 use ark_ec::{AffineRepr, CurveGroup, PrimeGroup};
-use ark_ff::{AdditiveGroup, Field, PrimeField, UniformRand, Zero};
+use ark_ff::{AdditiveGroup, Field, UniformRand, Zero};
 use rand_core::{CryptoRngCore, OsRng};
 use rayon::prelude::*;
 use zeroize::Zeroizing;
 use zkpnet_circom::{FormatError, Part, R1cs, Section, Witness, Zkey, ZkeyHeader};
 
+use super::coefficients::{self, Columns, Occurring};
 use super::constraints::{Constraints, values};
-use super::engine::{Domain, Engine, FixedPoints, Proof, Sums, integer, random_factor};
+use super::engine::{Domain, Engine, FixedPoints, Proof, Sums, integer, random_factor, same_ratio};
 use super::points::{Element, OUTSIDE_SUBGROUP, Point, are_in_subgroup, finite, from_zkey};
-use super::{LoadError, PointChecks, ProveError};
+use super::secret::{check_points, check_record, has_no_powers};
+use super::{LoadError, PointChecks, ProveError, TestKeys};
 use crate::memory::MemoryBound;
 use crate::msm::{BASES_MAX, Instructions, Integer};
 use crate::prover::{Clock, PhaseTimes, Stop, timed};
@@ -46,9 +47,22 @@ pub(super) struct Query<S> {
     sums: S,
 }
 
+/// As [`fixed_points`], and checks what the key's record shows about its secret.
+pub(super) fn admitted_points<E: Engine>(
+    file: &mut Zkey<impl Read + Seek>,
+    test_keys: TestKeys,
+) -> Result<FixedPoints<E>, LoadError> {
+    let key = fixed_points(file, test_keys)?;
+    if test_keys == TestKeys::Refuse {
+        check_record(&key, file)?;
+    }
+    Ok(key)
+}
+
 /// Reads the points that enter every proof, and those of the verifying key.
 pub(super) fn fixed_points<E: Engine>(
     file: &mut Zkey<impl Read + Seek>,
+    test_keys: TestKeys,
 ) -> Result<FixedPoints<E>, LoadError> {
     fn point<A: Point>(name: &str, bytes: &[u8]) -> Result<A, LoadError> {
         let point: A = finite(name, from_zkey(bytes, true))?;
@@ -67,24 +81,24 @@ pub(super) fn fixed_points<E: Engine>(
         delta2: point("delta2", delta2)?,
         ic,
     };
-    check_key(&key)?;
+    check_key(&key, test_keys)?;
     Ok(key)
 }
 
-/// Refuses keys for which anyone can forge proofs.
-pub(super) fn check_key<E: Pairing>(key: &FixedPoints<E>) -> Result<(), LoadError>
-where
-    E::G1Affine: Point,
-{
-    // A setup begins with delta = gamma = generator, until someone contributes to its second phase.
-    // Anyone who knows gamma / delta can turn a proof into one for other public signals. With the
-    // same x, this quotient is 1 or -1.
-    let known = [key.gamma2.x(), E::G2Affine::generator().x()];
-    if known.contains(&key.delta2.x()) {
-        return Err(LoadError::NoContribution);
-    }
+/// Refuses keys whose proofs would mean nothing.
+pub(super) fn check_key<E: Engine>(
+    key: &FixedPoints<E>,
+    test_keys: TestKeys,
+) -> Result<(), LoadError> {
     if key.ic.is_empty() {
         return Err(LoadError::Point { point: "ic[0]".into(), defect: "is missing" });
+    }
+    if test_keys == TestKeys::Refuse {
+        // A point in the wrong place looks like a public secret, but is damage.
+        check_points(key).or_else(|public| check_ratios(key).and(Err(public)))?;
+    }
+    if has_no_powers(key) {
+        return Ok(());
     }
     // Proofs bind the signals by one point: the sum of each signal times its own point. A signal
     // whose point is at infinity could have any value. If two points are equal or opposite, their
@@ -93,6 +107,47 @@ where
     let free = |point: &E::G1Affine| point.is_zero() || !known.insert(point.coordinates()[0]);
     match key.ic.iter().position(free) {
         Some(place) => Err(LoadError::FreeSignal { place }),
+        None => Ok(()),
+    }
+}
+
+/// Checks that beta and delta are the same multiples of some generators in both groups. bellman and
+/// arkworks choose these generators at random.
+fn check_ratios<E: Engine>(key: &FixedPoints<E>) -> Result<(), LoadError> {
+    // This also holds for a key that has neither point in G1.
+    if same_ratio::<E>([key.beta1, key.delta1], [key.beta2, key.delta2]) {
+        return Ok(());
+    }
+    check_generators(key)
+}
+
+/// Checks that beta and delta are the same multiples of the standard generators in both groups.
+pub(super) fn check_generators<E: Engine>(key: &FixedPoints<E>) -> Result<(), LoadError> {
+    let (one1, one2) = (E::G1Affine::generator(), E::G2Affine::generator());
+    if !same_ratio::<E>([one1, key.beta1], [one2, key.beta2]) {
+        return Err(LoadError::Inconsistent { what: "beta1 and beta2 differ" });
+    }
+    if !same_ratio::<E>([one1, key.delta1], [one2, key.delta2]) {
+        return Err(LoadError::Inconsistent { what: "delta1 and delta2 differ" });
+    }
+    Ok(())
+}
+
+/// Checks that the sizes of a key are those of the constraints.
+fn check_sizes<F: Element>(
+    header: &ZkeyHeader,
+    constraints: &Constraints<F>,
+) -> Result<(), LoadError> {
+    // A single row fits a domain of one element, and snarkjs gives it two.
+    let domain = header.domain as usize;
+    let fits = (constraints.rows_len()..=constraints.domain()).contains(&domain);
+    let counts = [
+        ("wires", header.wires as usize, constraints.wires()),
+        ("public signals", header.public_signals as usize, constraints.public_signals()),
+        ("elements in its domain", domain, if fits { domain } else { constraints.domain() }),
+    ];
+    match counts.into_iter().find(|(_, key, circuit)| key != circuit) {
+        Some((what, key, circuit)) => Err(LoadError::OtherCircuit { what, key, circuit }),
         None => Ok(()),
     }
 }
@@ -213,31 +268,35 @@ impl<S> Query<S> {
 }
 
 impl<E: Engine> Key<E> {
+    /// Reads the rest of the key whose fixed points these are.
     pub(super) fn load(
-        r1cs: &R1cs,
+        r1cs: Option<&R1cs>,
         file: &mut Zkey<impl Read + Seek>,
+        fixed: FixedPoints<E>,
         checks: PointChecks,
         instructions: Instructions,
     ) -> Result<Self, LoadError> {
-        let constraints = Constraints::of(r1cs)?;
-        let header = file.header();
-        let counts = [
-            ("wires", header.wires as usize, constraints.wires()),
-            ("public signals", header.public_signals as usize, constraints.public_signals()),
-            ("elements in its domain", header.domain as usize, constraints.domain()),
-        ];
-        if let Some((what, key, circuit)) = counts.into_iter().find(|(_, a, b)| a != b) {
-            return Err(LoadError::OtherCircuit { what, key, circuit });
+        let constraints = match r1cs {
+            Some(r1cs) => Constraints::of(r1cs)?,
+            None => coefficients::read(file)?,
+        };
+        if r1cs.is_some() {
+            check_sizes(file.header(), &constraints)?;
         }
-        let domain = Domain::new(constraints.domain(), instructions).ok_or(LoadError::TooLarge)?;
-        if constraints.wires() + domain.size() > BASES_MAX {
+        let size = file.header().domain as usize;
+        if constraints.wires() + size > BASES_MAX {
             return Err(LoadError::TooLarge);
         }
-        let fixed = fixed_points(file)?;
-        let occurring = match checks {
-            PointChecks::Full => Some(check_coefficients(file, &constraints)?),
-            PointChecks::AlreadyDone => None,
-        };
+        let domain = Domain::new(size, instructions).ok_or(LoadError::TooLarge)?;
+        let mut occurring = None;
+        if checks == PointChecks::Full {
+            let columns = Columns::of(&constraints);
+            occurring = Some(columns.occurring(constraints.public_signals()));
+            if r1cs.is_some() {
+                columns.compare(file)?;
+            }
+        }
+        let occurring = occurring.filter(|_| !has_no_powers(&fixed));
         let private = constraints.public_signals() + 1;
         let a = Query::read(file, Part::A, checks, instructions)?;
         let b1 = match checks {
@@ -252,7 +311,7 @@ impl<E: Engine> Key<E> {
         read::<_, E::Sums1>(file, Part::H, checks, |odd_root, point| {
             h[domain.place_of(odd_root)] = point;
         })?;
-        if checks == PointChecks::Full && h.iter().any(AffineRepr::is_zero) {
+        if occurring.is_some() && h.iter().any(AffineRepr::is_zero) {
             return Err(LoadError::Inconsistent { what: "a point of section 9 is at infinity" });
         }
         points.shrink_to_fit();
@@ -260,6 +319,8 @@ impl<E: Engine> Key<E> {
         let key = Self { constraints, domain, fixed, a, b1, b2, c };
         if let Some(occurring) = occurring {
             key.check_wires(&occurring)?;
+        }
+        if checks == PointChecks::Full {
             key.check_pairs()?;
         }
         Ok(key)
@@ -268,14 +329,20 @@ impl<E: Engine> Key<E> {
     /// Checks that exactly the wires that occur in a matrix have a point for it.
     fn check_wires(&self, occurring: &Occurring) -> Result<(), LoadError> {
         let b1 = self.b1.as_ref().map_or(&occurring.in_b, |b1| &b1.wires);
+        // Wires that occur only in C have a point in L, too.
+        let has_l = if self.constraints.has_c() {
+            self.c.wires == occurring.private
+        } else {
+            occurring.private.iter().all(|wire| self.c.wires.binary_search(wire).is_ok())
+        };
         let lists = [
-            ("A", &self.a.wires, &occurring.in_a),
-            ("B1", b1, &occurring.in_b),
-            ("B2", &self.b2.wires, &occurring.in_b),
-            ("L", &self.c.wires, &occurring.private),
+            ("A", self.a.wires == occurring.in_a),
+            ("B1", *b1 == occurring.in_b),
+            ("B2", self.b2.wires == occurring.in_b),
+            ("L", has_l),
         ];
-        match lists.into_iter().find(|(_, points, wires)| points != wires) {
-            Some((list, ..)) => Err(LoadError::OtherWires { list }),
+        match lists.into_iter().find(|(_, fits)| !fits) {
+            Some((list, _)) => Err(LoadError::OtherWires { list }),
             None => Ok(()),
         }
     }
@@ -287,25 +354,16 @@ impl<E: Engine> Key<E> {
     /// Whether the other points belong to the circuit can only be checked with the powers of tau
     /// from which the key was made. If they do not, proofs are false, and are withheld.
     fn check_pairs(&self) -> Result<(), LoadError> {
-        let FixedPoints { beta1, beta2, delta1, delta2, .. } = &self.fixed;
-        let generators = (-E::G1Affine::generator(), E::G2Affine::generator());
-        let is_same = |in_g1: E::G1Affine, in_g2: E::G2Affine| {
-            E::multi_pairing([in_g1, generators.0], [generators.1, in_g2]).is_zero()
-        };
-        let contradiction = |what| Err(LoadError::Inconsistent { what });
-        if !is_same(*beta1, *beta2) {
-            return contradiction("beta1 and beta2 differ");
-        }
-        if !is_same(*delta1, *delta2) {
-            return contradiction("delta1 and delta2 differ");
-        }
+        check_ratios(&self.fixed)?;
+        let FixedPoints { delta1, delta2, .. } = self.fixed;
+        let is_same = |in_g1, in_g2| same_ratio::<E>([delta1, in_g1], [delta2, in_g2]);
         let mut factors = Vec::new();
         factors.resize_with(self.constraints.wires(), || {
             integer(random_factor::<E::ScalarField>(&mut OsRng))
         });
         let b2 = self.b2.sum(&factors).into_affine();
         if self.b1.as_ref().is_some_and(|b1| !is_same(b1.sum(&factors).into_affine(), b2)) {
-            return contradiction("sections 6 and 7 differ");
+            return Err(LoadError::Inconsistent { what: "sections 6 and 7 differ" });
         }
         Ok(())
     }
@@ -436,63 +494,4 @@ fn integers(witness: &Witness) -> Zeroizing<Vec<Integer>> {
         *integer = std::array::from_fn(|i| u64::from_le_bytes(words[i]));
     }
     integers
-}
-
-/// The wires that occur in the constraints, in ascending order.
-struct Occurring {
-    in_a: Vec<u32>,
-    in_b: Vec<u32>,
-    /// The private wires that occur in any matrix.
-    private: Vec<u32>,
-}
-
-/// Checks that the key's matrices A and B are those of the circuit. Returns the wires that occur in
-/// the circuit.
-///
-/// The columns of both are compared at a random point, where different matrices have the same value
-/// with a probability below 2^-220. The order and the number of the entries do not matter.
-fn check_coefficients<F: Element + PrimeField>(
-    file: &mut Zkey<impl Read + Seek>,
-    constraints: &Constraints<F>,
-) -> Result<Occurring, LoadError> {
-    let malformed = |reason: &str| LoadError::File(zkpnet_circom::FormatError::malformed(reason));
-    let point = F::rand(&mut OsRng);
-    let mut weights = vec![F::ONE; constraints.domain()];
-    (1..weights.len()).for_each(|row| weights[row] = weights[row - 1] * point);
-    let mut columns = constraints.columns(&weights);
-    let occurs = |wire: usize, matrices: &[usize]| {
-        matrices.iter().any(|matrix| !columns[*matrix][wire].is_zero())
-    };
-    let private = constraints.public_signals() + 1;
-    let wires = |first: usize, matrices: &[usize]| {
-        let wires = (first..constraints.wires()).filter(|wire| occurs(*wire, matrices));
-        wires.map(|wire| wire as u32).collect::<Vec<_>>()
-    };
-    let occurring = Occurring {
-        in_a: wires(0, &[0]),
-        in_b: wires(0, &[1]),
-        private: wires(private, &[0, 1, 2]),
-    };
-
-    // Values are stored times R². Reading them as Montgomery form removes one R.
-    let radix = F::from(2u64).pow([256]);
-    let scale = radix.inverse().ok_or_else(|| malformed("is for an unknown field"))?;
-    weights.iter_mut().for_each(|weight| *weight *= scale);
-    let mut section = file.part(Part::Coefficients)?;
-    for _ in 0..section.u32()? {
-        let [matrix, row, wire] = [section.u32()?, section.u32()?, section.u32()?];
-        let value = F::from_montgomery(&section.bytes::<32>()?);
-        let value = value.ok_or_else(|| malformed("has a coefficient above the modulus"))?;
-        let column = columns[..2].get_mut(matrix as usize);
-        let sum = column.and_then(|column| column.get_mut(wire as usize));
-        let (Some(sum), Some(weight)) = (sum, weights.get(row as usize)) else {
-            return Err(malformed("has a coefficient outside of its matrices"));
-        };
-        *sum -= value * weight;
-    }
-    section.end()?;
-    if columns[..2].iter().any(|column| column.iter().any(|sum| !sum.is_zero())) {
-        return Err(LoadError::OtherCoefficients);
-    }
-    Ok(occurring)
 }

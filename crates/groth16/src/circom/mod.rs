@@ -1,8 +1,8 @@
 //! Proves circuits of circom with the keys of snarkjs, on BN254 and BLS12-381.
 //!
-//! The curve is a property of the key. A [`Prover`] is made of the constraints (`.r1cs`) and a key
-//! (`.zkey`), and turns witnesses (`.wtns`) into proofs. [`generate`] makes a key for development.
-//! [`verify_setup`] checks the ceremony in which a key was made.
+//! The curve is a property of the key. A [`Prover`] is made of a key (`.zkey`), with or without
+//! the constraints (`.r1cs`), and turns witnesses (`.wtns`) into proofs. [`generate`] makes a key
+//! for development. [`verify_setup`] checks the ceremony in which a key was made.
 //!
 //! # Inside the module
 //!
@@ -18,12 +18,15 @@ mod ceremony;
 #[cfg(test)]
 mod ceremony_tests;
 mod circuit_hash;
+mod coefficients;
 mod constraints;
+mod derived;
 mod engine;
 mod generator;
 mod key;
 mod points;
 mod powers;
+mod secret;
 #[cfg(test)]
 mod tests;
 mod verifier;
@@ -39,7 +42,7 @@ use zkpnet_circom::{AnyFile, Curve, FormatError, R1cs, Witness, Zkey, ZkeyHeader
 
 pub use self::ceremony::{Contribution, Setup, SetupError, verify_setup};
 pub use self::generator::{GenerateError, generate};
-use self::key::Key;
+use self::key::{Key, admitted_points};
 pub use self::verifier::{Claim, Proof, ProofError, Verifier, VerifyError};
 use crate::memory::MemoryBound;
 use crate::msm::Instructions;
@@ -53,6 +56,15 @@ pub enum PointChecks {
     /// Only those of the verifying key. For keys that were checked before, and have not changed
     /// since. With other keys, proofs may be false, and are then withheld.
     AlreadyDone,
+}
+
+/// What happens to keys with which anyone can forge proofs, because their secrets are public.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TestKeys {
+    /// They are refused.
+    Refuse,
+    /// They are admitted. Keys with other faults are still refused.
+    Allow,
 }
 
 /// Why a key is refused.
@@ -111,8 +123,8 @@ pub enum LoadError {
     },
     /// Delta is the generator or gamma.
     #[error(
-        "nobody has contributed to the second phase of the key's setup, so anyone can forge proofs \
-         with it: run `snarkjs zkey contribute`"
+        "the key has no phase-2 contribution, so anyone could forge proofs for it: run `snarkjs \
+         zkey contribute`"
     )]
     NoContribution,
     /// Proofs would not bind a public signal.
@@ -130,6 +142,46 @@ pub enum LoadError {
         /// The contradiction.
         what: &'static str,
     },
+    /// All contributions to the second phase are beacons.
+    #[error(
+        "the only phase-2 contributions to the key are beacons, whose secrets are public, so \
+         anyone could forge proofs for it: run `snarkjs zkey contribute`"
+    )]
+    OnlyBeacons,
+    /// Delta is a small number, a small multiple of another secret, or a product of public factors.
+    #[error(
+        "the key's secret delta follows from public data, so anyone could forge proofs for it: run \
+         `snarkjs zkey contribute`"
+    )]
+    PublicDelta,
+    /// Alpha or beta is a small number, or a small multiple of the other or of gamma.
+    #[error(
+        "the key has no secret phase-1 contribution, so anyone could forge proofs for it: make a \
+         new key from a .ptau file with a contribution (`snarkjs powersoftau contribute`)"
+    )]
+    PublicPowers,
+    /// The last contribution has another delta than the key, so the record vouches for nothing.
+    #[error(
+        "the contributions that the key records do not lead to its delta, so its secret may be \
+         public: use the key that the last contributor wrote"
+    )]
+    ForeignRecord,
+}
+
+impl LoadError {
+    /// Whether the key is refused because its secrets are public, and not for damage.
+    /// [`TestKeys::Allow`] prevents exactly these errors.
+    #[must_use]
+    pub const fn is_forgeable(&self) -> bool {
+        matches!(
+            self,
+            Self::NoContribution
+                | Self::OnlyBeacons
+                | Self::PublicDelta
+                | Self::PublicPowers
+                | Self::ForeignRecord
+        )
+    }
 }
 
 /// Why no proof was made.
@@ -144,7 +196,8 @@ pub enum ProveError {
     /// The witness is for another curve, or has another number of values.
     #[error("the witness is for another circuit")]
     OtherCircuit,
-    /// The proof does not hold, although the witness satisfies all constraints.
+    /// The proof does not hold. For a prover with the constraints, the key is the cause. For one
+    /// without them, the witness can be wrong as well.
     #[error("the proof is false, so the key is damaged or for another circuit")]
     InvalidKey,
     /// The caller cancelled the proof with [`Stop`].
@@ -164,6 +217,16 @@ pub fn check_witness(r1cs: &R1cs, witness: &Witness) -> Result<(), ProveError> {
         Curve::Bls12_381 => constraints::check::<ark_bls12_381::Fr>(r1cs, witness),
         Curve::Bn254 => constraints::check::<ark_bn254::Fr>(r1cs, witness),
     }
+}
+
+/// Checks that no secret of a key follows from public data. This reads only the verifying key and
+/// the contributions. Only [`verify_setup`] sees a first phase that has nothing but beacons.
+///
+/// # Errors
+/// Fails if anyone could forge proofs, or if these parts are damaged. See
+/// [`LoadError::is_forgeable`].
+pub fn check_secret(file: &mut Zkey<impl Read + Seek>) -> Result<(), LoadError> {
+    Verifier::from_zkey(file).map(drop)
 }
 
 /// An estimate of the memory that loading a key and making a proof with it take, in bytes. It needs
@@ -208,7 +271,23 @@ impl Prover {
         file: Zkey<impl Read + Seek>,
         checks: PointChecks,
     ) -> Result<Self, LoadError> {
-        Self::with_instructions(r1cs, file, checks, Instructions::Best)
+        Self::open(Some(r1cs), file, checks, TestKeys::Refuse)
+    }
+
+    /// As [`Prover::load`], with or without the constraints.
+    ///
+    /// A key has the matrices A and B, which are enough to prove. Without the constraints, a wrong
+    /// witness gives [`ProveError::InvalidKey`], and never [`ProveError::Unsatisfied`].
+    ///
+    /// # Errors
+    /// As [`Prover::load`], except for what `test_keys` admits.
+    pub fn open(
+        r1cs: Option<&R1cs>,
+        mut file: Zkey<impl Read + Seek>,
+        checks: PointChecks,
+        test_keys: TestKeys,
+    ) -> Result<Self, LoadError> {
+        Self::read(r1cs, file.as_any_file(), checks, test_keys, Instructions::Best)
     }
 
     /// As [`Prover::load`], with the given instructions. They change the time of a proof and
@@ -222,7 +301,7 @@ impl Prover {
         checks: PointChecks,
         instructions: Instructions,
     ) -> Result<Self, LoadError> {
-        Self::read(r1cs, file.as_any_file(), checks, instructions)
+        Self::read(Some(r1cs), file.as_any_file(), checks, TestKeys::Refuse, instructions)
     }
 
     /// This function and [`Prover::prove_with`] have no type parameters, so that this crate
@@ -230,23 +309,26 @@ impl Prover {
     /// slower sums.
     #[inline(never)]
     fn read(
-        r1cs: &R1cs,
+        r1cs: Option<&R1cs>,
         mut file: Zkey<&mut dyn AnyFile>,
         checks: PointChecks,
+        test_keys: TestKeys,
         instructions: Instructions,
     ) -> Result<Self, LoadError> {
         let curve = file.header().curve;
-        if curve != r1cs.curve {
+        if let Some(r1cs) = r1cs.filter(|r1cs| r1cs.curve != curve) {
             return Err(LoadError::Curve { key: curve, constraints: r1cs.curve });
         }
         match curve {
             Curve::Bls12_381 => {
-                let key = Key::load(r1cs, &mut file, checks, instructions)?.for_proofs();
+                let fixed = admitted_points(&mut file, test_keys)?;
+                let key = Key::load(r1cs, &mut file, fixed, checks, instructions)?.for_proofs();
                 let verifier = Verifier::of(key.fixed());
                 Ok(Self { key: AnyKey::Bls12_381(Box::new(key)), verifier })
             }
             Curve::Bn254 => {
-                let key = Key::load(r1cs, &mut file, checks, instructions)?.for_proofs();
+                let fixed = admitted_points(&mut file, test_keys)?;
+                let key = Key::load(r1cs, &mut file, fixed, checks, instructions)?.for_proofs();
                 let verifier = Verifier::of(key.fixed());
                 Ok(Self { key: AnyKey::Bn254(Box::new(key)), verifier })
             }
@@ -263,6 +345,12 @@ impl Prover {
     #[must_use]
     pub const fn verifier(&self) -> &Verifier {
         &self.verifier
+    }
+
+    /// The number of constraints.
+    #[must_use]
+    pub fn constraints(&self) -> usize {
+        with_key!(self, key => key.constraints.constraints())
     }
 
     /// The memory that the constraints and the key take, in bytes.

@@ -177,6 +177,11 @@ pub(super) fn from_zkey<A: Point>(bytes: &[u8], check: bool) -> Result<A, Defect
     if check && !point.is_on_curve() { Err(OFF_CURVE) } else { Ok(point) }
 }
 
+/// Reads a point of a `.zkey`. Returns `None` if it is not in its group, or at infinity.
+pub(super) fn in_group<A: Point>(bytes: &[u8]) -> Option<A> {
+    from_zkey(bytes, true).ok().filter(|point: &A| !point.is_zero() && point.is_in_subgroup())
+}
+
 /// Rounds of the check of many points. Each makes five sums, and a point outside of the subgroup
 /// escapes a sum with a probability of at most 1/3: together 2^-126.
 const ROUNDS: usize = 16;
@@ -250,11 +255,16 @@ fn from_be<A: Point>(bytes: &[u8]) -> Result<A, Defect> {
     if point.is_in_subgroup() { Ok(point) } else { Err(OUTSIDE_SUBGROUP) }
 }
 
+/// Names the point in the error.
+pub(super) fn named<A: Point>(name: &str, point: Result<A, Defect>) -> Result<A, LoadError> {
+    point.map_err(|defect| LoadError::Point { point: name.into(), defect })
+}
+
 /// Names the point in the error, and refuses the point at infinity.
 pub(super) fn finite<A: Point>(name: &str, point: Result<A, Defect>) -> Result<A, LoadError> {
-    let error = |defect| LoadError::Point { point: name.into(), defect };
-    let point = point.map_err(error)?;
-    if point.is_zero() { Err(error("is the point at infinity")) } else { Ok(point) }
+    let refuse =
+        |point: A| if point.is_zero() { Err("is the point at infinity") } else { Ok(point) };
+    named(name, point.and_then(refuse))
 }
 
 /// The flag with which bellman marks an uncompressed point at infinity on BLS12-381. On BN254, all

@@ -2,16 +2,16 @@
 
 use std::io::{Read, Seek};
 
-use ark_ec::pairing::Pairing;
 use ark_ec::{AffineRepr, CurveGroup};
-use ark_ff::{AdditiveGroup, PrimeField, Zero};
+use ark_ff::{AdditiveGroup, PrimeField};
 use ark_poly::{EvaluationDomain, Radix2EvaluationDomain};
 use rand_core::OsRng;
 use zkpnet_circom::{Powers as List, Ptau};
 
-use super::engine::{Engine, Sums, integer, psi, random_factor};
+use super::engine::{Engine, Sums, integer, psi, random_factor, same_ratio};
 use super::key::{PointError, read_points};
 use super::points::Point;
+use super::secret::check_powers;
 use super::{PointChecks, SetupError};
 use crate::msm::Instructions;
 
@@ -57,11 +57,12 @@ impl<E: Engine> Powers<E> {
         let tau = in_g1(List::Tau1, 0, 2 * domain - 1)?;
         let alpha = in_g1(List::Alpha1, 0, domain)?;
         let beta = in_g1(List::Beta1, 0, domain)?;
+        let [alpha1, beta1] = [alpha[0], beta[0]];
+        check_powers(&tau, alpha1, beta1)?;
         // The Lagrange polynomials on smaller domains come before.
         let lagrange = in_g1(List::Lagrange, domain - 1, domain)?;
         let lagrange_alpha = in_g1(List::LagrangeAlpha, domain - 1, domain)?;
         let lagrange_beta = in_g1(List::LagrangeBeta, domain - 1, domain)?;
-        let [alpha1, beta1] = [alpha[0], beta[0]];
         let contradicts = |section: List| Err(SetupError::Powers { section: section as u32 });
         if tau[0] != one1 {
             return contradicts(List::Tau1);
@@ -158,11 +159,4 @@ pub(super) fn sum<E: Engine>(points: &[E::G1Affine], scalars: &[E::ScalarField])
         let scalars: Vec<_> = scalars.iter().copied().map(integer).collect();
         total + E::Sums1::prepare(points.to_vec(), Instructions::Best).sum(&scalars)
     })
-}
-
-/// Whether the second point of G1 is the same multiple of the first as in G2.
-pub(super) fn same_ratio<E: Pairing>(in_g1: [E::G1Affine; 2], in_g2: [E::G2Affine; 2]) -> bool {
-    let [first, second] = in_g1;
-    let negated = (-second.into_group()).into_affine();
-    E::multi_pairing([first, negated], [in_g2[1], in_g2[0]]).is_zero()
 }

@@ -8,14 +8,16 @@ use ark_bn254::Bn254;
 use ark_ec::AffineRepr;
 use rand_core::{CryptoRng, RngCore};
 use thiserror::Error;
-use zkpnet_circom::{Curve, KeyPoints, ProofPoints, Zkey};
+use zkpnet_circom::{AnyFile, Curve, KeyPoints, ProofPoints, Zkey};
 
-use super::LoadError;
 use super::engine::{self, Checker, Engine, FixedPoints};
-use super::key::{check_key, fixed_points};
+use super::key::{admitted_points, check_key};
 use super::points::{
-    Element, Point, finite, from_g1, from_g2, read_uncompressed, to_g1, to_g2, write_uncompressed,
+    Element, Point, finite, from_g1, from_g2, named, read_uncompressed, to_g1, to_g2,
+    write_uncompressed,
 };
+use super::{LoadError, TestKeys};
+use crate::verify::VerifyingKeyError;
 
 /// Why a proof cannot be checked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
@@ -221,20 +223,52 @@ impl Verifier {
     /// # Errors
     /// Fails if a point is invalid, or if the key would allow forged proofs.
     pub fn from_bytes(curve: Curve, bytes: &[u8]) -> Result<Self, LoadError> {
+        Self::from_bytes_with(curve, bytes, TestKeys::Refuse)
+    }
+
+    /// As [`Verifier::from_bytes`], and can admit keys that allow forged proofs.
+    ///
+    /// # Errors
+    /// As [`Verifier::from_bytes`].
+    pub fn from_bytes_with(
+        curve: Curve,
+        bytes: &[u8],
+        test_keys: TestKeys,
+    ) -> Result<Self, LoadError> {
         match curve {
-            Curve::Bls12_381 => Ok(Self::of(&read::<Bls12_381>(bytes)?)),
-            Curve::Bn254 => Ok(Self::of(&read::<Bn254>(bytes)?)),
+            Curve::Bls12_381 => Ok(Self::of(&read::<Bls12_381>(bytes, test_keys)?)),
+            Curve::Bn254 => Ok(Self::of(&read::<Bn254>(bytes, test_keys)?)),
         }
     }
 
-    /// Takes the verifying key from a `.zkey`, without reading the rest.
+    /// Takes the verifying key from a `.zkey`. Of the rest, it reads only the contributions.
     ///
     /// # Errors
     /// As [`Verifier::from_bytes`], or if the file cannot be read.
     pub fn from_zkey(file: &mut Zkey<impl Read + Seek>) -> Result<Self, LoadError> {
+        Self::from_zkey_with(file, TestKeys::Refuse)
+    }
+
+    /// As [`Verifier::from_zkey`], and can admit keys that allow forged proofs.
+    ///
+    /// # Errors
+    /// As [`Verifier::from_zkey`].
+    pub fn from_zkey_with(
+        file: &mut Zkey<impl Read + Seek>,
+        test_keys: TestKeys,
+    ) -> Result<Self, LoadError> {
+        Self::from_any_file(&mut file.as_any_file(), test_keys)
+    }
+
+    /// Has no type parameters, so that this crate compiles the arithmetic.
+    #[inline(never)]
+    fn from_any_file(
+        file: &mut Zkey<&mut dyn AnyFile>,
+        test_keys: TestKeys,
+    ) -> Result<Self, LoadError> {
         match file.header().curve {
-            Curve::Bls12_381 => Ok(Self::of(&fixed_points::<Bls12_381>(file)?)),
-            Curve::Bn254 => Ok(Self::of(&fixed_points::<Bn254>(file)?)),
+            Curve::Bls12_381 => Ok(Self::of(&admitted_points::<Bls12_381>(file, test_keys)?)),
+            Curve::Bn254 => Ok(Self::of(&admitted_points::<Bn254>(file, test_keys)?)),
         }
     }
 
@@ -247,7 +281,18 @@ impl Verifier {
     /// # Errors
     /// As [`Verifier::from_bytes`].
     pub fn from_points(points: &KeyPoints) -> Result<Self, LoadError> {
-        fn key<E: Engine>(points: &KeyPoints) -> Result<FixedPoints<E>, LoadError> {
+        Self::from_points_with(points, TestKeys::Refuse)
+    }
+
+    /// As [`Verifier::from_points`], and can admit keys that allow forged proofs.
+    ///
+    /// # Errors
+    /// As [`Verifier::from_points`].
+    pub fn from_points_with(points: &KeyPoints, test_keys: TestKeys) -> Result<Self, LoadError> {
+        fn key<E: Engine>(
+            points: &KeyPoints,
+            test_keys: TestKeys,
+        ) -> Result<FixedPoints<E>, LoadError> {
             let ic = points.ic.iter().enumerate();
             let key = FixedPoints {
                 alpha1: finite("alpha", from_g1(&points.alpha))?,
@@ -257,15 +302,15 @@ impl Verifier {
                 delta1: E::G1Affine::zero(),
                 delta2: finite("delta", from_g2(&points.delta))?,
                 ic: ic
-                    .map(|(place, point)| finite(&format!("ic[{place}]"), from_g1(point)))
+                    .map(|(place, point)| named(&format!("ic[{place}]"), from_g1(point)))
                     .collect::<Result<_, _>>()?,
             };
-            check_key(&key)?;
+            check_key(&key, test_keys)?;
             Ok(key)
         }
         match points.curve {
-            Curve::Bls12_381 => Ok(Self::of(&key::<Bls12_381>(points)?)),
-            Curve::Bn254 => Ok(Self::of(&key::<Bn254>(points)?)),
+            Curve::Bls12_381 => Ok(Self::of(&key::<Bls12_381>(points, test_keys)?)),
+            Curve::Bn254 => Ok(Self::of(&key::<Bn254>(points, test_keys)?)),
         }
     }
 
@@ -373,6 +418,19 @@ impl Verifier {
     }
 }
 
+impl crate::verifier::Verifier {
+    /// As [`Self::from_bytes`], and can admit keys that allow forged proofs.
+    ///
+    /// # Errors
+    /// As [`Self::from_bytes`].
+    pub fn from_bytes_with(bytes: &[u8], test_keys: TestKeys) -> Result<Self, VerifyingKeyError> {
+        Self::from_bytes(bytes).or_else(|error| match read::<Bls12_381>(bytes, test_keys) {
+            Ok(key) if !key.beta1.is_zero() => Ok(Checker::new(&key)),
+            _ => Err(error),
+        })
+    }
+}
+
 impl fmt::Debug for Verifier {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Verifier({}, {} public signals)", self.curve(), self.public_signals())
@@ -392,7 +450,7 @@ fn write<E: Engine>(key: &FixedPoints<E>) -> Vec<u8> {
     bytes
 }
 
-fn read<E: Engine>(mut bytes: &[u8]) -> Result<FixedPoints<E>, LoadError> {
+fn read<E: Engine>(mut bytes: &[u8], test_keys: TestKeys) -> Result<FixedPoints<E>, LoadError> {
     let length = LoadError::KeyLength { got: bytes.len() };
     let (g1, g2) = (E::G1Affine::BYTES, E::G2Affine::BYTES);
     let fixed = 3 * (g1 + g2);
@@ -427,9 +485,9 @@ fn read<E: Engine>(mut bytes: &[u8]) -> Result<FixedPoints<E>, LoadError> {
     }
     bytes = &bytes[4..];
     let ic = (0..count)
-        .map(|place| finite(&format!("ic[{place}]"), read_uncompressed(curve, &mut bytes)));
+        .map(|place| named(&format!("ic[{place}]"), read_uncompressed(curve, &mut bytes)));
     let ic = ic.collect::<Result<_, _>>()?;
     let key = FixedPoints { alpha1, beta1, beta2, gamma2, delta1, delta2, ic };
-    check_key(&key)?;
+    check_key(&key, test_keys)?;
     Ok(key)
 }

@@ -1,0 +1,198 @@
+//! The matrices A and B as a `.zkey` lists them. It does not have C.
+
+use std::collections::HashMap;
+use std::io::{Read, Seek};
+
+use ark_ff::PrimeField;
+use rand_core::OsRng;
+use zkpnet_circom::{FormatError, Matrix, Part, Term, Zkey};
+
+use super::LoadError;
+use super::constraints::Constraints;
+use super::points::Element;
+use crate::wiped::Wiped;
+
+/// The matrix, the row, the wire and the value.
+const ENTRY_BYTES: usize = 3 * 4 + 32;
+/// Entries that are read from the file at once.
+const PIECE: usize = 1 << 12;
+
+/// An entry within the key's matrices.
+struct Entry<'a> {
+    /// 0 for A, and 1 for B.
+    matrix: usize,
+    row: u32,
+    wire: u32,
+    /// The coefficient times R², where R = 2^256.
+    value: &'a [u8; 32],
+}
+
+fn malformed(reason: &str) -> LoadError {
+    FormatError::malformed(reason).into()
+}
+
+/// Reads all entries, piece by piece. They may be in any order.
+fn read_entries(
+    file: &mut Zkey<impl Read + Seek>,
+    mut take: impl FnMut(Entry<'_>) -> Result<(), LoadError>,
+) -> Result<(), LoadError> {
+    let (wires, domain) = (file.header().wires, file.header().domain);
+    let mut section = file.part(Part::Coefficients)?;
+    let mut left = section.u32()? as usize;
+    let mut buffer = vec![[0; ENTRY_BYTES]; PIECE.min(left)];
+    while left > 0 {
+        let piece = &mut buffer[..PIECE.min(left)];
+        section.fill(piece.as_flattened_mut())?;
+        left -= piece.len();
+        for bytes in &*piece {
+            let [matrix, row, wire] = [0, 1, 2].map(|i| u32::from_le_bytes(bytes.as_chunks().0[i]));
+            match bytes.last_chunk() {
+                Some(value) if matrix < 2 && row < domain && wire < wires => {
+                    take(Entry { matrix: matrix as usize, row, wire, value })?;
+                }
+                _ => return Err(malformed("has a coefficient outside of its matrices")),
+            }
+        }
+    }
+    Ok(section.end()?)
+}
+
+/// The coefficient times R. Reading a value as Montgomery form removes the other R.
+fn times_radix<F: Element>(value: &[u8; 32]) -> Result<F, LoadError> {
+    F::from_montgomery(value).ok_or_else(|| malformed("has a coefficient above the modulus"))
+}
+
+/// 1/R.
+fn inverse_radix<F: Element>() -> Result<F, LoadError> {
+    F::from(2u64).pow([256]).inverse().ok_or_else(|| malformed("is for an unknown field"))
+}
+
+/// Numbers the distinct values of a key.
+struct Distinct {
+    values: Vec<[u8; 32]>,
+    places: HashMap<[u8; 32], u32>,
+    /// The last place for each beginning of a value. Most entries repeat one of few values, and so
+    /// need no hash.
+    recent: Vec<u32>,
+}
+
+impl Distinct {
+    const RECENT: usize = 1 << 12;
+
+    fn place(&mut self, value: &[u8; 32]) -> u32 {
+        let slot = usize::from(u16::from_le_bytes([value[0], value[1]])) % Self::RECENT;
+        let recent = &mut self.recent[slot];
+        if self.values.get(*recent as usize) != Some(value) {
+            *recent = *self.places.entry(*value).or_insert_with(|| {
+                self.values.push(*value);
+                self.values.len() as u32 - 1
+            });
+        }
+        *recent
+    }
+}
+
+/// Takes the constraints from a key. The memory that this takes is proportional to the file's size:
+/// the file has a point for each row of the domain.
+pub(super) fn read<F: Element>(
+    file: &mut Zkey<impl Read + Seek>,
+) -> Result<Constraints<F>, LoadError> {
+    let recent = vec![0; Distinct::RECENT];
+    let mut distinct = Distinct { values: Vec::new(), places: HashMap::new(), recent };
+    let mut entries = [Vec::new(), Vec::new()];
+    read_entries(file, |Entry { matrix, row, wire, value }| {
+        entries[matrix].push((row, Term { wire, coefficient: distinct.place(value) }));
+        Ok(())
+    })?;
+    let scale = inverse_radix::<F>()?;
+    let coefficients = distinct.values.iter().map(|value| Ok(times_radix::<F>(value)? * scale));
+    let coefficients: Vec<F> = coefficients.collect::<Result<_, LoadError>>()?;
+    // This takes one pass if the entries are sorted, as those of snarkjs are.
+    entries.iter_mut().for_each(|entries| entries.sort_unstable_by_key(|(row, _)| *row));
+    let (wires, public_signals) = (file.header().wires, file.header().public_signals);
+    let rows = remove_appended(&mut entries, &coefficients, public_signals).ok_or(
+        LoadError::Inconsistent { what: "its matrices do not end with the public signals" },
+    )?;
+    let matrices = entries.map(|entries| matrix(&entries, rows));
+    Ok(Constraints::without_c(matrices, coefficients, public_signals as usize, wires as usize))
+}
+
+/// Removes the rows `x · 0 = 0` that Groth16 appends, and returns the number of the others. Returns
+/// `None` if the matrices end with something else.
+fn remove_appended<F: Element>(
+    [a, b]: &mut [Vec<(u32, Term)>; 2],
+    coefficients: &[F],
+    public_signals: u32,
+) -> Option<u32> {
+    let rows = a.last()?.0.checked_sub(public_signals)?;
+    for signal in (0..=public_signals).rev() {
+        let (row, Term { wire, coefficient }) = a.pop()?;
+        if (row, wire, coefficients[coefficient as usize]) != (rows + signal, signal, F::ONE) {
+            return None;
+        }
+    }
+    [a.last(), b.last()].into_iter().flatten().all(|(row, _)| *row < rows).then_some(rows)
+}
+
+/// The entries are sorted by their rows.
+fn matrix(mut entries: &[(u32, Term)], rows: u32) -> Matrix {
+    let mut matrix = Matrix::with_capacity(rows as usize, entries.len());
+    for row in 0..rows {
+        let (own, rest) = entries.split_at(entries.iter().take_while(|it| it.0 == row).count());
+        matrix.push(own.iter().map(|(_, term)| *term));
+        entries = rest;
+    }
+    matrix
+}
+
+/// The wires that occur in the constraints, in ascending order.
+pub(super) struct Occurring {
+    pub(super) in_a: Vec<u32>,
+    pub(super) in_b: Vec<u32>,
+    /// The private wires that occur in any matrix that is known.
+    pub(super) private: Vec<u32>,
+}
+
+/// The columns of the matrices as polynomials, at a random point. Different columns have the same
+/// value with a probability below 2^-220. The order and the number of the entries do not matter.
+pub(super) struct Columns<F: Copy> {
+    weights: Vec<F>,
+    values: [Wiped<F>; 3],
+}
+
+impl<F: Element + PrimeField> Columns<F> {
+    pub(super) fn of(constraints: &Constraints<F>) -> Self {
+        let point = F::rand(&mut OsRng);
+        let mut weights = vec![F::ONE; constraints.domain()];
+        (1..weights.len()).for_each(|row| weights[row] = weights[row - 1] * point);
+        Self { values: constraints.columns(&weights), weights }
+    }
+
+    pub(super) fn occurring(&self, public_signals: usize) -> Occurring {
+        let wires = |first: usize, matrices: &[Wiped<F>]| {
+            let occurs = |wire: &usize| matrices.iter().any(|column| !column[*wire].is_zero());
+            (first..self.values[0].len()).filter(occurs).map(|wire| wire as u32).collect()
+        };
+        Occurring {
+            in_a: wires(0, &self.values[..1]),
+            in_b: wires(0, &self.values[1..2]),
+            private: wires(public_signals + 1, &self.values),
+        }
+    }
+
+    /// Checks that the key's matrices A and B are these. The key has as many wires, and no larger
+    /// domain.
+    pub(super) fn compare(mut self, file: &mut Zkey<impl Read + Seek>) -> Result<(), LoadError> {
+        let scale = inverse_radix::<F>()?;
+        self.weights.iter_mut().for_each(|weight| *weight *= scale);
+        read_entries(file, |Entry { matrix, row, wire, value }| {
+            let product = times_radix::<F>(value)? * self.weights[row as usize];
+            self.values[matrix][wire as usize] -= product;
+            Ok(())
+        })?;
+        if self.values[..2].iter().any(|column| column.iter().any(|sum| !sum.is_zero())) {
+            return Err(LoadError::OtherCoefficients);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,213 @@
+//! Finds keys whose secrets follow from public data, so that anyone can forge proofs with them.
+//!
+//! A setup begins with tau = alpha = beta = delta = 1, and each contribution multiplies them by
+//! factors. A secret is public if it is a small number, or a small multiple of another one. It is
+//! also public if its record shows that all of its factors are.
+//!
+//! These checks find mistakes. The maker of a key can always keep or publish its secrets, or remove
+//! its record, and no check shows that.
+
+use std::collections::HashSet;
+use std::io::{Read, Seek};
+use std::iter::successors;
+
+use ark_ec::{AffineRepr, CurveGroup};
+use zkpnet_circom::{ContributionRecord, FormatError, PowersContribution, Ptau, Zkey};
+
+use super::derived::Derived;
+use super::engine::{Engine, FixedPoints, same_ratio};
+use super::points::{Point, in_group};
+use super::{LoadError, SetupError};
+
+/// The largest numerator and denominator of a fraction that counts as small.
+const FRACTION_MAX: usize = 64;
+/// The largest integer that counts as small.
+const INTEGER_MAX: usize = 1 << 14;
+/// A record that ends with more public factors than this counts as public. This bounds the work.
+const PUBLIC_FACTORS_MAX: usize = 64;
+
+/// Whether `point` is `base` times a small integer or a small fraction, with either sign.
+fn is_small_multiple<A: Point>(base: A, point: A) -> bool {
+    // Opposite points have the same x.
+    let walk = |first: A::Group, step: A, count: usize| {
+        let points: Vec<_> = successors(Some(first), |sum| Some(*sum + step)).take(count).collect();
+        A::Group::normalize_batch(&points).into_iter().map(|point| point.x())
+    };
+    let small: HashSet<_> = walk(A::zero().into(), base, FRACTION_MAX + 1).collect();
+    // Baby-step giant-step: one of these strides ends among the small multiples.
+    let stride = base.mul_bigint([2 * FRACTION_MAX as u64]).into_affine();
+    let first = point.into_group() - base.mul_bigint([INTEGER_MAX as u64]);
+    let strides = walk(first, stride, INTEGER_MAX / FRACTION_MAX + 1);
+    walk(point.into(), point, FRACTION_MAX).chain(strides).any(|x| small.contains(&x))
+}
+
+/// Checks what the verifying key shows.
+///
+/// A known ratio between two of the secrets merges two pairings of the verifier's equation. Anyone
+/// can then solve it for any public signals.
+pub(super) fn check_points<E: Engine>(key: &FixedPoints<E>) -> Result<(), LoadError> {
+    let FixedPoints { alpha1, beta1, beta2, gamma2, delta1, delta2, .. } = *key;
+    let (one1, one2) = (E::G1Affine::generator(), E::G2Affine::generator());
+    // A key that came as `KeyPoints` has beta and delta only in G2.
+    let follows_alpha = |in_g1: E::G1Affine, in_g2| {
+        if in_g1.is_zero() {
+            same_ratio::<E>([one1, alpha1], [one2, in_g2])
+        } else {
+            is_small_multiple(alpha1, in_g1)
+        }
+    };
+    // In the keys of snarkjs, gamma is the generator.
+    let is_public = |point| {
+        is_small_multiple(one2, point) || (gamma2 != one2 && is_small_multiple(gamma2, point))
+    };
+    if is_small_multiple(one1, alpha1) || is_public(beta2) || follows_alpha(beta1, beta2) {
+        Err(LoadError::PublicPowers)
+    } else if [gamma2.x(), one2.x()].contains(&delta2.x()) {
+        Err(LoadError::NoContribution)
+    } else if is_public(delta2) || is_small_multiple(beta2, delta2) || follows_alpha(delta1, delta2)
+    {
+        Err(LoadError::PublicDelta)
+    } else {
+        Ok(())
+    }
+}
+
+/// Whether nobody contributed to the first phase. Tau is then 1, a root of the domain. So most
+/// points of the key are at infinity, although it is not damaged.
+pub(super) fn has_no_powers<E: Engine>(key: &FixedPoints<E>) -> bool {
+    key.alpha1 == E::G1Affine::generator()
+}
+
+/// What a record says about one contribution to one secret. All are points of G1.
+struct Factor<'a> {
+    /// The secret after the contribution.
+    after: &'a [u8],
+    /// A random point, and the same times the factor.
+    ratio: [&'a [u8]; 2],
+    is_beacon: bool,
+}
+
+/// What the record of a secret shows.
+enum History {
+    /// A factor is not public, or the record does not tell.
+    Secret,
+    /// All factors are public.
+    Public,
+    /// The record is that of another secret.
+    Foreign,
+}
+
+/// Follows a secret back through its record, until a factor is not public. Returns `None` if the
+/// record is damaged.
+///
+/// Programs other than snarkjs record nothing, and later contributions then begin with a secret.
+/// `began_with_one` tells such records from complete ones.
+fn history<A: Point>(
+    secret: A,
+    factors: &[Factor<'_>],
+    began_with_one: impl Fn() -> Option<bool>,
+) -> Option<History> {
+    let Some(last) = factors.last() else { return Some(History::Secret) };
+    if in_group::<A>(last.after)? != secret {
+        return Some(History::Foreign);
+    }
+    for (place, factor) in factors.iter().enumerate().rev().take(PUBLIC_FACTORS_MAX) {
+        let after = in_group(factor.after)?;
+        if is_small_multiple(A::generator(), after) {
+            return Some(History::Public);
+        }
+        let [base, product] = factor.ratio.map(in_group::<A>);
+        let before = match place.checked_sub(1) {
+            Some(before) => in_group(factors[before].after)?,
+            None => A::generator(),
+        };
+        if !factor.is_beacon
+            && !is_small_multiple(base?, product?)
+            && !is_small_multiple(before, after)
+        {
+            return Some(History::Secret);
+        }
+    }
+    let is_public = factors.len() > PUBLIC_FACTORS_MAX || began_with_one()?;
+    Some(if is_public { History::Public } else { History::Secret })
+}
+
+/// Checks what the record of the second phase shows. It does not verify the record.
+pub(super) fn check_record<E: Engine>(
+    key: &FixedPoints<E>,
+    file: &mut Zkey<impl Read + Seek>,
+) -> Result<(), LoadError> {
+    fn factor(record: &ContributionRecord) -> Factor<'_> {
+        let ratio = [&record.base1[..], &record.product1];
+        Factor { after: &record.delta1, ratio, is_beacon: record.beacon.is_some() }
+    }
+    if !file.has_setup_record() {
+        return Ok(());
+    }
+    let records = file.setup_record()?.contributions;
+    let began_with_one = || {
+        let first = records.first()?;
+        let in_g2 = [Derived::of(&first.challenge).point(), in_group(&first.product2)?];
+        let is_factor = |in_g1| same_ratio::<E>(in_g1, in_g2);
+        let from_one = [E::G1Affine::generator(), in_group(&first.delta1)?];
+        is_factor([in_group(&first.base1)?, in_group(&first.product1)?])
+            .then(|| is_factor(from_one))
+    };
+    let factors: Vec<_> = records.iter().map(factor).collect();
+    match history(key.delta1, &factors, began_with_one).ok_or_else(damaged)? {
+        History::Secret => Ok(()),
+        History::Public if factors.iter().all(|it| it.is_beacon) => Err(LoadError::OnlyBeacons),
+        History::Public => Err(LoadError::PublicDelta),
+        History::Foreign => Err(LoadError::ForeignRecord),
+    }
+}
+
+fn damaged() -> FormatError {
+    FormatError::malformed("has a damaged record of contributions")
+}
+
+/// Checks what the points of the first phase show. `tau` has the powers of tau from 1 on.
+pub(super) fn check_powers<A: Point>(tau: &[A], alpha: A, beta: A) -> Result<(), SetupError> {
+    let one = A::generator();
+    let secrets: Vec<A> = [one, alpha, beta].into_iter().chain(tau.get(1).copied()).collect();
+    let has_small_ratio = (1..secrets.len())
+        .any(|i| secrets[..i].iter().any(|before| is_small_multiple(*before, secrets[i])));
+    // A root of unity has 1 or −1 among its powers.
+    let known = [one, alpha, beta].map(|point| point.x());
+    if has_small_ratio || tau.iter().skip(1).any(|power| known.contains(&power.x())) {
+        return Err(SetupError::PublicPowers);
+    }
+    Ok(())
+}
+
+/// Checks what the record of the first phase shows about tau, alpha and beta, in this order. It
+/// does not verify the record.
+pub(super) fn check_powers_record<E: Engine>(
+    secrets: [E::G1Affine; 3],
+    file: &mut Ptau<impl Read + Seek>,
+) -> Result<(), SetupError> {
+    fn factor(record: &PowersContribution, secret: usize) -> Factor<'_> {
+        let ratio = record.ratios[secret].each_ref().map(Vec::as_slice);
+        Factor { after: &record.secrets1[secret], ratio, is_beacon: record.is_beacon }
+    }
+    let records = file.contributions().map_err(SetupError::PowersFile)?;
+    // Only tau is recorded in both groups. All three secrets begin together.
+    let began_with_one = || {
+        let first = records.first()?;
+        let [base, product] = factor(first, 0).ratio.map(in_group);
+        Some(same_ratio::<E>([base?, product?], [E::G2Affine::generator(), in_group(&first.tau2)?]))
+    };
+    for (place, secret) in secrets.into_iter().enumerate() {
+        let factors: Vec<_> = records.iter().map(|record| factor(record, place)).collect();
+        match history(secret, &factors, began_with_one) {
+            Some(History::Secret) => {}
+            Some(History::Public) if records.iter().all(|record| record.is_beacon) => {
+                return Err(SetupError::OnlyBeacons);
+            }
+            Some(History::Public) => return Err(SetupError::PublicPowers),
+            Some(History::Foreign) => return Err(SetupError::ForeignRecord),
+            None => return Err(SetupError::PowersFile(damaged())),
+        }
+    }
+    Ok(())
+}
