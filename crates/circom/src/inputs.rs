@@ -1,23 +1,21 @@
 //! The inputs of a circuit, as clients write them in JSON.
 //!
-//! What snarkjs accepts is accepted here, with two exceptions: a number must be below the field's
-//! modulus, and text must be a number alone. snarkjs reduces larger numbers silently, so a proof
-//! would be about another value than the client gave.
+//! What snarkjs accepts is accepted here, unless snarkjs would change the value. It reduces numbers
+//! from the field's modulus on silently, so a proof would be about another value than the client
+//! gave.
 
-use std::collections::BTreeMap;
 use std::fmt;
 
-use serde::Deserializer as _;
-use serde::de::{MapAccess, Visitor};
-use serde_json::value::RawValue;
 use zeroize::Zeroizing;
 
-use crate::{Curve, Schema, Signal};
+use crate::{Curve, InputTable, Schema, Signal, numbers};
 
 /// How many names an error lists.
 const LISTED: usize = 20;
 /// How much of an unknown name an error quotes.
 const QUOTED: usize = 64;
+/// How much of any other name it quotes.
+const NAME_MAX: usize = 512;
 
 /// Why inputs cannot be used. The message names the signal, and never contains a value.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -67,9 +65,7 @@ pub enum InputError {
         expected: usize,
     },
     /// A value is not an integer.
-    #[error(
-        "`{0}` is not an integer: write 12, \"12\" or \"0xc\", without a fraction, exponent or spaces"
-    )]
+    #[error("`{0}` is not an integer: write 12, \"12\" or \"0xc\"")]
     NotAnInteger(String),
     /// A value is too large for the field.
     #[error("`{name}` is too large: on {curve}, numbers must be below the field's modulus")]
@@ -78,6 +74,25 @@ pub enum InputError {
         name: String,
         /// The curve.
         curve: Curve,
+    },
+    /// A value has a fraction or an exponent, and more digits than a floating-point number keeps.
+    #[error("`{0}` is a floating-point number that may be rounded: write all digits, in quotes")]
+    Rounded(String),
+    /// Values are missing or too many, and their names are unknown.
+    #[error("the inputs have {} in all, and the circuit needs {expected}", values(*.given))]
+    Count {
+        /// How many values were given.
+        given: usize,
+        /// How many the circuit has.
+        expected: usize,
+    },
+    /// Public inputs are missing, and their names are unknown.
+    #[error("the public inputs have {}, and the circuit needs {expected}", values(*.given))]
+    PublicCount {
+        /// How many values were given.
+        given: usize,
+        /// How many the circuit has.
+        expected: usize,
     },
 }
 
@@ -91,10 +106,50 @@ impl InputError {
             | Self::TooLarge { name, .. }
             | Self::Output(name)
             | Self::Twice(name)
+            | Self::Rounded(name)
             | Self::NotAnInteger(name) => Some(name),
-            Self::NotJson { .. } | Self::NotAnObject | Self::Unknown { .. } => None,
+            Self::NotJson { .. }
+            | Self::NotAnObject
+            | Self::Unknown { .. }
+            | Self::Count { .. }
+            | Self::PublicCount { .. } => None,
         }
     }
+
+    pub(crate) fn missing(signal: &Signal, schema: &Schema) -> Self {
+        Self::Missing { name: signal.input_name().into(), expected: list(&schema.inputs) }
+    }
+
+    /// Explains a name that no input has.
+    pub(crate) fn unknown(name: &str, schema: Option<&Schema>) -> Self {
+        let none = Schema::default();
+        let schema = schema.unwrap_or(&none);
+        if schema.outputs.iter().any(|output| output.name == name || output.bus() == Some(name)) {
+            return Self::Output(name.into());
+        }
+        // An object in place of a number, as libraries for large numbers write them.
+        let is_object = |input: &&Signal| {
+            let rest = name.strip_prefix(&input.name);
+            rest.is_some_and(|rest| rest.starts_with(['.', '[']) && rest.contains('.'))
+        };
+        if let Some(input) = schema.inputs.iter().find(is_object) {
+            return Self::NotAnInteger(input.name.clone());
+        }
+        let closest = (name.len() <= QUOTED).then(|| {
+            let similar = |input: &&str| strsim::damerau_levenshtein(name, input);
+            let inputs = schema.inputs.iter().filter(|input| !input.is_rest());
+            let names = inputs.flat_map(|input| [Some(input.input_name()), input.bus()]).flatten();
+            let names = names.filter(|input| input.len() <= QUOTED && *input != name);
+            names.min_by_key(similar).filter(|input| similar(input) <= 1 + name.len() / 4)
+        });
+        let closest = closest.flatten().map(str::to_owned);
+        Self::Unknown { name: printable(name).chars().take(QUOTED).collect(), closest }
+    }
+}
+
+/// A name from a client, for a message.
+pub(crate) fn printable(name: &str) -> String {
+    name.chars().filter(|letter| !letter.is_control()).take(NAME_MAX).collect()
 }
 
 fn hint(closest: Option<&String>) -> String {
@@ -109,58 +164,59 @@ const fn are(count: usize) -> &'static str {
     if count == 1 { "is" } else { "are" }
 }
 
+/// The values of one input, little-endian.
+pub(crate) type Values = Zeroizing<Vec<[u8; 32]>>;
+
 /// The inputs of a circuit, each below the field's modulus. They are secret: they are wiped on
 /// drop, and `Debug` does not show them.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Inputs {
     curve: Curve,
-    signals: Vec<(String, Zeroizing<Vec<[u8; 32]>>)>,
+    signals: Vec<(String, Values)>,
 }
 
 impl Inputs {
+    pub(crate) const fn new(curve: Curve, signals: Vec<(String, Values)>) -> Self {
+        Self { curve, signals }
+    }
+
     /// Reads a JSON object with a value for each input of the circuit.
     ///
-    /// - A value is an integer of any size, such as `12`, or text, such as `"12"` or `"0xc"`.
+    /// - A value is an integer of any size, such as `12` or `12.0`, or text, such as `"12"`,
+    ///   `"0xc"`, `"0o14"` or `"0b1100"`.
     /// - A negative number `-n` means the modulus minus `n`, and `true` and `false` mean 1 and 0.
-    /// - Arrays are nested as in the circuit, or flat.
-    /// - Buses are objects: `{"point": {"x": 1, "y": 2}}`.
+    /// - Arrays can have any nesting. Only the number of their values matters.
+    /// - Buses are objects or flat lists: `{"point": {"x": 1, "y": 2}}` or `{"point": [1, 2]}`.
     ///
     /// The text belongs to the caller, who must wipe it.
     ///
     /// # Errors
     /// Fails if the inputs are not exactly those of the schema.
     pub fn parse(json: &str, schema: &Schema, curve: Curve) -> Result<Inputs, InputError> {
-        let object: &RawValue = read(json)?;
-        if !object.get().starts_with('{') {
-            return Err(InputError::NotAnObject);
-        }
-        let mut given = Given {
-            schema,
-            expected: schema.inputs.iter().map(|signal| (signal.name.as_str(), None)).collect(),
-        };
-        for (name, value) in entries(object)? {
-            given.take(name, value)?;
-        }
-        let mut signals = Vec::with_capacity(schema.inputs.len());
-        for signal in &schema.inputs {
-            let Some(value) = given.expected.get(signal.name.as_str()).copied().flatten() else {
-                let (name, expected) = (signal.name.clone(), list(&schema.inputs));
-                return Err(InputError::Missing { name, expected });
-            };
-            let mut texts = Vec::new();
-            flatten(&signal.name, value, &signal.dimensions, &mut texts)?;
+        let given = InputTable::of(schema).given(json, Some(schema), curve)?;
+        let mut rest = given.values().flat_map(|(_, values)| values.iter());
+        let signals = schema.inputs.iter().map(|signal| {
             // Each value is written to its place, because values that move leave copies behind.
-            let mut values = Zeroizing::new(vec![[0; 32]; texts.len()]);
-            for (place, (text, value)) in texts.into_iter().zip(values.iter_mut()).enumerate() {
-                let name = || signal.names().nth(place).unwrap_or_default();
-                read_number(text, curve, value).map_err(|wrong| match wrong {
-                    Wrong::NotAnInteger => InputError::NotAnInteger(name()),
-                    Wrong::TooLarge => InputError::TooLarge { name: name(), curve },
-                })?;
+            let mut values = Zeroizing::new(vec![[0; 32]; signal.size()]);
+            values.iter_mut().zip(&mut rest).for_each(|(to, from)| to.copy_from_slice(from));
+            (signal.input_name().to_owned(), values)
+        });
+        Ok(Inputs { curve, signals: signals.collect() })
+    }
+
+    fn write(&self, json: &mut dyn fmt::Write) -> fmt::Result {
+        json.write_char('{')?;
+        for (place, (name, values)) in self.signals().enumerate() {
+            let comma = if place == 0 { "" } else { "," };
+            let (open, close) = if values.len() == 1 { ("", "") } else { ("[", "]") };
+            write!(json, "{comma}{}:{open}", serde_json::Value::from(name))?;
+            for (place, value) in values.iter().enumerate() {
+                json.write_str(if place == 0 { "" } else { "," })?;
+                numbers::write(json, value, self.curve)?;
             }
-            signals.push((signal.name.clone(), values));
+            json.write_str(close)?;
         }
-        Ok(Inputs { curve, signals })
+        json.write_char('}')
     }
 
     /// The curve in whose scalar field the values are.
@@ -181,51 +237,30 @@ impl fmt::Debug for Inputs {
     }
 }
 
-/// The values that were found so far, for each input.
-struct Given<'a> {
-    schema: &'a Schema,
-    expected: BTreeMap<&'a str, Option<&'a RawValue>>,
-}
-
-impl<'a> Given<'a> {
-    /// Takes a value, or the parts of a bus. The recursion ends, because each level needs an input
-    /// whose name begins with `name`.
-    fn take(&mut self, name: String, value: &'a RawValue) -> Result<(), InputError> {
-        if let Some(place) = self.expected.get_mut(name.as_str()) {
-            return match place.replace(value) {
-                Some(_) => Err(InputError::Twice(name)),
-                None => Ok(()),
-            };
+/// Rewrites inputs in the forms that the release 50c829e reads with the same schema. Its workers
+/// get this text during an upgrade.
+///
+/// # Errors
+/// Fails as [`Inputs::parse`] does.
+pub fn plain_inputs(
+    json: &str,
+    schema: &Schema,
+    curve: Curve,
+) -> Result<Zeroizing<String>, InputError> {
+    struct Length(usize);
+    impl fmt::Write for Length {
+        fn write_str(&mut self, text: &str) -> fmt::Result {
+            self.0 += text.len();
+            Ok(())
         }
-        if value.get().starts_with('{') && self.has_inputs_below(&format!("{name}.")) {
-            for (part, value) in entries(value)? {
-                self.take(format!("{name}.{part}"), value)?;
-            }
-            return Ok(());
-        }
-        if value.get().starts_with('[') && self.has_inputs_below(&format!("{name}[")) {
-            for (place, value) in elements(value)?.into_iter().enumerate() {
-                self.take(format!("{name}[{place}]"), value)?;
-            }
-            return Ok(());
-        }
-        if self.schema.outputs.iter().any(|output| output.name == name) {
-            return Err(InputError::Output(name));
-        }
-        let closest = (name.len() <= QUOTED).then(|| {
-            let similar = |input: &&str| strsim::damerau_levenshtein(&name, input);
-            let names = self.expected.keys().filter(|input| input.len() <= QUOTED);
-            names.copied().min_by_key(similar).filter(|input| similar(input) <= 1 + name.len() / 4)
-        });
-        let closest = closest.flatten().map(str::to_owned);
-        let printable = name.chars().filter(|letter| !letter.is_control());
-        Err(InputError::Unknown { name: printable.take(QUOTED).collect(), closest })
     }
-
-    fn has_inputs_below(&self, prefix: &str) -> bool {
-        let next = self.expected.range(prefix..).next();
-        next.is_some_and(|(name, _)| name.starts_with(prefix))
-    }
+    let inputs = Inputs::parse(json, schema, curve)?;
+    // A string that grows leaves copies behind. Neither writer can fail.
+    let mut length = Length(0);
+    let _ = inputs.write(&mut length);
+    let mut plain = Zeroizing::new(String::with_capacity(length.0));
+    let _ = inputs.write(&mut *plain);
+    Ok(plain)
 }
 
 /// The inputs with their dimensions, such as `birth[3], salt`.
@@ -239,128 +274,6 @@ fn list(inputs: &[Signal]) -> String {
         0 => names.join(", "),
         more => format!("{} and {more} more", names.join(", ")),
     }
-}
-
-/// Collects the text of each value of an array, which may be nested as the circuit's array or flat.
-fn flatten<'a>(
-    name: &str,
-    value: &'a RawValue,
-    dimensions: &[u32],
-    texts: &mut Vec<&'a str>,
-) -> Result<(), InputError> {
-    let is_array = |value: &RawValue| value.get().starts_with('[');
-    let size = dimensions.iter().fold(1, |size: usize, it| size.saturating_mul(*it as usize));
-    let wrong_length =
-        |given, expected| Err(InputError::WrongLength { name: name.to_owned(), given, expected });
-    if !is_array(value) {
-        // snarkjs also takes a single value as an array of length 1.
-        if size != 1 {
-            return wrong_length(1, size);
-        }
-        texts.push(value.get());
-        return Ok(());
-    }
-    let elements = elements(value)?;
-    if !elements.iter().any(|element| is_array(element)) {
-        if elements.len() != size {
-            return wrong_length(elements.len(), size);
-        }
-        texts.extend(elements.into_iter().map(RawValue::get));
-        return Ok(());
-    }
-    let Some((length, inner)) = dimensions.split_first() else {
-        return Err(InputError::NotAnInteger(name.to_owned()));
-    };
-    if elements.len() != *length as usize {
-        return wrong_length(elements.len(), *length as usize);
-    }
-    for (place, element) in elements.into_iter().enumerate() {
-        flatten(&format!("{name}[{place}]"), element, inner, texts)?;
-    }
-    Ok(())
-}
-
-/// Reads JSON without interpreting the values in it. Errors of `serde_json` could quote a value, so
-/// only the place is kept.
-fn read<'a, T: serde::Deserialize<'a>>(json: &'a str) -> Result<T, InputError> {
-    serde_json::from_str(json).map_err(|error| place(&error))
-}
-
-fn place(error: &serde_json::Error) -> InputError {
-    InputError::NotJson { line: error.line(), column: error.column() }
-}
-
-fn elements(array: &RawValue) -> Result<Vec<&RawValue>, InputError> {
-    read(array.get())
-}
-
-/// The entries of an object. A map would hide that a name is there twice.
-fn entries(object: &RawValue) -> Result<Vec<(String, &RawValue)>, InputError> {
-    struct Entries;
-    impl<'a> Visitor<'a> for Entries {
-        type Value = Vec<(String, &'a RawValue)>;
-
-        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-            f.write_str("an object")
-        }
-
-        fn visit_map<A: MapAccess<'a>>(self, mut map: A) -> Result<Self::Value, A::Error> {
-            let mut entries = Vec::new();
-            while let Some(entry) = map.next_entry()? {
-                entries.push(entry);
-            }
-            Ok(entries)
-        }
-    }
-    let mut json = serde_json::Deserializer::from_str(object.get());
-    json.deserialize_map(Entries).map_err(|error| place(&error))
-}
-
-enum Wrong {
-    NotAnInteger,
-    TooLarge,
-}
-
-/// Reads a number as JSON has it, or as text, into `number`, which must be 0.
-fn read_number(json: &str, curve: Curve, number: &mut [u8; 32]) -> Result<(), Wrong> {
-    let (text, is_text) = match json.strip_prefix('"').and_then(|text| text.strip_suffix('"')) {
-        Some(text) => (text, true),
-        None => (json, false),
-    };
-    let (digits, base, is_negative) = match text {
-        "true" | "false" if !is_text => (if text == "true" { "1" } else { "0" }, 10, false),
-        _ => match (text.strip_prefix("0x"), text.strip_prefix('-')) {
-            (Some(digits), _) if is_text => (digits, 16, false),
-            (_, Some(digits)) => (digits, 10, true),
-            _ => (text, 10, false),
-        },
-    };
-    if digits.is_empty() || !digits.bytes().all(|digit| char::from(digit).is_digit(base)) {
-        return Err(Wrong::NotAnInteger);
-    }
-    for digit in digits.chars().filter_map(|digit| digit.to_digit(base)) {
-        let mut carry = digit;
-        for byte in number.iter_mut() {
-            carry += u32::from(*byte) * base;
-            *byte = carry as u8;
-            carry >>= 8;
-        }
-        if carry != 0 {
-            return Err(Wrong::TooLarge);
-        }
-    }
-    if !curve.is_scalar(number) {
-        return Err(Wrong::TooLarge);
-    }
-    if is_negative && number.iter().any(|byte| *byte != 0) {
-        let mut borrow = 0;
-        for (byte, modulus) in number.iter_mut().zip(curve.scalar_modulus()) {
-            let rest = i32::from(*modulus) - i32::from(*byte) - borrow;
-            *byte = rest as u8;
-            borrow = i32::from(rest < 0);
-        }
-    }
-    Ok(())
 }
 
 #[cfg(test)]
@@ -422,24 +335,11 @@ mod tests {
 
     #[test]
     fn what_is_no_integer_below_the_modulus_is_refused_without_its_value() {
-        for value in [
-            "1.5",
-            "1e3",
-            "null",
-            "{}",
-            "\"\"",
-            "\" 7\"",
-            "\"7n\"",
-            "\"-0x7\"",
-            "\"0x\"",
-            "\"true\"",
-            "\"\\u0037\"",
-            "\"٧\"",
-            "[[7]]",
-            "\"0b111\"",
-            "\"+7\"",
-            "\"-\"",
-        ] {
+        let bare = ["1.5", "1e-3", "15e-1", "1e-99999999999999999999", "null", r#"{"hex": 7}"#];
+        let texts =
+            ["", " ", "7n", "-0x7", "+0x7", "0x", "true", "٧", "-", "7.0", "1e3", "0b2", "1 2"];
+        let values = bare.map(str::to_owned).into_iter().chain(texts.map(|it| format!("\"{it}\"")));
+        for value in &values.collect::<Vec<_>>() {
             assert_eq!(salt(value), Err(InputError::NotAnInteger("salt".into())), "{value}");
         }
         let modulus = LARGEST.replace("616", "617");
@@ -458,12 +358,15 @@ mod tests {
     fn arrays_can_be_nested_or_flat() {
         let with = |m: &str| parse(&format!(r#"{{"birth": [1, 2, 3], "salt": [1], "m": {m}}}"#));
         let expected = [1, 2, 3, 4].map(small);
-        for m in ["[1, 2, 3, 4]", "[[1, 2], [3, 4]]", "[[1, 2], [[3], [4]]]"] {
+        for m in
+            ["[1, 2, 3, 4]", "[[1, 2], [3, 4]]", "[[1, 2], [[3], [4]]]", "[[1], [], 2, [3, 4]]"]
+        {
             assert_eq!(with(m).unwrap()[2], expected, "{m}");
         }
         for (m, error) in [
-            ("[[1, 2], [3]]", "`m[1]` has 1 value, 2 are expected"),
-            ("[[1, 2]]", "`m` has 1 value, 2 are expected"),
+            ("[[1, 2], [3]]", "`m` has 3 values, 4 are expected"),
+            ("[[1, 2]]", "`m` has 2 values, 4 are expected"),
+            ("[]", "`m` has 0 values, 4 are expected"),
             ("[1, 2, 3]", "`m` has 3 values, 4 are expected"),
             ("7", "`m` has 1 value, 4 are expected"),
         ] {
@@ -499,8 +402,8 @@ mod tests {
         let inputs = parse(nested).unwrap();
         let values: Vec<_> = inputs.signals().map(|(_, values)| values[0]).collect();
         assert_eq!(values, [1, 2, 3, 4, 5].map(small));
-        let named = r#"{"p[0].x": 1, "p[0].y": 2, "p": {}, "q": 1}"#;
-        assert!(matches!(parse(named), Err(InputError::Unknown { name, .. }) if name == "p"));
+        let named = r#"{"p[0].x": 1, "p[0].y": 2, "p[1]": {"z": 3}, "q": 1}"#;
+        assert!(matches!(parse(named), Err(InputError::Unknown { name, .. }) if name == "p[1].z"));
         assert_eq!(format!("{inputs:?}"), "Inputs(5 signals, redacted)");
     }
 }

@@ -6,21 +6,33 @@
 #![warn(missing_docs)]
 
 mod curve;
+mod foreign;
 mod inputs;
+mod json;
+mod layout;
+mod numbers;
 mod points;
 mod ptau;
 mod r1cs;
 mod sections;
+mod summary;
 mod symbols;
+mod table;
+mod text;
 mod witness;
 mod zkey;
 
 pub use self::curve::{Curve, UnknownCurve};
-pub use self::inputs::{InputError, Inputs};
+pub use self::foreign::foreign_kind;
+pub use self::inputs::{InputError, Inputs, plain_inputs};
+pub use self::json::name_hash;
+pub use self::layout::InputLayout;
 pub use self::points::{Coordinate, G1Point, G2Point, KeyPoints, ProofPoints};
 pub use self::ptau::{Powers, PowersContribution, Ptau};
 pub use self::r1cs::{Matrix, R1cs, Term};
 pub use self::sections::{AnyFile, FormatError, Section, Sections, Writer};
-pub use self::symbols::{Schema, Signal, Symbols};
+pub use self::symbols::{Schema, Shape, Signal, Symbols};
+pub use self::table::{InputSlot, InputTable};
+pub use self::text::{TextError, decode_text};
 pub use self::witness::Witness;
 pub use self::zkey::{Beacon, ContributionRecord, Part, SetupRecord, Zkey, ZkeyHeader, ZkeyWriter};

@@ -3,6 +3,8 @@
 
 use std::io::{self, BufReader, Read, Seek, SeekFrom, Take, Write};
 
+use crate::foreign::{is_not, read_head};
+
 /// How many sections a file may have. A `.zkey` has ten.
 const SECTIONS_MAX: u32 = 64;
 
@@ -56,10 +58,12 @@ impl<R: Read + Seek> Sections<R> {
     pub fn open(mut file: R, magic: [u8; 4], versions: &[u32]) -> Result<Self, FormatError> {
         let end = file.seek(SeekFrom::End(0))?;
         file.rewind()?;
-        let kind = String::from_utf8_lossy(&magic).into_owned();
-        if read_array::<4>(&mut file)? != magic {
-            return Err(FormatError::malformed(format!("is not a .{kind} file")));
+        let head = read_head(&mut file)?;
+        // A witness graph begins like a witness.
+        if !head.starts_with(&magic) || head[4..].starts_with(b".graph") {
+            return Err(FormatError::malformed(is_not(&String::from_utf8_lossy(&magic), &head)));
         }
+        file.seek(SeekFrom::Start(4))?;
         let version = u32::from_le_bytes(read_array(&mut file)?);
         if !versions.contains(&version) {
             return Err(FormatError::malformed(format!("has the unknown version {version}")));

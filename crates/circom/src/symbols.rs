@@ -13,21 +13,22 @@ use std::ops::ControlFlow;
 
 use serde::{Deserialize, Serialize};
 
+use crate::foreign::{foreign_kind, is_not, read_head};
+use crate::summary::Summary;
+use crate::text::ascii;
 use crate::{Curve, FormatError, R1cs};
 
 /// The longest line. It names every component that contains the signal.
 const LINE_MAX: u64 = 8 << 10;
-/// How many inputs and outputs can have different names, and how long these are in all. A schema is
-/// stored for each circuit, and sent in answers.
-const NAMES_MAX: usize = 4096;
-const NAMES_BYTES_MAX: usize = 256 << 10;
 /// The dimensions of an array.
 const DIMENSIONS_MAX: usize = 16;
-/// In how many buses and arrays of buses an input or output can be. For each of them, a client's
-/// JSON is read once more.
+/// In how many buses and arrays of buses an input or output can be.
 const LEVELS_MAX: usize = 32;
 /// How many signals an explanation names.
 const EXPLAINED: usize = 5;
+
+const OF_CIRCOM_0_5: &str = "comes from circom 0.5, and only the names of circom 2 can be read; \
+    leave out the .sym and the .wasm: a finished witness (.wtns) works with the circuit's key";
 
 /// An input or output of a circuit: one value, or an array of them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -66,7 +67,8 @@ impl Signal {
 pub struct Schema {
     /// What the circuit computes. All outputs are public.
     pub outputs: Vec<Signal>,
-    /// What a client gives: first the public inputs, and then the private ones.
+    /// What a client gives: first the public inputs, and then the private ones. If these have too
+    /// many names, a bus is one flat array such as `track.*`, and `*` stands for the last inputs.
     pub inputs: Vec<Signal>,
 }
 
@@ -91,6 +93,21 @@ pub struct Symbols {
     pub only_for_bn254: Option<String>,
 }
 
+/// The numbers of a circuit that its `.sym` file must agree with.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Shape {
+    /// The curve.
+    pub curve: Curve,
+    /// The wires, with the constant 1.
+    pub wires: u32,
+    /// The values of all outputs.
+    pub outputs: u32,
+    /// The values of all public inputs.
+    pub public_inputs: u32,
+    /// The values of all private inputs.
+    pub private_inputs: u32,
+}
+
 impl Symbols {
     /// Reads the names of the circuit's inputs and outputs, and checks that the file belongs to
     /// these constraints. This takes little memory, however long the file is.
@@ -98,15 +115,28 @@ impl Symbols {
     /// # Errors
     /// Fails if the file is damaged, or belongs to another circuit.
     pub fn read(file: impl BufRead, r1cs: &R1cs) -> Result<Symbols, FormatError> {
-        let (outputs, public) = (u64::from(r1cs.public_outputs), u64::from(r1cs.public_signals()));
-        let all = public + u64::from(r1cs.private_inputs);
-        let (mut outputs_named, mut inputs_named) = (Arrays::default(), Arrays::default());
+        let R1cs { curve, wires, public_outputs: outputs, public_inputs, private_inputs, .. } =
+            *r1cs;
+        Self::read_with(file, &Shape { curve, wires, outputs, public_inputs, private_inputs })
+    }
+
+    /// The same as [`Symbols::read`], for a circuit whose constraints are not at hand.
+    ///
+    /// # Errors
+    /// Fails if the file is damaged, or belongs to another circuit.
+    pub fn read_with(file: impl BufRead, shape: &Shape) -> Result<Symbols, FormatError> {
+        let outputs = u64::from(shape.outputs);
+        let public = outputs + u64::from(shape.public_inputs);
+        let all = public + u64::from(shape.private_inputs);
+        let mut arrays = Arrays::default();
         let (mut next, mut only_for_bn254) = (1, None);
+        let mut is_empty = true;
         scan(file, |line| {
-            if line.wire.is_some_and(|wire| wire >= r1cs.wires) {
+            is_empty = false;
+            if line.wire.is_some_and(|wire| wire >= shape.wires) {
                 return Err(line.malformed("has a wire that the constraints do not have"));
             }
-            if r1cs.curve != Curve::Bn254 && only_for_bn254.is_none() && line.is_only_for_bn254() {
+            if shape.curve != Curve::Bn254 && only_for_bn254.is_none() && line.is_only_for_bn254() {
                 only_for_bn254 = Some(line.name.to_owned());
             }
             if line.label > all {
@@ -117,19 +147,25 @@ impl Symbols {
             }
             next += 1;
             let is_public = line.label <= public;
+            // circom 2 only removes signals. circom 0.5 also moves the public ones to the front.
+            if is_public && line.wire.is_some_and(|wire| u64::from(wire) > line.label) {
+                return Err(FormatError::malformed(OF_CIRCOM_0_5));
+            }
             if is_public && line.wire.map(u64::from) != Some(line.label) {
                 return Err(line.malformed("has another wire than this public signal"));
             }
-            let is_output = line.label <= outputs;
-            let arrays = if is_output { &mut outputs_named } else { &mut inputs_named };
-            arrays.add(&line, is_public).map(ControlFlow::Continue)
+            arrays.add(&line, line.label <= outputs, is_public).map(ControlFlow::Continue)
         })?;
+        if is_empty && all > 0 {
+            return Err(FormatError::malformed(is_not("sym", b"")));
+        }
         if next <= all {
             let known = next - 1;
             let reason = format!("names only {known} of {all} inputs and outputs");
             return Err(FormatError::malformed(reason));
         }
-        let schema = Schema { outputs: outputs_named.end()?, inputs: inputs_named.end()? };
+        arrays.end()?;
+        let schema = arrays.summary.schema;
         let mut names = HashSet::new();
         match schema.outputs.iter().chain(&schema.inputs).find(|signal| !names.insert(&signal.name))
         {
@@ -142,22 +178,25 @@ impl Symbols {
 /// Joins the names of single values into arrays.
 #[derive(Default)]
 struct Arrays {
-    signals: Vec<Signal>,
+    summary: Summary,
+    /// The array that is being read, and whether it is an output.
+    open: Option<(Signal, bool)>,
     /// The last value's place in its array, and how many values of that array were there.
     place: Vec<u32>,
     count: usize,
-    bytes: usize,
 }
 
 impl Arrays {
-    fn add(&mut self, line: &Line<'_>, public: bool) -> Result<(), FormatError> {
+    fn add(&mut self, line: &Line<'_>, output: bool, public: bool) -> Result<(), FormatError> {
         let name = line.name.strip_prefix("main.").and_then(split);
         let (name, place) = name.ok_or_else(|| line.malformed("names no signal of `main`"))?;
         if name.matches(['.', '[']).count() > LEVELS_MAX {
             return Err(line.malformed("is in too many buses and arrays"));
         }
-        match self.signals.last_mut() {
-            Some(signal) if signal.name == name && signal.public == public => {
+        match &mut self.open {
+            Some((signal, is_output))
+                if signal.name == name && (*is_output, signal.public) == (output, public) =>
+            {
                 if place.len() != self.place.len() || place <= self.place {
                     return Err(line.malformed("does not continue its array"));
                 }
@@ -167,13 +206,9 @@ impl Arrays {
                 self.count += 1;
             }
             _ => {
-                self.check()?;
-                self.bytes += line.name.len();
-                if self.signals.len() == NAMES_MAX || self.bytes > NAMES_BYTES_MAX {
-                    return Err(line.malformed("is one of too many inputs and outputs"));
-                }
+                self.end()?;
                 let dimensions = place.iter().map(|place| place + 1).collect();
-                self.signals.push(Signal { name: name.into(), dimensions, public });
+                self.open = Some((Signal { name: name.into(), dimensions, public }, output));
                 self.count = 1;
             }
         }
@@ -182,18 +217,18 @@ impl Arrays {
     }
 
     /// Values come in ascending order. So an array is complete if it has as many as it has places.
-    fn check(&self) -> Result<(), FormatError> {
-        match self.signals.last() {
-            Some(signal) if signal.size() != self.count => {
-                let reason = format!("does not have all values of `{}`", signal.name);
-                Err(FormatError::malformed(reason))
-            }
-            _ => Ok(()),
+    fn end(&mut self) -> Result<(), FormatError> {
+        let Some((signal, is_output)) = self.open.take() else { return Ok(()) };
+        if signal.size() != self.count {
+            let reason = format!("does not have all values of `{}`", signal.name);
+            return Err(FormatError::malformed(reason));
         }
-    }
-
-    fn end(self) -> Result<Vec<Signal>, FormatError> {
-        self.check().map(|()| self.signals)
+        match self.summary.add(signal, is_output) {
+            true => Ok(()),
+            false => {
+                Err(FormatError::malformed("has too many or too long names of public signals"))
+            }
+        }
     }
 }
 
@@ -266,14 +301,23 @@ fn scan(
     mut file: impl BufRead,
     mut each: impl FnMut(Line<'_>) -> Result<ControlFlow<()>, FormatError>,
 ) -> Result<(), FormatError> {
-    let mut text = Vec::new();
+    let head = read_head(&mut file)?;
+    let (mut file, mut text) = (ascii(&head, file), Vec::new());
+    let mut is_first = true;
     for number in 1.. {
         text.clear();
         if (&mut file).take(LINE_MAX).read_until(b'\n', &mut text)? == 0 {
             break;
         }
-        let line = parse(number, &text)
-            .ok_or_else(|| FormatError::malformed(format!("line {number} names no signal")))?;
+        if text.trim_ascii().is_empty() {
+            continue;
+        }
+        let line = parse(number, &text).ok_or_else(|| {
+            let is_foreign = is_first && !text[0].is_ascii_digit() && foreign_kind(&head).is_some();
+            let damaged = || format!("line {number} names no signal");
+            FormatError::malformed(if is_foreign { is_not("sym", &head) } else { damaged() })
+        })?;
+        is_first = false;
         if each(line)?.is_break() {
             break;
         }
@@ -283,7 +327,7 @@ fn scan(
 
 fn parse(number: u64, text: &[u8]) -> Option<Line<'_>> {
     let text = text.strip_suffix(b"\n").or((text.len() < LINE_MAX as usize).then_some(text))?;
-    let text = str::from_utf8(text.strip_suffix(b"\r").unwrap_or(text)).ok()?;
+    let text = str::from_utf8(text.trim_ascii()).ok()?;
     let mut parts = text.splitn(4, ',');
     let label = parts.next()?.parse().ok()?;
     let wire = match parts.next()? {
@@ -351,7 +395,10 @@ mod tests {
         ] {
             assert_eq!(refused(private, &format!("{begin}{rest}")), reason, "{rest}");
         }
-        assert_eq!(refused(0, "1,2,0,main.out"), "line 1 has another wire than this public signal");
+        assert_eq!(
+            refused(0, "1,-1,0,main.out"),
+            "line 1 has another wire than this public signal"
+        );
         let bus = |levels: usize| format!("1,1,0,main{}\n2,2,0,main.in\n", ".a".repeat(levels));
         assert!(Symbols::read(bus(LEVELS_MAX).as_bytes(), &r1cs(0)).is_ok());
         assert_eq!(refused(0, &bus(4000)), "line 1 is in too many buses and arrays");

@@ -3,12 +3,22 @@
 use std::collections::BTreeSet;
 
 use wasmparser::{Operator, Parser, Payload};
+use zkpnet_circom::foreign_kind;
 
 use crate::GeneratorError;
 
 /// The functions that circom's modules import from the module `runtime`.
-pub(crate) const IMPORTS: [&str; 4] =
-    ["exceptionHandler", "printErrorMessage", "writeBufferMessage", "showSharedRWMemory"];
+/// Up to 2.0.6 they have only the first and the fourth. Only 2.2.0 has the last.
+pub(crate) const IMPORTS: [&str; 5] = [
+    "exceptionHandler",
+    "printErrorMessage",
+    "writeBufferMessage",
+    "showSharedRWMemory",
+    "printDebug",
+];
+
+const OF_CIRCOM_0_5: &str = "it comes from circom 0.5, whose generators cannot be run; leave out \
+    the .wasm and the .sym: a finished witness (.wtns) works with the circuit's key";
 
 /// The compiler's time and memory grow with the number of variables times the number of branches in
 /// a function. For the modules that circom makes, this is a small multiple of their size.
@@ -19,13 +29,22 @@ const WORK_ALWAYS: u64 = 1 << 18;
 /// Returns the names of all templates in its error messages.
 pub(crate) fn check(wasm: &[u8]) -> Result<Vec<String>, GeneratorError> {
     let malformed = |error: wasmparser::BinaryReaderError| {
-        let (reason, offset) = (error.message(), error.offset());
+        // Later lines are dumps of bytes.
+        let (reason, offset) = (error.message().lines().next().unwrap_or_default(), error.offset());
         GeneratorError::NotCircom(format!("{reason} at byte {offset}"))
     };
+    if !wasm.starts_with(b"\0asm") {
+        let kind = foreign_kind(wasm).map(|kind| format!(", but {kind}")).unwrap_or_default();
+        return Err(GeneratorError::NotCircom(format!("it is not a .wasm file{kind}")));
+    }
     let mut work = 0u64;
     for payload in Parser::new(0).parse_all(wasm) {
         match payload.map_err(malformed)? {
             Payload::ImportSection(imports) => {
+                let mut all = imports.clone().into_imports().map_while(Result::ok);
+                if all.any(|import| (import.module, import.name) == ("runtime", "logSetSignal")) {
+                    return Err(GeneratorError::NotCircom(OF_CIRCOM_0_5.into()));
+                }
                 for import in imports.into_imports() {
                     let import = import.map_err(malformed)?;
                     if import.module != "runtime" || !IMPORTS.contains(&import.name) {

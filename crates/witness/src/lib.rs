@@ -13,16 +13,20 @@
 
 mod check;
 mod field;
+mod layout;
+mod log;
 mod sandbox;
+mod table;
 
 use std::sync::{Arc, Mutex, PoisonError, mpsc};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{io, thread};
 
 use wasmtime::{Config, Engine, Linker, Module, WasmFeatures};
-use zkpnet_circom::{Curve, Inputs, Witness};
+use zkpnet_circom::{Curve, InputError, InputTable, Inputs, Schema, Witness};
 
-use self::sandbox::{Host, Sandbox};
+use self::log::Log;
+use self::sandbox::{Host, INPUT_SIZE, Sandbox};
 
 /// How much a module can use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -102,6 +106,47 @@ pub enum GeneratorError {
     /// The generator ended in another way than with a witness.
     #[error("the witness generator failed: {0}")]
     Failed(String),
+    /// The client's JSON does not fit the generator's inputs.
+    #[error(transparent)]
+    Inputs(#[from] InputError),
+    /// The names of a `.sym` file are not those of the generator.
+    #[error("the .sym file is of another circuit than the witness generator: {0}")]
+    OtherSymbols(String),
+    /// The generator does not show which inputs are the public signals.
+    #[error("the public inputs of the witness generator cannot be found: {0}")]
+    NoLayout(String),
+    /// The machine failed. The module and the inputs may be right.
+    #[error(
+        "this machine cannot run the witness generator, and the file is not at fault: {0}. It \
+         needs threads, memory and the right to run generated code, which systemd's \
+         MemoryDenyWriteExecute=yes takes away"
+    )]
+    System(String),
+}
+
+/// How the reason of [`GeneratorError::Failed`] begins if the values caused it.
+const ON_INPUTS: &str = "with these inputs, ";
+
+impl GeneratorError {
+    /// Whether the machine failed, and neither the module nor the inputs.
+    #[must_use]
+    pub const fn is_of_system(&self) -> bool {
+        matches!(self, Self::System(_))
+    }
+
+    /// Whether the inputs caused this. Other inputs may work, and these fail on every machine.
+    #[must_use]
+    pub fn is_of_inputs(&self) -> bool {
+        match self {
+            Self::Assertion(_)
+            | Self::UnknownInput(_)
+            | Self::WrongLength { .. }
+            | Self::MissingInputs { .. }
+            | Self::Inputs(_) => true,
+            Self::Failed(reason) => reason.starts_with(ON_INPUTS),
+            _ => false,
+        }
+    }
 }
 
 /// Where an assertion failed, as circom reports it.
@@ -120,12 +165,15 @@ fn places(places: &[Place]) -> String {
 
 /// A compiled witness generator. Threads can share it: each run has memory of its own.
 pub struct Generator {
-    engine: Engine,
     module: Module,
-    linker: Linker<Host>,
+    linker: Box<Linker<Host>>,
     limits: Limits,
     curve: Curve,
     wires: u32,
+    /// The number of all input values.
+    values: u32,
+    /// The module's table of inputs. A module that circom did not make may keep none.
+    table: Option<InputTable>,
 }
 
 impl Generator {
@@ -147,14 +195,19 @@ impl Generator {
             )));
         }
         let templates = check::check(wasm)?;
-        let engine = Engine::new(&config()).map_err(|error| failed(&error))?;
+        let engine =
+            Engine::new(&config()).map_err(|error| GeneratorError::System(brief(&error)))?;
         let module = compile_within(limits.compilation, &engine, wasm)?;
-        let linker = sandbox::linker(&engine, templates.into()).map_err(|error| failed(&error))?;
+        let linker = sandbox::linker(&module, templates.into())
+            .map(Box::new)
+            .map_err(|error| failed(&error))?;
         // The module only has to return constants, so a short limit is enough.
         let brief = Limits { time: limits.time.min(DESCRIPTION), ..limits };
-        let (curve, wires) = (Curve::Bn254, 0);
-        let mut generator = Generator { engine, module, linker, limits: brief, curve, wires };
-        (generator.curve, generator.wires) = generator.run(Sandbox::describe)?;
+        let (curve, wires, values, table) = (Curve::Bn254, 0, 0, None);
+        let mut generator =
+            Generator { module, linker, limits: brief, curve, wires, values, table };
+        ((generator.curve, generator.wires), (generator.values, generator.table)) =
+            generator.run(None, |sandbox| Ok((sandbox.describe()?, table::read(sandbox)?)))?;
         generator.limits = limits;
         Ok(generator)
     }
@@ -171,6 +224,47 @@ impl Generator {
         self.wires
     }
 
+    /// The number of all input values, public and private. Every generator that compiles has one.
+    #[must_use]
+    pub const fn input_values(&self) -> Option<u32> {
+        Some(self.values)
+    }
+
+    /// Whether the release 50c829e runs this module. It does not run those of circom 2.0.0 to 2.0.3
+    /// and 2.2.0.
+    #[must_use]
+    pub fn fits_release(&self) -> bool {
+        let [.., debug] = check::IMPORTS;
+        self.module.get_export(INPUT_SIZE).is_some()
+            && !self.module.imports().any(|import| import.name() == debug)
+    }
+
+    /// Computes the witness from a client's JSON, in the forms that [`Inputs::parse`] lists. It is
+    /// not checked against the constraints.
+    ///
+    /// The generator decides which inputs exist, and `schema` only improves the messages. `log`
+    /// gets each line of circom's `log()`, which can show secret values.
+    ///
+    /// # Errors
+    /// Fails if the inputs do not fit or satisfy the circuit, or if the module does not work.
+    pub fn witness_of(
+        &self,
+        json: &str,
+        schema: Option<&Schema>,
+        log: Option<&mut (dyn FnMut(&str) + Send)>,
+    ) -> Result<Witness, GeneratorError> {
+        let inputs = match &self.table {
+            Some(table) => table.read(json, schema, self.curve)?,
+            None => {
+                let mut hashes = InputTable::hashes_in(json)?;
+                hashes.extend(schema.into_iter().flat_map(table::hashes));
+                let table = self.run(None, |sandbox| table::ask(sandbox, hashes, self.values))?;
+                table.read(json, schema, self.curve)?
+            }
+        };
+        self.compute(&inputs, log)
+    }
+
     /// Computes the witness. It is not checked against the constraints.
     ///
     /// # Errors
@@ -180,38 +274,53 @@ impl Generator {
         if generator != inputs_curve {
             return Err(GeneratorError::OtherCurve { generator, inputs: inputs_curve });
         }
-        let values = self.run(|sandbox| {
-            sandbox.set(inputs)?;
+        self.compute(inputs, None)
+    }
+
+    fn compute(
+        &self,
+        inputs: &Inputs,
+        log: Option<&mut (dyn FnMut(&str) + Send)>,
+    ) -> Result<Witness, GeneratorError> {
+        let values = self.run(log, |sandbox| {
+            sandbox.set(inputs, self.table.as_ref(), self.values)?;
             sandbox.values(self.wires)
         })?;
         Witness::new(self.curve, values)
             .map_err(|error| GeneratorError::Failed(format!("its witness {error}")))
     }
 
-    /// Runs the module in a new sandbox, on a thread of its own. This thread watches the time.
+    /// Runs the module in a new sandbox, on a thread of its own. This thread watches the time, and
+    /// passes on the module's lines.
     fn run<T: Send>(
         &self,
+        mut log: Option<&mut (dyn FnMut(&str) + Send)>,
         work: impl FnOnce(&mut Sandbox) -> Result<T, GeneratorError> + Send,
     ) -> Result<T, GeneratorError> {
-        let (running, ended) = mpsc::channel::<()>();
-        let mut patience = self.limits.time;
-        let deadline = Instant::now() + patience;
+        let deadline = Instant::now() + self.limits.time;
         thread::scope(|scope| {
+            let (running, lines) = mpsc::sync_channel(log::WAITING);
+            let output = log.is_some().then(|| Log::new(running.clone()));
             let run = move || {
                 let _running = running;
-                let mut sandbox =
-                    Sandbox::new(&self.engine, &self.module, &self.linker, self.limits, deadline)?;
-                work(&mut sandbox)
+                work(&mut Sandbox::new(&self.module, &self.linker, self.limits, deadline, output)?)
             };
             let thread = thread::Builder::new()
                 .name("witness".into())
                 .stack_size(STACK + STACK_OF_HOST)
                 .spawn_scoped(scope, run)
-                .map_err(|error| GeneratorError::Failed(format!("no thread for it: {error}")))?;
-            // Each new epoch makes all sandboxes of this generator look at their deadlines.
-            while ended.recv_timeout(patience) == Err(mpsc::RecvTimeoutError::Timeout) {
-                self.engine.increment_epoch();
-                patience = Duration::from_millis(10);
+                .map_err(no_thread)?;
+            loop {
+                let patience = deadline.checked_duration_since(Instant::now());
+                if patience.is_none() {
+                    // Each new epoch makes all sandboxes of this generator look at their deadlines.
+                    self.module.engine().increment_epoch();
+                }
+                match lines.recv_timeout(patience.unwrap_or(Duration::from_millis(10))) {
+                    Ok(line) => log.iter_mut().for_each(|log| log(&line)),
+                    Err(mpsc::RecvTimeoutError::Timeout) => {}
+                    Err(mpsc::RecvTimeoutError::Disconnected) => break,
+                }
             }
             let panicked = |_| Err(GeneratorError::Failed("the sandbox has a defect".into()));
             thread.join().unwrap_or_else(panicked)
@@ -265,9 +374,10 @@ fn compile_within(time: Duration, engine: &Engine, wasm: &[u8]) -> Result<Module
         .name("compile".into())
         .stack_size(STACK)
         .spawn(compile)
-        .map_err(|error| GeneratorError::Failed(format!("no thread for it: {error}")))?;
+        .map_err(no_thread)?;
     match receive.recv_timeout(time) {
         Ok(Ok(module)) => Ok(module),
+        Ok(Err(error)) if is_of_system(&error) => Err(failed(&error)),
         Ok(Err(error)) => Err(GeneratorError::NotCircom(brief(&error))),
         Err(mpsc::RecvTimeoutError::Timeout) => {
             Err(GeneratorError::Limit(format!("compiling it took more than {time:?}")))
@@ -279,7 +389,21 @@ fn compile_within(time: Duration, engine: &Engine, wasm: &[u8]) -> Result<Module
 }
 
 fn failed(error: &wasmtime::Error) -> GeneratorError {
-    GeneratorError::Failed(brief(error))
+    match is_of_system(error) {
+        true => GeneratorError::System(format!("{error:#}")),
+        false => GeneratorError::Failed(brief(error)),
+    }
+}
+
+/// Whether a system call or an allocation failed. Only the type tells: a module can choose text.
+fn is_of_system(error: &wasmtime::Error) -> bool {
+    error.is::<rustix::io::Errno>()
+        || error.is::<io::Error>()
+        || error.is::<wasmtime::OutOfMemory>()
+}
+
+fn no_thread(error: io::Error) -> GeneratorError {
+    GeneratorError::System(format!("it has no thread for it: {error}"))
 }
 
 /// The innermost cause. It can quote names from the module, so its length is bounded.

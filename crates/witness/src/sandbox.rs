@@ -7,13 +7,19 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use wasmtime::{
-    Caller, Engine, Instance, Linker, Memory, MemoryAccessError, Module, ResourceLimiter, Store,
-    Trap, TypedFunc, UpdateDeadline, WasmParams, WasmResults,
+    Caller, Instance, Linker, Memory, MemoryAccessError, Module, ResourceLimiter, Store, Trap,
+    TypedFunc, UpdateDeadline, WasmParams, WasmResults,
 };
 use zeroize::{Zeroize, Zeroizing};
-use zkpnet_circom::{Curve, Inputs};
+use zkpnet_circom::{Curve, InputTable, Inputs, name_hash};
 
-use crate::{GeneratorError, Limits, Place, check};
+use crate::log::Log;
+use crate::{GeneratorError, Limits, ON_INPUTS, Place, check};
+
+/// The function that tells the number of all input values, from circom 2.0.2 on.
+pub(crate) const INPUT_VALUES: &str = "getInputSize";
+/// The function that tells the number of values of one input, from circom 2.0.4 on.
+pub(crate) const INPUT_SIZE: &str = "getInputSignalSize";
 
 /// The words of a field element.
 const WORDS: u32 = 8;
@@ -38,6 +44,11 @@ enum Stop {
 pub(crate) struct Host {
     memory: usize,
     places: Vec<Place>,
+    /// Where the output of circom's `log` goes. It can show secret values, so without this nothing
+    /// is read.
+    log: Option<Log>,
+    /// The address of the 32 bytes for field elements, once the inputs are being set.
+    shared: usize,
 }
 
 impl ResourceLimiter for Host {
@@ -48,6 +59,11 @@ impl ResourceLimiter for Host {
         _: Option<usize>,
     ) -> wasmtime::Result<bool> {
         if desired > self.memory { Err(Stop::Memory.into()) } else { Ok(true) }
+    }
+
+    /// Otherwise the module would report that it needs too much memory.
+    fn memory_grow_failed(&mut self, error: wasmtime::Error) -> wasmtime::Result<()> {
+        if crate::is_of_system(&error) { Err(error) } else { Ok(()) }
     }
 
     fn table_growing(
@@ -61,35 +77,60 @@ impl ResourceLimiter for Host {
 }
 
 /// The functions that a module can call. `templates` are the names that its messages may contain.
-pub(crate) fn linker(engine: &Engine, templates: Arc<[String]>) -> wasmtime::Result<Linker<Host>> {
-    let mut linker = Linker::new(engine);
-    let [exception, error, log, show] = check::IMPORTS;
-    linker.func_wrap("runtime", exception, |code: u32| -> wasmtime::Result<()> {
-        Err(Stop::Exception(code).into())
-    })?;
-    linker.func_wrap("runtime", error, move |mut caller: Caller<'_, Host>| {
-        let message = message(&mut caller)?;
+pub(crate) fn linker(module: &Module, templates: Arc<[String]>) -> wasmtime::Result<Linker<Host>> {
+    let mut linker = Linker::new(module.engine());
+    let [exception, error, write, show, debug] = check::IMPORTS;
+    // Up to circom 2.0.6, the host fetches the message of an assertion, and `log` has one value.
+    let is_early = !module.imports().any(|import| [error, write].contains(&import.name()));
+    let note_place = move |caller: &mut Caller<'_, Host>| {
+        let message = message(caller)?;
         let places = &mut caller.data_mut().places;
         if places.len() < MESSAGES {
-            places.extend(place(&message, &templates));
+            places.extend(str::from_utf8(&message).ok().and_then(|text| place(text, &templates)));
+        }
+        wasmtime::Result::Ok(())
+    };
+    let note_early = note_place.clone();
+    linker.func_wrap("runtime", exception, move |mut caller: Caller<'_, Host>, code: u32| {
+        if is_early && code == 4 {
+            note_early(&mut caller)?;
+        }
+        wasmtime::Result::<()>::Err(Stop::Exception(code).into())
+    })?;
+    linker
+        .func_wrap("runtime", error, move |mut caller: Caller<'_, Host>| note_place(&mut caller))?;
+    linker.func_wrap("runtime", write, |mut caller: Caller<'_, Host>| {
+        if caller.data().log.as_ref().is_some_and(Log::has_room) {
+            let message = message(&mut caller)?;
+            caller.data_mut().log.iter_mut().for_each(|log| log.text(&message));
         }
         wasmtime::Result::Ok(())
     })?;
-    // Both belong to circom's `log`, which can show secret values.
-    linker.func_wrap("runtime", log, || {})?;
-    linker.func_wrap("runtime", show, || {})?;
+    linker.func_wrap("runtime", show, move |mut caller: Caller<'_, Host>| {
+        if caller.data().log.as_ref().is_some_and(Log::has_room)
+            && let Some(memory) =
+                caller.get_export("memory").and_then(wasmtime::Extern::into_memory)
+        {
+            let mut value = Zeroizing::new([0; 32]);
+            memory.read(&caller, caller.data().shared, &mut *value)?;
+            caller.data_mut().log.iter_mut().for_each(|log| log.number(&mut value, is_early));
+        }
+        wasmtime::Result::Ok(())
+    })?;
+    // circom 2.2.0 imports this, and never calls it.
+    linker.func_wrap("runtime", debug, |_: u32| {})?;
     Ok(linker)
 }
 
 /// Reads the module's message, letter by letter.
-fn message(caller: &mut Caller<'_, Host>) -> wasmtime::Result<Zeroizing<String>> {
-    let mut message = Zeroizing::new(String::with_capacity(MESSAGE));
+fn message(caller: &mut Caller<'_, Host>) -> wasmtime::Result<Zeroizing<Vec<u8>>> {
+    let mut message = Zeroizing::new(Vec::with_capacity(MESSAGE));
     let function = caller.get_export("getMessageChar").and_then(wasmtime::Extern::into_func);
     let Some(function) = function else { return Ok(message) };
     let next = function.typed::<(), u32>(&*caller)?;
     while message.len() < MESSAGE {
         match u8::try_from(next.call(&mut *caller, ())?) {
-            Ok(letter @ 1..=0x7f) => message.push(char::from(letter)),
+            Ok(letter @ 1..) => message.push(letter),
             _ => break,
         }
     }
@@ -116,13 +157,14 @@ pub(crate) struct Sandbox {
 impl Sandbox {
     /// Makes an instance, which must be done by `deadline`.
     pub(crate) fn new(
-        engine: &Engine,
         module: &Module,
         linker: &Linker<Host>,
         limits: Limits,
         deadline: Instant,
+        log: Option<Log>,
     ) -> Result<Self, GeneratorError> {
-        let mut store = Store::new(engine, Host { memory: limits.memory, places: Vec::new() });
+        let host = Host { memory: limits.memory, places: Vec::new(), log, shared: 0 };
+        let mut store = Store::new(module.engine(), host);
         store.limiter(|host| host);
         store.set_epoch_deadline(1);
         store.epoch_deadline_callback(move |_| match Instant::now() < deadline {
@@ -158,7 +200,11 @@ impl Sandbox {
             .map_err(|error| stopped(&error, &mut self.store, &self.limits))
     }
 
-    fn ask(&mut self, name: &str) -> Result<u32, GeneratorError> {
+    pub(crate) fn has(&mut self, name: &str) -> bool {
+        self.instance.get_export(&mut self.store, name).is_some()
+    }
+
+    pub(crate) fn ask(&mut self, name: &str) -> Result<u32, GeneratorError> {
         let function = self.function::<(), u32>(name)?;
         self.call(&function, ())
     }
@@ -187,43 +233,102 @@ impl Sandbox {
             let reason = format!("its witness has {wires} wires, and {most} are allowed");
             return Err(GeneratorError::Limit(reason));
         }
+        self.function::<u32, ()>("init")?;
+        self.function::<(u32, u32, u32), ()>("setInputSignal")?;
+        self.function::<u32, ()>("getWitness")?;
+        if self.has(INPUT_SIZE) {
+            self.function::<(u32, u32), u32>(INPUT_SIZE)?;
+        }
+        if self.has("getMessageChar") {
+            self.function::<(), u32>("getMessageChar")?;
+        }
         Ok((curve, wires))
     }
 
-    /// Gives the inputs to the module, which computes all signals when it has the last one.
-    pub(crate) fn set(&mut self, inputs: &Inputs) -> Result<(), GeneratorError> {
+    /// Prepares the module for its inputs. A circuit without inputs computes all signals now.
+    pub(crate) fn init(&mut self) -> Result<(), GeneratorError> {
+        self.store.data_mut().shared = self.shared()?;
         let init = self.function::<u32, ()>("init")?;
-        let size = self.function::<(u32, u32), u32>("getInputSignalSize")?;
-        let shared = self.shared()?;
+        self.call(&init, 0)
+    }
+
+    /// The number of values of the input with this hash.
+    pub(crate) fn input_size(&mut self, hash: u64) -> Result<u32, GeneratorError> {
+        let size = self.function::<(u32, u32), u32>(INPUT_SIZE)?;
+        self.call(&size, ((hash >> 32) as u32, hash as u32))
+    }
+
+    /// Gives values to one input, each with its place. The module computes all signals when it has
+    /// the last value of the last input.
+    pub(crate) fn set_input(
+        &mut self,
+        hash: u64,
+        values: impl Iterator<Item = (u32, impl AsRef<[u8]>)>,
+    ) -> Result<(), GeneratorError> {
         let set = self.function::<(u32, u32, u32), ()>("setInputSignal")?;
-        let expected = self.ask("getInputSize")?;
-        self.call(&init, 0)?;
-        let mut given = 0;
-        for (name, values) in inputs.signals() {
-            let named = |error| of_input(error, name, values.len());
-            let hash = fnv1a(name.as_bytes());
-            let (high, low) = ((hash >> 32) as u32, hash as u32);
-            if self.call(&size, (high, low))? as usize != values.len() {
-                // No array is that long, so the module says whether it knows the name at all.
-                self.call(&set, (high, low, u32::MAX)).map_err(named)?;
-                return Err(named(wrong_length()));
-            }
-            for (place, value) in (0..).zip(values) {
-                self.memory.write(&mut self.store, shared, value).map_err(outside)?;
-                self.call(&set, (high, low, place)).map_err(named)?;
-                given += 1;
-            }
-        }
-        if given < expected {
-            return Err(GeneratorError::MissingInputs { given, expected });
+        let shared = self.store.data().shared;
+        for (place, value) in values {
+            self.memory.write(&mut self.store, shared, value.as_ref()).map_err(outside)?;
+            set.call(&mut self.store, ((hash >> 32) as u32, hash as u32, place)).map_err(
+                |error| match error.downcast_ref::<Trap>() {
+                    Some(Trap::StackOverflow) | None => {
+                        stopped(&error, &mut self.store, &self.limits)
+                    }
+                    Some(trap) => trapped(*trap),
+                },
+            )?;
         }
         Ok(())
     }
 
-    /// Reads the value of each wire.
+    /// Gives all inputs to the module, which has `expected` values. The module itself would compute
+    /// nothing if one is missing, and old ones check no length.
+    pub(crate) fn set(
+        &mut self,
+        inputs: &Inputs,
+        table: Option<&InputTable>,
+        expected: u32,
+    ) -> Result<(), GeneratorError> {
+        let signals = || inputs.signals().filter(|(_, values)| !values.is_empty());
+        let (mut slots, mut given) = (Vec::new(), 0u32);
+        for (name, values) in signals() {
+            let hash = name_hash(name.as_bytes());
+            let slot = table.and_then(|table| table.find(hash));
+            let size = match table {
+                Some(_) => slot.map_or(0, |slot| slot.size),
+                None => self.input_size(hash)?,
+            };
+            if size as usize != values.len() {
+                let unknown = GeneratorError::UnknownInput(String::new());
+                let error = if size == 0 { unknown } else { wrong_length() };
+                return Err(of_input(error, name, values.len()));
+            }
+            slots.extend(slot);
+            given = given.saturating_add(size);
+        }
+        slots.sort_by_key(|slot| slot.start);
+        for pair in slots.windows(2) {
+            given = given.saturating_sub(pair[0].end().saturating_sub(pair[1].start));
+        }
+        if given < expected {
+            return Err(GeneratorError::MissingInputs { given, expected });
+        }
+        self.init()?;
+        for (name, values) in signals() {
+            self.set_input(name_hash(name.as_bytes()), (0..).zip(values))
+                .map_err(|error| of_input(error, name, values.len()))?;
+        }
+        Ok(())
+    }
+
+    /// Reads the values of the first wires.
     pub(crate) fn values(&mut self, wires: u32) -> Result<Vec<[u8; 32]>, GeneratorError> {
         let (show, shared) = (self.function::<u32, ()>("getWitness")?, self.shared()?);
-        let mut values = Zeroizing::new(vec![[0; 32]; wires as usize]);
+        let mut values = Zeroizing::new(Vec::new());
+        values
+            .try_reserve_exact(wires as usize)
+            .map_err(|_| GeneratorError::System("it has no memory for the witness".into()))?;
+        values.resize(wires as usize, [0; 32]);
         for (wire, value) in (0..).zip(values.iter_mut()) {
             self.call(&show, wire)?;
             self.read(shared, value)?;
@@ -231,8 +336,12 @@ impl Sandbox {
         Ok(std::mem::take(&mut *values))
     }
 
+    pub(crate) fn memory(&self) -> &[u8] {
+        self.memory.data(&self.store)
+    }
+
     /// The address of the 32 bytes for field elements.
-    fn shared(&mut self) -> Result<usize, GeneratorError> {
+    pub(crate) fn shared(&mut self) -> Result<usize, GeneratorError> {
         Ok(self.ask("getSharedRWMemoryStart")? as usize)
     }
 
@@ -297,9 +406,10 @@ const fn wrong_length() -> GeneratorError {
     GeneratorError::WrongLength { name: String::new(), given: 0 }
 }
 
-/// The hash by which circom's modules know the names of inputs.
-pub(crate) fn fnv1a(name: &[u8]) -> u64 {
-    name.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
-        (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3)
+/// A trap while the module computes. circom's code traps only on values that it cannot work with.
+fn trapped(trap: Trap) -> GeneratorError {
+    GeneratorError::Failed(match trap {
+        Trap::IntegerDivisionByZero => format!("{ON_INPUTS}the circuit divides by zero"),
+        _ => format!("{ON_INPUTS}the circuit ends with a {trap}"),
     })
 }

@@ -22,12 +22,11 @@ use wasm_encoder::{CodeSection, Function, Module, RawSection, SectionId};
 use wasmparser::{
     BinaryReaderError, ElementItems, ExternalKind, FunctionBody, Operator, Parser, Payload, TypeRef,
 };
-use zkpnet_circom::Curve;
+use zkpnet_circom::{Curve, name_hash as fnv1a};
 
 use self::code::Code;
 use self::constants::Constants;
 use self::slots::{CALLED, COUNT};
-use crate::sandbox::fnv1a;
 
 /// The fingerprints of circom's field functions, which have not changed since circom 2.0.
 const KNOWN: [(u64, Curve); 2] =

@@ -1,0 +1,144 @@
+//! Field elements as JSON has them.
+//!
+//! Text follows JavaScript's `BigInt`, which snarkjs uses. Values that snarkjs changes silently are
+//! refused: empty text, numbers from the modulus on, and floating-point numbers that it rounds.
+
+use std::fmt;
+
+use zeroize::Zeroizing;
+
+use crate::Curve;
+use crate::json::unquote;
+
+/// The bits of a floating-point number's significand.
+const EXACT_BITS: usize = 53;
+
+pub(crate) enum Wrong {
+    NotAnInteger,
+    TooLarge,
+    Rounded,
+}
+
+/// Reads a JSON value into `number`, which must be 0. Values that move leave copies behind.
+pub(crate) fn read(json: &str, curve: Curve, number: &mut [u8; 32]) -> Result<(), Wrong> {
+    let is_negative = match json {
+        "true" | "false" => {
+            number[0] = u8::from(json == "true");
+            false
+        }
+        _ if json.starts_with('"') => read_text(&unquote(json), number)?,
+        _ => read_bare(json, number)?,
+    };
+    if !curve.is_scalar(number) {
+        return Err(Wrong::TooLarge);
+    }
+    if is_negative {
+        negate(number, curve);
+    }
+    Ok(())
+}
+
+/// Reads the magnitude, and returns whether the number is negative.
+fn read_text(text: &str, number: &mut [u8; 32]) -> Result<bool, Wrong> {
+    let text = text.trim_matches(|letter: char| letter.is_whitespace() || letter == '\u{feff}');
+    let (digits, base) = match text.as_bytes() {
+        [b'0', b'x' | b'X', digits @ ..] => (digits, 16),
+        [b'0', b'o' | b'O', digits @ ..] => (digits, 8),
+        [b'0', b'b' | b'B', digits @ ..] => (digits, 2),
+        [b'+' | b'-', digits @ ..] | digits => (digits, 10),
+    };
+    if digits.is_empty() || !digits.iter().all(|digit| char::from(*digit).is_digit(base)) {
+        return Err(Wrong::NotAnInteger);
+    }
+    append(number, digits, base).map(|()| text.starts_with('-'))
+}
+
+/// The same for a value without quotes. Integers are exact, whatever their size.
+fn read_bare(json: &str, number: &mut [u8; 32]) -> Result<bool, Wrong> {
+    let magnitude = json.strip_prefix('-').unwrap_or(json);
+    if !magnitude.starts_with(|letter: char| letter.is_ascii_digit()) {
+        return Err(Wrong::NotAnInteger);
+    }
+    if magnitude.bytes().all(|digit| digit.is_ascii_digit()) {
+        append(number, magnitude.as_bytes(), 10)?;
+    } else {
+        read_float(magnitude, number)?;
+    }
+    Ok(json.starts_with('-'))
+}
+
+/// Reads a number with a fraction or an exponent, such as `120.0` or `1e3`.
+fn read_float(json: &str, number: &mut [u8; 32]) -> Result<(), Wrong> {
+    let (digits, exponent) = json.split_once(['e', 'E']).unwrap_or((json, "0"));
+    let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
+    let digits = Zeroizing::new([whole, fraction].concat());
+    let significant = digits.trim_end_matches('0');
+    if significant.is_empty() {
+        return Ok(());
+    }
+    let endless = if exponent.starts_with('-') { i64::MIN } else { i64::MAX };
+    let exponent = exponent.parse().unwrap_or(endless);
+    let zeros = exponent.saturating_add(whole.len() as i64 - significant.len() as i64);
+    if zeros < 0 {
+        return Err(Wrong::NotAnInteger);
+    }
+    append(number, significant.as_bytes(), 10)?;
+    // The number is not 0, so it overflows after 78 rounds at most.
+    (0..zeros).try_for_each(|_| append(number, b"0", 10))?;
+    let mut ones = (0..256).filter(|bit| number[bit / 8] >> (bit % 8) & 1 == 1);
+    match (ones.next(), ones.next_back()) {
+        (Some(lowest), Some(highest)) if highest - lowest >= EXACT_BITS => Err(Wrong::Rounded),
+        _ => Ok(()),
+    }
+}
+
+/// Appends digits to a little-endian number.
+fn append(number: &mut [u8; 32], digits: &[u8], base: u32) -> Result<(), Wrong> {
+    // Twelve digits have at most 48 bits, so their product with a byte fits in 64.
+    for digits in digits.chunks(12) {
+        let factor = u64::from(base).pow(digits.len() as u32);
+        let digits = digits.iter().filter_map(|digit| char::from(*digit).to_digit(base));
+        let mut carry = digits.fold(0, |sum, digit| sum * u64::from(base) + u64::from(digit));
+        for byte in number.iter_mut() {
+            carry += u64::from(*byte) * factor;
+            *byte = carry as u8;
+            carry >>= 8;
+        }
+        if carry != 0 {
+            return Err(Wrong::TooLarge);
+        }
+    }
+    Ok(())
+}
+
+fn negate(number: &mut [u8; 32], curve: Curve) {
+    if number.iter().all(|byte| *byte == 0) {
+        return;
+    }
+    let mut borrow = 0;
+    for (byte, modulus) in number.iter_mut().zip(curve.scalar_modulus()) {
+        let rest = i32::from(*modulus) - i32::from(*byte) - borrow;
+        *byte = rest as u8;
+        borrow = i32::from(rest < 0);
+    }
+}
+
+/// Writes a number in a short form that every release reads.
+pub(crate) fn write(json: &mut dyn fmt::Write, number: &[u8; 32], curve: Curve) -> fmt::Result {
+    let small = |number: &[u8; 32]| {
+        let (low, high) = number.split_first_chunk()?;
+        high.iter().all(|byte| *byte == 0).then(|| Zeroizing::new(u64::from_le_bytes(*low)))
+    };
+    if let Some(small) = small(number) {
+        return write!(json, "{}", *small);
+    }
+    let mut negative = Zeroizing::new(*number);
+    negate(&mut negative, curve);
+    if let Some(small) = small(&negative) {
+        return write!(json, "-{}", *small);
+    }
+    json.write_str("\"0x")?;
+    let mut bytes = number.iter().rev().skip_while(|byte| **byte == 0);
+    bytes.try_for_each(|byte| write!(json, "{byte:02x}"))?;
+    json.write_char('"')
+}
