@@ -11,6 +11,7 @@
 //! continue with the new key.
 
 use super::circuits;
+use super::key_audit::{Audit, audit_next};
 use super::key_spread::{KeySpread, SpreadError};
 use super::raft_node::{
     Committed, Completeness, LeadershipChanged, RaftNodeHandle, Subscriber, leading_term,
@@ -18,7 +19,8 @@ use super::raft_node::{
 use super::runtime::{Address, Ask, AskError, CpuPool, GuardianHandle, JobError, Supervised};
 use crate::common::lock;
 use crate::ledger::{
-    Circuit, CircuitId, Command, Digest, Event, Ledger, Rejection, RulesVersion, UserCircuit,
+    Circuit, CircuitId, Command, Digest, Event, FormerVersion, Ledger, Rejection, RulesVersion,
+    UserCircuit,
 };
 use crate::proof::groth16::{KeygenProgress, KeygenStatus};
 use crate::proof::{
@@ -84,6 +86,8 @@ pub struct KeyKeeper {
     missing: BTreeSet<Digest>,
     /// The missing keys that were tried in this pass. They do not delay the others.
     passed_over: BTreeSet<Digest>,
+    /// Keys that were examined for public secrets.
+    audited: Arc<BTreeSet<Digest>>,
     /// Starts the next pass after one that could not provide everything.
     timer: Option<SpawnHandle>,
 }
@@ -130,6 +134,7 @@ impl KeyKeeper {
             here: BTreeSet::new(),
             missing: BTreeSet::new(),
             passed_over: BTreeSet::new(),
+            audited: Arc::default(),
             timer: None,
         };
         let address = guardian.supervise(factory).await;
@@ -152,49 +157,60 @@ impl KeyKeeper {
         let parts = self.parts.clone();
         let (is_leading, set_aside) = (self.is_leading, self.set_aside.clone());
         let seen = self.here.union(&self.passed_over).copied().collect();
+        let audited = Arc::clone(&self.audited);
         let work = async move {
             let provided = if is_leading {
                 parts.provide_next(set_aside).await
             } else {
                 Progress::NothingWanted
             };
-            match provided {
+            let fetched = match provided {
                 Progress::NothingWanted => parts.fetch_next(seen).await,
+                other => other,
+            };
+            match fetched {
+                Progress::NothingWanted if is_leading => parts.audit_next(&audited).await,
                 other => other,
             }
         };
-        let next = |progress: Progress, keeper: &mut Self, context: &mut Context<Self>| {
-            keeper.is_busy = false;
-            match progress {
-                Progress::Provided => keeper.run(context),
-                Progress::Here(digest) => {
-                    keeper.here.insert(digest);
-                    keeper.missing.remove(&digest);
-                    keeper.run(context);
-                }
-                Progress::Missing(digest, error) => {
-                    if keeper.missing.insert(digest) {
-                        tracing::warn!(
-                            %error,
-                            "a registered key is not in this node's folder; tries again"
-                        );
-                    }
-                    keeper.passed_over.insert(digest);
-                    keeper.wake_later(MISSING_PAUSE, context);
-                    keeper.run(context);
-                }
-                Progress::NothingWanted if keeper.is_woken => keeper.run(context),
-                Progress::NothingWanted if keeper.set_aside.is_empty() => {}
-                Progress::NothingWanted | Progress::NotNow => {
-                    keeper.wake_later(RETRY_PAUSE, context)
-                }
-                Progress::Failed(circuit) => {
-                    keeper.set_aside.insert(circuit);
-                    keeper.run(context);
-                }
-            }
-        };
+        let next = |progress, keeper: &mut Self, context: &mut _| keeper.go_on(progress, context);
         context.spawn(actix::fut::wrap_future(work).map(next));
+    }
+
+    fn go_on(&mut self, progress: Progress, context: &mut Context<Self>) {
+        self.is_busy = false;
+        match progress {
+            Progress::Provided => self.run(context),
+            Progress::Here(digest) => {
+                self.here.insert(digest);
+                if self.missing.remove(&digest) {
+                    Arc::make_mut(&mut self.audited).remove(&digest);
+                }
+                self.run(context);
+            }
+            Progress::Audited(digest) => {
+                Arc::make_mut(&mut self.audited).insert(digest);
+                self.run(context);
+            }
+            Progress::Missing(digest, error) => {
+                if self.missing.insert(digest) {
+                    tracing::warn!(
+                        %error,
+                        "a registered key is not in this node's folder; tries again"
+                    );
+                }
+                self.passed_over.insert(digest);
+                self.wake_later(MISSING_PAUSE, context);
+                self.run(context);
+            }
+            Progress::NothingWanted if self.is_woken => self.run(context),
+            Progress::NothingWanted if self.set_aside.is_empty() => {}
+            Progress::NothingWanted | Progress::NotNow => self.wake_later(RETRY_PAUSE, context),
+            Progress::Failed(circuit) => {
+                self.set_aside.insert(circuit);
+                self.run(context);
+            }
+        }
     }
 
     fn wake_later(&mut self, pause: Duration, context: &mut Context<Self>) {
@@ -210,6 +226,8 @@ enum Progress {
     Here(Digest),
     /// No coordinator could send this registered key now.
     Missing(Digest, SpreadError),
+    /// This key was examined for public secrets.
+    Audited(Digest),
     NothingWanted,
     /// The key of this circuit could not be provided.
     Failed(CircuitId),
@@ -342,6 +360,14 @@ impl Parts {
         }
     }
 
+    async fn audit_next(&self, audited: &BTreeSet<Digest>) -> Progress {
+        match audit_next(&self.raft, self.spread.files(), self.spread.pool(), audited).await {
+            Audit::Done(digest) => Progress::Audited(digest),
+            Audit::NotNow => Progress::NotNow,
+            Audit::NothingLeft => Progress::NothingWanted,
+        }
+    }
+
     /// Makes sure that one more registered key is in this node's folder. Keys in `seen` are
     /// skipped.
     async fn fetch_next(&self, seen: BTreeSet<Digest>) -> Progress {
@@ -349,7 +375,10 @@ impl Parts {
             let keys = ledger.circuits().map(|key| (key.proving_key, key.id.is_users()));
             let files = ledger.user_circuits().flat_map(UserCircuit::files);
             let files = files.map(|file| (file.digest, true));
-            keys.chain(files).find(|(digest, _)| !seen.contains(digest))
+            let former = ledger.former_versions_in_use().flat_map(FormerVersion::digests);
+            keys.chain(files)
+                .chain(former.map(|digest| (digest, true)))
+                .find(|(digest, _)| !seen.contains(digest))
         };
         let Some((digest, is_file)) = self.raft.with_ledger(question) else {
             return Progress::NothingWanted;

@@ -31,6 +31,7 @@ pub mod circuits;
 pub mod cluster_service;
 pub mod disk_room;
 pub mod input_files;
+mod key_audit;
 pub mod key_keeper;
 pub mod key_spread;
 mod old_paths;

@@ -248,7 +248,7 @@ fn prepare(
     if let Some(key) = lock(prepared).get(&request.key) {
         return Ok(Arc::clone(key));
     }
-    let key = Arc::new(AnyVerifyingKey::from_bytes(&request.key_bytes).map_err(VerifyError::from)?);
+    let key = Arc::new(AnyVerifyingKey::of_ledger(&request.key_bytes).map_err(VerifyError::from)?);
     let mut keys = lock(prepared);
     if keys.len() >= PREPARED_KEYS_MAX {
         keys.pop_first();

@@ -90,15 +90,7 @@ fn from_status(word: &str) -> Option<TaskStatus> {
 }
 
 fn from_failure_kind(word: &str) -> Option<FailureKind> {
-    const ALL: [FailureKind; 6] = [
-        FailureKind::ProverPanicked,
-        FailureKind::ProverError,
-        FailureKind::InvalidProof,
-        FailureKind::KeyUnavailable,
-        FailureKind::InputUnreadable,
-        FailureKind::WitnessUnsatisfied,
-    ];
-    ALL.into_iter().find(|kind| kind.as_str() == word)
+    FailureKind::ALL.into_iter().find(|kind| kind.as_str() == word)
 }
 
 pub(super) const fn attempt_end(end: &AttemptEnd) -> &'static str {

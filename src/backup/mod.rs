@@ -171,7 +171,13 @@ impl BackupService {
             let files = ledger
                 .user_circuits()
                 .flat_map(|circuit| circuit.files().map(|file| (circuit.id.clone(), file.digest)));
-            keys.chain(files).map(|(id, digest)| (id, Digest32::new(digest.0))).collect()
+            let former = ledger.former_versions_in_use();
+            let former =
+                former.flat_map(|it| it.digests().map(|file| (it.circuit.id.clone(), file)));
+            keys.chain(files)
+                .chain(former)
+                .map(|(id, digest)| (id, Digest32::new(digest.0)))
+                .collect()
         });
         let store = self.store.clone();
         let look = move || wanted.into_iter().find(|(_, digest)| !store.has(digest));

@@ -1,6 +1,7 @@
 //! `zkpnet circuit`: the circuits of a service, and how users add their own. `zkpnet task prove`
 //! and `zkpnet proof export` use them.
 
+use super::circuit_files::CircuitFiles;
 use super::client::{CallError, Client, percent_encode};
 use super::leader::{MemberService, change};
 use super::terminal::Consent;
@@ -15,7 +16,7 @@ use bytes::Bytes;
 use hyper::Method;
 use serde_json::{Value, json};
 use std::fs::File;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -30,9 +31,9 @@ pub struct CircuitArgs {
 enum CircuitCommand {
     /// Add a circuit that circom compiled
     #[command(
-        after_help = "Example:\n  circom age.circom --r1cs --wasm --sym\n  zkpnet circuit add \
-                            age.r1cs --wasm age_js/age.wasm --sym age.sym --zkey age.zkey --name \
-                            age-check"
+        after_help = "Examples:\n  zkpnet circuit add --name login --wasm circuit.wasm --zkey \
+                      circuit.zkey\n  circom age.circom --r1cs --wasm --sym -o build\n  zkpnet \
+                      circuit add build --zkey age.zkey --replace"
     )]
     Add(AddArgs),
     /// List the circuits
@@ -57,25 +58,34 @@ enum CircuitCommand {
 
 #[derive(Debug, clap::Args)]
 struct AddArgs {
-    /// The constraints
-    #[arg(value_name = "FILE.r1cs")]
-    r1cs: PathBuf,
+    /// circom's output folder, or files: .r1cs, .wasm, .sym and .zkey
+    #[arg(value_name = "PATH")]
+    paths: Vec<PathBuf>,
+    /// The constraints; with them, a wrong witness is told from a wrong key
+    #[arg(long, value_name = "FILE")]
+    r1cs: Option<PathBuf>,
     /// The circuit's name, with an optional tag: `age-check` or `age-check:v2`; by default the name
     /// of the file
     #[arg(long)]
     name: Option<String>,
     /// The witness generator; without it, tasks need finished witnesses
-    #[arg(long, value_name = "FILE", requires = "sym")]
+    #[arg(long, value_name = "FILE")]
     wasm: Option<PathBuf>,
-    /// The names of the signals (`circom --sym`)
+    /// The names of the signals (`circom --sym`); without them, public signals are numbered
     #[arg(long, value_name = "FILE")]
     sym: Option<PathBuf>,
     /// The key of snarkjs; without it, the service makes one that only suits development
     #[arg(long, value_name = "FILE")]
     zkey: Option<PathBuf>,
     /// The powers of tau that the key was made from; the service then checks the key's ceremony
-    #[arg(long, value_name = "FILE", requires = "zkey")]
+    #[arg(long, value_name = "FILE")]
     ptau: Option<PathBuf>,
+    /// Move the name to these files; open tasks finish with their own version
+    #[arg(long)]
+    replace: bool,
+    /// Accept a key with which anyone can forge proofs; its origin is then `dev`
+    #[arg(long)]
+    allow_test_key: bool,
     #[command(flatten)]
     service: ServiceArgs,
 }
@@ -230,23 +240,25 @@ pub(super) fn run(args: CircuitArgs) -> Result<Verdict, Failure> {
 }
 
 fn add(args: &AddArgs) -> Result<Verdict, Failure> {
+    let named = [&args.r1cs, &args.wasm, &args.sym, &args.zkey, &args.ptau].map(Clone::clone);
+    let files = CircuitFiles(named).with(&args.paths).map_err(Failure::Usage)?;
+    if let Some(generator) = files.forgotten_generator() {
+        print_note(&format!(
+            "without a .wasm, tasks need finished witnesses; to send inputs, add --wasm {} --replace",
+            generator.display()
+        ));
+    }
     let client = args.service.client()?;
-    let name = match &args.name {
-        Some(name) => name.clone(),
-        None => args.r1cs.file_stem().unwrap_or_default().to_string_lossy().into_owned(),
-    };
+    let name = args.name.clone().unwrap_or_else(|| files.name());
     let mut body = json!({"name": name});
-    let files = [
-        ("r1cs", Some(&args.r1cs)),
-        ("wasm", args.wasm.as_ref()),
-        ("sym", args.sym.as_ref()),
-        ("zkey", args.zkey.as_ref()),
-        ("ptau", args.ptau.as_ref()),
-    ];
-    for (field, path) in files {
-        if let Some(path) = path {
-            body[field] = upload(&client, path)?.into();
+    // Options that are not set are left out, because a service of an earlier release refuses them.
+    for (option, is_set) in [("replace", args.replace), ("allow_test_key", args.allow_test_key)] {
+        if is_set {
+            body[option] = true.into();
         }
+    }
+    for (kind, path) in files.named() {
+        body[kind] = upload(&client, path)?.into();
     }
     let waiting = Waiting::new("the service checks the files");
     let mut circuit = repeated(|| {
@@ -282,12 +294,19 @@ pub(super) fn circuit_path(name: &str) -> String {
     format!("/api/v1/circuits/{}", percent_encode(name))
 }
 
+/// How many names of public signals a summary has. `--output json` has all.
+const SIGNALS_SHOWN: usize = 16;
+
 fn describe(circuit: &Value) -> String {
     let of = |name| printable(&member(circuit, name));
     let list =
         |name: &str| circuit.get(name).and_then(Value::as_array).cloned().unwrap_or_default();
-    let signals: Vec<String> =
+    let mut signals: Vec<String> =
         list("public_inputs").iter().filter_map(|name| Some(printable(name.as_str()?))).collect();
+    let count = signals.len();
+    if count > SIGNALS_SHOWN {
+        signals.splice(SIGNALS_SHOWN.., ["…".to_owned()]);
+    }
     let key = match of("key_origin") {
         origin if origin.is_empty() => "no key yet".to_owned(),
         origin => format!("key {origin}"),
@@ -297,7 +316,7 @@ fn describe(circuit: &Value) -> String {
         of("circuit"),
         of("curve"),
         of("constraints"),
-        signals.len(),
+        count,
         signals.join(", ")
     )];
     for input in list("inputs") {
@@ -323,13 +342,16 @@ fn show_circuit(args: &KeyArgs) -> Result<Verdict, Failure> {
 
 fn export_files(args: &ExportFilesArgs) -> Result<Verdict, Failure> {
     let client = args.service.client()?;
+    // An unknown circuit is an error, and a missing file is not.
+    client.get(&circuit_path(&args.circuit), Duration::ZERO)?;
+    create_folder(&args.to)?;
     let mut written = Vec::new();
     for kind in ["r1cs", "sym", "wasm", "zkey"].into_iter().take(if args.key { 4 } else { 3 }) {
         let path = args.to.join(format!("{}.{kind}", args.circuit.replace(':', "-")));
         let url = format!("{}/files/{kind}", circuit_path(&args.circuit));
         match download(&client, &url, &path) {
             // Not every circuit has every file.
-            Err(Failure::Call(CallError::Problem { status: 404, .. })) if kind != "r1cs" => {}
+            Err(Failure::Call(CallError::Problem { status: 404, .. })) => {}
             outcome => {
                 outcome?;
                 written.push(path.display().to_string());
@@ -378,6 +400,7 @@ pub(super) fn export(args: &ExportArgs) -> Result<Verdict, Failure> {
             ("Verifier.sol", "verifying_key"),
         ],
     };
+    create_folder(&args.to)?;
     let written = files.map(|(file, field)| -> anyhow::Result<String> {
         let content = match answer.get(field) {
             Some(Value::String(text)) if file.ends_with(".bin") => hex::decode(text)?,
@@ -393,7 +416,16 @@ pub(super) fn export(args: &ExportArgs) -> Result<Verdict, Failure> {
     let written: Vec<String> =
         written.into_iter().collect::<anyhow::Result<_>>().map_err(Failure::Usage)?;
     print_line(&written.join("\n"))?;
+    let warnings = answer.get("warnings").and_then(Value::as_array).into_iter().flatten();
+    for warning in warnings.filter_map(Value::as_str) {
+        print_note(&format!("warning: {}", printable(warning)));
+    }
     Ok(Verdict::Done)
+}
+
+fn create_folder(folder: &Path) -> Result<(), Failure> {
+    let created = std::fs::create_dir_all(folder);
+    created.with_context(|| format!("cannot create {}", folder.display())).map_err(Failure::Usage)
 }
 
 fn replace_key(args: &ReplaceKeyArgs) -> Result<Verdict, Failure> {

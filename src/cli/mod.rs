@@ -19,6 +19,7 @@
 mod arguments;
 mod backup;
 mod circuit;
+mod circuit_files;
 mod client;
 mod cluster;
 mod context;

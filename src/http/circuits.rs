@@ -321,9 +321,7 @@ pub(super) fn names_of_key(state: &AppState, key: &Circuit) -> Vec<String> {
 
 /// The user's circuit that a key was made for. Another version may have taken its name.
 fn circuit_of_key(state: &AppState, key: &Circuit) -> Option<UserCircuitView> {
-    let view = state.circuits.as_ref()?.find(&key.id)?;
-    let is_its_own = view.key.as_ref().is_some_and(|own| own.verifying_key == key.verifying_key);
-    (is_its_own || view.circuit.constraints.digest == key.constraint_digest).then_some(view)
+    state.circuits.as_ref()?.version_with_key(key)
 }
 
 /// The user's circuit with this name, or as it was with the key of this digest.
@@ -331,8 +329,7 @@ fn user_circuit(state: &AppState, caller: &Caller, name: &str) -> Option<UserCir
     let by_name = || state.circuits.as_ref()?.find(&caller.circuit(name).ok()?);
     by_name().or_else(|| {
         let key = state.tasks.circuit_with_key(caller.tenant, name).ok()?;
-        let view = circuit_of_key(state, &key)?;
-        Some(UserCircuitView { key: Some(key), ..view })
+        circuit_of_key(state, &key)
     })
 }
 

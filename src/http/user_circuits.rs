@@ -4,11 +4,11 @@ use super::access::Caller;
 use super::catch_up::read_current;
 use super::circuits::{CircuitAnswer, Format, json, read_key};
 use super::problem::{FieldError, Problem, ProblemCode};
-use super::request::{Fields, Json, Query, RequestId, read_json, receive, text};
+use super::request::{Fields, Json, Query, RequestId, boolean, read_json, receive, text};
 use super::snarkjs::little_endian;
 use super::state::{AppState, Limits};
 use super::tasks::task_id;
-use crate::actors::circuits::{CircuitError, CircuitFile, CircuitService, NewCircuit};
+use crate::actors::circuits::{AddOptions, CircuitError, CircuitFile, CircuitService, NewCircuit};
 use crate::actors::raft_node::Consistency;
 use crate::actors::tasks::{GetTask, TaskView};
 use crate::ledger::{Circuit, CircuitId, Digest, Task, TaskState, TenantId};
@@ -155,12 +155,14 @@ pub(super) struct AddCircuitRequest {
     /// tag is `latest`.
     #[schema(example = "age-check")]
     name: String,
-    /// The constraints (`.r1cs`).
-    r1cs: String,
+    /// The constraints (`.r1cs`). Needed without `zkey`, and with `ptau`. With them, a wrong
+    /// witness is told from a wrong key.
+    #[schema(required = false, nullable = false)]
+    r1cs: Option<String>,
     /// The witness generator (`.wasm`). Without it, clients must send finished witnesses.
     #[schema(required = false, nullable = false)]
     wasm: Option<String>,
-    /// The names of the signals (`.sym`). Needed with `wasm`.
+    /// The names of the signals (`.sym`). Without them, public signals are numbered.
     #[schema(required = false, nullable = false)]
     sym: Option<String>,
     /// The key (`.zkey`). Without it, the service makes a key for development.
@@ -170,6 +172,13 @@ pub(super) struct AddCircuitRequest {
     /// key's ceremony.
     #[schema(required = false, nullable = false)]
     ptau: Option<String>,
+    /// Whether the name moves to these files if another circuit has it. Open tasks finish with
+    /// their own version.
+    #[schema(required = false, nullable = false)]
+    replace: Option<bool>,
+    /// Whether a key with which anyone can forge proofs is accepted. Its origin is then `dev`.
+    #[schema(required = false, nullable = false)]
+    allow_test_key: Option<bool>,
 }
 
 /// Add a circuit
@@ -197,13 +206,16 @@ pub(super) async fn add(
     limits: web::Data<Limits>,
 ) -> Result<HttpResponse, Problem> {
     let decode = move |body| decode_circuit(caller.tenant, body);
-    let new = read_json(&request, payload, &limits, decode).await?;
-    let circuit = service(&state)?.add(new).await?;
+    let (new, options) = read_json(&request, payload, &limits, decode).await?;
+    let circuit = service(&state)?.add_with(new, options).await?;
     Ok(HttpResponse::Created().json(CircuitAnswer::of(circuit.into(), id)))
 }
 
-fn decode_circuit(tenant: TenantId, body: Json) -> Result<NewCircuit, FieldError> {
-    let mut fields = Fields::of_body(body, &[&["name", "r1cs", "wasm", "sym", "zkey", "ptau"]])?;
+fn decode_circuit(tenant: TenantId, body: Json) -> Result<(NewCircuit, AddOptions), FieldError> {
+    let files = ["name", "r1cs", "wasm", "sym", "zkey", "ptau"];
+    let mut fields = Fields::of_body(body, &[&files, &["replace", "allow_test_key"]])?;
+    let mut flag = |name| fields.optional(name).map_or(Ok(false), |json| boolean(name, &json));
+    let options = AddOptions { replace: flag("replace")?, allow_test_key: flag("allow_test_key")? };
     let name = text("name", fields.required("name")?)?;
     let id = CircuitId::of_tenant(tenant, &name);
     let id = id.map_err(|error| FieldError::new("name", error.to_string()))?;
@@ -215,14 +227,15 @@ fn decode_circuit(tenant: TenantId, body: Json) -> Result<NewCircuit, FieldError
         let digest = digest.map_err(|error| FieldError::new(field, error.to_string()))?;
         Ok::<_, FieldError>(Digest(*digest.as_bytes()))
     };
-    let r1cs = file("r1cs", fields.required("r1cs")?)?;
     let mut optional = |field| fields.optional(field).map(|json| file(field, json)).transpose();
     let (wasm, sym) = (optional("wasm")?, optional("sym")?);
     let (zkey, ptau) = (optional("zkey")?, optional("ptau")?);
     if ptau.is_some() && zkey.is_none() {
         return Err(FieldError::new("ptau", "needs a `zkey`"));
     }
-    Ok(NewCircuit { id, r1cs, wasm, sym, zkey, ptau })
+    let r1cs = optional("r1cs")?.or(zkey);
+    let r1cs = r1cs.ok_or_else(|| FieldError::new("r1cs", "is missing, and so is `zkey`"))?;
+    Ok((NewCircuit { id, r1cs, wasm, sym, zkey, ptau }, options))
 }
 
 /// Get a file of a circuit
@@ -446,6 +459,10 @@ impl From<CircuitError> for Problem {
             CircuitError::Quota(_) => Self::new(ProblemCode::QuotaExceeded, text),
             CircuitError::StorageLow(_) => Self::new(ProblemCode::StorageLow, text),
             CircuitError::TryAgain(_) => Self::new(ProblemCode::Unavailable, text),
+            CircuitError::System(_) => {
+                tracing::error!(error = text, "a circuit cannot be used on this machine");
+                Self::new(ProblemCode::Internal, text)
+            }
             CircuitError::OutcomeUnknown(_) => Self::new(ProblemCode::OutcomeUnknown, text),
         }
     }

@@ -206,7 +206,10 @@ pub(super) fn profile(config: &Config) -> Result<WorkerProfile, NodeError> {
         .map_err(|error| NodeError::Config(format!("worker.id {error}")))?;
     let slots = u32::try_from(slots(config)).unwrap_or(u32::MAX);
     let usual = slots.saturating_mul(LEASES_PER_SLOT).min(WORKER_CAPACITY_MAX);
-    let circuits = catalog::all().iter().map(|spec| spec.name).chain([CircuitId::USERS]);
+    let circuits = catalog::all()
+        .iter()
+        .map(|spec| spec.name)
+        .chain([CircuitId::USERS, CircuitId::USERS_AS_SHIPPED]);
     let circuits = circuits.filter_map(|name| CircuitId::new(name).ok()).collect();
     let capacity = config.worker.capacity.unwrap_or(usual);
     Ok(WorkerProfile { worker, capacity, memory_bytes: circuit_memory(config), circuits })

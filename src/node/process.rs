@@ -364,7 +364,7 @@ impl Queues {
                 queues.head_ages_seconds.push((circuit.clone(), age));
             }
         }
-        let mut for_users = 0;
+        let (mut for_users, mut newer) = (0, 0);
         for worker in ledger.workers().filter(|worker| worker.state == WorkerState::Active) {
             for circuit in &worker.circuits {
                 // Only for circuits that the cluster knows, since a worker may name others.
@@ -372,12 +372,15 @@ impl Queues {
                     *count += 1;
                 }
                 for_users += u64::from(circuit.as_str() == CircuitId::USERS);
+                newer += u64::from(circuit.as_str() == CircuitId::USERS_AS_SHIPPED);
             }
         }
         for (circuit, count) in queues.workers.iter_mut().filter(|(circuit, _)| circuit.is_users())
         {
-            let needed = ledger.user_circuit(circuit).map_or(0, |circuit| circuit.memory_bytes);
-            *count = if memory_max.is_some_and(|most| most < needed) { 0 } else { for_users };
+            let needs = ledger.needs_of(circuit);
+            let able = if needs.newer_worker { newer } else { for_users };
+            *count =
+                if memory_max.is_some_and(|most| most < needs.memory_bytes) { 0 } else { able };
         }
         queues
     }

@@ -9,7 +9,7 @@ use super::ledger_store::{self, StateHash, StreamingStateHash};
 use super::log_store::{self, LogContents, LogLimits, LogStore, StoreIdentity};
 use super::snapshot::{
     CIRCUIT_KIND, Item, SnapshotDirectory, SnapshotReader, SnapshotWriter, USER_CIRCUIT_KIND,
-    file_error,
+    VERSION_KIND, file_error,
 };
 use super::state_machine::{self, FrozenLedger, StateMachine};
 use super::types::{
@@ -18,8 +18,8 @@ use super::types::{
 };
 use crate::codec;
 use crate::ledger::{
-    Circuit, CircuitId, Digest, Ledger, LogIndex, LogPosition, Record, RulesVersion, TaskStatus,
-    Term,
+    Circuit, CircuitId, Digest, FormerVersion, Ledger, LogIndex, LogPosition, Record, RulesVersion,
+    TaskStatus, Term,
 };
 use openraft::storage::{RaftLogStorage as _, RaftStateMachine as _};
 use openraft::{LogIdOptionExt as _, Membership, RaftLogReader as _, Vote};
@@ -151,6 +151,7 @@ fn add_ledger(found: &mut Inspection, file: &DatabaseFile) -> Result<(), StoreEr
             | Record::Gaps(_)
             | Record::FormerKey(_)
             | Record::UserCircuit(_)
+            | Record::CircuitVersion(_)
             | Record::Tenant(_)
             | Record::ApiKey(_)
             | Record::TaskExtra(_)
@@ -301,24 +302,35 @@ pub fn read_image(source: impl Read, name: &Path) -> Result<(ImageSummary, Ledge
 struct Seen {
     hash: StreamingStateHash,
     circuits: Vec<(CircuitId, Digest)>,
+    listed: std::collections::BTreeSet<(CircuitId, Digest)>,
 }
 
 impl Seen {
     fn record(&mut self, key: &[u8], value: &[u8]) {
         self.hash.add(key, value);
         // Only the few circuits are decoded. A damaged one is detected when the image is read.
-        if !matches!(key.first(), Some(&CIRCUIT_KIND | &USER_CIRCUIT_KIND)) {
+        if !matches!(key.first(), Some(&CIRCUIT_KIND | &USER_CIRCUIT_KIND | &VERSION_KIND)) {
             return;
         }
         match codec::decode(value) {
             Ok(Record::Circuit(Circuit { id, proving_key, .. })) => {
-                self.circuits.push((id, proving_key));
+                self.needs(&id, proving_key);
             }
             Ok(Record::UserCircuit(circuit)) => {
-                let files = circuit.files().map(|file| (circuit.id.clone(), file.digest));
-                self.circuits.extend(files);
+                circuit.files().for_each(|file| self.needs(&circuit.id, file.digest));
+            }
+            Ok(Record::CircuitVersion(version)) => {
+                let in_use = version.former.iter().filter(|former| former.has_open_tasks);
+                in_use.flat_map(FormerVersion::digests).for_each(|it| self.needs(&version.id, it));
             }
             _ => {}
+        }
+    }
+
+    /// A key can stand in for the constraints, and versions can share files.
+    fn needs(&mut self, circuit: &CircuitId, file: Digest) {
+        if self.listed.insert((circuit.clone(), file)) {
+            self.circuits.push((circuit.clone(), file));
         }
     }
 

@@ -307,6 +307,8 @@ pub(super) fn file_error(
 pub(super) const CIRCUIT_KIND: u8 = 1;
 /// The same for the record of a circuit that a user added.
 pub(super) const USER_CIRCUIT_KIND: u8 = 9;
+/// The same for a version of such a circuit.
+pub(super) const VERSION_KIND: u8 = 16;
 
 /// A record's key: one byte for the kind, then the id as it is.
 pub(super) fn record_key(key: &RecordKey) -> Vec<u8> {
@@ -329,6 +331,10 @@ pub(super) fn record_key(key: &RecordKey) -> Vec<u8> {
         RecordKey::Delivery(DeliveryId { tenant, webhook, message }) => {
             let numbers = [tenant.0, webhook.0, message.entry.0].map(u64::to_be_bytes).concat();
             (15, [numbers.as_slice(), message.subject.as_bytes()].concat())
+        }
+        RecordKey::CircuitVersion(id, after) => {
+            // No name contains a zero byte, so the keys sort as the ledger sorts its records.
+            (VERSION_KIND, [id.as_str().as_bytes(), &[0], &after.to_be_bytes()].concat())
         }
     };
     [&[kind], id.as_slice()].concat()

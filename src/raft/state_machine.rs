@@ -516,6 +516,8 @@ const fn is_of_one_task(command: &Command) -> bool {
         | Command::SetClockBack { .. }
         | Command::ReplaceKey { .. }
         | Command::AddCircuit { .. }
+        | Command::PutCircuit(_)
+        | Command::DemoteKey { .. }
         | Command::RemoveCircuit(_)
         | Command::AddTenant { .. }
         | Command::SetQuota { .. }

@@ -56,14 +56,7 @@ fn circuit_id() -> impl Strategy<Value = CircuitId> {
 }
 
 fn cause() -> impl Strategy<Value = FailureCause> {
-    let kinds = vec![
-        FailureKind::ProverPanicked,
-        FailureKind::ProverError,
-        FailureKind::InvalidProof,
-        FailureKind::KeyUnavailable,
-        FailureKind::InputUnreadable,
-        FailureKind::WitnessUnsatisfied,
-    ];
+    let kinds = FailureKind::ALL.to_vec();
     (prop::sample::select(kinds), text())
         .prop_map(|(kind, message)| FailureCause::new(kind, &message))
 }

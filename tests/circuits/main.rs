@@ -4,9 +4,12 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, missing_docs)]
 
 mod answers;
+mod as_shipped;
+mod cases;
 mod failures;
 mod hosted;
 mod offline;
+mod versions;
 
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};

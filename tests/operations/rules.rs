@@ -15,8 +15,8 @@ use zkpnet::codec;
 use zkpnet::ledger::{
     ApiKey, ArchivePolicy, Attempt, CacheUse, Circuit, CircuitId, Command, Digest, FailureCause,
     FailureKind, FileRef, IdempotencyKey, Incarnation, KeyId, KeyRole, Ledger, LogIndex,
-    LogPosition, NewTask, Policy, Priority, ProvenResult, Quota, Record, RulesVersion, TaskId,
-    TenantId, TenantName, Term, UnixMillis, UserCircuit, WorkerId,
+    LogPosition, NewTask, Policy, Priority, ProvenResult, PutCircuit, Quota, Record, RulesVersion,
+    TaskId, TenantId, TenantName, Term, UnixMillis, UserCircuit, WorkerId,
 };
 
 const ENTRIES: u64 = 6_000;
@@ -123,15 +123,35 @@ impl History {
                 };
                 let key = Circuit { id, constraint_digest: constraints.digest, ..pinned_circuit() };
                 let key = (self.below(3) > 0).then(|| Box::new(key));
-                Command::AddCircuit { circuit: Box::new(circuit), key }
+                if self.rules < RulesVersion(5) {
+                    return Command::AddCircuit { circuit: Box::new(circuit), key };
+                }
+                self.about_versions(circuit, key.map(|key| *key))
             }
             _ => {
                 let Command::SubmitTask(mut new) = self.submit() else { unreachable!() };
+                if self.rules > RulesVersion(4) && self.below(4) > 0 {
+                    new.fingerprint = constraints.digest;
+                }
                 new.circuit = id;
                 new.public_inputs = vec![Digest([9; 32]); self.below(2) as usize];
                 Command::SubmitTask(new)
             }
         }
+    }
+
+    /// Commands that move a name to another version, or demote a key.
+    fn about_versions(&mut self, circuit: UserCircuit, key: Option<Circuit>) -> Command {
+        if self.below(10) == 0 {
+            return Command::DemoteKey { verifying_key: pinned_circuit().verifying_key };
+        }
+        Command::PutCircuit(Box::new(PutCircuit {
+            circuit: UserCircuit { memory_bytes: self.below(2), ..circuit },
+            key: key.map(|key| Circuit { key_origin: "imported".into(), ..key }),
+            public_signals: 1,
+            needs_newer_worker: self.below(8) == 0,
+            replace: self.below(3) > 0,
+        }))
     }
 
     /// Commands about tenants, their quotas and their API keys, and leases that are recalled.
@@ -311,8 +331,13 @@ fn the_third_rules_decide_as_pinned() {
 }
 
 #[test]
+fn the_fourth_rules_decide_as_pinned() {
+    compare(RulesVersion(4), "rules-4.txt");
+}
+
+#[test]
 fn the_newest_rules_decide_as_pinned() {
-    compare(RulesVersion::NEWEST, "rules-4.txt");
+    compare(RulesVersion::NEWEST, "rules-5.txt");
 }
 
 fn compare(rules: RulesVersion, file: &str) {
@@ -344,6 +369,7 @@ fn compare(rules: RulesVersion, file: &str) {
             writeln!(text, "{index} {} {}", replies.finalize(), pinned(&ledger)).unwrap();
         }
     }
+    assert_eq!(Ledger::restore(ledger.records()).as_ref(), Ok(&ledger));
     assert!(
         taken > ENTRIES / 4 && refused > ENTRIES / 20,
         "{taken} taken, {refused} refused: a poor history"

@@ -264,6 +264,44 @@ fn verdict_commands() -> Vec<(&'static str, Command)> {
     ]
 }
 
+/// Commands of version 5 of the rules about circuits.
+fn version_commands() -> Vec<(&'static str, Command)> {
+    let id = CircuitId::users("age-check:v2").unwrap();
+    let constraints = FileRef { digest: Digest([28; 32]), bytes: 900 };
+    let circuit = UserCircuit {
+        id: id.clone(),
+        constraints,
+        generator: None,
+        symbols: None,
+        memory_bytes: 80_000,
+        details: vec![29; 3],
+    };
+    let key = Circuit {
+        id,
+        constraint_digest: constraints.digest,
+        proving_key: constraints.digest,
+        verifying_key: Digest([30; 32]),
+        verifying_key_bytes: vec![31; 4],
+        public_inputs: 256,
+        key_origin: "imported".into(),
+    };
+    let Command::SubmitTask(mut open) = submit(40, None) else { unreachable!() };
+    (open.circuit, open.fingerprint) = (key.id.clone(), Digest([17; 32]));
+    let put = zkpnet::ledger::PutCircuit {
+        circuit,
+        key: Some(key),
+        public_signals: 256,
+        needs_newer_worker: true,
+        replace: true,
+    };
+    vec![
+        ("raise rules", Command::RaiseRules { to: RulesVersion(5) }),
+        ("submit", Command::SubmitTask(open)),
+        ("put circuit", Command::PutCircuit(Box::new(put))),
+        ("demote key", Command::DemoteKey { verifying_key: Digest([30; 32]) }),
+    ]
+}
+
 #[test]
 fn the_bytes_of_commands_and_records_are_those_of_the_file() {
     let mut ledger = Ledger::default();
@@ -288,6 +326,8 @@ fn the_bytes_of_commands_and_records_are_those_of_the_file() {
     label_commands().into_iter().for_each(|command| apply(&mut ledger, command, &mut text));
     write_records(&ledger, |key| matches!(key, RecordKey::TaskExtra(_)), &mut text);
     verdict_commands().into_iter().for_each(|command| apply(&mut ledger, command, &mut text));
+    version_commands().into_iter().for_each(|command| apply(&mut ledger, command, &mut text));
+    write_records(&ledger, |key| matches!(key, RecordKey::CircuitVersion(..)), &mut text);
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/formats.txt");
     if std::env::var_os("REGENERATE").is_some() {
         std::fs::write(&file, &text).unwrap();

@@ -185,6 +185,8 @@ impl Ledger {
             Command::AddCircuit { circuit, key } => {
                 self.add_circuit(circuit, key.as_deref(), effects)
             }
+            Command::PutCircuit(put) => self.put_circuit(put, effects),
+            Command::DemoteKey { verifying_key } => self.demote_key(*verifying_key, effects),
             Command::RemoveCircuit(circuit) => self.remove_circuit(circuit, effects),
             Command::AddTenant { name, quota, at } => {
                 self.advance_now(*at);
@@ -222,6 +224,10 @@ impl Ledger {
         }
         effects.touched.insert(RecordKey::Task(id));
         if was_open && !task.is_open() {
+            if self.versions.contains_key(&task.circuit) {
+                let (circuit, sequence) = (task.circuit.clone(), task.sequence);
+                self.note_ended(&circuit, sequence, effects);
+            }
             self.tell_archive(OutboxItem::Task(id), effects);
             self.tell_webhooks(id, effects);
         }
@@ -322,12 +328,12 @@ impl Ledger {
         incarnation: Incarnation,
         circuit: &CircuitId,
     ) -> Result<(), Rejection> {
-        let leases = self.index.leases_of(id);
+        let (leases, needs) = (self.index.leases_of(id), self.needs_of(circuit));
         let worker = self.live_worker(id, incarnation)?;
         if worker.state != WorkerState::Active {
             return Err(Rejection::WorkerUnavailable(id.clone()));
         }
-        if !worker.can_prove(circuit) {
+        if !needs.suit(worker, circuit) {
             return Err(Rejection::WorkerUnsuited(id.clone()));
         }
         if leases >= u64::from(worker.capacity) {
@@ -401,7 +407,7 @@ impl Ledger {
             circuit.verifying_key == result.verifying_key
                 && circuit.public_inputs as usize == result.public_inputs.len()
         };
-        let is_key_right = match self.circuits.get(&task.circuit) {
+        let is_key_right = match self.key_of(task) {
             Some(circuit) if task.circuit.is_users() => is_wanted(circuit),
             // Earlier versions of the rules do not compare the number of public inputs.
             circuit => circuit.is_some_and(|known| known.verifying_key == result.verifying_key),

@@ -17,7 +17,7 @@ impl Ledger {
                 "labels and batches need version 4 of the rules".into(),
             ));
         }
-        check_batch(all)?;
+        check_batch(all, self.rules)?;
         let ids = || all.iter().map(|new| new.task.id).collect();
         if all.iter().any(|new| self.tasks.contains_key(&new.task.id)) {
             // The same command was proposed twice, because the first reply was lost.
@@ -34,6 +34,7 @@ impl Ledger {
             return Ok(Reply::SubmittedAll(tasks));
         }
         all.iter().try_for_each(|new| self.check_circuit(&new.task))?;
+        self.check_signals(all.iter().map(|new| &new.task))?;
         self.check_room_for_all(all)?;
         for new in all {
             self.take(&new.task, effects);
@@ -111,8 +112,8 @@ impl Ledger {
 }
 
 /// The APIs check all this too. This check stops a faulty proposer from exceeding a limit.
-fn check_batch(all: &[Submission]) -> Result<(), Rejection> {
-    all.iter().try_for_each(|new| check_form(&new.task))?;
+fn check_batch(all: &[Submission], rules: RulesVersion) -> Result<(), Rejection> {
+    all.iter().try_for_each(|new| check_form(&new.task, rules))?;
     let ids: BTreeSet<TaskId> = all.iter().map(|new| new.task.id).collect();
     let tenants: BTreeSet<_> = all.iter().map(|new| new.task.tenant).collect();
     let problem = if !(1..=Policy::BATCH_MAX).contains(&all.len()) {

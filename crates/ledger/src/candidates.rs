@@ -2,9 +2,10 @@
 //! circuit.
 
 use super::ids::{CircuitId, Incarnation, WorkerId};
-use super::record::{UserCircuit, Worker, WorkerState};
+use super::record::{Worker, WorkerState};
 use super::state::Ledger;
 use super::task::{AttemptEnd, Task};
+use super::versions::Needs;
 use std::cmp::{Ordering, Reverse};
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 
@@ -31,9 +32,8 @@ pub(super) struct Candidate<'a> {
 }
 
 impl Candidate<'_> {
-    /// `needed_bytes` is the memory that the circuit needs.
-    fn can_prove(&self, circuit: &CircuitId, needed_bytes: u64) -> bool {
-        self.member.memory_bytes >= needed_bytes && self.record.can_prove(circuit)
+    fn can_prove(&self, circuit: &CircuitId, needs: Needs) -> bool {
+        self.member.memory_bytes >= needs.memory_bytes && needs.suit(self.record, circuit)
     }
 
     pub(super) fn has_room(&self) -> bool {
@@ -79,7 +79,7 @@ pub(super) struct Candidates<'a> {
     /// The slots of all candidates.
     slots: u64,
     suited: BTreeMap<&'a CircuitId, Suited>,
-    user_circuits: &'a BTreeMap<CircuitId, UserCircuit>,
+    ledger: &'a Ledger,
     /// Pending tasks that are not placed yet, of all circuits that have a key.
     pub(super) waiting: u64,
     /// Whether a worker on trial may be given a task that it has failed before.
@@ -110,12 +110,8 @@ impl<'a> Candidates<'a> {
 
     /// All candidates that can prove the circuit.
     pub(super) fn suited(&self, circuit: &CircuitId) -> impl Iterator<Item = &Candidate<'a>> {
-        let needed = self.memory_for(circuit);
+        let needed = self.ledger.needs_of(circuit);
         self.all.iter().filter(move |candidate| candidate.can_prove(circuit, needed))
-    }
-
-    fn memory_for(&self, circuit: &CircuitId) -> u64 {
-        self.user_circuits.get(circuit).map_or(0, |circuit| circuit.memory_bytes)
     }
 
     /// The place of the best worker for the next task of a circuit. `task` is the task's record, if
@@ -143,7 +139,7 @@ impl<'a> Candidates<'a> {
     }
 
     fn sort(&self, circuit: &CircuitId) -> Suited {
-        let needed = self.memory_for(circuit);
+        let needed = self.ledger.needs_of(circuit);
         let cost = |place: &usize| {
             let candidate = self.all.get(*place).filter(|it| it.can_prove(circuit, needed))?;
             Some(Reverse(candidate.cost(circuit, *place)))
@@ -240,7 +236,7 @@ impl Ledger {
             slots: all.iter().map(Candidate::slots).sum(),
             all,
             suited: BTreeMap::new(),
-            user_circuits: &self.user_circuits,
+            ledger: self,
             waiting: 0,
             may_repeat: false,
         }

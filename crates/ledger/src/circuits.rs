@@ -4,6 +4,7 @@
 //! Some circuits are built into the service. Users add others as files. The ledger stores the
 //! digests of these files, and a majority of the coordinators has stored the files before.
 
+use super::command::PutCircuit;
 use super::ids::{CircuitId, Digest, RulesVersion, TaskId};
 use super::outcome::{Decision, Effects, Event, LimitedResource, Rejection, Reply, check_limit};
 use super::record::{Circuit, OutboxItem, Policy, RecordKey, UserCircuit};
@@ -26,6 +27,17 @@ impl Ledger {
             || new.details.len() > UserCircuit::DETAILS_BYTES_MAX
         {
             return Err(Rejection::Malformed("this is no circuit of a user".into()));
+        }
+        if self.rules >= RulesVersion(5) {
+            // A leader proposed this just before the rules were raised.
+            let put = PutCircuit {
+                circuit: new.clone(),
+                key: key.cloned(),
+                public_signals: key.map_or(0, |key| key.public_inputs),
+                needs_newer_worker: false,
+                replace: false,
+            };
+            return self.put_circuit(&put, effects);
         }
         match self.user_circuits.get(&new.id) {
             Some(known) if known != new => return Err(Rejection::CircuitConflict),
@@ -60,21 +72,30 @@ impl Ledger {
         if !self.may_forget_circuit(id) {
             return Err(Rejection::CircuitInUse("the archive does not have its key yet".into()));
         }
-        self.user_circuits.remove(id);
-        effects.touched.insert(RecordKey::UserCircuit(id.clone()));
-        if let Some(key) = self.circuits.remove(id) {
-            effects.touched.insert(RecordKey::Circuit(id.clone()));
-            let is_needed = self.tasks.values().any(|task| {
-                matches!(task.state, TaskState::Completed { verifying_key, .. }
-                    if verifying_key == key.verifying_key)
-            });
-            // The archive may have further proofs.
-            if is_needed || self.outbox.state.policy.is_some() {
-                self.keep_former(key, effects);
+        if self.rules >= RulesVersion(5) {
+            self.retire(id, effects);
+            self.forget_versions(effects);
+        } else {
+            self.user_circuits.remove(id);
+            effects.touched.insert(RecordKey::UserCircuit(id.clone()));
+            if let Some(key) = self.circuits.remove(id) {
+                effects.touched.insert(RecordKey::Circuit(id.clone()));
+                if self.may_have_proofs(&key) {
+                    self.keep_former(key, effects);
+                }
             }
         }
         effects.events.push(Event::CircuitRemoved(id.clone()));
         Ok(Reply::Done)
+    }
+
+    /// Whether a proof refers to the key. The archive may have proofs that the ledger has deleted.
+    pub(super) fn may_have_proofs(&self, key: &Circuit) -> bool {
+        self.outbox.state.policy.is_some()
+            || self.tasks.values().any(|task| {
+                matches!(task.state, TaskState::Completed { verifying_key, .. }
+                    if verifying_key == key.verifying_key)
+            })
     }
 
     /// The circuits that users added, ordered by name.
@@ -132,15 +153,17 @@ impl Ledger {
         if !fits {
             return Err(Rejection::CircuitConflict);
         }
-        // Former keys of users' circuits must not prevent the replacement of other keys.
-        let is_alike = |known: &&Circuit| known.id.is_users() == circuit.id.is_users();
-        let keys = self.circuits.values().chain(self.former_keys.values()).filter(is_alike);
-        self.check_count(keys.map(|key| &key.id), &circuit.id, Policy::CIRCUITS_MAX)?;
+        self.check_key_count(&circuit.id)?;
         let former = known.clone();
         self.keep_former(former, effects);
         self.put_in_force(circuit, effects);
-        let is_of_circuit =
-            |id: &TaskId| self.tasks.get(id).is_some_and(|task| task.circuit == circuit.id);
+        // Tasks of former versions keep their own keys.
+        let after = self.current_after(&circuit.id);
+        let is_of_circuit = |id: &TaskId| {
+            self.tasks
+                .get(id)
+                .is_some_and(|task| task.circuit == circuit.id && task.sequence > after)
+        };
         let leased: Vec<TaskId> =
             self.index.leased.values().flatten().copied().filter(is_of_circuit).collect();
         for id in leased {
@@ -151,8 +174,16 @@ impl Ledger {
         Ok(Reply::Done)
     }
 
+    /// Checks that there is room for one more former key of a circuit.
+    pub(super) fn check_key_count(&self, id: &CircuitId) -> Result<(), Rejection> {
+        // Former keys of users' circuits must not prevent the replacement of other keys.
+        let is_alike = |known: &&Circuit| known.id.is_users() == id.is_users();
+        let keys = self.circuits.values().chain(self.former_keys.values()).filter(is_alike);
+        self.check_count(keys.map(|key| &key.id), id, Policy::CIRCUITS_MAX)
+    }
+
     /// Checks a limit for the circuits of all tenants together. Each tenant always has its share.
-    fn check_count<'c>(
+    pub(super) fn check_count<'c>(
         &self,
         known: impl Iterator<Item = &'c CircuitId>,
         new: &CircuitId,
@@ -169,13 +200,13 @@ impl Ledger {
         check_limit(all, limit, LimitedResource::Circuits)
     }
 
-    fn keep_former(&mut self, circuit: Circuit, effects: &mut Effects) {
+    pub(super) fn keep_former(&mut self, circuit: Circuit, effects: &mut Effects) {
         let place = circuit.place_of_former();
         effects.touched.insert(RecordKey::FormerKey(place));
         self.former_keys.insert(place, circuit);
     }
 
-    fn put_in_force(&mut self, circuit: &Circuit, effects: &mut Effects) {
+    pub(super) fn put_in_force(&mut self, circuit: &Circuit, effects: &mut Effects) {
         self.circuits.insert(circuit.id.clone(), circuit.clone());
         effects.touched.insert(RecordKey::Circuit(circuit.id.clone()));
         effects.events.push(Event::CircuitRegistered(circuit.id.clone()));

@@ -192,6 +192,31 @@ pub enum Command {
         cause: FailureCause,
         at: UnixMillis,
     },
+    /// Adds a user's circuit, or moves its name to a new version. A majority of the coordinators
+    /// has its files. Repeating it is harmless.
+    PutCircuit(Box<PutCircuit>),
+    /// Gives the origin `dev` to a key with which anyone can forge proofs.
+    DemoteKey {
+        verifying_key: Digest,
+    },
+}
+
+/// A version of a user's circuit.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PutCircuit {
+    pub circuit: UserCircuit,
+    /// The circuit with its key. The leader makes a key for a circuit without one.
+    pub key: Option<Circuit>,
+    pub public_signals: u32,
+    /// Whether a worker needs the capability [`CircuitId::USERS_AS_SHIPPED`].
+    pub needs_newer_worker: bool,
+    /// Whether it may take the name of another version. Open tasks keep their version.
+    pub replace: bool,
+}
+
+impl PutCircuit {
+    /// The size of the largest [`UserCircuit::details`] in this command.
+    pub const DETAILS_BYTES_MAX: usize = 640 << 10;
 }
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -205,7 +230,8 @@ pub struct NewTask {
     /// The encrypted input.
     #[serde(with = "serde_bytes")]
     pub sealed_input: Vec<u8>,
-    /// For a user's circuit, the digest of the constraints for which the inputs were checked.
+    /// For a user's circuit, the files for which the inputs were checked: the digest of the
+    /// constraints, or since version 5 of the rules [`UserCircuit::fingerprint`].
     /// Otherwise the keyed hash of the whole request. Only version 1 of the rules uses this hash,
     /// to recognise equal requests.
     pub fingerprint: Digest,

@@ -201,6 +201,9 @@ name!(
 impl CircuitId {
     /// The name with which a worker says that it proves all circuits that users add.
     pub const USERS: &str = "circom";
+    /// The name with which a worker says that it also proves circuits without `.r1cs` or `.sym`,
+    /// with generators of every circom 2, and with test keys.
+    pub const USERS_AS_SHIPPED: &str = "circom-2";
 
     /// Whether a user added the circuit, and it is not built into the service.
     #[must_use]

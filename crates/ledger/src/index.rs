@@ -69,6 +69,83 @@ impl Finished {
     }
 }
 
+/// Up to this many public signals, the limits on the number of tasks bound their memory.
+pub(super) const USUAL_SIGNALS_MAX: usize = 128;
+pub(super) const SIGNAL_BYTES: u64 = size_of::<Digest>() as u64;
+
+/// Finished tasks with more than [`USUAL_SIGNALS_MAX`] public signals.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct WideTasks {
+    tasks: Finished,
+    bytes: BTreeMap<TenantId, u64>,
+}
+
+impl WideTasks {
+    fn insert(&mut self, task: &Task, at: UnixMillis) {
+        if task.public_inputs.len() > USUAL_SIGNALS_MAX {
+            self.tasks.insert(task.tenant, (at, task.id));
+            *self.bytes.entry(task.tenant).or_default() +=
+                task.public_inputs.len() as u64 * SIGNAL_BYTES;
+        }
+    }
+
+    fn remove(&mut self, task: &Task, at: UnixMillis) {
+        if task.public_inputs.len() > USUAL_SIGNALS_MAX {
+            self.tasks.remove(task.tenant, (at, task.id));
+            match self.bytes_of(task.tenant) - task.public_inputs.len() as u64 * SIGNAL_BYTES {
+                0 => self.bytes.remove(&task.tenant),
+                rest => self.bytes.insert(task.tenant, rest),
+            };
+        }
+    }
+
+    pub(super) fn bytes(&self) -> u64 {
+        self.bytes.values().sum()
+    }
+
+    pub(super) fn bytes_of(&self, tenant: TenantId) -> u64 {
+        self.bytes.get(&tenant).copied().unwrap_or(0)
+    }
+
+    /// The oldest task of the tenant whose tasks take the most memory.
+    pub(super) fn next(&self) -> Option<(UnixMillis, TaskId)> {
+        let (tenant, _) = self.bytes.iter().max_by_key(|(_, bytes)| **bytes)?;
+        self.tasks.by_tenant.get(tenant)?.first().copied()
+    }
+}
+
+/// The sequence numbers of tasks of users' circuits.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Sequences(BTreeMap<CircuitId, BTreeSet<u64>>);
+
+impl Sequences {
+    fn insert(&mut self, task: &Task) {
+        if task.circuit.is_users() {
+            self.0.entry(task.circuit.clone()).or_default().insert(task.sequence);
+        }
+    }
+
+    fn remove(&mut self, task: &Task) {
+        remove_from_set(&mut self.0, &task.circuit, &task.sequence);
+    }
+
+    /// Whether the circuit has a task after `after`, up to `until`.
+    pub(super) fn has(&self, circuit: &CircuitId, after: u64, until: u64) -> bool {
+        let next = self.0.get(circuit).and_then(|all| all.range(after.saturating_add(1)..).next());
+        next.is_some_and(|next| *next <= until)
+    }
+
+    pub(super) fn counts(&self) -> impl Iterator<Item = (&CircuitId, u64)> {
+        self.0.iter().map(|(circuit, all)| (circuit, all.len() as u64))
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct CircuitTasks {
+    pub(super) all: Sequences,
+    pub(super) open: Sequences,
+}
+
 /// The messages to webhooks.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct DeliveryIndex {
@@ -159,12 +236,15 @@ pub(super) struct Indices {
     pub(super) labels: BTreeSet<(TenantId, u64, u64)>,
     /// About how much memory the labels of each tenant take.
     pub(super) label_bytes: BTreeMap<TenantId, u64>,
+    pub(super) of_circuits: CircuitTasks,
+    pub(super) wide: WideTasks,
 }
 
 impl Indices {
     /// Adds a task to all indices.
     pub(super) fn insert(&mut self, task: &Task, now: UnixMillis, rules: RulesVersion) {
         self.by_sequence.insert((task.tenant, task.sequence), task.id);
+        self.of_circuits.all.insert(task);
         if rules < RulesVersion(2) {
             self.fingerprints.insert((task.tenant, task.fingerprint, task.sequence, task.id));
         }
@@ -177,6 +257,7 @@ impl Indices {
     /// Removes a task from all indices. `task` must be as it was when it was inserted.
     pub(super) fn remove(&mut self, task: &Task) {
         self.by_sequence.remove(&(task.tenant, task.sequence));
+        self.of_circuits.all.remove(task);
         self.fingerprints.remove(&(task.tenant, task.fingerprint, task.sequence, task.id));
         for used in &task.idempotency_keys {
             self.keys.remove(&(task.tenant, used.key.clone()));
@@ -202,11 +283,13 @@ impl Indices {
             | TaskState::Failed { at, .. }
             | TaskState::Cancelled { at } => {
                 self.finished.insert((*at, task.id));
+                self.wide.insert(task, *at);
                 self.by_end(task).insert(task.tenant, (*at, task.id));
             }
         }
         if task.is_open() {
             self.open_tasks += 1;
+            self.of_circuits.open.insert(task);
             self.open_input_bytes += u64::from(task.input_bytes);
             let usage = self.usage.entry(task.tenant).or_default();
             usage.open_tasks += 1;
@@ -241,11 +324,13 @@ impl Indices {
             | TaskState::Failed { at, .. }
             | TaskState::Cancelled { at } => {
                 self.finished.remove(&(*at, task.id));
+                self.wide.remove(task, *at);
                 self.by_end(task).remove(task.tenant, (*at, task.id));
             }
         }
         if task.is_open() {
             self.open_tasks -= 1;
+            self.of_circuits.open.remove(task);
             self.open_input_bytes -= u64::from(task.input_bytes);
             if let Some(usage) = self.usage.get_mut(&task.tenant) {
                 usage.open_tasks -= 1;

@@ -30,6 +30,7 @@ mod query;
 mod record;
 mod restore;
 mod retry;
+mod signals;
 mod state;
 mod submit;
 mod task;
@@ -37,6 +38,7 @@ mod tenants;
 #[cfg(test)]
 mod tests;
 mod time;
+mod versions;
 mod webhooks;
 mod workers;
 
@@ -44,7 +46,7 @@ pub use activity::Queue;
 pub use archive::{ArchiveStatus, OutboxContent};
 pub use blame::{Evidence, Owner, Ruling, SelfTest};
 pub use candidates::FleetMember;
-pub use command::{CacheUse, Command, NewTask, ProvenResult, Submission};
+pub use command::{CacheUse, Command, NewTask, ProvenResult, PutCircuit, Submission};
 pub use history::ChangeId;
 pub use ids::{
     Attempt, CircuitId, Digest, IdError, IdempotencyKey, Incarnation, KeyId, LogIndex, LogPosition,
@@ -59,9 +61,9 @@ pub use outlook::Outlook;
 pub use placement::{Placement, Recall};
 pub use query::{TaskFilter, TaskPage, WaitingFor};
 pub use record::{
-    ApiKey, ArchivePolicy, ArchiveState, Circuit, Counters, FileRef, KeyRole, Meta, OutboxEntry,
-    OutboxItem, Policy, Quota, Record, RecordKey, TaskExtra, Tenant, TimeGap, UserCircuit,
-    WORKER_CAPACITY_MAX, Worker, WorkerState,
+    ApiKey, ArchivePolicy, ArchiveState, Circuit, CircuitVersion, Counters, FileRef, FormerVersion,
+    KeyRole, Meta, OutboxEntry, OutboxItem, Policy, Quota, Record, RecordKey, TaskExtra, Tenant,
+    TimeGap, UserCircuit, WORKER_CAPACITY_MAX, Worker, WorkerState,
 };
 pub use restore::RestoreError;
 pub use state::Ledger;
@@ -70,6 +72,7 @@ pub use task::{
     AttemptEnd, AttemptRecord, FailureCause, FailureKind, FailureReason, KeyAnswer, KeyUse, Lease,
     Priority, Task, TaskState, TaskStatus, Timings,
 };
+pub use versions::Needs;
 pub use webhooks::{
     Delivery, DeliveryId, MessageId, SendReport, SendResult, SigningSecret, TaskEnd, Webhook,
     WebhookCommand,

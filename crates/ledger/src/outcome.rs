@@ -175,6 +175,10 @@ pub enum LimitedResource {
     /// Messages that wait for webhooks.
     Deliveries,
     LabelBytes,
+    /// The public signals of tasks that have many.
+    SignalBytes,
+    /// The descriptions and verifying keys of users' circuits.
+    CircuitBytes,
 }
 
 impl fmt::Display for LimitedResource {
@@ -194,6 +198,8 @@ impl fmt::Display for LimitedResource {
             Self::Webhooks => "the number of this tenant's webhooks",
             Self::Deliveries => "the number of messages that wait for webhooks",
             Self::LabelBytes => "the size of all tasks' labels in bytes",
+            Self::SignalBytes => "the size of all tasks' public signals in bytes",
+            Self::CircuitBytes => "the size of all circuits' names and verifying keys in bytes",
         })
     }
 }

@@ -216,11 +216,12 @@ impl Ledger {
         circuit: &CircuitId,
         memory_max: Option<u64>,
     ) -> Option<WaitingFor> {
-        let can_prove = |w: &Worker| w.state == WorkerState::Active && w.can_prove(circuit);
+        let needs = self.needs_of(circuit);
+        let can_prove = |w: &Worker| w.state == WorkerState::Active && needs.suit(w, circuit);
         if !self.workers.values().any(can_prove) {
             return Some(WaitingFor::WorkerForCircuit(circuit.clone()));
         }
-        let needed_bytes = self.user_circuits.get(circuit)?.memory_bytes;
+        let needed_bytes = needs.memory_bytes;
         let largest_bytes = memory_max.filter(|largest| *largest < needed_bytes)?;
         let circuit = circuit.clone();
         Some(WaitingFor::WorkerWithMemory { circuit, needed_bytes, largest_bytes })

@@ -31,11 +31,18 @@ pub struct Circuit {
 }
 
 impl Circuit {
+    /// The origin of a key with which its maker, or anyone, can forge proofs.
+    pub(super) const DEV: &str = "dev";
+
     /// Where the ledger keeps the circuit after its key was replaced: the digest of the verifying
     /// key, with the tenant's number added. Two tenants can have the same key.
     pub(super) fn place_of_former(&self) -> Digest {
-        let mut place = self.verifying_key;
-        let number = self.id.tenant().0.to_le_bytes();
+        Self::place_of(self.verifying_key, &self.id)
+    }
+
+    pub(super) fn place_of(verifying_key: Digest, circuit: &CircuitId) -> Digest {
+        let mut place = verifying_key;
+        let number = circuit.tenant().0.to_le_bytes();
         place.0.iter_mut().zip(number).for_each(|(byte, of_number)| *byte ^= of_number);
         place
     }
@@ -45,7 +52,7 @@ impl Circuit {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UserCircuit {
     pub id: CircuitId,
-    /// The file with the constraints.
+    /// The file with the constraints. For a circuit without an `.r1cs`, this is its key.
     pub constraints: FileRef,
     /// The program that computes a witness from a client's inputs.
     pub generator: Option<FileRef>,
@@ -72,6 +79,63 @@ impl UserCircuit {
     /// All files of the circuit, without its key.
     pub fn files(&self) -> impl Iterator<Item = FileRef> {
         [Some(self.constraints), self.generator, self.symbols].into_iter().flatten()
+    }
+
+    /// Stands for all files of the circuit, without its key.
+    #[must_use]
+    pub fn fingerprint(&self) -> Digest {
+        let digest = |file: Option<FileRef>| file.map(|file| file.digest);
+        Self::fingerprint_of(self.constraints.digest, digest(self.generator), digest(self.symbols))
+    }
+
+    /// The fingerprint of a circuit with these files.
+    #[must_use]
+    pub fn fingerprint_of(
+        constraints: Digest,
+        generator: Option<Digest>,
+        symbols: Option<Digest>,
+    ) -> Digest {
+        // The digests are hashes already. The rotation keeps equal ones from cancelling out.
+        let mut all = constraints;
+        for (turn, Digest(mut file)) in
+            [(1, generator), (2, symbols)].map(|(turn, file)| (turn, file.unwrap_or(Digest::ZERO)))
+        {
+            file.rotate_left(turn);
+            all.0.iter_mut().zip(file).for_each(|(byte, of_file)| *byte ^= of_file);
+        }
+        all
+    }
+}
+
+/// Which tasks of a user's circuit belong to one of its versions.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CircuitVersion {
+    pub id: CircuitId,
+    /// Its tasks have greater sequence numbers than this.
+    pub after: u64,
+    pub public_signals: u32,
+    /// Whether a worker needs the capability [`CircuitId::USERS_AS_SHIPPED`].
+    pub needs_newer_worker: bool,
+    /// `None` for the current version, whose files and key have records of their own.
+    pub former: Option<FormerVersion>,
+}
+
+/// A version of a circuit that was replaced or removed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FormerVersion {
+    pub circuit: UserCircuit,
+    pub key: Option<Circuit>,
+    /// No task of this version has a greater sequence number.
+    pub until: u64,
+    /// The coordinators keep the files and the key while this is set.
+    pub has_open_tasks: bool,
+}
+
+impl FormerVersion {
+    /// The digests of its files and its key.
+    pub fn digests(&self) -> impl Iterator<Item = Digest> {
+        let key = self.key.as_ref().map(|key| key.proving_key);
+        self.circuit.files().map(|file| file.digest).chain(key)
     }
 }
 
@@ -205,6 +269,8 @@ pub enum RecordKey {
     Webhook(TenantId, WebhookId),
     /// A message to a webhook.
     Delivery(DeliveryId),
+    /// A version of a user's circuit, by [`CircuitVersion::after`].
+    CircuitVersion(CircuitId, u64),
 }
 
 /// See [`RecordKey::Meta`].
@@ -272,6 +338,7 @@ pub enum Record {
     Forgotten(TenantId, ChangeId),
     Webhook(Webhook),
     Delivery(Delivery),
+    CircuitVersion(Box<CircuitVersion>),
 }
 
 /// What a task has besides [`Task`], whose encoding is fixed.
@@ -304,6 +371,7 @@ impl Record {
             Self::Forgotten(tenant, _) => RecordKey::Forgotten(*tenant),
             Self::Webhook(webhook) => RecordKey::Webhook(webhook.tenant, webhook.id),
             Self::Delivery(delivery) => RecordKey::Delivery(delivery.id),
+            Self::CircuitVersion(it) => RecordKey::CircuitVersion(it.id.clone(), it.after),
         }
     }
 }
@@ -431,6 +499,8 @@ impl Policy {
     pub const BATCH_MAX: usize = 100;
     /// The most memory for the labels of all tasks, in bytes.
     pub const LABEL_BYTES_MAX: u64 = 256 << 20;
+    /// The most memory for the public signals of all tasks that have more than 128, in bytes.
+    pub const SIGNAL_BYTES_MAX: u64 = 512 << 20;
 }
 
 impl Default for Policy {

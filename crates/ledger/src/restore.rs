@@ -66,11 +66,16 @@ impl Ledger {
                 self.webhooks.get(&(*tenant, *id)).cloned().map(Record::Webhook)
             }
             RecordKey::Delivery(id) => self.deliveries.get(id).cloned().map(Record::Delivery),
+            RecordKey::CircuitVersion(id, after) => {
+                let version = self.versions.get(id)?.get(after)?;
+                Some(Record::CircuitVersion(Box::new(version.clone())))
+            }
         }
     }
 
     /// All records, in the order of their keys.
     pub fn records(&self) -> impl Iterator<Item = Record> + '_ {
+        let versions = self.versions.values().flat_map(|versions| versions.values());
         std::iter::once(Record::Meta(self.meta.clone()))
             .chain(self.circuits.values().cloned().map(Record::Circuit))
             .chain(self.workers.values().cloned().map(Record::Worker))
@@ -89,6 +94,7 @@ impl Ledger {
             .chain(self.history.all_forgotten().map(|(of, change)| Record::Forgotten(of, change)))
             .chain(self.webhooks.values().cloned().map(Record::Webhook))
             .chain(self.deliveries.values().cloned().map(Record::Delivery))
+            .chain(versions.cloned().map(Box::new).map(Record::CircuitVersion))
     }
 
     /// Builds a ledger from its records, in any order. Without records, the result is a new ledger.
@@ -141,6 +147,10 @@ impl Ledger {
                     ledger.deliveries.insert(delivery.id, delivery).is_none()
                 }
                 Record::TaskExtra(extra) => ledger.extras.insert(extra.task, extra).is_none(),
+                Record::CircuitVersion(version) => {
+                    let versions = ledger.versions.entry(version.id.clone()).or_default();
+                    versions.insert(version.after, *version).is_none()
+                }
             };
             if !is_new {
                 return Err(RestoreError::Duplicate(key));

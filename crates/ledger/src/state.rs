@@ -4,7 +4,7 @@ use super::history::History;
 use super::ids::{CircuitId, Digest, KeyId, RulesVersion, TaskId, TenantId, WebhookId, WorkerId};
 use super::index::Indices;
 use super::record::{
-    ApiKey, Circuit, Meta, Outbox, TaskExtra, Tenant, TimeGap, UserCircuit, Worker,
+    ApiKey, Circuit, CircuitVersion, Meta, Outbox, TaskExtra, Tenant, TimeGap, UserCircuit, Worker,
 };
 use super::task::Task;
 use super::webhooks::{Delivery, DeliveryId, Webhook};
@@ -24,6 +24,8 @@ pub struct Ledger {
     /// By the digest of the verifying key and the tenant.
     pub(super) former_keys: BTreeMap<Digest, Circuit>,
     pub(super) user_circuits: BTreeMap<CircuitId, UserCircuit>,
+    /// The versions of users' circuits, by name and [`CircuitVersion::after`].
+    pub(super) versions: BTreeMap<CircuitId, BTreeMap<u64, CircuitVersion>>,
     /// The tenants that were added. The first tenant is here only if it has a quota.
     pub(super) tenants: BTreeMap<TenantId, Tenant>,
     pub(super) api_keys: BTreeMap<KeyId, ApiKey>,

@@ -2,10 +2,11 @@
 
 use super::command::{CacheUse, NewTask};
 use super::ids::{Attempt, Digest, RulesVersion, TaskId, TenantId};
+use super::index::USUAL_SIGNALS_MAX;
 use super::outcome::{
     BodyKey, BodyOp, Decision, Effects, Event, LimitedResource, Rejection, Reply,
 };
-use super::record::{Policy, RecordKey};
+use super::record::{Policy, RecordKey, UserCircuit};
 use super::state::Ledger;
 use super::task::{KeyAnswer, KeyUse, Task, TaskState};
 
@@ -15,8 +16,8 @@ const KEYS_PER_TASK_MAX: usize = 8;
 const SUMMARY_LENGTH_MAX: usize = 200;
 /// A task's public inputs are in its record, which is kept in memory.
 const PUBLIC_INPUTS_MAX: usize = 16;
-/// The same for a user's circuit.
-pub const USERS_PUBLIC_INPUTS_MAX: usize = 128;
+/// The same for a user's circuit. Before version 5 of the rules, it is 128.
+pub const USERS_PUBLIC_INPUTS_MAX: usize = 2048;
 
 /// The size of inputs that are about to be stored, and of those that the ledger does not count
 /// because they are in files.
@@ -35,7 +36,7 @@ impl From<u64> for InputBytes {
 
 impl Ledger {
     pub(super) fn submit(&mut self, new: &NewTask, effects: &mut Effects) -> Decision {
-        check_form(new)?;
+        check_form(new, self.rules)?;
         if let Some(known) = self.tasks.get(&new.id) {
             // The same command was proposed twice, because the first reply was lost. This is not a
             // second task.
@@ -61,6 +62,7 @@ impl Ledger {
             return Ok(Reply::Cached { task });
         }
         self.check_circuit(new)?;
+        self.check_signals([new])?;
         self.check_room(new.tenant, 1, (new.sealed_input.len() as u64).into())?;
         self.take(new, effects);
         Ok(Reply::Submitted { task: new.id })
@@ -69,8 +71,12 @@ impl Ledger {
     pub(super) fn check_circuit(&self, new: &NewTask) -> Result<(), Rejection> {
         // Since the coordinator checked the inputs, the circuit may have been removed, and another
         // one added with the same name.
-        let constraints = self.user_circuit(&new.circuit).map(|circuit| circuit.constraints.digest);
-        let is_changed = new.circuit.is_users() && constraints != Some(new.fingerprint);
+        let is_same = |circuit: &UserCircuit| {
+            circuit.constraints.digest == new.fingerprint
+                || self.rules >= RulesVersion(5) && circuit.fingerprint() == new.fingerprint
+        };
+        let is_changed =
+            new.circuit.is_users() && !self.user_circuit(&new.circuit).is_some_and(is_same);
         // The operators' circuits include the built-in ones, which every tenant can use.
         let is_visible = [TenantId::DEFAULT, new.tenant].contains(&new.circuit.tenant());
         if is_changed || !is_visible { Err(Rejection::CircuitUnknown) } else { Ok(()) }
@@ -113,7 +119,10 @@ impl Ledger {
     #[must_use]
     pub fn fingerprint_to_propose(&self, new: &NewTask) -> Digest {
         if new.circuit.is_users() {
-            return new.fingerprint;
+            // Earlier rules know a circuit by its constraints alone.
+            let is_it = |circuit: &&UserCircuit| circuit.fingerprint() == new.fingerprint;
+            let circuit = self.user_circuit(&new.circuit).filter(|_| self.rules < RulesVersion(5));
+            return circuit.filter(is_it).map_or(new.fingerprint, |it| it.constraints.digest);
         }
         if self.rules >= RulesVersion(2) {
             return Digest::ZERO;
@@ -296,9 +305,9 @@ pub(super) fn is_same_in_public(task: &Task, new: &NewTask) -> bool {
 
 /// The APIs check all this too, and name the wrong field. This check stops a faulty proposer from
 /// exceeding a limit.
-pub(super) fn check_form(new: &NewTask) -> Result<(), Rejection> {
-    let public_inputs =
-        if new.circuit.is_users() { 0..=USERS_PUBLIC_INPUTS_MAX } else { 1..=PUBLIC_INPUTS_MAX };
+pub(super) fn check_form(new: &NewTask, rules: RulesVersion) -> Result<(), Rejection> {
+    let most = if rules < RulesVersion(5) { USUAL_SIGNALS_MAX } else { USERS_PUBLIC_INPUTS_MAX };
+    let public_inputs = if new.circuit.is_users() { 0..=most } else { 1..=PUBLIC_INPUTS_MAX };
     let problem = if !public_inputs.contains(&new.public_inputs.len()) {
         "a task has 1 to 16 public inputs"
     } else if new.sealed_input.is_empty() || u32::try_from(new.sealed_input.len()).is_err() {

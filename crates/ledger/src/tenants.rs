@@ -144,7 +144,9 @@ impl Ledger {
     /// What the tenant stores: the files of its circuits, and the inputs of its open tasks.
     #[must_use]
     pub fn stored_bytes(&self, tenant: TenantId) -> u64 {
-        let circuits = self.user_circuits.values().filter(|circuit| circuit.id.tenant() == tenant);
+        let former = self.former_versions_in_use().map(|former| &former.circuit);
+        let circuits = self.user_circuits.values().chain(former);
+        let circuits = circuits.filter(|circuit| circuit.id.tenant() == tenant);
         let files = circuits.flat_map(UserCircuit::files).map(|file| file.bytes);
         files.fold(self.usage(tenant).input_bytes, u64::saturating_add)
     }

@@ -84,9 +84,13 @@ impl Ledger {
             let oldest = self.next_of(&index.results).filter(|_| has_surplus);
             oldest.map(|oldest| (self.reaches_age_at(oldest.0, policy.retention_min_ms), oldest))
         };
+        let by_signals = self.surplus_of_signals();
+        let by_signals =
+            by_signals.map(|task| (self.reaches_age_at(task.0, policy.retention_min_ms), task));
         let due = by_age
             .into_iter()
             .chain(by_count)
+            .chain(by_signals)
             .filter(|(_, finished)| self.may_forget_task(*finished));
         due.min()
     }

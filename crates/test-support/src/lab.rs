@@ -1,6 +1,8 @@
 //! Clusters of processes on free ports of this machine, and the commands of an operator.
 
-use crate::{Client, LIMIT, Process, free_port, poll_until, said, succeeded, zkpnet};
+use crate::{
+    Client, LIMIT, Process, free_port, poll_until, said, succeeded, without_settings, zkpnet,
+};
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
@@ -137,6 +139,17 @@ impl Lab {
         coordinators: &[Place],
         settings: &[(&str, String)],
     ) -> (Process, Client) {
+        self.worker_of(zkpnet(), name, coordinators, settings)
+    }
+
+    /// As [`Self::worker_with`], with another program, such as that of an earlier release.
+    pub fn worker_of(
+        &self,
+        program: Command,
+        name: &str,
+        coordinators: &[Place],
+        settings: &[(&str, String)],
+    ) -> (Process, Client) {
         let port = free_port();
         let own = [
             ("ZKPNET_WORKER__ID", name.to_owned()),
@@ -148,7 +161,7 @@ impl Lab {
             ("ZKPNET_CLUSTER__TOKEN_FILE", self.path("token").display().to_string()),
             ("ZKPNET_PROVER__SLOTS", "1".to_owned()),
         ];
-        self.serve("worker", port, &[&own, settings].concat())
+        self.serve(program, "worker", port, &[&own, settings].concat())
     }
 
     /// Starts a gateway, and returns a client for it, too.
@@ -158,11 +171,17 @@ impl Lab {
         settings: &[(&str, String)],
     ) -> (Process, Client) {
         let own = [("ZKPNET_GATEWAY__COORDINATORS", addresses(coordinators, |place| place.http))];
-        self.serve("gateway", free_port(), &[&own, settings].concat())
+        self.serve(zkpnet(), "gateway", free_port(), &[&own, settings].concat())
     }
 
-    fn serve(&self, role: &str, port: u16, settings: &[(&str, String)]) -> (Process, Client) {
-        let mut command = zkpnet();
+    fn serve(
+        &self,
+        mut command: Command,
+        role: &str,
+        port: u16,
+        settings: &[(&str, String)],
+    ) -> (Process, Client) {
+        without_settings(&mut command);
         command.arg(role).envs(settings.iter().cloned());
         command.env("ZKPNET_HTTP__HOST", "127.0.0.1").env("ZKPNET_HTTP__PORT", port.to_string());
         let process = Process::start(&mut command, &self.path(&format!("{role}-{port}.log")));

@@ -6,9 +6,9 @@ mod damage;
 use crate::common::lock;
 use crate::ledger::{Digest, FailureCause, FailureKind};
 use crate::proof::circom::{
-    CircomError, CircomProof, CircomProver, CircuitPaths, WitnessError, memory_of_key,
+    CircomError, CircomProof, CircomProver, CircuitPaths, Sources, WitnessError, memory_of_key,
 };
-use crate::proof::groth16::circom::PointChecks;
+use crate::proof::groth16::circom::{PointChecks, TestKeys};
 use crate::proof::{Digest32, FileStore, UserInput};
 use crate::sealing::InputFile;
 use crate::telemetry::memory;
@@ -16,6 +16,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 use zeroize::Zeroizing;
+use zkpnet_witness::Limits;
 
 /// Supplies keys that the folder does not have.
 pub trait KeySource: Send + Sync + 'static {
@@ -103,7 +104,9 @@ impl UserCircuits {
         let _one_at_a_time = lock(&self.loading);
         self.make_room(&zkey).map_err(unavailable)?;
         // The coordinator checked the key's points before it added the circuit.
-        let prover = CircomProver::load(paths, &zkey, PointChecks::AlreadyDone)
+        // It also decided whether a test key may be used.
+        let (sources, checks) = (Sources::of_stored(paths, Some(&zkey)), PointChecks::AlreadyDone);
+        let prover = CircomProver::open(sources, &zkey, checks, TestKeys::Allow, Limits::default())
             .map_err(|error| unavailable(error.to_string()))?;
         let circuit = Arc::new(LoadedCircuit { files, prover });
         self.put(Arc::clone(&circuit));
@@ -219,7 +222,7 @@ pub(super) fn cause(error: &CircomError) -> FailureCause {
             FailureKind::ProverError
         }
         CircomError::Witness(_) => FailureKind::WitnessUnsatisfied,
-        CircomError::InvalidKey => FailureKind::InvalidProof,
+        CircomError::InvalidKey | CircomError::FalseProof => FailureKind::InvalidProof,
         CircomError::Stopped => FailureKind::ProverError,
     };
     FailureCause::new(kind, &error.to_string())

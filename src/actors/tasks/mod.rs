@@ -350,7 +350,8 @@ fn rejection_error(rejection: Rejection) -> TaskError {
                 LimitedResource::OpenTasks
                 | LimitedResource::OpenInputBytes
                 | LimitedResource::RecentResults
-                | LimitedResource::LabelBytes,
+                | LimitedResource::LabelBytes
+                | LimitedResource::SignalBytes,
             ..
         } => TaskError::LimitReached(rejection.to_string()),
         // The coordinator found the circuit when it checked the inputs.

@@ -4,11 +4,14 @@
 //! in a file is kept for a day (`input_files.rs`). The input of a completed or cancelled task is
 //! deleted at once.
 
+use super::submit::fingerprint_of_files;
 use super::{
     Accepted, GetTask, REQUEST_LIMIT, Statement, Submit, TaskError, TaskOptions, TasksHandle,
 };
 use crate::actors::raft_node::Consistency;
-use crate::ledger::{BodyKey, Digest, IdempotencyKey, Ledger, Task, TaskId, TaskStatus, TenantId};
+use crate::ledger::{
+    BodyKey, IdempotencyKey, Ledger, Task, TaskId, TaskStatus, TenantId, UserCircuit,
+};
 use crate::proof::{Bytes32, CircuitInput, UserInput};
 use crate::sealing::InputFile;
 use crate::telemetry::trace::TraceContext;
@@ -87,10 +90,8 @@ impl TasksHandle {
         input: &UserInput,
     ) -> Result<Statement, TaskError> {
         let circuit = task.circuit.clone();
-        let find = |ledger: &Ledger| {
-            ledger.user_circuit(&circuit).map(|circuit| circuit.constraints.digest)
-        };
-        if self.parts.raft.with_ledger(find) != Some(Digest(*input.constraints.as_bytes())) {
+        let find = |ledger: &Ledger| ledger.user_circuit(&circuit).map(UserCircuit::fingerprint);
+        if self.parts.raft.with_ledger(find) != Some(fingerprint_of_files(input)) {
             let reason = "its circuit was removed or replaced; submit it anew with its input";
             return Err(TaskError::NotRetryable(reason.to_owned()));
         }

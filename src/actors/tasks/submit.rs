@@ -20,11 +20,11 @@ use crate::actors::runtime::{CpuPool, JobError};
 use crate::common::{lock, millis};
 use crate::ledger::{
     CacheUse, Circuit, CircuitId, Command, Digest, IdempotencyKey, NewTask, Reply, RulesVersion,
-    Submission, TaskId, TenantId,
+    Submission, TaskId, TenantId, UserCircuit,
 };
 use crate::proof::{
-    Bytes32, CircuitInput, CircuitSpec, KeyOrigin, MerkleError, MerkleTree, MerkleWitness,
-    UserInput,
+    Bytes32, CircuitInput, CircuitSpec, Digest32, KeyOrigin, MerkleError, MerkleTree,
+    MerkleWitness, UserInput,
 };
 use crate::raft::ProposeError;
 use crate::sealing::DataKey;
@@ -479,6 +479,13 @@ fn seal(
     })
 }
 
+/// Stands for the version of a circuit for which these inputs were checked.
+pub(super) fn fingerprint_of_files(input: &UserInput) -> Digest {
+    let digest = |file: Digest32| Digest(*file.as_bytes());
+    let (generator, symbols) = (input.generator.map(digest), input.symbols.map(digest));
+    UserCircuit::fingerprint_of(digest(input.constraints), generator, symbols)
+}
+
 /// Seals the input of a user's circuit. Its length is rounded up, because it could tell something
 /// about the values.
 pub(super) fn seal_user_input(
@@ -489,7 +496,7 @@ pub(super) fn seal_user_input(
     public_inputs: Vec<Digest>,
 ) -> Result<Reduced, TaskError> {
     let internal = |error: String| TaskError::Internal(error);
-    let fingerprint = Digest(*input.constraints.as_bytes());
+    let fingerprint = fingerprint_of_files(&input);
     let encoded = crate::codec::encode(&CircuitInput::User(input));
     let encoded = Zeroizing::new(encoded.map_err(|error| internal(error.to_string()))?);
     let room = encoded.len().next_power_of_two().max(1024);

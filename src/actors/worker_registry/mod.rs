@@ -604,7 +604,7 @@ async fn assignment(
         let record = ledger
             .task(task)
             .filter(|t| t.lease().is_some_and(|lease| lease.attempt == attempt))?;
-        let circuit = ledger.circuit(&record.circuit)?;
+        let circuit = ledger.key_of(record)?;
         Some((record.circuit.clone(), circuit.proving_key))
     };
     let Some((circuit, proving_key)) = parts.raft.with_ledger(find) else { return Ok(None) };
@@ -782,7 +782,7 @@ async fn statement(
         if !record.is_open() {
             return Err(Rejection::TaskFinished { task, status: record.status() });
         }
-        let circuit = ledger.circuit(&record.circuit).ok_or(Rejection::CircuitUnknown)?;
+        let circuit = ledger.key_of(record).ok_or(Rejection::CircuitUnknown)?;
         let (public_inputs, submitted_at) = (record.public_inputs.clone(), record.created_at);
         let is_leased = record.lease().is_some_and(|lease| lease.attempt == attempt);
         Ok(Statement { circuit: circuit.clone(), public_inputs, submitted_at, is_leased })

@@ -550,8 +550,7 @@ pub(in crate::http) fn input_names(circuits: Option<&CircuitService>, task: &Tas
     if let Some(spec) = catalog::find(task.circuit.as_str()) {
         return spec.public_inputs.iter().map(|name| (*name).to_owned()).collect();
     }
-    let circuit = circuits.and_then(|circuits| circuits.find(&task.circuit));
-    circuit.map(|circuit| circuit.description.public_names()).unwrap_or_default()
+    circuits.and_then(|circuits| circuits.public_names_of(task)).unwrap_or_default()
 }
 
 /// The names and the public inputs, in the circuit's order. Inputs of a circuit that this node does

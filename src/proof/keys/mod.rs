@@ -386,15 +386,24 @@ impl AnyVerifyingKey {
         }
     }
 
+    /// As [`Self::from_bytes`], and also reads a test key, which the ledger has only on request.
+    pub(crate) fn of_ledger(bytes: &[u8]) -> Result<Self, VerifyingKeyError> {
+        // The variant with coordinates serves both curves.
+        let test_key =
+            |error| Self::read(bytes).map(|key| Self::Bn254(Box::new(key))).or(Err(error));
+        Self::from_bytes(bytes).or_else(test_key)
+    }
+
     /// Reads a key from the ledger in the form that has coordinates.
     ///
     /// # Errors
     /// As [`Self::from_bytes`].
     pub fn read(bytes: &[u8]) -> Result<circom::Verifier, circom::LoadError> {
-        match bytes.split_first() {
-            Some((&BN254_MARK, key)) => circom::Verifier::from_bytes(Curve::Bn254, key),
-            _ => circom::Verifier::from_bytes(Curve::Bls12_381, bytes),
-        }
+        let (curve, key) = match bytes.split_first() {
+            Some((&BN254_MARK, key)) => (Curve::Bn254, key),
+            _ => (Curve::Bls12_381, bytes),
+        };
+        circom::Verifier::from_bytes_with(curve, key, circom::TestKeys::Allow)
     }
 
     /// The bytes that [`Self::from_bytes`] reads.
@@ -425,7 +434,7 @@ impl AnyVerifyingKey {
             Self::Bn254(key) => {
                 let mut readable = Vec::with_capacity(proofs.len());
                 let read = proofs.iter().map(|(proof, inputs)| {
-                    let proof = circom::Proof::from_bytes(Curve::Bn254, proof)?;
+                    let proof = circom::Proof::from_bytes(key.curve(), proof)?;
                     let signals: Vec<_> = inputs.iter().map(little_endian).collect();
                     readable.push((proof, signals));
                     Ok(())

@@ -2,15 +2,15 @@
 
 use super::*;
 
-fn id() -> CircuitId {
+pub(super) fn id() -> CircuitId {
     CircuitId::users("age-check").unwrap()
 }
 
-fn file(byte: u8) -> FileRef {
+pub(super) fn file(byte: u8) -> FileRef {
     FileRef { digest: Digest([byte; 32]), bytes: 1000 }
 }
 
-fn user_circuit() -> UserCircuit {
+pub(super) fn user_circuit() -> UserCircuit {
     UserCircuit {
         id: id(),
         constraints: file(1),
@@ -21,7 +21,7 @@ fn user_circuit() -> UserCircuit {
     }
 }
 
-fn user_key() -> Circuit {
+pub(super) fn user_key() -> Circuit {
     Circuit { id: id(), public_inputs: 3, ..circuit() }
 }
 
@@ -30,7 +30,7 @@ fn add(key: Option<Circuit>) -> Command {
 }
 
 /// A ledger with a user's circuit, and a worker that proves such circuits.
-fn world() -> World {
+pub(super) fn world() -> World {
     let mut world = World::new();
     world.done(add(Some(user_key())));
     let Command::RegisterWorker { worker, incarnation, session, capacity, version, at, .. } =

@@ -16,6 +16,7 @@ mod restore;
 mod submit;
 mod tenants;
 mod time;
+mod versions;
 mod webhooks;
 mod workers;
 

@@ -1,0 +1,196 @@
+//! Names that move to another version of a circuit, demoted keys, and many public signals.
+
+use super::circuits::{file, id, user_circuit, user_key, world};
+use super::*;
+
+const REPLACED_KEY: Digest = Digest([3; 32]);
+const NEW_KEY: Digest = Digest([23; 32]);
+
+/// Another version, with the same constraints.
+fn second() -> PutCircuit {
+    let key = Circuit { proving_key: Digest([22; 32]), verifying_key: NEW_KEY, ..user_key() };
+    PutCircuit {
+        circuit: UserCircuit { generator: Some(file(21)), memory_bytes: 7, ..user_circuit() },
+        key: Some(key),
+        public_signals: 3,
+        needs_newer_worker: false,
+        replace: true,
+    }
+}
+
+fn put(put: PutCircuit) -> Command {
+    Command::PutCircuit(Box::new(put))
+}
+
+fn try_submit(world: &mut World, circuit: &UserCircuit) -> Result<Reply, Rejection> {
+    world.try_submit(|new| {
+        (new.circuit, new.fingerprint) = (id(), circuit.fingerprint());
+        new.public_inputs = Vec::new();
+    })
+}
+
+fn submit(world: &mut World, circuit: &UserCircuit) -> TaskId {
+    let reply = try_submit(world, circuit);
+    let Ok(Reply::Submitted { task }) = reply else { panic!("{reply:?}") };
+    task
+}
+
+fn completion(world: &World, task: TaskId, verifying_key: Digest, signals: usize) -> Command {
+    let public_inputs = vec![Digest([7; 32]); signals];
+    let result = Box::new(ProvenResult { public_inputs, verifying_key, ..*world.proof(1) });
+    let attempt = world.task(task).latest_attempt;
+    Command::CompleteTask { task, attempt, worker: worker(), result, at: world.now }
+}
+
+fn version_of(world: &World, task: TaskId) -> Option<UserCircuit> {
+    world.ledger.circuit_of(world.task(task)).cloned()
+}
+
+#[test]
+fn open_tasks_finish_with_the_version_that_they_were_submitted_to() {
+    let mut world = world();
+    let (leased, pending) =
+        (submit(&mut world, &user_circuit()), submit(&mut world, &user_circuit()));
+    world.grant(leased);
+    let refused = put(PutCircuit { replace: false, ..second() });
+    assert_eq!(world.apply(refused).reply, Err(Rejection::CircuitConflict));
+    world.done(put(second()));
+    world.done(put(second()));
+    assert!(world.task(leased).lease().is_some());
+    assert_eq!(try_submit(&mut world, &user_circuit()), Err(Rejection::CircuitUnknown));
+    let later = submit(&mut world, &second().circuit);
+    assert_eq!(Ledger::restore(world.ledger.records()).unwrap(), world.ledger);
+
+    for (task, key, other) in [
+        (leased, REPLACED_KEY, NEW_KEY),
+        (later, NEW_KEY, REPLACED_KEY),
+        (pending, REPLACED_KEY, NEW_KEY),
+    ] {
+        assert_eq!(world.ledger.former_versions_in_use().count(), 1);
+        assert_eq!(world.ledger.needs_of(&id()).memory_bytes, 5_000);
+        assert_eq!(world.ledger.key_of(world.task(task)).unwrap().verifying_key, key);
+        if task != leased {
+            world.grant(task);
+        }
+        let wrong = world.apply(completion(&world, task, other, 3));
+        assert_eq!(wrong.reply, Err(Rejection::ResultMismatch(task)));
+        world.done(completion(&world, task, key, 3));
+    }
+    assert_eq!(world.ledger.former_versions_in_use().count(), 0);
+    assert_eq!(world.ledger.needs_of(&id()).memory_bytes, 7);
+    let replaced = world.ledger.circuit_of_key(REPLACED_KEY).unwrap();
+    assert_eq!(world.ledger.circuit_with_key(replaced), Some(&user_circuit()));
+    assert_eq!(version_of(&world, pending), Some(user_circuit()));
+    assert_eq!(version_of(&world, later), Some(second().circuit));
+}
+
+#[test]
+fn replacing_the_key_of_the_current_version_leaves_tasks_of_former_ones_alone() {
+    let mut world = world();
+    let task = submit(&mut world, &user_circuit());
+    world.grant(task);
+    world.done(put(second()));
+    let circuit = Box::new(Circuit { verifying_key: Digest([33; 32]), ..user_key() });
+    world.done(Command::ReplaceKey { replaced: NEW_KEY, circuit });
+    assert!(world.task(task).lease().is_some());
+    world.done(completion(&world, task, REPLACED_KEY, 3));
+}
+
+#[test]
+fn a_task_keeps_its_version_after_a_removal_until_it_is_deleted() {
+    let mut world = world();
+    let task = submit(&mut world, &user_circuit());
+    world.done(Command::CancelTask { tenant: TenantId::DEFAULT, task, at: world.now });
+    world.done(Command::RemoveCircuit(id()));
+    assert_eq!(version_of(&world, task), Some(user_circuit()));
+    submit_to_other_circuit(&mut world);
+    world.done(put(second()));
+    assert_eq!(version_of(&world, task), Some(user_circuit()));
+
+    let archived = world.task(task).clone();
+    world.live(Policy::default().retention_age_ms + 1);
+    assert!(world.ledger.task(task).is_none());
+    world.done(put(PutCircuit { circuit: user_circuit(), ..second() }));
+    assert_eq!(world.ledger.circuit_of(&archived), None, "and never another version");
+    let is_version = |record: &Record| matches!(record, Record::CircuitVersion(_));
+    assert_eq!(world.ledger.records().filter(is_version).count(), 1);
+}
+
+fn submit_to_other_circuit(world: &mut World) {
+    world.done(Command::RegisterCircuit(Box::new(circuit())));
+    world.submit();
+}
+
+#[test]
+fn a_version_whose_open_tasks_wait_for_its_key_keeps_the_name() {
+    let mut world = world();
+    world.done(put(PutCircuit { key: None, ..second() }));
+    submit(&mut world, &second().circuit);
+    let back = put(PutCircuit { circuit: user_circuit(), ..second() });
+    assert!(matches!(world.apply(back).reply, Err(Rejection::CircuitInUse(_))));
+}
+
+#[test]
+fn a_worker_of_an_earlier_release_gets_no_circuit_that_it_cannot_read() {
+    let mut world = world();
+    world.done(put(PutCircuit { needs_newer_worker: true, ..second() }));
+    let task = submit(&mut world, &second().circuit);
+    let grant = world.grant_command(task, worker(), 1);
+    assert_eq!(world.apply(grant).reply, Err(Rejection::WorkerUnsuited(worker())));
+    let missing = world.ledger.missing_worker(&id(), None);
+    assert_eq!(missing, Some(WaitingFor::WorkerForCircuit(id())));
+
+    let mut registration = world.registration(worker(), 2, 12, 2);
+    if let Command::RegisterWorker { circuits, .. } = &mut registration {
+        let names = [CircuitId::USERS, CircuitId::USERS_AS_SHIPPED];
+        *circuits = names.map(|name| CircuitId::new(name).unwrap()).into();
+    }
+    world.done(registration);
+    world.done(world.grant_command(task, worker(), 2));
+}
+
+#[test]
+fn a_demoted_key_has_the_origin_dev_wherever_it_is_kept() {
+    let mut world = world();
+    let key = Circuit { key_origin: "ceremony".into(), ..second().key.unwrap() };
+    let first = PutCircuit { key: Some(key), ..second() };
+    world.done(put(first.clone()));
+    let task = submit(&mut world, &first.circuit);
+    world.done(put(PutCircuit { circuit: user_circuit(), ..first }));
+    world.done(Command::DemoteKey { verifying_key: NEW_KEY });
+    let ledger = &world.ledger;
+    let keys = ledger.circuits().chain(ledger.former_keys()).chain(ledger.key_of(world.task(task)));
+    let origins: Vec<&str> = keys.map(|key| &*key.key_origin).collect();
+    assert_eq!(origins, ["dev"; 3]);
+}
+
+#[test]
+fn many_public_signals_count_from_the_submission_and_make_room_after_the_minimum_time() {
+    let mut world = world();
+    let signals = USERS_PUBLIC_INPUTS_MAX;
+    let key = Circuit { public_inputs: signals as u32, ..second().key.unwrap() };
+    let wide = PutCircuit { key: Some(key), public_signals: signals as u32, ..second() };
+    let too_wide = put(PutCircuit { public_signals: signals as u32 + 1, ..wide.clone() });
+    assert!(matches!(world.apply(too_wide).reply, Err(Rejection::Malformed(_))));
+    world.done(put(wide.clone()));
+    let submit = |world: &mut World| {
+        let task = world.fresh_id();
+        let (circuit, fingerprint) = (id(), wide.circuit.fingerprint());
+        let new = NewTask { circuit, fingerprint, public_inputs: vec![], ..world.new_task(task) };
+        world.apply_unchecked(&Command::SubmitTask(Box::new(new))).reply.map(|_| task)
+    };
+    let fitting = Policy::SIGNAL_BYTES_MAX as usize / (32 * signals);
+    let tasks: Vec<TaskId> = (0..fitting).map(|_| submit(&mut world).unwrap()).collect();
+    let (what, limit) = (LimitedResource::SignalBytes, Policy::SIGNAL_BYTES_MAX);
+    assert_eq!(submit(&mut world), Err(Rejection::LimitReached { what, limit }));
+
+    for &task in &tasks[..fitting / 2 + 1] {
+        world.apply_unchecked(&world.grant_command(task, worker(), 1)).reply.unwrap();
+        world.apply_unchecked(&completion(&world, task, NEW_KEY, signals)).reply.unwrap();
+    }
+    world.sweep();
+    assert_eq!(submit(&mut world), Err(Rejection::LimitReached { what, limit }));
+    world.live(Policy::default().retention_min_ms);
+    assert!(world.ledger.task(tasks[0]).is_none() && world.ledger.task(tasks[1]).is_some());
+    assert!(submit(&mut world).is_ok());
+}

@@ -1,0 +1,347 @@
+//! The versions of users' circuits. A name can move to another version while tasks use it.
+//!
+//! A task belongs to the version that had its circuit's name when it was submitted. So a version is
+//! a range of sequence numbers, and moving a name changes no task. A former version keeps its files
+//! while it has open tasks, and its description while any task may be read.
+
+use super::command::PutCircuit;
+use super::ids::{CircuitId, Digest, RulesVersion};
+use super::outcome::{Decision, Effects, Event, LimitedResource, Rejection, Reply};
+use super::record::{
+    Circuit, CircuitVersion, FormerVersion, OutboxItem, Policy, RecordKey, UserCircuit, Worker,
+};
+use super::state::Ledger;
+use super::submit::USERS_PUBLIC_INPUTS_MAX;
+use super::task::{Task, TaskState};
+use std::collections::BTreeMap;
+
+/// The most memory for the descriptions and keys of all versions, in bytes.
+const VERSION_BYTES_MAX: u64 = 256 << 20;
+
+impl Ledger {
+    /// Adds a user's circuit, or moves its name to a new version.
+    pub(super) fn put_circuit(&mut self, put: &PutCircuit, effects: &mut Effects) -> Decision {
+        let PutCircuit { circuit: new, key, public_signals, needs_newer_worker, replace } = put;
+        self.check_form_of(put)?;
+        let (known, known_key) = (self.user_circuits.get(&new.id), self.circuits.get(&new.id));
+        if known == Some(new)
+            && (key.is_none() || known_key.is_none_or(|it| Some(it) == key.as_ref()))
+        {
+            return key.as_ref().map_or(Ok(Reply::Done), |key| self.register_circuit(key, effects));
+        }
+        match known {
+            Some(_) if !replace => return Err(Rejection::CircuitConflict),
+            Some(_)
+                if known_key.is_none()
+                    && self.has_open_tasks(&new.id, self.current_after(&new.id), u64::MAX) =>
+            {
+                return Err(Rejection::CircuitInUse("open tasks wait for its key".into()));
+            }
+            Some(_) => self.check_key_count(&new.id)?,
+            None => {
+                self.check_count(self.user_circuits.keys(), &new.id, Policy::USER_CIRCUITS_MAX)?;
+                self.check_count(self.circuits.keys(), &new.id, Policy::CIRCUITS_MAX)?;
+            }
+        }
+        // The files of the version that is replaced stop counting when its open tasks have ended.
+        let bytes = |circuit: &UserCircuit| circuit.files().map(|file| file.bytes).sum::<u64>();
+        let more = bytes(new).saturating_sub(known.map_or(0, bytes));
+        self.check_stored_bytes(new.id.tenant(), more)?;
+        self.check_room_for_version(put)?;
+        if self.user_circuits.contains_key(&new.id) {
+            self.retire(&new.id, effects);
+        }
+        self.forget_versions(effects);
+        let version = CircuitVersion {
+            id: new.id.clone(),
+            after: self.meta.sequence,
+            public_signals: *public_signals,
+            needs_newer_worker: *needs_newer_worker,
+            former: None,
+        };
+        self.store_version(version, effects);
+        self.user_circuits.insert(new.id.clone(), new.clone());
+        effects.touched.insert(RecordKey::UserCircuit(new.id.clone()));
+        if let Some(key) = key {
+            self.put_in_force(key, effects);
+        }
+        effects.events.push(Event::CircuitAdded(new.id.clone()));
+        Ok(Reply::Done)
+    }
+
+    fn check_form_of(&self, put: &PutCircuit) -> Result<(), Rejection> {
+        let PutCircuit { circuit, key, public_signals, .. } = put;
+        let is_its_key = |key: &Circuit| {
+            key.id == circuit.id && key.constraint_digest == circuit.constraints.digest
+        };
+        if self.rules < RulesVersion(5)
+            || !circuit.id.is_users()
+            || !key.as_ref().is_none_or(is_its_key)
+            || circuit.details.len() > PutCircuit::DETAILS_BYTES_MAX
+            || *public_signals as usize > USERS_PUBLIC_INPUTS_MAX
+        {
+            return Err(Rejection::Malformed("this is no circuit of a user".into()));
+        }
+        Ok(())
+    }
+
+    /// Checks the limits for the versions that cannot be deleted. Each tenant always has its share.
+    fn check_room_for_version(&self, put: &PutCircuit) -> Result<(), Rejection> {
+        let id = &put.circuit.id;
+        let needed = || self.all_versions().filter(|version| self.is_needed(version));
+        self.check_count(needed().map(|version| &version.id), id, Policy::CIRCUITS_MAX)?;
+        let more = bytes_of(&put.circuit, put.key.as_ref());
+        let (mut all, mut of_tenant) = (more, more);
+        for version in needed() {
+            all += self.bytes_of_version(version);
+            if version.id.tenant() == id.tenant() {
+                of_tenant += self.bytes_of_version(version);
+            }
+        }
+        if all > VERSION_BYTES_MAX && !self.is_within_share(of_tenant, VERSION_BYTES_MAX) {
+            let what = LimitedResource::CircuitBytes;
+            return Err(Rejection::LimitReached { what, limit: VERSION_BYTES_MAX });
+        }
+        Ok(())
+    }
+
+    fn bytes_of_version(&self, version: &CircuitVersion) -> u64 {
+        self.content_of(version).map_or(0, |(circuit, key)| bytes_of(circuit, key))
+    }
+
+    /// Takes the name from the current version of a circuit, which keeps its tasks.
+    pub(super) fn retire(&mut self, id: &CircuitId, effects: &mut Effects) {
+        let Some(circuit) = self.user_circuits.remove(id) else { return };
+        let key = self.circuits.remove(id);
+        effects
+            .touched
+            .extend([RecordKey::UserCircuit(id.clone()), RecordKey::Circuit(id.clone())]);
+        self.note_forgotten(&OutboxItem::Circuit(id.clone()), 0, effects);
+        // A circuit that was added under earlier rules has no record of its version.
+        let mut version = self.current_version(id).cloned().unwrap_or_else(|| CircuitVersion {
+            id: id.clone(),
+            after: 0,
+            public_signals: key.as_ref().map_or(0, |key| key.public_inputs),
+            needs_newer_worker: false,
+            former: None,
+        });
+        let until = self.meta.sequence;
+        let has_open_tasks = self.has_open_tasks(id, version.after, until);
+        version.former = Some(FormerVersion { circuit, key: key.clone(), until, has_open_tasks });
+        if let Some(key) = key.filter(|key| has_open_tasks || self.may_have_proofs(key)) {
+            self.keep_former(key, effects);
+        }
+        self.store_version(version, effects);
+    }
+
+    /// Deletes former versions that no task of the ledger refers to. With an archive, which may
+    /// have their tasks, only the oldest are deleted, and only when a limit is reached.
+    pub(super) fn forget_versions(&mut self, effects: &mut Effects) {
+        let (mut count, mut bytes) = (0, 0);
+        let mut unused = Vec::new();
+        for version in self.all_versions() {
+            let size = self.bytes_of_version(version);
+            (count, bytes) = (count + 1, bytes + size);
+            if !self.is_needed(version) {
+                unused.push((version.after, version.id.clone(), size));
+            }
+        }
+        unused.sort();
+        for (after, id, size) in unused.into_iter().take(Policy::SWEEP_MAX) {
+            let has_room = count < Policy::CIRCUITS_MAX && bytes < VERSION_BYTES_MAX;
+            if has_room && self.outbox.state.policy.is_some() {
+                return;
+            }
+            (count, bytes) = (count - 1, bytes - size);
+            if let Some(versions) = self.versions.get_mut(&id) {
+                versions.remove(&after);
+                if versions.is_empty() {
+                    self.versions.remove(&id);
+                }
+            }
+            effects.touched.insert(RecordKey::CircuitVersion(id, after));
+        }
+    }
+
+    /// Lets a former version release its files if this task, which has ended, was its last open
+    /// one.
+    pub(super) fn note_ended(&mut self, id: &CircuitId, sequence: u64, effects: &mut Effects) {
+        let Some(version) = self.version_at(id, sequence) else { return };
+        let Some(former) = version.former.as_ref().filter(|former| former.has_open_tasks) else {
+            return;
+        };
+        if !self.has_open_tasks(id, version.after, former.until) {
+            let former = Some(FormerVersion { has_open_tasks: false, ..former.clone() });
+            let version = CircuitVersion { id: id.clone(), former, ..*version };
+            self.store_version(version, effects);
+        }
+    }
+
+    /// A version without tasks has the same place as the next one, which then replaces it.
+    fn store_version(&mut self, version: CircuitVersion, effects: &mut Effects) {
+        effects.touched.insert(RecordKey::CircuitVersion(version.id.clone(), version.after));
+        self.versions.entry(version.id.clone()).or_default().insert(version.after, version);
+    }
+
+    /// Gives the origin `dev` to every circuit with this verifying key.
+    pub(super) fn demote_key(&mut self, verifying_key: Digest, effects: &mut Effects) -> Decision {
+        if self.rules < RulesVersion(5) {
+            return Err(Rejection::Malformed("demoting a key needs version 5 of the rules".into()));
+        }
+        let demote = |key: &mut Circuit| {
+            let is_changed = key.verifying_key == verifying_key && &*key.key_origin != Circuit::DEV;
+            if is_changed {
+                key.key_origin = Circuit::DEV.into();
+            }
+            is_changed
+        };
+        for (place, key) in &mut self.former_keys {
+            if demote(key) {
+                effects.touched.insert(RecordKey::FormerKey(*place));
+            }
+        }
+        for version in self.versions.values_mut().flat_map(BTreeMap::values_mut) {
+            if version.former.as_mut().and_then(|former| former.key.as_mut()).is_some_and(demote) {
+                effects
+                    .touched
+                    .insert(RecordKey::CircuitVersion(version.id.clone(), version.after));
+            }
+        }
+        let current = self.circuits.values_mut().filter_map(|key| demote(key).then(|| key.clone()));
+        for key in current.collect::<Vec<_>>() {
+            self.put_in_force(&key, effects);
+        }
+        Ok(Reply::Done)
+    }
+
+    fn all_versions(&self) -> impl Iterator<Item = &CircuitVersion> {
+        self.versions.values().flat_map(BTreeMap::values)
+    }
+
+    fn current_version(&self, id: &CircuitId) -> Option<&CircuitVersion> {
+        self.versions.get(id)?.values().next_back().filter(|version| version.former.is_none())
+    }
+
+    /// The sequence number after which tasks belong to the circuit's current version.
+    pub(super) fn current_after(&self, id: &CircuitId) -> u64 {
+        self.current_version(id).map_or(0, |version| version.after)
+    }
+
+    fn version_at(&self, id: &CircuitId, sequence: u64) -> Option<&CircuitVersion> {
+        let (_, version) = self.versions.get(id)?.range(..sequence).next_back()?;
+        version.former.as_ref().is_none_or(|former| sequence <= former.until).then_some(version)
+    }
+
+    fn content_of<'a>(
+        &'a self,
+        version: &'a CircuitVersion,
+    ) -> Option<(&'a UserCircuit, Option<&'a Circuit>)> {
+        match &version.former {
+            Some(former) => Some((&former.circuit, former.key.as_ref())),
+            None => Some((self.user_circuits.get(&version.id)?, self.circuits.get(&version.id))),
+        }
+    }
+
+    /// Whether the version is the current one, or the ledger has one of its tasks.
+    fn is_needed(&self, version: &CircuitVersion) -> bool {
+        let tasks = &self.index.of_circuits.all;
+        version.former.as_ref().is_none_or(|it| tasks.has(&version.id, version.after, it.until))
+    }
+
+    fn has_open_tasks(&self, id: &CircuitId, after: u64, until: u64) -> bool {
+        self.index.of_circuits.open.has(id, after, until)
+    }
+
+    /// The version of a user's circuit to which a task was submitted. The task may come from the
+    /// archive. `None` if the ledger no longer knows that version.
+    #[must_use]
+    pub fn circuit_of(&self, task: &Task) -> Option<&UserCircuit> {
+        let (circuit, key) = match self.version_at(&task.circuit, task.sequence) {
+            Some(version) => self.content_of(version)?,
+            None if self.current_version(&task.circuit).is_some() => return None,
+            None => (self.user_circuits.get(&task.circuit)?, self.circuits.get(&task.circuit)),
+        };
+        // Earlier rules did not record versions, and a restored backup uses sequence numbers again.
+        // So the proof's key must belong to the same constraints, too.
+        let TaskState::Completed { verifying_key, .. } = task.state else { return Some(circuit) };
+        let is_its_key = |key: &Circuit| {
+            key.verifying_key == verifying_key
+                && key.constraint_digest == circuit.constraints.digest
+        };
+        let former = || self.former_keys.get(&Circuit::place_of(verifying_key, &task.circuit));
+        (key.is_some_and(is_its_key) || former().is_some_and(is_its_key)).then_some(circuit)
+    }
+
+    /// The latest version of a user's circuit that has this key, or else the same constraints.
+    #[must_use]
+    pub fn circuit_with_key(&self, key: &Circuit) -> Option<&UserCircuit> {
+        let current = self.user_circuits.get(&key.id).map(|it| (it, self.circuits.get(&key.id)));
+        let former = self.versions.get(&key.id).into_iter().flat_map(|all| all.values().rev());
+        let former = former.filter_map(|version| version.former.as_ref());
+        let all = current.into_iter().chain(former.map(|it| (&it.circuit, it.key.as_ref())));
+        let has_it =
+            |own: Option<&Circuit>| own.is_some_and(|own| own.verifying_key == key.verifying_key);
+        let fitting = all.filter(|(circuit, own)| {
+            has_it(*own) || circuit.constraints.digest == key.constraint_digest
+        });
+        fitting.min_by_key(|(_, own)| !has_it(*own)).map(|(circuit, _)| circuit)
+    }
+
+    /// The key with which an open task is proved.
+    #[must_use]
+    pub fn key_of(&self, task: &Task) -> Option<&Circuit> {
+        match self.version_at(&task.circuit, task.sequence).and_then(|it| it.former.as_ref()) {
+            Some(former) => former.key.as_ref(),
+            None => self.circuits.get(&task.circuit),
+        }
+    }
+
+    /// The former versions that still have open tasks, and so need their files and keys.
+    pub fn former_versions_in_use(&self) -> impl Iterator<Item = &FormerVersion> {
+        let former = self.all_versions().filter_map(|version| version.former.as_ref());
+        former.filter(|former| former.has_open_tasks)
+    }
+
+    /// The versions of a circuit that open tasks or new tasks can have.
+    pub(super) fn versions_in_use(&self, id: &CircuitId) -> impl Iterator<Item = &CircuitVersion> {
+        let versions = self.versions.get(id).into_iter().flat_map(BTreeMap::values);
+        versions.filter(|version| version.former.as_ref().is_none_or(|it| it.has_open_tasks))
+    }
+
+    /// What a worker needs for the tasks of a circuit. They share one queue, so it must be able to
+    /// prove every version in use.
+    #[must_use]
+    pub fn needs_of(&self, id: &CircuitId) -> Needs {
+        let memory_bytes = self.user_circuits.get(id).map_or(0, |circuit| circuit.memory_bytes);
+        let mut needs = Needs { memory_bytes, newer_worker: false };
+        for version in self.versions_in_use(id) {
+            let former = version.former.as_ref().map_or(0, |former| former.circuit.memory_bytes);
+            needs.memory_bytes = needs.memory_bytes.max(former);
+            needs.newer_worker |= version.needs_newer_worker;
+        }
+        needs
+    }
+}
+
+/// What a worker needs to prove the tasks of a circuit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Needs {
+    /// For the key and one proof.
+    pub memory_bytes: u64,
+    /// Whether it must have the capability [`CircuitId::USERS_AS_SHIPPED`].
+    pub newer_worker: bool,
+}
+
+impl Needs {
+    /// Whether the worker's program can prove the circuit. Its memory is not compared.
+    #[must_use]
+    pub fn suit(self, worker: &Worker, circuit: &CircuitId) -> bool {
+        let is_newer = |known: &CircuitId| known.as_str() == CircuitId::USERS_AS_SHIPPED;
+        worker.can_prove(circuit) && (!self.newer_worker || worker.circuits.iter().any(is_newer))
+    }
+}
+
+fn bytes_of(circuit: &UserCircuit, key: Option<&Circuit>) -> u64 {
+    (circuit.details.len() + key.map_or(0, |key| key.verifying_key_bytes.len())) as u64
+}

@@ -1,0 +1,27 @@
+//! The details of a circuit are stored in the ledger, so their encoding is a format.
+
+#![allow(clippy::unwrap_used)]
+
+use super::*;
+use crate::proof::circom::WitnessMaker;
+use std::path::Path;
+
+/// The details of `age_check` from its `.wasm`, `.sym` and `.r1cs`, under version 5 of the rules.
+const STORED: &str = "PINNED";
+
+#[test]
+fn stored_details_of_every_version_are_read() {
+    let folder =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/circom/bn128/age_check");
+    let [r1cs, wasm, sym] =
+        ["circuit.r1cs", "own.wasm", "circuit.sym"].map(|it| Some(folder.join(it)));
+    let opened = WitnessMaker::open(Sources { r1cs, wasm, sym }, None, Default::default());
+    let made = opened.unwrap().0.details().unwrap();
+    assert!(made.layout.is_some() && !made.needs_newer_worker);
+    assert_eq!(hex::encode(codec::encode(&made).unwrap()), STORED);
+    let read = |encoded: Vec<u8>| {
+        details(&UserCircuit { details: encoded, ..built_in_views()[0].circuit.clone() }).unwrap()
+    };
+    assert_eq!(read(hex::decode(STORED).unwrap()), made);
+    assert_eq!(read(codec::encode(&made.description).unwrap()), made.description.into());
+}

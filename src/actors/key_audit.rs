@@ -1,0 +1,65 @@
+//! Finds stored keys with which anyone can forge proofs, and gives them the origin `dev`.
+//!
+//! Earlier releases accepted some of these keys, such as one whose only contributions are beacons.
+//! The leader reads the beginning and the list of contributions of each key once.
+
+use super::raft_node::RaftNodeHandle;
+use super::runtime::CpuPool;
+use crate::ledger::{Circuit, Command, Digest, Ledger, RulesVersion};
+use crate::proof::circom::{Refusal, check_key_secret};
+use crate::proof::groth16::circom::{LoadError, Verifier};
+use crate::proof::{AnyVerifyingKey, Digest32, FileStore, KeyOrigin};
+use std::collections::BTreeSet;
+
+/// The result of one step.
+pub(super) enum Audit {
+    /// This key is sound, or has the origin `dev` now.
+    Done(Digest),
+    /// A key must be demoted, and the ledger cannot do that now.
+    NotNow,
+    NothingLeft,
+}
+
+/// Examines one more key. Keys in `audited` are skipped.
+pub(super) async fn audit_next(
+    raft: &RaftNodeHandle,
+    files: &FileStore,
+    pool: &CpuPool,
+    audited: &BTreeSet<Digest>,
+) -> Audit {
+    let is_open = |key: &&Circuit| {
+        &*key.key_origin != KeyOrigin::Dev.as_str() && !audited.contains(&key.proving_key)
+    };
+    let next = raft
+        .with_ledger(|ledger| ledger.circuits().chain(ledger.former_keys()).find(is_open).cloned());
+    let Some(key) = next else { return Audit::NothingLeft };
+    let (circuit, proving_key, verifying_key) =
+        (key.id.clone(), key.proving_key, key.verifying_key);
+    let files = files.clone();
+    match pool.run(move || weakness(&key, &files)).await {
+        Ok(Some(reason)) => {
+            if raft.with_ledger(Ledger::rules) < RulesVersion(5) {
+                return Audit::NotNow;
+            }
+            let decided = raft.propose(Command::DemoteKey { verifying_key }).await;
+            if !decided.is_ok_and(|decided| decided.reply.is_ok()) {
+                return Audit::NotNow;
+            }
+            tracing::warn!(%circuit, reason, "a key can be forged, and has the origin dev now");
+            Audit::Done(proving_key)
+        }
+        Ok(None) => Audit::Done(proving_key),
+        Err(_) => Audit::NotNow,
+    }
+}
+
+/// Why anyone can forge proofs with a key, if that is so. Blocks.
+fn weakness(key: &Circuit, files: &FileStore) -> Option<String> {
+    let verifier = AnyVerifyingKey::read(&key.verifying_key_bytes).ok()?;
+    let of_points = Verifier::from_points(verifier.points()).err().filter(LoadError::is_forgeable);
+    of_points.map(|error| error.to_string()).or_else(|| {
+        // The file of a replaced key may be gone. A current one is examined again when it arrives.
+        let path = key.id.is_users().then(|| files.path(&Digest32::new(key.proving_key.0)))?;
+        check_key_secret(&path).err().filter(Refusal::is_forgeable).map(|refusal| refusal.reason)
+    })
+}

@@ -1,0 +1,132 @@
+//! Finds the files of a circuit among the paths that `zkpnet circuit add` is given.
+
+use anyhow::{Context as _, bail};
+use std::path::{Path, PathBuf};
+
+/// The kinds of files, as the API and their extensions name them.
+const KINDS: [&str; 5] = ["r1cs", "wasm", "sym", "zkey", "ptau"];
+
+/// At most one file of each kind, in the order of [`KINDS`].
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct CircuitFiles(pub(super) [Option<PathBuf>; 5]);
+
+impl CircuitFiles {
+    /// Adds files by their extensions, and the files in circom's output folders. A file that was
+    /// named wins over one in a folder.
+    pub(super) fn with(mut self, paths: &[PathBuf]) -> anyhow::Result<Self> {
+        let (folders, files): (Vec<_>, Vec<_>) = paths.iter().partition(|path| path.is_dir());
+        for file in files {
+            // Constraints need no extension.
+            let kind = kind_of(file).unwrap_or(0);
+            if let Some(other) = self.0[kind].replace(file.clone()) {
+                bail!("{} and {} are both a .{}", other.display(), file.display(), KINDS[kind]);
+            }
+        }
+        for folder in folders {
+            let found = files_in(folder)?;
+            // A .ptau beside the files need not be that of the key, and checking it takes long.
+            for (kind, slot) in self.0.iter_mut().enumerate().take(4).filter(|(_, it)| it.is_none())
+            {
+                let mut of_kind = found.iter().filter(|file| kind_of(file) == Some(kind));
+                *slot = of_kind.next().cloned();
+                if let Some((first, second)) = slot.as_ref().zip(of_kind.next()) {
+                    let (first, second, kind) = (first.display(), second.display(), KINDS[kind]);
+                    bail!(
+                        "there are several .{kind} files, such as {first} and {second}: name one"
+                    );
+                }
+            }
+        }
+        let [r1cs, _, _, zkey, ptau] = &self.0;
+        if r1cs.is_none() && zkey.is_none() {
+            bail!("a circuit needs a .zkey or an .r1cs");
+        }
+        if ptau.is_some() && (r1cs.is_none() || zkey.is_none()) {
+            bail!("a ceremony is checked with three files: the .ptau, the .zkey and the .r1cs");
+        }
+        Ok(self)
+    }
+
+    /// Each file with its kind.
+    pub(super) fn named(&self) -> impl Iterator<Item = (&'static str, &Path)> {
+        KINDS.into_iter().zip(&self.0).filter_map(|(kind, file)| Some((kind, file.as_deref()?)))
+    }
+
+    /// The name that circom gave to the files.
+    pub(super) fn name(&self) -> String {
+        let stem = self.named().next().and_then(|(_, file)| file.file_stem());
+        stem.unwrap_or_default().to_string_lossy().into_owned()
+    }
+
+    /// The generator that circom wrote beside the constraints, if none was given.
+    pub(super) fn forgotten_generator(&self) -> Option<PathBuf> {
+        let [Some(r1cs), None, ..] = &self.0 else { return None };
+        let name = self.name();
+        let beside = [format!("{name}_js/{name}.wasm"), format!("{name}.wasm")];
+        beside.into_iter().map(|file| r1cs.with_file_name(file)).find(|file| file.is_file())
+    }
+}
+
+fn kind_of(file: &Path) -> Option<usize> {
+    let extension = file.extension()?;
+    KINDS.iter().position(|kind| extension.eq_ignore_ascii_case(kind))
+}
+
+/// The files in a folder, and in its folders `NAME_js`, where circom puts generators.
+fn files_in(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
+    let list = |folder: &Path| -> anyhow::Result<Vec<PathBuf>> {
+        let entries = folder.read_dir().and_then(|all| all.map(|it| Ok(it?.path())).collect());
+        entries.with_context(|| format!("cannot read {}", folder.display()))
+    };
+    let mut files = Vec::new();
+    for path in list(folder)? {
+        if path.is_dir() && path.to_string_lossy().ends_with("_js") {
+            files.extend(list(&path)?);
+        } else {
+            files.push(path);
+        }
+    }
+    // macOS writes a hidden file beside each file on foreign file systems.
+    let is_hidden =
+        |file: &PathBuf| file.file_name().is_some_and(|it| it.as_encoded_bytes().starts_with(b"."));
+    files.retain(|file| file.is_file() && !is_hidden(file));
+    files.sort();
+    Ok(files)
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    fn folder(files: &[&str]) -> tempfile::TempDir {
+        let folder = tempfile::tempdir().unwrap();
+        std::fs::create_dir(folder.path().join("pay_js")).unwrap();
+        files.iter().for_each(|file| std::fs::write(folder.path().join(file), "x").unwrap());
+        folder
+    }
+
+    #[test]
+    fn the_folder_of_circom_gives_its_files_and_a_named_key_decides_among_several() {
+        let files =
+            ["pay.r1cs", "pay.SYM", "pay_js/pay.wasm", "._pay.r1cs", "0.zkey", "1.zkey", "a.ptau"];
+        let folder = folder(&files);
+        let path = |file: &str| folder.path().join(file);
+        let refused = CircuitFiles::default().with(&[path("")]).unwrap_err().to_string();
+        assert!(refused.contains("several .zkey files"), "{refused}");
+        let found = CircuitFiles::default().with(&[path(""), path("1.zkey")]).unwrap();
+        let expected = ["pay.r1cs", "pay_js/pay.wasm", "pay.SYM", "1.zkey"].map(path);
+        assert!(found.named().map(|(_, file)| file).eq(&expected), "{found:?}");
+        assert_eq!((found.name().as_str(), found.forgotten_generator()), ("pay", None));
+    }
+
+    #[test]
+    fn constraints_alone_name_the_generator_beside_them_and_a_generator_alone_is_no_circuit() {
+        let folder = folder(&["pay.r1cs", "pay_js/pay.wasm"]);
+        let path = |file: &str| folder.path().join(file);
+        let alone = CircuitFiles::default().with(&[path("pay.r1cs")]).unwrap();
+        assert_eq!(alone.forgotten_generator(), Some(path("pay_js/pay.wasm")));
+        let refused = CircuitFiles::default().with(&[path("pay_js")]).unwrap_err();
+        assert_eq!(refused.to_string(), "a circuit needs a .zkey or an .r1cs");
+    }
+}

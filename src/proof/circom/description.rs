@@ -1,0 +1,211 @@
+//! What the ledger knows about a circuit, and what that tells about a client's inputs.
+
+use std::io::Cursor;
+
+use serde::{Deserialize, Serialize};
+use thiserror::Error;
+use zeroize::Zeroizing;
+use zkpnet_circom::{
+    Curve, FormatError, InputLayout, Inputs, R1cs, Schema, Symbols, Witness, decode_text,
+};
+use zkpnet_witness::GeneratorError;
+
+use crate::proof::circuits::built_in::{BuiltInError, CircuitFiles};
+
+/// With which bytes a finished witness begins. Everything else is JSON.
+const WITNESS_MAGIC: &[u8] = b"wtns";
+
+/// What the service says about a circuit.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Description {
+    pub curve: Curve,
+    pub constraints: u32,
+    /// The number of public signals.
+    pub public_signals: u32,
+    /// The inputs and outputs. `None` without a file of symbols.
+    pub schema: Option<Schema>,
+    /// A signal that is meaningful on BN254 only, although the circuit is for another curve.
+    pub only_for_bn254: Option<String>,
+}
+
+/// What the ledger stores about a circuit since version 5 of its rules. Earlier versions store
+/// only the description.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Details {
+    pub(crate) description: Description,
+    /// The number of values of a witness.
+    pub(crate) wires: Option<u32>,
+    /// Where the generator puts the public inputs.
+    pub(crate) layout: Option<InputLayout>,
+    /// Whether only workers with the capability `circom-2` can read the circuit.
+    pub(crate) needs_newer_worker: bool,
+}
+
+/// What a client sends for a task.
+pub(super) enum Given {
+    Json(Zeroizing<String>),
+    Witness(Witness),
+}
+
+impl Given {
+    pub(super) fn read(inputs: &[u8]) -> Result<Self, WitnessError> {
+        if inputs.starts_with(WITNESS_MAGIC) {
+            return Witness::read(Cursor::new(inputs))
+                .map(Self::Witness)
+                .map_err(WitnessError::File);
+        }
+        decode_text(inputs).map(Self::Json).map_err(|_| WitnessError::NotText)
+    }
+
+    /// The text, if the inputs are JSON.
+    pub(super) fn json(inputs: &[u8]) -> Option<Zeroizing<String>> {
+        (!inputs.starts_with(WITNESS_MAGIC)).then(|| decode_text(inputs).ok())?
+    }
+}
+
+impl Description {
+    pub(super) fn new(
+        curve: Curve,
+        constraints: usize,
+        public_signals: u32,
+        symbols: Option<Symbols>,
+    ) -> Self {
+        let (schema, only_for_bn254) =
+            symbols.map(|symbols| (symbols.schema, symbols.only_for_bn254)).unzip();
+        let only_for_bn254 = only_for_bn254.flatten();
+        Self { curve, constraints: constraints as u32, public_signals, schema, only_for_bn254 }
+    }
+
+    /// The description of a built-in circuit.
+    ///
+    /// # Errors
+    /// Fails if the circuit's files are wrong, which a test excludes.
+    pub fn of_built_in(files: &CircuitFiles) -> Result<Self, FormatError> {
+        let r1cs = R1cs::read(Cursor::new(&files.r1cs))?;
+        let symbols = Symbols::read(&*files.sym, &r1cs)?;
+        Ok(Self::new(r1cs.curve, r1cs.constraints(), r1cs.public_signals(), Some(symbols)))
+    }
+
+    /// The names of the public signals, in the order of the proof.
+    #[must_use]
+    pub fn public_names(&self) -> Vec<String> {
+        match &self.schema {
+            Some(schema) => schema.public_names().collect(),
+            None => (0..self.public_signals).map(|number| format!("signal_{number}")).collect(),
+        }
+    }
+
+    /// The public signals that are known without running the generator. These are the public
+    /// inputs, which come after the outputs, or all signals of a finished witness.
+    ///
+    /// # Errors
+    /// Says what is wrong with the inputs.
+    pub fn public_inputs(
+        &self,
+        inputs: &[u8],
+        has_generator: bool,
+    ) -> Result<Vec<[u8; 32]>, WitnessError> {
+        Details::from(self.clone()).public_inputs(inputs, has_generator)
+    }
+}
+
+impl From<Description> for Details {
+    fn from(description: Description) -> Self {
+        Self { description, wires: None, layout: None, needs_newer_worker: false }
+    }
+}
+
+impl Details {
+    /// As [`Description::public_inputs`]. A proof is bound to its task by these values, so this
+    /// fails if their positions are unknown.
+    pub(crate) fn public_inputs(
+        &self,
+        inputs: &[u8],
+        has_generator: bool,
+    ) -> Result<Vec<[u8; 32]>, WitnessError> {
+        let Description { curve, schema, .. } = &self.description;
+        let text = match Given::read(inputs)? {
+            Given::Witness(witness) => return Ok(self.signals(&witness)?.to_vec()),
+            Given::Json(text) => text,
+        };
+        match (&self.layout, schema) {
+            _ if !has_generator => Err(WitnessError::NoGenerator),
+            (Some(layout), _) => Ok(layout.public_inputs(&text, schema.as_ref(), *curve)?),
+            (None, Some(schema)) => {
+                let inputs = Inputs::parse(&text, schema, *curve)?;
+                let signals = inputs.signals().zip(&schema.inputs);
+                let public = signals.filter(|(_, signal)| signal.public);
+                Ok(public.flat_map(|((_, values), _)| values.iter().copied()).collect())
+            }
+            (None, None) => Err(WitnessError::NoGenerator),
+        }
+    }
+
+    /// The public signals of a witness, if it has the circuit's curve and size.
+    pub(crate) fn signals<'w>(&self, witness: &'w Witness) -> Result<&'w [[u8; 32]], WitnessError> {
+        let fits = witness.curve() == self.description.curve
+            && self.wires.is_none_or(|wires| wires as usize == witness.values().len());
+        let signals = witness.values().get(1..=self.description.public_signals as usize);
+        signals.filter(|_| fits).ok_or(WitnessError::OtherCircuit)
+    }
+
+    /// The same inputs in the few spellings that workers without the capability `circom-2` read.
+    /// `None` if the inputs need no change.
+    pub(crate) fn for_any_worker(
+        &self,
+        inputs: &[u8],
+    ) -> Result<Option<Zeroizing<String>>, WitnessError> {
+        let schema = self.description.schema.as_ref().filter(|_| !self.needs_newer_worker);
+        let Some((schema, text)) = schema.and_then(|schema| Some((schema, Given::json(inputs)?)))
+        else {
+            return Ok(None);
+        };
+        Ok(Some(zkpnet_circom::plain_inputs(&text, schema, self.description.curve)?))
+    }
+}
+
+/// Why there is no witness for a client's inputs. The message contains no value.
+#[derive(Debug, Error)]
+pub enum WitnessError {
+    #[error(transparent)]
+    Inputs(#[from] zkpnet_circom::InputError),
+    #[error(transparent)]
+    Generator(#[from] GeneratorError),
+    #[error("the witness {0}")]
+    File(FormatError),
+    #[error("the inputs are neither JSON nor a witness")]
+    NotText,
+    #[error("this circuit has no witness generator: send a finished witness")]
+    NoGenerator,
+    #[error("the witness is for another circuit")]
+    OtherCircuit,
+    #[error(transparent)]
+    BuiltIn(#[from] BuiltInError),
+    /// The text names the constraint and its signals.
+    #[error("the witness does not satisfy {0}")]
+    Unsatisfied(String),
+}
+
+impl WitnessError {
+    /// The input that is wrong, if it is a single one of the circuit.
+    #[must_use]
+    pub fn input(&self) -> Option<&str> {
+        match self {
+            Self::Inputs(error)
+            | Self::Generator(GeneratorError::Inputs(error))
+            | Self::BuiltIn(BuiltInError::Inputs(error)) => error.input(),
+            Self::BuiltIn(BuiltInError::TooLarge(name)) => Some(name),
+            _ => None,
+        }
+    }
+
+    /// Whether the client's inputs are the cause.
+    pub(crate) fn is_of_inputs(&self) -> bool {
+        !matches!(self, Self::Generator(error) if !error.is_of_inputs())
+    }
+
+    /// Whether this machine is the cause.
+    pub(crate) fn is_of_system(&self) -> bool {
+        matches!(self, Self::Generator(error) if error.is_of_system())
+    }
+}

@@ -1,0 +1,145 @@
+//! Where the files of a circuit are, and why one is refused.
+
+use std::fs::File;
+use std::io::BufReader;
+use std::path::{Path, PathBuf};
+
+use thiserror::Error;
+use zkpnet_circom::{FormatError, R1cs, Zkey};
+use zkpnet_witness::GeneratorError;
+
+use crate::proof::groth16::circom::LoadError;
+
+/// Where the files of a circuit with an `.r1cs` are.
+#[derive(Clone, Debug)]
+pub struct CircuitPaths {
+    pub constraints: PathBuf,
+    pub generator: Option<PathBuf>,
+    pub symbols: Option<PathBuf>,
+}
+
+/// The files that a circuit has besides its key.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Sources {
+    pub(crate) r1cs: Option<PathBuf>,
+    pub(crate) wasm: Option<PathBuf>,
+    pub(crate) sym: Option<PathBuf>,
+}
+
+impl Sources {
+    /// The files as the ledger names them. There, the key stands in for a missing `.r1cs`.
+    pub(crate) fn of_stored(paths: CircuitPaths, key: Option<&Path>) -> Self {
+        let all = Self::from(paths);
+        Self { r1cs: all.r1cs.filter(|r1cs| Some(r1cs.as_path()) != key), ..all }
+    }
+}
+
+impl From<CircuitPaths> for Sources {
+    fn from(CircuitPaths { constraints, generator, symbols }: CircuitPaths) -> Self {
+        Self { r1cs: Some(constraints), wasm: generator, sym: symbols }
+    }
+}
+
+/// Why a file of a circuit is refused.
+#[derive(Debug, Error)]
+#[error("{file}: {reason}")]
+pub struct FileRefused {
+    /// `r1cs`, `wasm`, `sym`, `zkey` or `ptau`.
+    pub file: &'static str,
+    pub reason: String,
+}
+
+impl FileRefused {
+    pub(super) fn new(file: &'static str, reason: impl ToString) -> Self {
+        Self { file, reason: reason.to_string() }
+    }
+}
+
+/// Why a file of a circuit cannot be used, and whose fault that is.
+#[derive(Debug, Error)]
+#[error("{file}: {reason}")]
+pub(crate) struct Refusal {
+    pub(crate) file: &'static str,
+    pub(crate) reason: String,
+    fault: Fault,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Fault {
+    File,
+    Forgeable,
+    System,
+}
+
+impl Refusal {
+    pub(crate) fn new(file: &'static str, reason: impl ToString) -> Self {
+        Self { file, reason: reason.to_string(), fault: Fault::File }
+    }
+
+    pub(super) fn of_system(file: &'static str, reason: impl ToString) -> Self {
+        Self { fault: Fault::System, ..Self::new(file, reason) }
+    }
+
+    pub(super) fn of_format(file: &'static str, error: &FormatError) -> Self {
+        match error {
+            FormatError::Io(_) => Self::of_system(file, error),
+            FormatError::Malformed(_) => Self::new(file, error),
+        }
+    }
+
+    pub(super) fn of_key(error: &LoadError) -> Self {
+        match error {
+            LoadError::File(FormatError::Io(_)) => Self::of_system("zkey", error),
+            _ => Self::new("zkey", error).forgeable_if(error.is_forgeable()),
+        }
+    }
+
+    pub(super) fn of_generator(error: &GeneratorError) -> Self {
+        match error {
+            GeneratorError::OtherSymbols(_) => Self::new("sym", error),
+            _ if error.is_of_system() => Self::of_system("wasm", error),
+            _ => Self::new("wasm", error),
+        }
+    }
+
+    pub(super) fn forgeable_if(self, is_forgeable: bool) -> Self {
+        Self { fault: if is_forgeable { Fault::Forgeable } else { self.fault }, ..self }
+    }
+
+    /// Whether this machine has failed. The file may be right.
+    pub(crate) fn is_of_system(&self) -> bool {
+        self.fault == Fault::System
+    }
+
+    /// Whether anyone can forge proofs with the key. It may work as a test key.
+    pub(crate) fn is_forgeable(&self) -> bool {
+        self.fault == Fault::Forgeable
+    }
+}
+
+impl From<Refusal> for FileRefused {
+    fn from(Refusal { file, reason, .. }: Refusal) -> Self {
+        Self { file, reason }
+    }
+}
+
+pub(super) fn open(kind: &'static str, path: &Path) -> Result<File, Refusal> {
+    File::open(path).map_err(|error| Refusal::of_system(kind, error))
+}
+
+pub(super) fn open_key(path: &Path) -> Result<Zkey<File>, Refusal> {
+    Zkey::open(open("zkey", path)?).map_err(|error| Refusal::of_format("zkey", &error))
+}
+
+pub(super) fn read_r1cs(path: &Path) -> Result<R1cs, Refusal> {
+    R1cs::read(BufReader::new(open("r1cs", path)?))
+        .map_err(|error| Refusal::of_format("r1cs", &error))
+}
+
+/// Reads the constraints.
+///
+/// # Errors
+/// Fails if the file is damaged or has features that Groth16 does not have.
+pub fn read_constraints(path: &Path) -> Result<R1cs, FileRefused> {
+    Ok(read_r1cs(path)?)
+}

@@ -1,0 +1,25 @@
+//! Circuits of circom that users add: what their files say, and how inputs become proofs.
+//!
+//! A circuit consists of up to four files: the key (`.zkey`), the witness generator (`.wasm`), the
+//! constraints (`.r1cs`) and the names of the signals (`.sym`). The key alone proves finished
+//! witnesses. All files come from users, so everything in them is checked before the circuit is
+//! added.
+
+mod description;
+mod files;
+mod keys;
+mod prover;
+mod witness;
+
+pub use self::description::Description;
+pub(crate) use self::description::Details;
+pub use self::description::WitnessError;
+pub use self::files::{CircuitPaths, FileRefused, read_constraints};
+pub(crate) use self::files::{Refusal, Sources};
+pub(crate) use self::keys::{check_ceremony, check_key_secret};
+pub use self::keys::{
+    make_key, memory_of_circuit, memory_of_key, verifier_of_key, verify_ceremony,
+};
+pub use self::prover::{CircomError, CircomProof, CircomProver};
+pub use self::witness::WitnessMaker;
+pub(crate) use self::witness::{Log, calculate_witness};

@@ -1,0 +1,338 @@
+//! Checks that the files of a circuit belong together, and turns a client's inputs into a witness.
+
+use std::io::{BufRead as _, BufReader, Cursor, Read as _};
+use std::path::Path;
+
+use thiserror::Error;
+use zeroize::Zeroizing;
+use zkpnet_circom::{Curve, InputLayout, R1cs, Schema, Shape, Symbols, Witness};
+use zkpnet_witness::{Generator, GeneratorError, Limits};
+
+use super::description::{Description, Details, Given, WitnessError};
+use super::files::{CircuitPaths, FileRefused, Refusal, Sources, open, open_key, read_r1cs};
+use crate::proof::circuits::built_in::BuiltIn;
+use crate::proof::groth16::circom::{ProveError, check_witness};
+
+/// Receives the lines of circom's `log()`. They can contain secrets, so no service reads them.
+pub(crate) type Log<'a> = Option<&'a mut (dyn FnMut(&str) + Send)>;
+
+enum WitnessGenerator {
+    Circom(Generator),
+    BuiltIn(BuiltIn),
+}
+
+/// The sizes on which all files of a circuit must agree.
+#[derive(Clone, Copy)]
+struct Sizes {
+    curve: Curve,
+    wires: u32,
+    public_signals: u32,
+    /// How many of the public signals are outputs. A key does not tell.
+    outputs: Option<u32>,
+    /// The file that has them, for messages.
+    source: &'static str,
+}
+
+/// Turns a client's inputs into a witness.
+pub struct WitnessMaker {
+    details: Details,
+    generator: Option<WitnessGenerator>,
+    sources: Sources,
+    sizes: Sizes,
+}
+
+impl WitnessMaker {
+    /// Reads the files of a circuit, and checks that they belong together. Also returns the
+    /// constraints, which the witness maker does not keep.
+    ///
+    /// # Errors
+    /// Names the file that cannot be used.
+    pub fn load(paths: CircuitPaths, limits: Limits) -> Result<(Self, R1cs), FileRefused> {
+        let r1cs = read_r1cs(&paths.constraints)?;
+        Ok((Self::of(paths.into(), Sizes::of(&r1cs), Some(&r1cs), limits)?, r1cs))
+    }
+
+    /// As [`Self::load`]. Without an `.r1cs`, the key has the circuit's sizes, and the description
+    /// lacks the number of constraints.
+    pub(crate) fn open(
+        sources: Sources,
+        key: Option<&Path>,
+        limits: Limits,
+    ) -> Result<(Self, Option<R1cs>), Refusal> {
+        let r1cs = sources.r1cs.as_deref().map(read_r1cs).transpose()?;
+        let sizes = match (&r1cs, key) {
+            (Some(r1cs), _) => Sizes::of(r1cs),
+            (None, Some(key)) => Sizes::of_key(key)?,
+            (None, None) => return Err(Refusal::new("zkey", "is missing")),
+        };
+        Ok((Self::of(sources, sizes, r1cs.as_ref(), limits)?, r1cs))
+    }
+
+    fn of(
+        sources: Sources,
+        sizes: Sizes,
+        r1cs: Option<&R1cs>,
+        limits: Limits,
+    ) -> Result<Self, Refusal> {
+        // The generator comes first, because its refusal names a compiler that is too old.
+        let generator = sources.wasm.as_deref().map(|path| compile(path, limits)).transpose()?;
+        if generator.as_ref().is_some_and(|generator| !generator.is_for(sizes, r1cs)) {
+            return Err(sizes.refuse_generator());
+        }
+        let circom = generator.as_ref().and_then(WitnessGenerator::circom);
+        let symbols = sources.sym.as_deref().map(|path| read_symbols(path, sizes, r1cs, circom));
+        let symbols = symbols.transpose()?;
+        let constraints = r1cs.map_or(0, R1cs::constraints);
+        let description = Description::new(sizes.curve, constraints, sizes.public_signals, symbols);
+        // Earlier releases stored circuits without this comparison, so every load makes it.
+        let layout = match (circom, &description.schema) {
+            (Some(generator), Some(schema)) => layout_by_names(generator, sizes, schema)?,
+            _ => None,
+        };
+        let details = Details { wires: Some(sizes.wires), layout, ..description.into() };
+        Ok(Self { details, generator, sources, sizes })
+    }
+
+    #[must_use]
+    pub const fn description(&self) -> &Description {
+        &self.details.description
+    }
+
+    pub(super) const fn set_constraints(&mut self, count: usize) {
+        self.details.description.constraints = count as u32;
+    }
+
+    /// What the ledger stores about the circuit. This asks the generator for the positions of the
+    /// public inputs.
+    pub(crate) fn details(&self) -> Result<Details, Refusal> {
+        let Description { schema, public_signals, constraints, .. } = self.description();
+        let circom = self.generator.as_ref().and_then(WitnessGenerator::circom);
+        let layout = match (circom, schema) {
+            (Some(generator), None) => Some(layout(generator, *public_signals)?),
+            _ => self.details.layout.clone(),
+        };
+        if layout.as_ref().zip(self.sizes.outputs).is_some_and(|(it, count)| it.outputs() != count)
+        {
+            return Err(self.sizes.refuse_generator());
+        }
+        let suits_any_worker = self.sources.r1cs.is_some()
+            && constraints + public_signals > 0
+            && (self.generator.is_none() || schema.is_some())
+            && circom.is_none_or(Generator::fits_release)
+            && schema.as_ref().is_none_or(Schema::fits_release)
+            && self.sources.sym.as_deref().is_none_or(is_as_circom_wrote_it);
+        Ok(Details { layout, needs_newer_worker: !suits_any_worker, ..self.details.clone() })
+    }
+
+    /// Computes the witness from inputs in JSON, or reads a finished witness. It is not checked
+    /// against the constraints.
+    ///
+    /// # Errors
+    /// Says what is wrong with the inputs.
+    pub fn witness(&self, inputs: &[u8]) -> Result<Witness, WitnessError> {
+        self.witness_logged(inputs, None)
+    }
+
+    pub(super) fn witness_logged(
+        &self,
+        inputs: &[u8],
+        log: Log<'_>,
+    ) -> Result<Witness, WitnessError> {
+        match (Given::read(inputs)?, &self.generator) {
+            (Given::Witness(witness), _) => Ok(witness),
+            (Given::Json(text), Some(generator)) => {
+                generator.witness(&text, self.description().schema.as_ref(), log)
+            }
+            (Given::Json(_), None) => Err(WitnessError::NoGenerator),
+        }
+    }
+
+    /// A shorter form of the inputs, if there is one.
+    ///
+    /// # Errors
+    /// Says what is wrong with the inputs.
+    pub fn reduced(&self, inputs: &[u8]) -> Result<Option<Zeroizing<String>>, WitnessError> {
+        let Some(WitnessGenerator::BuiltIn(circuit)) = &self.generator else { return Ok(None) };
+        let Some(text) = Given::json(inputs) else { return Ok(None) };
+        Ok(circuit.reduced(&text)?)
+    }
+
+    /// Checks a witness against the constraints.
+    ///
+    /// # Errors
+    /// Names the first constraint that the witness breaks.
+    pub fn check(&self, r1cs: &R1cs, witness: &Witness) -> Result<(), WitnessError> {
+        check_witness(r1cs, witness).map_err(|error| self.explain(&error, Some(r1cs)))
+    }
+
+    pub(super) const fn has_constraints(&self) -> bool {
+        self.sources.r1cs.is_some()
+    }
+
+    /// Describes why a witness was refused. Reads the constraints again if `r1cs` is `None`.
+    pub(super) fn explain(&self, error: &ProveError, r1cs: Option<&R1cs>) -> WitnessError {
+        let ProveError::Unsatisfied { constraint } = error else {
+            return WitnessError::OtherCircuit;
+        };
+        let named = self.sources.sym.as_deref().and_then(|path| {
+            let symbols = BufReader::new(open("sym", path).ok()?);
+            match r1cs {
+                Some(r1cs) => r1cs.explain(*constraint, symbols).ok(),
+                None => {
+                    read_r1cs(self.sources.r1cs.as_ref()?).ok()?.explain(*constraint, symbols).ok()
+                }
+            }
+        });
+        WitnessError::Unsatisfied(named.unwrap_or_else(|| format!("constraint {constraint}")))
+    }
+}
+
+impl Sizes {
+    fn of(r1cs: &R1cs) -> Self {
+        let (curve, wires, public_signals) = (r1cs.curve, r1cs.wires, r1cs.public_signals());
+        Self {
+            curve,
+            wires,
+            public_signals,
+            outputs: Some(r1cs.public_outputs),
+            source: "constraints",
+        }
+    }
+
+    fn of_key(path: &Path) -> Result<Self, Refusal> {
+        let key = open_key(path)?;
+        let header = key.header();
+        let (curve, wires, public_signals) = (header.curve, header.wires, header.public_signals);
+        Ok(Self { curve, wires, public_signals, outputs: None, source: "key" })
+    }
+
+    fn refuse_generator(self) -> Refusal {
+        let source = self.source;
+        Refusal::new(
+            "wasm",
+            format!("is for another circuit than the {source}; one of them is stale"),
+        )
+    }
+}
+
+impl WitnessGenerator {
+    const fn circom(&self) -> Option<&Generator> {
+        match self {
+            Self::Circom(generator) => Some(generator),
+            Self::BuiltIn(_) => None,
+        }
+    }
+
+    fn is_for(&self, sizes: Sizes, r1cs: Option<&R1cs>) -> bool {
+        match self {
+            Self::Circom(it) => (it.curve(), it.wires()) == (sizes.curve, sizes.wires),
+            Self::BuiltIn(circuit) => {
+                R1cs::read(Cursor::new(circuit.files().r1cs)).is_ok_and(|own| {
+                    (own.curve, own.wires) == (sizes.curve, sizes.wires)
+                        && r1cs.is_none_or(|r1cs| own == *r1cs)
+                })
+            }
+        }
+    }
+
+    fn witness(
+        &self,
+        json: &str,
+        schema: Option<&Schema>,
+        log: Log<'_>,
+    ) -> Result<Witness, WitnessError> {
+        match self {
+            Self::Circom(generator) => Ok(generator.witness_of(json, schema, log)?),
+            Self::BuiltIn(circuit) => Ok(circuit.witness(json)?),
+        }
+    }
+}
+
+fn compile(path: &Path, limits: Limits) -> Result<WitnessGenerator, Refusal> {
+    let mut module = Vec::new();
+    // One byte more than allowed, so that the compiler refuses a longer file.
+    let read =
+        open("wasm", path)?.take((limits.module as u64).saturating_add(1)).read_to_end(&mut module);
+    read.map_err(|error| Refusal::of_system("wasm", error))?;
+    if let Some(circuit) = BuiltIn::of_generator(&module) {
+        return Ok(WitnessGenerator::BuiltIn(circuit));
+    }
+    let generator = Generator::compile(&module, limits);
+    generator.map(WitnessGenerator::Circom).map_err(|error| Refusal::of_generator(&error))
+}
+
+fn layout(generator: &Generator, public_signals: u32) -> Result<InputLayout, Refusal> {
+    generator.layout(public_signals, None).map_err(|error| Refusal::of_generator(&error))
+}
+
+/// Compares the names with the generator. `None` for a generator that does not show the positions
+/// of its inputs. The names then have to be trusted.
+fn layout_by_names(
+    generator: &Generator,
+    sizes: Sizes,
+    schema: &Schema,
+) -> Result<Option<InputLayout>, Refusal> {
+    match generator.layout(sizes.public_signals, Some(schema)) {
+        Ok(layout) => Ok(Some(layout)),
+        Err(error) if error.is_of_system() || matches!(error, GeneratorError::OtherSymbols(_)) => {
+            Err(Refusal::of_generator(&error))
+        }
+        Err(_) => Ok(None),
+    }
+}
+
+fn read_symbols(
+    path: &Path,
+    sizes: Sizes,
+    r1cs: Option<&R1cs>,
+    generator: Option<&Generator>,
+) -> Result<Symbols, Refusal> {
+    let file = BufReader::new(open("sym", path)?);
+    let Sizes { curve, wires, public_signals, .. } = sizes;
+    let read = match (r1cs, generator) {
+        (Some(r1cs), _) => Symbols::read(file, r1cs),
+        (None, Some(generator)) => {
+            let outputs = layout(generator, public_signals)?.outputs();
+            let public_inputs = public_signals - outputs;
+            let private_inputs =
+                generator.input_values().unwrap_or(0).saturating_sub(public_inputs);
+            let shape = Shape { curve, wires, outputs, public_inputs, private_inputs };
+            Symbols::read_with(file, &shape)
+        }
+        // A key does not tell inputs from outputs. With finished witnesses, only the names matter.
+        (None, None) => {
+            let outputs = public_signals;
+            let shape = Shape { curve, wires, outputs, public_inputs: 0, private_inputs: 0 };
+            Symbols::read_with(file, &shape)
+        }
+    };
+    read.map_err(|error| Refusal::of_format("sym", &error))
+}
+
+/// Whether a `.sym` has no blank line, no byte order mark and no other encoding.
+fn is_as_circom_wrote_it(path: &Path) -> bool {
+    let is_plain = |line: &[u8]| line.first().is_some_and(u8::is_ascii_digit) && !line.contains(&0);
+    open("sym", path).is_ok_and(|file| {
+        BufReader::new(file).split(b'\n').all(|line| line.is_ok_and(|line| is_plain(&line)))
+    })
+}
+
+/// Why a witness was not calculated.
+#[derive(Debug, Error)]
+pub(crate) enum CalculateError {
+    #[error(transparent)]
+    File(#[from] Refusal),
+    #[error(transparent)]
+    Witness(#[from] WitnessError),
+}
+
+/// Computes a witness from a generator alone.
+pub(crate) fn calculate_witness(
+    wasm: &Path,
+    inputs: &[u8],
+    limits: Limits,
+    log: Log<'_>,
+) -> Result<Witness, CalculateError> {
+    let text = Given::json(inputs).ok_or(WitnessError::NotText)?;
+    Ok(compile(wasm, limits)?.witness(&text, None, log)?)
+}

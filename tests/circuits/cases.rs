@@ -1,0 +1,127 @@
+//! The circuits of `tests/fixtures/cases` and `tests/fixtures/typed`, with generators that circom
+//! makes. The tests of `crates/witness` cover the interfaces of earlier compilers.
+
+use super::as_shipped::{add_files, fixture, names, proves, refusal};
+use super::*;
+
+/// Compiles a circuit into this folder, and returns the path of its generator.
+fn compile(source: &Path, options: &[&str], to: &Path) -> PathBuf {
+    std::fs::create_dir_all(to).unwrap();
+    let mut circom = Command::new("circom");
+    succeeded(circom.arg(source).arg("--wasm").args(options).arg("-o").arg(to));
+    let name = source.file_stem().unwrap().to_str().unwrap();
+    to.join(format!("{name}_js/{name}.wasm"))
+}
+
+#[test]
+#[ignore = "needs circom"]
+fn every_case_has_its_right_result_with_circom() {
+    let (folder, built) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let node = DevNode::start(folder.path(), &[]);
+    let client = &node.client;
+    let files = |case: &str| {
+        let options: &[&str] = if case == "nothing-left" { &["--O2"] } else { &[] };
+        let folder = fixture("cases").join(case);
+        [compile(&folder.join("circuit.circom"), options, &built.path().join(case)), folder]
+    };
+    for case in [
+        "wasm-and-zkey-only",
+        "no-sym",
+        "many-public-signals",
+        "flat-bus",
+        "empty-array",
+        "array-shape",
+        "number-forms",
+        "many-bus-fields",
+        "nothing-left",
+        "circom-2-2-0",
+    ] {
+        let [wasm, folder] = files(case);
+        let alone = format!("{case}:alone");
+        succeeded(&mut add_files(client, case, &[wasm.clone(), folder.clone()]));
+        succeeded(&mut add_files(client, &alone, &[wasm, folder.join("circuit.zkey")]));
+        for name in [case, &alone] {
+            proves(client, name, &folder.join("input.json"), &folder);
+        }
+    }
+    for case in ["stale-sym-order", "stale-sym-name"] {
+        let [wasm, folder] = files(case);
+        let (sym, zkey) = (folder.join("circuit.sym"), folder.join("circuit.zkey"));
+        for files in [&[wasm.clone(), folder][..], &[wasm, sym, zkey]] {
+            let said = refusal(client, files);
+            assert!(said.contains("sym: "), "{said}");
+        }
+    }
+    let stale = files("stale-key");
+    succeeded(&mut add_files(client, "stale-key", &stale));
+    let said = zkpnet_test_support::said(&prove(client, "stale-key", &stale[1].join("input.json")));
+    assert!(said.contains("the key and the constraints differ"), "{said}");
+}
+
+#[test]
+#[ignore = "needs circom"]
+fn a_value_never_appears_under_a_wrong_name_with_circom() {
+    let (folder, built) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let node = DevNode::start(folder.path(), &[]);
+    let client = &node.client;
+    let version = |name: &str| {
+        let (source, to) =
+            (fixture(&format!("typed/names/{name}.circom")), built.path().join(name));
+        compile(&source, &["--r1cs", "--sym"], &to);
+        to
+    };
+    let [first, second, third] = ["v1", "v2", "v3"].map(version);
+    succeeded(&mut add_files(client, "lim", std::slice::from_ref(&first)));
+    let proved = task(&prove(client, "lim", &fixture("typed/names/input.json")));
+    let value = |number: u8| format!("0x{number:064x}");
+    let expected = json!({"o": value(16), "low": value(1), "high": value(9)});
+    let path = format!("/api/v1/tasks/{}", proved["task_id"].as_str().unwrap());
+    succeeded(&mut command(client, &["circuit", "remove", "lim"]));
+    assert_eq!(client.get(&path).unwrap().body["public_inputs"], expected);
+    succeeded(&mut add_files(client, "lim", &[second]));
+    let later = task(&prove(client, "lim", &fixture("typed/names/input.json")));
+    assert_eq!(client.get(&path).unwrap().body["public_inputs"], expected);
+    assert_eq!(later["public_inputs"], expected);
+    let (key, proof) = (&proved["verifying_key"], &proved["proof"]);
+    let body = json!({"circuit": key, "proof": proof, "public_inputs": expected});
+    assert_eq!(client.post("/api/v1/proofs/verify", &[], &body).unwrap().body["valid"], true);
+    assert!(refusal(client, &[third, first.join("v1.sym")]).contains("sym: "));
+
+    let bus = built.path().join("bus");
+    compile(&fixture("typed/bus.circom"), &["--r1cs", "--sym"], &bus);
+    succeeded(&mut add_files(client, "bus", &[bus]));
+    let proved = task(&prove(client, "bus", &fixture("typed/bus-flat.json")));
+    assert!(!names(&proved).is_empty() && proved["status"] == "completed", "{proved}");
+}
+
+/// Writes a witness of small numbers.
+fn witness(folder: &Path, values: impl IntoIterator<Item = u64>) -> PathBuf {
+    let value =
+        |number: u64| std::array::from_fn(|byte| *number.to_le_bytes().get(byte).unwrap_or(&0));
+    let witness = Witness::new(Curve::Bn254, values.into_iter().map(value).collect()).unwrap();
+    let path = folder.join("witness.wtns");
+    witness.write(File::create(&path).unwrap()).unwrap();
+    path
+}
+
+#[test]
+fn cases_are_proved_from_finished_witnesses() {
+    let (folder, files) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let node = DevNode::start(folder.path(), &[]);
+    let client = &node.client;
+    let case = fixture("cases/circom-0-5");
+    let said = refusal(client, std::slice::from_ref(&case));
+    assert!(said.contains("circom 0.5"), "{said}");
+    succeeded(&mut add_files(
+        client,
+        "old",
+        &["circuit.r1cs", "circuit.zkey"].map(|it| case.join(it)),
+    ));
+    proves(client, "old", &witness(files.path(), [1, 854, 22, 37]), &case);
+
+    let case = fixture("cases/many-public-signals");
+    succeeded(&mut add_files(client, "wide", std::slice::from_ref(&case)));
+    let values = [1].into_iter().chain((0..256).map(|row| 13 * (13 + row))).chain([13]);
+    let proved = proves(client, "wide", &witness(files.path(), values), &case);
+    assert_eq!(proved["public_inputs"]["row[255]"], format!("0x{:064x}", 13 * 268));
+}
