@@ -7,6 +7,8 @@
 // pairs: the coefficients of a polynomial in w, with w⁶ = xi + i. Points are pairs [x, y] of
 // numbers of Fp2, and null is the point at infinity.
 
+import { snarkjsKey, snarkjsProof, snarkjsSignals } from "./forms.js";
+
 /** Reads a number. Each has only one valid form, so that texts can be compared. */
 function number(text, modulus) {
   const isNumber = typeof text === "string" && /^(0|[1-9][0-9]{0,999})$/.test(text);
@@ -173,7 +175,9 @@ const bls12381 = new Curve({
 });
 const curves = new Map([["bn128", bn254], ["bls12381", bls12381]]);
 
-export function verifyProof(verifyingKey, publicSignals, proof) {
+export function verifyProof(givenKey, givenSignals, givenProof) {
+  const verifyingKey = snarkjsKey(givenKey);
+  const [publicSignals, proof] = [snarkjsSignals(givenSignals), snarkjsProof(givenProof)];
   const curve = curves.get(verifyingKey.curve);
   if (!curve || verifyingKey.protocol !== "groth16") {
     throw new TypeError("the verifying key is not for Groth16 on BN254 or BLS12-381");

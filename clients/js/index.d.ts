@@ -19,11 +19,16 @@ export interface Options {
   summary?: string;
 }
 
+/**
+ * A value for each input of a circuit, by name. Write numbers above 2^53 as BigInt or text. The
+ * values are `any`, because an `interface` is not assignable to a record of `unknown`.
+ */
+export type Inputs = Record<string, any>;
+
 /** A task for a circuit that a user added, or for `membership` or `range`. */
 export interface ProveRequest extends Options {
   circuit: string;
-  /** A value for each input of the circuit, by name. Write numbers above 2^53 as BigInt or text. */
-  inputs?: Record<string, unknown>;
+  inputs?: Inputs;
   /** A finished witness (`.wtns`) in base64, instead of `inputs`. */
   witness?: string;
 }
@@ -81,6 +86,23 @@ export interface Attempt {
   message?: string;
 }
 
+/** A proof in the form of snarkjs. Coordinates are projective and decimal. */
+export interface SnarkjsProof {
+  pi_a: string[];
+  pi_b: string[][];
+  pi_c: string[];
+  protocol: string;
+  curve: string;
+}
+
+/** What `groth16.fullProve` of snarkjs returns. */
+export interface SnarkjsResult {
+  /** The content of `proof.json`. */
+  proof: SnarkjsProof;
+  /** The content of `public.json`: decimal numbers, in the circuit's order. */
+  publicSignals: string[];
+}
+
 /** A task. Fields that are not known yet are absent. */
 export interface Task {
   task_id: string;
@@ -92,6 +114,8 @@ export interface Task {
   merkle_root?: string;
   /** The proof in hexadecimal. `Client.proof` returns it in the formats of other programs. */
   proof?: string;
+  /** The proof and the public signals in the form of snarkjs. */
+  snarkjs?: SnarkjsResult;
   /** The digest of the verifying key. */
   verifying_key?: string;
   /** Why a pending task waits. */
@@ -165,6 +189,8 @@ export interface ExportAnswer {
   verifying_key: any;
   /** For `evm`, a call of the contract. */
   calldata?: string;
+  /** What users should know about the key or the contract. */
+  warnings?: string[];
   success: boolean;
   request_id: string;
 }
@@ -209,7 +235,10 @@ export interface WebhookMessage {
 }
 
 /** Every error of this package. */
-export class ZkpnetError extends Error {}
+export class ZkpnetError extends Error {
+  /** The task that the error is about, if there is one. */
+  readonly taskId?: string;
+}
 
 /** The service refused a request. */
 export class ApiError extends ZkpnetError {
@@ -221,7 +250,7 @@ export class ApiError extends ZkpnetError {
   readonly field?: string;
   /** What is wrong, for people. */
   readonly detail: string;
-  /** The task that may have been stored. Only with the code `outcome_unknown`. */
+  /** The task that `prove` waited for, or that may be stored after `outcome_unknown`. */
   readonly taskId?: string;
   /** The request's id in the logs of the service. */
   readonly requestId?: string;
@@ -259,11 +288,36 @@ export interface SubmitOptions extends WaitOptions {
   idempotencyKey?: string;
 }
 
+/** The content of a file. In Node.js, also its path or its `file:` URL. */
+export type FileSource = string | URL | Uint8Array | ArrayBuffer | Blob;
+
+/** The files of a circuit. It needs `zkey` or `r1cs`. */
+export interface CircuitFiles {
+  /** The witness generator. Without it, tasks need finished witnesses. */
+  wasm?: FileSource;
+  /** The key. Without it, the service makes one that only suits development. */
+  zkey?: FileSource;
+  /** The constraints. */
+  r1cs?: FileSource;
+  /** The names of the signals. */
+  sym?: FileSource;
+  /** The powers of tau, with which the service checks the key's ceremony. */
+  ptau?: FileSource;
+}
+
+export interface AddOptions extends WaitOptions {
+  /** Moves an existing name to this circuit. Open tasks finish with their version. */
+  replace?: boolean;
+  /** Accepts a key without a contribution. Anyone can forge its proofs. */
+  allowTestKey?: boolean;
+}
+
 /**
  * A client of the service. If the service is busy or does not answer, requests are repeated. A
  * submission has an idempotency key, so that no task is stored twice.
  */
 export class Client {
+  constructor(server: string | URL, apiKey?: string);
   constructor(options?: ClientOptions);
 
   /** Submits a task, and returns its id. From then on, the service does not lose it. */
@@ -272,8 +326,14 @@ export class Client {
   /** Submits up to 100 tasks, all of them or none, and returns their ids. */
   submitBatch(tasks: Submission[], options?: SubmitOptions): Promise<string[]>;
 
-  /** Submits a task and waits for its proof. Throws TaskFailed if there is none. */
-  prove(task: Submission, options?: WaitOptions): Promise<Task>;
+  /**
+   * Submits a task and waits for its proof. Throws TaskFailed if there is none. Once the task is
+   * stored, this package's errors and a TimeoutError have its id as `taskId`.
+   */
+  prove(task: Submission, options?: SubmitOptions): Promise<Task>;
+
+  /** Proves like `prove`, and returns what `groth16.fullProve` of snarkjs does. */
+  fullProve(inputs: Inputs, circuit: string, options?: SubmitOptions): Promise<SnarkjsResult>;
 
   /** Returns a task as it is now. */
   task(taskId: string): Promise<Task>;
@@ -305,6 +365,12 @@ export class Client {
   /** Lists the circuits with their inputs. */
   circuits(): Promise<Circuit[]>;
 
+  /** Adds a circuit from its files. A repeated call continues the uploads. */
+  addCircuit(name: string, files: CircuitFiles, options?: AddOptions): Promise<Circuit>;
+
+  /** Removes a circuit that no open task needs. */
+  removeCircuit(name: string, options?: WaitOptions): Promise<void>;
+
   /**
    * Follows all tasks from now on, without end, or one task until it has ended.
    *
@@ -319,13 +385,20 @@ export class Client {
 /**
  * Checks a proof on this machine, without the service. This takes up to a second.
  *
- * The arguments are what `Client.proof` returns, or the contents of `verification_key.json`,
- * `public.json` and `proof.json` of snarkjs. The verifying key must come from a source that you
- * trust. A key that comes with the proof shows nothing.
+ * The arguments are `verification_key.json`, `public.json` and `proof.json` of snarkjs, parsed or
+ * as bytes. The key may also be the output of `zkpnet circuit verifying-key`. It must come from a
+ * source that you trust. A key that comes with the proof shows nothing.
  *
- * Throws TypeError if the verifying key is wrong.
+ * Numbers are integers, or decimal strings without leading zeros. Other strings make the proof
+ * invalid, so that a nullifier has only one spelling.
+ *
+ * Throws TypeError if an argument has the wrong type, or if the key is wrong.
  */
-export function verifyProof(verifyingKey: object, publicSignals: string[], proof: object): boolean;
+export function verifyProof(
+  verifyingKey: object,
+  publicSignals: readonly (string | bigint | number)[] | Uint8Array | null,
+  proof: object,
+): boolean;
 
 /**
  * Checks a message to a webhook, and returns it.

@@ -1,10 +1,14 @@
 // Client of zkpnet, a service that makes zero-knowledge proofs. `index.d.ts` describes it.
 
+import { addCircuit } from "./circuits.js";
+import { ApiError, ConnectionFailed, InvalidMessage, TaskFailed, aboutTask } from "./errors.js";
+import { nodeModule } from "./files.js";
+
+export { ApiError, ConnectionFailed, InvalidMessage, TaskFailed, ZkpnetError } from "./errors.js";
 export { verifyProof } from "./groth16.js";
 
-// Node 18 has `crypto` only as a module. Bundlers must not look for it, so its name is a variable.
-const nodeCrypto = "node:crypto";
-const crypto = globalThis.crypto ?? (await import(nodeCrypto)).webcrypto;
+// Node 18 has `crypto` only as a module. An `await` at the top level would break `require`.
+const webCrypto = async () => globalThis.crypto ?? (await nodeModule("crypto")).webcrypto;
 
 /** The service sends something every 30 seconds at the latest. After this, a connection is lost. */
 const SILENCE_MAX_MS = 60_000;
@@ -13,45 +17,25 @@ const ENDED = ["completed", "failed", "cancelled"];
 /** How old a message to a webhook may be. Older ones may be copies that somebody sends again. */
 const MESSAGE_AGE_MAX_SECONDS = 300;
 
-export class ZkpnetError extends Error {
-  get name() {
-    return this.constructor.name;
-  }
-}
-
-export class ApiError extends ZkpnetError {
-  constructor(status, problem, retryAfter = 0) {
-    const detail = problem.detail ?? `the answer has the status ${status}`;
-    super(`${detail} (${problem.code ?? status})`);
-    const { code, field, task_id: taskId, request_id: requestId } = problem;
-    Object.assign(this, { status, code, field, detail, taskId, requestId, retryAfter });
-  }
-}
-
-export class ConnectionFailed extends ZkpnetError {}
-
-export class TaskFailed extends ZkpnetError {
-  constructor(task) {
-    super(task.error ?? `the task was ${task.status}`);
-    this.task = task;
-  }
-}
-
-export class InvalidMessage extends ZkpnetError {}
-
 export class Client {
   #server;
   #headers;
   #retryMs;
 
-  constructor({ server, apiKey, retrySeconds = 10 } = {}) {
+  constructor(options = {}, keyOfAddress = undefined) {
+    const isAddress = typeof options === "string" || options instanceof URL;
+    const named = isAddress ? { server: options, apiKey: keyOfAddress } : options;
+    const { server, apiKey, retrySeconds = 10 } = named;
     const variables = globalThis.process?.env ?? {};
-    const url = server || variables.ZKPNET_SERVER || "http://127.0.0.1:8080";
+    const url = String(server || variables.ZKPNET_SERVER || "http://127.0.0.1:8080");
     const { protocol, href } = new URL(url.includes("://") ? url : `http://${url}`);
     if (!["http:", "https:"].includes(protocol)) {
       throw new TypeError("the server must be HOST:PORT or a URL, such as https://zkpnet.example");
     }
     this.#server = href.replace(/\/+$/, "");
+    if (keyOfAddress !== undefined && (!isAddress || typeof keyOfAddress !== "string")) {
+      throw new TypeError("the arguments are an object of options, or an address and an API key");
+    }
     const key = (apiKey || variables.ZKPNET_API_KEY || "").trim();
     this.#headers = key ? { Authorization: `Bearer ${key}` } : {};
     this.#retryMs = retrySeconds * 1000;
@@ -66,10 +50,22 @@ export class Client {
     return (await this.#submit("tasks/batch", { tasks }, idempotencyKey, signal)).task_ids;
   }
 
-  async prove(task, { signal } = {}) {
-    const proved = await this.wait(await this.submit(task, { signal }), { signal });
+  async prove(task, { idempotencyKey, signal } = {}) {
+    const taskId = await this.submit(task, { idempotencyKey, signal });
+    const proved = await aboutTask(taskId, this.wait(taskId, { signal }));
     if (proved.status !== "completed") throw new TaskFailed(proved);
     return proved;
+  }
+
+  async fullProve(inputs, circuit, options = {}) {
+    if (typeof circuit !== "string" || typeof options !== "object") {
+      throw new TypeError("fullProve takes the name of a circuit, and no files; see addCircuit");
+    }
+    const { task_id: taskId, snarkjs } = await this.prove({ circuit, inputs }, options);
+    if (snarkjs) return snarkjs;
+    // Older services have this form only as an export.
+    const exported = await aboutTask(taskId, this.proof(taskId));
+    return { proof: exported.proof, publicSignals: exported.public_signals };
   }
 
   task(taskId) {
@@ -114,6 +110,25 @@ export class Client {
     return (await this.#call("GET", "circuits")).circuits;
   }
 
+  addCircuit(name, files, { signal, ...options } = {}) {
+    const call = (method, path, body, headers) => this.#call(method, path, body, signal, headers);
+    return addCircuit({ call, pause: (time) => pause(time, signal) }, name, files, options);
+  }
+
+  async removeCircuit(name, { signal } = {}) {
+    const [path, recover] = [`circuits/${segment(name)}`, this.#recovery(signal)];
+    for (let isRepeated = false; ; isRepeated = true) {
+      try {
+        await whole(this.#open("DELETE", path, this.#with(), undefined, signal));
+        return;
+      } catch (error) {
+        // An attempt whose response was lost may have removed it.
+        if (isRepeated && error.code === "unknown_circuit") return;
+        await recover(error);
+      }
+    }
+  }
+
   async *events({ taskId, lastEventId, signal } = {}) {
     const path = taskId ? `tasks/${segment(taskId)}/events` : "events";
     let recover = this.#recovery(signal);
@@ -140,7 +155,8 @@ export class Client {
     }
   }
 
-  #submit(path, body, idempotencyKey = randomKey(), signal) {
+  async #submit(path, body, idempotencyKey, signal) {
+    idempotencyKey ??= await randomKey();
     return this.#call("POST", path, body, signal, { "Idempotency-Key": idempotencyKey });
   }
 
@@ -155,14 +171,12 @@ export class Client {
 
   /** Sends a request until there is an answer. It must be harmless to repeat. */
   async #call(method, path, body, signal, extraHeaders) {
-    const text = body && JSON.stringify(body, exact);
+    const sent = body instanceof Uint8Array ? body : body && JSON.stringify(body, exact);
     const headers = this.#with(extraHeaders);
     const recover = this.#recovery(signal);
     for (;;) {
       try {
-        let answer = "";
-        for await (const piece of this.#open(method, path, headers, text, signal)) answer += piece;
-        return JSON.parse(answer);
+        return JSON.parse(await whole(this.#open(method, path, headers, sent, signal)));
       } catch (error) {
         await recover(error);
       }
@@ -233,6 +247,7 @@ export async function verifyWebhook(secret, headers, body) {
   const text = typeof body === "string" ? body : new TextDecoder().decode(body);
   const signed = new TextEncoder().encode(`${names.get("webhook-id")}.${sentAt}.${text}`);
   const algorithm = { name: "HMAC", hash: "SHA-256" };
+  const crypto = await webCrypto();
   const key = await crypto.subtle.importKey("raw", bytes(secret), algorithm, false, ["verify"]);
   for (const signature of (names.get("webhook-signature") ?? "").split(" ")) {
     const [version, value] = signature.split(",");
@@ -255,18 +270,26 @@ function bytes(text = "") {
 /** A part of a path. */
 const segment = (text) => encodeURIComponent(text);
 
-const randomKey = () => {
-  const numbers = crypto.getRandomValues(new Uint32Array(4));
+const randomKey = async () => {
+  const numbers = (await webCrypto()).getRandomValues(new Uint32Array(4));
   return [...numbers].map((number) => number.toString(16).padStart(8, "0")).join("");
 };
 
 /** Writes a number exactly, or not at all. */
 function exact(name, value) {
+  // JSON would make an object of a typed array. `value` is already one if the array is a Buffer.
+  if (ArrayBuffer.isView(this[name]) && "length" in this[name]) return Array.from(this[name]);
   if (typeof value === "bigint") return value.toString();
   if (typeof value === "number" && !Number.isSafeInteger(value)) {
     throw new RangeError(`${name}: only integers below 2^53 are exact; use a BigInt or text`);
   }
   return value;
+}
+
+async function whole(pieces) {
+  let text = "";
+  for await (const piece of pieces) text += piece;
+  return text;
 }
 
 async function pause(milliseconds, signal) {

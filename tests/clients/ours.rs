@@ -7,7 +7,7 @@ use std::ffi::OsStr;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
-use zkpnet_test_support::succeeded;
+use zkpnet_test_support::{succeeded, zkpnet};
 
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -46,11 +46,54 @@ fn our_clients_have_the_types_of_the_description() {
     succeeded(compare.arg("same.mts"));
     let mut tsc = program("tsc", folder.path());
     tsc.args(["--noEmit", "--strict", "--target", "es2022", "--module", "node16", "same.mts"]);
-    succeeded(&mut tsc);
+    fs::copy(file("first_use.mts"), folder.path().join("first_use.mts")).unwrap();
+    succeeded(tsc.arg("first_use.mts"));
     let mut mypy = Command::new(python());
     mypy.current_dir(folder.path().join("python"));
     mypy.args(["-m", "mypy", "--strict", "--cache-dir", "/dev/null", "zkpnet"]);
     succeeded(mypy.arg(file("use_python.py")));
+}
+
+/// npm reads only the manifest at the root of a repository.
+#[test]
+fn a_git_url_gives_the_same_javascript_package() {
+    let read = |path: &str| fs::read_to_string(root().join(path)).unwrap();
+    let [outer, inner] = ["package.json", "clients/js/package.json"].map(read);
+    let [outer, inner]: [Value; 2] =
+        [outer.replace("./clients/js/", "./"), inner].map(|it| serde_json::from_str(&it).unwrap());
+    for field in ["name", "version", "license", "exports", "types", "engines", "dependencies"] {
+        assert_eq!(outer[field], inner[field], "{field}");
+    }
+    assert_eq!(outer["files"], serde_json::json!(["clients/js"]));
+}
+
+#[test]
+fn our_clients_take_what_new_users_give_them() {
+    let (data, folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let (node, [_, _, (_, key)]) = node(data.path());
+    let settings = [("ZKPNET_SERVER", url(&node.client)), ("ZKPNET_API_KEY", key.clone())];
+    let run = |line: &str| {
+        let mut command = zkpnet();
+        command.current_dir(root().join("tests/fixtures/circom/bls12381/age_check"));
+        succeeded(command.envs(settings.clone()).args(line.split(' ')))
+    };
+    add_age_check(&node, &key);
+    run("circuit add circuit.r1cs --zkey circuit.zkey --name bls");
+    fs::write(folder.path().join("bls-key.json"), run("circuit verifying-key bls")).unwrap();
+    // Tasks stay open, so that waits end by their time limit.
+    let bearer = format!("Bearer {key}");
+    let headers = [("content-type", "application/json"), ("authorization", bearer.as_str())];
+    let quota = br#"{"running_tasks_max": 0}"#;
+    let limited = node.client.send("PUT", "/api/v1/tenants/default", &headers, quota).unwrap();
+    assert_eq!(limited.status, 200, "{}", limited.text);
+
+    install(folder.path());
+    fs::copy(file("first_use.cjs"), folder.path().join("first_use.cjs")).unwrap();
+    let programs = [(python(), file("first_use.py")), ("node".into(), "first_use.cjs".into())];
+    for (language, script) in programs {
+        let mut command = program(language, folder.path());
+        succeeded(command.envs(settings.clone()).arg(script).arg(root().join("tests/fixtures")));
+    }
 }
 
 #[test]

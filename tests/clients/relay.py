@@ -4,12 +4,14 @@ Arguments: the URL of a node, the API's description, and the program with its ar
 finds this relay in `ZKPNET_SERVER`. The relay passes the program's requests on to the node, and
 
 - loses the first answer to each request, after the node has carried it out;
+- says twice that it still checks a circuit whose name begins with `slow`;
 - cuts each stream of events after its first event;
 - fails if the description lacks the path, a parameter, a field or the answer's status.
 
 `WEBHOOK_MESSAGE` has a message that the node has sent to a webhook, with its secret.
 """
 
+import collections
 import contextlib
 import http.client
 import json
@@ -25,8 +27,9 @@ from urllib.parse import parse_qsl, urlsplit
 NODE = urlsplit(sys.argv[1]).netloc
 with open(sys.argv[2]) as file:
     DESCRIPTION = json.load(file)
-HEADERS = ["Authorization", "Content-Type", "Idempotency-Key", "Last-Event-ID"]
+HEADERS = ["Authorization", "Content-Range", "Content-Type", "Idempotency-Key", "Last-Event-ID"]
 seen, wrong, messages = set(), [], queue.Queue()
+checks = collections.Counter()
 
 
 def fields(schema):
@@ -49,8 +52,8 @@ def undescribed(method, url, headers, body, status):
         return [path]
     known = {parameter["name"] for parameter in operation.get("parameters", [])}
     used = {re.sub(r"^meta\..*", "meta.NAME", name) for name, _ in parse_qsl(urlsplit(url).query)}
-    used |= {name for name in headers if name in ("Idempotency-Key", "Last-Event-ID")}
-    if body:
+    used |= {name for name in headers if name not in ("Authorization", "Content-Type")}
+    if body and "Content-Range" not in headers:
         known |= fields(operation["requestBody"]["content"]["application/json"]["schema"])
         used |= set(json.loads(body))
     return sorted(used - known) + [status] * (str(status) not in operation["responses"])
@@ -65,6 +68,10 @@ class Relay(BaseHTTPRequestHandler):
     def pass_on(self):
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         headers = {name: self.headers[name] for name in HEADERS if name in self.headers}
+        if self.path == "/api/v1/circuits" and b'"slow' in body:
+            checks[body] += 1
+            if checks[body] <= 2:
+                return self.send_error(503)
         node = http.client.HTTPConnection(NODE, timeout=60)
         node.request(self.command, self.path, body or None, headers)
         answer = node.getresponse()
@@ -104,7 +111,7 @@ class Relay(BaseHTTPRequestHandler):
         self.close_connection = True
         node.close()
 
-    do_GET = pass_on
+    do_GET = do_PUT = do_DELETE = pass_on
 
     def do_POST(self):
         if self.path != "/webhook":

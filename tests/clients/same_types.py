@@ -75,10 +75,10 @@ for name in documents:
     found = {field: kind for field, kind in typing.get_type_hints(own).items()}
     assert found == expected, f"{name}: {found} is not {expected}"
     assert own.__required_keys__ == required, f"{name}: {own.__required_keys__} is not {required}"
-    members = (
-        f"{field}{'' if field in required else '?'}: {typescript_type(schema)}"
-        for field, schema in described.items()
-    )
+    kinds = {field: typescript_type(schema) for field, schema in described.items()}
+    if name == "ProveRequest":
+        kinds["inputs"] = "own.Inputs"
+    members = (f"{field}{'' if field in required else '?'}: {it}" for field, it in kinds.items())
     program.append(f"export const {name}: Same<own.{name}, {{ {'; '.join(members)} }}> = true;")
 with open(sys.argv[2], "w") as file:
     file.write("\n".join(program))

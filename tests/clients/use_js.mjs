@@ -4,7 +4,7 @@
 
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { ApiError, Client, InvalidMessage, verifyProof, verifyWebhook } from "zkpnet";
 
 const merkle = { leaves: ["0x1234", "0x5678"], leaf_index: 1 };
@@ -77,6 +77,31 @@ for await (const { id } of client.events({ lastEventId })) {
 }
 assert(later.length > 1 && new Set(later).size === later.length);
 assert.deepEqual(await collect(client.events({ taskId, lastEventId: last.id })), []);
+
+// Circuits are added, replaced and removed.
+const path = (curve, name) => `${process.argv[2]}/${curve}/age_check/${name}`;
+const zkey = path("bn128", "circuit.zkey");
+// A custom section of 8 MiB makes three pieces of the generator.
+const section = [Buffer.of(0, 0x80, 0x80, 0x80, 4), Buffer.alloc(8 << 20, 2)];
+writeFileSync("large.wasm", Buffer.concat([readFileSync(path("bn128", "own.wasm")), ...section]));
+const added = await client.addCircuit("js", { wasm: "large.wasm", zkey: readFileSync(zkey) });
+assert.deepEqual(added, (await client.circuits()).find((it) => it.circuit === "js:latest"));
+const full = await client.fullProve({ ...inputs, birth: new Uint16Array(inputs.birth) }, "js");
+assert.deepEqual(full, { proof: full.proof, publicSignals: signals });
+assert.deepEqual(Object.keys(full.proof).sort(), Object.keys(read("bn128", "proof")).sort());
+assert(verifyProof(key, full.publicSignals, full.proof));
+
+// Without repetitions of its own, the client still waits for the check.
+await new Client({ retrySeconds: 0 }).addCircuit("slow-js", { zkey });
+const other = { zkey: new Blob([readFileSync(path("bls12381", "circuit.zkey"))]) };
+await assert.rejects(client.addCircuit("js", other), { code: "change_refused" });
+assert.equal((await client.addCircuit("js", other, { replace: true })).curve, "bls12-381");
+const testKey = { zkey: `${process.argv[2]}/bad/no_contribution_bn128.zkey` };
+await assert.rejects(client.addCircuit("test-js", testKey), /contribut/);
+const allowed = await client.addCircuit("test-js", testKey, { allowTestKey: true });
+assert.equal(allowed.key_origin, "dev");
+await client.removeCircuit("js");
+await assert.rejects(client.removeCircuit("js"), { code: "unknown_circuit" });
 
 // Errors have a code and a field.
 assert.equal((await client.wait(taskId)).status, (await client.task(taskId)).status);

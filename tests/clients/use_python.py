@@ -12,6 +12,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+import pytest
 import zkpnet
 from zkpnet.types import MerkleLeavesRequest, ProveRequest
 
@@ -78,6 +79,36 @@ def tasks_are_proved_once_although_answers_are_lost(client: zkpnet.Client) -> No
     assert not list(client.events(last, last_event_id=later[-1]))
 
 
+def circuits_are_added_replaced_and_removed(client: zkpnet.Client) -> None:
+    folder, other = (FIXTURES / curve / "age_check" for curve in ("bn128", "bls12381"))
+    # A custom section of 8 MiB makes three pieces of the generator.
+    wasm = (folder / "own.wasm").read_bytes() + b"\0\x80\x80\x80\x04" + b"\x01" * (8 << 20)
+    added = client.add_circuit("python", wasm=wasm, zkey=folder / "circuit.zkey")
+    assert added in client.circuits()
+    proved = client.full_prove(read("bn128", "input"), "python")
+    assert proved.keys() == {"proof", "publicSignals"}
+    assert proved["proof"].keys() == read("bn128", "proof").keys()
+    assert proved["publicSignals"] == read("bn128", "public")
+    key = read("bn128", "verification_key")
+    assert zkpnet.verify_proof(key, proved["publicSignals"], proved["proof"])
+
+    # Without repetitions of its own, the client still waits for the check.
+    zkpnet.Client(retry_seconds=0).add_circuit("slow-python", zkey=folder / "circuit.zkey")
+    with pytest.raises(zkpnet.ApiError, match="change_refused"):
+        client.add_circuit("python", zkey=str(other / "circuit.zkey"))
+    replaced = client.add_circuit("python", zkey=str(other / "circuit.zkey"), replace=True)
+    assert replaced["curve"] == "bls12-381"
+    test_key = FIXTURES / "bad/no_contribution_bn128.zkey"
+    with pytest.raises(zkpnet.ApiError, match="contribut"):
+        client.add_circuit("test-python", zkey=test_key)
+    added = client.add_circuit("test-python", zkey=test_key, allow_test_key=True)
+    assert added["key_origin"] == "dev"
+
+    client.remove_circuit("python")
+    with pytest.raises(zkpnet.ApiError, match="unknown_circuit"):
+        client.remove_circuit("python")
+
+
 def errors_have_a_code_and_a_field(client: zkpnet.Client) -> None:
     done = client.submit(MERKLE)
     assert client.wait(done, timeout=60)["status"] == client.task(done)["status"] == "completed"
@@ -127,11 +158,14 @@ async def the_same_works_with_asyncio() -> None:
     events = [event async for event in client.events(await client.submit(MERKLE))]
     assert events[-1]["event"] == "task" and events[-1]["data"]["status"] == "completed"
     assert [task async for task in client.tasks(circuit="age-check")]
+    await client.add_circuit("asyncio", zkey=FIXTURES / "bn128/age_check/circuit.zkey")
+    await client.remove_circuit("asyncio")
 
 
 client = Client()
 proofs_are_checked_as_snarkjs_does()
 tasks_are_proved_once_although_answers_are_lost(client)
+circuits_are_added_replaced_and_removed(client)
 errors_have_a_code_and_a_field(client)
 messages_to_webhooks_are_checked()
 asyncio.run(the_same_works_with_asyncio())

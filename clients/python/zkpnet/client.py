@@ -9,20 +9,24 @@ import random
 import secrets
 import time
 from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator, Mapping, Sequence
-from contextlib import aclosing
+from contextlib import aclosing, contextmanager
 from datetime import datetime
 from functools import partial, update_wrapper
 from typing import Any, Concatenate, ParamSpec, TypeVar, cast
 from urllib.parse import quote, urlencode
 
+from .circuits import Uploader
 from .connections import LOST, Answer, Asyncio, Blocking, Connections, Server
-from .errors import ApiError, ConnectionFailed, TaskFailed
+from .errors import ApiError, ConnectionFailed, TaskFailed, WaitTimedOut, ZkpnetError
+from .files import File
+from .forms import as_json
 from .types import (
     Circuit,
     ExportAnswer,
     Format,
     Reset,
     ResultsAnswer,
+    SnarkjsResult,
     Status,
     Submission,
     Task,
@@ -40,7 +44,8 @@ class AsyncClient:
     """A client of the service, for asyncio.
 
     `server` and `api_key` are by default those of the variables `ZKPNET_SERVER` and
-    `ZKPNET_API_KEY`. `ca_file` has the certificate of an authority of your own.
+    `ZKPNET_API_KEY`. `ca_file` has the certificate of an authority of your own, and is by default
+    that of `ZKPNET_CA_FILE`.
 
     If the service is busy or does not answer, a request is repeated for `retry_seconds`. A
     submission has an idempotency key, so that no task is stored twice.
@@ -55,9 +60,12 @@ class AsyncClient:
         retry_seconds: float = 10,
     ) -> None:
         server = server or os.environ.get("ZKPNET_SERVER") or "http://127.0.0.1:8080"
+        ca_file = ca_file or os.environ.get("ZKPNET_CA_FILE") or None
         self._connections: Connections = Asyncio(Server(server, ca_file))
         self._server = server
-        self._api_key = (api_key or os.environ.get("ZKPNET_API_KEY") or "").strip()
+        api_key = api_key or os.environ.get("ZKPNET_API_KEY") or ""
+        # A key that was read from a file may begin with a byte order mark.
+        self._api_key = api_key.removeprefix("\ufeff").strip()
         self._retry_seconds = retry_seconds
 
     async def submit(self, task: Submission, *, idempotency_key: str | None = None) -> str:
@@ -78,12 +86,37 @@ class AsyncClient:
         answer = await self._submit("tasks/batch", {"tasks": tasks}, idempotency_key)
         return cast(list[str], answer["task_ids"])
 
-    async def prove(self, task: Submission, *, timeout: float | None = None) -> Task:
-        """Submits a task and waits for its proof. Raises TaskFailed if there is none."""
-        proved = await self.wait(await self.submit(task), timeout=timeout)
+    async def prove(
+        self, task: Submission, *, timeout: float | None = None, idempotency_key: str | None = None
+    ) -> Task:
+        """Submits a task and waits for its proof. Raises TaskFailed if there is none.
+
+        A repeated call with the same `idempotency_key` waits for the same task. Once the task is
+        stored, errors have its id as `task_id`.
+        """
+        task_id = await self.submit(task, idempotency_key=idempotency_key)
+        proved = await self.wait(task_id, timeout=timeout)
         if proved["status"] != "completed":
             raise TaskFailed(proved)
         return proved
+
+    async def full_prove(
+        self,
+        inputs: Mapping[str, Any],
+        circuit: str,
+        *,
+        timeout: float | None = None,
+        idempotency_key: str | None = None,
+    ) -> SnarkjsResult:
+        """Proves like `prove`, and returns what `groth16.fullProve` of snarkjs does."""
+        request: Submission = {"circuit": circuit, "inputs": dict(inputs)}
+        task = await self.prove(request, timeout=timeout, idempotency_key=idempotency_key)
+        if "snarkjs" in task:
+            return task["snarkjs"]
+        # Older services have this form only as an export.
+        with _about(task["task_id"]):
+            exported = await self.proof(task["task_id"])
+        return {"proof": exported["proof"], "publicSignals": exported["public_signals"]}
 
     async def task(self, task_id: str) -> Task:
         """Returns a task as it is now."""
@@ -92,10 +125,11 @@ class AsyncClient:
     async def wait(self, task_id: str, *, timeout: float | None = None) -> Task:
         """Waits until a task is completed, has failed or was cancelled.
 
-        Raises TimeoutError after `timeout` seconds. The task goes on.
+        Raises WaitTimedOut, a TimeoutError, after `timeout` seconds. The task goes on.
         """
         path = f"tasks/{quote(task_id, safe='')}"
-        answer = await self._poll("GET", path, None, timeout, lambda it: it["status"] in _ENDED)
+        with _about(task_id):
+            answer = await self._poll("GET", path, None, timeout, lambda it: it["status"] in _ENDED)
         return cast(Task, answer)
 
     async def wait_all(
@@ -150,6 +184,43 @@ class AsyncClient:
         """Lists the circuits with their inputs."""
         return cast(list[Circuit], (await self._call("GET", "circuits"))["circuits"])
 
+    async def add_circuit(
+        self,
+        name: str,
+        *,
+        wasm: File | None = None,
+        zkey: File | None = None,
+        r1cs: File | None = None,
+        sym: File | None = None,
+        ptau: File | None = None,
+        replace: bool = False,
+        allow_test_key: bool = False,
+    ) -> Circuit:
+        """Adds a circuit from its files, which are paths or bytes. It needs `zkey` or `r1cs`.
+
+        `replace` moves an existing name to this circuit. `allow_test_key` accepts a key without a
+        contribution, whose proofs anyone can forge. A repeated call continues the uploads.
+        """
+        files = {"wasm": wasm, "zkey": zkey, "r1cs": r1cs, "sym": sym, "ptau": ptau}
+        options = {"replace": replace, "allow_test_key": allow_test_key}
+        return await Uploader(self._call, self._connections.sleep).add(name, files, options)
+
+    async def remove_circuit(self, name: str) -> None:
+        """Removes a circuit that no open task needs."""
+        path, attempts = f"circuits/{quote(name, safe=':')}", 0
+
+        async def remove() -> None:
+            nonlocal attempts
+            attempts += 1
+            try:
+                await _read(await self._open("DELETE", path, self._headers({}), None))
+            except ApiError as refused:
+                # An attempt whose response was lost may have removed it.
+                if attempts == 1 or refused.code != "unknown_circuit":
+                    raise
+
+        await self._repeat(remove)
+
     async def events(
         self, task_id: str | None = None, *, last_event_id: str | None = None
     ) -> AsyncGenerator[TaskChanged | Reset, None]:
@@ -196,7 +267,7 @@ class AsyncClient:
             if is_over(answer):
                 return answer
             if time.monotonic() >= deadline:
-                raise TimeoutError(f"there was no result within {timeout} seconds")
+                raise WaitTimedOut(f"there was no result within {timeout} seconds")
             # The service may allow only short waits.
             await self._connections.sleep(0.05)
 
@@ -204,7 +275,8 @@ class AsyncClient:
         self, method: str, path: str, body: Any = None, headers: Mapping[str, str] | None = None
     ) -> dict[str, Any]:
         """Sends a request until there is an answer. It must be harmless to repeat."""
-        data = None if body is None else json.dumps(body).encode()
+        is_raw = body is None or isinstance(body, bytes)
+        data = body if is_raw else json.dumps(body, default=as_json).encode()
         all_headers = self._headers(headers or {})
 
         async def call() -> dict[str, Any]:
@@ -257,6 +329,17 @@ class AsyncClient:
             json.loads(text) if is_problem else {},
             int(retry_after) if retry_after.isdecimal() else 0,
         )
+
+
+@contextmanager
+def _about(task_id: str) -> Iterator[None]:
+    """Adds a task's id to errors, so that the caller can wait for the task again."""
+    try:
+        yield
+    except (ZkpnetError, WaitTimedOut) as error:
+        error.task_id = task_id
+        error.add_note(f"task {task_id}")
+        raise
 
 
 async def _read(answer: Answer) -> bytes:
@@ -331,6 +414,7 @@ class Client:
     submit = _call(AsyncClient.submit)
     submit_batch = _call(AsyncClient.submit_batch)
     prove = _call(AsyncClient.prove)
+    full_prove = _call(AsyncClient.full_prove)
     task = _call(AsyncClient.task)
     wait = _call(AsyncClient.wait)
     wait_all = _call(AsyncClient.wait_all)
@@ -339,4 +423,6 @@ class Client:
     retry = _call(AsyncClient.retry)
     proof = _call(AsyncClient.proof)
     circuits = _call(AsyncClient.circuits)
+    add_circuit = _call(AsyncClient.add_circuit)
+    remove_circuit = _call(AsyncClient.remove_circuit)
     events = _iterate(AsyncClient.events)

@@ -8,12 +8,13 @@ from __future__ import annotations
 
 import asyncio
 import http.client
-import ssl
 import time
 from collections.abc import AsyncGenerator, Awaitable, Mapping
 from contextlib import closing
 from typing import NamedTuple, Protocol, TypeVar
 from urllib.parse import urlsplit
+
+from .files import tls_context
 
 SILENCE_MAX = 60
 """After so many seconds without a byte, a connection counts as lost. The service sends something
@@ -51,7 +52,7 @@ class Server:
         self.host = parts.hostname
         self.name = parts.netloc.rpartition("@")[2]
         self.folder = parts.path.rstrip("/")
-        self.tls = ssl.create_default_context(cafile=ca_file) if parts.scheme == "https" else None
+        self.tls = tls_context(ca_file) if parts.scheme == "https" else None
         self.port = parts.port or (443 if self.tls else 80)
 
 

@@ -11,6 +11,19 @@ from .types import Task
 class ZkpnetError(Exception):
     """Every error of this package."""
 
+    task_id: str | None = None
+    """The task that the error is about, if there is one."""
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        # Process pools pickle errors. By default, that calls `__init__` with the message alone.
+        return _restore, (type(self), self.args), vars(self)
+
+
+def _restore(kind: type[ZkpnetError], args: tuple[Any, ...]) -> ZkpnetError:
+    error = kind.__new__(kind)
+    error.args = args
+    return error
+
 
 class ApiError(ZkpnetError):
     """The service refused a request."""
@@ -25,7 +38,7 @@ class ApiError(ZkpnetError):
         self.detail: str = problem.get("detail", f"the answer has the status {status}")
         """What is wrong, for people."""
         self.task_id: str | None = problem.get("task_id")
-        """The task that may have been stored. Only with the code `outcome_unknown`."""
+        """The task that `prove` waited for, or that may be stored after `outcome_unknown`."""
         self.request_id: str | None = problem.get("request_id")
         """The request's id in the logs of the service."""
         self.retry_after = retry_after
@@ -42,7 +55,15 @@ class TaskFailed(ZkpnetError):
 
     def __init__(self, task: Task) -> None:
         self.task = task
+        self.task_id = task.get("task_id")
         super().__init__(task.get("error", f"the task was {task['status']}"))
+
+
+class WaitTimedOut(TimeoutError):
+    """A wait ended before its tasks did. They go on."""
+
+    task_id: str | None = None
+    """The task, unless the wait was for several."""
 
 
 class InvalidMessage(ZkpnetError):

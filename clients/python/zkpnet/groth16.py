@@ -12,6 +12,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
+from .forms import JsonFile, snarkjs_key, snarkjs_proof, snarkjs_signals
+
 Fp2 = tuple[int, int]
 Point = tuple[Fp2, Fp2]
 
@@ -161,16 +163,23 @@ _CURVES = {"bn128": BN254, "bls12381": BLS12_381}
 
 
 def verify_proof(
-    verifying_key: Mapping[str, Any], public_signals: Sequence[str], proof: Mapping[str, Any]
+    verifying_key: Mapping[str, Any] | JsonFile,
+    public_signals: Sequence[str | int] | JsonFile | None,
+    proof: Mapping[str, Any] | JsonFile,
 ) -> bool:
     """Checks a proof on this machine, without the service.
 
-    The arguments are what `Client.proof` returns, or the contents of `verification_key.json`,
-    `public.json` and `proof.json` of snarkjs. The verifying key must come from a source that you
-    trust. A key that comes with the proof shows nothing.
+    The arguments are `verification_key.json`, `public.json` and `proof.json` of snarkjs: parsed, as
+    `Path` or as bytes. The key may also be the output of `zkpnet circuit verifying-key`. It must
+    come from a source that you trust. A key that comes with the proof shows nothing.
 
-    Raises ValueError if the verifying key is wrong.
+    Numbers are integers, or decimal strings without leading zeros. Other strings make the proof
+    invalid, so that a nullifier has only one spelling.
+
+    Raises TypeError if an argument has the wrong type, and ValueError if the key is wrong.
     """
+    verifying_key = snarkjs_key(verifying_key)
+    signals, proof = snarkjs_signals(public_signals), snarkjs_proof(proof)
     curve = _CURVES.get(verifying_key["curve"])
     if curve is None or verifying_key["protocol"] != "groth16":
         raise ValueError("the verifying key is not for Groth16 on BN254 or BLS12-381")
@@ -182,7 +191,7 @@ def verify_proof(
     try:
         a, c = (curve.point(proof[it], curve.b) for it in ("pi_a", "pi_c"))
         b = curve.point(proof["pi_b"], curve.twisted_b)
-        factors = [number(signal, curve.r) for signal in public_signals]
+        factors = [number(signal, curve.r) for signal in signals]
     except (KeyError, TypeError, ValueError):
         return False
     is_in_groups = all(curve.multiply(it, curve.r) is None for it in (a, b, c))

@@ -88,6 +88,25 @@ class Attempt(TypedDict):
     """The failure, for people."""
 
 
+class SnarkjsProof(TypedDict):
+    """A proof in the form of snarkjs. Coordinates are projective and decimal."""
+
+    pi_a: list[str]
+    pi_b: list[list[str]]
+    pi_c: list[str]
+    protocol: str
+    curve: str
+
+
+class SnarkjsResult(TypedDict):
+    """What `groth16.fullProve` of snarkjs returns."""
+
+    proof: SnarkjsProof
+    """The content of `proof.json`."""
+    publicSignals: list[str]
+    """The content of `public.json`: decimal numbers, in the circuit's order."""
+
+
 class Task(TypedDict):
     """A task. Fields that are not known yet are absent."""
 
@@ -100,6 +119,8 @@ class Task(TypedDict):
     merkle_root: NotRequired[str]
     proof: NotRequired[str]
     """The proof in hexadecimal. `Client.proof` returns it in the formats of other programs."""
+    snarkjs: NotRequired[SnarkjsResult]
+    """The proof and the public signals in the form of snarkjs."""
     verifying_key: NotRequired[str]
     """The digest of the verifying key."""
     waiting_for: NotRequired[str]
@@ -178,6 +199,8 @@ class ExportAnswer(TypedDict):
     """For `evm`, a Solidity contract that checks the circuit's proofs."""
     calldata: NotRequired[str]
     """For `evm`, a call of the contract."""
+    warnings: NotRequired[list[str]]
+    """What users should know about the key or the contract."""
     success: bool
     request_id: str
 

@@ -1,0 +1,58 @@
+// The errors of this package. `index.d.ts` describes their fields.
+
+export class ZkpnetError extends Error {
+  get name() {
+    return this.constructor.name;
+  }
+}
+
+export class ApiError extends ZkpnetError {
+  /**
+   * @param {number} status
+   * @param {Record<string, string | undefined>} problem The body of the response.
+   * @param {number} retryAfter
+   */
+  constructor(status, problem, retryAfter = 0) {
+    const detail = problem.detail ?? `the answer has the status ${status}`;
+    super(`${detail} (${problem.code ?? status})`);
+    this.status = status;
+    this.code = problem.code;
+    this.field = problem.field;
+    this.detail = detail;
+    this.taskId = problem.task_id;
+    this.requestId = problem.request_id;
+    this.retryAfter = retryAfter;
+  }
+}
+
+export class ConnectionFailed extends ZkpnetError {}
+
+export class TaskFailed extends ZkpnetError {
+  /** @param {import("./index.js").Task} task */
+  constructor(task) {
+    super(task.error ?? `the task was ${task.status}`);
+    this.task = task;
+    this.taskId = task.task_id;
+  }
+}
+
+export class InvalidMessage extends ZkpnetError {}
+
+/**
+ * Adds a task's id to the error of a request, so that the caller can wait for the task again.
+ *
+ * @template T
+ * @param {string} taskId
+ * @param {Promise<T>} request
+ * @returns {Promise<T>}
+ */
+export async function aboutTask(taskId, request) {
+  try {
+    return await request;
+  } catch (error) {
+    if (error instanceof ZkpnetError) throw Object.assign(error, { taskId });
+    if (!(error instanceof DOMException) || error.name !== "TimeoutError") throw error;
+    // All calls with the same signal share its reason, so each needs a copy for its own id.
+    throw Object.assign(new DOMException(error.message, error.name), { taskId, cause: error });
+  }
+}

@@ -1,0 +1,132 @@
+// Converts the forms in which users have keys, signals and proofs to those of snarkjs.
+
+import { asBytes, asText } from "./files.js";
+
+/** The service's own encodings of a key. `width` counts the hex digits of a coordinate. */
+const ENCODINGS = new Map([
+  ["groth16-bn254-bellman", { curve: "bn128", width: 64 }],
+  ["groth16-bls12-381-bellman", { curve: "bls12381", width: 96 }],
+]);
+const KEY_POINTS = ["vk_alpha_1", "vk_beta_2", "vk_gamma_2", "vk_delta_2", "IC"];
+
+/**
+ * Reads `verification_key.json`, or the output of `zkpnet circuit verifying-key`.
+ *
+ * @param {unknown} given
+ * @returns {Record<string, unknown>}
+ */
+export function snarkjsKey(given) {
+  let key = parsed(given);
+  if (isRecord(key) && key.verifying_key && key.encoding) {
+    const inner = key.verifying_key;
+    key = typeof inner === "string" ? decodedKey(String(key.encoding), inner) : inner;
+  }
+  if (!isRecord(key)) throw new TypeError("the verifying key must be an object, or JSON as bytes");
+  for (const name of ["protocol", "curve", ...(key.protocol === "groth16" ? KEY_POINTS : [])]) {
+    if (!key[name]) throw new TypeError(`the verifying key has no \`${name}\``);
+  }
+  const name = String(key.curve).toLowerCase().replace(/[^a-z0-9]/g, "");
+  const curve = ["bn254", "altbn128"].includes(name) ? "bn128" : name;
+  return { ...points(key, KEY_POINTS), protocol: key.protocol, curve };
+}
+
+/**
+ * Reads `public.json`. rapidsnark writes `null` for a circuit without public signals.
+ *
+ * @param {unknown} given
+ * @returns {string[]}
+ */
+export function snarkjsSignals(given) {
+  const signals = parsed(given);
+  const texts = signals === null ? [] : withText(signals);
+  if (Array.isArray(texts) && texts.every((it) => typeof it === "string")) return texts;
+  throw new TypeError(
+    "the public signals must be an array of decimal strings, BigInts or integers below 2^53",
+  );
+}
+
+/**
+ * Reads `proof.json`. The key decides the curve, so the proof need not name it.
+ *
+ * @param {unknown} given
+ * @returns {Record<string, unknown>}
+ */
+export function snarkjsProof(given) {
+  const proof = parsed(given);
+  if (isRecord(proof)) return points(proof, ["pi_a", "pi_b", "pi_c"]);
+  throw new TypeError(
+    "the proof must be an object in the form of snarkjs, as `fullProve` and `proof` return it; " +
+      "the field `proof` of a task has another form",
+  );
+}
+
+/**
+ * @param {unknown} value
+ * @returns {value is Record<string, unknown>}
+ */
+function isRecord(value) {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+/**
+ * @param {unknown} value A JSON file as bytes, or what it contains.
+ * @returns {unknown}
+ */
+function parsed(value) {
+  const bytes = asBytes(value);
+  return bytes ? JSON.parse(asText(bytes)) : value;
+}
+
+/**
+ * @param {Record<string, unknown>} record
+ * @param {string[]} names
+ */
+function points(record, names) {
+  return Object.fromEntries(names.map((name) => [name, withText(record[name])]));
+}
+
+/**
+ * Writes the exact integers in nested arrays as decimal strings.
+ *
+ * @param {unknown} value
+ * @returns {unknown}
+ */
+function withText(value, depth = 3) {
+  if (typeof value === "bigint" || Number.isSafeInteger(value)) return String(value);
+  return depth && Array.isArray(value) ? Array.from(value, (it) => withText(it, depth - 1)) : value;
+}
+
+/**
+ * Decodes alpha, beta (G1, G2), gamma, delta (G1, G2), a count, and that many points.
+ *
+ * @param {string} encoding
+ * @param {string} digits
+ * @returns {Record<string, unknown>}
+ */
+function decodedKey(encoding, digits) {
+  const known = ENCODINGS.get(encoding);
+  if (!known) throw new TypeError("the verifying key must be in the format `json` or `snarkjs`");
+  const { curve, width } = known;
+  const count = parseInt(digits.slice(18 * width, 18 * width + 8), 16);
+  if (!/^[0-9a-f]+$/i.test(digits) || digits.length !== (18 + 2 * count) * width + 8) {
+    throw new TypeError("the verifying key is damaged");
+  }
+  const body = digits.slice(0, 18 * width) + digits.slice(18 * width + 8);
+  /** @param {number} at */
+  const number = (at) => BigInt(`0x${body.slice(at * width, (at + 1) * width)}`);
+  /** @param {number} at */
+  const firstGroup = (at) => [number(at), number(at + 1), 1];
+  /** @param {number} at The place of the imaginary part, which snarkjs writes last. */
+  const pair = (at) => [number(at + 1), number(at)];
+  /** @param {number} at */
+  const secondGroup = (at) => [pair(at), pair(at + 2), [1, 0]];
+  return {
+    protocol: "groth16",
+    curve,
+    vk_alpha_1: firstGroup(0),
+    vk_beta_2: secondGroup(4),
+    vk_gamma_2: secondGroup(8),
+    vk_delta_2: secondGroup(14),
+    IC: Array.from({ length: count }, (_, place) => firstGroup(18 + 2 * place)),
+  };
+}

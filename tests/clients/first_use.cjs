@@ -1,0 +1,91 @@
+// What new users of `clients/js` try, from CommonJS, against a node that proves nothing.
+//
+// Argument: `tests/fixtures`. The node has the circuit `age-check`.
+
+const assert = require("node:assert/strict");
+const { readFileSync } = require("node:fs");
+const { Client, verifyProof } = require("zkpnet");
+
+const fixture = (name) => readFileSync(`${process.argv[2]}/${name}`);
+const names = ["verification_key", "public", "proof"];
+const files = names.map((name) => fixture(`circom/bn128/age_check/${name}.json`));
+const [key, signals, proof] = files.map((file) => JSON.parse(file));
+const inputs = JSON.parse(fixture("circom/bn128/age_check/input.json"));
+const { ZKPNET_SERVER: server, ZKPNET_API_KEY: apiKey } = process.env;
+
+function proofsAreCheckedInTheFormsThatPeopleHave() {
+  assert(verifyProof(...files));
+  assert(verifyProof(key, [BigInt(signals[0]), 20261217, 18n], proof));
+  assert(!verifyProof(key, [BigInt(signals[0]), 20261217, 19n], proof));
+  const ownKey = JSON.parse(fixture("typed/age-key.json"));
+  assert(verifyProof(ownKey, signals, { ...proof, curve: undefined, pi_a: proof.pi_a.map(BigInt) }));
+  assert(!verifyProof(key, null, proof));
+  const marked = files.map((file, at) => Buffer.from(`\ufeff${file}`, at ? "utf16le" : "utf8"));
+  assert(verifyProof(...marked));
+  const bls = names.slice(1).map((name) => fixture(`circom/bls12381/age_check/${name}.json`));
+  assert(verifyProof(readFileSync("bls-key.json"), ...bls));
+  assert(!verifyProof(readFileSync("bls-key.json"), signals, proof));
+
+  const damaged = { ...ownKey, verifying_key: ownKey.verifying_key.slice(2) };
+  for (const [given, message] of [
+    [[key, signals, "0x12"], /the proof must be/],
+    [[key, { years: "18" }, proof], /the public signals must be/],
+    [[key, signals.map(Number), proof], /the public signals must be/],
+    [[proof, signals, key], /the verifying key has no/],
+    [[damaged, signals, proof], /the verifying key is damaged/],
+  ]) {
+    assert.throws(() => verifyProof(...given), { name: "TypeError", message });
+  }
+}
+
+async function theAddressCanBeTheFirstArgument() {
+  process.env.ZKPNET_SERVER = "ftp://127.0.0.1";
+  delete process.env.ZKPNET_API_KEY;
+  for (const address of [server, new URL(server)]) {
+    assert((await new Client(address, apiKey).circuits()).length > 0);
+  }
+  await assert.rejects(new Client(server).circuits(), { status: 401 });
+  assert.throws(() => new Client(server, { apiKey }), TypeError);
+}
+
+/** Proves with a time limit that ends as soon as the task is stored. Returns the error. */
+function proveTooLate(birth) {
+  const controller = new AbortController();
+  class Impatient extends Client {
+    wait(...given) {
+      controller.abort(new DOMException("too late", "TimeoutError"));
+      return super.wait(...given);
+    }
+  }
+  const options = { idempotencyKey: "js", signal: controller.signal };
+  const proving = new Impatient(server, apiKey).fullProve({ ...inputs, birth }, "age-check", options);
+  return proving.then(assert.fail, (error) => error);
+}
+
+async function aRepeatedProveWaitsForTheSameTask(client) {
+  const { taskId } = await proveTooLate(inputs.birth);
+  for (const birth of [new Uint16Array(inputs.birth), new BigInt64Array(inputs.birth.map(BigInt))]) {
+    const error = await proveTooLate(birth);
+    assert.deepEqual([error.name, error.taskId], ["TimeoutError", taskId]);
+  }
+  await client.submit({ circuit: "age-check", inputs: { ...inputs, birth: Buffer.of(200, 2, 9) } });
+  await client.cancel(taskId);
+  const again = client.prove({ circuit: "age-check", inputs }, { idempotencyKey: "js" });
+  await assert.rejects(again, { name: "TaskFailed", taskId });
+}
+
+async function wrongFilesAreRefused(client) {
+  const wasm = fixture("circom/bn128/age_check/own.wasm");
+  await assert.rejects(client.addCircuit("a", { wasm }), /needs `zkey` or `r1cs`/);
+  await assert.rejects(client.addCircuit("a", { wasm, key: wasm }), /the kinds of files are/);
+  await assert.rejects(client.addCircuit("a", { wasm, zkey: "missing.zkey" }), { code: "ENOENT" });
+  await assert.rejects(client.addCircuit("a", { zkey: new Uint8Array() }), /the file is empty/);
+  await assert.rejects(client.fullProve(inputs, "a.wasm", "a.zkey"), /the name of a circuit/);
+}
+
+(async () => {
+  proofsAreCheckedInTheFormsThatPeopleHave();
+  await theAddressCanBeTheFirstArgument();
+  await aRepeatedProveWaitsForTheSameTask(new Client(server, apiKey));
+  await wrongFilesAreRefused(new Client(server, apiKey));
+})();

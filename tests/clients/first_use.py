@@ -1,0 +1,112 @@
+"""What new users of `clients/python` try, against a node that proves nothing.
+
+Argument: `tests/fixtures`. The node has the circuit `age-check`.
+"""
+
+import array
+import http.server
+import json
+import os
+import pickle
+import ssl
+import subprocess
+import sys
+import threading
+from pathlib import Path
+
+import pytest
+import zkpnet
+from zkpnet import verify_proof
+
+FIXTURES = Path(sys.argv[1])
+AGE = FIXTURES / "circom/bn128/age_check"
+FILES = [AGE / f"{name}.json" for name in ("verification_key", "public", "proof")]
+KEY, PUBLIC, PROOF = (json.loads(file.read_text()) for file in FILES)
+INPUTS = json.loads((AGE / "input.json").read_text())
+
+
+def proofs_are_checked_in_the_forms_that_people_have():
+    assert verify_proof(*FILES)
+    assert verify_proof(KEY, [int(it) for it in PUBLIC], PROOF)
+    assert not verify_proof(KEY, [int(it) + 1 for it in PUBLIC], PROOF)
+    of_rapidsnark = {name: PROOF[name] for name in ("pi_a", "pi_b", "pi_c", "protocol")}
+    assert verify_proof(FIXTURES / "typed/age-key.json", PUBLIC, of_rapidsnark)
+    assert not verify_proof(KEY, b"null", PROOF)
+    encodings = zip(FILES, ("utf-8-sig", "utf-16", "utf-8-sig"), strict=True)
+    assert verify_proof(*(file.read_text().encode(encoding) for file, encoding in encodings))
+    bls = FIXTURES / "circom/bls12381/age_check"
+    assert verify_proof(Path("bls-key.json"), bls / "public.json", bls / "proof.json")
+    assert not verify_proof(Path("bls-key.json"), PUBLIC, PROOF)
+
+    for signals, proof in [(PUBLIC, "0x12"), ({"years": "18"}, PROOF), ([1.0, 2, 3], PROOF)]:
+        with pytest.raises(TypeError, match="must be"):
+            verify_proof(KEY, signals, proof)
+    own = json.loads((FIXTURES / "typed/age-key.json").read_text())
+    for key in [PROOF, {}, own | {"verifying_key": own["verifying_key"][:-2]}]:
+        with pytest.raises(ValueError, match="the verifying key"):
+            verify_proof(key, PUBLIC, PROOF)
+
+
+def a_repeated_prove_waits_for_the_same_task(client):
+    ids = []
+    for birth in ([2004, 2, 29], array.array("H", [2004, 2, 29])):
+        with pytest.raises(TimeoutError) as late:
+            inputs = INPUTS | {"birth": birth}
+            client.full_prove(inputs, "age-check", timeout=0, idempotency_key="python")
+        ids.append(pickle.loads(pickle.dumps(late.value)).task_id)
+    assert ids[0] == ids[1]
+    client.cancel(ids[0])
+    with pytest.raises(zkpnet.TaskFailed) as failed:
+        client.full_prove(INPUTS, "age-check", idempotency_key="python")
+    copy = pickle.loads(pickle.dumps(failed.value))
+    assert (copy.task_id, copy.task["status"], str(copy)) == (ids[0], "cancelled", str(failed.value))
+
+
+def an_error_leaves_a_process_pool():
+    pool = [sys.executable, FIXTURES / "typed/pool.py"]
+    ended = subprocess.run(pool, capture_output=True, text=True, timeout=180, check=False)
+    last = ended.stderr.splitlines()[-1]
+    assert last.startswith("zkpnet.errors.ApiError: ") and "invalid_inputs" in last, ended.stderr
+
+
+def wrong_files_are_refused_before_any_upload():
+    client = zkpnet.Client("https://127.0.0.1:1")
+    with pytest.raises(TypeError, match="needs `zkey` or `r1cs`"):
+        client.add_circuit("a", wasm=AGE / "own.wasm")
+    with pytest.raises(FileNotFoundError):
+        client.add_circuit("a", wasm=AGE / "own.wasm", zkey="missing.zkey")
+    with pytest.raises(ValueError, match="`zkey` is empty"):
+        client.add_circuit("a", zkey=b"")
+
+
+class NoCircuits(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_response(200)
+        self.end_headers()
+        self.wfile.write(b'{"circuits": []}')
+
+
+def the_variable_names_a_private_authority():
+    make = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=test"
+    make += " -addext subjectAltName=IP:127.0.0.1 -keyout tls.key -out tls.pem"
+    subprocess.run(make.split(), check=True, capture_output=True)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain("tls.pem", "tls.key")
+    server = http.server.HTTPServer(("127.0.0.1", 0), NoCircuits)
+    server.socket = context.wrap_socket(server.socket, server_side=True)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    address = f"https://127.0.0.1:{server.server_port}"
+    with pytest.raises(zkpnet.ConnectionFailed, match="CERTIFICATE_VERIFY_FAILED"):
+        zkpnet.Client(address, retry_seconds=0).circuits()
+    os.environ["ZKPNET_CA_FILE"] = "authority.pem"
+    for encoding in ("ascii", "utf-8-sig", "utf-16"):
+        Path("authority.pem").write_text(Path("tls.pem").read_text(), encoding)
+        assert zkpnet.Client(address).circuits() == []
+
+
+proofs_are_checked_in_the_forms_that_people_have()
+marked_key = "\ufeff" + os.environ["ZKPNET_API_KEY"] + "\r\n"
+a_repeated_prove_waits_for_the_same_task(zkpnet.Client(api_key=marked_key))
+an_error_leaves_a_process_pool()
+wrong_files_are_refused_before_any_upload()
+the_variable_names_a_private_authority()
