@@ -141,6 +141,7 @@ impl Browser {
         for (selector, text) in fields {
             let field = format!("document.querySelector({})", json!(selector));
             self.value(&format!("{field}.value = {}", json!(text)));
+            self.value(&format!("{field}.dispatchEvent(new Event('input', {{bubbles: true}}))"));
         }
     }
 

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, missing_docs)]
 
 mod browser;
+mod circuits;
 
 use browser::Browser;
 use serde_json::{Value, json};
@@ -60,10 +61,11 @@ fn the_pages_show_what_the_api_says_and_load_nothing_from_elsewhere() {
     browser.click("tbody a.name");
     browser.until_says("h1", "Proved in");
     let task = get(client, &format!("/api/v1/tasks/{}", tasks[1]));
-    assert_eq!(browser.texts("#signals code"), [task["merkle_root"].as_str().unwrap()]);
+    let exported = get(client, &format!("/api/v1/tasks/{}/proof", tasks[1]));
+    let root = [&exported["public_signals"][0], &task["merkle_root"]];
+    assert_eq!(browser.texts("#signals code"), root.map(|it| it.as_str().unwrap()));
     browser.click("[data-do=verify]");
     browser.until_says("#said", "The proof is valid");
-    let exported = get(client, &format!("/api/v1/tasks/{}/proof", tasks[1]));
     let files = "[...document.querySelectorAll('.files a')]";
     let read = format!("Promise.all({files}.map((it) => fetch(it.href).then((it) => it.text())))");
     let files: Vec<String> = serde_json::from_value(browser.value(&read)).unwrap();
@@ -72,6 +74,9 @@ fn the_pages_show_what_the_api_says_and_load_nothing_from_elsewhere() {
         assert_eq!(serde_json::from_str::<Value>(file).unwrap(), exported[field], "{field}");
     }
     assert!(files[3].contains("contract ") && files[4].starts_with("0x"), "{files:?}");
+    let of_circuit = format!("/circuits/{}/Verifier.sol", task["circuit"].as_str().unwrap());
+    assert_eq!(browser.value(&format!("fetch('{of_circuit}').then((it) => it.text())")), files[3]);
+    assert!(files[3].contains("can forge proofs"), "the contract of a dev key has a warning");
 
     browser.open(&url(client, "/circuits"));
     let circuits = get(client, "/api/v1/circuits");
@@ -114,34 +119,6 @@ fn people_cancel_open_tasks_alone_and_can_correct_a_search() {
     browser.fill(&[("[name=find]", "order=1")]);
     browser.click("form button");
     poll_until("the task", || (browser.texts("tbody a.name") == ["order 1"]).then_some(()));
-    assert_eq!(browser.console(), [] as [&Value; 0]);
-}
-
-#[test]
-fn a_circuit_can_be_added_and_tried_in_the_browser() {
-    let folder = tempfile::tempdir().unwrap();
-    let node = DevNode::start(folder.path(), &[]);
-    let (client, mut browser) = (&node.client, Browser::start());
-    let circuit =
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/circom/bn128/age_check");
-    let files = ["circuit.r1cs", "own.wasm", "circuit.sym", "circuit.zkey"];
-    browser.open(&url(client, "/circuits"));
-    browser.fill(&[("input[name=name]", "age-check")]);
-    browser.choose(&files.map(|file| circuit.join(file).display().to_string()));
-    browser.click("#add button");
-    browser.until_says("h1", "age-check:latest");
-    assert_eq!(get(client, "/api/v1/circuits/age-check")["key_origin"], "imported");
-
-    let input: Value =
-        serde_json::from_slice(&std::fs::read(circuit.join("input.json")).unwrap()).unwrap();
-    for (name, value) in input.as_object().unwrap() {
-        let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-        let field = format!("[data-input={name}]");
-        browser.fill(&[(&field, text.trim_matches(['[', ']']))]);
-    }
-    browser.click("#try button");
-    // The page follows the task by itself.
-    browser.until_says("h1", "Proved in");
     assert_eq!(browser.console(), [] as [&Value; 0]);
 }
 

@@ -8,6 +8,7 @@
 //!
 //! Every coordinator serves these pages. The gateway forwards them to the leader, which knows most.
 
+mod circuit_forms;
 mod circuit_pages;
 mod markup;
 mod overview;
@@ -381,6 +382,7 @@ mod tests {
             include_str!("overview.rs"),
             include_str!("task_pages.rs"),
             include_str!("circuit_pages.rs"),
+            include_str!("circuit_forms.rs"),
         ] {
             let pages = source.split("#[cfg(test)]").next().unwrap_or_default();
             for forbidden in ["style='", "onclick", "onsubmit", "<style", "http://", "https://"] {

@@ -150,6 +150,21 @@ const actions = {
     if (await ask(question, detail, yes)) await change(button, "cancel", "cancelled");
   },
   retry: (button) => change(button, "retry", "submitted again"),
+  async remove(button) {
+    const name = button.dataset.circuit;
+    const detail = "It takes no more tasks. Its finished proofs can still be verified.";
+    if (!(await ask(`Remove ${name}?`, detail, "Remove it"))) return;
+    try {
+      await call("DELETE", `/api/v1/circuits/${name}`);
+      location.assign("/circuits");
+    } catch (error) {
+      say(find("#said"), error.message, "bad");
+    }
+  },
+  forget(button) {
+    circuitFiles.delete(button.dataset.kind);
+    showFiles();
+  },
   async verify(button) {
     button.disabled = true;
     try {
@@ -183,6 +198,7 @@ document.addEventListener("change", (event) => {
   if (event.target.id === "all") {
     all("input[name=task]").forEach((box) => { box.checked = event.target.checked; });
   }
+  if (event.target.matches("[data-add] [type=file]")) collectFiles(event.target);
   showChosen();
 });
 
@@ -199,7 +215,24 @@ function shaped(values, [, ...inner]) {
   return parts;
 }
 
-const words = (text) => text.split(/[\s,]+/).filter((word) => word !== "");
+// People copy values from JSON, with its brackets and quotes.
+const words = (text) => text.split(/[\s,[\]"]+/).filter((word) => word !== "");
+
+// A pasted input.json replaces the other fields.
+document.addEventListener("input", ({ target }) => {
+  const fields = target.matches("[data-pasted]") && find("fieldset", target.form);
+  if (fields) fields.disabled = target.value.trim() !== "";
+});
+
+// The text is sent as it is, because JavaScript would round its large numbers.
+function provePasted(path, text) {
+  try {
+    JSON.parse(text);
+  } catch (error) {
+    throw new Error(`The pasted text is not JSON: ${error.message}`);
+  }
+  return call("POST", path, `{"inputs":${text}}`, { "Content-Type": "application/json" });
+}
 
 async function prove(form) {
   const leaves = find("[data-leaves]", form);
@@ -207,13 +240,19 @@ async function prove(form) {
     const index = Number(find("[data-index]", form).value);
     return send("/api/v1/tasks/merkle", { leaves: words(leaves.value), leaf_index: index });
   }
+  const path = `/api/v1/circuits/${form.dataset.prove}/prove`;
+  // `trim` also removes a byte order mark.
+  const pasted = find("[data-pasted]", form).value.trim();
+  if (pasted) return provePasted(path, pasted);
   const inputs = {};
   for (const field of all("[data-input]", form)) {
+    const [name, values] = [field.dataset.input, words(field.value)];
     const dimensions = field.dataset.dimensions?.split(" ").map(Number);
-    const value = dimensions ? shaped(words(field.value), dimensions) : field.value.trim();
-    inputs[field.dataset.input] = value;
+    if (dimensions) inputs[name] = shaped(values, dimensions);
+    else if (field.value.trim() === "") continue;
+    else inputs[name] = field.matches("[data-list]") ? values : values.join(" ");
   }
-  return send(`/api/v1/circuits/${form.dataset.prove}/prove`, { inputs });
+  return send(path, { inputs });
 }
 
 // The form that adds a circuit. Each file is named by its SHA-256 digest. The browser's own
@@ -322,22 +361,65 @@ async function upload(file, tell) {
   return state.digest;
 }
 
-async function add(form) {
-  const [list, circuit] = [find(".upload", form), { name: form.elements.name.value.trim() }];
-  list.replaceChildren();
-  for (const file of form.elements.files.files) {
-    const kind = file.name.split(".").pop();
-    if (file.size === 0) throw new Error(`${file.name} is empty`);
-    const tags = ["li", "span", "progress", "span"];
-    const [row, name, bar, word] = tags.map((tag) => document.createElement(tag));
-    name.textContent = file.name;
-    row.append(name, bar, word);
-    list.append(row);
-    circuit[kind] = await upload(file, (share, text) => {
-      bar.value = share;
-      word.textContent = text;
-    });
+// The chosen files by their kind. circom writes them to two folders, and a browser's dialog shows
+// one. So choices add up, and a file replaces only one of its own kind.
+const circuitFiles = new Map();
+
+function collectFiles(input) {
+  const refused = [];
+  for (const file of input.files) {
+    const kind = file.name.split(".").pop().toLowerCase();
+    if (!input.accept.split(",").includes(`.${kind}`)) refused.push(`${file.name} is not needed.`);
+    else if (file.size === 0) refused.push(`${file.name} is empty.`);
+    else circuitFiles.set(kind, file);
   }
+  input.value = "";
+  say(find(".said", input.form), refused.join(" "), "bad");
+  showFiles();
+}
+
+function showFiles() {
+  const rows = [...circuitFiles].map(([kind, file]) => {
+    const tags = ["li", "span", "progress", "span", "button"];
+    const [row, name, bar, word, forget] = tags.map((tag) => document.createElement(tag));
+    name.textContent = file.name;
+    bar.value = 0;
+    Object.assign(forget, { type: "button", className: "plain", textContent: "Remove" });
+    Object.assign(forget.dataset, { do: "forget", kind });
+    word.append(forget);
+    row.append(name, bar, word);
+    return row;
+  });
+  find(".upload").replaceChildren(...rows);
+}
+
+async function add(form) {
+  if (!circuitFiles.has("zkey") && !circuitFiles.has("r1cs")) {
+    throw new Error("Choose a .zkey or an .r1cs.");
+  }
+  const circuit = { name: form.elements.name.value.trim() };
+  for (const box of all("input:checked", form)) circuit[box.name] = true;
+  const rows = all(".upload li", form);
+  // The files must not change while they are sent.
+  [form.elements.files, ...all(".upload button", form)].forEach((it) => { it.disabled = true; });
+  try {
+    for (const [kind, file] of circuitFiles) {
+      const [, bar, word] = rows.shift().children;
+      circuit[kind] = await upload(file, (share, text) => {
+        bar.value = share;
+        word.textContent = text;
+      });
+    }
+    return await addUploaded(form, circuit);
+  } catch (error) {
+    showFiles();
+    throw error;
+  } finally {
+    form.elements.files.disabled = false;
+  }
+}
+
+function addUploaded(form, circuit) {
   say(find(".said", form), "The service checks the circuit. With a large key, this takes minutes.");
   return patiently(() => send("/api/v1/circuits", circuit));
 }

@@ -1,12 +1,12 @@
 //! The list of tasks, with filters that are kept in the address, and the page of one task.
 
 use super::markup::{Html, html};
-use super::words::{ago, count, duration, failure_text, sentence};
+use super::words::{ago, count, decimal, duration, failure_text, sentence};
 use super::{Section, Viewer, download, page, value};
 use crate::actors::raft_node::Consistency;
 use crate::actors::tasks::{GetTask, ListTasks, TaskList, TaskView};
 use crate::http::access::Caller;
-use crate::http::circuits::known;
+use crate::http::circuits::{contract, known};
 use crate::http::problem::{Problem, ProblemCode};
 use crate::http::request::{Query, parse_duration, rfc3339};
 use crate::http::state::AppState;
@@ -14,19 +14,25 @@ use crate::http::tasks::read::{
     decode, encode, failure, input_names, named_inputs, waiting_for_text,
 };
 use crate::http::tasks::task_id;
-use crate::http::user_circuits::FinishedProof;
+use crate::http::user_circuits::{FinishedProof, key_of_task};
 use crate::ledger::{
-    AttemptEnd, AttemptRecord, KeyRole, Labels, Outlook, Task, TaskFilter, TaskState, TaskStatus,
-    UnixMillis,
+    AttemptEnd, AttemptRecord, KeyRole, Labels, Outlook, Task, TaskFilter, TaskId, TaskState,
+    TaskStatus, UnixMillis,
 };
 use actix_web::http::header::LOCATION;
 use actix_web::{HttpRequest, HttpResponse, web};
 use serde_json::json;
 use std::fmt::Write as _;
+use std::ops::Range;
 use zkpnet_export::{evm, snarkjs};
 
 /// Tasks on a page of the list.
 const PAGE_TASKS: u16 = 50;
+/// The hex digits at the end of a task's id, by which the list names a task.
+const SHORT_ID_DIGITS: usize = 12;
+/// One search for a short id reads so many pages of so many tasks. A link continues it.
+const SEARCH_PAGES: usize = 40;
+const SEARCH_PAGE_TASKS: u16 = 500;
 /// The periods that the list can be limited to.
 const PERIODS: [(&str, &str); 4] = [
     ("", "At any time"),
@@ -54,7 +60,7 @@ struct Wanted {
     within: String,
     /// When that period began, in milliseconds since 1970. It stays the same on all pages.
     since: String,
-    /// A label, such as `order=4711`.
+    /// A label, such as `order=4711`, or a short id.
     find: String,
 }
 
@@ -87,7 +93,16 @@ impl Wanted {
         address
     }
 
+    fn short_id(&self) -> Option<String> {
+        let is_hex = self.find.bytes().all(|byte| byte.is_ascii_hexdigit());
+        (is_hex && self.find.len() == SHORT_ID_DIGITS).then(|| self.find.to_ascii_lowercase())
+    }
+
     fn filter(&self, caller: &Caller, now: UnixMillis) -> Result<TaskFilter, Problem> {
+        if self.short_id().is_some() {
+            // Like a whole id, it finds its task whatever else is chosen.
+            return Ok(TaskFilter::default());
+        }
         let is_it = |status: &TaskStatus| status.as_str() == self.status;
         let status = TaskStatus::ALL.into_iter().find(is_it);
         if status.is_none() && !self.status.is_empty() {
@@ -127,8 +142,7 @@ pub(in crate::http) async fn list(
         find: field("find"),
     };
     if let Ok(task) = task_id(&wanted.find) {
-        let path = format!("/tasks/{task}");
-        return Ok(HttpResponse::SeeOther().insert_header((LOCATION, path)).finish());
+        return Ok(to_task(task));
     }
     let now = state.raft.as_ref().map_or(UnixMillis(0), |raft| raft.now());
     let viewer = Viewer::new(caller, &state);
@@ -146,7 +160,16 @@ pub(in crate::http) async fn list(
     let before = before.map_err(|error| Problem::field("cursor", error.to_string()))?;
     let (tenant, consistency) = (caller.tenant, Consistency::Linearizable);
     let list = ListTasks { tenant, filter: filter.clone(), before, limit: PAGE_TASKS, consistency };
-    let found = state.tasks.list(list).await?;
+    let found = match wanted.short_id() {
+        None => state.tasks.list(list).await?,
+        Some(short) => {
+            let found = search(&state, list, &short).await?;
+            if let [task] = found.tasks.as_slice() {
+                return Ok(to_task(task.id));
+            }
+            found
+        }
+    };
     let filters = filters(&wanted, &circuits, None);
     wanted.since = filter.since.map(|since| since.0.to_string()).unwrap_or_default();
     let next = found.next_before.map(|before| {
@@ -161,6 +184,29 @@ pub(in crate::http) async fn list(
         next
     );
     Ok(page("Tasks", Section::Tasks, &viewer, main))
+}
+
+fn to_task(task: TaskId) -> HttpResponse {
+    HttpResponse::SeeOther().insert_header((LOCATION, format!("/tasks/{task}"))).finish()
+}
+
+/// Reads the list until it has a task with this short id. No index has the ends of ids.
+async fn search(state: &AppState, mut list: ListTasks, short: &str) -> Result<TaskList, Problem> {
+    list.limit = SEARCH_PAGE_TASKS;
+    let mut pages = 1;
+    loop {
+        let mut found = state.tasks.list(list.clone()).await?;
+        found.tasks.retain(|task| short_id(task) == short);
+        if !found.tasks.is_empty() || found.next_before.is_none() || pages == SEARCH_PAGES {
+            return Ok(found);
+        }
+        list.before = found.next_before;
+        pages += 1;
+    }
+}
+
+fn short_id(task: &Task) -> String {
+    task.id.to_string().rsplit('-').next().unwrap_or_default().to_owned()
 }
 
 /// The title, a form that sends what it asks for as a part of the address, and links for each
@@ -212,7 +258,8 @@ fn chosen() -> Html {
 
 fn table(now: UnixMillis, found: &TaskList, viewer: &Viewer) -> Html {
     if found.tasks.is_empty() {
-        return html!("<p class='empty'>No such task.</p>");
+        let more = found.next_before.map(|_| " There may be one among the older tasks.");
+        return html!("<p class='empty'>No such task.{}</p>", more);
     }
     // What the buttons for selected tasks can do with this one. The script finds it in the box.
     let action = |task: &Task| match task.status() {
@@ -267,8 +314,7 @@ fn name(task: &Task, labels: Option<&Labels>) -> String {
     let label = labels.and_then(|labels| labels.iter().next());
     let label = || label.map(|(name, value)| format!("{name} {value}"));
     let summary = task.summary.as_ref().filter(|summary| !summary.trim().is_empty());
-    let short = || task.id.to_string().rsplit('-').next().unwrap_or_default().to_owned();
-    summary.map(ToString::to_string).or_else(label).unwrap_or_else(short)
+    summary.map(ToString::to_string).or_else(label).unwrap_or_else(|| short_id(task))
 }
 
 /// The attempts of a task that has failed, or whose attempts have.
@@ -430,22 +476,29 @@ fn course(task: &Task, now: UnixMillis) -> Html {
          <rect class='idle' width='1000' height='10'/>{}</svg><ol class='events'><li>\
          <span>{}</span><div>Submitted</div></li>{}{}</ol></section>",
         parts.collect::<Vec<_>>(),
-        clock(task.created_at),
+        clock(task.created_at, TIME_OF_DAY),
         attempts.collect::<Vec<_>>(),
         last
     )
 }
 
-/// The time of day.
-fn clock(at: UnixMillis) -> Html {
+/// Parts of a time in the form of RFC 3339.
+const TIME_OF_DAY: Range<usize> = 11..19;
+const DATE_AND_TIME: Range<usize> = 0..19;
+
+fn clock(at: UnixMillis, part: Range<usize>) -> Html {
     let exact = rfc3339(at);
-    let time = exact.get(11..19).unwrap_or_default().to_owned();
-    html!("<time datetime='{}' title='{}'>{}</time>", exact, exact, time)
+    let time = exact.get(part).unwrap_or_default().replace('T', " ");
+    html!("<time datetime='{}' title='{}'>{} UTC</time>", exact, exact, time)
 }
 
+/// Signals in decimal, as in `public.json`. Large ones are hashes, which people also know in hex.
 fn public_signals(signals: &[(String, String)]) -> Option<Html> {
-    let row =
-        |(name, signal): &(String, String)| html!("<dt>{}</dt><dd>{}</dd>", name, value(signal));
+    let row = |(name, signal): &(String, String)| {
+        let number = decimal(signal).unwrap_or_else(|| signal.clone());
+        let hex = number.parse::<u64>().is_err().then(|| value(signal));
+        html!("<dt>{}</dt><dd>{}{}</dd>", name, value(&number), hex)
+    };
     (!signals.is_empty()).then(|| {
         html!(
             "<section id='signals'><div class='head'><h2>Public signals</h2></div>\
@@ -503,7 +556,7 @@ fn details(view: &TaskView) -> Html {
         rows.push(row("Verifying key", value(&verifying_key.to_string())));
     }
     if let Some(deadline) = task.deadline {
-        rows.push(row("Deadline", clock(deadline)));
+        rows.push(row("Deadline", clock(deadline, DATE_AND_TIME)));
     }
     let failed = format!("{} of at most {}", task.attempts_used, task.max_attempts);
     rows.push(row("Failed attempts", html!("{}", failed)));
@@ -535,7 +588,10 @@ pub(in crate::http) async fn file(
         "verification_key.json" => {
             ("application/json", snarkjs::verification_key_json(key.points()))
         }
-        "Verifier.sol" => ("text/plain", evm::solidity(key.points(), view.task.circuit.name())),
+        "Verifier.sol" => {
+            let registered = key_of_task(&state, &view.task)?.ok_or_else(no_proof)?;
+            ("text/plain", contract(key.points(), &registered))
+        }
         "calldata.txt" => {
             ("text/plain", format!("0x{}", hex::encode(evm::calldata(&proof, &signals))))
         }

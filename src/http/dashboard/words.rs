@@ -3,6 +3,7 @@
 use super::markup::{Html, html};
 use crate::http::request::rfc3339;
 use crate::ledger::UnixMillis;
+use zkpnet_export::snarkjs;
 
 const SECOND: u64 = 1000;
 const MINUTE: u64 = 60 * SECOND;
@@ -47,6 +48,15 @@ pub(super) fn number(number: u64) -> String {
     text
 }
 
+/// A public signal in decimal. The API writes it as `0x` and 64 hex digits.
+pub(super) fn decimal(signal: &str) -> Option<String> {
+    let mut bytes = [0; 32];
+    hex::decode_to_slice(signal.strip_prefix("0x")?, &mut bytes).ok()?;
+    bytes.reverse();
+    let [number]: [String; 1] = serde_json::from_str(&snarkjs::public_json(&[bytes])).ok()?;
+    Some(number)
+}
+
 /// A number of things: `1 task`, `2 tasks`.
 pub(super) fn count(count: u64, thing: &str) -> String {
     format!("{} {thing}{}", number(count), if count == 1 { "" } else { "s" })
@@ -67,6 +77,11 @@ pub(super) fn failure_text(cause: &str) -> &str {
         "key_unavailable" => "A worker could not load the key",
         "input_unreadable" => "The stored inputs could not be read",
         "witness_unsatisfied" => "The inputs do not satisfy the circuit",
+        "generator_failed" => "The witness generator failed",
+        "circuit_unusable" => "The circuit's files do not work together",
+        "witness_or_key_wrong" => "The witness or the key is wrong",
+        "file_unavailable" => "A stored file is lost or damaged",
+        "self_test_failed" => "The worker failed its self-test",
         "deadline_passed" => "The deadline passed",
         "worker_lost" => "The worker was lost",
         "lease_expired" => "The worker did not answer in time",
