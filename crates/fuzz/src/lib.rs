@@ -10,8 +10,8 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use zkpnet_circom::{
-    Curve, Inputs, Part, Powers, Ptau, R1cs, Schema, Signal, Symbols, Term, Witness, Zkey,
-    ZkeyWriter,
+    Curve, InputLayout, InputSlot, InputTable, Inputs, Part, Powers, Ptau, R1cs, Schema, Signal,
+    Symbols, Term, Witness, Zkey, ZkeyWriter, decode_text, foreign_kind, name_hash, plain_inputs,
 };
 use zkpnet_witness::{Generator, Limits};
 
@@ -112,6 +112,10 @@ fn sym(data: &[u8]) {
         assert!(text.starts_with("constraint 0 about "));
     }
     let Ok(Symbols { schema, .. }) = Symbols::read(data, &r1cs) else { return };
+    if !schema.fits_release() {
+        // A summary does not have the file's names.
+        return;
+    }
     let names = schema.outputs.iter().chain(&schema.inputs).flat_map(Signal::names);
     let lines = (1..).zip(names).map(|(label, name)| format!("{label},{label},0,main.{name}\n"));
     let again = Symbols::read(lines.collect::<String>().as_bytes(), &r1cs).unwrap();
@@ -124,10 +128,15 @@ fn inputs(data: &[u8]) {
         let arrays_and_buses = [("m", &[2, 2][..]), ("p[0].x", &[]), ("p[1].x", &[])];
         [schema(&AGE_CHECK), schema(&arrays_and_buses)]
     });
-    let Ok(json) = str::from_utf8(data) else { return };
+    let _ = foreign_kind(data);
+    let Ok(json) = decode_text(data) else { return };
+    let json = json.as_str();
+    public_inputs(json, &SCHEMAS[1]);
     for (schema, curve) in SCHEMAS.iter().flat_map(|schema| Curve::ALL.map(|curve| (schema, curve)))
     {
         let Ok(inputs) = Inputs::parse(json, schema, curve) else { continue };
+        let plain = plain_inputs(json, schema, curve).unwrap();
+        assert!(Inputs::parse(&plain, schema, curve).unwrap() == inputs);
         let text = |value: &[u8; 32]| {
             assert!(curve.is_scalar(value));
             let digits = value.iter().rev().map(|byte| format!("{byte:02x}"));
@@ -139,6 +148,16 @@ fn inputs(data: &[u8]) {
         let again = format!("{{{}}}", signals.collect::<Vec<_>>().join(", "));
         assert!(Inputs::parse(&again, schema, curve).unwrap() == inputs);
     }
+}
+
+/// A layout takes the same inputs as its schema. Here all inputs are public.
+fn public_inputs(json: &str, schema: &Schema) {
+    let bus = InputSlot { hash: name_hash(b"p"), start: 5, size: 2 };
+    let slots = schema.input_slots().map(|(_, slot)| slot).chain([bus]).collect();
+    let layout = InputLayout::new(&InputTable::new(slots, 6), 6).unwrap();
+    let values = |inputs: Inputs| inputs.signals().flat_map(|(_, it)| it.to_vec()).collect();
+    let expected = Inputs::parse(json, schema, Curve::Bn254).map(values);
+    assert_eq!(layout.public_inputs(json, None, Curve::Bn254).ok(), expected.ok());
 }
 
 /// The inputs of the circuit `age_check`, with their dimensions.
@@ -168,5 +187,14 @@ fn wasm(data: &[u8]) {
     // A run leaves nothing behind for the next one.
     if let [Ok(first), Ok(second)] = [(); 2].map(|()| generator.witness(&inputs)) {
         assert!(first == second && first.values().len() == generator.wires() as usize);
+    }
+    let schema = schema(&AGE_CHECK);
+    for schema in [None, Some(&schema)] {
+        let _ =
+            generator.witness_of(json, schema, Some(&mut |line| assert!(line.len() <= 8 << 10)));
+        let Ok(layout) = generator.layout(2, schema) else { continue };
+        if let Ok(values) = layout.public_inputs(json, schema, generator.curve()) {
+            assert_eq!(layout.outputs() as usize + values.len(), 2);
+        }
     }
 }
