@@ -240,8 +240,9 @@ fn a_contract_on_bn254_answers_callers_of_snarkjs() {
     let [_, mut chain] = contracts(Curve::Bn254);
     let mut call =
         keccak256("verifyProof(uint256[2],uint256[2][2],uint256[2],uint256[3])")[..4].to_vec();
-    call.extend(super::proof(&proof));
-    call.extend(signals.iter().flat_map(|signal| signal.iter().rev()));
+    let arguments = crate::snarkjs::solidity_calldata(&proof, &signals);
+    // Arrays of a fixed length are encoded as their words, one after the other.
+    call.extend(arguments.split("0x").skip(1).flat_map(|word| hex::decode(&word[..64]).unwrap()));
     assert!(chain.accepts(call.clone()));
     *call.last_mut().unwrap() ^= 1;
     assert!(!chain.accepts(call.clone()));
@@ -335,6 +336,34 @@ fn one_contract_serves_any_number_of_signals() {
             }
         }
         assert!(docs.contains(&row), "docs/proofs-elsewhere.md should have this row:\n{row}");
+    }
+}
+
+#[test]
+fn the_estimate_of_a_contracts_size_follows_the_compiled_code() {
+    for curve in Curve::ALL {
+        let (key, code) = (fixtures::example(curve).key, compiled(&format!("age-check-{curve}")));
+        let estimate = FIXED_CODE_BYTES + 3 * signal_code_bytes(curve);
+        assert!((estimate - 500..=estimate).contains(&code.len()), "{curve}: {}", code.len());
+        let [second, third] = [2, 3].map(|signal| {
+            let end = &key.ic[signal].y[16..];
+            code.windows(end.len()).position(|bytes| bytes == end).unwrap()
+        });
+        // An offset below 256 takes a byte less, and so does a number that begins with a zero byte.
+        assert!(signal_code_bytes(curve).abs_diff(third - second) <= 2, "{curve}");
+        assert!(third - second <= signal_code_bytes(curve), "{curve}");
+    }
+}
+
+#[test]
+fn a_contract_that_is_too_large_gets_a_warning() {
+    for (curve, max) in [(Curve::Bls12_381, 171), (Curve::Bn254, 275)] {
+        let mut key = fixtures::example(curve).key;
+        key.ic.resize(1 + max, key.alpha.clone());
+        assert_eq!(size_warning(&key), None);
+        key.ic.push(key.alpha.clone());
+        let warning = size_warning(&key).unwrap();
+        assert!(warning.contains(&format!("{} public signals outgrows", max + 1)), "{warning}");
     }
 }
 

@@ -19,6 +19,8 @@ mod ceremony;
 mod ceremony_tests;
 mod circuit_hash;
 mod coefficients;
+#[cfg(test)]
+mod coefficients_tests;
 mod constraints;
 mod derived;
 mod engine;
@@ -27,6 +29,8 @@ mod key;
 mod points;
 mod powers;
 mod secret;
+#[cfg(test)]
+mod secret_tests;
 #[cfg(test)]
 mod tests;
 mod verifier;

@@ -28,31 +28,35 @@ fn path(curve: Curve, name: &str) -> PathBuf {
     fixtures().join(folder).join("age_check").join(name)
 }
 
-fn fixtures() -> PathBuf {
+pub(super) fn fixtures() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../tests/fixtures/circom")
 }
 
-fn r1cs(curve: Curve) -> R1cs {
+pub(super) fn r1cs(curve: Curve) -> R1cs {
     R1cs::read(fs::File::open(path(curve, "circuit.r1cs")).unwrap()).unwrap()
 }
 
-fn witness(curve: Curve, name: &str) -> Witness {
+pub(super) fn witness(curve: Curve, name: &str) -> Witness {
     Witness::read(fs::File::open(path(curve, name)).unwrap()).unwrap()
 }
 
-fn key(curve: Curve) -> Vec<u8> {
+pub(super) fn key(curve: Curve) -> Vec<u8> {
     fs::read(path(curve, "circuit.zkey")).unwrap()
+}
+
+pub(super) fn open(key: &[u8]) -> Zkey<Cursor<&[u8]>> {
+    Zkey::open(Cursor::new(key)).unwrap()
 }
 
 fn load(curve: Curve, key: &[u8]) -> Result<Prover, LoadError> {
     Prover::load(&r1cs(curve), Zkey::open(Cursor::new(key))?, PointChecks::Full)
 }
 
-fn rng() -> ChaCha20Rng {
+pub(super) fn rng() -> ChaCha20Rng {
     ChaCha20Rng::seed_from_u64(7)
 }
 
-fn prove(prover: &Prover) -> Proof {
+pub(super) fn prove(prover: &Prover) -> Proof {
     let witness = witness(prover.curve(), "circuit.wtns");
     prover.prove(&witness, &mut rng(), &Stop::new()).unwrap()
 }
@@ -308,7 +312,7 @@ fn generated_keys_pass_all_checks_and_prove() {
 
 /// A circuit with a public output `a · b`, a wire without constraints, and `more` constraints that
 /// are always satisfied.
-fn small_circuit(curve: Curve, more: u32) -> (R1cs, Witness) {
+pub(super) fn small_circuit(curve: Curve, more: u32) -> (R1cs, Witness) {
     let mut one = [0; 32];
     one[0] = 1;
     let term = |wire| Some(Term { wire, coefficient: 0 });
