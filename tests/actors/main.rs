@@ -9,6 +9,7 @@ mod postgres;
 mod archive_off;
 mod archivist;
 mod archivist_hindered;
+mod blame;
 mod cluster;
 mod disk_room;
 mod guardian;

@@ -12,7 +12,7 @@ use zkpnet::actors::worker_registry::{
     Assignment, Drain, Heartbeat, News, Order, OrderSink, Register, Registered, Report,
     WorkerError, WorkerLink, WorkerRegistryHandle, WorkerStanding,
 };
-use zkpnet::ledger::{Attempt, Incarnation, TaskId, WorkerId};
+use zkpnet::ledger::{Attempt, CircuitId, Incarnation, TaskId, WorkerId};
 
 /// A link to a worker that knows whether the receiver still exists.
 struct Line(mpsc::UnboundedSender<Order>);
@@ -112,7 +112,7 @@ impl Hand {
             capacity,
             slots: capacity,
             memory_bytes: u64::MAX,
-            circuits: all_circuits(),
+            circuits: [all_circuits(), vec![CircuitId::new(CircuitId::USERS).unwrap()]].concat(),
             version: "0".into(),
             held_keys: BTreeSet::new(),
             holds: Some(holds.iter().copied().collect()),
