@@ -7,9 +7,10 @@ use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::BufWriter;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use zkpnet_circom::{Curve, Matrix, R1cs, Term, Witness};
 use zkpnet_test_support::lab::{Entrance, Lab, Place};
-use zkpnet_test_support::{Client, DevNode, Process, poll_until, succeeded};
+use zkpnet_test_support::{Client, DevNode, Process, poll_until, succeeded, zkpnet};
 
 /// One more than coordinators check.
 const UNCHECKED_CONSTRAINTS: usize = (1 << 17) + 1;
@@ -93,9 +94,10 @@ impl Site {
         Self { lab, places, client, coordinator, workers: Vec::new() }
     }
 
-    fn add_worker(&mut self) {
+    fn add_worker(&mut self, program: Command) {
         let count = self.workers.len() + 1;
-        self.workers.push(self.lab.worker_with(&format!("worker-{count}"), &self.places, &[]).0);
+        let name = format!("worker-{count}");
+        self.workers.push(self.lab.worker_of(program, &name, &self.places, &[]).0);
         poll_until("the worker to register", || {
             let workers = self.client.get("/api/v1/workers").ok()?.body;
             (workers["workers"].as_array()?.len() == count).then_some(())
@@ -116,7 +118,7 @@ fn twenty_wrong_inputs_pause_neither_one_worker_nor_two() {
     let mut add = command(&site.client, &["circuit", "add", "--name", "large"]);
     succeeded(add.arg(r1cs).arg("--token-file").arg(site.lab.path("token")));
     for workers in 1..=2 {
-        site.add_worker();
+        site.add_worker(zkpnet());
         let tasks: Vec<String> = (0..20).map(|_| submit(&site.client, "large", &wrong)).collect();
         assert_eq!(site.proves_a_good_task()["status"], "completed");
         for task in tasks {
@@ -129,7 +131,7 @@ fn twenty_wrong_inputs_pause_neither_one_worker_nor_two() {
 }
 
 /// Adds the case `stale-key`, and submits the witness of its `input.json` several times.
-fn stale_key_is_named(client: &Client, folder: &Path, token: Option<&Path>, workers: usize) {
+fn submit_with_stale_key(client: &Client, folder: &Path, token: Option<&Path>) -> Vec<String> {
     let case = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/cases/stale-key");
     let mut add = command(client, &["circuit", "add", "--name", "stale"]);
     add.arg(case.join("circuit.r1cs")).arg("--zkey").arg(case.join("circuit.zkey"));
@@ -142,8 +144,11 @@ fn stale_key_is_named(client: &Client, folder: &Path, token: Option<&Path>, work
     let total = first + price[1] * count[1] + fee;
     let witness = folder.join("stale.wtns");
     write_witness(&witness, &[1, total, fee, price[0], price[1], count[0], count[1], first]);
-    for _ in 0..4 {
-        let task = submit(client, "stale", &witness);
+    (0..4).map(|_| submit(client, "stale", &witness)).collect()
+}
+
+fn stale_key_is_named(client: &Client, folder: &Path, token: Option<&Path>, workers: usize) {
+    for task in submit_with_stale_key(client, folder, token) {
         let judges = failed(client, &task, "circuit_unusable", "key and the constraints differ");
         assert_eq!(judges.len(), workers);
     }
@@ -161,12 +166,41 @@ fn a_stale_key_fails_its_tasks_at_once_in_a_single_process() {
 fn a_stale_key_pauses_neither_one_worker_nor_two() {
     let mut site = Site::start();
     for workers in 1..=2 {
-        site.add_worker();
+        site.add_worker(zkpnet());
         let (folder, token) = (site.lab.path(""), site.lab.path("token"));
         stale_key_is_named(&site.client, &folder, Some(&token), workers);
         assert_eq!(site.proves_a_good_task()["status"], "completed");
     }
     assert_no_pause(&site.coordinator.said());
+}
+
+#[test]
+#[ignore = "needs the program of the last release"]
+fn an_older_worker_takes_part_in_a_verdict_with_release() {
+    let mut site = Site::start();
+    site.add_worker(Command::new(std::env::var_os("ZKPNET_RELEASED").unwrap()));
+    site.add_worker(zkpnet());
+    let (folder, token) = (site.lab.path(""), site.lab.path("token"));
+    for task in submit_with_stale_key(&site.client, &folder, Some(&token)) {
+        assert_eq!(failed(&site.client, &task, "circuit_unusable", "key").len(), 2);
+    }
+    assert_no_pause(&site.coordinator.said());
+}
+
+#[test]
+fn without_constraints_a_wrong_witness_names_both_causes_and_the_circuit_stays_in_use() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = DevNode::start(folder.path(), &[]);
+    let mut add = command(&node.client, &["circuit", "add", "--name", "bare", "--zkey"]);
+    succeeded(add.arg(age_check("bn128", "circuit.zkey")));
+    for _ in 0..4 {
+        let task = submit(&node.client, "bare", &age_check("bn128", "bad.wtns"));
+        let text = "either the witness does not satisfy the circuit, or the key";
+        assert_eq!(failed(&node.client, &task, "witness_or_key_wrong", text).len(), 1);
+    }
+    let proved = task(&prove(&node.client, "bare", &age_check("bn128", "circuit.wtns")));
+    assert_eq!(proved["status"], "completed");
+    assert_no_pause(&node.said());
 }
 
 /// The files below a folder that are named by a digest.

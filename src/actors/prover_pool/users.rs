@@ -6,13 +6,12 @@ mod damage;
 use crate::common::lock;
 use crate::ledger::{Digest, FailureCause, FailureKind};
 use crate::proof::circom::{
-    CircomError, CircomProof, CircomProver, CircuitPaths, Sources, WitnessError, memory_of_key,
+    CircomError, CircomProof, CircomProver, CircuitPaths, Refusal, Sources, memory_of_key,
 };
 use crate::proof::groth16::circom::{PointChecks, TestKeys};
 use crate::proof::{Digest32, FileStore, UserInput};
 use crate::sealing::InputFile;
 use crate::telemetry::memory;
-use std::path::Path;
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 use zeroize::Zeroizing;
@@ -102,12 +101,14 @@ impl UserCircuits {
             symbols: circuit.symbols.as_ref().map(path),
         };
         let _one_at_a_time = lock(&self.loading);
-        self.make_room(&zkey).map_err(unavailable)?;
+        let needed = memory_of_key(&zkey)
+            .map_err(|error| FailureCause::new(FailureKind::CircuitUnusable, &error.to_string()))?;
+        self.make_room(needed).map_err(unavailable)?;
         // The coordinator checked the key's points before it added the circuit.
         // It also decided whether a test key may be used.
         let (sources, checks) = (Sources::of_stored(paths, Some(&zkey)), PointChecks::AlreadyDone);
         let prover = CircomProver::open(sources, &zkey, checks, TestKeys::Allow, Limits::default())
-            .map_err(|error| unavailable(error.to_string()))?;
+            .map_err(|refusal| load_failure(&refusal))?;
         let circuit = Arc::new(LoadedCircuit { files, prover });
         self.put(Arc::clone(&circuit));
         Ok(circuit)
@@ -165,10 +166,8 @@ impl UserCircuits {
         }
     }
 
-    /// Checks that there is enough memory for a circuit with this key. If not, other circuits leave
-    /// the memory.
-    fn make_room(&self, key: &Path) -> Result<(), String> {
-        let needed = memory_of_key(key).map_err(|error| error.to_string())?;
+    /// Checks that so many bytes of memory are free. If not, other circuits leave the memory.
+    fn make_room(&self, needed: u64) -> Result<(), String> {
         loop {
             let free = memory().map_or(u64::MAX, |memory| memory.free_bytes);
             let free = free.min(self.memory_bytes_max);
@@ -218,28 +217,36 @@ pub(super) fn reported(made: &CircomProof) -> Vec<u8> {
 
 pub(super) fn cause(error: &CircomError) -> FailureCause {
     let kind = match error {
-        CircomError::Witness(WitnessError::Generator(error)) if !is_of_inputs(error) => {
-            FailureKind::ProverError
-        }
-        CircomError::Witness(_) => FailureKind::WitnessUnsatisfied,
-        CircomError::InvalidKey | CircomError::FalseProof => FailureKind::InvalidProof,
+        CircomError::Witness(error) if error.is_of_system() => FailureKind::ProverError,
+        CircomError::Witness(error) if error.is_of_inputs() => FailureKind::WitnessUnsatisfied,
+        CircomError::Witness(_) => FailureKind::GeneratorFailed,
+        CircomError::InvalidKey => FailureKind::CircuitUnusable,
+        CircomError::FalseProof => FailureKind::WitnessOrKeyWrong,
         CircomError::Stopped => FailureKind::ProverError,
     };
     FailureCause::new(kind, &error.to_string())
 }
 
-fn is_of_inputs(error: &zkpnet_witness::GeneratorError) -> bool {
-    matches!(error, zkpnet_witness::GeneratorError::Assertion(_))
+fn load_failure(refusal: &Refusal) -> FailureCause {
+    let kind = match refusal.file {
+        // The lease is returned, and the task waits for another worker.
+        _ if refusal.is_of_system() => FailureKind::KeyUnavailable,
+        "wasm" => FailureKind::GeneratorFailed,
+        _ => FailureKind::CircuitUnusable,
+    };
+    FailureCause::new(kind, &refusal.to_string())
 }
 
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
+    use crate::ledger::Owner;
     use crate::proof::files::sha256;
     use std::cell::Cell;
     use std::fs::{self, File};
-    use std::path::PathBuf;
+    use std::path::{Path, PathBuf};
+    use zkpnet_witness::GeneratorError;
 
     /// Has the files of the circuit `age_check` on both curves.
     struct Fixtures;
@@ -301,6 +308,15 @@ mod tests {
         drop(proving);
         circuits.delete_old_files();
         assert_eq!(stored(), 2);
+    }
+
+    #[test]
+    fn a_generators_failure_belongs_to_the_input_the_circuit_or_the_machine() {
+        let owner =
+            |error: GeneratorError| cause(&CircomError::Witness(error.into())).kind.owner(false);
+        assert_eq!(owner(GeneratorError::Assertion(Vec::new())), Owner::Input);
+        assert_eq!(owner(GeneratorError::Limit("it ran for too long".into())), Owner::Circuit);
+        assert_eq!(owner(GeneratorError::System("no executable memory".into())), Owner::Worker);
     }
 
     /// Stands for a proof: loads the circuit, and blames it if its key has the planted damage.

@@ -3,7 +3,7 @@
 
 use super::fleet::Ended;
 use super::{Counted, Parts, WorkerError, propose, settled};
-use crate::actors::circuits::big_endian;
+use crate::actors::circuits::{big_endian, is_witness_checked};
 use crate::actors::prover_pool::SelfTestProof;
 use crate::actors::prover_pool::self_test::{CURVES, challenge, element};
 use crate::actors::verifier::{CheckError, CheckProof};
@@ -23,10 +23,6 @@ pub(super) struct Failure {
     pub(super) attempt: Attempt,
     pub(super) cause: FailureCause,
     pub(super) self_test: Option<Vec<SelfTestProof>>,
-}
-
-fn is_witness_checked(_: &Ledger, task: &Task) -> bool {
-    !task.circuit.is_users()
 }
 
 /// Records a failure in the ledger. Returns how the attempt has ended if the worker is to blame.
