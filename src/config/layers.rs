@@ -222,12 +222,10 @@ fn read(path: &Path, name: &str) -> Result<Zeroizing<String>, ConfigError> {
     if bytes.len() as u64 > FILE_BYTES_MAX {
         return Err(ConfigError::TooLarge { file: name.to_owned(), bytes_max: FILE_BYTES_MAX });
     }
-    match std::str::from_utf8(&bytes) {
-        Ok(text) => Ok(Zeroizing::new(text.trim_start_matches('\u{feff}').to_owned())),
-        Err(error) => {
-            Err(ConfigError::NotUtf8 { file: name.to_owned(), offset: error.valid_up_to() })
-        }
-    }
+    zkpnet_circom::decode_text(&bytes).map_err(|_| {
+        let offset = std::str::from_utf8(&bytes).err().map_or(0, |error| error.valid_up_to());
+        ConfigError::NotUtf8 { file: name.to_owned(), offset }
+    })
 }
 
 /// Applies the keys of a file's text. Messages call the file `name`.

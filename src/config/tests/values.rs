@@ -44,11 +44,7 @@ fn a_number_or_boolean_in_quotes_is_text() {
 
 #[test]
 fn booleans_are_true_and_false_only() {
-    refuses(
-        "raft.bootstrap",
-        &["yes", "1", "True", "on", "t"],
-        "expected true or false, found the text",
-    );
+    refuses("raft.bootstrap", &["yes", "1", "on", "t"], "expected true or false, found the text");
 }
 
 #[test]

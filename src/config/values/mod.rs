@@ -268,7 +268,7 @@ impl Value for bool {
     const PLAIN_ONLY: bool = true;
 
     fn from_text(text: &str) -> Result<Self, Reason> {
-        match text {
+        match text.to_ascii_lowercase().as_str() {
             "true" => Ok(true),
             "false" => Ok(false),
             _ => Err(expected::<Self>(text)),
@@ -469,7 +469,7 @@ macro_rules! choice {
             const EXPECTED: &'static str = $expected;
 
             fn from_text(text: &str) -> Result<Self, Reason> {
-                match text {
+                match text.to_ascii_lowercase().as_str() {
                     $($word => Ok($name::$variant),)*
                     _ => Err(expected::<Self>(text)),
                 }
