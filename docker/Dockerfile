@@ -57,17 +57,19 @@ RUN mkdir src benches && for crate in bench circom export fuzz groth16 ledger pl
  && touch "crates/$crate/src/lib.rs"; done && touch src/lib.rs \
  && echo 'fn main() {}' | tee src/main.rs > crates/bench/src/main.rs \
  && sed -n '/^\[\[bench\]\]/{n;s/^name = "\(.*\)"/\1/p}' Cargo.toml | while read -r bench; do touch "benches/$bench.rs"; done \
- && cargo build --locked --profile "$PROFILE" --features "$FEATURES" \
+ && cargo build --locked --profile "$PROFILE" --features "$FEATURES" -p zkpnet -p zkpnet-bench \
  && rm -r src crates
 # Everything that .dockerignore allows: the source, and the files that it includes.
 COPY . .
 # The files have the times of the checkout, which may be older than the build of the empty crate.
 # `touch` makes cargo compile them.
-RUN touch src/main.rs src/lib.rs crates/*/src/lib.rs \
- && cargo build --locked --profile "$PROFILE" --features "$FEATURES" \
+RUN touch src/main.rs src/lib.rs crates/*/src/lib.rs crates/bench/src/main.rs \
+ && cargo build --locked --profile "$PROFILE" --features "$FEATURES" -p zkpnet -p zkpnet-bench \
+ && built="target/$(test "$PROFILE" = dev && echo debug || echo "$PROFILE")" \
  && mkdir /out \
- && cp "target/$(test "$PROFILE" = dev && echo debug || echo "$PROFILE")/zkpnet" /out/zkpnet \
- && /out/zkpnet --version
+ && cp "$built/zkpnet" "$built/zkpnet-bench" /out/ \
+ && /out/zkpnet --version \
+ && /out/zkpnet bench --version
 
 FROM runtime
-COPY --from=build /out/zkpnet /usr/local/bin/zkpnet
+COPY --from=build /out/zkpnet /out/zkpnet-bench /usr/local/bin/

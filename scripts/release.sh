@@ -1,14 +1,15 @@
 #!/usr/bin/env bash
 # Makes the files of a release, for x86-64 Linux, in target/release-files:
 #
-#   zkpnet-VERSION-linux.tar.gz      the program and example configurations
+#   zkpnet-VERSION-linux.tar.gz      the programs zkpnet and zkpnet-bench, and example configurations
 #   zkpnet_VERSION_amd64.deb         the same as a Debian package, with systemd units
 #   zkp-coordinator-VERSION.tar.gz   the container image, for `docker load`
 #   SHA256SUMS
 #
 #   scripts/release.sh                                    all of them; needs root, Docker and debootstrap
 #   scripts/release.sh --deb PROGRAM FOLDER [OPTION…]     only the package, of a program that is built
-#                                                         already, with options of dpkg-deb
+#                                                         already, with options of dpkg-deb; it takes
+#                                                         zkpnet-bench from the program's folder
 #
 # The program needs no library but the C library of the system. With micromamba, it is linked for
 # glibc 2.28, so it runs on Debian 10, Ubuntu 20.04, RHEL 8 and everything newer. Without, it needs
@@ -29,7 +30,7 @@ version_of() { "$1" --version | awk '{ print $2; exit }'; }
 # The newest glibc that a program asks for; nothing if it is static.
 glibc_of() { objdump -T "$1" 2> /dev/null | grep -o 'GLIBC_[0-9.]*' | sed 's/GLIBC_//' | sort -V | tail -n 1 || true; }
 
-# build: makes the program. Sets `program`.
+# build: makes zkpnet, and zkpnet-bench beside it. Sets `program`.
 build() {
     local tools=$cache/glibc-2.28 compiler=x86_64-conda-linux-gnu-gcc
     # A folder of its own: cargo does not notice another linker.
@@ -41,11 +42,11 @@ build() {
     fi
     # `portable`: for every x86-64 processor, and not only for that of this machine.
     ZKPNET_COMMIT=$(git log -1 --format="%h %cs" 2> /dev/null || true) \
-        cargo build --locked --profile dist --features portable --bin zkpnet
+        cargo build --locked --profile dist --features portable -p zkpnet -p zkpnet-bench --bins
     program=$temporary/zkpnet
-    cp "$CARGO_TARGET_DIR/dist/zkpnet" "$program"
+    cp "$CARGO_TARGET_DIR"/dist/{zkpnet,zkpnet-bench} "$temporary/"
     # This compiler makes programs search its own folder for libraries.
-    if [ -x "$tools/bin/patchelf" ]; then "$tools/bin/patchelf" --remove-rpath "$program"; fi
+    if [ -x "$tools/bin/patchelf" ]; then "$tools/bin/patchelf" --remove-rpath "$program" "$program-bench"; fi
 }
 
 # examples FOLDER: copies the configurations for processes on machines of their own.
@@ -56,13 +57,19 @@ examples() {
 
 # deb PROGRAM FOLDER [OPTION…]: makes the Debian package.
 deb() {
-    local program=$1 folder=$2 root=$temporary/deb version glibc
+    local program=$1 folder=$2 root=$temporary/deb version glibc bench
     shift 2
     version=$(version_of "$program")
     glibc=$(glibc_of "$program")
     mkdir -p "$root/DEBIAN" "$root"/usr/{bin,lib/systemd/system,share/doc/zkpnet,share/man/man1} \
         "$root"/usr/share/{bash-completion/completions,zsh/vendor-completions,fish/vendor_completions.d}
     objcopy --strip-debug "$program" "$root/usr/bin/zkpnet"
+    bench=$(dirname "$program")/zkpnet-bench
+    if [ -x "$bench" ]; then
+        objcopy --strip-debug "$bench" "$root/usr/bin/zkpnet-bench"
+    else
+        echo "release: $bench is missing, so the package has no \`zkpnet bench\`" >&2
+    fi
     cp config/systemd/zkpnet-thin-backups.sh "$root/usr/bin/zkpnet-thin-backups"
     chmod 0755 "$root"/usr/bin/*
     # The units in the tree are for a program that was installed by hand.
@@ -130,15 +137,16 @@ mkdir -p "$out"
 
 folder=zkpnet-$version
 examples "$temporary/$folder/config"
-cp "$program" LICENSE-MIT LICENSE-APACHE "$temporary/$folder/"
+cp "$program" "$program-bench" LICENSE-MIT LICENSE-APACHE "$temporary/$folder/"
 tar -C "$temporary" --owner 0 --group 0 -czf "$out/$folder-linux.tar.gz" "$folder"
 deb "$program" "$out" -Zxz
 docker/ci/images.sh --binary "$program" "$version"
 docker save "zkp-coordinator:$version" | gzip > "$out/zkp-coordinator-$version.tar.gz"
 
 echo "release: a proof with the package in a clean Debian, and one with the image"
-docker run --rm --network none -v "$out:/release:ro" zkp-ci/debian sh -ec 'dpkg -i /release/*.deb; zkpnet demo'
+docker run --rm --network none -v "$out:/release:ro" zkp-ci/debian sh -ec 'dpkg -i /release/*.deb; zkpnet demo; zkpnet bench --version'
 docker run --rm --network none "zkp-coordinator:$version" demo
+docker run --rm --network none "zkp-coordinator:$version" bench --version
 
 (cd "$out" && sha256sum -- * > SHA256SUMS)
 echo "release: zkpnet $version, which needs glibc $(glibc_of "$program"), is in $out"

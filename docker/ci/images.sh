@@ -3,7 +3,8 @@
 # and HAProxy in it, and zkp-coordinator around a zkpnet that is built already. Needs root, Docker and debootstrap.
 #
 #   docker/ci/images.sh                        the bases: zkp-ci/debian, zkp-ci/postgres, zkp-ci/prometheus, zkp-ci/haproxy
-#   docker/ci/images.sh --binary FILE [TAG]    and zkp-coordinator:TAG (default ci) with this binary
+#   docker/ci/images.sh --binary FILE [TAG]    and zkp-coordinator:TAG (default ci) with this binary,
+#                                              and with zkpnet-bench if that is in the same folder
 #   docker/ci/images.sh --rust                 and zkp-ci/rust with this machine's Rust, to build docker/Dockerfile as a whole
 #
 # The last is for the build stage of docker/Dockerfile, which takes too long for the tests. It gets its crates from crates.io:
@@ -117,13 +118,17 @@ fi
 
 [ -n "$binary" ] || exit 0
 [ -x "$binary" ] || fail "$binary is no program"
+programs=("$binary")
+bench=$(dirname "$binary")/zkpnet-bench
+if [ -x "$bench" ]; then programs+=("$bench"); else echo "images: $bench is missing, so the image has no \`zkpnet bench\`" >&2; fi
 configs=$(find config -type f | sort)
 # shellcheck disable=SC2086 # one word for each file
-own=$(digest "$binary" docker/Dockerfile docker/entrypoint.sh docker/ci/zkpnet.Dockerfile $configs <<< "$base $configs")
+own=$(digest "${programs[@]}" docker/Dockerfile docker/entrypoint.sh docker/ci/zkpnet.Dockerfile $configs <<< "$base $configs")
 is_made "zkp-coordinator:$tag" "$own" && exit 0
 make zkp-ci/runtime docker build --build-arg BASE_IMAGE=zkp-ci/debian --target runtime -t zkp-ci/runtime -f docker/Dockerfile .
 mkdir "$temporary/image"
 cp docker/ci/zkpnet.Dockerfile "$temporary/image/Dockerfile"
 # Without what is for debuggers alone, which is most of a debug build.
 objcopy --strip-debug "$binary" "$temporary/image/zkpnet"
+if [ -x "$bench" ]; then objcopy --strip-debug "$bench" "$temporary/image/zkpnet-bench"; fi
 make "zkp-coordinator:$tag" docker build --label "zkp.key=$own" -t "zkp-coordinator:$tag" "$temporary/image"

@@ -2,4 +2,4 @@
 # docker/Dockerfile.
 ARG RUNTIME_IMAGE=zkp-ci/runtime
 FROM ${RUNTIME_IMAGE}
-COPY zkpnet /usr/local/bin/zkpnet
+COPY zkpnet* /usr/local/bin/

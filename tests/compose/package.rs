@@ -9,6 +9,7 @@ use std::process::Command;
 const INSTALL: &str = r#"
 dpkg -i /package/*.deb
 zkpnet demo
+zkpnet bench tasks --help
 
 units=$(ls /usr/lib/systemd/system/zkpnet-*)
 test "$(echo "$units" | wc -l)" = 5
@@ -28,7 +29,11 @@ ls /var/lib/zkp /var/backups/zkpnet
 
 #[test]
 fn the_package_proves_in_a_clean_debian_and_leaves_the_tasks_when_it_is_removed() {
-    images();
+    let bench = Path::new(zkpnet().get_program()).with_file_name("zkpnet-bench");
+    assert!(bench.is_file(), "the package needs it: cargo build -p zkpnet-bench");
+    let mut in_image = Command::new("docker");
+    in_image.args(["run", "--rm", "--network", "none", &images(), "bench", "--version"]);
+    assert!(succeeded(&mut in_image).starts_with("zkpnet-bench "));
     let folder = tempfile::tempdir().unwrap();
     let mut make = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts/release.sh"));
     make.arg("--deb").arg(zkpnet().get_program()).arg(folder.path());
