@@ -13,6 +13,9 @@ use zkpnet::node;
 static ALLOCATOR: allocator::WipingAllocator = allocator::WipingAllocator;
 
 fn main() -> ExitCode {
+    if let Some(code) = cli::run_as_link() {
+        return code;
+    }
     match cli::parse().command {
         Command::Dev(args) => dev(&args),
         Command::Demo(args) => demo(&args),

@@ -1,8 +1,9 @@
-//! Reads the arguments of this process. clap does it, except for two things: the options that name
-//! the service may also come before the command, and only similar names are suggested.
+//! Reads the arguments of this process. clap does it, except for three things. The options that
+//! name the service may also come before the command, snarkjs' commands have its spellings and its
+//! exit code, and only similar names are suggested.
 
-use super::Cli;
 use super::tree::option_of;
+use super::{Cli, offline};
 use clap::error::{ContextKind, ContextValue};
 use clap::{CommandFactory as _, Parser as _};
 use std::ffi::OsString;
@@ -10,7 +11,14 @@ use std::ffi::OsString;
 /// Reads the arguments. Prints help or an error and ends the process if there is nothing to run.
 #[must_use]
 pub fn parse() -> Cli {
-    parse_from(std::env::args_os().collect()).unwrap_or_else(|error| error.exit())
+    let words: Vec<OsString> = std::env::args_os().collect();
+    let Some(words) = offline::canonical(&words) else {
+        return parse_from(words).unwrap_or_else(|error| error.exit());
+    };
+    parse_from(words).unwrap_or_else(|error| {
+        let _ = error.print();
+        std::process::exit(if error.use_stderr() { offline::USAGE_EXIT_CODE } else { 0 })
+    })
 }
 
 pub(super) fn parse_from(words: Vec<OsString>) -> Result<Cli, clap::Error> {

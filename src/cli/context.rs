@@ -5,6 +5,7 @@
 //! The credentials of a context go only to its own server.
 
 use super::client::{Client, with_scheme};
+use super::typed_file::{decode, read_token};
 use super::{API_KEY_VARIABLE, CA_VARIABLE, Failure, SERVER_VARIABLE, Verdict};
 use super::{print_line, printable, table};
 use crate::client::Trust;
@@ -139,11 +140,7 @@ impl Choice {
     fn open(self) -> anyhow::Result<Place> {
         let bearer = match (self.api_key, self.token_file) {
             (Some(key), _) => Some(key.trim().to_owned()),
-            (None, Some(path)) => {
-                let read = std::fs::read_to_string(&path);
-                let what = || format!("cannot read the token file {}", path.display());
-                Some(read.with_context(what)?.trim().to_owned())
-            }
+            (None, Some(path)) => Some(read_token(&path)?),
             (None, None) => None,
         };
         let authorities = self.ca_file.as_deref().map(read_authorities).transpose()?;
@@ -255,7 +252,7 @@ impl Contexts {
     fn read(file: Option<&Path>) -> anyhow::Result<Self> {
         let Some(file) = file else { return Ok(Self::default()) };
         match std::fs::read(file) {
-            Ok(bytes) => serde_json::from_slice(&bytes)
+            Ok(bytes) => serde_json::from_str(&decode(file, &bytes)?)
                 .with_context(|| format!("{} is not a file of contexts", file.display())),
             Err(error)
                 if [io::ErrorKind::NotFound, io::ErrorKind::PermissionDenied]

@@ -1,6 +1,6 @@
 //! `zkpnet merkle`: makes leaves and computes roots on this machine, so that no secret leaves it.
 
-use super::task::leaves_of;
+use super::leaves::read_leaves;
 use super::{Failure, Format, Printer, Verdict};
 use crate::proof::circuits::membership::commitment;
 use crate::proof::{Bytes32, MerkleTree, MerkleWitness};
@@ -63,7 +63,7 @@ fn member(args: &MemberArgs) -> Result<Verdict, Failure> {
 }
 
 fn root(RootArgs { file, index, output }: &RootArgs) -> Result<Verdict, Failure> {
-    let leaves = leaves_of(file).map_err(Failure::Usage)?;
+    let leaves = read_leaves(file).map_err(Failure::Usage)?;
     let usage = |error| Failure::Usage(anyhow::Error::new(error));
     let printer = Printer::new(*output);
     let Some(index) = *index else {

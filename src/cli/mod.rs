@@ -11,6 +11,8 @@
 //! - 3: no answer: the service is not reachable or too busy, the outcome is unknown, or the task
 //!   did not end within `--wait`.
 //!
+//! The commands of snarkjs and rapidsnark, in `offline`, have the exit codes of those programs.
+//!
 //! Exit codes of nodes:
 //! - 0: the node was stopped.
 //! - 1: the node failed. A restart may help.
@@ -18,6 +20,7 @@
 
 mod arguments;
 mod backup;
+mod bench;
 mod circuit;
 mod circuit_files;
 mod client;
@@ -27,25 +30,35 @@ mod doctor;
 mod follow;
 mod keys;
 mod leader;
+mod leaves;
 mod list;
 mod merkle;
 mod node_args;
+mod offline;
+mod output_file;
 mod proof;
 mod raft;
+mod signals;
+mod snarkjs_files;
 mod task;
 mod terminal;
+mod test_keys;
 mod tls;
 mod transfer;
 mod tree;
+mod typed_file;
 mod version;
 mod waiting;
 mod webhook;
 
 pub use arguments::parse;
+pub use bench::MovedArgs;
 pub(crate) use client::Client;
 pub use node_args::{
     CoordinatorArgs, DemoArgs, DemoLoaded, DevArgs, GatewayArgs, TemporaryFolder, WorkerArgs,
 };
+pub use offline::run_as_link;
+pub(crate) use transfer::add_small_circuit;
 
 use client::CallError;
 use context::Access;
@@ -65,11 +78,13 @@ pub const API_KEY_VARIABLE: &str = "ZKPNET_API_KEY";
     name = "zkpnet",
     version,
     long_version = version::long(),
+    propagate_version = true,
     about = "Makes zero-knowledge proofs: Groth16 on BLS12-381 and BN254, with tasks replicated through Raft",
     help_template = tree::help_template(),
     after_help = "Examples:
-  zkpnet dev                                           run everything on this machine
-  zkpnet circuit add age.r1cs --wasm age.wasm --sym age.sym
+  zkpnet groth16 fullprove input.json age.wasm age.zkey proof.json public.json
+  zkpnet dev                                           run the service on this machine
+  zkpnet circuit add --name age --wasm age.wasm --zkey age.zkey
   zkpnet task prove age inputs.json --wait 30s         make a proof, and wait for it
   zkpnet doctor                                        find out what is wrong
 
@@ -89,7 +104,7 @@ pub struct Cli {
 pub enum Command {
     /// Run the whole service in this process, for development
     Dev(DevArgs),
-    /// Run the whole service, prove one example task, check the proof, and exit
+    /// Run the whole service, prove two example tasks, check the proofs, and exit
     Demo(DemoArgs),
     /// Run a coordinator: a member of the cluster, with the scheduler and the port for workers
     Coordinator(CoordinatorArgs),
@@ -145,8 +160,7 @@ pub enum ClientCommand {
     Tenant(keys::TenantArgs),
     /// Have messages sent to your server when tasks end
     Webhook(webhook::WebhookArgs),
-    /// Moved: the program zkpnet-bench measures a running service
-    #[command(hide = true)]
+    /// Measure a running service, with the program zkpnet-bench
     Bench(MovedArgs),
     /// Show and change the members of a cluster, back it up, restore it
     Cluster(cluster::ClusterArgs),
@@ -167,19 +181,13 @@ pub enum ClientCommand {
     Complete(tree::CompleteArgs),
     /// Print or write man pages
     Man(tree::ManArgs),
+    /// Make and check proofs on this machine, as snarkjs does
+    Groth16(offline::Groth16Args),
+    /// Compute and check witnesses, as snarkjs does
+    Wtns(offline::WtnsArgs),
+    /// Export verification keys and Solidity verifiers, as snarkjs does
+    Zkey(offline::ZkeyArgs),
 }
-
-/// The arguments of a command that is now another program. They are accepted, so that the command
-/// can say so.
-#[derive(Debug, clap::Args)]
-#[command(disable_help_flag = true)]
-pub struct MovedArgs {
-    #[arg(trailing_var_arg = true, allow_hyphen_values = true, hide = true)]
-    arguments: Vec<std::ffi::OsString>,
-}
-
-const BENCH_MOVED: &str = "`zkpnet bench` is now the program zkpnet-bench, with the same options. In \
-                           zkpnet's source, run: cargo run --release -p zkpnet-bench -- --help";
 
 /// Environment variable with the authorities that client commands trust.
 pub const CA_VARIABLE: &str = "ZKPNET_CA_FILE";
@@ -238,7 +246,7 @@ pub fn run(command: ClientCommand) -> ExitCode {
         ClientCommand::Keys(args) => keys::run(&args),
         ClientCommand::Tenant(args) => keys::run_tenant(&args),
         ClientCommand::Webhook(args) => webhook::run(&args),
-        ClientCommand::Bench(_) => Err(Failure::Usage(anyhow::anyhow!(BENCH_MOVED))),
+        ClientCommand::Bench(args) => bench::run(&args),
         ClientCommand::Cluster(args) => cluster::run(args),
         ClientCommand::Config(args) => node_args::check_config(&args),
         ClientCommand::Healthcheck(args) => client::check_health(&args),
@@ -248,6 +256,9 @@ pub fn run(command: ClientCommand) -> ExitCode {
         ClientCommand::Completion(args) => tree::completion(&args),
         ClientCommand::Complete(args) => tree::complete(&args),
         ClientCommand::Man(args) => tree::man(&args),
+        ClientCommand::Groth16(args) => Ok(offline::run_groth16(&args)),
+        ClientCommand::Wtns(args) => Ok(offline::run_wtns(&args)),
+        ClientCommand::Zkey(args) => Ok(offline::run_zkey(&args)),
     })
 }
 
@@ -383,6 +394,11 @@ fn print_text(text: &str) -> io::Result<()> {
 fn print_error(text: &str) {
     let label = terminal::error_label(terminal::has_colours(&io::stderr()));
     let _ = writeln!(io::stderr().lock(), "{label} {text}");
+}
+
+/// Prints `warning: …` to standard error and ignores failures.
+fn print_warning(text: &str) {
+    let _ = writeln!(io::stderr().lock(), "warning: {text}");
 }
 
 /// Prints `note: …` to standard error and ignores failures.

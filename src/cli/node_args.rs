@@ -2,6 +2,7 @@
 //! `zkpnet config check` loads a configuration in the same way.
 
 use super::context::CONTEXT_VARIABLE;
+use super::test_keys;
 use super::{
     API_KEY_VARIABLE, CA_VARIABLE, Failure, SERVER_VARIABLE, Verdict, WorkersCommand, print_error,
     print_line, print_note,
@@ -38,7 +39,9 @@ impl LoadArgs {
         let mut request = LoadRequest::from_process_env(role, self.config.clone(), flags);
         // These variables are for client commands and not keys of a node. They are often exported
         // in the shell that starts a node.
-        for name in [SERVER_VARIABLE, CONTEXT_VARIABLE, API_KEY_VARIABLE, CA_VARIABLE] {
+        for name in
+            [SERVER_VARIABLE, CONTEXT_VARIABLE, API_KEY_VARIABLE, CA_VARIABLE, test_keys::VARIABLE]
+        {
             request.env.remove(&OsString::from(name));
         }
         request

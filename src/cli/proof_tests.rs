@@ -31,13 +31,13 @@ static FILES: LazyLock<(Value, Value)> = LazyLock::new(|| {
 fn refusal_of(change: impl FnOnce(&mut Value)) -> Option<String> {
     let (mut task, key) = FILES.clone();
     change(&mut task);
-    check(&task, &key).unwrap().refusal
+    check(&task, &key, TestKeyOption::default()).unwrap().refusal
 }
 
 fn error_of(change: impl FnOnce(&mut Value, &mut Value)) -> String {
     let (mut task, mut key) = FILES.clone();
     change(&mut task, &mut key);
-    format!("{:#}", check(&task, &key).unwrap_err())
+    format!("{:#}", check(&task, &key, TestKeyOption::default()).unwrap_err())
 }
 
 #[test]

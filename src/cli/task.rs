@@ -4,20 +4,20 @@
 use super::circuit::circuit_path;
 use super::client::{Client, percent_encode};
 use super::follow::{self, ExplainArgs, WatchArgs};
+use super::leaves::{parse_leaf, read_leaves};
 use super::list::{self, ListArgs, label};
+use super::typed_file::{decode, is_witness, read_bytes, read_json};
 use super::waiting::Waiting;
-use super::{Failure, ServiceArgs, Verdict, duration, member, printable};
-use crate::proof::Bytes32;
-use anyhow::{Context, anyhow, bail};
+use super::{Failure, ServiceArgs, Verdict, duration, member, printable, signals};
+use anyhow::{Context, bail};
 use bytes::Bytes;
 use hyper::Method;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
-use std::io::Read;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-/// Maximum size of a file of inputs or leaves. A witness of this size has 1 GiB in base64, and
+/// Maximum size of a file of inputs. A witness of this size has 1 GiB in base64, and
 /// services accept no larger requests.
 const FILE_BYTES_MAX: u64 = 768 << 20;
 /// Longest `wait` of one request. The server's own limit may be shorter.
@@ -103,6 +103,9 @@ struct MerkleArgs {
     /// Makes repetitions safe: the same key with the same request always gives the same task
     #[arg(long, value_name = "KEY")]
     idempotency_key: Option<String>,
+    /// Has no effect: every task gets a proof of its own. Scripts still pass it
+    #[arg(long = "no-cache", hide = true)]
+    _no_cache: bool,
     /// Wait for the proof for at most this long, such as 30s, and show the task
     #[arg(long, value_parser = duration, value_name = "TIME")]
     wait: Option<Duration>,
@@ -219,17 +222,18 @@ fn show_new(
 }
 
 fn prove(args: &ProveArgs) -> Result<Verdict, Failure> {
-    let inputs = read_file(&args.inputs).map_err(Failure::Usage)?;
+    let inputs = read_bytes(&args.inputs, FILE_BYTES_MAX).map_err(Failure::Usage)?;
     let meta = labels(&args.meta);
     // The inputs are sent as they are, because they may have numbers of any size.
-    let body = if inputs.starts_with(b"wtns") {
+    let body = if is_witness(&inputs) {
         use base64::Engine as _;
-        let witness = base64::engine::general_purpose::STANDARD.encode(&inputs);
+        let witness = base64::engine::general_purpose::STANDARD.encode(&*inputs);
         json!({"witness": witness, "meta": meta}).to_string()
     } else {
         // Errors about its content name lines of the file, and not of the body.
-        let json: Result<&RawValue, _> = serde_json::from_slice(&inputs);
         let what = || format!("{} is neither JSON nor a witness", args.inputs.display());
+        let text = decode(&args.inputs, &inputs).with_context(what).map_err(Failure::Usage)?;
+        let json: Result<&RawValue, _> = serde_json::from_str(&text);
         let json = json.with_context(what).map_err(Failure::Usage)?;
         format!("{{\"inputs\": {json}, \"meta\": {}}}", meta.unwrap_or_default())
     };
@@ -242,25 +246,22 @@ fn prove(args: &ProveArgs) -> Result<Verdict, Failure> {
 
 fn merkle_body(args: &MerkleArgs) -> anyhow::Result<Value> {
     let mut body = match &args.path_file {
-        Some(file) => match serde_json::from_slice(&read_file(file)?) {
-            Ok(Value::Object(fields)) => fields,
-            Ok(_) => bail!(
-                "{} must hold a JSON object with leaf, leaf_index, path and root",
-                file.display()
-            ),
-            Err(error) => {
+        Some(file) => {
+            let Value::Object(mut fields) = read_json(file)? else {
                 bail!(
-                    "{} is not JSON: line {}, column {}",
-                    file.display(),
-                    error.line(),
-                    error.column()
-                )
-            }
-        },
+                    "{} must hold a JSON object with leaf, leaf_index, path and root",
+                    file.display()
+                );
+            };
+            let is_hash = |name: &str| ["leaf", "path", "root"].contains(&name);
+            let hashes = fields.iter_mut().filter(|(name, _)| is_hash(name));
+            hashes.for_each(|(_, value)| *value = in_hexadecimal(value.take()));
+            fields
+        }
         None => {
             let leaves = match &args.leaves_file {
-                Some(file) => json!(leaves_of(file)?),
-                None => json!(args.leaf),
+                Some(file) => json!(read_leaves(file)?),
+                None => in_hexadecimal(json!(args.leaf)),
             };
             let mut fields = Map::new();
             fields.insert("leaves".into(), leaves);
@@ -284,34 +285,13 @@ fn merkle_body(args: &MerkleArgs) -> anyhow::Result<Value> {
     Ok(Value::Object(body))
 }
 
-/// Reads the leaves from a file: a JSON array of strings, or one leaf per line. An error names the
-/// line, but never contains a leaf.
-pub(super) fn leaves_of(file: &Path) -> anyhow::Result<Vec<Bytes32>> {
-    let bytes = read_file(file)?;
-    let text = String::from_utf8(bytes).map_err(|_| anyhow!("{} is not UTF-8", file.display()))?;
-    if text.trim_start().starts_with('[') {
-        return serde_json::from_str(&text).with_context(|| format!("{}", file.display()));
+/// Spells hashes as the API takes them. Anything else is left for the service to refuse.
+fn in_hexadecimal(value: Value) -> Value {
+    match value {
+        Value::Array(items) => items.into_iter().map(in_hexadecimal).collect(),
+        Value::String(text) => parse_leaf(&text).map_or(Value::String(text), |leaf| json!(leaf)),
+        other => other,
     }
-    let lines = (1..).zip(text.lines().map(str::trim)).filter(|(_, line)| !line.is_empty());
-    let leaf = |(number, line): (usize, &str)| {
-        line.parse().with_context(|| format!("{}, line {number}", file.display()))
-    };
-    lines.map(leaf).collect()
-}
-
-fn read_file(file: &Path) -> anyhow::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    let read = if file == Path::new("-") {
-        std::io::stdin().lock().take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)
-    } else {
-        std::fs::File::open(file)
-            .and_then(|open| open.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes))
-    };
-    read.with_context(|| format!("cannot read {}", file.display()))?;
-    if bytes.len() as u64 > FILE_BYTES_MAX {
-        bail!("{} is larger than {FILE_BYTES_MAX} bytes", file.display());
-    }
-    Ok(bytes)
 }
 
 fn get(args: &GetArgs) -> Result<Verdict, Failure> {
@@ -406,6 +386,13 @@ fn describe(task: &Value) -> String {
                 .trim_end()
                 .to_owned(),
         );
+    }
+    let mut signals = signals::of_task(task);
+    // The root has its line above, in the form in which trees are published.
+    signals.retain(|(name, _)| name != "merkle_root");
+    if !signals.is_empty() {
+        lines.push("public signals".to_owned());
+        lines.extend(signals::lines(&signals));
     }
     lines.join("\n")
 }

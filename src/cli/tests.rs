@@ -98,7 +98,12 @@ fn nodes_and_checks_are_taken() {
     ] {
         assert!(parses(line), "{line}");
     }
-    assert!(parses("zkpnet bench submit --concurrency 4"), "it says where the command is now");
+    assert!(parses("zkpnet bench submit --concurrency 4"));
+    assert!(parses("zkpnet task submit merkle --leaf 0x1 --leaf-index 0 --no-cache"));
+    assert!(parses("zkpnet proof verify key.json public.json proof.json"));
+    assert!(!parses("zkpnet proof verify key.json public.json"));
+    assert!(!parses("zkpnet proof verify --task-file t.json"));
+    assert!(!parses("zkpnet proof verify k.json p.json q.json --task-file t --verifying-key k"));
     assert!(!parses("zkpnet config check --role king"));
     assert!(!parses("zkpnet tls init --out certs"));
     assert!(!parses("zkpnet worker --http-port 0 list"));

@@ -9,6 +9,9 @@ use crate::tls::{CertRole, DevelopmentCertificates, PemPair, random_secret, writ
 use anyhow::Context as _;
 use std::path::{Path, PathBuf};
 
+/// Maximum size of a file with a certificate or its key.
+const PEM_BYTES_MAX: u64 = 1 << 20;
+
 /// Arguments of `zkpnet tls`.
 #[derive(Debug, clap::Args)]
 pub struct TlsArgs {
@@ -172,11 +175,8 @@ fn issue(args: &IssueArgs) -> anyhow::Result<[Output; 2]> {
             args.role
         );
     }
-    let read = |name: &str| {
-        let path = args.authority.join(name);
-        std::fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))
-    };
-    let authority = PemPair { certificate: read(CA)?, key: read(CA_KEY)?.into() };
+    let read = |name: &str| super::typed_file::read_text(&args.authority.join(name), PEM_BYTES_MAX);
+    let authority = PemPair { certificate: read(CA)?.to_string(), key: read(CA_KEY)? };
     let authority = DevelopmentCertificates::of_authority(authority)
         .with_context(|| format!("the authority in {} cannot be used", args.authority.display()))?;
     let holders =

@@ -7,7 +7,7 @@ use crate::proof::files::DOWNLOAD_BYTES_MAX;
 use anyhow::anyhow;
 use bytes::Bytes;
 use hyper::Method;
-use serde_json::Value;
+use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use std::fs::File;
 use std::io::{Read as _, Seek as _, SeekFrom};
@@ -81,6 +81,25 @@ pub(super) fn upload(client: &Client, path: &Path) -> Result<String, Failure> {
             answer => answer?,
         };
     }
+}
+
+/// Adds a circuit whose two files are in memory, and fit into one request each.
+pub(crate) fn add_small_circuit(
+    client: &Client,
+    name: &str,
+    wasm: &'static [u8],
+    zkey: &'static [u8],
+) -> anyhow::Result<()> {
+    let mut body = json!({"name": name});
+    for (field, content) in [("wasm", wasm), ("zkey", zkey)] {
+        let digest = hex::encode(Sha256::digest(content));
+        let headers = [("content-type", "application/octet-stream")];
+        let url = format!("/api/v1/uploads/{digest}");
+        client.send(Method::PUT, &url, &headers, Bytes::from_static(content))?;
+        body[field] = digest.into();
+    }
+    repeated(|| client.post("/api/v1/circuits", &[], &body))?;
+    Ok(())
 }
 
 struct HashWriter<'a>(&'a mut Sha256);

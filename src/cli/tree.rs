@@ -12,12 +12,13 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 /// The commands in `zkpnet --help`.
-const GROUPS: [(&str, &[&str]); 4] = [
+const GROUPS: [(&str, &[&str]); 5] = [
+    ("Prove without a service", &["groth16", "wtns", "zkey"]),
     ("Run the service", &["demo", "dev", "coordinator", "worker", "gateway"]),
     ("Make proofs", &["circuit", "task", "proof", "merkle", "key", "webhook"]),
     (
         "Operate the service",
-        &["doctor", "cluster", "keys", "tenant", "config", "tls", "raft", "healthcheck"],
+        &["doctor", "cluster", "keys", "tenant", "config", "tls", "raft", "healthcheck", "bench"],
     ),
     ("Set up this program", &["context", "completion", "man"]),
 ];
@@ -68,7 +69,7 @@ enum Shell {
 /// Arguments of `zkpnet complete`: the words after `zkpnet`, up to the cursor. The last one is the
 /// one to complete.
 #[derive(Debug, clap::Args)]
-#[command(disable_help_flag = true)]
+#[command(disable_help_flag = true, disable_version_flag = true)]
 pub struct CompleteArgs {
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
     words: Vec<OsString>,
@@ -373,12 +374,15 @@ mod tests {
             ("task list --output = j", "json"),
             ("worker li", "list"),
             ("completion f", "fish"),
+            ("zkey export solidity", "solidityverifier soliditycalldata"),
+            ("groth16 prove --a", "--allow-test-key"),
             ("context use p", "prod"),
             ("task get id --context t", "test"),
             // The shell offers files.
             ("circuit add --zkey ", ""),
             ("circuit add a", ""),
-            ("bench", ""),
+            ("complete", ""),
+            ("groth16 fullprove ", ""),
         ] {
             assert_eq!(next(line), expected, "{line:?}");
         }
@@ -397,6 +401,9 @@ mod tests {
         assert!(page.contains(
             "\\-o, \\-\\-output <OUTPUT>\\fR\nOutput format [text, json] [default: text]"
         ));
+        let page = read("zkpnet-zkey.1");
+        assert!(page.contains("\n.SH \"zkpnet zkey export verificationkey\"\n"), "{page}");
+        assert!(page.contains("[default: circuit_vk.json]"), "{page}");
         assert_eq!(roff(".a\n'b\\c"), "\\&.a\n\\&'b\\ec");
     }
 }

@@ -1,5 +1,8 @@
-//! `zkpnet dev`: runs the whole service in one process until a signal. `zkpnet demo` also runs one
-//! task from its submission to an independently checked proof, and explains each step.
+//! `zkpnet dev`: runs the whole service in one process until a signal. `zkpnet demo` also runs two
+//! tasks from their submission to a checked proof, and explains each step: one of a built-in
+//! circuit, and one of a circuit of circom (`age_check`).
+
+mod age_check;
 
 use super::process::{
     self, RunningNode, install_metrics, start_logging, start_logging_with_notices, start_tracing,
@@ -109,7 +112,7 @@ fn tell(server: &str) -> anyhow::Result<()> {
     println!(
         "   It is valid for this root only: with one bit of the root changed it does not verify."
     );
-    Ok(())
+    age_check::tell(&client)
 }
 
 /// Waits until the circuit has a verifying key, and returns it.
@@ -170,6 +173,7 @@ fn greeting(node: &Node, loaded: &Loaded) -> String {
     let mut lines = vec![
         format!("zkpnet {} dev: everything in one process", env!("CARGO_PKG_VERSION")),
         String::new(),
+        format!("open     {url}/   (the dashboard)"),
         format!("API      {url}/api/v1/tasks"),
         format!("health   {url}/health   (also /livez, /readyz?verbose)"),
         format!("metrics  {url}/metrics"),

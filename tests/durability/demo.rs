@@ -1,9 +1,9 @@
 //! `zkpnet demo`, the first command that a new user runs.
 
-use crate::support::zkpnet;
+use crate::support::{Process, poll_until, zkpnet};
 
 #[test]
-fn the_demo_proves_its_task_checks_the_proof_and_ends_well() {
+fn the_demo_proves_its_tasks_checks_the_proofs_and_ends_well() {
     let output = zkpnet().arg("demo").output().unwrap();
     let (told, logged) =
         (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
@@ -15,6 +15,12 @@ fn the_demo_proves_its_task_checks_the_proof_and_ends_well() {
         "{told}"
     );
     assert!(told.contains("Valid:") && told.contains("does not verify"), "{told}");
+    // The public signals of the circom circuit, as snarkjs computes them.
+    let public = include_str!("../fixtures/circom/bn128/age_check/public.json");
+    let public: Vec<String> = serde_json::from_str(public).unwrap();
+    let signals =
+        format!("commitment  {}\n   today       20261217\n   years       18\n   Valid:", public[0]);
+    assert!(told.contains(&signals) && told.contains("for tests only"), "{told}");
     assert_eq!(logged, "", "the demo shows log lines");
 }
 
@@ -28,4 +34,15 @@ fn a_demo_that_cannot_start_says_why_and_fails() {
         logged.contains("merkle-poseidon-5") && logged.contains("merkle-poseidon-8"),
         "{logged}"
     );
+}
+
+#[test]
+fn the_banner_of_dev_names_the_dashboard_first() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut dev = zkpnet();
+    dev.args(["dev", "--http-port", "0", "--data-dir"]).arg(folder.path().join("data"));
+    let dev = Process::start(&mut dev, &folder.path().join("log"));
+    let said = poll_until("the banner", || Some(dev.said()).filter(|said| said.contains('└')));
+    let first = said.lines().find(|line| line.starts_with('│') && line.contains("http://"));
+    assert!(first.unwrap().contains("(the dashboard)"), "{said}");
 }

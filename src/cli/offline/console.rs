@@ -1,0 +1,52 @@
+//! What the offline commands print: verdicts, progress, and the output of a circuit's `log()`.
+//!
+//! As with snarkjs, verdicts and `log()` go to standard output. A failed write is ignored: the exit
+//! code has the verdict, and a closed pipe must not turn "invalid" into success.
+
+use crate::cli::print_line;
+use crate::cli::waiting::Waiting;
+use crate::proof::circom::Log;
+use std::io::{self, Write as _};
+use std::time::{Duration, Instant};
+
+/// Prints a line in the form of snarkjs' log, in which scripts look for words such as `OK!`.
+pub(super) fn say(level: &str, text: &str) {
+    let _ = print_line(&format!("{:7} zkpnet: {text}", format!("[{level}]")));
+}
+
+/// Tells the user which step a command is at.
+pub(super) struct Console {
+    is_verbose: bool,
+}
+
+impl Console {
+    pub(super) const fn new(is_verbose: bool) -> Self {
+        Self { is_verbose }
+    }
+
+    /// Runs a step, and names it on a terminal meanwhile. `work` gets the circuit's `log()`.
+    pub(super) fn step<T>(&self, name: &str, work: impl FnOnce(Log<'_>) -> T) -> T {
+        let (began, waiting) = (Instant::now(), Waiting::new(name));
+        let is_shown = waiting.is_shown();
+        let result = work(Some(&mut |line: &str| log(line, is_shown)));
+        drop(waiting);
+        self.took(name, began.elapsed());
+        result
+    }
+
+    pub(super) fn took(&self, name: &str, time: Duration) {
+        if self.is_verbose {
+            say("DEBUG", &format!("{name}: {} ms", time.as_millis()));
+        }
+    }
+}
+
+fn log(text: &str, has_progress_line: bool) {
+    // While this lock is held, the progress line is not written again.
+    let mut progress = io::stderr().lock();
+    if has_progress_line {
+        let _ = write!(progress, "\r\u{1b}[K");
+    }
+    // The sandbox has removed control characters.
+    let _ = print_line(text);
+}

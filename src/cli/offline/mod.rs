@@ -1,0 +1,261 @@
+//! The commands of snarkjs and rapidsnark. They prove and verify on this machine, without a
+//! service, and with the code that workers use.
+//!
+//! This file has their arguments. `spelling` translates snarkjs' aliases and options to them.
+//! Arguments, default names and exit codes are those of snarkjs: 0 done, 1 invalid or failed, 99
+//! wrong usage.
+
+mod console;
+mod groth16;
+mod rapidsnark;
+mod spelling;
+mod wtns;
+mod zkey;
+
+pub use rapidsnark::run_as_link;
+pub(super) use spelling::canonical;
+
+use super::test_keys::TestKeyOption;
+use super::{Verdict, in_words};
+use console::Console;
+use std::path::PathBuf;
+use std::time::Duration;
+use zkpnet_witness::Limits;
+
+/// The exit code of snarkjs for wrong usage.
+pub(super) const USAGE_EXIT_CODE: i32 = 99;
+
+const EXIT_CODES: &str = "Arguments and aliases are those of snarkjs.
+Exit codes: 0 done, 1 invalid or failed, 99 wrong usage";
+
+/// A service limits generators because strangers send them. These files are the user's own, so the
+/// limits are those of WebAssembly and of the curves, and Ctrl-C ends a run.
+const LIMITS: Limits = Limits {
+    module: 1 << 30,
+    compilation: Duration::from_secs(7 * 24 * 3600),
+    time: Duration::from_secs(7 * 24 * 3600),
+    memory: usize::MAX,
+    wires: 1 << 28,
+};
+
+#[derive(Clone, Copy, Debug, clap::Args)]
+struct Verbosity {
+    /// Print each step, and how long it took
+    #[arg(long, short, global = true)]
+    verbose: bool,
+}
+
+/// Arguments of `zkpnet groth16`.
+#[derive(Debug, clap::Args)]
+#[command(after_help = EXIT_CODES)]
+pub struct Groth16Args {
+    #[command(subcommand)]
+    command: Groth16Command,
+    #[command(flatten)]
+    verbosity: Verbosity,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Groth16Command {
+    /// Compute the witness for an input, and prove it
+    #[command(after_help = "Example:
+  zkpnet groth16 fullprove input.json circuit.wasm circuit.zkey proof.json public.json")]
+    Fullprove(FullProveArgs),
+    /// Prove a witness
+    Prove(ProveArgs),
+    /// Check a proof; exits with 0 if it is valid and with 1 if not
+    Verify(VerifyArgs),
+}
+
+#[derive(Debug, clap::Args)]
+struct FullProveArgs {
+    /// A value for each input of the circuit; `-` is standard input
+    #[arg(default_value = "input.json")]
+    input: PathBuf,
+    /// The witness generator
+    #[arg(default_value = "circuit.wasm")]
+    wasm: PathBuf,
+    /// The proving key
+    #[arg(default_value = "circuit_final.zkey")]
+    zkey: PathBuf,
+    #[command(flatten)]
+    out: ProofFiles,
+    #[command(flatten)]
+    test_keys: TestKeyOption,
+}
+
+#[derive(Debug, clap::Args)]
+struct ProveArgs {
+    /// The proving key
+    #[arg(default_value = "circuit_final.zkey")]
+    zkey: PathBuf,
+    /// The witness; `-` is standard input
+    #[arg(default_value = "witness.wtns")]
+    witness: PathBuf,
+    #[command(flatten)]
+    out: ProofFiles,
+    #[command(flatten)]
+    test_keys: TestKeyOption,
+}
+
+#[derive(Debug, clap::Args)]
+struct ProofFiles {
+    /// Where to write the proof
+    #[arg(default_value = "proof.json")]
+    proof: PathBuf,
+    /// Where to write the public signals
+    #[arg(default_value = "public.json")]
+    public: PathBuf,
+}
+
+#[derive(Debug, clap::Args)]
+struct VerifyArgs {
+    /// The verification key
+    #[arg(default_value = "verification_key.json")]
+    key: PathBuf,
+    /// The public signals
+    #[arg(default_value = "public.json")]
+    public: PathBuf,
+    /// The proof
+    #[arg(default_value = "proof.json")]
+    proof: PathBuf,
+    #[command(flatten)]
+    test_keys: TestKeyOption,
+}
+
+/// Arguments of `zkpnet wtns`.
+#[derive(Debug, clap::Args)]
+#[command(after_help = EXIT_CODES)]
+pub struct WtnsArgs {
+    #[command(subcommand)]
+    command: WtnsCommand,
+    #[command(flatten)]
+    verbosity: Verbosity,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum WtnsCommand {
+    /// Compute the witness for an input, and show the output of the circuit's log()
+    Calculate(CalculateArgs),
+    /// Check a witness against the constraints; exits with 0 if it is correct and with 1 if not
+    Check(CheckArgs),
+}
+
+#[derive(Debug, clap::Args)]
+struct CalculateArgs {
+    /// The witness generator
+    #[arg(default_value = "circuit.wasm")]
+    wasm: PathBuf,
+    /// A value for each input of the circuit; `-` is standard input
+    #[arg(default_value = "input.json")]
+    input: PathBuf,
+    /// Where to write the witness; only its owner can read the file
+    #[arg(default_value = "witness.wtns")]
+    witness: PathBuf,
+}
+
+#[derive(Debug, clap::Args)]
+struct CheckArgs {
+    /// The constraints
+    #[arg(default_value = "circuit.r1cs")]
+    r1cs: PathBuf,
+    /// The witness; `-` is standard input
+    #[arg(default_value = "witness.wtns")]
+    witness: PathBuf,
+}
+
+/// Arguments of `zkpnet zkey`.
+#[derive(Debug, clap::Args)]
+#[command(after_help = EXIT_CODES)]
+pub struct ZkeyArgs {
+    #[command(subcommand)]
+    command: ZkeyCommand,
+    #[command(flatten)]
+    verbosity: Verbosity,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum ZkeyCommand {
+    /// Write what a verifier needs
+    #[command(subcommand)]
+    Export(ExportCommand),
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum ExportCommand {
+    /// Write the verification key as JSON
+    Verificationkey(KeyArgs),
+    /// Write a Solidity contract that verifies proofs
+    Solidityverifier(ContractArgs),
+    /// Print the arguments of the contract's verifyProof
+    Soliditycalldata(CalldataArgs),
+}
+
+#[derive(Debug, clap::Args)]
+struct KeyArgs {
+    /// The proving key
+    #[arg(default_value = "circuit_final.zkey")]
+    zkey: PathBuf,
+    /// Where to write the verification key
+    #[arg(default_value = "circuit_vk.json")]
+    key: PathBuf,
+    #[command(flatten)]
+    test_keys: TestKeyOption,
+}
+
+#[derive(Debug, clap::Args)]
+struct ContractArgs {
+    /// The proving key
+    #[arg(default_value = "circuit_final.zkey")]
+    zkey: PathBuf,
+    /// Where to write the contract
+    #[arg(default_value = "verifier.sol")]
+    contract: PathBuf,
+    #[command(flatten)]
+    test_keys: TestKeyOption,
+}
+
+#[derive(Debug, clap::Args)]
+struct CalldataArgs {
+    /// The public signals
+    #[arg(default_value = "public.json")]
+    public: PathBuf,
+    /// The proof
+    #[arg(default_value = "proof.json")]
+    proof: PathBuf,
+}
+
+pub(super) fn run_groth16(args: &Groth16Args) -> Verdict {
+    let console = Console::new(args.verbosity.verbose);
+    verdict(match &args.command {
+        Groth16Command::Fullprove(args) => groth16::full_prove(args, &console),
+        Groth16Command::Prove(args) => groth16::prove(args, &console),
+        Groth16Command::Verify(args) => groth16::verify(args, &console),
+    })
+}
+
+pub(super) fn run_wtns(args: &WtnsArgs) -> Verdict {
+    let console = Console::new(args.verbosity.verbose);
+    verdict(match &args.command {
+        WtnsCommand::Calculate(args) => wtns::calculate(args, &console),
+        WtnsCommand::Check(args) => wtns::check(args, &console),
+    })
+}
+
+pub(super) fn run_zkey(args: &ZkeyArgs) -> Verdict {
+    let (console, ZkeyCommand::Export(command)) =
+        (Console::new(args.verbosity.verbose), &args.command);
+    verdict(match command {
+        ExportCommand::Verificationkey(args) => zkey::export_key(args, &console),
+        ExportCommand::Solidityverifier(args) => zkey::export_contract(args, &console),
+        ExportCommand::Soliditycalldata(args) => zkey::print_calldata(args),
+    })
+}
+
+/// snarkjs has one exit code for all failures.
+fn verdict(result: anyhow::Result<Verdict>) -> Verdict {
+    result.unwrap_or_else(|error| {
+        super::print_error(&in_words(&error));
+        Verdict::No
+    })
+}

@@ -1,0 +1,77 @@
+//! The program under the names `prover` and `verifier`, with the arguments, files and exit codes of
+//! rapidsnark's programs. Unlike rapidsnark, `prover` never writes a proof that is not valid.
+
+use super::console::Console;
+use super::groth16::{Proved, prove_witness, refusal};
+use super::{ProofFiles, ProveArgs, VerifyArgs};
+use crate::cli::in_words;
+use crate::cli::test_keys::TestKeyOption;
+use anyhow::anyhow;
+use serde_json::{Map, Value};
+use std::io::{self, Write as _};
+use std::path::PathBuf;
+use std::process::ExitCode;
+use zkpnet_circom::Curve;
+use zkpnet_export::snarkjs;
+
+/// Does the work of `prover` or `verifier`, if the process was started under one of these names.
+#[must_use]
+pub fn run_as_link() -> Option<ExitCode> {
+    let mut words = std::env::args_os().map(PathBuf::from);
+    let result = match words.next()?.file_stem()?.to_str()? {
+        "prover" => prover(words.collect()),
+        "verifier" => verifier(words.collect()),
+        _ => return None,
+    };
+    Some(result.unwrap_or_else(|error| {
+        tell(&format!("Error: {}", in_words(&error)));
+        ExitCode::FAILURE
+    }))
+}
+
+fn tell(text: &str) {
+    let _ = writeln!(io::stderr().lock(), "{text}");
+}
+
+fn usage(line: &str) -> anyhow::Error {
+    anyhow!("wrong number of arguments\nUsage: {line}")
+}
+
+fn prover(paths: Vec<PathBuf>) -> anyhow::Result<ExitCode> {
+    let [zkey, witness, proof, public]: [PathBuf; 4] = paths
+        .try_into()
+        .map_err(|_| usage("prover <circuit.zkey> <witness.wtns> <proof.json> <public.json>"))?;
+    let out = ProofFiles { proof, public };
+    let args = ProveArgs { zkey, witness, out, test_keys: TestKeyOption::default() };
+    let [proof, public] = compact(&prove_witness(&args, &Console::new(false))?)?;
+    args.out.write(&proof, &public)?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// The proof and the public signals as rapidsnark writes them.
+fn compact(Proved { proof, signals }: &Proved) -> anyhow::Result<[String; 2]> {
+    let mut fields: Map<String, Value> = serde_json::from_str(&snarkjs::proof_json(proof))?;
+    // Readers take a proof without a curve for one on BN254, the only curve of rapidsnark.
+    if proof.curve == Curve::Bn254 {
+        fields.remove("curve");
+    }
+    let public: Value = match signals.as_slice() {
+        [] => Value::Null,
+        signals => serde_json::from_str(&snarkjs::public_json(signals))?,
+    };
+    Ok([Value::Object(fields).to_string(), public.to_string()])
+}
+
+fn verifier(paths: Vec<PathBuf>) -> anyhow::Result<ExitCode> {
+    let [key, public, proof]: [PathBuf; 3] = paths
+        .try_into()
+        .map_err(|_| usage("verifier <verification_key.json> <public.json> <proof.json>"))?;
+    let args = VerifyArgs { key, public, proof, test_keys: TestKeyOption::default() };
+    Ok(if refusal(&args)?.is_none() {
+        tell("Result: Valid proof");
+        ExitCode::SUCCESS
+    } else {
+        tell("Result: Invalid proof");
+        ExitCode::FAILURE
+    })
+}

@@ -1,0 +1,115 @@
+//! Translates the ways in which snarkjs' commands can be spelled to the one that clap knows.
+//!
+//! snarkjs ignores the case of commands, has aliases of one or two words, and takes options
+//! anywhere, with any number of dashes.
+
+use std::ffi::OsString;
+
+/// Each command with its aliases. `proof` is one of `groth16 prove` too, but it is our own command.
+/// The last lines are incomplete commands, for which clap prints the help.
+const COMMANDS: [(&str, &[&str]); 12] = [
+    ("groth16 fullprove", &["g16f", "g16i"]),
+    ("groth16 prove", &["g16p", "zpw", "zksnark proof"]),
+    ("groth16 verify", &["g16v", "verify"]),
+    ("wtns calculate", &["wc", "calculatewitness"]),
+    ("wtns check", &["wchk"]),
+    ("zkey export verificationkey", &["zkev"]),
+    ("zkey export solidityverifier", &["zkesv", "generateverifier"]),
+    ("zkey export soliditycalldata", &["zkesc", "generatecall"]),
+    ("zkey export", &[]),
+    ("groth16", &[]),
+    ("wtns", &[]),
+    ("zkey", &[]),
+];
+
+/// The command line in its canonical spelling. `None` if it is not a command of snarkjs.
+pub(in crate::cli) fn canonical(line: &[OsString]) -> Option<Vec<OsString>> {
+    let (program, line) = line.split_first()?;
+    // This is the beginning of `--context verify task list`.
+    if line.iter().take_while(|word| is_option(word)).any(|word| known_option(word).is_none()) {
+        return None;
+    }
+    let (line, files) = line.split_at(line.iter().take_while(|word| *word != "--").count());
+    let (options, words): (Vec<&OsString>, Vec<&OsString>) =
+        line.iter().partition(|word| is_option(word));
+    let (command, length) = COMMANDS.iter().find_map(|(command, aliases)| {
+        let mut spellings = std::iter::once(command).chain(*aliases);
+        let spelling = spellings.find(|spelling| begins_with(&words, spelling))?;
+        Some((command, spelling.split(' ').count()))
+    })?;
+    let mut canonical = vec![program.clone()];
+    canonical.extend(command.split(' ').map(OsString::from));
+    canonical.extend(words.into_iter().skip(length).cloned());
+    for option in options {
+        match known_option(option) {
+            Some(Some(name)) if canonical.iter().all(|word| word != name) => {
+                canonical.push(name.into());
+            }
+            Some(_) => {}
+            // clap refuses it. snarkjs would ignore it, and so hide a typing error.
+            None => canonical.push(option.clone()),
+        }
+    }
+    canonical.extend_from_slice(files);
+    Some(canonical)
+}
+
+fn begins_with(words: &[&OsString], spelling: &str) -> bool {
+    let mut words = words.iter();
+    spelling.split(' ').all(|name| words.next().is_some_and(|word| word.eq_ignore_ascii_case(name)))
+}
+
+fn is_option(word: &OsString) -> bool {
+    word.len() > 1 && word.as_encoded_bytes().starts_with(b"-")
+}
+
+/// The canonical name of an option. It has none if snarkjs accepts the option and ignores it.
+fn known_option(word: &OsString) -> Option<Option<&'static str>> {
+    let option = word.to_str()?.trim_start_matches('-');
+    // `--allow-test-key=false` must not allow anything.
+    if option == "allow-test-key" {
+        return Some(Some("--allow-test-key"));
+    }
+    match option.split('=').next()? {
+        "v" | "verbose" => Some(Some("--verbose")),
+        "h" | "help" => Some(Some("--help")),
+        "protocol" => Some(None),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn spelled(line: &str) -> Option<String> {
+        let words: Vec<OsString> = format!("zkpnet {line}").split(' ').map(Into::into).collect();
+        let words = canonical(&words)?;
+        Some(words[1..].join(" ".as_ref()).to_string_lossy().into_owned())
+    }
+
+    #[test]
+    fn aliases_capitals_and_options_have_one_spelling() {
+        for (line, expected) in [
+            ("G16F In.json", "groth16 fullprove In.json"),
+            ("Groth16 FullProve", "groth16 fullprove"),
+            ("zksnark proof a -protocol=groth16 b", "groth16 prove a b"),
+            (
+                "-v zkey -verbose export VerificationKey a",
+                "zkey export verificationkey a --verbose",
+            ),
+            ("--allow-test-key verify - -- -a", "groth16 verify - --allow-test-key -- -a"),
+            ("verify --allow-test-key=false", "groth16 verify --allow-test-key=false"),
+            ("ZKEY contribute a", "zkey contribute a"),
+        ] {
+            assert_eq!(spelled(line).as_deref(), Some(expected), "{line}");
+        }
+    }
+
+    #[test]
+    fn our_own_commands_are_left_alone() {
+        for line in ["proof verify", "key verify", "--context verify task list", "--help", "-v"] {
+            assert_eq!(spelled(line), None, "{line}");
+        }
+    }
+}

@@ -1,0 +1,56 @@
+//! `zkpnet wtns`: computes and checks witnesses.
+
+use super::console::{Console, say};
+use super::{CalculateArgs, CheckArgs, LIMITS};
+use crate::cli::Verdict;
+use crate::cli::output_file::{Readers, check_place, write_files};
+use crate::cli::typed_file::{is_witness, read_bytes};
+use crate::proof::circom::{calculate_witness, read_constraints};
+use crate::proof::groth16::circom::check_witness;
+use anyhow::{anyhow, ensure};
+use std::io::Cursor;
+use std::path::Path;
+use zeroize::Zeroizing;
+use zkpnet_circom::Witness;
+
+/// The bytes of a `.wtns` file.
+pub(super) fn read_witness(file: &Path) -> anyhow::Result<Zeroizing<Vec<u8>>> {
+    let bytes = read_bytes(file, u64::MAX)?;
+    ensure!(
+        is_witness(&bytes),
+        "{} is not a witness (.wtns); `zkpnet wtns calculate` makes one from inputs",
+        file.display()
+    );
+    Ok(bytes)
+}
+
+pub(super) fn calculate(args: &CalculateArgs, console: &Console) -> anyhow::Result<Verdict> {
+    check_place(&args.witness)?;
+    let inputs = read_bytes(&args.input, u64::MAX)?;
+    let witness = console
+        .step("computing the witness", |log| calculate_witness(&args.wasm, &inputs, LIMITS, log));
+    let witness = witness.map_err(|error| {
+        anyhow!("no witness for {} from {}: {error}", args.input.display(), args.wasm.display())
+    })?;
+    let mut bytes = Zeroizing::new(Vec::new());
+    witness.write(Cursor::new(&mut *bytes))?;
+    write_files(&[(&args.witness, &bytes)], Readers::Owner)?;
+    Ok(Verdict::Done)
+}
+
+pub(super) fn check(args: &CheckArgs, console: &Console) -> anyhow::Result<Verdict> {
+    let r1cs = console.step("reading the constraints", |_| read_constraints(&args.r1cs));
+    let r1cs = r1cs.map_err(|refused| anyhow!("{}: {}", args.r1cs.display(), refused.reason))?;
+    let witness = Witness::read(Cursor::new(&*read_witness(&args.witness)?))
+        .map_err(|error| anyhow!("{} {error}", args.witness.display()))?;
+    Ok(match console.step("checking the witness", |_| check_witness(&r1cs, &witness)) {
+        Ok(()) => {
+            say("INFO", "WITNESS IS CORRECT");
+            Verdict::Done
+        }
+        Err(reason) => {
+            say("WARN", &format!("WITNESS IS NOT CORRECT: {reason}"));
+            Verdict::No
+        }
+    })
+}

@@ -1,0 +1,50 @@
+//! Keys with which anyone can forge proofs. Commands refuse them, unless the user allows them.
+
+use super::print_warning;
+use crate::proof::groth16::circom::{LoadError, TestKeys, Verifier};
+use anyhow::anyhow;
+use std::fmt::Display;
+
+/// Environment variable that has the effect of `--allow-test-key`.
+pub(super) const VARIABLE: &str = "ZKPNET_ALLOW_TEST_KEY";
+
+/// The option that allows such keys.
+#[derive(Clone, Copy, Debug, Default, clap::Args)]
+pub(super) struct TestKeyOption {
+    /// Accept a key with which anyone can forge proofs; for tests only [env:
+    /// ZKPNET_ALLOW_TEST_KEY=1]
+    #[arg(long)]
+    allow_test_key: bool,
+}
+
+impl TestKeyOption {
+    pub(super) fn choice(self) -> TestKeys {
+        let variable = std::env::var(VARIABLE).unwrap_or_default();
+        if self.allow_test_key || variable == "1" || variable.eq_ignore_ascii_case("true") {
+            TestKeys::Allow
+        } else {
+            TestKeys::Refuse
+        }
+    }
+
+    /// Loads a verifying key. Warns if it is a test key that the user has allowed.
+    pub(super) fn load(
+        self,
+        mut load: impl FnMut(TestKeys) -> Result<Verifier, LoadError>,
+    ) -> anyhow::Result<Verifier> {
+        match (load(TestKeys::Refuse), self.choice()) {
+            (Err(error), TestKeys::Refuse) if error.is_forgeable() => Err(refusal(&error)),
+            (Err(error), TestKeys::Allow) if error.is_forgeable() => {
+                let verifier = load(TestKeys::Allow)?;
+                print_warning(&format!("this key is for tests only: {error}"));
+                Ok(verifier)
+            }
+            (loaded, _) => Ok(loaded?),
+        }
+    }
+}
+
+/// The error for a test key that the user has not allowed.
+pub(super) fn refusal(reason: &dyn Display) -> anyhow::Error {
+    anyhow!("{reason}. To use it in tests, set {VARIABLE}=1, or give zkpnet --allow-test-key")
+}

@@ -1,0 +1,62 @@
+//! Reads the files that people type or save: inputs, leaves, tasks, keys and tokens.
+//!
+//! Editors and shells add byte order marks, or write UTF-16. Every command reads such files here,
+//! so all of them give the same result as for a clean file. Errors name the file, and never quote
+//! it: it may be secret.
+
+use anyhow::{Context as _, anyhow, ensure};
+use serde_json::Value;
+use std::fs::File;
+use std::io::{self, Read as _};
+use std::path::Path;
+use zeroize::Zeroizing;
+
+/// Maximum size of a task, a key or a proof. A key has some hundred bytes for each public signal.
+const JSON_BYTES_MAX: u64 = 64 << 20;
+/// Maximum size of a file with a token or an API key.
+const TOKEN_BYTES_MAX: u64 = 64 << 10;
+/// The first bytes of a `.wtns` file.
+const WITNESS_MAGIC: &[u8] = b"wtns";
+
+/// Reads a file of at most `bytes_max` bytes. `-` is standard input.
+pub(super) fn read_bytes(file: &Path, bytes_max: u64) -> anyhow::Result<Zeroizing<Vec<u8>>> {
+    let (mut bytes, limit) = (Zeroizing::new(Vec::new()), bytes_max.saturating_add(1));
+    let read = if file == Path::new("-") {
+        io::stdin().lock().take(limit).read_to_end(&mut bytes)
+    } else {
+        File::open(file).and_then(|open| open.take(limit).read_to_end(&mut bytes))
+    };
+    read.with_context(|| format!("cannot read {}", file.display()))?;
+    ensure!(bytes.len() as u64 <= bytes_max, "{} is larger than {bytes_max} bytes", file.display());
+    Ok(bytes)
+}
+
+/// Whether these are the bytes of a `.wtns` file, and not text.
+pub(super) fn is_witness(bytes: &[u8]) -> bool {
+    bytes.starts_with(WITNESS_MAGIC)
+}
+
+/// The text in the bytes of `file`.
+pub(super) fn decode(file: &Path, bytes: &[u8]) -> anyhow::Result<Zeroizing<String>> {
+    zkpnet_circom::decode_text(bytes).map_err(|error| anyhow!("{} {error}", file.display()))
+}
+
+pub(super) fn read_text(file: &Path, bytes_max: u64) -> anyhow::Result<Zeroizing<String>> {
+    decode(file, &read_bytes(file, bytes_max)?)
+}
+
+pub(super) fn read_json(file: &Path) -> anyhow::Result<Value> {
+    let text = read_text(file, JSON_BYTES_MAX)?;
+    ensure!(!text.trim().is_empty(), "{} is empty", file.display());
+    // A syntax error has a line and a column, and none of the text.
+    serde_json::from_str(&text).with_context(|| format!("{} is not JSON", file.display()))
+}
+
+/// Reads a token or an API key, without the white space around it.
+pub(super) fn read_token(file: &Path) -> anyhow::Result<String> {
+    let text = read_text(file, TOKEN_BYTES_MAX).context("cannot read the token file")?;
+    let token = text.trim();
+    ensure!(!token.is_empty(), "the token file is empty: {}", file.display());
+    ensure!(token.lines().count() == 1, "the token file has several lines: {}", file.display());
+    Ok(token.to_owned())
+}
