@@ -16,7 +16,7 @@ use crate::proof::{AnyVerifyingKey, Digest32, KeyOrigin, catalog};
 use actix_web::{HttpRequest, HttpResponse, web};
 use serde::Serialize;
 use utoipa::ToSchema;
-use zkpnet_circom::{Curve, KeyPoints, Signal};
+use zkpnet_circom::{Curve, G1Point, G2Point, KeyPoints, Signal};
 use zkpnet_export::{arkworks, evm, gnark, snarkjs};
 
 /// The encoding of a verifying key, as bellman writes it: alpha, beta (G1 and G2), gamma, delta (G1
@@ -364,8 +364,8 @@ impl Format {
 
     /// What users should know before they rely on a key in this format.
     pub(super) fn warnings(self, key: &KeyPoints, registered: &Circuit) -> Vec<String> {
-        let _ = (self, key);
-        forgery_warning(registered).into_iter().collect()
+        let size = matches!(self, Self::Evm).then(|| evm::size_warning(key)).flatten();
+        forgery_warning(registered).into_iter().chain(size).collect()
     }
 
     pub(super) fn parse(text: &str) -> Result<(&'static str, Format), &'static str> {
@@ -412,8 +412,25 @@ fn names(names: &[&str]) -> Vec<String> {
     names.iter().map(|name| (*name).to_owned()).collect()
 }
 
-fn key_warning(key: Option<&Circuit>) -> Option<String> {
-    key.and_then(forgery_warning)
+/// The warnings of a circuit's key. Lists show them, so the key's points are not read.
+fn key_warning(key: Option<&Circuit>) -> Vec<String> {
+    key.map(|key| Format::Evm.warnings(&outline(key), key)).unwrap_or_default()
+}
+
+/// A key of the same curve and size, without coordinates.
+fn outline(key: &Circuit) -> KeyPoints {
+    let mark = AnyVerifyingKey::bytes_of_answer(AnyVerifyingKey::BN254_ENCODING, Vec::new());
+    let is_bn254 = key.verifying_key_bytes.starts_with(&mark);
+    let g1 = G1Point { x: Vec::new(), y: Vec::new() };
+    let g2 = || G2Point { x: Default::default(), y: Default::default() };
+    KeyPoints {
+        curve: if is_bn254 { Curve::Bn254 } else { Curve::Bls12_381 },
+        ic: vec![g1.clone(); key.public_inputs as usize + 1],
+        alpha: g1,
+        beta: g2(),
+        gamma: g2(),
+        delta: g2(),
+    }
 }
 
 fn forgery_warning(key: &Circuit) -> Option<String> {
@@ -479,7 +496,7 @@ impl From<CircuitView> for CircuitDocument {
             depth: Some(view.spec.depth),
             constraints: None,
             inputs: None,
-            warnings: key_warning(registered).into_iter().collect(),
+            warnings: key_warning(registered),
             public_inputs: names(view.spec.public_inputs),
             has_key: registered.is_some(),
             key_progress: None,

@@ -9,7 +9,9 @@ use super::catch_up::{current_circuit, read_current};
 use super::circuits::{contract, json, read_key};
 use super::problem::{Problem, ProblemCode};
 use super::prove::{Inputs, Order, submit};
-use super::request::{Fields, Json, Query, parse, parse_verbatim, read_body, receive, rfc3339};
+use super::request::{
+    Fields, Json, Query, parse, parse_verbatim, read_body, receive, rfc3339, text_of,
+};
 use super::state::{AppState, Limits};
 use super::tasks::read::failure;
 use super::tasks::{decode_options, idempotency_key, task_id};
@@ -511,8 +513,9 @@ type Body = (Option<Inputs>, Json);
 
 fn decode(body: &[u8]) -> Result<(Inputs, TaskOptions), Problem> {
     // `curl -d` gives JSON the type of a form. A form never begins with a brace.
-    let is_json = body.trim_ascii_start().starts_with(b"{");
-    let (inputs, rest) = if is_json { from_json(body) } else { from_form(body) }?;
+    let text = text_of(body)?;
+    let is_json = text.trim_ascii_start().starts_with('{');
+    let (inputs, rest) = if is_json { from_json(text.as_bytes()) } else { from_form(&text) }?;
     let inputs = inputs.ok_or_else(|| Problem::field("proof_input", "is missing"))?;
     let known = ["meta", "perform_verify", "prover_implementation"];
     let mut fields = Fields::of_body(rest, &[&known])?;
@@ -535,9 +538,8 @@ fn from_json(body: &[u8]) -> Result<Body, Problem> {
     Ok((inputs, rest))
 }
 
-fn from_form(body: &[u8]) -> Result<Body, Problem> {
+fn from_form(text: &str) -> Result<Body, Problem> {
     let unreadable = || Problem::field("body", "must be an object or a form");
-    let text = std::str::from_utf8(body).map_err(|_| unreadable())?;
     // A short field takes forty times more memory than its text.
     if text.split('&').nth(FORM_FIELDS_MAX).is_some() {
         return Err(Problem::field("body", format!("must have at most {FORM_FIELDS_MAX} fields")));

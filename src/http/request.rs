@@ -27,6 +27,7 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use zeroize::Zeroizing;
+use zkpnet_circom::{TextError, decode_text};
 
 /// Bodies of at least this size are parsed on the pool for blocking work. Parsing a megabyte takes
 /// milliseconds and would delay the other clients of the serving thread.
@@ -116,8 +117,9 @@ fn check_content_type(request: &HttpRequest) -> Result<(), Problem> {
     let charset = parts
         .find_map(|part| part.to_ascii_lowercase().strip_prefix("charset=").map(str::to_owned));
     match charset.as_deref().map(|charset| charset.trim_matches('"')) {
-        None | Some("utf-8" | "utf8") => Ok(()),
-        Some(_) => refuse("the charset must be utf-8"),
+        // The first bytes tell which of these it is.
+        None | Some("utf-8" | "utf8" | "utf-16" | "utf-16le" | "utf-16be") => Ok(()),
+        Some(_) => refuse("the charset must be utf-8 or utf-16"),
     }
 }
 
@@ -205,9 +207,8 @@ impl Room {
 //
 // This parser refuses three things that `serde_json::Value` accepts or hides. A duplicate key,
 // because parsers disagree on which value counts. More values than any request needs, because a
-// body of `[0,0,0,…` would grow thirtyfold in memory. And text that is not UTF-8. `serde_json`
-// itself limits nesting to 128. A body may hold secrets, so neither errors nor `Debug` show a
-// value.
+// body of `[0,0,0,…` would grow thirtyfold in memory. And damaged text. `serde_json` itself
+// limits nesting to 128. A body may hold secrets, so neither errors nor `Debug` show a value.
 
 /// The most values in one body. This is ten times the most leaves of a tree, so that a tree that is
 /// slightly too large gets an error about its size.
@@ -270,6 +271,8 @@ pub(super) enum JsonError {
         /// The position of the first invalid byte, from 0.
         offset: usize,
     },
+    #[error("the body {0}")]
+    NotText(TextError),
     /// The text is not JSON, or this parser refuses it.
     #[error("the body is not valid JSON: {reason} at line {line}, column {column}")]
     Malformed {
@@ -303,14 +306,21 @@ pub(super) fn parse_verbatim(
 }
 
 fn parse_with(bytes: &[u8], verbatim: Option<(&'static str, usize)>) -> Result<Json, JsonError> {
-    let text = std::str::from_utf8(bytes)
-        .map_err(|error| JsonError::NotUtf8 { offset: error.valid_up_to() })?;
+    let text = text_of(bytes)?;
     let left = Cell::new(VALUES_MAX);
-    let mut reader = serde_json::Deserializer::from_str(text);
+    let mut reader = serde_json::Deserializer::from_str(&text);
     let reading = Reading { left: &left, depth: 0, verbatim };
     let json = reading.deserialize(&mut reader).map_err(|error| malformed(&error))?;
     reader.end().map_err(|error| malformed(&error))?;
     Ok(json)
+}
+
+/// The text of a body in UTF-8 or UTF-16, without its byte order mark.
+pub(super) fn text_of(bytes: &[u8]) -> Result<Zeroizing<String>, JsonError> {
+    decode_text(bytes).map_err(|error| match (error, str::from_utf8(bytes)) {
+        (TextError::NotText, Err(wrong)) => JsonError::NotUtf8 { offset: wrong.valid_up_to() },
+        _ => JsonError::NotText(error),
+    })
 }
 
 fn malformed(error: &serde_json::Error) -> JsonError {

@@ -206,3 +206,19 @@ fn an_unknown_circuit_is_404_and_one_without_a_key_409() {
         assert_eq!((answer.status, &answer.problem()["code"]), (status, &json!(code)));
     }
 }
+
+#[test]
+fn a_merkle_submission_waits_for_a_proof_in_the_form_of_snarkjs() {
+    let service = Service::shared();
+    // This makes the key, which may take longer than a request can wait.
+    service.a_completed_task();
+    let body = crate::service::tree(&crate::service::new_leaf()).to_string();
+    let answer = service.post("/api/v1/tasks/merkle?wait=1m", &[], &body);
+    let task = answer.json();
+    assert_eq!((answer.status, &task["status"]), (200, &json!("completed")), "{task}");
+    let mut request = task["snarkjs"].clone();
+    request["circuit"] = task["circuit"].clone();
+    let verdict = verify(&request).json();
+    assert_eq!(verdict["valid"], true, "{verdict}");
+    assert_eq!(verdict["public_inputs"], task["public_inputs"]);
+}

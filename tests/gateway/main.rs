@@ -12,6 +12,7 @@ mod public;
 mod reads;
 mod real;
 mod streams;
+mod waits;
 mod writes;
 
 use zkpnet_test_support::{self as support, http};

@@ -1,0 +1,84 @@
+//! Submissions that wait for their task. Once the task is stored, no failure becomes an error.
+
+use crate::door::Door;
+use crate::fake::{Deed, Fake, answer, problem};
+use serde_json::json;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+const TASK: &str = "01890a5d-ac96-774b-bcce-b302099a8057";
+const PROVE: &str = "/api/v1/circuits/age/prove";
+const GENERATE: &str = "/api/v1/proof/generate";
+
+/// A leader that accepts every submission. Its script gets the number of each read.
+fn leader(read: impl Fn(usize) -> Deed + Send + Sync + 'static) -> Fake {
+    let reads = AtomicUsize::new(0);
+    Fake::start(true, move |seen| {
+        if seen.method == "GET" {
+            return read(reads.fetch_add(1, Ordering::SeqCst));
+        }
+        let body = json!({"success": true, "task_id": TASK, "status": "pending"});
+        Deed::Answer(202, vec![("x-commit-index", "7".to_owned())], body.to_string())
+    })
+}
+
+fn task(status: &str) -> Deed {
+    answer(200, &json!({"success": true, "task_id": TASK, "status": status}))
+}
+
+#[test]
+fn the_task_is_submitted_once_and_awaited_with_reads_that_may_fail() {
+    for path in [PROVE, "/api/v1/tasks/merkle"] {
+        let leader = leader(|read| match read {
+            0 => Deed::Break,
+            1 => task("in_progress"),
+            _ => task("failed"),
+        });
+        let key = [("authorization", "Bearer key")];
+        let ended = Door::before(&[leader.addr]).post(&format!("{path}?wait=1m"), &key, "{}");
+        assert_eq!((ended.status, &ended.json()["status"]), (200, &json!("failed")));
+        assert!(ended.json()["message"].is_string());
+        assert_eq!(ended.header("x-commit-index"), Some("7"));
+        let seen = leader.seen();
+        assert_eq!((seen.len(), &seen[0].target), (4, &format!("{path}?wait=0ms")));
+        assert!(seen[0].header("idempotency-key").is_some());
+        for read in &seen[1..] {
+            assert!(read.target.starts_with(&format!("/api/v1/tasks/{TASK}?wait=")));
+            assert_eq!(read.header("authorization"), Some("Bearer key"));
+        }
+    }
+}
+
+#[test]
+fn a_wait_that_cannot_go_on_gives_the_response_to_the_submission() {
+    let reads = [
+        task("pending"),
+        problem(503, "overloaded"),
+        problem(401, "unauthorized"),
+        problem(500, "internal"),
+        Deed::Break,
+        Deed::Hang,
+    ];
+    for read in reads {
+        let deed = read.clone();
+        let leader = leader(move |_| deed.clone());
+        let door = Door::with_patience(&[leader.addr], Duration::from_secs(1));
+        let stored = door.post(&format!("{PROVE}?wait=100ms"), &[], "{}");
+        assert_eq!((stored.status, &stored.json()["task_id"]), (202, &json!(TASK)), "{read:?}");
+    }
+}
+
+#[test]
+fn a_gateway_that_shuts_down_tells_its_waiting_clients_their_tasks() {
+    for (path, status) in [(format!("{PROVE}?wait=1m"), 202), (GENERATE.to_owned(), 503)] {
+        let leader = leader(|_| Deed::Hang);
+        let door = Door::before(&[leader.addr]);
+        let stored = std::thread::scope(|scope| {
+            let waiting = scope.spawn(|| door.post(&path, &[], "{}"));
+            leader.wait_for(2);
+            door.readiness.set_draining();
+            waiting.join().unwrap()
+        });
+        assert_eq!((stored.status, &stored.json()["task_id"]), (status, &json!(TASK)));
+    }
+}
