@@ -6,6 +6,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
+use std::io::Cursor;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use zkpnet::proof::groth16::circom::{Proof, Verifier};
@@ -90,6 +91,7 @@ fn one_request_returns_the_proof_however_its_body_was_saved() {
     let utf16 = |text: &str, order: fn(u16) -> [u8; 2]| -> Vec<u8> {
         text.encode_utf16().flat_map(order).collect()
     };
+    let deep = format!("\"years\": {}18{}", "[".repeat(200_000), "]".repeat(200_000));
     let shown = |task: Value| ["public_inputs", "summary", "meta"].map(|it| task[it].clone());
     let expected = shown(proved(client, "bn128", clean.as_bytes()));
     for body in [
@@ -98,6 +100,7 @@ fn one_request_returns_the_proof_however_its_body_was_saved() {
         utf16(&marked, u16::to_be_bytes),
         utf16(clean, u16::to_le_bytes),
         clean.replace("\"years\": 18", "\"years\": 1.80e1").into_bytes(),
+        clean.replace("\"years\": 18", &deep).into_bytes(),
     ] {
         assert_eq!(shown(proved(client, "bn128", &body)), expected);
     }
@@ -112,12 +115,6 @@ fn one_request_returns_the_proof_however_its_body_was_saved() {
         let kind = [("content-type", "application/json; charset=UTF-16")];
         body_of(status, client.send("POST", &format!("/api/v1/{path}"), &kind, &body));
     }
-
-    // The parser of inputs has the only limit on their nesting.
-    let deep = format!("\"years\": {}18{}", "[".repeat(200_000), "]".repeat(200_000));
-    let deep = clean.replace("\"years\": 18", &deep);
-    let refused = client.send("POST", "/api/v1/circuits/bn128/prove", &[], deep.as_bytes());
-    assert_eq!(body_of(422, refused)["code"], "invalid_inputs");
 }
 
 #[test]
@@ -277,7 +274,10 @@ fn a_thousand_public_signals_are_verified_and_their_contract_is_called_too_large
     };
     let (file, mut witness) = (files.path().join("wide.r1cs"), Vec::new());
     r1cs.write(std::fs::File::create(&file).unwrap()).unwrap();
-    Witness::new(Curve::Bn254, vec![one; SIGNALS + 2]).unwrap().write(&mut witness).unwrap();
+    Witness::new(Curve::Bn254, vec![one; SIGNALS + 2])
+        .unwrap()
+        .write(Cursor::new(&mut witness))
+        .unwrap();
     let node = DevNode::start(folder.path(), &[]);
     let client = &node.client;
     let circuit = json!({"name": "wide", "r1cs": upload(client, &[], &file)});
