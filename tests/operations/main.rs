@@ -15,4 +15,5 @@ mod restored;
 mod rolling;
 mod rules;
 mod rust_paths;
+mod surface;
 mod upgraded;
