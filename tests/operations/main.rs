@@ -10,6 +10,7 @@ mod damage;
 mod interrupted;
 mod limits;
 mod majority_lost;
+mod old_circuits;
 mod old_files;
 mod restored;
 mod rolling;
