@@ -44,7 +44,7 @@ struct Site {
 impl Site {
     async fn start() -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let store = KeyStore::open(&folder.path().join("keys")).unwrap();
+        let store = KeyStore::open(folder.path().join("keys")).unwrap();
         let stored = |file| store.files().store(&mut File::open(age_check(file)).unwrap()).unwrap();
         let files = ["circuit.r1cs", "own.wasm", "circuit.sym"].map(stored);
         let [constraints, generator, symbols, key] =
