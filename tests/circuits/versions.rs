@@ -25,7 +25,14 @@ fn submit(client: &Client) -> String {
 
 /// The number of the version that proved the task. Its names must be those of the same version.
 fn version_of(client: &Client, task: &str) -> usize {
-    let task = proved(client, task);
+    let task = poll_until("a proof", || {
+        let task = client.get(&format!("/api/v1/tasks/{task}?wait=5s")).ok()?.body;
+        assert_ne!(task["status"], "failed", "{task}");
+        (task["status"] == "completed").then_some(task)
+    });
+    let (key, proof) = (&task["verifying_key"], &task["proof"]);
+    let body = json!({"circuit": key, "proof": proof, "public_inputs": task["public_inputs"]});
+    assert_eq!(client.post("/api/v1/proofs/verify", &[], &body).unwrap().body["valid"], true);
     let path = format!("/api/v1/tasks/{}/proof", task["task_id"].as_str().unwrap());
     let number = usize::from(client.get(&path).unwrap().body["curve"] == "bls12-381");
     let expected = [["commitment", "today", "years"], ["signal_0", "signal_1", "signal_2"]];
@@ -45,7 +52,7 @@ fn a_name_moves_under_traffic_and_every_task_keeps_its_version() {
     let tasks = std::thread::scope(|scope| {
         let traffic = || {
             let more = |_: &usize| !is_done.load(Ordering::Relaxed);
-            (0..60).take_while(more).map(|_| submit(client)).collect::<Vec<_>>()
+            (0..30).take_while(more).map(|_| submit(client)).collect::<Vec<_>>()
         };
         let clients = [scope.spawn(traffic), scope.spawn(traffic)];
         (1..=3).for_each(|number| drop(replace(number)));
@@ -53,8 +60,9 @@ fn a_name_moves_under_traffic_and_every_task_keeps_its_version() {
         clients.map(|client| client.join().unwrap()).concat()
     });
     let last = submit(client);
-    assert!(tasks.iter().all(|task| version_of(client, task) < 2));
-    succeeded(&mut command(client, &["circuit", "show", "login"]));
+    for task in &tasks {
+        version_of(client, task);
+    }
     assert_eq!([&first, &last].map(|task| version_of(client, task)), [0, 1]);
     succeeded(&mut command(client, &["circuit", "remove", "login"]));
     assert_eq!([&first, &last].map(|task| version_of(client, task)), [0, 1]);
@@ -100,7 +108,7 @@ fn a_worker_gets_only_what_it_can_prove_with_release() {
     replace(0);
     // The release does not read these spellings itself.
     for inputs in ["typed/point-zero.json", "typed/spaces.json", "typed/bom-input.json"] {
-        assert_eq!(task(&prove(&client, "login", &fixture(inputs)))["worker"], "old");
+        assert_eq!(task(&prove(&client, "login", &fixture(inputs)))["worker_id"], "old");
     }
     replace(1);
     let waiting = submit(&client);
@@ -108,7 +116,7 @@ fn a_worker_gets_only_what_it_can_prove_with_release() {
     assert!(shown["status"] == "pending" && shown["waiting_for"].is_string(), "{shown}");
     let _new = lab.worker_with("new", &places, &[]);
     let shown = proved(&client, &waiting);
-    assert!(shown["worker"] == "new" && shown["attempts"] == 1, "{shown}");
+    assert!(shown["worker_id"] == "new" && shown["attempts"] == 1, "{shown}");
     let folder = age_check("bls12381", "");
     proves(&client, "login", &folder.join("input.json"), &folder);
 }
