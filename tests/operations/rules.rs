@@ -234,6 +234,14 @@ impl History {
                 };
                 Command::CompleteTask { task, attempt, worker, result: Box::new(result), at }
             }
+            68..70 if self.rules > RulesVersion(4) => {
+                let kind = FailureKind::ALL[self.below(FailureKind::ALL.len() as u64) as usize];
+                let cause = FailureCause::new(kind, "pinned");
+                match self.below(2) {
+                    0 => Command::FailTask { task, attempt, worker, cause, at },
+                    _ => Command::FailAttempt { task, attempt, worker, cause, at },
+                }
+            }
             68..76 => {
                 let kind = [FailureKind::ProverPanicked, FailureKind::InputUnreadable]
                     [self.below(8) as usize / 7];

@@ -7,7 +7,7 @@ use crate::proof::circom::WitnessMaker;
 use std::path::Path;
 
 /// The details of `age_check` from its `.wasm`, `.sym` and `.r1cs`, under version 5 of the rules.
-const STORED: &str = "PINNED";
+const STORED: &str = "tests/fixtures/circuit-details-5.txt";
 
 #[test]
 fn stored_details_of_every_version_are_read() {
@@ -18,10 +18,16 @@ fn stored_details_of_every_version_are_read() {
     let opened = WitnessMaker::open(Sources { r1cs, wasm, sym }, None, Default::default());
     let made = opened.unwrap().0.details().unwrap();
     assert!(made.layout.is_some() && !made.needs_newer_worker);
-    assert_eq!(hex::encode(codec::encode(&made).unwrap()), STORED);
+    let encoded = hex::encode(codec::encode(&made).unwrap()) + "\n";
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join(STORED);
+    if std::env::var_os("REGENERATE").is_some() {
+        std::fs::write(&file, &encoded).unwrap();
+    }
+    let stored = std::fs::read_to_string(file).unwrap();
+    assert_eq!(encoded, stored);
     let read = |encoded: Vec<u8>| {
         details(&UserCircuit { details: encoded, ..built_in_views()[0].circuit.clone() }).unwrap()
     };
-    assert_eq!(read(hex::decode(STORED).unwrap()), made);
+    assert_eq!(read(hex::decode(stored.trim()).unwrap()), made);
     assert_eq!(read(codec::encode(&made.description).unwrap()), made.description.into());
 }
