@@ -37,6 +37,7 @@ ip                                  iproute2
 iptables                            iptables
 setpriv                             util-linux
 curl                                curl
+openssl                             openssl
 jq                                  jq
 /usr/lib/postgresql/*/bin/initdb    postgresql
 promtool                            prometheus
@@ -103,6 +104,15 @@ if [ -n "$packages" ] && [ "$(id -u)" = 0 ] && command -v apt-get > /dev/null; t
     done
 fi
 if [ -n "$(missing)" ]; then echo "missing, with the Debian packages: $(missing)" >&2; exit 1; fi
+# tests/clients loads an ES module with `require`, which Node.js can do since 20.19.
+if ! node -e 'process.exit(process.features.require_module ? 0 : 1)' 2> /dev/null; then
+    node="${XDG_CACHE_HOME:-$HOME/.cache}/zkpnet/node-22"
+    if [ ! -x "$node/bin/node" ]; then
+        command -v micromamba > /dev/null || { echo "missing: Node.js 20.19 or newer" >&2; exit 1; }
+        micromamba create -y -q -p "$node" -c conda-forge nodejs=22
+    fi
+    PATH="$node/bin:$PATH"
+fi
 export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-${XDG_CACHE_HOME:-$HOME/.cache}/zkpnet/target}"
 mkdir -p "$CARGO_TARGET_DIR"
 logs="$CARGO_TARGET_DIR/test-logs"

@@ -379,7 +379,8 @@ pub(super) struct PausedDocument {
     until: String,
     /// Failures since the worker's last valid proof.
     failures: u32,
-    /// The latest failure: a `cause` as in a task's attempts, `given_back` or `attempt_too_long`.
+    /// The latest failure: a `cause` as in a task's attempts, `given_back`, `self_test_failed` or
+    /// `attempt_too_long`.
     reason: String,
 }
 
