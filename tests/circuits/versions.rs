@@ -110,6 +110,12 @@ fn a_worker_gets_only_what_it_can_prove_with_release() {
     for inputs in ["typed/point-zero.json", "typed/spaces.json", "typed/bom-input.json"] {
         assert_eq!(task(&prove(&client, "login", &fixture(inputs)))["worker_id"], "old");
     }
+    let mut add = add_files(&client, "login", &version(1));
+    let refused = add.arg("--replace").arg("--token-file").arg(lab.path("token")).output().unwrap();
+    assert!(said_with(1, &refused).contains("no worker is new enough"));
+    succeeded(
+        command(&client, &["circuit", "remove", "login", "--token-file"]).arg(lab.path("token")),
+    );
     replace(1);
     let waiting = submit(&client);
     let shown = client.get(&format!("/api/v1/tasks/{waiting}?wait=1s")).unwrap().body;

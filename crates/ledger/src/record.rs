@@ -143,6 +143,12 @@ impl FormerVersion {
 pub const WORKER_CAPACITY_MAX: u32 = 1024;
 
 impl Worker {
+    /// Whether the worker has the capability [`CircuitId::USERS_AS_SHIPPED`].
+    #[must_use]
+    pub fn is_newer(&self) -> bool {
+        self.circuits.iter().any(|known| known.as_str() == CircuitId::USERS_AS_SHIPPED)
+    }
+
     /// Whether the worker can prove tasks of this circuit. Workers name the built-in circuits one
     /// by one. [`CircuitId::USERS`] stands for all that users add.
     #[must_use]

@@ -263,13 +263,34 @@ impl Ledger {
         };
         // Earlier rules did not record versions, and a restored backup uses sequence numbers again.
         // So the proof's key must belong to the same constraints, too.
-        let TaskState::Completed { verifying_key, .. } = task.state else { return Some(circuit) };
+        let TaskState::Completed { verifying_key, .. } = task.state else {
+            return (task.is_open() || !self.may_be_of_another(task, circuit)).then_some(circuit);
+        };
         let is_its_key = |key: &Circuit| {
             key.verifying_key == verifying_key
                 && key.constraint_digest == circuit.constraints.digest
         };
         let former = || self.former_keys.get(&Circuit::place_of(verifying_key, &task.circuit));
         (key.is_some_and(is_its_key) || former().is_some_and(is_its_key)).then_some(circuit)
+    }
+
+    /// Whether the task may belong to another circuit that had the name under earlier rules. Only
+    /// its former key shows that there was one.
+    fn may_be_of_another(&self, task: &Task, circuit: &UserCircuit) -> bool {
+        let is_recorded = |key: &Circuit| {
+            let mut versions = self.versions.get(&key.id).into_iter().flat_map(BTreeMap::values);
+            versions.any(|version| {
+                let content = self.content_of(version);
+                content.is_some_and(|(it, _)| it.constraints.digest == key.constraint_digest)
+            })
+        };
+        let is_of_another = |key: &Circuit| {
+            key.id == task.circuit
+                && key.constraint_digest != circuit.constraints.digest
+                && !is_recorded(key)
+        };
+        self.version_at(&task.circuit, task.sequence).is_none_or(|version| version.after == 0)
+            && self.former_keys.values().any(is_of_another)
     }
 
     /// The latest version of a user's circuit that has this key, or else the same constraints.
@@ -337,8 +358,7 @@ impl Needs {
     /// Whether the worker's program can prove the circuit. Its memory is not compared.
     #[must_use]
     pub fn suit(self, worker: &Worker, circuit: &CircuitId) -> bool {
-        let is_newer = |known: &CircuitId| known.as_str() == CircuitId::USERS_AS_SHIPPED;
-        worker.can_prove(circuit) && (!self.newer_worker || worker.circuits.iter().any(is_newer))
+        worker.can_prove(circuit) && (!self.newer_worker || worker.is_newer())
     }
 }
 

@@ -7,7 +7,7 @@ use crate::codec;
 use crate::common::lock;
 use crate::ledger::{
     Circuit, CircuitId, Command, Digest, FileRef, PutCircuit, RulesVersion,
-    USERS_PUBLIC_INPUTS_MAX, UserCircuit,
+    USERS_PUBLIC_INPUTS_MAX, UserCircuit, Worker, WorkerState,
 };
 use crate::proof::circom::{
     CircomProver, Details, FileRefused, Refusal, Sources, WitnessMaker, check_ceremony,
@@ -100,12 +100,48 @@ impl CircuitService {
         for file in files.chain(new.zkey).collect::<BTreeSet<_>>() {
             self.spread.spread_file(file).await?;
         }
-        let replace = options.replace && self.added(&new.id).is_some();
-        let command = match self.raft.follows_rules(RulesVersion(5)).await {
-            true => inspected.put(options.replace)?,
-            false => inspected.add_under_earlier_rules(replace)?,
+        let known = self.added(&new.id);
+        let replace = options.replace && known.is_some();
+        if replace {
+            self.require_worker_for(&inspected)?;
+        }
+        let lacks_only_key = known.is_some_and(|known| {
+            known.key.is_none() && known.circuit.fingerprint() == inspected.circuit.fingerprint()
+        });
+        // A test key needs a version of its own, which says that it needs a newer worker.
+        let is_sound = |key: &Circuit| &*key.key_origin != KeyOrigin::Dev.as_str();
+        let command = match inspected.key.clone().filter(|key| lacks_only_key && is_sound(key)) {
+            Some(key) => Command::RegisterCircuit(Box::new(key)),
+            None if self.raft.follows_rules(RulesVersion(5)).await => {
+                inspected.put(options.replace)?
+            }
+            None => inspected.add_under_earlier_rules(replace)?,
         };
         self.propose(command, &new.id).await
+    }
+
+    /// All versions of a name share one queue. So a version that no worker can prove would also
+    /// stop the open tasks of the present one.
+    fn require_worker_for(&self, new: &Inspected) -> Result<(), CircuitError> {
+        let (id, memory_max) = (&new.circuit.id, self.raft.fleet().worker_memory_max);
+        let (is_served, has_newer_worker) = self.raft.with_ledger(|ledger| {
+            let mut active = ledger.workers().filter(|it| it.state == WorkerState::Active);
+            (ledger.missing_worker(id, memory_max).is_none(), active.any(Worker::is_newer))
+        });
+        let lack = if memory_max.is_some_and(|most| most < new.circuit.memory_bytes) {
+            format!("has the {} MiB of memory for", new.circuit.memory_bytes.div_ceil(1 << 20))
+        } else if new.details.needs_newer_worker && !has_newer_worker {
+            "is new enough to read".to_owned()
+        } else {
+            return Ok(());
+        };
+        match is_served {
+            true => Err(CircuitError::Conflict(format!(
+                "no worker {lack} the new version of {}; start one, or use another tag",
+                id.name()
+            ))),
+            false => Ok(()),
+        }
     }
 
     /// Checks the files of a circuit. A refusal is kept for a while: the check may take longer than

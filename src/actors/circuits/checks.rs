@@ -131,8 +131,7 @@ impl CircuitService {
 
 /// Whether a worker of an earlier release may get the task. It reads fewer spellings of inputs.
 fn has_older_workers(ledger: &Ledger) -> bool {
-    let is_newer = |known: &CircuitId| known.as_str() == CircuitId::USERS_AS_SHIPPED;
-    ledger.rules() < RulesVersion(5) || ledger.workers().any(|it| !it.circuits.iter().any(is_newer))
+    ledger.rules() < RulesVersion(5) || ledger.workers().any(|it| !it.is_newer())
 }
 
 /// Whether the coordinator computes the circuit's witnesses.

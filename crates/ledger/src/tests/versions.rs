@@ -116,6 +116,25 @@ fn a_task_keeps_its_version_after_a_removal_until_it_is_deleted() {
     assert_eq!(world.ledger.records().filter(is_version).count(), 1);
 }
 
+#[test]
+fn a_task_of_a_circuit_that_earlier_rules_removed_gets_no_names_of_its_successor() {
+    let mut world = world();
+    let records = world.ledger.records().filter(|it| !matches!(it, Record::CircuitVersion(_)));
+    world.ledger = Ledger::restore(records).unwrap();
+    world.ledger.rules = RulesVersion(4);
+    let of_constraints = UserCircuit { generator: None, ..user_circuit() };
+    let [proved, cancelled] = [(); 2].map(|()| submit(&mut world, &of_constraints));
+    world.grant(proved);
+    world.done(completion(&world, proved, REPLACED_KEY, 3));
+    world.done(Command::CancelTask { tenant: TenantId::DEFAULT, task: cancelled, at: world.now });
+    assert_eq!(version_of(&world, cancelled), Some(user_circuit()));
+    world.done(Command::RemoveCircuit(id()));
+    let circuit = Box::new(UserCircuit { constraints: file(9), ..user_circuit() });
+    world.done(Command::AddCircuit { circuit, key: None });
+    world.done(Command::RaiseRules { to: RulesVersion(5) });
+    assert_eq!([proved, cancelled].map(|task| version_of(&world, task)), [None, None]);
+}
+
 fn submit_to_other_circuit(world: &mut World) {
     world.done(Command::RegisterCircuit(Box::new(circuit())));
     world.submit();
