@@ -177,9 +177,10 @@ impl DataKey {
     /// # Errors
     /// Fails if the file cannot be read or does not contain valid keys.
     pub fn load(path: &Path) -> Result<Option<Self>, DataKeyError> {
-        match std::fs::read_to_string(path).map(Zeroizing::new) {
-            Ok(text) => {
+        match std::fs::read(path).map(Zeroizing::new) {
+            Ok(bytes) => {
                 let malformed = || DataKeyError::Malformed { path: path.into() };
+                let text = zkpnet_circom::decode_text(&bytes).map_err(|_| malformed())?;
                 let key = |line: &str| {
                     let mut bytes = Zeroizing::new([0; KEY_BYTES]);
                     hex::decode_to_slice(line, bytes.as_mut()).map_err(|_| malformed())?;

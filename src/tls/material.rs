@@ -193,7 +193,8 @@ impl TlsFiles {
 
     fn read(&self) -> Result<Configs, TlsError> {
         let chain = certificates("certificate", &self.cert)?;
-        let key = PrivateKeyDer::from_pem_file(&self.key)
+        let key = read_pem(&self.key)
+            .and_then(|text| PrivateKeyDer::from_pem_slice(text.as_bytes()))
             .map_err(|error| pem_error("key", &self.key, error))?;
         let ends_at = chain.iter().map(ends_at).min().unwrap_or(0);
         let configs = match &self.ca {
@@ -279,13 +280,20 @@ fn ends_at(certificate: &CertificateDer<'_>) -> i64 {
 }
 
 fn certificates(what: &'static str, path: &Path) -> Result<Chain, TlsError> {
-    let sections =
-        CertificateDer::pem_file_iter(path).and_then(Iterator::collect::<Result<Vec<_>, _>>);
+    let sections: Result<Vec<_>, _> =
+        read_pem(path).and_then(|text| CertificateDer::pem_slice_iter(text.as_bytes()).collect());
     let certificates = sections.map_err(|error| pem_error(what, path, error))?;
     if certificates.is_empty() {
         return Err(pem_error(what, path, rustls::pki_types::pem::Error::NoItemsFound));
     }
     Ok(certificates)
+}
+
+/// A byte order mark would hide the first section of the file.
+fn read_pem(path: &Path) -> Result<zeroize::Zeroizing<String>, rustls::pki_types::pem::Error> {
+    use rustls::pki_types::pem::Error;
+    let bytes = zeroize::Zeroizing::new(std::fs::read(path).map_err(Error::Io)?);
+    zkpnet_circom::decode_text(&bytes).map_err(|_| Error::NoItemsFound)
 }
 
 fn pem_error(what: &'static str, path: &Path, error: rustls::pki_types::pem::Error) -> TlsError {

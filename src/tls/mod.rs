@@ -172,8 +172,8 @@ impl ClusterToken {
             return Err(malformed());
         }
         let bytes = Zeroizing::new(std::fs::read(path).map_err(io)?);
-        let text = std::str::from_utf8(&bytes).map_err(|_| malformed())?;
-        Self::from_text(text).ok_or_else(malformed)
+        let text = zkpnet_circom::decode_text(&bytes).map_err(|_| malformed())?;
+        Self::from_text(&text).ok_or_else(malformed)
     }
 
     /// Creates a token from text and removes the white space around it. Returns `None` if it is not
@@ -323,6 +323,8 @@ mod tests {
         assert!(ClusterToken::read(&path).is_err());
         std::fs::write(&path, random_secret().unwrap().as_bytes()).unwrap();
         assert!(ClusterToken::read(&path).is_ok());
+        std::fs::write(&path, "\u{feff}0123456789abcdef\r\n\r\n").unwrap();
+        assert!(ClusterToken::read(&path).unwrap().matches("0123456789abcdef"));
     }
 
     #[test]
