@@ -22,9 +22,13 @@ pub(super) fn read_leaves(file: &Path) -> anyhow::Result<Vec<Bytes32>> {
         let items: Vec<&RawValue> =
             serde_json::from_str(&text).with_context(|| format!("{name} is not JSON"))?;
         let leaf = |(index, item): (usize, &RawValue)| {
-            let text: Option<String> = serde_json::from_str(item.get()).ok();
-            parse_leaf(text.as_deref().unwrap_or(item.get()))
-                .with_context(|| format!("{name}, leaf {index}"))
+            let unquoted: Option<String> = serde_json::from_str(item.get()).ok();
+            parse_leaf(unquoted.as_deref().unwrap_or(item.get())).with_context(|| {
+                // The item is a part of the text.
+                let offset = item.get().as_ptr().addr() - text.as_ptr().addr();
+                let line = 1 + text.bytes().take(offset).filter(|byte| *byte == b'\n').count();
+                format!("{name}, leaf {index} at line {line}")
+            })
         };
         return items.into_iter().enumerate().map(leaf).collect();
     }

@@ -276,6 +276,11 @@ fn check(task: &Value, key: &Value, test_keys: TestKeyOption) -> anyhow::Result<
     let has_no_order = key.about.is_none() && listed.is_none() && inputs.is_object();
     let digits = proof.trim().to_ascii_lowercase();
     let proof = hex::decode(digits.trim_start_matches("0x"));
+    let is_other = |json| {
+        let listed = snarkjs_files::proof(json, key.verifier.curve()).ok();
+        listed.as_ref().map(Proof::as_bytes) != proof.as_deref().ok()
+    };
+    let has_two_proofs = task.pointer("/snarkjs/proof").is_some_and(is_other);
     let mut finding = Finding::of(key, signals, proof.context("the proof is not hexadecimal"));
     finding.is_list = inputs.is_array();
     ensure!(
@@ -287,9 +292,13 @@ fn check(task: &Value, key: &Value, test_keys: TestKeyOption) -> anyhow::Result<
     if listed.is_some_and(|listed| !listed.is_ok_and(|listed| listed == finding.signals)) {
         finding.refusal.get_or_insert_with(|| SIGNALS_DIFFER.to_owned());
     }
+    if has_two_proofs {
+        finding.refusal.get_or_insert_with(|| PROOFS_DIFFER.to_owned());
+    }
     Ok(finding)
 }
 
+const PROOFS_DIFFER: &str = "the task's `snarkjs.proof` is not its `proof`";
 const SIGNALS_DIFFER: &str = "the task's `snarkjs.publicSignals` are not its `public_inputs`";
 
 fn parse_inputs<'a>(texts: impl IntoIterator<Item = &'a Value>) -> anyhow::Result<Vec<Bytes32>> {

@@ -9,12 +9,15 @@ use super::state::{AppState, Limits};
 use crate::actors::circuits::UserCircuitView;
 use crate::actors::key_keeper::{ReplaceKey, ReplaceKeyError};
 use crate::actors::tasks::{CircuitView, TaskError};
+use crate::common::lock;
 use crate::ledger::{Circuit, CircuitId, Digest};
 use crate::proof::circuits::built_in::BuiltIn;
 use crate::proof::groth16::circom::Verifier;
 use crate::proof::{AnyVerifyingKey, Digest32, KeyOrigin, catalog};
 use actix_web::{HttpRequest, HttpResponse, web};
 use serde::Serialize;
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex};
 use utoipa::ToSchema;
 use zkpnet_circom::{Curve, G1Point, G2Point, KeyPoints, Signal};
 use zkpnet_export::{arkworks, evm, gnark, snarkjs};
@@ -303,9 +306,21 @@ pub(super) fn key_named(state: &AppState, caller: &Caller, name: &str) -> Result
     })
 }
 
-pub(super) fn read_key(registered: &Circuit) -> Result<Verifier, Problem> {
+/// Decodes a key of the ledger. The latest ones are kept, because each export of a proof needs its
+/// key, and one with thousands of public signals takes a good part of a second.
+pub(super) fn read_key(registered: &Circuit) -> Result<Arc<Verifier>, Problem> {
+    const KEPT: usize = 32;
+    static LATEST: Mutex<VecDeque<(Digest, Arc<Verifier>)>> = Mutex::new(VecDeque::new());
+    let digest = registered.verifying_key;
+    if let Some((_, key)) = lock(&LATEST).iter().find(|(known, _)| *known == digest) {
+        return Ok(Arc::clone(key));
+    }
     let key = AnyVerifyingKey::read(&registered.verifying_key_bytes);
-    key.map_err(|error| Problem::internal(error.to_string()))
+    let key = Arc::new(key.map_err(|error| Problem::internal(error.to_string()))?);
+    let mut latest = lock(&LATEST);
+    latest.truncate(KEPT - 1);
+    latest.push_front((digest, Arc::clone(&key)));
+    Ok(key)
 }
 
 /// The names of the public signals that a key checks. Numbers stand for names that are gone.

@@ -20,7 +20,6 @@ use crate::actors::circuits::UserCircuitView;
 use crate::actors::raft_node::{Consistency, RaftNodeHandle};
 use crate::actors::tasks::{Cancel, GetTask, ListTasks, TaskError, TaskOptions, TaskView};
 use crate::ledger::{Labels, Task, TaskFilter, TaskState, TaskStatus};
-use crate::proof::AnyVerifyingKey;
 use actix_web::{HttpRequest, HttpResponse, web};
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -108,7 +107,7 @@ impl CircuitInfo {
             signals.iter().filter(|it| it.public == is_public).map(Signal::size).sum()
         };
         let key = view.key.as_ref().filter(|_| includes_key);
-        let key = key.and_then(|key| AnyVerifyingKey::read(&key.verifying_key_bytes).ok());
+        let key = key.and_then(|key| read_key(key).ok());
         Self {
             circuit_id: id.name().to_owned(),
             circuit_name: name.to_owned(),

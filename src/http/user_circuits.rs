@@ -19,6 +19,7 @@ use crate::proof::{Digest32, FileError};
 use actix_web::http::header::CONTENT_RANGE;
 use actix_web::{HttpRequest, HttpResponse, web};
 use serde::Serialize;
+use std::sync::Arc;
 use utoipa::ToSchema;
 use zkpnet_circom::ProofPoints;
 use zkpnet_export::{arkworks, evm, gnark, snarkjs};
@@ -340,7 +341,7 @@ pub(super) struct ExportAnswer {
 
 /// A proof with what is needed to check it.
 pub(super) struct FinishedProof {
-    pub(super) key: Verifier,
+    pub(super) key: Arc<Verifier>,
     pub(super) proof: ProofPoints,
     pub(super) signals: Vec<[u8; 32]>,
 }
@@ -363,9 +364,7 @@ impl FinishedProof {
 /// The key that verified the task's proof. `None` if the task is not completed.
 pub(super) fn key_of_task(state: &AppState, task: &Task) -> Result<Option<Circuit>, Problem> {
     let TaskState::Completed { verifying_key, .. } = task.state else { return Ok(None) };
-    // Another tenant may have the same key with another origin.
-    let own = state.tasks.circuit_with_key(task.tenant, &verifying_key.to_string()).ok();
-    let key = own.or_else(|| state.circuits.as_ref()?.with_key(verifying_key));
+    let key = state.tasks.key_of_proof(&task.circuit, verifying_key);
     key.map(Some).ok_or_else(|| Problem::internal("the proof's key is gone"))
 }
 

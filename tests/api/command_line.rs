@@ -165,7 +165,7 @@ fn a_wrong_leaf_in_a_file_is_named_by_its_line_and_not_repeated() {
     let secret = "5ec2e7";
     for (content, reason) in [
         (format!("0x1\n\n0x{secret}g\n"), "line 3: character 7 after 0x is not a hex digit"),
-        (format!("[\n\"0x1\",\n\"{secret}\"]"), "SHA-256 hash) at line 3"),
+        (format!("[\n\"0x1\",\n\"{secret}\"]"), "at line 3: must begin with 0x"),
         (format!("[\n\"0x1\",\n\"0x{secret}\""), "at line 3"),
         (String::new(), "at least one leaf"),
     ] {

@@ -34,6 +34,8 @@ fn every_case_has_its_right_result_with_circom() {
         "number-forms",
         "many-bus-fields",
         "nothing-left",
+        "circom-2-0-1",
+        "circom-2-0-3",
         "circom-2-2-0",
     ] {
         let [wasm, folder] = files(case);

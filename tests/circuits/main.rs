@@ -175,7 +175,7 @@ fn circuits_with_the_same_key_keep_their_own_witness_generators() {
     let mut without = command(client, &["circuit", "add", "--name", "without"]);
     succeeded(without.arg(r1cs).arg("--zkey").arg(&zkey));
     succeeded(&mut add(client, "with", "bn128", Some(&zkey)));
-    task(&prove(client, "without", &age_check("bn128", "circuit.wtns")));
+    let without = task(&prove(client, "without", &age_check("bn128", "circuit.wtns")));
     let proved = task(&prove(client, "with", &age_check("bn128", "input.json")));
 
     // The command line also checks proofs on BN254.
@@ -188,6 +188,13 @@ fn circuits_with_the_same_key_keep_their_own_witness_generators() {
         verify.arg(&files[0]).arg("--verifying-key").arg(&files[1]).output().unwrap()
     };
     said_with(0, &verify(&proved));
+    let mut two_proofs = proved.clone();
+    two_proofs["snarkjs"]["proof"]["pi_a"] = proved["snarkjs"]["proof"]["pi_c"].clone();
+    assert!(said_with(1, &verify(&two_proofs)).contains("`snarkjs.proof` is not its `proof`"));
+    // Both circuits have the same key, and each contract has the name of its own circuit.
+    let export = format!("/api/v1/tasks/{}/proof?format=evm", without["task_id"].as_str().unwrap());
+    let contract = client.get(&export).unwrap().body["verifying_key"].take();
+    assert!(contract.as_str().unwrap().contains("contract Without"), "{contract}");
     let mut changed = proved;
     changed["public_inputs"]["years"] = json!(format!("0x{:064x}", 99));
     assert!(said_with(1, &verify(&changed)).contains("does not hold"));

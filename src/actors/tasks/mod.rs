@@ -231,6 +231,17 @@ impl TasksHandle {
         })
     }
 
+    /// The key with which a proof of this circuit was verified. Other circuits and other tenants
+    /// may have the same key, with another name and origin.
+    pub(crate) fn key_of_proof(&self, circuit: &CircuitId, key: Digest) -> Option<Circuit> {
+        let distance = |it: &&Circuit| (it.id != *circuit, it.id.tenant() != circuit.tenant());
+        self.parts.raft.with_ledger(|ledger| {
+            let all = ledger.circuits().chain(ledger.former_keys());
+            let nearest = all.filter(|it| it.verifying_key == key).min_by_key(distance)?;
+            Some(Circuit { id: circuit.clone(), ..nearest.clone() })
+        })
+    }
+
     async fn check_proof(&self, request: VerifyProof) -> Result<bool, TaskError> {
         let circuit = self.circuit_with_key(request.tenant, &request.circuit)?;
         let check = CheckProof {

@@ -8,8 +8,8 @@ use crate::http::circuits::{self, CircuitDocument, known};
 use crate::http::problem::{Problem, ProblemCode};
 use crate::http::state::AppState;
 use crate::ledger::KeyRole;
+use crate::proof::KeyOrigin;
 use crate::proof::circuits::built_in::BuiltIn;
-use crate::proof::{AnyVerifyingKey, KeyOrigin};
 use actix_web::{HttpResponse, web};
 use zkpnet_export::snarkjs;
 
@@ -143,9 +143,12 @@ pub(in crate::http) async fn file(
     let circuit = circuits::one(&state, &caller, &name).await?;
     let no_key = || Problem::new(ProblemCode::NoKeyYet, "the circuit has no key yet");
     let digest = circuit.verifying_key.ok_or_else(no_key)?;
-    let registered = state.tasks.circuit_with_key(caller.tenant, &digest)?;
-    let key = AnyVerifyingKey::read(&registered.verifying_key_bytes);
-    let key = key.map_err(|error| Problem::internal(error.to_string()))?;
+    // Another circuit may have the same key, and the contract is named after this one.
+    let own = state.tasks.circuit_with_key(caller.tenant, &circuit.circuit).ok();
+    let own = own.filter(|own| own.verifying_key.to_string() == digest);
+    let registered =
+        own.map_or_else(|| state.tasks.circuit_with_key(caller.tenant, &digest), Ok)?;
+    let key = crate::http::circuits::read_key(&registered)?;
     match file.as_str() {
         "verification_key.json" => {
             let content = snarkjs::verification_key_json(key.points());
