@@ -4,6 +4,9 @@
 use super::as_shipped::{add_files, fixture, names, proves, refusal};
 use super::*;
 
+/// These were compiled with `--O2`, which was the default of early compilers.
+const FULLY_OPTIMISED: [&str; 3] = ["nothing-left", "circom-2-0-1", "circom-2-0-3"];
+
 /// Compiles a circuit into this folder, and returns the path of its generator.
 fn compile(source: &Path, options: &[&str], to: &Path) -> PathBuf {
     std::fs::create_dir_all(to).unwrap();
@@ -20,7 +23,7 @@ fn every_case_has_its_right_result_with_circom() {
     let node = DevNode::start(folder.path(), &[]);
     let client = &node.client;
     let files = |case: &str| {
-        let options: &[&str] = if case == "nothing-left" { &["--O2"] } else { &[] };
+        let options: &[&str] = if FULLY_OPTIMISED.contains(&case) { &["--O2"] } else { &[] };
         let folder = fixture("cases").join(case);
         [compile(&folder.join("circuit.circom"), options, &built.path().join(case)), folder]
     };
