@@ -265,7 +265,11 @@ fn nothing_that_a_release_had_has_disappeared() {
     released.0.retain(|subject, _| !subject.starts_with("command zkpnet-bench"));
     today.add_retired_settings(&released);
     let mut lost = today.lacks(&released);
-    lost.retain(|name| !WITHDRAWN.contains(&name.as_str()));
+    // A withdrawn response takes its fields with it, also if its status has a new use.
+    let is_withdrawn = |name: &str| {
+        WITHDRAWN.iter().any(|gone| name == *gone || name.starts_with(&format!("{gone}: ")))
+    };
+    lost.retain(|name| !is_withdrawn(name));
     assert!(lost.is_empty(), "released, and gone:\n{}", lost.join("\n"));
 }
 

@@ -23,6 +23,8 @@ const WALKS: u64 = 4;
 /// Walks that run at the same time. They spend most of their time waiting.
 const AT_ONCE: usize = 4;
 const VOTERS_MAX: usize = 5;
+/// The rules of the older build. A leader assumes these of a member that it has not heard from.
+const OLDER_RULES: RulesVersion = RulesVersion(2);
 
 struct Node {
     folder: TempDir,
@@ -73,11 +75,8 @@ impl Walk {
     /// Starts a node, sometimes with the new build. A cluster whose rules have been raised admits
     /// no older build.
     async fn start(&mut self, id: NodeId) {
-        let are_raised = self
-            .nodes
-            .values()
-            .flat_map(|node| &node.raft)
-            .any(|raft| rules(raft) > RulesVersion::FIRST);
+        let are_raised =
+            self.nodes.values().flat_map(|node| &node.raft).any(|raft| rules(raft) > OLDER_RULES);
         if are_raised || self.rng.next_u64().is_multiple_of(4) {
             self.upgraded.insert(id);
         }
@@ -86,7 +85,7 @@ impl Walk {
         // Keeps so little of the log that a node that was away needs a snapshot.
         (config.log_entries_kept, config.snapshot_after_entries) = (5, 20);
         config.rules_max =
-            if self.upgraded.contains(&id) { RulesVersion::NEWEST } else { RulesVersion::FIRST };
+            if self.upgraded.contains(&id) { RulesVersion::NEWEST } else { OLDER_RULES };
         node.raft = Some(RaftService::start(config, self.network.transport(id)).await.unwrap().0);
     }
 
@@ -298,9 +297,8 @@ impl Walk {
             self.leader().await.members().into_iter().map(|member| member.id).collect();
         for &id in &members {
             if !self.upgraded.contains(&id) {
-                assert_eq!(
-                    rules(&self.leader().await),
-                    RulesVersion::FIRST,
+                assert!(
+                    rules(&self.leader().await) <= OLDER_RULES,
                     "{id} does not know others{}",
                     self.told()
                 );

@@ -11,8 +11,8 @@ use std::collections::BTreeMap;
 
 /// Fields that belong to the answer and not to the task, that repeat another field, or that are
 /// texts for people.
-const NOT_ARCHIVED: [&str; 6] =
-    ["success", "request_id", "circuit_type", "merkle_root", "as_of", "error"];
+const NOT_ARCHIVED: [&str; 7] =
+    ["snarkjs", "success", "request_id", "circuit_type", "merkle_root", "as_of", "error"];
 
 const TIME: &str = "CREATE OR REPLACE FUNCTION pg_temp.told(ms bigint) \
     RETURNS text LANGUAGE sql AS $$ \
