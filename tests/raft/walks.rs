@@ -84,6 +84,8 @@ impl Walk {
         let mut config = config(id, node.folder.path());
         // Keeps so little of the log that a node that was away needs a snapshot.
         (config.log_entries_kept, config.snapshot_after_entries) = (5, 20);
+        // A chunk that is sent over a cut link is lost. It is sent again after this time.
+        config.snapshot_time_limit = Duration::from_secs(2);
         config.rules_max =
             if self.upgraded.contains(&id) { RulesVersion::NEWEST } else { OLDER_RULES };
         node.raft = Some(RaftService::start(config, self.network.transport(id)).await.unwrap().0);
