@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 /// Who may read a new file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Readers {
-    /// Those whom the umask allows.
+    /// The umask decides.
     Anyone,
     /// For secrets, such as witnesses.
     Owner,

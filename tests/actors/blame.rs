@@ -1,4 +1,4 @@
-//! Who is blamed when a task of a user's circuit fails. No coordinator checks these witnesses.
+//! The owners of failures in tasks of a user's circuit. No coordinator checks these witnesses.
 
 use crate::support::{Hand, LONG_LEASE, Rig, Worker, poll_until, submission};
 use crate::workers::lease_of;

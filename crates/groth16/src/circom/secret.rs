@@ -72,7 +72,7 @@ pub(super) fn check_points<E: Engine>(key: &FixedPoints<E>) -> Result<(), LoadEr
     }
 }
 
-/// Whether nobody contributed to the first phase. Tau is then 1, a root of the domain. So most
+/// Whether the first phase has no contribution. Tau is then 1, a root of the domain. So most
 /// points of the key are at infinity, although it is not damaged.
 pub(super) fn has_no_powers<E: Engine>(key: &FixedPoints<E>) -> bool {
     key.alpha1 == E::G1Affine::generator()

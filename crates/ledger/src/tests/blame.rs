@@ -13,7 +13,7 @@ fn other() -> WorkerId {
     WorkerId::new("other").unwrap()
 }
 
-/// The verdict of a worker that has passed its self-test, on a witness that nobody has checked.
+/// The verdict of a worker that has passed its self-test, on an unchecked witness.
 const fn credible(kind: FailureKind) -> Evidence {
     Evidence { kind, is_witness_checked: false, self_test: SelfTest::Passed }
 }
