@@ -22,7 +22,9 @@
 mod batch;
 mod connection;
 mod form;
+mod migrations;
 mod read;
+mod tls;
 mod upkeep;
 
 pub use batch::{ArchiveItem, Claim, ItemContent};

@@ -1,8 +1,9 @@
 //! `zkpnet coordinator`: runs a member of the cluster, with ports for other members, for workers
 //! and for HTTP.
 
+use super::core::{Core, Files};
 use super::process::{self, RunningNode};
-use super::{Core, Files, NodeError, ended, parts};
+use super::{NodeError, ended, parts};
 use crate::actors::disk_room::{LOOK_EVERY, hand_over_when_low};
 use crate::config::{Config, Loaded, Peer};
 use crate::http::{self, AppState, Readiness, RunningServer};

@@ -2,7 +2,7 @@
 //! other members, their latest reports, and the settings. Nothing here waits for the network.
 
 use super::clock::{millis, wall_clock};
-use super::log_store::LogView;
+use super::log::LogView;
 use super::state_machine::LedgerReader;
 use super::transport::{PeerReport, PeerTransport};
 use super::types::{

@@ -7,7 +7,7 @@
 //! In reading order. Each module imports only from those above it:
 //!
 //! - `types`, with the errors, and `files`.
-//! - `log_store`: the log and the vote, in `raft.redb` and `journal`. `copies` tells whether they
+//! - `log`: the log and the vote, in `raft.redb` and `raft.journal`. `copies` tells whether they
 //!   are up to date.
 //! - `snapshot`, `ledger_store` and `state_machine`: the applied state, in `ledger.redb` and
 //!   snapshot files.
@@ -27,11 +27,10 @@ mod copies;
 mod elections;
 mod engine;
 mod files;
-mod journal;
 mod ledger_store;
 mod ledger_upkeep;
 mod local_node;
-mod log_store;
+mod log;
 mod membership;
 mod network;
 mod offline;
@@ -48,7 +47,7 @@ pub use copies::{Outdated, Progress};
 pub(crate) use engine::until;
 pub use engine::{MemberStatus, RaftConfig};
 pub use local_node::{NodeAbout, RaftStatus, Role};
-pub use log_store::StoreIdentity;
+pub use log::StoreIdentity;
 pub use membership::{
     InitialMembers, JoinError, Joined, MemberSettings, UnjoinedError, become_voter,
     create_or_await_cluster, join, warn_of_differences,

@@ -11,7 +11,7 @@
 use super::copies::{Outdated, Shown};
 use super::elections::{Mute, may_be_elected};
 use super::local_node::LocalNode;
-use super::log_store::LogView;
+use super::log::LogView;
 use super::transport::{
     Identity, KeyReply, NodeAssignment, PeerHandler, PeerReply, PeerRequest, PeerTransport,
     TransportError,

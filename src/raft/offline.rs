@@ -6,7 +6,7 @@ use super::files::{
     DatabaseFile, RESTORE_UNFINISHED, guarded, refuse_unfinished_restore, sync_directory,
 };
 use super::ledger_store::{self, StateHash, StreamingStateHash};
-use super::log_store::{self, LogContents, LogLimits, LogStore, StoreIdentity};
+use super::log::{self, LogContents, LogLimits, LogStore, StoreIdentity};
 use super::snapshot::{
     CIRCUIT_KIND, Item, SnapshotDirectory, SnapshotReader, SnapshotWriter, USER_CIRCUIT_KIND,
     VERSION_KIND, file_error,
@@ -105,7 +105,7 @@ pub struct InspectedSnapshot {
 /// damaged.
 pub fn inspect(directory: &Path) -> Result<Inspection, StoreError> {
     let log = DatabaseFile::open_for_reading(&directory.join("raft.redb"), CACHE_BYTES)?;
-    let mut found = of_log(&log_store::contents(&log)?);
+    let mut found = of_log(&log::contents(&log)?);
     let ledger = directory.join("ledger.redb");
     // A storage that has an id but no node yet has no ledger.
     if ledger.exists() {

@@ -5,7 +5,7 @@ use super::elections::Mute;
 use super::engine::{Engine, PeerReports, ProposalRoom, RaftConfig, Stores, Timing};
 use super::files::{make_directory, refuse_unfinished_restore};
 use super::local_node::{self, LocalNode, RaftStatus};
-use super::log_store::{LogLimits, LogStore, LogView};
+use super::log::{LogLimits, LogStore, LogView};
 use super::network::Links;
 use super::service::{BatchLimits, Batcher, Control, Inner, Outcomes, Proposal, RaftService};
 use super::state_machine::{self, EventStream, LedgerReader, StateMachine};

@@ -5,7 +5,7 @@
 
 use super::FOUNDERS_MAX;
 use crate::ledger::Digest;
-use crate::raft::log_store::{LogStore, StoreIdentity};
+use crate::raft::log::{LogStore, StoreIdentity};
 use crate::raft::service::RaftService;
 use crate::raft::transport::{
     AddressError, BindError, Identity, JoinReply, JoinRequest, PeerReply, PeerReport, PeerRequest,

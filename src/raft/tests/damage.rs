@@ -7,7 +7,7 @@ use super::support::{
 use crate::ledger::BodyKey;
 use crate::raft::files::DatabaseFile;
 use crate::raft::ledger_store::{BODIES, META as LEDGER_META, RECORDS};
-use crate::raft::log_store::{LOG, LogStore, META as LOG_META};
+use crate::raft::log::{LOG, LogStore, META as LOG_META};
 use crate::raft::state_machine::{self, StateMachine};
 use crate::raft::types::{StartError, StoreError};
 use openraft::storage::{RaftLogStorage as _, RaftStateMachine as _};

@@ -2,9 +2,8 @@
 
 use super::support::{LIMITS, NODE, SNAPSHOT_BYTES_MAX, append, apply, entries, log_id, open_log};
 use crate::raft::files::DatabaseFile;
-use crate::raft::journal::Journal;
 use crate::raft::ledger_store::LedgerStore;
-use crate::raft::log_store::LogStore;
+use crate::raft::log::{Journal, LogStore};
 use crate::raft::state_machine::{self, StateMachine};
 use crate::raft::types::ProcessId;
 use openraft::Vote;

@@ -1,7 +1,7 @@
 //! Entries that are only in `raft.journal` survive a crash, and its damage is noticed.
 
 use super::support::{LIMITS, NODE, append, crash_copy, entries, log_id, open_log};
-use crate::raft::log_store::LogStore;
+use crate::raft::log::LogStore;
 use crate::raft::types::{LogId, StartError};
 use openraft::RaftLogReader as _;
 use openraft::storage::RaftLogStorage as _;

@@ -3,7 +3,7 @@
 
 use super::support::{LIMITS, NODE, append, crash_copy, entries, log_id, normal, open_log, submit};
 use crate::codec;
-use crate::raft::log_store::{LogLimits, LogStore};
+use crate::raft::log::{LogLimits, LogStore};
 use crate::raft::types::{ClusterId, Entry, NodeId, StartError, StoreError};
 use openraft::storage::RaftLogStorage as _;
 use openraft::{RaftLogReader as _, Vote};

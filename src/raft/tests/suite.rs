@@ -1,7 +1,7 @@
 //! openraft's own test suite for stores.
 
 use super::support::{NODE, SNAPSHOT_BYTES_MAX};
-use crate::raft::log_store::{LogLimits, LogStore};
+use crate::raft::log::{LogLimits, LogStore};
 use crate::raft::state_machine::{self, StateMachine};
 use crate::raft::types::{StorageError, TypeConfig};
 use openraft::testing::{StoreBuilder, Suite};

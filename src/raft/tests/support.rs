@@ -4,7 +4,7 @@ use crate::ledger::{
     CacheUse, Circuit, CircuitId, Command, Digest, Ledger, NewTask, Priority, Record, TaskId,
     TenantId, UnixMillis,
 };
-use crate::raft::log_store::{LogLimits, LogStore};
+use crate::raft::log::{LogLimits, LogStore};
 use crate::raft::state_machine::{self, EventStream, StateMachine};
 use crate::raft::types::{Batch, Entry, LogId, Member, NodeId, StoredMembership};
 use openraft::storage::{RaftLogStorageExt as _, RaftStateMachine as _};

@@ -10,9 +10,9 @@
 //!
 //! Each record begins in a new block. So a power failure during a write damages no earlier record.
 
-use super::files::{forget_cached, sync_directory};
-use super::types::{LogId, ProcessId, StoreError};
 use crate::codec;
+use crate::raft::files::{forget_cached, sync_directory};
+use crate::raft::types::{LogId, ProcessId, StoreError};
 use redb::StorageBackend;
 use redb::backends::FileBackend;
 use serde::{Deserialize, Serialize};
@@ -67,7 +67,7 @@ pub(super) struct Record {
 }
 
 #[derive(Debug)]
-pub(super) struct Journal {
+pub(in crate::raft) struct Journal {
     file: Box<dyn StorageBackend>,
     path: PathBuf,
     round: Round,
@@ -77,7 +77,7 @@ pub(super) struct Journal {
 
 impl Journal {
     /// Opens the file. If there is none, creates an empty one.
-    pub(super) fn open(path: &Path, process: ProcessId) -> Result<Self, StoreError> {
+    pub(in crate::raft) fn open(path: &Path, process: ProcessId) -> Result<Self, StoreError> {
         let failed = |source| StoreError::File { file: path.to_owned(), doing: "opening", source };
         let options =
             File::options().read(true).write(true).create(true).truncate(false).open(path);
@@ -87,7 +87,7 @@ impl Journal {
         Ok(Self::new(file, path, process))
     }
 
-    pub(super) fn new(file: impl StorageBackend, path: &Path, process: ProcessId) -> Self {
+    pub(in crate::raft) fn new(file: impl StorageBackend, path: &Path, process: ProcessId) -> Self {
         let round = Round { process, number: 0 };
         Self { file: Box::new(file), path: path.to_owned(), round, end: 0 }
     }

@@ -1,4 +1,4 @@
-//! Tests of `raft::service`.
+//! Tests of `raft::service::batcher`.
 
 use super::*;
 use crate::ledger::{Attempt, TaskId, TenantId, UnixMillis, WorkerId};

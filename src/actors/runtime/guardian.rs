@@ -1,0 +1,212 @@
+//! The supervisor: it rebuilds an actor that panicked, and has the process end if that does not
+//! help.
+//!
+//! tokio catches a panic at the task that runs the actor. The actor is dropped and its mailbox
+//! closes, while all others continue. A `Notice` that is dropped with the actor informs the
+//! supervisor. The supervisor makes a new actor from the factory, whose state comes from the
+//! ledger. It then publishes the new address through every `Address`.
+
+use super::Address;
+use super::wiping::wipe_before_waiting;
+use actix::{Actor, Addr, AsyncContext, Context, Handler, Message};
+use actix_rt::{Arbiter, ArbiterHandle};
+use std::collections::{BTreeMap, VecDeque};
+use std::time::{Duration, Instant};
+use tokio::runtime::Builder;
+use tokio::sync::watch;
+
+/// How often one actor is rebuilt within [`RESTART_WINDOW`]. If it fails once more, rebuilding does
+/// not help.
+const RESTARTS_MAX: usize = 5;
+/// See [`RESTARTS_MAX`].
+const RESTART_WINDOW: Duration = Duration::from_secs(60);
+
+pub trait Supervised: Actor<Context = Context<Self>> + Sized {
+    /// The actor's name in errors and logs.
+    const NAME: &'static str;
+    const MAILBOX_CAPACITY: usize;
+    const THREAD: Thread = Thread::Own;
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Thread {
+    /// The actor has a thread of its own. However busy it is, no other actor waits for it.
+    Own,
+    /// The actor shares a thread with the others that pass on a proof. Messages between them wake
+    /// no other thread, which would take CPU time from the proofs. None of them ever works for
+    /// long.
+    Shared,
+}
+
+/// An actor failed too often and is not rebuilt any more.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{name} failed {failures} times within {} s and was given up", RESTART_WINDOW.as_secs())]
+pub struct GivenUp {
+    pub name: &'static str,
+    pub failures: usize,
+}
+
+/// Supervises actors. It is small, so that it does not fail itself.
+pub struct Guardian {
+    wards: BTreeMap<u64, Ward>,
+    next_ward: u64,
+    given_up: tokio::sync::mpsc::Sender<GivenUp>,
+    is_stopping: bool,
+}
+
+struct Ward {
+    name: &'static str,
+    restart: Box<dyn FnMut(Notice) + Send>,
+    failures: VecDeque<Instant>,
+}
+
+/// Belongs to one running actor and is dropped with it. The drop reports the actor's end.
+struct Notice {
+    ward: u64,
+    guardian: Addr<Guardian>,
+}
+
+impl Drop for Notice {
+    fn drop(&mut self) {
+        // `do_send` ignores the mailbox's limit. That is safe: there is at most one notice for each
+        // rebuild.
+        self.guardian.do_send(Ended { ward: self.ward });
+    }
+}
+
+#[derive(Message)]
+#[rtype(result = "()")]
+struct Ended {
+    ward: u64,
+}
+
+#[derive(Message)]
+#[rtype(result = "()")]
+struct Guard {
+    name: &'static str,
+    restart: Box<dyn FnMut(Notice) + Send>,
+}
+
+/// Actors that end from now on are not rebuilt.
+#[derive(Message)]
+#[rtype(result = "()")]
+struct Retire;
+
+#[derive(Clone)]
+pub struct GuardianHandle {
+    guardian: Addr<Guardian>,
+    shared: ArbiterHandle,
+}
+
+impl Guardian {
+    /// Starts a supervisor on a thread of its own. The receiver yields when an actor is given up.
+    /// The process must end then.
+    #[must_use]
+    pub fn launch() -> (GuardianHandle, tokio::sync::mpsc::Receiver<GivenUp>) {
+        let (sender, receiver) = tokio::sync::mpsc::channel(1);
+        let guardian =
+            Self { wards: BTreeMap::new(), next_ward: 0, given_up: sender, is_stopping: false };
+        let guardian = Self::start_in_arbiter(&new_arbiter(), |_| guardian);
+        (GuardianHandle { guardian, shared: new_arbiter() }, receiver)
+    }
+}
+
+/// Starts a thread for actors. Messages with witnesses pass through its stack, which is wiped when
+/// the thread is idle.
+fn new_arbiter() -> ArbiterHandle {
+    let runtime =
+        || Builder::new_current_thread().enable_all().on_thread_park(wipe_before_waiting).build();
+    Arbiter::try_with_tokio_rt(runtime).unwrap_or_else(|_| Arbiter::new()).handle()
+}
+
+impl GuardianHandle {
+    /// Stops rebuilding actors, because the process is about to end.
+    pub async fn retire(&self) {
+        // An error means that the supervisor has stopped already, which is just as good.
+        let _ = self.guardian.send(Retire).await;
+    }
+
+    /// Starts an actor from `factory` on the thread that [`Supervised::THREAD`] selects. Restarts
+    /// it whenever it fails.
+    pub async fn supervise<A: Supervised + Send>(
+        &self,
+        mut factory: impl FnMut() -> A + Send + 'static,
+    ) -> Address<A> {
+        let (sender, receiver) = watch::channel(None);
+        let arbiter = match A::THREAD {
+            Thread::Own => new_arbiter(),
+            Thread::Shared => self.shared.clone(),
+        };
+        let restart = move |notice: Notice| {
+            let actor = factory();
+            let address = A::start_in_arbiter(&arbiter, |context| {
+                context.set_mailbox_capacity(A::MAILBOX_CAPACITY);
+                // The context owns this future during the actor's life, and drops it with the
+                // actor.
+                context.spawn(actix::fut::wrap_future(async move {
+                    let _notice = notice;
+                    std::future::pending::<()>().await;
+                }));
+                actor
+            });
+            sender.send_replace(Some(address));
+        };
+        // An error means that the supervisor has stopped. The address then stays empty, and
+        // requests fail with `AskError::Stopped`.
+        let _ = self.guardian.send(Guard { name: A::NAME, restart: Box::new(restart) }).await;
+        Address::new(A::NAME, receiver)
+    }
+}
+
+impl Actor for Guardian {
+    type Context = Context<Self>;
+}
+
+impl Handler<Guard> for Guardian {
+    type Result = ();
+
+    fn handle(&mut self, message: Guard, context: &mut Self::Context) {
+        self.next_ward += 1;
+        let mut ward =
+            Ward { name: message.name, restart: message.restart, failures: VecDeque::new() };
+        (ward.restart)(Notice { ward: self.next_ward, guardian: context.address() });
+        self.wards.insert(self.next_ward, ward);
+    }
+}
+
+impl Handler<Ended> for Guardian {
+    type Result = ();
+
+    fn handle(&mut self, message: Ended, context: &mut Self::Context) {
+        if self.is_stopping {
+            return;
+        }
+        let Some(ward) = self.wards.get_mut(&message.ward) else { return };
+        let now = Instant::now();
+        ward.failures.push_back(now);
+        while ward
+            .failures
+            .front()
+            .is_some_and(|failure| now.duration_since(*failure) > RESTART_WINDOW)
+        {
+            ward.failures.pop_front();
+        }
+        let failures = ward.failures.len();
+        if failures > RESTARTS_MAX {
+            tracing::error!(actor = ward.name, failures, "an actor keeps failing and is given up");
+            let _ = self.given_up.try_send(GivenUp { name: ward.name, failures });
+            self.wards.remove(&message.ward);
+            return;
+        }
+        tracing::error!(actor = ward.name, failures, "an actor failed and is rebuilt");
+        (ward.restart)(Notice { ward: message.ward, guardian: context.address() });
+    }
+}
+
+impl Handler<Retire> for Guardian {
+    type Result = ();
+
+    fn handle(&mut self, _: Retire, _: &mut Self::Context) {
+        self.is_stopping = true;
+    }
+}

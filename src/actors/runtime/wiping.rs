@@ -1,0 +1,82 @@
+//! Wipes the stacks of threads that serve many small messages, some of which hold witnesses.
+//!
+//! A wipe replaces most of the CPU's first-level cache. Wiping after every message took a tenth of
+//! a submission's time. So there is at most one wipe in each `WIPE_INTERVAL`, and always one after
+//! the last message.
+
+use crate::proof::wipe_stack;
+use std::cell::Cell;
+use std::time::{Duration, Instant};
+
+/// The shortest time between two wipes of a stack. Data of a message stays there for at most twice
+/// this time, plus the length of a job.
+pub(super) const WIPE_INTERVAL: Duration = Duration::from_millis(10);
+
+thread_local! {
+    static WIPED_AT: Cell<Option<Instant>> = const { Cell::new(None) };
+    /// Whether a timer of this thread runs.
+    static IS_TIMED: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Wipes this thread's stack within the interval. This is for threads whose runtime has no hook.
+pub(crate) fn wipe_soon() {
+    after_interval(wipe_stack);
+}
+
+/// The hook for a single-threaded runtime that is about to wait.
+pub(super) fn wipe_before_waiting() {
+    let now = Instant::now();
+    if WIPED_AT.get().is_none_or(|wiped| now.duration_since(wiped) >= WIPE_INTERVAL) {
+        wipe_stack();
+        WIPED_AT.set(Some(now));
+    } else {
+        // The thread might wait for long. The end of the timer wakes it, and the hook runs again.
+        after_interval(|| ());
+    }
+}
+
+fn after_interval(then: fn()) {
+    if !IS_TIMED.replace(true) {
+        tokio::spawn(async move {
+            tokio::time::sleep(WIPE_INTERVAL).await;
+            IS_TIMED.set(false);
+            then();
+        });
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicU32, Ordering};
+
+    /// The hook must run after the last message, but must not keep its thread awake.
+    #[test]
+    fn a_thread_wipes_its_stack_after_its_last_message_and_then_rests() {
+        let waits = Arc::new(AtomicU32::new(0));
+        let counted = Arc::clone(&waits);
+        let hook = move || {
+            counted.fetch_add(1, Ordering::Relaxed);
+            wipe_before_waiting();
+        };
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .on_thread_park(hook)
+            .build()
+            .unwrap();
+        runtime.block_on(async {
+            for _ in 0..20 {
+                tokio::time::sleep(Duration::from_millis(1)).await;
+            }
+            let last_message = Instant::now();
+            tokio::time::sleep(WIPE_INTERVAL * 4).await;
+            assert!(WIPED_AT.get().unwrap() > last_message);
+            // The clock of the runtime itself wakes the thread a few times.
+            let before = waits.load(Ordering::Relaxed);
+            tokio::time::sleep(WIPE_INTERVAL * 20).await;
+            assert!(waits.load(Ordering::Relaxed) < before + 12, "the thread does not rest");
+        });
+    }
+}

@@ -1,0 +1,260 @@
+//! The leases that a worker holds. A proof job handles one of them, from the order to the
+//! acknowledgement of its result.
+
+use super::spool::UnreportedProof;
+use super::{CallError, Coordinator, RETRY_PAUSE};
+use crate::actors::prover_pool::self_test::challenge;
+use crate::actors::prover_pool::{NoProof, Prove, Proven, ProverPoolHandle};
+use crate::actors::worker_registry::{Assignment, LeaseName, News, Report};
+use crate::common::lock;
+use crate::ledger::WorkerId;
+use crate::planted::{Defect, is_planted};
+use crate::proof::Stop;
+use crate::telemetry::trace::{self, Span, SpanKind, TraceContext};
+use std::collections::{BTreeMap, BTreeSet};
+use std::pin::pin;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tokio::sync::{Notify, OwnedSemaphorePermit, watch};
+
+pub(super) struct ProofJob {
+    pub(super) worker: WorkerId,
+    /// The session with which the worker registers.
+    pub(super) session: u64,
+    pub(super) lease: LeaseName,
+    pub(super) coordinator: Arc<dyn Coordinator>,
+    pub(super) held: Held,
+}
+
+impl ProofJob {
+    /// Drops a lease whose result is not wanted any more.
+    pub(super) fn drop_unreported(self) {
+        self.held.remove(self.lease);
+    }
+
+    /// Reports once that the lease is returned, although its proof may still be in progress.
+    pub(super) async fn offer_back(&self) {
+        let _ = self.coordinator.report(self.told(News::GivenBack, None)).await;
+    }
+
+    pub(super) async fn give_back(self) {
+        self.report(News::GivenBack, None).await;
+        self.held.remove(self.lease);
+    }
+
+    /// Reports a proof that an earlier process of this worker has made.
+    pub(super) async fn deliver(self, proof: UnreportedProof) {
+        self.report(
+            News::Proven { proof: proof.proof, proving: proof.proving, checked: None },
+            None,
+        )
+        .await;
+        self.held.remove(self.lease);
+    }
+
+    pub(super) async fn run(
+        self,
+        pool: ProverPoolHandle,
+        assignment: Assignment,
+        slot: OwnedSemaphorePermit,
+        revoked: Arc<Notify>,
+    ) {
+        let (task, attempt) = self.lease;
+        let parent = assignment.trace.unwrap_or_else(|| trace::of_task(task.0.as_u128()));
+        let mut span = Span::begin("prove", SpanKind::Consumer, &parent);
+        span.tell_text("zkpnet.task_id", task);
+        span.tell_text("zkpnet.circuit", &assignment.circuit);
+        span.tell("zkpnet.attempt", || trace::Attribute::Count(u64::from(attempt.0)));
+        let trace = Some(span.context());
+        let started = self.told(News::Started, trace);
+        let coordinator = Arc::clone(&self.coordinator);
+        // Proving does not wait until a quorum has recorded its start.
+        let notes_start = actix_rt::spawn(async move {
+            let _ = coordinator.report(started).await;
+        });
+        let proven = prove(&pool, assignment, &revoked).await;
+        let self_test = match &proven {
+            Err(NoProof::Failed(cause)) if cause.kind.is_verdict() => {
+                pool.self_test(challenge(task, attempt)).await
+            }
+            _ => None,
+        };
+        drop(slot);
+        // A proof that was finished in spite of the revocation is reported, too. The ledger accepts
+        // it if the task is still open.
+        let news = match proven {
+            Ok(proven) => {
+                let proof = proven.proof.bytes().to_vec();
+                self.held.finish(self.lease, &proof, proven.took);
+                let (ms, trace_id) = (proven.took.as_secs_f64() * 1e3, span.context().trace());
+                tracing::info!(%task, attempt = attempt.0, %trace_id, ms, "made a proof");
+                let checked = proven.proof.checked().map(Arc::new);
+                News::Proven { proof, proving: proven.took, checked }
+            }
+            Err(NoProof::Failed(cause)) => {
+                span.fail();
+                match self_test {
+                    Some(self_test) => News::Verdict { cause, self_test },
+                    None => News::Failed(cause),
+                }
+            }
+            Err(NoProof::Stopped) => {
+                span.fail();
+                tracing::info!(%task, attempt = attempt.0, "stopped proving: the task is over");
+                let _ = notes_start.await;
+                return self.drop_unreported();
+            }
+            Err(NoProof::NotTried(reason)) => {
+                span.fail();
+                tracing::error!(
+                    %task,
+                    reason,
+                    "the worker cannot prove this task now and returns it"
+                );
+                News::GivenBack
+            }
+        };
+        // The span covers the proof, but not its report.
+        drop(span);
+        let _ = notes_start.await;
+        self.report(news, trace).await;
+        self.held.remove(self.lease);
+    }
+
+    fn told(&self, news: News, trace: Option<TraceContext>) -> Report {
+        let (task, attempt) = self.lease;
+        Report {
+            worker: self.worker.clone(),
+            session: Some(self.session),
+            task,
+            attempt,
+            news,
+            trace,
+        }
+    }
+
+    /// Repeats the report until it is acknowledged or refused.
+    async fn report(&self, news: News, trace: Option<TraceContext>) {
+        let (task, attempt) = self.lease;
+        let mut pause = RETRY_PAUSE;
+        loop {
+            match self.coordinator.report(self.told(news.clone(), trace)).await {
+                Ok(()) => return,
+                Err(refused @ (CallError::Refused(_) | CallError::UnknownWorker)) => {
+                    tracing::debug!(%task, attempt = attempt.0, %refused, "a report was refused");
+                    return;
+                }
+                Err(_) if is_planted(Defect::LostResult) => return,
+                Err(error) => tracing::debug!(%task, attempt = attempt.0, %error, "reports again"),
+            }
+            tokio::time::sleep(pause.next_length()).await;
+        }
+    }
+}
+
+/// Proves a task, and stops early if its lease is revoked.
+async fn prove(
+    pool: &ProverPoolHandle,
+    assignment: Assignment,
+    revoked: &Notify,
+) -> Result<Proven, NoProof> {
+    let Assignment { circuit, proving_key, input, .. } = assignment;
+    let stop = Stop::new();
+    let mut proving = pin!(pool.prove(Prove { circuit, proving_key, input, stop: stop.clone() }));
+    tokio::select! {
+        biased;
+        proven = &mut proving => proven,
+        () = revoked.notified() => {
+            stop.stop();
+            proving.await
+        }
+    }
+}
+
+struct Entry {
+    /// Notified when the lease is revoked.
+    revoked: Arc<Notify>,
+    /// The proof and the time it took, once it is made.
+    finished: Option<(Vec<u8>, Duration)>,
+}
+
+/// The leases that a worker holds: those that are being proved, those that wait for a free thread,
+/// and those whose proof is finished but not acknowledged.
+///
+/// This state survives the session's actor, so that a rebuilt actor reports the leases in its
+/// heartbeats. It also survives the connection, so that a finished proof can go to the next leader.
+#[derive(Clone)]
+pub(super) struct Held {
+    leases: Arc<Mutex<BTreeMap<LeaseName, Entry>>>,
+    count: Arc<watch::Sender<usize>>,
+}
+
+impl Held {
+    pub(super) fn new() -> Self {
+        Self { leases: Arc::default(), count: Arc::new(watch::Sender::new(0)) }
+    }
+
+    pub(super) fn leases(&self) -> BTreeSet<LeaseName> {
+        lock(&self.leases).keys().copied().collect()
+    }
+
+    pub(super) fn count(&self) -> usize {
+        lock(&self.leases).len()
+    }
+
+    /// Adds a lease, unless the worker already holds it. The result is notified when the lease is
+    /// revoked.
+    pub(super) fn add(&self, lease: LeaseName) -> Option<Arc<Notify>> {
+        let mut leases = lock(&self.leases);
+        if leases.contains_key(&lease) {
+            return None;
+        }
+        let revoked = Arc::new(Notify::new());
+        leases.insert(lease, Entry { revoked: Arc::clone(&revoked), finished: None });
+        self.count.send_replace(leases.len());
+        Some(revoked)
+    }
+
+    /// Stores the lease's finished proof.
+    pub(super) fn finish(&self, lease: LeaseName, proof: &[u8], proving: Duration) {
+        if let Some(entry) = lock(&self.leases).get_mut(&lease) {
+            entry.finished = Some((proof.to_vec(), proving));
+        }
+    }
+
+    fn remove(&self, lease: LeaseName) {
+        let mut leases = lock(&self.leases);
+        leases.remove(&lease);
+        self.count.send_replace(leases.len());
+    }
+
+    pub(super) fn revoke(&self, lease: LeaseName) {
+        if let Some(entry) = lock(&self.leases).get(&lease) {
+            entry.revoked.notify_one();
+        }
+    }
+
+    /// The leases without a proof.
+    pub(super) fn unfinished(&self) -> Vec<LeaseName> {
+        lock(&self.leases)
+            .iter()
+            .filter(|(_, entry)| entry.finished.is_none())
+            .map(|(lease, _)| *lease)
+            .collect()
+    }
+
+    /// The finished proofs that no coordinator has acknowledged.
+    pub(super) fn unreported(&self) -> Vec<UnreportedProof> {
+        let leases = lock(&self.leases);
+        let finished = leases.iter().filter_map(|((task, attempt), entry)| {
+            let (proof, proving) = entry.finished.clone()?;
+            Some(UnreportedProof { task: *task, attempt: *attempt, proof, proving })
+        });
+        finished.collect()
+    }
+
+    /// Returns when the worker holds no leases.
+    pub(super) async fn emptied(&self) {
+        let _ = self.count.subscribe().wait_for(|count| *count == 0).await;
+    }
+}

@@ -1,0 +1,127 @@
+//! Sends the task of a granted lease to its worker. The sealed input is read, opened, and sent with
+//! the order.
+
+use super::fleet::Life;
+use super::{Assignment, Dispatch, Order, Parts, WorkerLink, WorkerRegistry, log_refusal};
+use crate::ledger::{
+    Attempt, BodyKey, Command, FailureCause, FailureKind, Ledger, Placement, TaskId,
+};
+use crate::sealing::{OpenError, OpenInputError};
+use crate::telemetry::trace::{self, Span, SpanKind, TraceContext};
+use actix::{Addr, AsyncContext, Handler, Message};
+use std::time::Duration;
+
+/// The pause before a task whose input could not be read now returns to the queue.
+const DISPATCH_PAUSE: Duration = Duration::from_secs(1);
+
+impl Handler<Dispatch> for WorkerRegistry {
+    type Result = ();
+
+    fn handle(&mut self, message: Dispatch, context: &mut Self::Context) {
+        let Dispatch(placement) = message;
+        let link = self.fleet.link(&placement);
+        let (parts, own_address) = (self.parts.clone(), context.address());
+        actix_rt::spawn(async move { dispatch(&parts, &own_address, link, placement).await });
+    }
+}
+
+/// An order could not be sent to this worker.
+#[derive(Message)]
+#[rtype(result = "()")]
+struct Unreachable(Life);
+
+impl Handler<Unreachable> for WorkerRegistry {
+    type Result = ();
+
+    fn handle(&mut self, message: Unreachable, context: &mut Self::Context) {
+        tracing::warn!(
+            worker = %message.0.0,
+            "a worker accepts no orders and gets none until it registers"
+        );
+        let action = self.fleet.forget(&message.0);
+        self.perform(action, context);
+    }
+}
+
+/// Sends the order. If that fails, the ledger records why.
+async fn dispatch(
+    parts: &Parts,
+    registry: &Addr<WorkerRegistry>,
+    link: Option<WorkerLink>,
+    placement: Placement,
+) {
+    let Placement { task, attempt, worker, incarnation } = placement;
+    let mut span = Span::begin("lease", SpanKind::Producer, &trace::of_task(task.0.as_u128()));
+    span.tell_text("zkpnet.task_id", task);
+    span.tell_text("zkpnet.worker_id", &worker);
+    span.tell("zkpnet.attempt", || trace::Attribute::Count(u64::from(attempt.0)));
+    tracing::info!(
+        %task,
+        attempt = attempt.0,
+        %worker,
+        trace_id = %span.context().trace(),
+        "leased a task"
+    );
+    let give_back = |worker| Command::ReturnLease { task, attempt, worker, at: parts.raft.now() };
+    let command = match assignment(parts, task, attempt, span.context()).await {
+        Ok(Some(assignment)) => {
+            match link.map(|link| link.push(Order::Assign(Box::new(assignment)))) {
+                Some(Ok(())) => return,
+                Some(Err(_)) => {
+                    // The registry must know this first. Otherwise the returned lease would go to
+                    // the same worker again, in a loop without a pause. There is at most one such
+                    // message for each order, so it may exceed the mailbox's limit.
+                    registry.do_send(Unreachable((worker.clone(), incarnation)));
+                    give_back(worker)
+                }
+                None => give_back(worker),
+            }
+        }
+        // The task has ended in the meantime.
+        Ok(None) => return,
+        Err(DispatchError::Unreadable(reason)) => {
+            let cause = FailureCause::new(FailureKind::InputUnreadable, &reason);
+            Command::FailAttempt { task, attempt, worker, cause, at: parts.raft.now() }
+        }
+        Err(DispatchError::NotNow(reason)) => {
+            tracing::warn!(%task, reason, "a task could not be sent to its worker");
+            // The cause will not be gone at once. While the lease lasts, the task is not assigned
+            // again.
+            tokio::time::sleep(DISPATCH_PAUSE).await;
+            give_back(worker)
+        }
+    };
+    span.fail();
+    log_refusal("take back an order", parts.raft.propose(command).await);
+}
+
+enum DispatchError {
+    Unreadable(String),
+    NotNow(String),
+}
+
+async fn assignment(
+    parts: &Parts,
+    task: TaskId,
+    attempt: Attempt,
+    span: TraceContext,
+) -> Result<Option<Assignment>, DispatchError> {
+    let find = |ledger: &Ledger| {
+        let record = ledger
+            .task(task)
+            .filter(|t| t.lease().is_some_and(|lease| lease.attempt == attempt))?;
+        let circuit = ledger.key_of(record)?;
+        Some((record.circuit.clone(), circuit.proving_key))
+    };
+    let Some((circuit, proving_key)) = parts.raft.with_ledger(find) else { return Ok(None) };
+    let not_now = |error: &dyn std::error::Error| DispatchError::NotNow(error.to_string());
+    let sealed = parts.raft.body(BodyKey::Input(task)).await.map_err(|error| not_now(&error))?;
+    let Some(sealed) = sealed else { return Ok(None) };
+    let input = parts.data_key.open_input(task, &sealed).map_err(|error| match error {
+        // Another coordinator has the data key, or this one will get it. The task must not fail
+        // because of that.
+        OpenInputError::Sealed(OpenError::UnknownKey) => not_now(&error),
+        _ => DispatchError::Unreadable(error.to_string()),
+    })?;
+    Ok(Some(Assignment { task, attempt, circuit, proving_key, input, trace: Some(span) }))
+}

@@ -1,0 +1,82 @@
+//! Installs a snapshot from the leader as this node's ledger. The snapshot is published first. If
+//! the process crashes in between, the next start installs it.
+
+use super::{Core, State};
+use crate::common::lock;
+use crate::ledger::{Ledger, LogIndex};
+use crate::raft::ledger_store::{Progress, StateHash};
+use crate::raft::snapshot::SnapshotReader;
+use crate::raft::types::{SnapshotMeta, StoreError};
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::sync::PoisonError;
+use std::sync::atomic::Ordering;
+use std::time::Instant;
+
+impl Core {
+    /// Checks a received snapshot and publishes it durably. Returns the snapshot that is then
+    /// published, which may be a newer one.
+    pub(super) fn publish_received(
+        &self,
+        meta: &SnapshotMeta,
+        received: &File,
+    ) -> Result<(SnapshotMeta, PathBuf), StoreError> {
+        let part = self.snapshots.copy(received)?;
+        let checked = SnapshotReader::open(&part).and_then(SnapshotReader::validate);
+        let checked = checked.and_then(|(found, ledger)| {
+            if found == *meta {
+                return Ok(ledger);
+            }
+            let detail = format!("it holds {found}, and was announced as {meta}");
+            Err(StoreError::Snapshot { file: part.clone(), detail })
+        });
+        let ledger = checked.inspect_err(|_| drop(std::fs::remove_file(&part)))?;
+        let published = self.snapshots.publish(&part, meta)?;
+        if published.0 == *meta {
+            *lock(&self.received) = Some((meta.clone(), ledger));
+        }
+        Ok(published)
+    }
+
+    /// Makes a received snapshot the ledger. The snapshot is published already, unless openraft
+    /// itself has received it.
+    pub(super) fn install(&self, meta: &SnapshotMeta, received: &File) -> Result<(), StoreError> {
+        let began = Instant::now();
+        let published = self.snapshots.current().filter(|(published, _)| published == meta);
+        let (_, path) = match published {
+            Some(published) => published,
+            None => self.publish_received(meta, received)?,
+        };
+        let checked = lock(&self.received).take().filter(|(checked, _)| checked == meta);
+        let checked = match checked {
+            Some(checked) => checked,
+            None => SnapshotReader::open(&path)?.validate()?,
+        };
+        self.take_over(&path, checked)?;
+        self.times.install.record(began.elapsed());
+        Ok(())
+    }
+
+    /// Replaces the ledger, on disk and in memory, with a snapshot and the ledger that was read
+    /// from it.
+    pub(super) fn take_over(
+        &self,
+        path: &Path,
+        (meta, ledger): (SnapshotMeta, Ledger),
+    ) -> Result<(), StoreError> {
+        let progress = Progress { applied: meta.last_log_id, membership: meta.last_membership };
+        let hash = StateHash::of(&ledger, progress.applied.map(|id| LogIndex(id.index)))?;
+        let mut state = lock(&self.state);
+        self.has_failed.store(true, Ordering::Release);
+        self.store.replace(&mut SnapshotReader::open(path)?, &progress)?;
+        lock(&self.pending).clear();
+        *self.ledger.write().unwrap_or_else(PoisonError::into_inner) = ledger;
+        *lock(&self.hash) = hash;
+        lock(&self.membership).clone_from(&progress.membership);
+        *state = State { progress, ..State::default() };
+        self.note_end();
+        drop(state);
+        self.events.gap();
+        Ok(())
+    }
+}

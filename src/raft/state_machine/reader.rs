@@ -1,0 +1,107 @@
+//! Read access to the applied ledger from outside of the state machine: to the ledger in memory, to
+//! bodies that are not in the file yet, and to the file.
+
+use super::{Core, FrozenLedger, Pending};
+use crate::common::lock;
+use crate::ledger::{BodyKey, Digest, Ledger, LogIndex};
+use crate::raft::ledger_store::StateHash;
+use crate::raft::snapshot::file_error;
+use crate::raft::types::{SnapshotMeta, StoreError, StoredMembership};
+use std::fs::File;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock, Weak};
+
+/// Reads the ledger from any thread. It keeps no file open, so bodies cannot be read after a
+/// shutdown.
+#[derive(Clone, Debug)]
+pub(in crate::raft) struct LedgerReader {
+    pub(super) ledger: Arc<RwLock<Ledger>>,
+    pub(super) hash: Arc<Mutex<StateHash>>,
+    pub(super) pending: Pending,
+    pub(super) membership: Arc<Mutex<StoredMembership>>,
+    pub(super) store: Weak<Core>,
+    pub(super) failure: Arc<OnceLock<String>>,
+    pub(super) path: std::path::PathBuf,
+}
+
+impl LedgerReader {
+    pub(in crate::raft) fn with<R>(&self, read: impl FnOnce(&Ledger) -> R) -> R {
+        read(&self.ledger.read().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// Reads a body that belongs to the ledger that [`Self::with`] shows. Blocks.
+    pub(in crate::raft) fn body(&self, key: BodyKey) -> Result<Option<Vec<u8>>, StoreError> {
+        if let Some(body) = self.unwritten_body(key) {
+            return Ok(body);
+        }
+        let core = self.store.upgrade().ok_or_else(|| self.closed())?;
+        core.store.body(key)
+    }
+
+    /// Like [`Self::body`], but only for changes that are not in the file yet. The ledger is ahead
+    /// of its file, and the difference is in memory.
+    pub(in crate::raft) fn unwritten_body(&self, key: BodyKey) -> Option<Option<Vec<u8>>> {
+        let pending = lock(&self.pending);
+        let body = pending.iter().rev().find_map(|set| set.pending_body(key))?;
+        Some(body.map(<[u8]>::to_vec))
+    }
+
+    /// A fixed view of everything that is applied now. Blocks.
+    pub(in crate::raft) fn freeze(&self) -> Result<FrozenLedger, StoreError> {
+        self.store.upgrade().ok_or_else(|| self.closed())?.freeze()
+    }
+
+    /// Checks a received snapshot and publishes it durably. Returns the snapshot that is then
+    /// published, which may be a newer one.
+    pub(in crate::raft) async fn publish(
+        &self,
+        meta: SnapshotMeta,
+        received: File,
+    ) -> Result<(SnapshotMeta, File), StoreError> {
+        let reader = self.clone();
+        let publish = move || {
+            let core = reader.store.upgrade().ok_or_else(|| reader.closed())?;
+            let (meta, path) = core.publish_received(&meta, &received)?;
+            let file = File::open(&path).map_err(file_error(&path, "opening"))?;
+            Ok((meta, file))
+        };
+        tokio::task::spawn_blocking(publish).await.unwrap_or_else(|_| Err(self.closed()))
+    }
+
+    /// The newest membership that was applied here, and so committed by a majority.
+    pub(in crate::raft) fn membership(&self) -> StoredMembership {
+        lock(&self.membership).clone()
+    }
+
+    /// The newest applied entry, and the ledger's hash after it.
+    pub(in crate::raft) fn state_hash(&self) -> Option<(LogIndex, Digest)> {
+        lock(&self.hash).newest()
+    }
+
+    /// The ledger's hash after an entry that was applied here recently.
+    pub(in crate::raft) fn state_hash_at(&self, index: LogIndex) -> Option<Digest> {
+        lock(&self.hash).at(index)
+    }
+
+    /// Why applying stopped, if it failed.
+    pub(in crate::raft) fn failure(&self) -> Option<String> {
+        self.failure.get().cloned()
+    }
+
+    /// The error for a read after the shutdown.
+    pub(in crate::raft) fn closed(&self) -> StoreError {
+        StoreError::Closed { file: self.path.clone() }
+    }
+
+    /// Whether the files are no longer in use.
+    pub(in crate::raft) fn is_closed(&self) -> bool {
+        self.store.strong_count() == 0
+    }
+}
+
+#[cfg(test)]
+impl LedgerReader {
+    /// Makes the hash differ, as if there were a record that no other replica has.
+    pub(in crate::raft) fn disturb(&self) {
+        lock(&self.hash).change(&crate::ledger::RecordKey::Outbox(u64::MAX), Some(b"wrong"));
+    }
+}
