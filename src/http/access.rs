@@ -8,8 +8,8 @@
 //!
 //! [`PAGES`] is the same for the dashboard. Its users log in with an API key (`browser`).
 
-use super::browser::{self, Login};
-use super::jwt::{self, IdentityProvider};
+use super::auth::browser::{self, Login};
+use super::auth::jwt::{self, IdentityProvider};
 use super::problem::{Problem, ProblemCode};
 use super::state::AppState;
 use crate::actors::circuits::circuit_of;

@@ -5,8 +5,8 @@
 //! in `docs/api.md`), and names the wrong field (`field`). It never contains values of the request.
 //! The middleware in `observe` adds the request's id and path to every error.
 
-use super::clients::RateLimit;
 use super::cors::CorsHeaders;
+use super::rate_limit::RateLimit;
 use crate::actors::tasks::TaskError;
 use crate::ledger::TaskId;
 use actix_web::http::StatusCode;

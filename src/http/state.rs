@@ -1,7 +1,7 @@
 //! The state that the handlers share: handles of the actors, the node's phase, the metrics, and the
 //! limits of a request.
 
-use super::clients::Access;
+use super::auth::clients::Access;
 use crate::actors::circuits::CircuitService;
 use crate::actors::cluster_service::ClusterService;
 use crate::actors::key_keeper::KeyKeeperHandle;

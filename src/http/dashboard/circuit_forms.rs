@@ -1,7 +1,7 @@
 //! The forms that add a circuit and that try one. `script.js` sends them to the API.
 
 use super::markup::{Html, html};
-use crate::http::circuits::{CircuitDocument, InputDocument};
+use crate::http::api::circuits::{CircuitDocument, InputDocument};
 use crate::proof::circuits::built_in::BuiltIn;
 
 /// The form that adds a circuit. The script collects the files of several choices.

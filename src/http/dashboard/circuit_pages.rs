@@ -4,7 +4,8 @@ use super::markup::{Html, html};
 use super::words::{number, sentence};
 use super::{Section, Viewer, circuit_forms, download, page, value};
 use crate::http::access::Caller;
-use crate::http::circuits::{self, CircuitDocument, known};
+use crate::http::api::circuits::{self, CircuitDocument, known};
+use crate::http::api::formats::contract;
 use crate::http::problem::{Problem, ProblemCode};
 use crate::http::state::AppState;
 use crate::ledger::KeyRole;
@@ -148,14 +149,14 @@ pub(in crate::http) async fn file(
     let own = own.filter(|own| own.verifying_key.to_string() == digest);
     let registered =
         own.map_or_else(|| state.tasks.circuit_with_key(caller.tenant, &digest), Ok)?;
-    let key = crate::http::circuits::read_key(&registered)?;
+    let key = crate::http::api::circuits::read_key(&registered)?;
     match file.as_str() {
         "verification_key.json" => {
             let content = snarkjs::verification_key_json(key.points());
             Ok(download(&file, "application/json", content))
         }
         "Verifier.sol" => {
-            let content = circuits::contract(key.points(), &registered);
+            let content = contract(key.points(), &registered);
             Ok(download(&file, "text/plain; charset=utf-8", content))
         }
         _ => Err(Problem::new(ProblemCode::UnknownPath, "the circuit has no such file")),

@@ -20,7 +20,7 @@ pub(super) use circuit_pages::{file as circuit_file, list as circuits, one as ci
 pub(super) use task_pages::{file as task_file, list as tasks, one as task};
 
 use super::access::{self, Caller};
-use super::browser::{login_cookie, logout_cookie};
+use super::auth::browser::{login_cookie, logout_cookie};
 use super::problem::{PROBLEM_CODE_HEADER, Problem, ProblemCode};
 use super::request::receive;
 use super::state::{AppState, BODY_FREE_BYTES, Limits};

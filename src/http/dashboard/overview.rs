@@ -7,10 +7,10 @@ use super::markup::{Html, html};
 use super::plot::{End, Ending, Plot, percentile};
 use super::words::{ago, count, duration, failure_text, number, sentence};
 use crate::actors::tasks::{Activity, ArchiveView, HealthView, WorkerView};
-use crate::http::circuits::known;
+use crate::http::api::circuits::known;
+use crate::http::api::tasks::read::waiting_for_text;
 use crate::http::problem::Problem;
 use crate::http::state::AppState;
-use crate::http::tasks::read::waiting_for_text;
 use crate::ledger::{
     AttemptEnd, AttemptRecord, CircuitId, FailureReason, FleetMember, Queue, Task, TaskState,
     UnixMillis, WaitingFor, WorkerState,
@@ -359,7 +359,7 @@ fn archive(view: &ArchiveView) -> Html {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::http::health::tests::healthy;
+    use crate::http::api::health::tests::healthy;
     use crate::ledger::Usage;
 
     fn proof(at: u64) -> Ending {

@@ -6,15 +6,16 @@ use super::{Section, Viewer, download, page, value};
 use crate::actors::raft_node::Consistency;
 use crate::actors::tasks::{GetTask, ListTasks, TaskList, TaskView};
 use crate::http::access::Caller;
-use crate::http::circuits::{contract, known};
+use crate::http::api::circuits::known;
+use crate::http::api::formats::contract;
+use crate::http::api::proofs::{FinishedProof, key_of_task};
+use crate::http::api::tasks::read::{
+    decode, encode, failure, input_names, named_inputs, waiting_for_text,
+};
+use crate::http::api::tasks::task_id;
 use crate::http::problem::{Problem, ProblemCode};
 use crate::http::request::{Query, parse_duration, rfc3339};
 use crate::http::state::AppState;
-use crate::http::tasks::read::{
-    decode, encode, failure, input_names, named_inputs, waiting_for_text,
-};
-use crate::http::tasks::task_id;
-use crate::http::user_circuits::{FinishedProof, key_of_task};
 use crate::ledger::{
     AttemptEnd, AttemptRecord, KeyRole, Labels, Outlook, Task, TaskFilter, TaskId, TaskState,
     TaskStatus, UnixMillis,

@@ -1,0 +1,247 @@
+//! Forwards a client's request: its slot, its body, its headers, its retry policy and its answer.
+//!
+//! The work runs in a task of its own and not in the client's connection. A write continues when
+//! its client disconnects, so that it is not abandoned between two attempts. A read ends when its
+//! client disconnects.
+
+mod headers;
+mod reads;
+mod retries;
+mod streams;
+mod writes;
+
+pub(super) use headers::IDEMPOTENCY_KEY;
+pub(super) use reads::{is_open_task, with_wait};
+pub(super) use streams::stream;
+
+use super::GatewayState;
+use super::coordinators::{Outgoing, Reply};
+use crate::http::{KEY_REQUIRED_HEADER, Limits, Problem, ProblemCode, RequestId, receive};
+use crate::ledger::RETRY_KEY_PREFIX;
+use actix_web::{HttpRequest, HttpResponse, web};
+use bytes::Bytes;
+use headers::{goes_outward, inward, named_by_connection};
+use hyper::Method;
+use hyper::header::HeaderValue;
+use hyper::http::uri::PathAndQuery;
+use reads::{read, read_waiting, waits};
+use retries::RetryPolicy;
+use std::sync::Arc;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::task::JoinHandle;
+use tokio::time::Instant;
+use writes::{Attempt, attempt, write};
+
+/// Aborts its task when it is dropped.
+struct EndsWithClient<T>(JoinHandle<T>);
+
+impl<T> Drop for EndsWithClient<T> {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
+
+/// Forwards a write that is idempotent by itself.
+pub(super) async fn idempotent_write(
+    request: HttpRequest,
+    payload: web::Payload,
+    id: RequestId,
+    state: web::Data<GatewayState>,
+    limits: web::Data<Limits>,
+) -> Result<HttpResponse, Problem> {
+    let method = Method::from_bytes(request.method().as_str().as_bytes());
+    let method = method.map_err(|error| Problem::internal(error.to_string()))?;
+    let outgoing = outgoing(&request, &state, method, &id)?;
+    answer(put_write(&request, payload, &state, &limits, outgoing).await?)
+}
+
+/// Forwards a write that must not be repeated, because each repetition creates something new.
+pub(super) async fn single_write(
+    request: HttpRequest,
+    payload: web::Payload,
+    id: RequestId,
+    state: web::Data<GatewayState>,
+    limits: web::Data<Limits>,
+) -> Result<HttpResponse, Problem> {
+    let mut outgoing = outgoing(&request, &state, Method::POST, &id)?;
+    let mut received = receive(&request, payload, &limits).await?;
+    let _room = room(&state.writes)?;
+    outgoing.body = Bytes::from(received.take_bytes());
+    let leader = state.coordinators.leader().await.ok_or_else(|| {
+        let detail = "the cluster has no leader that can be reached; nothing was stored";
+        Problem::new(ProblemCode::NoLeader, detail)
+    })?;
+    let deadline = Instant::now() + state.request_timeout;
+    match attempt(&state.coordinators, &leader, &outgoing, deadline).await {
+        Attempt::Answered(reply) | Attempt::Refused(reply) | Attempt::MayBeDone(Some(reply)) => {
+            answer(reply)
+        }
+        Attempt::NotDone => {
+            state.coordinators.not_the_leader(&leader);
+            let detail = "the leader has changed; nothing was stored";
+            Err(Problem::new(ProblemCode::NoLeader, detail))
+        }
+        Attempt::MayBeDone(None) => {
+            let detail = "the connection to the leader was lost";
+            Err(Problem::new(ProblemCode::OutcomeUnknown, detail))
+        }
+    }
+}
+
+/// Forwards a submission.
+pub(super) async fn submission(
+    request: HttpRequest,
+    payload: web::Payload,
+    id: RequestId,
+    state: web::Data<GatewayState>,
+    limits: web::Data<Limits>,
+) -> Result<HttpResponse, Problem> {
+    let outgoing = repeatable(&request, &state, &id)?;
+    answer(put_write(&request, payload, &state, &limits, outgoing).await?)
+}
+
+/// A submission with an idempotency key. If the client sent none, the gateway adds one, so that the
+/// request can be repeated.
+pub(super) fn repeatable(
+    request: &HttpRequest,
+    state: &GatewayState,
+    id: &RequestId,
+) -> Result<Outgoing, Problem> {
+    let mut outgoing = outgoing(request, state, Method::POST, id)?;
+    if !outgoing.headers.contains_key(IDEMPOTENCY_KEY) {
+        let key = format!("{RETRY_KEY_PREFIX}{}", uuid::Uuid::now_v7());
+        let key = key
+            .parse()
+            .map_err(|_| Problem::internal("the generated key is not a valid header"))?;
+        outgoing.headers.insert(IDEMPOTENCY_KEY, key);
+    }
+    Ok(outgoing)
+}
+
+pub(super) async fn put_write(
+    request: &HttpRequest,
+    payload: web::Payload,
+    state: &web::Data<GatewayState>,
+    limits: &Limits,
+    mut outgoing: Outgoing,
+) -> Result<Reply, Problem> {
+    let mut received = receive(request, payload, limits).await?;
+    // The slot is taken only now, after the body has arrived. Otherwise slow clients could take all
+    // slots.
+    let room = room(&state.writes)?;
+    outgoing.body = Bytes::from(received.take_bytes());
+    let coordinators = Arc::clone(&state.coordinators);
+    let (retries, limit) =
+        (RetryPolicy::new(state.failover_wait), state.request_timeout + state.failover_wait);
+    let work = state.runtime.spawn(async move {
+        let _held = (room, received);
+        write(&coordinators, outgoing, retries, limit).await
+    });
+    work.await.map_err(|error| lost(&error))?
+}
+
+/// Forwards a read with a body. Any coordinator can answer it.
+pub(super) async fn question(
+    request: HttpRequest,
+    payload: web::Payload,
+    id: RequestId,
+    state: web::Data<GatewayState>,
+    limits: web::Data<Limits>,
+) -> Result<HttpResponse, Problem> {
+    let mut outgoing = outgoing(&request, &state, Method::POST, &id)?;
+    let mut received = receive(&request, payload, &limits).await?;
+    // Questions that wait for tasks must not take the places of writes.
+    let is_waiting = waits(&outgoing.target).is_some();
+    let room = room(if is_waiting { &state.waits } else { &state.writes })?;
+    outgoing.body = Bytes::from(received.take_bytes());
+    let reply = put_read(&state, outgoing, (room, Some(received))).await;
+    answer(reply?)
+}
+
+/// Forwards a read. HEAD is forwarded as GET, and the server omits the body.
+pub(super) async fn get(
+    request: HttpRequest,
+    id: RequestId,
+    state: web::Data<GatewayState>,
+) -> Result<HttpResponse, Problem> {
+    let outgoing = outgoing(&request, &state, Method::GET, &id)?;
+    answer(read_in_slot(&state, outgoing).await?)
+}
+
+/// Sends a read without a body, if there is a slot for it.
+pub(super) async fn read_in_slot(
+    state: &web::Data<GatewayState>,
+    outgoing: Outgoing,
+) -> Result<Reply, Problem> {
+    let waiting = waits(&outgoing.target).map(|_| room(&state.waits)).transpose()?;
+    let room = room(&state.reads)?;
+    put_read(state, outgoing, (room, waiting)).await
+}
+
+async fn put_read<H: Send + 'static>(
+    state: &web::Data<GatewayState>,
+    outgoing: Outgoing,
+    held: H,
+) -> Result<Reply, Problem> {
+    let coordinators = Arc::clone(&state.coordinators);
+    let (retries, limit) =
+        (RetryPolicy::new(state.failover_wait), state.request_timeout + state.failover_wait);
+    let wait = waits(&outgoing.target).map(|wait| wait.min(state.wait_max));
+    let mut work = EndsWithClient(state.runtime.spawn(async move {
+        let _held = held;
+        match wait {
+            Some(wait) => read_waiting(&coordinators, &outgoing, &retries, wait, limit).await,
+            None => read(&coordinators, &outgoing, retries, limit).await,
+        }
+    }));
+    (&mut work.0).await.map_err(|error| lost(&error))?
+}
+
+fn room(of: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, Problem> {
+    let full = |_| {
+        Problem::new(ProblemCode::Overloaded, "too many requests are in hand; nothing was stored")
+    };
+    Arc::clone(of).try_acquire_owned().map_err(full)
+}
+
+fn lost(error: &tokio::task::JoinError) -> Problem {
+    Problem::internal(format!("passing a request on: {error}"))
+}
+
+fn outgoing(
+    request: &HttpRequest,
+    state: &GatewayState,
+    method: Method,
+    id: &RequestId,
+) -> Result<Outgoing, Problem> {
+    let uri = request.uri();
+    let target = uri.path_and_query().map_or("/", |target| target.as_str());
+    let target: PathAndQuery = target
+        .parse()
+        .map_err(|_| Problem::new(ProblemCode::BadRequest, "the path cannot be passed on"))?;
+    let mut headers = inward(request, &id.0);
+    if state.requires_keys {
+        headers.insert(KEY_REQUIRED_HEADER, HeaderValue::from_static("true"));
+    }
+    Ok(Outgoing { method, target, headers, body: Bytes::new() })
+}
+
+/// Converts a coordinator's answer into the answer for the client.
+pub(super) fn answer(reply: Reply) -> Result<HttpResponse, Problem> {
+    let status = actix_web::http::StatusCode::from_u16(reply.status().as_u16())
+        .map_err(|error| Problem::internal(error.to_string()))?;
+    let mut answer = HttpResponse::build(status);
+    let connection = named_by_connection(reply.headers());
+    for (name, value) in reply.headers() {
+        if !goes_outward(name, &connection) {
+            continue;
+        }
+        let name = actix_web::http::header::HeaderName::from_bytes(name.as_str().as_bytes());
+        if let (Ok(name), Ok(value)) =
+            (name, actix_web::http::header::HeaderValue::from_bytes(value.as_bytes()))
+        {
+            answer.append_header((name, value));
+        }
+    }
+    Ok(answer.body(reply.into_body()))
+}

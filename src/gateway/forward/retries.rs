@@ -1,0 +1,129 @@
+//! Decides whether an answer is final or the request should be tried again, and for how long.
+//!
+//! Only errors of the server and 429 can lead to another attempt. Every other answer is final,
+//! including refusals.
+
+use crate::common::Pause;
+use crate::gateway::coordinators::Reply;
+use crate::http::PROBLEM_CODE_HEADER;
+use hyper::StatusCode;
+use serde::Deserialize;
+use std::time::Duration;
+use tokio::time::Instant;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Verdict {
+    /// Forward the answer to the client.
+    Final,
+    /// This coordinator cannot fulfil the request, but another one may. Nothing was stored.
+    Elsewhere,
+    /// This coordinator has no capacity now. Nothing was stored.
+    Busy,
+    /// The request may have been fulfilled.
+    Unknown,
+    /// An internal error of this coordinator.
+    Defect,
+}
+
+#[derive(Deserialize)]
+struct Code<'a> {
+    #[serde(borrow)]
+    code: Option<&'a str>,
+}
+
+pub(super) fn verdict(reply: &Reply) -> Verdict {
+    match reply.status() {
+        StatusCode::TOO_MANY_REQUESTS => Verdict::Busy,
+        StatusCode::SERVICE_UNAVAILABLE => match code(reply) {
+            Some("no_leader" | "unavailable") => Verdict::Elsewhere,
+            Some("overloaded" | "archive_behind" | "storage_low" | "archive_unavailable") => {
+                Verdict::Busy
+            }
+            // Only the codes above guarantee that nothing was stored.
+            _ => Verdict::Unknown,
+        },
+        StatusCode::BAD_GATEWAY | StatusCode::GATEWAY_TIMEOUT => Verdict::Unknown,
+        status if status.is_server_error() => Verdict::Defect,
+        _ => Verdict::Final,
+    }
+}
+
+fn code(reply: &Reply) -> Option<&str> {
+    // An error of the dashboard is a page.
+    if let Some(code) = reply.headers().get(PROBLEM_CODE_HEADER) {
+        return code.to_str().ok();
+    }
+    serde_json::from_slice::<Code<'_>>(reply.body()).ok()?.code
+}
+
+/// The pause between two attempts. After an election a client waits at most this much longer.
+const PAUSE: Pause = Pause::new(Duration::from_millis(20), Duration::from_millis(250));
+
+/// The retry policy of a request: how long to try again, and with which backoff. The time starts
+/// with the first failure.
+#[derive(Clone, Debug)]
+pub(super) struct RetryPolicy {
+    limit: Duration,
+    until: Option<Instant>,
+    pause: Pause,
+}
+
+impl RetryPolicy {
+    pub(super) const fn new(limit: Duration) -> Self {
+        Self { limit, until: None, pause: PAUSE }
+    }
+
+    /// Whether there is time left for another attempt.
+    pub(super) fn lasts(&mut self) -> bool {
+        let now = Instant::now();
+        now < *self.until.get_or_insert(now + self.limit)
+    }
+
+    /// Waits until the next attempt is due. Returns `false` when the time is over. The first retry
+    /// follows at once, because most failures affect only one coordinator.
+    pub(super) async fn another(&mut self) -> bool {
+        let Some(until) = self.until else { return self.lasts() };
+        let now = Instant::now();
+        if now >= until {
+            return false;
+        }
+        tokio::time::sleep(self.pause.next_length().min(until - now)).await;
+        true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use bytes::Bytes;
+    use hyper::header::HeaderValue;
+
+    #[test]
+    fn only_what_says_that_nothing_was_stored_is_believed_to_mean_it() {
+        let cases = [
+            (202, "", Verdict::Final),
+            (409, r#"{"code":"task_finished"}"#, Verdict::Final),
+            (429, r#"{"code":"limit_reached"}"#, Verdict::Busy),
+            (500, r#"{"code":"internal"}"#, Verdict::Defect),
+            (502, "", Verdict::Unknown),
+            (503, r#"{"code":"no_leader"}"#, Verdict::Elsewhere),
+            (503, r#"{"code":"unavailable"}"#, Verdict::Elsewhere),
+            (503, r#"{"code":"overloaded"}"#, Verdict::Busy),
+            (503, r#"{"code":"archive_behind"}"#, Verdict::Busy),
+            (503, r#"{"code":"storage_low"}"#, Verdict::Busy),
+            (503, r#"{"code":"archive_unavailable"}"#, Verdict::Busy),
+            (503, r#"{"code":"outcome_unknown"}"#, Verdict::Unknown),
+            (503, r#"{"code":7}"#, Verdict::Unknown),
+            (503, "<html>", Verdict::Unknown),
+        ];
+        for (status, body, expected) in cases {
+            let mut reply = Reply::new(Bytes::from_static(body.as_bytes()));
+            *reply.status_mut() = StatusCode::from_u16(status).unwrap_or_default();
+            assert_eq!(verdict(&reply), expected, "{status} {body}");
+        }
+        let mut page = Reply::new(Bytes::from_static(b"<html>"));
+        *page.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
+        page.headers_mut().insert(PROBLEM_CODE_HEADER, HeaderValue::from_static("overloaded"));
+        assert_eq!(verdict(&page), Verdict::Busy);
+    }
+}

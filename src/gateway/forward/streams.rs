@@ -1,0 +1,109 @@
+//! Streams of events: passed on piece by piece, for as long as they last.
+//!
+//! Any coordinator can serve them, so most streams survive the loss of the leader. If a stream's
+//! own coordinator fails, the gateway closes the stream. The client then connects again with the id
+//! of its last event, and another coordinator continues after that event.
+
+use super::reads::{ATTEMPT_LIMIT, no_answer};
+use super::retries::{RetryPolicy, Verdict, verdict};
+use super::{EndsWithClient, answer, lost, outgoing, room};
+use crate::gateway::GatewayState;
+use crate::gateway::coordinators::{Coordinators, Outgoing, Reply};
+use crate::http::{Problem, Readiness, RequestId};
+use crate::telemetry::table;
+use actix_web::body::BodyStream;
+use actix_web::{HttpRequest, HttpResponse, web};
+use bytes::Bytes;
+use http_body_util::BodyExt as _;
+use hyper::body::Incoming;
+use hyper::{Method, Response, StatusCode};
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::OwnedSemaphorePermit;
+
+/// Coordinators send a comment every 15 seconds. One that is silent for longer than this has
+/// failed.
+const SILENCE_MAX: Duration = Duration::from_secs(40);
+
+/// A stream that is being passed on.
+struct Passing {
+    body: Incoming,
+    readiness: Readiness,
+    _held: [OwnedSemaphorePermit; 2],
+}
+
+/// Forwards a request for a stream of events.
+pub(in crate::gateway) async fn stream(
+    request: HttpRequest,
+    id: RequestId,
+    state: web::Data<GatewayState>,
+) -> Result<HttpResponse, Problem> {
+    let is_head = request.method() == actix_web::http::Method::HEAD;
+    let method = if is_head { Method::HEAD } else { Method::GET };
+    let outgoing = outgoing(&request, &state, method, &id)?;
+    let held = [room(&state.waits)?, room(&state.reads)?];
+    let (coordinators, retries) =
+        (Arc::clone(&state.coordinators), RetryPolicy::new(state.failover_wait));
+    let begin = async move { begin_stream(&coordinators, &outgoing, retries).await };
+    let mut work = EndsWithClient(state.runtime.spawn(begin));
+    match (&mut work.0).await.map_err(|error| lost(&error))?? {
+        Begun::Stream(response) => {
+            let (head, body) = response.into_parts();
+            let passing = Passing { body, readiness: state.readiness.clone(), _held: held };
+            let body = BodyStream::new(futures_util::stream::unfold(passing, next_piece));
+            let answer = answer(Reply::from_parts(head, Bytes::new()))?;
+            Ok(answer.set_body(body).map_into_boxed_body())
+        }
+        Begun::Answered(reply) => answer(reply),
+    }
+}
+
+/// The beginning of a stream, or an answer without one.
+enum Begun {
+    Stream(Response<Incoming>),
+    Answered(Reply),
+}
+
+async fn begin_stream(
+    coordinators: &Arc<Coordinators>,
+    outgoing: &Outgoing,
+    mut retries: RetryPolicy,
+) -> Result<Begun, Problem> {
+    loop {
+        let mut worth_telling = None;
+        for by in coordinators.in_turn().await {
+            let Ok(response) = coordinators.begin(&by, outgoing, ATTEMPT_LIMIT).await else {
+                continue;
+            };
+            if response.status() == StatusCode::OK && outgoing.method == Method::GET {
+                return Ok(Begun::Stream(response));
+            }
+            let Ok(reply) = coordinators.read(response, ATTEMPT_LIMIT).await else { continue };
+            match verdict(&reply) {
+                Verdict::Final => return Ok(Begun::Answered(reply)),
+                Verdict::Busy | Verdict::Defect => worth_telling = Some(reply),
+                Verdict::Elsewhere | Verdict::Unknown => by.does_badly(),
+            }
+        }
+        if let Some(reply) = worth_telling {
+            return Ok(Begun::Answered(reply));
+        }
+        if !retries.another().await {
+            return Err(no_answer());
+        }
+        table::GATEWAY_REPETITIONS.counter(&["read"]).increment(1);
+    }
+}
+
+async fn next_piece(mut passing: Passing) -> Option<(io::Result<Bytes>, Passing)> {
+    loop {
+        let frame = tokio::select! {
+            frame = tokio::time::timeout(SILENCE_MAX, passing.body.frame()) => frame.ok()??.ok()?,
+            () = passing.readiness.until_draining() => return None,
+        };
+        if let Ok(piece) = frame.into_data() {
+            return Some((Ok(piece), passing));
+        }
+    }
+}

@@ -1,0 +1,377 @@
+//! Several tasks in one request: `POST /api/v1/tasks/batch` submits them together, and
+//! `POST /api/v1/tasks/results` shows how they ended.
+
+use super::catch_up::current_circuit;
+use super::prove::{self, INPUTS, Inputs, decode_inputs, while_replaced};
+use super::tasks::read::TaskDocument;
+use super::tasks::{
+    LEAVES_MAX, OPTIONS, SubmitStatus, commit_index_header, decode_merkle, decode_options,
+    idempotency_key, task_id,
+};
+use crate::actors::tasks::{BatchError, GetResults, Statement, SubmitBatch, TaskOptions};
+use crate::http::access::{Caller, count_submissions};
+use crate::http::problem::{FieldError, Problem};
+use crate::http::request::{
+    Fields, Json, Query, RequestId, array, parse_duration, parse_verbatim, read_body, read_json,
+    text,
+};
+use crate::http::state::{AppState, Limits};
+use crate::ledger::{Policy, TaskId};
+use crate::proof::catalog;
+use actix_web::http::StatusCode;
+use actix_web::{HttpRequest, HttpResponse, web};
+use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
+use serde::Serialize;
+use std::collections::BTreeSet;
+use std::time::Duration;
+use utoipa::ToSchema;
+
+/// How many inputs of a batch are checked at once. Other requests need the threads too.
+const CHECKS_AT_ONCE: usize = 4;
+/// How many results one request can ask for.
+const RESULTS_MAX: usize = 100;
+
+/// Several submissions.
+#[derive(ToSchema)]
+#[serde(deny_unknown_fields)]
+#[allow(dead_code)] // Only for OpenAPI.
+pub(super) struct BatchRequest {
+    /// 1 to 100 submissions. Each is the body of a single submission: that of
+    /// `/api/v1/circuits/{id}/prove` and `circuit`, the circuit's name, or that of
+    /// `/api/v1/tasks/merkle`.
+    #[schema(
+        value_type = Vec<Object>, min_items = 1, max_items = 100,
+        example = json!([
+            {"circuit": "age-check", "inputs": {"today": 20261217, "years": 18}},
+            {"leaves": ["0x1234"], "leaf_index": 0, "meta": {"order": "4711"}},
+        ])
+    )]
+    tasks: Vec<serde_json::Value>,
+}
+
+/// The answer to an accepted batch.
+#[derive(Serialize, ToSchema)]
+pub(super) struct BatchAnswer {
+    /// Always true.
+    success: bool,
+    /// The ids of the new tasks, in the order of the submissions.
+    #[schema(format = Uuid)]
+    task_ids: Vec<String>,
+    /// Always `pending`, even if a batch is repeated.
+    status: SubmitStatus,
+    /// A text for people.
+    message: &'static str,
+    /// The request's id.
+    request_id: String,
+}
+
+/// Submit several tasks
+///
+/// All tasks are accepted, or none. If a submission is wrong, `field` names it: `tasks[3].leaves`.
+#[utoipa::path(
+    post, path = "/api/v1/tasks/batch", tag = "tasks", operation_id = "submitBatch",
+    request_body = BatchRequest,
+    params(
+        ("Idempotency-Key" = Option<String>, Header,
+            description = "For the whole batch. The same key with the same public request gives \
+                           the same tasks again, with another one 422")
+    ),
+    responses(
+        (status = 202, description = "All tasks are taken and durable", body = BatchAnswer,
+            headers(("X-Commit-Index" = u64, description = "The log entry that took them"))),
+        (status = 400, description = "A field is wrong; nothing is stored"),
+        (status = 404, description = "There is no such circuit; nothing is stored"),
+        (status = 409, description = "The key of a circuit is not accepted; nothing is stored"),
+        (status = 413, description = "The body is too large"),
+        (status = 422, description = "Inputs are wrong, or the idempotency key was used for \
+                                      another request; nothing is stored"),
+        (status = 429, description = "A limit or the tenant's quota has no room for all of them; \
+                                      nothing is stored"),
+        (status = 503, description = "Try again, or `outcome_unknown`: all may have been taken")
+    )
+)]
+pub(in crate::http) async fn submit(
+    request: HttpRequest,
+    payload: web::Payload,
+    id: RequestId,
+    caller: Caller,
+    state: web::Data<AppState>,
+    limits: web::Data<Limits>,
+) -> Result<HttpResponse, Problem> {
+    let idempotency_key = idempotency_key(request.headers())?;
+    let (wanted, _room) = read_body(&request, payload, &limits, decode_batch).await?;
+    count_submissions(&request, &state, &caller, wanted.len() as u64)?;
+    let (app, caller): (&AppState, &Caller) = (&state, &caller);
+    let accepted = while_replaced(async || {
+        let checked =
+            stream::iter((0..).zip(&wanted)).map(|(place, (wanted, options))| async move {
+                let statement =
+                    wanted.check(app, caller).await.map_err(|problem| at(place, problem))?;
+                Ok::<_, Problem>((statement, options.clone()))
+            });
+        let tasks: Vec<_> = checked.buffered(CHECKS_AT_ONCE).try_collect().await?;
+        let idempotency_key = idempotency_key.clone();
+        let batch = SubmitBatch { tenant: caller.tenant, tasks, idempotency_key };
+        app.tasks.submit_batch(batch).await.map_err(|BatchError { place, error }| match place {
+            Some(place) => at(place, error.into()),
+            None => error.into(),
+        })
+    });
+    let accepted = accepted.await?;
+    let header = commit_index_header(accepted.commit_index);
+    Ok(HttpResponse::Accepted().insert_header(header).json(BatchAnswer {
+        success: true,
+        task_ids: accepted.tasks.iter().map(TaskId::to_string).collect(),
+        status: SubmitStatus::Pending,
+        message: "the tasks are stored and wait for workers",
+        request_id: id.0,
+    }))
+}
+
+/// What to prove. The inputs of a circuit have not been checked yet.
+enum Wanted {
+    Merkle(Statement),
+    Circuit { name: String, inputs: Inputs },
+}
+
+impl Wanted {
+    fn leaves(&self) -> usize {
+        match self {
+            Self::Merkle(Statement::MerkleLeaves { leaves, .. }) => leaves.len(),
+            _ => 0,
+        }
+    }
+
+    async fn check(&self, state: &AppState, caller: &Caller) -> Result<Statement, Problem> {
+        let (name, inputs) = match self {
+            Self::Merkle(statement) => return Ok(copy(statement)),
+            Self::Circuit { name, inputs } => (name, inputs),
+        };
+        let circuit = caller.circuit(name);
+        let circuit = circuit.map_err(|error| Problem::field("circuit", error.to_string()))?;
+        current_circuit(state, &circuit).await?;
+        prove::check(state, &circuit, inputs).await
+    }
+}
+
+/// A batch is submitted again if one of its circuits is replaced meanwhile.
+fn copy(statement: &Statement) -> Statement {
+    match *statement {
+        Statement::MerkleLeaves { ref leaves, leaf_index } => {
+            Statement::MerkleLeaves { leaves: leaves.clone(), leaf_index }
+        }
+        Statement::MerklePath { leaf, leaf_index, ref path, root } => {
+            Statement::MerklePath { leaf, leaf_index, path: path.clone(), root }
+        }
+        Statement::User { ref circuit, ref input, ref public_inputs } => Statement::User {
+            circuit: circuit.clone(),
+            input: input.clone(),
+            public_inputs: public_inputs.clone(),
+        },
+    }
+}
+
+fn decode_batch(body: &[u8]) -> Result<Vec<(Wanted, TaskOptions)>, Problem> {
+    // A submission is inside the body and its list.
+    let mut fields = Fields::of_body(parse_verbatim(body, "inputs", 2)?, &[&["tasks"]])?;
+    let tasks = array("tasks", fields.required("tasks")?)?;
+    if !(1..=Policy::BATCH_MAX).contains(&tasks.len()) {
+        let reason = format!("must have 1 to {} elements, got {}", Policy::BATCH_MAX, tasks.len());
+        return Err(Problem::field("tasks", reason));
+    }
+    let decode = |(place, json)| decode_submission(json).map_err(|problem| at(place, problem));
+    let wanted: Vec<_> = tasks.into_iter().enumerate().map(decode).collect::<Result<_, _>>()?;
+    let leaves: usize = wanted.iter().map(|(wanted, _)| wanted.leaves()).sum();
+    if leaves > LEAVES_MAX {
+        let reason = format!("must have at most {LEAVES_MAX} leaves together, got {leaves}");
+        return Err(Problem::field("tasks", reason));
+    }
+    Ok(wanted)
+}
+
+fn decode_submission(json: Json) -> Result<(Wanted, TaskOptions), Problem> {
+    if let Json::Object(fields) = &json
+        && let Some(Json::Text(circuit)) = fields.get("circuit")
+        && catalog::find(circuit).is_some()
+    {
+        let reason = "is for Merkle trees: leave `circuit` out, and send `leaves` or a `path`";
+        return Err(Problem::field("circuit", reason));
+    }
+    let is_for_circuit = matches!(&json, Json::Object(fields)
+        if ["circuit", "inputs", "witness"].iter().any(|name| fields.contains_key(*name)));
+    if !is_for_circuit {
+        let (statement, options) = decode_merkle(json)?;
+        return Ok((Wanted::Merkle(statement), options));
+    }
+    let mut fields = Fields::of_body(json, &[&["circuit"], INPUTS, OPTIONS])?;
+    let inputs = decode_inputs(&mut fields)?;
+    let name = text("circuit", fields.required("circuit")?)?;
+    Ok((Wanted::Circuit { name, inputs }, decode_options(&mut fields)?))
+}
+
+/// Adds to a refusal which submission of the batch is wrong.
+fn at(place: usize, problem: Problem) -> Problem {
+    let status = problem.status();
+    if !status.is_client_error() || status == StatusCode::TOO_MANY_REQUESTS {
+        return problem;
+    }
+    let named = problem.field.as_deref();
+    let field = match named.filter(|field| *field != "body") {
+        Some(inner) => format!("tasks[{place}].{inner}"),
+        None => format!("tasks[{place}]"),
+    };
+    // Most details begin with the name of the field.
+    let reason = named.and_then(|named| problem.detail.strip_prefix(named)?.strip_prefix(": "));
+    let detail = format!("{field}: {}", reason.unwrap_or(&problem.detail));
+    Problem { field: Some(field), detail, ..problem }
+}
+
+/// Which tasks to show.
+#[derive(ToSchema)]
+#[serde(deny_unknown_fields)]
+#[allow(dead_code)] // Only for OpenAPI.
+pub(super) struct ResultsRequest {
+    /// The ids of 1 to 100 tasks.
+    #[schema(min_items = 1, max_items = 100, format = Uuid)]
+    task_ids: Vec<String>,
+}
+
+/// The results of several tasks.
+#[derive(Serialize, ToSchema)]
+pub(super) struct ResultsAnswer {
+    /// Always true.
+    success: bool,
+    /// Whether all tasks have ended.
+    status: ResultsStatus,
+    /// The tasks in the order of the request, with their proofs.
+    tasks: Vec<TaskDocument>,
+    /// The ids of tasks that do not exist, or belong to another tenant.
+    #[schema(format = Uuid)]
+    unknown: Vec<String>,
+    /// The request's id.
+    request_id: String,
+}
+
+/// Whether all tasks have ended.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum ResultsStatus {
+    /// A task waits or is being proved. Gateways continue to wait after such an answer.
+    InProgress,
+    /// Every task is completed, has failed or was cancelled.
+    Finished,
+}
+
+/// Get the results of several tasks
+#[utoipa::path(
+    post, path = "/api/v1/tasks/results", tag = "tasks", operation_id = "getResults",
+    request_body = ResultsRequest,
+    params(
+        ("wait" = Option<String>, Query,
+            description = "Hold the request until all tasks have ended, for at most this long: \
+                           `500ms`, `30s`, `1m`. Cut to the server's limit",
+            example = "30s")
+    ),
+    responses(
+        (status = 200, description = "The tasks that are known", body = ResultsAnswer),
+        (status = 400, description = "A field or parameter is wrong"),
+        (status = 413, description = "The body is too large"),
+        (status = 415, description = "The body is not application/json"),
+        (status = 503, description = "There is no leader, or too much at once")
+    )
+)]
+pub(in crate::http) async fn results(
+    request: HttpRequest,
+    payload: web::Payload,
+    id: RequestId,
+    caller: Caller,
+    state: web::Data<AppState>,
+    limits: web::Data<Limits>,
+) -> Result<HttpResponse, Problem> {
+    let wait = Query::of(&request, &["wait"])?.take_as("wait", parse_duration)?;
+    let limit = wait.unwrap_or_default().min(limits.wait_max);
+    let tasks = read_json(&request, payload, &limits, decode_ids).await?;
+    let get = |limit| GetResults { tenant: caller.tenant, tasks: tasks.clone(), limit };
+    let views = tokio::select! {
+        biased;
+        views = state.tasks.results(get(limit)) => views?,
+        // Waiting requests must not delay the shutdown.
+        () = state.readiness.until_draining() => state.tasks.results(get(Duration::ZERO)).await?,
+    };
+    let known: BTreeSet<TaskId> = views.iter().map(|view| view.task.id).collect();
+    let unknown = tasks.iter().filter(|task| !known.contains(*task));
+    let has_open = views.iter().any(|view| view.task.is_open());
+    // Decoding a hundred proofs would delay the other clients of this thread.
+    let show = move || views.iter().map(|view| TaskDocument::of_result(&state, view)).collect();
+    let documents = web::block(show).await.map_err(|error| Problem::internal(error.to_string()))?;
+    Ok(HttpResponse::Ok().json(ResultsAnswer {
+        success: true,
+        status: if has_open { ResultsStatus::InProgress } else { ResultsStatus::Finished },
+        tasks: documents,
+        unknown: unknown.map(TaskId::to_string).collect(),
+        request_id: id.0,
+    }))
+}
+
+fn decode_ids(body: Json) -> Result<Vec<TaskId>, FieldError> {
+    let mut fields = Fields::of_body(body, &[&["task_ids"]])?;
+    let ids = array("task_ids", fields.required("task_ids")?)?;
+    if !(1..=RESULTS_MAX).contains(&ids.len()) {
+        let reason = format!("must have 1 to {RESULTS_MAX} elements, got {}", ids.len());
+        return Err(FieldError::new("task_ids", reason));
+    }
+    let decode = |(place, json)| {
+        let field = format!("task_ids[{place}]");
+        let wrong = |_| FieldError::new(&field, "must be a UUID, as returned by the submission");
+        task_id(&text(&field, json)?).map_err(wrong)
+    };
+    ids.into_iter().enumerate().map(decode).collect()
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    fn refusal(body: &str) -> (Option<String>, String) {
+        let problem = decode_batch(body.as_bytes()).err().unwrap();
+        (problem.field, problem.detail)
+    }
+
+    #[test]
+    fn the_wrong_submission_and_field_are_named() {
+        let merkle = r#"{"leaves":["0x1"],"leaf_index":0}"#;
+        for (second, field, detail) in [
+            (r#"{"leaves":["0x1"],"leaf_index":1}"#, "tasks[1].leaf_index", "must be below"),
+            (r#"{"inputs":{}}"#, "tasks[1].circuit", "is missing"),
+            (r#"{"circuit":"a"}"#, "tasks[1].inputs", "is missing"),
+            (
+                r#"{"circuit":"merkle-poseidon-4","leaves":["0x1"],"leaf_index":0}"#,
+                "tasks[1].circuit",
+                "is for Merkle trees: leave `circuit` out",
+            ),
+            (r#"{"circuit":"a","inputs":{},"priority":1}"#, "tasks[1].priority", "expected"),
+            ("7", "tasks[1]", "expected a JSON object, got a number"),
+        ] {
+            let (named, said) = refusal(&format!(r#"{{"tasks":[{merkle},{second}]}}"#));
+            assert_eq!(named.as_deref(), Some(field), "{said}");
+            assert!(said.starts_with(&format!("{field}: {detail}")), "{said}");
+        }
+        assert_eq!(refusal(r#"{"tasks":[]}"#).0.as_deref(), Some("tasks"));
+        let many = vec![merkle; 101].join(",");
+        assert_eq!(refusal(&format!(r#"{{"tasks":[{many}]}}"#)).0.as_deref(), Some("tasks"));
+        let leaves = vec![r#""0x1""#; LEAVES_MAX / 2 + 1].join(",");
+        let tree = format!(r#"{{"leaves":[{leaves}],"leaf_index":0}}"#);
+        let (named, said) = refusal(&format!(r#"{{"tasks":[{tree},{tree}]}}"#));
+        assert_eq!(named.as_deref(), Some("tasks"), "{said}");
+    }
+
+    #[test]
+    fn the_inputs_of_a_circuit_stay_as_they_were_written() {
+        let body =
+            r#"{"tasks": [{"circuit": "a", "inputs": {"n": 123456789012345678901234567890}}]}"#;
+        let (wanted, _) = decode_batch(body.as_bytes()).ok().unwrap().pop().unwrap();
+        let Wanted::Circuit { inputs, .. } = wanted else { unreachable!() };
+        assert_eq!(*inputs, br#"{"n": 123456789012345678901234567890}"#);
+    }
+}

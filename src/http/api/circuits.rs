@@ -1,0 +1,449 @@
+//! Lists circuits and shows their verifying keys.
+
+use super::catch_up::read_current;
+use super::formats::{Format, key_warning};
+use super::snarkjs::SnarkjsKey;
+use crate::actors::circuits::UserCircuitView;
+use crate::actors::tasks::{CircuitView, TaskError};
+use crate::common::lock;
+use crate::http::access::Caller;
+use crate::http::problem::{FieldError, Problem, ProblemCode};
+use crate::http::request::{Json, Query, RequestId, text};
+use crate::http::state::AppState;
+use crate::ledger::{Circuit, CircuitId, Digest};
+use crate::proof::circuits::built_in::BuiltIn;
+use crate::proof::groth16::circom::Verifier;
+use crate::proof::{AnyVerifyingKey, Digest32, catalog};
+use actix_web::{HttpRequest, HttpResponse, web};
+use serde::Serialize;
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex};
+use utoipa::ToSchema;
+use zkpnet_circom::{Curve, Signal};
+
+/// The encoding of a verifying key, as bellman writes it: alpha, beta (G1 and G2), gamma, delta (G1
+/// and G2) as uncompressed points, a big-endian count, and the points of the public inputs.
+const KEY_ENCODING: &str = "groth16-bls12-381-bellman";
+
+/// A circuit that this version supports.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Circuit)]
+pub(in crate::http) struct CircuitDocument {
+    /// The circuit's name.
+    #[schema(example = "merkle-poseidon-4")]
+    pub(in crate::http) circuit: String,
+    /// The kind of statement that the circuit proves.
+    #[schema(example = "merkle_proof")]
+    pub(in crate::http) circuit_type: &'static str,
+    /// The curve of the circuit's proofs.
+    #[schema(example = "bls12-381")]
+    pub(in crate::http) curve: &'static str,
+    /// A text for people.
+    pub(in crate::http) description: String,
+    /// The depth of the deepest tree that the circuit accepts.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    pub(in crate::http) depth: Option<u32>,
+    /// The number of constraints of a user's circuit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    pub(in crate::http) constraints: Option<u32>,
+    /// What a task for a user's circuit needs: a value for each name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    pub(in crate::http) inputs: Option<Vec<InputDocument>>,
+    /// What users should know about the circuit or its key.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub(in crate::http) warnings: Vec<String>,
+    /// The names of the public inputs, in order.
+    pub(in crate::http) public_inputs: Vec<String>,
+    /// Whether the circuit has a key. The key is made when the circuit's first task arrives.
+    pub(in crate::http) has_key: bool,
+    /// How much of the key is made, in percent. Only the leader tells this.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    pub(in crate::http) key_progress: Option<u8>,
+    /// The digest of the circuit's constraints.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    pub(super) constraint_digest: Option<String>,
+    /// The digest of the proving key.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    pub(super) proving_key: Option<String>,
+    /// The digest of the verifying key (BLAKE3 of its bytes).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    pub(in crate::http) verifying_key: Option<String>,
+    /// How the key was made. `dev` means randomness of a single machine, which is not suitable for
+    /// production.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false, example = "dev")]
+    pub(in crate::http) key_origin: Option<String>,
+}
+
+/// An input of a user's circuit.
+#[derive(Serialize, ToSchema)]
+#[schema(as = CircuitInput)]
+pub(in crate::http) struct InputDocument {
+    /// The name.
+    pub(in crate::http) name: String,
+    /// The length of each dimension, if the input is an array.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub(in crate::http) dimensions: Vec<u32>,
+    /// Whether everyone who checks a proof sees the values.
+    pub(in crate::http) public: bool,
+}
+
+/// All circuits.
+#[derive(Serialize, ToSchema)]
+pub(super) struct CircuitListAnswer {
+    /// Always true.
+    success: bool,
+    /// The circuits of this version.
+    circuits: Vec<CircuitDocument>,
+    /// The request's id.
+    request_id: String,
+}
+
+/// One circuit.
+#[derive(Serialize, ToSchema)]
+pub(super) struct CircuitAnswer {
+    /// Always true.
+    success: bool,
+    #[serde(flatten)]
+    circuit: CircuitDocument,
+    /// The request's id.
+    request_id: String,
+}
+
+/// A verifying key. Whatever its format, the response is also a `verification_key.json` of snarkjs.
+#[derive(Serialize, ToSchema)]
+pub(super) struct VerifyingKeyAnswer {
+    /// Always true.
+    success: bool,
+    /// The circuit's name.
+    circuit: String,
+    /// The names of the public inputs, in order. They are numbered if the names are gone with a
+    /// removed circuit.
+    public_inputs: Vec<String>,
+    /// The encoding of `verifying_key`.
+    encoding: &'static str,
+    /// BLAKE3 of the key's bytes.
+    digest: String,
+    /// How the key was made, as in the circuit's `key_origin`.
+    key_origin: String,
+    /// The key in hexadecimal. In the formats of snarkjs and Solidity, JSON and source code.
+    verifying_key: serde_json::Value,
+    /// What users should know about the key, or about its contract.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    warnings: Vec<String>,
+    #[serde(flatten)]
+    snarkjs: SnarkjsKey,
+    /// The request's id.
+    request_id: String,
+}
+
+/// List the circuits
+#[utoipa::path(
+    get, path = "/api/v1/circuits", tag = "circuits", operation_id = "listCircuits",
+    responses(
+        (status = 200, description = "The circuits of this version", body = CircuitListAnswer),
+        (status = 503, description = "Too much at once")
+    )
+)]
+pub(in crate::http) async fn list(
+    request: HttpRequest,
+    id: RequestId,
+    caller: Caller,
+    state: web::Data<AppState>,
+) -> Result<HttpResponse, Problem> {
+    Query::of(&request, &[])?;
+    let circuits = known(&state, &caller).await?;
+    Ok(HttpResponse::Ok().json(CircuitListAnswer { success: true, circuits, request_id: id.0 }))
+}
+
+/// All circuits that the caller's tenant can use.
+pub(in crate::http) async fn known(
+    state: &AppState,
+    caller: &Caller,
+) -> Result<Vec<CircuitDocument>, Problem> {
+    read_current(state, async || {
+        let mut circuits: Vec<_> =
+            state.tasks.circuits().await?.into_iter().map(CircuitDocument::from).collect();
+        if let Some(users) = &state.circuits {
+            circuits.extend(users.list(caller.tenant).into_iter().map(CircuitDocument::from));
+        }
+        Ok(circuits)
+    })
+    .await
+}
+
+/// Get a circuit
+#[utoipa::path(
+    get, path = "/api/v1/circuits/{id}", tag = "circuits", operation_id = "getCircuit",
+    params(
+        ("id" = String, Path,
+            description = "The circuit's name, or the digest of its verifying key")
+    ),
+    responses(
+        (status = 200, description = "The circuit", body = CircuitAnswer),
+        (status = 404, description = "There is no such circuit"),
+        (status = 503, description = "Too much at once")
+    )
+)]
+pub(in crate::http) async fn get(
+    request: HttpRequest,
+    path: web::Path<String>,
+    id: RequestId,
+    caller: Caller,
+    state: web::Data<AppState>,
+) -> Result<HttpResponse, Problem> {
+    Query::of(&request, &[])?;
+    Ok(HttpResponse::Ok().json(CircuitAnswer::of(one(&state, &caller, &path).await?, id)))
+}
+
+/// The circuit that the caller's tenant calls by this name, or the circuit of a verifying key.
+pub(in crate::http) async fn one(
+    state: &AppState,
+    caller: &Caller,
+    name: &str,
+) -> Result<CircuitDocument, Problem> {
+    let find = async || {
+        Ok(match user_circuit(state, caller, name) {
+            Some(view) => (view.circuit.id.clone(), view.into()),
+            None => {
+                let view = found(state, name).await?;
+                (view.id.clone(), view.into())
+            }
+        })
+    };
+    let (id, mut circuit): (CircuitId, CircuitDocument) = read_current(state, find).await?;
+    let keys = state.keys.as_ref().filter(|_| !circuit.has_key);
+    circuit.key_progress = keys.and_then(|keys| keys.progress(id.as_str()));
+    Ok(circuit)
+}
+
+/// Get a circuit's verifying key
+///
+/// With this key, proofs can be verified without this service. `zkpnet proof verify` reads it from
+/// a file.
+#[utoipa::path(
+    get, path = "/api/v1/circuits/{id}/verifying-key", tag = "circuits",
+    operation_id = "getVerifyingKey",
+    params(
+        ("id" = String, Path,
+            description = "The circuit's name, or the digest of its verifying key"),
+        ("format" = Option<String>, Query,
+            description = "`json` (the default), or that of another program: `snarkjs`, `arkworks`, \
+                           `gnark` or `evm` (a Solidity contract)")
+    ),
+    responses(
+        (status = 200, description = "The key", body = VerifyingKeyAnswer),
+        (status = 404, description = "There is no such circuit"),
+        (status = 409, description = "The circuit has no key yet"),
+        (status = 503, description = "Too much at once")
+    )
+)]
+pub(in crate::http) async fn verifying_key(
+    request: HttpRequest,
+    path: web::Path<String>,
+    id: RequestId,
+    caller: Caller,
+    state: web::Data<AppState>,
+) -> Result<HttpResponse, Problem> {
+    let format = Query::of(&request, &["format"])?.take_as("format", |format| match format {
+        "json" => Ok(None),
+        other => Format::parse(other).map(Some),
+    })?;
+    let registered = read_current(&state, async || key_named(&state, &caller, &path)).await?;
+    let public_inputs = names_of_key(&state, &registered);
+    let format = format.flatten();
+    // A key with thousands of public signals takes a good part of a second to read.
+    let show = move || {
+        let key = read_key(&registered)?;
+        let (encoding, text) = match format {
+            Some((name, format)) => (name, format.verifying_key(key.points(), &registered)),
+            None if key.curve() == Curve::Bn254 => {
+                (AnyVerifyingKey::BN254_ENCODING, hex::encode(key.as_bytes()).into())
+            }
+            None => (KEY_ENCODING, hex::encode(&registered.verifying_key_bytes).into()),
+        };
+        let format = format.map_or(Format::Snarkjs, |(_, format)| format);
+        Ok::<_, Problem>(VerifyingKeyAnswer {
+            success: true,
+            circuit: registered.id.name().to_owned(),
+            public_inputs,
+            encoding,
+            digest: registered.verifying_key.to_string(),
+            key_origin: registered.key_origin.to_string(),
+            verifying_key: text,
+            warnings: format.warnings(key.points(), &registered),
+            snarkjs: SnarkjsKey::of(key.points()),
+            request_id: id.0,
+        })
+    };
+    let answer = web::block(show).await.map_err(|error| Problem::internal(error.to_string()))??;
+    Ok(HttpResponse::Ok().json(answer))
+}
+
+/// The key of the circuit with this name, or the key with this digest, even if it was replaced.
+pub(super) fn key_named(state: &AppState, caller: &Caller, name: &str) -> Result<Circuit, Problem> {
+    state.tasks.circuit_with_key(caller.tenant, name).map_err(|error| {
+        let circuit = match (error, user_circuit(state, caller, name)) {
+            (TaskError::NoKeyYet(circuit), _) => circuit,
+            (_, Some(view)) => view.circuit.id,
+            (error, None) => return error.into(),
+        };
+        let name = circuit.name();
+        let detail =
+            format!("circuit {name} has no key yet; one is made when its first task comes");
+        Problem::new(ProblemCode::NoKeyYet, detail)
+    })
+}
+
+/// Decodes a key of the ledger. The latest ones are kept, because each export of a proof needs its
+/// key, and one with thousands of public signals takes a good part of a second.
+pub(in crate::http) fn read_key(registered: &Circuit) -> Result<Arc<Verifier>, Problem> {
+    const KEPT: usize = 32;
+    static LATEST: Mutex<VecDeque<(Digest, Arc<Verifier>)>> = Mutex::new(VecDeque::new());
+    let digest = registered.verifying_key;
+    if let Some((_, key)) = lock(&LATEST).iter().find(|(known, _)| *known == digest) {
+        return Ok(Arc::clone(key));
+    }
+    let key = AnyVerifyingKey::read(&registered.verifying_key_bytes);
+    let key = Arc::new(key.map_err(|error| Problem::internal(error.to_string()))?);
+    let mut latest = lock(&LATEST);
+    latest.truncate(KEPT - 1);
+    latest.push_front((digest, Arc::clone(&key)));
+    Ok(key)
+}
+
+/// The names of the public signals that a key checks. Numbers stand for names that are gone.
+pub(super) fn names_of_key(state: &AppState, key: &Circuit) -> Vec<String> {
+    if let Some(spec) = catalog::find(key.id.as_str()) {
+        return names(spec.public_inputs);
+    }
+    match circuit_of_key(state, key) {
+        Some(view) => view.description.public_names(),
+        None => (0..key.public_inputs).map(|place| format!("input_{place}")).collect(),
+    }
+}
+
+/// The user's circuit that a key was made for. Another version may have taken its name.
+fn circuit_of_key(state: &AppState, key: &Circuit) -> Option<UserCircuitView> {
+    state.circuits.as_ref()?.version_with_key(key)
+}
+
+/// The user's circuit with this name, or as it was with the key of this digest.
+fn user_circuit(state: &AppState, caller: &Caller, name: &str) -> Option<UserCircuitView> {
+    let by_name = || state.circuits.as_ref()?.find(&caller.circuit(name).ok()?);
+    by_name().or_else(|| {
+        let key = state.tasks.circuit_with_key(caller.tenant, name).ok()?;
+        circuit_of_key(state, &key)
+    })
+}
+
+pub(super) async fn found(state: &AppState, name: &str) -> Result<CircuitView, Problem> {
+    let circuits = state.tasks.circuits().await?;
+    find(circuits, name)
+        .ok_or_else(|| Problem::new(ProblemCode::UnknownCircuit, "the circuit is not known"))
+}
+
+/// Returns the circuit with this name, or the circuit whose verifying key has this digest. For a
+/// former key it returns the circuit as it was with that key.
+fn find(circuits: Vec<CircuitView>, name: &str) -> Option<CircuitView> {
+    circuits.into_iter().find_map(|circuit| {
+        if circuit.id.as_str() == name {
+            return Some(circuit);
+        }
+        let CircuitView { id, spec, registered, former } = circuit;
+        let registered =
+            registered.into_iter().chain(former).find(|it| it.verifying_key.to_string() == name)?;
+        Some(CircuitView { id, spec, registered: Some(registered), former: Vec::new() })
+    })
+}
+
+fn names(names: &[&str]) -> Vec<String> {
+    names.iter().map(|name| (*name).to_owned()).collect()
+}
+
+impl CircuitAnswer {
+    pub(super) fn of(circuit: CircuitDocument, RequestId(request_id): RequestId) -> Self {
+        Self { success: true, circuit, request_id }
+    }
+}
+
+impl From<UserCircuitView> for CircuitDocument {
+    fn from(view: UserCircuitView) -> Self {
+        let UserCircuitView { circuit, description, key } = view;
+        let registered = key.as_ref();
+        let mut warnings: Vec<String> = key_warning(registered).into_iter().collect();
+        if let Some(signal) = &description.only_for_bn254 {
+            warnings.push(format!(
+                "{signal} belongs to a component of circomlib that is only secure on bn254"
+            ));
+        }
+        let built_in = BuiltIn::find(circuit.id.as_str().trim_end_matches(":latest"));
+        let (circuit_type, about) = built_in
+            .map_or(("circom", "A circuit that a user added"), |it| (it.name(), it.description()));
+        let inputs = description.schema.as_ref().map(|schema| {
+            let input = |signal: &Signal| InputDocument {
+                name: signal.name.clone(),
+                dimensions: signal.dimensions.clone(),
+                public: signal.public,
+            };
+            schema.inputs.iter().map(input).collect()
+        });
+        Self {
+            circuit: circuit.id.name().to_owned(),
+            circuit_type,
+            curve: description.curve.as_str(),
+            description: about.to_owned(),
+            depth: None,
+            constraints: Some(description.constraints),
+            inputs,
+            warnings,
+            public_inputs: description.public_names(),
+            has_key: registered.is_some(),
+            key_progress: None,
+            constraint_digest: Some(circuit.constraints.digest.to_string()),
+            proving_key: registered.map(|key| key.proving_key.to_string()),
+            verifying_key: registered.map(|key| key.verifying_key.to_string()),
+            key_origin: registered.map(|key| key.key_origin.to_string()),
+        }
+    }
+}
+
+impl From<CircuitView> for CircuitDocument {
+    fn from(view: CircuitView) -> Self {
+        let registered = view.registered.as_ref();
+        Self {
+            circuit: view.id.to_string(),
+            circuit_type: view.spec.kind.as_str(),
+            curve: Curve::Bls12_381.as_str(),
+            description: view.spec.description.to_owned(),
+            depth: Some(view.spec.depth),
+            constraints: None,
+            inputs: None,
+            warnings: key_warning(registered),
+            public_inputs: names(view.spec.public_inputs),
+            has_key: registered.is_some(),
+            key_progress: None,
+            constraint_digest: registered.map(|circuit| circuit.constraint_digest.to_string()),
+            proving_key: registered.map(|circuit| circuit.proving_key.to_string()),
+            verifying_key: registered.map(|circuit| circuit.verifying_key.to_string()),
+            key_origin: registered.map(|circuit| circuit.key_origin.to_string()),
+        }
+    }
+}
+
+pub(super) fn digest(field: &str, json: Json) -> Result<Digest, FieldError> {
+    let digest = text(field, json)?.parse::<Digest32>();
+    digest
+        .map(|digest| Digest(*digest.as_bytes()))
+        .map_err(|error| FieldError::new(field, error.to_string()))
+}

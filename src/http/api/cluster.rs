@@ -1,0 +1,523 @@
+//! `GET /api/v1/cluster`: the members of the cluster. `POST /api/v1/cluster/{action}`: changes by
+//! operators.
+//!
+//! Everyone who may read `/health` may read the members. Changes are for operators (`access`). Only
+//! the leader makes them. Other nodes refuse them, and `GET /api/v1/cluster` names the leader.
+
+use crate::actors::cluster_service::{
+    ChangeCluster, ClusterError, ClusterView, MemberView, StateComparison,
+};
+use crate::actors::tasks::WorkerView;
+use crate::backup::{BackupPieces, BackupRefusal, KeysIncluded};
+use crate::http::problem::{FieldError, Problem, ProblemCode};
+use crate::http::request::{Fields, Json, Query, RequestId, boolean, read_json, rfc3339, text};
+use crate::http::state::{AppState, Limits, Readiness};
+use crate::ledger::{UnixMillis, WorkerState};
+use crate::raft::{AdminError, ImageError, MemberRole, ReadError};
+use actix_web::http::header::{CACHE_CONTROL, CONTENT_DISPOSITION};
+use actix_web::{HttpRequest, HttpResponse, web};
+use bytes::Bytes;
+use serde::Serialize;
+use std::io;
+use utoipa::ToSchema;
+
+/// The state of the cluster, as seen by the answering node.
+#[derive(Serialize, ToSchema)]
+pub(super) struct ClusterAnswer {
+    /// Always true.
+    success: bool,
+    /// The cluster's random id. Null until the cluster is created.
+    cluster_id: Option<String>,
+    /// The name of the member that currently leads with a majority. Null if there is none.
+    leader: Option<String>,
+    /// The answering node's Raft term.
+    term: u64,
+    /// The version of the ledger's rules in use: the newest that every member supports.
+    ledger_rules: u32,
+    /// All members, ordered by id.
+    members: Vec<MemberDocument>,
+    /// Whether the replicas are equal: `agree`, `differ` (some replica is wrong) or `unknown`
+    /// (fewer than two could be compared).
+    state_hashes: &'static str,
+    /// The index of the log entry after which the state hashes were taken.
+    compared_at_index: Option<u64>,
+    /// The request's id.
+    request_id: String,
+}
+
+/// A member of the cluster.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Member)]
+pub(super) struct MemberDocument {
+    /// The member's number. It is never reused for another disk.
+    id: u64,
+    /// The member's name.
+    name: String,
+    /// `voter` or `learner`.
+    kind: &'static str,
+    /// `Leader`, `Follower`, `Candidate`, `Learner` or `Stopped`. Null if the member has never
+    /// reported it.
+    state: Option<String>,
+    /// Whether the member answered this request. If not, the other values are from its last report.
+    reachable: bool,
+    /// The name of the leader that the member follows, possibly itself. Null if it knows none.
+    leader: Option<String>,
+    /// The address of its Raft port.
+    raft_address: String,
+    /// The address of its HTTP API.
+    http_address: Option<String>,
+    /// The address for workers (gRPC).
+    grpc_address: Option<String>,
+    /// Its Raft term.
+    term: Option<u64>,
+    /// The index of the last log entry that it knows to be committed.
+    commit_index: Option<u64>,
+    /// The index of the last log entry that it has applied.
+    applied_index: Option<u64>,
+    /// How many log entries it is behind the most advanced member.
+    lag: Option<u64>,
+    /// The size of its files in bytes.
+    store_bytes: Option<u64>,
+    /// The version of its software.
+    version: Option<String>,
+    /// The hash of its ledger's state after `compared_at_index`.
+    state_hash: Option<String>,
+    /// When its certificate expires. Null if it has none.
+    certificate_ends_at: Option<String>,
+}
+
+impl From<MemberView> for MemberDocument {
+    fn from(view: MemberView) -> Self {
+        let report = view.report;
+        let of = |take: fn(&crate::raft::PeerReport) -> u64| report.as_ref().map(take);
+        Self {
+            id: view.node.0,
+            name: view.name,
+            kind: match view.standing {
+                MemberRole::Voter => "voter",
+                MemberRole::Learner => "learner",
+            },
+            reachable: view.is_reachable,
+            leader: view.leader,
+            raft_address: view.raft_address,
+            term: of(|report| report.term.0),
+            commit_index: of(|report| report.committed.0),
+            applied_index: of(|report| report.applied.0),
+            store_bytes: of(|report| report.store_bytes),
+            lag: view.lag,
+            state_hash: view.state_hash.map(|hash| hash.to_string()),
+            certificate_ends_at: report.as_ref().and_then(|report| {
+                let seconds = u64::try_from(report.facts.certificate_ends_at?).unwrap_or(0);
+                Some(rfc3339(UnixMillis(seconds.saturating_mul(1000))))
+            }),
+            state: report.as_ref().map(|report| report.role.clone()),
+            http_address: report.as_ref().map(|report| report.http_address.clone()),
+            grpc_address: report.as_ref().map(|report| report.grpc_address.clone()),
+            version: report.map(|report| report.version),
+        }
+    }
+}
+
+impl ClusterAnswer {
+    fn new(view: ClusterView, request_id: String) -> Self {
+        let (state_hashes, compared_at_index) = match view.states {
+            StateComparison::Agree(index) => ("agree", Some(index.0)),
+            StateComparison::Differ(index) => ("differ", Some(index.0)),
+            StateComparison::Unknown => ("unknown", None),
+        };
+        Self {
+            success: true,
+            cluster_id: view.cluster,
+            leader: view.leader,
+            term: view.term,
+            ledger_rules: view.rules.0,
+            members: view.members.into_iter().map(MemberDocument::from).collect(),
+            state_hashes,
+            compared_at_index,
+            request_id,
+        }
+    }
+}
+
+/// Get the members of the cluster
+///
+/// The node asks every member for its current state, and compares their ledgers.
+#[utoipa::path(
+    get, path = "/api/v1/cluster", tag = "cluster", operation_id = "getCluster",
+    responses(
+        (status = 200, description = "The members", body = ClusterAnswer),
+        (status = 503, description = "Try again")
+    )
+)]
+pub(in crate::http) async fn get(
+    state: web::Data<AppState>,
+    id: RequestId,
+) -> Result<HttpResponse, Problem> {
+    let view =
+        state.cluster.view().await.map_err(|error| Problem::from(ClusterError::from(error)))?;
+    Ok(HttpResponse::Ok().json(ClusterAnswer::new(view, id.0)))
+}
+
+/// The answer after a change.
+#[derive(Serialize, ToSchema)]
+pub(super) struct ChangeAnswer {
+    /// Always true.
+    success: bool,
+    /// The number of the member that was changed.
+    member: Option<u64>,
+    /// A text for people.
+    message: &'static str,
+    /// The request's id.
+    request_id: String,
+}
+
+/// The details of a change.
+#[derive(Serialize, ToSchema)]
+pub(super) struct ChangeRequest {
+    /// The member's name or number (`promote`, `demote`, `remove`), or the new member's name
+    /// (`add`).
+    #[schema(required = false, nullable = false)]
+    member: Option<String>,
+    /// The name or number of the new leader (`transfer-leader`). If absent, the most advanced voter
+    /// becomes leader.
+    #[schema(required = false, nullable = false)]
+    to: Option<String>,
+    /// The address of the new member's Raft port (`add`).
+    #[schema(required = false, nullable = false, example = "coordinator-4:7000")]
+    address: Option<String>,
+    /// Whether the new member becomes a voter after it has caught up (`add`). False if absent.
+    #[schema(required = false, nullable = false)]
+    promote: Option<bool>,
+}
+
+/// Change the cluster
+///
+/// The actions are `transfer-leader`, `add`, `promote` (after the member has caught up), `demote`,
+/// `remove` and `archive-off`. If the node has a cluster token, the request needs it as
+/// `Authorization: Bearer`. `add` is for a process that was started without `raft.bootstrap`,
+/// `raft.peers` and `raft.join`. A process with `raft.join` asks to be added by itself.
+#[utoipa::path(
+    post, path = "/api/v1/cluster/{action}", tag = "cluster", operation_id = "changeCluster",
+    request_body = ChangeRequest,
+    params(
+        ("action" = String, Path,
+            description = "transfer-leader, add, promote, demote, remove or archive-off")
+    ),
+    responses(
+        (status = 200, description = "It is done", body = ChangeAnswer),
+        (status = 400, description = "A field is wrong"),
+        (status = 401, description = "The cluster's token is missing or wrong"),
+        (status = 404, description = "There is no such action or member"),
+        (status = 409, description = "The cluster, as it is, does not allow it"),
+        (status = 503, description = "Ask the leader, or try again")
+    )
+)]
+pub(in crate::http) async fn change(
+    request: HttpRequest,
+    payload: web::Payload,
+    action: web::Path<String>,
+    id: RequestId,
+    state: web::Data<AppState>,
+    limits: web::Data<Limits>,
+) -> Result<HttpResponse, Problem> {
+    let action = Action::of(&action)?;
+    let change = read_json(&request, payload, &limits, move |body| decode(action, body)).await?;
+    let message = match &change {
+        ChangeCluster::Add { aim: MemberRole::Voter, .. } => {
+            "the member was added, and becomes a voter when it has caught up"
+        }
+        _ => action.done(),
+    };
+    let member = state.cluster.change(change).await?;
+    Ok(HttpResponse::Ok().json(ChangeAnswer {
+        success: true,
+        member: member.map(|node| node.0),
+        message,
+        request_id: id.0,
+    }))
+}
+
+#[derive(Clone, Copy)]
+enum Action {
+    TransferLeader,
+    Add,
+    Promote,
+    Demote,
+    Remove,
+    ArchiveOff,
+}
+
+impl Action {
+    fn of(word: &str) -> Result<Self, Problem> {
+        match word {
+            "transfer-leader" => Ok(Self::TransferLeader),
+            "add" => Ok(Self::Add),
+            "promote" => Ok(Self::Promote),
+            "demote" => Ok(Self::Demote),
+            "remove" => Ok(Self::Remove),
+            "archive-off" => Ok(Self::ArchiveOff),
+            _ => Err(Problem::new(
+                ProblemCode::UnknownPath,
+                "there is no such change of the cluster; there are transfer-leader, add, promote, \
+                 demote, remove and archive-off",
+            )),
+        }
+    }
+
+    const fn done(self) -> &'static str {
+        match self {
+            Self::TransferLeader => "another member leads now",
+            Self::Add => "the member was added as a learner; `promote` makes it a voter",
+            Self::Promote => "the member is a voter now",
+            Self::Demote => "the member is a learner now",
+            Self::Remove => "the member was removed; its number is not reused",
+            Self::ArchiveOff => "finished tasks are no longer kept for the archive",
+        }
+    }
+}
+
+fn decode(action: Action, body: Json) -> Result<ChangeCluster, FieldError> {
+    let known: &[&str] = match action {
+        Action::TransferLeader => &["to"],
+        Action::ArchiveOff => &[],
+        Action::Add => &["member", "address", "promote"],
+        Action::Promote | Action::Demote | Action::Remove => &["member"],
+    };
+    let mut fields = Fields::of_body(body, &[known])?;
+    let promote = fields.optional("promote").map(|json| boolean("promote", &json)).transpose()?;
+    let aim = if promote == Some(true) { MemberRole::Voter } else { MemberRole::Learner };
+    let mut required = |name: &str| -> Result<String, FieldError> {
+        let json = fields.required(name)?;
+        let value = text(name, json)?;
+        if value.is_empty() || value.len() > TEXT_BYTES_MAX || value.chars().any(char::is_control) {
+            let reason = format!("expected 1 to {TEXT_BYTES_MAX} printable characters");
+            return Err(FieldError::new(name, reason));
+        }
+        Ok(value)
+    };
+    Ok(match action {
+        Action::TransferLeader => {
+            let to = fields.optional("to").map(|json| text("to", json)).transpose()?;
+            ChangeCluster::TransferLeader { to }
+        }
+        Action::Add => {
+            let (member, address) = (required("member")?, required("address")?);
+            ChangeCluster::Add { member, address, aim }
+        }
+        Action::Promote => ChangeCluster::Promote { member: required("member")? },
+        Action::Demote => ChangeCluster::Demote { member: required("member")? },
+        Action::Remove => ChangeCluster::Remove { member: required("member")? },
+        Action::ArchiveOff => ChangeCluster::TurnArchiveOff,
+    })
+}
+
+/// Longest name or address, in bytes.
+const TEXT_BYTES_MAX: usize = 255;
+
+impl From<ClusterError> for Problem {
+    fn from(error: ClusterError) -> Self {
+        let text = error.to_string();
+        let refused = |field: &str, text: String| Self {
+            field: Some(field.to_owned()),
+            ..Self::new(ProblemCode::ChangeRefused, text)
+        };
+        let code = match error {
+            ClusterError::Address(_) => return refused("address", text),
+            ClusterError::Name(_) => return refused("member", text),
+            ClusterError::UnknownMember(_) => ProblemCode::UnknownMember,
+            ClusterError::Change(AdminError::Refused(_)) => ProblemCode::ChangeRefused,
+            ClusterError::Change(AdminError::NotLeader { .. }) => ProblemCode::NoLeader,
+            ClusterError::Change(AdminError::Unavailable(_) | AdminError::Stopped) => {
+                ProblemCode::Unavailable
+            }
+            ClusterError::Change(AdminError::OutcomeUnknown(_)) => ProblemCode::OutcomeUnknown,
+            ClusterError::Change(AdminError::Store(_)) => return Self::internal(text),
+            ClusterError::Ask(crate::actors::runtime::AskError::NoReply(_)) => {
+                ProblemCode::OutcomeUnknown
+            }
+            ClusterError::Ask(_) => ProblemCode::Overloaded,
+        };
+        Self::new(code, text)
+    }
+}
+
+// `GET /api/v1/workers`: the workers in the ledger, the same on every coordinator.
+
+/// One worker.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Worker)]
+pub(super) struct WorkerDocument {
+    /// The worker's name.
+    worker_id: String,
+    /// `active`, `draining` (finishes its current tasks and takes no new ones) or `lost`.
+    state: &'static str,
+    /// How many tasks the worker can hold at once.
+    capacity: u32,
+    /// How many tasks the worker holds now.
+    held: u64,
+    /// The circuits that the worker can prove.
+    circuits: Vec<String>,
+    /// The version of the worker's software.
+    version: String,
+    /// When the worker registered.
+    registered_at: String,
+    /// When the worker was lost.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    lost_at: Option<String>,
+    /// Present while the leader assigns no tasks to the worker, because its attempts fail.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    paused: Option<PausedDocument>,
+}
+
+/// Why a worker gets no tasks for a while.
+#[derive(Serialize, ToSchema)]
+#[schema(as = PausedWorker)]
+pub(super) struct PausedDocument {
+    /// When the worker can get a task again.
+    until: String,
+    /// Failures since the worker's last valid proof.
+    failures: u32,
+    /// The latest failure: a `cause` as in a task's attempts, `given_back`, `self_test_failed` or
+    /// `attempt_too_long`.
+    reason: String,
+}
+
+/// All workers.
+#[derive(Serialize, ToSchema)]
+pub(super) struct WorkerListAnswer {
+    /// Always true.
+    success: bool,
+    /// The workers, ordered by name. Lost workers are listed until they are removed from the
+    /// ledger.
+    workers: Vec<WorkerDocument>,
+    /// The request's id.
+    request_id: String,
+}
+
+impl From<WorkerView> for WorkerDocument {
+    fn from(view: WorkerView) -> Self {
+        let WorkerView { worker, held, paused } = view;
+        Self {
+            worker_id: worker.id.to_string(),
+            state: match worker.state {
+                WorkerState::Active => "active",
+                WorkerState::Draining => "draining",
+                WorkerState::Lost => "lost",
+            },
+            capacity: worker.capacity,
+            held,
+            circuits: worker.circuits.iter().map(ToString::to_string).collect(),
+            version: worker.version.into(),
+            registered_at: rfc3339(worker.registered_at),
+            lost_at: worker.lost_at.map(rfc3339),
+            paused: paused.map(|paused| PausedDocument {
+                until: rfc3339(paused.until),
+                failures: paused.failures,
+                reason: paused.reason,
+            }),
+        }
+    }
+}
+
+/// List the workers
+#[utoipa::path(
+    get, path = "/api/v1/workers", tag = "cluster", operation_id = "listWorkers",
+    responses(
+        (status = 200, description = "The workers", body = WorkerListAnswer),
+        (status = 503, description = "Too much at once")
+    )
+)]
+pub(in crate::http) async fn workers(
+    request: HttpRequest,
+    id: RequestId,
+    state: web::Data<AppState>,
+) -> Result<HttpResponse, Problem> {
+    Query::of(&request, &[])?;
+    let workers = state.tasks.workers().await?.into_iter().map(WorkerDocument::from).collect();
+    Ok(HttpResponse::Ok().json(WorkerListAnswer { success: true, workers, request_id: id.0 }))
+}
+
+// `GET /api/v1/cluster/backup`: streams a backup of the whole cluster from the node that receives
+// the request.
+//
+// A backup holds the tasks of all tenants. It is therefore for operators and needs the cluster's
+// token (`Authorization: Bearer …`), like changes of the cluster. The stream may take longer than
+// a request's time limit. It is aborted if the client reads too slowly or the node shuts down. An
+// aborted stream has neither HTTP's final chunk nor the end mark of the file.
+
+/// Take a backup
+///
+/// The backup holds everything that was acknowledged before the request, as of one log entry.
+/// `zkpnet cluster backup` stores and checks it. `zkpnet cluster restore` makes a new cluster from
+/// it. Inputs stay encrypted, and the data key is not included.
+#[utoipa::path(
+    get, path = "/api/v1/cluster/backup", tag = "cluster", operation_id = "takeBackup",
+    params(
+        ("keys" = Option<bool>, Query,
+            description = "Whether the files of the proving keys are in it; true when absent")
+    ),
+    responses(
+        (status = 200, description = "The backup",
+            body = Vec<u8>, content_type = "application/octet-stream"),
+        (status = 400, description = "A parameter is wrong"),
+        (status = 401, description = "The cluster's token is missing or wrong"),
+        (status = 503,
+            description = "There is no leader, another backup is under way, or a key is not here \
+                           yet")
+    )
+)]
+pub(in crate::http) async fn take_backup(
+    request: HttpRequest,
+    state: web::Data<AppState>,
+) -> Result<HttpResponse, Problem> {
+    let keys = Query::of(&request, &["keys"])?.take_as("keys", |text| match text {
+        "true" => Ok(KeysIncluded::Yes),
+        "false" => Ok(KeysIncluded::No),
+        _ => Err("expected true or false"),
+    })?;
+    let Some(backups) = &state.backups else {
+        return Err(Problem::new(ProblemCode::Unavailable, "this node takes no backups"));
+    };
+    let pieces = backups.begin(keys.unwrap_or(KeysIncluded::Yes)).await?;
+    let stream = futures_util::stream::unfold((pieces, state.readiness.clone()), next_piece);
+    Ok(HttpResponse::Ok()
+        .content_type("application/octet-stream")
+        .insert_header((CACHE_CONTROL, "no-store"))
+        .insert_header((CONTENT_DISPOSITION, "attachment; filename=\"backup.zkpbak\""))
+        .streaming(stream))
+}
+
+type Source = (BackupPieces, Readiness);
+
+/// Returns the next piece. Aborts the stream when the node shuts down, because a slow client must
+/// not delay the shutdown.
+async fn next_piece((mut pieces, readiness): Source) -> Option<(io::Result<Bytes>, Source)> {
+    let piece = tokio::select! {
+        piece = pieces.next() => piece?,
+        () = readiness.until_draining() => {
+            pieces.give_up();
+            Err(io::Error::other("the node is shutting down"))
+        }
+    };
+    Some((piece.map(Bytes::from), (pieces, readiness)))
+}
+
+impl From<BackupRefusal> for Problem {
+    fn from(refusal: BackupRefusal) -> Self {
+        let text = refusal.to_string();
+        let code = match refusal {
+            BackupRefusal::Image(ImageError::Read(
+                ReadError::NotLeader { .. } | ReadError::Unconfirmed,
+            )) => ProblemCode::NoLeader,
+            BackupRefusal::Image(ImageError::Store(_)) => return Self::internal(text),
+            BackupRefusal::Busy
+            | BackupRefusal::NoKey(_)
+            | BackupRefusal::Image(ImageError::NoCluster | ImageError::Read(ReadError::Stopped)) => {
+                ProblemCode::Unavailable
+            }
+        };
+        Self::new(code, text)
+    }
+}

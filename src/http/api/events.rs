@@ -1,0 +1,321 @@
+//! `GET /api/v1/events` and `GET /api/v1/tasks/{id}/events`: changes of tasks, as server-sent
+//! events.
+//!
+//! The id of an event names the cluster and a place in its ledger. All coordinators know the same
+//! places, so a client that sends its last id can go on at any of them.
+//!
+//! A stream lasts longer than a request may otherwise take. It ends when the caller's API key does,
+//! when the node shuts down, and when the node has lost the cluster. The client then connects
+//! again.
+
+use super::tasks::read::StatusName;
+use super::tasks::task_id;
+use crate::actors::raft_node::RaftNodeHandle;
+use crate::actors::tasks::{Changes, News, TaskChange};
+use crate::http::access::Caller;
+use crate::http::problem::Problem;
+use crate::http::request::{Query, rfc3339};
+use crate::http::state::AppState;
+use crate::ledger::{ChangeId, LogIndex, TaskStatus};
+use actix_web::http::Method;
+use actix_web::http::header::HeaderName;
+use actix_web::{HttpRequest, HttpResponse, web};
+use bytes::Bytes;
+use serde::Serialize;
+use std::io;
+use std::time::{Duration, Instant};
+use utoipa::ToSchema;
+
+/// The type of an answer that is a stream of events.
+pub(in crate::http) const EVENT_STREAM: &str = "text/event-stream";
+const LAST_EVENT_ID: &str = "Last-Event-ID";
+/// Tells nginx to pass on each event at once.
+const X_ACCEL_BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering");
+/// Browsers wait this long before they connect again.
+const RETRY_MS: u32 = 1000;
+/// A comment is sent when nothing else was sent for this long. It shows both sides that the
+/// connection is alive, and keeps proxies from closing it.
+const KEEP_ALIVE: Duration = Duration::from_secs(15);
+/// How often a stream checks whether it may go on.
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+/// A stream ends when its node has had no leader for this long. Another coordinator may have one.
+const LEADERLESS_MAX: Duration = Duration::from_secs(10);
+/// The longest stream of a caller with a token of the identity provider. Its next request shows
+/// whether it still has a valid one.
+const TOKEN_STREAM_MAX: Duration = Duration::from_secs(300);
+/// How many characters of the cluster's id are in the ids of events.
+const CLUSTER_LENGTH: usize = 8;
+
+/// The data of an event `task`: what a task is like after its latest change.
+#[derive(Serialize, ToSchema)]
+#[schema(as = TaskEvent)]
+pub(super) struct EventDocument {
+    /// The task's id.
+    #[schema(format = Uuid)]
+    task_id: String,
+    /// The task's status.
+    #[serde(with = "StatusName")]
+    #[schema(value_type = StatusName)]
+    status: TaskStatus,
+    /// What happened: `submitted`, `assigned`, `started`, `requeued`, `completed`, `failed` or
+    /// `cancelled`.
+    #[schema(example = "completed")]
+    change: &'static str,
+    /// The circuit's name.
+    #[schema(example = "merkle-poseidon-4")]
+    circuit: String,
+    /// How many times the task was assigned to a worker.
+    attempts: u32,
+    /// When it happened.
+    #[schema(format = DateTime)]
+    time: String,
+}
+
+impl From<&TaskChange> for EventDocument {
+    fn from(change: &TaskChange) -> Self {
+        Self {
+            task_id: change.task.to_string(),
+            status: change.status,
+            change: match change.status {
+                TaskStatus::Pending if change.attempt.0 == 0 => "submitted",
+                TaskStatus::Pending => "requeued",
+                TaskStatus::InProgress => "started",
+                other => other.as_str(),
+            },
+            circuit: change.circuit.name().to_owned(),
+            attempts: change.attempt.0,
+            time: rfc3339(change.at),
+        }
+    }
+}
+
+/// Follow all tasks
+///
+/// Server-sent events about the tasks of the API key's tenant, from now on, or after
+/// `Last-Event-ID`. A task that changed several times since then has one event with its latest
+/// state. If the changes since then are no longer known, there is an event `reset`: read the list
+/// of tasks. The stream goes on after that event.
+#[utoipa::path(
+    get, path = "/api/v1/events", tag = "tasks", operation_id = "followTasks",
+    params(
+        ("Last-Event-ID" = Option<String>, Header,
+            description = "The id of the last event that the client received, from any coordinator")
+    ),
+    responses(
+        (status = 200, description = "Events `task` and `reset`", body = EventDocument,
+            content_type = "text/event-stream"),
+        (status = 400, description = "`Last-Event-ID` is not the id of an event"),
+        (status = 429, description = "The tenant has too many streams at this node"),
+        (status = 503, description = "There is no leader, or too much at once")
+    )
+)]
+pub(in crate::http) async fn of_tenant(
+    request: HttpRequest,
+    caller: Caller,
+    state: web::Data<AppState>,
+) -> Result<HttpResponse, Problem> {
+    Query::of(&request, &[])?;
+    let cluster = cluster(&state);
+    let after = last_event_id(&request, &cluster)?;
+    let changes = state.tasks.changes(caller.tenant, after).await?;
+    Ok(answer(&request, Stream::new(changes, caller, state, cluster)))
+}
+
+/// Follow a task
+///
+/// Server-sent events about one task. The first event has the task's present state, and the stream
+/// ends after the task has ended. If the client has seen that already, the answer is 204, which
+/// keeps browsers from connecting again.
+#[utoipa::path(
+    get, path = "/api/v1/tasks/{id}/events", tag = "tasks", operation_id = "followTask",
+    params(
+        ("id" = String, Path, description = "The task's id"),
+        ("Last-Event-ID" = Option<String>, Header,
+            description = "The id of the last event that the client received, from any coordinator")
+    ),
+    responses(
+        (status = 200, description = "Events `task`", body = EventDocument,
+            content_type = "text/event-stream"),
+        (status = 204, description = "The task has ended, and `Last-Event-ID` is its last event"),
+        (status = 400, description = "`Last-Event-ID` is not the id of an event"),
+        (status = 404, description = "There is no such task"),
+        (status = 429, description = "The tenant has too many streams at this node"),
+        (status = 503, description = "There is no leader, or too much at once")
+    )
+)]
+pub(in crate::http) async fn of_task(
+    request: HttpRequest,
+    path: web::Path<String>,
+    caller: Caller,
+    state: web::Data<AppState>,
+) -> Result<HttpResponse, Problem> {
+    let task = task_id(&path)?;
+    Query::of(&request, &[])?;
+    let cluster = cluster(&state);
+    let after = last_event_id(&request, &cluster)?;
+    let changes = state.tasks.changes_of(caller.tenant, task, after).await?;
+    Ok(answer(&request, Stream::new(changes, caller, state, cluster)))
+}
+
+/// The cluster's name within the ids of events. A cluster that was restored from a backup has
+/// another one, because its ledger may lack changes that clients have seen.
+fn cluster(state: &AppState) -> String {
+    let id = state.raft.as_ref().and_then(RaftNodeHandle::cluster_id);
+    id.map(|id| id.to_string().chars().take(CLUSTER_LENGTH).collect()).unwrap_or_default()
+}
+
+fn id_text(cluster: &str, ChangeId { index, sequence }: ChangeId) -> String {
+    format!("{cluster}-{index}-{sequence}")
+}
+
+/// The change after which the client wants to go on.
+fn last_event_id(request: &HttpRequest, cluster: &str) -> Result<Option<ChangeId>, Problem> {
+    let mut values = request.headers().get_all(LAST_EVENT_ID);
+    let Some(value) = values.next() else { return Ok(None) };
+    let found = value.to_str().ok().filter(|_| values.next().is_none()).and_then(parse_id);
+    let (of, change) = found.ok_or_else(|| {
+        Problem::field(LAST_EVENT_ID, "must be the id of one event, as it was received")
+    })?;
+    // No change of this cluster is as late as this one. So the client is told to begin again.
+    let elsewhere = ChangeId { index: LogIndex(u64::MAX), sequence: 0 };
+    Ok(Some(if of == cluster { change } else { elsewhere }))
+}
+
+fn parse_id(text: &str) -> Option<(&str, ChangeId)> {
+    let (cluster, place) = text.split_once('-')?;
+    let (index, sequence) = place.split_once('-')?;
+    let number = |text: &str| -> Option<u64> {
+        // `parse` also accepts a plus sign.
+        text.bytes().all(|byte| byte.is_ascii_digit()).then(|| text.parse().ok()).flatten()
+    };
+    let change = ChangeId { index: LogIndex(number(index)?), sequence: number(sequence)? };
+    cluster.bytes().all(|byte| byte.is_ascii_hexdigit()).then_some((cluster, change))
+}
+
+fn answer(request: &HttpRequest, mut stream: Stream) -> HttpResponse {
+    if !stream.begin() {
+        return HttpResponse::NoContent().finish();
+    }
+    let mut answer = HttpResponse::Ok();
+    answer.content_type(EVENT_STREAM).insert_header((X_ACCEL_BUFFERING, "no"));
+    if request.method() == Method::HEAD {
+        return answer.finish();
+    }
+    answer.streaming(futures_util::stream::unfold(stream, next_piece))
+}
+
+/// An open stream.
+struct Stream {
+    changes: Changes,
+    caller: Caller,
+    state: web::Data<AppState>,
+    cluster: String,
+    opened_at: Instant,
+    /// When the node last had a leader.
+    led_at: Instant,
+    sent_at: Instant,
+    /// What is sent next.
+    text: String,
+}
+
+impl Stream {
+    fn new(changes: Changes, caller: Caller, state: web::Data<AppState>, cluster: String) -> Self {
+        let (now, text) = (Instant::now(), String::new());
+        Self { changes, caller, state, cluster, opened_at: now, led_at: now, sent_at: now, text }
+    }
+
+    /// Prepares the first piece. Returns false if there will be no event.
+    fn begin(&mut self) -> bool {
+        self.text = format!("retry: {RETRY_MS}\n");
+        if let Some(after) = self.changes.after() {
+            // Without an event, this only tells the client where the stream begins.
+            self.text.push_str(&format!("id: {}\n", id_text(&self.cluster, after)));
+        }
+        self.text.push('\n');
+        self.read()
+    }
+
+    /// Adds what is new to the text. Returns false at the end of the stream.
+    fn read(&mut self) -> bool {
+        match self.changes.read() {
+            News::Changed(changes) => {
+                for change in &changes {
+                    self.add(change.id, "task", &EventDocument::from(change));
+                }
+            }
+            News::Missed(now) => {
+                let detail = "the changes after your last event are no longer known: read the \
+                              list of tasks, then go on from this id";
+                self.add(now, "reset", &serde_json::json!({ "detail": detail }));
+            }
+            News::Over => return false,
+        }
+        true
+    }
+
+    fn add(&mut self, id: ChangeId, event: &str, data: &impl Serialize) {
+        // Strings and numbers always serialise, on one line.
+        let data = serde_json::to_string(data).unwrap_or_default();
+        let id = id_text(&self.cluster, id);
+        self.text.push_str(&format!("id: {id}\nevent: {event}\ndata: {data}\n\n"));
+    }
+
+    fn may_go_on(&mut self) -> bool {
+        if self.changes.has_leader() {
+            self.led_at = Instant::now();
+        }
+        self.led_at.elapsed() < LEADERLESS_MAX && self.is_authenticated()
+    }
+
+    fn is_authenticated(&self) -> bool {
+        match (self.caller.key, &self.state.raft) {
+            (Some(id), Some(raft)) => {
+                let now = raft.now();
+                raft.with_ledger(|ledger| ledger.api_key(id).is_some_and(|key| key.is_valid(now)))
+            }
+            _ => !self.caller.is_identified || self.opened_at.elapsed() < TOKEN_STREAM_MAX,
+        }
+    }
+}
+
+/// Waits for the next piece. The server asks for it when the client has taken the one before.
+async fn next_piece(mut stream: Stream) -> Option<(io::Result<Bytes>, Stream)> {
+    loop {
+        if !stream.may_go_on() {
+            return None;
+        }
+        if stream.text.is_empty() && !stream.read() {
+            return None;
+        }
+        if stream.text.is_empty() && stream.sent_at.elapsed() >= KEEP_ALIVE {
+            stream.text.push_str(": still here\n\n");
+        }
+        if !stream.text.is_empty() {
+            stream.sent_at = Instant::now();
+            let piece = Bytes::from(std::mem::take(&mut stream.text));
+            return Some((Ok(piece), stream));
+        }
+        tokio::select! {
+            () = stream.changes.woken() => {}
+            () = tokio::time::sleep(CHECK_INTERVAL) => {}
+            () = stream.state.readiness.until_draining() => return None,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_id_is_read_as_it_was_written() {
+        let change = ChangeId { index: LogIndex(4711), sequence: 12 };
+        assert_eq!(id_text("0a1b2c3d", change), "0a1b2c3d-4711-12");
+        assert_eq!(parse_id("0a1b2c3d-4711-12"), Some(("0a1b2c3d", change)));
+        for wrong in
+            ["", "12", "0a1b2c3d-4711", "0a1b2c3d-4711-", "0a1b2c3d-+1-2", "x-1-2", "a-1-2-3"]
+        {
+            assert_eq!(parse_id(wrong), None, "{wrong:?}");
+        }
+    }
+}

@@ -1,0 +1,87 @@
+//! Verifying keys in the formats of other programs, and the warnings that go with them.
+
+use crate::ledger::Circuit;
+use crate::proof::{AnyVerifyingKey, KeyOrigin};
+use zkpnet_circom::{Curve, G1Point, G2Point, KeyPoints};
+use zkpnet_export::{arkworks, evm, gnark, snarkjs};
+
+/// A program that checks proofs.
+#[derive(Clone, Copy)]
+pub(super) enum Format {
+    Snarkjs,
+    Arkworks,
+    Gnark,
+    Evm,
+}
+
+impl Format {
+    const ALL: [(&'static str, Format); 4] = [
+        ("snarkjs", Format::Snarkjs),
+        ("arkworks", Format::Arkworks),
+        ("gnark", Format::Gnark),
+        ("evm", Format::Evm),
+    ];
+
+    /// A verifying key in this format: JSON, source code, or hexadecimal.
+    pub(super) fn verifying_key(self, key: &KeyPoints, registered: &Circuit) -> serde_json::Value {
+        match self {
+            Self::Snarkjs => json(&snarkjs::verification_key_json(key)),
+            Self::Arkworks => {
+                hex::encode(arkworks::verifying_key(key, arkworks::Form::Compressed)).into()
+            }
+            Self::Gnark => hex::encode(gnark::verifying_key(key)).into(),
+            Self::Evm => contract(key, registered).into(),
+        }
+    }
+
+    /// What users should know before they rely on a key in this format.
+    pub(super) fn warnings(self, key: &KeyPoints, registered: &Circuit) -> Vec<String> {
+        let size = matches!(self, Self::Evm).then(|| evm::size_warning(key)).flatten();
+        forgery_warning(registered).into_iter().chain(size).collect()
+    }
+
+    pub(super) fn parse(text: &str) -> Result<(&'static str, Format), &'static str> {
+        let found = Self::ALL.into_iter().find(|(name, _)| *name == text);
+        found.ok_or("must be snarkjs, arkworks, gnark or evm")
+    }
+}
+
+/// The Solidity verifier of a key. Its warnings are comments, because the file travels alone.
+pub(in crate::http) fn contract(key: &KeyPoints, registered: &Circuit) -> String {
+    let source = evm::solidity(key, registered.id.name());
+    let comment = |warning: &String| format!("// WARNING: {warning}\n");
+    let comments: String = Format::Evm.warnings(key, registered).iter().map(comment).collect();
+    // Tools expect the licence in the first line.
+    source.replacen('\n', &format!("\n{comments}"), 1)
+}
+
+/// `zkpnet-export` writes snarkjs' files as text.
+pub(super) fn json(text: &str) -> serde_json::Value {
+    serde_json::from_str(text).unwrap_or_default()
+}
+
+/// The warnings of a circuit's key. Lists show them, so the key's points are not read.
+pub(super) fn key_warning(key: Option<&Circuit>) -> Vec<String> {
+    key.map(|key| Format::Evm.warnings(&outline(key), key)).unwrap_or_default()
+}
+
+/// A key of the same curve and size, without coordinates.
+fn outline(key: &Circuit) -> KeyPoints {
+    let mark = AnyVerifyingKey::bytes_of_answer(AnyVerifyingKey::BN254_ENCODING, Vec::new());
+    let is_bn254 = key.verifying_key_bytes.starts_with(&mark);
+    let g1 = G1Point { x: Vec::new(), y: Vec::new() };
+    let g2 = || G2Point { x: Default::default(), y: Default::default() };
+    KeyPoints {
+        curve: if is_bn254 { Curve::Bn254 } else { Curve::Bls12_381 },
+        ic: vec![g1.clone(); key.public_inputs as usize + 1],
+        alpha: g1,
+        beta: g2(),
+        gamma: g2(),
+        delta: g2(),
+    }
+}
+
+fn forgery_warning(key: &Circuit) -> Option<String> {
+    let warning = "one machine made this key: anyone who controlled that machine can forge proofs";
+    (&*key.key_origin == KeyOrigin::Dev.as_str()).then(|| warning.to_owned())
+}

@@ -1,0 +1,231 @@
+//! The paths of iden3's prover-server, so that its clients need only another address.
+//!
+//! Requests and successful responses are those of prover-server. Errors are problem documents, as
+//! on every other path.
+
+use super::catch_up::{current_circuit, read_current};
+use super::prove::{self, Inputs, Order};
+use super::snarkjs::{SnarkjsProof, SnarkjsResult};
+use super::tasks::read::TaskDocument;
+use super::tasks::wait::{Wait, ended};
+use super::tasks::{accepted_with, answer, idempotency_key};
+use super::verify::{decode_proof, decode_signals};
+use crate::actors::tasks::{TaskError, TaskOptions, VerifyProof};
+use crate::http::access::Caller;
+use crate::http::problem::{FieldError, Problem, ProblemCode};
+use crate::http::request::{Fields, Json, RequestId, parse, parse_verbatim, read_body, text};
+use crate::http::state::{AppState, Limits};
+use crate::ledger::{CircuitId, TaskId};
+use crate::proof::Bytes32;
+use actix_web::http::StatusCode;
+use actix_web::http::header::ContentType;
+use actix_web::{HttpRequest, HttpResponse, web};
+use serde::Serialize;
+use serde_json::Value;
+use std::time::Duration;
+use utoipa::ToSchema;
+
+/// The path that waits for a proof even without `wait`.
+pub(crate) const GENERATE_PATH: &str = "/api/v1/proof/generate";
+
+/// That the process answers.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Iden3Status)]
+pub(super) struct Status {
+    /// Always `up and running`.
+    status: &'static str,
+}
+
+/// Ask whether the service runs, for clients of iden3's prover-server
+#[utoipa::path(
+    get, path = "/api/v1/status", tag = "iden3", operation_id = "iden3Status",
+    responses((status = 200, description = "The process answers", body = Status))
+)]
+pub(crate) async fn status() -> HttpResponse {
+    HttpResponse::Ok().json(Status { status: "up and running" })
+}
+
+/// A circuit and its inputs. Other fields are ignored.
+#[derive(ToSchema)]
+#[schema(as = Iden3GenerateRequest)]
+#[allow(dead_code)] // Only for OpenAPI.
+pub(super) struct GenerateRequest {
+    /// The circuit's name, with an optional tag.
+    #[schema(example = "age-check")]
+    circuit_name: String,
+    /// A value for each input of the circuit, by name.
+    #[schema(value_type = Object)]
+    inputs: Value,
+}
+
+/// A proof with its public signals.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Iden3Proof)]
+pub(super) struct FullProof {
+    proof: SnarkjsProof,
+    /// Decimal numbers in the circuit's order.
+    pub_signals: Vec<String>,
+}
+
+/// Prove and wait, for clients of iden3's prover-server
+///
+/// Submits a task, and waits for its proof for at most `http.wait_max`.
+#[utoipa::path(
+    post, path = "/api/v1/proof/generate", tag = "iden3", operation_id = "iden3Generate",
+    request_body = GenerateRequest,
+    params(
+        ("wait" = Option<String>, Query,
+            description = "Wait for at most this long, and then get 202 instead of 503",
+            example = "30s"),
+        ("Idempotency-Key" = Option<String>, Header,
+            description = "The same key with the same public request waits for the same task")
+    ),
+    responses(
+        (status = 200, description = "The verified proof", body = FullProof,
+            headers(("Location" = String, description = "The task's path"))),
+        (status = 202, description = "The time of `wait` is over. The task is durable",
+            body = super::tasks::SubmitAnswer),
+        (status = 400, description = "A field is wrong, or there is no such circuit"),
+        (status = 409, description = "The task has failed or was cancelled, or the circuit's key \
+                                      is not accepted"),
+        (status = 422, description = "The inputs are wrong, or do not satisfy the circuit; nothing \
+                                      is stored"),
+        (status = 429, description = "A limit is reached; nothing is stored"),
+        (status = 503, description = "Try again, or `outcome_unknown`: the task `task_id` may \
+                                      still be proved")
+    )
+)]
+pub(in crate::http) async fn generate(
+    request: HttpRequest,
+    payload: web::Payload,
+    id: RequestId,
+    caller: Caller,
+    state: web::Data<AppState>,
+    limits: web::Data<Limits>,
+) -> Result<HttpResponse, Problem> {
+    let requested = Wait::requested(&request, &limits);
+    let wait = requested.unwrap_or_else(|| Wait::new(Duration::MAX, &limits));
+    let idempotency_key = idempotency_key(request.headers())?;
+    let decode = move |body: &[u8]| decode_generation(&caller, body);
+    let ((circuit, inputs), room) = read_body(&request, payload, &limits, decode).await?;
+    current_circuit(&state, &circuit).await.map_err(unknown_is_400)?;
+    let order = Order { circuit, inputs, options: TaskOptions::default(), idempotency_key };
+    let accepted = prove::submit(&request, &state, caller, order).await.map_err(unknown_is_400)?;
+    drop(room);
+    let Some(view) = ended(&state, caller, &accepted, wait).await else {
+        return requested.map(|_| answer(&accepted, id)).ok_or_else(|| unfinished(accepted.task));
+    };
+    let task = serde_json::to_value(TaskDocument::of_result(&state, &view)).unwrap_or_default();
+    let body = generated(accepted.task, task)?;
+    Ok(accepted_with(StatusCode::OK, &accepted).content_type(ContentType::json()).body(body))
+}
+
+/// The body of the response for a task that has ended. It takes the task's document, because
+/// gateways have nothing else.
+pub(crate) fn generated(id: TaskId, mut task: Value) -> Result<String, Problem> {
+    let mut take = |field: &str| task.get_mut(field).map(Value::take).unwrap_or_default();
+    if take("status") != "completed" {
+        let detail = match take("error").as_str() {
+            Some(error) => format!("the task has failed: {error}"),
+            None => "the task was cancelled".to_owned(),
+        };
+        return Err(Problem { task: Some(id), ..Problem::new(ProblemCode::NoProof, detail) });
+    }
+    // A coordinator that is not upgraded yet shows the task without this field.
+    let SnarkjsResult { proof, public_signals } =
+        serde_json::from_value(take("snarkjs")).map_err(|_| unfinished(id))?;
+    serde_json::to_string(&FullProof { proof, pub_signals: public_signals })
+        .map_err(|error| Problem::internal(error.to_string()))
+}
+
+/// These clients take every success for a proof, so a wait that is over must be an error.
+pub(crate) fn unfinished(task: TaskId) -> Problem {
+    let detail = format!("the task is stored, but has no proof yet; ask for /api/v1/tasks/{task}");
+    Problem { task: Some(task), ..Problem::new(ProblemCode::OutcomeUnknown, detail) }
+}
+
+/// The name is a field here, and prover-server answers an unknown one with 400.
+fn unknown_is_400(problem: Problem) -> Problem {
+    match problem.code {
+        ProblemCode::UnknownCircuit => Problem::field("circuit_name", problem.detail),
+        _ => problem,
+    }
+}
+
+fn decode_generation(caller: &Caller, body: &[u8]) -> Result<(CircuitId, Inputs), Problem> {
+    let mut fields = Fields::of_any("body", parse_verbatim(body, "inputs", 0)?)?;
+    let circuit = decode_circuit(caller, &mut fields)?;
+    let inputs = fields.verbatim("inputs").ok_or_else(|| Problem::field("inputs", "is missing"))?;
+    Ok((circuit, inputs))
+}
+
+fn decode_circuit(caller: &Caller, fields: &mut Fields) -> Result<CircuitId, FieldError> {
+    let name = text("circuit_name", fields.required("circuit_name")?)?;
+    caller.circuit(&name).map_err(|error| FieldError::new("circuit_name", error.to_string()))
+}
+
+/// A circuit and a proof of it. Other fields are ignored.
+#[derive(ToSchema)]
+#[schema(as = Iden3VerifyRequest)]
+#[allow(dead_code)] // Only for OpenAPI.
+pub(super) struct VerifyRequest {
+    /// The circuit's name, with an optional tag.
+    #[schema(example = "age-check")]
+    circuit_name: String,
+    /// The response of `/api/v1/proof/generate`: `proof` and `pub_signals`.
+    #[schema(value_type = Object)]
+    zkp: Value,
+}
+
+/// Whether the proof is valid.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Iden3Verdict)]
+pub(super) struct Verdict {
+    /// Also false if `zkp` is not an encoding of a proof.
+    valid: bool,
+}
+
+/// Verify a proof, for clients of iden3's prover-server
+#[utoipa::path(
+    post, path = "/api/v1/proof/verify", tag = "iden3", operation_id = "iden3Verify",
+    request_body = VerifyRequest,
+    responses(
+        (status = 200, description = "It was checked", body = Verdict),
+        (status = 400, description = "A field is wrong, or there is no such circuit"),
+        (status = 409, description = "The circuit has no key yet"),
+        (status = 503, description = "Too much at once, or there is no leader")
+    )
+)]
+pub(in crate::http) async fn verify(
+    request: HttpRequest,
+    payload: web::Payload,
+    caller: Caller,
+    state: web::Data<AppState>,
+    limits: web::Data<Limits>,
+) -> Result<HttpResponse, Problem> {
+    let decode = move |body: &[u8]| {
+        let mut fields = Fields::of_any("body", parse(body)?)?;
+        let circuit = decode_circuit(&caller, &mut fields)?;
+        Ok((circuit, decode_claim(Fields::of_any("zkp", fields.required("zkp")?)?)))
+    };
+    let ((circuit, claim), _room) = read_body(&request, payload, &limits, decode).await?;
+    let tenant = caller.tenant;
+    let find = async || Ok(state.tasks.circuit_with_key(tenant, circuit.name())?);
+    let key = read_current(&state, find).await.map_err(unknown_is_400)?.verifying_key;
+    let Some((proof, public_inputs)) = claim else {
+        return Ok(HttpResponse::Ok().json(Verdict { valid: false }));
+    };
+    let check = VerifyProof { tenant, circuit: key.to_string(), proof, public_inputs };
+    let valid = match state.tasks.verify(check).await {
+        Err(TaskError::BadProof(_)) => false,
+        verdict => verdict?,
+    };
+    Ok(HttpResponse::Ok().json(Verdict { valid }))
+}
+
+fn decode_claim(mut zkp: Fields) -> Option<(Vec<u8>, Vec<Bytes32>)> {
+    let proof = decode_proof(zkp.optional("proof")?).ok()?;
+    // Go writes an empty list as null.
+    let signals = zkp.optional("pub_signals").unwrap_or(Json::Array(Vec::new()));
+    Some((proof, decode_signals("pub_signals", signals).ok()?))
+}

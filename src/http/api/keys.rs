@@ -1,0 +1,646 @@
+//! API keys and tenants: `/api/v1/keys`, `/api/v1/tenants` and `/api/v1/usage`.
+
+use crate::actors::raft_node::{Consistency, RaftNodeHandle};
+use crate::actors::tasks::{propose_error, read_error};
+use crate::http::access::{Caller, NewKey, id_text, parse_id};
+use crate::http::problem::{FieldError, Problem, ProblemCode};
+use crate::http::request::{
+    Fields, Json, Query, RequestId, read_json, rfc3339, text, whole_number,
+};
+use crate::http::state::{AppState, Limits};
+use crate::ledger::{
+    ApiKey, Command, KeyId, KeyRole, Ledger, Quota, Rejection, Reply, RulesVersion, Tenant,
+    TenantId, TenantName, UnixMillis,
+};
+use actix_web::{HttpRequest, HttpResponse, web};
+use serde::Serialize;
+use std::collections::BTreeMap;
+use utoipa::ToSchema;
+
+/// A key can be valid for a hundred years at most.
+const SECONDS_MAX: u64 = 100 * 365 * 86_400;
+/// How long the old key stays valid during a rotation, if the request does not say it.
+const OVERLAP_SECONDS: u64 = 86_400;
+
+/// An API key. The key itself is not stored, so it cannot be shown again.
+#[derive(Serialize, ToSchema)]
+#[schema(as = ApiKey)]
+pub(super) struct KeyDocument {
+    /// The key's number. It is also a part of the key.
+    #[schema(example = "3fa1c05b6d7e8f90")]
+    id: String,
+    /// What the key is for.
+    name: String,
+    /// `read`, `prove` or `admin`. Each includes the ones before it.
+    role: &'static str,
+    /// The tenant's name.
+    tenant: String,
+    /// `valid`, `expired` or `revoked`.
+    status: &'static str,
+    #[schema(format = DateTime)]
+    created_at: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false, format = DateTime)]
+    expires_at: Option<String>,
+    /// When the key was last used, to the hour.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false, format = DateTime)]
+    last_used_at: Option<String>,
+}
+
+impl KeyDocument {
+    fn new(key: &ApiKey, tenant: &Tenant, now: UnixMillis) -> Self {
+        let status = match key.is_valid(now) {
+            true => "valid",
+            false if key.is_revoked => "revoked",
+            false => "expired",
+        };
+        Self {
+            id: id_text(key.id),
+            name: key.name.to_string(),
+            role: key.role.as_str(),
+            tenant: tenant.name.to_string(),
+            status,
+            created_at: rfc3339(key.created_at),
+            expires_at: key.expires_at.map(rfc3339),
+            last_used_at: key.last_used_at.map(rfc3339),
+        }
+    }
+}
+
+/// The API keys of a tenant.
+#[derive(Serialize, ToSchema)]
+pub(super) struct KeyListAnswer {
+    /// Always true.
+    success: bool,
+    /// The keys, the newest last.
+    keys: Vec<KeyDocument>,
+    /// The request's id.
+    request_id: String,
+}
+
+/// A new API key.
+#[derive(Serialize, ToSchema)]
+pub(super) struct NewKeyAnswer {
+    /// Always true.
+    success: bool,
+    /// The key, for `Authorization: Bearer`. It is shown only once.
+    #[schema(example = "zkp_3fa1c05b6d7e8f90_…")]
+    key: String,
+    #[serde(flatten)]
+    document: KeyDocument,
+    /// The request's id.
+    request_id: String,
+}
+
+fn raft(state: &AppState) -> Result<&RaftNodeHandle, Problem> {
+    let missing = || Problem::new(ProblemCode::Unavailable, "this node has no ledger");
+    state.raft.as_ref().ok_or_else(missing)
+}
+
+pub(super) async fn propose(raft: &RaftNodeHandle, command: Command) -> Result<Reply, Problem> {
+    if !raft.follows_rules(RulesVersion(4)).await {
+        let detail = "not all coordinators run a version that knows tenants, API keys and webhooks";
+        return Err(Problem::new(ProblemCode::ChangeRefused, detail));
+    }
+    let decided = raft.propose(command).await.map_err(|error| propose_error(error, None))?;
+    decided.reply.map_err(|rejection| {
+        let code = match rejection {
+            Rejection::UnknownTenant => ProblemCode::UnknownTenant,
+            Rejection::UnknownKey => ProblemCode::UnknownKey,
+            Rejection::UnknownWebhook => ProblemCode::UnknownWebhook,
+            Rejection::UnknownDelivery => ProblemCode::UnknownDelivery,
+            Rejection::LimitReached { .. } => ProblemCode::LimitReached,
+            _ => ProblemCode::ChangeRefused,
+        };
+        Problem::new(code, rejection.to_string())
+    })
+}
+
+/// The tenant with this name. Without a name, that of the caller. Only operators can name another
+/// one.
+fn tenant_of(
+    raft: &RaftNodeHandle,
+    caller: &Caller,
+    name: Option<&str>,
+) -> Result<Tenant, Problem> {
+    let own = raft.with_ledger(|ledger| ledger.tenant(caller.tenant));
+    let found = match name {
+        Some(name) if caller.is_operator => raft.with_ledger(|ledger| ledger.tenant_named(name)),
+        Some(name) => own.filter(|own| own.name.as_str() == name),
+        None => own,
+    };
+    found.ok_or_else(unknown_tenant)
+}
+
+fn unknown_tenant() -> Problem {
+    Problem::new(ProblemCode::UnknownTenant, Rejection::UnknownTenant.to_string())
+}
+
+/// List the API keys
+///
+/// The keys themselves are not stored, and cannot be shown.
+#[utoipa::path(
+    get, path = "/api/v1/keys", tag = "keys", operation_id = "listKeys",
+    params(
+        ("tenant" = Option<String>, Query,
+            description = "A tenant's name; that of the request's own key when absent. Only \
+                           operators can see the keys of other tenants")
+    ),
+    responses(
+        (status = 200, description = "The keys", body = KeyListAnswer),
+        (status = 404, description = "There is no such tenant"),
+        (status = 503, description = "There is no leader, or too much at once")
+    )
+)]
+pub(in crate::http) async fn list(
+    request: HttpRequest,
+    id: RequestId,
+    caller: Caller,
+    state: web::Data<AppState>,
+) -> Result<HttpResponse, Problem> {
+    let name = Query::of(&request, &["tenant"])?.take("tenant");
+    let raft = raft(&state)?;
+    // This also makes sure that a key which was just created is in the list.
+    raft.query(|_| (), Consistency::Linearizable).await.map_err(read_error)?;
+    let (tenant, now) = (tenant_of(raft, &caller, name.as_deref())?, raft.now());
+    let mut keys: Vec<ApiKey> =
+        raft.with_ledger(|ledger| ledger.api_keys_of(tenant.id).cloned().collect());
+    keys.sort_by_key(|key| (key.created_at, key.id));
+    let keys = keys.iter().map(|key| KeyDocument::new(key, &tenant, now)).collect();
+    Ok(HttpResponse::Ok().json(KeyListAnswer { success: true, keys, request_id: id.0 }))
+}
+
+/// The wanted API key.
+#[derive(ToSchema)]
+#[serde(deny_unknown_fields)]
+#[allow(dead_code)] // Only for OpenAPI.
+pub(super) struct NewKeyRequest {
+    /// What the key is for.
+    #[schema(min_length = 1, max_length = 100, example = "shop backend")]
+    name: String,
+    /// `read`, `prove` or `admin`. Each includes the ones before it.
+    #[schema(example = "prove")]
+    role: String,
+    /// The tenant's name; that of the request's own key when absent. Only operators can make keys
+    /// for other tenants.
+    #[schema(required = false, nullable = false)]
+    tenant: Option<String>,
+    /// After how many seconds the key expires. Without it, the key does not expire.
+    #[schema(required = false, nullable = false, minimum = 1, maximum = 3_153_600_000_u64)]
+    expires_in_seconds: Option<u64>,
+}
+
+struct Wanted {
+    name: Box<str>,
+    role: KeyRole,
+    tenant: Option<String>,
+    expires_in_ms: Option<u64>,
+}
+
+/// Create an API key
+#[utoipa::path(
+    post, path = "/api/v1/keys", tag = "keys", operation_id = "createKey",
+    request_body = NewKeyRequest,
+    responses(
+        (status = 201, description = "The key. It is shown only once", body = NewKeyAnswer),
+        (status = 400, description = "A field is wrong"),
+        (status = 404, description = "There is no such tenant"),
+        (status = 409, description = "The cluster does not know API keys yet"),
+        (status = 413, description = "The body is too large"),
+        (status = 415, description = "The body is not application/json"),
+        (status = 429, description = "The tenant has too many keys"),
+        (status = 503, description = "Ask the leader, or try again")
+    )
+)]
+pub(in crate::http) async fn create(
+    request: HttpRequest,
+    payload: web::Payload,
+    id: RequestId,
+    caller: Caller,
+    state: web::Data<AppState>,
+    limits: web::Data<Limits>,
+) -> Result<HttpResponse, Problem> {
+    let wanted = read_json(&request, payload, &limits, decode_key).await?;
+    let raft = raft(&state)?;
+    let tenant = tenant_of(raft, &caller, wanted.tenant.as_deref())?;
+    let now = raft.now();
+    let expires_at = wanted.expires_in_ms.map(|ms| now.plus(ms));
+    add_key(raft, &tenant, wanted.name, wanted.role, expires_at, id).await
+}
+
+async fn add_key(
+    raft: &RaftNodeHandle,
+    tenant: &Tenant,
+    name: Box<str>,
+    role: KeyRole,
+    expires_at: Option<UnixMillis>,
+    RequestId(request_id): RequestId,
+) -> Result<HttpResponse, Problem> {
+    let (new, created_at) = (NewKey::random(), raft.now());
+    let key = ApiKey {
+        id: new.id,
+        tenant: tenant.id,
+        name,
+        role,
+        digest: new.digest,
+        created_at,
+        expires_at,
+        is_revoked: false,
+        last_used_at: None,
+    };
+    propose(raft, Command::AddKey(Box::new(key.clone()))).await?;
+    let document = KeyDocument::new(&key, tenant, created_at);
+    let key = new.text.to_string();
+    Ok(HttpResponse::Created().json(NewKeyAnswer { success: true, key, document, request_id }))
+}
+
+fn decode_key(body: Json) -> Result<Wanted, FieldError> {
+    let mut fields = Fields::of_body(body, &[&["name", "role", "tenant", "expires_in_seconds"]])?;
+    let name = text("name", fields.required("name")?)?;
+    let length = name.chars().count();
+    if !(1..=ApiKey::NAME_LENGTH_MAX).contains(&length) || name.chars().any(char::is_control) {
+        let reason = format!("must have 1 to {} printable characters", ApiKey::NAME_LENGTH_MAX);
+        return Err(FieldError::new("name", reason));
+    }
+    let role = text("role", fields.required("role")?)?;
+    let role = KeyRole::ALL.into_iter().find(|known| known.as_str() == role);
+    let role = role.ok_or_else(|| FieldError::new("role", "must be read, prove or admin"))?;
+    let tenant = fields.optional("tenant").map(|json| text("tenant", json)).transpose()?;
+    let expires_in_ms = seconds("expires_in_seconds", 1, &mut fields)?.map(|s| s * 1000);
+    Ok(Wanted { name: name.into(), role, tenant, expires_in_ms })
+}
+
+fn seconds(field: &str, min: u64, fields: &mut Fields) -> Result<Option<u64>, FieldError> {
+    let Some(json) = fields.optional(field) else { return Ok(None) };
+    crate::http::request::whole_number_between(field, &json, min, SECONDS_MAX).map(Some)
+}
+
+/// The key with this number, if the caller may change it.
+fn key_of(raft: &RaftNodeHandle, caller: &Caller, text: &str) -> Result<ApiKey, Problem> {
+    let id: KeyId = parse_id(text).ok_or_else(|| {
+        Problem::field("id", "must have 16 hex digits, as `zkpnet keys list` shows them")
+    })?;
+    let found = raft.with_ledger(|ledger| ledger.api_key(id).cloned());
+    let is_allowed = |key: &ApiKey| caller.is_operator || key.tenant == caller.tenant;
+    let unknown = || Problem::new(ProblemCode::UnknownKey, "there is no such API key");
+    found.filter(is_allowed).ok_or_else(unknown)
+}
+
+/// Revoke an API key
+///
+/// The key is refused from now on. Revoking a key twice is harmless.
+#[utoipa::path(
+    delete, path = "/api/v1/keys/{id}", tag = "keys", operation_id = "revokeKey",
+    params(("id" = String, Path, description = "The key's number, with 16 hex digits")),
+    responses(
+        (status = 204, description = "The key is revoked"),
+        (status = 400, description = "The number is wrong"),
+        (status = 404, description = "There is no such key"),
+        (status = 409, description = "The cluster does not know API keys yet"),
+        (status = 503, description = "Ask the leader, or try again")
+    )
+)]
+pub(in crate::http) async fn revoke(
+    path: web::Path<String>,
+    caller: Caller,
+    state: web::Data<AppState>,
+) -> Result<HttpResponse, Problem> {
+    let raft = raft(&state)?;
+    let ApiKey { id: key, tenant, .. } = key_of(raft, &caller, &path)?;
+    propose(raft, Command::EndKey { tenant, key, at: None }).await?;
+    Ok(HttpResponse::NoContent().finish())
+}
+
+/// How a key is replaced.
+#[derive(ToSchema)]
+#[serde(deny_unknown_fields)]
+#[allow(dead_code)] // Only for OpenAPI.
+pub(super) struct RotateRequest {
+    /// For how many seconds the old key stays valid; a day when absent.
+    #[schema(required = false, nullable = false, minimum = 0, maximum = 3_153_600_000_u64)]
+    overlap_seconds: Option<u64>,
+}
+
+/// Replace an API key
+///
+/// The new key has the same name and role. The old one stays valid for a while, so that programs
+/// can change to the new one without interruption.
+#[utoipa::path(
+    post, path = "/api/v1/keys/{id}/rotate", tag = "keys", operation_id = "rotateKey",
+    params(("id" = String, Path, description = "The key's number, with 16 hex digits")),
+    request_body = RotateRequest,
+    responses(
+        (status = 201, description = "The new key. It is shown only once", body = NewKeyAnswer),
+        (status = 400, description = "A field is wrong"),
+        (status = 404, description = "There is no such key"),
+        (status = 409, description = "The key has ended"),
+        (status = 413, description = "The body is too large"),
+        (status = 415, description = "The body is not application/json"),
+        (status = 429, description = "The tenant has too many keys"),
+        (status = 503, description = "Ask the leader, or try again")
+    )
+)]
+pub(in crate::http) async fn rotate(
+    request: HttpRequest,
+    payload: web::Payload,
+    path: web::Path<String>,
+    id: RequestId,
+    caller: Caller,
+    state: web::Data<AppState>,
+    limits: web::Data<Limits>,
+) -> Result<HttpResponse, Problem> {
+    let decode = |body| {
+        let mut fields = Fields::of_body(body, &[&["overlap_seconds"]])?;
+        Ok(seconds("overlap_seconds", 0, &mut fields)?.unwrap_or(OVERLAP_SECONDS))
+    };
+    let overlap = read_json(&request, payload, &limits, decode).await?;
+    let (raft, now) = (raft(&state)?, raft(&state)?.now());
+    let old = key_of(raft, &caller, &path)?;
+    if !old.is_valid(now) {
+        return Err(Problem::new(ProblemCode::ChangeRefused, "the key has expired or was revoked"));
+    }
+    // The new key expires with the old one. That would be too early if the old one is replaced.
+    let soon = now.plus(overlap.max(OVERLAP_SECONDS) * 1000);
+    let is_replaced =
+        |ledger: &Ledger| ledger.api_keys_of(old.tenant).any(|newer| has_replaced(newer, &old));
+    if old.expires_at.is_some_and(|at| at <= soon) || raft.with_ledger(is_replaced) {
+        let detail = "the key expires soon or was replaced: create a new one";
+        return Err(Problem::new(ProblemCode::ChangeRefused, detail));
+    }
+    let tenant = raft.with_ledger(|ledger| ledger.tenant(old.tenant)).ok_or_else(unknown_tenant)?;
+    // The new key comes first: if the second command fails, both are valid.
+    let answer = add_key(raft, &tenant, old.name, old.role, old.expires_at, id).await?;
+    let at = Some(now.plus(overlap * 1000));
+    propose(raft, Command::EndKey { tenant: old.tenant, key: old.id, at }).await?;
+    Ok(answer)
+}
+
+/// Whether `newer` looks like the key that replaced the old one. The ledger does not store this,
+/// but a rotation keeps the name and the role, and lets the old key expire first.
+fn has_replaced(newer: &ApiKey, old: &ApiKey) -> bool {
+    let is_valid_longer = |end| newer.expires_at.is_none_or(|at| at > end);
+    (&newer.name, newer.role) == (&old.name, old.role)
+        && newer.created_at >= old.created_at
+        && old.expires_at.is_some_and(is_valid_longer)
+}
+
+/// What a tenant may use. Without a number, only the limits of the cluster apply.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Quota)]
+pub(super) struct QuotaDocument {
+    /// Tasks that wait or are being proved.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    open_tasks_max: Option<u64>,
+    /// Tasks that are being proved.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    running_tasks_max: Option<u64>,
+    /// Submissions in a minute.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    submissions_per_minute_max: Option<u64>,
+    /// The files of circuits, and the inputs of open tasks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    stored_bytes_max: Option<u64>,
+}
+
+const QUOTA: &[&str] =
+    &["open_tasks_max", "running_tasks_max", "submissions_per_minute_max", "stored_bytes_max"];
+
+impl From<Quota> for QuotaDocument {
+    fn from(quota: Quota) -> Self {
+        let Quota { open_tasks_max, running_tasks_max, .. } = quota;
+        let Quota { submissions_per_minute_max, stored_bytes_max, .. } = quota;
+        Self { open_tasks_max, running_tasks_max, submissions_per_minute_max, stored_bytes_max }
+    }
+}
+
+fn decode_quota(fields: &mut Fields) -> Result<Quota, FieldError> {
+    let mut number = |name: &str| -> Result<Option<u64>, FieldError> {
+        fields.optional(name).map(|json| whole_number(name, &json)).transpose()
+    };
+    Ok(Quota {
+        open_tasks_max: number("open_tasks_max")?,
+        running_tasks_max: number("running_tasks_max")?,
+        submissions_per_minute_max: number("submissions_per_minute_max")?,
+        stored_bytes_max: number("stored_bytes_max")?,
+    })
+}
+
+/// A tenant, and what it uses.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Tenant)]
+pub(super) struct TenantDocument {
+    /// The tenant's name.
+    #[schema(example = "shop")]
+    tenant: String,
+    quota: QuotaDocument,
+    /// Tasks that wait or are being proved.
+    open_tasks: u64,
+    /// Tasks that are being proved.
+    running_tasks: u64,
+    /// The files of circuits, and the inputs of open tasks.
+    stored_bytes: u64,
+}
+
+impl TenantDocument {
+    fn new(tenant: &Tenant, ledger: &Ledger) -> Self {
+        Self::storing(ledger.stored_bytes(tenant.id), tenant, ledger)
+    }
+
+    /// All tenants. Each circuit is read once, and not once for each tenant.
+    fn all(ledger: &Ledger) -> Vec<Self> {
+        let mut files: BTreeMap<TenantId, u64> = BTreeMap::new();
+        for circuit in ledger.user_circuits() {
+            let bytes = files.entry(circuit.id.tenant()).or_default();
+            *bytes = circuit.files().fold(*bytes, |sum, file| sum.saturating_add(file.bytes));
+        }
+        let document = |tenant: &Tenant| {
+            let files = files.get(&tenant.id).copied().unwrap_or_default();
+            let bytes = files.saturating_add(ledger.usage(tenant.id).input_bytes);
+            Self::storing(bytes, tenant, ledger)
+        };
+        ledger.all_tenants().iter().map(document).collect()
+    }
+
+    fn storing(stored_bytes: u64, tenant: &Tenant, ledger: &Ledger) -> Self {
+        let usage = ledger.usage(tenant.id);
+        Self {
+            tenant: tenant.name.to_string(),
+            quota: tenant.quota.clone().into(),
+            open_tasks: usage.open_tasks,
+            running_tasks: usage.running,
+            stored_bytes,
+        }
+    }
+}
+
+/// The quota and the usage of the request's tenant.
+#[derive(Serialize, ToSchema)]
+pub(super) struct UsageAnswer {
+    /// Always true.
+    success: bool,
+    #[serde(flatten)]
+    tenant: TenantDocument,
+    /// The role of the request's key.
+    role: &'static str,
+    /// The request's id.
+    request_id: String,
+}
+
+/// Get the tenant's quota and usage
+///
+/// This also shows to which tenant an API key belongs.
+#[utoipa::path(
+    get, path = "/api/v1/usage", tag = "keys", operation_id = "getUsage",
+    responses(
+        (status = 200, description = "The quota and the usage", body = UsageAnswer),
+        (status = 503, description = "Too much at once")
+    )
+)]
+pub(in crate::http) async fn usage(
+    id: RequestId,
+    caller: Caller,
+    state: web::Data<AppState>,
+) -> Result<HttpResponse, Problem> {
+    let raft = raft(&state)?;
+    let tenant = tenant_of(raft, &caller, None)?;
+    let tenant = raft.with_ledger(|ledger| TenantDocument::new(&tenant, ledger));
+    let role = caller.role.as_str();
+    Ok(HttpResponse::Ok().json(UsageAnswer { success: true, tenant, role, request_id: id.0 }))
+}
+
+/// All tenants.
+#[derive(Serialize, ToSchema)]
+pub(super) struct TenantListAnswer {
+    /// Always true.
+    success: bool,
+    tenants: Vec<TenantDocument>,
+    /// The request's id.
+    request_id: String,
+}
+
+/// List the tenants
+#[utoipa::path(
+    get, path = "/api/v1/tenants", tag = "keys", operation_id = "listTenants",
+    responses(
+        (status = 200, description = "The tenants", body = TenantListAnswer),
+        (status = 503, description = "There is no leader, or too much at once")
+    )
+)]
+pub(in crate::http) async fn tenants(
+    id: RequestId,
+    state: web::Data<AppState>,
+) -> Result<HttpResponse, Problem> {
+    let answer = raft(&state)?.query(TenantDocument::all, Consistency::Linearizable).await;
+    let tenants = answer.map_err(read_error)?.value;
+    Ok(HttpResponse::Ok().json(TenantListAnswer { success: true, tenants, request_id: id.0 }))
+}
+
+/// A new tenant.
+#[derive(ToSchema)]
+#[serde(deny_unknown_fields)]
+#[allow(dead_code)] // Only for OpenAPI.
+pub(super) struct NewTenantRequest {
+    /// 1 to 40 lower-case letters, digits and `-`.
+    #[schema(pattern = "^[a-z0-9-]{1,40}$", example = "shop")]
+    name: String,
+    #[serde(flatten)]
+    quota: QuotaDocument,
+}
+
+/// A tenant that was created or changed.
+#[derive(Serialize, ToSchema)]
+pub(super) struct TenantAnswer {
+    /// Always true.
+    success: bool,
+    #[serde(flatten)]
+    tenant: TenantDocument,
+    /// The request's id.
+    request_id: String,
+}
+
+fn tenant_answer(
+    raft: &RaftNodeHandle,
+    id: TenantId,
+    RequestId(request_id): RequestId,
+) -> Result<TenantAnswer, Problem> {
+    let document = |ledger: &Ledger| Some(TenantDocument::new(&ledger.tenant(id)?, ledger));
+    let tenant = raft.with_ledger(document).ok_or_else(unknown_tenant)?;
+    Ok(TenantAnswer { success: true, tenant, request_id })
+}
+
+/// Create a tenant
+///
+/// Tenants do not see each other's tasks, circuits and keys, and share the workers fairly.
+#[utoipa::path(
+    post, path = "/api/v1/tenants", tag = "keys", operation_id = "createTenant",
+    request_body = NewTenantRequest,
+    responses(
+        (status = 201, description = "The tenant", body = TenantAnswer),
+        (status = 400, description = "A field is wrong"),
+        (status = 409, description = "There is another tenant with this name"),
+        (status = 413, description = "The body is too large"),
+        (status = 415, description = "The body is not application/json"),
+        (status = 429, description = "There are too many tenants"),
+        (status = 503, description = "Ask the leader, or try again")
+    )
+)]
+pub(in crate::http) async fn create_tenant(
+    request: HttpRequest,
+    payload: web::Payload,
+    id: RequestId,
+    state: web::Data<AppState>,
+    limits: web::Data<Limits>,
+) -> Result<HttpResponse, Problem> {
+    let decode = |body| {
+        let mut fields = Fields::of_body(body, &[&["name"], QUOTA])?;
+        let name = TenantName::new(&text("name", fields.required("name")?)?);
+        let name = name.map_err(|error| FieldError::new("name", error.to_string()))?;
+        Ok((name, decode_quota(&mut fields)?))
+    };
+    let (name, quota) = read_json(&request, payload, &limits, decode).await?;
+    let raft = raft(&state)?;
+    let add = Command::AddTenant { name, quota, at: raft.now() };
+    let Reply::TenantAdded(tenant) = propose(raft, add).await? else {
+        return Err(Problem::internal("the ledger returned no tenant"));
+    };
+    Ok(HttpResponse::Created().json(tenant_answer(raft, tenant, id)?))
+}
+
+/// Change a tenant's quota
+///
+/// A number that is missing in the request is no longer limited.
+#[utoipa::path(
+    put, path = "/api/v1/tenants/{name}", tag = "keys", operation_id = "changeTenant",
+    params(("name" = String, Path, description = "The tenant's name")),
+    request_body = QuotaDocument,
+    responses(
+        (status = 200, description = "The tenant", body = TenantAnswer),
+        (status = 400, description = "A field is wrong"),
+        (status = 404, description = "There is no such tenant"),
+        (status = 409, description = "The cluster does not know tenants yet"),
+        (status = 413, description = "The body is too large"),
+        (status = 415, description = "The body is not application/json"),
+        (status = 503, description = "Ask the leader, or try again")
+    )
+)]
+pub(in crate::http) async fn change_tenant(
+    request: HttpRequest,
+    payload: web::Payload,
+    path: web::Path<String>,
+    id: RequestId,
+    caller: Caller,
+    state: web::Data<AppState>,
+    limits: web::Data<Limits>,
+) -> Result<HttpResponse, Problem> {
+    let decode = |body| decode_quota(&mut Fields::of_body(body, &[QUOTA])?);
+    let quota = read_json(&request, payload, &limits, decode).await?;
+    let raft = raft(&state)?;
+    let tenant = tenant_of(raft, &caller, Some(&path))?.id;
+    propose(raft, Command::SetQuota { tenant, quota }).await?;
+    Ok(HttpResponse::Ok().json(tenant_answer(raft, tenant, id)?))
+}

@@ -1,0 +1,85 @@
+//! `POST /api/v1/merkle/root`: computes the root of a client's tree.
+
+use super::tasks::{all_leaves, index_among};
+use crate::http::problem::{FieldError, Problem};
+use crate::http::request::{Fields, Json, RequestId, read_json};
+use crate::http::state::{AppState, Limits};
+use crate::proof::Bytes32;
+use actix_web::{HttpRequest, HttpResponse, web};
+use serde::Serialize;
+use utoipa::ToSchema;
+
+/// The leaves of a tree.
+#[derive(ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct MerkleRootRequest {
+    /// All leaves of the tree, in order: each is `0x` and 1 to 64 hex digits.
+    #[schema(
+        value_type = Vec<String>, min_items = 1, max_items = 100_000,
+        pattern = "^0x[0-9a-fA-F]{1,64}$", example = json!(["0x1234", "0x5678", "0x9abc"])
+    )]
+    leaves: Vec<Bytes32>,
+    /// The index of a leaf, from 0. The answer then has this leaf's path.
+    #[schema(required = false, nullable = false, minimum = 0)]
+    leaf_index: Option<u64>,
+}
+
+/// The root of a tree.
+#[derive(Serialize, ToSchema)]
+pub(super) struct MerkleRootAnswer {
+    /// Always true.
+    success: bool,
+    /// The root.
+    #[schema(value_type = String)]
+    root: Bytes32,
+    /// The number of levels above the leaves.
+    depth: usize,
+    /// The siblings on the path from the leaf at `leaf_index` to the root, starting with that of
+    /// the leaf.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Vec<String>, required = false, nullable = false)]
+    path: Option<Vec<Bytes32>>,
+    /// The request's id.
+    request_id: String,
+}
+
+/// Compute the root of a Merkle tree
+///
+/// Nothing is stored. With `leaf_index`, the answer has what a task in the path form needs.
+#[utoipa::path(
+    post, path = "/api/v1/merkle/root", tag = "merkle", operation_id = "computeMerkleRoot",
+    request_body = MerkleRootRequest,
+    responses(
+        (status = 200, description = "The root", body = MerkleRootAnswer),
+        (status = 400, description = "A field is wrong"),
+        (status = 413, description = "The body is too large"),
+        (status = 415, description = "The body is not application/json"),
+        (status = 503, description = "Too much at once")
+    )
+)]
+pub(in crate::http) async fn root(
+    request: HttpRequest,
+    payload: web::Payload,
+    id: RequestId,
+    state: web::Data<AppState>,
+    limits: web::Data<Limits>,
+) -> Result<HttpResponse, Problem> {
+    let MerkleRootRequest { leaves, leaf_index } =
+        read_json(&request, payload, &limits, decode).await?;
+    let computed = state.tasks.merkle_root(leaves, leaf_index).await?;
+    Ok(HttpResponse::Ok().json(MerkleRootAnswer {
+        success: true,
+        root: computed.root,
+        depth: computed.depth,
+        path: computed.path,
+        request_id: id.0,
+    }))
+}
+
+fn decode(body: Json) -> Result<MerkleRootRequest, FieldError> {
+    let mut fields = Fields::of_body(body, &[&["leaves", "leaf_index"]])?;
+    let leaves = all_leaves(&mut fields)?;
+    let leaf_index = fields.optional("leaf_index");
+    let leaf_index = leaf_index.map(|json| index_among(&leaves, &json)).transpose()?;
+    Ok(MerkleRootRequest { leaves, leaf_index })
+}

@@ -1,0 +1,24 @@
+//! The handlers of the JSON API, one file for each subject.
+//!
+//! `hosted` is for clients of Sindri, and `iden3` for clients of its prover-server.
+
+pub(super) mod batch;
+mod catch_up;
+pub(super) mod circuits;
+pub(super) mod cluster;
+pub(super) mod events;
+pub(super) mod formats;
+pub(super) mod health;
+pub(super) mod hosted;
+pub(crate) mod iden3;
+pub(super) mod keys;
+pub(super) mod merkle;
+pub(super) mod proofs;
+pub(super) mod prove;
+pub(super) mod replace_key;
+mod snarkjs;
+pub(super) mod tasks;
+pub(super) mod uploads;
+pub(super) mod user_circuits;
+pub(super) mod verify;
+pub(super) mod webhooks;

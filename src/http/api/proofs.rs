@@ -1,0 +1,148 @@
+//! Finished proofs in the formats of other programs.
+
+use super::circuits::read_key;
+use super::formats::{Format, json};
+use super::snarkjs::little_endian;
+use super::tasks::task_id;
+use crate::actors::raft_node::Consistency;
+use crate::actors::tasks::{GetTask, TaskView};
+use crate::http::access::Caller;
+use crate::http::problem::{Problem, ProblemCode};
+use crate::http::request::{Query, RequestId};
+use crate::http::state::AppState;
+use crate::ledger::{Circuit, Task, TaskState};
+use crate::proof::groth16::circom::{Proof, Verifier};
+use actix_web::{HttpRequest, HttpResponse, web};
+use serde::Serialize;
+use std::sync::Arc;
+use utoipa::ToSchema;
+use zkpnet_circom::ProofPoints;
+use zkpnet_export::{arkworks, evm, gnark, snarkjs};
+
+/// A proof for another program. The values are JSON for snarkjs, and otherwise hexadecimal.
+#[derive(Serialize, ToSchema)]
+pub(super) struct ExportAnswer {
+    /// Always true.
+    success: bool,
+    /// As requested.
+    format: &'static str,
+    /// The curve of the proof.
+    #[schema(example = "bn254")]
+    curve: &'static str,
+    /// The proof.
+    proof: serde_json::Value,
+    /// The public signals, in the circuit's order.
+    public_signals: serde_json::Value,
+    /// The verifying key. For `evm`, a Solidity contract that checks the circuit's proofs.
+    verifying_key: serde_json::Value,
+    /// A call of the contract's `verifyProof`. Only for `evm`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    calldata: Option<String>,
+    /// What users should know about the key, or about its contract.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    warnings: Vec<String>,
+    /// The request's id.
+    request_id: String,
+}
+
+/// A proof with what is needed to check it.
+pub(in crate::http) struct FinishedProof {
+    pub(in crate::http) key: Arc<Verifier>,
+    pub(in crate::http) proof: ProofPoints,
+    pub(in crate::http) signals: Vec<[u8; 32]>,
+}
+
+impl FinishedProof {
+    /// Returns `None` if the task is not completed.
+    pub(in crate::http) fn of(state: &AppState, view: &TaskView) -> Result<Option<Self>, Problem> {
+        let (Some(registered), Some(proof)) = (key_of_task(state, &view.task)?, &view.proof) else {
+            return Ok(None);
+        };
+        let key = read_key(&registered)?;
+        let proof = Proof::from_bytes(key.curve(), proof)
+            .map_err(|error| Problem::internal(error.to_string()))?
+            .points();
+        let signals = view.task.public_inputs.iter().map(|input| little_endian(&input.0)).collect();
+        Ok(Some(Self { key, proof, signals }))
+    }
+}
+
+/// The key that verified the task's proof. `None` if the task is not completed.
+pub(in crate::http) fn key_of_task(
+    state: &AppState,
+    task: &Task,
+) -> Result<Option<Circuit>, Problem> {
+    let TaskState::Completed { verifying_key, .. } = task.state else { return Ok(None) };
+    let key = state.tasks.key_of_proof(&task.circuit, verifying_key);
+    key.map(Some).ok_or_else(|| Problem::internal("the proof's key is gone"))
+}
+
+/// Get a proof for another program
+#[utoipa::path(
+    get, path = "/api/v1/tasks/{id}/proof", tag = "tasks", operation_id = "exportProof",
+    params(
+        ("id" = String, Path, description = "The task's id"),
+        ("format" = Option<String>, Query,
+            description = "`snarkjs` (the default), `arkworks`, `gnark` or `evm`")
+    ),
+    responses(
+        (status = 200, description = "The proof, its public signals and its key",
+            body = ExportAnswer),
+        (status = 400, description = "A parameter is wrong"),
+        (status = 404, description = "There is no such task"),
+        (status = 409, description = "The task has no proof"),
+        (status = 503, description = "There is no leader, or too much at once")
+    )
+)]
+pub(in crate::http) async fn export_proof(
+    request: HttpRequest,
+    path: web::Path<String>,
+    id: RequestId,
+    caller: Caller,
+    state: web::Data<AppState>,
+) -> Result<HttpResponse, Problem> {
+    let task = task_id(&path)?;
+    let format = Query::of(&request, &["format"])?.take_as("format", Format::parse)?;
+    let (name, format) = format.unwrap_or(("snarkjs", Format::Snarkjs));
+    let consistency = Consistency::Linearizable;
+    let view = state.tasks.get(GetTask { tenant: caller.tenant, task, consistency }).await?;
+    let finished = FinishedProof::of(&state, &view)?.zip(key_of_task(&state, &view.task)?);
+    let Some((FinishedProof { key, proof, signals }, registered)) = finished else {
+        let status = view.task.status().as_str();
+        let detail = format!("the task has no proof: it is {status}");
+        return Err(Problem::new(ProblemCode::NoProof, detail));
+    };
+    let form = arkworks::Form::Compressed;
+    let signals_json = || json(&snarkjs::public_json(&signals));
+    let (proof, public_signals, calldata) = match format {
+        Format::Snarkjs => (json(&snarkjs::proof_json(&proof)), signals_json(), None),
+        Format::Arkworks => (
+            hex::encode(arkworks::proof(&proof, form)).into(),
+            hex::encode(arkworks::public_inputs(&signals)).into(),
+            None,
+        ),
+        Format::Gnark => (
+            hex::encode(gnark::proof(&proof)).into(),
+            hex::encode(gnark::public_witness(&signals)).into(),
+            None,
+        ),
+        Format::Evm => {
+            let calldata = format!("0x{}", hex::encode(evm::calldata(&proof, &signals)));
+            (hex::encode(evm::proof(&proof)).into(), signals_json(), Some(calldata))
+        }
+    };
+    let verifying_key = format.verifying_key(key.points(), &registered);
+    Ok(HttpResponse::Ok().json(ExportAnswer {
+        success: true,
+        format: name,
+        curve: key.curve().as_str(),
+        proof,
+        public_signals,
+        verifying_key,
+        calldata,
+        warnings: format.warnings(key.points(), &registered),
+        request_id: id.0,
+    }))
+}

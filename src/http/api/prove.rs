@@ -1,0 +1,232 @@
+//! `POST /api/v1/circuits/{id}/prove`, and the steps that every submission for a user's circuit
+//! takes: its inputs are checked, and it is stored for the version that they were checked with.
+
+use super::catch_up::current_circuit;
+use super::tasks::wait::{Wait, answer_after};
+use super::tasks::{OPTIONS, decode_options, idempotency_key};
+use super::user_circuits::{circuit, service};
+use crate::actors::tasks::{Accepted, Statement, Submit, TaskOptions};
+use crate::http::access::{Caller, count_submissions};
+use crate::http::problem::{Problem, ProblemCode};
+use crate::http::request::{Fields, Json, RequestId, parse_verbatim, read_body, span_of};
+use crate::http::state::{AppState, Limits};
+use crate::ledger::{CircuitId, IdempotencyKey};
+use actix_web::{HttpRequest, HttpResponse, web};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use std::collections::BTreeMap;
+use utoipa::ToSchema;
+use zeroize::Zeroizing;
+
+/// The fields of which a task has exactly one.
+pub(super) const INPUTS: &[&str] = &["inputs", "witness"];
+/// How often one request is checked and submitted while its circuit is being replaced.
+const SUBMISSIONS_MAX: usize = 4;
+/// How the task service begins its refusal of inputs that were checked with another version.
+const CIRCUIT_CHANGED: &str = "the circuit has changed";
+
+/// JSON as the client wrote it, or a finished witness.
+pub(super) type Inputs = Zeroizing<Vec<u8>>;
+
+/// A request for one proof. Its inputs have not been checked yet.
+pub(super) struct Order {
+    pub(super) circuit: CircuitId,
+    pub(super) inputs: Inputs,
+    pub(super) options: TaskOptions,
+    pub(super) idempotency_key: Option<IdempotencyKey>,
+}
+
+/// The inputs of a task, and its options.
+#[derive(ToSchema)]
+#[serde(deny_unknown_fields)]
+#[allow(dead_code)] // Only for OpenAPI.
+pub(super) struct ProveRequest {
+    /// A value for each input of the circuit, by name. Numbers can have any size, and can be
+    /// written as text: `"12"` or `"0xc"`.
+    #[schema(value_type = Object, required = false, nullable = false)]
+    inputs: Option<serde_json::Value>,
+    /// A finished witness (`.wtns`) in base64, instead of `inputs`.
+    #[schema(required = false, nullable = false)]
+    witness: Option<String>,
+    /// The task's priority.
+    #[schema(required = false, nullable = false, example = "normal")]
+    priority: Option<String>,
+    /// The task fails if it is not completed within this many seconds.
+    #[schema(required = false, nullable = false, minimum = 1, maximum = 31_536_000)]
+    deadline_seconds: Option<u64>,
+    /// How many attempts may fail before the task fails.
+    #[schema(required = false, nullable = false, minimum = 1, maximum = 16)]
+    max_attempts: Option<u64>,
+    /// A text for people. It must not contain secrets.
+    #[schema(required = false, nullable = false, max_length = 200)]
+    summary: Option<String>,
+    /// Up to 16 labels, by which lists can be searched. They must not contain secrets.
+    #[schema(required = false, nullable = false, example = json!({"order": "4711"}))]
+    meta: Option<BTreeMap<String, String>>,
+}
+
+/// Prove with a circuit that a user added
+///
+/// The answer is sent after the task is durable, or with `wait` after it has ended. The inputs are
+/// checked before, except for very large circuits.
+#[utoipa::path(
+    post, path = "/api/v1/circuits/{id}/prove", tag = "tasks", operation_id = "prove",
+    request_body = ProveRequest,
+    params(
+        ("id" = String, Path, description = "The circuit's name"),
+        ("wait" = Option<String>, Query,
+            description = "Hold the request until the task has ended, for at most this long: \
+                           `500ms`, `30s`, `1m`. Cut to the server's limit. Any other text is \
+                           ignored",
+            example = "30s"),
+        ("Idempotency-Key" = Option<String>, Header,
+            description = "The same key with the same public request gives the first answer again")
+    ),
+    responses(
+        (status = 200, description = "The task has ended within `wait`: it is completed, has \
+                                      failed or was cancelled",
+            body = super::tasks::wait::EndedAnswer),
+        (status = 202, description = "The task is taken and durable",
+            body = super::tasks::SubmitAnswer),
+        (status = 400, description = "A field is wrong; nothing is stored"),
+        (status = 404, description = "There is no such circuit"),
+        (status = 409, description = "The circuit's key is not accepted"),
+        (status = 413, description = "The body is too large"),
+        (status = 422, description = "The inputs are wrong, or do not satisfy the circuit; nothing \
+                                      is stored"),
+        (status = 429, description = "A limit is reached; nothing is stored"),
+        (status = 503, description = "Try again, or `outcome_unknown`: it may have been taken")
+    )
+)]
+pub(in crate::http) async fn prove(
+    request: HttpRequest,
+    payload: web::Payload,
+    path: web::Path<String>,
+    id: RequestId,
+    caller: Caller,
+    state: web::Data<AppState>,
+    limits: web::Data<Limits>,
+) -> Result<HttpResponse, Problem> {
+    if crate::proof::catalog::find(&path).is_some() {
+        let detail = "this circuit is built in: submit its tasks to /api/v1/tasks/merkle";
+        return Err(Problem::new(ProblemCode::UnknownCircuit, detail));
+    }
+    let wait = Wait::requested(&request, &limits);
+    let circuit = circuit(&caller, &path)?;
+    let idempotency_key = idempotency_key(request.headers())?;
+    // An unknown circuit is reported before a wrong field.
+    let decode = |body: &[u8]| Ok(decode_task(body));
+    let (decoded, room) = read_body(&request, payload, &limits, decode).await?;
+    current_circuit(&state, &circuit).await?;
+    let (inputs, options) = decoded?;
+    let order = Order { circuit, inputs, options, idempotency_key };
+    let accepted = submit(&request, &state, caller, order).await?;
+    drop(room);
+    Ok(answer_after(wait, &state, caller, &accepted, id).await)
+}
+
+/// Counts the submission, checks its inputs and stores its task.
+pub(super) async fn submit(
+    request: &HttpRequest,
+    state: &AppState,
+    caller: Caller,
+    order: Order,
+) -> Result<Accepted, Problem> {
+    count_submissions(request, state, &caller, 1)?;
+    while_replaced(async || {
+        let submit = Submit {
+            tenant: caller.tenant,
+            statement: check(state, &order.circuit, &order.inputs).await?,
+            options: order.options.clone(),
+            idempotency_key: order.idempotency_key.clone(),
+        };
+        Ok(state.tasks.submit_traced(submit, span_of(request)).await?)
+    })
+    .await
+}
+
+/// Checks a copy of the inputs with the circuit's current version.
+pub(super) async fn check(
+    state: &AppState,
+    circuit: &CircuitId,
+    inputs: &Inputs,
+) -> Result<Statement, Problem> {
+    let (input, public_inputs) = service(state)?.check(circuit, inputs.clone()).await?;
+    Ok(Statement::User { circuit: circuit.clone(), input, public_inputs })
+}
+
+/// Repeats `check_and_submit` if a tag moved between its check and the ledger's decision. Nothing
+/// was stored then. If the circuit was removed instead, the next check says so.
+pub(super) async fn while_replaced<T>(
+    check_and_submit: impl AsyncFn() -> Result<T, Problem>,
+) -> Result<T, Problem> {
+    let is_replaced = |problem: &Problem| {
+        problem.code == ProblemCode::Unavailable && problem.detail.starts_with(CIRCUIT_CHANGED)
+    };
+    for _ in 1..SUBMISSIONS_MAX {
+        match check_and_submit().await {
+            Err(problem) if is_replaced(&problem) => {}
+            result => return result,
+        }
+    }
+    check_and_submit().await
+}
+
+fn decode_task(body: &[u8]) -> Result<(Inputs, TaskOptions), Problem> {
+    let mut fields = Fields::of_body(parse_verbatim(body, "inputs", 0)?, &[INPUTS, OPTIONS])?;
+    Ok((decode_inputs(&mut fields)?, decode_options(&mut fields)?))
+}
+
+/// Takes `inputs`, which must have been kept verbatim, or `witness`.
+pub(super) fn decode_inputs(fields: &mut Fields) -> Result<Inputs, Problem> {
+    let not_base64 = || Problem::field("witness", "must be base64");
+    match (fields.verbatim("inputs"), fields.optional("witness")) {
+        (Some(inputs), None) => Ok(inputs),
+        (None, Some(Json::Text(text))) => {
+            STANDARD.decode(&*Zeroizing::new(text)).map(Zeroizing::new).map_err(|_| not_base64())
+        }
+        (None, Some(_)) => Err(not_base64()),
+        (None, None) => Err(Problem::field("inputs", "is missing")),
+        (Some(_), Some(_)) => Err(Problem::field("witness", "does not go with `inputs`")),
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+    use std::cell::Cell;
+
+    #[test]
+    fn inputs_reach_their_own_parser_as_they_were_written() {
+        let huge = "9".repeat(400);
+        let deep = format!("{}1{}", "[".repeat(500), "]".repeat(500));
+        let buses = vec![r#"{"x":1,"y":2}"#; 400_000].join(",");
+        for value in ["120.0", "1e3", "1e999", &huge, &deep, &format!("[{buses}]")] {
+            let inputs = format!(r#"{{"a": {value}}}"#);
+            let body = format!(r#"{{"meta": {{"inputs": "a label"}}, "inputs": {inputs}}}"#);
+            let (kept, options) = decode_task(body.as_bytes()).unwrap();
+            assert!(*kept == inputs.as_bytes());
+            assert_eq!(options.labels.iter().collect::<Vec<_>>(), [("inputs", "a label")]);
+        }
+        for wrong in [r#"{"inputs": {"a": 1,}}"#, r#"{"inputs": {}, "inputs": {}}"#] {
+            assert_eq!(decode_task(wrong.as_bytes()).unwrap_err().code, ProblemCode::InvalidJson);
+        }
+    }
+
+    #[actix_rt::test]
+    async fn only_a_replaced_circuit_leads_to_another_submission_and_not_without_end() {
+        let submissions = async |code, detail: &str| {
+            let count = Cell::new(0);
+            let refuse = async || {
+                count.set(count.get() + 1);
+                Err::<(), _>(Problem::new(code, detail))
+            };
+            assert_eq!(while_replaced(refuse).await.unwrap_err().code, code);
+            count.get()
+        };
+        assert_eq!(submissions(ProblemCode::Unavailable, CIRCUIT_CHANGED).await, SUBMISSIONS_MAX);
+        assert_eq!(submissions(ProblemCode::Unavailable, "the node is stopping").await, 1);
+        assert_eq!(submissions(ProblemCode::OutcomeUnknown, CIRCUIT_CHANGED).await, 1);
+    }
+}

@@ -1,0 +1,135 @@
+//! `POST /api/v1/cluster/replace-key`: replaces a circuit's key.
+
+use super::circuits::digest;
+use crate::actors::key_keeper::{ReplaceKey, ReplaceKeyError};
+use crate::http::access::Caller;
+use crate::http::problem::{FieldError, Problem, ProblemCode};
+use crate::http::request::{Fields, Json, RequestId, read_json, text};
+use crate::http::state::{AppState, Limits};
+use crate::ledger::{Circuit, CircuitId, Digest};
+use actix_web::{HttpRequest, HttpResponse, web};
+use serde::Serialize;
+use utoipa::ToSchema;
+
+/// The key to replace.
+#[derive(Serialize, ToSchema)]
+pub(super) struct ReplaceKeyRequest {
+    /// The circuit's name.
+    #[schema(example = "merkle-poseidon-4")]
+    circuit: String,
+    /// The digest of the current verifying key. It ensures that a repeated request does not replace
+    /// the next key. Absent if the circuit has no key yet.
+    #[schema(required = false, nullable = false)]
+    replaces: Option<String>,
+    /// For a user's circuit, the digest of an uploaded `.zkey`. For a built-in one, the digest of
+    /// uploaded parameters of bellman, or of a proving key in the leader's `storage.keys_dir`. If
+    /// absent, a new key is made for a built-in circuit.
+    #[schema(required = false, nullable = false)]
+    key: Option<String>,
+    /// The digest of the powers of tau (`.ptau`) that a user's key was made from. With them, the
+    /// service checks the key's ceremony.
+    #[schema(required = false, nullable = false)]
+    ptau: Option<String>,
+}
+
+/// The answer after a key was replaced.
+#[derive(Serialize, ToSchema)]
+pub(super) struct ReplaceKeyAnswer {
+    /// Always true.
+    success: bool,
+    /// The circuit's name.
+    circuit: String,
+    /// The digest of the new verifying key.
+    verifying_key: String,
+    /// A text for people.
+    message: &'static str,
+    /// The request's id.
+    request_id: String,
+}
+
+/// Replace a circuit's key
+///
+/// Open tasks continue with the new key. Finished tasks keep the key that made their proofs. That
+/// key stays available by its digest, so that these proofs can be verified.
+#[utoipa::path(
+    post, path = "/api/v1/cluster/replace-key", tag = "cluster", operation_id = "replaceKey",
+    request_body = ReplaceKeyRequest,
+    responses(
+        (status = 200, description = "The circuit has another key", body = ReplaceKeyAnswer),
+        (status = 400, description = "A field is wrong"),
+        (status = 401, description = "The API key is missing or wrong"),
+        (status = 404, description = "The circuit has no key"),
+        (status = 409, description = "The key or the cluster does not allow it"),
+        (status = 503, description = "Ask the leader, or try again")
+    )
+)]
+pub(in crate::http) async fn replace(
+    request: HttpRequest,
+    payload: web::Payload,
+    id: RequestId,
+    caller: Caller,
+    state: web::Data<AppState>,
+    limits: web::Data<Limits>,
+) -> Result<HttpResponse, Problem> {
+    let decode = move |body| decode_key_replacement(&caller, body);
+    let NewKey { circuit, replaces, key, ptau } =
+        read_json(&request, payload, &limits, decode).await?;
+    if circuit.tenant() != caller.tenant {
+        let detail = "only operators can replace the key of a built-in circuit";
+        return Err(Problem::new(ProblemCode::Forbidden, detail));
+    }
+    if let (true, Some(circuits)) = (circuit.is_users(), &state.circuits) {
+        let zkey = key.ok_or_else(|| Problem::field("key", "must name an uploaded .zkey"))?;
+        let key = circuits.replace_key(&circuit, replaces, zkey, ptau).await?;
+        return Ok(replaced(&key, id));
+    }
+    let replaces = replaces.ok_or_else(|| Problem::field("replaces", "is missing"))?;
+    if ptau.is_some() {
+        return Err(Problem::field("ptau", "is only for circuits that users added"));
+    }
+    let Some(keys) = &state.keys else {
+        return Err(Problem::new(ProblemCode::UnknownPath, "this node keeps no keys"));
+    };
+    Ok(replaced(&keys.replace(ReplaceKey { circuit, replaces, key }).await?, id))
+}
+
+fn replaced(circuit: &Circuit, RequestId(request_id): RequestId) -> HttpResponse {
+    HttpResponse::Ok().json(ReplaceKeyAnswer {
+        success: true,
+        circuit: circuit.id.name().to_owned(),
+        verifying_key: circuit.verifying_key.to_string(),
+        message: "the circuit now uses this key, also for its open tasks",
+        request_id,
+    })
+}
+
+struct NewKey {
+    circuit: CircuitId,
+    replaces: Option<Digest>,
+    key: Option<Digest>,
+    ptau: Option<Digest>,
+}
+
+fn decode_key_replacement(caller: &Caller, body: Json) -> Result<NewKey, FieldError> {
+    let mut fields = Fields::of_body(body, &[&["circuit", "replaces", "key", "ptau"]])?;
+    let circuit = text("circuit", fields.required("circuit")?)?;
+    let circuit =
+        caller.circuit(&circuit).map_err(|error| FieldError::new("circuit", error.to_string()))?;
+    let mut optional =
+        |name: &'static str| fields.optional(name).map(|json| digest(name, json)).transpose();
+    let (replaces, key, ptau) = (optional("replaces")?, optional("key")?, optional("ptau")?);
+    Ok(NewKey { circuit, replaces, key, ptau })
+}
+
+impl From<ReplaceKeyError> for Problem {
+    fn from(error: ReplaceKeyError) -> Self {
+        let code = match &error {
+            ReplaceKeyError::NoKey(_) => ProblemCode::UnknownCircuit,
+            ReplaceKeyError::Refused(_) => ProblemCode::ChangeRefused,
+            ReplaceKeyError::NotLeader => ProblemCode::NoLeader,
+            ReplaceKeyError::Unavailable(_) => ProblemCode::Unavailable,
+            ReplaceKeyError::OutcomeUnknown(_) => ProblemCode::OutcomeUnknown,
+        };
+        Self::new(code, error.to_string())
+    }
+}

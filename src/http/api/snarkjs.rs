@@ -1,0 +1,149 @@
+//! Proofs, public signals and verifying keys in the form of snarkjs, as parts of requests and
+//! responses. `zkpnet-export` reads and writes the format.
+
+use crate::actors::circuits::big_endian;
+use crate::http::problem::FieldError;
+use crate::http::request::{Json, bytes32};
+use crate::ledger::{Digest, Task};
+use crate::proof::Bytes32;
+use crate::proof::groth16::circom::Proof;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use utoipa::ToSchema;
+use zkpnet_circom::{Curve, KeyPoints, ProofPoints};
+use zkpnet_export::snarkjs::{self, ReadError};
+
+/// A proof and its public signals, as snarkjs' `fullProve` returns them.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub(super) struct SnarkjsResult {
+    /// The content of `proof.json`.
+    pub(super) proof: SnarkjsProof,
+    /// The content of `public.json`: decimal numbers in the circuit's order.
+    #[serde(rename = "publicSignals")]
+    pub(super) public_signals: Vec<String>,
+}
+
+/// A proof in the form of snarkjs. Coordinates are projective and decimal.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub(super) struct SnarkjsProof {
+    pi_a: Vec<String>,
+    pi_b: Vec<Vec<String>>,
+    pi_c: Vec<String>,
+    /// Always `groth16`.
+    protocol: String,
+    /// `bn128` or `bls12381`.
+    curve: String,
+}
+
+/// The fields of snarkjs' `verification_key.json`.
+#[derive(Default, Serialize, Deserialize, ToSchema)]
+pub(super) struct SnarkjsKey {
+    /// Always `groth16`.
+    protocol: String,
+    /// `bn128` or `bls12381`.
+    curve: String,
+    /// The number of public signals.
+    #[serde(rename = "nPublic")]
+    public_signals: u32,
+    vk_alpha_1: Vec<String>,
+    vk_beta_2: Vec<Vec<String>>,
+    vk_gamma_2: Vec<Vec<String>>,
+    vk_delta_2: Vec<Vec<String>>,
+    #[serde(rename = "IC")]
+    ic: Vec<Vec<String>>,
+}
+
+impl SnarkjsResult {
+    /// Converts a completed task's proof. Its length tells the curve, so no key is read. Returns
+    /// `None` if the bytes are not a proof, which the check before completion excludes.
+    pub(super) fn of(task: &Task, proof: &[u8]) -> Option<Self> {
+        let read = |curve| Proof::from_bytes(curve, proof).ok();
+        let points = Curve::ALL.into_iter().find_map(read)?.points();
+        Some(Self {
+            proof: serde_json::from_str(&snarkjs::proof_json(&points)).ok()?,
+            public_signals: decimal(task.public_inputs.iter().map(|input| &input.0)),
+        })
+    }
+}
+
+impl SnarkjsKey {
+    pub(super) fn of(key: &KeyPoints) -> Self {
+        serde_json::from_str(&snarkjs::verification_key_json(key)).unwrap_or_default()
+    }
+}
+
+/// Writes big-endian numbers in decimal.
+pub(super) fn decimal<'a>(numbers: impl Iterator<Item = &'a [u8; 32]>) -> Vec<String> {
+    let signals: Vec<[u8; 32]> = numbers.map(little_endian).collect();
+    serde_json::from_str(&snarkjs::public_json(&signals)).unwrap_or_default()
+}
+
+/// The ledger has field elements as big-endian numbers, and other programs as little-endian ones.
+pub(super) fn little_endian(number: &[u8; 32]) -> [u8; 32] {
+    let mut bytes = *number;
+    bytes.reverse();
+    bytes
+}
+
+/// Reads a public signal: a decimal number, or `0x` and hex digits.
+pub(super) fn read_signal(field: &str, json: &Json) -> Result<Bytes32, FieldError> {
+    let text = match json {
+        Json::Text(text) if text.starts_with("0x") => return bytes32(field, json),
+        Json::Text(text) => text.clone(),
+        Json::Whole(number) => number.to_string(),
+        other => {
+            let reason =
+                format!("expected a string, or an integer below 2^64, got {}", other.kind());
+            return Err(FieldError::new(field, reason));
+        }
+    };
+    // This curve has the larger field. The verifier compares the signal with that of its key.
+    let read = snarkjs::read_public(json!([text]).to_string().as_bytes(), Curve::Bls12_381);
+    let signal = read.ok().and_then(|signals| signals.first().map(big_endian));
+    signal.map(|Digest(bytes)| Bytes32::new(bytes)).ok_or_else(|| {
+        let reason = "must be a decimal number below the field's modulus, or 0x and hex digits";
+        FieldError::new(field, reason)
+    })
+}
+
+/// Reads the content of `proof.json`.
+pub(super) fn read_proof(field: &str, json: Json) -> Result<ProofPoints, FieldError> {
+    let mut proof = value(json);
+    let read = snarkjs::read_proof(proof.to_string().as_bytes());
+    // rapidsnark and iden3's clients leave out the curve. Coordinates of BLS12-381 are too large
+    // for BN254.
+    if let (Err(_), Some(fields)) = (&read, proof.as_object_mut())
+        && fields.insert("curve".to_owned(), "bls12381".into()).is_none()
+        && let Ok(points) = snarkjs::read_proof(proof.to_string().as_bytes())
+    {
+        return Ok(points);
+    }
+    read.map_err(|error| refusal(field, &error))
+}
+
+/// Reads the content of `verification_key.json`.
+pub(super) fn read_key(field: &str, json: Json) -> Result<KeyPoints, FieldError> {
+    let key = value(json).to_string();
+    snarkjs::read_verification_key(key.as_bytes()).map_err(|error| refusal(field, &error))
+}
+
+fn refusal(parent: &str, error: &ReadError) -> FieldError {
+    match error {
+        ReadError::Field { field, problem } => {
+            FieldError::new(format!("{parent}.{field}"), *problem)
+        }
+        other => FieldError::new(parent, other.to_string()),
+    }
+}
+
+/// Values that the tree has not kept become null, which no reader accepts as a number.
+fn value(json: Json) -> Value {
+    match json {
+        Json::Null | Json::NotWhole(_) | Json::Verbatim(_) => Value::Null,
+        Json::Bool(value) => value.into(),
+        Json::Whole(number) => number.into(),
+        Json::Text(text) => text.into(),
+        Json::Array(items) => items.into_iter().map(value).collect(),
+        Json::Object(fields) => fields.into_iter().map(|(name, it)| (name, value(it))).collect(),
+    }
+}

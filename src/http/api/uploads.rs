@@ -1,0 +1,127 @@
+//! `/api/v1/uploads/{digest}`: receives the files of circuits in pieces.
+
+use super::user_circuits::service;
+use crate::http::access::Caller;
+use crate::http::problem::{Problem, ProblemCode};
+use crate::http::request::{RequestId, receive};
+use crate::http::state::{AppState, Limits};
+use crate::proof::Digest32;
+use crate::proof::files::{PIECE_BYTES_MAX, Progress};
+use actix_web::http::header::CONTENT_RANGE;
+use actix_web::{HttpRequest, HttpResponse, web};
+use serde::Serialize;
+use utoipa::ToSchema;
+
+/// How much of a file has been received.
+#[derive(Serialize, ToSchema)]
+pub(super) struct UploadAnswer {
+    /// Always true.
+    success: bool,
+    /// The SHA-256 digest of the whole file.
+    digest: String,
+    /// How many bytes have been received. The next piece begins here.
+    received: u64,
+    /// Whether a majority of the coordinators has the whole file.
+    complete: bool,
+    /// The request's id.
+    request_id: String,
+}
+
+fn uploaded(
+    digest: Digest32,
+    progress: Progress,
+    RequestId(request_id): RequestId,
+) -> HttpResponse {
+    let (received, complete) = match progress {
+        Progress::Partial(received) => (received, false),
+        Progress::Complete(bytes) => (bytes, true),
+    };
+    let digest = digest.to_string();
+    let body = UploadAnswer { success: true, digest, received, complete, request_id };
+    if complete { HttpResponse::Created().json(body) } else { HttpResponse::Ok().json(body) }
+}
+
+fn digest(text: &str) -> Result<Digest32, Problem> {
+    text.parse().map_err(|_| Problem::field("digest", "must be a SHA-256 digest in lower-case hex"))
+}
+
+/// Ask how much of a file was received
+#[utoipa::path(
+    get, path = "/api/v1/uploads/{digest}", tag = "circuits", operation_id = "getUpload",
+    params(("digest" = String, Path, description = "The file's SHA-256 digest")),
+    responses(
+        (status = 200, description = "The file is incomplete", body = UploadAnswer),
+        (status = 201, description = "The file is complete", body = UploadAnswer),
+        (status = 400, description = "The digest is wrong"),
+        (status = 503, description = "Ask the leader")
+    )
+)]
+pub(in crate::http) async fn received(
+    path: web::Path<String>,
+    id: RequestId,
+    caller: Caller,
+    state: web::Data<AppState>,
+) -> Result<HttpResponse, Problem> {
+    let digest = digest(&path)?;
+    Ok(uploaded(digest, service(&state)?.received(caller.tenant, &digest).await?, id))
+}
+
+/// Upload a file
+///
+/// Send a large file in pieces of at most 8 MiB, each with `Content-Range`. After an interruption,
+/// ask with GET where to continue. The request needs an API key with the role `admin`.
+#[utoipa::path(
+    put, path = "/api/v1/uploads/{digest}", tag = "circuits", operation_id = "putUpload",
+    params(
+        ("digest" = String, Path, description = "The file's SHA-256 digest"),
+        ("Content-Range" = Option<String>, Header,
+            description = "`bytes FIRST-LAST/TOTAL`; the whole file when absent")
+    ),
+    request_body(content = Vec<u8>, content_type = "application/octet-stream"),
+    responses(
+        (status = 200, description = "The piece is stored", body = UploadAnswer),
+        (status = 201, description = "A majority of the coordinators has the file",
+            body = UploadAnswer),
+        (status = 400, description = "The piece does not continue the file, or the file has \
+                                      another digest"),
+        (status = 401, description = "The API key is missing or wrong"),
+        (status = 413, description = "The piece is too large"),
+        (status = 503, description = "Ask the leader, or try again")
+    )
+)]
+pub(in crate::http) async fn upload(
+    request: HttpRequest,
+    payload: web::Payload,
+    path: web::Path<String>,
+    id: RequestId,
+    caller: Caller,
+    state: web::Data<AppState>,
+    limits: web::Data<Limits>,
+) -> Result<HttpResponse, Problem> {
+    let (digest, service) = (digest(&path)?, service(&state)?);
+    let range = request.headers().get(CONTENT_RANGE).map(|value| {
+        let range = value.to_str().ok().and_then(content_range);
+        range.ok_or_else(|| Problem::field("Content-Range", "must be `bytes FIRST-LAST/TOTAL`"))
+    });
+    let range = range.transpose()?;
+    // Its share of the memory for bodies stays reserved until the piece is stored.
+    let mut received = receive(&request, payload, &limits).await?;
+    let piece = received.take_bytes();
+    if piece.len() > PIECE_BYTES_MAX {
+        let detail = format!("send the file in pieces of at most {PIECE_BYTES_MAX} bytes");
+        return Err(Problem::new(ProblemCode::BodyTooLarge, detail));
+    }
+    let length = piece.len() as u64;
+    let (first, last, total) = range.unwrap_or((0, length.saturating_sub(1), length));
+    if last.checked_sub(first).and_then(|rest| rest.checked_add(1)) != Some(length) {
+        return Err(Problem::field("Content-Range", "does not have the length of the body"));
+    }
+    let progress = service.upload(caller.tenant, digest, first, total, piece).await?;
+    Ok(uploaded(digest, progress, id))
+}
+
+fn content_range(text: &str) -> Option<(u64, u64, u64)> {
+    let (range, total) = text.strip_prefix("bytes ")?.split_once('/')?;
+    let (first, last) = range.split_once('-')?;
+    Some((first.parse().ok()?, last.parse().ok()?, total.parse().ok()?))
+}

@@ -1,0 +1,219 @@
+//! Circuits that users add: adding and removing them, and downloading their files.
+
+use super::catch_up::read_current;
+use super::circuits::CircuitAnswer;
+use crate::actors::circuits::{AddOptions, CircuitError, CircuitFile, CircuitService, NewCircuit};
+use crate::http::access::Caller;
+use crate::http::problem::{FieldError, Problem, ProblemCode};
+use crate::http::request::{Fields, Json, Query, RequestId, boolean, read_json, text};
+use crate::http::state::{AppState, Limits};
+use crate::ledger::{CircuitId, Digest, TenantId};
+use crate::proof::circuits::built_in::BuiltIn;
+use crate::proof::{Digest32, FileError};
+use actix_web::http::header::CONTENT_RANGE;
+use actix_web::{HttpRequest, HttpResponse, web};
+use utoipa::ToSchema;
+
+pub(super) fn service(state: &AppState) -> Result<&CircuitService, Problem> {
+    let missing = || Problem::new(ProblemCode::UnknownPath, "this node keeps no circuits");
+    state.circuits.as_ref().ok_or_else(missing)
+}
+
+pub(super) fn circuit(caller: &Caller, name: &str) -> Result<CircuitId, Problem> {
+    caller.circuit(name).map_err(|error| Problem::field("id", error.to_string()))
+}
+
+/// A new circuit, as files that were uploaded before. Each is named by its SHA-256 digest.
+#[derive(ToSchema)]
+#[serde(deny_unknown_fields)]
+#[allow(dead_code)] // Only for OpenAPI.
+pub(super) struct AddCircuitRequest {
+    /// The circuit's name, with an optional tag: `age-check` or `age-check:v2`. Without a tag, the
+    /// tag is `latest`.
+    #[schema(example = "age-check")]
+    name: String,
+    /// The constraints (`.r1cs`). Needed without `zkey`, and with `ptau`. With them, a wrong
+    /// witness is told from a wrong key.
+    #[schema(required = false, nullable = false)]
+    r1cs: Option<String>,
+    /// The witness generator (`.wasm`). Without it, clients must send finished witnesses.
+    #[schema(required = false, nullable = false)]
+    wasm: Option<String>,
+    /// The names of the signals (`.sym`). Without them, public signals are numbered.
+    #[schema(required = false, nullable = false)]
+    sym: Option<String>,
+    /// The key (`.zkey`). Without it, the service makes a key for development.
+    #[schema(required = false, nullable = false)]
+    zkey: Option<String>,
+    /// The powers of tau (`.ptau`) that the key was made from. With them, the service checks the
+    /// key's ceremony.
+    #[schema(required = false, nullable = false)]
+    ptau: Option<String>,
+    /// Whether the name moves to these files if another circuit has it. Open tasks finish with
+    /// their own version.
+    #[schema(required = false, nullable = false)]
+    replace: Option<bool>,
+    /// Whether a key with which anyone can forge proofs is accepted. Its origin is then `dev`.
+    #[schema(required = false, nullable = false)]
+    allow_test_key: Option<bool>,
+}
+
+/// Add a circuit
+///
+/// The files must be uploaded before. The service checks them and the key, which takes minutes for
+/// large circuits. Repeat the request until it succeeds: an equal request changes nothing. If the
+/// node has a cluster token, the request needs it.
+#[utoipa::path(
+    post, path = "/api/v1/circuits", tag = "circuits", operation_id = "addCircuit",
+    request_body = AddCircuitRequest,
+    responses(
+        (status = 201, description = "The circuit can be used", body = CircuitAnswer),
+        (status = 400, description = "A file or a field is wrong"),
+        (status = 401, description = "The API key is missing or wrong"),
+        (status = 409, description = "There is another circuit with this name"),
+        (status = 503, description = "Ask the leader, or repeat the request")
+    )
+)]
+pub(in crate::http) async fn add(
+    request: HttpRequest,
+    payload: web::Payload,
+    id: RequestId,
+    caller: Caller,
+    state: web::Data<AppState>,
+    limits: web::Data<Limits>,
+) -> Result<HttpResponse, Problem> {
+    let decode = move |body| decode_circuit(caller.tenant, body);
+    let (new, options) = read_json(&request, payload, &limits, decode).await?;
+    let circuit = service(&state)?.add_with(new, options).await?;
+    Ok(HttpResponse::Created().json(CircuitAnswer::of(circuit.into(), id)))
+}
+
+fn decode_circuit(tenant: TenantId, body: Json) -> Result<(NewCircuit, AddOptions), FieldError> {
+    let files = ["name", "r1cs", "wasm", "sym", "zkey", "ptau"];
+    let mut fields = Fields::of_body(body, &[&files, &["replace", "allow_test_key"]])?;
+    let mut flag = |name| fields.optional(name).map_or(Ok(false), |json| boolean(name, &json));
+    let options = AddOptions { replace: flag("replace")?, allow_test_key: flag("allow_test_key")? };
+    let name = text("name", fields.required("name")?)?;
+    let id = CircuitId::of_tenant(tenant, &name);
+    let id = id.map_err(|error| FieldError::new("name", error.to_string()))?;
+    if BuiltIn::find(name.trim_end_matches(":latest")).is_some() {
+        return Err(FieldError::new("name", "is the name of a built-in circuit"));
+    }
+    let file = |field: &'static str, json: Json| {
+        let digest = text(field, json)?.parse::<Digest32>();
+        let digest = digest.map_err(|error| FieldError::new(field, error.to_string()))?;
+        Ok::<_, FieldError>(Digest(*digest.as_bytes()))
+    };
+    let mut optional = |field| fields.optional(field).map(|json| file(field, json)).transpose();
+    let (wasm, sym) = (optional("wasm")?, optional("sym")?);
+    let (zkey, ptau) = (optional("zkey")?, optional("ptau")?);
+    if ptau.is_some() && zkey.is_none() {
+        return Err(FieldError::new("ptau", "needs a `zkey`"));
+    }
+    let r1cs = optional("r1cs")?.or(zkey);
+    let r1cs = r1cs.ok_or_else(|| FieldError::new("r1cs", "is missing, and so is `zkey`"))?;
+    Ok((NewCircuit { id, r1cs, wasm, sym, zkey, ptau }, options))
+}
+
+/// Get a file of a circuit
+///
+/// The constraints of any circuit can be downloaded, so that a group can make a key for it in a
+/// ceremony of snarkjs. An answer has at most 256 KiB. For the rest, ask again with `offset`.
+#[utoipa::path(
+    get, path = "/api/v1/circuits/{id}/files/{kind}", tag = "circuits",
+    operation_id = "getCircuitFile",
+    params(
+        ("id" = String, Path, description = "The circuit's name"),
+        ("kind" = String, Path, description = "`r1cs`, `sym`, `wasm` or `zkey`"),
+        ("offset" = Option<u64>, Query, description = "The first byte; 0 when absent")
+    ),
+    responses(
+        (status = 200, description = "The file, or the rest of it",
+            body = Vec<u8>, content_type = "application/octet-stream"),
+        (status = 206, description = "A part of the file. `Content-Range` has its whole size",
+            body = Vec<u8>, content_type = "application/octet-stream"),
+        (status = 400, description = "A parameter is wrong"),
+        (status = 404, description = "There is no such circuit, or it has no such file"),
+        (status = 503, description = "No coordinator can send the file, or too much at once")
+    )
+)]
+pub(in crate::http) async fn file(
+    request: HttpRequest,
+    path: web::Path<(String, String)>,
+    caller: Caller,
+    state: web::Data<AppState>,
+) -> Result<HttpResponse, Problem> {
+    let (name, kind) = path.into_inner();
+    let parse = |text: &str| text.parse::<u64>().map_err(|_| "must be a whole number");
+    let offset = Query::of(&request, &["offset"])?.take_as("offset", parse)?.unwrap_or(0);
+    let kind = CircuitFile::parse(&kind)
+        .ok_or_else(|| Problem::field("kind", "must be r1cs, sym, wasm or zkey"))?;
+    let circuit = circuit(&caller, &name)?;
+    let read = async || Ok(service(&state)?.read_file(&circuit, kind, offset).await?);
+    let (piece, total) = read_current(&state, read).await?;
+    if offset > total {
+        return Err(Problem::field("offset", format!("the file has only {total} bytes")));
+    }
+    let end = offset + piece.len() as u64;
+    let mut answer = HttpResponse::Ok();
+    if end < total {
+        answer = HttpResponse::PartialContent();
+        answer.insert_header((CONTENT_RANGE, format!("bytes {offset}-{}/{total}", end - 1)));
+    }
+    Ok(answer.content_type("application/octet-stream").body(piece))
+}
+
+/// Remove a circuit
+///
+/// The circuit must have no open tasks. Its verifying key stays available by its digest, so that
+/// earlier proofs can be verified. The request needs an API key with the role `admin`.
+#[utoipa::path(
+    delete, path = "/api/v1/circuits/{id}", tag = "circuits", operation_id = "removeCircuit",
+    params(("id" = String, Path, description = "The circuit's name")),
+    responses(
+        (status = 204, description = "The circuit is removed"),
+        (status = 401, description = "The API key is missing or wrong"),
+        (status = 404, description = "There is no such circuit"),
+        (status = 409, description = "Open tasks need the circuit"),
+        (status = 503, description = "Ask the leader, or try again")
+    )
+)]
+pub(in crate::http) async fn remove(
+    path: web::Path<String>,
+    caller: Caller,
+    state: web::Data<AppState>,
+) -> Result<HttpResponse, Problem> {
+    service(&state)?.remove(circuit(&caller, &path)?).await?;
+    Ok(HttpResponse::NoContent().finish())
+}
+
+impl From<CircuitError> for Problem {
+    fn from(error: CircuitError) -> Self {
+        let text = error.to_string();
+        match error {
+            CircuitError::Inputs { input, reason } => {
+                let field = input.map_or("inputs".to_owned(), |input| format!("inputs.{input}"));
+                Self { field: Some(field), ..Self::new(ProblemCode::InvalidInputs, reason) }
+            }
+            CircuitError::Invalid { field, reason } => Self::field(field, reason),
+            CircuitError::Unknown(_) | CircuitError::NoFile { .. } => {
+                Self::new(ProblemCode::UnknownCircuit, text)
+            }
+            CircuitError::Conflict(_) => Self::new(ProblemCode::ChangeRefused, text),
+            CircuitError::File(FileError::Io { .. }) => {
+                tracing::error!(error = text, "an uploaded file cannot be stored");
+                Self::new(ProblemCode::Unavailable, "the file cannot be stored here")
+            }
+            CircuitError::File(_) => Self::field("digest", text),
+            CircuitError::NoLeader { .. } => Self::new(ProblemCode::NoLeader, text),
+            CircuitError::Quota(_) => Self::new(ProblemCode::QuotaExceeded, text),
+            CircuitError::StorageLow(_) => Self::new(ProblemCode::StorageLow, text),
+            CircuitError::TryAgain(_) => Self::new(ProblemCode::Unavailable, text),
+            CircuitError::System(_) => {
+                tracing::error!(error = text, "a circuit cannot be used on this machine");
+                Self::new(ProblemCode::Internal, text)
+            }
+            CircuitError::OutcomeUnknown(_) => Self::new(ProblemCode::OutcomeUnknown, text),
+        }
+    }
+}

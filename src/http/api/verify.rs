@@ -1,0 +1,477 @@
+//! `POST /api/v1/proofs/verify`: checks a proof with a key of the service, or with one that the
+//! request brings. Proof, signals and key can be the three files of snarkjs.
+
+use super::catch_up::read_current;
+use super::circuits::{digest, key_named, names_of_key, read_key};
+use super::proofs::key_of_task;
+use super::snarkjs::{self, decimal, little_endian, read_signal};
+use super::tasks::read::{input_names, named_inputs};
+use super::tasks::task_id;
+use crate::actors::raft_node::Consistency;
+use crate::actors::tasks::{GetTask, VerifyProof};
+use crate::http::access::Caller;
+use crate::http::problem::{FieldError, Problem, ProblemCode};
+use crate::http::request::{Fields, Json, RequestId, array, read_json, shown_key, text};
+use crate::http::state::{AppState, Limits};
+use crate::ledger::{Circuit, Digest, Task, TaskId, USERS_PUBLIC_INPUTS_MAX};
+use crate::proof::groth16::circom::{Proof, Verifier};
+use crate::proof::{Bytes32, ProofBytes};
+use actix_web::{HttpRequest, HttpResponse, web};
+use serde::Serialize;
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use utoipa::ToSchema;
+use zkpnet_circom::KeyPoints;
+
+const KNOWN: &[&str] = &["circuit", "proof", "verifying_key", "task_id"];
+/// The names of the public signals' field: in a task, in an exported proof, and in snarkjs.
+const SIGNALS: [&str; 3] = ["public_inputs", "public_signals", "publicSignals"];
+/// The most public signals that are read. No circuit has more.
+const SIGNALS_MAX: usize = USERS_PUBLIC_INPUTS_MAX;
+/// Longest name or digest of a circuit, in characters.
+const CIRCUIT_LENGTH_MAX: usize = 64;
+/// How long a request with a key of its own waits for its turn.
+const TURN_LIMIT: Duration = Duration::from_secs(2);
+
+/// A proof and the statement to check it against. It needs `circuit` or `verifying_key`, and one of
+/// the three fields for public signals.
+#[derive(ToSchema)]
+#[serde(deny_unknown_fields)]
+#[allow(dead_code)] // Only for OpenAPI.
+pub(super) struct VerifyRequest {
+    /// The circuit's name, or the digest of its verifying key.
+    #[schema(required = false, nullable = false, example = "merkle-poseidon-4")]
+    circuit: Option<String>,
+    /// The proof in hexadecimal, as in a task's `proof`, or the content of snarkjs' `proof.json`.
+    proof: TextOrObject,
+    /// The public signals: the object from a task's `public_inputs`, or an array in the circuit's
+    /// order. Each is decimal, or `0x` and hex digits.
+    #[schema(required = false, nullable = false)]
+    public_inputs: Option<PublicInputs>,
+    /// The same, under the name that an exported proof has for them.
+    #[schema(required = false, nullable = false)]
+    public_signals: Option<PublicInputs>,
+    /// The same, under the name that snarkjs has for them.
+    #[serde(rename = "publicSignals")]
+    #[schema(required = false, nullable = false)]
+    snarkjs_signals: Option<PublicInputs>,
+    /// The key that the proof belongs to: its digest, as in a task's `verifying_key`, or the
+    /// content of snarkjs' `verification_key.json`. The proof is not valid if `circuit` has another
+    /// key.
+    #[schema(required = false, nullable = false)]
+    verifying_key: Option<TextOrObject>,
+    /// The task that the proof belongs to. The proof is not valid if the task has another key or
+    /// other public inputs.
+    #[schema(required = false, nullable = false, format = Uuid)]
+    task_id: Option<String>,
+}
+
+/// Hexadecimal text, or a file of snarkjs.
+#[derive(ToSchema)]
+#[serde(untagged)]
+#[allow(dead_code)] // Only for OpenAPI.
+pub(super) enum TextOrObject {
+    Text(String),
+    #[schema(value_type = Object)]
+    Object(Value),
+}
+
+/// Public inputs, by name or in the circuit's order.
+#[derive(ToSchema)]
+#[serde(untagged)]
+pub(super) enum PublicInputs {
+    /// Values by name.
+    #[schema(value_type = BTreeMap<String, Value>)]
+    Named(BTreeMap<String, Bytes32>),
+    /// Values in the circuit's order.
+    #[schema(value_type = Vec<Value>)]
+    Ordered(Vec<Bytes32>),
+}
+
+/// Whether the proof is valid.
+#[derive(Serialize, ToSchema)]
+pub(super) struct VerifyAnswer {
+    /// Always true: the proof was checked.
+    success: bool,
+    /// Whether the proof is valid.
+    valid: bool,
+    /// Why the proof is not valid, for people. Absent if it is.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    reason: Option<String>,
+    /// The circuit, as in the request.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    circuit: Option<String>,
+    /// The public signals that were checked, in decimal. Each value has one spelling here.
+    public_signals: Vec<String>,
+    /// The same by name, as a task shows them. Absent if the request has only a key of its own.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    public_inputs: Option<BTreeMap<String, String>>,
+    /// The request's id.
+    request_id: String,
+}
+
+/// A decoded request.
+struct Claim {
+    circuit: Option<String>,
+    proof: Vec<u8>,
+    /// The public signals, and the name of their field.
+    signals: (&'static str, PublicInputs),
+    key_digest: Option<Digest>,
+    own_key: Option<KeyPoints>,
+    task: Option<TaskId>,
+}
+
+/// Verify a proof
+///
+/// Checks the proof with the circuit's registered key, or with the key in the request. If the
+/// encoding is correct but the proof does not hold, the answer is `"valid": false`, with a
+/// `reason`. Points that are not on the curve or not in the subgroup, inputs at or above the
+/// modulus, wrong counts, and keys that allow forged proofs are answered with 400.
+#[utoipa::path(
+    post, path = "/api/v1/proofs/verify", tag = "proofs", operation_id = "verifyProof",
+    request_body = VerifyRequest,
+    responses(
+        (status = 200, description = "It was checked", body = VerifyAnswer),
+        (status = 400, description = "It is no encoding of a proof, of its inputs or of a sound key"),
+        (status = 404, description = "There is no such circuit or task"),
+        (status = 409,
+            description = "The circuit has no key yet, so that there can be no proof of it, or the \
+                           task has no proof"),
+        (status = 413, description = "The body is too large"),
+        (status = 415, description = "The body is not application/json"),
+        (status = 503, description = "Too much at once, or the task cannot be read")
+    )
+)]
+pub(in crate::http) async fn verify(
+    request: HttpRequest,
+    payload: web::Payload,
+    id: RequestId,
+    caller: Caller,
+    state: web::Data<AppState>,
+    limits: web::Data<Limits>,
+) -> Result<HttpResponse, Problem> {
+    let Claim { circuit, proof, signals, key_digest, own_key, task } =
+        read_json(&request, payload, &limits, |body| Ok(decode_claim(body))).await??;
+    let mut registered = None;
+    if let Some(name) = circuit.clone().or_else(|| key_digest.map(|key| key.to_string())) {
+        registered = Some(read_current(&state, async || key_named(&state, &caller, &name)).await?);
+    }
+    let task = match task {
+        Some(task) => Some(completed(&state, &caller, task).await?),
+        None => None,
+    };
+    let names = match (&task, &registered) {
+        (Some((task, its_key)), key) if key.as_ref().is_none_or(|key| is_same(key, its_key)) => {
+            Some(input_names(state.circuits.as_ref(), task))
+        }
+        (_, key) => key.as_ref().map(|key| names_of_key(&state, key)),
+    };
+    let signals = in_order(signals, names.as_deref())?;
+    let key_of_task = task.as_ref().map(|(_, key)| key);
+    let (other_key, failure) = match (own_key, &registered) {
+        (Some(key), _) => {
+            let expected = registered.iter().chain(key_of_task).cloned().collect();
+            with_own_key(&limits, key, expected, proof, &signals).await?
+        }
+        (None, Some(key)) => {
+            let named = key_digest.into_iter().chain(key_of_task.map(|key| key.verifying_key));
+            with_registered_key(&state, &caller, key, named, proof, &signals).await?
+        }
+        (None, None) => return Err(Problem::field("circuit", "is missing")),
+    };
+    let other_signal = task.and_then(|(task, _)| other_signal(&state, &task, &signals));
+    let reason = other_key.or(other_signal).or(failure);
+    let values = || signals.iter().map(Bytes32::to_string);
+    let names = names.filter(|names| names.len() == signals.len());
+    Ok(HttpResponse::Ok().json(VerifyAnswer {
+        success: true,
+        valid: reason.is_none(),
+        reason,
+        circuit,
+        public_signals: decimal(signals.iter().map(Bytes32::as_bytes)),
+        public_inputs: names.map(|names| names.into_iter().zip(values()).collect()),
+        request_id: id.0,
+    }))
+}
+
+fn is_same(one: &Circuit, other: &Circuit) -> bool {
+    one.verifying_key == other.verifying_key
+}
+
+/// A completed task and its key.
+async fn completed(
+    state: &AppState,
+    caller: &Caller,
+    task: TaskId,
+) -> Result<(Task, Circuit), Problem> {
+    let get = GetTask { tenant: caller.tenant, task, consistency: Consistency::Linearizable };
+    let task = state.tasks.get(get).await?.task;
+    let key = key_of_task(state, &task)?;
+    let key = key.ok_or_else(|| Problem::new(ProblemCode::NoProof, "the task has no proof"))?;
+    Ok((task, key))
+}
+
+/// Why a proof is not valid: the request names two different keys, or the proof does not hold.
+type Reasons = (Option<String>, Option<String>);
+
+async fn with_registered_key(
+    state: &AppState,
+    caller: &Caller,
+    key: &Circuit,
+    mut named: impl Iterator<Item = Digest>,
+    proof: Vec<u8>,
+    signals: &[Bytes32],
+) -> Result<Reasons, Problem> {
+    // The digest still means this key if the circuit is replaced meanwhile.
+    let key = key.verifying_key;
+    let (tenant, circuit, public_inputs) = (caller.tenant, key.to_string(), signals.to_vec());
+    let holds = state.tasks.verify(VerifyProof { tenant, circuit, proof, public_inputs }).await?;
+    let other = |named| format!("the proof is of verifying key {named}, and the circuit has {key}");
+    let fails = || format!("the proof does not hold for these inputs and verifying key {key}");
+    Ok((named.find(|named| *named != key).map(other), (!holds).then(fails)))
+}
+
+/// Checks a proof with the request's key, which must equal the `expected` ones. The key is not
+/// kept, so it cannot displace the prepared keys that the workers' proofs need.
+async fn with_own_key(
+    limits: &Limits,
+    key: KeyPoints,
+    expected: Vec<Circuit>,
+    proof: Vec<u8>,
+    signals: &[Bytes32],
+) -> Result<Reasons, Problem> {
+    let turn = tokio::time::timeout(TURN_LIMIT, Arc::clone(&limits.key_checks).acquire_owned());
+    let Ok(Ok(turn)) = turn.await else {
+        let detail = "too many requests bring their own key; try again, or name a circuit";
+        return Err(Problem::new(ProblemCode::Overloaded, detail));
+    };
+    let signals: Vec<_> = signals.iter().map(|signal| little_endian(signal.as_bytes())).collect();
+    let check = move || {
+        let _turn = turn;
+        let verifier = Verifier::from_points(&key)
+            .map_err(|error| Problem::field("verifying_key", error.to_string()))?;
+        let proof = Proof::from_bytes(key.curve, &proof).map_err(invalid_proof)?;
+        let holds = verifier.verify(&proof, &signals).map_err(invalid_proof)?;
+        let mut other = None;
+        for registered in &expected {
+            if *read_key(registered)?.points() != key {
+                let name = registered.id.name();
+                other = Some(format!("this is not the verifying key of circuit {name}"));
+            }
+        }
+        let fails = || "the proof does not hold for these inputs and this key".to_owned();
+        Ok((other, (!holds).then(fails)))
+    };
+    web::block(check).await.map_err(|error| Problem::internal(error.to_string()))?
+}
+
+fn invalid_proof(error: impl std::error::Error) -> Problem {
+    Problem::new(ProblemCode::InvalidProof, error.to_string())
+}
+
+/// Names the first public signal that differs from that of the task.
+fn other_signal(state: &AppState, task: &Task, given: &[Bytes32]) -> Option<String> {
+    let of_task = named_inputs(task, &input_names(state.circuits.as_ref(), task));
+    let mut pairs = of_task.iter().zip(given);
+    let ((name, value), _) = pairs.find(|((_, value), given)| *value != given.to_string())?;
+    Some(format!("the task's public input {name} is {value}"))
+}
+
+fn decode_claim(body: Json) -> Result<Claim, Problem> {
+    let mut fields = Fields::of_body(body, &[KNOWN, &SIGNALS])?;
+    let circuit = fields.optional("circuit").map(|json| text("circuit", json)).transpose()?;
+    match &circuit {
+        None if !fields.has("verifying_key") => {
+            return Err(Problem::field("circuit", "is missing"));
+        }
+        Some(name) if !(1..=CIRCUIT_LENGTH_MAX).contains(&name.chars().count()) => {
+            let reason = format!("must have 1 to {CIRCUIT_LENGTH_MAX} characters");
+            return Err(Problem::field("circuit", reason));
+        }
+        _ => {}
+    }
+    let proof = decode_proof(fields.required("proof")?)?;
+    let signals = decode_public(&mut fields)?;
+    let (key_digest, own_key) = match fields.optional("verifying_key") {
+        None => (None, None),
+        Some(json @ Json::Object(_)) => (None, Some(decode_key(json)?)),
+        Some(json) => (Some(digest("verifying_key", json)?), None),
+    };
+    let task = fields.optional("task_id").map(|json| text("task_id", json)).transpose()?;
+    let task = task.map(|id| task_id(&id)).transpose();
+    let task = task.map_err(|_| FieldError::new("task_id", "must be a UUID"))?;
+    Ok(Claim { circuit, proof, signals, key_digest, own_key, task })
+}
+
+/// Returns the bytes of a proof that is hexadecimal, or in the form of snarkjs.
+pub(super) fn decode_proof(json: Json) -> Result<Vec<u8>, Problem> {
+    let text = match json {
+        Json::Text(text) => text,
+        json @ Json::Object(_) => {
+            let proof = Proof::from_points(&snarkjs::read_proof("proof", json)?);
+            return Ok(proof.map_err(invalid_proof)?.as_bytes().to_vec());
+        }
+        other => {
+            let reason = format!("expected a string or an object, got {}", other.kind());
+            return Err(Problem::field("proof", reason));
+        }
+    };
+    // A proof on BN254 has 256 bytes. Everything else must have the form of one on BLS12-381.
+    match hex::decode(&text) {
+        Ok(bytes) if bytes.len() == 256 => Ok(bytes),
+        _ => match text.parse::<ProofBytes>() {
+            Ok(proof) => Ok(proof.as_bytes().to_vec()),
+            Err(error) => Err(Problem::field("proof", error.to_string())),
+        },
+    }
+}
+
+fn decode_key(json: Json) -> Result<KeyPoints, FieldError> {
+    let key = snarkjs::read_key("verifying_key", json)?;
+    if key.ic.len() > SIGNALS_MAX + 1 {
+        let reason = format!("must be for at most {SIGNALS_MAX} public signals");
+        return Err(FieldError::new("verifying_key", reason));
+    }
+    Ok(key)
+}
+
+fn decode_public(fields: &mut Fields) -> Result<(&'static str, PublicInputs), FieldError> {
+    let mut present = SIGNALS.into_iter().filter_map(|it| Some((it, fields.required(it).ok()?)));
+    let missing = || FieldError::new("public_inputs", "is missing");
+    let (field, json) = present.next().ok_or_else(missing)?;
+    if let Some((second, _)) = present.next() {
+        return Err(FieldError::new(second, format!("does not go with `{field}`")));
+    }
+    let signals = match json {
+        // rapidsnark writes null for a circuit without public signals.
+        Json::Null => PublicInputs::Ordered(Vec::new()),
+        json @ Json::Array(_) => PublicInputs::Ordered(decode_signals(field, json)?),
+        Json::Object(named) if named.len() > SIGNALS_MAX => return Err(too_many(field)),
+        Json::Object(named) => {
+            let read = |(name, json): (String, Json)| {
+                read_signal(&signal_field(field, &name), &json).map(|value| (name, value))
+            };
+            PublicInputs::Named(named.into_iter().map(read).collect::<Result<_, _>>()?)
+        }
+        other => {
+            let reason = format!("expected an object or an array, got {}", other.kind());
+            return Err(FieldError::new(field, reason));
+        }
+    };
+    Ok((field, signals))
+}
+
+pub(super) fn decode_signals(field: &str, json: Json) -> Result<Vec<Bytes32>, FieldError> {
+    let signals = array(field, json)?;
+    if signals.len() > SIGNALS_MAX {
+        return Err(too_many(field));
+    }
+    let read = |(place, json)| read_signal(&format!("{field}[{place}]"), json);
+    signals.iter().enumerate().map(read).collect()
+}
+
+fn too_many(field: &str) -> FieldError {
+    FieldError::new(field, format!("must have at most {SIGNALS_MAX} elements"))
+}
+
+fn signal_field(field: &str, name: &str) -> String {
+    shown_key(name).map_or_else(|| field.to_owned(), |name| format!("{field}.{name}"))
+}
+
+/// Returns the signals in the circuit's order. Fails if a named one is missing or unknown.
+fn in_order(
+    (field, signals): (&str, PublicInputs),
+    names: Option<&[String]>,
+) -> Result<Vec<Bytes32>, FieldError> {
+    let (mut named, names) = match (signals, names) {
+        (PublicInputs::Ordered(signals), _) => return Ok(signals),
+        (PublicInputs::Named(named), Some(names)) => (named, names),
+        (PublicInputs::Named(_), None) => {
+            return Err(FieldError::new(field, "must be an array, because a key has no names"));
+        }
+    };
+    let take = |name: &String| {
+        named.remove(name).ok_or_else(|| FieldError::new(signal_field(field, name), "is missing"))
+    };
+    let ordered = names.iter().map(take).collect::<Result<_, _>>()?;
+    match named.keys().next() {
+        None => Ok(ordered),
+        Some(name) => {
+            Err(FieldError::new(signal_field(field, name), "is not a public input of the circuit"))
+        }
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+    use crate::http::request::parse;
+
+    fn refusal(body: &str) -> String {
+        let claim = decode_claim(parse(body.as_bytes()).unwrap());
+        claim.err().map(|error| error.to_string()).unwrap_or_default()
+    }
+
+    fn body(proof: &str, inputs: &str) -> String {
+        format!(r#"{{"circuit":"merkle-poseidon-4","proof":"{proof}","public_inputs":{inputs}}}"#)
+    }
+
+    #[test]
+    fn the_object_and_the_array_of_inputs_are_taken() {
+        let proof = "ab".repeat(192);
+        assert_eq!(refusal(&body(&proof, r#"{"merkle_root":"0x1"}"#)), "");
+        assert_eq!(refusal(&body(&proof, r#"["0x1", "1", 1]"#)), "");
+        let list =
+            |count| format!("[{}]", vec![format!("\"{}\"", "1".repeat(76)); count].join(","));
+        assert_eq!(refusal(&body(&proof, &list(SIGNALS_MAX))), "");
+        assert!(refusal(&body(&proof, &list(SIGNALS_MAX + 1))).contains("must have at most"));
+    }
+
+    #[test]
+    fn each_wrong_part_is_named() {
+        let proof = "ab".repeat(192);
+        let with_inputs = |inputs: &str| refusal(&body(&proof, inputs));
+        assert_eq!(with_inputs("7"), "public_inputs: expected an object or an array, got a number");
+        assert!(with_inputs("[\"1f\"]").starts_with("public_inputs[0]: must be a decimal number"));
+        assert!(with_inputs("[1e30]").starts_with("public_inputs[0]: expected a string"));
+        assert_eq!(
+            with_inputs(r#"{"merkle_root":"0xg"}"#),
+            "public_inputs.merkle_root: character 1 after 0x is not a hex digit"
+        );
+        assert_eq!(
+            with_inputs(r#"[], "publicSignals": []"#),
+            "publicSignals: does not go with `public_inputs`"
+        );
+        assert!(refusal(&body("ab", "[]")).starts_with("proof: "));
+        assert!(refusal(&body(&"zz".repeat(192), "[]")).starts_with("proof: "));
+        assert_eq!(refusal(r#"{"proof":"","public_inputs":[]}"#), "circuit: is missing");
+        assert_eq!(refusal(r#"{"circuit":"a","proof":{}}"#), "proof.pi_a: is missing");
+        assert!(
+            refusal(r#"{"circuit":"","proof":"","public_inputs":[]}"#)
+                .starts_with("circuit: must have")
+        );
+    }
+
+    #[test]
+    fn named_inputs_must_be_the_circuits_own() {
+        let named = |names: &[&str]| {
+            let inputs = names.iter().map(|name| ((*name).to_owned(), Bytes32::ZERO)).collect();
+            let own = ["merkle_root".to_owned()];
+            in_order(("public_inputs", PublicInputs::Named(inputs)), Some(&own))
+                .map(|inputs| inputs.len())
+                .map_err(|error| error.to_string())
+        };
+        assert_eq!(named(&["merkle_root"]), Ok(1));
+        assert_eq!(named(&[]), Err("public_inputs.merkle_root: is missing".into()));
+        assert_eq!(
+            named(&["merkle_root", "nullifier"]),
+            Err("public_inputs.nullifier: is not a public input of the circuit".into())
+        );
+    }
+}

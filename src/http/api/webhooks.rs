@@ -1,0 +1,512 @@
+//! Webhooks: `/api/v1/webhooks`, and the bodies of the messages to them.
+
+use super::keys::propose;
+use super::tasks::read::ended_task;
+use crate::actors::circuits::CircuitService;
+use crate::actors::raft_node::{Consistency, RaftNodeHandle};
+use crate::actors::tasks::read_error;
+use crate::actors::webhooks::{EndedTask, NewSecret, WebhooksHandle, WriteBody};
+use crate::http::access::{Caller, parse_id};
+use crate::http::problem::{FieldError, Problem, ProblemCode};
+use crate::http::request::{
+    Fields, Json, Query, RequestId, array, read_json, read_nothing, rfc3339, text,
+};
+use crate::http::state::{AppState, Limits};
+use crate::ledger::{
+    Command, Delivery, DeliveryId, KeyId, Ledger, MessageId, Rejection, Reply, SendResult,
+    SigningSecret, TaskStatus, Webhook, WebhookCommand, WebhookId,
+};
+use actix_web::{HttpRequest, HttpResponse, web};
+use rand_core::{OsRng, RngCore as _};
+use serde::Serialize;
+use serde_json::{Value, json};
+use std::sync::Arc;
+use utoipa::ToSchema;
+
+/// The ends of tasks that can cause a message.
+const EVENTS: [TaskStatus; 3] = [TaskStatus::Completed, TaskStatus::Failed, TaskStatus::Cancelled];
+/// The most messages in one answer.
+const DELIVERIES_SHOWN_MAX: usize = 100;
+/// How many messages are examined for one answer. The ledger waits meanwhile.
+const DELIVERIES_SCANNED_MAX: usize = 10_000;
+/// Bodies are smaller than this, as Standard Webhooks 1.0.0 recommends.
+const BODY_BYTES_MAX: usize = 20_000;
+
+/// A server that is told when tasks end.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Webhook)]
+pub(super) struct WebhookDocument {
+    /// The webhook's number.
+    #[schema(example = "3fa1c05b6d7e8f90")]
+    id: String,
+    /// Where the messages are sent.
+    url: String,
+    /// The ends of tasks that cause a message: `completed`, `failed` and `cancelled`.
+    events: Vec<&'static str>,
+    /// `enabled`, or `disabled` after the receiver answered with 410.
+    status: &'static str,
+    /// How many messages were never delivered, because too many waited or the webhook was disabled.
+    dropped: u64,
+    #[schema(format = DateTime)]
+    created_at: String,
+}
+
+impl WebhookDocument {
+    fn new(webhook: &Webhook) -> Self {
+        Self {
+            id: id_text(webhook.id),
+            url: webhook.url.to_string(),
+            events: webhook.events.iter().map(|event| event.as_str()).collect(),
+            status: if webhook.is_disabled { "disabled" } else { "enabled" },
+            dropped: webhook.dropped,
+            created_at: rfc3339(webhook.created_at),
+        }
+    }
+}
+
+/// The webhooks of a tenant.
+#[derive(Serialize, ToSchema)]
+pub(super) struct WebhookListAnswer {
+    /// Always true.
+    success: bool,
+    webhooks: Vec<WebhookDocument>,
+    /// The request's id.
+    request_id: String,
+}
+
+/// A webhook with a new secret.
+#[derive(Serialize, ToSchema)]
+pub(super) struct NewWebhookAnswer {
+    /// Always true.
+    success: bool,
+    /// The secret that signs the messages. It is shown only once.
+    #[schema(example = "whsec_…")]
+    secret: String,
+    #[serde(flatten)]
+    document: WebhookDocument,
+    /// The request's id.
+    request_id: String,
+}
+
+fn id_text(id: WebhookId) -> String {
+    crate::http::access::id_text(KeyId(id.0))
+}
+
+fn webhook_id(text: &str) -> Result<WebhookId, Problem> {
+    let id = parse_id(text).map(|KeyId(number)| WebhookId(number));
+    id.ok_or_else(|| {
+        Problem::field("id", "must have 16 hex digits, as `zkpnet webhook list` shows them")
+    })
+}
+
+fn parts(state: &AppState) -> Result<(&RaftNodeHandle, &WebhooksHandle), Problem> {
+    let missing = || Problem::new(ProblemCode::Unavailable, "this node has no webhooks");
+    state.raft.as_ref().zip(state.webhooks.as_ref()).ok_or_else(missing)
+}
+
+async fn change(raft: &RaftNodeHandle, change: WebhookCommand) -> Result<Reply, Problem> {
+    propose(raft, Command::Webhook(Box::new(change))).await
+}
+
+fn unknown_webhook() -> Problem {
+    Problem::new(ProblemCode::UnknownWebhook, Rejection::UnknownWebhook.to_string())
+}
+
+fn new_secret(webhooks: &WebhooksHandle, id: WebhookId) -> Result<NewSecret, Problem> {
+    webhooks.new_secret(id).map_err(|error| Problem::internal(error.to_string()))
+}
+
+/// List the webhooks
+#[utoipa::path(
+    get, path = "/api/v1/webhooks", tag = "webhooks", operation_id = "listWebhooks",
+    responses(
+        (status = 200, description = "The webhooks, without their secrets",
+            body = WebhookListAnswer),
+        (status = 503, description = "There is no leader, or too much at once")
+    )
+)]
+pub(in crate::http) async fn list(
+    id: RequestId,
+    caller: Caller,
+    state: web::Data<AppState>,
+) -> Result<HttpResponse, Problem> {
+    let read = |ledger: &Ledger| -> Vec<WebhookDocument> {
+        ledger.webhooks_of(caller.tenant).map(WebhookDocument::new).collect()
+    };
+    let answer = parts(&state)?.0.query(read, Consistency::Linearizable).await;
+    let webhooks = answer.map_err(read_error)?.value;
+    Ok(HttpResponse::Ok().json(WebhookListAnswer { success: true, webhooks, request_id: id.0 }))
+}
+
+/// The wanted webhook.
+#[derive(ToSchema)]
+#[serde(deny_unknown_fields)]
+#[allow(dead_code)] // Only for OpenAPI.
+pub(super) struct NewWebhookRequest {
+    /// Where to send the messages. It must begin with `https://` and have a public address, unless
+    /// `webhooks.allow_private` is set.
+    #[schema(max_length = 2000, example = "https://example.com/hook")]
+    url: String,
+    /// The ends of tasks that cause a message; all when absent.
+    #[schema(required = false, nullable = false)]
+    events: Option<Vec<String>>,
+}
+
+fn decode_webhook(body: Json) -> Result<(String, Vec<TaskStatus>), FieldError> {
+    let mut fields = Fields::of_body(body, &[&["url", "events"]])?;
+    let url = text("url", fields.required("url")?)?;
+    let Some(names) = fields.optional("events") else { return Ok((url, EVENTS.to_vec())) };
+    let wrong = || FieldError::new("events", "must have some of completed, failed and cancelled");
+    let mut events = Vec::new();
+    for name in array("events", names)? {
+        let name = text("events", name)?;
+        let event = EVENTS.into_iter().find(|event| event.as_str() == name).ok_or_else(wrong)?;
+        if !events.contains(&event) {
+            events.push(event);
+        }
+    }
+    if events.is_empty() { Err(wrong()) } else { Ok((url, events)) }
+}
+
+/// Add a webhook
+///
+/// From now on, the URL gets a message whenever a task of the tenant ends. The messages follow
+/// Standard Webhooks 1.0.0.
+#[utoipa::path(
+    post, path = "/api/v1/webhooks", tag = "webhooks", operation_id = "addWebhook",
+    request_body = NewWebhookRequest,
+    responses(
+        (status = 201, description = "The webhook. Its secret is shown only once",
+            body = NewWebhookAnswer),
+        (status = 400, description = "A field is wrong"),
+        (status = 409, description = "The cluster does not know webhooks yet"),
+        (status = 413, description = "The body is too large"),
+        (status = 415, description = "The body is not application/json"),
+        (status = 429, description = "The tenant has too many webhooks"),
+        (status = 503, description = "Ask the leader, or try again")
+    )
+)]
+pub(in crate::http) async fn add(
+    request: HttpRequest,
+    payload: web::Payload,
+    id: RequestId,
+    caller: Caller,
+    state: web::Data<AppState>,
+    limits: web::Data<Limits>,
+) -> Result<HttpResponse, Problem> {
+    let (url, events) = read_json(&request, payload, &limits, decode_webhook).await?;
+    let (raft, webhooks) = parts(&state)?;
+    webhooks.check_url(&url).map_err(|reason| Problem::field("url", reason))?;
+    let number = WebhookId(OsRng.next_u64());
+    let NewSecret { text, sealed } = new_secret(webhooks, number)?;
+    let webhook = Webhook {
+        id: number,
+        tenant: caller.tenant,
+        url: url.into(),
+        events,
+        secrets: vec![SigningSecret { sealed, valid_until: None }],
+        created_at: raft.now(),
+        is_disabled: false,
+        dropped: 0,
+    };
+    let document = WebhookDocument::new(&webhook);
+    change(raft, WebhookCommand::Add(webhook)).await?;
+    let secret = text.to_string();
+    let answer = NewWebhookAnswer { success: true, secret, document, request_id: id.0 };
+    Ok(HttpResponse::Created().json(answer))
+}
+
+/// Remove a webhook
+///
+/// Messages that still wait for it are deleted.
+#[utoipa::path(
+    delete, path = "/api/v1/webhooks/{id}", tag = "webhooks", operation_id = "removeWebhook",
+    params(("id" = String, Path, description = "The webhook's number, with 16 hex digits")),
+    responses(
+        (status = 204, description = "The webhook is removed"),
+        (status = 400, description = "The number is wrong"),
+        (status = 404, description = "There is no such webhook"),
+        (status = 503, description = "Ask the leader, or try again")
+    )
+)]
+pub(in crate::http) async fn remove(
+    path: web::Path<String>,
+    caller: Caller,
+    state: web::Data<AppState>,
+) -> Result<HttpResponse, Problem> {
+    let webhook = webhook_id(&path)?;
+    change(parts(&state)?.0, WebhookCommand::Remove { tenant: caller.tenant, webhook }).await?;
+    Ok(HttpResponse::NoContent().finish())
+}
+
+/// Replace a webhook's secret
+///
+/// For 24 hours, each message is signed with the old secret, too.
+#[utoipa::path(
+    post, path = "/api/v1/webhooks/{id}/rotate", tag = "webhooks", operation_id = "rotateWebhook",
+    params(("id" = String, Path, description = "The webhook's number, with 16 hex digits")),
+    responses(
+        (status = 201, description = "The webhook. Its new secret is shown only once",
+            body = NewWebhookAnswer),
+        (status = 400, description = "The number or the body is wrong"),
+        (status = 404, description = "There is no such webhook"),
+        (status = 503, description = "Ask the leader, or try again")
+    )
+)]
+pub(in crate::http) async fn rotate(
+    request: HttpRequest,
+    payload: web::Payload,
+    path: web::Path<String>,
+    id: RequestId,
+    caller: Caller,
+    state: web::Data<AppState>,
+    limits: web::Data<Limits>,
+) -> Result<HttpResponse, Problem> {
+    read_nothing(&request, payload, &limits).await?;
+    let (webhook, (raft, webhooks)) = (webhook_id(&path)?, parts(&state)?);
+    let NewSecret { text, sealed } = new_secret(webhooks, webhook)?;
+    let (tenant, at) = (caller.tenant, raft.now());
+    change(raft, WebhookCommand::Rotate { tenant, webhook, sealed, at }).await?;
+    let document =
+        raft.with_ledger(|ledger| ledger.webhook(tenant, webhook).map(WebhookDocument::new));
+    let (secret, document) = (text.to_string(), document.ok_or_else(unknown_webhook)?);
+    let answer = NewWebhookAnswer { success: true, secret, document, request_id: id.0 };
+    Ok(HttpResponse::Created().json(answer))
+}
+
+/// A message to a webhook.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Delivery)]
+pub(super) struct DeliveryDocument {
+    /// The message's id, which the receiver gets as `webhook-id`.
+    message_id: String,
+    /// `task.completed`, `task.failed`, `task.cancelled` or `webhook.test`.
+    #[serde(rename = "type")]
+    kind: String,
+    /// The task that ended. Absent for a test message.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false, format = Uuid)]
+    task_id: Option<String>,
+    /// `pending`, `delivered` or `failed`. A failed message is not sent again by itself.
+    status: &'static str,
+    /// How often the message was sent.
+    attempts: u32,
+    #[schema(format = DateTime)]
+    created_at: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false, format = DateTime)]
+    last_attempt_at: Option<String>,
+    /// The HTTP status of the receiver's last answer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    last_status: Option<u16>,
+    /// Why there was no answer to the last attempt.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    last_error: Option<String>,
+    /// When a pending message is sent next.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false, format = DateTime)]
+    next_attempt_at: Option<String>,
+}
+
+impl DeliveryDocument {
+    fn new(delivery: &Delivery) -> Self {
+        let (last_status, last_error) = match &delivery.last_attempt {
+            Some((_, SendResult::Answered(status))) => (Some(*status), None),
+            Some((_, SendResult::NoAnswer(reason))) => (None, Some(reason.to_string())),
+            None => (None, None),
+        };
+        Self {
+            message_id: delivery.id.message.to_string(),
+            kind: kind(delivery),
+            task_id: delivery.about.as_ref().map(|end| end.task.to_string()),
+            status: delivery.status(),
+            attempts: delivery.attempts,
+            created_at: rfc3339(delivery.created_at),
+            last_attempt_at: delivery.last_attempt.as_ref().map(|(at, _)| rfc3339(*at)),
+            last_status,
+            last_error,
+            next_attempt_at: delivery.next_at.map(rfc3339),
+        }
+    }
+}
+
+/// The latest messages to a webhook.
+#[derive(Serialize, ToSchema)]
+pub(super) struct DeliveryListAnswer {
+    /// Always true.
+    success: bool,
+    /// At most 100 messages, the newest first. Old ones are deleted.
+    deliveries: Vec<DeliveryDocument>,
+    /// How many messages were never delivered, because too many waited or the webhook was disabled.
+    dropped: u64,
+    /// The request's id.
+    request_id: String,
+}
+
+fn parse_status(text: &str) -> Result<String, &'static str> {
+    let is_status = ["pending", "delivered", "failed"].contains(&text);
+    is_status.then(|| text.to_owned()).ok_or("must be pending, delivered or failed")
+}
+
+/// List the messages to a webhook
+#[utoipa::path(
+    get, path = "/api/v1/webhooks/{id}/deliveries", tag = "webhooks",
+    operation_id = "listDeliveries",
+    params(
+        ("id" = String, Path, description = "The webhook's number, with 16 hex digits"),
+        ("status" = Option<String>, Query,
+            description = "`pending`, `delivered` or `failed`; all when absent")
+    ),
+    responses(
+        (status = 200, description = "The latest messages", body = DeliveryListAnswer),
+        (status = 400, description = "A parameter is wrong"),
+        (status = 404, description = "There is no such webhook"),
+        (status = 503, description = "There is no leader, or too much at once")
+    )
+)]
+pub(in crate::http) async fn deliveries(
+    request: HttpRequest,
+    path: web::Path<String>,
+    id: RequestId,
+    caller: Caller,
+    state: web::Data<AppState>,
+) -> Result<HttpResponse, Problem> {
+    let status = Query::of(&request, &["status"])?.take_as("status", parse_status)?;
+    let (tenant, webhook) = (caller.tenant, webhook_id(&path)?);
+    let is_wanted = |it: &&Delivery| status.as_ref().is_none_or(|status| it.status() == status);
+    let read = |ledger: &Ledger| {
+        let dropped = ledger.webhook(tenant, webhook)?.dropped;
+        let latest = ledger.deliveries_of(tenant, webhook).take(DELIVERIES_SCANNED_MAX);
+        let shown = latest.filter(is_wanted).take(DELIVERIES_SHOWN_MAX);
+        Some((shown.map(DeliveryDocument::new).collect::<Vec<_>>(), dropped))
+    };
+    let answer = parts(&state)?.0.query(read, Consistency::Linearizable).await;
+    let (deliveries, dropped) = answer.map_err(read_error)?.value.ok_or_else(unknown_webhook)?;
+    let answer = DeliveryListAnswer { success: true, deliveries, dropped, request_id: id.0 };
+    Ok(HttpResponse::Ok().json(answer))
+}
+
+/// A message that will be sent at once.
+#[derive(Serialize, ToSchema)]
+pub(super) struct MessageAnswer {
+    /// Always true.
+    success: bool,
+    /// The message's id, which the receiver gets as `webhook-id`.
+    message_id: String,
+    /// The request's id.
+    request_id: String,
+}
+
+fn accepted(message: MessageId, RequestId(request_id): RequestId) -> HttpResponse {
+    let message_id = message.to_string();
+    HttpResponse::Accepted().json(MessageAnswer { success: true, message_id, request_id })
+}
+
+/// Send a test message
+///
+/// This also enables a disabled webhook. The list of its messages shows the result.
+#[utoipa::path(
+    post, path = "/api/v1/webhooks/{id}/test", tag = "webhooks", operation_id = "testWebhook",
+    params(("id" = String, Path, description = "The webhook's number, with 16 hex digits")),
+    responses(
+        (status = 202, description = "The message will be sent", body = MessageAnswer),
+        (status = 400, description = "The number or the body is wrong"),
+        (status = 404, description = "There is no such webhook"),
+        (status = 429, description = "Too many messages wait"),
+        (status = 503, description = "Ask the leader, or try again")
+    )
+)]
+pub(in crate::http) async fn test(
+    request: HttpRequest,
+    payload: web::Payload,
+    path: web::Path<String>,
+    id: RequestId,
+    caller: Caller,
+    state: web::Data<AppState>,
+    limits: web::Data<Limits>,
+) -> Result<HttpResponse, Problem> {
+    read_nothing(&request, payload, &limits).await?;
+    let (webhook, raft) = (webhook_id(&path)?, parts(&state)?.0);
+    let (subject, at) = (uuid::Uuid::new_v4(), raft.now());
+    let wanted = WebhookCommand::Test { tenant: caller.tenant, webhook, subject, at };
+    let Reply::MessageCreated(message) = change(raft, wanted).await? else {
+        return Err(Problem::internal("the ledger returned no message"));
+    };
+    Ok(accepted(message, id))
+}
+
+/// Send a message again
+///
+/// The message keeps its id. This also enables a disabled webhook.
+#[utoipa::path(
+    post, path = "/api/v1/webhooks/{id}/deliveries/{message}/redeliver", tag = "webhooks",
+    operation_id = "redeliver",
+    params(
+        ("id" = String, Path, description = "The webhook's number, with 16 hex digits"),
+        ("message" = String, Path, description = "The message's id")
+    ),
+    responses(
+        (status = 202, description = "The message will be sent", body = MessageAnswer),
+        (status = 400, description = "An id or the body is wrong"),
+        (status = 404, description = "There is no such webhook or message"),
+        (status = 503, description = "Ask the leader, or try again")
+    )
+)]
+pub(in crate::http) async fn redeliver(
+    request: HttpRequest,
+    payload: web::Payload,
+    path: web::Path<(String, String)>,
+    id: RequestId,
+    caller: Caller,
+    state: web::Data<AppState>,
+    limits: web::Data<Limits>,
+) -> Result<HttpResponse, Problem> {
+    read_nothing(&request, payload, &limits).await?;
+    let (webhook, message) = path.into_inner();
+    let (tenant, webhook) = (caller.tenant, webhook_id(&webhook)?);
+    let wrong = || Problem::field("message", "must be the id of a message, msg_…");
+    let message = MessageId::parse(&message).ok_or_else(wrong)?;
+    let (raft, delivery) = (parts(&state)?.0, DeliveryId { tenant, webhook, message });
+    change(raft, WebhookCommand::Redeliver { delivery, at: raft.now() }).await?;
+    Ok(accepted(message, id))
+}
+
+// The bodies of messages.
+
+fn kind(delivery: &Delivery) -> String {
+    let end = delivery.about.as_ref();
+    end.map_or("webhook.test".to_owned(), |end| format!("task.{}", end.status.as_str()))
+}
+
+/// Writes the bodies of messages. `data` is the task, as a request for it shows it. If that is too
+/// large, `snarkjs` is left out. If it is still too large, or the ledger has deleted the task,
+/// `data` has only its id, status and circuit.
+#[must_use]
+pub fn message_writer(circuits: CircuitService) -> Arc<WriteBody> {
+    Arc::new(move |delivery: &Delivery, ended: Option<&EndedTask>| {
+        let fitting =
+            |data: &Value| Some(message(delivery, data)).filter(|body| body.len() < BODY_BYTES_MAX);
+        let whole = ended.and_then(|ended| {
+            let mut task = ended_task(&circuits, ended);
+            fitting(&task).or_else(|| {
+                task.as_object_mut()?.remove("snarkjs")?;
+                fitting(&task)
+            })
+        });
+        whole.unwrap_or_else(|| message(delivery, &essence(delivery)))
+    })
+}
+
+fn message(delivery: &Delivery, data: &Value) -> String {
+    let timestamp = rfc3339(delivery.created_at);
+    json!({"type": kind(delivery), "timestamp": timestamp, "data": data}).to_string()
+}
+
+/// What the delivery itself has.
+fn essence(delivery: &Delivery) -> Value {
+    let Some(end) = &delivery.about else { return json!({}) };
+    let (status, circuit) = (end.status.as_str(), end.circuit.name());
+    json!({"task_id": end.task.to_string(), "status": status, "circuit": circuit})
+}

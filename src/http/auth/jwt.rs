@@ -1,0 +1,368 @@
+//! Tokens of an identity provider (JSON Web Tokens), which clients can send instead of an API key.
+//!
+//! The provider's public keys are in a file. The key decides the algorithm of its signatures, and
+//! not the token: a token that names another one is refused.
+
+use crate::common::lock;
+use crate::ledger::{KeyRole, UnixMillis};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use ring::signature::{
+    ECDSA_P256_SHA256_FIXED, ED25519, RSA_PKCS1_2048_8192_SHA256, RsaPublicKeyComponents,
+    UnparsedPublicKey,
+};
+use rustls::pki_types::SubjectPublicKeyInfoDer;
+use rustls::pki_types::pem::PemObject as _;
+use serde::Deserialize;
+use serde::de::{DeserializeOwned, IgnoredAny};
+use serde_json::{Map, Value};
+use std::fs::File;
+use std::io::Read as _;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use x509_cert::der::Decode as _;
+use x509_cert::der::asn1::UintRef;
+use x509_cert::spki::SubjectPublicKeyInfoRef;
+
+/// The longest token, in bytes.
+const TOKEN_BYTES_MAX: usize = 8 << 10;
+/// The largest file of keys, in bytes.
+const FILE_BYTES_MAX: u64 = 1 << 20;
+/// How often the file is read again.
+const READ_EVERY: Duration = Duration::from_secs(5);
+/// How many seconds the provider's clock may differ from the cluster's.
+const LEEWAY: f64 = 60.0;
+/// How many characters of a token's subject are kept.
+const SUBJECT_LENGTH_MAX: usize = 255;
+
+/// What tokens must look like.
+#[derive(Clone, Debug)]
+pub struct TokenRules {
+    /// The provider's public keys: a JWKS, or one key as PEM.
+    pub key_file: PathBuf,
+    pub issuer: String,
+    pub audience: String,
+    /// The claim with the tenant's name.
+    pub tenant_claim: String,
+    /// The claim with the role.
+    pub role_claim: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the identity provider's keys in {} cannot be used: {reason}", path.display())]
+pub struct ProviderKeysError {
+    path: PathBuf,
+    reason: String,
+}
+
+/// Checks the tokens of an identity provider. Clones share its keys.
+#[derive(Clone)]
+pub struct IdentityProvider {
+    rules: Arc<TokenRules>,
+    keys: Arc<Mutex<Vec<Key>>>,
+}
+
+/// What a valid token says about its sender. The tenant may not exist.
+#[derive(Debug, PartialEq, Eq)]
+pub(in crate::http) struct Identity {
+    pub(in crate::http) tenant: String,
+    pub(in crate::http) role: KeyRole,
+    /// The provider's name for the sender.
+    pub(in crate::http) subject: Option<Box<str>>,
+}
+
+/// Why a token is refused. This is for the log, and clients do not learn it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub(in crate::http) enum Refusal {
+    #[error("it is not a signed JSON Web Token, or is too long")]
+    Malformed,
+    #[error("auth.jwt_key_file has no key with its `kid`")]
+    UnknownKey,
+    #[error("its `alg` is not that of the key")]
+    WrongAlgorithm,
+    #[error("its signature is wrong")]
+    WrongSignature,
+    #[error("its `exp` is over or missing")]
+    Expired,
+    #[error("its `nbf` is in the future")]
+    TooEarly,
+    #[error("its `iss` is not auth.jwt_issuer")]
+    WrongIssuer,
+    #[error("its `aud` does not contain auth.jwt_audience")]
+    WrongAudience,
+    #[error("it has no claim auth.jwt_tenant_claim")]
+    NoTenant,
+    #[error("its claim auth.jwt_role_claim is not read, prove or admin")]
+    NoRole,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Key {
+    /// `kid` of the tokens that it signs.
+    id: Option<String>,
+    public: PublicKey,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum PublicKey {
+    /// The modulus and the exponent.
+    Rsa {
+        n: Vec<u8>,
+        e: Vec<u8>,
+    },
+    /// An uncompressed point.
+    P256(Vec<u8>),
+    Ed25519(Vec<u8>),
+}
+
+/// The parts of a JWKS that matter here.
+#[derive(Deserialize)]
+struct KeySet {
+    keys: Vec<Jwk>,
+}
+
+#[derive(Deserialize)]
+struct Jwk {
+    kty: String,
+    kid: Option<String>,
+    alg: Option<String>,
+    #[serde(rename = "use")]
+    purpose: Option<String>,
+    crv: Option<String>,
+    n: Option<String>,
+    e: Option<String>,
+    x: Option<String>,
+    y: Option<String>,
+}
+
+#[derive(Deserialize)]
+struct Header {
+    alg: String,
+    kid: Option<String>,
+    /// Extensions that a receiver must understand. This one knows none.
+    crit: Option<IgnoredAny>,
+}
+
+/// Whether a credential has the form of a token. They all begin with the same bytes of JSON.
+pub(in crate::http) fn is_token(text: &str) -> bool {
+    text.starts_with("eyJ")
+}
+
+impl IdentityProvider {
+    /// Reads the keys.
+    ///
+    /// # Errors
+    /// Says why the file has no keys that can be used.
+    pub fn open(rules: TokenRules) -> Result<Self, ProviderKeysError> {
+        let keys = read_keys(&rules.key_file)?;
+        Ok(Self { rules: Arc::new(rules), keys: Arc::new(Mutex::new(keys)) })
+    }
+
+    /// Uses new keys when the file changes. Runs until it is aborted.
+    pub async fn follow_file(self) {
+        let mut told = None;
+        loop {
+            tokio::time::sleep(READ_EVERY).await;
+            let rules = Arc::clone(&self.rules);
+            match tokio::task::spawn_blocking(move || read_keys(&rules.key_file)).await {
+                Ok(Ok(keys)) => {
+                    told = None;
+                    let mut current = lock(&self.keys);
+                    if *current != keys {
+                        tracing::info!(keys = keys.len(), "new keys of the identity provider");
+                        *current = keys;
+                    }
+                }
+                Ok(Err(error)) if told.as_ref() != Some(&error) => {
+                    tracing::warn!(%error, "the earlier keys of the identity provider stay");
+                    told = Some(error);
+                }
+                Ok(Err(_)) | Err(_) => {}
+            }
+        }
+    }
+
+    pub(in crate::http) fn identify(
+        &self,
+        token: &str,
+        now: UnixMillis,
+    ) -> Result<Identity, Refusal> {
+        if token.len() > TOKEN_BYTES_MAX {
+            return Err(Refusal::Malformed);
+        }
+        let (signed, signature) = token.rsplit_once('.').ok_or(Refusal::Malformed)?;
+        let (header, claims) = signed.split_once('.').ok_or(Refusal::Malformed)?;
+        let Header { alg, kid, crit } = decode(header)?;
+        let key = key_of(&lock(&self.keys), kid.as_deref()).cloned();
+        let key = key.ok_or(Refusal::UnknownKey)?;
+        if crit.is_some() || !key.algorithms().contains(&alg.as_str()) {
+            return Err(Refusal::WrongAlgorithm);
+        }
+        let signature = URL_SAFE_NO_PAD.decode(signature).map_err(|_| Refusal::Malformed)?;
+        if !key.has_signed(signed.as_bytes(), &signature) {
+            return Err(Refusal::WrongSignature);
+        }
+        self.rules.check(&decode(claims)?, now)
+    }
+}
+
+fn decode<T: DeserializeOwned>(part: &str) -> Result<T, Refusal> {
+    let bytes = URL_SAFE_NO_PAD.decode(part).map_err(|_| Refusal::Malformed)?;
+    serde_json::from_slice(&bytes).map_err(|_| Refusal::Malformed)
+}
+
+impl TokenRules {
+    fn check(&self, claims: &Map<String, Value>, now: UnixMillis) -> Result<Identity, Refusal> {
+        let now = now.0 as f64 / 1000.0;
+        let time = |name: &str| match claims.get(name) {
+            Some(time) => time.as_f64().map(Some).ok_or(Refusal::Malformed),
+            None => Ok(None),
+        };
+        let text = |name: &str| claims.get(name).and_then(Value::as_str);
+        if time("exp")?.is_none_or(|expires| expires + LEEWAY < now) {
+            return Err(Refusal::Expired);
+        }
+        if time("nbf")?.is_some_and(|begins| now + LEEWAY < begins) {
+            return Err(Refusal::TooEarly);
+        }
+        if text("iss") != Some(self.issuer.as_str()) {
+            return Err(Refusal::WrongIssuer);
+        }
+        if !texts(claims.get("aud")).any(|audience| audience == self.audience) {
+            return Err(Refusal::WrongAudience);
+        }
+        let tenant = text(&self.tenant_claim).ok_or(Refusal::NoTenant)?.to_owned();
+        let known = |name: &str| KeyRole::ALL.into_iter().find(|role| role.as_str() == name);
+        let role = texts(claims.get(&self.role_claim)).filter_map(known).max();
+        let role = role.ok_or(Refusal::NoRole)?;
+        let subject = text("sub").map(|subject| subject.chars().take(SUBJECT_LENGTH_MAX).collect());
+        Ok(Identity { tenant, role, subject })
+    }
+}
+
+/// The texts of a claim that is one text or a list.
+fn texts(claim: Option<&Value>) -> impl Iterator<Item = &str> {
+    let items = match claim {
+        Some(Value::Array(items)) => items.as_slice(),
+        Some(one) => std::slice::from_ref(one),
+        None => &[],
+    };
+    items.iter().filter_map(Value::as_str)
+}
+
+/// The key with this id. If there is one key only, neither it nor the token needs an id.
+fn key_of<'k>(keys: &'k [Key], id: Option<&str>) -> Option<&'k PublicKey> {
+    let found = match keys {
+        [only] if only.id.is_none() || id.is_none() => Some(only),
+        _ => keys.iter().find(|key| key.id.is_some() && key.id.as_deref() == id),
+    };
+    found.map(|key| &key.public)
+}
+
+fn read_keys(path: &Path) -> Result<Vec<Key>, ProviderKeysError> {
+    let mut content = Vec::new();
+    let read = File::open(path)
+        .and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut content))
+        .map_err(|error| error.to_string());
+    let keys = read.and_then(|_| match content.len() as u64 {
+        0..=FILE_BYTES_MAX => zkpnet_circom::decode_text(&content)
+            .map_err(|error| format!("the file {error}"))
+            .and_then(|text| parse_keys(text.as_bytes())),
+        _ => Err(format!("the file has more than {FILE_BYTES_MAX} bytes")),
+    });
+    keys.map_err(|reason| ProviderKeysError { path: path.to_owned(), reason })
+}
+
+/// Reads a JWKS or a PEM file. Keys for other purposes and algorithms are left out.
+fn parse_keys(content: &[u8]) -> Result<Vec<Key>, String> {
+    let keys: Vec<Key> = if content.trim_ascii_start().starts_with(b"{") {
+        let set: KeySet = serde_json::from_slice(content).map_err(|error| error.to_string())?;
+        let key = |jwk: Jwk| Some(Key { public: jwk.public_key()?, id: jwk.kid });
+        set.keys.into_iter().filter_map(key).collect()
+    } else {
+        let der = SubjectPublicKeyInfoDer::from_pem_slice(content);
+        let der = der.map_err(|_| "it is neither a JWKS nor a public key as PEM".to_owned())?;
+        public_key(&der).map(|public| Key { id: None, public }).into_iter().collect()
+    };
+    if keys.is_empty() {
+        return Err("it has no key for RS256 with 2048 bits or more, ES256 or EdDSA".to_owned());
+    }
+    Ok(keys)
+}
+
+impl Jwk {
+    fn public_key(&self) -> Option<PublicKey> {
+        let bytes = |text: &Option<String>| URL_SAFE_NO_PAD.decode(text.as_ref()?).ok();
+        let key = match (self.kty.as_str(), self.crv.as_deref()) {
+            ("RSA", _) => PublicKey::Rsa { n: bytes(&self.n)?, e: bytes(&self.e)? },
+            ("EC", Some("P-256")) => {
+                PublicKey::P256([vec![4], bytes(&self.x)?, bytes(&self.y)?].concat())
+            }
+            ("OKP", Some("Ed25519")) => PublicKey::Ed25519(bytes(&self.x)?),
+            _ => return None,
+        };
+        let is_for_this = self.purpose.as_deref().is_none_or(|purpose| purpose == "sig")
+            && self.alg.as_deref().is_none_or(|alg| key.algorithms().contains(&alg));
+        Some(key).filter(|key| is_for_this && key.has_right_length())
+    }
+}
+
+/// Reads a key in the form that certificates have, too.
+fn public_key(der: &[u8]) -> Option<PublicKey> {
+    let info = SubjectPublicKeyInfoRef::from_der(der).ok()?;
+    let bytes = info.subject_public_key.as_bytes()?;
+    let (algorithm, curve) = info.algorithm.oids().ok()?;
+    let curve = curve.map(|curve| curve.to_string());
+    let key = match (algorithm.to_string().as_str(), curve.as_deref()) {
+        ("1.2.840.113549.1.1.1", None) => {
+            let [n, e] = <[UintRef<'_>; 2]>::from_der(bytes).ok()?;
+            PublicKey::Rsa { n: n.as_bytes().to_vec(), e: e.as_bytes().to_vec() }
+        }
+        ("1.2.840.10045.2.1", Some("1.2.840.10045.3.1.7")) => PublicKey::P256(bytes.to_vec()),
+        ("1.3.101.112", None) => PublicKey::Ed25519(bytes.to_vec()),
+        _ => return None,
+    };
+    Some(key).filter(PublicKey::has_right_length)
+}
+
+impl PublicKey {
+    /// The names that a token can have for this key's algorithm.
+    const fn algorithms(&self) -> &'static [&'static str] {
+        match self {
+            Self::Rsa { .. } => &["RS256"],
+            Self::P256(_) => &["ES256"],
+            Self::Ed25519(_) => &["EdDSA", "Ed25519"],
+        }
+    }
+
+    fn has_right_length(&self) -> bool {
+        match self {
+            Self::Rsa { n, .. } => n.len() >= 256,
+            Self::P256(point) => point.len() == 65,
+            Self::Ed25519(point) => point.len() == 32,
+        }
+    }
+
+    fn has_signed(&self, message: &[u8], signature: &[u8]) -> bool {
+        let checked = match self {
+            Self::Rsa { n, e } => RsaPublicKeyComponents { n, e }.verify(
+                &RSA_PKCS1_2048_8192_SHA256,
+                message,
+                signature,
+            ),
+            Self::P256(point) => {
+                UnparsedPublicKey::new(&ECDSA_P256_SHA256_FIXED, point).verify(message, signature)
+            }
+            Self::Ed25519(point) => {
+                UnparsedPublicKey::new(&ED25519, point).verify(message, signature)
+            }
+        };
+        checked.is_ok()
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+#[path = "jwt_tests.rs"]
+mod tests;

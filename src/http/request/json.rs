@@ -1,0 +1,250 @@
+//! Strict parsing of JSON bodies into a tree, with precise errors.
+//!
+//! This parser refuses three things that `serde_json::Value` accepts or hides. A duplicate key,
+//! because parsers disagree on which value counts. More values than any request needs, because a
+//! body of `[0,0,0,…` would grow thirtyfold in memory. And damaged text. `serde_json` itself
+//! limits nesting to 128. A body may hold secrets, so neither errors nor `Debug` show a value.
+
+use crate::http::problem::{Problem, ProblemCode};
+use serde::de::{DeserializeSeed, Deserializer, Error as _, MapAccess, SeqAccess, Visitor};
+use serde_json::value::RawValue;
+use std::cell::Cell;
+use std::collections::BTreeMap;
+use std::fmt;
+use zeroize::Zeroizing;
+use zkpnet_circom::{TextError, decode_text};
+
+/// The most values in one body. This is ten times the most leaves of a tree, so that a tree that is
+/// slightly too large gets an error about its size.
+const VALUES_MAX: u32 = 1_000_000;
+/// An object takes as much memory as this many other values.
+const VALUES_PER_OBJECT: u32 = 20;
+/// The longest unknown key that an error shows, in characters.
+const SHOWN_KEY_LENGTH_MAX: usize = 40;
+
+/// A JSON value. Other numbers than whole ones are not kept, because no request needs them. Only
+/// the reason is.
+pub(in crate::http) enum Json {
+    Null,
+    Bool(bool),
+    Whole(u64),
+    NotWhole(NotWhole),
+    Text(String),
+    Array(Vec<Json>),
+    Object(BTreeMap<String, Json>),
+    /// A value as the client wrote it. See [`parse_verbatim`].
+    Verbatim(Zeroizing<Vec<u8>>),
+}
+
+/// Why a number is not a whole number of 64 bits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::http) enum NotWhole {
+    Negative,
+    Fraction,
+    /// Above `u64::MAX`, or written with an exponent or a zero fraction.
+    Inexact,
+}
+
+impl Json {
+    /// The type of the value, for errors. Never the value itself.
+    pub(in crate::http) const fn kind(&self) -> &'static str {
+        match self {
+            Self::Null => "null",
+            Self::Bool(_) => "a boolean",
+            Self::Whole(_) | Self::NotWhole(NotWhole::Inexact) => "a number",
+            Self::NotWhole(NotWhole::Negative) => "a negative number",
+            Self::NotWhole(NotWhole::Fraction) => "a fraction",
+            Self::Text(_) => "a string",
+            Self::Array(_) => "an array",
+            Self::Object(_) => "an object",
+            Self::Verbatim(_) => "inputs",
+        }
+    }
+}
+
+impl fmt::Debug for Json {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.kind())
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(in crate::http) enum JsonError {
+    #[error("the body is not UTF-8: byte {offset} is wrong")]
+    NotUtf8 {
+        /// The position of the first invalid byte, from 0.
+        offset: usize,
+    },
+    #[error("the body {0}")]
+    NotText(TextError),
+    /// The text is not JSON, or this parser refuses it.
+    #[error("the body is not valid JSON: {reason} at line {line}, column {column}")]
+    Malformed {
+        /// Line of the error, from 1.
+        line: usize,
+        /// Column of the error, from 1.
+        column: usize,
+        reason: String,
+    },
+}
+
+impl From<JsonError> for Problem {
+    fn from(error: JsonError) -> Self {
+        Self::new(ProblemCode::InvalidJson, error.to_string())
+    }
+}
+
+pub(in crate::http) fn parse(bytes: &[u8]) -> Result<Json, JsonError> {
+    parse_with(bytes, None)
+}
+
+/// Like [`parse`], but keeps the values of `key` in objects at this depth as text. The body itself
+/// is at depth 0. This is for the inputs of circuits: their own parser decides which numbers and
+/// shapes are right, and has its own limits.
+pub(in crate::http) fn parse_verbatim(
+    bytes: &[u8],
+    key: &'static str,
+    depth: usize,
+) -> Result<Json, JsonError> {
+    parse_with(bytes, Some((key, depth)))
+}
+
+fn parse_with(bytes: &[u8], verbatim: Option<(&'static str, usize)>) -> Result<Json, JsonError> {
+    let text = text_of(bytes)?;
+    let left = Cell::new(VALUES_MAX);
+    let mut reader = serde_json::Deserializer::from_str(&text);
+    let reading = Reading { left: &left, depth: 0, verbatim };
+    let json = reading.deserialize(&mut reader).map_err(|error| malformed(&error))?;
+    reader.end().map_err(|error| malformed(&error))?;
+    Ok(json)
+}
+
+/// The text of a body in UTF-8 or UTF-16, without its byte order mark.
+pub(in crate::http) fn text_of(bytes: &[u8]) -> Result<Zeroizing<String>, JsonError> {
+    decode_text(bytes).map_err(|error| match (error, str::from_utf8(bytes)) {
+        (TextError::NotText, Err(wrong)) => JsonError::NotUtf8 { offset: wrong.valid_up_to() },
+        _ => JsonError::NotText(error),
+    })
+}
+
+fn malformed(error: &serde_json::Error) -> JsonError {
+    let text = error.to_string();
+    // serde_json appends the position to its message. Here the position has its own fields.
+    let reason = text.rsplit_once(" at line ").map_or(text.as_str(), |(reason, _)| reason);
+    JsonError::Malformed { line: error.line(), column: error.column(), reason: reason.to_owned() }
+}
+
+/// Returns a key if an error may show it. The key must look like a name, because anything else
+/// could be a misplaced leaf.
+pub(in crate::http) fn shown_key(key: &str) -> Option<&str> {
+    let is_name = !key.is_empty()
+        && key.len() <= SHOWN_KEY_LENGTH_MAX
+        && key.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_' || byte == b'-')
+        && !key.starts_with(|c: char| c.is_ascii_digit())
+        && !(key.len() > 16 && key.bytes().all(|byte| byte.is_ascii_hexdigit()));
+    is_name.then_some(key)
+}
+
+#[derive(Clone, Copy)]
+struct Reading<'c> {
+    left: &'c Cell<u32>,
+    depth: usize,
+    verbatim: Option<(&'static str, usize)>,
+}
+
+impl<'de> DeserializeSeed<'de> for Reading<'_> {
+    type Value = Json;
+
+    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Json, D::Error> {
+        self.charge(1)?;
+        deserializer.deserialize_any(self)
+    }
+}
+
+impl Reading<'_> {
+    const fn inner(self) -> Self {
+        Self { depth: self.depth + 1, ..self }
+    }
+
+    fn charge<E: serde::de::Error>(self, values: u32) -> Result<(), E> {
+        let left = self.left.get().checked_sub(values);
+        let left = left.ok_or_else(|| E::custom(format_args!("more than {VALUES_MAX} values")))?;
+        self.left.set(left);
+        Ok(())
+    }
+}
+
+impl<'de> Visitor<'de> for Reading<'_> {
+    type Value = Json;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("JSON")
+    }
+
+    fn visit_unit<E>(self) -> Result<Json, E> {
+        Ok(Json::Null)
+    }
+
+    fn visit_bool<E>(self, value: bool) -> Result<Json, E> {
+        Ok(Json::Bool(value))
+    }
+
+    fn visit_u64<E>(self, number: u64) -> Result<Json, E> {
+        Ok(Json::Whole(number))
+    }
+
+    fn visit_i64<E>(self, number: i64) -> Result<Json, E> {
+        Ok(u64::try_from(number).map_or(Json::NotWhole(NotWhole::Negative), Json::Whole))
+    }
+
+    fn visit_f64<E>(self, number: f64) -> Result<Json, E> {
+        Ok(Json::NotWhole(if number.fract() != 0.0 {
+            NotWhole::Fraction
+        } else if number < 0.0 {
+            NotWhole::Negative
+        } else {
+            NotWhole::Inexact
+        }))
+    }
+
+    fn visit_str<E>(self, text: &str) -> Result<Json, E> {
+        Ok(Json::Text(text.to_owned()))
+    }
+
+    fn visit_string<E>(self, text: String) -> Result<Json, E> {
+        Ok(Json::Text(text))
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Json, A::Error> {
+        let mut array = Vec::new();
+        while let Some(item) = items.next_element_seed(self.inner())? {
+            array.push(item);
+        }
+        Ok(Json::Array(array))
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<Json, A::Error> {
+        self.charge(VALUES_PER_OBJECT)?;
+        let mut object = BTreeMap::new();
+        while let Some(key) = entries.next_key::<String>()? {
+            let value = if self.verbatim == Some((key.as_str(), self.depth)) {
+                let text = entries.next_value::<&RawValue>()?.get();
+                Json::Verbatim(Zeroizing::new(text.as_bytes().to_vec()))
+            } else {
+                entries.next_value_seed(self.inner())?
+            };
+            if object.contains_key(&key) {
+                let shown = shown_key(&key)
+                    .map_or_else(|| "a key".to_owned(), |key| format!("key `{key}`"));
+                return Err(A::Error::custom(format_args!("{shown} occurs twice in one object")));
+            }
+            object.insert(key, value);
+        }
+        Ok(Json::Object(object))
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::panic, clippy::unwrap_used)]
+#[path = "json_tests.rs"]
+mod tests;

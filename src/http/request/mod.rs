@@ -1,0 +1,18 @@
+//! What handlers read from a request: the JSON body, the query, times, and the request's id.
+
+mod body;
+mod fields;
+mod id;
+mod json;
+mod times;
+
+pub(crate) use body::receive;
+pub(super) use body::{read_body, read_json, read_nothing};
+pub(super) use fields::{
+    Fields, Query, array, boolean, bytes32, bytes32_array, text, whole_number, whole_number_between,
+};
+pub(super) use id::context_of;
+pub(crate) use id::{RequestId, TRACEPARENT, span_of};
+pub(super) use json::{Json, parse, parse_verbatim, shown_key, text_of};
+pub(crate) use times::parse_duration;
+pub(super) use times::{parse_rfc3339, rfc3339};

@@ -1,0 +1,186 @@
+//! The stream of a connection. It passes one request at a time to actix-http, and detects whether
+//! the client reads the answers.
+
+use super::Connection;
+use super::slots::ConnectionSlots;
+use crate::tls::TlsMaterial;
+use bytes::{Buf, BytesMut};
+use std::future::poll_fn;
+use std::io;
+use std::ops::Deref;
+use std::pin::{Pin, pin};
+use std::rc::Rc;
+use std::task::{Context, Poll, ready};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::net::TcpStream;
+use tokio_rustls::TlsAcceptor;
+
+/// The most bytes that are read ahead while a request is in progress. This is enough to detect that
+/// the client has closed the connection.
+const AHEAD_BYTES: usize = 1024;
+
+/// A TCP connection, or TLS over one.
+trait Io: AsyncRead + AsyncWrite + Unpin {}
+impl<T: AsyncRead + AsyncWrite + Unpin> Io for T {}
+
+/// A connection's slot. Dropping it releases the slot.
+struct Slot(Rc<Connection>);
+
+impl Deref for Slot {
+    type Target = Rc<Connection>;
+
+    fn deref(&self) -> &Rc<Connection> {
+        &self.0
+    }
+}
+
+impl Drop for Slot {
+    fn drop(&mut self) {
+        self.0.places.leave(&self.0);
+    }
+}
+
+/// A stream that limits what its client can cost.
+pub(crate) struct LimitedStream {
+    io: Box<dyn Io>,
+    /// Bytes that were read and not passed on yet.
+    ahead: BytesMut,
+    connection: Slot,
+}
+
+impl LimitedStream {
+    /// Assigns a slot to the connection.
+    pub(crate) fn new(io: TcpStream, places: &Rc<ConnectionSlots>) -> Self {
+        Self { io: Box::new(io), ahead: BytesMut::new(), connection: Slot(places.admit()) }
+    }
+
+    /// Assigns a slot to the connection, and completes its TLS handshake. Until then, the
+    /// connection waits for its client like one that has sent half a request: it is closed after
+    /// `REST_LIMIT`, or earlier if others need its slot.
+    ///
+    /// # Errors
+    /// Fails if the client does not speak TLS, or the connection was closed.
+    pub(crate) async fn secured(
+        io: TcpStream,
+        places: &Rc<ConnectionSlots>,
+        tls: TlsMaterial,
+    ) -> io::Result<Self> {
+        let connection = Slot(places.admit());
+        connection.is_in_handshake.set(true);
+        let mut handshake = pin!(async move {
+            // This may read the certificate's files, which blocks.
+            let config = tokio::task::spawn_blocking(move || tls.server_config()).await;
+            TlsAcceptor::from(config.map_err(io::Error::other)?).accept(io).await
+        });
+        let secured = poll_fn(|cx| {
+            connection.remember(cx.waker());
+            if connection.is_closed.get() {
+                return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
+            }
+            handshake.as_mut().poll(cx)
+        });
+        let io = Box::new(secured.await?);
+        connection.is_in_handshake.set(false);
+        Ok(Self { io, ahead: BytesMut::new(), connection })
+    }
+
+    /// The connection's state. The server attaches it to each request of the connection.
+    pub(crate) fn connection(&self) -> Rc<Connection> {
+        Rc::clone(&self.connection.0)
+    }
+
+    /// Records whether the client reads its answers. Fails if the connection was closed because the
+    /// client does not.
+    fn written<T>(&self, cx: &Context<'_>, written: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
+        self.connection.remember(cx.waker());
+        if written.is_pending() && self.connection.is_closed.get() {
+            return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
+        }
+        self.connection.set_unread(written.is_pending());
+        written
+    }
+
+    /// Passes no bytes on. Reads a little ahead if the buffer is empty, and reports only the end of
+    /// the connection.
+    fn hold(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        if self.ahead.is_empty() {
+            let mut bytes = [0; AHEAD_BYTES];
+            let mut bytes = ReadBuf::new(&mut bytes);
+            ready!(Pin::new(&mut self.io).poll_read(cx, &mut bytes))?;
+            if bytes.filled().is_empty() {
+                self.connection.is_client_done.set(true);
+                return Poll::Ready(Ok(()));
+            }
+            self.ahead.extend_from_slice(bytes.filled());
+            self.connection.has_more.set(true);
+        }
+        if self.connection.is_being_judged() {
+            // actix-http parses what it has received only after a read returned `Pending`. It must
+            // then be woken to read again.
+            cx.waker().wake_by_ref();
+        }
+        Poll::Pending
+    }
+}
+
+impl AsyncRead for LimitedStream {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buf: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let this = &mut *self;
+        this.connection.remember(cx.waker());
+        if this.connection.is_cut_off() {
+            // An error and not the end of the stream: otherwise half a body would be answered as
+            // the client's mistake.
+            return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into()));
+        }
+        if this.connection.has_ended() {
+            return Poll::Ready(Ok(()));
+        }
+        if !this.connection.may_pass_on() {
+            return this.hold(cx);
+        }
+        if this.ahead.is_empty() {
+            let before = buf.filled().len();
+            ready!(Pin::new(&mut this.io).poll_read(cx, buf))?;
+            let end = before + this.connection.pass_on(&buf.filled()[before..]);
+            this.ahead.extend_from_slice(&buf.filled()[end..]);
+            buf.set_filled(end);
+        } else {
+            let there = &this.ahead[..this.ahead.len().min(buf.remaining())];
+            let taken = this.connection.pass_on(there);
+            buf.put_slice(&there[..taken]);
+            this.ahead.advance(taken);
+        }
+        if this.ahead.is_empty() {
+            // Frees the buffer, so that an idle connection needs no memory for it.
+            this.ahead = BytesMut::new();
+        }
+        this.connection.has_more.set(!this.ahead.is_empty());
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl AsyncWrite for LimitedStream {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buf: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        let written = Pin::new(&mut self.io).poll_write(cx, buf);
+        self.written(cx, written)
+    }
+
+    /// TLS accepts some bytes that the client does not read. Only flushing shows that. actix-http
+    /// flushes after all bytes were accepted.
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let flushed = Pin::new(&mut self.io).poll_flush(cx);
+        self.written(cx, flushed)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.io).poll_shutdown(cx)
+    }
+}

@@ -1,0 +1,336 @@
+//! The HTTP server: its sockets and limits, its start and its shutdown.
+//!
+//! `routes` has the paths, and `openapi` describes them. `connection` limits what a connection may
+//! cost, `observe` is the middleware around every request, and `forwarded` finds clients behind
+//! proxies.
+
+mod connection;
+mod forwarded;
+mod observe;
+mod openapi;
+mod routes;
+
+pub use openapi::openapi_json;
+
+pub(crate) use forwarded::client_address;
+pub(crate) use observe::CLUSTER_HEADER;
+pub(crate) use openapi::root;
+pub(crate) use routes::{get, post, unknown_path};
+
+use super::cors::Cors;
+use super::state::{AppState, Limits};
+use crate::config::Network;
+use crate::tls::TlsMaterial;
+use actix_http::HttpServiceBuilder;
+use actix_http::error::DispatchError;
+use actix_server::GracefulShutdownSignal;
+use actix_service::{
+    IntoServiceFactory as _, ServiceFactory, ServiceFactoryExt as _, fn_service, map_config,
+};
+use actix_web::dev::{AppConfig, Server, ServerHandle};
+use actix_web::http::KeepAlive;
+use actix_web::{App, middleware, web};
+use connection::{ConnectionSlots, LimitedStream};
+use forwarded::TrustedProxies;
+use metrics_exporter_prometheus::PrometheusHandle;
+use observe::{HostNames, observe};
+use routes::configure;
+use std::io;
+use std::net::{SocketAddr, TcpListener, ToSocketAddrs as _};
+use std::rc::Rc;
+use std::time::Duration;
+use tokio::net::{TcpSocket, TcpStream};
+
+/// Length of the queue of connections that are not accepted yet.
+const BACKLOG: u32 = 1024;
+/// The longest time for receiving a request's head.
+const HEAD_TIMEOUT_MAX: Duration = Duration::from_secs(10);
+/// How long an idle connection is kept. This must be longer than the usual minute of load
+/// balancers, so that they close first.
+const KEEP_ALIVE: Duration = Duration::from_secs(75);
+/// Time limit for sending the last bytes of a closing connection.
+const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// How often the recorder processes its histograms. Otherwise they grow until a request for
+/// `/metrics` comes.
+const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
+
+#[derive(Clone, Debug)]
+pub struct HttpOptions {
+    /// Host name or IP address to listen on.
+    pub host: String,
+    /// Port to listen on. 0 selects any free port.
+    pub port: u16,
+    /// The certificate for HTTPS. `None` for plain HTTP.
+    pub tls: Option<TlsMaterial>,
+    /// Number of serving threads.
+    pub threads: usize,
+    /// Open connections for each serving thread. A few of them are reserved for health checks.
+    pub connections_per_thread_max: usize,
+    /// Host names that requests may use for this node, besides IP addresses and `localhost`. `None`
+    /// allows any.
+    pub host_names: Option<Vec<String>>,
+    /// Origins of the web pages that may use the API, as browsers send them. `*` stands for all.
+    pub cors_origins: Vec<String>,
+    /// The proxies whose `X-Forwarded-For` says who the client is.
+    pub trusted_proxies: Vec<Network>,
+    /// The largest body of a request, in bytes.
+    pub body_limit_bytes: u64,
+    /// The longest `?wait=` that a request can get. Longer values are cut to this.
+    pub wait_max: Duration,
+    /// The longest time from a request's first byte to its answer. The time of `wait` is added to
+    /// it.
+    pub request_timeout: Duration,
+    /// How long [`RunningServer::stop`] waits for open requests.
+    pub shutdown_grace: Duration,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum HttpError {
+    /// The server cannot listen on the address.
+    #[error("cannot listen for HTTP on {host}:{port}: {source}{}", advice(source))]
+    Bind {
+        /// The configured host.
+        host: String,
+        /// The configured port.
+        port: u16,
+        #[source]
+        source: io::Error,
+    },
+}
+
+/// What to do about an error of the address, as the end of a sentence.
+fn advice(error: &io::Error) -> &'static str {
+    if error.kind() == io::ErrorKind::AddrInUse {
+        "; stop the program that uses this port, or choose another one (http.port)"
+    } else {
+        ""
+    }
+}
+
+pub struct RunningServer {
+    addr: SocketAddr,
+    handle: ServerHandle,
+    ended: tokio::task::JoinHandle<io::Result<()>>,
+    upkeep: tokio::task::AbortHandle,
+}
+
+/// Starts to serve the task API. The caller handles signals.
+///
+/// Must be called within the Tokio runtime that serves.
+///
+/// # Errors
+/// Fails if the server cannot listen on the address.
+pub fn start(options: &HttpOptions, state: AppState) -> Result<RunningServer, HttpError> {
+    let metrics = state.metrics.clone();
+    let state = web::Data::new(state);
+    let routes = move |config: &mut web::ServiceConfig| {
+        config.app_data(web::Data::clone(&state));
+        configure(config);
+    };
+    serve(options, limits(options), &metrics, routes)
+}
+
+pub(crate) fn limits(options: &HttpOptions) -> Limits {
+    let body_bytes_max = usize::try_from(options.body_limit_bytes).unwrap_or(usize::MAX);
+    Limits::new(body_bytes_max, options.wait_max, options.request_timeout)
+}
+
+/// Starts to serve any routes, with the middleware around every request and errors in the common
+/// format.
+///
+/// Must be called within the Tokio runtime that serves.
+///
+/// # Errors
+/// Fails if the server cannot listen on the address.
+pub(crate) fn serve(
+    options: &HttpOptions,
+    limits: Limits,
+    metrics: &PrometheusHandle,
+    routes: impl FnOnce(&mut web::ServiceConfig) + Clone + Send + 'static,
+) -> Result<RunningServer, HttpError> {
+    let (addr, server) = bind(options, limits, routes).map_err(|source| HttpError::Bind {
+        host: options.host.clone(),
+        port: options.port,
+        source,
+    })?;
+    let upkeep = spawn_upkeep(metrics.clone());
+    let handle = server.handle();
+    tracing::info!(%addr, "serving HTTP");
+    Ok(RunningServer { addr, handle, ended: tokio::spawn(server), upkeep })
+}
+
+fn bind(
+    options: &HttpOptions,
+    limits: Limits,
+    routes: impl FnOnce(&mut web::ServiceConfig) + Clone + Send + 'static,
+) -> io::Result<(SocketAddr, Server)> {
+    let listeners = listen(&options.host, options.port)?;
+    let addr = listeners
+        .first()
+        .ok_or_else(|| io::Error::other("the host has no address"))?
+        .local_addr()?;
+    let mut server = Server::build()
+        .workers(options.threads.max(1))
+        .disable_signals()
+        // One more for each listener: a new connection must be accepted before an old one is closed
+        // for it.
+        .max_concurrent_connections(options.connections_per_thread_max + listeners.len())
+        .shutdown_timeout(options.shutdown_grace.as_secs().max(1));
+    let connections = Connections {
+        head_timeout: options.request_timeout.min(HEAD_TIMEOUT_MAX),
+        connections_max: options.connections_per_thread_max / listeners.len(),
+        closing: server.graceful_shutdown_signal(),
+        tls: options.tls.clone(),
+        limits: web::Data::new(limits),
+        host_names: web::Data::new(HostNames::new(options.host_names.as_deref())),
+        cors: web::Data::new(Cors::new(&options.cors_origins)),
+        proxies: web::Data::new(TrustedProxies(options.trusted_proxies.clone())),
+    };
+    for listener in listeners {
+        let (connections, routes) = (connections.clone(), routes.clone());
+        server = server.listen("http", listener, move || connections.serve(routes.clone()))?;
+    }
+    Ok((addr, server.run()))
+}
+
+/// Opens one listener for each address of the host.
+fn listen(host: &str, port: u16) -> io::Result<Vec<TcpListener>> {
+    let listen = |addr: SocketAddr| {
+        let socket = if addr.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+        // On Windows this option would let two processes listen on one port.
+        #[cfg(not(windows))]
+        socket.set_reuseaddr(true)?;
+        socket.bind(addr)?;
+        socket.listen(BACKLOG)?.into_std()
+    };
+    let mut refused = None;
+    let addrs = (host, port).to_socket_addrs()?;
+    let listeners: Vec<_> =
+        addrs.filter_map(|addr| listen(addr).map_err(|e| refused = Some(e)).ok()).collect();
+    match refused {
+        // If the host has an address that this machine does not have, the others are served.
+        Some(error) if listeners.is_empty() => Err(error),
+        _ => Ok(listeners),
+    }
+}
+
+/// The settings for the connections of every serving thread.
+#[derive(Clone)]
+struct Connections {
+    head_timeout: Duration,
+    connections_max: usize,
+    closing: GracefulShutdownSignal,
+    tls: Option<TlsMaterial>,
+    limits: web::Data<Limits>,
+    host_names: web::Data<HostNames>,
+    cors: web::Data<Cors>,
+    proxies: web::Data<TrustedProxies>,
+}
+
+impl Connections {
+    /// Builds the service for the connections of one thread and runs on that thread. It does what
+    /// actix-web's `HttpServer` does, but over [`LimitedStream`] streams that limit the cost of a
+    /// client.
+    fn serve<R: FnOnce(&mut web::ServiceConfig) + 'static>(
+        &self,
+        routes: R,
+    ) -> impl ServiceFactory<
+        TcpStream,
+        Config = (),
+        Response = (),
+        Error = DispatchError,
+        InitError = (),
+    > + use<R> {
+        let app = App::new()
+            .app_data(web::Data::clone(&self.limits))
+            .app_data(web::Data::clone(&self.host_names))
+            .app_data(web::Data::clone(&self.cors))
+            .app_data(web::Data::clone(&self.proxies))
+            .wrap(middleware::from_fn(observe))
+            .configure(routes)
+            .into_factory();
+        let closing = self.closing.clone();
+        let http = HttpServiceBuilder::default()
+            .keep_alive(KeepAlive::Timeout(KEEP_ALIVE))
+            .client_request_timeout(self.head_timeout)
+            .client_disconnect_timeout(DISCONNECT_TIMEOUT)
+            .graceful_shutdown_signal(move || {
+                let closing = closing.clone();
+                async move { closing.notified().await }
+            })
+            .on_connect_ext(|stream: &LimitedStream, data| {
+                data.insert(stream.connection());
+            })
+            .h1(map_config(app, |()| AppConfig::default()));
+        let places = ConnectionSlots::open(self.connections_max);
+        let (tls, closing) = (self.tls.clone(), self.closing.clone());
+        let guard = fn_service(move |io: TcpStream| {
+            accept(io, Rc::clone(&places), tls.clone(), closing.clone())
+        });
+        guard.and_then(http)
+    }
+}
+
+/// Assigns a slot to a new connection, and completes its TLS handshake if the port serves HTTPS.
+async fn accept(
+    io: TcpStream,
+    places: Rc<ConnectionSlots>,
+    tls: Option<TlsMaterial>,
+    closing: GracefulShutdownSignal,
+) -> Result<(LimitedStream, Option<SocketAddr>), DispatchError> {
+    let peer = io.peer_addr().ok();
+    let Some(tls) = tls else { return Ok((LimitedStream::new(io, &places), peer)) };
+    let secured = tokio::select! {
+        secured = LimitedStream::secured(io, &places, tls) => secured,
+        () = closing.notified() => Err(io::ErrorKind::ConnectionAborted.into()),
+    };
+    match secured {
+        Ok(stream) => Ok((stream, peer)),
+        Err(error) => {
+            tracing::debug!(?peer, %error, "a TLS handshake failed");
+            Err(DispatchError::Io(error))
+        }
+    }
+}
+
+fn spawn_upkeep(metrics: PrometheusHandle) -> tokio::task::AbortHandle {
+    let upkeep = async move {
+        let mut ticks = tokio::time::interval(UPKEEP_INTERVAL);
+        loop {
+            ticks.tick().await;
+            metrics.run_upkeep();
+        }
+    };
+    tokio::spawn(upkeep).abort_handle()
+}
+
+impl RunningServer {
+    /// The address of the first listener.
+    #[must_use]
+    pub const fn addr(&self) -> SocketAddr {
+        self.addr
+    }
+
+    /// Waits until the server ends by itself. That happens only after a fault.
+    ///
+    /// # Errors
+    /// Returns the fault.
+    pub async fn ended(&mut self) -> io::Result<()> {
+        (&mut self.ended).await.unwrap_or_else(|error| Err(io::Error::other(error)))
+    }
+
+    /// Stops accepting connections, waits for open requests within [`HttpOptions::shutdown_grace`],
+    /// and closes everything.
+    ///
+    /// # Errors
+    /// Fails if the server had already ended with an error.
+    pub async fn stop(self) -> io::Result<()> {
+        self.handle.stop(true).await;
+        self.upkeep.abort();
+        self.ended.await.unwrap_or_else(|error| Err(io::Error::other(error)))
+    }
+}
+
+#[cfg(test)]
+#[path = "server_tests.rs"]
+mod tests;

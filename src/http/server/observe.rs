@@ -1,0 +1,678 @@
+//! The middleware around every request: request id, time limit, log line, metrics, and the final
+//! form of errors.
+//!
+//! Some requests are refused here, before they reach a handler: on a connection that is only for
+//! health checks, for another host name or cluster, or from a page of another site.
+//!
+//! Every error is sent as a problem document with the request's id and path, whether a handler, an
+//! extractor or the framework caused it. A panic in a handler causes a 500 for that request only.
+//! Bodies and query strings are never logged.
+
+use super::connection::Serving;
+use super::forwarded::client_address;
+use crate::actors::raft_node::RaftNodeHandle;
+use crate::actors::runtime::wipe_soon;
+use crate::http::access::{self, Caller, Subject, id_text, is_administrative};
+use crate::http::api::iden3::GENERATE_PATH;
+use crate::http::api::tasks::read::requested_wait;
+use crate::http::auth::browser;
+use crate::http::cors::{self, Cors};
+use crate::http::dashboard;
+use crate::http::problem::{Context, Problem, ProblemCode, ProblemPage, X_REQUEST_ID};
+use crate::http::rate_limit::RateLimit;
+use crate::http::request::{RequestId, context_of};
+use crate::http::state::{AppState, Limits};
+use crate::telemetry::table;
+use crate::telemetry::trace::{Attribute, Span, SpanKind};
+use actix_web::body::{BoxBody, MessageBody};
+use actix_web::dev::{ServiceRequest, ServiceResponse};
+use actix_web::http::header::{
+    CACHE_CONTROL, HOST, HeaderMap, HeaderName, HeaderValue, ORIGIN, REFERRER_POLICY,
+    X_CONTENT_TYPE_OPTIONS,
+};
+use actix_web::http::{Method, Uri};
+use actix_web::middleware::Next;
+use actix_web::{Error, HttpMessage, web};
+use futures_util::FutureExt;
+use metrics::{Counter, Gauge, Histogram};
+use std::cell::{LazyCell, RefCell};
+use std::collections::{BTreeSet, HashMap};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::panic::AssertUnwindSafe;
+use std::time::{Duration, Instant};
+use tracing::field::display;
+
+/// The header in which a gateway names its cluster.
+pub(crate) const CLUSTER_HEADER: &str = "x-cluster-id";
+/// How many characters of a path a log line shows.
+const LOGGED_PATH_LENGTH_MAX: usize = 256;
+/// How many characters of a method a log line shows. The longest registered methods have this many.
+const LOGGED_METHOD_LENGTH_MAX: usize = 16;
+
+pub(super) async fn observe<B: MessageBody + 'static>(
+    mut request: ServiceRequest,
+    next: Next<B>,
+) -> Result<ServiceResponse<BoxBody>, Error> {
+    detach_head(&mut request);
+    let mut seen = Seen::of(&request);
+    browser::adopt_login(&mut request, &seen.route);
+    request.extensions_mut().insert(RequestId(seen.context.request_id.clone()));
+    request.extensions_mut().insert(seen.span.context());
+    let connection = Serving::begin(&request);
+    let in_flight = InFlight::enter();
+    let preflight = cors::preflight(&request, &seen.context.cors);
+    let admitted = match seen.refusal(&request, connection.as_ref()) {
+        Some(problem) => Err(problem),
+        None if preflight.is_some() => Ok(None),
+        None => access::admit(&request, &seen.route).await,
+    };
+    let result = match admitted {
+        Ok(caller) => {
+            seen.caller = caller;
+            seen.subject = request.extensions().get::<Subject>().cloned();
+            let state = request.app_data::<web::Data<AppState>>().cloned();
+            let answer = match preflight {
+                Some(answer) => Ok(seen.finish(request.into_response(answer))),
+                None => seen.answer(request, next).await,
+            };
+            match (state, caller) {
+                (Some(state), Some(caller)) if access::is_read(&seen.method, &seen.route) => {
+                    access::recheck(&state, caller).and(answer)
+                }
+                _ => answer,
+            }
+        }
+        Err(problem) => Err(problem),
+    };
+    drop(in_flight);
+    // The body was read and decoded on this thread, so the thread's stack may hold secrets.
+    wipe_soon();
+    match result {
+        Ok(answer) => {
+            let problem =
+                answer.response().error().and_then(|error| error.as_error::<Problem>()).cloned();
+            seen.record(answer.status().as_u16(), problem.as_ref(), Answerer::Handler);
+            Ok(match connection {
+                Some(connection) => answer.map_body(|head, body| connection.until_sent(head, body)),
+                None => answer,
+            })
+        }
+        Err(problem) => {
+            let problem = problem.with_context(&seen.context);
+            seen.record(problem.status().as_u16(), Some(&problem), Answerer::Middleware);
+            Err(problem.into())
+        }
+    }
+}
+
+/// Copies the URI and the values of the headers. They are views of the connection's buffer, and the
+/// framework keeps a request's head for reuse. Without the copies that buffer, and the witness of
+/// an earlier request in it, would stay in memory.
+fn detach_head(request: &mut ServiceRequest) {
+    if let Ok(uri) = Uri::try_from(request.uri().to_string()) {
+        request.match_info_mut().get_mut().update(&uri);
+        request.head_mut().uri = uri;
+    }
+    request.headers_mut().retain(|_, value| {
+        if let Ok(own) = HeaderValue::from_bytes(value.as_bytes()) {
+            *value = own;
+        }
+        true
+    });
+}
+
+/// Refuses a request if it names another cluster than this node's. A coordinator that lost its disk
+/// may have created another cluster at the same address. Without this check, the gateway would
+/// notice the change too late.
+fn meant_for_another_cluster(request: &ServiceRequest) -> Option<Problem> {
+    let wanted = request.headers().get(CLUSTER_HEADER)?;
+    let state = request.app_data::<web::Data<AppState>>()?;
+    let own = state.raft.as_ref().and_then(RaftNodeHandle::cluster_id)?;
+    (own.to_string().as_bytes() != wanted.as_bytes()).then(|| {
+        let reason =
+            format!("this node belongs to cluster {own}, and the request is for another one");
+        Problem::new(ProblemCode::Unavailable, reason)
+    })
+}
+
+/// The longest time for the request, including the time of `wait`.
+fn time_limit(request: &ServiceRequest, route: &str) -> Duration {
+    let Some(limits) = request.app_data::<web::Data<Limits>>() else { return Duration::MAX };
+    let wait = match route {
+        GENERATE_PATH => limits.wait_max,
+        _ => requested_wait(request.query_string()).unwrap_or_default().min(limits.wait_max),
+    };
+    limits.request_timeout + wait + limits.answer_grace
+}
+
+/// Which part produced an answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Answerer {
+    /// The route's handler or an extractor.
+    Handler,
+    /// The middleware: the request was refused, or the handler did not finish.
+    Middleware,
+}
+
+/// Data of the request that is needed after the handler has consumed it.
+struct Seen {
+    context: Context,
+    client: Option<IpAddr>,
+    method: Method,
+    /// The route's pattern. A label of metrics must not have values that clients choose.
+    route: String,
+    began: Instant,
+    /// The request's span. The parts that work on the request receive its context.
+    span: Span,
+    /// Whether a browser sent a form over HTTPS.
+    is_over_https: bool,
+    /// `None` if the path needs no permission, or the request did not have it.
+    caller: Option<Caller>,
+    subject: Option<Subject>,
+}
+
+impl Seen {
+    fn of(request: &ServiceRequest) -> Self {
+        let route = access::route_of(request);
+        let mut parent = context_of(request.headers());
+        if is_probe(&route) {
+            // Probes come every few seconds and belong to no trace of interest.
+            parent = parent.unsampled();
+        }
+        let cors = request.app_data::<web::Data<Cors>>();
+        let wants_page = !route.starts_with("/api/") && browser::wants_page(request.headers());
+        Self {
+            context: Context {
+                request_id: RequestId::of_headers(request.headers()).0,
+                instance: access::without_key(request.path()),
+                cors: cors.map(|cors| cors.answer_to(request.headers())).unwrap_or_default(),
+                page: wants_page.then_some(dashboard::refusal as ProblemPage),
+            },
+            client: client_address(request.request()),
+            method: request.method().clone(),
+            route,
+            began: Instant::now(),
+            span: Span::begin("http request", SpanKind::Server, &parent),
+            is_over_https: browser::is_over_https(request.headers()),
+            caller: None,
+            subject: None,
+        }
+    }
+
+    /// Returns why the request must be refused before it reaches a handler, if there is a reason.
+    fn refusal(&self, request: &ServiceRequest, connection: Option<&Serving>) -> Option<Problem> {
+        if connection.is_some_and(Serving::is_for_probes) && !is_probe(&self.route) {
+            let detail = "all connections of this node are busy with other requests";
+            return Some(Problem::new(ProblemCode::Overloaded, detail));
+        }
+        // A page that may use the API may also change something.
+        let is_known_page = cors::is_allowed(&self.context.cors);
+        let method = if is_known_page { Method::GET } else { request.method().clone() };
+        if let Some(names) = request.app_data::<web::Data<HostNames>>()
+            && let Err(problem) = names.check(&method, request.headers())
+        {
+            return Some(problem);
+        }
+        // Only the forms of the dashboard are sent to other paths than those of the API.
+        if !self.method.is_safe()
+            && !self.route.starts_with("/api/")
+            && let Err(problem) = browser::check_origin(request.headers())
+        {
+            return Some(problem);
+        }
+        meant_for_another_cluster(request)
+    }
+
+    /// Calls the handler within the request's time limit.
+    async fn answer<B: MessageBody + 'static>(
+        &self,
+        request: ServiceRequest,
+        next: Next<B>,
+    ) -> Result<ServiceResponse<BoxBody>, Problem> {
+        let limit = time_limit(&request, &self.route);
+        let serving =
+            AssertUnwindSafe(tokio::time::timeout(limit, next.call(request))).catch_unwind();
+        match serving.await {
+            Ok(Ok(Ok(answer))) => Ok(self.finish(answer.map_into_boxed_body())),
+            Ok(Ok(Err(error))) => Err(self.problem_of(&error)),
+            Ok(Err(_)) => Err(self.out_of_time()),
+            Err(_) => Err(Problem::internal("a handler panicked")),
+        }
+    }
+
+    /// Adds the common headers to an answer. An error also gets the request's id and path.
+    fn finish(&self, answer: ServiceResponse<BoxBody>) -> ServiceResponse<BoxBody> {
+        let problem = answer.response().error().map(|error| self.problem_of(error));
+        let mut answer = match problem {
+            Some(problem) => {
+                let problem = problem.with_context(&self.context);
+                let (request, _) = answer.into_parts();
+                ServiceResponse::from_err(problem, request)
+            }
+            None => answer,
+        };
+        let limit = answer.request().extensions().get::<RateLimit>().copied();
+        for (name, value) in limit.iter().flat_map(RateLimit::headers) {
+            answer.headers_mut().insert(name, value);
+        }
+        self.common_headers(answer.headers_mut());
+        if self.is_over_https {
+            browser::secure_login(answer.headers_mut());
+        }
+        answer
+    }
+
+    fn problem_of(&self, error: &Error) -> Problem {
+        match error.as_error::<Problem>() {
+            Some(problem) => problem.clone(),
+            None => {
+                let problem = Problem::of_status(error.as_response_error().status_code());
+                Problem { cause: Some(error.to_string().into()), ..problem }
+            }
+        }
+    }
+
+    fn out_of_time(&self) -> Problem {
+        use ProblemCode::{OutcomeUnknown, Unavailable};
+        match self.method {
+            Method::GET | Method::HEAD => {
+                Problem::new(Unavailable, "the node did not answer in time")
+            }
+            _ => Problem::new(
+                OutcomeUnknown,
+                "the node did not answer in time; the request may have been fulfilled",
+            ),
+        }
+    }
+
+    fn common_headers(&self, headers: &mut HeaderMap) {
+        let mut set = |name: HeaderName, value: &'static str| {
+            if !headers.contains_key(&name) {
+                headers.insert(name, HeaderValue::from_static(value));
+            }
+        };
+        set(X_CONTENT_TYPE_OPTIONS, "nosniff");
+        set(REFERRER_POLICY, "no-referrer");
+        set(CACHE_CONTROL, "no-store");
+        if let Ok(id) = HeaderValue::from_str(&self.context.request_id) {
+            headers.insert(X_REQUEST_ID, id);
+        }
+        for (name, value) in &self.context.cors {
+            headers.insert(name.clone(), value.clone());
+        }
+    }
+
+    fn record(&mut self, status: u16, problem: Option<&Problem>, by: Answerer) {
+        let elapsed = self.began.elapsed();
+        self.tell_span(status);
+        record(method_label(&self.method), &self.route, status, elapsed);
+        self.log(status, elapsed, problem, by);
+        self.audit(status);
+    }
+
+    /// Logs what administrators change, and with which key.
+    fn audit(&self, status: u16) {
+        let Some(caller) = self.caller.filter(|_| is_administrative(&self.method, &self.route))
+        else {
+            return;
+        };
+        let path: String = self.context.instance.chars().take(LOGGED_PATH_LENGTH_MAX).collect();
+        tracing::info!(
+            target: "zkpnet::audit",
+            request_id = self.context.request_id,
+            tenant = caller.tenant.0,
+            client = self.client.map(display),
+            key = caller.key.map(id_text),
+            subject = self.subject.as_ref().map(|subject| &*subject.0),
+            method = method_label(&self.method),
+            path,
+            status,
+            "administration"
+        );
+    }
+
+    fn tell_span(&mut self, status: u16) {
+        let (method, route, id) =
+            (method_label(&self.method), &self.route, &self.context.request_id);
+        self.span.tell_text("http.request.method", method);
+        self.span.tell_text("http.route", route);
+        self.span.tell_text("zkpnet.request_id", id);
+        self.span.tell("http.response.status_code", || Attribute::Count(u64::from(status)));
+        if status >= 500 {
+            self.span.fail();
+        }
+    }
+
+    fn log(&self, status: u16, elapsed: Duration, problem: Option<&Problem>, by: Answerer) {
+        let id = self.context.request_id.as_str();
+        let client = self.client.map(display);
+        let trace_id = self.span.context().trace();
+        let path: String = self.context.instance.chars().take(LOGGED_PATH_LENGTH_MAX).collect();
+        let path = path.as_str();
+        let method = self.method.as_str();
+        let method = method.get(..LOGGED_METHOD_LENGTH_MAX).unwrap_or(method);
+        let ms = elapsed.as_secs_f64() * 1e3;
+        let code = problem.map(|problem| problem.code.as_str()).unwrap_or_default();
+        let field = problem.and_then(|problem| problem.field.as_deref()).unwrap_or_default();
+        if let Some(cause) = problem.and_then(|problem| problem.cause.as_deref()) {
+            tracing::error!(
+                request_id = id,
+                %trace_id,
+                client,
+                method,
+                path,
+                status,
+                code,
+                cause,
+                "a request failed"
+            );
+        }
+        // The readiness handler logs itself when the node's readiness changes.
+        let is_told = by == Answerer::Handler && self.asks_for_readiness() && status == 503;
+        if status >= 500 && !is_told {
+            tracing::warn!(
+                request_id = id,
+                %trace_id,
+                client,
+                method,
+                path,
+                status,
+                ms,
+                code,
+                "request"
+            );
+        } else if is_probe(&self.route) {
+            tracing::debug!(
+                request_id = id,
+                %trace_id,
+                client,
+                method,
+                path,
+                status,
+                ms,
+                "request"
+            );
+        } else if status >= 400 {
+            tracing::info!(
+                request_id = id,
+                %trace_id,
+                client,
+                method,
+                path,
+                status,
+                ms,
+                code,
+                field,
+                "request"
+            );
+        } else {
+            tracing::info!(request_id = id, %trace_id, client, method, path, status, ms, "request");
+        }
+    }
+
+    fn asks_for_readiness(&self) -> bool {
+        matches!(self.route.as_str(), "/readyz" | "/ready")
+    }
+}
+
+/// Whether monitoring or a load balancer requests this route every few seconds.
+fn is_probe(route: &str) -> bool {
+    matches!(route, "/readyz" | "/ready" | "/health" | "/livez" | "/metrics" | "/api/v1/status")
+}
+
+/// The method as a label of metrics. Clients may send any word, so unknown methods share one label.
+fn method_label(method: &Method) -> &'static str {
+    match *method {
+        Method::GET => "GET",
+        Method::HEAD => "HEAD",
+        Method::POST => "POST",
+        Method::PUT => "PUT",
+        Method::DELETE => "DELETE",
+        Method::PATCH => "PATCH",
+        Method::OPTIONS => "OPTIONS",
+        _ => "other",
+    }
+}
+
+// Metrics of requests. Each serving thread keeps its metric handles, because every request uses
+// them. A look-up in the recorder allocates labels and takes a lock. That would noticeably slow
+// down a submission, which takes some tens of microseconds.
+thread_local! {
+    /// Keyed by the route's pattern, so there are as many entries as routes.
+    static ROUTES: RefCell<HashMap<String, Route>> = RefCell::default();
+    static IN_FLIGHT: LazyCell<Gauge> = LazyCell::new(|| table::HTTP_IN_FLIGHT.gauge(&[]));
+}
+
+/// The metric handles of one route. There are few methods and statuses, so a linear search is
+/// fastest.
+#[derive(Default)]
+struct Route {
+    durations: Vec<(&'static str, Histogram)>,
+    requests: Vec<((&'static str, u16), Counter)>,
+}
+
+/// Records an answered request.
+fn record(method: &'static str, route: &str, status: u16, elapsed: Duration) {
+    ROUTES.with_borrow_mut(|routes| {
+        if let Some(known) = routes.get_mut(route) {
+            known.record(method, route, status, elapsed);
+        } else {
+            routes.entry(route.to_owned()).or_default().record(method, route, status, elapsed);
+        }
+    });
+}
+
+impl Route {
+    fn record(&mut self, method: &'static str, route: &str, status: u16, elapsed: Duration) {
+        match self.durations.iter().find(|(of, _)| *of == method) {
+            Some((_, duration)) => duration.record(elapsed),
+            None => {
+                let duration = table::HTTP_DURATION.histogram(&[method, route]);
+                duration.record(elapsed);
+                self.durations.push((method, duration));
+            }
+        }
+        match self.requests.iter().find(|(of, _)| *of == (method, status)) {
+            Some((_, requests)) => requests.increment(1),
+            None => {
+                let requests = table::HTTP_REQUESTS.counter(&[method, route, &status.to_string()]);
+                requests.increment(1);
+                self.requests.push(((method, status), requests));
+            }
+        }
+    }
+}
+
+/// Counts a request while it is served. Works also if the client disconnects and the handler is
+/// dropped.
+struct InFlight;
+
+impl InFlight {
+    fn enter() -> Self {
+        IN_FLIGHT.with(|gauge| gauge.increment(1.0));
+        Self
+    }
+}
+
+impl Drop for InFlight {
+    fn drop(&mut self) {
+        // When a thread ends, the gauge may be destroyed before the last handlers.
+        let _ = IN_FLIGHT.try_with(|gauge| gauge.decrement(1.0));
+    }
+}
+
+// Protects a node that requires no token from the web pages that its users visit.
+//
+// A web page can let its own host name resolve to a node in its visitor's network or on the
+// visitor's machine. It could then read that node's answers (DNS rebinding). The browser still
+// sends the name that the page used. The node therefore answers only to its own names.
+//
+// A page can also send a POST to the node's real name. The browser hides the answer from the page,
+// but asks for permission in advance only if the request has unusual headers. The browser names
+// the page's origin in `Origin`. The node therefore refuses changes from pages of other hosts.
+
+/// Browsers send this header. It says how the page's site relates to the site of the request.
+const SEC_FETCH_SITE: &str = "sec-fetch-site";
+
+/// The host names that requests may use for this node.
+pub(super) struct HostNames(Option<BTreeSet<String>>);
+
+impl HostNames {
+    /// Allows these names, or any name if `names` is `None`.
+    pub(super) fn new(names: Option<&[String]>) -> Self {
+        Self(names.map(|names| names.iter().map(|name| normal(name)).collect()))
+    }
+
+    /// Refuses a request for another host, and a change that a page of another host requests. A
+    /// request without a host name does not come from a browser and is allowed.
+    pub(super) fn check(&self, method: &Method, headers: &HeaderMap) -> Result<(), Problem> {
+        let Some(names) = &self.0 else { return Ok(()) };
+        let Some(host) = headers.get(HOST).filter(|host| !host.is_empty()) else { return Ok(()) };
+        let host = host_name(host);
+        if !(is_local(&host) || is_address(&host) || names.contains(&host)) {
+            return Err(Problem::new(
+                ProblemCode::UnknownHost,
+                "this development node answers to its own names only, so that no web page can \
+                 read it; name the host of the request in http.allowed_hosts, or use \
+                 http://localhost",
+            ));
+        }
+        let is_own_page = match (headers.get(ORIGIN), headers.get(SEC_FETCH_SITE)) {
+            // Any page may have an address as its host, so only the node's own address counts.
+            (Some(origin), _) => {
+                let page = host_name(origin);
+                page == host || is_local(&page) || names.contains(&page)
+            }
+            (None, Some(site)) => site == "same-origin" || site == "none",
+            // Programs send neither header.
+            (None, None) => true,
+        };
+        if method.is_safe() || is_own_page {
+            return Ok(());
+        }
+        Err(Problem::new(
+            ProblemCode::UnknownHost,
+            "this development node accepts no changes from web pages of other hosts; name the \
+             page's host in http.allowed_hosts",
+        ))
+    }
+}
+
+/// Normalises a host name: case and a dot at the end do not matter.
+fn normal(name: &str) -> String {
+    name.strip_suffix('.').unwrap_or(name).to_ascii_lowercase()
+}
+
+/// Returns the host name of a `Host` or `Origin` header, without scheme and port. Empty if the
+/// header is not text.
+fn host_name(header: &HeaderValue) -> String {
+    let text = header.to_str().unwrap_or_default();
+    let host = text.split_once("://").map_or(text, |(_, host)| host);
+    normal(match host.rsplit_once(':') {
+        Some((name, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => name,
+        _ => host,
+    })
+}
+
+fn is_local(host: &str) -> bool {
+    host == "localhost" || host.ends_with(".localhost")
+}
+
+fn is_address(host: &str) -> bool {
+    let is_ipv6 = || {
+        let address = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
+        address.is_some_and(|address| address.parse::<Ipv6Addr>().is_ok())
+    };
+    host.parse::<Ipv4Addr>().is_ok() || is_ipv6()
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod hosts_tests {
+    use super::*;
+    use actix_web::http::header::HeaderName;
+
+    fn is_allowed(names: Option<&[String]>, host: &'static str) -> bool {
+        let mut headers = HeaderMap::new();
+        headers.insert(HOST, HeaderValue::from_static(host));
+        HostNames::new(names).check(&Method::GET, &headers).is_ok()
+    }
+
+    #[test]
+    fn a_node_answers_to_its_own_names_to_addresses_and_to_localhost() {
+        let names = ["Coordinator-Local".to_owned()];
+        for host in [
+            "",
+            "localhost",
+            "LocalHost:8080",
+            "zkp.localhost:8080",
+            "127.0.0.1",
+            "192.168.1.7:8080",
+            "[::1]",
+            "[fe80::1]:8080",
+            "coordinator-local:8080",
+            "coordinator-local.",
+        ] {
+            assert!(is_allowed(Some(&names), host), "{host:?}");
+        }
+        for host in [
+            "evil.example",
+            "evil.example:8080",
+            "localhost.evil.example",
+            "127.0.0.1.evil.example",
+            "evillocalhost",
+            "coordinator-local.evil.example",
+            "[::1].evil.example",
+            "::1",
+            "evil.example:80:80",
+            " localhost",
+        ] {
+            assert!(!is_allowed(Some(&names), host), "{host:?}");
+            assert!(is_allowed(None, host), "{host:?}");
+        }
+        assert!(
+            HostNames::new(Some(&names)).check(&Method::GET, &HeaderMap::new()).is_ok(),
+            "HTTP/1.0 needs no host"
+        );
+    }
+
+    #[test]
+    fn only_programs_and_pages_of_the_nodes_own_hosts_may_change_anything() {
+        let names = HostNames::new(Some(&["coordinator-local".to_owned()]));
+        let is_allowed = |method: Method, sent: &[(&'static str, &'static str)]| {
+            let mut headers = HeaderMap::new();
+            headers.insert(HOST, HeaderValue::from_static("192.168.1.7:8080"));
+            for (name, value) in sent {
+                headers.insert(HeaderName::from_static(name), HeaderValue::from_static(value));
+            }
+            names.check(&method, &headers).is_ok()
+        };
+        for own in [
+            &[][..],
+            &[("origin", "http://192.168.1.7:8080"), ("sec-fetch-site", "same-origin")],
+            &[("origin", "http://localhost:3000"), ("sec-fetch-site", "cross-site")],
+            &[("origin", "https://Coordinator-Local")],
+            &[("sec-fetch-site", "same-origin")],
+            &[("sec-fetch-site", "none")],
+        ] {
+            assert!(is_allowed(Method::POST, own), "{own:?}");
+        }
+        for foreign in [
+            &[("origin", "https://evil.example"), ("sec-fetch-site", "cross-site")][..],
+            &[("origin", "https://evil.example")],
+            &[("origin", "http://203.0.113.5")],
+            &[("origin", "null")],
+            &[("origin", "")],
+            &[("sec-fetch-site", "cross-site")],
+            &[("sec-fetch-site", "same-site")],
+        ] {
+            assert!(!is_allowed(Method::POST, foreign), "{foreign:?}");
+            assert!(!is_allowed(Method::DELETE, foreign), "{foreign:?}");
+            assert!(is_allowed(Method::GET, foreign), "{foreign:?}");
+        }
+    }
+}
+
+#[cfg(test)]
+#[path = "observe_tests.rs"]
+mod tests;

@@ -1,0 +1,228 @@
+//! Maps paths to handlers.
+//!
+//! Every path with GET also accepts HEAD. Other methods get a 405 with `Allow`, and unknown paths a
+//! 404.
+
+use super::openapi::{first_page, openapi};
+use crate::http::api::{
+    batch, circuits, cluster, events, health, hosted, iden3, keys, merkle, proofs, prove,
+    replace_key, tasks, uploads, user_circuits, verify, webhooks,
+};
+use crate::http::dashboard;
+use crate::http::problem::{Problem, ProblemCode};
+use actix_web::{Handler, HttpResponse, Resource, Responder, web};
+
+pub(super) fn configure(config: &mut web::ServiceConfig) {
+    configure_tasks(config);
+    configure_webhooks(config);
+    configure_hosted(config);
+    configure_iden3(config);
+    configure_dashboard(config);
+    config
+        .service(get("/", first_page))
+        .service(post("/api/v1/merkle/root", merkle::root))
+        .service(post("/api/v1/proofs/verify", verify::verify))
+        .service(
+            get("/api/v1/circuits", circuits::list)
+                .route(web::post().to(user_circuits::add))
+                .default_service(web::to(only_get_or_post)),
+        )
+        .service(post("/api/v1/circuits/{id}/prove", prove::prove))
+        .service(
+            get("/api/v1/uploads/{digest}", uploads::received)
+                .route(web::put().to(uploads::upload))
+                .default_service(web::to(only_get_or_put)),
+        )
+        .service(
+            get("/api/v1/circuits/{id}", circuits::get)
+                .route(web::delete().to(user_circuits::remove))
+                .default_service(web::to(only_get_or_delete)),
+        )
+        .service(get("/api/v1/circuits/{id}/verifying-key", circuits::verifying_key))
+        .service(get("/api/v1/circuits/{id}/files/{kind}", user_circuits::file))
+        .service(get("/api/v1/usage", keys::usage))
+        .service(
+            get("/api/v1/keys", keys::list)
+                .route(web::post().to(keys::create))
+                .default_service(web::to(only_get_or_post)),
+        )
+        .service(
+            web::resource("/api/v1/keys/{id}")
+                .route(web::delete().to(keys::revoke))
+                .default_service(web::to(only_delete)),
+        )
+        .service(post("/api/v1/keys/{id}/rotate", keys::rotate))
+        .service(
+            get("/api/v1/tenants", keys::tenants)
+                .route(web::post().to(keys::create_tenant))
+                .default_service(web::to(only_get_or_post)),
+        )
+        .service(
+            web::resource("/api/v1/tenants/{name}")
+                .route(web::put().to(keys::change_tenant))
+                .default_service(web::to(only_put)),
+        )
+        .service(get("/api/v1/cluster", cluster::get))
+        .service(get("/api/v1/cluster/backup", cluster::take_backup))
+        .service(post("/api/v1/cluster/replace-key", replace_key::replace))
+        .service(post("/api/v1/cluster/{action}", cluster::change))
+        .service(get("/api/v1/workers", cluster::workers))
+        .service(get("/health", health::health))
+        .service(get("/livez", health::livez))
+        .service(get("/readyz", health::readyz))
+        .service(get("/ready", health::readyz))
+        .service(get("/metrics", health::metrics))
+        .service(get("/openapi.json", openapi))
+        .default_service(web::to(unknown_path));
+}
+
+fn configure_dashboard(config: &mut web::ServiceConfig) {
+    config
+        .service(get("/tasks", dashboard::tasks))
+        .service(get("/tasks/{id}", dashboard::task))
+        .service(get("/tasks/{id}/{file}", dashboard::task_file))
+        .service(get("/circuits", dashboard::circuits))
+        .service(get("/circuits/{id}", dashboard::circuit))
+        .service(get("/circuits/{id}/{file}", dashboard::circuit_file))
+        .service(
+            get("/login", dashboard::login)
+                .route(web::post().to(dashboard::log_in))
+                .default_service(web::to(only_get_or_post)),
+        )
+        .service(post("/logout", dashboard::log_out))
+        .service(get("/assets/{name}", dashboard::asset));
+}
+
+fn configure_webhooks(config: &mut web::ServiceConfig) {
+    config
+        .service(
+            get("/api/v1/webhooks", webhooks::list)
+                .route(web::post().to(webhooks::add))
+                .default_service(web::to(only_get_or_post)),
+        )
+        .service(
+            web::resource("/api/v1/webhooks/{id}")
+                .route(web::delete().to(webhooks::remove))
+                .default_service(web::to(only_delete)),
+        )
+        .service(post("/api/v1/webhooks/{id}/rotate", webhooks::rotate))
+        .service(post("/api/v1/webhooks/{id}/test", webhooks::test))
+        .service(get("/api/v1/webhooks/{id}/deliveries", webhooks::deliveries))
+        .service(post("/api/v1/webhooks/{id}/deliveries/{message}/redeliver", webhooks::redeliver));
+}
+
+fn configure_hosted(config: &mut web::ServiceConfig) {
+    let delete = |path: &str| web::resource(path).default_service(web::to(only_delete));
+    config
+        .service(get("/api/v1/circuit/list", hosted::list_circuits))
+        .service(post("/api/v1/circuit/create", hosted::create_circuit))
+        .service(get("/api/v1/circuit/{id}/detail", hosted::get_circuit))
+        .service(get("/api/v1/circuit/{id}/status", hosted::get_circuit_status))
+        .service(get("/api/v1/circuit/{id}/smart_contract_verifier", hosted::get_contract))
+        .service(get("/api/v1/circuit/{id}/proofs", hosted::list_proofs))
+        .service(post("/api/v1/circuit/{id}/prove", hosted::prove))
+        .service(
+            delete("/api/v1/circuit/{id}/delete").route(web::delete().to(hosted::delete_circuit)),
+        )
+        .service(get("/api/v1/proof/{id}/detail", hosted::get_proof))
+        .service(get("/api/v1/proof/{id}/status", hosted::get_proof_status))
+        .service(delete("/api/v1/proof/{id}/delete").route(web::delete().to(hosted::delete_proof)));
+}
+
+fn configure_iden3(config: &mut web::ServiceConfig) {
+    config
+        .service(get("/api/v1/status", iden3::status))
+        .service(post(iden3::GENERATE_PATH, iden3::generate))
+        .service(post("/api/v1/proof/verify", iden3::verify));
+}
+
+fn configure_tasks(config: &mut web::ServiceConfig) {
+    config
+        .service(get("/api/v1/tasks", tasks::read::list))
+        .service(post("/api/v1/tasks/merkle", tasks::submit_merkle))
+        .service(post("/api/v1/tasks/batch", batch::submit))
+        .service(post("/api/v1/tasks/results", batch::results))
+        .service(
+            get("/api/v1/tasks/{id}", tasks::read::get)
+                .default_service(web::to(only_get_of_a_task)),
+        )
+        .service(post("/api/v1/tasks/{id}/cancel", tasks::cancel))
+        .service(post("/api/v1/tasks/{id}/retry", tasks::retry))
+        .service(get("/api/v1/tasks/{id}/proof", proofs::export_proof))
+        .service(get("/api/v1/tasks/{id}/events", events::of_task))
+        .service(get("/api/v1/tasks/{id}/explain", tasks::explain::get))
+        .service(get("/api/v1/events", events::of_tenant));
+}
+
+/// A path that accepts GET and HEAD.
+pub(crate) fn get<F, Args>(path: &str, handler: F) -> Resource
+where
+    F: Handler<Args> + Clone,
+    Args: actix_web::FromRequest + 'static,
+    F::Output: Responder + 'static,
+{
+    web::resource(path)
+        .route(web::get().to(handler.clone()))
+        .route(web::head().to(handler))
+        .default_service(web::to(only_get))
+}
+
+/// A path that accepts POST.
+pub(crate) fn post<F, Args>(path: &str, handler: F) -> Resource
+where
+    F: Handler<Args>,
+    Args: actix_web::FromRequest + 'static,
+    F::Output: Responder + 'static,
+{
+    web::resource(path).route(web::post().to(handler)).default_service(web::to(only_post))
+}
+
+async fn only_get() -> Result<HttpResponse, Problem> {
+    Err(method_not_allowed("GET, HEAD"))
+}
+
+/// If the last segment is not a UUID, the path does not exist. It could be the path of a task type
+/// that this version does not have.
+async fn only_get_of_a_task(path: web::Path<String>) -> Result<HttpResponse, Problem> {
+    match tasks::task_id(&path) {
+        Ok(_) => only_get().await,
+        Err(_) => unknown_path().await,
+    }
+}
+
+async fn only_get_or_post() -> Result<HttpResponse, Problem> {
+    Err(method_not_allowed("GET, HEAD, POST"))
+}
+
+async fn only_get_or_put() -> Result<HttpResponse, Problem> {
+    Err(method_not_allowed("GET, HEAD, PUT"))
+}
+
+async fn only_get_or_delete() -> Result<HttpResponse, Problem> {
+    Err(method_not_allowed("GET, HEAD, DELETE"))
+}
+
+async fn only_delete() -> Result<HttpResponse, Problem> {
+    Err(method_not_allowed("DELETE"))
+}
+
+async fn only_put() -> Result<HttpResponse, Problem> {
+    Err(method_not_allowed("PUT"))
+}
+
+async fn only_post() -> Result<HttpResponse, Problem> {
+    Err(method_not_allowed("POST"))
+}
+
+fn method_not_allowed(allow: &'static str) -> Problem {
+    let detail = format!("this path takes {allow}");
+    Problem { allow: Some(allow), ..Problem::new(ProblemCode::MethodNotAllowed, detail) }
+}
+
+/// The answer to an unknown path.
+pub(crate) async fn unknown_path() -> Result<HttpResponse, Problem> {
+    Err(Problem::new(
+        ProblemCode::UnknownPath,
+        "there is nothing at this path; /openapi.json lists what there is",
+    ))
+}
