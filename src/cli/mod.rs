@@ -332,9 +332,9 @@ impl ServiceArgs {
     }
 }
 
-/// Reads a duration such as `500ms`, `30s` or `1m`.
+/// Reads a duration such as `500ms`, `30s` or `7d`.
 pub fn duration(text: &str) -> Result<std::time::Duration, String> {
-    crate::http::parse_duration(text).map_err(str::to_owned)
+    crate::config::parse_duration(text).map_err(|error| error.to_string())
 }
 
 // Output as text or JSON. Nothing here panics if the output is closed.

@@ -42,6 +42,7 @@ fn a_backup_is_taken_to_a_named_file_or_verified_and_never_both() {
 fn keys_and_tenants_are_managed_with_a_token_or_an_api_key() {
     assert!(parses("zkpnet dev --http-host 0.0.0.0 --open"));
     assert!(parses("zkpnet keys create shop --role read --tenant a --expires-in 24h"));
+    assert!(parses("zkpnet keys create shop --role read --expires-in 7d"));
     assert!(parses("zkpnet keys list --api-key zkp_1 --server http://a:8090 --output json"));
     assert!(parses("zkpnet keys rotate 00000000000000ff --overlap 1h --token-file t"));
     assert!(parses("zkpnet tenant set-quota shop --open-tasks-max 7"));

@@ -25,6 +25,7 @@ pub use sections::{
     LogConfig, ProverConfig, RaftConfig, ShutdownConfig, StorageConfig, TasksConfig,
     VerifierConfig, WorkerConfig,
 };
+pub(crate) use values::parse_duration;
 pub use values::{
     Address, ByteSize, CircuitName, Host, HttpUrl, Id, KeyRequirement, LogFormat, LogLevel,
     Network, Peer, REDACTED, Secret, SslMode, WebOrigin,

@@ -35,7 +35,7 @@ pub(crate) use api::tasks::read::requested_wait;
 pub(crate) use api::tasks::wait::{ENDED_MESSAGE, Wait};
 pub(crate) use auth::browser::wants_page;
 pub(crate) use problem::{PROBLEM_CODE_HEADER, Problem};
-pub(crate) use request::{RequestId, TRACEPARENT, parse_duration, receive, span_of};
+pub(crate) use request::{RequestId, TRACEPARENT, receive, span_of};
 pub(crate) use server::{
     CLUSTER_HEADER, client_address, get, limits, post, root, serve, unknown_path,
 };

@@ -5,7 +5,7 @@ use std::time::Duration;
 use proptest::prelude::*;
 
 use super::super::sections::key;
-use super::super::{ByteSize, Network, Role};
+use super::super::{ByteSize, Network, Role, parse_duration};
 use super::*;
 
 /// The error message for an invalid value from a variable.
@@ -50,7 +50,7 @@ fn booleans_are_true_and_false_only() {
 #[test]
 fn durations_have_one_number_and_one_unit() {
     refuses("tasks.lease_duration", &["3", "30"], "has no unit: write 3");
-    let wrong = ["s", "3 s", "1.5s", "1m30s", "3sec", "3S", "-3s", "03s", "3us"];
+    let wrong = ["s", "3 s", "1.5s", "1m30s", "3sec", "3S", "-3s", "3us"];
     refuses("tasks.lease_duration", &wrong, "expected a duration such as");
     refuses("tasks.lease_duration", &["999999999999999999d"], "too long");
     refuses("tasks.lease_duration", &["999ms", "61m"], "is out of range: allowed is 1s to 1h");
@@ -62,7 +62,23 @@ fn durations_have_one_number_and_one_unit() {
 }
 
 #[test]
+fn durations_need_a_unit_and_stay_in_range() {
+    let right = [("500ms", 500), ("0s", 0), ("03s", 3000), ("1m", 60_000), ("7d", 604_800_000)];
+    for (text, ms) in right {
+        assert_eq!(parse_duration(text), Ok(Duration::from_millis(ms)), "{text}");
+    }
+    let refusal = |text: &str| parse_duration(text).unwrap_err().to_string();
+    for wrong in ["", "30", "s", "-1s", "1.5s", "1 s", "1w", "1é"] {
+        assert_eq!(refusal(wrong), "must be a whole number and ms, s, m, h or d, such as 30s");
+    }
+    for long in ["99999999999999999999s", "18446744073709551615h"] {
+        assert_eq!(refusal(long), "is too long");
+    }
+}
+
+#[test]
 fn sizes_are_binary_or_bytes() {
+    refuses("http.body_limit_bytes", &["010MiB", "00"], "expected a size such as");
     refuses("http.body_limit_bytes", &["10MB", "10M", "10m", "10k"], "is ambiguous: write 10");
     refuses(
         "http.body_limit_bytes",

@@ -580,8 +580,7 @@ fn render(value: u64, units: &[(&str, u64)]) -> String {
 fn split(text: &str) -> Option<(&str, &str)> {
     let end = text.bytes().position(|byte| !byte.is_ascii_digit()).unwrap_or(text.len());
     let (digits, unit) = text.split_at(end);
-    let leading_zero = digits.len() > 1 && digits.starts_with('0');
-    if digits.is_empty() || leading_zero { None } else { Some((digits, unit)) }
+    (!digits.is_empty()).then_some((digits, unit))
 }
 
 /// The value in the smallest unit. `None` on overflow.
@@ -589,24 +588,39 @@ fn scale(digits: &str, size: u64) -> Option<u64> {
     digits.parse::<u64>().ok()?.checked_mul(size)
 }
 
+/// Why a text is no duration. The messages follow the name of a parameter, and quote nothing.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum DurationError {
+    #[error("must be a whole number and ms, s, m, h or d, such as 30s")]
+    Malformed,
+    #[error("must be a whole number and ms, s, m, h or d, such as 30s")]
+    NoUnit,
+    #[error("is too long")]
+    TooLong,
+}
+
+/// Parses a duration of the configuration, the HTTP API or the command line.
+pub(crate) fn parse_duration(text: &str) -> Result<Duration, DurationError> {
+    let (digits, unit) = split(text).ok_or(DurationError::Malformed)?;
+    if unit.is_empty() {
+        return Err(DurationError::NoUnit);
+    }
+    let (_, size) =
+        DURATION_UNITS.iter().find(|(name, _)| *name == unit).ok_or(DurationError::Malformed)?;
+    scale(digits, *size).map(Duration::from_millis).ok_or(DurationError::TooLong)
+}
+
 impl Value for Duration {
     const EXPECTED: &'static str = "a duration such as 500ms, 3s, 5m, 24h or 7d";
 
     fn from_text(text: &str) -> Result<Self, Reason> {
-        let (digits, unit) = split(text).ok_or_else(|| expected::<Self>(text))?;
-        if unit.is_empty() {
-            return Err(format!(
-                "the duration {} has no unit: write {digits}s or {digits}ms",
-                quote(text)
-            ));
-        }
-        let (_, size) = DURATION_UNITS
-            .iter()
-            .find(|(name, _)| *name == unit)
-            .ok_or_else(|| expected::<Self>(text))?;
-        scale(digits, *size)
-            .map(Duration::from_millis)
-            .ok_or_else(|| format!("the duration {} is too long", quote(text)))
+        parse_duration(text).map_err(|error| match error {
+            DurationError::Malformed => expected::<Self>(text),
+            DurationError::NoUnit => {
+                format!("the duration {} has no unit: write {text}s or {text}ms", quote(text))
+            }
+            DurationError::TooLong => format!("the duration {} is too long", quote(text)),
+        })
     }
 
     fn magnitude(&self) -> Option<u128> {
@@ -623,7 +637,9 @@ impl Value for ByteSize {
     const EXPECTED: &'static str = "a size such as 512KiB, 10MiB or 1GiB";
 
     fn from_text(text: &str) -> Result<Self, Reason> {
-        let (digits, unit) = split(text).ok_or_else(|| expected::<Self>(text))?;
+        let (digits, unit) = split(text)
+            .filter(|(digits, _)| *digits == "0" || !digits.starts_with('0'))
+            .ok_or_else(|| expected::<Self>(text))?;
         if matches!(
             unit,
             "KB" | "kB" | "MB" | "GB" | "TB" | "K" | "M" | "G" | "T" | "k" | "m" | "g"

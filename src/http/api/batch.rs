@@ -9,11 +9,11 @@ use super::tasks::{
     idempotency_key, task_id,
 };
 use crate::actors::tasks::{BatchError, GetResults, Statement, SubmitBatch, TaskOptions};
+use crate::config::parse_duration;
 use crate::http::access::{Caller, count_submissions};
 use crate::http::problem::{FieldError, Problem};
 use crate::http::request::{
-    Fields, Json, Query, RequestId, array, parse_duration, parse_verbatim, read_body, read_json,
-    text,
+    Fields, Json, Query, RequestId, array, parse_verbatim, read_body, read_json, text,
 };
 use crate::http::state::{AppState, Limits};
 use crate::ledger::{Policy, TaskId};

@@ -5,6 +5,7 @@ use super::words::{ago, count, decimal, duration, failure_text, sentence};
 use super::{Section, Viewer, download, page, value};
 use crate::actors::raft_node::Consistency;
 use crate::actors::tasks::{GetTask, ListTasks, TaskList, TaskView};
+use crate::config::parse_duration;
 use crate::http::access::Caller;
 use crate::http::api::circuits::known;
 use crate::http::api::formats::contract;
@@ -14,7 +15,7 @@ use crate::http::api::tasks::read::{
 };
 use crate::http::api::tasks::task_id;
 use crate::http::problem::{Problem, ProblemCode};
-use crate::http::request::{Query, parse_duration, rfc3339};
+use crate::http::request::{Query, rfc3339};
 use crate::http::state::AppState;
 use crate::ledger::{
     AttemptEnd, AttemptRecord, KeyRole, Labels, Outlook, Task, TaskFilter, TaskId, TaskState,
@@ -113,7 +114,7 @@ impl Wanted {
         let circuit = circuit.transpose();
         let circuit = circuit.map_err(|error| Problem::field("circuit", error.to_string()))?;
         let period = (!self.within.is_empty()).then(|| parse_duration(&self.within)).transpose();
-        let period = period.map_err(|reason| Problem::field("within", reason))?;
+        let period = period.map_err(|reason| Problem::field("within", reason.to_string()))?;
         let began = period.map(|period| now.0.saturating_sub(crate::common::millis(period)));
         let since = self.since.parse().ok().or(began).map(UnixMillis);
         let mut labels = Labels::default();

@@ -14,5 +14,4 @@ pub(super) use fields::{
 pub(super) use id::context_of;
 pub(crate) use id::{RequestId, TRACEPARENT, span_of};
 pub(super) use json::{Json, parse, parse_verbatim, shown_key, text_of};
-pub(crate) use times::parse_duration;
 pub(super) use times::{parse_rfc3339, rfc3339};

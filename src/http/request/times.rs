@@ -1,8 +1,6 @@
-//! Times and durations in the API: RFC 3339 in UTC with milliseconds, and `500ms`, `30s`, `1m`,
-//! `1h`.
+//! Times in the API: RFC 3339 in UTC with milliseconds.
 
 use crate::ledger::UnixMillis;
-use std::time::Duration;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
@@ -29,22 +27,6 @@ pub(in crate::http) fn parse_rfc3339(text: &str) -> Result<UnixMillis, &'static 
         .map_err(|_| "must not be before 1970")
 }
 
-/// Parses a duration: a whole number and a unit.
-pub(crate) fn parse_duration(text: &str) -> Result<Duration, &'static str> {
-    const EXPECTED: &str = "must be a whole number and ms, s, m or h, such as 30s";
-    let digits_end = text.find(|c: char| !c.is_ascii_digit()).ok_or(EXPECTED)?;
-    let (digits, unit) = text.split_at(digits_end);
-    let number: u64 = digits.parse().map_err(|_| EXPECTED)?;
-    let milliseconds_each = match unit {
-        "ms" => 1,
-        "s" => 1_000,
-        "m" => 60_000,
-        "h" => 3_600_000,
-        _ => return Err(EXPECTED),
-    };
-    number.checked_mul(milliseconds_each).map(Duration::from_millis).ok_or("is too long")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -63,28 +45,6 @@ mod tests {
         assert!(parse_rfc3339("2026-01-02T03:04:05").is_err());
         assert!(parse_rfc3339("1969-12-31T23:59:59Z").is_err());
         assert!(parse_rfc3339("yesterday").is_err());
-    }
-
-    #[test]
-    fn durations_need_a_unit_and_stay_in_range() {
-        assert_eq!(parse_duration("500ms"), Ok(Duration::from_millis(500)));
-        assert_eq!(parse_duration("30s"), Ok(Duration::from_secs(30)));
-        assert_eq!(parse_duration("1m"), Ok(Duration::from_secs(60)));
-        assert_eq!(parse_duration("0s"), Ok(Duration::ZERO));
-        for wrong in [
-            "",
-            "30",
-            "s",
-            "-1s",
-            "1.5s",
-            "1 s",
-            "1d",
-            "99999999999999999999s",
-            "18446744073709551615h",
-            "1é",
-        ] {
-            assert!(parse_duration(wrong).is_err(), "{wrong:?}");
-        }
     }
 
     proptest! {

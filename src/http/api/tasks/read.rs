@@ -5,10 +5,11 @@ use crate::actors::circuits::CircuitService;
 use crate::actors::raft_node::{AsOf, Consistency};
 use crate::actors::tasks::{AwaitTask, GetTask, ListPlace, ListTasks, TaskView};
 use crate::actors::webhooks::EndedTask;
+use crate::config::parse_duration;
 use crate::http::access::Caller;
 use crate::http::api::snarkjs::SnarkjsResult;
 use crate::http::problem::Problem;
-use crate::http::request::{Query, RequestId, parse_duration, parse_rfc3339, rfc3339};
+use crate::http::request::{Query, RequestId, parse_rfc3339, rfc3339};
 use crate::http::state::{AppState, Limits};
 use crate::ledger::{
     AttemptEnd, AttemptRecord, FailureCause, FailureReason, Labels, LogIndex, Priority, Task,
