@@ -133,11 +133,13 @@ fn a_range_contains_the_addresses_that_share_its_first_bits() {
         &["proxy", "10.0.0.0/33", "10.0.0/8", "10.0.0.0/", "::/129", "10.0.0.1:80"],
         "item 1: expected an IP address",
     );
+    refuses("http.trusted_proxies", &["010.0.0.0/8", "10.0.0.0/08", "::/256"], "expected an IP");
     let contains = |range: &str, address: &str| {
         range.parse::<Network>().unwrap().contains(address.parse().unwrap())
     };
     for (range, inside, outside) in [
         ("10.0.0.0/8", "10.255.0.1", "11.0.0.1"),
+        ("10.1.2.3/8", "10.0.0.1", "::ffff:10.0.0.1"),
         ("10.1.2.3", "10.1.2.3", "10.1.2.2"),
         ("0.0.0.0/0", "192.0.2.1", "::1"),
         ("2001:db8::/33", "2001:db8:7fff::1", "2001:db8:8000::1"),

@@ -5,6 +5,7 @@
 //! and the error shows what to write instead. `Network` and `WebOrigin` say which proxies and web
 //! pages are trusted.
 
+use ipnet::IpNet;
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::str::FromStr;
@@ -253,26 +254,12 @@ impl Value for WebOrigin {
 
 /// An IP address, or a range of them in CIDR notation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Network {
-    address: IpAddr,
-    /// How many of the first bits all addresses of the range share.
-    bits: u16,
-}
+pub struct Network(IpNet);
 
 impl Network {
     #[must_use]
     pub fn contains(self, address: IpAddr) -> bool {
-        let bits = |address: IpAddr| match address {
-            IpAddr::V4(address) => u128::from(address.to_bits()) << 96,
-            IpAddr::V6(address) => address.to_bits(),
-        };
-        let shared = (bits(self.address) ^ bits(address)).leading_zeros();
-        self.address.is_ipv4() == address.is_ipv4() && shared >= u32::from(self.bits)
-    }
-
-    /// The bits of a single address.
-    const fn bits_max(address: IpAddr) -> u16 {
-        if address.is_ipv4() { 32 } else { 128 }
+        self.0.contains(&address)
     }
 }
 
@@ -280,11 +267,14 @@ impl FromStr for Network {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, Reason> {
-        let (address, bits) = text.split_once('/').map_or((text, None), |(a, b)| (a, Some(b)));
-        let address: IpAddr = address.parse().map_err(|_| expected::<Self>(text))?;
-        let bits_max = Self::bits_max(address);
-        let bits = bits.map_or(Ok(bits_max), u16::from_text).ok().filter(|bits| *bits <= bits_max);
-        Ok(Self { address, bits: bits.ok_or_else(|| expected::<Self>(text))? })
+        // ipnet's own parser accepts leading zeros, which other programs read as octal.
+        let range = |(address, bits): (&str, &str)| {
+            let bits = u8::try_from(u16::from_text(bits).ok()?).ok()?;
+            IpNet::new(address.parse().ok()?, bits).ok()
+        };
+        let single = || text.parse::<IpAddr>().ok().map(IpNet::from);
+        let network = text.split_once('/').map_or_else(single, range);
+        network.map(Self).ok_or_else(|| expected::<Self>(text))
     }
 }
 
@@ -296,9 +286,8 @@ impl Value for Network {
     }
 
     fn render(&self) -> Option<String> {
-        let Self { address, bits } = self;
-        let is_single = *bits == Self::bits_max(*address);
-        Some(if is_single { address.to_string() } else { format!("{address}/{bits}") })
+        let is_single = self.0.prefix_len() == self.0.max_prefix_len();
+        Some(if is_single { self.0.addr().to_string() } else { self.0.to_string() })
     }
 }
 

@@ -24,7 +24,6 @@ use crate::ledger::{
 use actix_web::http::header::LOCATION;
 use actix_web::{HttpRequest, HttpResponse, web};
 use serde_json::json;
-use std::fmt::Write as _;
 use std::ops::Range;
 use zkpnet_export::{evm, snarkjs};
 
@@ -77,22 +76,9 @@ impl Wanted {
             ("find", self.find.as_str()),
             ("cursor", cursor),
         ];
-        let mut address = "/tasks".to_owned();
-        for (name, value) in fields.into_iter().filter(|(_, value)| !value.is_empty()) {
-            address.push(if address.contains('?') { '&' } else { '?' });
-            address.push_str(name);
-            address.push('=');
-            for byte in value.bytes() {
-                match byte {
-                    b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' => {
-                        address.push(byte.into());
-                    }
-                    // Writing to a string cannot fail.
-                    other => write!(address, "%{other:02X}").unwrap_or_default(),
-                }
-            }
-        }
-        address
+        let given = fields.into_iter().filter(|(_, value)| !value.is_empty());
+        let query = form_urlencoded::Serializer::new(String::new()).extend_pairs(given).finish();
+        if query.is_empty() { "/tasks".to_owned() } else { format!("/tasks?{query}") }
     }
 
     fn short_id(&self) -> Option<String> {
