@@ -8,7 +8,10 @@ use super::{Cli, Command, Failure, Verdict, context, print_line};
 use anyhow::{Context as _, anyhow};
 use clap::builder::{StyledStr, Styles};
 use clap::{Arg, CommandFactory as _, Subcommand as _};
+use clap_mangen::Man;
+use clap_mangen::roff::{Roff, roman};
 use std::ffi::OsString;
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 /// The commands in `zkpnet --help`.
@@ -232,7 +235,7 @@ pub(super) fn man(args: &ManArgs) -> Result<Verdict, Failure> {
             .ok_or_else(|| Failure::Usage(anyhow!("there is no command {name:?}")))?,
         None => &root,
     };
-    print_line(&page(command))?;
+    print_line(page(command).map_err(|error| Failure::Usage(error.into()))?.trim_end())?;
     Ok(Verdict::Done)
 }
 
@@ -241,7 +244,7 @@ fn write_pages(root: &clap::Command, folder: &Path) -> anyhow::Result<()> {
         .with_context(|| format!("cannot create {}", folder.display()))?;
     for command in std::iter::once(root).chain(shown_commands(root)) {
         let path = folder.join(format!("{}.1", page_name(command)));
-        std::fs::write(&path, page(command) + "\n")
+        std::fs::write(&path, page(command)?)
             .with_context(|| format!("cannot write {}", path.display()))?;
     }
     Ok(())
@@ -260,74 +263,53 @@ fn page_name(command: &clap::Command) -> String {
 
 /// The man page of a command, in roff. The page of `zkpnet` lists its commands, and all others
 /// describe theirs.
-fn page(command: &clap::Command) -> String {
-    let (name, version) = (page_name(command), env!("CARGO_PKG_VERSION"));
-    let mut page = format!(
-        ".TH {} 1 \"\" \"zkpnet {version}\"\n.SH NAME\n{} \\- {}",
-        name.to_uppercase(),
-        roff(&name),
-        roff(&first_line(command.get_about()))
-    );
-    if command.get_name() != "zkpnet" {
-        describe(command, &mut page);
-        return page + "\n.SH SEE ALSO\n.BR zkpnet (1)";
-    }
-    describe_self(command, &mut page);
-    page.push_str("\n.SH COMMANDS");
-    for command in shown_commands(command) {
-        let about = roff(&first_line(command.get_about()));
-        page.push_str(&format!("\n.TP\n.BR {} (1)\n{about}", roff(&page_name(command))));
-    }
-    page
-}
-
-/// Describes a command and those below it.
-fn describe(command: &clap::Command, page: &mut String) {
-    describe_self(command, page);
-    shown_commands(command).for_each(|command| describe(command, page));
-}
-
-fn describe_self(command: &clap::Command, page: &mut String) {
-    let name = command.get_bin_name().unwrap_or(command.get_name());
-    let usage = command.clone().render_usage().to_string();
-    let usage = roff(usage.trim_start_matches("Usage: "));
-    let about = roff(&command.get_about().map(ToString::to_string).unwrap_or_default());
-    page.push_str(&format!("\n.SH \"{}\"\n{about}\n.PP\n.nf\n{usage}\n.fi", roff(name)));
-    let is_told =
-        |arg: &&Arg| !arg.is_hide_set() && !["help", "version"].contains(&arg.get_id().as_str());
-    for arg in command.get_arguments().filter(is_told) {
-        let short = arg.get_short().filter(|_| arg.get_long().is_some());
-        let short = short.map(|short| format!("-{short}, ")).unwrap_or_default();
-        let help = arg.get_help().map(ToString::to_string).unwrap_or_default();
-        let values: Vec<String> =
-            arg.get_possible_values().iter().map(|value| value.get_name().to_owned()).collect();
-        let values =
-            if values.is_empty() { String::new() } else { format!(" [{}]", values.join(", ")) };
-        let default: Vec<String> =
-            arg.get_default_values().iter().map(|it| it.to_string_lossy().into_owned()).collect();
-        let default = if default.is_empty() || !arg.get_action().takes_values() {
-            String::new()
-        } else {
-            format!(" [default: {}]", default.join(" "))
-        };
-        let name = roff(&format!("{short}{arg}"));
-        page.push_str(&format!(
-            "\n.TP\n\\fB{name}\\fR\n{}",
-            roff(&format!("{help}{values}{default}"))
-        ));
-    }
-    if let Some(more) = command.get_after_help() {
-        page.push_str(&format!("\n.PP\n.nf\n{}\n.fi", roff(&more.to_string())));
-    }
-}
-
-/// Text that roff prints as it is.
-fn roff(text: &str) -> String {
-    let escaped = text.replace('\\', "\\e").replace('-', "\\-");
-    let lines = escaped.lines().map(|line| {
-        if line.starts_with(['.', '\'']) { format!("\\&{line}") } else { line.to_owned() }
+fn page(command: &clap::Command) -> io::Result<String> {
+    // `help` has no page that the list of commands could refer to.
+    let listed = command.clone().mut_subcommands(|it| {
+        let is_hidden = it.is_hide_set() || it.get_name() == "help";
+        it.hide(is_hidden)
     });
-    lines.collect::<Vec<_>>().join("\n")
+    let man = Man::new(listed)
+        .title(page_name(command).to_uppercase())
+        // Without quotes, the empty date would not count as an argument.
+        .date("\"\"")
+        .source(concat!("zkpnet ", env!("CARGO_PKG_VERSION")));
+    let mut page = Vec::new();
+    man.render_title(&mut page)?;
+    man.render_name_section(&mut page)?;
+    describe_self(command, &mut page)?;
+    if command.get_name() == "zkpnet" {
+        man.render_subcommands_section(&mut page)?;
+    } else {
+        describe_below(command, &mut page)?;
+        page.write_all(b".SH \"SEE ALSO\"\n.BR zkpnet (1)\n")?;
+    }
+    Ok(String::from_utf8_lossy(&page).into_owned())
+}
+
+/// Gives each command below this one a section, with its own sections as subsections.
+fn describe_below(command: &clap::Command, page: &mut Vec<u8>) -> io::Result<()> {
+    for command in shown_commands(command) {
+        let name = command.get_bin_name().unwrap_or(command.get_name());
+        Roff::new().control("SH", [name]).to_writer(page)?;
+        let mut sections = Vec::new();
+        describe_self(command, &mut sections)?;
+        page.write_all(String::from_utf8_lossy(&sections).replace("\n.SH ", "\n.SS ").as_bytes())?;
+        describe_below(command, page)?;
+    }
+    Ok(())
+}
+
+fn describe_self(command: &clap::Command, page: &mut Vec<u8>) -> io::Result<()> {
+    let man = Man::new(command.clone());
+    man.render_synopsis_section(page)?;
+    man.render_description_section(page)?;
+    man.render_options_section(page)?;
+    let Some(more) = command.get_after_help() else { return Ok(()) };
+    // clap_mangen would fill the lines of examples and tables like a paragraph.
+    let mut notes = Roff::new();
+    notes.control("SH", ["NOTES"]).control("nf", []).text([roman(more.to_string())]);
+    notes.control("fi", []).to_writer(page)
 }
 
 #[cfg(test)]
@@ -393,17 +375,24 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         write_pages(&built(), folder.path()).unwrap();
         let read = |name: &str| std::fs::read_to_string(folder.path().join(name)).unwrap();
-        assert!(read("zkpnet.1").contains("\n.BR zkpnet\\-task (1)\nSubmit, show"));
+        let page = read("zkpnet.1");
+        assert!(page.contains("\nzkpnet\\-task(1)\nSubmit, show"), "{page}");
+        assert!(page.contains("Exit codes:") && !page.contains("zkpnet\\-help"), "{page}");
         let page = read("zkpnet-task.1");
-        assert!(page.starts_with(".TH ZKPNET-TASK 1 "), "{page}");
-        assert!(page.contains("\n.SH \"zkpnet task list\"\nList tasks, newest first\n"), "{page}");
-        assert!(page.contains("\n.TP\n\\fB\\-\\-status <STATUS>\\fR\n"), "{page}");
-        assert!(page.contains(
-            "\\-o, \\-\\-output <OUTPUT>\\fR\nOutput format [text, json] [default: text]"
-        ));
+        assert!(page.contains("\n.TH ZKPNET-TASK 1 \"\" \"zkpnet "), "{page}");
+        let (_, list) = page.split_once("\n.SH \"zkpnet task list\"\n").unwrap();
+        let (list, _) = list.split_once("\n.SH ").unwrap();
+        for part in [
+            "\n.SS DESCRIPTION\nList tasks, newest first\n",
+            "\n.TP\n\\fB\\-\\-status\\fR \\fI<STATUS>\\fR\n",
+            "\\fB\\-o\\fR, \\fB\\-\\-output\\fR \\fI<OUTPUT>\\fR [default: text]\nOutput format",
+            "\njson",
+        ] {
+            assert!(list.contains(part), "{part:?} is not in {list}");
+        }
         let page = read("zkpnet-zkey.1");
         assert!(page.contains("\n.SH \"zkpnet zkey export verificationkey\"\n"), "{page}");
         assert!(page.contains("[default: circuit_vk.json]"), "{page}");
-        assert_eq!(roff(".a\n'b\\c"), "\\&.a\n\\&'b\\ec");
+        assert!(read("zkpnet-man.1").contains("\n.nf\nExamples:\n  zkpnet man task"));
     }
 }
