@@ -8,7 +8,7 @@
 //! (`tests/tidy.rs` checks the details):
 //!
 //! - `ledger`, `proof`, `codec`, `tls`, `config`
-//! - `sealing`, `raft`, `archive`
+//! - `sealing`, `store`, `raft`, `archive`
 //! - `backup`, `actors`
 //! - `http`, `rpc`
 //! - `gateway`
@@ -35,6 +35,7 @@ pub mod proof;
 pub mod raft;
 pub mod rpc;
 pub mod sealing;
+mod store;
 pub mod strangers;
 pub mod telemetry;
 pub mod tls;

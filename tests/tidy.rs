@@ -19,10 +19,11 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("codec", &[]),
     ("tls", &[]),
     ("sealing", &["ledger", "proof", "codec", "tls"]),
+    ("store", &["ledger", "proof", "telemetry"]),
     ("config", &[]),
     ("raft", &["planted", "telemetry", "strangers", "ledger", "codec", "tls"]),
     ("archive", &["ledger"]),
-    ("backup", &["ledger", "proof", "sealing", "raft"]),
+    ("backup", &["ledger", "proof", "sealing", "store", "raft"]),
     (
         "actors",
         &[
@@ -34,12 +35,19 @@ const LAYERS: &[(&str, &[&str])] = &[
             "codec",
             "tls",
             "sealing",
+            "store",
             "raft",
             "archive",
         ],
     ),
-    ("http", &["telemetry", "ledger", "proof", "tls", "config", "raft", "backup", "actors"]),
-    ("rpc", &["client", "telemetry", "strangers", "ledger", "proof", "codec", "tls", "actors"]),
+    (
+        "http",
+        &["telemetry", "ledger", "proof", "tls", "config", "store", "raft", "backup", "actors"],
+    ),
+    (
+        "rpc",
+        &["client", "telemetry", "strangers", "ledger", "proof", "codec", "tls", "store", "actors"],
+    ),
     ("gateway", &["client", "telemetry", "ledger", "http"]),
     (
         "cli",
@@ -49,6 +57,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "ledger",
             "proof",
             "sealing",
+            "store",
             "config",
             "http",
             "raft",
@@ -65,6 +74,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "codec",
             "tls",
             "sealing",
+            "store",
             "config",
             "raft",
             "archive",
@@ -140,6 +150,11 @@ fn code_of(file: &Path) -> String {
     code.join("\n")
 }
 
+/// A file that only re-exports what has moved may import from any layer.
+fn is_layered(file: &Path) -> bool {
+    !is_test_file(file) && !file.ends_with("proof/old_paths.rs")
+}
+
 fn is_test_file(file: &Path) -> bool {
     let stem = file.file_stem().unwrap().to_string_lossy();
     file.components().any(|part| part.as_os_str() == "tests")
@@ -151,7 +166,7 @@ fn is_test_file(file: &Path) -> bool {
 fn imports_run_one_way() {
     let mut wrong = Vec::new();
     for (module, allowed) in LAYERS {
-        for file in files_of(module).iter().filter(|file| !is_test_file(file)) {
+        for file in files_of(module).iter().filter(|file| is_layered(file)) {
             let code = code_of(file);
             for (other, _) in
                 LAYERS.iter().filter(|(other, _)| other != module && !allowed.contains(other))
@@ -198,7 +213,7 @@ fn imports_between_modules(folder: &str, root: &str) -> BTreeSet<(Vec<String>, V
         parts.filter(|part| part != "mod" && part != "lib").collect()
     };
     let files: Vec<PathBuf> =
-        rust_files(&folder).into_iter().filter(|file| !is_test_file(file)).collect();
+        rust_files(&folder).into_iter().filter(|file| is_layered(file)).collect();
     let modules: BTreeSet<Vec<String>> = files.iter().map(module_of).collect();
     let mut found = BTreeSet::new();
     for file in &files {
@@ -272,9 +287,7 @@ fn the_pure_modules_name_no_runtime_and_read_no_clock() {
     ];
     let mut wrong = Vec::new();
     for module in ["ledger", "groth16", "proof"] {
-        // The store of files deletes files by their age.
-        let is_exempt = |file: &Path| is_test_file(file) || file.ends_with("proof/files.rs");
-        for file in files_of(module).iter().filter(|file| !is_exempt(file)) {
+        for file in files_of(module).iter().filter(|file| !is_test_file(file)) {
             let code = code_of(file);
             wrong.extend(
                 forbidden

@@ -160,8 +160,13 @@ impl Shared {
 
 /// A shortage begins below the minimum, and ends somewhat above it.
 const fn is_short(was_short: bool, free: u64, least: u64) -> bool {
-    let enough = if was_short { least.saturating_add(least / SLACK_SHARE) } else { least };
+    let enough = if was_short { enough_room(least) } else { least };
     free < enough
+}
+
+/// The free space that ends a shortage.
+pub(crate) const fn enough_room(free_bytes_min: u64) -> u64 {
+    free_bytes_min.saturating_add(free_bytes_min / SLACK_SHARE)
 }
 
 #[cfg(test)]

@@ -3,40 +3,44 @@
 //! Earlier releases accepted some of these keys, such as one whose only contributions are beacons.
 //! The leader reads the beginning and the list of contributions of each key once.
 
+use super::files::Peers;
 use super::raft_node::RaftNodeHandle;
-use super::runtime::CpuPool;
-use crate::ledger::{Circuit, Command, Digest, Ledger, RulesVersion};
+use crate::ledger::{BlobId, Circuit, Command, Digest, Ledger, RulesVersion};
 use crate::proof::circom::{Refusal, check_key_secret};
 use crate::proof::groth16::circom::{LoadError, Verifier};
-use crate::proof::{AnyVerifyingKey, Digest32, FileStore, KeyOrigin};
-use std::collections::BTreeSet;
+use crate::proof::{AnyVerifyingKey, KeyOrigin};
+use crate::store::{Store, named};
 
 /// The result of one step.
 pub(super) enum Audit {
     /// This key is sound, or has the origin `dev` now.
     Done(Digest),
+    /// No coordinator could send this key.
+    Missing(Digest),
     /// A key must be demoted, and the ledger cannot do that now.
     NotNow,
     NothingLeft,
 }
 
-/// Examines one more key. Keys in `audited` are skipped.
+/// Examines one more key, of those that are not seen yet.
 pub(super) async fn audit_next(
     raft: &RaftNodeHandle,
-    files: &FileStore,
-    pool: &CpuPool,
-    audited: &BTreeSet<Digest>,
+    peers: &Peers,
+    is_seen: impl Fn(&Digest) -> bool,
 ) -> Audit {
-    let is_open = |key: &&Circuit| {
-        &*key.key_origin != KeyOrigin::Dev.as_str() && !audited.contains(&key.proving_key)
-    };
+    let is_open =
+        |key: &&Circuit| &*key.key_origin != KeyOrigin::Dev.as_str() && !is_seen(&key.proving_key);
     let next = raft
         .with_ledger(|ledger| ledger.circuits().chain(ledger.former_keys()).find(is_open).cloned());
     let Some(key) = next else { return Audit::NothingLeft };
     let (circuit, proving_key, verifying_key) =
         (key.id.clone(), key.proving_key, key.verifying_key);
-    let files = files.clone();
-    match pool.run(move || weakness(&key, &files)).await {
+    // The file of a replaced key may be gone.
+    let is_current = raft.with_ledger(|ledger| ledger.circuit(&circuit) == Some(&key));
+    if is_current && circuit.is_users() && peers.obtain(BlobId::file(proving_key)).await.is_err() {
+        return Audit::Missing(proving_key);
+    }
+    match peers.with_store(move |files| weakness(&key, files)).await {
         Ok(Some(reason)) => {
             if raft.with_ledger(Ledger::rules) < RulesVersion(5) {
                 return Audit::NotNow;
@@ -54,12 +58,11 @@ pub(super) async fn audit_next(
 }
 
 /// Why anyone can forge proofs with a key, if that is so. Blocks.
-fn weakness(key: &Circuit, files: &FileStore) -> Option<String> {
+fn weakness(key: &Circuit, files: &Store) -> Option<String> {
     let verifier = AnyVerifyingKey::read(&key.verifying_key_bytes).ok()?;
     let of_points = Verifier::from_points(verifier.points()).err().filter(LoadError::is_forgeable);
     of_points.map(|error| error.to_string()).or_else(|| {
-        // The file of a replaced key may be gone. A current one is examined again when it arrives.
-        let path = key.id.is_users().then(|| files.path(&Digest32::new(key.proving_key.0)))?;
+        let path = key.id.is_users().then(|| files.path(&named(key.proving_key)))?;
         check_key_secret(&path).err().filter(Refusal::is_forgeable).map(|refusal| refusal.reason)
     })
 }

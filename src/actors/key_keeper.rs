@@ -1,5 +1,4 @@
-//! The key keeper: it makes sure that every circuit in demand has a key, and that this node holds
-//! the file of every registered key.
+//! The key keeper: it makes sure that every circuit in demand has a key.
 //!
 //! While this node leads, the key keeper makes missing keys, one at a time on a separate thread,
 //! and stores them. It makes a majority of the coordinators fetch each key, and then proposes its
@@ -11,23 +10,23 @@
 //! continue with the new key.
 
 use super::circuits;
+use super::files::{Blobs, Peers};
 use super::key_audit::{Audit, audit_next};
-use super::key_spread::{KeySpread, SpreadError};
 use super::raft_node::{
     Committed, Completeness, LeadershipChanged, RaftNodeHandle, Subscriber, leading_term,
 };
 use super::runtime::{Address, Ask, AskError, CpuPool, GuardianHandle, JobError, Supervised};
 use crate::common::lock;
 use crate::ledger::{
-    Circuit, CircuitId, Command, Digest, Event, FormerVersion, Ledger, Rejection, RulesVersion,
+    BlobId, Circuit, CircuitId, Command, Digest, Event, Ledger, Rejection, RulesVersion,
     UserCircuit,
 };
 use crate::proof::groth16::{KeygenProgress, KeygenStatus};
 use crate::proof::{
-    CircuitSpec, Digest32, KeyError, KeyManifest, KeyOrigin, KeyStore, ProvingKey, Stop, catalog,
-    circom,
+    CircuitSpec, Digest32, KeyError, KeyManifest, KeyOrigin, ProvingKey, Stop, catalog, circom,
 };
 use crate::raft::ProposeError;
+use crate::store::{Holding, KeyStore, Pin, named};
 use crate::telemetry::memory;
 use actix::{Actor, ActorFutureExt, AsyncContext, Context, Handler, Message, SpawnHandle};
 use rand_core::OsRng;
@@ -42,7 +41,7 @@ const PROGRESS_PAUSE: Duration = Duration::from_secs(2);
 /// The most memory that it takes to make the key of a small circuit. For a large one, twice the
 /// size of its constraints' file comes on top.
 const KEY_MAKING_BYTES: u64 = 192 << 20;
-/// The pause after no coordinator could send a registered key.
+/// The pause after a key could not be examined, because no coordinator could send it.
 const MISSING_PAUSE: Duration = Duration::from_secs(5);
 
 /// Provides threads and memory to make a key, where other work shares them.
@@ -80,11 +79,7 @@ pub struct KeyKeeper {
     is_woken: bool,
     /// Circuits whose key could not be provided in this pass. They do not delay the others.
     set_aside: BTreeSet<CircuitId>,
-    /// Registered keys that are in this node's folder.
-    here: BTreeSet<Digest>,
-    /// Registered keys that could not be fetched. Each is logged once, and not at every attempt.
-    missing: BTreeSet<Digest>,
-    /// The missing keys that were tried in this pass. They do not delay the others.
+    /// The keys that could not be examined in this pass. They do not delay the others.
     passed_over: BTreeSet<Digest>,
     /// Keys that were examined for public secrets.
     audited: Arc<BTreeSet<Digest>>,
@@ -97,7 +92,7 @@ struct Parts {
     raft: RaftNodeHandle,
     store: KeyStore,
     maker: KeyMaker,
-    spread: KeySpread,
+    blobs: Blobs,
     preload: Vec<CircuitId>,
     /// Keys of users' circuits that this node made and that are not registered yet. They are tried
     /// again, because a new key would need its own space on every disk.
@@ -119,20 +114,19 @@ impl KeyKeeper {
         raft: RaftNodeHandle,
         store: KeyStore,
         maker: impl Into<KeyMaker>,
-        spread: KeySpread,
+        spread: Peers,
         preload: Vec<CircuitId>,
     ) -> KeyKeeperHandle {
         let (maker, made, in_progress) = (maker.into(), Arc::default(), InProgress::default());
         let shown = Arc::clone(&in_progress);
-        let parts = Parts { raft: raft.clone(), store, maker, spread, preload, made, in_progress };
+        let blobs = Blobs::new(raft.clone(), spread);
+        let parts = Parts { raft: raft.clone(), store, maker, blobs, preload, made, in_progress };
         let factory = move || Self {
             parts: parts.clone(),
             is_leading: false,
             is_busy: false,
             is_woken: false,
             set_aside: BTreeSet::new(),
-            here: BTreeSet::new(),
-            missing: BTreeSet::new(),
             passed_over: BTreeSet::new(),
             audited: Arc::default(),
             timer: None,
@@ -156,20 +150,21 @@ impl KeyKeeper {
         self.is_woken = false;
         let parts = self.parts.clone();
         let (is_leading, set_aside) = (self.is_leading, self.set_aside.clone());
-        let seen = self.here.union(&self.passed_over).copied().collect();
-        let audited = Arc::clone(&self.audited);
+        let (audited, passed_over) = (Arc::clone(&self.audited), self.passed_over.clone());
         let work = async move {
-            let provided = if is_leading {
-                parts.provide_next(set_aside).await
-            } else {
-                Progress::NothingWanted
-            };
-            let fetched = match provided {
-                Progress::NothingWanted => parts.fetch_next(seen).await,
-                other => other,
-            };
-            match fetched {
-                Progress::NothingWanted if is_leading => parts.audit_next(&audited).await,
+            if !is_leading {
+                return Progress::NothingWanted;
+            }
+            match parts.provide_next(set_aside).await {
+                Progress::NothingWanted => {
+                    let is_seen = |key: &Digest| audited.contains(key) || passed_over.contains(key);
+                    match audit_next(&parts.raft, parts.blobs.peers(), is_seen).await {
+                        Audit::Done(digest) => Progress::Audited(digest),
+                        Audit::Missing(digest) => Progress::Missing(digest),
+                        Audit::NotNow => Progress::NotNow,
+                        Audit::NothingLeft => Progress::NothingWanted,
+                    }
+                }
                 other => other,
             }
         };
@@ -181,24 +176,11 @@ impl KeyKeeper {
         self.is_busy = false;
         match progress {
             Progress::Provided => self.run(context),
-            Progress::Here(digest) => {
-                self.here.insert(digest);
-                if self.missing.remove(&digest) {
-                    Arc::make_mut(&mut self.audited).remove(&digest);
-                }
-                self.run(context);
-            }
             Progress::Audited(digest) => {
                 Arc::make_mut(&mut self.audited).insert(digest);
                 self.run(context);
             }
-            Progress::Missing(digest, error) => {
-                if self.missing.insert(digest) {
-                    tracing::warn!(
-                        %error,
-                        "a registered key is not in this node's folder; tries again"
-                    );
-                }
+            Progress::Missing(digest) => {
                 self.passed_over.insert(digest);
                 self.wake_later(MISSING_PAUSE, context);
                 self.run(context);
@@ -222,10 +204,8 @@ impl KeyKeeper {
 
 enum Progress {
     Provided,
-    /// This registered key is in this node's folder.
-    Here(Digest),
-    /// No coordinator could send this registered key now.
-    Missing(Digest, SpreadError),
+    /// No coordinator could send this key for its examination.
+    Missing(Digest),
     /// This key was examined for public secrets.
     Audited(Digest),
     NothingWanted,
@@ -247,37 +227,36 @@ impl Parts {
         let Some((id, wanted)) = self.raft.with_ledger(question) else {
             return Progress::NothingWanted;
         };
-        if let Wanted::Users(circuit) = &wanted
-            && let Err(error) = self.spread.fetch_file(circuit.constraints.digest).await
-        {
-            tracing::warn!(circuit = %id, %error, "a circuit has no key yet");
-            return Progress::Failed(id);
-        }
+        let _constraints = match &wanted {
+            Wanted::Users(circuit) => {
+                match self.blobs.peers().open(BlobId::file(circuit.constraints.digest)).await {
+                    Ok(pin) => Some(pin),
+                    Err(error) => {
+                        tracing::warn!(circuit = %id, %error, "a circuit has no key yet");
+                        return Progress::Failed(id);
+                    }
+                }
+            }
+            Wanted::BuiltIn(_) => None,
+        };
         if let Wanted::Users(_) = &wanted
             && !self.raft.voters_with_low_disks().is_empty()
         {
             tracing::warn!(circuit = %id, "no key is made while disks are nearly full");
             return Progress::NotNow;
         }
-        let circuit = match self.with_progress(&id, wanted).await {
-            Ok(Ok(circuit)) => circuit,
-            Ok(Err(error)) => {
-                tracing::error!(circuit = %id, error, "no key could be provided");
-                return Progress::Failed(id);
-            }
+        let provided = self.with_progress(&id, wanted).await.map_err(|error| error.to_string());
+        let (circuit, _key) = match provided.flatten() {
+            Ok(provided) => provided,
             Err(error) => {
-                tracing::error!(circuit = %id, %error, "no key could be provided");
+                tracing::error!(circuit = %id, error, "no key could be provided");
                 return Progress::Failed(id);
             }
         };
         // This comes before the registration, so that the loss of this node's disk does not lose
         // the circuit's key.
         let key = circuit.proving_key;
-        let spread = match id.is_users() {
-            true => self.spread.spread_file(key).await,
-            false => self.spread.spread(&id, key).await,
-        };
-        if let Err(error) = spread {
+        if let Err(error) = self.publish(&circuit).await {
             tracing::warn!(circuit = %id, %error, "the key is not registered yet");
             return Progress::NotNow;
         }
@@ -302,12 +281,21 @@ impl Parts {
         }
     }
 
+    /// Makes a majority of the coordinators hold a key that this node has.
+    async fn publish(&self, key: &Circuit) -> Result<(), String> {
+        let id = BlobId::key_of(&key.id, key.proving_key);
+        let Holding::Here(bytes) = self.store.files().holding(id) else {
+            return Err(format!("the key {} is not in this node's folder", id.digest));
+        };
+        self.blobs.publish(key.id.tenant(), id, bytes).await.map_err(|error| error.to_string())
+    }
+
     /// Finds or makes a key, and logs the progress.
     async fn with_progress(
         &self,
         id: &CircuitId,
         wanted: Wanted,
-    ) -> Result<Result<Circuit, String>, JobError> {
+    ) -> Result<Result<(Circuit, Pin), String>, JobError> {
         let earlier = Arc::clone(&self.made);
         let provide = move |store: &KeyStore,
                             workshop: Option<&dyn KeygenExecutor>,
@@ -316,19 +304,21 @@ impl Parts {
                 let manifest = find_or_make(store, workshop, spec, progress);
                 let manifest = manifest.map_err(|error| error.to_string())?;
                 let circuit = registration(spec, &manifest);
-                circuit.ok_or_else(|| "the key's manifest cannot be registered".to_owned())
+                let circuit = circuit.ok_or("the key's manifest cannot be registered")?;
+                let pin = store.files().pin(circuit.proving_key);
+                Ok((circuit, pin))
             }
             Wanted::Users(circuit) => {
-                let is_same = |made: &&Circuit| {
-                    made.constraint_digest == circuit.constraints.digest
-                        && store.files().renew(&Digest32::new(made.proving_key.0))
-                };
-                if let Some(made) = lock(&earlier).get(&circuit.id).filter(is_same) {
-                    return Ok(made.clone());
+                let known = lock(&earlier).get(&circuit.id).cloned();
+                if let Some(made) = known
+                    && made.constraint_digest == circuit.constraints.digest
+                    && let Ok(pin) = store.files().open(BlobId::file(made.proving_key))
+                {
+                    return Ok((made, pin));
                 }
-                let made = make_for_user(store, workshop, circuit, progress)?;
+                let (made, pin) = make_for_user(store, workshop, circuit, progress)?;
                 lock(&earlier).insert(circuit.id.clone(), made.clone());
-                Ok(made)
+                Ok((made, pin))
             }
         };
         self.watched(id.as_str(), provide).await
@@ -359,42 +349,6 @@ impl Parts {
             }
         }
     }
-
-    async fn audit_next(&self, audited: &BTreeSet<Digest>) -> Progress {
-        match audit_next(&self.raft, self.spread.files(), self.spread.pool(), audited).await {
-            Audit::Done(digest) => Progress::Audited(digest),
-            Audit::NotNow => Progress::NotNow,
-            Audit::NothingLeft => Progress::NothingWanted,
-        }
-    }
-
-    /// Makes sure that one more registered key is in this node's folder. Keys in `seen` are
-    /// skipped.
-    async fn fetch_next(&self, seen: BTreeSet<Digest>) -> Progress {
-        let question = |ledger: &Ledger| {
-            let keys = ledger.circuits().map(|key| (key.proving_key, key.id.is_users()));
-            let files = ledger.user_circuits().flat_map(UserCircuit::files);
-            let files = files.map(|file| (file.digest, true));
-            let former = ledger.former_versions_in_use().flat_map(FormerVersion::digests);
-            keys.chain(files)
-                .chain(former.map(|digest| (digest, true)))
-                .find(|(digest, _)| !seen.contains(digest))
-        };
-        let Some((digest, is_file)) = self.raft.with_ledger(question) else {
-            return Progress::NothingWanted;
-        };
-        if !is_file && self.spread.is_here(digest).await {
-            return Progress::Here(digest);
-        }
-        let fetched = match is_file {
-            true => self.spread.fetch_file(digest).await,
-            false => self.spread.fetch(digest).await,
-        };
-        match fetched {
-            Ok(()) => Progress::Here(digest),
-            Err(error) => Progress::Missing(digest, error),
-        }
-    }
 }
 
 /// A circuit that needs a key.
@@ -418,7 +372,7 @@ fn make_for_user(
     workshop: Option<&dyn KeygenExecutor>,
     circuit: &UserCircuit,
     progress: &KeygenProgress,
-) -> Result<Circuit, String> {
+) -> Result<(Circuit, Pin), String> {
     let needed = KEY_MAKING_BYTES + 2 * circuit.constraints.bytes;
     if let Some(memory) = memory().filter(|memory| memory.free_bytes < needed) {
         // Otherwise one coordinator after the other could run out of memory.
@@ -427,27 +381,24 @@ fn make_for_user(
     }
     tracing::info!(circuit = %circuit.id, "makes a key (origin dev: one machine's randomness)");
     let files = store.files();
-    let constraints = files.path(&Digest32::new(circuit.constraints.digest.0));
-    let draft = files.draft().map_err(|error| error.to_string())?;
+    let constraints = files.path(&named(circuit.constraints.digest));
+    // The file of a key takes about half of the memory that a worker needs for it.
+    let mut draft = files.begin(circuit.memory_bytes / 2).map_err(|error| error.to_string())?;
     let mut made = Err("the key was not made".to_owned());
     let mut make = || {
-        let file = std::fs::File::create(&draft).map_err(|error| error.to_string());
-        made = file.and_then(|file| {
-            let file = std::io::BufWriter::new(file);
-            circom::make_key(&constraints, file, progress, &Stop::new())
-                .map_err(|error| error.to_string())
-        });
+        let file = std::io::BufWriter::new(&mut draft);
+        made = circom::make_key(&constraints, file, progress, &Stop::new())
+            .map_err(|error| error.to_string());
     };
     match workshop {
         Some(workshop) => workshop.run(&mut make),
         None => make(),
     }
-    let adopted = made.and_then(|()| files.adopt(&draft).map_err(|error| error.to_string()));
-    let (digest, _) = adopted.inspect_err(|_| drop(std::fs::remove_file(&draft)))?;
-    let verifier =
-        circom::verifier_of_key(&files.path(&digest)).map_err(|error| error.to_string())?;
-    let (constraints, zkey) = (circuit.constraints.digest, Digest(*digest.as_bytes()));
-    Ok(circuits::registration(&circuit.id, constraints, zkey, &verifier, KeyOrigin::Dev))
+    made?;
+    let pin = draft.finish().map_err(|error| error.to_string())?;
+    let verifier = circom::verifier_of_key(&pin.path()).map_err(|error| error.to_string())?;
+    let (constraints, zkey) = (circuit.constraints.digest, pin.digest());
+    Ok((circuits::registration(&circuit.id, constraints, zkey, &verifier, KeyOrigin::Dev), pin))
 }
 
 fn find_or_make(
@@ -528,7 +479,7 @@ impl Handler<LeadershipChanged> for KeyKeeper {
     }
 }
 
-/// Whether a key may have to be made or fetched after this event.
+/// Whether a key may have to be made or examined after this event.
 const fn concerns_keys(event: &Event) -> bool {
     matches!(
         event,
@@ -545,17 +496,7 @@ impl Handler<Committed> for KeyKeeper {
             self.is_leading = leading_term(&self.parts.raft.leadership()).is_some();
         }
         // A new task may need a circuit that has no key. Only the leader makes keys.
-        let is_leading = self.is_leading;
-        let is_ours = |event: &Event| match event {
-            Event::TaskSubmitted { .. } => is_leading,
-            Event::CircuitRegistered(_) | Event::CircuitAdded(_) => true,
-            _ => false,
-        };
-        if message.events.iter().any(|event| matches!(event, Event::CircuitAdded(_))) {
-            // Its files may have been deleted since they were last seen.
-            self.here.clear();
-        }
-        if is_gap || message.events.iter().any(is_ours) {
+        if self.is_leading && (is_gap || message.events.iter().any(concerns_keys)) {
             self.run(context);
         }
     }
@@ -696,7 +637,7 @@ impl Parts {
         let circuit = circuit.ok_or_else(|| {
             ReplaceKeyError::Refused(format!("key {} is not for {id}", manifest.proving_key))
         })?;
-        self.spread.spread(&id, circuit.proving_key).await.map_err(|error| unavailable(&error))?;
+        self.publish(&circuit).await.map_err(ReplaceKeyError::Unavailable)?;
         let command =
             Command::ReplaceKey { replaced: replaces, circuit: Box::new(circuit.clone()) };
         match self.raft.propose(command).await.map(|decided| decided.reply) {

@@ -30,6 +30,7 @@ pub mod archivist;
 pub mod circuits;
 pub mod cluster_service;
 pub mod disk_room;
+pub(crate) mod files;
 pub mod input_files;
 mod key_audit;
 pub mod key_keeper;

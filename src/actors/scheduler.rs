@@ -452,6 +452,7 @@ const fn frees_or_brings_work(event: &Event) -> bool {
             | Event::WorkerRegistered(_)
             | Event::CircuitRegistered(_)
             | Event::OutboxChanged
+            | Event::BlobStaged
     )
 }
 

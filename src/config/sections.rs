@@ -187,9 +187,12 @@ section! {
     key_file: Option<PathBuf> = Unset, Type, Roles::LEDGER;
     /// Minimum free space on the disk of `raft.data_dir`. A coordinator with less reports this to
     /// the others. New tasks are refused (503) unless a majority of the coordinators has enough
-    /// space. The remaining space is for finishing, archiving and removing existing tasks. 0 turns
-    /// this check off.
+    /// space. The remaining space is for finishing, archiving and removing existing tasks. No file
+    /// is stored that would leave less on the disk of `storage.keys_dir`. 0 turns this check off.
     free_bytes_min: ByteSize = Same("256MiB"), Between("0", "1TiB"), Roles::LEDGER;
+    /// How often a coordinator begins to check all its keys, circuit files and large inputs against
+    /// their digests. It reads at most 16 MiB in a second, and fetches damaged files again.
+    scrub_interval: Duration = Same("6h"), Between("1s", "365d"), Roles::LEDGER;
 }
 
 section! {
@@ -218,9 +221,12 @@ section! {
     attempt_time_max: Duration = Same("10m"), Between("1s", "7d"), Roles::LEDGER;
     /// Maximum number of waiting tasks. Further tasks are refused with 429.
     queued_tasks_max: u64 = Same("100000"), Between("1", "10000000"), Roles::LEDGER;
-    /// Maximum bytes of inputs of all tasks that wait or are being proved. Further tasks are
-    /// refused with 429.
+    /// Maximum bytes of inputs of all tasks that wait or are being proved, without witnesses that
+    /// are larger than a JSON request. Further tasks are refused with 429.
     queued_input_bytes_max: ByteSize = Same("1GiB"), Between("1MiB", "1TiB"), Roles::LEDGER;
+    /// Maximum bytes of one tenant's large inputs and witnesses in tasks that wait or are being
+    /// proved. Further ones are refused with 429.
+    tenant_input_bytes_max: ByteSize = Same("16GiB"), Between("1MiB", "1TiB"), Roles::LEDGER;
     /// How long the ledger keeps a finished task.
     retention_age: Duration = Same("7d"), Between("1m", "3650d"), Roles::LEDGER;
     /// Maximum number of finished tasks in the ledger. Cancelled tasks and those past their

@@ -5,14 +5,14 @@
 use super::process::NodeFigures;
 use super::{NodeError, parts, pool};
 use crate::actors::archivist::{Archivist, ArchivistHandle};
-use crate::actors::circuits::{self, CircuitService};
+use crate::actors::circuits::CircuitService;
 use crate::actors::cluster_service::ClusterService;
-use crate::actors::input_files::{InputFiles, LOOK_EVERY, UNKNOWN_KEPT};
+use crate::actors::disk_room::enough_room;
+use crate::actors::files::{self, Blobs, Peers};
 use crate::actors::key_keeper::{KeyKeeper, KeyKeeperHandle, KeyMaker, KeygenExecutor};
-use crate::actors::key_spread::KeySpread;
 use crate::actors::raft_node::{RaftNode, RaftNodeHandle};
 use crate::actors::resealer;
-use crate::actors::runtime::{GivenUp, Guardian, GuardianHandle};
+use crate::actors::runtime::{Address, GivenUp, Guardian, GuardianHandle};
 use crate::actors::scheduler::Scheduler;
 use crate::actors::tasks::{Tasks, TasksHandle, TasksParts};
 use crate::actors::verifier::Verifier;
@@ -21,9 +21,9 @@ use crate::actors::worker_registry::{WorkerRegistry, WorkerRegistryHandle};
 use crate::backup::BackupService;
 use crate::config::Config;
 use crate::http::{self, Access};
-use crate::proof::KeyStore;
 use crate::raft::{EventStream, RaftService};
 use crate::sealing::DataKey;
+use crate::store::KeyStore;
 use crate::telemetry::Source;
 use std::path::Path;
 use std::sync::Arc;
@@ -34,9 +34,9 @@ use tokio::task::JoinSet;
 const TREE_QUEUE: usize = 8;
 /// Maximum number of submissions that wait for their leaves to be reduced to a path.
 const REDUCER_QUEUE: usize = 256;
-/// Threads that read and check key files for other nodes, and the length of their queue.
-const KEY_FILE_THREADS: usize = 2;
-const KEY_FILE_QUEUE: usize = 64;
+/// Threads that read, write and check blobs, and the length of their queue.
+const FILE_THREADS: usize = 4;
+const FILE_QUEUE: usize = 256;
 /// Threads that check the inputs of users' circuits, and the length of their queue.
 const INPUT_THREADS: usize = 2;
 const INPUT_QUEUE: usize = 64;
@@ -57,7 +57,9 @@ impl Files {
         let key_file = config.storage.key_file.clone().unwrap_or_else(|| data_dir.join("data.key"));
         make_folder(&config.raft.data_dir)?;
         let data_key = DataKey::for_store(&key_file, &config.raft.data_dir.join("data-key.id"))?;
-        Ok(Self { data_key, store: KeyStore::open(&config.storage.keys_dir)? })
+        let store = KeyStore::open(&config.storage.keys_dir)?;
+        store.files().keep_free(enough_room(config.storage.free_bytes_min.bytes()));
+        Ok(Self { data_key, store })
     }
 }
 
@@ -72,6 +74,7 @@ pub(super) struct Core {
     pub(super) webhooks: WebhooksHandle,
     pub(super) access: Access,
     pub(super) store: KeyStore,
+    files: Address<files::Files>,
     pub(super) backups: BackupService,
     pub(super) guardian: GuardianHandle,
     given_up: mpsc::Receiver<GivenUp>,
@@ -85,7 +88,7 @@ async fn start_key_keeper(
     guardian: &GuardianHandle,
     raft_node: &RaftNodeHandle,
     store: &KeyStore,
-    spread: KeySpread,
+    blobs: &Blobs,
     workshop: Option<Arc<dyn KeygenExecutor>>,
 ) -> Result<KeyKeeperHandle, NodeError> {
     let preload = parts::preload(config)?;
@@ -93,40 +96,36 @@ async fn start_key_keeper(
     if let Some(workshop) = workshop {
         key_maker = key_maker.within(workshop);
     }
-    let (raft_node, store) = (raft_node.clone(), store.clone());
-    Ok(KeyKeeper::launch(guardian, raft_node, store, key_maker, spread, preload).await)
+    let (raft_node, store, peers) = (raft_node.clone(), store.clone(), blobs.peers().clone());
+    Ok(KeyKeeper::launch(guardian, raft_node, store, key_maker, peers, preload).await)
 }
 
 /// Starts what stores files on all coordinators.
-fn start_file_services(
-    raft: &RaftService,
-    raft_node: &RaftNodeHandle,
-    store: &KeyStore,
-) -> Result<(KeySpread, InputFiles, CircuitService), NodeError> {
-    let key_files = pool("key-files", KEY_FILE_THREADS, KEY_FILE_QUEUE)?;
-    let spread = KeySpread::new(raft.clone(), store.clone(), key_files);
-    raft.answer_key_requests(Arc::new(spread.clone()));
-    let input_files = InputFiles::new(raft_node.clone(), spread.clone());
+async fn start_file_services(
+    config: &Config,
+    guardian: &GuardianHandle,
+    (raft, raft_node): (&RaftService, &RaftNodeHandle),
+    Files { data_key, store }: &Files,
+) -> Result<(Blobs, Address<files::Files>, CircuitService), NodeError> {
+    let peers = Peers::new(raft.clone(), store.clone(), pool("files", FILE_THREADS, FILE_QUEUE)?);
+    raft.answer_key_requests(Arc::new(peers.clone()));
+    let blobs = Blobs::new(raft_node.clone(), peers.clone())
+        .configured(data_key.clone(), config.tasks.tenant_input_bytes_max.bytes());
+    let actor = files::Files::launch(guardian, blobs.clone(), config.storage.scrub_interval).await;
     let checks = pool("inputs", INPUT_THREADS, INPUT_QUEUE)?;
-    let circuits = CircuitService::new(raft_node.clone(), spread.clone(), checks);
-    Ok((spread, input_files, circuits))
+    Ok((blobs, actor, CircuitService::new(raft_node.clone(), peers, checks)))
 }
 
-/// Starts the tasks that keep the sealed inputs and the stored files up to date.
+/// Starts the tasks that keep the sealed inputs up to date.
 fn start_upkeep(
     raft: &RaftService,
     raft_node: &RaftNodeHandle,
     data_key: &DataKey,
-    store: &KeyStore,
-    input_files: &InputFiles,
 ) -> Result<JoinSet<()>, NodeError> {
     let sealing_key = data_key.key_fingerprint();
     raft.add_facts(move |facts| facts.sealing_key = Some(sealing_key.clone()));
     let mut upkeep = JoinSet::new();
     upkeep.spawn(resealer::run(raft_node.clone(), raft.clone(), data_key.clone()));
-    let (files, pool) = (store.files().clone(), pool("unused-files", 1, 1)?);
-    upkeep.spawn(circuits::delete_unused_files(raft_node.clone(), files, pool));
-    upkeep.spawn(input_files.clone().look_after(LOOK_EVERY, UNKNOWN_KEPT));
     Ok(upkeep)
 }
 
@@ -159,7 +158,7 @@ impl Core {
         events: EventStream,
         workshop: Option<Arc<dyn KeygenExecutor>>,
     ) -> Result<Self, NodeError> {
-        let Files { data_key, store } = files;
+        let (data_key, store) = (files.data_key.clone(), files.store.clone());
         let backups = BackupService::new(raft.clone(), store.clone(), data_key.key_fingerprints());
         let (guardian, given_up) = Guardian::launch();
         let raft_node = RaftNode::launch(&guardian, raft.clone(), events).await;
@@ -177,10 +176,11 @@ impl Core {
         let policy = parts::policy(config);
         let scheduler =
             Scheduler::launch(&guardian, raft_node.clone(), registry.clone(), policy).await;
-        let (spread, input_files, circuits) = start_file_services(&raft, &raft_node, &store)?;
+        let (blobs, files, circuits) =
+            start_file_services(config, &guardian, (&raft, &raft_node), &files).await?;
         let (archivist, webhooks) =
             start_senders(config, &guardian, &raft, &raft_node, &data_key, &circuits).await?;
-        let mut upkeep = start_upkeep(&raft, &raft_node, &data_key, &store, &input_files)?;
+        let mut upkeep = start_upkeep(&raft, &raft_node, &data_key)?;
         let access = parts::access(config, &raft_node, &mut upkeep)?
             .with_login_secret(data_key.login_secret());
         let parts = TasksParts {
@@ -194,12 +194,12 @@ impl Core {
             reducer: pool("reducer", 1, REDUCER_QUEUE)?,
             tree_builder: pool("tree-builder", 1, TREE_QUEUE)?,
             data_key,
-            input_files,
+            input_files: blobs.clone(),
             key_origin_min: parts::key_origin_min(config),
         };
         let tasks = Tasks::launch(&guardian, parts).await;
         let keys =
-            start_key_keeper(config, &guardian, &raft_node, &store, spread, workshop).await?;
+            start_key_keeper(config, &guardian, &raft_node, &store, &blobs, workshop).await?;
         Ok(Self {
             cluster: ClusterService::new(raft.clone()),
             raft,
@@ -211,6 +211,7 @@ impl Core {
             webhooks,
             access,
             store,
+            files,
             backups,
             guardian,
             given_up,
@@ -256,6 +257,8 @@ impl Core {
     /// Stops the actors, then Raft, which makes everything durable.
     pub(super) async fn stop(self) {
         self.guardian.retire().await;
+        // If it has stopped already, that is just as good.
+        let _ = self.files.tell(files::Stop);
         if let Err(error) = self.raft.shutdown().await {
             // Nothing is lost: acknowledged commands are in the log.
             tracing::error!(%error, "raft did not stop in order");

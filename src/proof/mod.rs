@@ -10,15 +10,14 @@
 
 pub mod circom;
 pub mod circuits;
-pub mod files;
 pub mod groth16;
 pub mod keys;
 pub mod merkle;
+mod old_paths;
 pub mod poseidon;
 
 pub use circuits::catalog::{self, CircuitKind, CircuitSpec};
 pub use circuits::{CircuitInput, InputError, MerkleWitness, UserInput};
-pub use files::{FileError, FileStore};
 pub use groth16::bls12_381::{ProofBytes, Prover};
 pub use groth16::wiped::{self, wipe_stack};
 pub use groth16::{MemoryBound, PhaseTimes, ProofFormatError, Stop, VerifyingKeyError};
@@ -28,6 +27,7 @@ pub use keys::{
     verify_independently,
 };
 pub use merkle::{MerkleError, MerkleTree};
+pub use old_paths::{FileError, FileStore, files};
 
 use ff::PrimeField;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};

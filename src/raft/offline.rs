@@ -157,6 +157,7 @@ fn add_ledger(found: &mut Inspection, file: &DatabaseFile) -> Result<(), StoreEr
             | Record::TaskExtra(_)
             | Record::Forgotten(..)
             | Record::Webhook(_)
+            | Record::Blob(_)
             | Record::Delivery(_) => {}
         }
     }

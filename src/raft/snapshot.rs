@@ -20,7 +20,7 @@ use super::files::sync_directory;
 use super::types::{SnapshotMeta, StoreError};
 use crate::codec;
 use crate::common::lock;
-use crate::ledger::{BodyKey, DeliveryId, Ledger, Record, RecordKey};
+use crate::ledger::{BlobKey, BodyKey, DeliveryId, Ledger, Record, RecordKey, StagedKey};
 use std::fs::{self, File};
 use std::io::{BufReader, BufWriter, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
@@ -309,6 +309,7 @@ pub(super) const CIRCUIT_KIND: u8 = 1;
 pub(super) const USER_CIRCUIT_KIND: u8 = 9;
 /// The same for a version of such a circuit.
 pub(super) const VERSION_KIND: u8 = 16;
+const BLOB_KIND: u8 = 17;
 
 /// A record's key: one byte for the kind, then the id as it is.
 pub(super) fn record_key(key: &RecordKey) -> Vec<u8> {
@@ -336,8 +337,21 @@ pub(super) fn record_key(key: &RecordKey) -> Vec<u8> {
             // No name contains a zero byte, so the keys sort as the ledger sorts its records.
             (VERSION_KIND, [id.as_str().as_bytes(), &[0], &after.to_be_bytes()].concat())
         }
+        RecordKey::Blob(key) => (BLOB_KIND, blob_key(key)),
     };
     [&[kind], id.as_slice()].concat()
+}
+
+fn blob_key(key: &BlobKey) -> Vec<u8> {
+    match key {
+        BlobKey::Staged(StagedKey { purpose, tenant, digest }) => {
+            [&[0, *purpose as u8], &tenant.0.to_be_bytes()[..], &digest.0].concat()
+        }
+        BlobKey::Input(task) => [&[1], &task.0.as_bytes()[..]].concat(),
+        BlobKey::KeyBytes(digest) => [&[2], &digest.0[..]].concat(),
+        BlobKey::Lost(digest) => [&[3], &digest.0[..]].concat(),
+        BlobKey::Complete => vec![4],
+    }
 }
 
 /// A body's key: one byte for the kind, then the task id.

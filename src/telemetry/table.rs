@@ -417,6 +417,14 @@ metrics! {
         STORAGE_REFUSALS: COUNTER, "zkpnet_storage_refusals_total", COORDINATOR;
             "Submissions refused because too few coordinators had `storage.free_bytes_min` left on \
              their disks."
+        FILES: GAUGE, "zkpnet_files" ["state"], COORDINATOR;
+            "Keys, circuit files and large inputs: those that circuits and open tasks need \
+             (`needed`), those of them that this node lacks (`missing`, `damaged`), and those \
+             whose loss an operator has accepted (`lost`)."
+        FILES_DAMAGED: COUNTER, "zkpnet_files_damaged_total", WITH_DATA;
+            "Stored files that were found not to match their digest."
+        FILES_REPAIRED: COUNTER, "zkpnet_files_repaired_total", COORDINATOR;
+            "Damaged files that were replaced by another coordinator's copy."
     }
     section "Certificates" {
         CERTIFICATE_LEFT: GAUGE, "zkpnet_certificate_left_seconds" ["file"], ALL,

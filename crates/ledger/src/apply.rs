@@ -31,6 +31,9 @@ impl Ledger {
         effects.touched.insert(RecordKey::Meta);
         let latest_gap = self.gaps.last().copied();
         let reply = self.decide(at.term, command, &mut effects);
+        if let Some(circuit) = changed_circuit(command).filter(|_| reply.is_ok()) {
+            self.take_over_blobs(circuit, &mut effects);
+        }
         if self.gaps.last().copied() != latest_gap {
             effects.touched.insert(RecordKey::Gaps);
         }
@@ -199,6 +202,7 @@ impl Ledger {
             }
             Command::EndKey { tenant, key, at } => self.end_key(*tenant, *key, *at, effects),
             Command::Webhook(command) => self.change_webhooks(command, effects),
+            Command::Blob(command) => self.change_blobs(term, command, effects),
             Command::NoteKeyUses(uses) => {
                 self.note_key_uses(uses, effects);
                 Ok(Reply::Done)
@@ -228,6 +232,7 @@ impl Ledger {
                 let (circuit, sequence) = (task.circuit.clone(), task.sequence);
                 self.note_ended(&circuit, sequence, effects);
             }
+            self.release_input(id, effects);
             self.tell_archive(OutboxItem::Task(id), effects);
             self.tell_webhooks(id, effects);
         }
@@ -562,6 +567,19 @@ impl Ledger {
                 self.index.insert_ready(task);
             }
         }
+    }
+}
+
+/// The circuit whose files or key a command changes.
+fn changed_circuit(command: &Command) -> Option<&CircuitId> {
+    match command {
+        Command::RegisterCircuit(circuit) | Command::ReplaceKey { circuit, .. } => {
+            Some(&circuit.id)
+        }
+        Command::AddCircuit { circuit, .. } => Some(&circuit.id),
+        Command::PutCircuit(put) => Some(&put.circuit.id),
+        Command::RemoveCircuit(id) => Some(id),
+        _ => None,
     }
 }
 

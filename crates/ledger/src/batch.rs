@@ -43,6 +43,19 @@ impl Ledger {
         Ok(Reply::SubmittedAll(ids()))
     }
 
+    /// The answer to a request whose idempotency key is in use: its tasks, or a conflict. Only
+    /// what is public is compared, so the inputs need not be sealed or stored for this.
+    #[must_use]
+    pub fn repetition(&self, all: &[Submission]) -> Option<Result<Vec<TaskId>, Rejection>> {
+        match all {
+            [only] if only.labels.is_empty() => {
+                let task = self.task_of_key(&only.task)?.id;
+                Some(self.replay(&only.task).map(|_| vec![task]))
+            }
+            _ => self.repeated(all).transpose(),
+        }
+    }
+
     /// The tasks that an earlier request with the same idempotency key has created.
     fn repeated(&self, all: &[Submission]) -> Result<Option<Vec<TaskId>>, Rejection> {
         let first = all.first().and_then(|new| self.task_of_key(&new.task));

@@ -3,6 +3,7 @@
 //! `at` is the leader's clock when it proposed the command. `term`, where present, is the term in
 //! which the proposer decided. The ledger rejects the command if its log entry is of another term.
 
+use super::blob_records::{StagedKey, Staging};
 use super::ids::{
     Attempt, CircuitId, Digest, IdempotencyKey, Incarnation, KeyId, RulesVersion, TaskId, TenantId,
     TenantName, Term, UnixMillis, WorkerId,
@@ -199,6 +200,39 @@ pub enum Command {
     DemoteKey {
         verifying_key: Digest,
     },
+    /// Needs version 6 of the rules.
+    Blob(Box<BlobCommand>),
+}
+
+/// A command about blobs: keys, the files of circuits, and large inputs. Repeating one is harmless.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum BlobCommand {
+    /// Keeps a blob for a limited time, within its tenant's limits. No blob is copied to another
+    /// coordinator before it is staged.
+    Stage {
+        blob: Staging,
+        /// The most bytes of large inputs that one tenant may have queued.
+        tenant_input_bytes_max: u64,
+        at: UnixMillis,
+    },
+    /// Ends the staging of blobs. One that a task or a circuit has taken over stays.
+    Release(Vec<StagedKey>),
+    /// Submits tasks together. Some have a staged input, which a majority of the coordinators has.
+    Submit { all: Vec<Submission>, inputs: Vec<(TaskId, Digest)> },
+    /// Records blobs that were stored under earlier rules.
+    Note {
+        inputs: Vec<(TaskId, Staging)>,
+        /// The sizes of proving keys.
+        keys: Vec<(Digest, u64)>,
+        others: Vec<Staging>,
+        at: UnixMillis,
+    },
+    /// All blobs of earlier rules are noted.
+    Complete,
+    /// Fails the tasks that need one of these blobs, and lists the blobs as lost.
+    AcceptLoss { blobs: Vec<Digest>, at: UnixMillis },
+    /// The leader has a lost blob again.
+    Regain(Digest),
 }
 
 /// A version of a user's circuit.

@@ -202,7 +202,7 @@ impl CircuitId {
     /// The name with which a worker says that it proves all circuits that users add.
     pub const USERS: &str = "circom";
     /// The name with which a worker says that it also proves circuits without `.r1cs` or `.sym`,
-    /// with generators of every circom 2, and with test keys.
+    /// with generators of every circom 2, with test keys, and from streamed witnesses.
     pub const USERS_AS_SHIPPED: &str = "circom-2";
 
     /// Whether a user added the circuit, and it is not built into the service.
@@ -309,7 +309,9 @@ impl RulesVersion {
     /// The rules of 0.1.0. A ledger without a stored version uses them.
     pub const FIRST: Self = Self(1);
     /// The newest rules that this build knows.
-    pub const NEWEST: Self = Self(5);
+    pub const NEWEST: Self = Self(6);
+    /// The first rules that record blobs.
+    pub const BLOBS: Self = Self(6);
 }
 
 impl Default for RulesVersion {

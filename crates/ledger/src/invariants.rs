@@ -34,7 +34,10 @@ impl Ledger {
     /// Checks every invariant, and returns the first violation. The time is linear in the number of
     /// tasks.
     pub fn check_invariants(&self) -> Result<(), InvariantViolation> {
-        if self.indices_of_records() != self.index || !self.history.fits(&self.tasks) {
+        if self.indices_of_records() != self.index
+            || !self.history.fits(&self.tasks)
+            || !self.blobs.fits()
+        {
             return Err(InvariantViolation::IndexDiffers);
         }
         self.check_records()
@@ -97,6 +100,9 @@ impl Ledger {
         }
         if !self.extras.keys().all(|id| self.tasks.contains_key(id)) {
             return Err(InvariantViolation::Identity("there are labels of an unknown task"));
+        }
+        if !self.blobs.inputs().all(|input| self.task(input.task).is_some_and(Task::is_open)) {
+            return Err(InvariantViolation::Identity("an input belongs to no open task"));
         }
         Ok(())
     }

@@ -14,6 +14,8 @@ mod apply;
 mod archive;
 mod batch;
 mod blame;
+mod blob_records;
+mod blob_table;
 mod candidates;
 mod circuits;
 mod command;
@@ -23,6 +25,8 @@ mod ids;
 mod index;
 mod invariants;
 mod labels;
+mod loss;
+mod needed;
 mod outcome;
 mod outlook;
 mod placement;
@@ -31,6 +35,7 @@ mod record;
 mod restore;
 mod retry;
 mod signals;
+mod staging;
 mod state;
 mod submit;
 mod task;
@@ -45,8 +50,12 @@ mod workers;
 pub use activity::Queue;
 pub use archive::{ArchiveStatus, OutboxContent};
 pub use blame::{Evidence, Owner, Ruling, SelfTest};
+pub use blob_records::{
+    BlobId, BlobKey, BlobKind, BlobRecord, LostBlob, Purpose, StagedBlob, StagedKey, Staging,
+    TaskInput,
+};
 pub use candidates::FleetMember;
-pub use command::{CacheUse, Command, NewTask, ProvenResult, PutCircuit, Submission};
+pub use command::{BlobCommand, CacheUse, Command, NewTask, ProvenResult, PutCircuit, Submission};
 pub use history::ChangeId;
 pub use ids::{
     Attempt, CircuitId, Digest, IdError, IdempotencyKey, Incarnation, KeyId, LogIndex, LogPosition,
@@ -56,6 +65,7 @@ pub use ids::{
 pub use index::Usage;
 pub use invariants::InvariantViolation;
 pub use labels::Labels;
+pub use needed::{Need, NeededBlob};
 pub use outcome::{BodyKey, BodyOp, Event, LimitedResource, Outcome, Rejection, Reply};
 pub use outlook::Outlook;
 pub use placement::{Placement, Recall};

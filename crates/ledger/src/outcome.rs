@@ -1,6 +1,8 @@
 //! The result of a command: the reply to its proposer, events to broadcast, and data to write.
 
-use super::ids::{Attempt, CircuitId, Incarnation, TaskId, TenantId, Term, UnixMillis, WorkerId};
+use super::ids::{
+    Attempt, CircuitId, Digest, Incarnation, TaskId, TenantId, Term, UnixMillis, WorkerId,
+};
 use super::record::RecordKey;
 use super::task::{FailureReason, KeyAnswer, TaskStatus};
 use super::webhooks::MessageId;
@@ -116,6 +118,11 @@ pub enum Rejection {
     /// The message does not exist, or was deleted.
     #[error("the webhook has no such message; old ones are deleted")]
     UnknownDelivery,
+    /// A task's input was not staged, or was released meanwhile.
+    #[error("the task's input is not staged")]
+    BlobUnknown,
+    #[error("the circuit's file {0} is lost; upload it again, or replace the circuit or its key")]
+    BlobLost(Digest),
 }
 
 impl Rejection {
@@ -147,6 +154,8 @@ impl Rejection {
             Self::UnknownKey => "unknown_key",
             Self::UnknownWebhook => "unknown_webhook",
             Self::UnknownDelivery => "unknown_delivery",
+            Self::BlobUnknown => "blob_unknown",
+            Self::BlobLost(_) => "blob_lost",
         }
     }
 }
@@ -179,6 +188,8 @@ pub enum LimitedResource {
     SignalBytes,
     /// The descriptions and verifying keys of users' circuits.
     CircuitBytes,
+    /// The large inputs of one tenant's open tasks.
+    TenantInputBytes,
 }
 
 impl fmt::Display for LimitedResource {
@@ -200,6 +211,7 @@ impl fmt::Display for LimitedResource {
             Self::LabelBytes => "the size of all tasks' labels in bytes",
             Self::SignalBytes => "the size of all tasks' public signals in bytes",
             Self::CircuitBytes => "the size of all circuits' names and verifying keys in bytes",
+            Self::TenantInputBytes => "the size of this tenant's large inputs in bytes",
         })
     }
 }
@@ -309,4 +321,6 @@ pub enum Event {
     OutboxChanged,
     /// A message to a webhook is due.
     DeliveriesChanged,
+    /// A blob is kept for a limited time.
+    BlobStaged,
 }

@@ -1,5 +1,6 @@
 //! The records of which the ledger consists on disk and in snapshots, and the data in them.
 
+use super::blob_records::{BlobKey, BlobRecord};
 use super::history::ChangeId;
 use super::ids::{
     CircuitId, Digest, Incarnation, KeyId, LogIndex, RulesVersion, TaskId, TenantId, TenantName,
@@ -277,6 +278,7 @@ pub enum RecordKey {
     Delivery(DeliveryId),
     /// A version of a user's circuit, by [`CircuitVersion::after`].
     CircuitVersion(CircuitId, u64),
+    Blob(BlobKey),
 }
 
 /// See [`RecordKey::Meta`].
@@ -345,6 +347,7 @@ pub enum Record {
     Webhook(Webhook),
     Delivery(Delivery),
     CircuitVersion(Box<CircuitVersion>),
+    Blob(BlobRecord),
 }
 
 /// What a task has besides [`Task`], whose encoding is fixed.
@@ -378,6 +381,7 @@ impl Record {
             Self::Webhook(webhook) => RecordKey::Webhook(webhook.tenant, webhook.id),
             Self::Delivery(delivery) => RecordKey::Delivery(delivery.id),
             Self::CircuitVersion(it) => RecordKey::CircuitVersion(it.id.clone(), it.after),
+            Self::Blob(record) => RecordKey::Blob(record.key()),
         }
     }
 }
@@ -398,7 +402,7 @@ pub struct Quota {
     pub running_tasks_max: Option<u64>,
     /// Submissions in a minute. The leader counts them.
     pub submissions_per_minute_max: Option<u64>,
-    /// The files of circuits, and the inputs of open tasks.
+    /// The files and keys of circuits, unused uploads, and the inputs of open tasks.
     pub stored_bytes_max: Option<u64>,
 }
 
@@ -464,7 +468,7 @@ pub struct Policy {
     pub retry_backoff_max_ms: u64,
     /// The maximum number of open (pending or leased) tasks.
     pub open_tasks_max: u64,
-    /// The maximum total size of the sealed inputs of open tasks.
+    /// The maximum total size of the inputs of open tasks, without streamed ones.
     pub open_input_bytes_max: u64,
     /// A result (a task that completed, or failed for another reason than its deadline) is kept at
     /// least this long, however many there are. With version 1 of the rules, this is how long a

@@ -70,6 +70,7 @@ impl Ledger {
                 let version = self.versions.get(id)?.get(after)?;
                 Some(Record::CircuitVersion(Box::new(version.clone())))
             }
+            RecordKey::Blob(key) => self.blobs.get(key).cloned().map(Record::Blob),
         }
     }
 
@@ -95,6 +96,7 @@ impl Ledger {
             .chain(self.webhooks.values().cloned().map(Record::Webhook))
             .chain(self.deliveries.values().cloned().map(Record::Delivery))
             .chain(versions.cloned().map(Box::new).map(Record::CircuitVersion))
+            .chain(self.blobs.records().cloned().map(Record::Blob))
     }
 
     /// Builds a ledger from its records, in any order. Without records, the result is a new ledger.
@@ -151,6 +153,7 @@ impl Ledger {
                     let versions = ledger.versions.entry(version.id.clone()).or_default();
                     versions.insert(version.after, *version).is_none()
                 }
+                Record::Blob(record) => ledger.blobs.insert(record),
             };
             if !is_new {
                 return Err(RestoreError::Duplicate(key));

@@ -1,5 +1,6 @@
 //! The ledger's state: its records, and indices derived from them.
 
+use super::blob_table::BlobTable;
 use super::history::History;
 use super::ids::{CircuitId, Digest, KeyId, RulesVersion, TaskId, TenantId, WebhookId, WorkerId};
 use super::index::Indices;
@@ -32,6 +33,7 @@ pub struct Ledger {
     pub(super) webhooks: BTreeMap<(TenantId, WebhookId), Webhook>,
     pub(super) deliveries: BTreeMap<DeliveryId, Delivery>,
     pub(super) extras: BTreeMap<TaskId, TaskExtra>,
+    pub(super) blobs: BlobTable,
     /// The order of the tasks' latest changes.
     pub(super) history: History,
     pub(super) index: Indices,

@@ -1,5 +1,6 @@
 //! Submission of tasks. Repeated requests and limits are checked first.
 
+use super::blob_records::Purpose;
 use super::command::{CacheUse, NewTask};
 use super::ids::{Attempt, Digest, RulesVersion, TaskId, TenantId};
 use super::index::USUAL_SIGNALS_MAX;
@@ -20,7 +21,7 @@ const PUBLIC_INPUTS_MAX: usize = 16;
 pub const USERS_PUBLIC_INPUTS_MAX: usize = 2048;
 
 /// The size of inputs that are about to be stored, and of those that the ledger does not count
-/// because they are in files.
+/// because earlier rules stored them in files.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct InputBytes {
     pub of_tenant: u64,
@@ -79,7 +80,10 @@ impl Ledger {
             new.circuit.is_users() && !self.user_circuit(&new.circuit).is_some_and(is_same);
         // The operators' circuits include the built-in ones, which every tenant can use.
         let is_visible = [TenantId::DEFAULT, new.tenant].contains(&new.circuit.tenant());
-        if is_changed || !is_visible { Err(Rejection::CircuitUnknown) } else { Ok(()) }
+        if is_changed || !is_visible {
+            return Err(Rejection::CircuitUnknown);
+        }
+        self.check_not_lost(&new.circuit)
     }
 
     /// Whether the submission's idempotency key is already in use. Such a submission is answered or
@@ -89,7 +93,7 @@ impl Ledger {
         !matches!(self.replay(new), Ok(None))
     }
 
-    fn replay(&self, new: &NewTask) -> Result<Option<Reply>, Rejection> {
+    pub(super) fn replay(&self, new: &NewTask) -> Result<Option<Reply>, Rejection> {
         let Some((key, task)) = new.idempotency_key.as_ref().zip(self.task_of_key(new)) else {
             return Ok(None);
         };
@@ -211,8 +215,10 @@ impl Ledger {
         }
         self.check_backlog()?;
         self.check_results(tenant)?;
-        let bytes_of_tenant = usage.input_bytes.saturating_add(inputs.of_tenant);
-        if self.index.open_input_bytes.saturating_add(inputs.of_all) > policy.open_input_bytes_max
+        let in_blobs = self.blobs.total(Purpose::Input, tenant).whole_bytes;
+        let bytes_of_tenant =
+            usage.input_bytes.saturating_add(in_blobs).saturating_add(inputs.of_tenant);
+        if self.queued_input_bytes().saturating_add(inputs.of_all) > policy.open_input_bytes_max
             && !self.is_within_share(bytes_of_tenant, policy.open_input_bytes_max)
         {
             return Err(Rejection::LimitReached {
@@ -221,6 +227,14 @@ impl Ledger {
             });
         }
         Ok(())
+    }
+
+    /// The size of the inputs that [`Policy::open_input_bytes_max`] limits, in the log and in
+    /// blobs.
+    #[must_use]
+    pub fn queued_input_bytes(&self) -> u64 {
+        let in_blobs = self.blobs.totals(Purpose::Input).map(|(_, total)| total.whole_bytes);
+        in_blobs.fold(self.index.open_input_bytes, u64::saturating_add)
     }
 
     pub(super) fn take(&mut self, new: &NewTask, effects: &mut Effects) {

@@ -6,7 +6,7 @@
 use super::ids::{KeyId, RulesVersion, TenantId, TenantName, UnixMillis};
 use super::index::Usage;
 use super::outcome::{Decision, Effects, LimitedResource, Rejection, Reply, check_limit};
-use super::record::{ApiKey, Policy, Quota, RecordKey, Tenant, UserCircuit};
+use super::record::{ApiKey, Policy, Quota, RecordKey, Tenant};
 use super::state::Ledger;
 
 impl Ledger {
@@ -139,16 +139,6 @@ impl Ledger {
     #[must_use]
     pub fn usage(&self, tenant: TenantId) -> Usage {
         self.index.usage.get(&tenant).copied().unwrap_or_default()
-    }
-
-    /// What the tenant stores: the files of its circuits, and the inputs of its open tasks.
-    #[must_use]
-    pub fn stored_bytes(&self, tenant: TenantId) -> u64 {
-        let former = self.former_versions_in_use().map(|former| &former.circuit);
-        let circuits = self.user_circuits.values().chain(former);
-        let circuits = circuits.filter(|circuit| circuit.id.tenant() == tenant);
-        let files = circuits.flat_map(UserCircuit::files).map(|file| file.bytes);
-        files.fold(self.usage(tenant).input_bytes, u64::saturating_add)
     }
 
     /// Whether a tenant that uses this much of a limit uses less than its share. Without other

@@ -17,6 +17,7 @@ impl Ledger {
         self.forget_lost_workers(effects);
         self.sweep_outbox(effects);
         self.sweep_deliveries(effects);
+        self.sweep_blobs(effects);
     }
 
     /// When an `AdvanceClock` command will next have work to do. The result is 0 if work is due
@@ -34,7 +35,8 @@ impl Ledger {
             |worker: &Worker| worker.lost_at.filter(|_| self.may_forget_worker(&worker.id));
         let lost = self.workers.values().filter_map(lost_at).min();
         let lost = lost.map(|at| self.reaches_age_at(at, age_ms));
-        let ageing = expiry.into_iter().chain(lost).min();
+        let release = self.next_to_release().map(|(due, _)| due);
+        let ageing = expiry.into_iter().chain(lost).chain(release).min();
         // Advance the clock in a quiet cluster too. Otherwise its time would count as a gap, and
         // nothing would age.
         let ageing = if self.rules < RulesVersion(2) {
@@ -201,6 +203,7 @@ impl Ledger {
         self.meta.now = to;
         self.take_back_gaps(back_ms);
         self.redate_deliveries(to, back_ms, effects);
+        self.redate_blobs(to, effects);
         self.index = self.indices_of_records();
         self.restart_backfill(effects);
         effects.events.push(Event::OutboxChanged);
@@ -271,7 +274,8 @@ impl Ledger {
         // now, but they would if they were merged into a later gap. After many outages, results
         // would then count as recent for weeks, and no task would be accepted.
         let ended = self.index.finished.first().map(|(at, _)| *at);
-        let oldest = self.workers.values().filter_map(|worker| worker.lost_at).chain(ended).min();
+        let lost = self.workers.values().filter_map(|worker| worker.lost_at);
+        let oldest = lost.chain(ended).chain(self.oldest_staging()).min();
         self.gaps.retain(|gap| oldest.is_some_and(|oldest| gap.after >= oldest));
         if self.gaps.len() >= GAPS_MAX {
             // Merge the oldest gap into the next one. Tasks that ended between the two then count

@@ -43,10 +43,14 @@ impl Ledger {
                 self.check_count(self.circuits.keys(), &new.id, Policy::CIRCUITS_MAX)?;
             }
         }
-        // The files of the version that is replaced stop counting when its open tasks have ended.
-        let bytes = |circuit: &UserCircuit| circuit.files().map(|file| file.bytes).sum::<u64>();
-        let more = bytes(new).saturating_sub(known.map_or(0, bytes));
-        self.check_stored_bytes(new.id.tenant(), more)?;
+        if self.rules >= RulesVersion::BLOBS {
+            self.check_stored_files(new.id.tenant(), new.files().map(|it| (it.digest, it.bytes)))?;
+        } else {
+            // The files of the version that is replaced stop counting when its open tasks end.
+            let bytes = |circuit: &UserCircuit| circuit.files().map(|it| it.bytes).sum::<u64>();
+            let more = bytes(new).saturating_sub(known.map_or(0, bytes));
+            self.check_stored_bytes(new.id.tenant(), more)?;
+        }
         self.check_room_for_version(put)?;
         if self.user_circuits.contains_key(&new.id) {
             self.retire(&new.id, effects);
@@ -334,7 +338,7 @@ impl Ledger {
     #[must_use]
     pub fn needs_of(&self, id: &CircuitId) -> Needs {
         let memory_bytes = self.user_circuits.get(id).map_or(0, |circuit| circuit.memory_bytes);
-        let mut needs = Needs { memory_bytes, newer_worker: false };
+        let mut needs = Needs { memory_bytes, newer_worker: self.blobs.has_streamed_input(id) };
         for version in self.versions_in_use(id) {
             let former = version.former.as_ref().map_or(0, |former| former.circuit.memory_bytes);
             needs.memory_bytes = needs.memory_bytes.max(former);

@@ -22,6 +22,8 @@ pub enum Defect {
     ForgottenKey,
     /// A worker delivers a proof without verifying it.
     UncheckedProof,
+    /// A task is acknowledged before a majority has its large input.
+    AcknowledgeBeforeReplication,
 }
 
 /// Whether this process must behave with the defect.
@@ -38,6 +40,7 @@ pub fn is_planted(defect: Defect) -> bool {
             "lost-result" => Defect::LostResult,
             "forgotten-key" => Defect::ForgottenKey,
             "unchecked-proof" => Defect::UncheckedProof,
+            "acknowledge-before-replication" => Defect::AcknowledgeBeforeReplication,
             _ => return None,
         })
     });

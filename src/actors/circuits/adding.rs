@@ -6,7 +6,7 @@ use super::{
 use crate::codec;
 use crate::common::lock;
 use crate::ledger::{
-    Circuit, CircuitId, Command, Digest, FileRef, PutCircuit, RulesVersion,
+    BlobId, Circuit, CircuitId, Command, Digest, FileRef, PutCircuit, RulesVersion,
     USERS_PUBLIC_INPUTS_MAX, UserCircuit, Worker, WorkerState,
 };
 use crate::proof::circom::{
@@ -92,13 +92,13 @@ impl CircuitService {
             ("sym", new.sym),
             ("ptau", new.ptau),
         ];
-        self.require_uploaded(new.id.tenant(), &named).await?;
+        let _pins = self.require_uploaded(new.id.tenant(), &named).await?;
         let test_keys = if options.allow_test_key { TestKeys::Allow } else { TestKeys::Refuse };
         let inspected = self.inspected(new, test_keys).await?;
         // The files may have been uploaded long ago, and deleted on other coordinators since.
         let files = inspected.circuit.files().map(|file| file.digest);
         for file in files.chain(new.zkey).collect::<BTreeSet<_>>() {
-            self.spread.spread_file(file).await?;
+            self.blobs.peers().replicate(BlobId::file(file)).await?;
         }
         let known = self.added(&new.id);
         let replace = options.replace && known.is_some();
@@ -189,7 +189,8 @@ impl CircuitService {
                 id.name()
             )));
         }
-        self.require_uploaded(id.tenant(), &[("key", Some(zkey)), ("ptau", ptau)]).await?;
+        let _pins =
+            self.require_uploaded(id.tenant(), &[("key", Some(zkey)), ("ptau", ptau)]).await?;
         let digest = |file: Option<FileRef>| file.map(|file| file.digest);
         let UserCircuit { constraints, generator, symbols, .. } = view.circuit;
         let new = NewCircuit {
@@ -218,7 +219,7 @@ impl CircuitService {
         };
         let inspected = self.inspected(&new, TestKeys::Refuse).await?;
         let key = inspected.key.ok_or_else(unknown)?;
-        self.spread.spread_file(zkey).await?;
+        self.blobs.peers().replicate(BlobId::file(zkey)).await?;
         let circuit = Box::new(key.clone());
         let replaced = self.propose(Command::ReplaceKey { replaced: replaces, circuit }, id).await;
         replaced.map_err(|error| match error {

@@ -6,7 +6,7 @@ use super::{
     named, paths,
 };
 use crate::common::lock;
-use crate::ledger::{CircuitId, Digest, FileRef, Ledger, RulesVersion, Task, UserCircuit};
+use crate::ledger::{BlobId, CircuitId, Digest, FileRef, Ledger, RulesVersion, Task, UserCircuit};
 use crate::proof::circom::{Details, Refusal, WitnessError, WitnessMaker};
 use crate::proof::{FileStore, UserInput};
 use crate::raft::until;
@@ -113,8 +113,9 @@ impl CircuitService {
             return Ok(Arc::clone(checker));
         }
         let details = details(&view.circuit).ok_or_else(|| CircuitError::Unknown(id.clone()))?;
+        let mut pins = Vec::new();
         for file in view.circuit.files().filter(|_| is_small(&details)) {
-            self.spread.fetch_file(file.digest).await?;
+            pins.push(self.blobs.peers().open(BlobId::file(file.digest)).await?);
         }
         let files = self.files.clone();
         let checker =

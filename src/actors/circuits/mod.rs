@@ -14,23 +14,23 @@ pub(crate) use self::adding::AddOptions;
 use self::adding::Refused;
 use self::checks::Checker;
 pub(crate) use self::checks::is_witness_checked;
-use self::uploads::Upload;
-use super::key_spread::{KeySpread, SpreadError};
+use super::files::{BlobError, Blobs, Peers, SpreadError, staging};
 use super::raft_node::{RaftNodeHandle, leading_term};
 use super::runtime::{CpuPool, JobError};
 use crate::codec;
 use crate::common::lock;
 use crate::ledger::{
-    Circuit, CircuitId, Command, Digest, FileRef, FormerVersion, IdError, Ledger, LimitedResource,
-    Rejection, RulesVersion, Task, TenantId, UserCircuit,
+    BlobId, Circuit, CircuitId, Command, Digest, FileRef, IdError, Ledger, LimitedResource,
+    Purpose, Rejection, RulesVersion, Task, TenantId, UserCircuit,
 };
 use crate::proof::circom::{CircuitPaths, Description, Details, Refusal, Sources};
 use crate::proof::circuits::built_in::{BuiltIn, CircuitFiles};
-use crate::proof::files::DOWNLOAD_BYTES_MAX;
-use crate::proof::{AnyVerifyingKey, Digest32, FileError, FileStore, KeyOrigin, catalog};
+use crate::proof::{AnyVerifyingKey, Digest32, KeyOrigin, catalog};
 use crate::raft::ProposeError;
+use crate::sealing::InputFile;
+use crate::store::{DOWNLOAD_BYTES_MAX, FileError, Store, named};
 use sha2::{Digest as _, Sha256};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 use std::path::PathBuf;
 use std::sync::{Arc, LazyLock, Mutex};
 use std::time::Duration;
@@ -123,6 +123,22 @@ pub enum CircuitError {
     /// This coordinator's machine has failed. The request may be right.
     #[error("a coordinator cannot work with the circuit, which is not the fault of its files: {0}")]
     System(String),
+    /// *Refused*: the file does not fit on the disks.
+    #[error("{0}")]
+    NoRoom(String),
+}
+
+impl From<BlobError> for CircuitError {
+    fn from(error: BlobError) -> Self {
+        match error {
+            BlobError::Rejected(rejection) => Self::Quota(rejection.to_string()),
+            BlobError::Propose(ProposeError::NotLeader { leader }) => {
+                Self::NoLeader { leader_address: leader.map(|leader| leader.address) }
+            }
+            BlobError::File(error) => error.into(),
+            error => Self::TryAgain(error.to_string()),
+        }
+    }
 }
 
 impl From<Refusal> for CircuitError {
@@ -153,8 +169,8 @@ type Exported = Option<(BuiltIn, Arc<CircuitFiles>)>;
 #[derive(Clone)]
 pub struct CircuitService {
     raft: RaftNodeHandle,
-    files: FileStore,
-    spread: KeySpread,
+    files: Store,
+    blobs: Blobs,
     /// Threads that read and check files.
     pool: CpuPool,
     /// Threads that check inputs.
@@ -167,17 +183,15 @@ pub struct CircuitService {
     refused: Arc<Mutex<VecDeque<Refused>>>,
     /// The built-in circuit whose files were read last.
     exported: Arc<Mutex<Exported>>,
-    /// The latest uploads of tenants whose storage is limited.
-    uploads: Arc<Mutex<BTreeMap<(TenantId, Digest32), Upload>>>,
 }
 
 impl CircuitService {
     #[must_use]
-    pub fn new(raft: RaftNodeHandle, spread: KeySpread, checks: CpuPool) -> Self {
-        let (files, pool) = (spread.files().clone(), spread.pool().clone());
+    pub fn new(raft: RaftNodeHandle, spread: Peers, checks: CpuPool) -> Self {
+        let (files, pool) = (spread.store().clone(), spread.pool().clone());
         let (loaded, adding, refused) = (Arc::default(), Arc::default(), Arc::default());
-        let (exported, uploads) = (Arc::default(), Arc::default());
-        Self { raft, files, spread, pool, checks, loaded, adding, refused, exported, uploads }
+        let (exported, blobs) = (Arc::default(), Blobs::new(raft.clone(), spread));
+        Self { raft, files, blobs, pool, checks, loaded, adding, refused, exported }
     }
 
     async fn require_leader(&self) -> Result<(), CircuitError> {
@@ -274,16 +288,27 @@ impl CircuitService {
     /// Stores the files of a built-in circuit. Returns `None` for other circuits.
     async fn store_built_in(&self, id: &CircuitId) -> Result<Option<NewCircuit>, CircuitError> {
         let Some(built_in) = built_in_with(id) else { return Ok(None) };
-        let (files, id) = (self.files.clone(), id.clone());
-        let store = move || {
-            let CircuitFiles { r1cs, sym, generator } = built_in.files();
-            let store = |file: &[u8]| -> Result<Digest, FileError> {
-                Ok(Digest(*files.store(&mut &*file)?.as_bytes()))
-            };
-            let (wasm, sym) = (Some(store(&generator)?), Some(store(&sym)?));
-            Ok(NewCircuit { id, r1cs: store(&r1cs)?, wasm, sym, zkey: None, ptau: None })
+        self.require_leader().await?;
+        let CircuitFiles { r1cs, sym, generator } = self.pool.run(move || built_in.files()).await?;
+        let (r1cs, wasm, sym) = (
+            self.store_made(r1cs).await?,
+            self.store_made(generator).await?,
+            self.store_made(sym).await?,
+        );
+        let (id, wasm, sym) = (id.clone(), Some(wasm), Some(sym));
+        Ok(Some(NewCircuit { id, r1cs, wasm, sym, zkey: None, ptau: None }))
+    }
+
+    async fn store_made(&self, content: Vec<u8>) -> Result<Digest, CircuitError> {
+        let bytes = content.len() as u64;
+        let write = move |store: &Store| {
+            let mut draft = store.begin(0)?;
+            draft.append(&content)?;
+            draft.finish()
         };
-        self.pool.run(store).await?.map(Some)
+        let pin = self.blobs.peers().with_store(write).await??;
+        self.blobs.stage(staging(Purpose::Made, TenantId::DEFAULT, pin.digest(), bytes)).await?;
+        Ok(pin.digest())
     }
 
     /// Reads a piece of a circuit's file. Also returns the size of the whole file.
@@ -318,7 +343,9 @@ impl CircuitService {
             CircuitFile::Key => view.key.map(|key| key.proving_key),
         };
         let digest = digest.ok_or_else(missing)?;
-        self.spread.fetch_file(digest).await?;
+        // A download comes in many pieces. The first one checks the file.
+        let (peers, blob) = (self.blobs.peers(), BlobId::file(digest));
+        let _pin = if offset == 0 { peers.open(blob).await } else { peers.obtain(blob).await }?;
         let files = self.files.clone();
         let read = move || files.read(&named(digest), offset, DOWNLOAD_BYTES_MAX);
         Ok(self.pool.run(read).await??)
@@ -397,11 +424,6 @@ fn built_in_views() -> &'static [UserCircuitView] {
     &VIEWS
 }
 
-/// The name of a file in the folder.
-fn named(digest: Digest) -> Digest32 {
-    Digest32::new(digest.0)
-}
-
 /// The ledger has field elements as big-endian numbers, and circom as little-endian ones.
 #[must_use]
 pub fn big_endian(signal: &[u8; 32]) -> Digest {
@@ -428,11 +450,7 @@ fn has_r1cs(circuit: &UserCircuit, key: Option<&Circuit>) -> bool {
 }
 
 /// Where the files of a circuit are, and its key.
-fn paths(
-    files: &FileStore,
-    circuit: &UserCircuit,
-    key: Option<Digest>,
-) -> (Sources, Option<PathBuf>) {
+fn paths(files: &Store, circuit: &UserCircuit, key: Option<Digest>) -> (Sources, Option<PathBuf>) {
     let path = |file: &FileRef| files.path(&named(file.digest));
     let paths = CircuitPaths {
         constraints: path(&circuit.constraints),
@@ -464,18 +482,22 @@ pub fn registration(
     }
 }
 
-/// Deletes files that no circuit uses, every hour. Runs until it is aborted.
-pub async fn delete_unused_files(raft: RaftNodeHandle, files: FileStore, pool: CpuPool) {
+/// Deletes files that the ledger has not named for a day, every hour. Runs until it is aborted. It
+/// is for programs that start the actors themselves: the service uses the files actor.
+pub async fn delete_unused_files(raft: RaftNodeHandle, files: Store, pool: CpuPool) {
     loop {
         tokio::time::sleep(Duration::from_secs(3600)).await;
-        let used = raft.with_ledger(|ledger| {
-            let keys = ledger.circuits().filter(|key| key.id.is_users()).map(|key| key.proving_key);
-            let files = ledger.user_circuits().flat_map(UserCircuit::files);
-            let former = ledger.former_versions_in_use().flat_map(FormerVersion::digests);
-            keys.chain(files.map(|file| file.digest)).chain(former).map(named).collect()
-        });
+        let mut used: BTreeSet<_> =
+            raft.with_ledger(|it| it.needed_blobs().map(|blob| named(blob.id.digest)).collect());
         let files = files.clone();
-        if let Ok(Err(error)) = pool.run(move || files.delete_unused(&used)).await {
+        let delete = move || {
+            let inputs = files.heads(InputFile::HEAD_BYTES)?.into_iter();
+            used.extend(
+                inputs.filter(|it| InputFile::task_of(&it.head).is_some()).map(|it| it.digest),
+            );
+            files.delete_unused(&used)
+        };
+        if let Ok(Err(error)) = pool.run(delete).await {
             tracing::warn!(%error, "unused files cannot be deleted");
         }
     }

@@ -1,21 +1,14 @@
-//! Receives the files of circuits in pieces, within the tenant's quota.
+//! Receives the files of circuits in pieces, within the tenant's quota and the room on the disks.
+//!
+//! A tenant may use only the files that it has sent itself, so it does not learn which files others
+//! have. The operators' tenant may use every file.
 
-use super::{CircuitError, CircuitService, named};
-use crate::common::lock;
-use crate::ledger::{Digest, TenantId, UserCircuit};
-use crate::proof::files::{Progress, UNUSED_KEPT};
-use crate::proof::{Digest32, FileStore};
+use super::{CircuitError, CircuitService};
+use crate::actors::files::staging;
+use crate::ledger::{BlobId, Digest, Ledger, Purpose, Staging, TenantId};
+use crate::proof::Digest32;
 use crate::sealing::InputFile;
-use std::collections::BTreeSet;
-use std::time::Instant;
-
-pub(super) struct Upload {
-    began: Instant,
-    bytes: u64,
-}
-
-/// What an upload counts at least, so that a quota also limits the number of files.
-const UPLOAD_BYTES_MIN: u64 = 4 << 10;
+use crate::store::{FILE_BYTES_MAX, FileError, Holding, Pin, Progress, Store, digest_of, named};
 
 impl CircuitService {
     /// How much of a file the leader has received from the tenant.
@@ -28,7 +21,11 @@ impl CircuitService {
         digest: &Digest32,
     ) -> Result<Progress, CircuitError> {
         self.require_leader().await?;
-        Ok(self.files.of_tenant(tenant.0).progress(digest))
+        let digest = digest_of(digest);
+        Ok(match self.uploaded(tenant, digest).await? {
+            Some((_, bytes)) => Progress::Complete(bytes),
+            None => Progress::Partial(self.files.received(digest, tenant)),
+        })
     }
 
     /// Takes a piece of a file. The whole file is acknowledged when a majority of the coordinators
@@ -45,79 +42,134 @@ impl CircuitService {
         piece: Vec<u8>,
     ) -> Result<Progress, CircuitError> {
         self.require_leader().await?;
+        check_form(offset, total, &piece)?;
+        let (id, peers) = (BlobId::file(digest_of(&digest)), self.blobs.peers());
+        let _pin = self.files.pin(id.digest);
+        let bytes = match self.uploaded(tenant, id.digest).await? {
+            Some((_, bytes)) => bytes,
+            None => {
+                self.admit(staging(Purpose::Upload, tenant, id.digest, total), offset).await?;
+                let is_recorded = self.blobs.are_recorded();
+                let write = move |store: &Store| match is_recorded {
+                    true => store.receive(id, tenant, (offset, total), &piece),
+                    false => store.of_tenant(tenant.0).write(&digest, offset, total, &piece),
+                };
+                match peers.with_store(write).await? {
+                    Ok(Progress::Complete(bytes)) => bytes,
+                    Ok(partial) => return Ok(partial),
+                    Err(error) => return Err(self.refuse(tenant, id.digest, error).await),
+                }
+            }
+        };
+        self.blobs.stage(staging(Purpose::Uploaded, tenant, id.digest, bytes)).await?;
+        peers.replicate(id).await?;
+        if let Some(claim) = self.claim(tenant, id.digest).filter(|_| !self.blobs.are_recorded()) {
+            peers.replicate(claim).await?;
+        }
+        Ok(Progress::Complete(bytes))
+    }
+
+    /// Stages an upload with its announced size, unless it is staged already.
+    async fn admit(&self, upload: Staging, offset: u64) -> Result<(), CircuitError> {
         let low = self.raft.voters_with_low_disks();
         if !low.is_empty() {
             return Err(CircuitError::StorageLow(low.join(", ")));
         }
-        if offset == 0
-            && !piece.is_empty()
-            && (InputFile::may_begin_with(&piece) || FileStore::may_be_claim(&piece))
-        {
-            // It would be kept as long as the task that it names, or give a tenant another's file.
-            let reason = "has the form of a file that only the service writes".to_owned();
-            return Err(CircuitError::Invalid { field: "body", reason });
+        if offset > 0 && self.raft.with_ledger(|it| it.staged(upload.key)) == Some(upload) {
+            return Ok(());
         }
-        self.check_quota(tenant, digest, total)?;
-        let files = self.files.of_tenant(tenant.0);
-        let claim = files.claim(&digest);
-        let progress = self.pool.run(move || files.write(&digest, offset, total, &piece)).await??;
-        if let Progress::Complete(_) = progress {
-            for file in [Some(digest), claim].into_iter().flatten() {
-                self.spread.spread_file(Digest(*file.as_bytes())).await?;
-            }
+        let checked = self.raft.with_ledger(|ledger| ledger.check_staging(&upload, u64::MAX));
+        checked.map_err(|rejection| CircuitError::Quota(rejection.to_string()))?;
+        if self.blobs.are_recorded() {
+            let room = self.blobs.peers().check_room(BlobId::file(upload.key.digest), upload.bytes);
+            room.await.map_err(CircuitError::NoRoom)?;
         }
-        Ok(progress)
+        Ok(self.blobs.stage(upload).await?)
     }
 
-    /// Compares what the tenant stores with its quota. That includes the files that it has uploaded
-    /// and not used yet.
-    fn check_quota(
+    /// Returns the quota of an upload that has to begin again.
+    async fn refuse(&self, tenant: TenantId, digest: Digest, error: FileError) -> CircuitError {
+        if self.files.received(digest, tenant) == 0 {
+            self.blobs.release(staging(Purpose::Upload, tenant, digest, 0).key).await;
+        }
+        match error {
+            FileError::NoRoom { .. } => CircuitError::NoRoom(format!("on the leader, {error}")),
+            error => error.into(),
+        }
+    }
+
+    /// The file with which earlier rules say that the tenant has uploaded another one.
+    fn claim(&self, tenant: TenantId, digest: Digest) -> Option<BlobId> {
+        let claim = self.files.of_tenant(tenant.0).claim(&named(digest))?;
+        Some(BlobId::file(digest_of(&claim)))
+    }
+
+    /// Whether the tenant may use a file. With `asks_peers`, a claim of earlier rules is fetched.
+    async fn may_use(&self, tenant: TenantId, digest: Digest, asks_peers: bool) -> bool {
+        let Some(claim) = self.claim(tenant, digest) else { return true };
+        let ask = |ledger: &Ledger| (ledger.has_uploaded(tenant, digest), ledger.knows_all_blobs());
+        match self.raft.with_ledger(ask) {
+            (false, false) if asks_peers => self.blobs.peers().obtain(claim).await.is_ok(),
+            (false, false) => self.files.has(&named(claim.digest)),
+            (has_uploaded, _) => has_uploaded,
+        }
+    }
+
+    /// The file and its size, if the tenant has sent it and this node has a sound copy. So sending
+    /// a file again repairs it.
+    async fn uploaded(
         &self,
         tenant: TenantId,
-        digest: Digest32,
-        bytes: u64,
-    ) -> Result<(), CircuitError> {
-        let mut uploads = lock(&self.uploads);
-        self.raft.with_ledger(|ledger| {
-            if ledger.tenant(tenant).is_none_or(|it| it.quota.stored_bytes_max.is_none()) {
-                return Ok(());
-            }
-            let circuits = ledger.user_circuits().filter(|circuit| circuit.id.tenant() == tenant);
-            let used: BTreeSet<Digest> =
-                circuits.flat_map(UserCircuit::files).map(|file| file.digest).collect();
-            uploads.retain(|_, upload| upload.began.elapsed() < UNUSED_KEPT);
-            let is_unused =
-                |other: &Digest32| *other != digest && !used.contains(&Digest(*other.as_bytes()));
-            let unused =
-                uploads.iter().filter(|((of, other), _)| *of == tenant && is_unused(other));
-            let unused: u64 = unused.map(|(_, upload)| upload.bytes).sum();
-            let bytes = bytes.max(UPLOAD_BYTES_MIN);
-            ledger
-                .check_stored_bytes(tenant, unused.saturating_add(bytes))
-                .map_err(|rejection| CircuitError::Quota(rejection.to_string()))?;
-            uploads.insert((tenant, digest), Upload { began: Instant::now(), bytes });
-            Ok(())
-        })
+        digest: Digest,
+    ) -> Result<Option<(Pin, u64)>, CircuitError> {
+        if !self.may_use(tenant, digest, false).await {
+            return Ok(None);
+        }
+        let open = move |store: &Store| {
+            let Holding::Here(bytes) = store.holding(BlobId::file(digest)) else { return None };
+            Some((store.open(BlobId::file(digest)).ok()?, bytes))
+        };
+        Ok(self.blobs.peers().with_store(open).await?)
     }
 
+    /// Makes sure that this node has sound copies of files that the tenant has sent, and that the
+    /// ledger keeps them for another day.
     pub(super) async fn require_uploaded(
         &self,
         tenant: TenantId,
         files: &[(&'static str, Option<Digest>)],
-    ) -> Result<(), CircuitError> {
-        let own = self.files.of_tenant(tenant.0);
+    ) -> Result<Vec<Pin>, CircuitError> {
+        let mut pins: Vec<Pin> = Vec::new();
         for &(field, digest) in files {
-            let Some(digest) = digest else { continue };
-            let claim = own.claim(&named(digest)).map(|claim| Digest(*claim.as_bytes()));
-            let is_claimed = match claim {
-                Some(claim) => self.spread.fetch_file(claim).await.is_ok(),
-                None => true,
+            let is_new = |digest: &Digest| pins.iter().all(|pin| pin.digest() != *digest);
+            let Some(digest) = digest.filter(is_new) else { continue };
+            let pin = match self.may_use(tenant, digest, true).await {
+                true => self.blobs.peers().open(BlobId::file(digest)).await.ok(),
+                false => None,
             };
-            if !is_claimed || self.spread.fetch_file(digest).await.is_err() {
+            let (Some(pin), Holding::Here(bytes)) = (pin, self.files.holding(BlobId::file(digest)))
+            else {
                 let reason = format!("no file with the SHA-256 digest {digest} was uploaded");
                 return Err(CircuitError::Invalid { field, reason });
-            }
+            };
+            self.blobs.stage(staging(Purpose::Uploaded, tenant, digest, bytes)).await?;
+            pins.push(pin);
         }
-        Ok(())
+        Ok(pins)
     }
+}
+
+fn check_form(offset: u64, total: u64, piece: &[u8]) -> Result<(), CircuitError> {
+    if !(1..=FILE_BYTES_MAX).contains(&total) {
+        return Err(FileError::Size(total).into());
+    }
+    if offset == 0
+        && !piece.is_empty()
+        && (InputFile::may_begin_with(piece) || Store::may_be_claim(piece))
+    {
+        // A coordinator of an earlier release tells its own files by their first bytes.
+        let reason = "has the form of a file that only the service writes".to_owned();
+        return Err(CircuitError::Invalid { field: "body", reason });
+    }
+    Ok(())
 }

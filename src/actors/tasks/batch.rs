@@ -1,16 +1,15 @@
 //! Several tasks in one request: submissions that are accepted together or not at all, and the
 //! results of many tasks.
 
-use super::submit::{
-    QUICK_LEAVES_MAX, Raw, Reduced, START_LIMIT, answered, reduce_all, seal_user_input, weight,
-};
+use super::large_inputs::Next;
+use super::submit::{QUICK_LEAVES_MAX, Raw, Reduced, START_LIMIT, answered, reduce_all, weight};
 use super::{
     AcceptedBatch, AwaitTask, REQUEST_LIMIT, Statement, TaskError, TaskOptions, TaskView,
     TasksHandle,
 };
-use crate::actors::input_files::InputFiles;
 use crate::actors::raft_node::Consistency;
 use crate::ledger::{IdempotencyKey, TaskId, TenantId};
+use crate::proof::UserInput;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -57,14 +56,20 @@ impl TasksHandle {
             .iter()
             .map(|(_, options)| (TaskId(uuid::Uuid::now_v7()), options.clone()))
             .unzip();
-        let reduced = self.reduce_batch(tenant, &ids, tasks).await?;
+        let (reduced, inputs) = self.reduce_batch(tenant, &ids, tasks).await?;
         let all = ids.iter().zip(reduced.into_values()).zip(options);
         // The first task holds the key of the batch.
         let all = all.map(|((id, reduced), options)| {
             self.submission(*id, tenant, reduced, options, idempotency_key.take())
         });
+        let mut all: Vec<_> = all.collect();
+        let next = self.seal_user_inputs(&mut all, inputs).await;
+        let staged = match next.map_err(|(place, error)| BatchError { place, error })? {
+            Next::Store(staged) => staged,
+            Next::Repeat(accepted) => return Ok(accepted),
+        };
         let (sender, answer) = oneshot::channel();
-        self.propose(all.collect(), move |accepted| {
+        self.propose(all, staged, move |accepted| {
             drop(place);
             // The client may have given up. The tasks remain valid.
             let _ = sender.send(accepted);
@@ -72,25 +77,22 @@ impl TasksHandle {
         Ok(answered(answer, ids.first().copied()).await?)
     }
 
-    /// Reduces the submissions to what their circuits need, and seals the inputs. The result is in
-    /// the order of the submissions.
+    /// Reduces the submissions to what their circuits need, in the order of the submissions. Also
+    /// returns the inputs of users' circuits, which are not sealed yet.
     async fn reduce_batch(
         &self,
         tenant: TenantId,
         ids: &[TaskId],
         tasks: Vec<(Statement, TaskOptions)>,
-    ) -> Result<BTreeMap<usize, Reduced>, BatchError> {
-        let (parts, room) = (&self.parts, InputFiles::log_input_bytes_max(tasks.len()));
+    ) -> Result<(BTreeMap<usize, Reduced>, Vec<(usize, UserInput)>), BatchError> {
+        let (parts, mut inputs) = (&self.parts, Vec::new());
         let wrong = |place| move |error| BatchError { place: Some(place), error };
         let (mut reduced, mut places, mut trees) = (BTreeMap::new(), Vec::new(), Vec::new());
         for (place, (&id, (statement, options))) in ids.iter().zip(tasks).enumerate() {
             match statement {
                 Statement::User { circuit, input, public_inputs } => {
-                    let input = self.without_large_inputs(id, tenant, &circuit, input, room).await;
-                    let input = input.map_err(wrong(place))?;
-                    let sealed =
-                        seal_user_input(&parts.data_key, id, circuit, input, public_inputs);
-                    reduced.insert(place, sealed.map_err(wrong(place))?);
+                    reduced.insert(place, Reduced::unsealed(circuit, &input, public_inputs));
+                    inputs.push((place, input));
                 }
                 statement => {
                     places.push(place);
@@ -99,7 +101,7 @@ impl TasksHandle {
             }
         }
         if trees.is_empty() {
-            return Ok(reduced);
+            return Ok((reduced, inputs));
         }
         let leaves: usize = trees.iter().map(|raw| weight(&raw.statement)).sum();
         let pool = if leaves <= QUICK_LEAVES_MAX { &parts.reducer } else { &parts.tree_builder };
@@ -112,7 +114,7 @@ impl TasksHandle {
         for (place, sealed) in places.into_iter().zip(sealed.ok_or_else(late)?) {
             reduced.insert(place, sealed.map_err(wrong(place))?);
         }
-        Ok(reduced)
+        Ok((reduced, inputs))
     }
 
     /// The tenant's tasks with these ids. Unknown ones are missing.

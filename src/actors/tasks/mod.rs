@@ -7,6 +7,7 @@
 mod activity;
 mod batch;
 mod events;
+mod large_inputs;
 #[doc(hidden)]
 #[deprecated(note = "use `zkpnet::actors::tasks`")]
 pub mod messages;
@@ -17,9 +18,10 @@ mod submit;
 use super::archivist::{ArchiveHealth, ArchivistHandle};
 use super::circuits::{circuit_of, is_visible};
 use super::disk_room::{DiskRoom, Shortage};
-use super::input_files::InputFiles;
+use super::files::{Blobs, Turns};
 use super::raft_node::{
     AsOf, Committed, Completeness, Consistency, LeadershipChanged, RaftNodeHandle, Subscriber,
+    leading_term,
 };
 use super::runtime::{AskError, CpuPool, GuardianHandle, RequestLimit, Supervised};
 use super::scheduler::SchedulerHandle;
@@ -70,6 +72,8 @@ pub struct TasksHandle {
     streams: Streams,
     requests: RequestLimit,
     submissions: RequestLimit,
+    /// The idempotency keys of the requests whose large inputs are being stored.
+    storing: Turns<(TenantId, IdempotencyKey)>,
 }
 
 pub struct TasksParts {
@@ -94,7 +98,7 @@ pub struct TasksParts {
     /// Seals inputs.
     pub data_key: DataKey,
     /// Stores large inputs.
-    pub input_files: InputFiles,
+    pub input_files: Blobs,
     /// Tasks are refused if their circuit's key has a lesser origin.
     pub key_origin_min: KeyOrigin,
 }
@@ -119,6 +123,7 @@ impl Tasks {
             streams,
             requests: RequestLimit::new(Self::NAME, REQUESTS_MAX),
             submissions: RequestLimit::new(Self::NAME, SUBMISSIONS_MAX),
+            storing: Turns::default(),
             parts: Arc::new(parts),
         }
     }
@@ -308,13 +313,33 @@ impl TasksHandle {
                 scheduler_enabled: scheduler.is_enabled(),
                 counters: *ledger.counters(),
                 tasks: TaskStatus::ALL.iter().map(|s| (*s, ledger.count(*s))).collect(),
-                open_input_bytes: ledger.open_input_bytes(),
+                open_input_bytes: ledger.queued_input_bytes(),
                 archive: archive_view(&ledger.archive(), archive),
                 shortage,
                 unserved: unserved(ledger, fleet.worker_memory_max),
             }
         })
         .await
+    }
+
+    fn require_leader(&self) -> Result<(), TaskError> {
+        let raft = &self.parts.raft;
+        if leading_term(&raft.leadership()).is_none() {
+            let leader = raft.status().leader;
+            return Err(propose_error(ProposeError::NotLeader { leader }, None));
+        }
+        Ok(())
+    }
+
+    fn accepts_key_of(&self, circuit: &CircuitId) -> bool {
+        let accepted: &[KeyOrigin] = match self.parts.key_origin_min {
+            KeyOrigin::Dev => return true,
+            KeyOrigin::Imported => &[KeyOrigin::Imported, KeyOrigin::Ceremony],
+            KeyOrigin::Ceremony => &[KeyOrigin::Ceremony],
+        };
+        let is_accepted =
+            |key: &Circuit| accepted.iter().any(|origin| origin.as_str() == &*key.key_origin);
+        self.parts.raft.with_ledger(|ledger| ledger.circuit(circuit).is_some_and(is_accepted))
     }
 
     /// Reads this node's copy of the ledger.
@@ -356,15 +381,28 @@ fn rejection_error(rejection: Rejection) -> TaskError {
         Rejection::UnknownTask(task) => TaskError::UnknownTask(task),
         Rejection::TaskFinished { task, status } => TaskError::Finished { task, status },
         Rejection::IdempotencyConflict => TaskError::IdempotencyConflict,
+        Rejection::LimitReached { what: LimitedResource::OpenTasks, .. } => {
+            TaskError::LimitReached(format!("{rejection} (tasks.queued_tasks_max)"))
+        }
+        Rejection::LimitReached { what: LimitedResource::OpenInputBytes, .. } => {
+            TaskError::LimitReached(format!("{rejection} (tasks.queued_input_bytes_max)"))
+        }
         Rejection::LimitReached {
             what:
-                LimitedResource::OpenTasks
-                | LimitedResource::OpenInputBytes
-                | LimitedResource::RecentResults
+                LimitedResource::RecentResults
                 | LimitedResource::LabelBytes
                 | LimitedResource::SignalBytes,
             ..
         } => TaskError::LimitReached(rejection.to_string()),
+        Rejection::LimitReached { what: LimitedResource::TenantInputBytes, .. } => {
+            TaskError::LimitReached(format!("{rejection} (tasks.tenant_input_bytes_max)"))
+        }
+        Rejection::BlobUnknown => {
+            TaskError::Unavailable("the input was released before its task was stored".into())
+        }
+        Rejection::BlobLost(_) => {
+            TaskError::Invalid { field: "circuit".into(), reason: rejection.to_string() }
+        }
         // The coordinator found the circuit when it checked the inputs.
         Rejection::CircuitUnknown => {
             TaskError::Unavailable("the circuit has changed; nothing was stored".into())

@@ -1,9 +1,10 @@
 //! Submits a failed task again, as a new task with the same input, options and labels.
 //!
 //! The cluster keeps the sealed input of a failed task until retention deletes the task. An input
-//! in a file is kept for a day (`input_files.rs`). The input of a completed or cancelled task is
+//! in a blob is kept for a day. The input of a completed or cancelled task is
 //! deleted at once.
 
+use super::large_inputs::INPUT_GONE;
 use super::submit::fingerprint_of_files;
 use super::{
     Accepted, GetTask, REQUEST_LIMIT, Statement, Submit, TaskError, TaskOptions, TasksHandle,
@@ -68,7 +69,7 @@ impl TasksHandle {
                 return Err(refused("it has not ended"));
             }
         }
-        let gone = || refused("its input is deleted; submit it anew with its input");
+        let gone = || refused(INPUT_GONE);
         let sealed = self.parts.raft.body(BodyKey::Input(task.id)).await;
         let sealed = sealed.map_err(|error| TaskError::Unavailable(error.to_string()))?;
         let input = self.parts.data_key.open_input(task.id, &sealed.ok_or_else(gone)?);
@@ -96,11 +97,14 @@ impl TasksHandle {
             return Err(TaskError::NotRetryable(reason.to_owned()));
         }
         let mut input = input.clone();
-        if let Some(file) = InputFile::referred_to(&input.inputs) {
-            let inputs = self.parts.input_files.load(file).await.map_err(|error| {
+        // Earlier rules tie a blob to one task, so the new task needs a blob of its own.
+        if !self.parts.raft.with_ledger(Ledger::knows_all_blobs)
+            && let Some(file) = InputFile::referred_to(&input.inputs)
+        {
+            let read = self.parts.input_files.read_input(file).await.map_err(|error| {
                 TaskError::NotRetryable(format!("its input cannot be read any more: {error}"))
             })?;
-            input.inputs = inputs.to_vec();
+            input.inputs = read.to_vec();
         }
         Ok(Statement::User { circuit, input, public_inputs: task.public_inputs.clone() })
     }

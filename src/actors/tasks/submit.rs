@@ -10,26 +10,26 @@
 //!
 //! No step needs the client. A client that disconnects leaves either a complete task or none.
 
+use super::large_inputs::{Next, Staged, log_input_bytes_max};
 use super::{
     Accepted, AcceptedBatch, MerkleRoot, REQUEST_LIMIT, Statement, Submit, TaskError, TaskOptions,
     TasksHandle, propose_error, rejection_error,
 };
-use crate::actors::input_files::InputFiles;
 use crate::actors::raft_node::{Decided, TakeDecision, leading_term};
 use crate::actors::runtime::{CpuPool, JobError};
 use crate::common::{lock, millis};
 use crate::ledger::{
-    CacheUse, Circuit, CircuitId, Command, Digest, IdempotencyKey, NewTask, Reply, RulesVersion,
-    Submission, TaskId, TenantId, UserCircuit,
+    BlobCommand, CacheUse, CircuitId, Command, Digest, IdempotencyKey, NewTask, Reply,
+    RulesVersion, Submission, TaskId, TenantId, UserCircuit,
 };
 use crate::proof::{
-    Bytes32, CircuitInput, CircuitSpec, Digest32, KeyOrigin, MerkleError, MerkleTree,
-    MerkleWitness, UserInput,
+    Bytes32, CircuitInput, CircuitSpec, Digest32, MerkleError, MerkleTree, MerkleWitness, UserInput,
 };
 use crate::raft::ProposeError;
-use crate::sealing::DataKey;
+use crate::sealing::{DataKey, InputFile};
 use crate::telemetry::table;
 use crate::telemetry::trace::{self, Span, SpanKind, TraceContext};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex};
@@ -45,6 +45,8 @@ pub(super) const QUICK_LEAVES_MAX: usize = 128;
 /// The most leaves in one batch, unless a single submission has more. This is some milliseconds of
 /// work.
 const LEAVES_AT_A_TIME_MAX: usize = 2 * QUICK_LEAVES_MAX;
+/// How many large inputs of one batch are stored at once.
+const STORED_AT_ONCE: usize = 4;
 
 impl TasksHandle {
     /// Computes the root of a tree, and the path of the leaf at `leaf_index`. This counts as a
@@ -115,37 +117,35 @@ impl TasksHandle {
         let reducer =
             if weight(&statement) <= QUICK_LEAVES_MAX { &self.reducer } else { &self.tree_builder };
         let (sender, answer) = oneshot::channel();
-        let answer_with = move |result| {
+        let answer_with = move |result: Result<AcceptedBatch, TaskError>| {
             drop(place);
             // The client may have given up. The task remains valid.
             let _ = sender.send(result);
         };
-        let (service, own_options) = (self.clone(), options.clone());
-        let propose = move |reduced: Result<Reduced, TaskError>| match reduced {
-            Ok(reduced) => {
-                let new = service.submission(id, tenant, reduced, own_options, idempotency_key);
-                service.propose(vec![new], move |accepted| answer_with(accepted.and_then(single)));
-            }
-            Err(error) => answer_with(Err(error)),
-        };
         match statement {
             Statement::User { circuit, input, public_inputs } => {
-                let room = InputFiles::log_input_bytes_max(1);
-                let input = self.without_large_inputs(id, tenant, &circuit, input, room).await?;
-                propose(seal_user_input(&self.parts.data_key, id, circuit, input, public_inputs));
+                let reduced = Reduced::unsealed(circuit, &input, public_inputs);
+                let mut all = vec![self.submission(id, tenant, reduced, options, idempotency_key)];
+                match self.seal_user_inputs(&mut all, vec![(0, input)]).await {
+                    Ok(Next::Store(staged)) => self.propose(all, staged, answer_with),
+                    Ok(Next::Repeat(accepted)) => answer_with(Ok(accepted)),
+                    Err((_, error)) => answer_with(Err(error)),
+                }
             }
-            statement => reducer.reduce(Raw { id, tenant, statement, options }, propose),
+            statement => {
+                let (service, own_options) = (self.clone(), options.clone());
+                let propose = move |reduced: Result<Reduced, TaskError>| match reduced {
+                    Ok(reduced) => {
+                        let new =
+                            service.submission(id, tenant, reduced, own_options, idempotency_key);
+                        service.propose(vec![new], Staged::default(), answer_with);
+                    }
+                    Err(error) => answer_with(Err(error)),
+                };
+                reducer.reduce(Raw { id, tenant, statement, options }, propose);
+            }
         }
-        answered(answer, Some(id)).await
-    }
-
-    fn require_leader(&self) -> Result<(), TaskError> {
-        let raft = &self.parts.raft;
-        if leading_term(&raft.leadership()).is_none() {
-            let leader = raft.status().leader;
-            return Err(propose_error(ProposeError::NotLeader { leader }, None));
-        }
-        Ok(())
+        answered(answer, Some(id)).await.and_then(single)
     }
 
     /// Fails if the ledger does not know labels and batches yet.
@@ -158,35 +158,38 @@ impl TasksHandle {
         Err(TaskError::Unavailable(reason.to_owned()))
     }
 
-    /// Stores inputs of more than `room` bytes in a file, and replaces them by a reference to it.
-    pub(super) async fn without_large_inputs(
+    /// Seals the inputs of users' circuits into their submissions. Each comes with its place in
+    /// `all`. Large ones are stored as blobs first. An error names the place that it concerns.
+    pub(super) async fn seal_user_inputs(
         &self,
-        id: TaskId,
-        tenant: TenantId,
-        circuit: &CircuitId,
-        mut input: UserInput,
-        room: usize,
-    ) -> Result<UserInput, TaskError> {
-        if input.inputs.len() <= room {
-            return Ok(input);
+        all: &mut [Submission],
+        mut inputs: Vec<(usize, UserInput)>,
+    ) -> Result<Next, (Option<usize>, TaskError)> {
+        let room = log_input_bytes_max(all.len());
+        let is_large = |input: &UserInput| {
+            input.inputs.len() > room || InputFile::referred_to(&input.inputs).is_some()
+        };
+        let mut staged = Staged::default();
+        if inputs.iter().any(|(_, input)| is_large(input)) {
+            staged = match self.before_storing(all).await.map_err(|error| (None, error))? {
+                Next::Store(staged) => staged,
+                repeat @ Next::Repeat(_) => return Ok(repeat),
+            };
+            let mut stores = Vec::new();
+            for (place, input) in inputs.iter_mut().filter(|(_, input)| is_large(input)) {
+                let (place, task) = (*place, &all[*place].task);
+                stores.push(async move {
+                    let stored = self.replace_by_reference(task, &mut input.inputs).await;
+                    stored.map(|blob| (task.id, blob)).map_err(|error| (Some(place), error))
+                });
+            }
+            staged.inputs = stream::iter(stores).buffered(STORED_AT_ONCE).try_collect().await?;
         }
-        self.require_leader()?;
-        let raft = &self.parts.raft;
-        let low = raft.voters_with_low_disks();
-        if !low.is_empty() {
-            table::STORAGE_REFUSALS.counter(&[]).increment(1);
-            return Err(TaskError::StorageLow(low.join(", ")));
+        for (place, input) in inputs {
+            let sealed = seal_user_input(&self.parts.data_key, all[place].task.id, input);
+            all[place].task.sealed_input = sealed.map_err(|error| (Some(place), error))?;
         }
-        // The ledger decides later. But a file should not be stored in vain.
-        if !self.accepts_key_of(circuit) {
-            return Err(TaskError::KeyNotAccepted(circuit.clone()));
-        }
-        let bytes = self.parts.input_files.bytes_with(tenant, input.inputs.len());
-        raft.with_ledger(|ledger| ledger.check_room(tenant, 1, bytes)).map_err(rejection_error)?;
-        let inputs = Zeroizing::new(std::mem::take(&mut input.inputs));
-        let stored = self.parts.input_files.store(tenant, id, inputs).await;
-        input.inputs = stored.map_err(TaskError::Unavailable)?;
-        Ok(input)
+        Ok(Next::Store(staged))
     }
 
     pub(super) fn submission(
@@ -221,6 +224,7 @@ impl TasksHandle {
     pub(super) fn propose(
         &self,
         mut all: Vec<Submission>,
+        mut staged: Staged,
         answer: impl FnOnce(Result<AcceptedBatch, TaskError>) + Send + 'static,
     ) {
         let raft = &self.parts.raft;
@@ -238,21 +242,23 @@ impl TasksHandle {
         }
         let (id, circuit) = (first.id, first.circuit.clone());
         let lease = self.parts.scheduler.lease_for_submission(raft, id, &circuit);
-        let mut commands: Vec<(Command, TakeDecision)> =
-            vec![(command(all), Box::new(move |decided| answer(accepted(id, decided))))];
+        let inputs = staged.inputs.iter().map(|(task, input)| (*task, input.digest()));
+        // If the rules were raised since the inputs were stored, the ledger rejects the tasks.
+        let command = match !staged.inputs.is_empty() && self.parts.input_files.are_recorded() {
+            true => Command::Blob(Box::new(BlobCommand::Submit { all, inputs: inputs.collect() })),
+            false => command(all),
+        };
+        let take = move |decided| {
+            let accepted = accepted(id, decided);
+            if accepted.is_ok() {
+                staged.inputs.iter_mut().for_each(|(_, input)| input.note_submitted());
+            }
+            drop(staged);
+            answer(accepted);
+        };
+        let mut commands: Vec<(Command, TakeDecision)> = vec![(command, Box::new(take))];
         commands.extend(lease);
         raft.propose_together(commands);
-    }
-
-    fn accepts_key_of(&self, circuit: &CircuitId) -> bool {
-        let accepted: &[KeyOrigin] = match self.parts.key_origin_min {
-            KeyOrigin::Dev => return true,
-            KeyOrigin::Imported => &[KeyOrigin::Imported, KeyOrigin::Ceremony],
-            KeyOrigin::Ceremony => &[KeyOrigin::Ceremony],
-        };
-        let is_accepted =
-            |key: &Circuit| accepted.iter().any(|origin| origin.as_str() == &*key.key_origin);
-        self.parts.raft.with_ledger(|ledger| ledger.circuit(circuit).is_some_and(is_accepted))
     }
 
     /// The error if too few disks have room for another task. Repeated submissions are answered all
@@ -324,6 +330,18 @@ pub(super) struct Reduced {
     public_inputs: Vec<Digest>,
     sealed_input: Vec<u8>,
     fingerprint: Digest,
+}
+
+impl Reduced {
+    /// A task of a user's circuit. Its input is sealed later.
+    pub(super) fn unsealed(
+        circuit: CircuitId,
+        input: &UserInput,
+        public_inputs: Vec<Digest>,
+    ) -> Self {
+        let fingerprint = fingerprint_of_files(input);
+        Self { circuit, public_inputs, sealed_input: Vec::new(), fingerprint }
+    }
 }
 
 /// The cost of hashing the statement, as a number of leaves. A path counts as one leaf for each
@@ -491,18 +509,12 @@ pub(super) fn fingerprint_of_files(input: &UserInput) -> Digest {
 pub(super) fn seal_user_input(
     data_key: &DataKey,
     id: TaskId,
-    circuit: CircuitId,
     input: UserInput,
-    public_inputs: Vec<Digest>,
-) -> Result<Reduced, TaskError> {
-    let internal = |error: String| TaskError::Internal(error);
-    let fingerprint = fingerprint_of_files(&input);
+) -> Result<Vec<u8>, TaskError> {
     let encoded = crate::codec::encode(&CircuitInput::User(input));
-    let encoded = Zeroizing::new(encoded.map_err(|error| internal(error.to_string()))?);
+    let encoded = Zeroizing::new(encoded.map_err(|error| TaskError::Internal(error.to_string()))?);
     let room = encoded.len().next_power_of_two().max(1024);
-    let sealed_input =
-        data_key.seal(id, &encoded, room).map_err(|error| internal(error.to_string()))?;
-    Ok(Reduced { circuit, public_inputs, sealed_input, fingerprint })
+    data_key.seal(id, &encoded, room).map_err(|error| TaskError::Internal(error.to_string()))
 }
 
 /// The witnesses, and the roots to which they lead.

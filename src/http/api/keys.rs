@@ -14,7 +14,6 @@ use crate::ledger::{
 };
 use actix_web::{HttpRequest, HttpResponse, web};
 use serde::Serialize;
-use std::collections::BTreeMap;
 use utoipa::ToSchema;
 
 /// A key can be valid for a hundred years at most.
@@ -401,7 +400,7 @@ pub(super) struct QuotaDocument {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required = false, nullable = false)]
     submissions_per_minute_max: Option<u64>,
-    /// The files of circuits, and the inputs of open tasks.
+    /// The files and keys of circuits, unused uploads, and the inputs of open tasks.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required = false, nullable = false)]
     stored_bytes_max: Option<u64>,
@@ -442,7 +441,7 @@ pub(super) struct TenantDocument {
     open_tasks: u64,
     /// Tasks that are being proved.
     running_tasks: u64,
-    /// The files of circuits, and the inputs of open tasks.
+    /// The files and keys of circuits, unused uploads, and the inputs of open tasks.
     stored_bytes: u64,
 }
 
@@ -453,15 +452,9 @@ impl TenantDocument {
 
     /// All tenants. Each circuit is read once, and not once for each tenant.
     fn all(ledger: &Ledger) -> Vec<Self> {
-        let mut files: BTreeMap<TenantId, u64> = BTreeMap::new();
-        for circuit in ledger.user_circuits() {
-            let bytes = files.entry(circuit.id.tenant()).or_default();
-            *bytes = circuit.files().fold(*bytes, |sum, file| sum.saturating_add(file.bytes));
-        }
+        let stored = ledger.stored_bytes_of_all();
         let document = |tenant: &Tenant| {
-            let files = files.get(&tenant.id).copied().unwrap_or_default();
-            let bytes = files.saturating_add(ledger.usage(tenant.id).input_bytes);
-            Self::storing(bytes, tenant, ledger)
+            Self::storing(stored.get(&tenant.id).copied().unwrap_or_default(), tenant, ledger)
         };
         ledger.all_tenants().iter().map(document).collect()
     }

@@ -207,6 +207,7 @@ impl From<CircuitError> for Problem {
             CircuitError::File(_) => Self::field("digest", text),
             CircuitError::NoLeader { .. } => Self::new(ProblemCode::NoLeader, text),
             CircuitError::Quota(_) => Self::new(ProblemCode::QuotaExceeded, text),
+            CircuitError::NoRoom(_) => Self::new(ProblemCode::BodyTooLarge, text),
             CircuitError::StorageLow(_) => Self::new(ProblemCode::StorageLow, text),
             CircuitError::TryAgain(_) => Self::new(ProblemCode::Unavailable, text),
             CircuitError::System(_) => {

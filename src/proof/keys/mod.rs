@@ -11,10 +11,11 @@
 //! cannot be wiped. So wiping reduces the risk, but does not remove it. Only a ceremony of several
 //! parties would.
 
+mod manifest;
 mod parameters;
-mod store;
 
-pub use store::{BUNDLE_BYTES_MAX, KeyError, KeyManifest, KeyStore, check_bundle};
+pub use super::old_paths::{BUNDLE_BYTES_MAX, KeyStore, check_bundle};
+pub use manifest::{KeyError, KeyManifest};
 
 use super::circuits::catalog::CircuitSpec;
 use super::circuits::{AnyCircuit, CircuitInput, InputError};
@@ -147,7 +148,7 @@ impl ProvingKey {
     }
 
     /// Reads the byte form of a key pair. The caller has checked its digest.
-    fn parse(
+    pub(crate) fn parse(
         circuit: &'static CircuitSpec,
         origin: KeyOrigin,
         bytes: &[u8],
@@ -323,7 +324,7 @@ impl fmt::Debug for ProvingKey {
 /// The prover relies on this check. It replaces some multiples of points by an endomorphism, which
 /// gives the same result only in the subgroups (`crates/groth16/src/msm/endomorphism.rs`).
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum PointChecks {
+pub(crate) enum PointChecks {
     Full,
     AlreadyDone,
 }

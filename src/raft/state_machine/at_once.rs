@@ -6,7 +6,7 @@
 //! and commands that touch more than one task.
 
 use super::{Core, RUN_BYTES_MAX, WRITE_AFTER_ENTRIES};
-use crate::ledger::Command;
+use crate::ledger::{BlobCommand, Command};
 use crate::raft::types::{Applied, Entry, StoreError};
 use openraft::EntryPayload;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -32,6 +32,11 @@ const fn is_of_one_task(command: &Command) -> bool {
         | Command::RecallLease { .. }
         | Command::ResealInput { .. } => true,
         Command::SubmitTasks(all) => all.len() == 1,
+        Command::Blob(command) => match &**command {
+            BlobCommand::Stage { .. } => true,
+            BlobCommand::Submit { all, .. } => all.len() == 1,
+            _ => false,
+        },
         Command::SetPolicy(_)
         | Command::RegisterCircuit(_)
         | Command::RegisterWorker { .. }

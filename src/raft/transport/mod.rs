@@ -11,7 +11,9 @@ pub use tcp::{AddressError, BindError, Refusal, Refused, TcpOptions, TcpTranspor
 use super::copies::{Outdated, Shown};
 use super::types::{ClusterId, Member, MemberRole, NodeId, StoreId, TypeConfig};
 use crate::common::lock;
-use crate::ledger::{CircuitId, Digest, LogIndex, RulesVersion, Term, UnixMillis, WorkerId};
+use crate::ledger::{
+    BlobId, CircuitId, Digest, LogIndex, RulesVersion, Term, UnixMillis, WorkerId,
+};
 use futures_util::future::BoxFuture;
 use openraft::error::InstallSnapshotError;
 use openraft::raft::{
@@ -170,7 +172,7 @@ mod facts {
     }
 }
 
-/// A request that concerns the file of a proving key.
+/// A request that concerns a blob: a proving key, a circuit's file, or a large input.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum KeyRequest {
     /// Asks the receiver to fetch the key's file from the sender, check it and store it, unless it
@@ -185,6 +187,9 @@ pub enum KeyRequest {
     /// Like `Hold`, for the file of a user's circuit. Members know this from version 3 of the
     /// ledger's rules on.
     HoldFile { digest: Digest },
+    /// Asks which of these blobs the receiver lacks. Members know this from version 6 of the rules
+    /// on.
+    Stock { blobs: Vec<BlobId> },
 }
 
 /// The answer to a [`KeyRequest`].
@@ -201,6 +206,14 @@ pub enum KeyReply {
     },
     /// The receiver does not have the key, or could not fetch it.
     Unavailable(String),
+    /// The answer to [`KeyRequest::Stock`].
+    Stock {
+        missing: Vec<BlobId>,
+        /// The blobs whose copy was found to be damaged. They are not in `missing`.
+        damaged: Vec<BlobId>,
+        /// How many more bytes of blobs its disk takes.
+        room_bytes: u64,
+    },
 }
 
 /// Handles peers' requests about keys. The composition root supplies it.

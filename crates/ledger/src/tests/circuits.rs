@@ -203,9 +203,10 @@ fn the_files_of_circuits_count_towards_the_quota_of_their_tenant() {
     // The circuit has two files of 1000 bytes.
     let quota = Quota { stored_bytes_max: Some(2_010), ..Quota::default() };
     let tenant = world.add_tenant("small", quota);
-    let add = |name| {
+    let add = |name: &str| {
         let id = CircuitId::of_tenant(tenant, name).unwrap();
-        Command::AddCircuit { circuit: Box::new(UserCircuit { id, ..user_circuit() }), key: None }
+        let circuit = UserCircuit { id, constraints: file(name.as_bytes()[0]), ..user_circuit() };
+        Command::AddCircuit { circuit: Box::new(circuit), key: None }
     };
     let full = Rejection::LimitReached { what: LimitedResource::TenantBytes, limit: 2_010 };
     world.done(add("first"));

@@ -5,6 +5,7 @@
 mod activity;
 mod batch;
 mod blame;
+mod blobs;
 mod circuits;
 mod history;
 mod keys;

@@ -1,0 +1,142 @@
+//! What the ledger records about blobs: keys, the files of circuits, and large inputs. A blob is a
+//! file that the coordinators keep outside of the log, under its digest.
+//!
+//! The records of circuits name their own files and keys. The records here cover the rest.
+
+use super::ids::{CircuitId, Digest, TaskId, TenantId, Term, UnixMillis};
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct BlobId {
+    pub digest: Digest,
+    pub kind: BlobKind,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum BlobKind {
+    /// The digest is the SHA-256 hash of the content.
+    File,
+    /// A key in bellman's format, with its manifest. The digest is the BLAKE3 hash of the key.
+    BellmanKey,
+}
+
+impl BlobId {
+    #[must_use]
+    pub const fn file(digest: Digest) -> Self {
+        Self { digest, kind: BlobKind::File }
+    }
+
+    /// The proving key of a circuit.
+    #[must_use]
+    pub fn key_of(circuit: &CircuitId, digest: Digest) -> Self {
+        let kind = if circuit.is_users() { BlobKind::File } else { BlobKind::BellmanKey };
+        Self { digest, kind }
+    }
+}
+
+/// Why a blob is kept that no circuit and no open task uses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum Purpose {
+    /// A tenant is sending it.
+    Upload,
+    /// A tenant has sent all of it, and so may use it in a circuit.
+    Uploaded,
+    /// The leader made it for a circuit.
+    Made,
+    /// It is the input of a task that is about to be submitted.
+    Input,
+    /// It is the input of a failed task, which may be submitted again.
+    FailedInput,
+    /// It was on the leader's disk when the ledger began to record blobs.
+    Found,
+}
+
+impl Purpose {
+    pub(super) const ALL: [Self; 6] =
+        [Self::Upload, Self::Uploaded, Self::Made, Self::Input, Self::FailedInput, Self::Found];
+
+    /// How long the blob is kept.
+    pub(super) const fn kept_ms(self) -> u64 {
+        match self {
+            Self::Input => 3_600_000,
+            _ => 24 * 3_600_000,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct StagedKey {
+    pub purpose: Purpose,
+    pub tenant: TenantId,
+    pub digest: Digest,
+}
+
+/// A blob to keep for a limited time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Staging {
+    pub key: StagedKey,
+    pub bytes: u64,
+    /// Whether it is an input that was encrypted in chunks. Such an input may be larger than a
+    /// request, and only workers with the capability [`CircuitId::USERS_AS_SHIPPED`] read it.
+    pub is_streamed: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StagedBlob {
+    pub blob: Staging,
+    pub at: UnixMillis,
+    /// The term in which it was staged.
+    pub term: Term,
+}
+
+/// The input of an open task.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TaskInput {
+    pub task: TaskId,
+    pub circuit: CircuitId,
+    /// Its purpose is [`Purpose::Input`].
+    pub blob: Staging,
+}
+
+/// A blob whose loss an operator has accepted.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LostBlob {
+    pub id: BlobId,
+    pub at: UnixMillis,
+    pub circuit: CircuitId,
+    /// The task whose input it was. `None` for a file or key of the circuit.
+    pub task: Option<TaskId>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum BlobRecord {
+    Staged(StagedBlob),
+    Input(TaskInput),
+    /// The size of the proving key of a user's circuit, for which its record has no place.
+    KeyBytes(Digest, u64),
+    Lost(LostBlob),
+    /// The ledger names every blob that is needed. Until then, no blob counts as released.
+    Complete,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum BlobKey {
+    Staged(StagedKey),
+    Input(TaskId),
+    KeyBytes(Digest),
+    Lost(Digest),
+    Complete,
+}
+
+impl BlobRecord {
+    #[must_use]
+    pub const fn key(&self) -> BlobKey {
+        match self {
+            Self::Staged(staged) => BlobKey::Staged(staged.blob.key),
+            Self::Input(input) => BlobKey::Input(input.task),
+            Self::KeyBytes(digest, _) => BlobKey::KeyBytes(*digest),
+            Self::Lost(lost) => BlobKey::Lost(lost.id.digest),
+            Self::Complete => BlobKey::Complete,
+        }
+    }
+}

@@ -1,0 +1,178 @@
+//! Which blobs the ledger needs. Fetching, deleting, health, backups and quotas all read this.
+
+use super::blob_records::{BlobId, BlobKey, BlobRecord, Purpose};
+use super::ids::{CircuitId, Digest, RulesVersion, TaskId, TenantId};
+use super::outcome::Rejection;
+use super::record::{Circuit, UserCircuit};
+use super::state::Ledger;
+use super::task::{Task, TaskStatus};
+use std::collections::BTreeMap;
+
+/// How much a blob is needed. A later variant is a stronger need.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Need {
+    /// It must not be deleted, but may be incomplete or lost.
+    Kept,
+    /// Every coordinator should have it, but no task depends on it: an unused upload, or the input
+    /// of a failed task.
+    Spare,
+    /// A circuit or an open task depends on it.
+    Required,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct NeededBlob {
+    pub id: BlobId,
+    /// `None` for a key whose size is not recorded.
+    pub bytes: Option<u64>,
+    pub need: Need,
+}
+
+/// A file or the key of a circuit's version.
+pub(super) struct CircuitBlob<'a> {
+    pub(super) circuit: &'a CircuitId,
+    pub(super) id: BlobId,
+    pub(super) bytes: Option<u64>,
+}
+
+impl Ledger {
+    /// Every blob that must not be deleted. One that is needed for several reasons appears several
+    /// times. The list lacks the inputs of [`Self::tasks_with_unknown_inputs`].
+    pub fn needed_blobs(&self) -> impl Iterator<Item = NeededBlob> {
+        let of_circuits = self.circuit_blobs().map(|blob| (blob.id, blob.bytes, Need::Required));
+        let others = self.blobs.records().filter_map(|record| {
+            let (blob, need) = match record {
+                BlobRecord::Input(input) => (input.blob, Need::Required),
+                BlobRecord::Staged(staged) => match staged.blob.key.purpose {
+                    Purpose::Uploaded | Purpose::FailedInput => (staged.blob, Need::Spare),
+                    _ => (staged.blob, Need::Kept),
+                },
+                _ => return None,
+            };
+            Some((BlobId::file(blob.key.digest), Some(blob.bytes), need))
+        });
+        of_circuits.chain(others).map(|(id, bytes, need)| {
+            let need = if self.blobs.is_lost(id.digest) { Need::Kept } else { need };
+            NeededBlob { id, bytes, need }
+        })
+    }
+
+    /// Whether [`Self::needed_blobs`] is the whole list, so that every other blob is released.
+    #[must_use]
+    pub fn knows_all_blobs(&self) -> bool {
+        self.blobs.get(&BlobKey::Complete).is_some()
+    }
+
+    /// The open and failed tasks whose input may be a blob that no record names. Before version 6
+    /// of the rules, only the sealed input had the digest.
+    pub fn tasks_with_unknown_inputs(&self) -> impl Iterator<Item = &Task> {
+        let tasks = (!self.knows_all_blobs()).then(|| self.tasks.values()).into_iter().flatten();
+        tasks.map(|task| &**task).filter(|task| {
+            task.circuit.is_users()
+                && (task.is_open() || task.status() == TaskStatus::Failed)
+                && self.blobs.input(task.id).is_none()
+        })
+    }
+
+    /// The digest of an open task's input, if that is a blob.
+    #[must_use]
+    pub fn input_blob(&self, task: TaskId) -> Option<Digest> {
+        self.blobs.input(task).map(|blob| blob.key.digest)
+    }
+
+    /// What requires each of these blobs: a circuit, or an open task of a circuit. One user is
+    /// named for each.
+    #[must_use]
+    pub fn users_of_blobs(
+        &self,
+        is_asked: impl Fn(Digest) -> bool,
+    ) -> BTreeMap<BlobId, (CircuitId, Option<TaskId>)> {
+        let circuits = self.circuit_blobs().map(|blob| (blob.id, blob.circuit, None));
+        let inputs = self.blobs.inputs();
+        let inputs =
+            inputs.map(|it| (BlobId::file(it.blob.key.digest), &it.circuit, Some(it.task)));
+        let asked = inputs.chain(circuits).filter(|(id, ..)| is_asked(id.digest));
+        asked.map(|(id, circuit, task)| (id, (circuit.clone(), task))).collect()
+    }
+
+    /// The files and keys of the current circuits, and of former versions with open tasks.
+    pub(super) fn circuit_blobs(&self) -> impl Iterator<Item = CircuitBlob<'_>> {
+        let former = || self.former_versions_in_use();
+        let circuits = self.user_circuits.values().chain(former().map(|it| &it.circuit));
+        let keys = self.circuits.values().chain(former().filter_map(|it| it.key.as_ref()));
+        let keys = keys.map(|key: &Circuit| CircuitBlob {
+            circuit: &key.id,
+            id: BlobId::key_of(&key.id, key.proving_key),
+            bytes: self.blobs.key_bytes(key.proving_key),
+        });
+        let files = circuits.flat_map(|circuit: &UserCircuit| {
+            circuit.files().map(|file| CircuitBlob {
+                circuit: &circuit.id,
+                id: BlobId::file(file.digest),
+                bytes: Some(file.bytes),
+            })
+        });
+        keys.chain(files)
+    }
+
+    /// What the tenant stores: the files and keys of its circuits, its unused uploads, and the
+    /// inputs of its open tasks. This is the figure that its quota limits.
+    #[must_use]
+    pub fn stored_bytes(&self, tenant: TenantId) -> u64 {
+        let files = self.stored_files(Some(tenant)).into_values();
+        files.fold(self.input_bytes_of(tenant), u64::saturating_add)
+    }
+
+    /// [`Self::stored_bytes`] of all tenants. Each circuit is read once.
+    #[must_use]
+    pub fn stored_bytes_of_all(&self) -> BTreeMap<TenantId, u64> {
+        let tenants = self.tenants.keys().copied().chain([TenantId::DEFAULT]);
+        let mut all: BTreeMap<_, _> = tenants.map(|id| (id, self.input_bytes_of(id))).collect();
+        for ((tenant, ..), bytes) in self.stored_files(None) {
+            let sum = all.entry(tenant).or_default();
+            *sum = sum.saturating_add(bytes);
+        }
+        all
+    }
+
+    fn input_bytes_of(&self, tenant: TenantId) -> u64 {
+        let in_blobs = self.blobs.total(Purpose::Input, tenant).bytes;
+        self.usage(tenant).input_bytes.saturating_add(in_blobs)
+    }
+
+    /// The files that count for one tenant, or for each. Since version 6 of the rules a file counts
+    /// once. Earlier versions count it for each use, which the number in the key tells apart.
+    fn stored_files(&self, tenant: Option<TenantId>) -> BTreeMap<(TenantId, Digest, usize), u64> {
+        let counts_once = self.rules >= RulesVersion::BLOBS;
+        let is_asked = |blob: &CircuitBlob<'_>| tenant.is_none_or(|it| it == blob.circuit.tenant());
+        let used = self.circuit_blobs().filter(is_asked);
+        let used = used.filter_map(|it| Some((it.circuit.tenant(), it.id.digest, it.bytes?)));
+        let uploads = [Purpose::Upload, Purpose::Uploaded].into_iter();
+        let uploads = uploads.flat_map(|purpose| self.blobs.staged_for(purpose, tenant));
+        let uploads = uploads.map(|it| (it.blob.key.tenant, it.blob.key.digest, it.blob.bytes));
+        let mut files = BTreeMap::new();
+        for (place, (tenant, digest, bytes)) in used.chain(uploads).enumerate() {
+            // An unfinished upload has the size that its sender claims.
+            let known = files.entry((tenant, digest, if counts_once { 0 } else { place }));
+            let known: &mut u64 = known.or_default();
+            *known = bytes.max(*known);
+        }
+        files
+    }
+
+    /// Checks the tenant's quota for those of the files that it does not store yet.
+    pub(super) fn check_stored_files(
+        &self,
+        tenant: TenantId,
+        files: impl IntoIterator<Item = (Digest, u64)>,
+    ) -> Result<(), Rejection> {
+        let stored = self.stored_files(Some(tenant));
+        let more = files.into_iter().map(|(digest, bytes)| {
+            bytes.saturating_sub(stored.get(&(tenant, digest, 0)).copied().unwrap_or(0))
+        });
+        match more.fold(0, u64::saturating_add) {
+            0 => Ok(()),
+            more => self.check_stored_bytes(tenant, more),
+        }
+    }
+}

@@ -1,0 +1,273 @@
+//! Blobs: staging, release, the one figure of stored bytes, loss, and what earlier rules left.
+
+use super::circuits::{id, user_circuit};
+use super::*;
+use std::collections::BTreeMap;
+
+const DAY_MS: u64 = 24 * 3_600_000;
+const INPUT: Digest = Digest([90; 32]);
+
+fn user_key() -> Circuit {
+    Circuit { proving_key: Digest([20; 32]), ..super::circuits::user_key() }
+}
+
+fn staging(purpose: Purpose, digest: Digest, bytes: u64) -> Staging {
+    let key = StagedKey { purpose, tenant: TenantId::DEFAULT, digest };
+    Staging { key, bytes, is_streamed: false }
+}
+
+fn blob(command: BlobCommand) -> Command {
+    Command::Blob(Box::new(command))
+}
+
+fn stage(world: &mut World, staged: Staging) -> Result<Reply, Rejection> {
+    let at = world.now;
+    world.apply(blob(BlobCommand::Stage { blob: staged, tenant_input_bytes_max: 5_000, at })).reply
+}
+
+fn needs(world: &World) -> BTreeMap<Digest, Need> {
+    let mut all: Vec<_> = world.ledger.needed_blobs().map(|it| (it.id.digest, it.need)).collect();
+    all.sort();
+    all.into_iter().collect()
+}
+
+fn need(world: &World, digest: Digest) -> Option<Need> {
+    needs(world).get(&digest).copied()
+}
+
+fn with_circuit() -> World {
+    let mut world = World::new();
+    let put = PutCircuit {
+        circuit: user_circuit(),
+        key: Some(user_key()),
+        public_signals: 3,
+        needs_newer_worker: false,
+        replace: false,
+    };
+    world.done(Command::PutCircuit(Box::new(put)));
+    world
+}
+
+fn submission(world: &mut World, key: Option<&str>) -> Submission {
+    let task = world.fresh_id();
+    let task = NewTask {
+        circuit: id(),
+        fingerprint: user_circuit().fingerprint(),
+        public_inputs: Vec::new(),
+        idempotency_key: key.map(super::key),
+        deadline_ms: Some(1_000),
+        ..world.new_task(task)
+    };
+    Submission { task, labels: Labels::default() }
+}
+
+fn submit(world: &mut World, input: Digest, key: Option<&str>) -> Result<TaskId, Rejection> {
+    let new = submission(world, key);
+    let inputs = vec![(new.task.id, input)];
+    match world.apply(blob(BlobCommand::Submit { all: vec![new], inputs })).reply? {
+        Reply::Submitted { task } | Reply::Replayed { task, .. } => Ok(task),
+        other => panic!("{other:?}"),
+    }
+}
+
+fn cancel(world: &mut World, task: TaskId) {
+    world.done(Command::CancelTask { tenant: TenantId::DEFAULT, task, at: world.now });
+}
+
+#[test]
+fn an_input_is_staged_then_required_then_released() {
+    let mut world = with_circuit();
+    assert_eq!(submit(&mut world, INPUT, None), Err(Rejection::BlobUnknown));
+    stage(&mut world, staging(Purpose::Input, INPUT, 100)).unwrap();
+    assert_eq!(need(&world, INPUT), Some(Need::Kept));
+    let task = submit(&mut world, INPUT, None).unwrap();
+    assert_eq!(need(&world, INPUT), Some(Need::Required));
+    assert_eq!(Ledger::restore(world.ledger.records()).unwrap(), world.ledger);
+    cancel(&mut world, task);
+    assert_eq!(need(&world, INPUT), None);
+}
+
+#[test]
+fn a_release_that_overtakes_its_submission_leaves_no_task_without_an_input() {
+    let mut world = with_circuit();
+    let staged = staging(Purpose::Input, INPUT, 100);
+    stage(&mut world, staged).unwrap();
+    world.done(blob(BlobCommand::Release(vec![staged.key])));
+    assert_eq!(submit(&mut world, INPUT, None), Err(Rejection::BlobUnknown));
+    stage(&mut world, staged).unwrap();
+    assert_eq!(world.ledger.abandoned_inputs(TERM), []);
+    assert_eq!(world.ledger.abandoned_inputs(Term(TERM.0 + 1)), [staged.key]);
+    submit(&mut world, INPUT, None).unwrap();
+    world.done(blob(BlobCommand::Release(vec![staged.key])));
+    assert_eq!(need(&world, INPUT), Some(Need::Required), "the task has taken it over");
+}
+
+#[test]
+fn a_repeated_submission_gets_the_first_task_and_releases_its_own_input() {
+    let (mut world, second) = (with_circuit(), Digest([91; 32]));
+    stage(&mut world, staging(Purpose::Input, INPUT, 100)).unwrap();
+    let first = submit(&mut world, INPUT, Some("once")).unwrap();
+    let again = submission(&mut world, Some("once"));
+    assert_eq!(world.ledger.repetition(&[again]), Some(Ok(vec![first])));
+    stage(&mut world, staging(Purpose::Input, second, 100)).unwrap();
+    assert_eq!(submit(&mut world, second, Some("once")), Ok(first));
+    assert_eq!([INPUT, second].map(|it| need(&world, it)), [Some(Need::Required), None]);
+}
+
+#[test]
+fn the_input_of_a_failed_task_is_kept_for_a_day_and_serves_its_retries() {
+    let mut world = with_circuit();
+    let before = world.ledger.stored_bytes(TenantId::DEFAULT);
+    stage(&mut world, staging(Purpose::Input, INPUT, 100)).unwrap();
+    submit(&mut world, INPUT, None).unwrap();
+    world.live(1_000);
+    assert_eq!(need(&world, INPUT), Some(Need::Spare));
+    assert_eq!(world.ledger.stored_bytes(TenantId::DEFAULT), before);
+    let retry = submit(&mut world, INPUT, None).unwrap();
+    assert_eq!(need(&world, INPUT), Some(Need::Required));
+    cancel(&mut world, retry);
+    world.live(DAY_MS - 1);
+    assert_eq!(need(&world, INPUT), Some(Need::Spare));
+    world.live(1);
+    assert_eq!(need(&world, INPUT), None);
+}
+
+#[test]
+fn inputs_of_failed_tasks_leave_half_of_the_room() {
+    let mut world = with_circuit();
+    world.set_policy(|policy| policy.open_input_bytes_max = 1_000);
+    let inputs = [1, 2, 3].map(|number| Digest([100 + number; 32]));
+    for input in inputs {
+        stage(&mut world, staging(Purpose::Input, input, 200)).unwrap();
+        submit(&mut world, input, None).unwrap();
+        world.live(1_000);
+    }
+    assert_eq!(inputs.map(|it| need(&world, it)), [None, Some(Need::Spare), Some(Need::Spare)]);
+}
+
+#[test]
+fn an_outage_does_not_age_an_upload() {
+    let mut world = World::new();
+    stage(&mut world, staging(Purpose::Uploaded, INPUT, 100)).unwrap();
+    for _ in 0..2 {
+        world.now(2 * DAY_MS);
+        world.sweep();
+    }
+    assert_eq!(need(&world, INPUT), Some(Need::Spare));
+    assert!(world.ledger.next_sweep_at().is_some());
+    world.live(DAY_MS);
+    assert_eq!(need(&world, INPUT), None);
+}
+
+#[test]
+fn a_streamed_input_counts_for_its_tenant_and_needs_a_newer_worker() {
+    let mut world = with_circuit();
+    world.set_policy(|policy| policy.open_input_bytes_max = 1_000);
+    let whole = staging(Purpose::Input, INPUT, 3_000);
+    let limit = |what, limit| Err(Rejection::LimitReached { what, limit });
+    assert_eq!(stage(&mut world, whole), limit(LimitedResource::OpenInputBytes, 1_000));
+    stage(&mut world, Staging { is_streamed: true, ..whole }).unwrap();
+    let task = submit(&mut world, INPUT, None).unwrap();
+    assert!(world.ledger.needs_of(&id()).newer_worker);
+    let second = Staging { is_streamed: true, ..staging(Purpose::Input, Digest([91; 32]), 2_001) };
+    assert_eq!(stage(&mut world, second), limit(LimitedResource::TenantInputBytes, 5_000));
+    cancel(&mut world, task);
+    assert!(!world.ledger.needs_of(&id()).newer_worker);
+    stage(&mut world, second).unwrap();
+}
+
+#[test]
+fn one_figure_counts_uploads_files_keys_and_inputs_once() {
+    let mut world = World::new();
+    let (tenant, key) = (TenantId::DEFAULT, user_key().proving_key);
+    let files: BTreeMap<_, _> = user_circuit().files().map(|it| (it.digest, it.bytes)).collect();
+    let bytes = files.values().sum::<u64>() + 700;
+    let quota = Quota { stored_bytes_max: Some(bytes + 110), ..Quota::default() };
+    world.done(Command::SetQuota { tenant, quota });
+    for (digest, bytes) in files.into_iter().chain([(key, 700)]) {
+        stage(&mut world, staging(Purpose::Upload, digest, bytes)).unwrap();
+        assert!(!world.ledger.has_uploaded(tenant, digest));
+        stage(&mut world, staging(Purpose::Uploaded, digest, bytes)).unwrap();
+    }
+    assert_eq!(world.ledger.stored_bytes(tenant), bytes);
+    let (circuit, key) = (Box::new(user_circuit()), Some(Box::new(user_key())));
+    world.done(Command::AddCircuit { circuit, key });
+    assert_eq!(world.ledger.stored_bytes(tenant), bytes);
+    assert!(world.ledger.has_uploaded(tenant, user_key().proving_key));
+    assert!(!world.ledger.has_uploaded(TenantId(1), user_key().proving_key));
+    for purpose in [Purpose::Upload, Purpose::Input] {
+        let refused = stage(&mut world, staging(purpose, INPUT, 111));
+        let what = LimitedResource::TenantBytes;
+        assert_eq!(refused, Err(Rejection::LimitReached { what, limit: bytes + 110 }));
+    }
+    stage(&mut world, staging(Purpose::Input, INPUT, 100)).unwrap();
+    let task = submit(&mut world, INPUT, None).unwrap();
+    assert_eq!(world.ledger.stored_bytes_of_all()[&tenant], bytes + 110);
+    cancel(&mut world, task);
+    world.done(Command::RemoveCircuit(id()));
+    assert_eq!((world.ledger.stored_bytes(tenant), needs(&world).len()), (0, 0));
+    assert!(!world.ledger.records().any(|record| matches!(record, Record::Blob(_))));
+}
+
+#[test]
+fn an_accepted_loss_fails_only_the_tasks_that_need_the_blob() {
+    let (mut world, other) = (with_circuit(), Digest([91; 32]));
+    let [first, second] = [INPUT, other].map(|input| {
+        stage(&mut world, staging(Purpose::Input, input, 100)).unwrap();
+        submit(&mut world, input, None).unwrap()
+    });
+    let lose = |world: &mut World, digest| {
+        world.done(blob(BlobCommand::AcceptLoss { blobs: vec![digest], at: world.now }));
+    };
+    lose(&mut world, INPUT);
+    let statuses = |world: &World| [first, second].map(|task| world.task(task).status());
+    assert_eq!(statuses(&world), [TaskStatus::Failed, TaskStatus::Pending]);
+    let listed: Vec<_> = world.ledger.lost_blobs().map(|it| (it.id.digest, it.task)).collect();
+    assert_eq!(listed, [(INPUT, Some(first))]);
+
+    let key = user_key().proving_key;
+    lose(&mut world, key);
+    assert_eq!(statuses(&world), [TaskStatus::Failed; 2]);
+    assert_eq!(need(&world, key), Some(Need::Kept));
+    assert_eq!(submit(&mut world, other, None), Err(Rejection::BlobLost(key)));
+    stage(&mut world, staging(Purpose::Uploaded, key, 700)).unwrap();
+    assert_eq!(need(&world, key), Some(Need::Required));
+    submit(&mut world, other, None).unwrap();
+}
+
+#[test]
+fn a_blob_with_many_tasks_is_lost_only_when_all_of_them_have_failed() {
+    let mut world = with_circuit();
+    for _ in 0..=Policy::SWEEP_MAX {
+        let new = submission(&mut world, None).task;
+        world.apply_unchecked(&Command::SubmitTask(Box::new(new))).reply.unwrap();
+    }
+    for (open, lost) in [(1, 0), (0, 1)] {
+        let blobs = vec![user_key().proving_key];
+        world.done(blob(BlobCommand::AcceptLoss { blobs, at: world.now }));
+        let found = (world.ledger.count(TaskStatus::Pending), world.ledger.lost_blobs().count());
+        assert_eq!(found, (open, lost));
+    }
+}
+
+#[test]
+fn inputs_of_earlier_rules_are_unknown_until_they_are_noted() {
+    let mut world = with_circuit();
+    let [open, cancelled] = [(); 2].map(|()| {
+        let new = submission(&mut world, None).task;
+        let task = new.id;
+        world.apply(Command::SubmitTask(Box::new(new))).reply.unwrap();
+        task
+    });
+    assert_eq!(world.ledger.tasks_with_unknown_inputs().count(), 2);
+    cancel(&mut world, cancelled);
+    let other = Digest([91; 32]);
+    let inputs = [(open, INPUT), (cancelled, other)];
+    let inputs = inputs.map(|(task, digest)| (task, staging(Purpose::Input, digest, 9))).to_vec();
+    let (keys, others, at) = (Vec::new(), Vec::new(), world.now);
+    world.done(blob(BlobCommand::Note { inputs, keys, others, at }));
+    assert_eq!([INPUT, other].map(|it| need(&world, it)), [Some(Need::Required), None]);
+    assert!(!world.ledger.knows_all_blobs());
+    world.done(blob(BlobCommand::Complete));
+    assert!(world.ledger.knows_all_blobs());
+}

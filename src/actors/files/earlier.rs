@@ -1,0 +1,207 @@
+//! Blobs that were stored before version 6 of the ledger's rules. The digest of such an input is
+//! only in its task's sealed bytes, and a tenant's claim to an upload is a file.
+//!
+//! While those rules are in force, every coordinator opens the sealed inputs to learn what it
+//! needs. Afterwards the leader notes all this in the ledger, once.
+
+use super::blobs::{Blobs, staging};
+use crate::common::lock;
+use crate::ledger::{
+    BlobCommand, BlobId, BlobKind, BodyKey, Digest, Ledger, Need, NeededBlob, Purpose, Staging,
+    Task, TaskId, TaskState, TenantId,
+};
+use crate::proof::CircuitInput;
+use crate::sealing::{DataKey, InputFile, OpenError, OpenInputError};
+use crate::store::{Holding, Name, Store, digest_of, named};
+use std::collections::{BTreeMap, BTreeSet};
+use zeroize::Zeroizing;
+
+/// A reference to a file has at most this many bytes when it is sealed.
+const SEALED_REFERENCE_BYTES_MAX: u32 = 2_048;
+/// How many blobs one command notes.
+const NOTES_MAX: usize = 256;
+/// How long the input of a failed task stays, so that the task can be submitted again.
+const FAILED_KEPT_MS: u64 = 24 * 3_600_000;
+
+impl Blobs {
+    /// The blobs that this node's copy of the ledger needs, each with its strongest need. This
+    /// includes inputs that were stored under earlier rules.
+    ///
+    /// # Errors
+    /// Fails if the input of such a task cannot be opened, so that the list would be incomplete.
+    pub(crate) async fn needed(&self) -> Result<BTreeMap<Digest, NeededBlob>, String> {
+        let hidden = self.hidden_inputs().await?.into_iter().map(|(_, blob)| {
+            let need =
+                if blob.key.purpose == Purpose::Input { Need::Required } else { Need::Spare };
+            NeededBlob { id: BlobId::file(blob.key.digest), bytes: Some(blob.bytes), need }
+        });
+        let recorded: Vec<_> = self.raft.with_ledger(|ledger| ledger.needed_blobs().collect());
+        let mut needed = BTreeMap::new();
+        for blob in recorded.into_iter().chain(hidden) {
+            let known: &mut NeededBlob = needed.entry(blob.id.digest).or_insert(blob);
+            if blob.need > known.need {
+                *known = blob;
+            }
+        }
+        Ok(needed)
+    }
+
+    /// The inputs that only the sealed bytes of their tasks name. That of a failed task has the
+    /// purpose [`Purpose::FailedInput`]. Each task is opened once.
+    pub(crate) async fn hidden_inputs(&self) -> Result<Vec<(TaskId, Staging)>, String> {
+        let tasks: BTreeMap<TaskId, (TenantId, Purpose)> = self.raft.with_ledger(|ledger| {
+            let may_hide = |task: &&Task| {
+                task.input_bytes <= SEALED_REFERENCE_BYTES_MAX && is_needed(ledger, task)
+            };
+            let purpose =
+                |task: &Task| if task.is_open() { Purpose::Input } else { Purpose::FailedInput };
+            let tasks = ledger.tasks_with_unknown_inputs().filter(may_hide);
+            tasks.map(|task| (task.id, (task.tenant, purpose(task)))).collect()
+        });
+        lock(&self.hidden).retain(|task, _| tasks.contains_key(task));
+        let mut inputs = Vec::new();
+        for (task, (tenant, purpose)) in tasks {
+            let known = lock(&self.hidden).get(&task).copied();
+            let found = match known {
+                Some(known) => known.map(|blob| blob.key.digest),
+                None => self.open_reference(task, purpose).await?,
+            };
+            // A file that was missing may have arrived.
+            let bytes = known.flatten().map(|blob| blob.bytes).filter(|bytes| *bytes > 0);
+            let blob = found.map(|digest| {
+                let bytes = bytes.unwrap_or_else(|| bytes_here(self.peers.store(), digest));
+                staging(purpose, tenant, digest, bytes)
+            });
+            lock(&self.hidden).insert(task, blob);
+            inputs.extend(blob.map(|blob| (task, blob)));
+        }
+        Ok(inputs)
+    }
+
+    async fn open_reference(
+        &self,
+        task: TaskId,
+        purpose: Purpose,
+    ) -> Result<Option<Digest>, String> {
+        let data_key = self.data_key.as_ref().ok_or("this node has no data key")?;
+        let sealed = self.raft.body(BodyKey::Input(task)).await.map_err(|it| it.to_string())?;
+        match sealed.map(|sealed| hidden_input(data_key, task, &sealed)) {
+            // Only open tasks are sealed again when the data key is replaced.
+            Some(Err(error @ OpenError::UnknownKey)) if purpose == Purpose::Input => {
+                Err(format!("task {task}: {error}"))
+            }
+            found => Ok(found.and_then(Result::ok).flatten()),
+        }
+    }
+
+    /// Decrypts an input that was stored under earlier rules.
+    pub(crate) async fn read_input(&self, file: InputFile) -> Result<Zeroizing<Vec<u8>>, String> {
+        let pin = self.peers.open(BlobId::file(digest_of(file.digest()))).await;
+        let pin = pin.map_err(|error| error.to_string())?;
+        let read = move || {
+            let content = std::fs::read(pin.path()).map_err(|error| error.to_string())?;
+            file.open(&content).map_err(|error| error.to_string())
+        };
+        self.peers.pool().run(read).await.map_err(|error| error.to_string())?
+    }
+
+    /// Notes in the ledger every blob that earlier rules did not record. Only the leader can.
+    pub(super) async fn note_earlier(&self) -> Result<(), String> {
+        let note = async |inputs, keys, others| {
+            let note = BlobCommand::Note { inputs, keys, others, at: self.raft.now() };
+            self.propose(note).await.map_err(|error| error.to_string())
+        };
+        // Submissions that were prepared under the earlier rules are in the log before this.
+        note(Vec::new(), Vec::new(), Vec::new()).await?;
+        let mut inputs = self.hidden_inputs().await?;
+        for (_, blob) in inputs.iter_mut().filter(|(_, blob)| blob.bytes == 0) {
+            blob.bytes = self.peers.size_of(blob.key.digest).await.unwrap_or(0);
+        }
+        for inputs in inputs.chunks(NOTES_MAX) {
+            note(inputs.to_vec(), Vec::new(), Vec::new()).await?;
+        }
+        let (needed, mut keys) = (self.needed().await?, Vec::new());
+        for key in needed.values().filter(|it| it.bytes.is_none() && it.id.kind == BlobKind::File) {
+            keys.extend(self.peers.size_of(key.id.digest).await.map(|it| (key.id.digest, it)));
+        }
+        for keys in keys.chunks(NOTES_MAX) {
+            note(Vec::new(), keys.to_vec(), Vec::new()).await?;
+        }
+        let found =
+            self.peers.with_store(move |store| unnamed(store, |it| needed.contains_key(it)));
+        let mut found = found.await.map_err(|error| error.to_string())??;
+        let files: Vec<Digest> = found.iter().map(|blob| blob.key.digest).collect();
+        let ended = self.inputs_of_ended_tasks(files).await?;
+        found.retain(|blob| !ended.contains(&blob.key.digest));
+        for others in found.chunks(NOTES_MAX) {
+            note(Vec::new(), Vec::new(), others.to_vec()).await?;
+        }
+        self.propose(BlobCommand::Complete).await.map_err(|error| error.to_string())
+    }
+
+    /// Those of the files that are inputs of tasks which no longer need them. An input begins with
+    /// the id of its task. Under earlier rules, the end of that task is the file's release.
+    pub(super) async fn inputs_of_ended_tasks(
+        &self,
+        files: Vec<Digest>,
+    ) -> Result<BTreeSet<Digest>, String> {
+        let read_heads = move |store: &Store| {
+            let task_of = |digest: Digest| {
+                let (head, _) = store.read(&named(digest), 0, InputFile::HEAD_BYTES).ok()?;
+                Some((digest, InputFile::task_of(&head)?))
+            };
+            files.into_iter().filter_map(task_of).collect::<Vec<_>>()
+        };
+        let inputs = self.peers.with_store(read_heads).await.map_err(|error| error.to_string())?;
+        Ok(self.raft.with_ledger(|ledger| {
+            let has_ended = |task| ledger.task(task).is_some_and(|task| !is_needed(ledger, task));
+            inputs.into_iter().filter(|(_, task)| has_ended(*task)).map(|(it, _)| it).collect()
+        }))
+    }
+}
+
+/// Whether a task is open, or has failed so recently that it can be submitted again.
+pub(crate) fn is_needed(ledger: &Ledger, task: &Task) -> bool {
+    match task.state {
+        TaskState::Failed { at, .. } => at.plus(FAILED_KEPT_MS) > ledger.now(),
+        _ => task.is_open(),
+    }
+}
+
+/// The digest of the blob that a task's sealed input refers to, if it refers to one.
+fn hidden_input(key: &DataKey, task: TaskId, sealed: &[u8]) -> Result<Option<Digest>, OpenError> {
+    match &key.open_input(task, sealed) {
+        Ok(CircuitInput::User(input)) => {
+            Ok(InputFile::referred_to(&input.inputs).map(|file| digest_of(file.digest())))
+        }
+        Ok(_) | Err(OpenInputError::Decode(_)) => Ok(None),
+        Err(OpenInputError::Sealed(error)) => Err(*error),
+    }
+}
+
+fn bytes_here(store: &Store, digest: Digest) -> u64 {
+    match store.holding(BlobId::file(digest)) {
+        Holding::Here(bytes) => bytes,
+        Holding::Missing | Holding::Damaged => 0,
+    }
+}
+
+/// The complete files that the ledger does not name. They are kept for a day: a client may be about
+/// to add a circuit with them, or the ledger may be the wrong one for this folder.
+fn unnamed(store: &Store, is_named: impl Fn(&Digest) -> bool) -> Result<Vec<Staging>, String> {
+    let mut found = Vec::new();
+    for entry in store.list().map_err(|error| error.to_string())?.entries {
+        let Name::Complete(file) = entry.name else { continue };
+        if is_named(&file) {
+            continue;
+        }
+        let (purpose, tenant, digest) = match store.read_claim(file) {
+            Some((_, upload)) if is_named(&upload) => continue,
+            Some((tenant, upload)) => (Purpose::Uploaded, tenant, upload),
+            None => (Purpose::Found, TenantId::DEFAULT, file),
+        };
+        let bytes = bytes_here(store, digest);
+        found.extend((bytes > 0).then(|| staging(purpose, tenant, digest, bytes)));
+    }
+    Ok(found)
+}

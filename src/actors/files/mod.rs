@@ -1,0 +1,176 @@
+//! The files actor: it keeps this coordinator's store equal to what the ledger needs.
+//!
+//! It compares the disk with the ledger about once a second. It fetches what is missing or damaged
+//! from other members, and deletes what the ledger has released. A slow scrub finds damage.
+//!
+//! Requests do not pass through the actor. They use [`Blobs`], which stages a blob and copies it,
+//! and [`Peers`], which moves the bytes. `docs/decisions/0037` has the reasons.
+
+mod blobs;
+mod earlier;
+mod peers;
+mod scrub;
+mod survey;
+mod turns;
+
+pub use self::blobs::Blobs;
+pub(crate) use self::blobs::{BlobError, StagedInput, staging};
+pub(crate) use self::earlier::is_needed;
+pub use self::peers::{Peers, SpreadError};
+pub(crate) use self::turns::{Turn, Turns};
+
+use self::survey::{Lack, Survey};
+use super::runtime::{Address, GuardianHandle, Supervised};
+use crate::ledger::{Digest, Need};
+use crate::telemetry::table;
+use actix::fut::wrap_future;
+use actix::{Actor, ActorContext as _, ActorFutureExt, AsyncContext, Context, Handler, Message};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+/// The pause between two surveys. It is longer if there are so many blobs that surveys would take
+/// more than one part in [`SURVEY_SHARE`] of the time.
+const SURVEY_PAUSE: Duration = Duration::from_secs(1);
+const SURVEY_PAUSE_MAX: Duration = Duration::from_secs(5);
+const SURVEY_SHARE: u32 = 20;
+/// How many blobs are fetched at once.
+const FETCHES_MAX: usize = 4;
+/// The pause after no member could send a blob.
+const RETRY_PAUSE: Duration = Duration::from_secs(3);
+/// How many blobs that cannot be fetched are logged by name.
+const LOGGED_MAX: usize = 20;
+
+pub(crate) struct Files {
+    blobs: Blobs,
+    scrub_interval: Duration,
+    /// What the latest survey found lacking, and has not arrived since.
+    lacks: BTreeMap<Digest, Lack>,
+    /// The lacks to fetch, the most urgent last.
+    queue: Vec<Digest>,
+    fetching: BTreeSet<Digest>,
+    /// When each blob could not be fetched.
+    failed: BTreeMap<Digest, Instant>,
+    /// The latest reason why the store could not be looked after. Each is logged once.
+    hindrance: Option<String>,
+}
+
+/// Stops the actor. The supervisor must have retired.
+#[derive(Message)]
+#[rtype(result = "()")]
+pub(crate) struct Stop;
+
+impl Files {
+    pub(crate) async fn launch(
+        guardian: &GuardianHandle,
+        blobs: Blobs,
+        scrub_interval: Duration,
+    ) -> Address<Self> {
+        table::FILES_DAMAGED.counter(&[]).increment(0);
+        table::FILES_REPAIRED.counter(&[]).increment(0);
+        let factory = move || Self {
+            blobs: blobs.clone(),
+            scrub_interval,
+            lacks: BTreeMap::new(),
+            queue: Vec::new(),
+            fetching: BTreeSet::new(),
+            failed: BTreeMap::new(),
+            hindrance: None,
+        };
+        guardian.supervise(factory).await
+    }
+
+    fn survey(&mut self, context: &mut Context<Self>) {
+        let (blobs, began) = (self.blobs.clone(), Instant::now());
+        let work = async move { (blobs.survey().await, blobs.lead().await) };
+        context.spawn(wrap_future(work).map(move |(survey, led), files: &mut Self, context| {
+            let hindrance = survey.map(|survey| files.take(survey, context)).and(led).err();
+            if let Some(error) = hindrance.as_ref().filter(|_| hindrance != files.hindrance) {
+                tracing::warn!(error, "the files are not compared with the ledger now");
+            }
+            files.hindrance = hindrance;
+            let pause = (began.elapsed() * SURVEY_SHARE).clamp(SURVEY_PAUSE, SURVEY_PAUSE_MAX);
+            context.run_later(pause, Self::survey);
+        }));
+    }
+
+    fn take(&mut self, survey: Survey, context: &mut Context<Self>) {
+        let Survey { required, lost, mut lacks } = survey;
+        table::FILES.gauge(&["needed"]).set(required as f64);
+        table::FILES.gauge(&["lost"]).set(lost as f64);
+        // Small blobs come first, because that protects the most tasks soonest.
+        lacks.sort_by_key(|lack| (lack.blob.need, Reverse(lack.blob.bytes)));
+        self.queue = lacks.iter().map(|lack| lack.blob.id.digest).collect();
+        self.lacks = lacks.into_iter().map(|lack| (lack.blob.id.digest, lack)).collect();
+        self.failed.retain(|digest, _| self.lacks.contains_key(digest));
+        self.publish();
+        self.fetch_more(context);
+    }
+
+    fn fetch_more(&mut self, context: &mut Context<Self>) {
+        while self.fetching.len() < FETCHES_MAX {
+            let Some(digest) = self.queue.pop() else { break };
+            let is_paused = self.failed.get(&digest).is_some_and(|at| at.elapsed() < RETRY_PAUSE);
+            let Some(lack) = self.lacks.get(&digest).filter(|_| !is_paused) else { continue };
+            if !self.fetching.insert(digest) {
+                continue;
+            }
+            let (peers, id) = (self.blobs.peers().clone(), lack.blob.id);
+            let fetch = wrap_future(async move { peers.obtain(id).await.map(drop) });
+            context.spawn(fetch.map(move |result, files: &mut Self, context| {
+                files.note_fetch(digest, result);
+                files.fetch_more(context);
+            }));
+        }
+        if self.fetching.is_empty() {
+            self.publish();
+        }
+    }
+
+    fn note_fetch(&mut self, digest: Digest, result: Result<(), SpreadError>) {
+        self.fetching.remove(&digest);
+        let Err(error) = result else {
+            self.lacks.remove(&digest);
+            self.failed.remove(&digest);
+            return;
+        };
+        let is_required = self.lacks.get(&digest).is_some_and(|it| it.blob.need == Need::Required);
+        let is_first = self.failed.insert(digest, Instant::now()).is_none();
+        if is_required && is_first && self.failed.len() <= LOGGED_MAX {
+            tracing::warn!(%error, "a needed file is not in this node's folder; tries again");
+        }
+    }
+
+    fn publish(&self) {
+        let required = || self.lacks.values().filter(|lack| lack.blob.need == Need::Required);
+        for (state, is_damaged) in [("missing", false), ("damaged", true)] {
+            let count = required().filter(|lack| lack.is_damaged == is_damaged).count();
+            table::FILES.gauge(&[state]).set(count as f64);
+        }
+    }
+}
+
+impl Supervised for Files {
+    const NAME: &'static str = "files";
+    const MAILBOX_CAPACITY: usize = 16;
+}
+
+impl Actor for Files {
+    type Context = Context<Self>;
+
+    fn started(&mut self, context: &mut Self::Context) {
+        for state in ["needed", "missing", "damaged", "lost"] {
+            table::FILES.gauge(&[state]).increment(0);
+        }
+        context.spawn(wrap_future(self.blobs.clone().scrub(self.scrub_interval)));
+        self.survey(context);
+    }
+}
+
+impl Handler<Stop> for Files {
+    type Result = ();
+
+    fn handle(&mut self, _: Stop, context: &mut Self::Context) {
+        context.stop();
+    }
+}

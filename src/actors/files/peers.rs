@@ -1,0 +1,369 @@
+//! Moves blobs between this coordinator's store and those of the other members. The receiver always
+//! pulls, and checks what it gets against the digest.
+
+use super::turns::Turns;
+use crate::actors::runtime::{CpuPool, JobError};
+use crate::ledger::{BlobId, BlobKind, CircuitId, Digest, RulesVersion, TenantId};
+use crate::raft::{
+    KeyReply, KeyRequest, KeyRequestHandler, MemberRole, NodeId, PeerReply, PeerRequest,
+    RaftService,
+};
+use crate::store::{FileError, Holding, KeyStore, Pin, Progress, Store, named};
+use crate::telemetry::table;
+use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{StreamExt as _, TryStreamExt as _};
+use std::time::Duration;
+
+/// Bytes of a blob in one message. This is small compared to the limit of a frame, so that other
+/// messages can pass in between.
+const PIECE_BYTES: usize = 1 << 20;
+/// How long one piece may take.
+const PIECE_LIMIT: Duration = Duration::from_secs(10);
+/// How long a peer may take to fetch and check a blob.
+const HOLD_LIMIT: Duration = Duration::from_secs(120);
+/// How long a peer may take to say how much room it has.
+const ROOM_LIMIT: Duration = Duration::from_secs(2);
+/// How many blobs one request for the stock names.
+const STOCK_BLOBS_MAX: usize = 2_048;
+/// How many blobs a member of an earlier release is asked for at once.
+const PROBES_AT_ONCE: usize = 8;
+const OTHER_REPLY: &str = "it answered another kind of request";
+
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum SpreadError {
+    /// *Unavailable*: too few coordinators hold the blob.
+    #[error(
+        "{holders} of {voters} coordinators hold the file, a majority is needed; the last answer: \
+         {last}"
+    )]
+    NoMajority {
+        /// How many coordinators hold the blob, including this one.
+        holders: usize,
+        /// How many coordinators vote.
+        voters: usize,
+        /// The last error of another coordinator.
+        last: String,
+    },
+    /// *Unavailable*: this coordinator has no sound copy, and no other one could send the blob.
+    #[error("no coordinator gave the file {digest}; the last answer: {last}")]
+    Nowhere {
+        digest: Digest,
+        /// The last error of another coordinator.
+        last: String,
+    },
+}
+
+/// Which of some blobs a member lacks.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Stock {
+    pub(crate) missing: Vec<BlobId>,
+    pub(crate) damaged: Vec<BlobId>,
+}
+
+/// Clones share their state.
+#[derive(Clone)]
+pub struct Peers {
+    raft: RaftService,
+    store: Store,
+    pool: CpuPool,
+    /// One transfer for each blob. A large one does not delay the others.
+    fetching: Turns<Digest>,
+}
+
+impl Peers {
+    /// Files are read and checked on `pool`.
+    #[must_use]
+    pub fn new(raft: RaftService, store: KeyStore, pool: CpuPool) -> Self {
+        Self { raft, store: store.files().clone(), pool, fetching: Turns::default() }
+    }
+
+    pub(crate) const fn store(&self) -> &Store {
+        &self.store
+    }
+
+    /// The threads that read, write and check files.
+    pub(crate) const fn pool(&self) -> &CpuPool {
+        &self.pool
+    }
+
+    /// Runs work on this node's store, on the threads for files.
+    pub(crate) async fn with_store<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Store) -> T + Send + 'static,
+    ) -> Result<T, JobError> {
+        let store = self.store.clone();
+        self.pool.run(move || work(&store)).await
+    }
+
+    /// Makes the other voters fetch a blob that this node holds. Returns when a majority has
+    /// fsynced it, including this node. After a timeout, the next call continues the transfers.
+    pub(crate) async fn replicate(&self, id: BlobId) -> Result<(), SpreadError> {
+        let hold = match (id.kind, CircuitId::new("key")) {
+            // No receiver reads the circuit's name.
+            (BlobKind::BellmanKey, Ok(circuit)) => KeyRequest::Hold { circuit, digest: id.digest },
+            _ => KeyRequest::HoldFile { digest: id.digest },
+        };
+        let holds = |voter| {
+            let reply = self.call(voter, hold.clone(), HOLD_LIMIT);
+            async move {
+                matches!(reply.await?, KeyReply::Held).then_some(()).ok_or(OTHER_REPLY.to_owned())
+            }
+        };
+        // Slower voters continue to fetch the blob by themselves.
+        self.majority(holds).await
+    }
+
+    /// Fails if too many voters say that they have no room for a blob. This node is not asked.
+    pub(crate) async fn check_room(&self, id: BlobId, bytes: u64) -> Result<(), String> {
+        let has_room = |voter| async move {
+            let stock = KeyRequest::Stock { blobs: vec![id] };
+            match self.call(voter, stock, ROOM_LIMIT).await {
+                Ok(KeyReply::Stock { missing, room_bytes, .. })
+                    if !missing.is_empty() && room_bytes < bytes =>
+                {
+                    Err(FileError::NoRoom { bytes, room_bytes, keeps_reserve: true }.to_string())
+                }
+                _ => Ok(()),
+            }
+        };
+        self.majority(has_room).await.map_err(|error| match error {
+            SpreadError::NoMajority { last, .. } | SpreadError::Nowhere { last, .. } => {
+                format!("on another coordinator, {last}")
+            }
+        })
+    }
+
+    /// Asks the other voters, until a majority has agreed. This node counts as agreeing.
+    async fn majority<F: Future<Output = Result<(), String>>>(
+        &self,
+        ask: impl Fn(NodeId) -> F,
+    ) -> Result<(), SpreadError> {
+        let own = self.raft.node();
+        let members = self.raft.members().into_iter();
+        let voters: Vec<NodeId> =
+            members.filter(|it| it.standing == MemberRole::Voter).map(|it| it.id).collect();
+        let mut holders = usize::from(voters.contains(&own));
+        let mut answers = FuturesUnordered::new();
+        for voter in voters.iter().copied().filter(|voter| *voter != own) {
+            answers.push(ask(voter));
+        }
+        let mut last = "none".to_owned();
+        while holders <= voters.len() / 2 {
+            match answers.next().await {
+                Some(Ok(())) => holders += 1,
+                Some(Err(reason)) => last = reason,
+                None => {
+                    return Err(SpreadError::NoMajority { holders, voters: voters.len(), last });
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Pins a blob whose digest is right. One that is missing or damaged here is fetched.
+    pub(crate) async fn open(&self, id: BlobId) -> Result<Pin, SpreadError> {
+        self.provide(id, true, self.others()).await
+    }
+
+    /// Like [`Self::open`], but a copy that is here is not read.
+    pub(crate) async fn obtain(&self, id: BlobId) -> Result<Pin, SpreadError> {
+        self.provide(id, false, self.others()).await
+    }
+
+    /// The other members. Those that have not been heard recently come last.
+    fn others(&self) -> Vec<NodeId> {
+        let (own, reports) = (self.raft.node(), self.raft.peer_reports());
+        let mut others: Vec<_> =
+            self.raft.members().into_iter().map(|it| it.id).filter(|id| *id != own).collect();
+        others.sort_by_key(|id| {
+            reports.get(id).is_none_or(|(_, age)| *age > RaftService::REPORT_AGE_MAX)
+        });
+        others
+    }
+
+    async fn provide(
+        &self,
+        id: BlobId,
+        checks: bool,
+        sources: Vec<NodeId>,
+    ) -> Result<Pin, SpreadError> {
+        let nowhere = |last: String| SpreadError::Nowhere { digest: id.digest, last };
+        let (pin, _turn) = (self.store.pin(id.digest), self.fetching.take(id.digest).await);
+        let look = move |store: &Store| match store.holding(id) {
+            Holding::Here(bytes) if checks => match store.open(id) {
+                Ok(_) => Ok(Holding::Here(bytes)),
+                Err(FileError::Damaged(_) | FileError::NotFound(_)) => Ok(store.holding(id)),
+                Err(error) => Err(error.to_string()),
+            },
+            other => Ok(other),
+        };
+        let holding = self.with_store(look).await.map_err(|error| nowhere(error.to_string()))?;
+        let holding = holding.map_err(nowhere)?;
+        if let Holding::Here(_) = holding {
+            return Ok(pin);
+        }
+        let mut last = "there is no other member".to_owned();
+        for member in sources {
+            match self.fetch_from(member, id).await {
+                Ok(()) if holding == Holding::Damaged => {
+                    tracing::info!(file = %id.digest, from = member.0, "repaired a damaged file");
+                    table::FILES_REPAIRED.counter(&[]).increment(1);
+                    return Ok(pin);
+                }
+                Ok(()) => return Ok(pin),
+                Err(reason) => last = reason,
+            }
+        }
+        Err(nowhere(last))
+    }
+
+    /// Continues the blob where an earlier transfer stopped.
+    async fn fetch_from(&self, member: NodeId, id: BlobId) -> Result<(), String> {
+        let mut offset = self.store.received(id.digest, TenantId::DEFAULT);
+        loop {
+            let (bytes, total) = self.read_from(member, id.digest, offset).await?;
+            if bytes.is_empty() && offset < total {
+                return Err("the file is incomplete".to_owned());
+            }
+            // A damaged copy may have been longer than this one. The store then begins again.
+            let place = (offset.min(total), total);
+            let write = move |store: &Store| store.receive(id, TenantId::DEFAULT, place, &bytes);
+            offset = match self.with_store(write).await.map_err(|error| error.to_string())? {
+                Ok(Progress::Complete(_)) => break,
+                Ok(Progress::Partial(received)) => received,
+                Err(error) => return Err(error.to_string()),
+            };
+        }
+        if id.kind == BlobKind::BellmanKey {
+            tracing::info!(key = %id.digest, from = member.0, "fetched a proving key");
+        }
+        Ok(())
+    }
+
+    /// Asks a member for a piece. Also returns the size of the whole.
+    async fn read_from(
+        &self,
+        member: NodeId,
+        digest: Digest,
+        offset: u64,
+    ) -> Result<(Vec<u8>, u64), String> {
+        match self.call(member, KeyRequest::Read { digest, offset }, PIECE_LIMIT).await? {
+            KeyReply::Piece { bytes, bytes_total } => Ok((bytes, bytes_total)),
+            _ => Err(OTHER_REPLY.to_owned()),
+        }
+    }
+
+    /// The size of a file, here or on another member.
+    pub(super) async fn size_of(&self, digest: Digest) -> Option<u64> {
+        let here = self.with_store(move |store| store.holding(BlobId::file(digest))).await;
+        if let Ok(Holding::Here(bytes)) = here {
+            return Some(bytes);
+        }
+        for member in self.others() {
+            if let Ok((_, bytes)) = self.read_from(member, digest, PAST_EVERY_END).await {
+                return Some(bytes);
+            }
+        }
+        None
+    }
+
+    /// Which of the blobs a member lacks. The member may be this one. No content is read.
+    pub(crate) async fn stock(&self, member: NodeId, blobs: &[BlobId]) -> Result<Stock, String> {
+        let is_own = member == self.raft.node();
+        let rules = self.raft.peer_reports().get(&member).map(|(report, _)| report.facts.rules);
+        if !is_own && rules.ok_or("it has not been reached yet")? < RulesVersion::BLOBS {
+            return self.probe(member, blobs).await;
+        }
+        let mut stock = Stock::default();
+        for blobs in blobs.chunks(STOCK_BLOBS_MAX).map(<[BlobId]>::to_vec) {
+            let reply = match is_own {
+                true => self.own_stock(blobs).await?,
+                false => self.call(member, KeyRequest::Stock { blobs }, PIECE_LIMIT).await?,
+            };
+            let KeyReply::Stock { missing, damaged, .. } = reply else {
+                return Err(OTHER_REPLY.to_owned());
+            };
+            stock.missing.extend(missing);
+            stock.damaged.extend(damaged);
+        }
+        Ok(stock)
+    }
+
+    /// The stock of a member of an earlier release, which only answers reads.
+    async fn probe(&self, member: NodeId, blobs: &[BlobId]) -> Result<Stock, String> {
+        let lacking = |id: BlobId| async move {
+            let read = KeyRequest::Read { digest: id.digest, offset: PAST_EVERY_END };
+            match self.raft.call(member, PeerRequest::Key(read), PIECE_LIMIT).await {
+                Ok(PeerReply::Key(KeyReply::Piece { .. })) => Ok(None),
+                Ok(_) => Ok(Some(id)),
+                Err(error) => Err(error.to_string()),
+            }
+        };
+        let probes: Vec<_> = blobs.iter().copied().map(lacking).collect();
+        let answers = futures_util::stream::iter(probes).buffer_unordered(PROBES_AT_ONCE);
+        let answers: Vec<Option<BlobId>> = answers.try_collect().await?;
+        Ok(Stock { missing: answers.into_iter().flatten().collect(), damaged: Vec::new() })
+    }
+
+    async fn own_stock(&self, blobs: Vec<BlobId>) -> Result<KeyReply, String> {
+        let count = move |store: &Store| {
+            let (mut missing, mut damaged) = (Vec::new(), Vec::new());
+            for id in blobs.into_iter().take(STOCK_BLOBS_MAX) {
+                match store.holding(id) {
+                    Holding::Here(_) => {}
+                    Holding::Missing => missing.push(id),
+                    Holding::Damaged => damaged.push(id),
+                }
+            }
+            KeyReply::Stock { missing, damaged, room_bytes: store.room_bytes() }
+        };
+        self.with_store(count).await.map_err(|error| error.to_string())
+    }
+
+    async fn call(
+        &self,
+        member: NodeId,
+        request: KeyRequest,
+        limit: Duration,
+    ) -> Result<KeyReply, String> {
+        match self.raft.call(member, PeerRequest::Key(request), limit).await {
+            Ok(PeerReply::Key(KeyReply::Unavailable(reason))) => Err(reason),
+            Ok(PeerReply::Key(reply)) => Ok(reply),
+            Ok(_) => Err(OTHER_REPLY.to_owned()),
+            Err(error) => Err(error.to_string()),
+        }
+    }
+
+    async fn reply_to(self, from: NodeId, request: KeyRequest) -> Result<KeyReply, String> {
+        let id = match request {
+            KeyRequest::Hold { digest, .. } => BlobId { digest, kind: BlobKind::BellmanKey },
+            KeyRequest::HoldFile { digest } => BlobId::file(digest),
+            KeyRequest::Stock { blobs } => return self.own_stock(blobs).await,
+            KeyRequest::Read { digest, offset } => {
+                let read = move |store: &Store| {
+                    store.keys().read_piece(&named(digest), offset, PIECE_BYTES)
+                };
+                let read = self.with_store(read).await.map_err(|error| error.to_string())?;
+                let (bytes, bytes_total) = read.map_err(|error| error.to_string())?;
+                return Ok(KeyReply::Piece { bytes, bytes_total });
+            }
+        };
+        match self.provide(id, true, vec![from]).await {
+            Ok(_) => Ok(KeyReply::Held),
+            Err(SpreadError::Nowhere { last, .. } | SpreadError::NoMajority { last, .. }) => {
+                Err(last)
+            }
+        }
+    }
+}
+
+/// A read from here returns no bytes, and the size.
+const PAST_EVERY_END: u64 = 1 << 62;
+
+impl KeyRequestHandler for Peers {
+    fn answer(&self, from: NodeId, request: KeyRequest) -> BoxFuture<'static, KeyReply> {
+        let reply = self.clone().reply_to(from, request);
+        Box::pin(async move { reply.await.unwrap_or_else(KeyReply::Unavailable) })
+    }
+}

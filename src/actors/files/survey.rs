@@ -1,0 +1,121 @@
+//! One comparison of this node's disk with the ledger: what is missing, and what is left over.
+
+use super::blobs::Blobs;
+use crate::actors::raft_node::{Consistency, leading_term};
+use crate::ledger::{BlobCommand, BlobId, BlobKind, Digest, Ledger, Need, NeededBlob};
+use crate::store::{Entry, Holding, Listing, Name, Store};
+use std::collections::{BTreeMap, BTreeSet};
+
+type Needed = BTreeMap<Digest, NeededBlob>;
+
+/// A blob that this node should have and does not.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Lack {
+    pub(super) blob: NeededBlob,
+    pub(super) is_damaged: bool,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Survey {
+    /// How many blobs circuits and open tasks require.
+    pub(super) required: usize,
+    /// How many blobs are listed as lost.
+    pub(super) lost: usize,
+    pub(super) lacks: Vec<Lack>,
+}
+
+impl Blobs {
+    /// Finds what this node lacks, and deletes what the ledger has released.
+    pub(super) async fn survey(&self) -> Result<Survey, String> {
+        let list = |store: &Store| {
+            // An unfinished upload must not keep the disk too full for tasks.
+            let _ = store.make_room(1);
+            store.list()
+        };
+        let listing = self.peers.with_store(list).await.map_err(|error| error.to_string())?;
+        let listing = listing.map_err(|error| error.to_string())?;
+        let needed = self.needed().await?;
+        let survey = Survey {
+            required: needed.values().filter(|blob| blob.need == Need::Required).count(),
+            lost: self.raft.with_ledger(|ledger| ledger.lost_blobs().count()),
+            lacks: self.lacks(&listing.entries, &needed).await?,
+        };
+        if listing.entries.iter().any(|entry| is_left_over(entry, &needed)) {
+            // Without a leader this waits until there is one.
+            if let Err(error) = self.delete_released(listing).await {
+                tracing::debug!(error, "released files are not deleted now");
+            }
+        }
+        Ok(survey)
+    }
+
+    async fn lacks(&self, entries: &[Entry], needed: &Needed) -> Result<Vec<Lack>, String> {
+        let complete = entries.iter().filter(|entry| matches!(entry.name, Name::Complete(_)));
+        let here: BTreeSet<Digest> = complete.filter_map(|entry| entry.name.digest()).collect();
+        let is_unseen = |blob: &&NeededBlob| {
+            blob.need > Need::Kept
+                && (blob.id.kind == BlobKind::BellmanKey || !here.contains(&blob.id.digest))
+        };
+        let unseen: Vec<NeededBlob> = needed.values().filter(is_unseen).copied().collect();
+        let look = move |store: &Store| {
+            let lack = |blob: NeededBlob| match store.holding(blob.id) {
+                Holding::Here(_) => None,
+                holding => Some(Lack { blob, is_damaged: holding == Holding::Damaged }),
+            };
+            unseen.into_iter().filter_map(lack).collect()
+        };
+        self.peers.with_store(look).await.map_err(|error| error.to_string())
+    }
+
+    async fn delete_released(&self, listing: Listing) -> Result<(), String> {
+        let Listing { sweep, mut entries } = listing;
+        // Every listed blob was staged before it came here. A current ledger has that staging, so a
+        // blob that it does not name was released by a committed command.
+        let knows_all = self.raft.query(Ledger::knows_all_blobs, Consistency::Linearizable).await;
+        let knows_all = knows_all.map_err(|error| error.to_string())?.value;
+        let needed = self.needed().await?;
+        entries.retain(|entry| is_left_over(entry, &needed));
+        if !knows_all {
+            let files = entries.iter().filter_map(|entry| entry.name.digest()).collect();
+            let ended = self.inputs_of_ended_tasks(files).await?;
+            entries.retain(|entry| entry.name.digest().is_none_or(|it| ended.contains(&it)));
+        }
+        let delete = move || {
+            for entry in &entries {
+                if let Err(error) = sweep.delete(entry) {
+                    tracing::warn!(%error, "a released file cannot be deleted");
+                }
+            }
+        };
+        self.peers.pool().run(delete).await.map_err(|error| error.to_string())
+    }
+
+    /// Does what only the leader can: it notes the blobs of earlier rules, releases the inputs of
+    /// submissions that ended with an earlier leader, and reports lost blobs that are back.
+    pub(super) async fn lead(&self) -> Result<(), String> {
+        let term = leading_term(&self.raft.leadership());
+        let Some(term) = term.filter(|_| self.are_recorded()) else { return Ok(()) };
+        if !self.raft.with_ledger(Ledger::knows_all_blobs) {
+            self.note_earlier().await?;
+        }
+        let (abandoned, lost) = self.raft.with_ledger(|ledger| {
+            let of_circuits = ledger.lost_blobs().filter(|lost| lost.task.is_none());
+            (ledger.abandoned_inputs(term), of_circuits.map(|it| it.id).collect::<Vec<BlobId>>())
+        });
+        let release = (!abandoned.is_empty()).then_some(BlobCommand::Release(abandoned));
+        let find = move |store: &Store| {
+            let back = lost.into_iter().filter(|id| store.open(*id).is_ok());
+            back.map(|id| BlobCommand::Regain(id.digest)).collect::<Vec<_>>()
+        };
+        let back = self.peers.with_store(find).await.map_err(|error| error.to_string())?;
+        for command in release.into_iter().chain(back) {
+            self.propose(command).await.map_err(|error| error.to_string())?;
+        }
+        Ok(())
+    }
+}
+
+/// The sweep itself spares a draft that is being written.
+fn is_left_over(entry: &Entry, needed: &Needed) -> bool {
+    entry.name.digest().is_none_or(|digest| !needed.contains_key(&digest))
+}

@@ -1,0 +1,108 @@
+//! Checks stored blobs against their digests. A damaged one is set aside, so that it counts as
+//! missing and is fetched again.
+
+use super::{FileError, Pin, Store, damaged_path, failed, length_of, named};
+use crate::ledger::{BlobId, BlobKind};
+use crate::proof::KeyError;
+use crate::telemetry::table;
+use sha2::{Digest as _, Sha256};
+use std::fs::{self, File};
+use std::io::{self, Read as _};
+
+/// What the store has of a blob.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Holding {
+    /// It is complete, with this size. Its digest was right when it was last checked.
+    Here(u64),
+    Missing,
+    Damaged,
+}
+
+/// A check that proceeds in steps, so that it can be slow.
+pub(crate) struct Scrub {
+    id: BlobId,
+    pin: Pin,
+    /// `None` for a key in bellman's format. It is small, and checked in one step.
+    reading: Option<(File, Sha256)>,
+}
+
+impl Store {
+    pub(crate) fn holding(&self, id: BlobId) -> Holding {
+        let path = self.content_path(id);
+        let is_complete = id.kind == BlobKind::File || path.with_extension("json").exists();
+        match length_of(&path).filter(|_| is_complete) {
+            Some(bytes) => Holding::Here(bytes),
+            None if damaged_path(&path).exists() => Holding::Damaged,
+            None => Holding::Missing,
+        }
+    }
+
+    /// Checks a blob against its digest, and pins it. Everything that loads a blob calls this.
+    pub(crate) fn open(&self, id: BlobId) -> Result<Pin, FileError> {
+        let mut scrub = self.scrub(id)?;
+        while !scrub.step(u64::MAX)? {}
+        Ok(scrub.pin)
+    }
+
+    pub(crate) fn scrub(&self, id: BlobId) -> Result<Scrub, FileError> {
+        let pin = self.pin(id.digest);
+        let reading = match id.kind {
+            BlobKind::File => Some((self.file(&named(id.digest))?, Sha256::new())),
+            BlobKind::BellmanKey => None,
+        };
+        Ok(Scrub { id, pin, reading })
+    }
+
+    /// The file is kept until a sound copy arrives, because the fault may be in the memory or the
+    /// cable, and this may be the last copy.
+    fn set_aside(&self, id: BlobId) -> FileError {
+        let path = self.content_path(id);
+        tracing::error!(file = %path.display(), "a file is damaged, and is set aside");
+        table::FILES_DAMAGED.counter(&[]).increment(1);
+        if id.kind == BlobKind::BellmanKey {
+            let manifest = path.with_extension("json");
+            // If this fails, the missing key file still makes the key incomplete.
+            let _ = fs::rename(&manifest, manifest.with_extension("json-damaged"));
+        }
+        match fs::rename(&path, damaged_path(&path)) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => failed("rename", &path)(error),
+            _ => FileError::Damaged(named(id.digest)),
+        }
+    }
+}
+
+impl Scrub {
+    /// Reads up to so many more bytes. Returns whether the blob is now known to be sound.
+    pub(crate) fn step(&mut self, bytes_max: u64) -> Result<bool, FileError> {
+        let (store, name) = (&self.pin.store, named(self.id.digest));
+        let is_sound = match &mut self.reading {
+            Some((file, hash)) => match read_on(file, hash, bytes_max) {
+                Ok(read) if read == bytes_max => return Ok(false),
+                Ok(_) => hash.clone().finalize().as_slice() == name.as_bytes(),
+                // A sector that the disk cannot read is damage, too.
+                Err(error) if error.raw_os_error() == Some(IO_ERROR) => false,
+                Err(error) => return Err(failed("read", &self.pin.path())(error)),
+            },
+            None => store.keys().is_sound(&name).map_err(|error| match error {
+                KeyError::Io { operation, path, source } => {
+                    FileError::Io { operation, path, source }
+                }
+                _ => FileError::NotFound(name),
+            })?,
+        };
+        if is_sound { Ok(true) } else { Err(store.set_aside(self.id)) }
+    }
+}
+
+/// `EIO`, which has no `io::ErrorKind`.
+const IO_ERROR: i32 = 5;
+
+fn read_on(file: &File, hash: &mut Sha256, bytes_max: u64) -> io::Result<u64> {
+    let (mut rest, mut piece) = (file.take(bytes_max), vec![0; 128 << 10]);
+    loop {
+        match rest.read(&mut piece)? {
+            0 => return Ok(bytes_max - rest.limit()),
+            length => hash.update(&piece[..length]),
+        }
+    }
+}

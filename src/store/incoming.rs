@@ -1,0 +1,225 @@
+//! How a blob enters the store: in pieces from another process, or as a draft of this one. Either
+//! way, its room is reserved first, and it gets its name only when it is complete and fsynced.
+
+use super::bundle::BUNDLE_BYTES_MAX;
+use super::{
+    FILE_BYTES_MAX, FileError, Pin, Progress, Store, damaged_path, digest_of, failed, hash_file,
+    install, length_of, named,
+};
+use crate::common::lock;
+use crate::ledger::{BlobId, BlobKind, Digest, TenantId};
+use crate::proof::KeyError;
+use sha2::{Digest as _, Sha256};
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, Seek, SeekFrom, Write};
+use std::path::{Path, PathBuf};
+use std::sync::PoisonError;
+use std::time::Instant;
+
+/// The right to write to an incomplete file. Nothing deletes the file meanwhile.
+#[derive(Debug)]
+struct Writing {
+    store: Store,
+    path: PathBuf,
+}
+
+impl Drop for Writing {
+    fn drop(&mut self) {
+        let is_left = self.path.exists();
+        let mut state = lock(&self.store.shared.state);
+        state.writing.remove(&self.path);
+        match is_left {
+            true => state.written_at.insert(self.path.clone(), Instant::now()),
+            false => state.written_at.remove(&self.path),
+        };
+        self.store.shared.written.notify_all();
+    }
+}
+
+/// A blob that this node writes. It is deleted if it is dropped before [`Self::finish`].
+#[derive(Debug)]
+pub(crate) struct Draft {
+    file: File,
+    hash: Sha256,
+    bytes: u64,
+    /// Whether `hash` and `bytes` describe the file. They do not after a seek.
+    is_in_order: bool,
+    writing: Writing,
+}
+
+impl Store {
+    /// Waits until no other thread writes to the path.
+    fn begin_writing(&self, path: PathBuf) -> Result<Writing, FileError> {
+        fs::create_dir_all(&self.folder).map_err(failed("create", &self.folder))?;
+        let state = lock(&self.shared.state);
+        let state = self.shared.written.wait_while(state, |state| state.writing.contains(&path));
+        state.unwrap_or_else(PoisonError::into_inner).writing.insert(path.clone());
+        Ok(Writing { store: self.clone(), path })
+    }
+
+    /// How many bytes of an incomplete blob a sender has sent. Other nodes count as the first
+    /// tenant.
+    pub(crate) fn received(&self, digest: Digest, from: TenantId) -> u64 {
+        length_of(&self.part(&named(digest), from.0)).unwrap_or(0)
+    }
+
+    /// Adds the piece that begins at `offset` to a blob of `total` bytes. A key in bellman's format
+    /// comes as a bundle. A complete blob replaces the copy that is here.
+    pub(crate) fn receive(
+        &self,
+        id: BlobId,
+        from: TenantId,
+        (offset, total): (u64, u64),
+        piece: &[u8],
+    ) -> Result<Progress, FileError> {
+        let bytes_max = if id.kind == BlobKind::File { FILE_BYTES_MAX } else { BUNDLE_BYTES_MAX };
+        let end = offset.saturating_add(piece.len() as u64);
+        if !(1..=bytes_max).contains(&total) || end > total {
+            return Err(FileError::Size(total));
+        }
+        let _pin = self.pin(id.digest);
+        let writing = self.begin_writing(self.part(&named(id.digest), from.0))?;
+        let path = &writing.path;
+        let received = length_of(path).unwrap_or(0);
+        if received > total {
+            // An earlier sender announced another size.
+            fs::remove_file(path).map_err(failed("delete", path))?;
+            return Err(FileError::Gap { offset, received: 0 });
+        }
+        if received != offset && received != total {
+            return Err(FileError::Gap { offset, received });
+        }
+        let opened = OpenOptions::new().create(true).append(true).open(path);
+        let mut file = opened.map_err(failed("create", path))?;
+        // If all bytes are here, the process ended before it had checked them.
+        if received < total {
+            // Tasks that were accepted may wait for the key of a built-in circuit, which is small.
+            if id.kind == BlobKind::File {
+                self.reserve(&file, total).inspect_err(|_| drop(fs::remove_file(path)))?;
+            }
+            if let Err(error) = file.write_all(piece) {
+                // The next piece must find the length that the sender knows.
+                let _ = file.set_len(offset);
+                return Err(failed("write", path)(error));
+            }
+            if end < total {
+                return Ok(Progress::Partial(end));
+            }
+        }
+        match id.kind {
+            BlobKind::File => self.accept_file(id.digest, path, &file)?,
+            BlobKind::BellmanKey => self.accept_bundle(id, path)?,
+        }
+        Ok(Progress::Complete(total))
+    }
+
+    fn accept_file(&self, digest: Digest, part: &Path, file: &File) -> Result<(), FileError> {
+        let (expected, found) = (named(digest), hash_file(part)?);
+        if found != expected {
+            fs::remove_file(part).map_err(failed("delete", part))?;
+            return Err(FileError::OtherContent { expected, found });
+        }
+        self.put_in_place(digest, part, file)
+    }
+
+    pub(super) fn put_in_place(
+        &self,
+        digest: Digest,
+        from: &Path,
+        file: &File,
+    ) -> Result<(), FileError> {
+        let path = self.path(&named(digest));
+        install(file, from, &path)?;
+        // Usually there is none.
+        let _ = fs::remove_file(damaged_path(&path));
+        Ok(())
+    }
+
+    fn accept_bundle(&self, id: BlobId, part: &Path) -> Result<(), FileError> {
+        let bundle = fs::read(part).map_err(failed("read", part))?;
+        fs::remove_file(part).map_err(failed("delete", part))?;
+        let path = self.content_path(id);
+        self.keys().import_bundle(&named(id.digest), &bundle).map_err(|error| match error {
+            KeyError::Io { operation, path, source } => FileError::Io { operation, path, source },
+            refused => failed("accept", &path)(io::Error::other(refused.to_string())),
+        })?;
+        for extension in ["damaged", "json-damaged"] {
+            // Usually there is none.
+            let _ = fs::remove_file(path.with_extension(extension));
+        }
+        Ok(())
+    }
+
+    /// Begins a blob of about so many bytes.
+    pub(crate) fn begin(&self, bytes: u64) -> Result<Draft, FileError> {
+        let writing = self.begin_writing(self.draft_path())?;
+        let file = File::create(&writing.path).map_err(failed("create", &writing.path))?;
+        // This tells other processes with the same folder that the draft is not left over.
+        let _ = file.try_lock();
+        let draft = Draft { file, hash: Sha256::new(), bytes: 0, is_in_order: true, writing };
+        self.reserve(&draft.file, bytes)?;
+        Ok(draft)
+    }
+
+    pub(super) fn draft_path(&self) -> PathBuf {
+        self.folder.join(format!("{}.part", uuid::Uuid::new_v4()))
+    }
+}
+
+impl Draft {
+    /// The digest and the size of what has been written, if that was without a seek.
+    pub(crate) fn written(&self) -> (Digest, u64) {
+        (Digest(self.hash.clone().finalize().into()), self.bytes)
+    }
+
+    /// Like [`Write::write_all`], with an error that names the file.
+    pub(crate) fn append(&mut self, bytes: &[u8]) -> Result<(), FileError> {
+        self.write_all(bytes).map_err(failed("write", &self.writing.path))
+    }
+
+    /// Gives the blob its name, durably.
+    pub(crate) fn finish(self) -> Result<Pin, FileError> {
+        let Writing { store, path } = &self.writing;
+        let (digest, bytes) = match self.is_in_order {
+            true => self.written(),
+            false => {
+                let about = self.file.metadata().map_err(failed("examine", path))?;
+                (digest_of(&hash_file(path)?), about.len())
+            }
+        };
+        let pin = store.pin(digest);
+        // This returns the room that was reserved and not used.
+        self.file.set_len(bytes).map_err(failed("write", path))?;
+        store.put_in_place(digest, path, &self.file)?;
+        Ok(pin)
+    }
+}
+
+impl Write for Draft {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let length = self.file.write(bytes)?;
+        if self.is_in_order {
+            self.hash.update(&bytes[..length]);
+        }
+        self.bytes += length as u64;
+        Ok(length)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.file.flush()
+    }
+}
+
+impl Seek for Draft {
+    fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
+        self.is_in_order = false;
+        self.file.seek(to)
+    }
+}
+
+impl Drop for Draft {
+    fn drop(&mut self) {
+        // A finished draft has another name. One that stays behind goes with the next sweep.
+        let _ = fs::remove_file(&self.writing.path);
+    }
+}

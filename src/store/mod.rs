@@ -1,0 +1,307 @@
+//! The store: this node's blobs. A blob is a proving key, a file of a circuit, or a large input. It
+//! is named by its digest, so its sender need not be trusted.
+//!
+//! The store moves bytes and decides nothing. On a coordinator the ledger says which blobs are
+//! needed (`crate::actors::files`). On a worker the store is a cache.
+//!
+//! | name | content |
+//! |---|---|
+//! | `DIGEST` | a complete blob, which was checked and fsynced before it got this name |
+//! | `DIGEST.part`, `DIGEST.TENANT.part` | the beginning of a blob, where a transfer continues |
+//! | `UUID.part` | a blob that this node is making |
+//! | `DIGEST.damaged` | a blob that no longer has its digest |
+//!
+//! All functions do blocking file I/O, so callers need a thread of their own for them.
+
+mod bundle;
+mod checked;
+mod incoming;
+mod keys;
+mod released;
+#[cfg(test)]
+mod released_tests;
+mod room;
+mod sweep;
+#[cfg(test)]
+mod tests;
+
+pub use self::bundle::{BUNDLE_BYTES_MAX, check_bundle};
+pub(crate) use self::checked::Holding;
+pub(crate) use self::incoming::Draft;
+pub use self::keys::KeyStore;
+pub use self::released::{FileHead, UNUSED_KEPT};
+pub(crate) use self::sweep::{Entry, Listing, Name};
+
+use crate::common::lock;
+use crate::ledger::{BlobId, BlobKind, Digest};
+use crate::proof::Digest32;
+use sha2::{Digest as _, Sha256};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::io::{self, Read, Seek as _, SeekFrom};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, Condvar, Mutex, Weak};
+use std::time::Instant;
+
+/// The size of the largest file. The key of a circuit with 2^22 constraints has about 3 GB.
+pub const FILE_BYTES_MAX: u64 = 16 << 30;
+/// The size of the largest piece.
+pub const PIECE_BYTES_MAX: usize = 8 << 20;
+/// The size of the largest piece that a client downloads. Many slow clients can have one each.
+pub const DOWNLOAD_BYTES_MAX: usize = 256 << 10;
+
+/// A problem with a file.
+#[derive(Debug, thiserror::Error)]
+pub enum FileError {
+    #[error("cannot {operation} {path}: {source}")]
+    Io {
+        operation: &'static str,
+        path: PathBuf,
+        #[source]
+        source: io::Error,
+    },
+    #[error("the file {0} is not here")]
+    NotFound(Digest32),
+    /// The piece does not continue the file.
+    #[error("the piece begins at byte {offset}, but {received} bytes have been received")]
+    Gap { offset: u64, received: u64 },
+    #[error("a file has 1 to {FILE_BYTES_MAX} bytes, not {0}")]
+    Size(u64),
+    /// The content does not match its name. The file is deleted.
+    #[error("the content has the SHA-256 digest {found}, not {expected}; send the file again")]
+    OtherContent { expected: Digest32, found: Digest32 },
+    /// A stored file no longer has its digest. It is set aside.
+    #[error("the file {0} is damaged")]
+    Damaged(Digest32),
+    #[error(
+        "the file needs {} MiB, and the disk has room for {} MiB{}",
+        bytes.div_ceil(1 << 20),
+        room_bytes >> 20,
+        if *keeps_reserve { " above storage.free_bytes_min" } else { "" }
+    )]
+    NoRoom { bytes: u64, room_bytes: u64, keeps_reserve: bool },
+}
+
+/// How much of a file is here.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Progress {
+    /// The next piece must begin at this byte.
+    Partial(u64),
+    /// The whole file is here, with this size.
+    Complete(u64),
+}
+
+/// Clones share their state.
+#[derive(Clone, Debug)]
+pub struct Store {
+    folder: PathBuf,
+    /// The folder of the keys in bellman's format.
+    keys: PathBuf,
+    /// See [`Self::of_tenant`].
+    tenant: u64,
+    shared: Arc<Shared>,
+}
+
+#[derive(Debug, Default)]
+struct Shared {
+    state: Mutex<State>,
+    /// Signals that a path has left [`State::writing`].
+    written: Condvar,
+    /// Held while room is reserved, so that no two files count on the same free space.
+    reserving: Mutex<()>,
+    /// See [`Store::keep_free`].
+    free_bytes_min: AtomicU64,
+    /// See [`Store::limit_as_cache`]. `None` unless the store is a cache.
+    cache_bytes_max: Mutex<Option<u64>>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    pins: BTreeMap<Digest32, usize>,
+    /// For each running [`sweep::Sweep`], the blobs that were pinned at some time since it began.
+    sweeps: Vec<Weak<Mutex<BTreeSet<Digest32>>>>,
+    /// The incomplete files to which a thread is writing.
+    writing: BTreeSet<PathBuf>,
+    /// When this process last wrote to each incomplete file.
+    written_at: BTreeMap<PathBuf, Instant>,
+    /// See [`Store::hold`].
+    held: Weak<()>,
+}
+
+/// Keeps a blob from being deleted, until it is dropped.
+#[derive(Debug)]
+pub(crate) struct Pin {
+    store: Store,
+    digest: Digest32,
+}
+
+impl Pin {
+    pub(crate) const fn digest(&self) -> Digest {
+        Digest(*self.digest.as_bytes())
+    }
+
+    /// The path of a blob of the kind [`BlobKind::File`].
+    pub(crate) fn path(&self) -> PathBuf {
+        self.store.path(&self.digest)
+    }
+}
+
+impl Drop for Pin {
+    fn drop(&mut self) {
+        let mut state = lock(&self.store.shared.state);
+        match state.pins.get_mut(&self.digest) {
+            Some(count) if *count > 1 => *count -= 1,
+            _ => drop(state.pins.remove(&self.digest)),
+        }
+    }
+}
+
+impl Store {
+    /// A store in this folder, which is created for the first file.
+    #[must_use]
+    pub fn at(folder: impl Into<PathBuf>) -> Store {
+        let folder = folder.into();
+        Store { keys: folder.clone(), folder, tenant: 0, shared: Arc::default() }
+    }
+
+    /// Keeps a blob from being deleted, whether it is here yet or not.
+    pub(crate) fn pin(&self, digest: Digest) -> Pin {
+        let (digest, mut state) = (named(digest), lock(&self.shared.state));
+        *state.pins.entry(digest).or_default() += 1;
+        state
+            .sweeps
+            .retain(|sweep| sweep.upgrade().map(|pinned| lock(&pinned).insert(digest)).is_some());
+        Pin { store: self.clone(), digest }
+    }
+
+    /// Keeps all blobs from being deleted as released, until the result is dropped.
+    #[must_use]
+    pub fn hold(&self) -> Arc<()> {
+        let mut state = lock(&self.shared.state);
+        let hold = state.held.upgrade().unwrap_or_default();
+        state.held = Arc::downgrade(&hold);
+        hold
+    }
+
+    /// See [`Self::hold`].
+    #[must_use]
+    pub fn are_held(&self) -> bool {
+        lock(&self.shared.state).held.strong_count() > 0
+    }
+
+    /// The path of a file, whether it is here or not.
+    #[must_use]
+    pub fn path(&self, digest: &Digest32) -> PathBuf {
+        self.folder.join(digest.to_string())
+    }
+
+    /// Where the beginning of a file is. Each tenant sends a file itself, so that it does not learn
+    /// which files others have.
+    fn part(&self, digest: &Digest32, tenant: u64) -> PathBuf {
+        match tenant {
+            0 => self.folder.join(format!("{digest}.part")),
+            tenant => self.folder.join(format!("{digest}.{tenant}.part")),
+        }
+    }
+
+    /// The file that has a blob's content.
+    fn content_path(&self, id: BlobId) -> PathBuf {
+        match id.kind {
+            BlobKind::File => self.path(&named(id.digest)),
+            BlobKind::BellmanKey => self.keys.join(format!("{}.params", id.digest)),
+        }
+    }
+
+    /// Opens a complete file. Its digest is not checked.
+    ///
+    /// # Errors
+    /// Fails if the file is not here.
+    pub fn file(&self, digest: &Digest32) -> Result<File, FileError> {
+        let path = self.path(digest);
+        match File::open(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                Err(FileError::NotFound(*digest))
+            }
+            opened => opened.map_err(failed("open", &path)),
+        }
+    }
+
+    /// Reads a piece of a complete file. Also returns the size of the whole file.
+    ///
+    /// # Errors
+    /// Fails if the file is not here or cannot be read.
+    pub fn read(
+        &self,
+        digest: &Digest32,
+        offset: u64,
+        bytes_max: usize,
+    ) -> Result<(Vec<u8>, u64), FileError> {
+        let (path, mut file) = (self.path(digest), self.file(digest)?);
+        let total = file.metadata().map_err(failed("examine", &path))?.len();
+        if offset >= total {
+            return Ok((Vec::new(), total));
+        }
+        file.seek(SeekFrom::Start(offset)).map_err(failed("read", &path))?;
+        let length = (total - offset).min(bytes_max as u64);
+        let mut piece = Vec::with_capacity(usize::try_from(length).unwrap_or(0));
+        file.take(length).read_to_end(&mut piece).map_err(failed("read", &path))?;
+        Ok((piece, total))
+    }
+}
+
+/// The name of a blob in the folder.
+pub(crate) const fn named(digest: Digest) -> Digest32 {
+    Digest32::new(digest.0)
+}
+
+/// The ledger's form of a file's name.
+pub(crate) const fn digest_of(name: &Digest32) -> Digest {
+    Digest(*name.as_bytes())
+}
+
+/// Gives a complete file its final name, durably.
+fn install(file: &File, from: &Path, to: &Path) -> Result<(), FileError> {
+    file.sync_all().map_err(failed("fsync", from))?;
+    fs::rename(from, to).map_err(failed("rename", from))?;
+    // Only Unix can fsync a folder.
+    match to.parent().filter(|_| cfg!(unix)) {
+        Some(folder) => {
+            File::open(folder).and_then(|it| it.sync_all()).map_err(failed("fsync", folder))
+        }
+        None => Ok(()),
+    }
+}
+
+/// Where a file goes that no longer has its digest.
+fn damaged_path(path: &Path) -> PathBuf {
+    path.with_extension("damaged")
+}
+
+fn length_of(path: &Path) -> Option<u64> {
+    fs::metadata(path).ok().map(|about| about.len())
+}
+
+fn hash_file(path: &Path) -> Result<Digest32, FileError> {
+    let file = File::open(path).map_err(failed("open", path))?;
+    sha256(file).map_err(failed("read", path))
+}
+
+/// Reads to the end, and returns the SHA-256 digest.
+///
+/// # Errors
+/// Fails if reading does.
+pub fn sha256(mut source: impl Read) -> io::Result<Digest32> {
+    let (mut hash, mut piece) = (Sha256::new(), vec![0; 128 << 10]);
+    loop {
+        match source.read(&mut piece)? {
+            0 => return Ok(Digest32::new(hash.finalize().into())),
+            length => hash.update(&piece[..length]),
+        }
+    }
+}
+
+fn failed(operation: &'static str, path: &Path) -> impl FnOnce(io::Error) -> FileError + use<> {
+    let path = path.to_owned();
+    move |source| FileError::Io { operation, path, source }
+}

@@ -1,0 +1,114 @@
+//! Room on the disk. A file's whole size is reserved before its first byte is written. So one that
+//! cannot fit is refused at once, and no file takes the space that the log needs.
+
+use super::sweep::{Entry, Name};
+use super::{FileError, PIECE_BYTES_MAX, Store};
+use crate::common::lock;
+use crate::telemetry::disk_space;
+use std::fs::File;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+/// An incomplete file that got no piece for this long is deleted when room is short.
+const IDLE_AFTER: Duration = Duration::from_secs(60);
+
+impl Store {
+    /// Makes the store leave this many bytes of its disk free.
+    pub(crate) fn keep_free(&self, bytes: u64) {
+        self.shared.free_bytes_min.store(bytes, Ordering::Relaxed);
+    }
+
+    /// Makes the store a cache of at most so many bytes. Before it takes a file, it evicts the
+    /// least recently used ones that are not pinned. Pinned files may exceed the limit.
+    pub(crate) fn limit_as_cache(&self, bytes_max: u64) {
+        *lock(&self.shared.cache_bytes_max) = Some(bytes_max);
+    }
+
+    /// How many more bytes the disk takes.
+    pub(crate) fn room_bytes(&self) -> u64 {
+        let space = self.folder.ancestors().find_map(disk_space);
+        let kept_free = self.shared.free_bytes_min.load(Ordering::Relaxed);
+        space.map_or(u64::MAX, |space| space.free_bytes.saturating_sub(kept_free))
+    }
+
+    /// Deletes what can be spared until the disk takes so many more bytes: incomplete files that
+    /// are not being sent, and in a cache every file that is not pinned.
+    pub(crate) fn make_room(&self, bytes: u64) -> Result<(), FileError> {
+        let cache_bytes_max = *lock(&self.shared.cache_bytes_max);
+        self.spare(bytes, cache_bytes_max)
+    }
+
+    pub(super) fn spare(&self, bytes: u64, cache_bytes_max: Option<u64>) -> Result<(), FileError> {
+        if cache_bytes_max.is_none() && self.room_bytes() >= bytes {
+            return Ok(());
+        }
+        let sweep = self.begin_sweep();
+        let mut entries = self.entries()?;
+        entries.retain(|entry| {
+            let is_incomplete = matches!(entry.name, Name::Part(..) | Name::Draft);
+            cache_bytes_max.is_some() || is_incomplete && self.is_idle(entry)
+        });
+        let about = |entry: &Entry| entry.path.metadata().ok();
+        entries.sort_by_cached_key(|entry| about(entry).and_then(|it| it.modified().ok()));
+        let size = |entry: &Entry| about(entry).map_or(0, |about| about.len());
+        let mut total = entries.iter().map(size).fold(bytes, u64::saturating_add);
+        for entry in &entries {
+            if self.room_bytes() >= bytes && cache_bytes_max.is_none_or(|max| total <= max) {
+                break;
+            }
+            let entry_bytes = size(entry);
+            if sweep.delete(entry)? {
+                total = total.saturating_sub(entry_bytes);
+            }
+        }
+        let keeps_reserve = self.shared.free_bytes_min.load(Ordering::Relaxed) > 0;
+        match self.room_bytes() {
+            room_bytes if room_bytes < bytes => {
+                Err(FileError::NoRoom { bytes, room_bytes, keeps_reserve })
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn is_idle(&self, entry: &Entry) -> bool {
+        let state = lock(&self.shared.state);
+        state.written_at.get(&entry.path).is_none_or(|at| at.elapsed() > IDLE_AFTER)
+    }
+
+    /// Makes sure that the file can grow to `total` bytes.
+    pub(super) fn reserve(&self, file: &File, total: u64) -> Result<(), FileError> {
+        let more = total.saturating_sub(allocated_bytes(file));
+        if more == 0 {
+            return Ok(());
+        }
+        let _one_at_a_time = lock(&self.shared.reserving);
+        self.make_room(more)?;
+        // A smaller file is written at once.
+        if total > PIECE_BYTES_MAX as u64 {
+            allocate(file, total);
+        }
+        Ok(())
+    }
+}
+
+#[cfg(unix)]
+fn allocated_bytes(file: &File) -> u64 {
+    use std::os::unix::fs::MetadataExt as _;
+    file.metadata().map_or(0, |about| about.len().max(about.blocks().saturating_mul(512)))
+}
+
+#[cfg(not(unix))]
+fn allocated_bytes(file: &File) -> u64 {
+    file.metadata().map_or(0, |about| about.len())
+}
+
+/// Allocates the blocks and keeps the length. Then the file system itself counts the reservation,
+/// also across restarts.
+#[cfg(target_os = "linux")]
+fn allocate(file: &File, total: u64) {
+    // Some file systems cannot do this. There, the room is checked again for every piece.
+    let _ = rustix::fs::fallocate(file, rustix::fs::FallocateFlags::KEEP_SIZE, 0, total);
+}
+
+#[cfg(not(target_os = "linux"))]
+fn allocate(_: &File, _: u64) {}

@@ -1,0 +1,131 @@
+//! Lists the files of the store, and deletes those that a caller found to be unneeded.
+
+use super::{FileError, Store, digest_of, failed, named};
+use crate::common::lock;
+use crate::ledger::{Digest, TenantId};
+use crate::proof::Digest32;
+use std::collections::BTreeSet;
+use std::fs::{self, File, TryLockError};
+use std::io;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex};
+
+/// What a file's name says about it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Name {
+    Complete(Digest),
+    /// The beginning of a blob, with its sender.
+    Part(Digest, TenantId),
+    Damaged(Digest),
+    Draft,
+}
+
+impl Name {
+    /// `None` for a file that the store did not write.
+    fn parse(name: &str) -> Option<Self> {
+        let digest = |text: &str| text.parse::<Digest32>().ok().map(|name| digest_of(&name));
+        Some(match *name.split('.').collect::<Vec<_>>() {
+            [name] => Self::Complete(digest(name)?),
+            [name, "damaged"] => Self::Damaged(digest(name)?),
+            [name, "part"] => match digest(name) {
+                Some(digest) => Self::Part(digest, TenantId::DEFAULT),
+                None => uuid::Uuid::try_parse(name).ok().map(|_| Self::Draft)?,
+            },
+            [name, tenant, "part"] => Self::Part(digest(name)?, TenantId(tenant.parse().ok()?)),
+            _ => return None,
+        })
+    }
+
+    pub(crate) const fn digest(self) -> Option<Digest> {
+        match self {
+            Self::Complete(digest) | Self::Part(digest, _) | Self::Damaged(digest) => Some(digest),
+            Self::Draft => None,
+        }
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Entry {
+    pub(crate) name: Name,
+    pub(super) path: PathBuf,
+}
+
+/// The files of the store at one time, with the right to delete them.
+pub(crate) struct Listing {
+    pub(crate) sweep: Sweep,
+    pub(crate) entries: Vec<Entry>,
+}
+
+/// Deletes files, except those that were pinned at any time since it began.
+///
+/// A blob can be staged again after a caller has read that it is released. Its copy is pinned while
+/// it is acknowledged. So that either happened before the sweep began and the caller has read the
+/// staging, or the sweep knows of it.
+pub(crate) struct Sweep {
+    store: Store,
+    pinned: Arc<Mutex<BTreeSet<Digest32>>>,
+}
+
+impl Store {
+    /// Lists the files. Read the ledger afterwards to decide about them.
+    pub(crate) fn list(&self) -> Result<Listing, FileError> {
+        Ok(Listing { sweep: self.begin_sweep(), entries: self.entries()? })
+    }
+
+    pub(super) fn begin_sweep(&self) -> Sweep {
+        let mut state = lock(&self.shared.state);
+        let pinned = Arc::new(Mutex::new(state.pins.keys().copied().collect()));
+        state.sweeps.retain(|sweep| sweep.strong_count() > 0);
+        state.sweeps.push(Arc::downgrade(&pinned));
+        Sweep { store: self.clone(), pinned }
+    }
+
+    pub(super) fn entries(&self) -> Result<Vec<Entry>, FileError> {
+        let found = match fs::read_dir(&self.folder) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+            found => found.map_err(failed("list", &self.folder))?,
+        };
+        let mut entries = Vec::new();
+        for entry in found {
+            let entry = entry.map_err(failed("list", &self.folder))?;
+            let name = entry.file_name().to_str().and_then(Name::parse);
+            entries.extend(name.map(|name| Entry { name, path: entry.path() }));
+        }
+        Ok(entries)
+    }
+
+    /// Deletes a blob of a cache that will not be needed again, unless it is pinned. Does nothing
+    /// in a coordinator's store.
+    pub(crate) fn evict(&self, digest: Digest) -> Result<(), FileError> {
+        if lock(&self.shared.cache_bytes_max).is_none() {
+            return Ok(());
+        }
+        let entry = Entry { name: Name::Complete(digest), path: self.path(&named(digest)) };
+        self.begin_sweep().delete(&entry).map(drop)
+    }
+}
+
+impl Sweep {
+    /// Returns whether the file was deleted.
+    pub(crate) fn delete(&self, entry: &Entry) -> Result<bool, FileError> {
+        // Deleting a large file takes long. An open file keeps its blocks until it is closed, which
+        // happens after the lock is released.
+        let file = File::open(&entry.path).ok();
+        let is_locked = |file: &File| matches!(file.try_lock(), Err(TryLockError::WouldBlock));
+        let mut state = lock(&self.store.shared.state);
+        let is_in_use = state.writing.contains(&entry.path)
+            || match entry.name {
+                Name::Draft => file.as_ref().is_some_and(is_locked),
+                Name::Complete(_) if state.held.strong_count() > 0 => true,
+                name => name.digest().is_some_and(|it| lock(&self.pinned).contains(&named(it))),
+            };
+        if is_in_use {
+            return Ok(false);
+        }
+        state.written_at.remove(&entry.path);
+        match fs::remove_file(&entry.path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
+            removed => removed.map(|()| true).map_err(failed("delete", &entry.path)),
+        }
+    }
+}

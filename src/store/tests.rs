@@ -1,0 +1,114 @@
+//! Damage, pins and room.
+
+#![allow(clippy::unwrap_used)]
+
+use super::*;
+use crate::ledger::TenantId;
+use crate::proof::keys::tests::shared_key;
+
+fn put(store: &Store, content: &[u8]) -> BlobId {
+    BlobId::file(digest_of(&store.store(&mut &*content).unwrap()))
+}
+
+fn flip_a_bit(path: &Path) {
+    let mut content = fs::read(path).unwrap();
+    *content.last_mut().unwrap() ^= 1;
+    fs::write(path, content).unwrap();
+}
+
+fn delete_all(listing: &Listing) -> usize {
+    listing.entries.iter().filter(|entry| listing.sweep.delete(entry).unwrap()).count()
+}
+
+#[test]
+fn a_damaged_file_is_set_aside_until_a_sound_copy_arrives() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = Store::at(folder.path());
+    let id = put(&store, b"constraints");
+    flip_a_bit(&store.open(id).unwrap().path());
+    assert!(matches!(store.open(id), Err(FileError::Damaged(_))));
+    assert_eq!(store.holding(id), Holding::Damaged);
+    store.receive(id, TenantId::DEFAULT, (0, 11), b"constraints").unwrap();
+    assert_eq!(store.holding(id), Holding::Here(11));
+    assert_eq!(store.entries().unwrap().len(), 1);
+}
+
+#[test]
+fn a_scrub_in_steps_finds_damage_in_the_last_byte() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = Store::at(folder.path());
+    let id = put(&store, &[7; 12]);
+    let steps = || {
+        let mut scrub = store.scrub(id).unwrap();
+        [(); 4].map(|()| scrub.step(4).ok())
+    };
+    assert_eq!(steps(), [Some(false), Some(false), Some(false), Some(true)]);
+    flip_a_bit(&store.path(&named(id.digest)));
+    assert_eq!(steps(), [Some(false), Some(false), Some(false), None]);
+}
+
+#[test]
+fn a_key_in_bellmans_format_is_repaired_in_the_same_way() {
+    let folders = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let [good, hurt] = folders.each_ref().map(|it| KeyStore::open(it.path()).unwrap());
+    let name = good.store(shared_key()).unwrap().proving_key;
+    let id = BlobId { digest: digest_of(&name), kind: crate::ledger::BlobKind::BellmanKey };
+    let (bundle, total) = good.read_piece(&name, 0, usize::MAX).unwrap();
+    let (first, rest) = bundle.split_at(1_000);
+    for damaged in ["params", "json"] {
+        let store = hurt.files();
+        store.receive(id, TenantId::DEFAULT, (0, total), first).unwrap();
+        store.receive(id, TenantId::DEFAULT, (1_000, total), rest).unwrap();
+        store.open(id).unwrap();
+        flip_a_bit(&hurt.path(&name, damaged));
+        assert!(matches!(store.open(id), Err(FileError::Damaged(_))), "{damaged}");
+        assert_eq!((store.holding(id), hurt.list().unwrap().len()), (Holding::Damaged, 0));
+    }
+}
+
+#[test]
+fn a_sweep_spares_what_was_pinned_since_it_began() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = Store::at(folder.path());
+    let [before, during, free] = [b"a", b"b", b"c"].map(|content| put(&store, content));
+    fs::write(folder.path().join("notes.txt"), "not ours").unwrap();
+    let (pin, draft) = (store.pin(before.digest), store.begin(1).unwrap());
+    let listing = store.list().unwrap();
+    drop((pin, store.pin(during.digest)));
+    assert_eq!(delete_all(&listing), 1);
+    assert_eq!(store.holding(free), Holding::Missing);
+    let (first, second) = (store.hold(), store.hold());
+    drop(second);
+    assert_eq!(delete_all(&store.list().unwrap()), 0, "a backup is being taken");
+    drop((first, draft));
+    assert_eq!(delete_all(&store.list().unwrap()), 2);
+    assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1);
+}
+
+#[test]
+fn a_file_that_cannot_fit_is_refused_by_its_announced_size_and_leaves_nothing() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = Store::at(folder.path());
+    let (kept, id) = (put(&store, b"kept"), BlobId::file(Digest([1; 32])));
+    let left_over = store.part(&Digest32::new([2; 32]), 7);
+    fs::write(&left_over, b"from before a restart").unwrap();
+    store.receive(BlobId::file(Digest([3; 32])), TenantId(7), (0, 9), b"sent").unwrap();
+    store.keep_free(u64::MAX);
+    let refused = store.receive(id, TenantId(7), (0, 1 << 30), b"x").unwrap_err();
+    assert!(refused.to_string().contains("storage.free_bytes_min"), "{refused}");
+    assert!(matches!(store.begin(1), Err(FileError::NoRoom { .. })));
+    let mut names: Vec<_> = store.entries().unwrap().iter().map(|it| it.name.digest()).collect();
+    names.sort();
+    assert_eq!(names, [Some(Digest([3; 32])), Some(kept.digest)]);
+}
+
+#[test]
+fn a_cache_evicts_before_it_takes_a_file() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = Store::at(folder.path());
+    let [pinned, unused] = [b"first", b"other"].map(|content| put(&store, content));
+    let _pin = store.pin(pinned.digest);
+    store.limit_as_cache(12);
+    store.receive(BlobId::file(Digest([1; 32])), TenantId::DEFAULT, (0, 5), b"x").unwrap();
+    assert_eq!([pinned, unused].map(|it| store.holding(it)), [Holding::Here(5), Holding::Missing]);
+}
