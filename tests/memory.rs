@@ -11,11 +11,14 @@ use blstrs::{Bls12, Scalar};
 use rand_core::OsRng;
 use rayon::ThreadPoolBuilder;
 use std::alloc::{GlobalAlloc, Layout, System};
+use std::io::Cursor;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use zkpnet::proof::circuits::AnyCircuit;
-use zkpnet::proof::groth16::{Instructions, Stop};
+use zkpnet::proof::groth16::circom::{KeyCheck, TestKeys, generate};
+use zkpnet::proof::groth16::{Instructions, KeygenProgress, Stop};
 use zkpnet::proof::{CircuitInput, MerkleWitness, Prover, ProvingKey, catalog};
+use zkpnet_circom::{Curve, Matrix, R1cs, R1csFile, Term, Zkey};
 
 /// The system's allocator. It also counts the bytes in use and their peak.
 struct Counting;
@@ -179,4 +182,58 @@ fn a_proof_about_bits_takes_no_more_memory_than_is_set_aside_for_it() {
         // The bound assumes scalars of full length, so it is much higher than the use.
         64,
     );
+}
+
+/// The `.r1cs` and the `.zkey` of a chain of squares.
+fn squares(wires: u32) -> [Cursor<Vec<u8>>; 2] {
+    let mut matrices = [(); 3].map(|()| Matrix::default());
+    for wire in 2..wires {
+        for (matrix, wire) in matrices.iter_mut().zip([wire, wire, wire - 1]) {
+            matrix.push([Term { wire, coefficient: 0 }]);
+        }
+    }
+    let (curve, coefficients) = (Curve::Bn254, vec![std::array::from_fn(|i| u8::from(i == 0))]);
+    let (public_outputs, public_inputs, private_inputs) = (1, 0, 0);
+    let r1cs = R1cs {
+        curve,
+        wires,
+        public_outputs,
+        public_inputs,
+        private_inputs,
+        matrices,
+        coefficients,
+    };
+    let mut files: [Cursor<Vec<u8>>; 2] = Default::default();
+    r1cs.write(&mut files[0]).unwrap();
+    generate(&r1cs, &mut files[1], &mut OsRng, &KeygenProgress::default(), &Stop::new()).unwrap();
+    files
+}
+
+#[test]
+fn the_check_of_a_key_takes_only_a_few_bytes_more_for_each_wire() {
+    let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
+    // With one thread, the peak does not depend on timing, and a piece has 2^14 points.
+    let pool = ThreadPoolBuilder::new().num_threads(1).build().unwrap();
+    let sizes = [1 << 14, 1 << 16];
+    let [small, large] = sizes.map(|wires| {
+        let [mut r1cs, mut key] = squares(wires);
+        [true, false].map(|with_constraints| {
+            let before = USED.load(Ordering::Relaxed);
+            PEAK.store(before, Ordering::Relaxed);
+            pool.install(|| {
+                let mut r1cs = with_constraints.then(|| R1csFile::open(&mut r1cs).unwrap());
+                let mut key = Zkey::open(&mut key).unwrap();
+                let (progress, stop) = (KeygenProgress::default(), Stop::new());
+                let mut check = KeyCheck::new(r1cs.as_mut(), &mut key, &progress, &stop).unwrap();
+                assert_eq!(check.key(TestKeys::Refuse).unwrap().constraints, wires as usize - 2);
+            });
+            PEAK.load(Ordering::Relaxed) - before
+        })
+    });
+    for (small, large) in small.into_iter().zip(large) {
+        println!("{small} and {large} bytes for {sizes:?} wires");
+        // The key has 472 bytes for each wire.
+        assert!(large <= small + 16 * u64::from(sizes[1] - sizes[0]), "{small}, then {large}");
+        assert!(large < 32 << 20, "{large}");
+    }
 }

@@ -29,7 +29,7 @@ pub use self::json::name_hash;
 pub use self::layout::InputLayout;
 pub use self::points::{Coordinate, G1Point, G2Point, KeyPoints, ProofPoints};
 pub use self::ptau::{Powers, PowersContribution, Ptau};
-pub use self::r1cs::{Matrix, R1cs, Term};
+pub use self::r1cs::{Matrix, R1cs, R1csFile, R1csHeader, Term};
 pub use self::sections::{AnyFile, FormatError, Section, Sections, Writer};
 pub use self::symbols::{Schema, Shape, Signal, Symbols};
 pub use self::table::{InputSlot, InputTable};

@@ -6,7 +6,7 @@
 use std::io::{Read, Seek};
 
 use crate::zkey::{CONTRIBUTIONS_MAX, PARAMETERS_MAX};
-use crate::{Curve, FormatError, Section, Sections};
+use crate::{AnyFile, Curve, FormatError, Section, Sections};
 
 const MAGIC: [u8; 4] = *b"ptau";
 const VERSION: u32 = 1;
@@ -79,6 +79,11 @@ impl<R: Read + Seek> Ptau<R> {
         let (power, _) = (header.u32()?, header.u32()?);
         header.end()?;
         Ok(Ptau { curve, power, sections })
+    }
+
+    /// The same file, without its type. See [`Zkey::as_any_file`](crate::Zkey::as_any_file).
+    pub fn as_any_file(&mut self) -> Ptau<&mut dyn AnyFile> {
+        Ptau { curve: self.curve, power: self.power, sections: self.sections.as_any_file() }
     }
 
     /// The curve of the points.

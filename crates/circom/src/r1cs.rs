@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 use std::io::{self, Read, Seek, Write};
 
-use crate::{Curve, FormatError, Sections, Writer};
+use crate::{AnyFile, Curve, FormatError, Sections, Writer};
 
 const MAGIC: [u8; 4] = *b"r1cs";
 const VERSION: u32 = 1;
@@ -98,62 +98,43 @@ impl R1cs {
         self.public_outputs + self.public_inputs
     }
 
+    /// The sizes of the circuit.
+    #[must_use]
+    pub fn header(&self) -> R1csHeader {
+        let Self { curve, wires, public_outputs, public_inputs, private_inputs, .. } = *self;
+        let constraints = self.constraints() as u32;
+        let terms = self.matrices.iter().map(|matrix| matrix.terms() as u64).sum();
+        R1csHeader {
+            curve,
+            wires,
+            public_outputs,
+            public_inputs,
+            private_inputs,
+            constraints,
+            terms,
+        }
+    }
+
     /// Reads the constraints. The memory that this takes is proportional to the size of the file.
     ///
     /// # Errors
     /// Fails if the file is damaged, is for another curve, or has custom gates.
     pub fn read(file: impl Read + Seek) -> Result<R1cs, FormatError> {
-        let malformed = |reason: &str| Err(FormatError::malformed(reason));
-        let mut sections = Sections::open(file, MAGIC, &[VERSION])?;
-        if GATES.iter().any(|gate| sections.length(*gate) > 4) {
-            return malformed("has custom gates, which Groth16 cannot prove");
-        }
-        let labels = sections.length(LABELS);
-        let mut header = sections.section(HEADER)?;
-        let curve = read_field(&mut header)?;
-        let [wires, public_outputs, public_inputs, private_inputs] =
-            [header.u32()?, header.u32()?, header.u32()?, header.u32()?];
-        let (signals, constraints) = (header.u64()?, header.u32()?);
-        header.end()?;
-        let public = 1 + u64::from(public_outputs) + u64::from(public_inputs);
-        if public > u64::from(wires) {
-            return malformed("has fewer wires than public signals");
-        }
-        if public + u64::from(private_inputs) > signals {
-            return malformed("has fewer signals than inputs and outputs");
-        }
-        // Each wire has a label in the file, so the number of wires cannot be arbitrary.
-        if labels != 8 * u64::from(wires) {
-            return malformed("does not have one label for each wire");
-        }
-        let mut section = sections.section(CONSTRAINTS)?;
+        let mut file = R1csFile::open(file)?;
+        let R1csHeader { curve, wires, public_outputs, public_inputs, private_inputs, .. } =
+            file.header;
         let (mut matrices, mut places) = ([const { Matrix::new() }; 3], HashMap::new());
-        for constraint in 0..constraints {
-            for matrix in &mut matrices {
-                let terms = section.u32()?;
-                for _ in 0..terms {
-                    let (wire, coefficient) = (section.u32()?, section.bytes::<32>()?);
-                    if wire >= wires {
-                        return malformed(&format!(
-                            "constraint {constraint} uses wire {wire}, and there are only {wires}"
-                        ));
-                    }
-                    if !curve.is_scalar(&coefficient) {
-                        return malformed(&format!(
-                            "constraint {constraint} has a coefficient above the field's modulus"
-                        ));
-                    }
-                    let next = places.len() as u32;
-                    let coefficient = *places.entry(coefficient).or_insert(next);
-                    matrix.terms.push(Term { wire, coefficient });
-                }
-                let Ok(end) = u32::try_from(matrix.terms.len()) else {
-                    return malformed("has more than 2^32 terms");
-                };
-                matrix.ends.push(end);
+        file.terms(|constraint, matrix, wire, coefficient| {
+            let (matrix, next) = (&mut matrices[matrix], places.len() as u32);
+            if matrix.terms.len() == u32::MAX as usize {
+                return Err(FormatError::malformed("has more than 2^32 terms"));
             }
-        }
-        section.end()?;
+            matrix.end_rows(constraint);
+            let coefficient = *places.entry(*coefficient).or_insert(next);
+            matrix.terms.push(Term { wire, coefficient });
+            Ok(())
+        })??;
+        matrices.iter_mut().for_each(|matrix| matrix.end_rows(file.header.constraints));
         let mut coefficients = vec![[0; 32]; places.len()];
         for (coefficient, place) in places {
             coefficients[place as usize] = coefficient;
@@ -207,6 +188,141 @@ impl R1cs {
 impl Matrix {
     const fn new() -> Matrix {
         Matrix { ends: Vec::new(), terms: Vec::new() }
+    }
+
+    /// Ends all rows before this one.
+    fn end_rows(&mut self, row: u32) {
+        self.ends.resize(row as usize, self.terms.len() as u32);
+    }
+}
+
+/// The sizes of a circuit, as the beginning of its file tells them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct R1csHeader {
+    /// See [`R1cs::curve`].
+    pub curve: Curve,
+    /// See [`R1cs::wires`].
+    pub wires: u32,
+    /// See [`R1cs::public_outputs`].
+    pub public_outputs: u32,
+    /// See [`R1cs::public_inputs`].
+    pub public_inputs: u32,
+    /// See [`R1cs::private_inputs`].
+    pub private_inputs: u32,
+    /// The number of constraints.
+    pub constraints: u32,
+    /// The number of terms in all matrices.
+    pub terms: u64,
+}
+
+impl R1csHeader {
+    /// See [`R1cs::public_signals`].
+    #[must_use]
+    pub const fn public_signals(&self) -> u32 {
+        self.public_outputs + self.public_inputs
+    }
+
+    /// The constraints, and the rows that Groth16 appends for the constant 1 and for each public
+    /// signal.
+    #[must_use]
+    pub const fn rows(&self) -> usize {
+        self.constraints as usize + self.public_signals() as usize + 1
+    }
+}
+
+/// An open `.r1cs`, whose terms can be read without keeping them in memory.
+pub struct R1csFile<R> {
+    header: R1csHeader,
+    sections: Sections<R>,
+}
+
+impl<R: Read + Seek> R1csFile<R> {
+    /// Reads the header.
+    ///
+    /// # Errors
+    /// Fails if the file is damaged, is for another curve, or has custom gates.
+    pub fn open(file: R) -> Result<Self, FormatError> {
+        let malformed = |reason: &str| Err(FormatError::malformed(reason));
+        let mut sections = Sections::open(file, MAGIC, &[VERSION])?;
+        if GATES.iter().any(|gate| sections.length(*gate) > 4) {
+            return malformed("has custom gates, which Groth16 cannot prove");
+        }
+        let labels = sections.length(LABELS);
+        let mut header = sections.section(HEADER)?;
+        let curve = read_field(&mut header)?;
+        let [wires, public_outputs, public_inputs, private_inputs] =
+            [header.u32()?, header.u32()?, header.u32()?, header.u32()?];
+        let (signals, constraints) = (header.u64()?, header.u32()?);
+        header.end()?;
+        let public = 1 + u64::from(public_outputs) + u64::from(public_inputs);
+        if public > u64::from(wires) {
+            return malformed("has fewer wires than public signals");
+        }
+        if public + u64::from(private_inputs) > signals {
+            return malformed("has fewer signals than inputs and outputs");
+        }
+        // Each wire has a label in the file, so the number of wires cannot be arbitrary.
+        if labels != 8 * u64::from(wires) {
+            return malformed("does not have one label for each wire");
+        }
+        // A constraint has three counts, and a term has a wire and a coefficient.
+        let terms = sections.length(CONSTRAINTS).saturating_sub(12 * u64::from(constraints)) / 36;
+        let header = R1csHeader {
+            curve,
+            wires,
+            public_outputs,
+            public_inputs,
+            private_inputs,
+            constraints,
+            terms,
+        };
+        Ok(Self { header, sections })
+    }
+
+    /// The same file, without its type. See [`Zkey::as_any_file`](crate::Zkey::as_any_file).
+    pub fn as_any_file(&mut self) -> R1csFile<&mut dyn AnyFile> {
+        R1csFile { header: self.header, sections: self.sections.as_any_file() }
+    }
+
+    /// The sizes of the circuit.
+    pub const fn header(&self) -> &R1csHeader {
+        &self.header
+    }
+
+    /// Reads all terms in the order of the constraints. `take` gets the constraint, the matrix (0
+    /// for A), the wire and the little-endian coefficient. Its first error ends the reading, and is
+    /// the inner result.
+    ///
+    /// # Errors
+    /// Fails if the file is damaged.
+    pub fn terms<E>(
+        &mut self,
+        mut take: impl FnMut(u32, usize, u32, &[u8; 32]) -> Result<(), E>,
+    ) -> Result<Result<(), E>, FormatError> {
+        let R1csHeader { curve, wires, constraints, .. } = self.header;
+        let mut section = self.sections.section(CONSTRAINTS)?;
+        for constraint in 0..constraints {
+            for matrix in 0..3 {
+                for _ in 0..section.u32()? {
+                    let (wire, coefficient) = (section.u32()?, section.bytes::<32>()?);
+                    if wire >= wires {
+                        return Err(FormatError::malformed(format!(
+                            "constraint {constraint} uses wire {wire}, and there are only {wires}"
+                        )));
+                    }
+                    if !curve.is_scalar(&coefficient) {
+                        return Err(FormatError::malformed(format!(
+                            "constraint {constraint} has a coefficient above the field's modulus"
+                        )));
+                    }
+                    if let Err(error) = take(constraint, matrix, wire, &coefficient) {
+                        return Ok(Err(error));
+                    }
+                }
+            }
+        }
+        section.end().map(Ok)
     }
 }
 

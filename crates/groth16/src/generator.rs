@@ -8,19 +8,21 @@
 //! The toxic values and the scalars computed from them are wiped, also after an error. Copies that
 //! the compiler makes in registers and on the stack cannot be wiped.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use bellman::groth16::{Parameters, VerifyingKey};
-use bellman::{Circuit, ConstraintSystem, SynthesisError};
+use bellman::{Circuit, SynthesisError};
 use blstrs::{Bls12, G1Affine, G1Projective, G2Projective, Scalar};
-use ff::Field;
+use ff::{Field, PrimeField};
 use group::prime::PrimeCurveAffine;
 use group::{Curve as _, Group};
 use rand_core::{CryptoRng, RngCore};
 use rayon::prelude::*;
 
-use super::assembly::{Assembly, Values, lagrange, powers};
 use super::fixed_base::{BATCH, FixedBase};
+use super::lagrange::{lagrange, powers};
+use super::matrices::Matrices;
 use super::progress::{KeygenPhase, KeygenProgress};
 use crate::arith::curve::{BlstCurve, G1, G2};
 use crate::wiped::{Wiped, wipe};
@@ -71,14 +73,11 @@ fn generate(
     progress: &KeygenProgress,
 ) -> Result<Parameters<Bls12>, SynthesisError> {
     progress.enter(KeygenPhase::Constraints);
-    let mut assembly = Assembly::default();
-    assembly.alloc_input(|| "", || Ok(Scalar::ONE))?;
-    circuit.synthesize(&mut assembly)?;
-    assembly.bind_inputs();
+    let matrices = Matrices::of(circuit)?.ok_or(SynthesisError::PolynomialDegreeTooLarge)?;
 
     progress.enter(KeygenPhase::Polynomials);
-    let scalars = KeyScalars::new(&assembly, toxic)?;
-    drop(assembly);
+    let scalars = KeyScalars::new(&matrices, toxic)?;
+    drop(matrices);
 
     progress.enter(KeygenPhase::Tables);
     let (in_g1, in_g2) = scalars.counts();
@@ -117,33 +116,34 @@ struct KeyScalars {
 }
 
 impl KeyScalars {
-    fn new(assembly: &Assembly, toxic: &ToxicValues) -> Result<KeyScalars, SynthesisError> {
+    fn new(matrices: &Matrices, toxic: &ToxicValues) -> Result<KeyScalars, SynthesisError> {
         let [alpha, beta, gamma, delta, tau] = toxic.scalars;
-        let bits = assembly.domain_bits()?;
+        let inputs = matrices.inputs();
+        let bits = (matrices.constraints() + inputs).next_power_of_two().ilog2();
+        // bellman rejects the largest domain as well.
+        if bits >= Scalar::S {
+            return Err(SynthesisError::PolynomialDegreeTooLarge);
+        }
         let invert =
             |value: Scalar| Option::from(value.invert()).ok_or(SynthesisError::UnexpectedIdentity);
         let (gamma_inverse, delta_inverse): (Scalar, Scalar) = (invert(gamma)?, invert(delta)?);
         let len = 1usize << bits;
         let vanishing = tau.pow_vartime([len as u64]) - Scalar::ONE;
         let h = powers(vanishing * delta_inverse, tau, len - 1);
-        let [a, b, c] = assembly.evaluate(&lagrange(tau, bits));
-        let combine = |choose: fn(&Values) -> &[Scalar], factor: Scalar| {
-            let mut combined = Wiped::zeros(choose(&a).len());
-            let rows = choose(&a).iter().zip(choose(&b)).zip(choose(&c));
-            for (out, ((a, b), c)) in combined.iter_mut().zip(rows) {
-                *out = (a * beta + b * alpha + c) * factor;
-            }
+        let weights = lagrange(tau, bits);
+        let of = |matrix| matrices.columns(matrix, &weights);
+        let (a, (b, c)) = rayon::join(|| of(0), || rayon::join(|| of(1), || of(2)));
+        drop(weights);
+        let combine = |variables: Range<usize>, factor: Scalar| {
+            let mut combined = Wiped::with_capacity(Scalar::ZERO, variables.len());
+            variables.for_each(|i| combined.push((a[i] * beta + b[i] * alpha + c[i]) * factor));
             combined
         };
-        let (ic, l) = (
-            combine(|values| &values.inputs, gamma_inverse),
-            combine(|values| &values.private, delta_inverse),
-        );
-        let present = |values: &Values| {
-            let mut found =
-                Wiped::with_capacity(Scalar::ZERO, values.inputs.len() + values.private.len());
-            let all = values.inputs.iter().chain(&values.private);
-            all.filter(|value| !bool::from(value.is_zero())).for_each(|value| found.push(*value));
+        let (ic, l) = (combine(0..inputs, gamma_inverse), combine(inputs..a.len(), delta_inverse));
+        let present = |values: &[Scalar]| {
+            let mut found = Wiped::with_capacity(Scalar::ZERO, values.len());
+            let nonzero = values.iter().filter(|value| !bool::from(value.is_zero()));
+            nonzero.for_each(|value| found.push(*value));
             found
         };
         Ok(KeyScalars { h, l, ic, a: present(&a), b: present(&b) })

@@ -7,10 +7,11 @@
 //! There is no async code here, and no clock. Every call blocks, and computes on the threads of the
 //! rayon pool in which it is made.
 //!
-//! - Keys: `generator` computes them from the constraints (`assembly`) with tables of multiples of
-//!   the generators (`fixed_base`).
-//! - Proofs: `prover` has the steps of a proof. It uses the constraints (`matrices`), the witness
-//!   (`witness`), the quotient polynomial (`domain`) and the large sums (`msm`).
+//! - Proofs: `prover` has the steps of every proof. It uses a curve (`groups`), the transforms
+//!   (`domain`) and the large sums (`msm`).
+//! - Circuits of bellman: `bellman_key` connects them to the prover, with their constraints
+//!   (`matrices`) and witnesses (`witness`). `generator` computes their keys, with `lagrange` and
+//!   with tables of multiples of the generators (`fixed_base`).
 //! - Verification: `verifier` checks one proof, `batch` many. Both use `miller`.
 //! - Circuits of circom with keys of snarkjs: [`circom`], on both curves.
 //! - Hashes over the scalar field of BLS12-381, eight at a time: [`scalars`] has their arithmetic.
@@ -24,18 +25,22 @@
 #![warn(missing_docs)]
 
 mod arith;
-mod assembly;
 mod batch;
+mod bellman_key;
 pub mod circom;
 pub mod constraints;
 mod domain;
 mod encoding;
 mod fixed_base;
 mod generator;
+mod groups;
+mod lagrange;
 mod matrices;
 mod memory;
 mod miller;
 mod msm;
+#[cfg(test)]
+mod pinned_tests;
 mod progress;
 mod prover;
 pub mod scalars;
@@ -48,18 +53,19 @@ mod verify;
 pub mod wiped;
 mod witness;
 
+pub use self::bellman_key::{PrepareError, ProveError};
 pub use self::encoding::ProofFormatError;
 pub use self::memory::MemoryBound;
 pub use self::msm::Instructions;
 pub use self::progress::{KeygenPhase, KeygenProgress, KeygenStatus};
-pub use self::prover::{PhaseTimes, PrepareError, ProveError, Stop};
+pub use self::prover::{PhaseTimes, Stop};
 pub use self::verify::{VerifyError, VerifyingKeyError};
 
 /// Keys, proofs and verification on BLS12-381.
 pub mod bls12_381 {
+    pub use crate::bellman_key::{Proven, Prover};
     pub use crate::encoding::{PROOF_BYTES, ProofBytes};
     pub use crate::generator::generate_parameters;
-    pub use crate::prover::{Proven, Prover};
     pub use crate::verifier::Verifier;
     pub use crate::verify::ReferenceVerifier;
     pub use crate::witness::values_of;

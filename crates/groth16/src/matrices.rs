@@ -1,10 +1,9 @@
 //! A circuit's constraints as three sparse matrices A, B and C. They are built once and multiplied
 //! by every witness w.
 //!
-//! The products A·w, B·w and C·w also show whether every constraint holds. The densities are stored
-//! as well: which variables have a point in the A and B queries of bellman's keys. Groth16 appends
-//! a row `x_i · 0 = 0` for each public input. These rows are not stored, because their products are
-//! the inputs themselves.
+//! The products A·w, B·w and C·w also show whether every constraint holds. Key generation needs the
+//! columns of the same matrices. Groth16 appends a row `x_i · 0 = 0` for each public input. These
+//! rows are not stored, because their products are the inputs themselves.
 //!
 //! Circuits repeat themselves. For example, `x · x = y`, `y · x = z` contains x three times. Most
 //! rows are a single variable. A row is therefore only the number of a value: of a variable, or of
@@ -23,6 +22,7 @@ use blstrs::Scalar;
 use ff::Field;
 use rayon::prelude::*;
 
+use crate::domain::Products;
 use crate::wiped::Wiped;
 
 /// Rows or combinations that one task computes: about 10 to 100 microseconds of work.
@@ -42,10 +42,6 @@ pub(super) struct Matrices {
     coefficients: Vec<Scalar>,
     inputs: usize,
     private: usize,
-    /// Private variables that occur in A, counted from 0.
-    a_private: Vec<u32>,
-    /// Variables that occur in B, inputs first.
-    b_variables: Vec<u32>,
 }
 
 /// Linear combinations of variables.
@@ -61,21 +57,6 @@ struct Term {
     variable: u32,
     /// Index in the table of coefficients.
     coefficient: u32,
-}
-
-/// The products of the matrices with a witness: one value for each constraint, then the rows of the
-/// public inputs, then zeros up to the size of the domain.
-pub(super) struct Products<F: Copy = Scalar> {
-    pub(super) a: Wiped<F>,
-    pub(super) b: Wiped<F>,
-    pub(super) c: Wiped<F>,
-}
-
-/// A constraint that a witness does not satisfy.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) struct Unsatisfied {
-    /// Number of the first constraint that fails, counted from 0.
-    pub(super) constraint: usize,
 }
 
 impl Matrices {
@@ -102,33 +83,56 @@ impl Matrices {
         self.private
     }
 
-    /// Private variables that have a point in the A query, counted from 0 and in order.
-    pub(super) fn a_private(&self) -> &[u32] {
-        &self.a_private
+    /// The variables from `first` on that occur in a matrix, in order. They have a point in its
+    /// query.
+    pub(super) fn occurring(&self, matrix: usize, first: usize) -> Vec<u32> {
+        let variables = self.inputs + self.private;
+        let mut occurs = vec![false; variables + self.combinations.ends.len()];
+        self.rows.iter().for_each(|row| occurs[row[matrix] as usize] = true);
+        let (occurs, combined) = occurs.split_at_mut(variables);
+        for place in (0..combined.len()).filter(|place| combined[*place]) {
+            let terms = self.combinations.terms_of(place);
+            terms.iter().for_each(|term| occurs[term.variable as usize] = true);
+        }
+        (first as u32..variables as u32).filter(|variable| occurs[*variable as usize]).collect()
     }
 
-    /// Variables that have a point in the B queries, in order, inputs first.
-    pub(super) fn b_variables(&self) -> &[u32] {
-        &self.b_variables
+    /// For each variable, the sum of its column of a matrix times the weights of the rows. This
+    /// includes the rows that Groth16 appends.
+    pub(super) fn columns(&self, matrix: usize, weights: &[Scalar]) -> Wiped {
+        let mut sums: Wiped = Wiped::zeros(self.inputs + self.private);
+        let mut combined: Wiped = Wiped::zeros(self.combinations.ends.len());
+        if matrix == 0 {
+            sums[..self.inputs].copy_from_slice(&weights[self.constraints()..][..self.inputs]);
+        }
+        for (row, weight) in self.rows.iter().zip(weights) {
+            match (row[matrix] as usize).checked_sub(sums.len()) {
+                None => sums[row[matrix] as usize] += weight,
+                Some(place) => combined[place] += weight,
+            }
+        }
+        let used = combined.iter().enumerate().filter(|(_, weight)| !bool::from(weight.is_zero()));
+        for (place, weight) in used {
+            for Term { variable, coefficient } in self.combinations.terms_of(place) {
+                sums[*variable as usize] += weight * self.coefficients[*coefficient as usize];
+            }
+        }
+        sums
     }
 
     /// Memory that the matrices occupy, in bytes.
     pub(super) fn bytes(&self) -> u64 {
         let combinations = 4 * self.combinations.ends.len() + 8 * self.combinations.terms.len();
-        let lists = 4 * (self.a_private.len() + self.b_variables.len());
-        (12 * self.rows.len() + combinations + lists + 32 * self.coefficients.len()) as u64
+        (12 * self.rows.len() + combinations + 32 * self.coefficients.len()) as u64
     }
 
-    /// Multiplies the matrices by an assignment and checks every constraint.
+    /// Multiplies the matrices by an assignment and checks every constraint. The error is the
+    /// number of the first one that fails.
     ///
     /// # Panics
     /// If `assignment` does not have one value for each variable, or if `domain` is smaller than
     /// the number of rows.
-    pub(super) fn products(
-        &self,
-        assignment: &[Scalar],
-        domain: usize,
-    ) -> Result<Products, Unsatisfied> {
+    pub(super) fn products(&self, assignment: &[Scalar], domain: usize) -> Result<Products, usize> {
         assert_eq!(assignment.len(), self.inputs + self.private, "one value for each variable");
         let combined = self.combine(assignment);
         let value = |number: u32| {
@@ -149,7 +153,7 @@ impl Matrices {
             (*c != in_c).then_some(constraint)
         });
         if let Some(constraint) = failed.min() {
-            return Err(Unsatisfied { constraint });
+            return Err(constraint);
         }
         products.a[constraints..constraints + self.inputs]
             .copy_from_slice(&assignment[..self.inputs]);
@@ -286,39 +290,12 @@ impl Recorder {
         for term in &mut combinations.terms {
             term.variable = number(term.variable);
         }
-        // Marks the variables that occur in a matrix.
-        let occurring = |matrix: usize| {
-            let mut occurs = vec![false; variables];
-            let mut seen = vec![false; combinations.ends.len()];
-            for row in &rows {
-                match row[matrix] {
-                    Row::Variable(variable) => occurs[number(variable) as usize] = true,
-                    Row::Combination(place)
-                        if !std::mem::replace(&mut seen[place as usize], true) =>
-                    {
-                        for term in combinations.terms_of(place as usize) {
-                            occurs[term.variable as usize] = true;
-                        }
-                    }
-                    Row::Combination(_) => {}
-                }
-            }
-            occurs
-        };
-        let places = |occurs: &[bool]| {
-            occurs
-                .iter()
-                .zip(0u32..)
-                .filter_map(|(occurs, place)| occurs.then_some(place))
-                .collect()
-        };
-        let (a_private, b_variables) = (places(&occurring(0)[inputs..]), places(&occurring(1)));
         let numbers = |row: Row| match row {
             Row::Variable(variable) => number(variable),
             Row::Combination(place) => variables as u32 + place,
         };
         let rows = rows.iter().map(|row| row.map(numbers)).collect();
-        Some(Matrices { rows, combinations, coefficients, inputs, private, a_private, b_variables })
+        Some(Matrices { rows, combinations, coefficients, inputs, private })
     }
 }
 

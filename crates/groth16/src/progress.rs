@@ -1,4 +1,4 @@
-//! Progress of key generation, to be shown by another thread.
+//! Progress of key generation or of the check of a key, to be shown by another thread.
 //!
 //! The thread that generates the key updates a few counters, and any other thread may read them.
 //! The counters are read one after the other, so the phase and the count may be one step apart.
@@ -6,7 +6,7 @@
 use std::fmt;
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 
-/// A phase of key generation.
+/// A phase of key generation. The check of a key has only `Constraints`, `Points` and `Finished`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum KeygenPhase {
     /// The constraints of the circuit are collected.
@@ -60,7 +60,7 @@ pub struct KeygenStatus {
     pub total: u64,
 }
 
-/// Counters that the generation of one key updates. Share them by reference or in an `Arc`.
+/// Counters for the generation or the check of one key. Share them by reference or in an `Arc`.
 #[derive(Debug, Default)]
 pub struct KeygenProgress {
     phase: AtomicU8,

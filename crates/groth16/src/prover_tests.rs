@@ -9,6 +9,8 @@ use bellman::groth16::{
     create_proof, generate_random_parameters, prepare_verifying_key, verify_proof,
 };
 use bellman::{ConstraintSystem, LinearCombination, SynthesisError, Variable};
+use blstrs::G1Affine;
+use group::Curve as _;
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng;
 
@@ -149,7 +151,7 @@ fn assert_bellmans<C: Circuit<Scalar> + Clone + Sync>(
                     )
                 })
                 .unwrap();
-            let how = (prover.instructions, threads, tables);
+            let how = (prover.key.instructions, threads, tables);
             assert_eq!(
                 bytes(&proven.proof),
                 bytes(&expected),
@@ -349,7 +351,7 @@ fn a_first_sum_of_zero_is_blinded_like_others() {
     let (a, b, c) = (-parameters.vk.alpha_g1, parameters.vk.beta_g2, parameters.vk.alpha_g1);
     let one = Scalar::ONE;
     for (t, u) in [(one, one), (one.double(), one), (-one, one.double())] {
-        let proof = prover.assemble(&Sums { a, b, c }, &t, &u);
+        let proof = prover.key.assemble(&Points { a, b, c }, &t, &u);
         assert!(!bool::from(proof.a.is_identity() | proof.b.is_identity()));
         // Before it is blinded, the product of A and B is zero, and C is the sum.
         let added = (proof.c.to_curve() - c).to_affine();

@@ -9,18 +9,14 @@ use crate::ledger::{
     BlobId, Circuit, CircuitId, Command, Digest, FileRef, PutCircuit, RulesVersion,
     USERS_PUBLIC_INPUTS_MAX, UserCircuit, Worker, WorkerState,
 };
-use crate::proof::circom::{
-    CircomProver, Details, FileRefused, Refusal, Sources, WitnessMaker, check_ceremony,
-    check_key_secret, memory_of_circuit, memory_of_key,
-};
+use crate::proof::circom::{self, Details, Inspection, Refusal};
 use crate::proof::files::Progress;
-use crate::proof::groth16::circom::{PointChecks, TestKeys};
+use crate::proof::groth16::circom::TestKeys;
+use crate::proof::groth16::{KeygenProgress, Stop};
 use crate::proof::{FileError, FileStore, KeyOrigin};
 use std::collections::BTreeSet;
-use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
-use zkpnet_witness::Limits;
 
 /// The most public signals before version 5 of the ledger's rules.
 const EARLIER_SIGNALS_MAX: u32 = 128;
@@ -336,27 +332,16 @@ fn inspect(
         memory_bytes: 0,
         details: Vec::new(),
     };
-    let refused = |error: FileRefused| Refusal::new(error.file, error.reason);
     let (sources, key) = paths(files, &circuit, new.zkey);
     let file = if sources.r1cs.is_some() { "r1cs" } else { "zkey" };
-    let (details, key) = match new.zkey.zip(key) {
-        Some((digest, path)) => {
-            let ptau = new.ptau.map(|ptau| files.path(&named(ptau)));
-            let (prover, origin) = open_checked(sources, &path, ptau.as_deref(), test_keys)?;
-            // The worker compares the same estimate with its memory before it loads the key.
-            circuit.memory_bytes = memory_of_key(&path).map_err(refused)?;
-            let mut details = prover.details()?;
-            // Workers without the capability refuse test keys.
-            details.needs_newer_worker |= origin == KeyOrigin::Dev;
-            (details, Some(registration(&new.id, new.r1cs, digest, prover.verifier(), origin)))
-        }
-        None => {
-            let (maker, r1cs) = WitnessMaker::open(sources, None, Limits::default())?;
-            let memory = r1cs.as_ref().map(memory_of_circuit).transpose().map_err(refused)?;
-            circuit.memory_bytes = memory.unwrap_or(0);
-            (maker.details()?, None)
-        }
-    };
+    let ptau = new.ptau.map(|ptau| files.path(&named(ptau)));
+    let (progress, stop) = (KeygenProgress::default(), Stop::new());
+    let Inspection { details, memory_bytes, key } =
+        circom::inspect(sources, key.as_deref(), ptau.as_deref(), test_keys, &progress, &stop)?;
+    circuit.memory_bytes = memory_bytes;
+    let key = new.zkey.zip(key).map(|(digest, (verifier, origin))| {
+        registration(&new.id, new.r1cs, digest, &verifier, origin)
+    });
     let count = details.description.public_signals;
     if count as usize > USERS_PUBLIC_INPUTS_MAX {
         let reason = format!(
@@ -365,36 +350,4 @@ fn inspect(
         return Err(Refusal::new(file, reason).into());
     }
     Ok(Inspected { circuit, details, key })
-}
-
-/// Loads a key with all checks, and finds out how far it can be trusted.
-fn open_checked(
-    sources: Sources,
-    key: &Path,
-    ptau: Option<&Path>,
-    test_keys: TestKeys,
-) -> Result<(CircomProver, KeyOrigin), Refusal> {
-    let is_test_key = |checked: Result<(), Refusal>| match checked {
-        Ok(()) => Ok(false),
-        Err(refusal) if !refusal.is_forgeable() => Err(refusal),
-        Err(_) if test_keys == TestKeys::Allow => Ok(true),
-        Err(Refusal { file, reason, .. }) => {
-            Err(Refusal::new(file, format!("{reason}; for tests, `--allow-test-key` admits it")))
-        }
-    };
-    let ceremony = match (ptau, sources.r1cs.clone()) {
-        (Some(_), None) => return Err(Refusal::new("ptau", "needs the circuit's `r1cs`")),
-        (ptau, r1cs) => ptau.zip(r1cs),
-    };
-    let is_forgeable = is_test_key(check_key_secret(key))?;
-    let prover = CircomProver::open(sources, key, PointChecks::Full, test_keys, Limits::default())?;
-    let origin = match ceremony {
-        _ if is_forgeable => KeyOrigin::Dev,
-        Some((ptau, r1cs)) if is_test_key(check_ceremony(&r1cs, ptau, key).map(drop))? => {
-            KeyOrigin::Dev
-        }
-        Some(_) => KeyOrigin::Ceremony,
-        None => KeyOrigin::Imported,
-    };
-    Ok((prover, origin))
 }

@@ -5,10 +5,10 @@ use std::io::BufReader;
 use std::path::{Path, PathBuf};
 
 use thiserror::Error;
-use zkpnet_circom::{FormatError, R1cs, Zkey};
+use zkpnet_circom::{FormatError, Ptau, R1cs, R1csFile, Zkey};
 use zkpnet_witness::GeneratorError;
 
-use crate::proof::groth16::circom::LoadError;
+use crate::proof::groth16::circom::{LoadError, SetupError};
 
 /// Where the files of a circuit with an `.r1cs` are.
 #[derive(Clone, Debug)]
@@ -89,8 +89,19 @@ impl Refusal {
 
     pub(super) fn of_key(error: &LoadError) -> Self {
         match error {
-            LoadError::File(FormatError::Io(_)) => Self::of_system("zkey", error),
+            LoadError::File(FormatError::Io(_)) | LoadError::Stopped => {
+                Self::of_system("zkey", error)
+            }
+            LoadError::Constraints(error) => Self::of_format("r1cs", error),
             _ => Self::new("zkey", error).forgeable_if(error.is_forgeable()),
+        }
+    }
+
+    pub(super) fn of_setup(error: SetupError) -> Self {
+        match &error {
+            SetupError::Key(error) => Self::of_key(error),
+            SetupError::PowersFile(FormatError::Io(_)) => Self::of_system("ptau", error),
+            _ => Self::new("zkey", &error).forgeable_if(error.is_forgeable()),
         }
     }
 
@@ -102,7 +113,7 @@ impl Refusal {
         }
     }
 
-    pub(super) fn forgeable_if(self, is_forgeable: bool) -> Self {
+    fn forgeable_if(self, is_forgeable: bool) -> Self {
         Self { fault: if is_forgeable { Fault::Forgeable } else { self.fault }, ..self }
     }
 
@@ -129,6 +140,14 @@ pub(super) fn open(kind: &'static str, path: &Path) -> Result<File, Refusal> {
 
 pub(super) fn open_key(path: &Path) -> Result<Zkey<File>, Refusal> {
     Zkey::open(open("zkey", path)?).map_err(|error| Refusal::of_format("zkey", &error))
+}
+
+pub(super) fn open_ptau(path: &Path) -> Result<Ptau<File>, Refusal> {
+    Ptau::open(open("ptau", path)?).map_err(|error| Refusal::of_format("ptau", &error))
+}
+
+pub(super) fn open_r1cs(path: &Path) -> Result<R1csFile<File>, Refusal> {
+    R1csFile::open(open("r1cs", path)?).map_err(|error| Refusal::of_format("r1cs", &error))
 }
 
 pub(super) fn read_r1cs(path: &Path) -> Result<R1cs, Refusal> {

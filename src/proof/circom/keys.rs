@@ -1,13 +1,15 @@
 //! The keys of users' circuits: making one, its size in memory, and how far it can be trusted.
 
-use std::io::{BufReader, Seek, Write};
+use std::io::{Seek, Write};
 use std::path::Path;
 
 use rand_core::OsRng;
-use zkpnet_circom::{Ptau, R1cs, Zkey, ZkeyHeader};
+use zkpnet_circom::{R1cs, R1csHeader, ZkeyHeader};
 
-use super::files::{FileRefused, Refusal, open, open_key, read_constraints, read_r1cs};
-use crate::proof::groth16::circom::{self, GenerateError, Setup, Verifier, memory_to_prove};
+use super::files::{FileRefused, Refusal, open_key, open_ptau, open_r1cs, read_constraints};
+use crate::proof::groth16::circom::{
+    self, GenerateError, KeyCheck, Setup, Verifier, memory_to_prove,
+};
 use crate::proof::groth16::{KeygenProgress, Stop};
 
 /// The constraints and wires of the largest circuit that [`make_key`] takes.
@@ -30,7 +32,7 @@ pub fn make_key(
 }
 
 /// The threads for which a worker's memory is estimated.
-const THREADS_ASSUMED: usize = 4;
+pub(super) const THREADS_ASSUMED: usize = 4;
 
 /// The memory that a worker needs for a circuit with this key, and for one proof. This reads only
 /// the beginning of the key.
@@ -46,15 +48,18 @@ pub fn memory_of_key(key: &Path) -> Result<u64, FileRefused> {
 /// # Errors
 /// Fails if the circuit is too large for [`make_key`].
 pub fn memory_of_circuit(r1cs: &R1cs) -> Result<u64, FileRefused> {
-    let public_signals = r1cs.public_outputs + r1cs.public_inputs;
-    let rows = r1cs.constraints() + public_signals as usize + 1;
+    Ok(memory_without_key(&r1cs.header())?)
+}
+
+pub(super) fn memory_without_key(r1cs: &R1csHeader) -> Result<u64, Refusal> {
+    let (public_signals, rows) = (r1cs.public_signals(), r1cs.rows());
     let size = rows.max(r1cs.wires as usize);
     if size > MADE_KEY_SIZE_MAX {
         let reason = format!(
             "is too large for a key that the service makes: {size} constraints or wires, and at \
              most {MADE_KEY_SIZE_MAX} are allowed; send a key, too"
         );
-        return Err(FileRefused::new("r1cs", reason));
+        return Err(Refusal::new("r1cs", reason));
     }
     let point = Vec::new;
     let header = ZkeyHeader {
@@ -91,15 +96,9 @@ pub(crate) fn check_key_secret(key: &Path) -> Result<(), Refusal> {
 /// # Errors
 /// Names the file that is wrong.
 pub fn verify_ceremony(constraints: &Path, ptau: &Path, key: &Path) -> Result<Setup, FileRefused> {
-    Ok(check_ceremony(constraints, ptau, key)?)
-}
-
-pub(crate) fn check_ceremony(r1cs: &Path, ptau: &Path, key: &Path) -> Result<Setup, Refusal> {
-    let r1cs = read_r1cs(r1cs)?;
-    let ptau = Ptau::open(BufReader::new(open("ptau", ptau)?));
-    let ptau = ptau.map_err(|error| Refusal::of_format("ptau", &error))?;
-    let key = Zkey::open(BufReader::new(open("zkey", key)?));
-    let key = key.map_err(|error| Refusal::of_format("zkey", &error))?;
-    circom::verify_setup(&r1cs, ptau, key)
-        .map_err(|error| Refusal::new("zkey", &error).forgeable_if(error.is_forgeable()))
+    let (mut r1cs, mut ptau, mut key) = (open_r1cs(constraints)?, open_ptau(ptau)?, open_key(key)?);
+    let (progress, stop) = (KeygenProgress::default(), Stop::new());
+    let check = KeyCheck::new(Some(&mut r1cs), &mut key, &progress, &stop);
+    let mut check = check.map_err(|error| Refusal::of_key(&error))?;
+    Ok(check.setup(&mut ptau).map_err(Refusal::of_setup)?)
 }

@@ -7,6 +7,7 @@
 
 mod description;
 mod files;
+mod inspection;
 mod keys;
 mod prover;
 mod witness;
@@ -16,7 +17,8 @@ pub(crate) use self::description::Details;
 pub use self::description::WitnessError;
 pub use self::files::{CircuitPaths, FileRefused, read_constraints};
 pub(crate) use self::files::{Refusal, Sources};
-pub(crate) use self::keys::{check_ceremony, check_key_secret};
+pub(crate) use self::inspection::{Inspection, inspect};
+pub(crate) use self::keys::check_key_secret;
 pub use self::keys::{
     make_key, memory_of_circuit, memory_of_key, verifier_of_key, verify_ceremony,
 };

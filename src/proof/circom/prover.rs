@@ -8,7 +8,7 @@ use rand_core::OsRng;
 use thiserror::Error;
 use zkpnet_witness::Limits;
 
-use super::description::{Description, Details, WitnessError};
+use super::description::{Description, WitnessError};
 use super::files::{CircuitPaths, FileRefused, Refusal, Sources, open_key};
 use super::witness::{Log, WitnessMaker};
 use crate::proof::groth16::circom::{PointChecks, ProveError, Prover, TestKeys, Verifier};
@@ -78,11 +78,6 @@ impl CircomProver {
     #[must_use]
     pub const fn description(&self) -> &Description {
         self.maker.description()
-    }
-
-    /// See [`WitnessMaker::details`].
-    pub(crate) fn details(&self) -> Result<Details, Refusal> {
-        self.maker.details()
     }
 
     #[must_use]

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use thiserror::Error;
 use zeroize::Zeroizing;
-use zkpnet_circom::{Curve, InputLayout, R1cs, Schema, Shape, Symbols, Witness};
+use zkpnet_circom::{Curve, InputLayout, R1cs, R1csHeader, Schema, Shape, Symbols, Witness};
 use zkpnet_witness::{Generator, GeneratorError, Limits};
 
 use super::description::{Description, Details, Given, WitnessError};
@@ -49,7 +49,7 @@ impl WitnessMaker {
     /// Names the file that cannot be used.
     pub fn load(paths: CircuitPaths, limits: Limits) -> Result<(Self, R1cs), FileRefused> {
         let r1cs = read_r1cs(&paths.constraints)?;
-        Ok((Self::of(paths.into(), Sizes::of(&r1cs), Some(&r1cs), limits)?, r1cs))
+        Ok((Self::with_header(paths.into(), Some(r1cs.header()), None, limits)?, r1cs))
     }
 
     /// As [`Self::load`]. Without an `.r1cs`, the key has the circuit's sizes, and the description
@@ -60,29 +60,32 @@ impl WitnessMaker {
         limits: Limits,
     ) -> Result<(Self, Option<R1cs>), Refusal> {
         let r1cs = sources.r1cs.as_deref().map(read_r1cs).transpose()?;
+        Ok((Self::with_header(sources, r1cs.as_ref().map(R1cs::header), key, limits)?, r1cs))
+    }
+
+    /// As [`Self::open`], without reading the constraints. `r1cs` is the header of their file.
+    pub(super) fn with_header(
+        sources: Sources,
+        r1cs: Option<R1csHeader>,
+        key: Option<&Path>,
+        limits: Limits,
+    ) -> Result<Self, Refusal> {
         let sizes = match (&r1cs, key) {
             (Some(r1cs), _) => Sizes::of(r1cs),
             (None, Some(key)) => Sizes::of_key(key)?,
             (None, None) => return Err(Refusal::new("zkey", "is missing")),
         };
-        Ok((Self::of(sources, sizes, r1cs.as_ref(), limits)?, r1cs))
-    }
-
-    fn of(
-        sources: Sources,
-        sizes: Sizes,
-        r1cs: Option<&R1cs>,
-        limits: Limits,
-    ) -> Result<Self, Refusal> {
         // The generator comes first, because its refusal names a compiler that is too old.
         let generator = sources.wasm.as_deref().map(|path| compile(path, limits)).transpose()?;
-        if generator.as_ref().is_some_and(|generator| !generator.is_for(sizes, r1cs)) {
+        if let Some(generator) = &generator
+            && !generator.is_for(sizes, r1cs.zip(sources.r1cs.as_deref()))?
+        {
             return Err(sizes.refuse_generator());
         }
         let circom = generator.as_ref().and_then(WitnessGenerator::circom);
         let symbols = sources.sym.as_deref().map(|path| read_symbols(path, sizes, r1cs, circom));
         let symbols = symbols.transpose()?;
-        let constraints = r1cs.map_or(0, R1cs::constraints);
+        let constraints = r1cs.map_or(0, |r1cs| r1cs.constraints as usize);
         let description = Description::new(sizes.curve, constraints, sizes.public_signals, symbols);
         // Earlier releases stored circuits without this comparison, so every load makes it.
         let layout = match (circom, &description.schema) {
@@ -188,7 +191,7 @@ impl WitnessMaker {
 }
 
 impl Sizes {
-    fn of(r1cs: &R1cs) -> Self {
+    fn of(r1cs: &R1csHeader) -> Self {
         let (curve, wires, public_signals) = (r1cs.curve, r1cs.wires, r1cs.public_signals());
         Self {
             curve,
@@ -223,16 +226,17 @@ impl WitnessGenerator {
         }
     }
 
-    fn is_for(&self, sizes: Sizes, r1cs: Option<&R1cs>) -> bool {
-        match self {
-            Self::Circom(it) => (it.curve(), it.wires()) == (sizes.curve, sizes.wires),
-            Self::BuiltIn(circuit) => {
-                R1cs::read(Cursor::new(circuit.files().r1cs)).is_ok_and(|own| {
-                    (own.curve, own.wires) == (sizes.curve, sizes.wires)
-                        && r1cs.is_none_or(|r1cs| own == *r1cs)
-                })
-            }
-        }
+    fn is_for(&self, sizes: Sizes, r1cs: Option<(R1csHeader, &Path)>) -> Result<bool, Refusal> {
+        let circuit = match self {
+            Self::Circom(it) => return Ok((it.curve(), it.wires()) == (sizes.curve, sizes.wires)),
+            Self::BuiltIn(circuit) => circuit,
+        };
+        let Ok(own) = R1cs::read(Cursor::new(circuit.files().r1cs)) else { return Ok(false) };
+        Ok(match r1cs {
+            // With an equal header, the file is as small as the built-in circuit.
+            Some((header, path)) => header == own.header() && read_r1cs(path)? == own,
+            None => (own.curve, own.wires) == (sizes.curve, sizes.wires),
+        })
     }
 
     fn witness(
@@ -284,13 +288,18 @@ fn layout_by_names(
 fn read_symbols(
     path: &Path,
     sizes: Sizes,
-    r1cs: Option<&R1cs>,
+    r1cs: Option<R1csHeader>,
     generator: Option<&Generator>,
 ) -> Result<Symbols, Refusal> {
     let file = BufReader::new(open("sym", path)?);
     let Sizes { curve, wires, public_signals, .. } = sizes;
     let read = match (r1cs, generator) {
-        (Some(r1cs), _) => Symbols::read(file, r1cs),
+        (Some(R1csHeader { public_outputs: outputs, public_inputs, private_inputs, .. }), _) => {
+            Symbols::read_with(
+                file,
+                &Shape { curve, wires, outputs, public_inputs, private_inputs },
+            )
+        }
         (None, Some(generator)) => {
             let outputs = layout(generator, public_signals)?.outputs();
             let public_inputs = public_signals - outputs;
@@ -312,9 +321,17 @@ fn read_symbols(
 /// Whether a `.sym` has no blank line, no byte order mark and no other encoding.
 fn is_as_circom_wrote_it(path: &Path) -> bool {
     let is_plain = |line: &[u8]| line.first().is_some_and(u8::is_ascii_digit) && !line.contains(&0);
-    open("sym", path).is_ok_and(|file| {
-        BufReader::new(file).split(b'\n').all(|line| line.is_ok_and(|line| is_plain(&line)))
-    })
+    let Ok(file) = open("sym", path) else { return false };
+    let (mut file, mut line) = (BufReader::new(file), Vec::new());
+    loop {
+        line.clear();
+        // Only blank lines of a valid file are longer.
+        match (&mut file).take(1 << 16).read_until(b'\n', &mut line) {
+            Ok(0) => return true,
+            Ok(_) if is_plain(&line) => {}
+            _ => return false,
+        }
+    }
 }
 
 /// Why a witness was not calculated.

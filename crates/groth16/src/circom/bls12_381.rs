@@ -17,16 +17,12 @@ use super::points::Point;
 use crate::arith::curve::{Affine, BlstCurve, Curve as _, G1, G2};
 use crate::encoding::ProofBytes;
 use crate::fixed_base::{BATCH, FixedBase};
-use crate::msm::Bases;
 use crate::verifier::{Claim, Verifier};
 use crate::verify::VerifyError;
 use crate::wiped::Wiped;
 
 impl Engine for Bls12_381 {
     const CURVE: Curve = Curve::Bls12_381;
-    type Value = Scalar;
-    type Sums1 = Bases<G1>;
-    type Sums2 = Bases<G2>;
     type Multiples1 = FixedBase<G1>;
     type Multiples2 = FixedBase<G2>;
     type Checker = Verifier;
@@ -98,11 +94,7 @@ impl Bridge for G2 {
 }
 
 fn to_blst(proof: &Proof<Bls12_381>) -> groth16::Proof<Bls12> {
-    groth16::Proof {
-        a: G1::point(&G1::from_ark(&proof.a)),
-        b: G2::point(&G2::from_ark(&proof.b)),
-        c: G1::point(&G1::from_ark(&proof.c)),
-    }
+    groth16::Proof { a: G1::own(&proof.a), b: G2::own(&proof.b), c: G1::own(&proof.c) }
 }
 
 impl<C: Bridge<Point: Point<ScalarField = Fr>> + BlstCurve> Multiples<C::Point> for FixedBase<C> {
@@ -122,8 +114,7 @@ impl<C: Bridge<Point: Point<ScalarField = Fr>> + BlstCurve> Multiples<C::Point> 
 
 impl Checker<Bls12_381> for Verifier {
     fn new(key: &FixedPoints<Bls12_381>) -> Self {
-        let g1 = |point| G1::point(&G1::from_ark(point));
-        let g2 = |point| G2::point(&G2::from_ark(point));
+        let (g1, g2) = (G1::own, G2::own);
         Self::prepare(VerifyingKey {
             alpha_g1: g1(&key.alpha1),
             beta_g1: g1(&key.beta1),

@@ -12,13 +12,9 @@ use super::engine::{Bridge, Checker, Engine, FixedPoints, Multiples, Proof, rand
 use super::points::{Point, read_uncompressed, write_uncompressed};
 use crate::arith::bn254::{G1, G2};
 use crate::arith::curve::{Affine, Curve as _};
-use crate::msm::Bases;
 
 impl Engine for Bn254 {
     const CURVE: Curve = Curve::Bn254;
-    type Value = Fr;
-    type Sums1 = Bases<G1>;
-    type Sums2 = Bases<G2>;
     type Multiples1 = BatchMulPreprocessing<G1Projective>;
     type Multiples2 = BatchMulPreprocessing<G2Projective>;
     type Checker = Verifier;

@@ -8,31 +8,20 @@
 //! must be those that follow from the constraints, the powers and delta. And the record must begin
 //! with the hash of the key before the first contribution, which is computed again.
 
-use std::io::{Read, Seek};
-
-use ark_bls12_381::Bls12_381;
-use ark_bn254::Bn254;
 use ark_ec::{AffineRepr, CurveGroup};
-use ark_ff::{AdditiveGroup, Field, PrimeField};
-use ark_poly::EvaluationDomain;
 use blake2::{Blake2b512, Digest};
-use rayon::prelude::*;
 use sha2::{Digest as _, Sha256};
 use thiserror::Error;
-use zkpnet_circom::{
-    Beacon, ContributionRecord, Curve, FormatError, Ptau, R1cs, SetupRecord, Zkey,
-};
+use zkpnet_circom::{Beacon, ContributionRecord, Curve, FormatError, SetupRecord};
 
-use super::circuit_hash::circuit_hash;
-use super::constraints::Constraints;
+use super::check::KeyFile;
 use super::derived::Derived;
-use super::engine::{Engine, integer, psi, same_ratio};
-use super::key::{Key, check_generators, fixed_points};
+use super::engine::{Engine, FixedPoints, same_ratio};
+use super::fixed::{check_generators, fixed_points};
 use super::points::{Element, in_group, to_be};
-use super::powers::{Powers, random, roots, sum};
-use super::secret::{check_powers_record, check_record};
-use super::{LoadError, PointChecks, TestKeys};
-use crate::msm::Instructions;
+use super::powers::{Powers, PowersFile};
+use super::secret::check_record;
+use super::{LoadError, TestKeys};
 
 /// How often the values of all beacons of a key may be hashed together. This takes seconds. Usual
 /// beacons need 2^10 hashes.
@@ -170,6 +159,9 @@ pub enum SetupError {
          may be public: check it with `snarkjs powersoftau verify`"
     )]
     ForeignRecord,
+    /// Only the constraints show what a key should be.
+    #[error("the setup of a key cannot be checked without its constraints")]
+    NoConstraints,
 }
 
 impl SetupError {
@@ -188,51 +180,31 @@ impl SetupError {
     }
 }
 
-/// Checks that a key was made from exactly these constraints and powers of tau, and that its record
-/// of contributions is complete and valid.
-///
-/// `ptau` must be the prepared file with which the key was made. This function checks that it has
-/// powers of one tau, and that no secret of either phase follows from public data. It does not
-/// check who contributed to `ptau`. For that, compare the file's own hash with the published one,
-/// or run `snarkjs powersoftau verify`.
-///
-/// # Errors
-/// Fails if a check fails, or if a file is damaged. The work is bounded by the sizes of the files.
-pub fn verify_setup(
-    r1cs: &R1cs,
-    ptau: Ptau<impl Read + Seek>,
-    key: Zkey<impl Read + Seek>,
-) -> Result<Setup, SetupError> {
-    let constraints = r1cs.curve;
-    if key.header().curve != constraints {
-        return Err(LoadError::Curve { key: key.header().curve, constraints }.into());
-    }
-    if ptau.curve() != constraints {
-        return Err(SetupError::Curve { powers: ptau.curve(), constraints });
-    }
-    match constraints {
-        Curve::Bls12_381 => verify_on::<Bls12_381>(r1cs, ptau, key),
-        Curve::Bn254 => verify_on::<Bn254>(r1cs, ptau, key),
-    }
+/// What the beginnings and the records of a key and its powers of tau say.
+pub(super) struct Claimed<E: Engine> {
+    pub(super) fixed: FixedPoints<E>,
+    pub(super) powers: Powers<E>,
+    pub(super) setup: Setup,
 }
 
-fn verify_on<E: Engine>(
-    r1cs: &R1cs,
-    mut ptau: Ptau<impl Read + Seek>,
-    mut file: Zkey<impl Read + Seek>,
-) -> Result<Setup, SetupError> {
+/// Makes all checks whose time does not depend on the size of the circuit.
+pub(super) fn claimed<E: Engine>(
+    file: &mut KeyFile<'_>,
+    ptau: &mut PowersFile<'_>,
+) -> Result<Claimed<E>, SetupError> {
+    if ptau.curve() != E::CURVE {
+        return Err(SetupError::Curve { powers: ptau.curve(), constraints: E::CURVE });
+    }
     // The record comes later, so that a changed contribution is named.
-    let fixed = fixed_points::<E>(&mut file, TestKeys::Refuse)?;
+    let fixed = fixed_points::<E>(file, TestKeys::Refuse)?;
     check_generators(&fixed)?;
-    let key = Key::load(Some(r1cs), &mut file, fixed, PointChecks::Full, Instructions::Best)?;
     let record = file.setup_record().map_err(SetupError::key_file)?;
     let (delta1, contributions) = check_contributions::<E>(&record)?;
-    if delta1 != key.fixed().delta1 {
+    if delta1 != fixed.delta1 {
         return Err(SetupError::Delta);
     }
-    let fixed = key.fixed();
-    check_record(fixed, &mut file)?;
-    let powers = Powers::<E>::read(&mut ptau, key.domain.size())?;
+    check_record(&fixed, file)?;
+    let powers = Powers::<E>::read(ptau, file.header().domain as usize)?;
     let others = [
         ("alpha", fixed.alpha1 != powers.alpha1),
         ("beta", fixed.beta1 != powers.beta1),
@@ -241,15 +213,7 @@ fn verify_on<E: Engine>(
     if let Some((point, _)) = others.into_iter().find(|(_, differs)| *differs) {
         return Err(SetupError::OtherPowers { point });
     }
-    let sums = sums(&key.constraints, &powers);
-    check_lists(&key, &powers, &sums)?;
-    if circuit_hash(&mut file, &mut ptau, &powers, &sums)? != record.circuit_hash {
-        return Err(SetupError::CircuitHash);
-    }
-    // A domain of one element has no power of tau, and no key of snarkjs has that domain.
-    let tau = *powers.tau.get(1).ok_or(SetupError::CircuitHash)?;
-    check_powers_record::<E>([tau, powers.alpha1, powers.beta1], &mut ptau)?;
-    Ok(Setup { circuit_hash: record.circuit_hash, contributions })
+    Ok(Claimed { fixed, powers, setup: Setup { circuit_hash: record.circuit_hash, contributions } })
 }
 
 /// Checks all contributions. Returns the last delta.
@@ -356,104 +320,4 @@ impl<E: Engine> PublicKey<E> {
             Err("does not have the secret that follows from its beacon")
         }
     }
-}
-
-/// For each wire, the point that a key has in its lists IC and L while delta is 1: the wire's
-/// columns of A, B and C at tau, times beta, alpha and 1.
-fn sums<E: Engine>(
-    constraints: &Constraints<E::ScalarField>,
-    powers: &Powers<E>,
-) -> Vec<E::G1Affine> {
-    let lists = [&powers.lagrange_beta, &powers.lagrange_alpha, &powers.lagrange];
-    let mut sums = vec![E::G1::ZERO; constraints.wires()];
-    // Each task reads all constraints. Its wires are spread, because the first are used most.
-    let tasks = 2 * rayon::current_num_threads();
-    let mut tasks: Vec<Vec<&mut E::G1>> = (0..tasks).map(|_| Vec::new()).collect();
-    let count = tasks.len();
-    sums.iter_mut().enumerate().for_each(|(wire, sum)| tasks[wire % count].push(sum));
-    tasks.par_iter_mut().enumerate().with_max_len(1).for_each(|(task, sums)| {
-        for (matrix, points) in lists.into_iter().enumerate() {
-            for (row, wire, coefficient) in constraints.all_entries(matrix) {
-                if wire % count == task {
-                    add_multiple(sums[wire / count], &points[row], coefficient);
-                }
-            }
-        }
-    });
-    E::G1::normalize_batch(&sums)
-}
-
-/// Adds a multiple of the point. Most factors are small, or small and negative.
-fn add_multiple<G: CurveGroup>(sum: &mut G, point: &G::Affine, factor: G::ScalarField) {
-    if factor == G::ScalarField::ONE {
-        *sum += *point;
-    } else if factor == G::ScalarField::NEG_ONE {
-        *sum -= *point;
-    } else {
-        let (integer, negated) = (factor.into_bigint(), (-factor).into_bigint());
-        if integer < negated {
-            *sum += point.mul_bigint(integer);
-        } else {
-            *sum -= point.mul_bigint(negated);
-        }
-    }
-}
-
-/// Checks that the key's lists follow from the constraints, the powers and delta. Lists are
-/// compared by sums with random factors. B2 has been compared with B1 before.
-fn check_lists<E: Engine>(
-    key: &Key<E>,
-    powers: &Powers<E>,
-    sums: &[E::G1Affine],
-) -> Result<(), SetupError> {
-    let differs = |list| Err(SetupError::OtherConstraints { list });
-    let constraints = &key.constraints;
-    let factors = random::<E::ScalarField>(constraints.wires());
-    let integers: Vec<_> = factors.iter().copied().map(integer).collect();
-    let queries = [(0, "A", Some(&key.a)), (1, "B1", key.b1.as_ref())];
-    for (matrix, list, query) in queries.into_iter().filter_map(|(i, list, q)| Some((i, list, q?)))
-    {
-        let mut rows = vec![E::ScalarField::ZERO; key.domain.size()];
-        for (row, wire, coefficient) in constraints.all_entries(matrix) {
-            rows[row] += coefficient * factors[wire];
-        }
-        if query.sum::<E::G1Affine>(&integers) != sum::<E>(&powers.lagrange, &rows) {
-            return differs(list);
-        }
-    }
-    let fixed = key.fixed();
-    let (public, private) = sums.split_at(fixed.ic.len());
-    if public != fixed.ic {
-        return differs("IC");
-    }
-    // Before the first contribution, delta was 1.
-    let before = |in_key: E::G1, before: E::G1| {
-        let in_g2 = [E::G2Affine::generator(), fixed.delta2];
-        same_ratio::<E>([in_key.into_affine(), before.into_affine()], in_g2)
-    };
-    if !before(key.sum_for_c(&integers, &[]), sum::<E>(private, &factors[public.len()..])) {
-        return differs("L");
-    }
-    let (in_key, expected) = quotient_sums(key, powers).ok_or(LoadError::TooLarge)?;
-    if before(in_key, expected) { Ok(()) } else { differs("H") }
-}
-
-/// A sum over the key's list H, and what it is before the division by delta: h·(X^n − 1) at tau,
-/// for a random polynomial h with n − 1 coefficients. This is what proofs use of the list.
-fn quotient_sums<E: Engine>(key: &Key<E>, powers: &Powers<E>) -> Option<(E::G1, E::G1)> {
-    let size = key.domain.size();
-    let mut polynomial = random::<E::ScalarField>(size - 1);
-    let negated = polynomial.iter().map(|coefficient| -*coefficient);
-    let zero = std::iter::once(E::ScalarField::ZERO);
-    let coefficients: Vec<_> = negated.chain(zero).chain(polynomial.iter().copied()).collect();
-    // The list has the Lagrange polynomials on the odd 2n-th roots of unity, where X^n − 1 is −2.
-    polynomial.push(E::ScalarField::ZERO);
-    let odd_roots = roots::<E::ScalarField>(size)?.get_coset(psi(size.ilog2()))?;
-    odd_roots.fft_in_place(&mut polynomial);
-    let mut values = vec![[0; 4]; size];
-    for (odd_root, value) in polynomial.iter().enumerate() {
-        values[key.domain.place_of(odd_root)] = integer(-value.double());
-    }
-    let zeros = vec![[0; 4]; key.constraints.wires()];
-    Some((key.sum_for_c(&zeros, &values), sum::<E>(&powers.tau, &coefficients)))
 }

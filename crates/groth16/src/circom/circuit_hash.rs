@@ -1,74 +1,80 @@
 //! The hash with which the record of a setup begins. snarkjs makes it of all points that the key
 //! has before the first contribution.
 
-use std::io::{Read, Seek};
-
 use ark_ec::{AffineRepr, CurveGroup};
 use ark_ff::{BigInteger, Field, PrimeField};
 use blake2::{Blake2b512, Digest};
-use zkpnet_circom::{FormatError, Part, Ptau, Zkey};
+use zkpnet_circom::{Part, Powers as List, ZkeyHeader};
 
-use super::SetupError;
-use super::engine::Engine;
-use super::points::{Element, Point, from_zkey, to_be};
-use super::powers::Powers;
+use super::check::KeyFile;
+use super::engine::{Bridge, Engine};
+use super::lists::{Watch, read_list};
+use super::points::{Element, Point, to_be};
+use super::powers::{Powers, PowersFile, point, points};
+use super::{LoadError, PointChecks, SetupError};
 
 /// Points that are converted at once.
 const PIECE: usize = 1 << 14;
 
-/// Hashes the key as it was before the first contribution. `sums` has a point for each wire: those
-/// of the public signals, and those of list L before they were divided by delta. All other points
-/// are still in the file.
-pub(super) fn circuit_hash<E: Engine>(
-    file: &mut Zkey<impl Read + Seek>,
-    ptau: &mut Ptau<impl Read + Seek>,
-    powers: &Powers<E>,
-    sums: &[E::G1Affine],
-) -> Result<[u8; 64], SetupError> {
-    let (one1, one2) = (to_be(&E::G1Affine::generator()), to_be(&E::G2Affine::generator()));
-    let mut hash = Blake2b512::new();
-    hash.update(to_be(&powers.alpha1));
-    hash.update(to_be(&powers.beta1));
-    hash.update(to_be(&powers.beta2));
-    // gamma and delta.
-    hash.update(&one2);
-    hash.update(&one1);
-    hash.update(&one2);
-    let (public, private) = sums.split_at(file.header().public_signals as usize + 1);
-    hash_points(&mut hash, public);
-    hash_quotient::<E>(&mut hash, &powers.tau, ptau)?;
-    hash_points(&mut hash, private);
-    hash_part::<E::G1Affine>(&mut hash, file, Part::A)?;
-    hash_part::<E::G1Affine>(&mut hash, file, Part::B1)?;
-    hash_part::<E::G2Affine>(&mut hash, file, Part::B2)?;
-    Ok(hash.finalize().into())
-}
+/// The hash of a key as it was before the first contribution. All points have been checked.
+pub(super) struct CircuitHash(Blake2b512);
 
-fn hash_count(hash: &mut Blake2b512, count: usize) {
-    hash.update((count as u32).to_be_bytes());
-}
-
-fn hash_points<A: Point>(hash: &mut Blake2b512, points: &[A]) {
-    hash_count(hash, points.len());
-    points.iter().for_each(|point| hash.update(to_be(point)));
-}
-
-/// Hashes a list of the key, whose points have been checked.
-fn hash_part<A: Point>(
-    hash: &mut Blake2b512,
-    file: &mut Zkey<impl Read + Seek>,
-    part: Part,
-) -> Result<(), SetupError> {
-    let mut section = file.part(part).map_err(SetupError::key_file)?;
-    let mut bytes = vec![0; A::BYTES];
-    hash_count(hash, section.left() as usize / A::BYTES);
-    while section.left() > 0 {
-        section.fill(&mut bytes).map_err(SetupError::key_file)?;
-        let point = from_zkey::<A>(&bytes, false);
-        let point = point.map_err(|defect| SetupError::key_file(FormatError::malformed(defect)))?;
-        hash.update(to_be(&point));
+impl CircuitHash {
+    /// Hashes what comes before list L. `ic` has the points of the public signals.
+    pub(super) fn begin<E: Engine>(
+        key: &ZkeyHeader,
+        ic: &[E::G1Affine],
+        ptau: &mut PowersFile<'_>,
+        powers: &Powers<E>,
+        watch: Watch<'_>,
+    ) -> Result<Self, SetupError> {
+        let (one1, one2) = (E::G1Affine::generator(), E::G2Affine::generator());
+        let mut hash = Self(Blake2b512::new());
+        hash.add(&[powers.alpha1, powers.beta1]);
+        // beta, gamma and delta.
+        hash.add(&[powers.beta2, one2]);
+        hash.add(&[one1]);
+        hash.add(&[one2]);
+        hash.count(ic.len());
+        hash.add(ic);
+        hash_quotient::<E>(&mut hash, key.domain as usize, ptau, watch)?;
+        hash.count(key.wires as usize - ic.len());
+        Ok(hash)
     }
-    Ok(())
+
+    /// Hashes points. After [`Self::begin`], these are list L before its division by delta.
+    pub(super) fn add<A: Point>(&mut self, points: &[A]) {
+        points.iter().for_each(|point| self.0.update(to_be(point)));
+    }
+
+    /// Hashes what comes after list L.
+    pub(super) fn finish<E: Engine>(
+        mut self,
+        file: &mut KeyFile<'_>,
+        watch: Watch<'_>,
+    ) -> Result<[u8; 64], LoadError> {
+        self.list::<E::First>(file, Part::A, watch)?;
+        self.list::<E::First>(file, Part::B1, watch)?;
+        self.list::<E::Second>(file, Part::B2, watch)?;
+        Ok(self.0.finalize().into())
+    }
+
+    fn count(&mut self, count: usize) {
+        self.0.update((count as u32).to_be_bytes());
+    }
+
+    fn list<C: Bridge>(
+        &mut self,
+        file: &mut KeyFile<'_>,
+        part: Part,
+        watch: Watch<'_>,
+    ) -> Result<(), LoadError> {
+        self.count(file.header().wires as usize);
+        read_list::<C>(file, part, PointChecks::AlreadyDone, |_, points| {
+            self.add(points);
+            watch.check()
+        })
+    }
 }
 
 /// Hashes the points of the quotient polynomial: `τ^(n + i) − τ^i` for i below n − 1.
@@ -77,22 +83,23 @@ fn hash_part<A: Point>(
 /// So for larger domains it also hashes the difference for i = n − 1. Its first point is not in the
 /// list if the powers of tau are just enough. snarkjs then takes what follows in the file.
 fn hash_quotient<E: Engine>(
-    hash: &mut Blake2b512,
-    tau: &[E::G1Affine],
-    ptau: &mut Ptau<impl Read + Seek>,
+    hash: &mut CircuitHash,
+    n: usize,
+    ptau: &mut PowersFile<'_>,
+    watch: Watch<'_>,
 ) -> Result<(), SetupError> {
-    let (low, high) = tau.split_at(tau.len() / 2 + 1);
-    hash_count(hash, high.len());
-    for (low, high) in low.chunks(PIECE).zip(high.chunks(PIECE)) {
-        let differences = low.iter().zip(high).map(|(low, high)| *high - *low);
-        let differences = E::G1::normalize_batch(&differences.collect::<Vec<_>>());
-        differences.iter().for_each(|point| hash.update(to_be(point)));
+    hash.count(n - 1);
+    for first in (0..n - 1).step_by(PIECE) {
+        watch.check()?;
+        let end = (first + PIECE).min(n - 1);
+        let mut read = |at| points::<E::First>(ptau, List::Tau1, at, PointChecks::AlreadyDone);
+        let (low, high) = (read(first..end)?, read(n + first..n + end)?);
+        let differences = low.iter().zip(&high).map(|(low, high)| *high - *low);
+        hash.add(&E::G1::normalize_batch(&differences.collect::<Vec<_>>()));
     }
-    if high.len() > PIECE
-        && let Some(last) = low.last()
-    {
-        let next = ptau.after_powers(tau.len() as u64).map_err(SetupError::PowersFile)?;
-        hash.update(to_be(&difference(&next, last)));
+    if n - 1 > PIECE {
+        let next = ptau.after_powers(2 * n as u64 - 1).map_err(SetupError::PowersFile)?;
+        hash.add(&[difference(&next, &point::<E>(ptau, List::Tau1, n - 1)?)]);
     }
     Ok(())
 }

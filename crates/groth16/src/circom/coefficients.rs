@@ -3,14 +3,13 @@
 use std::collections::HashMap;
 use std::io::{Read, Seek};
 
-use ark_ff::PrimeField;
-use rand_core::OsRng;
 use zkpnet_circom::{FormatError, Matrix, Part, Term, Zkey};
 
 use super::LoadError;
 use super::constraints::Constraints;
+use super::lists::Watch;
 use super::points::Element;
-use crate::wiped::Wiped;
+use super::terms::Entry;
 
 /// The matrix, the row, the wire and the value.
 const ENTRY_BYTES: usize = 3 * 4 + 32;
@@ -18,7 +17,7 @@ const ENTRY_BYTES: usize = 3 * 4 + 32;
 const PIECE: usize = 1 << 12;
 
 /// An entry within the key's matrices.
-struct Entry<'a> {
+struct Stored<'a> {
     /// 0 for A, and 1 for B.
     matrix: usize,
     row: u32,
@@ -34,7 +33,7 @@ fn malformed(reason: &str) -> LoadError {
 /// Reads all entries, piece by piece. They may be in any order.
 fn read_entries(
     file: &mut Zkey<impl Read + Seek>,
-    mut take: impl FnMut(Entry<'_>) -> Result<(), LoadError>,
+    mut take: impl FnMut(Stored<'_>) -> Result<(), LoadError>,
 ) -> Result<(), LoadError> {
     let (wires, domain) = (file.header().wires, file.header().domain);
     let mut section = file.part(Part::Coefficients)?;
@@ -48,7 +47,7 @@ fn read_entries(
             let [matrix, row, wire] = [0, 1, 2].map(|i| u32::from_le_bytes(bytes.as_chunks().0[i]));
             match bytes.last_chunk() {
                 Some(value) if matrix < 2 && row < domain && wire < wires => {
-                    take(Entry { matrix: matrix as usize, row, wire, value })?;
+                    take(Stored { matrix: matrix as usize, row, wire, value })?;
                 }
                 _ => return Err(malformed("has a coefficient outside of its matrices")),
             }
@@ -100,7 +99,7 @@ pub(super) fn read<F: Element>(
     let recent = vec![0; Distinct::RECENT];
     let mut distinct = Distinct { values: Vec::new(), places: HashMap::new(), recent };
     let mut entries = [Vec::new(), Vec::new()];
-    read_entries(file, |Entry { matrix, row, wire, value }| {
+    read_entries(file, |Stored { matrix, row, wire, value }| {
         entries[matrix].push((row, Term { wire, coefficient: distinct.place(value) }));
         Ok(())
     })?;
@@ -110,9 +109,8 @@ pub(super) fn read<F: Element>(
     // This takes one pass if the entries are sorted, as those of snarkjs are.
     entries.iter_mut().for_each(|entries| entries.sort_unstable_by_key(|(row, _)| *row));
     let (wires, public_signals) = (file.header().wires, file.header().public_signals);
-    let rows = remove_appended(&mut entries, &coefficients, public_signals).ok_or(
-        LoadError::Inconsistent { what: "its matrices do not end with the public signals" },
-    )?;
+    let rows =
+        remove_appended(&mut entries, &coefficients, public_signals).ok_or_else(other_ending)?;
     let matrices = entries.map(|entries| matrix(&entries, rows));
     Ok(Constraints::without_c(matrices, coefficients, public_signals as usize, wires as usize))
 }
@@ -145,54 +143,38 @@ fn matrix(mut entries: &[(u32, Term)], rows: u32) -> Matrix {
     matrix
 }
 
-/// The wires that occur in the constraints, in ascending order.
-pub(super) struct Occurring {
-    pub(super) in_a: Vec<u32>,
-    pub(super) in_b: Vec<u32>,
-    /// The private wires that occur in any matrix that is known.
-    pub(super) private: Vec<u32>,
+/// Gives all entries of a key, in the order of the file.
+pub(super) fn entries<F: Element>(
+    file: &mut Zkey<impl Read + Seek>,
+    watch: Watch<'_>,
+    mut take: impl FnMut(Entry<F>),
+) -> Result<(), LoadError> {
+    let scale = inverse_radix::<F>()?;
+    read_entries(file, |Stored { matrix, row, wire, value }| {
+        let value = times_radix::<F>(value)? * scale;
+        take(Entry { matrix, row: row as usize, wire: wire as usize, value });
+        watch.check()
+    })
 }
 
-/// The columns of the matrices as polynomials, at a random point. Different columns have the same
-/// value with a probability below 2^-220. The order and the number of the entries do not matter.
-pub(super) struct Columns<F: Copy> {
-    weights: Vec<F>,
-    values: [Wiped<F>; 3],
+/// The number of constraints that [`read`] would find, without keeping them in memory.
+pub(super) fn count<F: Element>(
+    file: &mut Zkey<impl Read + Seek>,
+    watch: Watch<'_>,
+) -> Result<usize, LoadError> {
+    let (public, mut rows) = (file.header().public_signals as usize + 1, 0);
+    entries::<F>(file, watch, |entry| rows = rows.max(entry.row + 1))?;
+    let constraints = rows.checked_sub(public).ok_or_else(other_ending)?;
+    let (mut seen, mut fits) = (vec![false; public], true);
+    entries::<F>(file, watch, |Entry { matrix, row, wire, value }| {
+        if let Some(signal) = row.checked_sub(constraints) {
+            fits &= (matrix, wire, value) == (0, signal, F::ONE)
+                && seen.get_mut(signal).is_some_and(|seen| !std::mem::replace(seen, true));
+        }
+    })?;
+    if fits && !seen.contains(&false) { Ok(constraints) } else { Err(other_ending()) }
 }
 
-impl<F: Element + PrimeField> Columns<F> {
-    pub(super) fn of(constraints: &Constraints<F>) -> Self {
-        let point = F::rand(&mut OsRng);
-        let mut weights = vec![F::ONE; constraints.domain()];
-        (1..weights.len()).for_each(|row| weights[row] = weights[row - 1] * point);
-        Self { values: constraints.columns(&weights), weights }
-    }
-
-    pub(super) fn occurring(&self, public_signals: usize) -> Occurring {
-        let wires = |first: usize, matrices: &[Wiped<F>]| {
-            let occurs = |wire: &usize| matrices.iter().any(|column| !column[*wire].is_zero());
-            (first..self.values[0].len()).filter(occurs).map(|wire| wire as u32).collect()
-        };
-        Occurring {
-            in_a: wires(0, &self.values[..1]),
-            in_b: wires(0, &self.values[1..2]),
-            private: wires(public_signals + 1, &self.values),
-        }
-    }
-
-    /// Checks that the key's matrices A and B are these. The key has as many wires, and no larger
-    /// domain.
-    pub(super) fn compare(mut self, file: &mut Zkey<impl Read + Seek>) -> Result<(), LoadError> {
-        let scale = inverse_radix::<F>()?;
-        self.weights.iter_mut().for_each(|weight| *weight *= scale);
-        read_entries(file, |Entry { matrix, row, wire, value }| {
-            let product = times_radix::<F>(value)? * self.weights[row as usize];
-            self.values[matrix][wire as usize] -= product;
-            Ok(())
-        })?;
-        if self.values[..2].iter().any(|column| column.iter().any(|sum| !sum.is_zero())) {
-            return Err(LoadError::OtherCoefficients);
-        }
-        Ok(())
-    }
+fn other_ending() -> LoadError {
+    LoadError::Inconsistent { what: "its matrices do not end with the public signals" }
 }

@@ -49,10 +49,6 @@ impl<F: Element> Constraints<F> {
         Self { matrices, has_c: false, coefficients, constraints, public_signals, wires }
     }
 
-    pub(super) fn has_c(&self) -> bool {
-        self.has_c
-    }
-
     /// All wires, with the constant 1.
     pub(super) fn wires(&self) -> usize {
         self.wires
@@ -69,7 +65,7 @@ impl<F: Element> Constraints<F> {
     }
 
     /// The number of all rows.
-    pub(super) fn rows_len(&self) -> usize {
+    fn rows_len(&self) -> usize {
         self.constraints + self.public_signals + 1
     }
 
@@ -128,19 +124,6 @@ impl<F: Element> Constraints<F> {
         let appended = weights[self.constraints..].iter().take(self.public_signals + 1);
         columns[0].iter_mut().zip(appended).for_each(|(sum, weight)| *sum += weight);
         columns
-    }
-
-    /// All entries of a matrix, with the rows that Groth16 appends: row, wire and coefficient.
-    pub(super) fn all_entries(&self, matrix: usize) -> impl Iterator<Item = (usize, usize, F)> {
-        let appended = if matrix == 0 { self.public_signals + 1 } else { 0 };
-        let appended = (0..appended).map(|signal| (self.constraints + signal, signal, F::ONE));
-        let rows = self.matrices[matrix].rows().enumerate();
-        let stored = rows.flat_map(move |(row, terms)| {
-            terms.iter().map(move |term| {
-                (row, term.wire as usize, self.coefficients[term.coefficient as usize])
-            })
-        });
-        stored.chain(appended)
     }
 
     /// The entries of a matrix in a row, with the row that Groth16 appends for a signal.

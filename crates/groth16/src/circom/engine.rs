@@ -10,25 +10,23 @@ use zkpnet_circom::Curve;
 use super::points::{Element, Point};
 use crate::arith::bn254::Prime254;
 use crate::arith::curve::Affine;
-use crate::domain::{self, Scalar, exponent};
-use crate::matrices::Products;
-use crate::memory::MemoryBound;
+use crate::domain::{self, Products, Scalar, exponent};
+use crate::groups::Groups;
 use crate::msm::{Bases, Instructions, Integer, MsmCurve};
-use crate::wiped::Wiped;
 
 /// A curve on which this crate proves.
 pub(super) trait Engine:
     Pairing<
         ScalarField: Element,
-        G1Affine: Point<ScalarField = Self::ScalarField>,
-        G2Affine: Point<ScalarField = Self::ScalarField>,
+        G1Affine: Point<ScalarField = <Self as Pairing>::ScalarField>,
+        G2Affine: Point<ScalarField = <Self as Pairing>::ScalarField>,
+    > + Groups<
+        Value: Scalar<Prime = <Self as Pairing>::ScalarField>,
+        First: Bridge<Point = <Self as Pairing>::G1Affine>,
+        Second: Bridge<Point = <Self as Pairing>::G2Affine>,
     >
 {
     const CURVE: Curve;
-    /// A scalar in the form that the transforms take.
-    type Value: Scalar<Prime = Self::ScalarField>;
-    type Sums1: Sums<Self::G1Affine>;
-    type Sums2: Sums<Self::G2Affine>;
     type Multiples1: Multiples<Self::G1Affine>;
     type Multiples2: Multiples<Self::G2Affine>;
     type Checker: Checker<Self>;
@@ -116,8 +114,8 @@ impl<V: Scalar> Domain<V> {
     }
 
     /// The values of a·b − c at the odd roots, from the rows' values.
-    pub(super) fn on_odd_roots(&self, [a, b, c]: [Wiped<V>; 3]) -> Zeroizing<Vec<Integer>> {
-        self.transforms.on_odd_roots(Products { a, b, c })
+    pub(super) fn on_odd_roots(&self, products: Products<V>) -> Zeroizing<Vec<Integer>> {
+        self.transforms.on_odd_roots(products)
     }
 }
 
@@ -136,51 +134,21 @@ fn logarithm<F: Field>(power: F, root: F, bits: u32) -> usize {
     found
 }
 
-/// Points that are prepared for sums of their multiples.
-pub(super) trait Sums<A: AffineRepr>: Send + Sync {
-    fn prepare(points: Vec<A>, instructions: Instructions) -> Self;
-    /// Σ s_i P_i, on the threads of the caller's pool. There is one scalar for each point.
-    fn sum(&self, scalars: &[Integer]) -> A::Group;
-    /// Whether a point of the curve is in the subgroup of prime order.
-    fn is_in_subgroup(point: &A) -> bool;
-    fn bytes(&self) -> u64;
-    /// Upper bound of the memory that [`Self::sum`] takes.
-    fn bound(&self) -> MemoryBound;
-    /// What [`Self::bytes`] and [`Self::bound`] will give for this number of points.
-    fn sizes(points: usize) -> (u64, MemoryBound);
-}
-
 /// A group in the library of [`crate::msm`] and in arkworks.
 pub(super) trait Bridge: MsmCurve {
     type Point: Point;
     fn from_ark(point: &Self::Point) -> Affine<Self::Field>;
     fn to_ark(point: &Self::Affine) -> Self::Point;
     fn is_in_subgroup(point: &Self::Affine) -> bool;
-}
 
-impl<C: Bridge> Sums<C::Point> for Bases<C> {
-    fn prepare(points: Vec<C::Point>, instructions: Instructions) -> Self {
-        Self::from_coordinates(points.len(), &|i| C::from_ark(&points[i]), instructions)
+    /// The point in the library of the sums.
+    fn own(point: &Self::Point) -> Self::Affine {
+        Self::point(&Self::from_ark(point))
     }
 
-    fn sum(&self, scalars: &[Integer]) -> <C::Point as AffineRepr>::Group {
-        C::to_ark(&self.of_now().multiply(scalars)).into()
-    }
-
-    fn is_in_subgroup(point: &C::Point) -> bool {
-        C::is_in_subgroup(&C::point(&C::from_ark(point)))
-    }
-
-    fn bytes(&self) -> u64 {
-        self.bytes().0
-    }
-
-    fn bound(&self) -> MemoryBound {
-        self.of_now().bound()
-    }
-
-    fn sizes(points: usize) -> (u64, MemoryBound) {
-        Self::sizes(points, Instructions::Best)
+    /// Prepares points for sums of their multiples.
+    fn bases(points: &[Self::Point], instructions: Instructions) -> Bases<Self> {
+        Bases::from_coordinates(points.len(), &|i| Self::from_ark(&points[i]), instructions)
     }
 }
 

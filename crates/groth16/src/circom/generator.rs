@@ -8,7 +8,7 @@ use std::io::{self, Seek, Write};
 use ark_bls12_381::Bls12_381;
 use ark_bn254::Bn254;
 use ark_ff::{FftField, PrimeField};
-use rand_core::{CryptoRng, RngCore};
+use rand_core::{CryptoRng, CryptoRngCore, RngCore};
 use rayon::prelude::*;
 use thiserror::Error;
 use zkpnet_circom::{Curve, Part, R1cs, ZkeyHeader, ZkeyWriter};
@@ -49,11 +49,28 @@ pub enum GenerateError {
 /// Fails if the circuit is too large, if the file cannot be written, or if `stop` is set.
 pub fn generate(
     r1cs: &R1cs,
-    file: impl Write + Seek,
+    mut file: impl Write + Seek,
     rng: &mut (impl RngCore + CryptoRng),
     progress: &KeygenProgress,
     stop: &Stop,
 ) -> Result<(), GenerateError> {
+    generate_any(r1cs, &mut file, rng, progress, stop)
+}
+
+/// A file, whatever its type.
+trait Output: Write + Seek {}
+impl<T: Write + Seek> Output for T {}
+
+/// Has no type parameters, so that this crate compiles the arithmetic.
+#[inline(never)]
+fn generate_any(
+    r1cs: &R1cs,
+    file: &mut dyn Output,
+    mut rng: &mut dyn CryptoRngCore,
+    progress: &KeygenProgress,
+    stop: &Stop,
+) -> Result<(), GenerateError> {
+    let rng = &mut rng;
     match r1cs.curve {
         Curve::Bls12_381 => generate_on::<Bls12_381>(r1cs, file, rng, progress, stop),
         Curve::Bn254 => generate_on::<Bn254>(r1cs, file, rng, progress, stop),

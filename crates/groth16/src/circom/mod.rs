@@ -2,12 +2,13 @@
 //!
 //! The curve is a property of the key. A [`Prover`] is made of a key (`.zkey`), with or without
 //! the constraints (`.r1cs`), and turns witnesses (`.wtns`) into proofs. [`generate`] makes a key
-//! for development. [`verify_setup`] checks the ceremony in which a key was made.
+//! for development. [`verify_setup`] checks the ceremony in which a key was made. [`KeyCheck`]
+//! makes all checks with little memory, and without a prover.
 //!
 //! # Inside the module
 //!
 //! `engine` names what proving needs of a curve, and `bls12_381` and `bn254` give it. Everything
-//! else is written once for both curves.
+//! else is written once for both curves. `key` loads a key into the crate's one prover.
 //!
 //! The H points of a `.zkey` belong to the Lagrange polynomials on the odd 2n-th roots of unity. So
 //! the prover needs only the values of a·b − c there, and no coefficients of the quotient.
@@ -17,6 +18,9 @@ mod bn254;
 mod ceremony;
 #[cfg(test)]
 mod ceremony_tests;
+mod check;
+#[cfg(test)]
+mod check_tests;
 mod circuit_hash;
 mod coefficients;
 #[cfg(test)]
@@ -24,13 +28,18 @@ mod coefficients_tests;
 mod constraints;
 mod derived;
 mod engine;
+mod expected;
+mod fixed;
 mod generator;
 mod key;
+mod key_check;
+mod lists;
 mod points;
 mod powers;
 mod secret;
 #[cfg(test)]
 mod secret_tests;
+mod terms;
 #[cfg(test)]
 mod tests;
 mod verifier;
@@ -42,14 +51,21 @@ use ark_bls12_381::Bls12_381;
 use ark_bn254::Bn254;
 use rand_core::{CryptoRng, CryptoRngCore, RngCore};
 use thiserror::Error;
-use zkpnet_circom::{AnyFile, Curve, FormatError, R1cs, Witness, Zkey, ZkeyHeader};
+use zkpnet_circom::{Curve, FormatError, R1cs, Witness, Zkey, ZkeyHeader};
 
-pub use self::ceremony::{Contribution, Setup, SetupError, verify_setup};
+pub use self::ceremony::{Contribution, Setup, SetupError};
+use self::check::{KeyFile, check_curve, check_lists, compare_sizes};
+use self::fixed::admitted_points;
 pub use self::generator::{GenerateError, generate};
-use self::key::{Key, admitted_points};
+use self::key::Key;
+pub use self::key_check::{CheckedKey, KeyCheck, verify_setup};
+use self::lists::Watch;
+use self::terms::Source;
+use self::verifier::Known;
 pub use self::verifier::{Claim, Proof, ProofError, Verifier, VerifyError};
 use crate::memory::MemoryBound;
 use crate::msm::Instructions;
+use crate::progress::KeygenProgress;
 use crate::prover::{Clock, PhaseTimes, Stop};
 
 /// Which checks of a key's points are still to be done.
@@ -170,6 +186,12 @@ pub enum LoadError {
          public: use the key that the last contributor wrote"
     )]
     ForeignRecord,
+    /// The file of the constraints is damaged or cannot be read.
+    #[error("the .r1cs file {0}")]
+    Constraints(FormatError),
+    /// The caller cancelled the check with [`Stop`].
+    #[error("the check was given up")]
+    Stopped,
 }
 
 impl LoadError {
@@ -265,6 +287,22 @@ macro_rules! with_key {
     };
 }
 
+fn read_on<E: Known>(
+    r1cs: Option<&R1cs>,
+    file: &mut KeyFile<'_>,
+    checks: PointChecks,
+    test_keys: TestKeys,
+    instructions: Instructions,
+) -> Result<(Box<Key<E>>, Verifier), LoadError> {
+    let fixed = admitted_points::<E>(file, test_keys)?;
+    r1cs.map_or(Ok(()), |r1cs| compare_sizes(file.header(), &r1cs.header()))?;
+    if checks == PointChecks::Full {
+        let watch = Watch { progress: &KeygenProgress::default(), stop: &Stop::new() };
+        check_lists(r1cs.map(Source::Loaded).as_mut(), file, &fixed, watch)?;
+    }
+    Ok((Box::new(key::load(r1cs, file, &fixed, instructions)?), Verifier::of(&fixed)))
+}
+
 impl Prover {
     /// Reads a key, piece by piece.
     ///
@@ -314,29 +352,23 @@ impl Prover {
     #[inline(never)]
     fn read(
         r1cs: Option<&R1cs>,
-        mut file: Zkey<&mut dyn AnyFile>,
+        mut file: KeyFile<'_>,
         checks: PointChecks,
         test_keys: TestKeys,
         instructions: Instructions,
     ) -> Result<Self, LoadError> {
-        let curve = file.header().curve;
-        if let Some(r1cs) = r1cs.filter(|r1cs| r1cs.curve != curve) {
-            return Err(LoadError::Curve { key: curve, constraints: r1cs.curve });
-        }
-        match curve {
+        r1cs.map_or(Ok(()), |r1cs| check_curve(file.header(), &r1cs.header()))?;
+        let (key, verifier) = match file.header().curve {
             Curve::Bls12_381 => {
-                let fixed = admitted_points(&mut file, test_keys)?;
-                let key = Key::load(r1cs, &mut file, fixed, checks, instructions)?.for_proofs();
-                let verifier = Verifier::of(key.fixed());
-                Ok(Self { key: AnyKey::Bls12_381(Box::new(key)), verifier })
+                let (key, verifier) = read_on(r1cs, &mut file, checks, test_keys, instructions)?;
+                (AnyKey::Bls12_381(key), verifier)
             }
             Curve::Bn254 => {
-                let fixed = admitted_points(&mut file, test_keys)?;
-                let key = Key::load(r1cs, &mut file, fixed, checks, instructions)?.for_proofs();
-                let verifier = Verifier::of(key.fixed());
-                Ok(Self { key: AnyKey::Bn254(Box::new(key)), verifier })
+                let (key, verifier) = read_on(r1cs, &mut file, checks, test_keys, instructions)?;
+                (AnyKey::Bn254(key), verifier)
             }
-        }
+        };
+        Ok(Self { key, verifier })
     }
 
     /// The curve of the circuit and of its key.
@@ -354,16 +386,42 @@ impl Prover {
     /// The number of constraints.
     #[must_use]
     pub fn constraints(&self) -> usize {
-        with_key!(self, key => key.constraints.constraints())
+        with_key!(self, key => key.reduction.constraints.constraints())
     }
 
-    /// The memory that the constraints and the key take, in bytes.
+    /// The memory that the constraints and the key take, in bytes, including the tables.
     #[must_use]
     pub fn key_bytes(&self) -> u64 {
         with_key!(self, key => key.bytes())
     }
 
-    /// An upper bound of the memory that one proof takes besides.
+    /// Computes tables of multiples of the key's points, of at most `bytes_max` bytes. They make
+    /// later proofs cheaper. This takes as long as some proofs do, and calls `pause` after every
+    /// few milliseconds of a thread's work. Proofs that run meanwhile keep the tables they have.
+    #[inline(never)]
+    pub fn make_tables(&self, bytes_max: u64, pause: &dyn Fn()) {
+        with_key!(self, key => key.make_tables(bytes_max, pause));
+    }
+
+    /// Size in bytes of the tables that [`Prover::make_tables`] would make.
+    #[must_use]
+    pub fn tables_bytes_for(&self, bytes_max: u64) -> u64 {
+        with_key!(self, key => key.tables_bytes_for(bytes_max))
+    }
+
+    /// The part of [`Prover::key_bytes`] that the tables take.
+    #[must_use]
+    pub fn tables_bytes(&self) -> u64 {
+        with_key!(self, key => key.tables_bytes())
+    }
+
+    /// Drops the tables. Running proofs keep them until they end.
+    pub fn drop_tables(&self) {
+        with_key!(self, key => key.drop_tables());
+    }
+
+    /// An upper bound of the memory that one proof takes besides. It holds with the current tables
+    /// and without tables.
     #[must_use]
     pub fn proof_bound(&self) -> MemoryBound {
         with_key!(self, key => key.proof_bound())
@@ -394,7 +452,24 @@ impl Prover {
         stop: &Stop,
         clock: Clock<'_>,
     ) -> Result<(Proof, PhaseTimes), ProveError> {
-        self.prove_with(witness, rng, stop, clock)
+        self.prove_with(witness, rng, &MemoryBound::ANY, stop, clock)
+    }
+
+    /// As [`Prover::prove_timed`], but uses no more memory than `within`, an earlier result of
+    /// [`Prover::proof_bound`]. If tables made since then would need more, the proof uses no
+    /// tables.
+    ///
+    /// # Errors
+    /// As [`Prover::prove`].
+    pub fn prove_within(
+        &self,
+        witness: &Witness,
+        rng: &mut (impl RngCore + CryptoRng),
+        within: &MemoryBound,
+        stop: &Stop,
+        clock: Clock<'_>,
+    ) -> Result<(Proof, PhaseTimes), ProveError> {
+        self.prove_with(witness, rng, within, stop, clock)
     }
 
     /// See [`Prover::read`].
@@ -403,11 +478,13 @@ impl Prover {
         &self,
         witness: &Witness,
         rng: &mut dyn CryptoRngCore,
+        within: &MemoryBound,
         stop: &Stop,
         clock: Clock<'_>,
     ) -> Result<(Proof, PhaseTimes), ProveError> {
-        let proof = with_key!(self, key => {
-            key.prove(witness, rng, stop, clock).map(|(proof, times)| (Proof::of(proof), times))
+        let proof = with_key!(self, it => {
+            let made = key::prove(it, witness, rng, within, stop, clock);
+            made.map(|(proof, times)| (Proof::of(proof), times))
         })?;
         let signals = &witness.values()[1..=self.verifier.public_signals()];
         match self.verifier.verify(&proof.0, signals) {

@@ -1,45 +1,53 @@
 //! Reads and checks the powers of tau that a circuit needs: the first phase of its setup.
+//!
+//! Lists are compared by sums whose factors are the powers of a random number x. Such a sum is a
+//! polynomial in x, so a false list passes with a probability below 2^-220. The factors for the
+//! Lagrange polynomials then have a closed form, and no list needs to be in memory.
 
-use std::io::{Read, Seek};
+use std::iter::repeat_with;
+use std::ops::Range;
 
 use ark_ec::{AffineRepr, CurveGroup};
-use ark_ff::{AdditiveGroup, PrimeField};
-use ark_poly::{EvaluationDomain, Radix2EvaluationDomain};
-use rand_core::OsRng;
-use zkpnet_circom::{Powers as List, Ptau};
+use ark_ff::{AdditiveGroup, Field, PrimeField, batch_inversion};
+use zkpnet_circom::{AnyFile, Powers as List, Ptau};
 
-use super::engine::{Engine, Sums, integer, psi, random_factor, same_ratio};
-use super::key::{PointError, read_points};
-use super::points::Point;
-use super::secret::check_powers;
+use super::engine::{Bridge, Engine, integer, psi, same_ratio};
+use super::lists::{PointError, Watch, geometric, piece_len, read_piece, sum};
+use super::secret::{check_powers, has_known_power};
 use super::{PointChecks, SetupError};
-use crate::msm::Instructions;
 
-/// Points of which a sum takes copies at once.
-const PIECE: usize = 1 << 16;
+/// A file with powers of tau, whatever its type.
+pub(super) type PowersFile<'a> = Ptau<&'a mut dyn AnyFile>;
 
-/// The points from which the key of a circuit is made.
+/// The lists of powers, each with the list of its Lagrange polynomials.
+const PAIRS: [(List, List); 3] = [
+    (List::Tau1, List::Lagrange),
+    (List::Alpha1, List::LagrangeAlpha),
+    (List::Beta1, List::LagrangeBeta),
+];
+
+/// Divisions that share one inversion.
+const QUOTIENTS: usize = 256;
+
+/// The secrets of the first phase, times the generators.
 pub(super) struct Powers<E: Engine> {
     pub(super) alpha1: E::G1Affine,
     pub(super) beta1: E::G1Affine,
     pub(super) beta2: E::G2Affine,
-    /// The powers of tau from 1 on: 2n − 1 for a domain of n elements.
-    pub(super) tau: Vec<E::G1Affine>,
-    /// The Lagrange polynomials on the domain, at tau.
-    pub(super) lagrange: Vec<E::G1Affine>,
-    /// The same times alpha.
-    pub(super) lagrange_alpha: Vec<E::G1Affine>,
-    /// The same times beta.
-    pub(super) lagrange_beta: Vec<E::G1Affine>,
+    /// A domain of one element has no power of tau.
+    pub(super) tau1: Option<E::G1Affine>,
+    tau2: E::G2Affine,
+    /// The size n of the circuit's domain.
+    domain: usize,
+}
+
+fn contradicts<T>(section: List) -> Result<T, SetupError> {
+    Err(SetupError::Powers { section: section as u32 })
 }
 
 impl<E: Engine> Powers<E> {
-    /// Reads the points for a domain of this size. They are all multiples by powers of one tau,
-    /// and not at infinity.
-    pub(super) fn read(
-        file: &mut Ptau<impl Read + Seek>,
-        domain: usize,
-    ) -> Result<Self, SetupError> {
+    /// Checks that the file suits a domain of this size, and reads the first points of its lists.
+    pub(super) fn read(file: &mut PowersFile<'_>, domain: usize) -> Result<Self, SetupError> {
         let needed = domain.ilog2();
         if file.power() < needed {
             return Err(SetupError::TooFewPowers { power: file.power(), needed });
@@ -47,23 +55,16 @@ impl<E: Engine> Powers<E> {
         if !file.is_prepared() {
             return Err(SetupError::NotPrepared);
         }
-        let tau2 = points::<_, E::Sums2>(file, List::Tau2, 0, 2)?;
-        let beta2 = points::<_, E::Sums2>(file, List::Beta2, 0, 1)?[0];
+        let tau2 = points::<E::Second>(file, List::Tau2, 0..2, PointChecks::Full)?;
+        let beta2 = points::<E::Second>(file, List::Beta2, 0..1, PointChecks::Full)?[0];
         let (one1, one2) = (E::G1Affine::generator(), E::G2Affine::generator());
         if tau2[1] == one2 {
             return Err(SetupError::NoPowers);
         }
-        let mut in_g1 = |list, first, count| points::<_, E::Sums1>(file, list, first, count);
-        let tau = in_g1(List::Tau1, 0, 2 * domain - 1)?;
-        let alpha = in_g1(List::Alpha1, 0, domain)?;
-        let beta = in_g1(List::Beta1, 0, domain)?;
-        let [alpha1, beta1] = [alpha[0], beta[0]];
+        let mut in_g1 = |list, count| points::<E::First>(file, list, 0..count, PointChecks::Full);
+        let tau = in_g1(List::Tau1, domain.min(2))?;
+        let [alpha1, beta1] = [in_g1(List::Alpha1, 1)?[0], in_g1(List::Beta1, 1)?[0]];
         check_powers(&tau, alpha1, beta1)?;
-        // The Lagrange polynomials on smaller domains come before.
-        let lagrange = in_g1(List::Lagrange, domain - 1, domain)?;
-        let lagrange_alpha = in_g1(List::LagrangeAlpha, domain - 1, domain)?;
-        let lagrange_beta = in_g1(List::LagrangeBeta, domain - 1, domain)?;
-        let contradicts = |section: List| Err(SetupError::Powers { section: section as u32 });
         if tau[0] != one1 {
             return contradicts(List::Tau1);
         }
@@ -73,90 +74,126 @@ impl<E: Engine> Powers<E> {
         if !same_ratio::<E>([one1, beta1], [one2, beta2]) {
             return contradicts(List::Beta2);
         }
-        let pairs = [
-            (List::Tau1, &tau, List::Lagrange, &lagrange),
-            (List::Alpha1, &alpha, List::LagrangeAlpha, &lagrange_alpha),
-            (List::Beta1, &beta, List::LagrangeBeta, &lagrange_beta),
-        ];
-        for (list, powers, prepared, polynomials) in pairs {
-            if !are_powers::<E>(powers, tau2[1]) {
+        Ok(Self { alpha1, beta1, beta2, tau1: tau.get(1).copied(), tau2: tau2[1], domain })
+    }
+
+    /// The points that [`Self::check`] counts as progress.
+    pub(super) const fn points_to_check(domain: usize) -> usize {
+        7 * domain - 1
+    }
+
+    /// Checks that all points for the domain are multiples by powers of one tau.
+    ///
+    /// Returns h·(X^n − 1) at tau, for the polynomial h whose n − 1 coefficients are the powers of
+    /// `x`.
+    pub(super) fn check(
+        &self,
+        file: &mut PowersFile<'_>,
+        x: E::ScalarField,
+        watch: Watch<'_>,
+    ) -> Result<E::G1, SetupError> {
+        let (n, one) = (self.domain, E::ScalarField::ONE);
+        let power = |exponent: usize| x.pow([exponent as u64]);
+        let mut low = [E::G1::ZERO; 3];
+        for (low, (list, _)) in low.iter_mut().zip(PAIRS) {
+            *low = self.weighted(file, list, 0..n, geometric(one, x), watch)?;
+        }
+        let high = self.weighted(file, List::Tau1, n..2 * n - 1, geometric(one, x), watch)?;
+        let wholes = [(low[0] + high * power(n), 2 * n - 1), (low[1], n), (low[2], n)];
+        for (((list, prepared), (whole, len)), low) in PAIRS.into_iter().zip(wholes).zip(low) {
+            // A sum of Lagrange polynomials has the factors as its values on the domain. Those of
+            // Σ (xX)^i are (x^n − 1) / (xω^j − 1). The polynomials on smaller domains come before.
+            let (root, above) = (psi::<E::ScalarField>(n.ilog2()).square(), power(n) - one);
+            let values = quotients(geometric(x, root).map(|product| (above, product - one)));
+            let polynomials = self.weighted(file, prepared, n - 1..2 * n - 1, values, watch)?;
+            // Each point must be tau times the one before.
+            let before = (whole - point::<E>(file, list, len - 1)? * power(len - 1)) * x;
+            let after = whole - point::<E>(file, list, 0)?;
+            let in_g2 = [E::G2Affine::generator(), self.tau2];
+            if !same_ratio::<E>([before.into_affine(), after.into_affine()], in_g2) {
                 return contradicts(list);
             }
-            if !are_polynomials::<E>(polynomials, powers) {
+            if polynomials != low {
                 return contradicts(prepared);
             }
         }
-        Ok(Self { alpha1, beta1, beta2, tau, lagrange, lagrange_alpha, lagrange_beta })
+        Ok(high - low[0] + point::<E>(file, List::Tau1, n - 1)? * power(n - 1))
+    }
+
+    /// Checks each point in a part of a list. Returns the sum of the points times the factors.
+    fn weighted(
+        &self,
+        file: &mut PowersFile<'_>,
+        list: List,
+        places: Range<usize>,
+        factors: impl Iterator<Item = E::ScalarField>,
+        watch: Watch<'_>,
+    ) -> Result<E::G1, SetupError> {
+        let (mut total, mut factors) = (E::G1::ZERO, factors.map(integer));
+        // In tests, small files have several pieces.
+        let piece = if cfg!(test) { 7 } else { piece_len() };
+        for first in places.clone().step_by(piece) {
+            let end = places.end.min(first + piece);
+            let points = points::<E::First>(file, list, first..end, PointChecks::Full)?;
+            let powers = &points[usize::from(first == 0)..];
+            if list == List::Tau1 && has_known_power(powers, self.alpha1, self.beta1) {
+                return Err(SetupError::PublicPowers);
+            }
+            total += sum::<E::First>(&points, &mut factors);
+            watch.advance(points.len())?;
+        }
+        Ok(total)
     }
 }
 
-/// Reads points of a list from `first` on.
-fn points<A: Point, S: Sums<A>>(
-    file: &mut Ptau<impl Read + Seek>,
+/// The values of h·(X^n − 1) at the odd 2n-th roots of unity, for the h of [`Powers::check`].
+pub(super) fn on_odd_roots<F: PrimeField>(x: F, n: usize) -> impl Iterator<Item = F> {
+    // At such a root z, z^n is −1. So h is −(x^(n − 1) + z) / (z (xz − 1)), and X^n − 1 is −2.
+    let (psi, power) = (psi::<F>(n.ilog2()), x.pow([n as u64 - 1]));
+    let roots = geometric(psi, psi.square());
+    quotients(roots.map(move |z| ((power + z).double(), z * (x * z - F::ONE))))
+}
+
+/// Divides the first of each pair by the second. There is no last pair.
+fn quotients<F: Field>(mut pairs: impl Iterator<Item = (F, F)>) -> impl Iterator<Item = F> {
+    let piece = move || {
+        let (above, mut below): (Vec<F>, Vec<F>) = pairs.by_ref().take(QUOTIENTS).unzip();
+        batch_inversion(&mut below);
+        above.into_iter().zip(below).map(|(above, inverse)| above * inverse)
+    };
+    repeat_with(piece).flatten()
+}
+
+/// Reads a point of G1 that has been checked.
+pub(super) fn point<E: Engine>(
+    file: &mut PowersFile<'_>,
     list: List,
-    first: usize,
-    count: usize,
-) -> Result<Vec<A>, SetupError> {
+    place: usize,
+) -> Result<E::G1Affine, SetupError> {
+    Ok(points::<E::First>(file, list, place..place + 1, PointChecks::AlreadyDone)?[0])
+}
+
+/// Reads a piece of a list. No point is at infinity.
+pub(super) fn points<C: Bridge>(
+    file: &mut PowersFile<'_>,
+    list: List,
+    places: Range<usize>,
+    checks: PointChecks,
+) -> Result<Vec<C::Point>, SetupError> {
+    let first = places.start;
+    let refused = |place: usize, defect| SetupError::PowersPoint {
+        section: list as u32,
+        place: first + place,
+        defect,
+    };
     let mut section = file.points_from(list, first as u64).map_err(SetupError::PowersFile)?;
-    let mut points = Vec::new();
-    let mut infinite = None;
-    read_points::<A, S>(&mut section, count, PointChecks::Full, |place, point| {
-        if point.is_zero() {
-            infinite = infinite.or(Some(place));
-        }
-        points.push(point);
-    })
-    .map_err(|error| match error {
-        PointError::File(error) => SetupError::PowersFile(error),
-        PointError::Point { place, defect } => {
-            SetupError::PowersPoint { section: list as u32, place: first + place, defect }
-        }
-    })?;
-    match infinite {
+    let points =
+        read_piece::<C>(&mut section, places.len(), checks).map_err(|error| match error {
+            PointError::File(error) => SetupError::PowersFile(error),
+            PointError::Point { place, defect } => refused(place, defect),
+        })?;
+    match points.iter().position(AffineRepr::is_zero) {
         None => Ok(points),
-        Some(place) => Err(SetupError::PowersPoint {
-            section: list as u32,
-            place: first + place,
-            defect: "is the point at infinity",
-        }),
+        Some(place) => Err(refused(place, "is the point at infinity")),
     }
-}
-
-/// Whether each point is tau times the one before. False lists pass with a probability of about
-/// 2^-128, here and in the other checks with random factors.
-fn are_powers<E: Engine>(points: &[E::G1Affine], tau2: E::G2Affine) -> bool {
-    let factors = random::<E::ScalarField>(points.len() - 1);
-    let before = sum::<E>(&points[..factors.len()], &factors).into_affine();
-    let after = sum::<E>(&points[1..], &factors).into_affine();
-    same_ratio::<E>([before, after], [E::G2Affine::generator(), tau2])
-}
-
-/// Whether these are the Lagrange polynomials at the tau of these powers.
-fn are_polynomials<E: Engine>(polynomials: &[E::G1Affine], powers: &[E::G1Affine]) -> bool {
-    // A sum of Lagrange polynomials has the factors as its values on the domain.
-    let factors = random::<E::ScalarField>(polynomials.len());
-    let Some(roots) = roots::<E::ScalarField>(polynomials.len()) else { return false };
-    sum::<E>(polynomials, &factors) == sum::<E>(&powers[..factors.len()], &roots.ifft(&factors))
-}
-
-/// The domain of snarkjs. For BLS12-381, that of arkworks has other roots of unity.
-pub(super) fn roots<F: PrimeField>(size: usize) -> Option<Radix2EvaluationDomain<F>> {
-    let mut roots = Radix2EvaluationDomain::<F>::new(size)?;
-    roots.group_gen = psi::<F>(size.ilog2()).square();
-    roots.group_gen_inv = roots.group_gen.inverse()?;
-    Some(roots)
-}
-
-/// Random factors for a sum.
-pub(super) fn random<F: PrimeField>(count: usize) -> Vec<F> {
-    (0..count).map(|_| random_factor(&mut OsRng)).collect()
-}
-
-/// The sum of the points times their scalars.
-pub(super) fn sum<E: Engine>(points: &[E::G1Affine], scalars: &[E::ScalarField]) -> E::G1 {
-    let pieces = points.chunks(PIECE).zip(scalars.chunks(PIECE));
-    pieces.fold(E::G1::ZERO, |total, (points, scalars)| {
-        let scalars: Vec<_> = scalars.iter().copied().map(integer).collect();
-        total + E::Sums1::prepare(points.to_vec(), Instructions::Best).sum(&scalars)
-    })
 }

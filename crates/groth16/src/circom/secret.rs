@@ -172,12 +172,17 @@ pub(super) fn check_powers<A: Point>(tau: &[A], alpha: A, beta: A) -> Result<(),
     let secrets: Vec<A> = [one, alpha, beta].into_iter().chain(tau.get(1).copied()).collect();
     let has_small_ratio = (1..secrets.len())
         .any(|i| secrets[..i].iter().any(|before| is_small_multiple(*before, secrets[i])));
-    // A root of unity has 1 or −1 among its powers.
-    let known = [one, alpha, beta].map(|point| point.x());
-    if has_small_ratio || tau.iter().skip(1).any(|power| known.contains(&power.x())) {
+    if has_small_ratio || has_known_power(tau.get(1..).unwrap_or_default(), alpha, beta) {
         return Err(SetupError::PublicPowers);
     }
     Ok(())
+}
+
+/// Whether one of these powers of tau is 1, alpha or beta, with either sign. A root of unity has 1
+/// or −1 among its powers.
+pub(super) fn has_known_power<A: Point>(powers: &[A], alpha: A, beta: A) -> bool {
+    let known = [A::generator(), alpha, beta].map(|point| point.x());
+    powers.iter().any(|power| known.contains(&power.x()))
 }
 
 /// Checks what the record of the first phase shows about tau, alpha and beta, in this order. It

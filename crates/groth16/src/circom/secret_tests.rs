@@ -14,7 +14,7 @@ use zkpnet_circom::{Part, Ptau};
 
 use super::derived::Derived;
 use super::engine::{Engine, FixedPoints, psi};
-use super::key::{check_key, fixed_points};
+use super::fixed::{check_key, fixed_points};
 use super::points::{Point, from_zkey, write_zkey};
 use super::secret::{check_powers, check_record};
 use super::tests::{open, own_key, rng, section, small_circuit};

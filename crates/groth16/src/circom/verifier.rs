@@ -11,7 +11,7 @@ use thiserror::Error;
 use zkpnet_circom::{AnyFile, Curve, KeyPoints, ProofPoints, Zkey};
 
 use super::engine::{self, Checker, Engine, FixedPoints};
-use super::key::{admitted_points, check_key};
+use super::fixed::{admitted_points, check_key};
 use super::points::{
     Element, Point, finite, from_g1, from_g2, named, read_uncompressed, to_g1, to_g2,
     write_uncompressed,

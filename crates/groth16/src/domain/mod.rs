@@ -38,9 +38,9 @@ use zeroize::Zeroizing;
 
 use self::portable::Portable;
 pub(super) use self::roots::exponent;
-use super::matrices::Products;
 use crate::arith::bn254::Prime254;
 use crate::msm::{Instructions, Integer};
+use crate::wiped::Wiped;
 
 /// The root of the tree of X^n − 1.
 const CYCLIC: usize = 0;
@@ -78,6 +78,14 @@ pub(crate) trait Scalar:
     fn integer(&self) -> Integer;
     /// Transforms with vector instructions, if this processor has them.
     fn vectorised(size: usize, instructions: Instructions) -> Option<Box<dyn Transforms<Self>>>;
+}
+
+/// The products of the matrices with a witness: one value for each constraint, then the rows of the
+/// public inputs, then zeros up to the size of the domain.
+pub(crate) struct Products<F: Copy = blstrs::Scalar> {
+    pub(crate) a: Wiped<F>,
+    pub(crate) b: Wiped<F>,
+    pub(crate) c: Wiped<F>,
 }
 
 /// The transforms of a domain, with their tables.

@@ -9,7 +9,7 @@ use zeroize::Zeroizing;
 
 use super::roots::{Roots, exponent};
 use super::{CYCLIC, NEGACYCLIC, Scalar, Scales, Transforms};
-use crate::matrices::Products;
+use crate::domain::Products;
 use crate::msm::Integer;
 
 /// A subtree with fewer than this many values in each half is one task.

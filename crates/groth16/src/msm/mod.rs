@@ -100,6 +100,8 @@ pub(crate) struct Bases<C: MsmCurve> {
 
 /// Points in the form that one of the adders needs.
 trait Form<C: MsmCurve>: Send + Sync {
+    /// The point with this number.
+    fn base(&self, number: usize) -> Affine<C::Field>;
     /// Bytes of all points, including images and tables.
     fn bytes(&self) -> u64;
     /// Bytes of the points without images and tables.
@@ -114,6 +116,10 @@ trait Form<C: MsmCurve>: Send + Sync {
 }
 
 impl<C: MsmCurve, A: Adder<C>> Form<C> for Tables<C, A> {
+    fn base(&self, number: usize) -> Affine<C::Field> {
+        self.base(number)
+    }
+
     fn bytes(&self) -> u64 {
         self.bytes()
     }
@@ -226,6 +232,11 @@ impl<C: MsmCurve> Bases<C> {
     ) -> Self {
         let plain = C::with_adder(instructions, Plain { len, point });
         Bases { plain, tables: RwLock::new(None), len }
+    }
+
+    /// The coordinates of the point with this number.
+    pub(crate) fn coordinates(&self, number: usize) -> Affine<C::Field> {
+        self.plain.base(number)
     }
 
     /// The bytes that `len` points will take with their images, and the bound of a multiplication.

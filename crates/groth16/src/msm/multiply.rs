@@ -147,6 +147,11 @@ impl<C: Endomorphic, A: Adder<C>> Tables<C, A> {
         (images * self.bases * size_of::<A::Point>()) as u64
     }
 
+    /// The base with this number. The first table begins with the bases themselves.
+    pub(super) fn base(&self, number: usize) -> Affine<C::Field> {
+        A::unpack(&self.points[number])
+    }
+
     /// Bytes of the bases without their images.
     pub(super) fn bytes_of_bases(&self) -> u64 {
         (self.bases * size_of::<A::Point>()) as u64

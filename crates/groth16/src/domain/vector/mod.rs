@@ -21,7 +21,7 @@ use super::roots::exponent;
 use super::{CYCLIC, NEGACYCLIC, Scalar, Transforms};
 use crate::arith::packed::Packed;
 use crate::arith::simd::{Lazy, Work};
-use crate::matrices::Products;
+use crate::domain::Products;
 use crate::msm::Integer;
 use crate::wiped::Wiped;
 

@@ -1,0 +1,102 @@
+//! Reads and checks the points of a key that do not depend on a witness.
+
+use std::collections::HashSet;
+use std::io::{Read, Seek};
+
+use ark_ec::AffineRepr;
+use zkpnet_circom::{Part, Zkey, ZkeyHeader};
+
+use super::engine::{Engine, FixedPoints, same_ratio};
+use super::lists::read_list;
+use super::points::{OUTSIDE_SUBGROUP, Point, finite, from_zkey};
+use super::secret::{check_points, check_record, has_no_powers};
+use super::{LoadError, PointChecks, TestKeys};
+
+/// As [`fixed_points`], and checks what the key's record shows about its secret.
+pub(super) fn admitted_points<E: Engine>(
+    file: &mut Zkey<impl Read + Seek>,
+    test_keys: TestKeys,
+) -> Result<FixedPoints<E>, LoadError> {
+    let key = fixed_points(file, test_keys)?;
+    if test_keys == TestKeys::Refuse {
+        check_record(&key, file)?;
+    }
+    Ok(key)
+}
+
+/// Reads the points that enter every proof, and those of the verifying key.
+pub(super) fn fixed_points<E: Engine>(
+    file: &mut Zkey<impl Read + Seek>,
+    test_keys: TestKeys,
+) -> Result<FixedPoints<E>, LoadError> {
+    fn point<A: Point>(name: &str, bytes: &[u8]) -> Result<A, LoadError> {
+        let point: A = finite(name, from_zkey(bytes, true))?;
+        let outside = || LoadError::Point { point: name.into(), defect: OUTSIDE_SUBGROUP };
+        if point.is_in_subgroup() { Ok(point) } else { Err(outside()) }
+    }
+    let mut ic = Vec::new();
+    read_list::<E::First>(file, Part::Ic, PointChecks::Full, |_, points| {
+        ic.extend_from_slice(points);
+        Ok(())
+    })?;
+    let ZkeyHeader { alpha1, beta1, beta2, gamma2, delta1, delta2, .. } = file.header();
+    let key = FixedPoints {
+        alpha1: point("alpha1", alpha1)?,
+        beta1: point("beta1", beta1)?,
+        beta2: point("beta2", beta2)?,
+        gamma2: point("gamma2", gamma2)?,
+        delta1: point("delta1", delta1)?,
+        delta2: point("delta2", delta2)?,
+        ic,
+    };
+    check_key(&key, test_keys)?;
+    Ok(key)
+}
+
+/// Refuses keys whose proofs would mean nothing.
+pub(super) fn check_key<E: Engine>(
+    key: &FixedPoints<E>,
+    test_keys: TestKeys,
+) -> Result<(), LoadError> {
+    if key.ic.is_empty() {
+        return Err(LoadError::Point { point: "ic[0]".into(), defect: "is missing" });
+    }
+    if test_keys == TestKeys::Refuse {
+        // A point in the wrong place looks like a public secret, but is damage.
+        check_points(key).or_else(|public| check_ratios(key).and(Err(public)))?;
+    }
+    if has_no_powers(key) {
+        return Ok(());
+    }
+    // Proofs bind the signals by one point: the sum of each signal times its own point. A signal
+    // whose point is at infinity could have any value. If two points are equal or opposite, their
+    // signals could be changed together.
+    let mut known = HashSet::new();
+    let free = |point: &E::G1Affine| point.is_zero() || !known.insert(point.coordinates()[0]);
+    match key.ic.iter().position(free) {
+        Some(place) => Err(LoadError::FreeSignal { place }),
+        None => Ok(()),
+    }
+}
+
+/// Checks that beta and delta are the same multiples of some generators in both groups. bellman and
+/// arkworks choose these generators at random.
+pub(super) fn check_ratios<E: Engine>(key: &FixedPoints<E>) -> Result<(), LoadError> {
+    // This also holds for a key that has neither point in G1.
+    if same_ratio::<E>([key.beta1, key.delta1], [key.beta2, key.delta2]) {
+        return Ok(());
+    }
+    check_generators(key)
+}
+
+/// Checks that beta and delta are the same multiples of the standard generators in both groups.
+pub(super) fn check_generators<E: Engine>(key: &FixedPoints<E>) -> Result<(), LoadError> {
+    let (one1, one2) = (E::G1Affine::generator(), E::G2Affine::generator());
+    if !same_ratio::<E>([one1, key.beta1], [one2, key.beta2]) {
+        return Err(LoadError::Inconsistent { what: "beta1 and beta2 differ" });
+    }
+    if !same_ratio::<E>([one1, key.delta1], [one2, key.delta2]) {
+        return Err(LoadError::Inconsistent { what: "delta1 and delta2 differ" });
+    }
+    Ok(())
+}

@@ -1,0 +1,181 @@
+//! The checks of a key and of its setup, for files that are too large to be loaded.
+
+use std::io::{Read, Seek};
+
+use ark_bls12_381::Bls12_381;
+use ark_bn254::Bn254;
+use zkpnet_circom::{Curve, Ptau, R1cs, R1csFile, Zkey};
+
+use super::ceremony::{Claimed, claimed};
+use super::check::{self, KeyFile, check_curve, check_lists, compare_sizes};
+use super::engine::{Engine, FixedPoints};
+use super::fixed::admitted_points;
+use super::lists::Watch;
+use super::powers::{Powers, PowersFile};
+use super::secret::check_powers_record;
+use super::terms::Source;
+use super::verifier::Known;
+use super::{LoadError, Setup, SetupError, TestKeys, Verifier, expected};
+use crate::progress::{KeygenPhase, KeygenProgress};
+use crate::prover::Stop;
+
+/// Checks a key, and reads its files piece by piece.
+///
+/// The check of the key takes one byte for each wire, and some tens of megabytes. The check of its
+/// setup takes up to 72 MiB more for 2^23 wires, and 9 bytes for each further one. All work runs on
+/// the caller's rayon pool.
+pub struct KeyCheck<'a> {
+    source: Option<Source<'a>>,
+    file: KeyFile<'a>,
+    watch: Watch<'a>,
+    /// The number of constraints, once the lists of the key have passed.
+    constraints: Option<usize>,
+}
+
+/// A key that has passed all checks.
+#[non_exhaustive]
+pub struct CheckedKey {
+    /// Checks the proofs of the key.
+    pub verifier: Verifier,
+    /// The number of constraints.
+    pub constraints: usize,
+}
+
+impl<'a> KeyCheck<'a> {
+    /// Compares the headers of the files. Another thread can watch `progress`, and set `stop`.
+    ///
+    /// # Errors
+    /// Fails if the key has another curve or other sizes than the constraints.
+    pub fn new<R: Read + Seek, K: Read + Seek>(
+        r1cs: Option<&'a mut R1csFile<R>>,
+        key: &'a mut Zkey<K>,
+        progress: &'a KeygenProgress,
+        stop: &'a Stop,
+    ) -> Result<Self, LoadError> {
+        let source = r1cs.map(|file| Source::File(file.as_any_file()));
+        Self::of(source, key.as_any_file(), Watch { progress, stop })
+    }
+
+    fn of(
+        source: Option<Source<'a>>,
+        file: KeyFile<'a>,
+        watch: Watch<'a>,
+    ) -> Result<Self, LoadError> {
+        if let Some(r1cs) = source.as_ref().map(Source::header) {
+            check_curve(file.header(), &r1cs)?;
+            compare_sizes(file.header(), &r1cs)?;
+        }
+        watch.progress.expect(check::points_to_check(file.header()));
+        Ok(Self { source, file, watch, constraints: None })
+    }
+
+    /// Makes those checks of [`Self::setup`] whose time does not depend on the size of the circuit.
+    /// From then on, the progress expects the others.
+    ///
+    /// # Errors
+    /// Fails if the key's record is invalid, or if the key was made from other powers of tau.
+    pub fn compare_powers(&mut self, ptau: &mut Ptau<impl Read + Seek>) -> Result<(), SetupError> {
+        self.compare(&mut ptau.as_any_file())
+    }
+
+    /// This function and [`Self::verify`] have no type parameters, so that this crate compiles the
+    /// arithmetic.
+    #[inline(never)]
+    fn compare(&mut self, ptau: &mut PowersFile<'_>) -> Result<(), SetupError> {
+        match self.file.header().curve {
+            Curve::Bls12_381 => self.claimed::<Bls12_381>(ptau).map(drop),
+            Curve::Bn254 => self.claimed::<Bn254>(ptau).map(drop),
+        }
+    }
+
+    fn claimed<E: Engine>(&mut self, ptau: &mut PowersFile<'_>) -> Result<Claimed<E>, SetupError> {
+        self.source.as_ref().ok_or(SetupError::NoConstraints)?;
+        let claimed = claimed::<E>(&mut self.file, ptau)?;
+        let key = self.file.header();
+        let of_key = check::points_to_check(key) + expected::points_to_check(key);
+        self.watch.progress.expect(of_key + Powers::<E>::points_to_check(key.domain as usize));
+        Ok(claimed)
+    }
+
+    /// Makes the checks of [`Prover::open`](super::Prover::open) with
+    /// [`PointChecks::Full`](super::PointChecks::Full).
+    ///
+    /// # Errors
+    /// As [`Prover::open`](super::Prover::open), and if the constraints are damaged.
+    #[inline(never)]
+    pub fn key(&mut self, test_keys: TestKeys) -> Result<CheckedKey, LoadError> {
+        let checked = match self.file.header().curve {
+            Curve::Bls12_381 => self.key_on::<Bls12_381>(test_keys),
+            Curve::Bn254 => self.key_on::<Bn254>(test_keys),
+        }?;
+        let status = self.watch.progress.status();
+        if status.done == status.total {
+            self.watch.progress.enter(KeygenPhase::Finished);
+        }
+        Ok(checked)
+    }
+
+    fn key_on<E: Known>(&mut self, test_keys: TestKeys) -> Result<CheckedKey, LoadError> {
+        let fixed = admitted_points::<E>(&mut self.file, test_keys)?;
+        Ok(CheckedKey { constraints: self.lists(&fixed)?, verifier: Verifier::of(&fixed) })
+    }
+
+    /// Checks the lists of the key once. Returns the number of constraints.
+    fn lists<E: Engine>(&mut self, fixed: &FixedPoints<E>) -> Result<usize, LoadError> {
+        if let Some(constraints) = self.constraints {
+            return Ok(constraints);
+        }
+        let constraints = check_lists(self.source.as_mut(), &mut self.file, fixed, self.watch)?;
+        Ok(*self.constraints.insert(constraints))
+    }
+
+    /// Makes the checks of [`verify_setup`]. It does not repeat those of [`Self::key`].
+    ///
+    /// # Errors
+    /// As [`verify_setup`], and if there are no constraints.
+    pub fn setup(&mut self, ptau: &mut Ptau<impl Read + Seek>) -> Result<Setup, SetupError> {
+        self.verify(&mut ptau.as_any_file())
+    }
+
+    /// See [`Self::compare`].
+    #[inline(never)]
+    fn verify(&mut self, ptau: &mut PowersFile<'_>) -> Result<Setup, SetupError> {
+        match self.file.header().curve {
+            Curve::Bls12_381 => self.verify_on::<Bls12_381>(ptau),
+            Curve::Bn254 => self.verify_on::<Bn254>(ptau),
+        }
+    }
+
+    fn verify_on<E: Engine>(&mut self, ptau: &mut PowersFile<'_>) -> Result<Setup, SetupError> {
+        let Claimed { fixed, powers, setup } = self.claimed::<E>(ptau)?;
+        self.lists(&fixed)?;
+        self.watch.progress.enter(KeygenPhase::Points);
+        let source = self.source.as_mut().ok_or(SetupError::NoConstraints)?;
+        let hash = expected::check(source, &mut self.file, ptau, (&fixed, &powers), self.watch)?;
+        // No key of snarkjs has a domain of one element.
+        let tau =
+            powers.tau1.filter(|_| hash == setup.circuit_hash).ok_or(SetupError::CircuitHash)?;
+        check_powers_record::<E>([tau, powers.alpha1, powers.beta1], ptau)?;
+        self.watch.progress.enter(KeygenPhase::Finished);
+        Ok(setup)
+    }
+}
+
+/// Checks that a key was made from exactly these constraints and powers of tau, and that its record
+/// of contributions is complete and valid.
+///
+/// `ptau` must be the prepared file with which the key was made. This function checks that it has
+/// powers of one tau, and that no secret of either phase follows from public data. It does not
+/// check who contributed to `ptau`. For that, compare the file's own hash with the published one,
+/// or run `snarkjs powersoftau verify`.
+///
+/// # Errors
+/// Fails if a check fails, or if a file is damaged. The work is bounded by the sizes of the files.
+pub fn verify_setup(
+    r1cs: &R1cs,
+    mut ptau: Ptau<impl Read + Seek>,
+    mut key: Zkey<impl Read + Seek>,
+) -> Result<Setup, SetupError> {
+    let watch = Watch { progress: &KeygenProgress::default(), stop: &Stop::new() };
+    KeyCheck::of(Some(Source::Loaded(r1cs)), key.as_any_file(), watch)?.setup(&mut ptau)
+}

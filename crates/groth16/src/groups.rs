@@ -1,0 +1,84 @@
+//! What the prover needs of a curve: its scalars, and the arithmetic of its two groups.
+//!
+//! `blst` does this arithmetic on BLS12-381, and arkworks on BN254.
+
+use std::ops::{Add, Mul};
+
+use crate::arith::curve::{Affine, Curve};
+use crate::arith::{bn254, curve as bls};
+use crate::domain::Scalar;
+use crate::msm::MsmCurve;
+
+/// The groups of a pairing.
+pub(crate) trait Groups {
+    /// A scalar in the form that the transforms take.
+    type Value: Scalar;
+    type First: Group<Self::Value>;
+    type Second: Group<Self::Value>;
+
+    /// `None` for 0.
+    fn inverse(value: &Self::Value) -> Option<Self::Value>;
+}
+
+/// A point of G1.
+pub(crate) type Point1<G> = <<G as Groups>::First as Curve>::Affine;
+/// A point of G2.
+pub(crate) type Point2<G> = <<G as Groups>::Second as Curve>::Affine;
+
+/// A group whose scalars are `F`.
+pub(crate) trait Group<F>: MsmCurve {
+    type Projective: Copy
+        + PartialEq
+        + Add<Output = Self::Projective>
+        + Mul<F, Output = Self::Projective>
+        + From<Self::Affine>
+        + Into<Self::Affine>;
+
+    fn generator() -> Self::Projective;
+
+    fn projective(point: Self::Affine) -> Self::Projective {
+        point.into()
+    }
+
+    fn identity() -> Self::Projective {
+        Self::projective(Self::point(&Affine::INFINITY))
+    }
+}
+
+/// Implements [`Group`] with a library's projective point, and its trait that has the generator.
+macro_rules! group {
+    ($group:ty, $scalar:ty, $projective:ty, $library:path) => {
+        impl Group<$scalar> for $group {
+            type Projective = $projective;
+
+            fn generator() -> $projective {
+                <$projective as $library>::generator()
+            }
+        }
+    };
+}
+
+group!(bls::G1, blstrs::Scalar, blstrs::G1Projective, group::Group);
+group!(bls::G2, blstrs::Scalar, blstrs::G2Projective, group::Group);
+group!(bn254::G1, ark_bn254::Fr, ark_bn254::G1Projective, ark_ec::PrimeGroup);
+group!(bn254::G2, ark_bn254::Fr, ark_bn254::G2Projective, ark_ec::PrimeGroup);
+
+impl Groups for ark_bls12_381::Bls12_381 {
+    type Value = blstrs::Scalar;
+    type First = bls::G1;
+    type Second = bls::G2;
+
+    fn inverse(value: &Self::Value) -> Option<Self::Value> {
+        ff::Field::invert(value).into()
+    }
+}
+
+impl Groups for ark_bn254::Bn254 {
+    type Value = ark_bn254::Fr;
+    type First = bn254::G1;
+    type Second = bn254::G2;
+
+    fn inverse(value: &Self::Value) -> Option<Self::Value> {
+        ark_ff::Field::inverse(value)
+    }
+}

@@ -1,0 +1,101 @@
+//! Checks all files of a circuit before it is added. The memory does not depend on their sizes,
+//! except for that of the witness generator.
+
+use std::path::Path;
+
+use zkpnet_circom::R1csHeader;
+use zkpnet_witness::Limits;
+
+use super::description::Details;
+use super::files::{Refusal, Sources, open_key, open_ptau, open_r1cs};
+use super::keys::{THREADS_ASSUMED, check_key_secret, memory_without_key};
+use super::witness::WitnessMaker;
+use crate::proof::KeyOrigin;
+use crate::proof::groth16::circom::{KeyCheck, LoadError, TestKeys, Verifier, memory_to_prove};
+use crate::proof::groth16::{KeygenProgress, Stop};
+
+/// What the checked files of a circuit say.
+pub(crate) struct Inspection {
+    pub(crate) details: Details,
+    /// The memory that a worker needs for the key and one proof. The worker compares the same
+    /// estimate with its memory before it loads the key.
+    pub(crate) memory_bytes: u64,
+    /// The verifying key, and how far it can be trusted. `None` without a key.
+    pub(crate) key: Option<(Verifier, KeyOrigin)>,
+}
+
+/// Checks the files of a circuit, on the caller's rayon pool. With `ptau`, it also checks the
+/// ceremony of the key. Headers are compared first, so most mismatches are refused at once.
+///
+/// A check that `stop` ended gives a refusal that [`Refusal::is_of_system`].
+pub(crate) fn inspect(
+    sources: Sources,
+    key: Option<&Path>,
+    ptau: Option<&Path>,
+    test_keys: TestKeys,
+    progress: &KeygenProgress,
+    stop: &Stop,
+) -> Result<Inspection, Refusal> {
+    let Some(path) = key else { return inspect_without_key(sources, stop) };
+    if ptau.is_some() && sources.r1cs.is_none() {
+        return Err(Refusal::new("ptau", "needs the circuit's `r1cs`"));
+    }
+    let mut is_dev = is_test_key(check_key_secret(path), test_keys)?;
+    let mut key = open_key(path)?;
+    let memory_bytes = memory_to_prove(key.header(), THREADS_ASSUMED);
+    let mut r1cs = sources.r1cs.as_deref().map(open_r1cs).transpose()?;
+    let header = r1cs.as_ref().map(|file| *file.header());
+    let check = KeyCheck::new(r1cs.as_mut(), &mut key, progress, stop);
+    let mut check = check.map_err(|error| Refusal::of_key(&error))?;
+    let mut ptau = ptau.filter(|_| !is_dev).map(open_ptau).transpose()?;
+    if let Some(ptau) = &mut ptau {
+        is_dev = is_test_key(check.compare_powers(ptau).map_err(Refusal::of_setup), test_keys)?;
+    }
+    let mut details = details(sources, header, Some(path))?;
+    let checked = check.key(test_keys).map_err(|error| Refusal::of_key(&error))?;
+    if let Some(ptau) = ptau.as_mut().filter(|_| !is_dev) {
+        is_dev = is_test_key(check.setup(ptau).map(drop).map_err(Refusal::of_setup), test_keys)?;
+    }
+    let origin = match ptau {
+        _ if is_dev => KeyOrigin::Dev,
+        Some(_) => KeyOrigin::Ceremony,
+        None => KeyOrigin::Imported,
+    };
+    details.description.constraints = checked.constraints as u32;
+    // Workers without the capability refuse test keys.
+    details.needs_newer_worker |= is_dev;
+    Ok(Inspection { details, memory_bytes, key: Some((checked.verifier, origin)) })
+}
+
+fn inspect_without_key(sources: Sources, stop: &Stop) -> Result<Inspection, Refusal> {
+    let path = sources.r1cs.as_deref().ok_or_else(|| Refusal::new("zkey", "is missing"))?;
+    let mut r1cs = open_r1cs(path)?;
+    let memory_bytes = memory_without_key(r1cs.header())?;
+    let read =
+        r1cs.terms(|_, _, _, _| if stop.is_stopped() { Err(LoadError::Stopped) } else { Ok(()) });
+    read.unwrap_or_else(|error| Err(LoadError::Constraints(error)))
+        .map_err(|error| Refusal::of_key(&error))?;
+    let details = details(sources, Some(*r1cs.header()), None)?;
+    Ok(Inspection { details, memory_bytes, key: None })
+}
+
+/// Checks the generator and the names. The compiled generator is dropped before the key is read.
+fn details(
+    sources: Sources,
+    r1cs: Option<R1csHeader>,
+    key: Option<&Path>,
+) -> Result<Details, Refusal> {
+    WitnessMaker::with_header(sources, r1cs, key, Limits::default())?.details()
+}
+
+/// Whether a check failed only because the key's secrets are public, and such keys are allowed.
+fn is_test_key(checked: Result<(), Refusal>, test_keys: TestKeys) -> Result<bool, Refusal> {
+    match checked {
+        Ok(()) => Ok(false),
+        Err(refusal) if !refusal.is_forgeable() => Err(refusal),
+        Err(_) if test_keys == TestKeys::Allow => Ok(true),
+        Err(Refusal { file, reason, .. }) => {
+            Err(Refusal::new(file, format!("{reason}; for tests, `--allow-test-key` admits it")))
+        }
+    }
+}
