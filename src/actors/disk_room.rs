@@ -9,6 +9,7 @@
 //! ([`PeerFacts`](crate::raft::PeerFacts)). A separate thread checks the free space, because a file
 //! system may not answer for a while.
 
+use super::runtime::Loops;
 use crate::raft::{MemberRole, NodeId, RaftService};
 use std::fmt;
 use std::io;
@@ -24,6 +25,7 @@ pub const LOOK_EVERY: Duration = Duration::from_secs(1);
 const SLACK_SHARE: u64 = 8;
 /// Stands for "there is enough space".
 const ENOUGH: u64 = u64::MAX;
+const THREAD: &str = "disk-room";
 
 /// Returns the number of free bytes, or `None` if it is unknown.
 pub type Probe = Box<dyn FnMut() -> Option<u64> + Send>;
@@ -62,14 +64,41 @@ impl DiskRoom {
     /// Checks the free space now, and then again after every `every`. With a minimum of 0 there are
     /// no checks.
     pub fn watch(free_bytes_min: u64, every: Duration, mut probe: Probe) -> io::Result<Self> {
-        let shared = Arc::new(Shared { free_bytes_min, short: AtomicU64::new(ENOUGH) });
-        if free_bytes_min > 0 {
-            shared.look(&mut probe);
-            let watched = Arc::downgrade(&shared);
-            let look = move || look_on(&watched, every, &mut probe);
-            std::thread::Builder::new().name("disk-room".to_owned()).spawn(look)?;
+        let (room, watched) = Self::new(free_bytes_min, &mut probe);
+        if let Some(watched) = watched {
+            let look = move || look_on(&watched, every, &mut probe, &|| true);
+            std::thread::Builder::new().name(THREAD.to_owned()).spawn(look)?;
         }
-        Ok(Self(shared))
+        Ok(room)
+    }
+
+    /// Like [`Self::watch`], with a thread that is supervised and stops with `loops`.
+    pub(crate) fn watch_in(
+        loops: &Loops,
+        free_bytes_min: u64,
+        mut probe: impl FnMut() -> Option<u64> + Clone + Send + 'static,
+    ) -> Self {
+        let (room, watched) = Self::new(free_bytes_min, &mut probe);
+        if let Some(watched) = watched {
+            loops.spawn_thread(THREAD, move |is_wanted| {
+                look_on(&watched, LOOK_EVERY, &mut probe, is_wanted);
+                Ok(())
+            });
+        }
+        room
+    }
+
+    /// Makes the first check. Also returns what later checks must update, if there are any.
+    fn new(
+        free_bytes_min: u64,
+        probe: &mut impl FnMut() -> Option<u64>,
+    ) -> (Self, Option<Weak<Shared>>) {
+        let shared = Arc::new(Shared { free_bytes_min, short: AtomicU64::new(ENOUGH) });
+        let watched = (free_bytes_min > 0).then(|| {
+            shared.look(probe);
+            Arc::downgrade(&shared)
+        });
+        (Self(shared), watched)
     }
 
     /// `None` while there is enough space.
@@ -127,8 +156,13 @@ fn voter_with_room(raft: &RaftService) -> Option<NodeId> {
     candidates.max().map(|(_, id)| id)
 }
 
-fn look_on(watched: &Weak<Shared>, every: Duration, probe: &mut Probe) {
-    loop {
+fn look_on(
+    watched: &Weak<Shared>,
+    every: Duration,
+    probe: &mut impl FnMut() -> Option<u64>,
+    is_wanted: &dyn Fn() -> bool,
+) {
+    while is_wanted() {
         std::thread::sleep(every);
         let Some(shared) = watched.upgrade() else { return };
         shared.look(probe);
@@ -136,7 +170,7 @@ fn look_on(watched: &Weak<Shared>, every: Duration, probe: &mut Probe) {
 }
 
 impl Shared {
-    fn look(&self, probe: &mut Probe) {
+    fn look(&self, probe: &mut impl FnMut() -> Option<u64>) {
         // If the free space is unknown, the state stays as it was.
         let Some(free) = probe() else { return };
         let was_short = self.short.load(Ordering::Relaxed) != ENOUGH;

@@ -5,6 +5,7 @@ use super::core::{Core, Files};
 use super::process::{self, RunningNode};
 use super::{NodeError, ended, parts};
 use crate::actors::disk_room::{LOOK_EVERY, hand_over_when_low};
+use crate::actors::runtime::Loops;
 use crate::config::{Config, Loaded, Peer};
 use crate::http::{self, AppState, Readiness, RunningServer};
 use crate::ledger::LogIndex;
@@ -41,8 +42,11 @@ pub fn run_coordinator(loaded: Loaded) -> anyhow::Result<ExitCode> {
         let grace = loaded.config.shutdown.grace;
         let start = async {
             let (config, metrics) = (&loaded.config, process::install_metrics()?);
-            process::start_tracing(config, "coordinator", config.coordinator.id.as_str())?;
-            Ok(Coordinator::start(config, metrics).await?)
+            let exporter =
+                process::start_tracing(config, "coordinator", config.coordinator.id.as_str())?;
+            let node = Coordinator::start(config, metrics).await?;
+            process::export_traces(&node.core.loops, exporter);
+            Ok(node)
         };
         process::run_until_ended(start, grace, |node: &Coordinator| {
             tracing::info!(
@@ -61,7 +65,8 @@ struct Coordinator {
     rpc: RunningRpc,
     server: RunningServer,
     readiness: Readiness,
-    background: tokio::task::JoinSet<()>,
+    /// The loops that may change the cluster. They stop before the leadership is transferred.
+    membership: Loops,
 }
 
 impl Coordinator {
@@ -96,23 +101,10 @@ impl Coordinator {
         let server = http::start(&options, state)?;
         let rpc = serve_workers(config, &core, &security).await?;
 
-        let mut background = tokio::task::JoinSet::new();
-        background.spawn(raft::create_or_await_cluster(
-            settings.clone(),
-            raft.clone(),
-            transport.clone(),
-        ));
-        if awaits_vote {
-            background.spawn(raft::become_voter(settings.clone(), raft.clone(), transport.clone()));
-        }
-        background.spawn(raft::warn_of_differences(settings, raft.clone()));
-        background.spawn(hand_over_when_low(raft.clone(), LOOK_EVERY));
-        for tls in security.tls.into_iter().chain(options.tls) {
-            background.spawn(process::watch(tls));
-        }
-        background.spawn(record_stores(raft, transport.clone()));
+        process::watch_certificates(&core.loops, security.tls.into_iter().chain(options.tls));
+        let membership = start_membership(&core, &settings, &transport, awaits_vote);
         readiness.set_ready();
-        Ok(Self { core, transport, rpc, server, readiness, background })
+        Ok(Self { core, transport, rpc, server, readiness, membership })
     }
 
     /// Waits until the cluster has refused this node for good.
@@ -146,14 +138,15 @@ impl RunningNode for Coordinator {
             error = self.core.failed() => error,
             error = ended(&mut self.server) => error,
             error = self.rpc.ended() => error,
+            error = self.transport.failed() => error,
             Refused { by, refusal } = Self::refused(&self.transport, &raft) =>
                 return NodeError::Refused { by, refusal },
         })
     }
 
-    async fn shutdown(mut self, grace: Duration) {
+    async fn shutdown(self, grace: Duration) {
         self.readiness.set_draining();
-        self.background.abort_all();
+        self.membership.stop().await;
         let closing = grace / CLOSING_SHARE;
         // Transfer leadership first, so that workers and gateways find the new leader while this
         // node still answers.
@@ -164,6 +157,30 @@ impl RunningNode for Coordinator {
         }
         self.core.stop().await;
     }
+}
+
+/// Starts the loops that look after this node's place in the cluster.
+fn start_membership(
+    core: &Core,
+    settings: &Arc<MemberSettings>,
+    transport: &Arc<TcpTransport>,
+    awaits_vote: bool,
+) -> Loops {
+    let loops = Loops::new(&core.guardian);
+    let parts = || (settings.clone(), core.raft.clone(), transport.clone());
+    let (own, raft, port) = parts();
+    loops.spawn("cluster creation", move || raft::create_or_await_cluster(own, raft, port));
+    if awaits_vote {
+        let (own, raft, port) = parts();
+        loops.spawn("request for a vote", move || raft::become_voter(own, raft, port));
+    }
+    let (own, raft, _) = parts();
+    loops.spawn("check of members", move || raft::warn_of_differences(own, raft));
+    let (_, raft, port) = parts();
+    loops.spawn("record of storages", move || record_stores(raft, port));
+    let raft = core.raft.clone();
+    loops.spawn("transfer on a low disk", move || hand_over_when_low(raft, LOOK_EVERY));
+    loops
 }
 
 /// Whether this node knows of a committed log entry.

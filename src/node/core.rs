@@ -12,7 +12,7 @@ use crate::actors::files::{self, Blobs, Peers};
 use crate::actors::key_keeper::{KeyKeeper, KeyKeeperHandle, KeyMaker, KeygenExecutor};
 use crate::actors::raft_node::{RaftNode, RaftNodeHandle};
 use crate::actors::resealer;
-use crate::actors::runtime::{Address, GivenUp, Guardian, GuardianHandle};
+use crate::actors::runtime::{Address, GivenUp, Guardian, GuardianHandle, Loops};
 use crate::actors::scheduler::Scheduler;
 use crate::actors::tasks::{Tasks, TasksHandle, TasksParts};
 use crate::actors::verifier::Verifier;
@@ -28,7 +28,6 @@ use crate::telemetry::Source;
 use std::path::Path;
 use std::sync::Arc;
 use tokio::sync::mpsc;
-use tokio::task::JoinSet;
 
 /// Maximum number of large trees that wait to be hashed. Each one takes megabytes.
 const TREE_QUEUE: usize = 8;
@@ -78,8 +77,7 @@ pub(super) struct Core {
     pub(super) backups: BackupService,
     pub(super) guardian: GuardianHandle,
     given_up: mpsc::Receiver<GivenUp>,
-    /// Background tasks. They are aborted when the node is dropped.
-    pub(super) upkeep: JoinSet<()>,
+    pub(super) loops: Loops,
 }
 
 /// Starts the key keeper. Keys are made in `workshop` if there is one.
@@ -116,17 +114,17 @@ async fn start_file_services(
     Ok((blobs, actor, CircuitService::new(raft_node.clone(), peers, checks)))
 }
 
-/// Starts the tasks that keep the sealed inputs up to date.
-fn start_upkeep(
+/// Starts the loop that seals inputs again after the data key was replaced.
+fn start_resealer(
+    loops: &Loops,
     raft: &RaftService,
     raft_node: &RaftNodeHandle,
     data_key: &DataKey,
-) -> Result<JoinSet<()>, NodeError> {
+) {
     let sealing_key = data_key.key_fingerprint();
     raft.add_facts(move |facts| facts.sealing_key = Some(sealing_key.clone()));
-    let mut upkeep = JoinSet::new();
-    upkeep.spawn(resealer::run(raft_node.clone(), raft.clone(), data_key.clone()));
-    Ok(upkeep)
+    let (raft_node, raft, data_key) = (raft_node.clone(), raft.clone(), data_key.clone());
+    loops.spawn("resealer", move || resealer::run(raft_node, raft, data_key));
 }
 
 /// Starts what sends data to other servers while this node leads.
@@ -180,9 +178,10 @@ impl Core {
             start_file_services(config, &guardian, (&raft, &raft_node), &files).await?;
         let (archivist, webhooks) =
             start_senders(config, &guardian, &raft, &raft_node, &data_key, &circuits).await?;
-        let mut upkeep = start_upkeep(&raft, &raft_node, &data_key)?;
-        let access = parts::access(config, &raft_node, &mut upkeep)?
-            .with_login_secret(data_key.login_secret());
+        let loops = Loops::new(&guardian);
+        start_resealer(&loops, &raft, &raft_node, &data_key);
+        let access =
+            parts::access(config, &raft_node, &loops)?.with_login_secret(data_key.login_secret());
         let parts = TasksParts {
             coordinator_id: config.coordinator.id.as_str().to_owned(),
             node_id: config.raft.node_id.as_str().to_owned(),
@@ -190,7 +189,7 @@ impl Core {
             verifier,
             scheduler,
             archivist,
-            room: parts::disk_room(config)?,
+            room: parts::disk_room(config, &loops),
             reducer: pool("reducer", 1, REDUCER_QUEUE)?,
             tree_builder: pool("tree-builder", 1, TREE_QUEUE)?,
             data_key,
@@ -215,7 +214,7 @@ impl Core {
             backups,
             guardian,
             given_up,
-            upkeep,
+            loops,
         })
     }
 
@@ -227,7 +226,7 @@ impl Core {
         })]
     }
 
-    /// Waits until the node cannot continue, and returns the reason: a supervised actor that failed
+    /// Waits until the node cannot continue, and returns the reason: an actor or a loop that failed
     /// for good, or a fatal error of Raft.
     pub(super) async fn failed(&mut self) -> String {
         let mut status = self.raft.watch_status();
@@ -254,8 +253,9 @@ impl Core {
         }
     }
 
-    /// Stops the actors, then Raft, which makes everything durable.
+    /// Stops the loops and the actors, then Raft, which makes everything durable.
     pub(super) async fn stop(self) {
+        self.loops.stop().await;
         self.guardian.retire().await;
         // If it has stopped already, that is just as good.
         let _ = self.files.tell(files::Stop);

@@ -163,8 +163,10 @@ impl RunningNode for Node {
 
 pub(super) async fn start_node(loaded: &Loaded) -> Result<Node, NodeError> {
     let (config, metrics) = (&loaded.config, install_metrics()?);
-    start_tracing(config, "dev", config.coordinator.id.as_str())?;
-    Node::start(config, metrics).await
+    let exporter = start_tracing(config, "dev", config.coordinator.id.as_str())?;
+    let node = Node::start(config, metrics).await?;
+    process::export_traces(&node.core.loops, exporter);
+    Ok(node)
 }
 
 /// A box with the addresses of the node.

@@ -5,6 +5,7 @@ use super::process::{
     within_system,
 };
 use super::{NodeError, parts};
+use crate::actors::runtime::{Guardian, Loops};
 use crate::config::{Config, Loaded};
 use crate::gateway::{self, GatewayOptions};
 use crate::http::Readiness;
@@ -21,7 +22,7 @@ const NOTICE: Duration = Duration::from_secs(2);
 /// not ready, then refuses new connections, then finishes the open requests.
 ///
 /// # Errors
-/// If it cannot be started, or its server ends by itself.
+/// If it cannot be started, or cannot continue.
 pub fn run_gateway(loaded: Loaded) -> anyhow::Result<ExitCode> {
     start_logging_with_notices(&loaded);
     within_system(async move {
@@ -31,12 +32,12 @@ pub fn run_gateway(loaded: Loaded) -> anyhow::Result<ExitCode> {
         let readiness = Readiness::starting();
         let metrics = install_metrics()?;
         let instance = config.http.host.with_port(config.http.port);
-        start_tracing(config, "gateway", &instance)?;
+        let (guardian, mut given_up) = Guardian::launch();
+        let loops = Loops::new(&guardian);
+        process::export_traces(&loops, start_tracing(config, "gateway", &instance)?);
         let options = options(config)?;
         let mut server = gateway::start(&options, readiness.clone(), metrics)?;
-        if let Some(tls) = options.http.tls {
-            tokio::spawn(process::watch(tls));
-        }
+        process::watch_certificates(&loops, options.http.tls);
         readiness.set_ready();
         // With port 0 this message shows the actual port.
         let url = parts::url(config, server.addr());
@@ -46,6 +47,7 @@ pub fn run_gateway(loaded: Loaded) -> anyhow::Result<ExitCode> {
         ));
         tokio::select! {
             name = signals.next() => tracing::info!(signal = name, "shutting down"),
+            Some(given_up) = given_up.recv() => return Err(given_up.into()),
             ended = server.ended() => {
                 ended.context("the HTTP server has failed")?;
                 anyhow::bail!("the HTTP server has ended");

@@ -147,7 +147,7 @@ impl Node {
         let prover = Arc::new(parts::prover(files.store.clone(), config));
         // This process makes keys as well as proofs. Both share the same memory limits.
         let workshop: Arc<dyn KeygenExecutor> = prover.clone();
-        let mut core = Core::start(config, files, raft, events, Some(workshop)).await?;
+        let core = Core::start(config, files, raft, events, Some(workshop)).await?;
 
         let slots = parts::slots(config);
         let profile = parts::profile(config)?;
@@ -169,9 +169,7 @@ impl Node {
                 .with_workers(core.registry.clone())
                 .with_sources(core.figures(config));
         let server = http::start(&options, state)?;
-        if let Some(tls) = options.tls {
-            core.upkeep.spawn(process::watch(tls));
-        }
+        process::watch_certificates(&core.loops, options.tls);
         let node = Self { core, session, server, readiness };
         tokio::time::timeout(READY_LIMIT, node.ready()).await.map_err(|_| NodeError::NotReady)?;
         node.readiness.set_ready();
@@ -201,7 +199,7 @@ impl Node {
         &self.core.raft_node
     }
 
-    /// Waits until the node cannot continue, and returns the reason: a supervised actor that failed
+    /// Waits until the node cannot continue, and returns the reason: an actor or a loop that failed
     /// for good, an HTTP server that ended, or a fatal error of Raft.
     pub async fn failed(&mut self) -> String {
         tokio::select! {

@@ -2,9 +2,10 @@
 
 use super::NodeError;
 use crate::actors::archivist::ArchiveParts;
-use crate::actors::disk_room::{DiskRoom, LOOK_EVERY};
+use crate::actors::disk_room::DiskRoom;
 use crate::actors::prover_pool::{Groth16Prover, Limits};
 use crate::actors::raft_node::RaftNodeHandle;
+use crate::actors::runtime::Loops;
 use crate::actors::session::WorkerProfile;
 use crate::actors::worker_registry::LeaseTimes;
 use crate::archive::{
@@ -24,7 +25,6 @@ use crate::telemetry::{disk_space, memory, table};
 use crate::tls::{ClusterToken, TlsFiles, TlsMaterial, random_secret, write_private};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use tokio::task::JoinSet;
 
 /// The limit of open files that is requested from the system.
 const FILES_WANTED: u64 = 65_536;
@@ -119,13 +119,12 @@ pub(super) fn lease_times(config: &Config) -> LeaseTimes {
 }
 
 /// Starts to monitor the free space on the disk with Raft's files.
-pub(super) fn disk_room(config: &Config) -> Result<DiskRoom, NodeError> {
+pub(super) fn disk_room(config: &Config, loops: &Loops) -> DiskRoom {
     // Makes the metric visible before the first refusal.
     table::STORAGE_REFUSALS.counter(&[]).increment(0);
     let folder = config.raft.data_dir.clone();
-    let probe = Box::new(move || disk_space(&folder).map(|space| space.free_bytes));
-    DiskRoom::watch(config.storage.free_bytes_min.bytes(), LOOK_EVERY, probe)
-        .map_err(NodeError::Threads)
+    let probe = move || disk_space(&folder).map(|space| space.free_bytes);
+    DiskRoom::watch_in(loops, config.storage.free_bytes_min.bytes(), probe)
 }
 
 /// Number of threads for all proofs together.
@@ -282,18 +281,19 @@ pub(super) fn token(config: &Config) -> Result<Option<ClusterToken>, NodeError> 
     config.cluster.token_file.as_deref().map(read).transpose()
 }
 
-/// Decides how clients are authenticated. What this needs in the background runs in `upkeep`.
+/// Decides how clients are authenticated. What this needs in the background runs in `loops`.
 pub(super) fn access(
     config: &Config,
     raft: &RaftNodeHandle,
-    upkeep: &mut JoinSet<()>,
+    loops: &Loops,
 ) -> Result<Access, NodeError> {
     let provider = identity_provider(&config.auth)?;
     if let Some(provider) = provider.clone() {
-        upkeep.spawn(provider.follow_file());
+        loops.spawn("JWKS reload", move || provider.follow_file());
     }
     let access = Access::new(config.auth.required, provider);
-    upkeep.spawn(access.clone().store_uses(raft.clone()));
+    let (uses, raft) = (access.clone(), raft.clone());
+    loops.spawn("record of API key uses", move || uses.store_uses(raft));
     Ok(access)
 }
 

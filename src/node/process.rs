@@ -2,11 +2,12 @@
 //! signal.
 
 use super::NodeError;
+use crate::actors::runtime::Loops;
 use crate::config::{Config, Loaded, LogFormat, LogLevel};
 use crate::ledger::{CircuitId, Ledger, WorkerState};
 use crate::proof::wipe_stack;
 use crate::raft::{MemberRole, RaftService, Role};
-use crate::rpc::{self, OtlpOptions};
+use crate::rpc::{OtlpOptions, SpanExporter};
 use crate::telemetry::{self, Page, Source, disk_space, table, trace};
 use crate::tls::TlsMaterial;
 use anyhow::Context as _;
@@ -16,6 +17,7 @@ use std::io::{IsTerminal as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, SystemTime};
+use tokio::task::JoinError;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
@@ -98,24 +100,36 @@ pub(super) fn install_metrics() -> Result<PrometheusHandle, NodeError> {
     telemetry::install().map_err(|error| NodeError::Config(format!("metrics: {error}")))
 }
 
-/// Starts to export spans if the configuration names a collector. Must be called after
-/// [`install_metrics`].
+/// Starts to queue spans if the configuration names a collector. [`export_traces`] sends them. Must
+/// be called after [`install_metrics`].
 ///
 /// # Errors
-/// If the exporter's thread cannot be started.
-pub(super) fn start_tracing(config: &Config, role: &str, instance: &str) -> Result<(), NodeError> {
+/// If the exporter cannot be set up.
+pub(super) fn start_tracing(
+    config: &Config,
+    role: &str,
+    instance: &str,
+) -> Result<Option<SpanExporter>, NodeError> {
     for outcome in ["exported", "failed", "dropped"] {
         table::TRACE_SPANS.counter(&[outcome]).increment(0);
     }
-    let Some(endpoint) = &config.tracing.otlp_endpoint else { return Ok(()) };
+    let Some(endpoint) = &config.tracing.otlp_endpoint else { return Ok(None) };
     // A second node in the same process shares the first one's exporter.
-    let Some(queue) = trace::export_to(config.tracing.sample_one_in) else { return Ok(()) };
+    let Some(queue) = trace::export_to(config.tracing.sample_one_in) else { return Ok(None) };
     let options = OtlpOptions {
         endpoint: endpoint.as_str().to_owned(),
         service: format!("zkpnet-{role}"),
         instance: instance.to_owned(),
     };
-    rpc::export_spans(options, queue).map_err(NodeError::Threads)
+    SpanExporter::new(options, queue).map(Some).map_err(NodeError::Threads)
+}
+
+/// Starts the exporter's thread. The queue of spans belongs to the process, and so the thread ends
+/// only with the process.
+pub(super) fn export_traces(loops: &Loops, exporter: Option<SpanExporter>) {
+    if let Some(exporter) = exporter {
+        loops.spawn_thread("otlp", move |_| exporter.run());
+    }
 }
 
 /// Starts logging to standard error. Standard output is reserved for the results of commands.
@@ -237,15 +251,27 @@ const TELL_EVERY: Duration = Duration::from_secs(24 * 3600);
 /// A warning is logged when less than this is left, as for the alert `ZkpnetCertificateEnds`.
 const SOON_SECONDS: i64 = 30 * 24 * 3600;
 
-/// Checks the certificate until the task is aborted.
-pub(super) async fn watch(tls: TlsMaterial) {
+/// Checks each certificate until the loops stop.
+pub(super) fn watch_certificates(loops: &Loops, all: impl IntoIterator<Item = TlsMaterial>) {
+    for tls in all {
+        loops.spawn("certificate check", move || watch(tls));
+    }
+}
+
+async fn watch(tls: TlsMaterial) {
     let seconds = table::CERTIFICATE_LEFT.gauge(&[&tls.files().cert.display().to_string()]);
     let mut told: Option<tokio::time::Instant> = None;
     loop {
         let looked = tls.clone();
         // This reads files, which blocks.
         let left = tokio::task::spawn_blocking(move || seconds_left(&looked)).await;
-        let Ok(left) = left else { return };
+        let left = match left.map_err(JoinError::try_into_panic) {
+            Ok(left) => left,
+            // The supervisor must learn of it.
+            Err(Ok(panic)) => std::panic::resume_unwind(panic),
+            // The runtime shuts down.
+            Err(Err(_)) => return,
+        };
         seconds.set(left as f64);
         let is_due = told.is_none_or(|told| told.elapsed() >= TELL_EVERY);
         if left < SOON_SECONDS && is_due {

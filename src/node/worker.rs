@@ -6,7 +6,7 @@
 use super::process::{self, RunningNode};
 use super::{NodeError, ended, parts, pool};
 use crate::actors::prover_pool::{ProverPool, ProverPoolHandle};
-use crate::actors::runtime::{GivenUp, Guardian, GuardianHandle};
+use crate::actors::runtime::{GivenUp, Guardian, GuardianHandle, Loops};
 use crate::actors::session::{Session, SessionHandle, Spool};
 use crate::config::{Config, Loaded};
 use crate::http::{self, Phase, Problem, ProblemCode, Readiness, RunningServer};
@@ -40,8 +40,10 @@ pub fn run_worker(loaded: Loaded) -> anyhow::Result<ExitCode> {
         let grace = loaded.config.shutdown.grace;
         let start = async {
             let (config, metrics) = (&loaded.config, process::install_metrics()?);
-            process::start_tracing(config, "worker", config.worker.id.as_str())?;
-            Ok(WorkerNode::start(config, metrics).await?)
+            let exporter = process::start_tracing(config, "worker", config.worker.id.as_str())?;
+            let node = WorkerNode::start(config, metrics).await?;
+            process::export_traces(&node.loops, exporter);
+            Ok(node)
         };
         process::run_until_ended(start, grace, |node: &WorkerNode| {
             // With port 0 this message shows the actual port.
@@ -64,8 +66,7 @@ struct WorkerNode {
     given_up: mpsc::Receiver<GivenUp>,
     server: RunningServer,
     readiness: Readiness,
-    /// Background tasks. They are aborted when the node is dropped.
-    _background: tokio::task::JoinSet<()>,
+    loops: Loops,
 }
 
 /// The state that the worker's HTTP pages show.
@@ -147,11 +148,9 @@ impl WorkerNode {
         };
         let server = http::serve(&options, http::limits(&options), &metrics, routes)?;
         readiness.set_ready();
-        let mut background = tokio::task::JoinSet::new();
-        for tls in tls.into_iter().chain(options.tls) {
-            background.spawn(process::watch(tls));
-        }
-        Ok(Self { session, spool, guardian, given_up, server, readiness, _background: background })
+        let loops = Loops::new(&guardian);
+        process::watch_certificates(&loops, tls.into_iter().chain(options.tls));
+        Ok(Self { session, spool, guardian, given_up, server, readiness, loops })
     }
 
     /// The address for health and metrics.
@@ -185,6 +184,7 @@ impl RunningNode for WorkerNode {
         if tokio::time::timeout(closing, self.server.stop()).await.is_err() {
             tracing::debug!("some HTTP connections did not end in time");
         }
+        self.loops.stop().await;
         self.guardian.retire().await;
     }
 }

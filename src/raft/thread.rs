@@ -12,9 +12,11 @@ use super::state_machine::{self, EventStream, LedgerReader, StateMachine};
 use super::transport::{PeerEndpoint, PeerTransport};
 use super::types::{AdminError, LogId, NodeId, Raft, StartError, StorageError, StoreError};
 use super::{ledger_upkeep, membership};
+use futures_util::FutureExt as _;
 use openraft::RaftLogReader as _;
 use openraft::error::Fatal;
 use openraft::storage::RaftLogStorage as _;
+use std::panic::AssertUnwindSafe;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
@@ -97,6 +99,29 @@ struct Running {
     /// Ends by itself when openraft has ended, after it has published the last status.
     publisher: JoinHandle<()>,
     tasks: Vec<JoinHandle<()>>,
+}
+
+/// Starts the loops that Raft cannot work without. A panic stops Raft, and [`RaftStatus::fatal`]
+/// names the loop. A restart of the loop alone could continue with a half-changed state.
+struct Vital {
+    raft: Raft,
+    log: LogView,
+}
+
+impl Vital {
+    fn spawn(
+        &self,
+        name: &'static str,
+        work: impl Future<Output = ()> + Send + 'static,
+    ) -> JoinHandle<()> {
+        let (raft, log) = (self.raft.clone(), self.log.clone());
+        tokio::spawn(async move {
+            if AssertUnwindSafe(work).catch_unwind().await.is_err() {
+                log.note_failure(format!("raft stopped, because its loop \"{name}\" panicked"));
+                let _ = raft.shutdown().await;
+            }
+        })
+    }
 }
 
 impl RaftThread {
@@ -183,19 +208,22 @@ impl RaftThread {
         let publish =
             local_node::publish(raft.metrics(), local.stores.clone(), quorum.clone(), publisher);
         let reporter = local.clone();
+        let vital = Vital { raft: raft.clone(), log: log.progress() };
+        let directory = self.config.directory.clone();
         let tasks = vec![
-            tokio::spawn(quorum.follow(raft.metrics())),
-            tokio::spawn(local.elections.clone().run(move || reporter.report())),
-            tokio::spawn(membership::look_after(local.clone())),
-            tokio::spawn(ledger_upkeep::raise_rules(local.clone())),
-            tokio::spawn(ledger_upkeep::keep_time(local.clone())),
-            tokio::spawn(membership::compare_ledgers(local.clone())),
-            tokio::spawn(measure_files(local.clone(), self.config.directory.clone())),
-            tokio::spawn(bound_log(raft.clone(), log.progress(), self.config.clone())),
-            tokio::spawn(membership::learn_cluster(raft.clone(), log.clone())),
+            vital.spawn("quorum check", quorum.follow(raft.metrics())),
+            vital.spawn("elections", local.elections.clone().run(move || reporter.report())),
+            vital.spawn("membership", membership::look_after(local.clone())),
+            vital.spawn("rules version", ledger_upkeep::raise_rules(local.clone())),
+            vital.spawn("clock", ledger_upkeep::keep_time(local.clone())),
+            vital.spawn("ledger comparison", membership::compare_ledgers(local.clone())),
+            vital.spawn("file sizes", measure_files(local.clone(), directory)),
+            vital.spawn("log size", bound_log(raft.clone(), log.progress(), self.config.clone())),
+            vital.spawn("cluster id", membership::learn_cluster(raft.clone(), log.clone())),
         ];
         let started = Started { local, runtime, status, events };
-        let (batcher, publisher) = (tokio::spawn(batcher.run()), tokio::spawn(publish));
+        // A panic of the publisher closes the status channel, which ends the node.
+        let (batcher, publisher) = (vital.spawn("batcher", batcher.run()), tokio::spawn(publish));
         Ok((Running { raft, log, machine, batcher, publisher, tasks }, started))
     }
 
@@ -368,4 +396,29 @@ fn await_closed(ledger: &LedgerReader, deadline: Instant) -> Result<(), AdminErr
         std::thread::sleep(Duration::from_millis(1));
     }
     Ok(())
+}
+
+#[cfg(test)]
+#[allow(clippy::panic, clippy::unwrap_used)]
+mod tests {
+    use super::*;
+    use crate::raft::{InProcessNetwork, Role};
+
+    #[tokio::test]
+    async fn a_loop_that_panics_stops_raft_and_is_named_in_the_status() {
+        let (folder, node) = (tempfile::tempdir().unwrap(), NodeId(1));
+        let transport = InProcessNetwork::default().transport(node);
+        let (service, _events) =
+            RaftService::start(RaftConfig::new(node, folder.path()), transport).await.unwrap();
+        let local = service.local();
+        let vital = Vital { raft: local.raft.clone(), log: local.stores.log.clone() };
+        vital.spawn("finished", async {}).await.unwrap();
+        assert_eq!(service.status().fatal, None);
+        vital.spawn("broken", async { panic!("as planned: the loop") }).await.unwrap();
+        let mut status = service.watch_status();
+        let status = status.wait_for(|status| status.fatal.is_some()).await.unwrap().clone();
+        assert_eq!(status.role, Role::Stopped);
+        assert_eq!(status.fatal.unwrap(), "raft stopped, because its loop \"broken\" panicked");
+        service.shutdown().await.unwrap();
+    }
 }

@@ -16,6 +16,7 @@ mod wire;
 mod worker_text;
 
 pub use client::{ClientError, ClientOptions, RemoteCoordinator};
+pub(crate) use otlp::SpanExporter;
 pub use otlp::{OtlpOptions, export as export_spans};
 pub use server::{RunningRpc, ServeOptions, Topology, serve};
 

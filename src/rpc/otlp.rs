@@ -6,6 +6,7 @@
 //! spans is bounded before they get here (`telemetry::trace`).
 
 use crate::client::{HttpClient, HttpOptions};
+use crate::common::lock;
 use crate::telemetry::table;
 use crate::telemetry::trace::{Attribute, ExportQueue, FinishedSpan, SpanKind};
 use bytes::Bytes;
@@ -14,6 +15,7 @@ use hyper::header::CONTENT_TYPE;
 use prost::Message;
 use std::io;
 use std::sync::mpsc::RecvTimeoutError;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, UNIX_EPOCH};
 use tokio::runtime::Runtime;
 
@@ -42,26 +44,50 @@ pub struct OtlpOptions {
 }
 
 /// Sends batches to a collector.
-struct Collector {
-    http: HttpClient,
+struct Collector<'a> {
+    http: &'a HttpClient,
     runtime: Runtime,
     url: String,
 }
 
-/// Starts a thread that exports the spans from `queue` until the process ends.
-pub fn export(options: OtlpOptions, queue: ExportQueue) -> io::Result<()> {
-    let collector = Collector {
-        http: HttpClient::new(&HTTP).map_err(io::Error::other)?,
-        runtime: tokio::runtime::Builder::new_current_thread().enable_all().build()?,
-        url: format!("{}/v1/traces", options.endpoint.trim_end_matches('/')),
-    };
-    std::thread::Builder::new()
-        .name("otlp".to_owned())
-        .spawn(move || run(&options, &collector, &queue))
-        .map(drop)
+/// Exports the spans of a queue. Clones share the queue, so that it survives a failed thread.
+#[derive(Clone)]
+pub(crate) struct SpanExporter {
+    options: OtlpOptions,
+    http: Arc<HttpClient>,
+    queue: Arc<Mutex<ExportQueue>>,
 }
 
-fn run(options: &OtlpOptions, collector: &Collector, ExportQueue(spans): &ExportQueue) {
+impl SpanExporter {
+    pub(crate) fn new(options: OtlpOptions, queue: ExportQueue) -> io::Result<Self> {
+        let http = Arc::new(HttpClient::new(&HTTP).map_err(io::Error::other)?);
+        Ok(Self { options, http, queue: Arc::new(Mutex::new(queue)) })
+    }
+
+    /// Exports until the process ends. Blocks.
+    pub(crate) fn run(&self) -> io::Result<()> {
+        let collector = Collector {
+            http: &self.http,
+            runtime: tokio::runtime::Builder::new_current_thread().enable_all().build()?,
+            url: format!("{}/v1/traces", self.options.endpoint.trim_end_matches('/')),
+        };
+        run(&self.options, &collector, &lock(&self.queue));
+        Ok(())
+    }
+}
+
+/// Starts a thread that exports the spans from `queue` until the process ends.
+pub fn export(options: OtlpOptions, queue: ExportQueue) -> io::Result<()> {
+    let exporter = SpanExporter::new(options, queue)?;
+    let run = move || {
+        if let Err(error) = exporter.run() {
+            tracing::error!(%error, "traces are not exported");
+        }
+    };
+    std::thread::Builder::new().name("otlp".to_owned()).spawn(run).map(drop)
+}
+
+fn run(options: &OtlpOptions, collector: &Collector<'_>, ExportQueue(spans): &ExportQueue) {
     let url = &collector.url;
     let [exported, failed] =
         ["exported", "failed"].map(|outcome| table::TRACE_SPANS.counter(&[outcome]));
@@ -95,7 +121,7 @@ fn run(options: &OtlpOptions, collector: &Collector, ExportQueue(spans): &Export
     }
 }
 
-impl Collector {
+impl Collector<'_> {
     /// Sends a batch. What the collector says about single spans is of no use.
     fn send(&self, body: &Bytes) -> Result<(), String> {
         let request = Request::post(&self.url).header(CONTENT_TYPE, "application/x-protobuf");

@@ -82,7 +82,7 @@ pub fn serve(listener: TcpListener, options: ServeOptions) -> std::io::Result<Ru
     let addr = listener.local_addr()?;
     let (closing, is_closing) = watch::channel(false);
     let (accepted, incoming) = mpsc::channel::<Accepted>(ACCEPTED_MAX);
-    tokio::spawn(accept(listener, options.tls.clone(), accepted));
+    let accepting = accept(listener, options.tls.clone(), accepted);
     let service = Service {
         registry: options.registry,
         topology: options.topology,
@@ -100,6 +100,14 @@ pub fn serve(listener: TcpListener, options: ServeOptions) -> std::io::Result<Ru
         .max_concurrent_streams(CALLS_PER_CONNECTION_MAX);
     let incoming = ReceiverStream::new(incoming).map(Ok::<_, std::io::Error>);
     let serving = server.serve_with_incoming_shutdown(service, incoming, until(is_closing));
+    // Both share one task, so that `RunningRpc::ended` reports a panic of either.
+    let serving = async {
+        let mut serving = std::pin::pin!(serving);
+        tokio::select! {
+            result = &mut serving => result,
+            () = accepting => serving.await,
+        }
+    };
     tracing::info!(%addr, "serving workers over gRPC");
     Ok(RunningRpc { addr, closing, serving: tokio::spawn(serving) })
 }

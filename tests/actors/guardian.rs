@@ -1,4 +1,4 @@
-//! The supervisor, and the mailboxes of the actors that it supervises.
+//! The supervisor, the mailboxes of the actors that it supervises, and its loops.
 
 use crate::stall::poll_once;
 use crate::support::{LIMIT, poll_until};
@@ -6,7 +6,7 @@ use actix::{Actor, Context, Handler, Message};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::Poll;
-use zkpnet::actors::runtime::{Address, Ask, AskError, Guardian, Supervised};
+use zkpnet::actors::runtime::{Address, Ask, AskError, Guardian, Loops, Supervised};
 
 struct Glass {
     life: usize,
@@ -127,4 +127,96 @@ async fn a_full_mailbox_refuses_every_sender_and_takes_messages_when_it_has_room
         assert_eq!(asked.await, Ok(1));
     }
     assert_eq!(life(&address).await, 1);
+}
+
+/// Counts a start, and panics in the first `failures` ones.
+fn start(lives: &AtomicUsize, failures: usize) {
+    assert!(lives.fetch_add(1, Ordering::SeqCst) >= failures, "as planned: the loop");
+}
+
+async fn counts(lives: &AtomicUsize, count: usize) {
+    poll_until("the loop is started", async || {
+        (lives.load(Ordering::SeqCst) == count).then_some(())
+    })
+    .await;
+}
+
+async fn is_released(lives: &Arc<AtomicUsize>) {
+    poll_until("the loop is dropped", async || (Arc::strong_count(lives) == 1).then_some(())).await;
+}
+
+/// Starts a loop that panics `failures` times, and then runs until it is stopped.
+fn flaky_loop(loops: &Loops, failures: usize) -> Arc<AtomicUsize> {
+    let lives = Arc::new(AtomicUsize::new(0));
+    let own = Arc::clone(&lives);
+    loops.spawn("flaky", move || async move {
+        tokio::task::yield_now().await;
+        start(&own, failures);
+        std::future::pending::<()>().await;
+    });
+    lives
+}
+
+/// The same on a thread.
+fn flaky_thread(loops: &Loops, failures: usize) -> Arc<AtomicUsize> {
+    let lives = Arc::new(AtomicUsize::new(0));
+    let own = Arc::clone(&lives);
+    loops.spawn_thread("flaky", move |is_wanted| {
+        start(&own, failures);
+        while is_wanted() {
+            std::thread::sleep(std::time::Duration::from_millis(5));
+        }
+        Ok(())
+    });
+    lives
+}
+
+#[actix_rt::test]
+async fn a_loop_that_panics_is_started_again_and_ends_with_its_owner() {
+    for flaky in [flaky_loop, flaky_thread] {
+        let (guardian, mut given_up) = Guardian::launch();
+        let loops = Loops::new(&guardian);
+        let lives = flaky(&loops, 5);
+        counts(&lives, 6).await;
+        drop(loops);
+        is_released(&lives).await;
+        assert_eq!(lives.load(Ordering::SeqCst), 6);
+        assert!(given_up.try_recv().is_err());
+    }
+}
+
+#[actix_rt::test]
+async fn a_loop_that_keeps_panicking_is_given_up() {
+    for flaky in [flaky_loop, flaky_thread] {
+        let (guardian, mut given_up) = Guardian::launch();
+        let loops = Loops::new(&guardian);
+        let lives = flaky(&loops, usize::MAX);
+        let report = poll_until("it is given up", async || given_up.try_recv().ok()).await;
+        assert_eq!((report.name, report.failures), ("flaky", 6));
+        is_released(&lives).await;
+        assert_eq!(lives.load(Ordering::SeqCst), 6, "one life and five restarts");
+    }
+}
+
+#[actix_rt::test]
+async fn a_loop_that_returns_is_not_started_again() {
+    let (guardian, mut given_up) = Guardian::launch();
+    let (loops, lives) = (Loops::new(&guardian), Arc::new(AtomicUsize::new(0)));
+    let own = Arc::clone(&lives);
+    loops.spawn("short", move || async move { start(&own, 0) });
+    is_released(&lives).await;
+    assert_eq!(lives.load(Ordering::SeqCst), 1);
+    assert!(given_up.try_recv().is_err());
+}
+
+#[actix_rt::test]
+async fn stopped_loops_hold_nothing_even_if_their_guardian_has_retired() {
+    let (guardian, _given_up) = Guardian::launch();
+    let loops = Loops::new(&guardian);
+    let running = flaky_loop(&loops, 0);
+    counts(&running, 1).await;
+    guardian.retire().await;
+    let (failing, not_begun) = (flaky_loop(&loops, 1), flaky_loop(&loops, 0));
+    tokio::time::timeout(LIMIT, loops.stop()).await.unwrap();
+    assert_eq!([&running, &failing, &not_begun].map(Arc::strong_count), [1; 3]);
 }

@@ -38,7 +38,7 @@ pub enum Thread {
     Shared,
 }
 
-/// An actor failed too often and is not rebuilt any more.
+/// An actor or a loop failed too often and is not rebuilt any more.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{name} failed {failures} times within {} s and was given up", RESTART_WINDOW.as_secs())]
 pub struct GivenUp {
@@ -46,7 +46,7 @@ pub struct GivenUp {
     pub failures: usize,
 }
 
-/// Supervises actors. It is small, so that it does not fail itself.
+/// Supervises actors and loops. It is small, so that it does not fail itself.
 pub struct Guardian {
     wards: BTreeMap<u64, Ward>,
     next_ward: u64,
@@ -60,17 +60,19 @@ struct Ward {
     failures: VecDeque<Instant>,
 }
 
-/// Belongs to one running actor and is dropped with it. The drop reports the actor's end.
-struct Notice {
+/// Belongs to one running actor or loop and is dropped with it. The drop reports its end.
+pub(super) struct Notice {
     ward: u64,
     guardian: Addr<Guardian>,
+    /// Every end of an actor is a failure. A loop may also be finished or stopped.
+    pub(super) is_failure: bool,
 }
 
 impl Drop for Notice {
     fn drop(&mut self) {
         // `do_send` ignores the mailbox's limit. That is safe: there is at most one notice for each
         // rebuild.
-        self.guardian.do_send(Ended { ward: self.ward });
+        self.guardian.do_send(Ended { ward: self.ward, is_failure: self.is_failure });
     }
 }
 
@@ -78,6 +80,7 @@ impl Drop for Notice {
 #[rtype(result = "()")]
 struct Ended {
     ward: u64,
+    is_failure: bool,
 }
 
 #[derive(Message)]
@@ -156,6 +159,12 @@ impl GuardianHandle {
         let _ = self.guardian.send(Guard { name: A::NAME, restart: Box::new(restart) }).await;
         Address::new(A::NAME, receiver)
     }
+
+    /// Calls `restart` soon, and again whenever the notice that it got reports a failure.
+    pub(super) fn guard(&self, name: &'static str, restart: impl FnMut(Notice) + Send + 'static) {
+        // `do_send` ignores the mailbox's limit. That is safe: a node has a fixed number of loops.
+        self.guardian.do_send(Guard { name, restart: Box::new(restart) });
+    }
 }
 
 impl Actor for Guardian {
@@ -169,7 +178,11 @@ impl Handler<Guard> for Guardian {
         self.next_ward += 1;
         let mut ward =
             Ward { name: message.name, restart: message.restart, failures: VecDeque::new() };
-        (ward.restart)(Notice { ward: self.next_ward, guardian: context.address() });
+        (ward.restart)(Notice {
+            ward: self.next_ward,
+            guardian: context.address(),
+            is_failure: true,
+        });
         self.wards.insert(self.next_ward, ward);
     }
 }
@@ -178,7 +191,8 @@ impl Handler<Ended> for Guardian {
     type Result = ();
 
     fn handle(&mut self, message: Ended, context: &mut Self::Context) {
-        if self.is_stopping {
+        if self.is_stopping || !message.is_failure {
+            self.wards.remove(&message.ward);
             return;
         }
         let Some(ward) = self.wards.get_mut(&message.ward) else { return };
@@ -199,7 +213,11 @@ impl Handler<Ended> for Guardian {
             return;
         }
         tracing::error!(actor = ward.name, failures, "an actor failed and is rebuilt");
-        (ward.restart)(Notice { ward: message.ward, guardian: context.address() });
+        (ward.restart)(Notice {
+            ward: message.ward,
+            guardian: context.address(),
+            is_failure: true,
+        });
     }
 }
 

@@ -8,10 +8,12 @@
 
 mod cpu_pool;
 mod guardian;
+mod loops;
 mod wiping;
 
 pub use cpu_pool::{CpuPool, JobError};
 pub use guardian::{GivenUp, Guardian, GuardianHandle, Supervised, Thread};
+pub use loops::Loops;
 pub(crate) use wiping::wipe_soon;
 
 use actix::dev::ToEnvelope;

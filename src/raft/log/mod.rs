@@ -325,6 +325,11 @@ impl LogView {
         lock(&self.keep).fail(error);
     }
 
+    /// Records why Raft stops, when the cause is not in the files.
+    pub(super) fn note_failure(&self, reason: String) {
+        lock(&self.keep).failure.get_or_insert(reason);
+    }
+
     /// The newest entry that this node knows to be committed.
     pub(super) fn committed(&self) -> Option<LogId> {
         lock(&self.keep).committed

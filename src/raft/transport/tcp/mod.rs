@@ -25,15 +25,17 @@ use crate::raft::copies::{Outdated, Shown};
 use crate::raft::types::{ClusterId, Member, NodeId, ProcessId, StoreId};
 use crate::strangers::UnauthenticatedSlots;
 use crate::tls::{ClusterToken, TlsMaterial};
+use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use handshake::{Contacts, Failure, Judge, Reports, ToAcceptor};
 use lane::{Lane, LaneKind, Outgoing, QUEUE_MAX, Ticket};
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 use std::net::{SocketAddr, TcpListener};
+use std::panic::AssertUnwindSafe;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
+use std::{fmt, io};
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio::time::{Instant, timeout, timeout_at};
@@ -96,7 +98,7 @@ pub struct BindError {
     /// The listen address.
     pub address: String,
     #[source]
-    pub source: std::io::Error,
+    pub source: io::Error,
 }
 
 /// The transport. It ends with [`PeerTransport::close`], or when the last handle is dropped.
@@ -120,6 +122,8 @@ struct Shared {
     refusers: Mutex<BTreeSet<NodeId>>,
     reports: Reports,
     closing: watch::Sender<bool>,
+    /// Why the port is not served any more.
+    failure: watch::Sender<Option<String>>,
     strangers: UnauthenticatedSlots,
     connections: Arc<Semaphore>,
 }
@@ -152,6 +156,7 @@ impl TcpTransport {
             refusers: Mutex::default(),
             reports: Reports::default(),
             closing: watch::Sender::new(false),
+            failure: watch::Sender::new(None),
             strangers: UnauthenticatedSlots::new(HANDSHAKES_MAX),
             connections: Arc::new(Semaphore::new(options.connections_max as usize)),
             options,
@@ -189,6 +194,14 @@ impl TcpTransport {
         self.shared.refused.subscribe()
     }
 
+    /// Waits until the port cannot be served any more, and returns the reason.
+    pub(crate) async fn failed(&self) -> String {
+        let mut failure = self.shared.failure.subscribe();
+        // `self` has the sender, so the channel stays open.
+        let reason = failure.wait_for(Option::is_some).await.ok().and_then(|it| it.clone());
+        format!("the Raft port has failed: {}", reason.unwrap_or_default())
+    }
+
     /// The members that have refused this node, without a successful handshake since.
     #[must_use]
     pub fn refusers(&self) -> BTreeSet<NodeId> {
@@ -218,7 +231,7 @@ impl TcpTransport {
     pub async fn wait_to_join(&self, identity: Identity) -> Result<NodeAssignment, BindError> {
         let listener = lock(&self.listener).as_ref().map(TcpListener::try_clone);
         let failed = |source| BindError { address: self.address.to_string(), source };
-        let taken = || failed(std::io::Error::other("Raft serves it already"));
+        let taken = || failed(io::Error::other("Raft serves it already"));
         let listener = listener.ok_or_else(taken)?.and_then(tokio::net::TcpListener::from_std);
         Ok(accept::wait(self.shared.clone(), listener.map_err(failed)?, identity).await)
     }
@@ -239,7 +252,10 @@ impl PeerTransport for TcpTransport {
         runtime.spawn(async move {
             tokio::select! {
                 () = shared.closed() => {}
-                () = listen(shared.clone(), listener) => {}
+                ended = AssertUnwindSafe(listen(shared.clone(), listener)).catch_unwind() => {
+                    let ended = ended.unwrap_or_else(|_| Err(io::Error::other("it panicked")));
+                    shared.failure.send_replace(ended.err().map(|error| error.to_string()));
+                }
             }
         });
     }
@@ -313,13 +329,12 @@ impl PeerTransport for TcpTransport {
 }
 
 /// Serves the port once this node's storage is known.
-async fn listen(shared: Arc<Shared>, listener: TcpListener) {
-    let is_ready = shared.store.subscribe().wait_for(Option::is_some).await.is_ok();
-    match tokio::net::TcpListener::from_std(listener) {
-        Ok(listener) if is_ready => accept::listen(shared, listener).await,
-        Ok(_) => {}
-        Err(error) => tracing::error!(%error, "the Raft port cannot be served; restart this node"),
+async fn listen(shared: Arc<Shared>, listener: TcpListener) -> io::Result<()> {
+    if shared.store.subscribe().wait_for(Option::is_some).await.is_ok() {
+        let listener = tokio::net::TcpListener::from_std(listener)?;
+        accept::listen(shared, listener).await;
     }
+    Ok(())
 }
 
 impl Shared {
@@ -335,6 +350,11 @@ impl Shared {
         // This is checked under the lock that `close` takes after it has set `closing`.
         if *self.closing.borrow() {
             return None;
+        }
+        if lanes.get(&(peer, kind)).is_some_and(mpsc::Sender::is_closed) {
+            // A lane has no state but its connection, so a new one can take its place.
+            tracing::error!(%peer, "the task that sends to a member failed and is started again");
+            lanes.remove(&(peer, kind));
         }
         let lane = lanes.entry((peer, kind)).or_insert_with(|| {
             let (sender, queue) = mpsc::channel(QUEUE_MAX);
