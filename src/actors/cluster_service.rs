@@ -1,10 +1,11 @@
-//! Shows the members of the cluster, and passes an operator's changes on to Raft.
+//! Shows the members of the cluster, and passes an operator's changes on to the Raft node.
 //!
 //! Raft's leader accepts or refuses each change. Raft's own thread makes it, even if the operator
 //! disconnects. Every query asks all members again, because scripts stop the next member when this
 //! node reports that all are there. A member that does not answer is shown as unreachable, with its
 //! last report.
 
+use super::raft_node::{Administer, RaftNodeHandle};
 use super::runtime::{AskError, RequestLimit};
 use crate::ledger::{Command, Digest, Ledger, LogIndex, RulesVersion};
 use crate::raft::{
@@ -138,13 +139,21 @@ impl From<JoinError> for ClusterError {
 #[derive(Clone)]
 pub struct ClusterService {
     raft: RaftService,
+    node: Option<RaftNodeHandle>,
     requests: RequestLimit,
 }
 
 impl ClusterService {
+    /// A service that calls Raft directly, for a program without a Raft node actor.
     #[must_use]
     pub fn new(raft: RaftService) -> Self {
-        Self { raft, requests: RequestLimit::new("cluster service", REQUESTS_MAX) }
+        Self { raft, node: None, requests: RequestLimit::new("cluster service", REQUESTS_MAX) }
+    }
+
+    /// Sends the changes as messages to the Raft node actor.
+    #[must_use]
+    pub fn with_node(self, node: RaftNodeHandle) -> Self {
+        Self { node: Some(node), ..self }
     }
 
     /// How many members the cluster has. This asks none of them.
@@ -160,7 +169,7 @@ impl ClusterService {
     /// Changes the cluster. Returns the number of the member that the change concerns.
     pub async fn change(&self, wanted: ChangeCluster) -> Result<Option<NodeId>, ClusterError> {
         tracing::info!(change = ?wanted, "an operator changes the cluster");
-        self.requests.run(CHANGE_LIMIT, change(&self.raft, wanted)).await?
+        self.requests.run(CHANGE_LIMIT, change(&self.raft, self.node.as_ref(), wanted)).await?
     }
 }
 
@@ -247,42 +256,41 @@ async fn ask(
     join_all(asked).await.into_iter().flatten().collect()
 }
 
-async fn change(raft: &RaftService, change: ChangeCluster) -> Result<Option<NodeId>, ClusterError> {
+async fn change(
+    raft: &RaftService,
+    node: Option<&RaftNodeHandle>,
+    change: ChangeCluster,
+) -> Result<Option<NodeId>, ClusterError> {
     let find = |text: &str| {
         let found =
             raft.members().into_iter().find(|m| m.name == text || m.id.0.to_string() == text);
         found.map(|member| member.id).ok_or_else(|| ClusterError::UnknownMember(text.to_owned()))
     };
-    match change {
+    let change = match change {
         ChangeCluster::TransferLeader { to } => {
-            let to = to.map(|to| find(&to)).transpose()?;
-            Ok(Some(raft.transfer_leadership(to).await?))
+            Administer::TransferLeadership { to: to.map(|to| find(&to)).transpose()? }
         }
         ChangeCluster::Add { member, address, aim } => {
-            Ok(Some(raft.join_address(member, address, aim).await?))
+            Administer::Add { name: member, address, role: aim }
         }
-        ChangeCluster::Promote { member } => {
-            let member = find(&member)?;
-            raft.promote(member).await?;
-            Ok(Some(member))
-        }
-        ChangeCluster::Demote { member } => {
-            let member = find(&member)?;
-            raft.demote(member).await?;
-            Ok(Some(member))
-        }
-        ChangeCluster::Remove { member } => {
-            let member = find(&member)?;
-            raft.remove(member).await?;
-            Ok(Some(member))
-        }
-        ChangeCluster::TurnArchiveOff => turn_archive_off(raft).await.map(|()| None),
-    }
+        ChangeCluster::Promote { member } => Administer::Promote(find(&member)?),
+        ChangeCluster::Demote { member } => Administer::Demote(find(&member)?),
+        ChangeCluster::Remove { member } => Administer::Remove(find(&member)?),
+        ChangeCluster::TurnArchiveOff => return turn_archive_off(raft, node).await.map(|()| None),
+    };
+    let changed = match node {
+        Some(node) => node.administer(change, CHANGE_LIMIT).await?,
+        None => change.perform(raft).await,
+    };
+    Ok(Some(changed?))
 }
 
 /// This is refused while a member has a database. As the leader, that member would turn archiving
 /// on again.
-async fn turn_archive_off(raft: &RaftService) -> Result<(), ClusterError> {
+async fn turn_archive_off(
+    raft: &RaftService,
+    node: Option<&RaftNodeHandle>,
+) -> Result<(), ClusterError> {
     let reports = raft.reports();
     let has_archive = |id| reports.get(&id).is_some_and(|(report, _)| report.facts.has_archive);
     if let Some(member) = raft.members().into_iter().find(|member| has_archive(member.id)) {
@@ -292,8 +300,12 @@ async fn turn_archive_off(raft: &RaftService) -> Result<(), ClusterError> {
         );
         return Err(AdminError::Refused(reason).into());
     }
-    match raft.propose(Command::SetArchive(None)).await {
-        Ok(_) => Ok(()),
+    let proposed = match node {
+        Some(node) => node.propose(Command::SetArchive(None)).await.map(drop),
+        None => raft.propose(Command::SetArchive(None)).await.map(drop),
+    };
+    match proposed {
+        Ok(()) => Ok(()),
         Err(ProposeError::NotLeader { leader }) => Err(AdminError::NotLeader { leader }.into()),
         Err(ProposeError::Stopped) => Err(AdminError::Stopped.into()),
         Err(error @ ProposeError::OutcomeUnknown { .. }) => {

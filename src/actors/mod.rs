@@ -21,7 +21,11 @@
 //! - `Tasks` runs requests on their callers' threads. Its actor wakes those that wait for a task.
 //! - `WorkerRegistry` pushes orders into a session's bounded queue and does not wait for an answer.
 //!   Its decisions are in `Fleet`, which has no clock and no runtime.
-//! - `ClusterService` is no actor. It serves operators and calls Raft directly.
+//! - `RaftNode` takes control commands as `Propose`, and transfers of leadership and changes of
+//!   members as `Administer`. Submissions, leases, results and reads call Raft through its handle.
+//! - `ClusterService` is no actor. It serves operators, and sends their changes to `RaftNode`.
+//! - Periodic work without messages is a loop in `runtime::Loops`. One supervisor restarts both
+//!   actors and loops.
 //!
 //! Only the ledger (`crate::ledger`) decides. What an actor assumes, for example who leads, only
 //! saves work.

@@ -200,7 +200,7 @@ impl Core {
         let keys =
             start_key_keeper(config, &guardian, &raft_node, &store, &blobs, workshop).await?;
         Ok(Self {
-            cluster: ClusterService::new(raft.clone()),
+            cluster: ClusterService::new(raft.clone()).with_node(raft_node.clone()),
             raft,
             raft_node,
             registry,

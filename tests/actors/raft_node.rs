@@ -2,16 +2,23 @@
 
 use crate::stall::poll_once;
 use crate::support::{
-    LONG_LEASE, Options, Rig, Worker, poll_until, quick_policy, real_prover, submission,
+    LIMIT, LONG_LEASE, Options, Rig, Worker, members, poll_until, quick_policy, real_prover,
+    submission,
 };
-use std::sync::{Arc, Mutex};
+use futures_util::future::{LocalBoxFuture, join_all};
+use std::path::Path;
+use std::sync::{Arc, Mutex, mpsc};
+use zkpnet::actors::cluster_service::{ChangeCluster, ClusterError, ClusterService};
 use zkpnet::actors::raft_node::{
-    Committed, Completeness, Consistency, Leadership, LeadershipChanged, Subscriber,
+    Committed, Completeness, Consistency, Decided, Leadership, LeadershipChanged, RaftNode,
+    RaftNodeHandle, Subscriber,
 };
-use zkpnet::actors::runtime::AskError;
+use zkpnet::actors::runtime::{AskError, Guardian, GuardianHandle};
 use zkpnet::actors::tasks::{GetTask, TaskError};
-use zkpnet::ledger::{Command, Event, Ledger, TaskId, TaskStatus, TenantId};
-use zkpnet::raft::ProposeError;
+use zkpnet::ledger::{
+    Attempt, Command, Event, Ledger, Policy, TaskId, TaskStatus, TenantId, WorkerId,
+};
+use zkpnet::raft::{InProcessNetwork, MemberRole, NodeId, ProposeError, RaftConfig, RaftService};
 
 type Heard<T> = Arc<Mutex<Vec<T>>>;
 
@@ -144,4 +151,202 @@ async fn a_stopped_raft_says_for_sure_that_nothing_was_done() {
     assert!(matches!(refused, Err(ProposeError::Stopped)));
     assert!(matches!(rig.tasks.submit(submission(1)).await, Err(TaskError::Unavailable(_))));
     rig.guardian.retire().await;
+}
+
+/// Raft and its actor without other actors, so that only the test sends control messages.
+struct Bare {
+    raft: RaftService,
+    node: RaftNodeHandle,
+    guardian: GuardianHandle,
+}
+
+type Proposal<'a> = LocalBoxFuture<'a, Result<Decided, ProposeError>>;
+
+impl Bare {
+    async fn member(number: u64, folder: &Path, network: &InProcessNetwork) -> Self {
+        let config = RaftConfig {
+            proposal_time_limit: LIMIT,
+            ..RaftConfig::new(NodeId(number), folder.join(number.to_string()))
+        };
+        let transport = network.transport(NodeId(number));
+        let (raft, events) = RaftService::start(config, transport).await.unwrap();
+        let (guardian, _) = Guardian::launch();
+        Self { node: RaftNode::launch(&guardian, raft.clone(), events).await, raft, guardian }
+    }
+
+    async fn single(folder: &Path) -> Self {
+        let bare = Self::member(1, folder, &InProcessNetwork::default()).await;
+        bare.raft.initialize(members(1)).await.unwrap();
+        poll_until("it accepts proposals", async || bare.node.propose(control(1)).await.ok()).await;
+        bare
+    }
+
+    /// Proposes a command, whose result must not be there yet.
+    fn begin(&self, command: Command) -> Proposal<'_> {
+        let mut proposal: Proposal<'_> = Box::pin(self.node.propose(command));
+        assert!(poll_once(&mut proposal).is_pending());
+        proposal
+    }
+
+    /// Blocks the actor until the result is dropped. A message to the result makes it panic.
+    async fn block_actor(&self) -> mpsc::Sender<()> {
+        let ((blocks, is_blocked), (release, released)) = (mpsc::channel(), mpsc::channel());
+        let leadership = Box::new(move |_| {
+            let _ = blocks.send(());
+            assert!(released.recv().is_err(), "as planned: the subscriber");
+            Ok(())
+        });
+        self.node.subscribe(Subscriber { leadership, committed: Box::new(|_| Ok(())) }).unwrap();
+        poll_until("the actor is blocked", async || is_blocked.try_recv().ok()).await;
+        release
+    }
+
+    /// Keeps Raft from beginning another entry until the result is dropped.
+    async fn block_raft(&self) -> mpsc::Sender<()> {
+        let ((blocks, is_blocked), (release, released)) = (mpsc::channel(), mpsc::channel());
+        let deliver = Box::new(move |_| {
+            let _ = blocks.send(());
+            let _ = released.recv();
+        });
+        self.raft.propose_together(vec![(direct(), deliver)]);
+        poll_until("Raft is blocked", async || is_blocked.try_recv().ok()).await;
+        release
+    }
+
+    fn mark(&self) -> u64 {
+        self.node.with_ledger(|ledger| ledger.policy().open_tasks_max)
+    }
+
+    async fn stop(&self) {
+        self.guardian.retire().await;
+        self.raft.shutdown().await.unwrap();
+    }
+}
+
+/// A control command that sets what [`Bare::mark`] returns.
+fn control(mark: u64) -> Command {
+    Command::SetPolicy(Policy { open_tasks_max: mark, ..quick_policy() })
+}
+
+/// A command of the path of a task. It is committed, and the ledger rejects it.
+fn direct() -> Command {
+    let (task, worker) = (TaskId(uuid::Uuid::from_u128(1)), WorkerId::new("worker-1").unwrap());
+    Command::ReturnLease { task, attempt: Attempt(1), worker, at: zkpnet::raft::wall_clock() }
+}
+
+#[actix_rt::test]
+async fn control_commands_go_through_the_actor_and_those_of_tasks_do_not() {
+    let folder = tempfile::tempdir().unwrap();
+    let bare = Bare::single(folder.path()).await;
+    let blocked = bare.block_actor().await;
+    assert!(bare.node.propose(direct()).await.unwrap().reply.is_err());
+    let proposal = bare.begin(control(2));
+    // This entry would follow the control command, if that had reached Raft.
+    bare.raft.propose(direct()).await.unwrap();
+    assert_eq!(bare.mark(), 1);
+    drop(blocked);
+    assert!(proposal.await.unwrap().reply.is_ok());
+    assert_eq!(bare.mark(), 2);
+    bare.stop().await;
+}
+
+#[actix_rt::test]
+async fn a_command_of_a_task_does_not_overtake_an_earlier_control_command() {
+    let folder = tempfile::tempdir().unwrap();
+    let bare = Bare::single(folder.path()).await;
+    let blocked = bare.block_actor().await;
+    let proposals = [control(2), direct(), control(3)].map(|command| bare.begin(command));
+    let before = bare.raft.propose(direct()).await.unwrap().index;
+    drop(blocked);
+    let decided = join_all(proposals).await;
+    let indexes: Vec<_> = decided.into_iter().map(|decided| decided.unwrap().index).collect();
+    assert!(before < indexes[0] && indexes.is_sorted(), "{before:?}, {indexes:?}");
+    assert_eq!(bare.mark(), 3);
+    bare.stop().await;
+}
+
+#[actix_rt::test]
+async fn a_failing_actor_refuses_the_proposals_in_its_mailbox_and_loses_no_result() {
+    let folder = tempfile::tempdir().unwrap();
+    let bare = Bare::single(folder.path()).await;
+    let raft_blocked = bare.block_raft().await;
+    let passed_on = bare.begin(control(2));
+    let blocked = bare.block_actor().await;
+    let in_mailbox = bare.begin(control(3));
+    blocked.send(()).unwrap();
+    assert_eq!(in_mailbox.await, Err(ProposeError::Overloaded));
+    drop(raft_blocked);
+    assert!(passed_on.await.unwrap().reply.is_ok());
+    bare.node.propose(direct()).await.unwrap();
+    assert_eq!(bare.mark(), 2);
+    poll_until("the rebuilt actor proposes", async || bare.node.propose(control(4)).await.ok())
+        .await;
+    assert_eq!(bare.mark(), 4);
+    bare.stop().await;
+}
+
+#[actix_rt::test]
+async fn pending_control_commands_are_bounded_and_delay_no_broadcast() {
+    let folder = tempfile::tempdir().unwrap();
+    let bare = Bare::single(folder.path()).await;
+    let blocked = bare.block_raft().await;
+    let mut pending: Vec<_> = (0..1024).map(|_| bare.begin(control(2))).collect();
+    assert_eq!(bare.node.propose(control(3)).await, Err(ProposeError::Overloaded));
+    pending.push(bare.begin(direct()));
+    let (subscriber, leaders, _) = listener(&Arc::default());
+    bare.node.subscribe(subscriber).unwrap();
+    poll_until("it is notified of the leader", async || leaders.lock().unwrap().pop()).await;
+    drop(blocked);
+    assert!(join_all(pending).await.iter().all(Result::is_ok));
+    assert_eq!(bare.mark(), 2);
+    assert!(bare.node.propose(control(4)).await.is_ok(), "the places are free again");
+    bare.stop().await;
+}
+
+#[actix_rt::test]
+async fn a_full_mailbox_refuses_control_messages_at_once() {
+    let folder = tempfile::tempdir().unwrap();
+    let bare = Bare::single(folder.path()).await;
+    let blocked = bare.block_actor().await;
+    let accepts = |_: &usize| bare.node.subscribe(listener(&Arc::default()).0).is_ok();
+    assert!((0..5000).take_while(accepts).count() < 5000);
+    assert_eq!(bare.node.propose(control(2)).await, Err(ProposeError::Overloaded));
+    let cluster = ClusterService::new(bare.raft.clone()).with_node(bare.node.clone());
+    let refused = cluster.change(ChangeCluster::TransferLeader { to: None }).await;
+    assert_eq!(refused, Err(ClusterError::Ask(AskError::Full("raft node"))));
+    assert!(bare.node.propose(direct()).await.is_ok());
+    drop(blocked);
+    assert_eq!(bare.mark(), 1);
+    bare.stop().await;
+}
+
+#[actix_rt::test]
+async fn the_actor_changes_the_members_and_transfers_the_leadership() {
+    let (folder, network) = (tempfile::tempdir().unwrap(), InProcessNetwork::default());
+    let all = join_all((1..=3).map(|number| Bare::member(number, folder.path(), &network))).await;
+    all[0].raft.initialize(members(3)).await.unwrap();
+    // Under load another member may lead for a while.
+    let change = async |wanted: ChangeCluster| {
+        poll_until("the leader makes the change", async || {
+            let leader = all.iter().find(|bare| bare.raft.status().is_leading())?;
+            let cluster = ClusterService::new(leader.raft.clone()).with_node(leader.node.clone());
+            cluster.change(wanted.clone()).await.ok()
+        })
+        .await
+    };
+    let to = Some("coordinator-2".to_owned());
+    assert_eq!(change(ChangeCluster::TransferLeader { to }).await, Some(NodeId(2)));
+    poll_until("the successor leads", async || all[1].raft.status().is_leading().then_some(()))
+        .await;
+    let role =
+        || all[1].raft.members().into_iter().find(|it| it.id == NodeId(3)).map(|it| it.standing);
+    let member = || "coordinator-3".to_owned();
+    assert_eq!(change(ChangeCluster::Demote { member: member() }).await, Some(NodeId(3)));
+    poll_until("it is a learner", async || (role() == Some(MemberRole::Learner)).then_some(()))
+        .await;
+    assert_eq!(change(ChangeCluster::Promote { member: member() }).await, Some(NodeId(3)));
+    poll_until("it is a voter", async || (role() == Some(MemberRole::Voter)).then_some(())).await;
+    assert_eq!(change(ChangeCluster::Remove { member: member() }).await, Some(NodeId(3)));
+    poll_until("it is no member", async || role().is_none().then_some(())).await;
+    join_all(all.iter().map(Bare::stop)).await;
 }

@@ -1,9 +1,14 @@
 //! The Raft node: proposals to the ledger, reads from it, and broadcasts of applied events and of
 //! changes of leadership.
 //!
-//! Raft itself runs on its own thread (`crate::raft`) and limits how many proposals wait. So
-//! proposals and reads are functions of [`RaftNodeHandle`] that call it directly. A caller that
-//! gives up does not withdraw its proposal. The actor only broadcasts.
+//! Raft itself runs on its own thread (`crate::raft`). Control commands, transfers of leadership
+//! and changes of members reach it as messages to the actor (`control`). Submissions, leases,
+//! results and reads are functions of [`RaftNodeHandle`] that call it directly. A caller that gives
+//! up does not withdraw its proposal.
+
+mod control;
+
+pub(super) use control::Administer;
 
 use super::disk_room::DiskRoom;
 use super::runtime::{Address, AskError, GuardianHandle, Supervised};
@@ -18,6 +23,7 @@ use crate::raft::{
 };
 use crate::telemetry::table;
 use actix::{Actor, AsyncContext, Context, Handler, Message};
+use control::{Admission, Queued};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::{Mutex, oneshot, watch};
@@ -169,6 +175,7 @@ pub struct RaftNodeHandle {
     address: Address<RaftNode>,
     status: watch::Receiver<RaftStatus>,
     service: RaftService,
+    queued: Queued,
 }
 
 impl RaftNodeHandle {
@@ -189,7 +196,8 @@ impl RaftNodeHandle {
     }
 
     /// Proposes commands that share a log entry if they fit into one. Raft's thread delivers the
-    /// decisions, within Raft's own time limits. A refusal may come on this thread.
+    /// decisions, within Raft's own time limits. A refusal may come on this thread or the actor's.
+    /// Commands reach the log in the order of the calls.
     pub fn propose_together(&self, commands: Vec<(Command, TakeDecision)>) {
         let commands = commands.into_iter().map(|(command, take)| {
             let deliver: Deliver = Box::new(move |committed| {
@@ -201,7 +209,7 @@ impl RaftNodeHandle {
             });
             (command, deliver)
         });
-        self.service.propose_together(commands.collect());
+        self.route(commands.collect());
     }
 
     /// Reads the ledger. The answer is at least as current as `consistency` demands.
@@ -344,6 +352,7 @@ pub struct RaftNode {
     service: RaftService,
     events: Arc<Mutex<EventStream>>,
     subscribers: Subscribers,
+    admission: Admission,
 }
 
 impl RaftNode {
@@ -356,13 +365,15 @@ impl RaftNode {
         let status = service.watch_status();
         let events = Arc::new(Mutex::new(events));
         let subscribers = Subscribers::default();
-        let own_service = service.clone();
+        let (own_service, admission) = (service.clone(), Admission::new());
         let factory = move || Self {
             service: service.clone(),
             events: Arc::clone(&events),
             subscribers: Arc::clone(&subscribers),
+            admission: admission.clone(),
         };
-        RaftNodeHandle { address: guardian.supervise(factory).await, status, service: own_service }
+        let address = guardian.supervise(factory).await;
+        RaftNodeHandle { address, status, service: own_service, queued: Queued::default() }
     }
 
     fn broadcast(&self, index: LogIndex, events: &Arc<[Event]>, is_after_gap: bool) {
