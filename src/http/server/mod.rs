@@ -32,14 +32,17 @@ use actix_web::http::KeepAlive;
 use actix_web::{App, middleware, web};
 use connection::{ConnectionSlots, LimitedStream};
 use forwarded::TrustedProxies;
+use futures_util::FutureExt as _;
 use metrics_exporter_prometheus::PrometheusHandle;
 use observe::{HostNames, observe};
 use routes::configure;
 use std::io;
 use std::net::{SocketAddr, TcpListener, ToSocketAddrs as _};
+use std::panic::AssertUnwindSafe;
 use std::rc::Rc;
 use std::time::Duration;
 use tokio::net::{TcpSocket, TcpStream};
+use tokio::sync::mpsc;
 
 /// Length of the queue of connections that are not accepted yet.
 const BACKLOG: u32 = 1024;
@@ -112,6 +115,8 @@ pub struct RunningServer {
     handle: ServerHandle,
     ended: tokio::task::JoinHandle<io::Result<()>>,
     upkeep: tokio::task::AbortHandle,
+    /// The name of a loop that has panicked.
+    panicked: mpsc::Receiver<&'static str>,
 }
 
 /// Starts to serve the task API. The caller handles signals.
@@ -148,21 +153,22 @@ pub(crate) fn serve(
     metrics: &PrometheusHandle,
     routes: impl FnOnce(&mut web::ServiceConfig) + Clone + Send + 'static,
 ) -> Result<RunningServer, HttpError> {
-    let (addr, server) = bind(options, limits, routes).map_err(|source| HttpError::Bind {
-        host: options.host.clone(),
-        port: options.port,
-        source,
+    let (panics, panicked) = mpsc::channel(1);
+    let (addr, server) = bind(options, limits, routes, &panics).map_err(|source| {
+        HttpError::Bind { host: options.host.clone(), port: options.port, source }
     })?;
-    let upkeep = spawn_upkeep(metrics.clone());
+    let upkeep = report_panic("metrics upkeep", keep_up(metrics.clone()), panics);
+    let upkeep = tokio::spawn(upkeep).abort_handle();
     let handle = server.handle();
     tracing::info!(%addr, "serving HTTP");
-    Ok(RunningServer { addr, handle, ended: tokio::spawn(server), upkeep })
+    Ok(RunningServer { addr, handle, ended: tokio::spawn(server), upkeep, panicked })
 }
 
 fn bind(
     options: &HttpOptions,
     limits: Limits,
     routes: impl FnOnce(&mut web::ServiceConfig) + Clone + Send + 'static,
+    panics: &mpsc::Sender<&'static str>,
 ) -> io::Result<(SocketAddr, Server)> {
     let listeners = listen(&options.host, options.port)?;
     let addr = listeners
@@ -180,6 +186,7 @@ fn bind(
         head_timeout: options.request_timeout.min(HEAD_TIMEOUT_MAX),
         connections_max: options.connections_per_thread_max / listeners.len(),
         closing: server.graceful_shutdown_signal(),
+        panics: panics.clone(),
         tls: options.tls.clone(),
         limits: web::Data::new(limits),
         host_names: web::Data::new(HostNames::new(options.host_names.as_deref())),
@@ -220,6 +227,7 @@ struct Connections {
     head_timeout: Duration,
     connections_max: usize,
     closing: GracefulShutdownSignal,
+    panics: mpsc::Sender<&'static str>,
     tls: Option<TlsMaterial>,
     limits: web::Data<Limits>,
     host_names: web::Data<HostNames>,
@@ -262,7 +270,8 @@ impl Connections {
                 data.insert(stream.connection());
             })
             .h1(map_config(app, |()| AppConfig::default()));
-        let places = ConnectionSlots::open(self.connections_max);
+        let (places, sweep) = ConnectionSlots::open(self.connections_max);
+        actix_rt::spawn(report_panic("connection sweep", sweep, self.panics.clone()));
         let (tls, closing) = (self.tls.clone(), self.closing.clone());
         let guard = fn_service(move |io: TcpStream| {
             accept(io, Rc::clone(&places), tls.clone(), closing.clone())
@@ -293,15 +302,24 @@ async fn accept(
     }
 }
 
-fn spawn_upkeep(metrics: PrometheusHandle) -> tokio::task::AbortHandle {
-    let upkeep = async move {
-        let mut ticks = tokio::time::interval(UPKEEP_INTERVAL);
-        loop {
-            ticks.tick().await;
-            metrics.run_upkeep();
-        }
-    };
-    tokio::spawn(upkeep).abort_handle()
+async fn keep_up(metrics: PrometheusHandle) {
+    let mut ticks = tokio::time::interval(UPKEEP_INTERVAL);
+    loop {
+        ticks.tick().await;
+        metrics.run_upkeep();
+    }
+}
+
+/// Runs a loop that the server cannot work without. [`RunningServer::ended`] reports its panic.
+async fn report_panic(
+    name: &'static str,
+    work: impl Future<Output = ()>,
+    panics: mpsc::Sender<&'static str>,
+) {
+    if AssertUnwindSafe(work).catch_unwind().await.is_err() {
+        // If the channel is full, another panic ends the node.
+        let _ = panics.try_send(name);
+    }
 }
 
 impl RunningServer {
@@ -316,7 +334,12 @@ impl RunningServer {
     /// # Errors
     /// Returns the fault.
     pub async fn ended(&mut self) -> io::Result<()> {
-        (&mut self.ended).await.unwrap_or_else(|error| Err(io::Error::other(error)))
+        tokio::select! {
+            ended = &mut self.ended => ended.unwrap_or_else(|error| Err(io::Error::other(error))),
+            Some(name) = self.panicked.recv() => {
+                Err(io::Error::other(format!("its loop \"{name}\" panicked")))
+            }
+        }
     }
 
     /// Stops accepting connections, waits for open requests within [`HttpOptions::shutdown_grace`],

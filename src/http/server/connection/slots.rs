@@ -65,11 +65,11 @@ impl Reason {
 }
 
 impl ConnectionSlots {
-    /// Creates the slots, and starts a task on this thread that closes overdue connections.
-    pub(crate) fn open(connections_max: usize) -> Rc<Self> {
+    /// Creates the slots, and the loop that closes their overdue connections.
+    pub(crate) fn open(connections_max: usize) -> (Rc<Self>, impl Future<Output = ()>) {
         let places = Rc::new(Self::new(connections_max));
-        actix_rt::spawn(sweep(Rc::downgrade(&places)));
-        places
+        let sweep = sweep(Rc::downgrade(&places));
+        (places, sweep)
     }
 
     fn new(connections_max: usize) -> Self {
