@@ -17,6 +17,7 @@ mod bundle;
 mod checked;
 mod incoming;
 mod keys;
+mod presence;
 mod released;
 #[cfg(test)]
 mod released_tests;
@@ -29,6 +30,7 @@ pub use self::bundle::{BUNDLE_BYTES_MAX, check_bundle};
 pub(crate) use self::checked::Holding;
 pub(crate) use self::incoming::Draft;
 pub use self::keys::KeyStore;
+pub(crate) use self::presence::Presence;
 pub use self::released::{FileHead, UNUSED_KEPT};
 pub(crate) use self::sweep::{Entry, Listing, Name};
 

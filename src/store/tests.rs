@@ -112,3 +112,14 @@ fn a_cache_evicts_before_it_takes_a_file() {
     store.receive(BlobId::file(Digest([1; 32])), TenantId::DEFAULT, (0, 5), b"x").unwrap();
     assert_eq!([pinned, unused].map(|it| store.holding(it)), [Holding::Here(5), Holding::Missing]);
 }
+
+#[test]
+fn a_process_knows_whether_another_one_uses_its_folder() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join(".in-use-killed"), "").unwrap();
+    let [first, second] = [(); 2].map(|()| Store::at(folder.path()).be_present());
+    assert!(!first.is_alone() && !second.is_alone());
+    drop(second);
+    assert!(first.is_alone());
+    assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1);
+}

@@ -9,6 +9,7 @@ mod cases;
 mod failures;
 mod hosted;
 mod offline;
+mod store;
 mod versions;
 
 use serde_json::{Value, json};

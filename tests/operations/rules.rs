@@ -13,10 +13,11 @@ use std::fmt::Write as _;
 use std::path::Path;
 use zkpnet::codec;
 use zkpnet::ledger::{
-    ApiKey, ArchivePolicy, Attempt, CacheUse, Circuit, CircuitId, Command, Digest, FailureCause,
-    FailureKind, FileRef, IdempotencyKey, Incarnation, KeyId, KeyRole, Ledger, LogIndex,
-    LogPosition, NewTask, Policy, Priority, ProvenResult, PutCircuit, Quota, Record, RulesVersion,
-    TaskId, TenantId, TenantName, Term, UnixMillis, UserCircuit, WorkerId,
+    ApiKey, ArchivePolicy, Attempt, BlobCommand, CacheUse, Circuit, CircuitId, Command, Digest,
+    FailureCause, FailureKind, FileRef, IdempotencyKey, Incarnation, KeyId, KeyRole, Labels,
+    Ledger, LogIndex, LogPosition, NewTask, Policy, Priority, ProvenResult, Purpose, PutCircuit,
+    Quota, Record, RulesVersion, StagedKey, Staging, Submission, TaskId, TenantId, TenantName,
+    Term, UnixMillis, UserCircuit, WorkerId,
 };
 
 const ENTRIES: u64 = 6_000;
@@ -195,7 +196,43 @@ impl History {
         }
     }
 
+    /// Commands about blobs. Few digests are used, and some are those of circuits' files and keys.
+    fn about_blobs(&mut self) -> BlobCommand {
+        use Purpose::{Found, Input, Made, Upload, Uploaded};
+        let (at, digest) = (UnixMillis(self.now), Digest([self.below(8) as u8; 32]));
+        let purpose = [Input, Input, Input, Upload, Uploaded, Made, Found][self.below(7) as usize];
+        let key = StagedKey { purpose, tenant: TenantId(self.below(2)), digest };
+        let blob = Staging { key, bytes: self.below(3_000), is_streamed: self.below(8) == 0 };
+        match self.below(40) {
+            0..16 => BlobCommand::Stage { blob, tenant_input_bytes_max: 20_000, at },
+            16..18 => BlobCommand::Release(vec![key]),
+            18 => {
+                let (inputs, keys) = (vec![(self.task(), blob)], vec![(digest, blob.bytes)]);
+                BlobCommand::Note { inputs, keys, others: Vec::new(), at }
+            }
+            19 => BlobCommand::Complete,
+            20 => BlobCommand::AcceptLoss { blobs: vec![digest], at },
+            21..26 => BlobCommand::Regain(digest),
+            _ => {
+                let Command::SubmitTask(mut task) = self.submit() else { unreachable!() };
+                let number = self.below(3) as u8;
+                task.circuit = CircuitId::users(&format!("users-{number}")).unwrap();
+                task.fingerprint = Digest([number; 32]);
+                let inputs = vec![(task.id, digest)];
+                let all = vec![Submission { task: *task, labels: Labels::default() }];
+                BlobCommand::Submit { all, inputs }
+            }
+        }
+    }
+
     fn next(&mut self, ledger: &Ledger) -> Command {
+        if self.rules > RulesVersion(5) && self.below(6) == 0 {
+            return Command::Blob(Box::new(self.about_blobs()));
+        }
+        self.of_earlier_rules(ledger)
+    }
+
+    fn of_earlier_rules(&mut self, ledger: &Ledger) -> Command {
         if self.rules > RulesVersion(3) && self.below(12) == 0 {
             return self.about_tenants(ledger);
         }
@@ -344,8 +381,13 @@ fn the_fourth_rules_decide_as_pinned() {
 }
 
 #[test]
+fn the_fifth_rules_decide_as_pinned() {
+    compare(RulesVersion(5), "rules-5.txt");
+}
+
+#[test]
 fn the_newest_rules_decide_as_pinned() {
-    compare(RulesVersion::NEWEST, "rules-5.txt");
+    compare(RulesVersion::NEWEST, "rules-6.txt");
 }
 
 fn compare(rules: RulesVersion, file: &str) {
@@ -374,6 +416,7 @@ fn compare(rules: RulesVersion, file: &str) {
         }
         replies.update(&codec::encode(&reply).unwrap());
         if index % ENTRIES_A_LINE == 0 {
+            ledger.check_invariants().unwrap();
             writeln!(text, "{index} {} {}", replies.finalize(), pinned(&ledger)).unwrap();
         }
     }

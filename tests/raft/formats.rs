@@ -8,10 +8,11 @@ use std::fmt::Write as _;
 use std::path::Path;
 use zkpnet::codec;
 use zkpnet::ledger::{
-    ApiKey, ArchivePolicy, Attempt, CacheUse, Circuit, CircuitId, Command, Digest, FailureCause,
-    FailureKind, FileRef, IdempotencyKey, Incarnation, KeyId, KeyRole, Labels, Ledger, LogIndex,
-    LogPosition, NewTask, Policy, Priority, ProvenResult, Quota, Record, RecordKey, RulesVersion,
-    Submission, TaskId, TenantId, TenantName, Term, UnixMillis, UserCircuit, WorkerId,
+    ApiKey, ArchivePolicy, Attempt, BlobCommand, CacheUse, Circuit, CircuitId, Command, Digest,
+    FailureCause, FailureKind, FileRef, IdempotencyKey, Incarnation, KeyId, KeyRole, Labels,
+    Ledger, LogIndex, LogPosition, NewTask, Policy, Priority, ProvenResult, Purpose, Quota, Record,
+    RecordKey, RulesVersion, StagedKey, Staging, Submission, TaskId, TenantId, TenantName, Term,
+    UnixMillis, UserCircuit, WorkerId,
 };
 
 const AT: UnixMillis = UnixMillis(1_800_000_000_000);
@@ -302,6 +303,45 @@ fn version_commands() -> Vec<(&'static str, Command)> {
     ]
 }
 
+/// Commands of version 6 of the rules.
+fn blob_commands() -> Vec<(&'static str, Command)> {
+    let blob = |purpose, byte| Staging {
+        key: StagedKey { purpose, tenant: TenantId::DEFAULT, digest: Digest([byte; 32]) },
+        bytes: 70_000,
+        is_streamed: purpose == Purpose::Input,
+    };
+    let stage = |blob| BlobCommand::Stage { blob, tenant_input_bytes_max: 1 << 30, at: AT };
+    let Some((_, Command::PutCircuit(put))) = version_commands().drain(2..).next() else {
+        unreachable!()
+    };
+    let Command::SubmitTask(mut new) = submit(50, None) else { unreachable!() };
+    (new.circuit, new.fingerprint) = (put.circuit.id.clone(), put.circuit.fingerprint());
+    let inputs = vec![(new.id, Digest([50; 32]))];
+    let all = vec![Submission { task: *new, labels: Labels::default() }];
+    let others = [Purpose::Uploaded, Purpose::Made, Purpose::FailedInput, Purpose::Found];
+    let note = BlobCommand::Note {
+        inputs: vec![(task(40), blob(Purpose::Input, 51))],
+        keys: vec![(Digest([52; 32]), 9_000)],
+        others: others.map(|purpose| blob(purpose, 53)).to_vec(),
+        at: AT,
+    };
+    let commands = [
+        ("stage input", stage(blob(Purpose::Input, 50))),
+        ("submit with input", BlobCommand::Submit { all, inputs }),
+        ("stage upload", stage(blob(Purpose::Upload, 54))),
+        ("release", BlobCommand::Release(vec![blob(Purpose::Upload, 55).key])),
+        ("note blobs", note),
+        ("complete blobs", BlobCommand::Complete),
+        ("accept loss", BlobCommand::AcceptLoss { blobs: vec![Digest([51; 32])], at: AT }),
+        ("regain", BlobCommand::Regain(Digest([56; 32]))),
+    ];
+    let commands = commands.map(|(name, command)| (name, Command::Blob(Box::new(command))));
+    [("raise rules", Command::RaiseRules { to: RulesVersion(6) })]
+        .into_iter()
+        .chain(commands)
+        .collect()
+}
+
 #[test]
 fn the_bytes_of_commands_and_records_are_those_of_the_file() {
     let mut ledger = Ledger::default();
@@ -328,6 +368,8 @@ fn the_bytes_of_commands_and_records_are_those_of_the_file() {
     verdict_commands().into_iter().for_each(|command| apply(&mut ledger, command, &mut text));
     version_commands().into_iter().for_each(|command| apply(&mut ledger, command, &mut text));
     write_records(&ledger, |key| matches!(key, RecordKey::CircuitVersion(..)), &mut text);
+    blob_commands().into_iter().for_each(|command| apply(&mut ledger, command, &mut text));
+    write_records(&ledger, |key| matches!(key, RecordKey::Blob(_)), &mut text);
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/formats.txt");
     if std::env::var_os("REGENERATE").is_some() {
         std::fs::write(&file, &text).unwrap();

@@ -111,7 +111,18 @@ impl Lab {
         entrance: &Entrance<'_>,
         settings: &[(&str, String)],
     ) -> Process {
-        let mut command = zkpnet();
+        self.coordinator_of(zkpnet(), place, entrance, settings)
+    }
+
+    /// As [`Self::coordinator_with`], with another program, such as that of an earlier release.
+    pub fn coordinator_of(
+        &self,
+        mut command: Command,
+        place: &Place,
+        entrance: &Entrance<'_>,
+        settings: &[(&str, String)],
+    ) -> Process {
+        without_settings(&mut command);
         command.arg("coordinator").envs(self.settings(place)).envs(settings.iter().cloned());
         match entrance {
             Entrance::Founds(peers) => {

@@ -22,11 +22,13 @@ pub(crate) use self::turns::{Turn, Turns};
 use self::survey::{Lack, Survey};
 use super::runtime::{Address, GuardianHandle, Supervised};
 use crate::ledger::{Digest, Need};
+use crate::store::Presence;
 use crate::telemetry::table;
 use actix::fut::wrap_future;
 use actix::{Actor, ActorContext as _, ActorFutureExt, AsyncContext, Context, Handler, Message};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// The pause between two surveys. It is longer if there are so many blobs that surveys would take
@@ -44,6 +46,8 @@ const LOGGED_MAX: usize = 20;
 pub(crate) struct Files {
     blobs: Blobs,
     scrub_interval: Duration,
+    presence: Arc<Presence>,
+    is_alone: bool,
     /// What the latest survey found lacking, and has not arrived since.
     lacks: BTreeMap<Digest, Lack>,
     /// The lacks to fetch, the most urgent last.
@@ -71,6 +75,8 @@ impl Files {
         let factory = move || Self {
             blobs: blobs.clone(),
             scrub_interval,
+            presence: Arc::new(blobs.peers().store().be_present()),
+            is_alone: true,
             lacks: BTreeMap::new(),
             queue: Vec::new(),
             fetching: BTreeSet::new(),
@@ -81,8 +87,9 @@ impl Files {
     }
 
     fn survey(&mut self, context: &mut Context<Self>) {
-        let (blobs, began) = (self.blobs.clone(), Instant::now());
-        let work = async move { (blobs.survey().await, blobs.lead().await) };
+        let (blobs, presence, began) =
+            (self.blobs.clone(), Arc::clone(&self.presence), Instant::now());
+        let work = async move { (blobs.survey(presence).await, blobs.lead().await) };
         context.spawn(wrap_future(work).map(move |(survey, led), files: &mut Self, context| {
             let hindrance = survey.map(|survey| files.take(survey, context)).and(led).err();
             if let Some(error) = hindrance.as_ref().filter(|_| hindrance != files.hindrance) {
@@ -95,7 +102,12 @@ impl Files {
     }
 
     fn take(&mut self, survey: Survey, context: &mut Context<Self>) {
-        let Survey { required, lost, mut lacks } = survey;
+        let Survey { required, lost, is_alone, mut lacks } = survey;
+        if std::mem::replace(&mut self.is_alone, is_alone) && !is_alone {
+            tracing::warn!(
+                "another coordinator uses storage.keys_dir, so no file is deleted there"
+            );
+        }
         table::FILES.gauge(&["needed"]).set(required as f64);
         table::FILES.gauge(&["lost"]).set(lost as f64);
         // Small blobs come first, because that protects the most tasks soonest.

@@ -3,8 +3,9 @@
 use super::blobs::Blobs;
 use crate::actors::raft_node::{Consistency, leading_term};
 use crate::ledger::{BlobCommand, BlobId, BlobKind, Digest, Ledger, Need, NeededBlob};
-use crate::store::{Entry, Holding, Listing, Name, Store};
+use crate::store::{Entry, Holding, Listing, Name, Presence, Store};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 type Needed = BTreeMap<Digest, NeededBlob>;
 
@@ -21,26 +22,29 @@ pub(super) struct Survey {
     pub(super) required: usize,
     /// How many blobs are listed as lost.
     pub(super) lost: usize,
+    /// Whether no other coordinator uses the folder.
+    pub(super) is_alone: bool,
     pub(super) lacks: Vec<Lack>,
 }
 
 impl Blobs {
     /// Finds what this node lacks, and deletes what the ledger has released.
-    pub(super) async fn survey(&self) -> Result<Survey, String> {
-        let list = |store: &Store| {
+    pub(super) async fn survey(&self, presence: Arc<Presence>) -> Result<Survey, String> {
+        let list = move |store: &Store| {
             // An unfinished upload must not keep the disk too full for tasks.
             let _ = store.make_room(1);
-            store.list()
+            store.list().map(|listing| (listing, presence.is_alone()))
         };
         let listing = self.peers.with_store(list).await.map_err(|error| error.to_string())?;
-        let listing = listing.map_err(|error| error.to_string())?;
+        let (listing, is_alone) = listing.map_err(|error| error.to_string())?;
         let needed = self.needed().await?;
         let survey = Survey {
             required: needed.values().filter(|blob| blob.need == Need::Required).count(),
             lost: self.raft.with_ledger(|ledger| ledger.lost_blobs().count()),
+            is_alone,
             lacks: self.lacks(&listing.entries, &needed).await?,
         };
-        if listing.entries.iter().any(|entry| is_left_over(entry, &needed)) {
+        if is_alone && listing.entries.iter().any(|entry| is_left_over(entry, &needed)) {
             // Without a leader this waits until there is one.
             if let Err(error) = self.delete_released(listing).await {
                 tracing::debug!(error, "released files are not deleted now");

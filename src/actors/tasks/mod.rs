@@ -313,7 +313,7 @@ impl TasksHandle {
                 scheduler_enabled: scheduler.is_enabled(),
                 counters: *ledger.counters(),
                 tasks: TaskStatus::ALL.iter().map(|s| (*s, ledger.count(*s))).collect(),
-                open_input_bytes: ledger.queued_input_bytes(),
+                open_input_bytes: ledger.open_input_bytes(),
                 archive: archive_view(&ledger.archive(), archive),
                 shortage,
                 unserved: unserved(ledger, fleet.worker_memory_max),
