@@ -95,7 +95,9 @@ fn the_figure_of_stored_bytes_is_what_the_disk_has_and_released_files_go() {
     poll_until("the input to go", || (names(folder.path()) == of_circuit).then_some(()));
     succeeded(&mut command(client, &["circuit", "remove", "age-check"]));
     assert_eq!(stored_bytes(client), 0);
-    poll_until("the circuit's files to go", || names(folder.path()).is_empty().then_some(()));
+    // For a day, the files need not be sent again.
+    let body = json!({"name": "again", "zkey": digest("circuit.zkey"), "wasm": digest("own.wasm")});
+    assert_eq!(client.post("/api/v1/circuits", &[], &body).unwrap().status, 201);
 }
 
 #[test]

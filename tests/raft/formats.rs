@@ -318,7 +318,8 @@ fn blob_commands() -> Vec<(&'static str, Command)> {
     (new.circuit, new.fingerprint) = (put.circuit.id.clone(), put.circuit.fingerprint());
     let inputs = vec![(new.id, Digest([50; 32]))];
     let all = vec![Submission { task: *new, labels: Labels::default() }];
-    let others = [Purpose::Uploaded, Purpose::Made, Purpose::FailedInput, Purpose::Found];
+    let others =
+        [Purpose::Uploaded, Purpose::Made, Purpose::FailedInput, Purpose::Found, Purpose::Used];
     let note = BlobCommand::Note {
         inputs: vec![(task(40), blob(Purpose::Input, 51))],
         keys: vec![(Digest([52; 32]), 9_000)],

@@ -49,11 +49,21 @@ pub enum Purpose {
     FailedInput,
     /// It was on the leader's disk when the ledger began to record blobs.
     Found,
+    /// A circuit has taken the upload over. If that circuit is removed, the tenant can add it again
+    /// without sending the file again. It does not count against the quota, but yields to it.
+    Used,
 }
 
 impl Purpose {
-    pub(super) const ALL: [Self; 6] =
-        [Self::Upload, Self::Uploaded, Self::Made, Self::Input, Self::FailedInput, Self::Found];
+    pub(super) const ALL: [Self; 7] = [
+        Self::Upload,
+        Self::Uploaded,
+        Self::Made,
+        Self::Input,
+        Self::FailedInput,
+        Self::Found,
+        Self::Used,
+    ];
 
     /// How long the blob is kept.
     pub(super) const fn kept_ms(self) -> u64 {

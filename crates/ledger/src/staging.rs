@@ -12,7 +12,7 @@ use super::state::Ledger;
 use super::task::TaskStatus;
 use std::collections::BTreeSet;
 
-/// How many unused uploads a tenant has at most, finished and unfinished ones each. A further one
+/// How many unused uploads a tenant has at most, in each of their states. A further one
 /// releases the oldest.
 const UPLOADS_PER_TENANT_MAX: u64 = 1_000;
 
@@ -75,13 +75,13 @@ impl Ledger {
             }
             Purpose::Upload => self.check_stored_files(tenant, [(digest, blob.bytes)]),
             // These exist already. They count from now on, and stop the tenant's next request.
-            Purpose::Uploaded | Purpose::Made | Purpose::FailedInput | Purpose::Found => Ok(()),
+            _ => Ok(()),
         }
     }
 
     fn stage(&mut self, blob: Staging, term: Term, effects: &mut Effects) {
         let StagedKey { purpose, tenant, digest } = blob.key;
-        let is_upload = matches!(purpose, Purpose::Upload | Purpose::Uploaded);
+        let is_upload = matches!(purpose, Purpose::Upload | Purpose::Uploaded | Purpose::Used);
         if is_upload
             && self.blobs.staged(blob.key).is_none()
             && self.blobs.total(purpose, tenant).count >= UPLOADS_PER_TENANT_MAX
@@ -95,6 +95,12 @@ impl Ledger {
             self.drop_blob(BlobKey::Lost(digest), effects);
         }
         self.put_blob(BlobRecord::Staged(StagedBlob { blob, at: self.meta.now, term }), effects);
+        let used_bytes = self.blobs.total(Purpose::Used, tenant).bytes;
+        if purpose == Purpose::Upload && self.check_stored_bytes(tenant, used_bytes).is_err() {
+            while let Some(used) = self.blobs.oldest_of(Purpose::Used, tenant) {
+                self.drop_blob(BlobKey::Staged(used), effects);
+            }
+        }
         // The submission that follows a staged input wakes the scheduler anyway.
         if purpose != Purpose::Input {
             effects.events.push(Event::BlobStaged);
@@ -169,10 +175,16 @@ impl Ledger {
         for digest in digests {
             for purpose in [Purpose::Uploaded, Purpose::Made] {
                 let key = StagedKey { purpose, tenant: id.tenant(), digest };
-                let Some(bytes) = self.blobs.staged(key).map(|it| it.blob.bytes) else { continue };
+                let Some(StagedBlob { blob, term, .. }) = self.blobs.staged(key).copied() else {
+                    continue;
+                };
                 self.drop_blob(BlobKey::Staged(key), effects);
+                if purpose == Purpose::Uploaded {
+                    let key = StagedKey { purpose: Purpose::Used, ..key };
+                    self.stage(Staging { key, ..blob }, term, effects);
+                }
                 if proving_key == Some(digest) && id.is_users() {
-                    self.put_blob(BlobRecord::KeyBytes(digest, bytes), effects);
+                    self.put_blob(BlobRecord::KeyBytes(digest, blob.bytes), effects);
                 }
             }
         }
@@ -238,7 +250,9 @@ impl Ledger {
     /// Whether the tenant has sent this file. No tenant may use a file that only others have sent.
     #[must_use]
     pub fn has_uploaded(&self, tenant: TenantId, digest: Digest) -> bool {
-        self.blobs.staged(StagedKey { purpose: Purpose::Uploaded, tenant, digest }).is_some()
+        let has = |purpose| self.blobs.staged(StagedKey { purpose, tenant, digest }).is_some();
+        has(Purpose::Uploaded)
+            || has(Purpose::Used)
             || self
                 .circuit_blobs()
                 .any(|it| it.id.digest == digest && it.circuit.tenant() == tenant)

@@ -205,7 +205,11 @@ fn one_figure_counts_uploads_files_keys_and_inputs_once() {
     assert_eq!(world.ledger.stored_bytes_of_all()[&tenant], bytes + 110);
     cancel(&mut world, task);
     world.done(Command::RemoveCircuit(id()));
-    assert_eq!((world.ledger.stored_bytes(tenant), needs(&world).len()), (0, 0));
+    assert_eq!(world.ledger.stored_bytes(tenant), 0);
+    assert!(world.ledger.has_uploaded(tenant, user_key().proving_key), "it can be added again");
+    stage(&mut world, staging(Purpose::Upload, INPUT, 111)).unwrap();
+    assert_eq!(needs(&world), BTreeMap::from([(INPUT, Need::Kept)]), "the new file needs the room");
+    world.live(DAY_MS);
     assert!(!world.ledger.records().any(|record| matches!(record, Record::Blob(_))));
 }
 
