@@ -11,7 +11,7 @@ use zkpnet_test_support::{
 };
 
 const FILES: [&str; 4] = ["circuit.r1cs", "own.wasm", "circuit.sym", "circuit.zkey"];
-const NO_MEMORY: (&str, &str) = ("ZKPNET_PROVER__CIRCUIT_MEMORY_BYTES_MAX", "1KiB");
+const NO_MEMORY: (&str, &str) = ("ZKPNET_PROVER__CIRCUIT_MEMORY_BYTES_MAX", "1MiB");
 
 fn digest(file: &str) -> String {
     hex::encode(Sha256::digest(std::fs::read(age_check("bn128", file)).unwrap()))
@@ -105,12 +105,13 @@ fn a_failed_task_is_submitted_again_with_the_blob_that_it_had() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[NO_MEMORY]);
     succeeded(&mut add_age_check(&node.client));
-    let failed = id(&submit(&node.client, &[], "\"deadline_seconds\":1,"));
+    // The new task gets as much time, and must be proved in it.
+    let failed = id(&submit(&node.client, &[], "\"deadline_seconds\":20,"));
     let path = format!("/api/v1/tasks/{failed}");
-    assert_eq!(node.client.get(&format!("{path}?wait=30s")).unwrap().body["status"], "failed");
+    assert_eq!(node.client.get(&format!("{path}?wait=50s")).unwrap().body["status"], "failed");
     let before = names(folder.path());
     node.kill();
-    let node = DevNode::start(folder.path(), &[]);
+    let node = DevNode::start(folder.path(), &[("ZKPNET_PROVER__PRELOAD", "")]);
     let again = id(&node.client.post(&format!("{path}/retry"), &[], &json!({})).unwrap());
     assert_eq!(names(folder.path()), before);
     proved(&node.client, &again);
