@@ -29,8 +29,11 @@ export type Inputs = Record<string, any>;
 export interface ProveRequest extends Options {
   circuit: string;
   inputs?: Inputs;
-  /** A finished witness (`.wtns`) in base64, instead of `inputs`. */
-  witness?: string;
+  /**
+   * A finished witness (`.wtns`), instead of `inputs`: bytes, a Blob, or in Node.js a `file:` URL.
+   * Text is base64, and not a path.
+   */
+  witness?: FileSource;
 }
 
 /** Proves knowledge of one leaf of a Merkle tree. The service builds the tree. */

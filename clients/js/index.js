@@ -3,6 +3,7 @@
 import { addCircuit } from "./circuits.js";
 import { ApiError, ConnectionFailed, InvalidMessage, TaskFailed, aboutTask } from "./errors.js";
 import { nodeModule } from "./files.js";
+import { hasBinaryWitness, inBase64, submitWitness } from "./witnesses.js";
 
 export { ApiError, ConnectionFailed, InvalidMessage, TaskFailed, ZkpnetError } from "./errors.js";
 export { verifyProof } from "./groth16.js";
@@ -12,6 +13,8 @@ const webCrypto = async () => globalThis.crypto ?? (await nodeModule("crypto")).
 
 /** The service sends something every 30 seconds at the latest. After this, a connection is lost. */
 const SILENCE_MAX_MS = 60_000;
+/** A witness gets further time to be sent: as much as it takes at this speed, and to be stored. */
+const [UPLOAD_BYTES_PER_MS, STORING_MAX_MS] = [100, 240_000];
 const BUSY = [429, 502, 503, 504];
 const ENDED = ["completed", "failed", "cancelled"];
 /** How old a message to a webhook may be. Older ones may be copies that somebody sends again. */
@@ -47,7 +50,8 @@ export class Client {
   }
 
   async submitBatch(tasks, { idempotencyKey, signal } = {}) {
-    return (await this.#submit("tasks/batch", { tasks }, idempotencyKey, signal)).task_ids;
+    const body = { tasks: await Promise.all(tasks.map(inBase64)) };
+    return (await this.#submit("tasks/batch", body, idempotencyKey, signal)).task_ids;
   }
 
   async prove(task, { idempotencyKey, signal } = {}) {
@@ -157,7 +161,9 @@ export class Client {
 
   async #submit(path, body, idempotencyKey, signal) {
     idempotencyKey ??= await randomKey();
-    return this.#call("POST", path, body, signal, { "Idempotency-Key": idempotencyKey });
+    const post = (path, body, headers) =>
+      this.#call("POST", path, body, signal, { "Idempotency-Key": idempotencyKey, ...headers });
+    return hasBinaryWitness(body) ? submitWitness(post, path, body) : post(path, body);
   }
 
   async #poll(method, path, body, signal, isOver) {
@@ -171,7 +177,8 @@ export class Client {
 
   /** Sends a request until there is an answer. It must be harmless to repeat. */
   async #call(method, path, body, signal, extraHeaders) {
-    const sent = body instanceof Uint8Array ? body : body && JSON.stringify(body, exact);
+    const isRaw = body instanceof Uint8Array || body instanceof Blob;
+    const sent = isRaw ? body : body && JSON.stringify(body, exact);
     const headers = this.#with(extraHeaders);
     const recover = this.#recovery(signal);
     for (;;) {
@@ -216,7 +223,8 @@ export class Client {
     const controller = new AbortController();
     const stop = () => controller.abort(signal?.reason);
     signal?.addEventListener("abort", stop);
-    let timer = setTimeout(stop, SILENCE_MAX_MS);
+    const sending = body instanceof Blob ? body.size / UPLOAD_BYTES_PER_MS + STORING_MAX_MS : 0;
+    let timer = setTimeout(stop, SILENCE_MAX_MS + sending);
     try {
       const options = { method, headers, body, signal: controller.signal, redirect: "error" };
       const answer = await fetch(`${this.#server}/api/v1/${path}`, options);

@@ -1,7 +1,7 @@
 //! The HTTP client of the commands. Its calls block, and have limits on time and size.
 
 use super::{Failure, Verdict, print_error, print_line, printable};
-use crate::client::{ExchangeError, HttpClient, HttpOptions, Trust};
+use crate::client::{BodySource, ExchangeError, HttpClient, HttpOptions, Trust};
 use crate::common::is_usable_address;
 use anyhow::{Context, bail};
 use bytes::{Buf as _, Bytes};
@@ -40,6 +40,13 @@ pub(crate) struct Client {
     base: String,
     /// The value of `Authorization`.
     authorization: Option<HeaderValue>,
+}
+
+/// How an upload has ended.
+pub(super) enum Uploaded {
+    Sent(Result<Value, CallError>),
+    /// No connection was made.
+    NotSent(CallError),
 }
 
 /// Why a request to the service did not succeed.
@@ -194,6 +201,28 @@ impl Client {
         self.call(request, body, EXCHANGE_TIMEOUT)
     }
 
+    /// Sends so many bytes of `source` as a binary body. The outer error is that of the source.
+    pub(super) fn upload<S: BodySource>(
+        &self,
+        path: &str,
+        idempotency_key: &str,
+        bytes: u64,
+        source: &mut S,
+    ) -> Result<Uploaded, S::Error> {
+        let request = Request::post(self.url(path))
+            .header(CONTENT_TYPE, "application/octet-stream")
+            .header("idempotency-key", idempotency_key);
+        let request = match self.finish(request, Bytes::new()) {
+            Ok(request) => request,
+            Err(error) => return Ok(Uploaded::NotSent(error)),
+        };
+        Ok(match self.runtime.block_on(self.http.upload(request, bytes, source))? {
+            Ok(response) => Uploaded::Sent(self.answer(&response)),
+            Err(ExchangeError::NotSent(reason)) => Uploaded::NotSent(self.lost(&reason)),
+            Err(error) => Uploaded::Sent(Err(self.lost(&error.reason()))),
+        })
+    }
+
     /// Checks only whether a page answers with success.
     pub(super) fn probe(&self, path: &str, limit: Duration) -> Result<(), CallError> {
         let request = self.finish(Request::get(self.url(path)), Bytes::new())?;
@@ -291,7 +320,10 @@ impl Client {
 
     fn call(&self, request: Builder, body: Bytes, limit: Duration) -> Result<Value, CallError> {
         let request = self.finish(request, body)?;
-        let response = self.wait(self.http.exchange(request, limit))?;
+        self.answer(&self.wait(self.http.exchange(request, limit))?)
+    }
+
+    fn answer(&self, response: &Response<Bytes>) -> Result<Value, CallError> {
         let status = response.status().as_u16();
         if !response.status().is_success() {
             return Err(self.refusal(status, response.body()));

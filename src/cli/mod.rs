@@ -50,6 +50,7 @@ mod typed_file;
 mod version;
 mod waiting;
 mod webhook;
+mod witness;
 
 pub use arguments::parse;
 pub use bench::MovedArgs;

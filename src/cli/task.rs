@@ -8,6 +8,7 @@ use super::leaves::{parse_leaf, read_leaves};
 use super::list::{self, ListArgs, label};
 use super::typed_file::{decode, is_witness, read_bytes, read_json};
 use super::waiting::Waiting;
+use super::witness::WitnessFile;
 use super::{Failure, ServiceArgs, Verdict, duration, member, printable, signals};
 use anyhow::{Context, bail};
 use bytes::Bytes;
@@ -17,8 +18,8 @@ use serde_json::{Map, Value, json};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-/// Maximum size of a file of inputs. A witness of this size has 1 GiB in base64, and
-/// services accept no larger requests.
+/// Maximum size of inputs that are read into memory. A witness of this size has 1 GiB in base64,
+/// and services accept no larger JSON.
 const FILE_BYTES_MAX: u64 = 768 << 20;
 /// Longest `wait` of one request. The server's own limit may be shorter.
 const WAIT_STEP_MAX: Duration = Duration::from_secs(30);
@@ -222,21 +223,36 @@ fn show_new(
 }
 
 fn prove(args: &ProveArgs) -> Result<Verdict, Failure> {
+    if let Some(witness) = WitnessFile::open(&args.inputs) {
+        return prove_witness(args, witness);
+    }
     let inputs = read_bytes(&args.inputs, FILE_BYTES_MAX).map_err(Failure::Usage)?;
-    let meta = labels(&args.meta);
+    if is_witness(&inputs) {
+        return prove_witness(args, WitnessFile::in_memory(inputs));
+    }
+    // Errors about its content name lines of the file, and not of the body.
+    let what = || format!("{} is neither JSON nor a witness", args.inputs.display());
+    let text = decode(&args.inputs, &inputs).with_context(what).map_err(Failure::Usage)?;
     // The inputs are sent as they are, because they may have numbers of any size.
-    let body = if is_witness(&inputs) {
-        use base64::Engine as _;
-        let witness = base64::engine::general_purpose::STANDARD.encode(&*inputs);
-        json!({"witness": witness, "meta": meta}).to_string()
-    } else {
-        // Errors about its content name lines of the file, and not of the body.
-        let what = || format!("{} is neither JSON nor a witness", args.inputs.display());
-        let text = decode(&args.inputs, &inputs).with_context(what).map_err(Failure::Usage)?;
-        let json: Result<&RawValue, _> = serde_json::from_str(&text);
-        let json = json.with_context(what).map_err(Failure::Usage)?;
-        format!("{{\"inputs\": {json}, \"meta\": {}}}", meta.unwrap_or_default())
-    };
+    let json: Result<&RawValue, _> = serde_json::from_str(&text);
+    let json = json.with_context(what).map_err(Failure::Usage)?;
+    let meta = labels(&args.meta).unwrap_or_default();
+    prove_json(args, format!("{{\"inputs\": {json}, \"meta\": {meta}}}"))
+}
+
+fn prove_witness(args: &ProveArgs, mut witness: WitnessFile) -> Result<Verdict, Failure> {
+    let client = args.service.client()?;
+    let path = format!("{}/prove", circuit_path(&args.circuit));
+    match witness.submit(&client, &path, &args.meta, args.idempotency_key.as_deref())? {
+        Some(answer) => show_new(&client, &answer, args.wait, &args.service),
+        None => {
+            let witness = witness.in_base64(FILE_BYTES_MAX)?;
+            prove_json(args, json!({"witness": witness, "meta": labels(&args.meta)}).to_string())
+        }
+    }
+}
+
+fn prove_json(args: &ProveArgs, body: String) -> Result<Verdict, Failure> {
     let headers = key_header(args.idempotency_key.as_deref());
     let client = args.service.client()?;
     let path = format!("{}/prove", circuit_path(&args.circuit));

@@ -92,8 +92,12 @@ section! {
     workers: Option<u32> = Unset, Between("1", "256"), Roles::ALL;
     /// Largest request body. 100,000 leaves of 66 characters are about 7 MB.
     body_limit_bytes: ByteSize = Same("10MiB"), Between("1KiB", "1GiB"), Roles::API;
+    /// Largest witness that is sent as binary. It has 32 bytes for each wire. Gateways leave this
+    /// limit to the leader.
+    witness_bytes_max: ByteSize = Same("1GiB"), Between("1KiB", "8GiB"), Roles::LEDGER;
     /// Longest time from a request's first byte to its response, not counting the time that
-    /// `?wait=` asks for.
+    /// `?wait=` asks for. A witness larger than `http.body_limit_bytes` has this time for each
+    /// 128 KiB.
     request_timeout: Duration = Same("30s"), Between("100ms", "1h"), Roles::ALL;
     /// Longest time that `?wait=` can ask for. Larger values are reduced to this.
     wait_max: Duration = Same("1m"), Between("0ms", "1h"), Roles::API;

@@ -10,7 +10,9 @@
 //! This knowledge is a guess that the next answer may correct. No guarantee depends on it.
 
 use super::GatewayError;
-use crate::client::{ClusterPage, ExchangeError, HttpClient, HttpOptions, Member, Trust};
+use crate::client::{
+    BodySource, ClusterPage, ExchangeError, HttpClient, HttpOptions, Member, Trust,
+};
 use crate::common::lock;
 use crate::http::CLUSTER_HEADER;
 use bytes::Bytes;
@@ -334,6 +336,22 @@ impl Coordinators {
             tracing::warn!(coordinator = %coordinator.authority, %error, "a coordinator failed");
         }
         result
+    }
+
+    /// Sends one request whose body of so many bytes comes from `source`. The outer error is that
+    /// of the source.
+    pub(super) async fn upload<S: BodySource>(
+        &self,
+        coordinator: &Coordinator,
+        outgoing: &Outgoing,
+        bytes: u64,
+        source: &mut S,
+    ) -> Result<Result<Reply, ExchangeError>, S::Error> {
+        let cluster = self.view.borrow().cluster.clone();
+        match outgoing.request_to(coordinator, &self.scheme, cluster.as_deref()) {
+            Ok(request) => self.http.upload(request, bytes, source).await,
+            Err(error) => Ok(Err(error)),
+        }
     }
 
     /// Reads the body of an answer that [`Self::begin`] has returned.

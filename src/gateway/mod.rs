@@ -153,7 +153,7 @@ fn configure(config: &mut web::ServiceConfig) {
             http::get("/api/v1/circuits/{id}", forward::get)
                 .route(web::delete().to(forward::idempotent_write)),
         )
-        .service(http::post("/api/v1/circuits/{id}/prove", waiting::submission))
+        .service(http::post(http::PROVE_PATH, waiting::submission))
         .service(
             // Only the leader knows how much of a file it has received.
             http::get("/api/v1/uploads/{digest}", forward::idempotent_write)

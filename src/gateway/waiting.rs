@@ -70,6 +70,8 @@ async fn submit_and_wait(
     let mut headers = outgoing.headers.clone();
     let reply = forward::put_write(request, payload, state, limits, outgoing).await?;
     let Some(task) = accepted_task(&reply) else { return Ok((reply, None)) };
+    let is_streamed = forward::large_witness_bytes(request, limits).is_some();
+    let wait = if is_streamed { wait.restarted(limits) } else { wait };
     for of_the_write in [IDEMPOTENCY_KEY, header::CONTENT_TYPE, header::CONTENT_ENCODING] {
         headers.remove(of_the_write);
     }

@@ -31,12 +31,13 @@ pub use state::{AdminGate, AppState, Phase, Readiness};
 pub(crate) use access::KEY_REQUIRED_HEADER;
 pub(crate) use api::health::{Check, answer_readiness, livez, metrics_page};
 pub(crate) use api::iden3;
+pub(crate) use api::prove::PROVE_PATH;
 pub(crate) use api::tasks::read::requested_wait;
 pub(crate) use api::tasks::wait::{ENDED_MESSAGE, Wait};
 pub(crate) use auth::browser::wants_page;
 pub(crate) use problem::{PROBLEM_CODE_HEADER, Problem};
-pub(crate) use request::{RequestId, TRACEPARENT, receive, span_of};
+pub(crate) use request::{RequestId, TRACEPARENT, next_chunk, receive, span_of, streamed_bytes};
 pub(crate) use server::{
-    CLUSTER_HEADER, client_address, get, limits, post, root, serve, unknown_path,
+    CLUSTER_HEADER, client_address, get, limits, post, root, serve, start_with, unknown_path,
 };
 pub(crate) use state::Limits;

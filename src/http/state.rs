@@ -224,6 +224,8 @@ impl Readiness {
 #[derive(Clone, Debug)]
 pub(crate) struct Limits {
     pub(super) body_bytes_max: usize,
+    /// The largest witness that is sent as binary.
+    pub(super) witness_bytes_max: u64,
     pub(super) wait_max: Duration,
     pub(super) request_timeout: Duration,
     /// Extra time for the task service beyond the request's time limit. The task service ends its
@@ -236,6 +238,8 @@ pub(crate) struct Limits {
     pub(super) key_checks: Arc<Semaphore>,
 }
 
+/// The default of `http.witness_bytes_max`.
+pub(super) const WITNESS_BYTES_MAX: u64 = 1 << 30;
 const ANSWER_GRACE: Duration = Duration::from_secs(5);
 /// Bodies are counted in units of this many bytes, because a semaphore has a limited number of
 /// permits.
@@ -263,6 +267,7 @@ impl Limits {
         let body_room = Arc::new(Semaphore::new(room));
         Self {
             body_bytes_max,
+            witness_bytes_max: WITNESS_BYTES_MAX,
             wait_max,
             request_timeout,
             answer_grace: ANSWER_GRACE,

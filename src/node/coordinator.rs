@@ -98,7 +98,7 @@ impl Coordinator {
                 .with_webhooks(core.webhooks.clone())
                 .with_workers(core.registry.clone())
                 .with_sources(core.figures(config));
-        let server = http::start(&options, state)?;
+        let server = http::start_with(&options, config.http.witness_bytes_max.bytes(), state)?;
         let rpc = serve_workers(config, &core, &security).await?;
 
         process::watch_certificates(&core.loops, security.tls.into_iter().chain(options.tls));

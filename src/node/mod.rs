@@ -168,7 +168,7 @@ impl Node {
                 .with_webhooks(core.webhooks.clone())
                 .with_workers(core.registry.clone())
                 .with_sources(core.figures(config));
-        let server = http::start(&options, state)?;
+        let server = http::start_with(&options, config.http.witness_bytes_max.bytes(), state)?;
         process::watch_certificates(&core.loops, options.tls);
         let node = Self { core, session, server, readiness };
         tokio::time::timeout(READY_LIMIT, node.ready()).await.map_err(|_| NodeError::NotReady)?;

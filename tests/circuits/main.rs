@@ -11,6 +11,7 @@ mod hosted;
 mod offline;
 mod store;
 mod versions;
+mod witnesses;
 
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};

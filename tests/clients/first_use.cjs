@@ -74,6 +74,35 @@ async function aRepeatedProveWaitsForTheSameTask(client) {
   await assert.rejects(again, { name: "TaskFailed", taskId });
 }
 
+async function aWitnessIsAFileOrBytes(client) {
+  const path = `${process.argv[2]}/circom/bn128/age_check/circuit.wtns`;
+  const file = require("node:url").pathToFileURL(path);
+  const bytes = readFileSync(file);
+  const task = { circuit: "age-check", priority: "high", meta: { sent: "a&b js" } };
+  const ids = new Set();
+  for (const witness of [file, bytes, new Blob([bytes]), bytes.toString("base64")]) {
+    ids.add(await client.submit({ ...task, witness }, { idempotencyKey: "js-witness" }));
+  }
+  assert.equal(ids.size, 1);
+  assert.deepEqual((await client.task([...ids][0])).meta, task.meta);
+  const large = client.submit({ ...task, witness: new Uint8Array(64 << 20) });
+  await assert.rejects(large, /this circuit's has/);
+  assert.equal((await client.submitBatch([{ ...task, witness: file }])).length, 1);
+
+  // An earlier release takes only JSON. Here the id of a task is its witness.
+  const earlier = require("node:http").createServer(async (request, answer) => {
+    const body = await require("node:stream/consumers").text(request);
+    const isJson = body.startsWith("{");
+    const headers = { "Content-Type": "application/problem+json", Connection: "close" };
+    const said = isJson ? { task_id: JSON.parse(body).witness } : { code: "invalid_json" };
+    answer.writeHead(isJson ? 202 : 400, headers).end(JSON.stringify(said));
+  });
+  await new Promise((listens) => earlier.listen(0, "127.0.0.1", listens));
+  const other = new Client(`127.0.0.1:${earlier.address().port}`);
+  assert.equal(await other.submit({ ...task, witness: file }), bytes.toString("base64"));
+  earlier.close();
+}
+
 async function wrongFilesAreRefused(client) {
   const wasm = fixture("circom/bn128/age_check/own.wasm");
   await assert.rejects(client.addCircuit("a", { wasm }), /needs `zkey` or `r1cs`/);
@@ -87,5 +116,6 @@ async function wrongFilesAreRefused(client) {
   proofsAreCheckedInTheFormsThatPeopleHave();
   await theAddressCanBeTheFirstArgument();
   await aRepeatedProveWaitsForTheSameTask(new Client(server, apiKey));
+  await aWitnessIsAFileOrBytes(new Client(server, apiKey));
   await wrongFilesAreRefused(new Client(server, apiKey));
 })();

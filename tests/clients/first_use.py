@@ -4,6 +4,8 @@ Argument: `tests/fixtures`. The node has the circuit `age-check`.
 """
 
 import array
+import asyncio
+import base64
 import http.server
 import json
 import os
@@ -79,6 +81,42 @@ def wrong_files_are_refused_before_any_upload():
         client.add_circuit("a", zkey=b"")
 
 
+class EarlierRelease(http.server.BaseHTTPRequestHandler):
+    """Takes only JSON. The id of a task is its witness."""
+
+    def do_POST(self):
+        body = self.rfile.read(int(self.headers["Content-Length"]))
+        is_json = body.startswith(b"{")
+        answer = {"task_id": json.loads(body)["witness"]} if is_json else {"code": "invalid_json"}
+        self.send_response(202 if is_json else 400)
+        self.send_header("Content-Type", "application/problem+json")
+        self.end_headers()
+        self.wfile.write(json.dumps(answer).encode())
+
+
+def a_witness_is_a_path_or_bytes(client):
+    path = AGE / "circuit.wtns"
+    task = {"circuit": "age-check", "priority": "high", "meta": {"sent": "a&b c"}}
+
+    def submitters():
+        yield client.submit
+        yield lambda *it, **key: asyncio.run(zkpnet.AsyncClient().submit(*it, **key))
+
+    ids = set()
+    for submit in submitters():
+        for witness in (path, path.read_bytes(), base64.b64encode(path.read_bytes()).decode()):
+            ids.add(submit({**task, "witness": witness}, idempotency_key="python-witness"))
+        with pytest.raises(zkpnet.ApiError, match="this circuit's has"):
+            submit({**task, "witness": b"wtns" + bytes(64 << 20)})
+    assert [it["task_id"] for it in client.tasks(meta=task["meta"])] == list(ids)
+    assert len(client.submit_batch([{"circuit": "age-check", "witness": path}])) == 1
+
+    server = http.server.HTTPServer(("127.0.0.1", 0), EarlierRelease)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    earlier = zkpnet.Client(f"127.0.0.1:{server.server_port}")
+    assert base64.b64decode(earlier.submit({**task, "witness": path})) == path.read_bytes()
+
+
 class NoCircuits(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         self.send_response(200)
@@ -107,6 +145,7 @@ def the_variable_names_a_private_authority():
 proofs_are_checked_in_the_forms_that_people_have()
 marked_key = "\ufeff" + os.environ["ZKPNET_API_KEY"] + "\r\n"
 a_repeated_prove_waits_for_the_same_task(zkpnet.Client(api_key=marked_key))
+a_witness_is_a_path_or_bytes(zkpnet.Client())
 an_error_leaves_a_process_pool()
 wrong_files_are_refused_before_any_upload()
 the_variable_names_a_private_authority()

@@ -5,6 +5,7 @@ compiles only if the types of `clients/js` are those of the description.
 """
 
 import json
+import os
 import sys
 import typing
 
@@ -72,12 +73,16 @@ for name in documents:
         described["priority"] = {"$ref": "PriorityName"}
     own = getattr(types, name)
     expected = {field: python_type(schema) for field, schema in described.items()}
+    if name == "ProveRequest":
+        # A witness can also be the body itself.
+        expected["witness"] |= bytes | os.PathLike[str]
     found = {field: kind for field, kind in typing.get_type_hints(own).items()}
     assert found == expected, f"{name}: {found} is not {expected}"
     assert own.__required_keys__ == required, f"{name}: {own.__required_keys__} is not {required}"
     kinds = {field: typescript_type(schema) for field, schema in described.items()}
     if name == "ProveRequest":
         kinds["inputs"] = "own.Inputs"
+        kinds["witness"] = "own.FileSource"
     members = (f"{field}{'' if field in required else '?'}: {it}" for field, it in kinds.items())
     program.append(f"export const {name}: Same<own.{name}, {{ {'; '.join(members)} }}> = true;")
 with open(sys.argv[2], "w") as file:

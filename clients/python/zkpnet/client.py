@@ -16,7 +16,7 @@ from typing import Any, Concatenate, ParamSpec, TypeVar, cast
 from urllib.parse import quote, urlencode
 
 from .circuits import Uploader
-from .connections import LOST, Answer, Asyncio, Blocking, Connections, Server
+from .connections import LOST, Answer, Asyncio, Blocking, Body, Connections, Server, Upload
 from .errors import ApiError, ConnectionFailed, TaskFailed, WaitTimedOut, ZkpnetError
 from .files import File
 from .forms import as_json
@@ -32,6 +32,7 @@ from .types import (
     Task,
     TaskChanged,
 )
+from .witnesses import has_binary_witness, in_base64, submit_witness
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -83,7 +84,8 @@ class AsyncClient:
         self, tasks: Sequence[Submission], *, idempotency_key: str | None = None
     ) -> list[str]:
         """Submits up to 100 tasks, all of them or none, and returns their ids."""
-        answer = await self._submit("tasks/batch", {"tasks": tasks}, idempotency_key)
+        body = {"tasks": [in_base64(task) for task in tasks]}
+        answer = await self._submit("tasks/batch", body, idempotency_key)
         return cast(list[str], answer["task_ids"])
 
     async def prove(
@@ -250,6 +252,8 @@ class AsyncClient:
 
     async def _submit(self, path: str, body: Any, key: str | None) -> dict[str, Any]:
         headers = {"Idempotency-Key": key or secrets.token_hex(16)}
+        if body and has_binary_witness(body):
+            return await submit_witness(partial(self._call, "POST"), path, body, headers)
         return await self._call("POST", path, body, headers)
 
     async def _poll(
@@ -275,7 +279,7 @@ class AsyncClient:
         self, method: str, path: str, body: Any = None, headers: Mapping[str, str] | None = None
     ) -> dict[str, Any]:
         """Sends a request until there is an answer. It must be harmless to repeat."""
-        is_raw = body is None or isinstance(body, bytes)
+        is_raw = body is None or isinstance(body, bytes | Upload)
         data = body if is_raw else json.dumps(body, default=as_json).encode()
         all_headers = self._headers(headers or {})
 
@@ -314,9 +318,7 @@ class AsyncClient:
             await self._connections.sleep(wait)
             pause *= 2
 
-    async def _open(
-        self, method: str, path: str, headers: dict[str, str], body: bytes | None
-    ) -> Answer:
+    async def _open(self, method: str, path: str, headers: dict[str, str], body: Body) -> Answer:
         """Sends a request once. Raises ApiError if the service refuses it."""
         answer = await self._connections.send(method, f"/api/v1/{path}", headers, body)
         if answer.status < 300:

@@ -8,10 +8,12 @@ from __future__ import annotations
 
 import asyncio
 import http.client
+import os
+import selectors
 import time
-from collections.abc import AsyncGenerator, Awaitable, Mapping
-from contextlib import closing
-from typing import NamedTuple, Protocol, TypeVar
+from collections.abc import AsyncGenerator, Awaitable, Iterator, Mapping
+from contextlib import closing, suppress
+from typing import BinaryIO, NamedTuple, Protocol, TypeVar
 from urllib.parse import urlsplit
 
 from .files import tls_context
@@ -22,6 +24,30 @@ every 30 seconds at the latest."""
 
 LOST = (OSError, EOFError, ValueError, http.client.HTTPException)
 """What a lost connection raises. ValueError stands for an answer that is not HTTP or not JSON."""
+
+STORING_MAX = 240
+"""So many seconds may pass after an upload, while the service copies it to its other nodes."""
+
+
+class Upload:
+    """A body that is read from a file while it is sent. Each attempt reads it again."""
+
+    def __init__(self, file: BinaryIO) -> None:
+        self._file = file
+        self.size = file.seek(0, os.SEEK_END)
+
+    def pieces(self) -> Iterator[bytes]:
+        self._file.seek(0)
+        left = self.size
+        while left:
+            piece = self._file.read(min(left, 256 << 10))
+            if not piece:
+                raise RuntimeError("the file changed while it was sent")
+            left -= len(piece)
+            yield piece
+
+
+Body = bytes | Upload | None
 
 
 class Answer(NamedTuple):
@@ -36,7 +62,7 @@ class Connections(Protocol):
     server: Server
 
     async def send(
-        self, method: str, path: str, headers: dict[str, str], body: bytes | None
+        self, method: str, path: str, headers: dict[str, str], body: Body
     ) -> Answer: ...
 
     async def sleep(self, seconds: float) -> None: ...
@@ -60,9 +86,7 @@ class Blocking:
     def __init__(self, server: Server) -> None:
         self.server = server
 
-    async def send(
-        self, method: str, path: str, headers: dict[str, str], body: bytes | None
-    ) -> Answer:
+    async def send(self, method: str, path: str, headers: dict[str, str], body: Body) -> Answer:
         server = self.server
         connection = http.client.HTTPConnection(server.host, server.port, timeout=SILENCE_MAX)
         if server.tls:
@@ -70,13 +94,29 @@ class Blocking:
                 server.host, server.port, timeout=SILENCE_MAX, context=server.tls
             )
         try:
-            connection.request(method, server.folder + path, body, headers)
+            if isinstance(body, Upload):
+                headers = {**headers, "Content-Length": str(body.size)}
+                connection.request(method, server.folder + path, None, headers)
+                self._upload(connection, body)
+            else:
+                connection.request(method, server.folder + path, body, headers)
             answer = connection.getresponse()
         except BaseException:
             connection.close()
             raise
         names = {name.lower(): value for name, value in answer.headers.items()}
         return Answer(answer.status, names, self._pieces(connection, answer))
+
+    def _upload(self, connection: http.client.HTTPConnection, body: Upload) -> None:
+        # The service may answer before it has the whole body. That answer is read in any case.
+        with selectors.DefaultSelector() as selector, suppress(ConnectionError):
+            selector.register(connection.sock, selectors.EVENT_READ)
+            for piece in body.pieces():
+                # With TLS, bytes that wait need not be an answer.
+                if not self.server.tls and selector.select(0):
+                    break
+                connection.sock.sendall(piece)
+        connection.sock.settimeout(STORING_MAX)
 
     async def _pieces(
         self, connection: http.client.HTTPConnection, answer: http.client.HTTPResponse
@@ -102,19 +142,22 @@ class Asyncio:
     def __init__(self, server: Server) -> None:
         self.server = server
 
-    async def send(
-        self, method: str, path: str, headers: dict[str, str], body: bytes | None
-    ) -> Answer:
+    async def send(self, method: str, path: str, headers: dict[str, str], body: Body) -> Answer:
         server = self.server
         opening = asyncio.open_connection(server.host, server.port, ssl=server.tls)
         reader, writer = await _soon(opening)
         try:
             lines = [f"{method} {server.folder}{path} HTTP/1.1", f"Host: {server.name}"]
             lines += [f"{name}: {value}" for name, value in headers.items()]
-            lines += [f"Content-Length: {len(body)}"] if body is not None else []
-            writer.write("\r\n".join([*lines, "", ""]).encode() + (body or b""))
-            await _soon(writer.drain())
-            head = await _soon(reader.readuntil(b"\r\n\r\n"))
+            if isinstance(body, Upload):
+                lines += [f"Content-Length: {body.size}"]
+                writer.write("\r\n".join([*lines, "", ""]).encode())
+                head = await self._upload(reader, writer, body)
+            else:
+                lines += [f"Content-Length: {len(body)}"] if body is not None else []
+                writer.write("\r\n".join([*lines, "", ""]).encode() + (body or b""))
+                await _soon(writer.drain())
+                head = await _soon(reader.readuntil(b"\r\n\r\n"))
             first, *fields = head.decode("latin-1").split("\r\n")
             status = int(first.partition(" ")[2][:3])
             pairs = (field.partition(":") for field in fields)
@@ -123,6 +166,22 @@ class Asyncio:
             writer.close()
             raise
         return Answer(status, names, self._pieces(reader, writer, names))
+
+    async def _upload(
+        self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, body: Upload
+    ) -> bytes:
+        """Sends the body until it ends or is answered. Returns the head of the answer."""
+        head = asyncio.ensure_future(reader.readuntil(b"\r\n\r\n"))
+        try:
+            with suppress(ConnectionError):
+                for piece in body.pieces():
+                    if head.done():
+                        break
+                    writer.write(piece)
+                    await _soon(writer.drain())
+            return await asyncio.wait_for(head, STORING_MAX)
+        finally:
+            head.cancel()
 
     async def _pieces(
         self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, names: Mapping[str, str]

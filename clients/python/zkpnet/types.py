@@ -1,5 +1,6 @@
 """The documents of the API, with the same names as in its description (`/openapi.json`)."""
 
+from os import PathLike
 from typing import Any, Literal, NotRequired, TypedDict
 
 Status = Literal["pending", "assigned", "in_progress", "completed", "failed", "cancelled"]
@@ -27,8 +28,8 @@ class ProveRequest(Options):
     circuit: str
     inputs: NotRequired[dict[str, Any]]
     """A value for each input of the circuit, by name."""
-    witness: NotRequired[str]
-    """A finished witness (`.wtns`) in base64, instead of `inputs`."""
+    witness: NotRequired[str | bytes | PathLike[str]]
+    """A finished witness (`.wtns`) instead of `inputs`: its bytes, a `Path`, or text in base64."""
 
 
 class MerkleLeavesRequest(Options):

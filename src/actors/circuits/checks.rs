@@ -136,7 +136,7 @@ fn has_older_workers(ledger: &Ledger) -> bool {
 }
 
 /// Whether the coordinator computes the circuit's witnesses.
-fn is_small(details: &Details) -> bool {
+pub(super) fn is_small(details: &Details) -> bool {
     details.description.constraints <= CHECKED_CONSTRAINTS_MAX
         && details.wires.is_none_or(|wires| wires <= CHECK_LIMITS.wires)
 }

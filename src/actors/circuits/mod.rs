@@ -8,12 +8,14 @@ mod adding;
 mod checks;
 #[cfg(test)]
 mod details_tests;
+mod streamed;
 mod uploads;
 
 pub(crate) use self::adding::AddOptions;
 use self::adding::Refused;
 use self::checks::Checker;
 pub(crate) use self::checks::is_witness_checked;
+pub(crate) use self::streamed::{ExpectedWitness, wrong_witness};
 use super::files::{BlobError, Blobs, Peers, SpreadError, staging};
 use super::raft_node::{RaftNodeHandle, leading_term};
 use super::runtime::{CpuPool, JobError};

@@ -99,8 +99,9 @@ impl Blobs {
         let pin = self.peers.open(BlobId::file(digest_of(file.digest()))).await;
         let pin = pin.map_err(|error| error.to_string())?;
         let read = move || {
-            let content = std::fs::read(pin.path()).map_err(|error| error.to_string())?;
-            file.open(&content).map_err(|error| error.to_string())
+            let content = std::fs::File::open(pin.path()).map_err(|error| error.to_string())?;
+            let bytes = content.metadata().map_err(|error| error.to_string())?.len();
+            file.read(content, bytes).map_err(|error| error.to_string())
         };
         self.peers.pool().run(read).await.map_err(|error| error.to_string())?
     }

@@ -14,6 +14,7 @@ pub mod messages;
 mod read;
 mod retry;
 mod submit;
+mod witness;
 
 use super::archivist::{ArchiveHealth, ArchivistHandle};
 use super::circuits::{circuit_of, is_visible};
@@ -47,6 +48,8 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 use submit::Reducer;
+use witness::Arriving;
+pub(crate) use witness::{SubmitWitness, WitnessSource};
 
 /// How long a request waits for its answer. This is longer than a proposal waits for its quorum.
 const REQUEST_LIMIT: Duration = Duration::from_secs(30);
@@ -74,6 +77,7 @@ pub struct TasksHandle {
     submissions: RequestLimit,
     /// The idempotency keys of the requests whose large inputs are being stored.
     storing: Turns<(TenantId, IdempotencyKey)>,
+    arriving: Arriving,
 }
 
 pub struct TasksParts {
@@ -124,6 +128,7 @@ impl Tasks {
             requests: RequestLimit::new(Self::NAME, REQUESTS_MAX),
             submissions: RequestLimit::new(Self::NAME, SUBMISSIONS_MAX),
             storing: Turns::default(),
+            arriving: Arriving::default(),
             parts: Arc::new(parts),
         }
     }

@@ -87,23 +87,7 @@ impl TasksHandle {
         request_span: TraceContext,
     ) -> Result<Accepted, TaskError> {
         let id = TaskId(uuid::Uuid::now_v7());
-        let mut span = Span::begin("submit", SpanKind::Internal, &request_span);
-        // This comes before the proposal, because the lease may be granted before the client is
-        // answered.
-        trace::remember_task(id.0.as_u128(), span.context());
-        let result = self.submit_as(id, request).await;
-        match &result {
-            Ok(accepted) => span.tell_text("zkpnet.task_id", accepted.task),
-            Err(_) => span.fail(),
-        }
-        let may_be_stored = match &result {
-            Ok(accepted) => accepted.task == id,
-            Err(error) => matches!(error, TaskError::OutcomeUnknown { .. }),
-        };
-        if !may_be_stored {
-            trace::forget_task(id.0.as_u128());
-        }
-        result
+        traced(id, request_span, self.submit_as(id, request)).await
     }
 
     /// The caller chooses the id, so that a client that loses the answer can still ask for the
@@ -276,6 +260,31 @@ impl TasksHandle {
     }
 }
 
+/// Runs the submission of a task within a span, which the task continues.
+pub(super) async fn traced(
+    id: TaskId,
+    request_span: TraceContext,
+    submit: impl Future<Output = Result<Accepted, TaskError>>,
+) -> Result<Accepted, TaskError> {
+    let mut span = Span::begin("submit", SpanKind::Internal, &request_span);
+    // This comes before the proposal, because the lease may be granted before the client is
+    // answered.
+    trace::remember_task(id.0.as_u128(), span.context());
+    let result = submit.await;
+    match &result {
+        Ok(accepted) => span.tell_text("zkpnet.task_id", accepted.task),
+        Err(_) => span.fail(),
+    }
+    let may_be_stored = match &result {
+        Ok(accepted) => accepted.task == id,
+        Err(error) => matches!(error, TaskError::OutcomeUnknown { .. }),
+    };
+    if !may_be_stored {
+        trace::forget_task(id.0.as_u128());
+    }
+    result
+}
+
 /// A single task without labels has a command of its own, which every version of the rules knows.
 fn command(mut all: Vec<Submission>) -> Command {
     match all.pop() {
@@ -319,7 +328,9 @@ fn accepted(
     Ok(AcceptedBatch { tasks, commit_index: decided.index })
 }
 
-fn single(AcceptedBatch { tasks, commit_index }: AcceptedBatch) -> Result<Accepted, TaskError> {
+pub(super) fn single(
+    AcceptedBatch { tasks, commit_index }: AcceptedBatch,
+) -> Result<Accepted, TaskError> {
     let missing = || TaskError::Internal("the ledger returned no task id".into());
     Ok(Accepted { task: tasks.first().copied().ok_or_else(missing)?, commit_index })
 }

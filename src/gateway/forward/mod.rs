@@ -8,11 +8,13 @@ mod headers;
 mod reads;
 mod retries;
 mod streams;
+mod witness;
 mod writes;
 
 pub(super) use headers::IDEMPOTENCY_KEY;
 pub(super) use reads::{is_open_task, with_wait};
 pub(super) use streams::stream;
+pub(super) use witness::large_witness_bytes;
 
 use super::GatewayState;
 use super::coordinators::{Outgoing, Reply};
@@ -125,6 +127,9 @@ pub(super) async fn put_write(
     limits: &Limits,
     mut outgoing: Outgoing,
 ) -> Result<Reply, Problem> {
+    if let Some(bytes) = large_witness_bytes(request, limits) {
+        return witness::forward(state, &outgoing, payload, bytes).await;
+    }
     let mut received = receive(request, payload, limits).await?;
     // The slot is taken only now, after the body has arrived. Otherwise slow clients could take all
     // slots.

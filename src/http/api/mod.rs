@@ -22,3 +22,4 @@ pub(super) mod uploads;
 pub(super) mod user_circuits;
 pub(super) mod verify;
 pub(super) mod webhooks;
+mod witness;

@@ -5,10 +5,13 @@ use super::catch_up::current_circuit;
 use super::tasks::wait::{Wait, answer_after};
 use super::tasks::{OPTIONS, decode_options, idempotency_key};
 use super::user_circuits::{circuit, service};
+use super::witness;
 use crate::actors::tasks::{Accepted, Statement, Submit, TaskOptions};
 use crate::http::access::{Caller, count_submissions};
 use crate::http::problem::{Problem, ProblemCode};
-use crate::http::request::{Fields, Json, RequestId, parse_verbatim, read_body, span_of};
+use crate::http::request::{
+    Fields, Json, RequestId, is_binary, parse_verbatim, read_body, span_of, streamed_bytes,
+};
 use crate::http::state::{AppState, Limits};
 use crate::ledger::{CircuitId, IdempotencyKey};
 use actix_web::{HttpRequest, HttpResponse, web};
@@ -18,6 +21,7 @@ use std::collections::BTreeMap;
 use utoipa::ToSchema;
 use zeroize::Zeroizing;
 
+pub(crate) const PROVE_PATH: &str = "/api/v1/circuits/{id}/prove";
 /// The fields of which a task has exactly one.
 pub(super) const INPUTS: &[&str] = &["inputs", "witness"];
 /// How often one request is checked and submitted while its circuit is being replaced.
@@ -69,9 +73,14 @@ pub(super) struct ProveRequest {
 ///
 /// The answer is sent after the task is durable, or with `wait` after it has ended. The inputs are
 /// checked before, except for very large circuits.
+///
+/// With `Content-Type: application/octet-stream`, the body is a finished witness (`.wtns`) of up to
+/// `http.witness_bytes_max`, and the task's options are in the query.
 #[utoipa::path(
     post, path = "/api/v1/circuits/{id}/prove", tag = "tasks", operation_id = "prove",
-    request_body = ProveRequest,
+    request_body(content(
+        (ProveRequest = "application/json"), (Vec<u8> = "application/octet-stream")
+    )),
     params(
         ("id" = String, Path, description = "The circuit's name"),
         ("wait" = Option<String>, Query,
@@ -79,6 +88,11 @@ pub(super) struct ProveRequest {
                            `500ms`, `30s`, `1m`. Cut to the server's limit. Any other text is \
                            ignored",
             example = "30s"),
+        ("priority" = Option<String>, Query, description = "Only with a binary witness"),
+        ("deadline_seconds" = Option<String>, Query, description = "Only with a binary witness"),
+        ("max_attempts" = Option<String>, Query, description = "Only with a binary witness"),
+        ("summary" = Option<String>, Query, description = "Only with a binary witness"),
+        ("meta.NAME" = Option<String>, Query, description = "A label; only with a binary witness"),
         ("Idempotency-Key" = Option<String>, Header,
             description = "The same key with the same public request gives the first answer again")
     ),
@@ -90,7 +104,9 @@ pub(super) struct ProveRequest {
             body = super::tasks::SubmitAnswer),
         (status = 400, description = "A field is wrong; nothing is stored"),
         (status = 404, description = "There is no such circuit"),
+        (status = 408, description = "The body arrives too slowly; nothing is stored"),
         (status = 409, description = "The circuit's key is not accepted"),
+        (status = 411, description = "A binary witness has no `Content-Length`"),
         (status = 413, description = "The body is too large"),
         (status = 422, description = "The inputs are wrong, or do not satisfy the circuit; nothing \
                                       is stored"),
@@ -114,9 +130,20 @@ pub(in crate::http) async fn prove(
     let wait = Wait::requested(&request, &limits);
     let circuit = circuit(&caller, &path)?;
     let idempotency_key = idempotency_key(request.headers())?;
-    // An unknown circuit is reported before a wrong field.
-    let decode = |body: &[u8]| Ok(decode_task(body));
-    let (decoded, room) = read_body(&request, payload, &limits, decode).await?;
+    if streamed_bytes(request.headers(), &limits).is_some() {
+        let to = (circuit, idempotency_key);
+        let accepted = witness::stream(&request, payload, to, caller, &state, &limits).await?;
+        let wait = wait.map(|wait| wait.restarted(&limits));
+        return Ok(answer_after(wait, &state, caller, &accepted, id).await);
+    }
+    let of_witness = is_binary(request.headers()).then(|| witness::head(&request, &limits));
+    // An unknown circuit is reported before a wrong field. JSON may have any `Content-Type`.
+    let decode = |body: &[u8]| match of_witness.filter(|_| body.starts_with(witness::MAGIC)) {
+        Some(head) => Ok(head.map(|(_, options)| (Zeroizing::new(body.to_vec()), options))),
+        None => Ok(decode_task(body)),
+    };
+    let read = read_body(&request, payload, &limits, decode).await;
+    let (decoded, room) = read.map_err(|problem| witness::explained(&request, problem))?;
     current_circuit(&state, &circuit).await?;
     let (inputs, options) = decoded?;
     let order = Order { circuit, inputs, options, idempotency_key };

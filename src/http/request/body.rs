@@ -3,14 +3,17 @@
 //! The framework's extractor for bodies is not used, for two reasons. Its errors name neither the
 //! field nor the position in the text. And it limits each request alone, while this module also
 //! limits the bodies of all requests together.
+//!
+//! A witness that is larger than other bodies may be is not read at once, but in chunks.
 
 use super::json::{Json, parse};
 use crate::http::access::{self, Caller};
 use crate::http::problem::{FieldError, Problem, ProblemCode};
 use crate::http::state::{AppState, BODY_FREE_BYTES, BODY_UNIT_BYTES, Limits};
 use crate::proof::wipe_stack;
-use actix_web::http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE};
+use actix_web::http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, HeaderMap};
 use actix_web::{HttpMessage, HttpRequest, web};
+use bytes::Bytes;
 use futures_util::StreamExt;
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -23,10 +26,23 @@ const PARSED_APART_FROM_BYTES: usize = 32 << 10;
 /// A body in memory. Its share of [`Limits::body_room`] is released when this is dropped.
 pub(crate) struct Received {
     bytes: Vec<u8>,
-    _room: Room,
+    room: Room,
 }
 
 impl Received {
+    pub(in crate::http) fn new(limits: &Limits) -> Self {
+        let room = Room { of: Arc::clone(&limits.body_room), taken: None, bytes: 0 };
+        Self { bytes: Vec::new(), room }
+    }
+
+    /// Memory is reserved as bytes arrive. A client could otherwise reserve it with a large
+    /// `Content-Length` alone.
+    pub(in crate::http) fn append(&mut self, chunk: &[u8]) -> Result<(), Problem> {
+        self.room.grow_to(self.bytes.len() + chunk.len())?;
+        self.bytes.extend_from_slice(chunk);
+        Ok(())
+    }
+
     /// Takes the bytes out. Their share of the memory stays reserved while `self` lives.
     pub(crate) fn take_bytes(&mut self) -> Vec<u8> {
         std::mem::take(&mut self.bytes)
@@ -110,8 +126,39 @@ fn check_content_type(request: &HttpRequest) -> Result<(), Problem> {
     }
 }
 
-fn content_length(request: &HttpRequest) -> Option<u64> {
-    request.headers().get(CONTENT_LENGTH)?.to_str().ok()?.parse().ok()
+pub(in crate::http) fn content_length(headers: &HeaderMap) -> Option<u64> {
+    headers.get(CONTENT_LENGTH)?.to_str().ok()?.parse().ok()
+}
+
+/// Whether the body is `application/octet-stream`.
+pub(in crate::http) fn is_binary(headers: &HeaderMap) -> bool {
+    let media = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()?.split(';').next());
+    media.is_some_and(|media| media.trim().eq_ignore_ascii_case("application/octet-stream"))
+}
+
+/// The size of a binary body that is too large to be read at once.
+pub(crate) fn streamed_bytes(headers: &HeaderMap, limits: &Limits) -> Option<u64> {
+    let is_large = |bytes: &u64| *bytes > limits.body_bytes_max as u64 && is_binary(headers);
+    content_length(headers).filter(is_large)
+}
+
+/// The next bytes of a body that has not ended. They must arrive before `deadline`.
+pub(crate) async fn next_chunk(
+    payload: &mut web::Payload,
+    deadline: tokio::time::Instant,
+) -> Result<Bytes, Problem> {
+    match tokio::time::timeout_at(deadline, payload.next()).await {
+        Ok(Some(chunk)) => chunk.map_err(unreadable),
+        Ok(None) => Err(unreadable("it ends too early")),
+        Err(_) => {
+            let detail = "the body made too little progress within http.request_timeout";
+            Err(Problem::new(ProblemCode::RequestTimeout, detail))
+        }
+    }
+}
+
+fn unreadable(reason: impl std::fmt::Display) -> Problem {
+    Problem::new(ProblemCode::BadRequest, format!("the body could not be read: {reason}"))
 }
 
 /// Reads the raw body within its limits.
@@ -120,7 +167,8 @@ pub(crate) async fn receive(
     payload: web::Payload,
     limits: &Limits,
 ) -> Result<Received, Problem> {
-    if content_length(request).is_some_and(|length| length > limits.body_bytes_max as u64) {
+    if content_length(request.headers()).is_some_and(|length| length > limits.body_bytes_max as u64)
+    {
         return Err(too_large(limits));
     }
     let reading = tokio::time::timeout(limits.request_timeout, receive_chunks(payload, limits));
@@ -136,26 +184,21 @@ pub(crate) async fn receive(
 }
 
 async fn receive_chunks(mut payload: web::Payload, limits: &Limits) -> Result<Received, Problem> {
-    let mut bytes = Vec::new();
-    let mut room = Room { of: Arc::clone(&limits.body_room), taken: None, bytes: 0 };
+    let mut received = Received::new(limits);
     while let Some(chunk) = payload.next().await {
-        let chunk = chunk.map_err(|error| {
-            Problem::new(ProblemCode::BadRequest, format!("the body could not be read: {error}"))
-        })?;
-        if bytes.len() + chunk.len() > limits.body_bytes_max {
+        let chunk = chunk.map_err(unreadable)?;
+        if received.bytes.len() + chunk.len() > limits.body_bytes_max {
             return Err(too_large(limits));
         }
-        // Memory is reserved as bytes arrive. A client could otherwise reserve it with a large
-        // `Content-Length` alone.
-        room.grow_to(bytes.len() + chunk.len())?;
-        bytes.extend_from_slice(&chunk);
+        received.append(&chunk)?;
     }
-    Ok(Received { bytes, _room: room })
+    Ok(received)
 }
 
 fn too_large(limits: &Limits) -> Problem {
     let max = limits.body_bytes_max;
-    Problem::new(ProblemCode::BodyTooLarge, format!("the body may have at most {max} bytes"))
+    let detail = format!("the body may have at most {max} bytes (http.body_limit_bytes)");
+    Problem::new(ProblemCode::BodyTooLarge, detail)
 }
 
 /// One request's share of the memory for bodies.

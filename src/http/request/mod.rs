@@ -6,8 +6,8 @@ mod id;
 mod json;
 mod times;
 
-pub(crate) use body::receive;
-pub(super) use body::{read_body, read_json, read_nothing};
+pub(super) use body::{Received, content_length, is_binary, read_body, read_json, read_nothing};
+pub(crate) use body::{next_chunk, receive, streamed_bytes};
 pub(super) use fields::{
     Fields, Query, array, boolean, bytes32, bytes32_array, text, whole_number, whole_number_between,
 };

@@ -18,7 +18,7 @@ pub(crate) use openapi::root;
 pub(crate) use routes::{get, post, unknown_path};
 
 use super::cors::Cors;
-use super::state::{AppState, Limits};
+use super::state::{AppState, Limits, WITNESS_BYTES_MAX};
 use crate::config::Network;
 use crate::tls::TlsMaterial;
 use actix_http::HttpServiceBuilder;
@@ -126,13 +126,22 @@ pub struct RunningServer {
 /// # Errors
 /// Fails if the server cannot listen on the address.
 pub fn start(options: &HttpOptions, state: AppState) -> Result<RunningServer, HttpError> {
+    start_with(options, WITNESS_BYTES_MAX, state)
+}
+
+/// Like [`start`], with another limit for witnesses.
+pub(crate) fn start_with(
+    options: &HttpOptions,
+    witness_bytes_max: u64,
+    state: AppState,
+) -> Result<RunningServer, HttpError> {
     let metrics = state.metrics.clone();
     let state = web::Data::new(state);
     let routes = move |config: &mut web::ServiceConfig| {
         config.app_data(web::Data::clone(&state));
         configure(config);
     };
-    serve(options, limits(options), &metrics, routes)
+    serve(options, Limits { witness_bytes_max, ..limits(options) }, &metrics, routes)
 }
 
 pub(crate) fn limits(options: &HttpOptions) -> Limits {

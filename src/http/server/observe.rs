@@ -14,13 +14,14 @@ use crate::actors::raft_node::RaftNodeHandle;
 use crate::actors::runtime::wipe_soon;
 use crate::http::access::{self, Caller, Subject, id_text, is_administrative};
 use crate::http::api::iden3::GENERATE_PATH;
+use crate::http::api::prove::PROVE_PATH;
 use crate::http::api::tasks::read::requested_wait;
 use crate::http::auth::browser;
 use crate::http::cors::{self, Cors};
 use crate::http::dashboard;
 use crate::http::problem::{Context, Problem, ProblemCode, ProblemPage, X_REQUEST_ID};
 use crate::http::rate_limit::RateLimit;
-use crate::http::request::{RequestId, context_of};
+use crate::http::request::{RequestId, context_of, streamed_bytes};
 use crate::http::state::{AppState, Limits};
 use crate::telemetry::table;
 use crate::telemetry::trace::{Attribute, Span, SpanKind};
@@ -139,6 +140,8 @@ fn meant_for_another_cluster(request: &ServiceRequest) -> Option<Problem> {
 fn time_limit(request: &ServiceRequest, route: &str) -> Duration {
     let Some(limits) = request.app_data::<web::Data<Limits>>() else { return Duration::MAX };
     let wait = match route {
+        // A large witness takes as long as it needs. Each of its steps has a limit of its own.
+        PROVE_PATH if streamed_bytes(request.headers(), limits).is_some() => return Duration::MAX,
         GENERATE_PATH => limits.wait_max,
         _ => requested_wait(request.query_string()).unwrap_or_default().min(limits.wait_max),
     };

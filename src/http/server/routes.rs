@@ -27,7 +27,7 @@ pub(super) fn configure(config: &mut web::ServiceConfig) {
                 .route(web::post().to(user_circuits::add))
                 .default_service(web::to(only_get_or_post)),
         )
-        .service(post("/api/v1/circuits/{id}/prove", prove::prove))
+        .service(post(prove::PROVE_PATH, prove::prove))
         .service(
             get("/api/v1/uploads/{digest}", uploads::received)
                 .route(web::put().to(uploads::upload))

@@ -10,6 +10,7 @@ mod files;
 mod inspection;
 mod keys;
 mod prover;
+mod scan;
 mod witness;
 
 pub use self::description::Description;
@@ -23,5 +24,6 @@ pub use self::keys::{
     make_key, memory_of_circuit, memory_of_key, verifier_of_key, verify_ceremony,
 };
 pub use self::prover::{CircomError, CircomProof, CircomProver};
+pub(crate) use self::scan::WitnessScan;
 pub use self::witness::WitnessMaker;
 pub(crate) use self::witness::{Log, calculate_witness};

@@ -54,6 +54,11 @@ impl Wait {
         requested_wait(query).filter(|_| times == 1).map(|length| Self::new(length, limits))
     }
 
+    /// The same wait, for a request whose time limit begins now.
+    pub(crate) fn restarted(self, limits: &Limits) -> Self {
+        Self::new(self.length, limits)
+    }
+
     /// Runs `read` with the time that it may wait. Returns `None` if it overruns that time.
     pub(crate) async fn run<T>(self, read: impl AsyncFnOnce(Duration) -> Option<T>) -> Option<T> {
         if self.length.is_zero() {

@@ -20,6 +20,7 @@ pub(super) use slots::ConnectionSlots;
 pub(super) use stream::LimitedStream;
 
 use crate::http::api::events::EVENT_STREAM;
+use crate::http::request::is_binary;
 use actix_web::body::{BodySize, BoxBody, MessageBody};
 use actix_web::dev::{RequestHead, ResponseHead, ServiceRequest};
 use actix_web::http::header::CONTENT_TYPE;
@@ -52,6 +53,8 @@ pub(super) struct Connection {
     /// Whether the connection has received its answer. A connection in a slot for health checks
     /// gets only one.
     is_answered: Cell<bool>,
+    /// Whether the latest request has a binary body. Such a body can take minutes to arrive.
+    has_binary_body: Cell<bool>,
     /// Since when the connection waits for its client.
     waits_since: Cell<Option<Instant>>,
     is_closed: Cell<bool>,
@@ -71,6 +74,7 @@ impl Connection {
             has_more: Cell::new(false),
             is_client_done: Cell::new(false),
             is_answered: Cell::new(false),
+            has_binary_body: Cell::new(false),
             waits_since: Cell::new(None),
             is_closed: Cell::new(false),
             task: RefCell::default(),
@@ -150,7 +154,10 @@ impl Connection {
         // A new head has begun. Its time limit starts now, however long the connection was idle.
         let begins = was_between && matches!(*framing, Framing::Head(_)) && taken > 0;
         drop(framing);
-        if begins || (self.is_serving.get() && !self.is_unread.get()) {
+        // The rest of a binary body counts as progress even after its answer.
+        let goes_on =
+            self.is_serving.get() || (self.has_binary_body.get() && self.is_within_body());
+        if begins || (goes_on && !self.is_unread.get()) {
             self.take_turns();
         }
         taken
@@ -159,6 +166,7 @@ impl Connection {
     fn begin(self: &Rc<Self>, head: &RequestHead) {
         *self.framing.borrow_mut() = Body::of(head).map_or_else(Framing::default, Framing::Body);
         self.is_serving.set(true);
+        self.has_binary_body.set(is_binary(head.headers()));
         self.take_turns();
     }
 

@@ -11,13 +11,17 @@ use std::ops::Deref;
 use std::pin::{Pin, pin};
 use std::rc::Rc;
 use std::task::{Context, Poll, ready};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use std::time::Duration;
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
 
 /// The most bytes that are read ahead while a request is in progress. This is enough to detect that
 /// the client has closed the connection.
 const AHEAD_BYTES: usize = 1024;
+/// How long the rest of a binary body is read after its answer, while it keeps arriving.
+const DISCARD_LIMIT: Duration = Duration::from_secs(300);
+const DISCARDED_BYTES: usize = 32 << 10;
 
 /// A TCP connection, or TLS over one.
 trait Io: AsyncRead + AsyncWrite + Unpin {}
@@ -45,13 +49,13 @@ pub(crate) struct LimitedStream {
     io: Box<dyn Io>,
     /// Bytes that were read and not passed on yet.
     ahead: BytesMut,
-    connection: Slot,
+    connection: Rc<Slot>,
 }
 
 impl LimitedStream {
     /// Assigns a slot to the connection.
     pub(crate) fn new(io: TcpStream, places: &Rc<ConnectionSlots>) -> Self {
-        Self { io: Box::new(io), ahead: BytesMut::new(), connection: Slot(places.admit()) }
+        Self { io: Box::new(io), ahead: BytesMut::new(), connection: Rc::new(Slot(places.admit())) }
     }
 
     /// Assigns a slot to the connection, and completes its TLS handshake. Until then, the
@@ -65,7 +69,7 @@ impl LimitedStream {
         places: &Rc<ConnectionSlots>,
         tls: TlsMaterial,
     ) -> io::Result<Self> {
-        let connection = Slot(places.admit());
+        let connection = Rc::new(Slot(places.admit()));
         connection.is_in_handshake.set(true);
         let mut handshake = pin!(async move {
             // This may read the certificate's files, which blocks.
@@ -120,6 +124,26 @@ impl LimitedStream {
             cx.waker().wake_by_ref();
         }
         Poll::Pending
+    }
+
+    /// Goes on reading a binary body that was answered early, after actix-http has given up on it.
+    /// Many clients read nothing until they have sent everything. A reset would hide the answer.
+    fn discard_rest(&mut self) {
+        if !self.connection.has_binary_body.get() || !self.connection.is_within_body() {
+            return;
+        }
+        let mut rest = Self {
+            io: std::mem::replace(&mut self.io, Box::new(tokio::io::empty())),
+            ahead: std::mem::take(&mut self.ahead),
+            connection: Rc::clone(&self.connection),
+        };
+        let discard = async move {
+            let mut bytes = vec![0; DISCARDED_BYTES];
+            while rest.connection.is_within_body() && matches!(rest.read(&mut bytes).await, Ok(1..))
+            {
+            }
+        };
+        actix_rt::spawn(tokio::time::timeout(DISCARD_LIMIT, discard));
     }
 }
 
@@ -181,6 +205,8 @@ impl AsyncWrite for LimitedStream {
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.io).poll_shutdown(cx)
+        ready!(Pin::new(&mut self.io).poll_shutdown(cx))?;
+        self.discard_rest();
+        Poll::Ready(Ok(()))
     }
 }

@@ -5,9 +5,13 @@
 //! Workers, the command line and `zkpnet-bench` use [`Addresses`]. The gateway has a list of its
 //! own, because it knows more about each coordinator than its address.
 
+mod upload;
+
+pub(crate) use self::upload::BodySource;
+use self::upload::StreamedBody;
 use crate::common::is_usable_address;
 use bytes::Bytes;
-use http_body_util::{BodyExt as _, Full, LengthLimitError, Limited};
+use http_body_util::{BodyExt as _, Either, Full, LengthLimitError, Limited};
 use hyper::body::Incoming;
 use hyper::{Request, Response, Uri};
 use hyper_rustls::{ConfigBuilderExt as _, HttpsConnector, HttpsConnectorBuilder};
@@ -144,10 +148,13 @@ impl ExchangeError {
     }
 }
 
+/// The body of a request.
+type Body = Either<Full<Bytes>, StreamedBody>;
+
 /// Clones share their connections.
 #[derive(Clone)]
 pub struct HttpClient {
-    client: Client<HttpsConnector<Dialler>, Full<Bytes>>,
+    client: Client<HttpsConnector<Dialler>, Body>,
     answer_bytes_max: usize,
 }
 
@@ -238,7 +245,11 @@ impl HttpClient {
     }
 
     async fn send(&self, request: Request<Bytes>) -> Result<Response<Incoming>, ExchangeError> {
-        self.client.request(request.map(Full::new)).await.map_err(|error| {
+        self.send_body(request.map(|bytes| Either::Left(Full::new(bytes)))).await
+    }
+
+    async fn send_body(&self, request: Request<Body>) -> Result<Response<Incoming>, ExchangeError> {
+        self.client.request(request).await.map_err(|error| {
             let text = causes(&error);
             if error.is_connect() {
                 ExchangeError::NotSent(text)

@@ -11,12 +11,15 @@
 //! a length to which inputs are padded, because the length could reveal something about the input.
 //! Version 0.1.0 wrote neither key numbers nor padding. Its inputs can still be decrypted.
 //!
-//! A large input is in a file, encrypted with a key that is used once. That key is part of what is
-//! encrypted with the data key, so the file need not change when the data key does.
+//! A large input is in a file of its own (`input_file`).
 
+mod input_file;
+
+pub use self::input_file::InputFile;
+pub(crate) use self::input_file::InputWriter;
 use crate::codec;
 use crate::ledger::{Digest, TaskId, TenantId};
-use crate::proof::{CircuitInput, Digest32};
+use crate::proof::CircuitInput;
 use crate::tls::write_private;
 use chacha20poly1305::aead::{Aead, KeyInit, Payload};
 use chacha20poly1305::{XChaCha20Poly1305, XNonce};
@@ -335,85 +338,6 @@ impl DataKey {
     }
 }
 
-/// A large input of a task, in a file of its own.
-pub struct InputFile {
-    digest: Digest32,
-    key: FileKey,
-}
-
-type FileKey = Zeroizing<[u8; KEY_BYTES]>;
-
-/// The beginning of such a file. The task's id and the encrypted input follow.
-const FILE_MARK: [u8; 16] = *b"zkpnet input 1\r\n";
-/// The beginning of a reference to such a file. Neither JSON nor a witness begins like this.
-const REFERENCE_MARK: &[u8] = b"input in file ";
-/// Inputs are padded to a multiple of this many bytes.
-const FILE_ROOM: usize = 64 << 10;
-
-impl InputFile {
-    /// The length of a file's beginning, which is not encrypted.
-    pub const HEAD_BYTES: usize = FILE_MARK.len() + 16;
-
-    #[must_use]
-    pub const fn new(digest: Digest32, key: FileKey) -> Self {
-        Self { digest, key }
-    }
-
-    /// Encrypts an input with a new key. Returns the key and the file's content.
-    ///
-    /// # Errors
-    /// Fails only for inputs of 4 GiB or more.
-    pub fn seal(task: TaskId, input: &[u8]) -> Result<(FileKey, Vec<u8>), SealError> {
-        let mut key = Zeroizing::new([0; KEY_BYTES]);
-        OsRng.fill_bytes(key.as_mut());
-        let room = input.len().next_multiple_of(FILE_ROOM);
-        let sealed = DataKey::from_bytes(&key).seal(task, input, room)?;
-        Ok((key, [&FILE_MARK, task.0.as_bytes().as_slice(), &sealed].concat()))
-    }
-
-    /// The task to which a file with this beginning belongs. `None` for other files.
-    #[must_use]
-    pub fn task_of(head: &[u8]) -> Option<TaskId> {
-        let id = head.strip_prefix(&FILE_MARK)?.first_chunk()?;
-        Some(TaskId(uuid::Uuid::from_bytes(*id)))
-    }
-
-    /// Whether a file that begins with these bytes could be taken for an input.
-    #[must_use]
-    pub fn may_begin_with(piece: &[u8]) -> bool {
-        FILE_MARK.iter().zip(piece).all(|(mark, byte)| mark == byte)
-    }
-
-    /// What the task has instead of its input. It contains the key, so it is as secret as the
-    /// input.
-    #[must_use]
-    pub fn reference(&self) -> Vec<u8> {
-        [REFERENCE_MARK, self.digest.as_bytes(), self.key.as_slice()].concat()
-    }
-
-    /// Reads a reference. `None` if this is the input itself.
-    #[must_use]
-    pub fn referred_to(input: &[u8]) -> Option<Self> {
-        let (digest, key) = input.strip_prefix(REFERENCE_MARK)?.split_first_chunk()?;
-        Some(Self::new(Digest32::new(*digest), Zeroizing::new(key.try_into().ok()?)))
-    }
-
-    #[must_use]
-    pub const fn digest(&self) -> &Digest32 {
-        &self.digest
-    }
-
-    /// Decrypts the file's content.
-    ///
-    /// # Errors
-    /// Fails if it is damaged, or another file.
-    pub fn open(&self, content: &[u8]) -> Result<Zeroizing<Vec<u8>>, OpenError> {
-        let task = Self::task_of(content).ok_or(OpenError::Unreadable)?;
-        let sealed = content.get(Self::HEAD_BYTES..).unwrap_or_default();
-        DataKey::from_bytes(&self.key).open(task, sealed)
-    }
-}
-
 /// A decrypted input.
 enum Opened {
     /// The input's length, the input, and zeros as padding.
@@ -446,25 +370,6 @@ mod tests {
             DataKey::from_bytes(&[8; 32]).open(task(1), &sealed),
             Err(OpenError::UnknownKey)
         );
-    }
-
-    #[test]
-    fn an_input_in_a_file_opens_with_its_reference_only() {
-        let (key, content) = InputFile::seal(task(1), b"a witness").unwrap();
-        assert_eq!(InputFile::task_of(&content[..InputFile::HEAD_BYTES]), Some(task(1)));
-        let reference = InputFile::new(Digest32::of(&content), key).reference();
-        let file = InputFile::referred_to(&reference).unwrap();
-        assert_eq!(*file.digest(), Digest32::of(&content));
-        assert_eq!(file.open(&content).unwrap().as_slice(), b"a witness");
-        let (_, other) = InputFile::seal(task(1), b"a witness").unwrap();
-        let mut of_other_task = content.clone();
-        of_other_task[InputFile::HEAD_BYTES - 1] ^= 1;
-        for wrong in [&other, &of_other_task, &content[..100].to_vec(), &Vec::new()] {
-            assert!(file.open(wrong).is_err());
-        }
-        for input in [b"{}".as_slice(), b"wtns", &reference[1..], &reference[..50]] {
-            assert!(InputFile::referred_to(input).is_none());
-        }
     }
 
     #[test]

@@ -1,0 +1,45 @@
+//! What a circuit's version expects of a witness that arrives as a stream.
+
+use super::checks::is_small;
+use super::{CircuitError, UserCircuitView, details, has_r1cs, named};
+use crate::ledger::FileRef;
+use crate::proof::UserInput;
+use crate::proof::circom::{Details, WitnessError, WitnessScan};
+
+pub(crate) struct ExpectedWitness {
+    pub(crate) scan: WitnessScan,
+    /// Names the version's files. It has no inputs yet.
+    pub(crate) input: UserInput,
+    /// Whether the circuit is so small that its witnesses count as checked against the constraints.
+    /// The caller must then keep the witness, and have it checked before it becomes a task.
+    pub(crate) needs_full_check: bool,
+    /// Whether workers of an earlier release can get the task.
+    pub(crate) suits_older_workers: bool,
+}
+
+impl ExpectedWitness {
+    /// Fails if the circuit has no witness of so many bytes.
+    pub(crate) fn of(view: &UserCircuitView, bytes: u64) -> Result<Self, CircuitError> {
+        let UserCircuitView { circuit, key, .. } = view;
+        let details = details(circuit).ok_or_else(|| CircuitError::Unknown(circuit.id.clone()))?;
+        let scan = WitnessScan::new(&details, bytes).map_err(wrong_witness)?;
+        let needs_full_check = has_r1cs(circuit, key.as_ref()) && is_small(&details);
+        let suits_older_workers = !details.needs_newer_worker;
+        // This bounds the witness of a small circuit whose number of wires is not stored.
+        if needs_full_check && !is_small(&Details { wires: Some(scan.wires()), ..details }) {
+            return Err(wrong_witness(WitnessError::OtherCircuit));
+        }
+        let digest = |file: &FileRef| named(file.digest);
+        let input = UserInput {
+            constraints: digest(&circuit.constraints),
+            generator: circuit.generator.as_ref().map(digest),
+            symbols: circuit.symbols.as_ref().map(digest),
+            inputs: Vec::new(),
+        };
+        Ok(Self { scan, input, needs_full_check, suits_older_workers })
+    }
+}
+
+pub(crate) fn wrong_witness(error: WitnessError) -> CircuitError {
+    CircuitError::Inputs { input: None, reason: error.to_string() }
+}

@@ -1,0 +1,223 @@
+//! A witness that arrives as a stream. Each chunk is checked and encrypted on its way to a draft,
+//! so neither memory nor a disk holds the witness. The draft then takes the path of other large
+//! inputs (`large_inputs`).
+
+use super::large_inputs::{Next, Staged};
+use super::submit::{Reduced, answered, seal_user_input, single, traced};
+use super::{Accepted, TaskError, TaskOptions, TasksHandle};
+use crate::actors::circuits::{CircuitError, ExpectedWitness, big_endian, wrong_witness};
+use crate::actors::files::BlobError;
+use crate::common::lock;
+use crate::ledger::{
+    BlobId, CircuitId, Digest, IdempotencyKey, Ledger, NewTask, RulesVersion, Submission, TaskId,
+    TenantId, WorkerState,
+};
+use crate::proof::UserInput;
+use crate::proof::circom::WitnessScan;
+use crate::sealing::{InputFile, InputWriter};
+use crate::store::{Draft, Store, named};
+use crate::telemetry::trace::TraceContext;
+use std::sync::{Arc, Mutex};
+use tokio::sync::oneshot;
+use zeroize::Zeroizing;
+
+/// The most witnesses that arrive at once. Each holds a chunk in memory, and its room on the disk.
+const UPLOADS_MAX: usize = 32;
+const UPLOADS_PER_TENANT_MAX: usize = 8;
+
+/// A submission whose witness has not arrived yet.
+pub(crate) struct SubmitWitness {
+    pub(crate) tenant: TenantId,
+    pub(crate) circuit: CircuitId,
+    pub(crate) expected: ExpectedWitness,
+    /// The announced size.
+    pub(crate) bytes: u64,
+    pub(crate) options: TaskOptions,
+    pub(crate) idempotency_key: Option<IdempotencyKey>,
+}
+
+/// Where the bytes of a witness come from.
+pub(crate) trait WitnessSource {
+    type Error: From<TaskError> + From<CircuitError>;
+
+    /// Returns exactly so many further bytes, within a limited time.
+    async fn read(&mut self, bytes: usize) -> Result<Zeroizing<Vec<u8>>, Self::Error>;
+}
+
+/// The tenant of each witness that is arriving. Clones share their state.
+#[derive(Clone, Default)]
+pub(super) struct Arriving(Arc<Mutex<Vec<TenantId>>>);
+
+struct Place(Arriving, TenantId);
+
+impl Arriving {
+    fn enter(&self, tenant: TenantId) -> Result<Place, TaskError> {
+        let mut tenants = lock(&self.0);
+        if tenants.iter().filter(|it| **it == tenant).count() >= UPLOADS_PER_TENANT_MAX {
+            return Err(TaskError::LimitReached(format!(
+                "a tenant may send {UPLOADS_PER_TENANT_MAX} large witnesses at once"
+            )));
+        }
+        if tenants.len() >= UPLOADS_MAX {
+            return Err(TaskError::Overloaded(format!(
+                "{UPLOADS_MAX} large witnesses are arriving"
+            )));
+        }
+        tenants.push(tenant);
+        Ok(Place(self.clone(), tenant))
+    }
+}
+
+impl Drop for Place {
+    fn drop(&mut self) {
+        let Self(Arriving(tenants), tenant) = self;
+        let mut tenants = lock(tenants);
+        if let Some(place) = tenants.iter().position(|it| it == tenant) {
+            tenants.swap_remove(place);
+        }
+    }
+}
+
+impl TasksHandle {
+    /// Submits a task whose witness comes from `source`. A refusal by the size reads nothing, and a
+    /// retry reads only the first chunk.
+    pub(crate) async fn submit_witness<S: WitnessSource>(
+        &self,
+        request: SubmitWitness,
+        source: &mut S,
+        request_span: TraceContext,
+    ) -> Result<Accepted, S::Error> {
+        let SubmitWitness { tenant, circuit, expected, bytes, options, idempotency_key } = request;
+        let ExpectedWitness { mut scan, input, suits_older_workers, .. } = expected;
+        self.require_blobs().await?;
+        let _place = self.arriving.enter(tenant)?;
+        let id = TaskId(uuid::Uuid::now_v7());
+        let reduced = Reduced::unsealed(circuit, &input, Vec::new());
+        let mut new = self.submission(id, tenant, reduced, options, idempotency_key);
+        let admitted = match self.admit_witness(&new.task, bytes, suits_older_workers).await {
+            Ok(()) => Ok(()),
+            // No limit stops a retry. Without public signals, this compares everything else.
+            Err(refusal) => match self.before_storing(std::slice::from_ref(&new)).await? {
+                Next::Repeat(_) => Err(refusal),
+                Next::Store(_) => return Err(refusal.into()),
+            },
+        };
+        let first = source.read(InputFile::chunk_bytes(bytes)).await?;
+        let signals = scan.first(&first).map_err(wrong_witness)?;
+        new.task.public_inputs = signals.iter().map(big_endian).collect();
+        let staged = match self.before_storing(std::slice::from_ref(&new)).await? {
+            Next::Repeat(accepted) => return Ok(single(accepted)?),
+            Next::Store(staged) => staged,
+        };
+        admitted?;
+        let file = self.receive_witness((id, bytes), scan, first, source).await?;
+        Ok(traced(id, request_span, self.store_witness(new, input, file, staged)).await?)
+    }
+
+    async fn require_blobs(&self) -> Result<(), TaskError> {
+        self.require_leader()?;
+        if self.parts.raft.follows_rules(RulesVersion::BLOBS).await {
+            return Ok(());
+        }
+        let reason = "not all coordinators run a version that takes witnesses larger than \
+                      http.body_limit_bytes";
+        Err(TaskError::Unavailable(reason.to_owned()))
+    }
+
+    /// Makes the refusals that need only the size.
+    async fn admit_witness(
+        &self,
+        task: &NewTask,
+        bytes: u64,
+        suits_older_workers: bool,
+    ) -> Result<(), TaskError> {
+        // Such a worker cannot read the file, and would use up the task's attempts.
+        let has_older_worker = |ledger: &Ledger| {
+            ledger.workers().any(|it| it.state == WorkerState::Active && !it.is_newer())
+        };
+        if suits_older_workers && self.parts.raft.with_ledger(has_older_worker) {
+            let reason = "not all workers run a version that reads witnesses larger than \
+                          http.body_limit_bytes";
+            return Err(TaskError::Unavailable(reason.to_owned()));
+        }
+        let (peers, bytes) = (self.parts.input_files.peers(), InputFile::chunked_bytes(bytes));
+        self.check_large_input(task.tenant, &task.circuit, bytes, true)?;
+        let room = peers.with_store(move |store| store.make_room(bytes)).await;
+        room.map_err(BlobError::from)?.map_err(BlobError::from)?;
+        // The digest is not known yet. No member has this one either.
+        let room = peers.check_room(BlobId::file(Digest::ZERO), bytes).await;
+        room.map_err(|reason| TaskError::LimitReached(format!("the input does not fit: {reason}")))
+    }
+
+    /// Writes the first chunk, which is checked, and all further ones. An error deletes the draft.
+    async fn receive_witness<S: WitnessSource>(
+        &self,
+        (task, bytes): (TaskId, u64),
+        mut scan: WitnessScan,
+        mut first: Zeroizing<Vec<u8>>,
+        source: &mut S,
+    ) -> Result<InputWriter<Draft>, S::Error> {
+        let peers = self.parts.input_files.peers();
+        let not_run = |error| TaskError::from(BlobError::Job(error));
+        let begin = move |store: &Store| {
+            let draft = store.begin(InputFile::chunked_bytes(bytes)).map_err(BlobError::from)?;
+            let mut file = InputWriter::new(draft, task, bytes).map_err(not_written)?;
+            file.write(&mut first).map_err(not_written)?;
+            Ok::<_, TaskError>(file)
+        };
+        let mut file = peers.with_store(begin).await.map_err(not_run)??;
+        while file.next_chunk_bytes() > 0 {
+            let mut chunk = source.read(file.next_chunk_bytes()).await?;
+            let write = move || {
+                let written = scan.further(&chunk).map(|()| file.write(&mut chunk));
+                written.map(|written| written.map(|()| (scan, file)))
+            };
+            let written = peers.pool().run(write).await.map_err(not_run)?;
+            (scan, file) = written.map_err(wrong_witness)?.map_err(not_written)?;
+        }
+        Ok(file)
+    }
+
+    /// Copies the file to a majority, and proposes its task.
+    async fn store_witness(
+        &self,
+        mut new: Submission,
+        mut input: UserInput,
+        file: InputWriter<Draft>,
+        mut staged: Staged,
+    ) -> Result<Accepted, TaskError> {
+        let (id, (key, draft)) = (new.task.id, file.finish());
+        let blob = self.parts.input_files.store_input((new.task.tenant, id), draft, true).await?;
+        input.inputs = InputFile::new(named(blob.digest()), key).reference();
+        staged.inputs.push((id, blob));
+        new.task.sealed_input = seal_user_input(&self.parts.data_key, id, input)?;
+        // The upload does not count towards the deadline.
+        new.task.at = self.parts.raft.now();
+        let (sender, answer) = oneshot::channel();
+        self.propose(vec![new], staged, move |result| drop(sender.send(result)));
+        answered(answer, Some(id)).await.and_then(single)
+    }
+}
+
+fn not_written(error: std::io::Error) -> TaskError {
+    tracing::error!(%error, "a witness cannot be written");
+    TaskError::Unavailable(format!("the witness cannot be written: {error}"))
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_tenant_takes_all_places() {
+        let arriving = Arriving::default();
+        let enter =
+            |number: usize| arriving.enter(TenantId((number / UPLOADS_PER_TENANT_MAX) as u64));
+        let mut places: Vec<Place> = (0..UPLOADS_MAX).map(|it| enter(it).unwrap()).collect();
+        assert!(matches!(enter(UPLOADS_MAX), Err(TaskError::Overloaded(_))));
+        places.pop();
+        assert!(matches!(enter(0), Err(TaskError::LimitReached(_))));
+        assert!(enter(UPLOADS_MAX).is_ok());
+    }
+}

@@ -1,0 +1,91 @@
+//! Large witnesses: passed on to the leader while they arrive.
+//!
+//! The gateway keeps no copy, so it cannot repeat the request. It therefore makes sure of the
+//! leader first. After a failure, the client gets an error that lets it try again.
+
+use super::retries::{RetryPolicy, Verdict, verdict};
+use super::room;
+use crate::client::{BodySource, ExchangeError};
+use crate::gateway::coordinators::{Coordinator, Outgoing, Reply};
+use crate::gateway::{GatewayState, view};
+use crate::http::{Limits, PROVE_PATH, Problem, ProblemCode, next_chunk, streamed_bytes};
+use actix_web::{HttpRequest, web};
+use bytes::Bytes;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// The size of the request's body, if that is a witness that is too large to be read at once.
+pub(in crate::gateway) fn large_witness_bytes(
+    request: &HttpRequest,
+    limits: &Limits,
+) -> Option<u64> {
+    let is_for_proof = |_: &u64| request.match_pattern().as_deref() == Some(PROVE_PATH);
+    streamed_bytes(request.headers(), limits).filter(is_for_proof)
+}
+
+struct Passing {
+    payload: web::Payload,
+    bytes_left: u64,
+    silence_max: Duration,
+}
+
+impl BodySource for Passing {
+    type Error = Problem;
+
+    async fn next_piece(&mut self) -> Result<Bytes, Problem> {
+        let piece = next_chunk(&mut self.payload, Instant::now() + self.silence_max).await?;
+        self.bytes_left = self.bytes_left.saturating_sub(piece.len() as u64);
+        Ok(piece)
+    }
+}
+
+/// Forwards a witness of so many bytes. The leader limits how many arrive at once, and how slowly.
+pub(super) async fn forward(
+    state: &GatewayState,
+    outgoing: &Outgoing,
+    payload: web::Payload,
+    bytes: u64,
+) -> Result<Reply, Problem> {
+    let _room = room(&state.writes)?;
+    let (coordinators, leader) = (&state.coordinators, leader(state).await?);
+    let mut body = Passing { payload, bytes_left: bytes, silence_max: state.request_timeout };
+    let result = tokio::select! {
+        result = coordinators.upload(&leader, outgoing, bytes, &mut body) => result?,
+        () = coordinators.deposed(&leader) =>
+            Err(ExchangeError::Unknown("a new leader exists".to_owned())),
+    };
+    let error = match result {
+        Ok(reply) => {
+            if matches!(verdict(&reply), Verdict::Elsewhere | Verdict::Unknown) {
+                coordinators.not_the_leader(&leader);
+            }
+            return Ok(reply);
+        }
+        Err(error) => error,
+    };
+    tracing::warn!(coordinator = leader.address(), %error, "a coordinator failed");
+    coordinators.not_the_leader(&leader);
+    Err(if body.bytes_left > 0 {
+        let detail = "the connection to the leader was lost; nothing was stored";
+        Problem::new(ProblemCode::Unavailable, detail)
+    } else {
+        let detail = "the connection to the cluster was lost; the request may have been fulfilled";
+        Problem::new(ProblemCode::OutcomeUnknown, detail)
+    })
+}
+
+/// A coordinator that has just said that it leads. This waits for the end of an election.
+async fn leader(state: &GatewayState) -> Result<Arc<Coordinator>, Problem> {
+    let mut retries = RetryPolicy::new(state.failover_wait);
+    view(state).await;
+    loop {
+        if let Some(leader) = state.coordinators.leader().await {
+            return Ok(leader);
+        }
+        if !retries.lasts() {
+            let detail = "the cluster has no leader that can be reached; nothing was stored";
+            return Err(Problem::new(ProblemCode::NoLeader, detail));
+        }
+    }
+}
