@@ -5,7 +5,7 @@
 use super::*;
 use std::collections::BTreeSet;
 use std::fs::OpenOptions;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 fn digest(content: &[u8]) -> Digest32 {
     Digest32::new(Sha256::digest(content).into())
