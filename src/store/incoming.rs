@@ -119,7 +119,8 @@ impl Store {
             fs::remove_file(part).map_err(failed("delete", part))?;
             return Err(FileError::OtherContent { expected, found });
         }
-        self.put_in_place(digest, part, file)
+        // After a failed fsync the pages look clean, so a second one would succeed without writing.
+        self.put_in_place(digest, part, file).inspect_err(|_| drop(fs::remove_file(part)))
     }
 
     pub(super) fn put_in_place(
