@@ -2,7 +2,6 @@
 
 use crate::support::shim::Setting;
 use crate::support::{Cluster, Plan, checks, poll_until};
-use serde_json::json;
 use std::time::Duration;
 
 const DAYS: [i64; 4] = [10, -10, 400, -400];
@@ -35,11 +34,7 @@ fn a_leader_whose_clock_is_days_off_forgets_neither_results_nor_keys() {
         cluster.machine(&wrong).set(Setting::ClockSeconds, days * 86_400);
         cluster.start_host(&wrong);
         cluster.caught_up(&wrong);
-        poll_until("it to lead", || {
-            let client = cluster.client(&cluster.leader(), Duration::from_secs(10));
-            let _ = client.post("/api/v1/cluster/transfer-leader", &[], &json!({"to": wrong}));
-            cluster.view(&wrong)?.is_leader.then_some(())
-        });
+        cluster.lead_with(&wrong);
         // With each command the ledger may drop what is old by the leader's clock.
         submit_some(&cluster, &wrong, 6);
         let client = cluster.client(&wrong, Duration::from_secs(10));

@@ -19,12 +19,15 @@ fn a_leader_whose_disk_is_full_loses_nothing_and_the_others_go_on() {
             cluster.disks.insert(host, disk);
         }
     });
-    let load = Load::start(&cluster.book, &cluster.apis(), 3, Duration::from_millis(80), 5);
+    let load =
+        Load::start_for_the_log(&cluster.book, &cluster.apis(), 4, Duration::from_millis(80), 5);
     let leader = cluster.leader_among(&cluster.coordinators);
     cluster.disks[&leader].fill();
     let full = Instant::now();
     let others = cluster.others(&leader);
     let new = poll_until("another leader", || {
+        // Released inputs make room again.
+        cluster.disks[&leader].fill();
         let leads = |host: &String| cluster.view(host).is_some_and(|view| view.is_leader);
         others.iter().find(|host| leads(host)).cloned()
     });
@@ -41,6 +44,7 @@ fn a_leader_whose_disk_is_full_loses_nothing_and_the_others_go_on() {
         // With status 2, systemd would not restart it, even after the disk has room again.
         assert_eq!(status.code(), Some(1), "{}", cluster.process(&leader).said());
         cluster.kill(&leader);
+        cluster.disks[&leader].fill();
         cluster.start_host(&leader);
     }
     cluster.disks[&leader].empty();

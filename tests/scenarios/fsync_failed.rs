@@ -2,9 +2,42 @@
 //! never reach the disk. They stay readable for as long as the machine runs.
 
 use crate::support::shim::Setting;
-use crate::support::{Cluster, Load, Plan, checks, poll_until, rounds};
+use crate::support::{Cluster, Load, Plan, blobs, checks, poll_maybe, poll_until, rounds};
 use rand_core::SeedableRng as _;
 use std::time::Duration;
+
+#[test]
+fn a_blob_whose_fsync_failed_is_fetched_again() {
+    let mut rng = rand_chacha::ChaCha8Rng::seed_from_u64(28);
+    let mut cluster = Cluster::start(&Plan { has_machines: true, ..Plan::default() });
+    cluster.kill("worker-1");
+    blobs::queue_inputs(&cluster, 4);
+    let follower = cluster.others(&cluster.leader()).remove(0);
+    let machine = cluster.machine(&follower);
+    let mut names = blobs::of(&cluster, &follower);
+    names.retain(|name| name.extension().is_none());
+    // The log has an entry now and then. If its fsync is the one that fails, the follower ends.
+    poll_until("the fsync of a blob to fail", || {
+        blobs::harm(&cluster, &follower, &names, blobs::Harm::Delete);
+        machine.set(Setting::FsyncErrors, 1);
+        let has_ended = poll_until("the follower to fetch its blobs", || {
+            let has_ended = cluster.process(&follower).ended().is_some();
+            (has_ended || blobs::lacking(&cluster, &follower, &names).is_empty())
+                .then_some(has_ended)
+        });
+        cluster.kill(&follower);
+        machine.set(Setting::FsyncErrors, 0);
+        machine.lose_power(&mut rng);
+        cluster.start_host(&follower);
+        cluster.caught_up(&follower);
+        (!has_ended).then_some(())
+    });
+    assert!(machine.get(Setting::Failures) > 0);
+    // A blob whose pages were lost would stay damaged until the first scrub.
+    blobs::until_complete(&cluster, &follower);
+    cluster.start_host("worker-1");
+    checks::conclude(&mut cluster);
+}
 
 #[test]
 fn entries_of_a_failed_fsync_do_not_count_as_stored_after_a_restart() {
@@ -16,7 +49,13 @@ fn entries_of_a_failed_fsync_do_not_count_as_stored_after_a_restart() {
         // From here on every entry needs the follower that will fail. With this many clients,
         // entries fill pages of their own, which later entries do not write again.
         cluster.kill(absent);
-        let load = Load::start(&cluster.book, &[cluster.api(&leader)], 40, Duration::ZERO, 100);
+        let load = Load::start_for_the_log(
+            &cluster.book,
+            &[cluster.api(&leader)],
+            40,
+            Duration::ZERO,
+            100,
+        );
         let some_more = |cluster: &Cluster| {
             let before = cluster.book.acknowledgements();
             poll_until("submissions", || {
@@ -24,8 +63,13 @@ fn entries_of_a_failed_fsync_do_not_count_as_stored_after_a_restart() {
             });
         };
         some_more(&cluster);
-        cluster.machine(failing).set(Setting::FsyncErrors, 1);
-        let status = poll_until("the follower to end", || cluster.process(failing).ended());
+        let machine = cluster.machine(failing);
+        let status = poll_until("the follower to end", || {
+            // If a blob's fsync fails, the follower goes on. Then the next fsync fails, too.
+            machine.set(Setting::FsyncErrors, 1);
+            poll_maybe(Duration::from_secs(1), || cluster.process(failing).ended())
+        });
+        machine.set(Setting::FsyncErrors, 0);
         println!("round {round}: {failing} ended with {status}");
         cluster.kill(failing);
         cluster.start_host(failing);

@@ -1,9 +1,13 @@
 //! The cluster as processes: coordinators, workers and a gateway, each in a network namespace of
 //! its own. Each file tests one kind of failure.
 //!
+//! Most tasks are of a user's circuit, with an input that is stored as a blob
+//! (`support/statements.rs`).
+//!
 //! Every scenario ends with the same checks (`support/checks.rs`). Everything acknowledged is
-//! there, each task ended once, and its proof verifies. The coordinators have the same state, and
-//! the clients' answers are linearizable (`history/`). `campaign/` mixes all kinds of faults. With
+//! there, each task ended once, and its proof verifies. The coordinators have the same state and
+//! all files of circuits, and no input is left on a disk. The clients' answers are linearizable
+//! (`history/`). `campaign/` mixes all kinds of faults. With
 //! `ZKPNET_SCENARIO_ARCHIVE=1` every cluster has a PostgreSQL, which must then contain the same.
 //!
 //! Needs root, `ip`, `tc`, `iptables` and `gcc`. Scenarios run one at a time, because their
@@ -15,8 +19,11 @@ mod history;
 mod support;
 
 mod all_killed;
+mod backup_restored;
+mod blobs_harmed;
 mod campaign;
 mod clock_days_off;
+mod copies_hindered;
 mod database_cut_off;
 mod database_failed_over;
 mod database_full;
@@ -26,6 +33,7 @@ mod database_stopped;
 mod disk_full;
 mod disk_low;
 mod disk_wiped;
+mod disks_replaced;
 mod folder_copied;
 mod follower_cut_off;
 mod follower_killed;
@@ -44,8 +52,12 @@ mod result_kept;
 mod rolling_restart;
 mod slow_fsync;
 mod snapshot_interrupted;
+mod upload_missed;
+mod upload_too_large;
 mod walkthrough;
+mod worker_disk_full;
 mod worker_frozen;
 mod worker_killed;
+mod worker_out_of_memory;
 
 use zkpnet_test_support::postgres;

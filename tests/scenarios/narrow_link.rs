@@ -13,7 +13,8 @@ fn a_follower_behind_a_narrow_link_catches_up() {
     let follower = cluster.others(&leader).remove(0);
     cluster.kill(&follower);
     // With this many clients, each entry takes longer than a heartbeat to send.
-    let load = Load::start(&cluster.book, &[cluster.api(&leader)], 40, Duration::ZERO, 100);
+    let load =
+        Load::start_for_the_log(&cluster.book, &[cluster.api(&leader)], 40, Duration::ZERO, 100);
     poll_until("submissions", || (cluster.book.acknowledgements() > 600).then_some(()));
     load.stop();
     let target = cluster.view(&leader).unwrap().applied;

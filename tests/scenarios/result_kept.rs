@@ -1,7 +1,7 @@
 //! The leader dies while a proof is being made. For a while the worker has no leader to report the
 //! proof to.
 
-use crate::support::{Cluster, Plan, checks, poll_until};
+use crate::support::{Cluster, Kind, Plan, checks, poll_until};
 use std::time::Duration;
 
 #[test]
@@ -9,13 +9,10 @@ fn a_proof_that_is_finished_while_nobody_leads_is_kept_and_counts() {
     // The lease is much longer than the failover. So a second attempt would mean that the first
     // proof was lost.
     let mut cluster = Cluster::start(&Plan { lease: "60s", ..Plan::default() });
-    for round in 0..3 {
-        let key = format!("round-{round}");
-        let (number, client) =
-            (cluster.book.new_number(), cluster.client("gateway", Duration::from_secs(20)));
-        let task = poll_until("the submission to be taken", || {
-            cluster.book.try_submit("alone", &client, &key, number)
-        });
+    for _ in 0..3 {
+        let client = cluster.client("gateway", Duration::from_secs(20));
+        // Its proof takes the longest.
+        let task = cluster.submit_one("alone", Kind::Merkle);
         let leader = cluster.leader();
         let direct = cluster.client(&leader, Duration::from_secs(5));
         poll_until("the proof to be begun", || {

@@ -20,7 +20,8 @@ fn a_follower_that_dies_anywhere_in_a_snapshot_starts_again() {
     let away = cluster.others(&leader).remove(0);
     let had = cluster.view(&away).unwrap().applied;
     cluster.kill(&away);
-    let load = Load::start(&cluster.book, &[cluster.api(&leader)], 8, Duration::ZERO, 200);
+    let load =
+        Load::start_for_the_log(&cluster.book, &[cluster.api(&leader)], 8, Duration::ZERO, 200);
     poll_until("the log to be cut off after what the follower has", || {
         (cluster.view(&leader)?.applied > had + ENTRIES_KEPT + 300).then_some(())
     });

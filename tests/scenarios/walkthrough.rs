@@ -4,7 +4,7 @@
 //! these are three hosts. Where the documents stop and start a container, the test does so with a
 //! process.
 
-use crate::support::{Cluster, Plan, checks, poll_for, poll_until};
+use crate::support::{Cluster, Kind, Plan, checks, poll_for, poll_until};
 use serde_json::Value;
 use std::process::Command;
 use std::time::Duration;
@@ -195,12 +195,13 @@ wait"#,
         ["coordinator-1", "coordinator-2", "coordinator-3"]
             .map(|host| checks::metric(cluster, host, "zkpnet_tasks_total{outcome=\"completed\"}"))
     };
-    // The first task of every scenario, one task for the two equal submissions above, and a
+    // The first tasks of every scenario, one task for the two equal submissions above, and a
     // hundred.
+    let all = Kind::ALL.len() as u64 + 101;
     poll_for(
         Duration::from_secs(180),
         "a hundred more completed tasks on every coordinator",
-        || completed().iter().all(|count| *count >= 102).then_some(()),
+        || completed().iter().all(|count| *count >= all).then_some(()),
     );
     assert!(assigned(cluster) >= before + 100);
 }

@@ -1,7 +1,8 @@
 //! The kinds of faults, their targets, and how each is repaired.
 
-use crate::support::Cluster;
+use super::repair::{Repair, Step};
 use crate::support::shim::Setting;
+use crate::support::{Cluster, blobs};
 use rand_chacha::ChaCha8Rng;
 use rand_core::RngCore as _;
 use std::ops::Range;
@@ -51,7 +52,21 @@ enum Harm {
     /// The process is killed, and started with a clock that is days off. The repair corrects the
     /// clock.
     MoveClock,
+    /// The host loses its disk. Its member is removed, and it joins again.
+    ReplaceDisk,
+    /// About half of the host's blobs are deleted or damaged.
+    Blobs(blobs::Harm),
+    /// The process is killed, and stays down until a circuit has been added.
+    MissUpload,
+    /// A worker's disk is filled to the last byte.
+    FillDisk,
+    /// SIGKILL, as the kernel sends it when the memory runs out. The process is started at once,
+    /// and killed again by the repair.
+    KillTwice,
 }
+
+const DELETE: Harm = Harm::Blobs(blobs::Harm::Delete);
+const DAMAGE: Harm = Harm::Blobs(blobs::Harm::Damage);
 
 const LOST_SHARE: f32 = 0.25;
 
@@ -104,6 +119,13 @@ const OF_COORDINATORS: &[Kind] = &[
     kind("copy of the leader's data started", 3, Target::Leader, Harm::Clone, 500..2500),
     kind("copy of a follower's data started", 2, Target::Follower, Harm::Clone, 500..2500),
     kind("leader's clock days off", 4, Target::Leader, Harm::MoveClock, 200..1500),
+    kind("leader's disk replaced", 2, Target::Leader, Harm::ReplaceDisk, 0..500),
+    kind("follower's disk replaced", 2, Target::Follower, Harm::ReplaceDisk, 0..500),
+    kind("leader's blobs deleted", 3, Target::Leader, DELETE, 0..100),
+    kind("follower's blobs deleted", 2, Target::Follower, DELETE, 0..100),
+    kind("leader's blobs damaged", 3, Target::Leader, DAMAGE, 0..100),
+    kind("follower's blobs damaged", 2, Target::Follower, DAMAGE, 0..100),
+    kind("follower down during an upload", 3, Target::Follower, Harm::MissUpload, 0..100),
 ];
 
 /// Faults of workers and the gateway, which occur beside those of coordinators.
@@ -113,6 +135,10 @@ const OF_OTHERS: &[Kind] = &[
     kind("worker asked to stop", 4, Target::Worker, Harm::Stop, 0..300),
     kind("worker cut off", 8, Target::Worker, Harm::CutOff, 200..2500),
     kind("packets to a worker lost", 3, Target::Worker, Harm::LosePackets, 500..2000),
+    kind("worker killed again after its start", 3, Target::Worker, Harm::KillTwice, 300..1500),
+    kind("worker's disk full", 4, Target::Worker, Harm::FillDisk, 300..2000),
+    kind("worker's files deleted", 2, Target::Worker, DELETE, 300..1000),
+    kind("worker's files damaged", 2, Target::Worker, DAMAGE, 300..1000),
     kind("gateway killed", 4, Target::Gateway, Harm::Kill, 0..200),
     kind("gateway frozen", 4, Target::Gateway, Harm::Freeze, 100..700),
     kind("gateway asked to stop", 2, Target::Gateway, Harm::Stop, 0..100),
@@ -202,12 +228,26 @@ impl Fault {
                 cluster.machine(&one).set(Setting::ClockSeconds, days * 86_400);
                 cluster.start_host(&one);
             }
+            Harm::ReplaceDisk => cluster.lose_disk(&one),
+            Harm::Blobs(harm) => {
+                let mut names = blobs::of(cluster, &one);
+                names.retain(|_| self.rng.next_u64().is_multiple_of(2));
+                blobs::harm(cluster, &one, &names, harm);
+            }
+            Harm::MissUpload => cluster.kill(&one),
+            Harm::FillDisk => cluster.disks[&one].fill(),
+            Harm::KillTwice => {
+                cluster.kill(&one);
+                cluster.start_host(&one);
+            }
         }
     }
 
-    /// Repairs the fault. If a process ended because its disk failed, the campaign restarts it.
-    pub(super) fn mend(&mut self, cluster: &mut Cluster) {
+    /// Repairs the fault, and returns the steps that have to wait for the cluster. If a process
+    /// ended because its disk failed, the campaign restarts it.
+    pub(super) fn mend(&mut self, cluster: &mut Cluster) -> Repair {
         let one = self.hosts[0].clone();
+        let mut steps = Vec::new();
         match self.kind.harm {
             Harm::Kill | Harm::LosePower => {
                 self.hosts.iter().for_each(|host| cluster.start_host(host))
@@ -233,7 +273,21 @@ impl Fault {
                 cluster.machine(&one).lose_power(&mut self.rng);
                 cluster.start_host(&one);
             }
+            Harm::ReplaceDisk => steps = vec![Step::Remove, Step::Rejoin, Step::Vote, Step::Copy],
+            Harm::Blobs(_) if cluster.coordinators.contains(&one) => steps = vec![Step::Copy],
+            Harm::Blobs(_) => {}
+            Harm::MissUpload => {
+                // The number of wires makes its files new.
+                let wires = 10 + self.rng.next_u32() % 1_000;
+                steps = vec![Step::AddCircuit { wires }, Step::Start, Step::Copy];
+            }
+            Harm::FillDisk => cluster.disks[&one].empty(),
+            Harm::KillTwice => {
+                cluster.kill(&one);
+                cluster.start_host(&one);
+            }
         }
+        Repair::new(one, steps)
     }
 }
 

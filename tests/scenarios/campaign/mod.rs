@@ -5,10 +5,13 @@
 //! their timing. `ZKPNET_CAMPAIGN_FIRST` starts with a later fault of that sequence.
 
 mod faults;
+mod repair;
 
+use crate::support::disk::SmallDisk;
 use crate::support::{Cluster, Load, Plan, checks, hold_for, poll_until, rounds};
 use faults::{Fault, Lane};
 use rand_core::{RngCore as _, SeedableRng as _};
+use repair::Repair;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
@@ -33,7 +36,7 @@ struct Sequence {
 enum State {
     Whole,
     Broken { fault: Box<Fault>, since: Instant },
-    Recovering { name: &'static str, since: Instant, mended: Instant },
+    Recovering { name: &'static str, since: Instant, mended: Instant, repair: Repair },
 }
 
 struct Campaign {
@@ -78,26 +81,26 @@ impl Campaign {
                 sequence.now = State::Broken { fault, since };
             }
             State::Broken { fault, since } if since.elapsed() >= fault.lasts => {
-                fault.mend(&mut self.cluster);
+                let repair = fault.mend(&mut self.cluster);
                 self.broken.retain(|host| !fault.hosts.contains(host));
-                sequence.now =
-                    State::Recovering { name: fault.name(), since: *since, mended: Instant::now() };
+                let (name, mended) = (fault.name(), Instant::now());
+                sequence.now = State::Recovering { name, since: *since, mended, repair };
             }
-            State::Recovering { name, since, mended } => {
+            State::Recovering { name, since, mended, repair } => {
+                let is_repaired = repair.advance(&mut self.cluster);
                 let (after_it, after_all) = (
                     self.cluster.book.acknowledged_after(*since),
                     self.cluster.book.acknowledged_after(*mended),
                 );
-                if let (Some(gap), Some(_)) = (after_it, after_all) {
+                if let (Some(gap), Some(_), true) = (after_it, after_all, is_repaired) {
                     self.recoveries.entry(name).or_default().push(gap);
                     sequence.now = State::Whole;
                     return;
                 }
                 let took = mended.elapsed();
-                assert!(
-                    took < RECOVERY_LIMIT,
-                    "{took:?} after {name} was mended, no submission is acknowledged"
-                );
+                let waits_for =
+                    if is_repaired { "a submission".into() } else { format!("{repair:?}") };
+                assert!(took < RECOVERY_LIMIT, "{took:?} after {name}, it waits for {waits_for}");
             }
             State::Whole | State::Broken { .. } => {}
         }
@@ -139,6 +142,17 @@ impl Campaign {
     }
 }
 
+fn start_cluster() -> Cluster {
+    let mut plan = Plan { workers: 2, lease: "3s", has_machines: true, ..Plan::for_many_tasks() };
+    plan.coordinator_variables.push(("ZKPNET_STORAGE__SCRUB_INTERVAL", "2s".to_owned()));
+    Cluster::start_prepared(&plan, |cluster| {
+        for host in ["worker-1", "worker-2"] {
+            let disk = SmallDisk::mount(&cluster.data(host), 32);
+            cluster.disks.insert(host.to_owned(), disk);
+        }
+    })
+}
+
 #[test]
 fn whatever_breaks_nothing_is_lost_or_doubled_and_no_proof_is_wrong() {
     let number = |name| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
@@ -146,9 +160,8 @@ fn whatever_breaks_nothing_is_lost_or_doubled_and_no_proof_is_wrong() {
     let count = number("ZKPNET_CAMPAIGN_FAULTS").unwrap_or(rounds(FAULTS.0, FAULTS.1) as u64);
     let first = number("ZKPNET_CAMPAIGN_FIRST").unwrap_or(0);
     println!("replay the faults with ZKPNET_TEST_SEED={seed}");
-    let plan = Plan { workers: 2, lease: "3s", has_machines: true, ..Plan::for_many_tasks() };
     let mut campaign = Campaign {
-        cluster: Cluster::start(&plan),
+        cluster: start_cluster(),
         seed,
         recoveries: BTreeMap::new(),
         broken: BTreeSet::new(),

@@ -67,6 +67,11 @@ impl Recorder {
         });
     }
 
+    /// Forgets all but the first operations, as a restored backup does.
+    pub(crate) fn truncate(&self, count: usize) {
+        self.operations.lock().unwrap().truncate(count);
+    }
+
     pub(crate) fn operations(&self) -> Vec<Operation> {
         self.operations.lock().unwrap().clone()
     }

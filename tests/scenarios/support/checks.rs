@@ -1,9 +1,8 @@
 //! What must hold at the end of every scenario, whatever failed in it.
 
 use super::cluster::Cluster;
-use super::database;
 use super::statements::Statements;
-use super::{LIMIT, poll_maybe};
+use super::{LIMIT, blobs, database, poll_maybe};
 use crate::history::{self, Call, Phase, Reply};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -54,6 +53,8 @@ pub(crate) fn conclude(cluster: &mut Cluster) {
     let harm: Vec<String> =
         [&outcome.lost, &outcome.doubled, &outcome.wrong].into_iter().flatten().cloned().collect();
     assert!(harm.is_empty(), "{}", harm[..harm.len().min(HARM_SHOWN_MAX)].join("\n"));
+    blobs::until_no_input_is_left(cluster);
+    blobs::until_circuits_are_everywhere(cluster);
     states_are_equal(cluster, &hosts);
     if let Some(database) = &cluster.database {
         database::agrees(cluster, database);
@@ -113,6 +114,9 @@ impl Outcome {
                         self.wrong.push(format!("{key}: {what}: {ended}"));
                     }
                 }
+                _ if lacked_a_file(&ended) => {
+                    self.lost.push(format!("{key} failed for a missing file: {ended}"));
+                }
                 _ => self.lost.push(format!("{key} was acknowledged and came to this: {ended}")),
             }
         }
@@ -157,6 +161,13 @@ impl Outcome {
             }
         }
     }
+}
+
+/// Whether a file is the cause of a task's failure, or of its last attempt's.
+fn lacked_a_file(task: &Value) -> bool {
+    let last = task["attempt_history"].as_array().and_then(|attempts| attempts.last());
+    let mut causes = last.map(|attempt| &attempt["cause"]).into_iter().chain([&task["error_code"]]);
+    causes.any(|cause| cause == "file_unavailable" || cause == "input_unreadable")
 }
 
 /// The value of a metric of this host.

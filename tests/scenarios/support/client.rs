@@ -1,5 +1,6 @@
 //! Sends requests to one server, and interprets its answers.
 
+use super::statements;
 use crate::history::{Phase, Reply};
 use serde_json::{Value, json};
 use std::io::ErrorKind;
@@ -40,20 +41,27 @@ impl Client {
         self.0.post(path, headers, body).map_err(NoAnswer::from)
     }
 
+    /// Sends the piece that begins at byte `first` of a file of `total` bytes.
+    pub(crate) fn upload(
+        &self,
+        digest: &str,
+        (first, total): (usize, usize),
+        piece: &[u8],
+    ) -> Result<Answer, NoAnswer> {
+        let range = format!("bytes {first}-{}/{total}", first + piece.len() - 1);
+        let path = format!("/api/v1/uploads/{digest}");
+        self.0.send("PUT", &path, &[("content-range", &range)], piece).map_err(NoAnswer::from)
+    }
+
     /// Submits the task of this number, which no other submission has, under this key.
     pub(crate) fn submit(&self, key: &str, number: u64) -> Reply {
-        // The faults of a scenario are never the task's own, so it must not run out of attempts.
-        let body = json!({
-            "leaves": [format!("0x{number:x}"), "0xfe"],
-            "leaf_index": 0,
-            "max_attempts": 16
-        });
+        let request = statements::request(number);
         // The service caches no results, so only the key connects a repetition with the first
         // submission.
-        let headers = [("Idempotency-Key", key)];
-        let answer = match self.post("/api/v1/tasks/merkle", &headers, &body) {
+        let headers = [("Idempotency-Key", key), ("content-type", request.content_type)];
+        let answer = match self.0.send("POST", &request.path, &headers, &request.body) {
             Ok(answer) => answer,
-            Err(none) => return none.into(),
+            Err(error) => return NoAnswer::from(error).into(),
         };
         match answer.status {
             200 | 202 => Reply::Taken(text(&answer.body["task_id"])),

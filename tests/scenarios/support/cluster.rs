@@ -9,14 +9,14 @@ use super::lab::{Lab, run};
 use super::load::Book;
 use super::process::Process;
 use super::shim::{self, Loss, Machine, Setting};
+use super::statements::Kind;
 use super::{poll_for, poll_until};
-use crate::history::{Call, Reply};
 use rand_core::RngCore;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// One cluster at a time. Several would compete for the processor, and then lose their leaders.
 static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
@@ -98,13 +98,23 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Starts the cluster, and waits until it has proved a first task.
+    /// Starts the cluster, adds the circuits of the load, and proves a first task of each kind.
     pub(crate) fn start(plan: &Plan) -> Self {
         Self::start_prepared(plan, |_| {})
     }
 
     /// The same. `prepare` may change the new files before any process starts.
     pub(crate) fn start_prepared(plan: &Plan, prepare: impl FnOnce(&mut Self)) -> Self {
+        let cluster = Self::launch(plan, prepare);
+        cluster.add_circuits();
+        for kind in Kind::ALL {
+            cluster.prove_one_of("first", kind);
+        }
+        cluster
+    }
+
+    /// Starts the processes and waits for a leader. The cluster has no user's circuit yet.
+    pub(crate) fn launch(plan: &Plan, prepare: impl FnOnce(&mut Self)) -> Self {
         let turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
         let names = |role: &str, count: usize| {
             (1..=count).map(|n| format!("{role}-{n}")).collect::<Vec<_>>()
@@ -159,8 +169,15 @@ impl Cluster {
         hosts.iter().for_each(|host| cluster.start_host(host));
         cluster.leader();
         assert_eq!(cluster.fallen(), Vec::<String>::new(), "processes that ended at start");
-        cluster.prove_one("first");
         cluster
+    }
+
+    /// Adds the circuits of the load through the gateway, and waits for their keys.
+    pub(crate) fn add_circuits(&self) {
+        let client = self.client("gateway", Duration::from_secs(40));
+        for circuit in Kind::ALL.into_iter().filter_map(Kind::circuit) {
+            poll_until(&format!("{circuit:?} to be added"), || circuit.try_add(&client));
+        }
     }
 
     fn add(&mut self, role: &str, host: &str, config: &Path, variables: &[(&str, String)]) {
@@ -179,6 +196,22 @@ impl Cluster {
         let config = self.configs().joiner(host);
         self.add("coordinator", host, &config, &self.variables_of_later());
         self.coordinators.push(host.to_owned());
+        self.start_host(host);
+    }
+
+    /// Kills a host's process, and gives the host an empty disk.
+    pub(crate) fn lose_disk(&mut self, host: &str) {
+        self.kill(host);
+        self.disks.remove(host);
+        self.machine(host).forget_writes();
+        std::fs::remove_dir_all(self.data(host)).unwrap();
+        std::fs::create_dir(self.data(host)).unwrap();
+    }
+
+    /// Starts a coordinator that has lost its disk. It asks the others for admission, so the member
+    /// that it was must have been removed.
+    pub(crate) fn rejoin(&mut self, host: &str) {
+        self.configs().joiner(host);
         self.start_host(host);
     }
 
@@ -239,7 +272,7 @@ impl Cluster {
         self.configs().data(host)
     }
 
-    fn configs(&self) -> Configs<'_> {
+    pub(crate) fn configs(&self) -> Configs<'_> {
         Configs { folder: self.folder(), founders: &self.founders, lease: self.lease }
     }
 
@@ -390,21 +423,25 @@ impl Cluster {
         });
     }
 
-    /// Submits a task through the gateway and waits until it is proved.
-    pub(crate) fn prove_one(&self, name: &str) -> Value {
-        let key = format!("{name}-alone");
+    /// Submits a task through the gateway until it is acknowledged, and returns its id.
+    pub(crate) fn submit_one(&self, name: &str, kind: Kind) -> String {
         let client = self.client("gateway", Duration::from_secs(40));
-        let number = self.book.new_number();
-        let task = poll_until("a submission to be taken", || {
-            let invoked = Instant::now();
-            let reply = client.submit(&key, number);
-            self.book.recorder.note(name, &key, Call::Submit, reply.clone(), invoked);
-            let Reply::Taken(task) = reply else { return None };
-            Some(task)
-        });
-        self.book.taken(&key, number, &task);
+        let number = self.book.new_number_of(kind);
+        let key = format!("{name}-{number}");
+        poll_until("a submission to be taken", || self.book.try_submit(name, &client, &key, number))
+    }
+
+    /// Submits a task with a large input, and waits until it is proved.
+    pub(crate) fn prove_one(&self, name: &str) -> Value {
+        self.prove_one_of(name, Kind::Large)
+    }
+
+    pub(crate) fn prove_one_of(&self, name: &str, kind: Kind) -> Value {
+        let task = self.submit_one(name, kind);
+        let client = self.client("gateway", Duration::from_secs(40));
         poll_for(Duration::from_secs(120), "the task to be proved", || {
             let (_, body) = client.look(&task, "?wait=30s");
+            assert_ne!(body["status"], "failed", "{body}");
             (body["status"] == "completed").then_some(body)
         })
     }
@@ -431,6 +468,12 @@ impl Cluster {
             .filter(|host| self.processes[*host].is_started())
             .cloned()
             .collect()
+    }
+
+    /// The workers that the test has started and not stopped.
+    pub(crate) fn running_workers(&self) -> Vec<String> {
+        let started = self.processes.iter().filter(|(_, process)| process.is_started());
+        started.map(|(host, _)| host.clone()).filter(|host| host.starts_with("worker")).collect()
     }
 
     /// Removes a coordinator from the list that does not come back.

@@ -39,7 +39,7 @@ impl Configs<'_> {
     /// A coordinator that joins a running cluster.
     pub(crate) fn joiner(&self, host: &str) -> PathBuf {
         let mut members = format!("  advertise_address: \"{host}:7000\"\n  join:\n");
-        for founder in self.founders {
+        for founder in self.founders.iter().filter(|founder| *founder != host) {
             members.push_str(&format!("    - \"{founder}:7000\"\n"));
         }
         self.coordinator(host, &members)

@@ -1,6 +1,8 @@
 //! A small separate disk for one host's data, which can be full without affecting others.
 
 use super::lab::run;
+use std::fs::File;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -10,6 +12,7 @@ pub(crate) struct SmallDisk(PathBuf);
 impl SmallDisk {
     /// Mounts a disk of this size on a folder.
     pub(crate) fn mount(folder: &Path, mebibytes: u32) -> Self {
+        std::fs::create_dir_all(folder).unwrap();
         let path = folder.display().to_string();
         run(
             "mount",
@@ -18,11 +21,11 @@ impl SmallDisk {
         Self(folder.to_owned())
     }
 
-    /// Fills the disk to the last byte.
+    /// Fills the disk to the last byte. Another call takes what has been freed since.
     pub(crate) fn fill(&self) {
-        // Ends with "no space left", as intended.
-        let ballast = format!("of={}", self.ballast().display());
-        let _ = Command::new("dd").args(["if=/dev/zero", &ballast, "bs=4k"]).output().unwrap();
+        let mut ballast = File::options().create(true).append(true).open(self.ballast()).unwrap();
+        let error = io::copy(&mut io::repeat(0), &mut ballast).unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::StorageFull);
     }
 
     /// Fills the disk until only this much is free.

@@ -2,6 +2,7 @@
 
 use super::client::Client;
 use super::poll_until;
+use super::statements::Kind;
 use crate::history::{Call, Phase, Recorder, Reply};
 use rand_core::{RngCore as _, SeedableRng as _};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -27,7 +28,7 @@ const LEFT_MAX: usize = 20;
 /// A submission that a client has begun.
 #[derive(Clone, Debug)]
 pub(crate) struct Submission {
-    /// Makes its leaves unique.
+    /// Decides its circuit and its public signal.
     pub(crate) number: u64,
     /// The task's id, once it is known.
     pub(crate) task: Option<String>,
@@ -58,10 +59,13 @@ impl Book {
         self.numbers.fetch_add(1, Ordering::SeqCst)
     }
 
-    /// Records an acknowledged submission.
-    pub(crate) fn taken(&self, key: &str, number: u64, task: &str) {
-        let submission = Submission { number, task: Some(task.to_owned()) };
-        self.submissions.lock().unwrap().insert(key.to_owned(), submission);
+    /// The next number of a task of this kind.
+    pub(crate) fn new_number_of(&self, kind: Kind) -> u64 {
+        self.new_number_where(|next| next == kind)
+    }
+
+    fn new_number_where(&self, fits: impl Fn(Kind) -> bool) -> u64 {
+        std::iter::repeat_with(|| self.new_number()).find(|number| fits(Kind::of(*number))).unwrap()
     }
 
     /// All submissions by key, acknowledged or not.
@@ -98,8 +102,7 @@ impl Book {
         self.acknowledged.lock().unwrap().len()
     }
 
-    /// Tries a submission once. If it is acknowledged, its number is recorded, so that it can be
-    /// repeated.
+    /// Tries a submission once. Its number is recorded, so that it can be repeated.
     pub(crate) fn try_submit(
         &self,
         client: &str,
@@ -107,11 +110,14 @@ impl Book {
         key: &str,
         number: u64,
     ) -> Option<String> {
+        let begun = Submission { number, task: None };
+        self.submissions.lock().unwrap().entry(key.to_owned()).or_insert(begun);
         let invoked = Instant::now();
         let reply = server.submit(key, number);
         self.recorder.note(client, key, Call::Submit, reply.clone(), invoked);
         let Reply::Taken(task) = reply else { return None };
-        self.taken(key, number, &task);
+        let taken = Submission { number, task: Some(task.clone()) };
+        self.submissions.lock().unwrap().insert(key.to_owned(), taken);
         self.acknowledged.lock().unwrap().push((invoked, Instant::now()));
         self.recent.lock().unwrap().push((key.to_owned(), number, task.clone()));
         Some(task)
@@ -145,11 +151,33 @@ pub(crate) struct Load {
 impl Load {
     /// Starts this many clients. Each of them uses all servers in turn, and pauses after each task.
     /// One task in `proved` is left to be proved. The others are cancelled, because two cores
-    /// accept hundreds of tasks a second but prove only a few.
+    /// accept more tasks in a second than they prove.
     pub(crate) fn start(
         book: &Book,
         addresses: &[String],
         clients: usize,
+        pause: Duration,
+        proved: u64,
+    ) -> Self {
+        Self::start_mixed(book, addresses, (clients, clients), pause, proved)
+    }
+
+    /// The same, for scenarios that need a busy log. Only the first client has large inputs, which
+    /// add little to the log and take far longer.
+    pub(crate) fn start_for_the_log(
+        book: &Book,
+        addresses: &[String],
+        clients: usize,
+        pause: Duration,
+        proved: u64,
+    ) -> Self {
+        Self::start_mixed(book, addresses, (clients, 1), pause, proved)
+    }
+
+    fn start_mixed(
+        book: &Book,
+        addresses: &[String],
+        (clients, with_large_inputs): (usize, usize),
         pause: Duration,
         proved: u64,
     ) -> Self {
@@ -160,6 +188,7 @@ impl Load {
                 book: book.clone(),
                 servers: addresses.iter().map(|address| Client::new(address, PATIENCE)).collect(),
                 server: number,
+                has_large_inputs: number <= with_large_inputs,
                 stop: Arc::clone(&stop),
                 rng: rand_chacha::ChaCha8Rng::seed_from_u64(number as u64),
                 left: VecDeque::new(),
@@ -191,6 +220,7 @@ struct Worker {
     book: Book,
     servers: Vec<Client>,
     server: usize,
+    has_large_inputs: bool,
     stop: Arc<AtomicBool>,
     rng: rand_chacha::ChaCha8Rng,
     /// Tasks that the client has neither cancelled nor seen ended, the oldest first.
@@ -200,13 +230,9 @@ struct Worker {
 impl Worker {
     fn work(&mut self, pause: Duration, proved: u64) {
         while !self.stop.load(Ordering::SeqCst) {
-            let number = self.book.new_number();
+            let fits = |kind: Kind| self.has_large_inputs || kind.is_in_log();
+            let number = self.book.new_number_where(fits);
             let key = format!("request-{number}");
-            self.book
-                .submissions
-                .lock()
-                .unwrap()
-                .insert(key.clone(), Submission { number, task: None });
             let Some(task) = self.submit(&key, number) else { return };
             self.look();
             if number.is_multiple_of(proved) && self.left.len() < LEFT_MAX {

@@ -2,7 +2,9 @@
 //! final checks.
 
 mod archived;
+pub(crate) mod blobs;
 pub(crate) mod checks;
+pub(crate) mod circuits;
 pub(crate) mod client;
 pub(crate) mod cluster;
 pub(crate) mod configs;
@@ -12,6 +14,7 @@ pub(crate) mod lab;
 #[cfg(test)]
 mod lab_tests;
 pub(crate) mod load;
+mod operator;
 pub(crate) mod process;
 pub(crate) mod shim;
 #[cfg(test)]
@@ -20,6 +23,7 @@ mod statements;
 
 pub(crate) use cluster::{Cluster, Plan};
 pub(crate) use load::Load;
+pub(crate) use statements::Kind;
 pub(crate) use zkpnet_test_support::{poll_for, poll_maybe};
 
 use std::time::{Duration, Instant};

@@ -46,6 +46,11 @@ impl Process {
         self.started = Some(shared::Process::start(&mut command, &self.log));
     }
 
+    /// Sets a variable for the next start.
+    pub(crate) fn set_variable(&mut self, name: &str, value: &str) {
+        self.variables.push((name.to_owned(), value.to_owned()));
+    }
+
     /// Sends SIGKILL: the process can neither flush nor log anything. Does nothing if it has ended
     /// by itself.
     pub(crate) fn kill(&mut self) {

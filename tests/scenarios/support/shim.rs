@@ -110,10 +110,15 @@ impl Machine {
                 .map(|path| self.undo_writes(&path, rng))
                 .sum::<usize>();
         }
+        self.forget_writes();
+        loss
+    }
+
+    /// Forgets what was written and not fsynced. The process must have been killed before.
+    pub(crate) fn forget_writes(&self) {
         let kept = fs::read_dir(&self.journal).unwrap().map(|entry| entry.unwrap());
         kept.filter(|entry| entry.file_name() != "control")
             .for_each(|entry| fs::remove_file(entry.path()).unwrap());
-        loss
     }
 
     fn undo_renames(&self, folder: &Path, rng: &mut impl RngCore) -> usize {

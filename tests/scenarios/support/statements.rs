@@ -1,18 +1,89 @@
-//! Checks that a proof proves what its client asked for, without the service's help.
+//! What each submission asks for, and the check that its proof proves that.
 //!
-//! The statement is computed from the request. The proof is verified by an implementation of the
-//! curve that shares no arithmetic with the prover.
+//! A submission's number decides its circuit and its public signal, which no other submission has.
+//! The proof is verified by an implementation of the curve that shares no arithmetic with the
+//! prover.
 
 use super::LIMIT;
+use super::circuits::{self, Circuit, LARGE, SMALL};
 use super::cluster::Cluster;
-use serde_json::Value;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use bls12_381::{Bls12, Scalar};
+use ff::PrimeField as _;
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use zkpnet::proof::groth16::bls12_381::ReferenceVerifier;
-use zkpnet::proof::{Bytes32, MerkleTree, ProofBytes, VerifyingKey};
+use zkpnet::proof::{Bytes32, MerkleTree, ProofBytes};
 
-/// The verifying keys that have been read so far, by circuit.
+/// The faults of a scenario are never the task's own, so it must not run out of attempts.
+const ATTEMPTS_MAX: u32 = 16;
+
+/// The circuit of a task, and the form of its input.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    Merkle,
+    /// A user's circuit, with an input that fits into the log.
+    Small,
+    /// A user's circuit, with an input that is stored as a blob.
+    Large,
+}
+
+/// A submission as it is sent.
+pub(super) struct Request {
+    pub(super) path: String,
+    pub(super) content_type: &'static str,
+    pub(super) body: Vec<u8>,
+}
+
+impl Kind {
+    pub(crate) const ALL: [Self; 3] = [Self::Merkle, Self::Small, Self::Large];
+
+    /// The period is a prime, so that a load which keeps every nth task keeps all kinds.
+    pub(crate) const fn of(number: u64) -> Self {
+        match number % 7 {
+            1 => Self::Merkle,
+            2 => Self::Small,
+            _ => Self::Large,
+        }
+    }
+
+    pub(super) const fn is_in_log(self) -> bool {
+        matches!(self, Self::Merkle | Self::Small)
+    }
+
+    /// `None` for the built-in circuit.
+    pub(super) const fn circuit(self) -> Option<Circuit<'static>> {
+        match self {
+            Self::Merkle => None,
+            Self::Small => Some(SMALL),
+            Self::Large => Some(LARGE),
+        }
+    }
+}
+
+pub(super) fn request(number: u64) -> Request {
+    let in_json = |path: String, body: String| Request {
+        path,
+        content_type: "application/json",
+        body: body.into_bytes(),
+    };
+    let Some(circuit) = Kind::of(number).circuit() else {
+        let body = json!({"leaves": leaves(number), "leaf_index": 0, "max_attempts": ATTEMPTS_MAX});
+        return in_json("/api/v1/tasks/merkle".to_owned(), body.to_string());
+    };
+    let path = format!("/api/v1/circuits/{}/prove", circuit.name);
+    let witness = STANDARD.encode(circuit.witness(number));
+    in_json(path, format!(r#"{{"witness": "{witness}", "max_attempts": {ATTEMPTS_MAX}}}"#))
+}
+
+fn leaves(number: u64) -> [String; 2] {
+    [format!("0x{number:x}"), "0xfe".to_owned()]
+}
+
+/// The verifying keys that have been read so far, with their digests, by circuit.
 #[derive(Default)]
-pub(crate) struct Statements(BTreeMap<String, (String, ReferenceVerifier<bls12_381::Bls12>)>);
+pub(crate) struct Statements(BTreeMap<String, (String, ReferenceVerifier<Bls12>)>);
 
 impl Statements {
     /// Checks a completed task whose submission had this number.
@@ -27,36 +98,43 @@ impl Statements {
         task: &Value,
     ) -> Result<(), String> {
         let text = |name: &str| task[name].as_str().ok_or_else(|| format!("there is no {name}"));
-        let (digest, key) = self.key(cluster, text("circuit")?);
+        let (circuit, signal) = match Kind::of(number).circuit() {
+            Some(circuit) => {
+                let signal = circuits::signal(number);
+                if task["public_inputs"] != json!({"signal_0": format!("0x{signal:064x}")}) {
+                    return Err(format!("the public signal is {signal:#x}"));
+                }
+                (circuit.name, Scalar::from_u128(signal))
+            }
+            None => {
+                let leaves = leaves(number).map(|leaf| leaf.parse::<Bytes32>().unwrap());
+                let root = MerkleTree::new(&leaves).unwrap().root();
+                if text("merkle_root")?.parse() != Ok(root) {
+                    return Err(format!("the root is {root}"));
+                }
+                (text("circuit")?, root.to_scalar().unwrap())
+            }
+        };
+        let (digest, key) = self.key(cluster, circuit);
         if digest != text("verifying_key")? {
             return Err("it was proved with another key".to_owned());
         }
-        let leaves = [format!("0x{number:x}"), "0xfe".to_owned()]
-            .map(|leaf| leaf.parse::<Bytes32>().unwrap());
-        let root = MerkleTree::new(&leaves).unwrap().root();
-        if text("merkle_root")?.parse() != Ok(root) {
-            return Err(format!("the root is {root}"));
-        }
         let proof: ProofBytes = text("proof")?.parse().map_err(|error| format!("{error}"))?;
-        match key.verify(&proof, &[root.to_scalar().unwrap()]) {
+        match key.verify(&proof, &[signal]) {
             Ok(true) => Ok(()),
             Ok(false) => Err("the proof is false".to_owned()),
             Err(error) => Err(error.to_string()),
         }
     }
 
-    fn key(
-        &mut self,
-        cluster: &Cluster,
-        circuit: &str,
-    ) -> &(String, ReferenceVerifier<bls12_381::Bls12>) {
+    fn key(&mut self, cluster: &Cluster, circuit: &str) -> &(String, ReferenceVerifier<Bls12>) {
         self.0.entry(circuit.to_owned()).or_insert_with(|| {
             let client = cluster.client(&cluster.leader(), LIMIT);
             let told =
                 client.get(&format!("/api/v1/circuits/{circuit}/verifying-key")).unwrap().body;
             let bytes = hex::decode(told["verifying_key"].as_str().unwrap()).unwrap();
-            let digest = VerifyingKey::from_bytes(&bytes).unwrap().digest().to_string();
-            (digest, ReferenceVerifier::from_bytes(&bytes).unwrap())
+            let digest = zkpnet::proof::VerifyingKey::from_bytes(&bytes).unwrap().digest();
+            (digest.to_string(), ReferenceVerifier::from_bytes(&bytes).unwrap())
         })
     }
 }
