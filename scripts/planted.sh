@@ -16,13 +16,13 @@ if [ "${1:-}" = --control ]; then control=yes; shift; fi
 
 # defect | test target | test | message of the test that finds it (extended regular expression)
 table='
-acknowledge-before-disk | scenarios | all_killed::      | was acknowledged and came to this|has a copy, or an older state, of node
-no-attempt-fence        | sim       | every_history_    | right: .Err.StaleAttempt
-double-lease            | sim       | every_history_    | right: .Err.TaskNotPending
-stale-read              | scenarios | leader_cut_off::  | not linearizable
-lost-result             | scenarios | result_kept::     | waited in vain for .*the task to end|\"attempts\":2
-forgotten-key           | scenarios | key_repeated::    | is another task
-unchecked-proof         | actors    | came_out_false    | a false proof got through
+acknowledge-before-disk        | scenarios | all_killed::      | was acknowledged and came to this|has a copy, or an older state, of node
+no-attempt-fence               | sim       | every_history_    | right: .Err.StaleAttempt
+double-lease                   | sim       | every_history_    | right: .Err.TaskNotPending
+stale-read                     | scenarios | leader_cut_off::  | not linearizable
+lost-result                    | scenarios | result_kept::     | waited in vain for .*the task to end|\"attempts\":2
+forgotten-key                  | scenarios | key_repeated::    | is another task
+unchecked-proof                | actors    | came_out_false    | a false proof got through
 acknowledge-before-replication | scenarios | copies_hindered:: | failed for a missing file|was acknowledged and did not end
 '
 

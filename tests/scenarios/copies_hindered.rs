@@ -10,7 +10,7 @@ fn no_task_is_acknowledged_while_only_the_leader_has_its_input() {
     let plan = Plan { coordinator_variables, ..Plan::default() };
     let mut cluster = Cluster::start_prepared(&plan, |cluster| {
         for host in cluster.coordinators.clone() {
-            let disk = SmallDisk::mount(&cluster.data(&host).join("keys"), 64);
+            let disk = SmallDisk::mount(&cluster.data(&host).join("keys"), 256);
             cluster.disks.insert(host, disk);
         }
     });

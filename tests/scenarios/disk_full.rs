@@ -20,7 +20,7 @@ fn a_leader_whose_disk_is_full_loses_nothing_and_the_others_go_on() {
         }
     });
     let load =
-        Load::start_for_the_log(&cluster.book, &cluster.apis(), 4, Duration::from_millis(80), 5);
+        Load::start_for_the_log(&cluster.book, &cluster.apis(), 4, Duration::from_millis(20), 10);
     let leader = cluster.leader_among(&cluster.coordinators);
     cluster.disks[&leader].fill();
     let full = Instant::now();
