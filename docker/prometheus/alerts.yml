@@ -197,6 +197,20 @@ groups:
         annotations:
           summary: The disk of {{ $labels.instance }} will be full within four hours.
 
+      - alert: ZkpnetFilesLacking
+        # A new member needs some minutes to fetch all files.
+        expr: zkpnet_files{state=~"missing|damaged"} > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: 'Required files are {{ $labels.state }} on {{ $labels.instance }}: {{ $value }}. `zkpnet cluster files` names them.'
+
+      - alert: ZkpnetFileDamaged
+        expr: increase(zkpnet_files_damaged_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} found a damaged file on its disk within the last hour.'
+
       - alert: ZkpnetCertificateEnds
         # 30 days.
         expr: zkpnet_certificate_left_seconds < 2592000

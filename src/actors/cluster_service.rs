@@ -4,21 +4,29 @@
 //! disconnects. Every query asks all members again, because scripts stop the next member when this
 //! node reports that all are there. A member that does not answer is shown as unreachable, with its
 //! last report.
+//!
+//! A member is not removed while it may hold the last copy of a required file, unless the operator
+//! accepts the loss.
 
+use super::files::{AcceptedLoss, BlobError, Blobs, Census};
 use super::raft_node::{Administer, RaftNodeHandle};
 use super::runtime::{AskError, RequestLimit};
 use crate::ledger::{Command, Digest, Ledger, LogIndex, RulesVersion};
 use crate::raft::{
     AdminError, JoinError, MemberRole, NodeId, PeerReport, ProposeError, RaftService,
 };
+use crate::store::UsedBlob;
 use futures_util::future::join_all;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// How long a query may take: two probes of each member, one after the other.
 const STATUS_LIMIT: Duration = Duration::from_secs(5);
 /// A member that does not answer a probe within this time is unreachable.
 const PROBE_LIMIT: Duration = Duration::from_secs(1);
+/// How long a census of the files may take.
+const CENSUS_LIMIT: Duration = Duration::from_secs(12);
 /// How long a change may take. A new voter must catch up first.
 const CHANGE_LIMIT: Duration = Duration::from_secs(60);
 /// The most requests at once.
@@ -141,13 +149,30 @@ pub struct ClusterService {
     raft: RaftService,
     node: Option<RaftNodeHandle>,
     requests: RequestLimit,
+    /// `None` in a program that keeps no files.
+    blobs: Option<Blobs>,
+    /// Held from a census to the change that relies on it. Two removals must not each count on the
+    /// other member's copy.
+    deciding: Arc<tokio::sync::Mutex<()>>,
+}
+
+/// The removal of a member, with the files that went with it.
+pub(crate) struct Removal {
+    pub(crate) member: NodeId,
+    /// The error says why the loss is not recorded. The member is removed all the same.
+    pub(crate) loss: Result<AcceptedLoss, ClusterError>,
 }
 
 impl ClusterService {
     /// A service that calls Raft directly, for a program without a Raft node actor.
     #[must_use]
     pub fn new(raft: RaftService) -> Self {
-        Self { raft, node: None, requests: RequestLimit::new("cluster service", REQUESTS_MAX) }
+        let requests = RequestLimit::new("cluster service", REQUESTS_MAX);
+        Self { raft, node: None, requests, blobs: None, deciding: Arc::default() }
+    }
+
+    pub(crate) fn with_blobs(self, blobs: Blobs) -> Self {
+        Self { blobs: Some(blobs), ..self }
     }
 
     /// Sends the changes as messages to the Raft node actor.
@@ -169,7 +194,118 @@ impl ClusterService {
     /// Changes the cluster. Returns the number of the member that the change concerns.
     pub async fn change(&self, wanted: ChangeCluster) -> Result<Option<NodeId>, ClusterError> {
         tracing::info!(change = ?wanted, "an operator changes the cluster");
-        self.requests.run(CHANGE_LIMIT, change(&self.raft, self.node.as_ref(), wanted)).await?
+        self.requests.run(CHANGE_LIMIT, change(self, wanted)).await?
+    }
+
+    /// Which members lack which files. `None` if this program keeps no files.
+    pub(crate) async fn files(&self) -> Result<Option<Census>, ClusterError> {
+        self.requests.run(CENSUS_LIMIT, self.census()).await?
+    }
+
+    /// Accepts the loss of the required files that no member has.
+    pub(crate) async fn accept_loss(&self) -> Result<AcceptedLoss, ClusterError> {
+        tracing::info!(change = "AcceptLoss", "an operator changes the cluster");
+        let accept = async {
+            let _deciding = self.deciding.lock().await;
+            self.record_loss().await
+        };
+        self.requests.run(CHANGE_LIMIT, accept).await?
+    }
+
+    /// Removes a member even if files go with it, and accepts their loss.
+    pub(crate) async fn remove_with_loss(&self, member: &str) -> Result<Removal, ClusterError> {
+        tracing::info!(change = "RemoveAndAcceptLoss", member, "an operator changes the cluster");
+        let remove = async {
+            let _deciding = self.deciding.lock().await;
+            let member = find(&self.raft, member)?;
+            let last_copies = self.last_copies_on(member).await?;
+            self.administer(Administer::Remove(member)).await?;
+            let loss = match last_copies.is_empty() {
+                true => Ok(AcceptedLoss::default()),
+                false => self.record_loss().await,
+            };
+            Ok::<_, ClusterError>(Removal { member, loss })
+        };
+        self.requests.run(CHANGE_LIMIT, remove).await?
+    }
+
+    async fn remove(&self, name: &str) -> Result<NodeId, ClusterError> {
+        let _deciding = self.deciding.lock().await;
+        let member = find(&self.raft, name)?;
+        let last_copies = self.last_copies_on(member).await?;
+        if !last_copies.is_empty() {
+            let reason = format!(
+                "{name} may hold the last copy of {}. Let it run until `zkpnet cluster wait \
+                 --healthy` passes. If its disk is lost, remove it with --accept-loss, which fails \
+                 the tasks that need these files",
+                UsedBlob::in_words(&last_copies)
+            );
+            return Err(AdminError::Refused(reason).into());
+        }
+        self.administer(Administer::Remove(member)).await?;
+        Ok(member)
+    }
+
+    async fn administer(&self, change: Administer) -> Result<NodeId, ClusterError> {
+        let changed = match &self.node {
+            Some(node) => node.administer(change, CHANGE_LIMIT).await?,
+            None => change.perform(&self.raft).await,
+        };
+        Ok(changed?)
+    }
+
+    async fn census(&self) -> Result<Option<Census>, ClusterError> {
+        let Some(blobs) = &self.blobs else { return Ok(None) };
+        let members = self.raft.members();
+        let answers = ask(&self.raft, members.iter().map(|member| member.id), None).await;
+        let members = members.into_iter().map(|it| (it.id, it.name, answers.contains_key(&it.id)));
+        let census = blobs.census(members.collect()).await;
+        let uncounted =
+            |why| AdminError::Unavailable(format!("the files cannot be counted: {why}"));
+        Ok(Some(census.map_err(uncounted)?))
+    }
+
+    /// A census for a change. Other nodes than the leader refuse before they ask the members.
+    async fn census_of_leader(&self) -> Result<Option<Census>, ClusterError> {
+        if self.blobs.is_some() && self.raft.status().role != crate::raft::Role::Leader {
+            return Err(AdminError::NotLeader { leader: None }.into());
+        }
+        self.census().await
+    }
+
+    async fn last_copies_on(&self, member: NodeId) -> Result<Vec<UsedBlob>, ClusterError> {
+        // Raft refuses to remove the only member.
+        let census = self.census_of_leader().await?.filter(|census| census.members.len() > 1);
+        let Some(census) = census else { return Ok(Vec::new()) };
+        let unknown = || AdminError::Unavailable("no other member lists its files".to_owned());
+        Ok(census.last_copies_on(member).ok_or_else(unknown)?)
+    }
+
+    async fn record_loss(&self) -> Result<AcceptedLoss, ClusterError> {
+        let Some((blobs, census)) = self.blobs.as_ref().zip(self.census_of_leader().await?) else {
+            return Ok(AcceptedLoss::default());
+        };
+        if let Some(member) = census.members.iter().find(|member| member.error.is_some()) {
+            let reason = format!(
+                "{} may have copies, and has not listed its files: start it, or remove it first",
+                member.name
+            );
+            return Err(AdminError::Refused(reason).into());
+        }
+        if !blobs.are_recorded() {
+            let reason = "a loss can be recorded only with version 6 of the ledger's rules: \
+                          upgrade all coordinators first";
+            return Err(AdminError::Refused(reason.to_owned()).into());
+        }
+        if !self.raft.with_ledger(Ledger::knows_all_blobs) {
+            let reason = "the leader is still recording the files of an earlier release: try again";
+            return Err(AdminError::Unavailable(reason.to_owned()).into());
+        }
+        let accepted = blobs.accept_loss(census.nowhere()).await;
+        Ok(accepted.map_err(|error| match error {
+            BlobError::Propose(error) => admin_error(error),
+            other => AdminError::Unavailable(other.to_string()),
+        })?)
     }
 }
 
@@ -256,33 +392,30 @@ async fn ask(
     join_all(asked).await.into_iter().flatten().collect()
 }
 
+/// The member with this name or number.
+fn find(raft: &RaftService, text: &str) -> Result<NodeId, ClusterError> {
+    let found = raft.members().into_iter().find(|m| m.name == text || m.id.0.to_string() == text);
+    found.map(|member| member.id).ok_or_else(|| ClusterError::UnknownMember(text.to_owned()))
+}
+
 async fn change(
-    raft: &RaftService,
-    node: Option<&RaftNodeHandle>,
+    service: &ClusterService,
     change: ChangeCluster,
 ) -> Result<Option<NodeId>, ClusterError> {
-    let find = |text: &str| {
-        let found =
-            raft.members().into_iter().find(|m| m.name == text || m.id.0.to_string() == text);
-        found.map(|member| member.id).ok_or_else(|| ClusterError::UnknownMember(text.to_owned()))
-    };
+    let (raft, node) = (&service.raft, service.node.as_ref());
     let change = match change {
         ChangeCluster::TransferLeader { to } => {
-            Administer::TransferLeadership { to: to.map(|to| find(&to)).transpose()? }
+            Administer::TransferLeadership { to: to.map(|to| find(raft, &to)).transpose()? }
         }
         ChangeCluster::Add { member, address, aim } => {
             Administer::Add { name: member, address, role: aim }
         }
-        ChangeCluster::Promote { member } => Administer::Promote(find(&member)?),
-        ChangeCluster::Demote { member } => Administer::Demote(find(&member)?),
-        ChangeCluster::Remove { member } => Administer::Remove(find(&member)?),
+        ChangeCluster::Promote { member } => Administer::Promote(find(raft, &member)?),
+        ChangeCluster::Demote { member } => Administer::Demote(find(raft, &member)?),
+        ChangeCluster::Remove { member } => return service.remove(&member).await.map(Some),
         ChangeCluster::TurnArchiveOff => return turn_archive_off(raft, node).await.map(|()| None),
     };
-    let changed = match node {
-        Some(node) => node.administer(change, CHANGE_LIMIT).await?,
-        None => change.perform(raft).await,
-    };
-    Ok(Some(changed?))
+    service.administer(change).await.map(Some)
 }
 
 /// This is refused while a member has a database. As the leader, that member would turn archiving
@@ -304,14 +437,18 @@ async fn turn_archive_off(
         Some(node) => node.propose(Command::SetArchive(None)).await.map(drop),
         None => raft.propose(Command::SetArchive(None)).await.map(drop),
     };
-    match proposed {
-        Ok(()) => Ok(()),
-        Err(ProposeError::NotLeader { leader }) => Err(AdminError::NotLeader { leader }.into()),
-        Err(ProposeError::Stopped) => Err(AdminError::Stopped.into()),
-        Err(error @ ProposeError::OutcomeUnknown { .. }) => {
-            Err(AdminError::OutcomeUnknown(error.to_string()).into())
+    proposed.map_err(admin_error)?;
+    Ok(())
+}
+
+fn admin_error(error: ProposeError) -> AdminError {
+    match error {
+        ProposeError::NotLeader { leader } => AdminError::NotLeader { leader },
+        ProposeError::Stopped => AdminError::Stopped,
+        error @ ProposeError::OutcomeUnknown { .. } => {
+            AdminError::OutcomeUnknown(error.to_string())
         }
-        Err(error) => Err(AdminError::Unavailable(error.to_string()).into()),
+        error => AdminError::Unavailable(error.to_string()),
     }
 }
 

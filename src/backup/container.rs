@@ -2,16 +2,16 @@
 //! Neither side holds more than one piece of a part in memory.
 //!
 //! The file begins with `zkpbakup` and the format's number (4 bytes, little-endian). Then the parts
-//! follow. A part consists of its kind (1 ledger, 2 key, 3 manifest, 4 file), its pieces (4 bytes
-//! of length, then the bytes; a length of 0 ends the part), and the BLAKE3 hash of the kind and the
-//! bytes. The manifest is the last part, and nothing follows it, so a file without a manifest was
-//! cut short. The manifest lists the hashes of the other parts. No part can therefore be removed or
-//! replaced by a part of another file.
+//! follow. A part consists of its kind (1 ledger, 2 key, 3 manifest, 4 file, 5 input), its pieces
+//! (4 bytes of length, then the bytes; a length of 0 ends the part), and the BLAKE3 hash of the
+//! kind and the bytes. The manifest is the last part, and nothing follows it, so a file without a
+//! manifest was cut short. The manifest lists the hashes of the other parts. No part can therefore
+//! be removed or replaced by a part of another file. It also lists the blobs whose loss was
+//! accepted for this backup, in a field that earlier releases ignore.
 
-use crate::ledger::{CircuitId, Digest, Ledger};
-use crate::proof::files::sha256;
-use crate::proof::{Digest32, KeyError, KeyManifest, check_bundle};
-use crate::raft::{ImageSummary, SalvageError, StartError, StoreError, read_image};
+use crate::ledger::{CircuitId, Digest};
+use crate::proof::{Digest32, KeyError};
+use crate::raft::{ImageSummary, SalvageError, StartError, StoreError};
 use crate::sealing::DataKeyError;
 use serde::{Deserialize, Serialize};
 use std::fs::File;
@@ -34,7 +34,7 @@ pub enum PartKind {
     Manifest,
     /// A file or the key of a circuit that a user added.
     File,
-    /// The encrypted input of a task that is too large for the ledger.
+    /// The encrypted input of a task that is too large for the ledger, or an unused upload.
     Input,
 }
 
@@ -71,8 +71,8 @@ pub struct PartDigest {
     pub blake3: Digest32,
 }
 
-/// Maximum size of a manifest. It usually has a few kB, and more with many circuits.
-pub(super) const MANIFEST_BYTES_MAX: u64 = 4 << 20;
+/// Maximum size of a manifest. It has about 120 bytes for each blob.
+const MANIFEST_BYTES_MAX: u64 = 256 << 20;
 
 /// The contents of a backup, stored as JSON in its last part.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -118,17 +118,11 @@ pub enum KeysIncluded {
 impl Manifest {
     pub(super) fn new(
         cluster: String,
-        image: ImageSummary,
+        image: &ImageSummary,
         data_key_print: String,
-        keys: KeysIncluded,
+        keys: Vec<KeyEntry>,
         parts: Vec<PartDigest>,
     ) -> Self {
-        let included = keys == KeysIncluded::Yes;
-        let entry = |(circuit, digest): (CircuitId, Digest)| KeyEntry {
-            circuit,
-            digest: Digest32::new(digest.0),
-            included,
-        };
         Self {
             format: FORMAT,
             zkpnet: env!("CARGO_PKG_VERSION").to_owned(),
@@ -139,7 +133,7 @@ impl Manifest {
             data_key_print,
             records: image.records,
             bodies: image.bodies,
-            keys: image.circuits.into_iter().map(entry).collect(),
+            keys,
             parts,
         }
     }
@@ -372,68 +366,41 @@ impl<R: Read> Read for PartReader<'_, R> {
     }
 }
 
-// Checks a whole backup: the hash of every part, the ledger with its state hash and its rules,
-// every key, and that the parts match the manifest. It uses no network and writes nothing.
-
 const BUFFER_BYTES: usize = 1 << 20;
-
-/// Checks a whole file, and returns its manifest and its ledger. Blocks while the file is read.
-///
-/// # Errors
-/// If the file is no backup, has another format, is cut short, or is damaged.
-pub fn check(path: &Path) -> Result<(Manifest, Ledger), BackupError> {
-    let mut container = open(path)?;
-    let mut parts = Vec::new();
-    let mut ledger = None;
-    let mut keys = Vec::new();
-    let manifest = loop {
-        let mut part = container.next_part()?;
-        match part.kind() {
-            PartKind::Ledger => {
-                let read = read_image(&mut part, path);
-                ledger = Some(read.map_err(|error| part.failure_or(error))?);
-            }
-            PartKind::Key => keys.push(read_key(&mut part, path)?.proving_key),
-            PartKind::File => keys.push(read_file(&mut part, path)?),
-            // The part's hash is enough. A wrong input cannot be decrypted.
-            PartKind::Input => {}
-            PartKind::Manifest => break read_manifest(part, path)?,
-        }
-        parts.push(part.end()?);
-    };
-    container.end()?;
-    let Some((image, ledger)) = ledger else {
-        return Err(BackupError::damaged(path, "it has no ledger"));
-    };
-    agree(path, &manifest, &parts, &image, &keys)?;
-    Ok((manifest, ledger))
-}
 
 pub(super) fn open(path: &Path) -> Result<ContainerReader<BufReader<File>>, BackupError> {
     let file = File::open(path).map_err(io_error("opening", path))?;
     ContainerReader::open(BufReader::with_capacity(BUFFER_BYTES, file), path)
 }
 
-fn read_key<R: Read>(
-    part: &mut PartReader<'_, R>,
-    path: &Path,
-) -> Result<KeyManifest, BackupError> {
-    let read = check_bundle(&mut *part);
-    read.map_err(|reason| {
-        part.failure_or(BackupError::damaged(path, format!("a key in it {reason}")))
-    })
+/// Writes the last part. `lost` has the required blobs that the backup was taken without.
+pub(super) fn write_manifest(
+    out: &mut dyn Write,
+    manifest: &Manifest,
+    lost: &[Digest32],
+) -> io::Result<()> {
+    #[derive(Serialize)]
+    struct Stored<'a> {
+        #[serde(flatten)]
+        manifest: &'a Manifest,
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        lost: Vec<Digest32>,
+    }
+    let mut part = PartWriter::begin(out, PartKind::Manifest)?;
+    serde_json::to_writer(&mut part, &Stored { manifest, lost: lost.to_vec() })?;
+    part.end().map(drop)
 }
 
-/// Reads a user's file to its end, and returns its digest.
-fn read_file<R: Read>(part: &mut PartReader<'_, R>, path: &Path) -> Result<Digest32, BackupError> {
-    let digest = sha256(&mut *part);
-    digest.map_err(|error| part.failure_or(io_error("reading", path)(error)))
-}
-
-fn read_manifest<R: Read>(
+/// Reads what [`write_manifest`] wrote.
+pub(super) fn read_manifest<R: Read>(
     mut part: PartReader<'_, R>,
     path: &Path,
-) -> Result<Manifest, BackupError> {
+) -> Result<(Manifest, Vec<Digest32>), BackupError> {
+    #[derive(Deserialize)]
+    struct Losses {
+        #[serde(default)]
+        lost: Vec<Digest32>,
+    }
     let mut text = Vec::new();
     let read = (&mut part).take(MANIFEST_BYTES_MAX).read_to_end(&mut text);
     if let Err(error) = read {
@@ -442,41 +409,8 @@ fn read_manifest<R: Read>(
     part.end()?;
     let unreadable =
         |error: serde_json::Error| BackupError::damaged(path, format!("its manifest: {error}"));
-    serde_json::from_slice(&text).map_err(unreadable)
-}
-
-/// Checks that the manifest matches the parts.
-fn agree(
-    path: &Path,
-    manifest: &Manifest,
-    parts: &[PartDigest],
-    image: &ImageSummary,
-    keys: &[Digest32],
-) -> Result<(), BackupError> {
-    if manifest.parts != parts {
-        return Err(BackupError::damaged(path, "its parts are not those that its manifest names"));
-    }
-    if manifest.state_hash != image.state_hash.to_string() {
-        return Err(BackupError::other_state(path, image.state_hash, &manifest.state_hash));
-    }
-    let applied = (image.applied.index.0, image.applied.term.0);
-    if (manifest.applied_index, manifest.applied_term) != applied
-        || (manifest.records, manifest.bodies) != (image.records, image.bodies)
-    {
-        return Err(BackupError::damaged(
-            path,
-            "its ledger is not the one that its manifest describes",
-        ));
-    }
-    let named: Vec<Digest32> = manifest.keys.iter().map(|key| key.digest).collect();
-    let wanted: Vec<Digest32> =
-        image.circuits.iter().map(|(_, digest)| Digest32::new(digest.0)).collect();
-    let included: Vec<Digest32> =
-        manifest.keys.iter().filter(|key| key.included).map(|key| key.digest).collect();
-    if named != wanted || included != keys {
-        return Err(BackupError::damaged(path, "its keys are not those that its ledger names"));
-    }
-    Ok(())
+    let Losses { lost } = serde_json::from_slice(&text).map_err(unreadable)?;
+    Ok((serde_json::from_slice(&text).map_err(unreadable)?, lost))
 }
 
 /// A backup could not be taken, checked or restored.
@@ -564,6 +498,9 @@ pub enum BackupError {
         /// The file that should contain it.
         path: PathBuf,
     },
+    /// The backup lacks a file that its ledger requires, or would lack it. The text names the file.
+    #[error("{0}")]
+    Incomplete(String),
 }
 
 impl BackupError {
@@ -571,7 +508,7 @@ impl BackupError {
         Self::Damaged { path: path.to_owned(), detail: detail.into() }
     }
 
-    fn other_state(path: &Path, found: Digest, expected: &str) -> Self {
+    pub(super) fn other_state(path: &Path, found: Digest, expected: &str) -> Self {
         Self::damaged(
             path,
             format!("its ledger has the state hash {found}, and its manifest says {expected}"),

@@ -1,6 +1,7 @@
 //! `zkpnet cluster backup`, `backup verify` and `restore`. A backup is written to a file that ends
 //! in `.part`. It gets its final name only after it is complete and was checked.
 
+use super::cluster_files::section;
 use super::context::{Access, COORDINATOR};
 use super::leader::naming_coordinator;
 use super::node_args::LoadArgs;
@@ -9,11 +10,13 @@ use super::{
     Failure, Format, Printer, Verdict, duration, mebibytes, member, print_note, printable, table,
 };
 use crate::backup::{
-    self, BackupError, KeysIncluded, Manifest, RestoreRequest, Restored, StoppedNode,
+    self, BackupError, Checked, KeysIncluded, Manifest, OnLoss, RestoreRequest, Restored,
+    StoppedNode,
 };
 use crate::config::{Role, load};
 use crate::ledger::LogIndex;
 use crate::raft::{Founder, NodeId};
+use crate::store::UsedBlob;
 use anyhow::{Context as _, anyhow, bail};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -50,6 +53,10 @@ struct VerifyArgs {
     /// The backup
     #[arg(value_name = "FILE")]
     file: PathBuf,
+    /// The data key (storage.key_file); only a backup of a cluster that is not upgraded to the
+    /// ledger's rules 6 needs it, to check its large inputs
+    #[arg(long, value_name = "FILE")]
+    key_file: Option<PathBuf>,
     /// Output format
     #[arg(long, short, value_enum, default_value_t = Format::Text)]
     output: Format,
@@ -63,6 +70,14 @@ struct TakeArgs {
     /// Leave out the files of the proving keys: they are large and do not change
     #[arg(long)]
     without_keys: bool,
+    /// List required files that are gone as lost, instead of failing; after a restore, the tasks
+    /// that need them fail
+    #[arg(long)]
+    accept_loss: bool,
+    /// The data key (storage.key_file); only a backup of a cluster that is not upgraded to the
+    /// ledger's rules 6 needs it, to check its large inputs
+    #[arg(long, value_name = "FILE")]
+    key_file: Option<PathBuf>,
     #[command(flatten)]
     access: Access,
     /// Time limit of the backup
@@ -107,13 +122,43 @@ pub(super) fn backup(args: &BackupArgs) -> Result<Verdict, Failure> {
 
 fn verify(args: &VerifyArgs) -> Result<Verdict, Failure> {
     let waiting = Waiting::new(CHECKING);
-    let (manifest, ledger) =
-        backup::check(&args.file).map_err(|error| Failure::Usage(error.into()))?;
-    drop((ledger, waiting));
-    let answer = described(&args.file, &manifest).map_err(Failure::Usage)?;
-    Printer::new(args.output).print(&answer, |answer| text("the backup is whole", answer))?;
-    print_note(DATA_KEY_NOTE);
+    let checked = backup::check_with(&args.file, args.key_file.as_deref());
+    let checked = checked.map_err(|error| Failure::Usage(error.into()))?;
+    drop(waiting);
+    let what = match checked.unchecked_tasks {
+        0 => "the backup is whole",
+        _ => "the backup is whole, as far as it can be checked without the data key",
+    };
+    report(what, &args.file, &checked, args.output)?;
     Ok(Verdict::Done)
+}
+
+/// Prints what a checked backup has, and what it lacks.
+fn report(what: &str, file: &Path, checked: &Checked, output: Format) -> Result<(), Failure> {
+    let mut answer = described(file, &checked.manifest).map_err(Failure::Usage)?;
+    answer["lost"] = listed(&checked.lost);
+    answer["unchecked_tasks"] = json!(checked.unchecked_tasks);
+    Printer::new(output).print(&answer, |answer| {
+        text(what, answer) + &section("accepted as lost, and NOT in the backup", &answer["lost"])
+    })?;
+    print_note(DATA_KEY_NOTE);
+    if checked.unchecked_tasks > 0 {
+        print_note(&format!(
+            "large inputs were not checked: {} open tasks may have one, which only the data key \
+             shows in a backup of this version; name it with --key-file",
+            checked.unchecked_tasks
+        ));
+    }
+    Ok(())
+}
+
+/// A list of files, in the form that `zkpnet cluster files` prints.
+fn listed(blobs: &[UsedBlob]) -> Value {
+    let file = |blob: &UsedBlob| {
+        let (digest, task) = (blob.id.digest.to_string(), blob.task.map(|it| it.to_string()));
+        json!({"digest": digest, "circuit": blob.circuit.to_string(), "task_id": task})
+    };
+    json!({"count": blobs.len(), "files": blobs.iter().map(file).collect::<Vec<_>>()})
 }
 
 fn take(args: &TakeArgs) -> Result<Verdict, Failure> {
@@ -139,21 +184,18 @@ fn take(args: &TakeArgs) -> Result<Verdict, Failure> {
     };
     waiting.say(CHECKING.to_owned());
     // The whole file is read back from disk and checked before it gets its final name.
-    let (manifest, ledger) =
-        backup::check(&part).map_err(|error| Failure::Usage(not_whole(error, &part)))?;
-    drop((ledger, waiting));
+    let checked = backup::check_with(&part, args.key_file.as_deref());
+    let checked = checked.map_err(|error| Failure::Usage(not_whole(error, &part)))?;
+    drop(waiting);
     publish(&part, out).map_err(Failure::Usage)?;
-    let answer = described(out, &manifest).map_err(Failure::Usage)?;
-    Printer::new(args.output)
-        .print(&answer, |answer| text("the backup was taken and checked", answer))?;
-    print_note(DATA_KEY_NOTE);
+    report("the backup was taken and checked", out, &checked, args.output)?;
     if let Some(committed) = beyond {
         print_note(&format!(
             "the files say that entries up to {} were committed; those after it, up to {}, were \
              taken too, since a majority may have had them: look at the newest tasks after the \
              restore",
             committed.map_or(0, |index| index.0),
-            manifest.applied_index
+            checked.manifest.applied_index
         ));
     }
     Ok(Verdict::Done)
@@ -162,7 +204,9 @@ fn take(args: &TakeArgs) -> Result<Verdict, Failure> {
 /// Downloads the backup from a coordinator into `part`.
 fn download(args: &TakeArgs, part: &Path, waiting: &Waiting) -> Result<(), Failure> {
     let client = args.access.client(COORDINATOR)?;
-    let path = format!("/api/v1/cluster/backup?keys={}", !args.without_keys);
+    // A coordinator of an earlier release refuses this parameter.
+    let accept_loss = if args.accept_loss { "&accept_loss=true" } else { "" };
+    let path = format!("/api/v1/cluster/backup?keys={}{accept_loss}", !args.without_keys);
     let body = client.download(&path, args.time_limit);
     let mut body = body.map_err(|error| naming_coordinator(error, &client))?;
     let failed = || format!("cannot write {}", part.display());
@@ -207,7 +251,9 @@ fn from_stopped(
         fs::remove_dir_all(&work).with_context(|| format!("cannot remove {}", work.display()))?;
     }
     let node = StoppedNode { raft_dir: directory.to_owned(), keys_dir, keys };
-    let taken = backup::take_from_stopped(&node, part, &work);
+    let on_loss = if args.accept_loss { OnLoss::Accept } else { OnLoss::Fail };
+    let key_file = args.key_file.as_deref();
+    let taken = backup::take_from_stopped_with(&node, (part, work.as_path()), key_file, on_loss);
     let removed = fs::remove_dir_all(&work);
     let (manifest, committed) = taken?;
     removed.with_context(|| format!("cannot remove {}", work.display()))?;
@@ -233,10 +279,11 @@ pub(super) fn restore(args: &RestoreArgs) -> Result<Verdict, Failure> {
         },
     };
     let waiting = Waiting::new("restoring the backup");
-    let restored =
-        backup::restore(&args.file, &request).map_err(|error| Failure::Usage(error.into()))?;
+    let (restored, lost) = backup::restore_listing(&args.file, &request)
+        .map_err(|error| Failure::Usage(error.into()))?;
     drop(waiting);
-    let answer = restored_answer(&args.file, &request, &restored).map_err(Failure::Usage)?;
+    let mut answer = restored_answer(&args.file, &request, &restored).map_err(Failure::Usage)?;
+    answer["lost"] = listed(&lost);
     Printer::new(args.output).print(&answer, restored_text)?;
     print_note(&format!(
         "start this coordinator alone first; the others get empty folders, their own \
@@ -338,7 +385,10 @@ fn restored_text(answer: &Value) -> String {
     let tasks = answer.get("tasks").and_then(Value::as_object).into_iter().flatten();
     rows.extend(tasks.map(|(status, count)| vec![format!("tasks {status}"), count.to_string()]));
     let table = table(&["WHAT", "VALUE"], &rows);
-    format!("restored as the first member of a new cluster; its state is the backup's\n\n{table}")
+    let lost = section("missing or damaged; the tasks that need them fail", &answer["lost"]);
+    format!(
+        "restored as the first member of a new cluster; its state is the backup's\n\n{table}{lost}"
+    )
 }
 
 /// A file next to `out`, with an additional extension.

@@ -1,10 +1,11 @@
 //! `zkpnet cluster`: shows the members of a cluster and changes them.
 
-use super::leader::{ANSWER_LIMIT, MemberService, PAGE, change, transfer};
+use super::leader::{ANSWER_LIMIT, MemberService, PAGE, change, transfer, with_name};
 use super::terminal::Consent;
 use super::waiting::Waiting;
 use super::{
-    Failure, Verdict, backup, mebibytes, member, print_error, print_note, printable, table,
+    Failure, Verdict, backup, cluster_files, mebibytes, member, print_error, print_note, printable,
+    table,
 };
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
@@ -25,6 +26,9 @@ enum ClusterCommand {
     /// other
     #[command(after_help = "Example:\n  zkpnet cluster wait --healthy --timeout 10m")]
     Wait(WaitArgs),
+    /// Show which members lack keys, circuit files or large inputs; exits with 1 if one does, or
+    /// does not answer
+    Files(cluster_files::FilesArgs),
     /// Show the workers, how many tasks they hold, and which are paused after failures
     Workers(WorkersArgs),
     /// Transfer leadership to another voter, by default to the most up-to-date one
@@ -97,6 +101,9 @@ struct MemberArgs {
 struct RemoveArgs {
     #[command(flatten)]
     of: MemberArgs,
+    /// Remove it even if it may hold the last copy of a file; the tasks that need such a file fail
+    #[arg(long)]
+    accept_loss: bool,
     #[command(flatten)]
     consent: Consent,
 }
@@ -105,6 +112,7 @@ pub(super) fn run(args: ClusterArgs) -> Result<Verdict, Failure> {
     match args.command {
         ClusterCommand::Status(args) => status(&args),
         ClusterCommand::Wait(args) => wait(&args),
+        ClusterCommand::Files(args) => cluster_files::run(&args),
         ClusterCommand::Workers(args) => show_workers(&args),
         ClusterCommand::TransferLeader(args) => transfer(&args.service, args.to.as_deref()),
         ClusterCommand::Add(args) => {
@@ -135,7 +143,7 @@ fn change_member(action: &str, args: &MemberArgs) -> Result<Verdict, Failure> {
     change(&args.service, action, &json!({"member": args.member}))
 }
 
-fn remove(RemoveArgs { of, consent }: &RemoveArgs) -> Result<Verdict, Failure> {
+fn remove(RemoveArgs { of, accept_loss, consent }: &RemoveArgs) -> Result<Verdict, Failure> {
     let client = of.service.client()?;
     let question = || {
         let cluster = client.get_within(PAGE, ANSWER_LIMIT).unwrap_or_default();
@@ -144,7 +152,16 @@ fn remove(RemoveArgs { of, consent }: &RemoveArgs) -> Result<Verdict, Failure> {
     if !consent.is_given(question)? {
         return Ok(Verdict::No);
     }
-    change_member("remove", of)
+    if !accept_loss {
+        return change_member("remove", of);
+    }
+    let body = json!({"member": of.member, "accept_loss": true});
+    let answer = of.service.change_cluster("remove", &body)?;
+    of.service.printer().print(&answer, |answer| {
+        let loss = answer.get("loss").map(|it| format!("\n{}", cluster_files::describe_loss(it)));
+        with_name(&member(answer, "message"), &of.member) + &loss.unwrap_or_default()
+    })?;
+    Ok(Verdict::Done)
 }
 
 /// Asks whether to remove a member, and says how many of the others the cluster then needs.
@@ -161,7 +178,7 @@ fn removal_question(cluster: &Value, name: &str) -> String {
 
 fn status(args: &StatusArgs) -> Result<Verdict, Failure> {
     let service = &args.service;
-    let answer = service.client()?.get(PAGE, Duration::ZERO)?;
+    let answer = service.client()?.get(HEALTH_PAGE, Duration::ZERO)?;
     service.printer().print(&answer, describe)?;
     Ok(if complaints(&answer).is_empty() { Verdict::Done } else { Verdict::No })
 }
@@ -246,6 +263,11 @@ fn row(one: &Value) -> Vec<String> {
 
 // `zkpnet cluster wait`, and the definition of a healthy cluster that `status` and `wait` share.
 
+/// The page with all that [`complaints`] reads. It needs no credentials, and a coordinator of an
+/// earlier release ignores the parameter.
+pub(super) const HEALTH_PAGE: &str = "/api/v1/cluster?files=true";
+/// Time limit of a request for it. It is longer than a coordinator counts the files.
+pub(super) const HEALTH_LIMIT: Duration = Duration::from_secs(15);
 /// A member that lacks more committed entries than this is not healthy yet. Under load a healthy
 /// one lacks a few.
 const LAG_MAX: u64 = 1_000;
@@ -255,7 +277,8 @@ const ASK_EVERY: Duration = Duration::from_millis(250);
 #[derive(Debug, clap::Args)]
 #[command(group(clap::ArgGroup::new("condition").required(true)))]
 struct WaitArgs {
-    /// Wait until all members answer, follow the same leader, and have nearly all entries
+    /// Wait until all members answer, follow the same leader, and have nearly all entries and all
+    /// required files
     #[arg(long, group = "condition")]
     healthy: bool,
     /// Give up after this time, and exit with 3
@@ -293,6 +316,14 @@ pub(super) fn complaints(answer: &Value) -> Vec<String> {
             found.push(format!("{name} does not follow the leader"));
         } else if lacks > LAG_MAX {
             found.push(format!("{name} lacks more than {LAG_MAX} committed entries"));
+        } else if let Some(files) = one.get("files") {
+            match number(files, "missing") + number(files, "damaged") {
+                _ if files["counted"] != true => {
+                    found.push(format!("the files of {name} could not be counted"));
+                }
+                0 => {}
+                count => found.push(format!("{name} lacks {count} of the required files")),
+            }
         }
     }
     if leader.is_none() {
@@ -317,10 +348,12 @@ fn wait(args: &WaitArgs) -> Result<Verdict, Failure> {
     loop {
         let asked = Instant::now();
         let left = args.timeout.saturating_sub(began.elapsed());
-        let answer = client.get_within(PAGE, left.clamp(ASK_EVERY, ANSWER_LIMIT));
+        let answer = client.get_within(HEALTH_PAGE, left.clamp(ASK_EVERY, HEALTH_LIMIT));
         let reason = match &answer {
             Ok(answer) => complaints(answer).join("; "),
             Err(error) if error.is_no() => String::new(),
+            // The end of the wait has cut this request short, which is not the reason to report.
+            Err(_) if began.elapsed() >= args.timeout && !told.is_empty() => told.clone(),
             // The coordinator may be restarting and answer later.
             Err(error) => error.to_string(),
         };
@@ -440,6 +473,19 @@ mod tests {
         assert_eq!(with("/leader", Value::Null), ["there is no leader"]);
         assert_eq!(with("/state_hashes", json!("differ")), ["the members' states differ"]);
         assert_eq!(with("/members", json!([])), ["the coordinator belongs to no cluster"]);
+    }
+
+    #[test]
+    fn a_member_is_healthy_only_with_all_required_files() {
+        let with = |counted: bool, missing: u64, damaged: u64| {
+            let mut answer = answer();
+            answer["members"][1]["files"] =
+                json!({"counted": counted, "missing": missing, "damaged": damaged});
+            complaints(&answer)
+        };
+        assert_eq!(with(true, 0, 0), [""; 0]);
+        assert_eq!(with(true, 2, 1), ["b lacks 3 of the required files"]);
+        assert_eq!(with(false, 0, 0), ["the files of b could not be counted"]);
     }
 
     #[test]

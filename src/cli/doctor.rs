@@ -2,9 +2,10 @@
 //! what to do.
 
 use super::client::CallError;
-use super::cluster::complaints;
+use super::cluster::{HEALTH_LIMIT, HEALTH_PAGE, complaints};
+use super::cluster_files::{FILES, items, name, names};
 use super::context::{GATEWAY, Place};
-use super::leader::{ANSWER_LIMIT, PAGE};
+use super::leader::ANSWER_LIMIT;
 use super::node_args::{LoadArgs, check_secrets, load_whole};
 use super::{Client, Failure, ServiceArgs, Verdict, in_words, member, printable};
 use crate::config::{Config, Role};
@@ -354,7 +355,7 @@ fn accepts(address: &str) -> bool {
 
 fn check_cluster(place: &Place, report: &mut Report) -> Result<(), Failure> {
     let client = place.client(&place.server)?;
-    let cluster = match client.get_within(PAGE, ANSWER_LIMIT) {
+    let cluster = match client.get_within(HEALTH_PAGE, HEALTH_LIMIT) {
         Ok(cluster) => cluster,
         Err(error) => {
             let advice = if matches!(error, CallError::Problem { status: 401 | 403, .. }) {
@@ -375,6 +376,10 @@ fn check_cluster(place: &Place, report: &mut Report) -> Result<(), Failure> {
     for complaint in complaints {
         let advice = remedy(&complaint);
         report.add(Status::Problem, "cluster", complaint, advice);
+    }
+    // Without the right to the names, the complaints above still have the numbers.
+    if let Ok(census) = client.get_within(FILES, HEALTH_LIMIT) {
+        check_files(&census, report);
     }
     let ends = members.iter().filter_map(|one| {
         let end = one.get("certificate_ends_at")?.as_str()?;
@@ -401,12 +406,36 @@ fn check_cluster(place: &Place, report: &mut Report) -> Result<(), Failure> {
     Ok(())
 }
 
+/// Names the files that members lack.
+fn check_files(census: &Value, report: &mut Report) {
+    for one in items(&census["members"]) {
+        for state in ["missing", "damaged"] {
+            for file in names(&one[state]) {
+                let found = format!("{state} on {}: {file}", member(one, "name"));
+                let advice = "it fetches a copy from another member; if that lasts, read its log";
+                report.add(Status::Problem, "files", found, advice);
+            }
+        }
+    }
+    for file in names(&census["nowhere"]) {
+        let advice = "bring a copy back, or run `zkpnet cluster files --accept-loss`";
+        report.add(Status::Problem, "files", format!("on no reachable member: {file}"), advice);
+    }
+    // The task of a lost input has failed, which leaves nothing to do.
+    for file in items(&census["lost"]["files"]).iter().filter(|file| file["task_id"].is_null()) {
+        let advice = "the circuit takes no tasks: add it again with --replace, or replace its key";
+        report.add(Status::Warning, "files", format!("lost: {}", name(file)), advice);
+    }
+}
+
 /// What to do about a complaint of `zkpnet cluster status`.
 fn remedy(complaint: &str) -> &'static str {
     let remedies = [
         ("does not answer", "start it, and check that the members reach each other's Raft port"),
         ("does not follow the leader", "wait some seconds; if it lasts, restart this member"),
         ("committed entries", "wait until it has them; a slow disk or network delays it"),
+        ("required files", "wait until it has fetched them; `zkpnet cluster files` names them"),
+        ("could not be counted", "try again; `zkpnet cluster files` shows the reason"),
         ("no leader", "start the coordinators that are down: a majority of them must run"),
         ("states differ", "one has wrong data: see \"The node's data\" in docs/troubleshooting.md"),
         ("belongs to no cluster", "add it with `zkpnet cluster add`, or set raft.bootstrap"),

@@ -111,7 +111,7 @@ fn leading<'a>(cluster: &'a Value, id: &Value) -> Option<&'a Value> {
 }
 
 /// Replaces `the member` in a message by the name or number that the user gave.
-fn with_name(message: &str, changed: &str) -> String {
+pub(super) fn with_name(message: &str, changed: &str) -> String {
     let is_number = changed.parse::<u64>().is_ok();
     let name = if is_number { format!("member {changed}") } else { changed.to_owned() };
     printable(&message.replacen("the member", &name, 1))

@@ -25,6 +25,7 @@ mod circuit;
 mod circuit_files;
 mod client;
 mod cluster;
+mod cluster_files;
 mod context;
 mod doctor;
 mod follow;

@@ -113,6 +113,8 @@ pub const RULES: &[(&str, &str, Permission)] = &[
     ("GET", "/api/v1/cluster", Permission::Inside),
     ("GET", "/api/v1/workers", Permission::Inside),
     ("GET", "/api/v1/cluster/backup", Permission::Operator),
+    ("GET", "/api/v1/cluster/files", Permission::Operator),
+    ("POST", "/api/v1/cluster/files/accept-loss", Permission::Operator),
     ("POST", "/api/v1/cluster/replace-key", ADMIN),
     ("POST", "/api/v1/cluster/{action}", Permission::Operator),
 ];

@@ -146,6 +146,15 @@ async fn start_senders(
     Ok((archivist, webhooks.map_err(failed)?))
 }
 
+/// Backups fetch what this node lacks from the other members.
+fn backups(raft: &RaftService, store: &KeyStore, key: &DataKey, peers: Peers) -> BackupService {
+    let service = BackupService::new(raft.clone(), store.clone(), key.key_fingerprints());
+    service.in_cluster(key.clone(), move |id| {
+        let peers = peers.clone();
+        Box::pin(async move { peers.open(id).await.map(drop).map_err(|error| error.to_string()) })
+    })
+}
+
 impl Core {
     /// Starts everything on top of a running Raft, from the ledger upwards. Keys are made in
     /// `workshop` if there is one.
@@ -157,7 +166,6 @@ impl Core {
         workshop: Option<Arc<dyn KeygenExecutor>>,
     ) -> Result<Self, NodeError> {
         let (data_key, store) = (files.data_key.clone(), files.store.clone());
-        let backups = BackupService::new(raft.clone(), store.clone(), data_key.key_fingerprints());
         let (guardian, given_up) = Guardian::launch();
         let raft_node = RaftNode::launch(&guardian, raft.clone(), events).await;
         let verifier_pool =
@@ -182,6 +190,7 @@ impl Core {
         start_resealer(&loops, &raft, &raft_node, &data_key);
         let access =
             parts::access(config, &raft_node, &loops)?.with_login_secret(data_key.login_secret());
+        let backups = backups(&raft, &store, &data_key, blobs.peers().clone());
         let parts = TasksParts {
             coordinator_id: config.coordinator.id.as_str().to_owned(),
             node_id: config.raft.node_id.as_str().to_owned(),
@@ -200,7 +209,9 @@ impl Core {
         let keys =
             start_key_keeper(config, &guardian, &raft_node, &store, &blobs, workshop).await?;
         Ok(Self {
-            cluster: ClusterService::new(raft.clone()).with_node(raft_node.clone()),
+            cluster: ClusterService::new(raft.clone())
+                .with_blobs(blobs)
+                .with_node(raft_node.clone()),
             raft,
             raft_node,
             registry,

@@ -139,9 +139,18 @@ impl LedgerStore {
 
     /// Reads a body. Blocks.
     pub(super) fn body(&self, key: BodyKey) -> Result<Option<Vec<u8>>, StoreError> {
+        guarded(&self.file.path, || self.body_in(&self.read()?, key))
+    }
+
+    /// Like [`Self::body`], as of a view.
+    pub(super) fn body_in(
+        &self,
+        view: &ReadTransaction,
+        key: BodyKey,
+    ) -> Result<Option<Vec<u8>>, StoreError> {
         let file = &*self.file;
         guarded(&file.path, || {
-            let table = self.read()?.open_table(BODIES).map_err(file.failed("reading"))?;
+            let table = view.open_table(BODIES).map_err(file.failed("reading"))?;
             let name = body_key(key);
             let Some(value) = table.get(name.as_slice()).map_err(file.failed("reading"))? else {
                 return Ok(None);
@@ -149,6 +158,22 @@ impl LedgerStore {
             let body = codec::open_frame(value.value()).map_err(damaged(file, "bodies", &name))?;
             Ok(Some(body.to_vec()))
         })
+    }
+
+    /// Passes on each record of a view, as it is stored and decoded. Blocks.
+    pub(super) fn records_in(
+        &self,
+        view: &ReadTransaction,
+        mut each: impl FnMut(&[u8], &[u8], Record),
+    ) -> Result<(), StoreError> {
+        let file = &*self.file;
+        let table = view.open_table(RECORDS).map_err(file.failed("reading"))?;
+        for item in table.iter().map_err(file.failed("reading"))? {
+            let (key, value) = item.map_err(file.failed("reading"))?;
+            let (key, value) = (key.value(), value.value());
+            each(key, value, codec::decode(value).map_err(damaged(file, "records", key))?);
+        }
+        Ok(())
     }
 
     /// A consistent view of everything written so far. Later writes do not change it.

@@ -9,7 +9,7 @@ use super::ledger_store::{self, StateHash, StreamingStateHash};
 use super::log::{self, LogContents, LogLimits, LogStore, StoreIdentity};
 use super::snapshot::{
     CIRCUIT_KIND, Item, SnapshotDirectory, SnapshotReader, SnapshotWriter, USER_CIRCUIT_KIND,
-    VERSION_KIND, file_error,
+    VERSION_KIND, file_error, task_of_input,
 };
 use super::state_machine::{self, FrozenLedger, StateMachine};
 use super::types::{
@@ -18,8 +18,8 @@ use super::types::{
 };
 use crate::codec;
 use crate::ledger::{
-    Circuit, CircuitId, Digest, FormerVersion, Ledger, LogIndex, LogPosition, Record, RulesVersion,
-    TaskStatus, Term,
+    BodyKey, Circuit, CircuitId, Digest, FormerVersion, Ledger, LogIndex, LogPosition, Record,
+    RulesVersion, TaskId, TaskStatus, Term,
 };
 use openraft::storage::{RaftLogStorage as _, RaftStateMachine as _};
 use openraft::{LogIdOptionExt as _, Membership, RaftLogReader as _, Vote};
@@ -261,6 +261,24 @@ impl LedgerImage {
         position(self.applied)
     }
 
+    /// Passes on one record after the other. Returns [`ImageSummary::circuits`]. Blocks.
+    pub(crate) fn scan(
+        &self,
+        mut each: impl FnMut(Record),
+    ) -> Result<Vec<(CircuitId, Digest)>, StoreError> {
+        let mut seen = Seen::default();
+        self.frozen.records(|key, value, record| {
+            seen.record(key, value);
+            each(record);
+        })?;
+        Ok(seen.circuits)
+    }
+
+    /// The sealed input of a task. Blocks.
+    pub(crate) fn input(&self, task: TaskId) -> Result<Option<Vec<u8>>, StoreError> {
+        self.frozen.body(BodyKey::Input(task))
+    }
+
     /// Writes the image to `out`. Blocks until `out` has accepted all of it.
     ///
     /// # Errors
@@ -286,9 +304,25 @@ impl LedgerImage {
 /// # Errors
 /// The image is damaged, or its records do not form a valid ledger.
 pub fn read_image(source: impl Read, name: &Path) -> Result<(ImageSummary, Ledger), StoreError> {
+    read_image_with(source, name, |_, _| {})
+}
+
+/// Like [`read_image`], and passes on the sealed input of each task.
+pub(crate) fn read_image_with(
+    source: impl Read,
+    name: &Path,
+    mut each_input: impl FnMut(TaskId, &[u8]),
+) -> Result<(ImageSummary, Ledger), StoreError> {
     let mut reader = SnapshotReader::new(source, name)?;
     let mut seen = Seen::default();
-    let ledger = reader.validate_each(|key, value| seen.record(key, value))?;
+    let ledger = reader.validate_each(|item| match item {
+        Item::Record { key, value } => seen.record(key, value),
+        Item::Body { key, value } => {
+            if let (Some(task), Ok(sealed)) = (task_of_input(key), codec::open_frame(value)) {
+                each_input(task, sealed);
+            }
+        }
+    })?;
     let counts = reader.counts();
     let refused = || StoreError::Snapshot {
         file: name.to_owned(),

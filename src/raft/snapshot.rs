@@ -210,19 +210,19 @@ impl<R: Read> SnapshotReader<R> {
     /// Reads and checks the whole snapshot. Returns its metadata and the ledger that its records
     /// form.
     pub(super) fn validate(mut self) -> Result<(SnapshotMeta, Ledger), StoreError> {
-        let ledger = self.validate_each(|_, _| {})?;
+        let ledger = self.validate_each(|_| {})?;
         Ok((self.meta, ledger))
     }
 
     /// Like [`Self::validate`]. `each` receives every record's key and value as they are stored.
     pub(super) fn validate_each(
         &mut self,
-        mut each: impl FnMut(&[u8], &[u8]),
+        mut each: impl FnMut(&Item),
     ) -> Result<Ledger, StoreError> {
         let mut records = Vec::new();
         while let Some(item) = self.next_item()? {
+            each(&item);
             if let Item::Record { key, value } = item {
-                each(&key, &value);
                 let record: Record = codec::decode(&value).map_err(|error| {
                     self.refused(format!("record {} is damaged: {error}", hex::encode(&key)))
                 })?;
@@ -361,6 +361,11 @@ pub(super) fn body_key(key: BodyKey) -> Vec<u8> {
         BodyKey::Proof(task) => (1, task),
     };
     [&[kind], task.0.as_bytes().as_slice()].concat()
+}
+
+/// The task of a body that [`body_key`] names, if that body is an input.
+pub(super) fn task_of_input(key: &[u8]) -> Option<crate::ledger::TaskId> {
+    uuid::Uuid::from_slice(key.strip_prefix(&[0])?).ok().map(crate::ledger::TaskId)
 }
 
 const PUBLISHED: &str = "zkpsnap";

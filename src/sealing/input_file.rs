@@ -39,6 +39,8 @@ const FILE_ROOM: usize = 64 << 10;
 impl InputFile {
     /// The length of a file's beginning, which is not encrypted.
     pub const HEAD_BYTES: usize = FILE_MARK.len() + 16;
+    /// A reference to a file has at most this many bytes when it is sealed.
+    pub(crate) const SEALED_REFERENCE_BYTES_MAX: u32 = 2_048;
 
     #[must_use]
     pub const fn new(digest: Digest32, key: FileKey) -> Self {

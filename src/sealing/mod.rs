@@ -270,6 +270,21 @@ impl DataKey {
         Ok(codec::decode(&self.open(task, sealed)?)?)
     }
 
+    /// The digest of the blob that a task's sealed input refers to, if it refers to one.
+    pub(crate) fn hidden_input(
+        &self,
+        task: TaskId,
+        sealed: &[u8],
+    ) -> Result<Option<Digest>, OpenError> {
+        match &self.open_input(task, sealed) {
+            Ok(CircuitInput::User(input)) => {
+                Ok(InputFile::referred_to(&input.inputs).map(|it| Digest(*it.digest().as_bytes())))
+            }
+            Ok(_) | Err(OpenInputError::Decode(_)) => Ok(None),
+            Err(OpenInputError::Sealed(error)) => Err(*error),
+        }
+    }
+
     /// Encrypts an input again with the current key. Returns `None` if it already uses that key.
     ///
     /// # Errors

@@ -44,6 +44,15 @@ impl Store {
         Ok(scrub.pin)
     }
 
+    /// Whether a blob is here and has its digest. Unlike [`Self::open`], this changes nothing.
+    pub(crate) fn has_sound(&self, id: BlobId) -> bool {
+        let name = named(id.digest);
+        match id.kind {
+            BlobKind::File => super::hash_file(&self.path(&name)).is_ok_and(|found| found == name),
+            BlobKind::BellmanKey => self.keys().is_sound(&name).unwrap_or(false),
+        }
+    }
+
     pub(crate) fn scrub(&self, id: BlobId) -> Result<Scrub, FileError> {
         let pin = self.pin(id.digest);
         let reading = match id.kind {

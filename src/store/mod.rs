@@ -17,6 +17,7 @@ mod bundle;
 mod checked;
 mod incoming;
 mod keys;
+mod lacking;
 mod presence;
 mod released;
 #[cfg(test)]
@@ -30,6 +31,7 @@ pub use self::bundle::{BUNDLE_BYTES_MAX, check_bundle};
 pub(crate) use self::checked::Holding;
 pub(crate) use self::incoming::Draft;
 pub use self::keys::KeyStore;
+pub(crate) use self::lacking::UsedBlob;
 pub(crate) use self::presence::Presence;
 pub use self::released::{FileHead, UNUSED_KEPT};
 pub(crate) use self::sweep::{Entry, Listing, Name};

@@ -9,6 +9,7 @@ mod archived;
 mod damage;
 mod interrupted;
 mod limits;
+mod lost_files;
 mod majority_lost;
 mod old_circuits;
 mod old_files;

@@ -25,7 +25,7 @@ fn wait(place: &Place, timeout: &str) -> Output {
 fn a_member_that_was_just_killed_is_shown_as_missing_and_the_exit_code_says_so() {
     let lab = Lab::new();
     let (places, mut processes) = cluster(&lab);
-    said_with(0, &lab.operate(&places[0], &["status"]));
+    said_with(0, &wait(&places[0], "2m"));
     processes.pop().unwrap().kill();
     let status = lab.operate(&places[0], &["status", "--output", "json"]);
     assert_eq!(status.status.code(), Some(1), "{status:?}");

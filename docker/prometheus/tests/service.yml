@@ -152,6 +152,50 @@ tests:
             exp_annotations:
               summary: 'The disk of coordinator-1:8090 will be full within four hours.'
 
+  # One member cannot fetch two files, one keeps a damaged file, and a new one fetches all of them.
+  - interval: 1m
+    input_series:
+      - series: 'zkpnet_files{job="zkpnet-coordinator",instance="coordinator-1:8090",state="missing"}'
+        values: '2x20'
+      - series: 'zkpnet_files{job="zkpnet-coordinator",instance="coordinator-1:8090",state="needed"}'
+        values: '40x20'
+      - series: 'zkpnet_files{job="zkpnet-coordinator",instance="coordinator-2:8090",state="damaged"}'
+        values: '1x20'
+      - series: 'zkpnet_files{job="zkpnet-coordinator",instance="coordinator-3:8090",state="missing"}'
+        values: '40 30 20 10 0x16'
+    alert_rule_test:
+      - eval_time: 9m
+        alertname: ZkpnetFilesLacking
+        exp_alerts: []
+      - eval_time: 15m
+        alertname: ZkpnetFilesLacking
+        exp_alerts:
+          - exp_labels: {severity: critical, job: zkpnet-coordinator, instance: coordinator-1:8090, state: missing}
+            exp_annotations:
+              summary: 'Required files are missing on coordinator-1:8090: 2. `zkpnet cluster files` names them.'
+          - exp_labels: {severity: critical, job: zkpnet-coordinator, instance: coordinator-2:8090, state: damaged}
+            exp_annotations:
+              summary: 'Required files are damaged on coordinator-2:8090: 1. `zkpnet cluster files` names them.'
+
+  # A file is found damaged once.
+  - interval: 1m
+    input_series:
+      - series: 'zkpnet_files_damaged_total{job="zkpnet-coordinator",instance="coordinator-1:8090"}'
+        values: '0x5 1x80'
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: ZkpnetFileDamaged
+        exp_alerts: []
+      - eval_time: 10m
+        alertname: ZkpnetFileDamaged
+        exp_alerts:
+          - exp_labels: {severity: warning, job: zkpnet-coordinator, instance: coordinator-1:8090}
+            exp_annotations:
+              summary: 'coordinator-1:8090 found a damaged file on its disk within the last hour.'
+      - eval_time: 80m
+        alertname: ZkpnetFileDamaged
+        exp_alerts: []
+
   # A certificate whose last 30 days begin, and one that was renewed.
   - interval: 1m
     input_series:

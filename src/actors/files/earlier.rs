@@ -10,14 +10,11 @@ use crate::ledger::{
     BlobCommand, BlobId, BlobKind, BodyKey, Digest, Ledger, Need, NeededBlob, Purpose, Staging,
     Task, TaskId, TaskState, TenantId,
 };
-use crate::proof::CircuitInput;
-use crate::sealing::{DataKey, InputFile, OpenError, OpenInputError};
+use crate::sealing::{InputFile, OpenError};
 use crate::store::{Holding, Name, Store, digest_of, named};
 use std::collections::{BTreeMap, BTreeSet};
 use zeroize::Zeroizing;
 
-/// A reference to a file has at most this many bytes when it is sealed.
-const SEALED_REFERENCE_BYTES_MAX: u32 = 2_048;
 /// How many blobs one command notes.
 const NOTES_MAX: usize = 256;
 /// How long the input of a failed task stays, so that the task can be submitted again.
@@ -51,7 +48,7 @@ impl Blobs {
     pub(crate) async fn hidden_inputs(&self) -> Result<Vec<(TaskId, Staging)>, String> {
         let tasks: BTreeMap<TaskId, (TenantId, Purpose)> = self.raft.with_ledger(|ledger| {
             let may_hide = |task: &&Task| {
-                task.input_bytes <= SEALED_REFERENCE_BYTES_MAX && is_needed(ledger, task)
+                task.input_bytes <= InputFile::SEALED_REFERENCE_BYTES_MAX && is_needed(ledger, task)
             };
             let purpose =
                 |task: &Task| if task.is_open() { Purpose::Input } else { Purpose::FailedInput };
@@ -85,7 +82,7 @@ impl Blobs {
     ) -> Result<Option<Digest>, String> {
         let data_key = self.data_key.as_ref().ok_or("this node has no data key")?;
         let sealed = self.raft.body(BodyKey::Input(task)).await.map_err(|it| it.to_string())?;
-        match sealed.map(|sealed| hidden_input(data_key, task, &sealed)) {
+        match sealed.map(|sealed| data_key.hidden_input(task, &sealed)) {
             // Only open tasks are sealed again when the data key is replaced.
             Some(Err(error @ OpenError::UnknownKey)) if purpose == Purpose::Input => {
                 Err(format!("task {task}: {error}"))
@@ -166,17 +163,6 @@ pub(crate) fn is_needed(ledger: &Ledger, task: &Task) -> bool {
     match task.state {
         TaskState::Failed { at, .. } => at.plus(FAILED_KEPT_MS) > ledger.now(),
         _ => task.is_open(),
-    }
-}
-
-/// The digest of the blob that a task's sealed input refers to, if it refers to one.
-fn hidden_input(key: &DataKey, task: TaskId, sealed: &[u8]) -> Result<Option<Digest>, OpenError> {
-    match &key.open_input(task, sealed) {
-        Ok(CircuitInput::User(input)) => {
-            Ok(InputFile::referred_to(&input.inputs).map(|file| digest_of(file.digest())))
-        }
-        Ok(_) | Err(OpenInputError::Decode(_)) => Ok(None),
-        Err(OpenInputError::Sealed(error)) => Err(*error),
     }
 }
 

@@ -7,7 +7,9 @@
 //! and [`Peers`], which moves the bytes. `docs/decisions/0037` has the reasons.
 
 mod blobs;
+mod census;
 mod earlier;
+mod loss;
 mod peers;
 mod scrub;
 mod survey;
@@ -15,7 +17,9 @@ mod turns;
 
 pub use self::blobs::Blobs;
 pub(crate) use self::blobs::{BlobError, StagedInput, staging};
+pub(crate) use self::census::{Census, MemberFiles};
 pub(crate) use self::earlier::is_needed;
+pub(crate) use self::loss::AcceptedLoss;
 pub use self::peers::{Peers, SpreadError};
 pub(crate) use self::turns::{Turn, Turns};
 

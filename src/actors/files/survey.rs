@@ -102,6 +102,7 @@ impl Blobs {
         if !self.raft.with_ledger(Ledger::knows_all_blobs) {
             self.note_earlier().await?;
         }
+        self.accept_losses_of_restore().await?;
         let (abandoned, lost) = self.raft.with_ledger(|ledger| {
             let of_circuits = ledger.lost_blobs().filter(|lost| lost.task.is_none());
             (ledger.abandoned_inputs(term), of_circuits.map(|it| it.id).collect::<Vec<BlobId>>())

@@ -4,11 +4,13 @@
 //! Everyone who may read `/health` may read the members. Changes are for operators (`access`). Only
 //! the leader makes them. Other nodes refuse them, and `GET /api/v1/cluster` names the leader.
 
+use super::files::LossDocument;
 use crate::actors::cluster_service::{
     ChangeCluster, ClusterError, ClusterView, MemberView, StateComparison,
 };
+use crate::actors::files::Census;
 use crate::actors::tasks::WorkerView;
-use crate::backup::{BackupPieces, BackupRefusal, KeysIncluded};
+use crate::backup::{BackupPieces, BackupRefusal, KeysIncluded, OnLoss};
 use crate::http::problem::{FieldError, Problem, ProblemCode};
 use crate::http::request::{Fields, Json, Query, RequestId, boolean, read_json, rfc3339, text};
 use crate::http::state::{AppState, Limits, Readiness};
@@ -84,6 +86,33 @@ pub(super) struct MemberDocument {
     state_hash: Option<String>,
     /// When its certificate expires. Null if it has none.
     certificate_ends_at: Option<String>,
+    /// What it lacks of the required files. Only with `files=true`, and while there is a leader.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    files: Option<FileCounts>,
+}
+
+/// How many of the files that circuits and open tasks require a member lacks.
+#[derive(Serialize, ToSchema)]
+pub(super) struct FileCounts {
+    /// Whether the member's files could be counted. If not, both numbers are 0.
+    counted: bool,
+    /// How many it does not have.
+    missing: usize,
+    /// How many of its copies it has found damaged.
+    damaged: usize,
+}
+
+impl FileCounts {
+    fn of(member: u64, census: Option<&Census>) -> Self {
+        let mut members = census.into_iter().flat_map(|census| &census.members);
+        let found = members.find(|it| it.node.0 == member && it.error.is_none());
+        Self {
+            counted: found.is_some(),
+            missing: found.map_or(0, |it| it.missing.len()),
+            damaged: found.map_or(0, |it| it.damaged.len()),
+        }
+    }
 }
 
 impl From<MemberView> for MemberDocument {
@@ -114,6 +143,7 @@ impl From<MemberView> for MemberDocument {
             http_address: report.as_ref().map(|report| report.http_address.clone()),
             grpc_address: report.as_ref().map(|report| report.grpc_address.clone()),
             version: report.map(|report| report.version),
+            files: None,
         }
     }
 }
@@ -144,18 +174,34 @@ impl ClusterAnswer {
 /// The node asks every member for its current state, and compares their ledgers.
 #[utoipa::path(
     get, path = "/api/v1/cluster", tag = "cluster", operation_id = "getCluster",
+    params(
+        ("files" = Option<bool>, Query,
+            description = "Whether to count the files that each member lacks; false when absent")
+    ),
     responses(
         (status = 200, description = "The members", body = ClusterAnswer),
         (status = 503, description = "Try again")
     )
 )]
 pub(in crate::http) async fn get(
+    request: HttpRequest,
     state: web::Data<AppState>,
     id: RequestId,
 ) -> Result<HttpResponse, Problem> {
     let view =
         state.cluster.view().await.map_err(|error| Problem::from(ClusterError::from(error)))?;
-    Ok(HttpResponse::Ok().json(ClusterAnswer::new(view, id.0)))
+    let mut answer = ClusterAnswer::new(view, id.0);
+    // This route ignores other parameters, as it does in every release.
+    let counts_files = request.query_string().split('&').any(|pair| pair == "files=true");
+    if counts_files
+        && answer.leader.is_some()
+        && let Some(census) = state.cluster.files().await.transpose()
+    {
+        for member in &mut answer.members {
+            member.files = Some(FileCounts::of(member.id, census.as_ref().ok()));
+        }
+    }
+    Ok(HttpResponse::Ok().json(answer))
 }
 
 /// The answer after a change.
@@ -166,7 +212,12 @@ pub(super) struct ChangeAnswer {
     /// The number of the member that was changed.
     member: Option<u64>,
     /// A text for people.
-    message: &'static str,
+    message: String,
+    /// What was lost with the member (`remove` with `accept_loss`). Absent if the loss could not be
+    /// recorded; `message` then says why.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    loss: Option<LossDocument>,
     /// The request's id.
     request_id: String,
 }
@@ -188,6 +239,10 @@ pub(super) struct ChangeRequest {
     /// Whether the new member becomes a voter after it has caught up (`add`). False if absent.
     #[schema(required = false, nullable = false)]
     promote: Option<bool>,
+    /// Whether to remove the member even if it may hold the last copy of a file (`remove`). The
+    /// tasks that need such a file fail. False if absent.
+    #[schema(required = false, nullable = false)]
+    accept_loss: Option<bool>,
 }
 
 /// Change the cluster
@@ -221,18 +276,33 @@ pub(in crate::http) async fn change(
     limits: web::Data<Limits>,
 ) -> Result<HttpResponse, Problem> {
     let action = Action::of(&action)?;
-    let change = read_json(&request, payload, &limits, move |body| decode(action, body)).await?;
-    let message = match &change {
+    let (change, accepts_loss) =
+        read_json(&request, payload, &limits, move |body| decode(action, body)).await?;
+    let mut message = match &change {
         ChangeCluster::Add { aim: MemberRole::Voter, .. } => {
             "the member was added, and becomes a voter when it has caught up"
         }
         _ => action.done(),
+    }
+    .to_owned();
+    let (member, loss) = match change {
+        ChangeCluster::Remove { member } if accepts_loss => {
+            let removal = state.cluster.remove_with_loss(&member).await?;
+            if let Err(error) = &removal.loss {
+                message = format!(
+                    "{message}. The loss of its files is not recorded yet ({error}); then run \
+                     `zkpnet cluster files --accept-loss`"
+                );
+            }
+            (Some(removal.member), removal.loss.ok().map(LossDocument::from))
+        }
+        change => (state.cluster.change(change).await?, None),
     };
-    let member = state.cluster.change(change).await?;
     Ok(HttpResponse::Ok().json(ChangeAnswer {
         success: true,
         member: member.map(|node| node.0),
         message,
+        loss,
         request_id: id.0,
     }))
 }
@@ -276,15 +346,19 @@ impl Action {
     }
 }
 
-fn decode(action: Action, body: Json) -> Result<ChangeCluster, FieldError> {
+/// Returns the change, and whether it may lose files.
+fn decode(action: Action, body: Json) -> Result<(ChangeCluster, bool), FieldError> {
     let known: &[&str] = match action {
         Action::TransferLeader => &["to"],
         Action::ArchiveOff => &[],
         Action::Add => &["member", "address", "promote"],
-        Action::Promote | Action::Demote | Action::Remove => &["member"],
+        Action::Promote | Action::Demote => &["member"],
+        Action::Remove => &["member", "accept_loss"],
     };
     let mut fields = Fields::of_body(body, &[known])?;
     let promote = fields.optional("promote").map(|json| boolean("promote", &json)).transpose()?;
+    let accepts_loss = fields.optional("accept_loss").map(|json| boolean("accept_loss", &json));
+    let accepts_loss = accepts_loss.transpose()? == Some(true);
     let aim = if promote == Some(true) { MemberRole::Voter } else { MemberRole::Learner };
     let mut required = |name: &str| -> Result<String, FieldError> {
         let json = fields.required(name)?;
@@ -295,7 +369,7 @@ fn decode(action: Action, body: Json) -> Result<ChangeCluster, FieldError> {
         }
         Ok(value)
     };
-    Ok(match action {
+    let change = match action {
         Action::TransferLeader => {
             let to = fields.optional("to").map(|json| text("to", json)).transpose()?;
             ChangeCluster::TransferLeader { to }
@@ -308,7 +382,8 @@ fn decode(action: Action, body: Json) -> Result<ChangeCluster, FieldError> {
         Action::Demote => ChangeCluster::Demote { member: required("member")? },
         Action::Remove => ChangeCluster::Remove { member: required("member")? },
         Action::ArchiveOff => ChangeCluster::TurnArchiveOff,
-    })
+    };
+    Ok((change, accepts_loss))
 }
 
 /// Longest name or address, in bytes.
@@ -456,7 +531,10 @@ pub(in crate::http) async fn workers(
     get, path = "/api/v1/cluster/backup", tag = "cluster", operation_id = "takeBackup",
     params(
         ("keys" = Option<bool>, Query,
-            description = "Whether the files of the proving keys are in it; true when absent")
+            description = "Whether the files of the proving keys are in it; true when absent"),
+        ("accept_loss" = Option<bool>, Query,
+            description = "Whether a required file that no member can send is listed as lost, \
+                           instead of failing the backup; false when absent")
     ),
     responses(
         (status = 200, description = "The backup",
@@ -464,23 +542,28 @@ pub(in crate::http) async fn workers(
         (status = 400, description = "A parameter is wrong"),
         (status = 401, description = "The cluster's token is missing or wrong"),
         (status = 503,
-            description = "There is no leader, another backup is under way, or a key is not here \
-                           yet")
+            description = "There is no leader, another backup is under way, or no member can \
+                           send a required file")
     )
 )]
 pub(in crate::http) async fn take_backup(
     request: HttpRequest,
     state: web::Data<AppState>,
 ) -> Result<HttpResponse, Problem> {
-    let keys = Query::of(&request, &["keys"])?.take_as("keys", |text| match text {
-        "true" => Ok(KeysIncluded::Yes),
-        "false" => Ok(KeysIncluded::No),
-        _ => Err("expected true or false"),
-    })?;
+    let mut query = Query::of(&request, &["keys", "accept_loss"])?;
+    let flag = |text: &str| text.parse::<bool>().map_err(|_| "expected true or false");
+    let keys = match query.take_as("keys", flag)? {
+        Some(false) => KeysIncluded::No,
+        _ => KeysIncluded::Yes,
+    };
+    let on_loss = match query.take_as("accept_loss", flag)? {
+        Some(true) => OnLoss::Accept,
+        _ => OnLoss::Fail,
+    };
     let Some(backups) = &state.backups else {
         return Err(Problem::new(ProblemCode::Unavailable, "this node takes no backups"));
     };
-    let pieces = backups.begin(keys.unwrap_or(KeysIncluded::Yes)).await?;
+    let pieces = backups.begin_with(keys, on_loss).await?;
     let stream = futures_util::stream::unfold((pieces, state.readiness.clone()), next_piece);
     Ok(HttpResponse::Ok()
         .content_type("application/octet-stream")
@@ -514,6 +597,7 @@ impl From<BackupRefusal> for Problem {
             BackupRefusal::Image(ImageError::Store(_)) => return Self::internal(text),
             BackupRefusal::Busy
             | BackupRefusal::NoKey(_)
+            | BackupRefusal::Incomplete(_)
             | BackupRefusal::Image(ImageError::NoCluster | ImageError::Read(ReadError::Stopped)) => {
                 ProblemCode::Unavailable
             }

@@ -7,6 +7,7 @@ mod catch_up;
 pub(super) mod circuits;
 pub(super) mod cluster;
 pub(super) mod events;
+pub(super) mod files;
 pub(super) mod formats;
 pub(super) mod health;
 pub(super) mod hosted;

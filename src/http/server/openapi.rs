@@ -6,7 +6,7 @@
 
 use crate::http::access::{Permission, rule};
 use crate::http::api::{
-    batch, circuits, cluster, events, health, hosted, iden3, keys, merkle, proofs, prove,
+    batch, circuits, cluster, events, files, health, hosted, iden3, keys, merkle, proofs, prove,
     replace_key, tasks, uploads, user_circuits, verify, webhooks,
 };
 use crate::http::auth::browser::wants_page;
@@ -83,6 +83,8 @@ use utoipa::{Modify, OpenApi};
         cluster::change,
         replace_key::replace,
         cluster::take_backup,
+        files::census,
+        files::accept_loss,
         cluster::workers,
         health::health,
         health::livez,

@@ -5,7 +5,7 @@
 
 use super::openapi::{first_page, openapi};
 use crate::http::api::{
-    batch, circuits, cluster, events, health, hosted, iden3, keys, merkle, proofs, prove,
+    batch, circuits, cluster, events, files, health, hosted, iden3, keys, merkle, proofs, prove,
     replace_key, tasks, uploads, user_circuits, verify, webhooks,
 };
 use crate::http::dashboard;
@@ -64,6 +64,8 @@ pub(super) fn configure(config: &mut web::ServiceConfig) {
         )
         .service(get("/api/v1/cluster", cluster::get))
         .service(get("/api/v1/cluster/backup", cluster::take_backup))
+        .service(get("/api/v1/cluster/files", files::census))
+        .service(post("/api/v1/cluster/files/accept-loss", files::accept_loss))
         .service(post("/api/v1/cluster/replace-key", replace_key::replace))
         .service(post("/api/v1/cluster/{action}", cluster::change))
         .service(get("/api/v1/workers", cluster::workers))

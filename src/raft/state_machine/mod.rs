@@ -126,6 +126,18 @@ impl FrozenLedger {
         &self.core.store.file.path
     }
 
+    /// See [`LedgerStore::records_in`].
+    pub(super) fn records(
+        &self,
+        each: impl FnMut(&[u8], &[u8], crate::ledger::Record),
+    ) -> Result<(), StoreError> {
+        self.core.store.records_in(&self.view, each)
+    }
+
+    pub(super) fn body(&self, key: crate::ledger::BodyKey) -> Result<Option<Vec<u8>>, StoreError> {
+        self.core.store.body_in(&self.view, key)
+    }
+
     /// See [`LedgerStore::export`].
     pub(super) fn export<W: Write>(
         &self,

@@ -1,0 +1,164 @@
+//! The census: which members lack which of the blobs that circuits and open tasks require. Health,
+//! the removal of members and the acceptance of losses read it.
+
+use super::blobs::Blobs;
+use super::peers::Stock;
+use crate::actors::raft_node::Consistency;
+use crate::ledger::{BlobId, Digest, Need};
+use crate::raft::NodeId;
+use crate::store::UsedBlob;
+use futures_util::future::join_all;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// How long a member may take to list what it lacks.
+const STOCK_LIMIT: Duration = Duration::from_secs(8);
+/// Under load, the newest inputs are still on their way to some members. So a member that lacks
+/// some is asked for them again, so many times and after such a pause.
+const ASKED_AGAIN_MAX: usize = 4;
+const ASK_AGAIN_AFTER: Duration = Duration::from_millis(500);
+
+#[derive(Debug)]
+pub(crate) struct Census {
+    /// How many blobs are required.
+    pub(crate) required: usize,
+    pub(crate) members: Vec<MemberFiles>,
+    /// The blobs whose loss was accepted.
+    pub(crate) lost: Vec<UsedBlob>,
+}
+
+#[derive(Debug)]
+pub(crate) struct MemberFiles {
+    pub(crate) node: NodeId,
+    pub(crate) name: String,
+    /// Why its files could not be counted. Its lists are then empty.
+    pub(crate) error: Option<String>,
+    pub(crate) missing: Vec<UsedBlob>,
+    pub(crate) damaged: Vec<UsedBlob>,
+}
+
+impl MemberFiles {
+    fn lacks(&self) -> impl Iterator<Item = &UsedBlob> {
+        self.missing.iter().chain(&self.damaged)
+    }
+}
+
+impl Census {
+    /// The blobs that no member has, of those that answered.
+    pub(crate) fn nowhere(&self) -> Vec<UsedBlob> {
+        self.lacked_by_all_but(None).unwrap_or_default()
+    }
+
+    /// The blobs of which this member has the last known copy, or may have it because it did not
+    /// answer. `None` if no other member answered.
+    pub(crate) fn last_copies_on(&self, node: NodeId) -> Option<Vec<UsedBlob>> {
+        let own = self.members.iter().filter(|member| member.node == node);
+        let lacked: BTreeSet<BlobId> = own.flat_map(MemberFiles::lacks).map(|it| it.id).collect();
+        let mut last = self.lacked_by_all_but(Some(node))?;
+        last.retain(|blob| !lacked.contains(&blob.id));
+        Some(last)
+    }
+
+    fn lacked_by_all_but(&self, node: Option<NodeId>) -> Option<Vec<UsedBlob>> {
+        let mut counted =
+            self.members.iter().filter(|it| it.error.is_none() && Some(it.node) != node);
+        let mut blobs: Vec<UsedBlob> = counted.next()?.lacks().cloned().collect();
+        for member in counted {
+            let lacked: BTreeSet<BlobId> = member.lacks().map(|blob| blob.id).collect();
+            blobs.retain(|blob| lacked.contains(&blob.id));
+        }
+        Some(blobs)
+    }
+}
+
+/// What a member lacks, or why that is unknown.
+type Answer = Result<Stock, String>;
+
+fn lacked(answer: &Answer) -> Vec<BlobId> {
+    answer.iter().flat_map(|stock| stock.missing.iter().chain(&stock.damaged)).copied().collect()
+}
+
+impl Blobs {
+    /// Asks the members, each given with its name and whether it is reachable. No content is read.
+    ///
+    /// # Errors
+    /// Fails if no leader confirms that this node's ledger is current.
+    pub(crate) async fn census(
+        &self,
+        members: Vec<(NodeId, String, bool)>,
+    ) -> Result<Census, String> {
+        let mut required = self.required().await?;
+        // Until a member has answered, it counts as lacking everything.
+        let unasked = |is_reachable: bool| match is_reachable {
+            true => Ok(Stock { missing: required.iter().copied().collect(), damaged: Vec::new() }),
+            false => Err("it does not answer".to_owned()),
+        };
+        let mut answers: Vec<Answer> = members.iter().map(|member| unasked(member.2)).collect();
+        let is_complete = |answers: &[Answer]| answers.iter().all(|it| lacked(it).is_empty());
+        for round in 0..=ASKED_AGAIN_MAX {
+            if round > 0 {
+                tokio::time::sleep(ASK_AGAIN_AFTER).await;
+            }
+            let asked = members.iter().zip(answers).map(|(it, last)| self.ask_again(it.0, last));
+            answers = join_all(asked).await;
+            if !is_complete(&answers) {
+                // A member deletes a blob when its task has ended, which this node may learn later.
+                required = self.required().await?;
+                for stock in answers.iter_mut().flatten() {
+                    stock.missing.retain(|id| required.contains(id));
+                    stock.damaged.retain(|id| required.contains(id));
+                }
+            }
+            if is_complete(&answers) {
+                break;
+            }
+        }
+        let lacking = answers.iter().flat_map(lacked).map(|id| id.digest).collect();
+        let users = self.users(&lacking).await?;
+        let used = |ids: Vec<BlobId>| -> Vec<UsedBlob> {
+            ids.iter().filter_map(|id| users.get(&id.digest).cloned()).collect()
+        };
+        let members = members.into_iter().zip(answers).map(|((node, name, _), answer)| {
+            let error = answer.as_ref().err().cloned();
+            let Stock { missing, damaged } = answer.unwrap_or_default();
+            MemberFiles { node, name, error, missing: used(missing), damaged: used(damaged) }
+        });
+        let lost = self.raft.with_ledger(UsedBlob::lost);
+        Ok(Census { required: required.len(), members: members.collect(), lost })
+    }
+
+    /// The required blobs of a current ledger.
+    async fn required(&self) -> Result<BTreeSet<BlobId>, String> {
+        let current = self.raft.query(|_| (), Consistency::Linearizable).await;
+        current.map_err(|error| error.to_string())?;
+        let needed = self.needed().await?.into_values();
+        Ok(needed.filter(|blob| blob.need == Need::Required).map(|blob| blob.id).collect())
+    }
+
+    /// Asks a member for the blobs that it lacked.
+    async fn ask_again(&self, member: NodeId, last: Answer) -> Answer {
+        let blobs = lacked(&last);
+        if blobs.is_empty() {
+            return last;
+        }
+        let answer = tokio::time::timeout(STOCK_LIMIT, self.peers.stock(member, &blobs)).await;
+        answer.unwrap_or_else(|_| Err("it did not list its files in time".to_owned()))
+    }
+
+    /// A user of each of these blobs, also under earlier rules.
+    async fn users(&self, blobs: &BTreeSet<Digest>) -> Result<BTreeMap<Digest, UsedBlob>, String> {
+        if blobs.is_empty() {
+            return Ok(BTreeMap::new());
+        }
+        let mut hidden = self.hidden_inputs().await?;
+        hidden.retain(|(_, blob)| blobs.contains(&blob.key.digest));
+        Ok(self.raft.with_ledger(|ledger| {
+            let hidden = hidden.iter().filter_map(|(task, blob)| {
+                let circuit = ledger.task(*task).filter(|task| task.is_open())?.circuit.clone();
+                Some(UsedBlob { id: BlobId::file(blob.key.digest), circuit, task: Some(*task) })
+            });
+            let recorded = UsedBlob::among(ledger, |digest| blobs.contains(&digest));
+            hidden.chain(recorded).map(|blob| (blob.id.digest, blob)).collect()
+        }))
+    }
+}

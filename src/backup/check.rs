@@ -1,0 +1,188 @@
+//! Checks a whole backup: the hash of every part, the ledger with its state hash and its rules, the
+//! digest of every blob, and that it has every input that its ledger requires. It uses no network
+//! and writes nothing.
+
+use super::container::{
+    BackupError, Manifest, PartDigest, PartKind, PartReader, io_error, open, read_manifest,
+};
+use super::inventory::may_hide_input;
+use crate::ledger::{BlobId, Digest, Ledger, Need, TaskId};
+use crate::proof::{Digest32, KeyManifest};
+use crate::raft::{ImageSummary, read_image_with};
+use crate::sealing::{DataKey, InputFile};
+use crate::store::{UsedBlob, check_bundle, digest_of, sha256};
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::Read;
+use std::path::Path;
+
+/// A backup whose parts are undamaged.
+pub(crate) struct Checked {
+    pub(crate) manifest: Manifest,
+    pub(super) ledger: Ledger,
+    /// The blobs that it lacks because an operator has accepted their loss.
+    pub(crate) lost: Vec<UsedBlob>,
+    /// The other required blobs that it lacks, or has with another content.
+    pub(super) missing: Vec<UsedBlob>,
+    /// How many open tasks may have a large input that only the data key reveals.
+    pub(crate) unchecked_tasks: usize,
+}
+
+/// For each task whose sealed input was opened, the blob that it refers to.
+type Opened = BTreeMap<TaskId, Option<Digest>>;
+
+/// Checks a whole file, and returns its manifest and its ledger. Blocks while the file is read.
+///
+/// # Errors
+/// If the file is no backup, has another format, is cut short, is damaged, or is incomplete.
+pub fn check(path: &Path) -> Result<(Manifest, Ledger), BackupError> {
+    check_with(path, None).map(|checked| (checked.manifest, checked.ledger))
+}
+
+/// Like [`check`]. Under earlier rules, only the data key in `key_file` tells which inputs are
+/// required.
+pub(crate) fn check_with(path: &Path, key_file: Option<&Path>) -> Result<Checked, BackupError> {
+    let data_key = key_file.map(DataKey::load).transpose()?.flatten();
+    let checked = examine(path, data_key.as_ref())?;
+    if let Some(file) = key_file {
+        check_data_key(file, &checked.manifest.data_key_print)?;
+    }
+    if checked.missing.is_empty() {
+        return Ok(checked);
+    }
+    Err(BackupError::Incomplete(format!(
+        "{} is incomplete: it has no sound copy of {}. Take another backup. A restore of this one \
+         fails the tasks that need these files",
+        path.display(),
+        UsedBlob::in_words(&checked.missing)
+    )))
+}
+
+/// Reads a whole file. One that only lacks blobs is no error here.
+pub(super) fn examine(path: &Path, data_key: Option<&DataKey>) -> Result<Checked, BackupError> {
+    let mut container = open(path)?;
+    let (mut parts, mut keys, mut ledger) = (Vec::new(), Vec::new(), None);
+    let (mut inputs, mut opened) = (BTreeSet::new(), Opened::new());
+    let mut open_input = |task: TaskId, sealed: &[u8]| {
+        let may_hide = sealed.len() <= InputFile::SEALED_REFERENCE_BYTES_MAX as usize;
+        let key = data_key.filter(|_| may_hide);
+        opened.extend(key.and_then(|key| Some((task, key.hidden_input(task, sealed).ok()?))));
+    };
+    let (manifest, listed) = loop {
+        let mut part = container.next_part()?;
+        match part.kind() {
+            PartKind::Ledger => {
+                let read = read_image_with(&mut part, path, &mut open_input);
+                ledger = Some(read.map_err(|error| part.failure_or(error))?);
+            }
+            PartKind::Key => keys.push(read_key(&mut part, path)?.proving_key),
+            PartKind::File => keys.push(read_file(&mut part, path)?),
+            PartKind::Input => {
+                inputs.insert(digest_of(&read_file(&mut part, path)?));
+            }
+            PartKind::Manifest => break read_manifest(part, path)?,
+        }
+        parts.push(part.end()?);
+    };
+    container.end()?;
+    let Some((image, ledger)) = ledger else {
+        return Err(BackupError::damaged(path, "it has no ledger"));
+    };
+    agree(path, &manifest, &parts, &image, &keys)?;
+    let listed: BTreeSet<Digest> = listed.iter().map(digest_of).collect();
+    // The manifest says which files of circuits were left out on purpose.
+    let mut has = inputs;
+    has.extend(manifest.keys.iter().map(|key| digest_of(&key.digest)));
+    let (mut lacking, unchecked_tasks) = required(&ledger, &opened);
+    lacking.retain(|blob| listed.contains(&blob.id.digest) || !has.contains(&blob.id.digest));
+    let (mut lost, missing): (Vec<_>, Vec<_>) =
+        lacking.into_iter().partition(|blob| listed.contains(&blob.id.digest));
+    lost.extend(UsedBlob::lost(&ledger));
+    Ok(Checked { manifest, ledger, lost, missing, unchecked_tasks })
+}
+
+/// The blobs that the ledger requires, and the number of tasks for which that is unknown.
+fn required(ledger: &Ledger, opened: &Opened) -> (Vec<UsedBlob>, usize) {
+    let needed = ledger.needed_blobs().filter(|blob| blob.need == Need::Required);
+    let needed: BTreeSet<Digest> = needed.map(|blob| blob.id.digest).collect();
+    let mut required = UsedBlob::among(ledger, |digest| needed.contains(&digest));
+    let mut unknown = 0;
+    for task in ledger.tasks_with_unknown_inputs().filter(|it| it.is_open() && may_hide_input(it)) {
+        match opened.get(&task.id) {
+            Some(digest) => required.extend(digest.map(|digest| UsedBlob {
+                id: BlobId::file(digest),
+                circuit: task.circuit.clone(),
+                task: Some(task.id),
+            })),
+            None => unknown += 1,
+        }
+    }
+    (required, unknown)
+}
+
+/// Loads a data key, which must include all keys with the fingerprints in `expected`. Never creates
+/// one, since a new key could not decrypt anything.
+pub(super) fn check_data_key(path: &Path, expected: &str) -> Result<DataKey, BackupError> {
+    let Some(key) = DataKey::load(path)? else {
+        let expected = expected.to_owned();
+        return Err(BackupError::NoDataKey { path: path.to_owned(), expected });
+    };
+    let missing = expected.split(',').find(|print| !key.has(print));
+    match missing {
+        None => Ok(key),
+        Some(missing) => Err(BackupError::OtherDataKey {
+            path: path.to_owned(),
+            found: key.key_fingerprint(),
+            expected: missing.to_owned(),
+        }),
+    }
+}
+
+fn read_key<R: Read>(
+    part: &mut PartReader<'_, R>,
+    path: &Path,
+) -> Result<KeyManifest, BackupError> {
+    let read = check_bundle(&mut *part);
+    read.map_err(|reason| {
+        part.failure_or(BackupError::damaged(path, format!("a key in it {reason}")))
+    })
+}
+
+/// Reads a user's file to its end, and returns its digest.
+fn read_file<R: Read>(part: &mut PartReader<'_, R>, path: &Path) -> Result<Digest32, BackupError> {
+    let digest = sha256(&mut *part);
+    digest.map_err(|error| part.failure_or(io_error("reading", path)(error)))
+}
+
+/// Checks that the manifest matches the parts.
+fn agree(
+    path: &Path,
+    manifest: &Manifest,
+    parts: &[PartDigest],
+    image: &ImageSummary,
+    keys: &[Digest32],
+) -> Result<(), BackupError> {
+    if manifest.parts != parts {
+        return Err(BackupError::damaged(path, "its parts are not those that its manifest names"));
+    }
+    if manifest.state_hash != image.state_hash.to_string() {
+        return Err(BackupError::other_state(path, image.state_hash, &manifest.state_hash));
+    }
+    let applied = (image.applied.index.0, image.applied.term.0);
+    if (manifest.applied_index, manifest.applied_term) != applied
+        || (manifest.records, manifest.bodies) != (image.records, image.bodies)
+    {
+        return Err(BackupError::damaged(
+            path,
+            "its ledger is not the one that its manifest describes",
+        ));
+    }
+    let named: Vec<Digest32> = manifest.keys.iter().map(|key| key.digest).collect();
+    let wanted: Vec<Digest32> =
+        image.circuits.iter().map(|(_, digest)| Digest32::new(digest.0)).collect();
+    let included: Vec<Digest32> =
+        manifest.keys.iter().filter(|key| key.included).map(|key| key.digest).collect();
+    if named != wanted || included != keys {
+        return Err(BackupError::damaged(path, "its keys are not those that its ledger names"));
+    }
+    Ok(())
+}

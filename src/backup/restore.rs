@@ -1,0 +1,152 @@
+//! Restores a backup as the first member of a new cluster. The whole file is checked before
+//! anything is written, and so is the data key. The restored ledger must have the state hash from
+//! the manifest before a node can start with it.
+
+use super::check::{check_data_key, examine};
+use super::container::{BackupError, KeyEntry, Manifest, PartKind, io_error, open};
+use crate::ledger::{Digest, Ledger, Record, TaskStatus};
+use crate::raft::{Founder, RestorePlan};
+use crate::sealing::DataKey;
+use crate::store::{BUNDLE_BYTES_MAX, KeyStore, UsedBlob, digest_of};
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, Read, Write};
+use std::path::{Path, PathBuf};
+
+/// The target of a restore.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RestoreRequest {
+    /// The new member's `raft.data_dir`. It must be empty or not exist.
+    pub raft_dir: PathBuf,
+    /// Its `storage.keys_dir`. It may already hold keys.
+    pub keys_dir: PathBuf,
+    /// Its data key, which must be the one that encrypted the backup's inputs.
+    pub key_file: PathBuf,
+    pub founder: Founder,
+}
+
+/// The result of a restore.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Restored {
+    pub manifest: Manifest,
+    /// The id of the new cluster.
+    pub cluster: String,
+    /// Number of tasks by status.
+    pub tasks: BTreeMap<TaskStatus, u64>,
+    /// Keys that are neither in the backup nor in the folder of keys. Tasks of their circuits wait
+    /// until these keys are there.
+    pub missing: Vec<KeyEntry>,
+}
+
+/// Restores a backup. Blocks while the backup is read twice and written twice.
+///
+/// # Errors
+/// If the file is not a complete backup, the data key is not the correct one, or the folder is not
+/// empty. The next attempt removes what a failed one left behind.
+pub fn restore(path: &Path, request: &RestoreRequest) -> Result<Restored, BackupError> {
+    restore_listing(path, request).map(|(restored, _)| restored)
+}
+
+/// Like [`restore`]. Also returns the blobs that are neither in the backup nor in the folder,
+/// although they should be. The first leader fails the tasks that need them.
+pub(crate) fn restore_listing(
+    path: &Path,
+    request: &RestoreRequest,
+) -> Result<(Restored, Vec<UsedBlob>), BackupError> {
+    // What is wrong with the key is reported after what is wrong with the backup.
+    let checked = examine(path, DataKey::load(&request.key_file).ok().flatten().as_ref())?;
+    let manifest = checked.manifest;
+    let data_key = check_data_key(&request.key_file, &manifest.data_key_print)?;
+    let state_hash = digest(&manifest.state_hash)
+        .ok_or_else(|| BackupError::damaged(path, "its manifest has no state hash"))?;
+    let begun = RestorePlan::begin(&request.raft_dir)?;
+    let store = KeyStore::open(&request.keys_dir)
+        .map_err(|error| io_error("opening", &request.keys_dir)(io::Error::other(error)))?;
+    let cluster = unpack(path, (&manifest, state_hash), request, &begun, &store)?;
+    let mut lost = [checked.lost, checked.missing].concat();
+    lost.retain(|blob| !store.files().has_sound(blob.id));
+    let listed = store.files().list_as_lost(&cluster, &lost);
+    listed.map_err(|error| io_error("writing", &request.keys_dir)(io::Error::other(error)))?;
+    bind_data_key(&request.raft_dir.join("data-key.id"), &data_key.key_fingerprint())?;
+    begun.finish()?;
+    let is_missing = |key: &&KeyEntry| {
+        !store.has(&key.digest) && lost.iter().all(|it| it.id.digest != digest_of(&key.digest))
+    };
+    let missing = manifest.keys.iter().filter(is_missing).cloned().collect();
+    Ok((Restored { cluster, tasks: tasks_of(&checked.ledger), missing, manifest }, lost))
+}
+
+/// Writes the ledger and the blobs of a checked backup. Returns the id of the new cluster.
+fn unpack(
+    path: &Path,
+    (manifest, state_hash): (&Manifest, Digest),
+    request: &RestoreRequest,
+    begun: &RestorePlan,
+    store: &KeyStore,
+) -> Result<String, BackupError> {
+    let mut container = open(path)?;
+    let mut cluster = None;
+    let mut keys = manifest.keys.iter().filter(|key| key.included);
+    for _ in &manifest.parts {
+        let mut part = container.next_part()?;
+        match part.kind() {
+            PartKind::Ledger => {
+                let made = begun.write(&mut part, state_hash, &request.founder);
+                cluster = Some(made.map_err(|error| part.failure_or(error))?);
+            }
+            PartKind::Key => {
+                if let Some(key) = keys.next() {
+                    let mut bundle = Vec::new();
+                    let read = (&mut part).take(BUNDLE_BYTES_MAX).read_to_end(&mut bundle);
+                    read.map_err(|error| part.failure_or(io_error("reading", path)(error)))?;
+                    let stored = store.import_bundle(&key.digest, &bundle);
+                    stored.map_err(|source| BackupError::Key {
+                        circuit: key.circuit.clone(),
+                        source,
+                    })?;
+                }
+            }
+            PartKind::File => {
+                if let Some(key) = keys.next() {
+                    let stored = store.files().store(&mut part);
+                    stored.map_err(|source| {
+                        let (circuit, source) = (key.circuit.clone(), source.into());
+                        part.failure_or(BackupError::Key { circuit, source })
+                    })?;
+                }
+            }
+            PartKind::Input => {
+                let stored = store.files().store(&mut part);
+                let failed = io_error("writing", &request.keys_dir);
+                stored.map_err(|error| part.failure_or(failed(io::Error::other(error))))?;
+            }
+            PartKind::Manifest => break,
+        }
+        part.end()?;
+    }
+    let cluster = cluster.ok_or_else(|| BackupError::damaged(path, "it has no ledger"))?;
+    Ok(cluster.to_string())
+}
+
+/// Records the fingerprint of the data key in the new storage, as a normal first start does.
+fn bind_data_key(path: &Path, print: &str) -> Result<(), BackupError> {
+    let mut file = File::create(path).map_err(io_error("writing", path))?;
+    file.write_all(print.as_bytes()).map_err(io_error("writing", path))?;
+    file.sync_all().map_err(io_error("syncing", path))
+}
+
+fn digest(text: &str) -> Option<Digest> {
+    let mut bytes = [0; 32];
+    hex::decode_to_slice(text, &mut bytes).ok()?;
+    Some(Digest(bytes))
+}
+
+fn tasks_of(ledger: &Ledger) -> BTreeMap<TaskStatus, u64> {
+    let mut tasks = BTreeMap::new();
+    for record in ledger.records() {
+        if let Record::Task(task) | Record::ChangedTask(task, _) = record {
+            *tasks.entry(task.status()).or_default() += 1;
+        }
+    }
+    tasks
+}

@@ -1,0 +1,342 @@
+//! Takes backups of a running node, one at a time, as a stream of pieces.
+//!
+//! A blocking thread produces the pieces, and a short queue holds them. If the receiver is too
+//! slow, the backup is aborted: during a backup the ledger's file cannot reuse the space of deleted
+//! data, and grows.
+//!
+//! `BackupService` records when a backup was last delivered completely. It does not know whether
+//! the receiver stored it. The receiver must check the backup.
+
+use super::container::KeysIncluded;
+use super::inventory::Inventory;
+use super::write::{OnLoss, Sources, lacking, write};
+use crate::ledger::{BlobId, CircuitId, Ledger};
+use crate::raft::{ImageError, LedgerImage, RaftService};
+use crate::sealing::DataKey;
+use crate::store::{Holding, KeyStore, Store, UsedBlob};
+use futures_util::future::BoxFuture;
+use std::io::{self, Write};
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use tokio::runtime::Handle;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+
+/// Size of a piece.
+const PIECE_BYTES: usize = 256 << 10;
+/// Length of the queue of pieces.
+const PIECES_WAITING: usize = 8;
+/// The receiver must accept a piece within this time. This corresponds to some tens of kB per
+/// second.
+const PIECE_LIMIT: Duration = Duration::from_secs(10);
+/// So many bytes of blobs are checked before the stream begins, while a refusal can still name a
+/// damaged one. More would not fit into a request's time limit.
+const CHECKED_FIRST_BYTES_MAX: u64 = 256 << 20;
+/// How many images are tried. A task of an image can end, and its input be deleted everywhere,
+/// before this node has fetched it.
+const IMAGES_MAX: usize = 3;
+/// A backup that must be complete is refused after so many blobs could not be fetched.
+const FAILED_FETCHES_MAX: usize = 5;
+
+/// Puts a sound copy of a blob into this node's store, from another member.
+type Fetch = Arc<dyn Fn(BlobId) -> BoxFuture<'static, Result<(), String>> + Send + Sync>;
+
+/// Why no backup can be taken now.
+#[derive(Debug, thiserror::Error)]
+pub enum BackupRefusal {
+    /// *Unavailable*: another backup is in progress.
+    #[error("another backup of this node is under way; one at a time")]
+    Busy,
+    /// *Unavailable*: this node does not have the file of a key.
+    #[error(
+        "this node does not hold the key of {0} yet: try another coordinator, or leave the keys out"
+    )]
+    NoKey(CircuitId),
+    #[error(transparent)]
+    Image(#[from] ImageError),
+    /// *Unavailable*: no member could send a sound copy of a required file. The text names it.
+    #[error("{0}")]
+    Incomplete(String),
+}
+
+/// Takes backups of the node. Clones share the limit of one backup at a time.
+#[derive(Clone)]
+pub struct BackupService {
+    raft: RaftService,
+    store: KeyStore,
+    data_key_print: String,
+    /// Opens the inputs of tasks that were submitted under earlier rules.
+    data_key: Option<DataKey>,
+    fetch: Option<Fetch>,
+    room: Arc<Semaphore>,
+    latest: Latest,
+}
+
+/// When the latest backup was delivered completely, in seconds since 1970. 0 before the first one.
+#[derive(Clone, Debug, Default)]
+struct Latest(Arc<AtomicU64>);
+
+impl Latest {
+    fn is_now(&self) {
+        let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        self.0.store(since_epoch.as_secs(), Ordering::Relaxed);
+    }
+}
+
+/// A backup in progress. Dropping it aborts the backup.
+#[derive(Debug)]
+pub struct BackupPieces {
+    pieces: mpsc::Receiver<Piece>,
+    has_ended: bool,
+    latest: Latest,
+}
+
+#[derive(Debug)]
+enum Piece {
+    Bytes(Vec<u8>),
+    /// The backup is complete. A stream that ends without this was aborted.
+    End,
+}
+
+impl BackupPieces {
+    /// Aborts the backup.
+    pub fn give_up(&mut self) {
+        self.has_ended = true;
+        self.pieces.close();
+    }
+
+    /// The next piece. `None` after the last piece of a complete backup, or after an error.
+    pub async fn next(&mut self) -> Option<io::Result<Vec<u8>>> {
+        if self.has_ended {
+            return None;
+        }
+        match self.pieces.recv().await {
+            Some(Piece::Bytes(bytes)) => Some(Ok(bytes)),
+            Some(Piece::End) => {
+                self.has_ended = true;
+                self.latest.is_now();
+                None
+            }
+            None => {
+                self.has_ended = true;
+                Some(Err(io::Error::other("the backup was given up")))
+            }
+        }
+    }
+}
+
+impl BackupService {
+    /// Creates the service for a node with this ledger, these keys, and this fingerprint of the
+    /// data key.
+    #[must_use]
+    pub fn new(raft: RaftService, store: KeyStore, data_key_print: String) -> Self {
+        Self {
+            raft,
+            store,
+            data_key_print,
+            data_key: None,
+            fetch: None,
+            room: Arc::new(Semaphore::new(1)),
+            latest: Latest::default(),
+        }
+    }
+
+    /// Adds what a coordinator has: the data key, and a way to get blobs from other members.
+    pub(crate) fn in_cluster(
+        self,
+        data_key: DataKey,
+        fetch: impl Fn(BlobId) -> BoxFuture<'static, Result<(), String>> + Send + Sync + 'static,
+    ) -> Self {
+        Self { data_key: Some(data_key), fetch: Some(Arc::new(fetch)), ..self }
+    }
+
+    /// When the latest backup of this node was delivered completely, in seconds since 1970. 0
+    /// before the first one since the process started.
+    #[must_use]
+    pub fn latest_unix_seconds(&self) -> u64 {
+        self.latest.0.load(Ordering::Relaxed)
+    }
+
+    /// Starts a backup of everything that was acknowledged until now.
+    ///
+    /// # Errors
+    /// See [`BackupRefusal`].
+    pub async fn begin(&self, keys: KeysIncluded) -> Result<BackupPieces, BackupRefusal> {
+        self.begin_with(keys, OnLoss::Fail).await
+    }
+
+    pub(crate) async fn begin_with(
+        &self,
+        keys: KeysIncluded,
+        on_loss: OnLoss,
+    ) -> Result<BackupPieces, BackupRefusal> {
+        let permit = self.room.clone().try_acquire_owned().map_err(|_| BackupRefusal::Busy)?;
+        // This comes first, so that no blob of the image is deleted here.
+        let held = self.store.files().hold();
+        let (image, inventory) = self.prepare(keys, on_loss).await?;
+        let (sender, pieces) = mpsc::channel(PIECES_WAITING);
+        let service = self.clone();
+        let work = Work { service, image, inventory, on_loss, sender, _guards: (held, permit) };
+        // The thread runs detached. If the receiver disconnects, the thread notices when it sends
+        // the next piece.
+        drop(self.raft.run_blocking(move || work.run()));
+        Ok(BackupPieces { pieces, has_ended: false, latest: self.latest.clone() })
+    }
+
+    /// Takes an image, and fetches what this node lacks of it. So a backup that would be
+    /// incomplete usually fails before its first byte.
+    async fn prepare(
+        &self,
+        keys: KeysIncluded,
+        on_loss: OnLoss,
+    ) -> Result<(LedgerImage, Inventory), BackupRefusal> {
+        let mut images = 0;
+        loop {
+            images += 1;
+            let (image, service) = (self.raft.image().await?, self.clone());
+            let look = move || -> Result<_, ImageError> {
+                let inventory = Inventory::of(&image, service.data_key.as_ref(), keys)?;
+                let lacks = lacks(service.store.files(), &inventory);
+                Ok((image, inventory, lacks))
+            };
+            let looked = self.raft.run_blocking(look).await;
+            let stopped = ImageError::Read(crate::raft::ReadError::Stopped);
+            let (image, inventory, lacks) = looked.unwrap_or(Err(stopped))?;
+            let (mut gone, mut reason) = (Vec::new(), String::new());
+            for blob in lacks {
+                if let Err(why) = self.fetch(blob.id).await {
+                    reason = why;
+                    gone.push(blob);
+                }
+                if on_loss == OnLoss::Fail && gone.len() == FAILED_FETCHES_MAX {
+                    break;
+                }
+            }
+            if !gone.is_empty() && images < IMAGES_MAX {
+                self.raft.read_barrier().await.map_err(ImageError::from)?;
+                if self.raft.with_ledger(|ledger| gone.iter().any(|it| is_released(ledger, it))) {
+                    continue;
+                }
+            }
+            if !gone.is_empty() && on_loss == OnLoss::Fail {
+                return Err(BackupRefusal::Incomplete(lacking(&gone, &reason)));
+            }
+            return Ok((image, inventory));
+        }
+    }
+
+    async fn fetch(&self, id: BlobId) -> Result<(), String> {
+        let fetch = self.fetch.as_ref().ok_or("it is missing or damaged on this node")?;
+        fetch(id).await
+    }
+}
+
+/// The required blobs that are missing here, or that a first check finds damaged. Blocks.
+fn lacks(store: &Store, inventory: &Inventory) -> Vec<UsedBlob> {
+    let mut budget = CHECKED_FIRST_BYTES_MAX;
+    let is_lacking = |blob: &&UsedBlob| match store.holding(blob.id) {
+        Holding::Here(bytes) if bytes <= budget => {
+            budget -= bytes;
+            !store.has_sound(blob.id)
+        }
+        Holding::Here(_) => false,
+        Holding::Missing | Holding::Damaged => true,
+    };
+    inventory.required.iter().filter(is_lacking).cloned().collect()
+}
+
+/// Whether the user of a blob is gone since the image was taken.
+fn is_released(ledger: &Ledger, blob: &UsedBlob) -> bool {
+    match blob.task {
+        Some(task) => !ledger.task(task).is_some_and(|task| task.is_open()),
+        None => ledger.users_of_blobs(|digest| digest == blob.id.digest).is_empty(),
+    }
+}
+
+struct Work {
+    service: BackupService,
+    image: LedgerImage,
+    inventory: Inventory,
+    on_loss: OnLoss,
+    sender: mpsc::Sender<Piece>,
+    /// They keep the blobs, and keep other backups out.
+    _guards: (Arc<()>, OwnedSemaphorePermit),
+}
+
+impl Work {
+    fn run(self) {
+        let applied = self.image.applied().index;
+        let receiver = self.sender.clone();
+        let mut out =
+            Pieces { sender: self.sender, piece: Vec::with_capacity(PIECE_BYTES), bytes: 0 };
+        let (service, runtime) = (&self.service, Handle::current());
+        let fetch = |id: BlobId| {
+            runtime.block_on(async {
+                tokio::select! {
+                    fetched = service.fetch(id) => fetched,
+                    () = receiver.closed() => Err("the receiver has closed the stream".to_owned()),
+                }
+            })
+        };
+        let sources = Sources {
+            image: &self.image,
+            inventory: &self.inventory,
+            store: Some(&service.store),
+            fetch: &fetch,
+            on_loss: self.on_loss,
+            data_key_print: service.data_key_print.clone(),
+        };
+        // `Piece::End` is sent last. Without it the receiver does not treat the stream as a
+        // complete backup.
+        match write(&mut out, Path::new("the backup"), &sources) {
+            Ok(manifest) if out.hand_on(Piece::End).is_ok() => {
+                let keys = manifest.keys.iter().filter(|key| key.included).count();
+                tracing::info!(applied = applied.0, bytes = out.bytes, keys, "a backup was taken");
+            }
+            Ok(_) => tracing::warn!(bytes = out.bytes, "a backup was not taken to its end"),
+            Err(error) => tracing::warn!(%error, bytes = out.bytes, "a backup was given up"),
+        }
+    }
+}
+
+/// Sends pieces to the receiver.
+struct Pieces {
+    sender: mpsc::Sender<Piece>,
+    piece: Vec<u8>,
+    bytes: u64,
+}
+
+impl Pieces {
+    fn hand_on(&mut self, piece: Piece) -> io::Result<()> {
+        let handed = Handle::current()
+            .block_on(async { tokio::time::timeout(PIECE_LIMIT, self.sender.send(piece)).await });
+        match handed {
+            Ok(Ok(())) => Ok(()),
+            Ok(Err(_)) => {
+                Err(io::Error::new(io::ErrorKind::BrokenPipe, "the receiver has closed the stream"))
+            }
+            Err(_) => Err(io::Error::new(io::ErrorKind::TimedOut, "the receiver is too slow")),
+        }
+    }
+}
+
+impl Write for Pieces {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let (taken, _) = bytes.split_at(bytes.len().min(PIECE_BYTES - self.piece.len()));
+        self.piece.extend_from_slice(taken);
+        if self.piece.len() == PIECE_BYTES {
+            self.flush()?;
+        }
+        Ok(taken.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        if self.piece.is_empty() {
+            return Ok(());
+        }
+        let piece = std::mem::replace(&mut self.piece, Vec::with_capacity(PIECE_BYTES));
+        self.bytes += piece.len() as u64;
+        self.hand_on(Piece::Bytes(piece))
+    }
+}

@@ -1,0 +1,97 @@
+//! Takes a backup from the files of a stopped coordinator, and changes none of them.
+
+use super::check::check_data_key;
+use super::container::{BackupError, KeysIncluded, Manifest, io_error};
+use super::inventory::Inventory;
+use super::write::{OnLoss, Sources, write};
+use crate::ledger::LogIndex;
+use crate::raft::salvage;
+use crate::store::KeyStore;
+use std::fs::{self, File};
+use std::io::{self, BufWriter};
+use std::path::{Path, PathBuf};
+
+/// Length of a data key's fingerprint in hexadecimal digits.
+const PRINT_DIGITS: usize = 64;
+
+/// The files of a stopped coordinator.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StoppedNode {
+    /// Its `raft.data_dir`.
+    pub raft_dir: PathBuf,
+    /// Its `storage.keys_dir`, which also has the files of large inputs. `None` if it is lost.
+    pub keys_dir: Option<PathBuf>,
+    pub keys: KeysIncluded,
+}
+
+/// Writes a backup of a stopped node to `part`. It copies the node's files to `work`, a folder that
+/// must not exist yet. The caller has to clean up both. Also returns the newest entry that the node
+/// had recorded as committed. Blocks.
+///
+/// # Errors
+/// If a node uses the files, or they are damaged, or a required blob is missing.
+pub fn take_from_stopped(
+    node: &StoppedNode,
+    part: &Path,
+    work: &Path,
+) -> Result<(Manifest, Option<LogIndex>), BackupError> {
+    take_from_stopped_with(node, (part, work), None, OnLoss::Fail)
+}
+
+/// Like [`take_from_stopped`]. Under earlier rules, only the data key in `key_file` tells which
+/// inputs are required.
+pub(crate) fn take_from_stopped_with(
+    node: &StoppedNode,
+    (part, work): (&Path, &Path),
+    key_file: Option<&Path>,
+    on_loss: OnLoss,
+) -> Result<(Manifest, Option<LogIndex>), BackupError> {
+    let print = stored_print(&node.raft_dir.join("data-key.id"))?;
+    let data_key = key_file.map(|file| check_data_key(file, &print)).transpose()?;
+    fs::create_dir(work).map_err(io_error("creating", work))?;
+    let salvaged = salvage(&node.raft_dir, work)?;
+    let store = node.keys_dir.as_ref().map(open_keys).transpose()?;
+    let inventory = Inventory::of(&salvaged.image, data_key.as_ref(), node.keys)?;
+    let sources = Sources {
+        image: &salvaged.image,
+        inventory: &inventory,
+        store: store.as_ref(),
+        fetch: &|_| Err("it is missing or damaged in this coordinator's folder".to_owned()),
+        on_loss,
+        data_key_print: print,
+    };
+    let mut out = BufWriter::new(create(part)?);
+    let manifest = write(&mut out, part, &sources)?;
+    let file = out.into_inner().map_err(|error| io_error("writing", part)(error.into_error()))?;
+    file.sync_all().map_err(io_error("syncing", part))?;
+    Ok((manifest, salvaged.committed))
+}
+
+fn open_keys(folder: &PathBuf) -> Result<KeyStore, BackupError> {
+    // `KeyStore::open` creates a missing folder, but here a missing folder means a wrong path.
+    fs::read_dir(folder).map_err(io_error("reading", folder))?;
+    KeyStore::open(folder).map_err(|error| io_error("reading", folder)(io::Error::other(error)))
+}
+
+fn stored_print(path: &Path) -> Result<String, BackupError> {
+    let text =
+        fs::read_to_string(path).map_err(|_| BackupError::NoPrint { path: path.to_owned() })?;
+    let print = text.trim();
+    if print.len() == PRINT_DIGITS && print.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+        return Ok(print.to_owned());
+    }
+    Err(BackupError::NoPrint { path: path.to_owned() })
+}
+
+/// Creates a file that only its owner can read, since a backup contains the tasks of all users.
+/// Empties the file that an interrupted backup left.
+///
+/// # Errors
+/// If the operating system refuses.
+pub fn create(path: &Path) -> Result<File, BackupError> {
+    let mut options = fs::OpenOptions::new();
+    options.write(true).create(true).truncate(true);
+    #[cfg(unix)]
+    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
+    options.open(path).map_err(io_error("creating", path))
+}
