@@ -3,14 +3,16 @@
 
 use super::circuit_files::CircuitFiles;
 use super::client::{CallError, Client, percent_encode};
-use super::leader::{MemberService, change};
+use super::leader::{MemberService, change, naming_coordinator};
 use super::terminal::Consent;
-use super::transfer::{PATIENCE, PAUSE, download, repeated, upload};
+use super::transfer::{
+    PATIENCE, PAUSE, Progress, WITH_PROGRESS, download, is_still_checking, repeated, upload,
+};
 use super::waiting::Waiting;
 use super::{
     Failure, Format, ServiceArgs, Verdict, member, print_line, print_note, printable, table,
 };
-use crate::proof::circom::verify_ceremony;
+use crate::proof::circom::{GENERATOR_LIMITS, check_generator_size, verify_ceremony};
 use anyhow::{Context as _, anyhow};
 use bytes::Bytes;
 use hyper::Method;
@@ -248,6 +250,12 @@ fn add(args: &AddArgs) -> Result<Verdict, Failure> {
             generator.display()
         ));
     }
+    for (_, path) in files.named().filter(|(kind, _)| *kind == "wasm") {
+        // A file that cannot be read fails its upload.
+        let bytes = path.metadata().map_or(0, |about| about.len());
+        check_generator_size(bytes, GENERATOR_LIMITS)
+            .map_err(|refusal| Failure::Usage(anyhow!("{} {}", path.display(), refusal.reason)))?;
+    }
     let client = args.service.client()?;
     let name = args.name.clone().unwrap_or_else(|| files.name());
     let mut body = json!({"name": name});
@@ -260,12 +268,10 @@ fn add(args: &AddArgs) -> Result<Verdict, Failure> {
     for (kind, path) in files.named() {
         body[kind] = upload(&client, path)?.into();
     }
-    let waiting = Waiting::new("the service checks the files");
-    let mut circuit = repeated(|| {
-        let body = Bytes::from(body.to_string());
-        client.send(Method::POST, "/api/v1/circuits", &[], body)
-    })?;
-    drop(waiting);
+    let mut progress = Progress::new("the service checks the files", Duration::ZERO);
+    let path = format!("/api/v1/circuits{WITH_PROGRESS}");
+    let mut circuit = repeated(&mut progress, || client.post(&path, &[], &body))?;
+    drop(progress);
     if member(&circuit, "has_key") == "false" {
         print_note(
             "one machine makes a key for development; anyone who controls that machine can forge proofs",
@@ -277,11 +283,12 @@ fn add(args: &AddArgs) -> Result<Verdict, Failure> {
 }
 
 fn wait_for_key(client: &Client, path: &str, mut circuit: Value) -> Result<Value, CallError> {
-    let (began, waiting) = (Instant::now(), Waiting::new("the service makes a key"));
+    let began = Instant::now();
+    let mut waiting = Progress::new("the service makes a key", Duration::from_secs(10));
     while member(&circuit, "has_key") == "false" && began.elapsed() < PATIENCE {
         sleep(PAUSE);
         // The leader may have been lost. Another coordinator then makes the key.
-        circuit = repeated(|| client.get(path, Duration::ZERO))?;
+        circuit = repeated(&mut waiting, || client.get(path, Duration::ZERO))?;
         let progress = member(&circuit, "key_progress");
         if !progress.is_empty() {
             waiting.say(format!("the service makes a key: {progress} %"));
@@ -462,9 +469,34 @@ fn replace_key(args: &ReplaceKeyArgs) -> Result<Verdict, Failure> {
     }
     for (field, file) in [("key", &args.zkey), ("key", &args.bellman), ("ptau", &args.ptau)] {
         let Some(file) = file else { continue };
-        body[field] = upload(&client, file)?.into();
+        // Only the leader takes uploads, and only it answers this question.
+        let question = format!("/api/v1/uploads/{}", "0".repeat(64));
+        let leader = args
+            .service
+            .at_leader(|client| client.get(&question, Duration::ZERO).map(|_| client))?;
+        body[field] = upload(&leader, file)?.into();
     }
-    change(&args.service, "replace-key", &body)
+    if member(&present, "circuit_type") == "merkle_proof" {
+        return change(&args.service, "replace-key", &body);
+    }
+    let answer = wait_for_replacement(&args.service, &body)?;
+    args.service.printer().print(&answer, |answer| printable(&member(answer, "message")))?;
+    Ok(Verdict::Done)
+}
+
+/// Repeats the request while the leader checks the key.
+fn wait_for_replacement(service: &MemberService, body: &Value) -> Result<Value, Failure> {
+    let mut progress = Progress::new("the service checks the key", Duration::ZERO);
+    let path = format!("/api/v1/cluster/replace-key{WITH_PROGRESS}");
+    let send = |client: Client| {
+        client.post(&path, &[], body).map_err(|error| naming_coordinator(error, &client))
+    };
+    loop {
+        match service.at_leader(send) {
+            Err(Failure::Call(error)) if is_still_checking(&error) => progress.pause_after(&error),
+            answer => return answer,
+        }
+    }
 }
 
 fn list_circuits(service: &ServiceArgs) -> Result<Verdict, Failure> {

@@ -7,7 +7,7 @@ use anyhow::{Context, bail};
 use bytes::{Buf as _, Bytes};
 use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
-use hyper::header::{AUTHORIZATION, CONTENT_TYPE, DATE, HeaderValue, USER_AGENT};
+use hyper::header::{AUTHORIZATION, CONTENT_TYPE, DATE, ETAG, HeaderValue, USER_AGENT};
 use hyper::http::request::Builder;
 use hyper::{Method, Request, Response, Uri};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
@@ -245,6 +245,14 @@ impl Client {
         Ok(Download { runtime: self.runtime, body, rest, deadline })
     }
 
+    /// Downloads a small response. Also returns its `ETag` without the quotes.
+    pub(super) fn get_bytes(&self, path: &str) -> Result<(Bytes, Option<String>), CallError> {
+        let response = self.begin(Request::get(self.url(path)), EXCHANGE_TIMEOUT)?;
+        let tag = response.headers().get(ETAG).and_then(|tag| tag.to_str().ok());
+        let tag = tag.and_then(|tag| Some(tag.split('"').nth(1)?.to_owned()));
+        Ok((self.wait(self.http.read(response, EXCHANGE_TIMEOUT))?.into_body(), tag))
+    }
+
     /// Opens a stream of events that continues after the last event received, if there is one.
     /// `None` if there will be no further event.
     pub(super) fn events(
@@ -298,7 +306,7 @@ impl Client {
         format!("{}{path_and_query}", self.base)
     }
 
-    fn strange(&self, reason: String) -> CallError {
+    pub(super) fn strange(&self, reason: String) -> CallError {
         CallError::Strange { base: self.base.clone(), reason }
     }
 

@@ -40,11 +40,19 @@ impl MemberService {
         &self,
         send: impl Fn(&Client) -> Result<Value, CallError>,
     ) -> Result<Value, Failure> {
-        let place = self.access.place(COORDINATOR)?;
         let _waiting = Waiting::new("waiting for the leader");
+        self.at_leader(|client| send(&client))
+    }
+
+    /// As [`Self::change`], for a command that shows itself what it waits for.
+    pub(super) fn at_leader<T>(
+        &self,
+        send: impl Fn(Client) -> Result<T, CallError>,
+    ) -> Result<T, Failure> {
+        let place = self.access.place(COORDINATOR)?;
         follow_leader(
             &place.server,
-            |server| Ok(send(&place.client(server)?)),
+            |server| Ok(send(place.client(server)?)),
             |server| {
                 let client = place.client(server)?;
                 Ok(leaders_address(client.get(PAGE, Duration::ZERO)?))

@@ -1,16 +1,16 @@
-//! Sends large files to the service in pieces, and fetches them.
+//! Sends large files to the service in pieces, waits for their check, and fetches them.
 
 use super::client::{CallError, Client};
 use super::waiting::Waiting;
-use super::{Failure, mebibytes, member};
-use crate::proof::files::DOWNLOAD_BYTES_MAX;
+use super::{Failure, mebibytes, member, print_note, printable};
+use crate::store::DOWNLOAD_BYTES_MAX;
 use anyhow::anyhow;
 use bytes::Bytes;
 use hyper::Method;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use std::fs::File;
-use std::io::{Read as _, Seek as _, SeekFrom};
+use std::io::{Read as _, Seek as _, SeekFrom, Write as _};
 use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -20,16 +20,75 @@ const PIECE_BYTES: u64 = 4 << 20;
 /// How long a request is repeated while the service is busy with the circuit.
 pub(super) const PATIENCE: Duration = Duration::from_secs(3600);
 pub(super) const PAUSE: Duration = Duration::from_secs(1);
+/// The query with which a request for a check gets its progress soon. Earlier releases ignore it.
+pub(super) const WITH_PROGRESS: &str = "?wait=2s";
+/// The time between two notes about progress, if there is no terminal.
+const NOTE_EVERY: Duration = Duration::from_secs(10);
+/// How often an upload continues at another byte than expected, as after a change of the leader.
+const GAPS_MAX: usize = 8;
 
-/// Repeats a request while the service is busy with it.
-pub(super) fn repeated(call: impl Fn() -> Result<Value, CallError>) -> Result<Value, CallError> {
-    let began = Instant::now();
+/// Shows progress: in one line on a terminal, and as occasional notes in a log.
+pub(super) struct Progress {
+    line: Waiting,
+    next_note: Instant,
+}
+
+impl Progress {
+    /// A log gets no note within the time `quiet`.
+    pub(super) fn new(text: &str, quiet: Duration) -> Self {
+        Self { line: Waiting::new(text), next_note: Instant::now() + quiet }
+    }
+
+    pub(super) fn say(&mut self, text: String) {
+        if !self.line.is_shown() && Instant::now() >= self.next_note {
+            print_note(&text);
+            self.next_note = Instant::now() + NOTE_EVERY;
+        }
+        self.line.say(text);
+    }
+
+    /// Shows what the service is busy with, and waits until the request is due again.
+    pub(super) fn pause_after(&mut self, error: &CallError) {
+        match error {
+            // The service has waited already.
+            CallError::Problem { detail, .. } if is_still_checking(error) => {
+                self.say(printable(detail));
+                sleep(PAUSE / 10);
+            }
+            _ => {
+                self.say(format!("trying again: {error}"));
+                sleep(PAUSE);
+            }
+        }
+    }
+}
+
+pub(super) fn is_still_checking(error: &CallError) -> bool {
+    matches!(error, CallError::Problem { code, .. } if code == "still_checking")
+}
+
+/// Whether the same request may succeed soon. A full disk needs an operator.
+fn is_passing(error: &CallError) -> bool {
+    match error {
+        CallError::Problem { status, code, .. } => *status == 503 && code != "storage_low",
+        CallError::NoAnswer { .. } => true,
+        CallError::Strange { .. } => false,
+    }
+}
+
+/// Repeats a request while the service is busy with it. A running check has no time limit.
+pub(super) fn repeated<T>(
+    progress: &mut Progress,
+    call: impl Fn() -> Result<T, CallError>,
+) -> Result<T, CallError> {
+    let mut began = Instant::now();
     loop {
         match call() {
-            Err(CallError::Problem { status: 503, .. } | CallError::NoAnswer { .. })
-                if began.elapsed() < PATIENCE =>
-            {
-                sleep(PAUSE);
+            Err(error) if is_passing(&error) && began.elapsed() < PATIENCE => {
+                if is_still_checking(&error) {
+                    began = Instant::now();
+                }
+                progress.pause_after(&error);
             }
             answer => return answer,
         }
@@ -39,13 +98,9 @@ pub(super) fn repeated(call: impl Fn() -> Result<Value, CallError>) -> Result<Va
 /// Uploads a file in pieces, and returns its digest. Pieces that the service has are not sent
 /// again.
 pub(super) fn upload(client: &Client, path: &Path) -> Result<String, Failure> {
-    let usage = |error: std::io::Error| {
-        Failure::Usage(
-            anyhow::Error::from(error).context(format!("cannot read {}", path.display())),
-        )
-    };
+    let usage = |error| file_failure("read", path, error);
     let mut file = File::open(path).map_err(usage)?;
-    let waiting = Waiting::new(&format!("reading {}", path.display()));
+    let mut progress = Progress::new(&format!("reading {}", path.display()), NOTE_EVERY);
     let mut hash = Sha256::new();
     let total = std::io::copy(&mut file, &mut HashWriter(&mut hash)).map_err(usage)?;
     let digest = hex::encode(hash.finalize());
@@ -55,11 +110,9 @@ pub(super) fn upload(client: &Client, path: &Path) -> Result<String, Failure> {
     let url = format!("/api/v1/uploads/{digest}");
     // Also an unreachable service is reported at once here, and not after an hour.
     let mut state = client.get(&url, Duration::ZERO)?;
-    loop {
-        let received = state.get("received").and_then(Value::as_u64).unwrap_or(0).min(total);
-        if member(&state, "complete") == "true" {
-            return Ok(digest);
-        }
+    let (mut advanced, mut gaps) = (Instant::now(), 0);
+    while member(&state, "complete") != "true" {
+        let received = state.get("received").and_then(Value::as_u64).unwrap_or(0);
         // The service has all bytes, but not on a majority of the coordinators: send the last
         // again.
         let first = received.min(total - 1);
@@ -67,20 +120,41 @@ pub(super) fn upload(client: &Client, path: &Path) -> Result<String, Failure> {
         let mut piece = vec![0; length as usize];
         file.seek(SeekFrom::Start(first)).map_err(usage)?;
         file.read_exact(&mut piece).map_err(usage)?;
-        let [sent, of] = [first, total].map(mebibytes);
-        waiting.say(format!("sending {}: {sent} of {of}", path.display()));
+        let ([sent, of], percent) = ([first, total].map(mebibytes), first * 100 / total);
+        progress.say(format!("sending {}: {percent} %, {sent} of {of}", path.display()));
         let range = format!("bytes {first}-{}/{total}", first + length - 1);
         let headers =
             [("content-type", "application/octet-stream"), ("content-range", range.as_str())];
-        let piece = Bytes::from(piece);
-        state = match client.send(Method::PUT, &url, &headers, piece) {
-            Err(CallError::Problem { status: 503, .. } | CallError::NoAnswer { .. }) => {
-                sleep(PAUSE);
-                repeated(|| client.get(&url, Duration::ZERO))?
+        match client.send(Method::PUT, &url, &headers, Bytes::from(piece)) {
+            Ok(answer) => {
+                (state, advanced) = (answer, Instant::now());
+                continue;
             }
-            answer => answer?,
-        };
+            Err(error) if is_gap(&error) && gaps < GAPS_MAX => gaps += 1,
+            Err(error) if is_passing(&error) && advanced.elapsed() < PATIENCE => {
+                progress.pause_after(&error);
+            }
+            Err(mut error) => {
+                if let CallError::Problem { detail, .. } = &mut error {
+                    *detail = format!("cannot upload {}: {detail}", path.display());
+                }
+                return Err(error.into());
+            }
+        }
+        state = repeated(&mut progress, || client.get(&url, Duration::ZERO))?;
     }
+    Ok(digest)
+}
+
+/// Whether the service expects another piece. No code tells this from other refusals.
+fn is_gap(error: &CallError) -> bool {
+    matches!(error, CallError::Problem { status: 400, detail, .. }
+        if detail.contains("the piece begins at byte"))
+}
+
+fn file_failure(operation: &str, path: &Path, error: std::io::Error) -> Failure {
+    let context = format!("cannot {operation} {}", path.display());
+    Failure::Usage(anyhow::Error::from(error).context(context))
 }
 
 /// Adds a circuit whose two files are in memory, and fit into one request each.
@@ -98,7 +172,8 @@ pub(crate) fn add_small_circuit(
         client.send(Method::PUT, &url, &headers, Bytes::from_static(content))?;
         body[field] = digest.into();
     }
-    repeated(|| client.post("/api/v1/circuits", &[], &body))?;
+    let mut progress = Progress::new("the service checks the files", NOTE_EVERY);
+    repeated(&mut progress, || client.post("/api/v1/circuits", &[], &body))?;
     Ok(())
 }
 
@@ -115,26 +190,41 @@ impl std::io::Write for HashWriter<'_> {
     }
 }
 
-/// Downloads a file in pieces.
+/// Downloads a file in pieces. It gets its name only if it is complete and has its digest.
 pub(super) fn download(client: &Client, url: &str, path: &Path) -> Result<(), Failure> {
-    let usage = |error: std::io::Error| {
-        Failure::Usage(
-            anyhow::Error::from(error).context(format!("cannot write {}", path.display())),
-        )
-    };
-    let read = |offset: u64| client.download(&format!("{url}?offset={offset}"), PATIENCE);
-    // The first piece comes before the file is created, because there may be none.
-    let mut piece = read(0)?;
+    let part = path.with_added_extension("part");
+    let written = download_to(client, url, &part).and_then(|()| {
+        std::fs::rename(&part, path).map_err(|error| file_failure("write", path, error))
+    });
+    // There is no such file if the first request has failed.
+    written.inspect_err(|_| drop(std::fs::remove_file(&part)))
+}
+
+fn download_to(client: &Client, url: &str, path: &Path) -> Result<(), Failure> {
+    let usage = |error| file_failure("write", path, error);
+    let read = |offset: usize| client.get_bytes(&format!("{url}?offset={offset}"));
+    // A service of an earlier release tells no digest.
+    let (mut piece, expected) = read(0)?;
     let mut file = File::create(path).map_err(usage)?;
-    let waiting = Waiting::new(&format!("writing {}", path.display()));
-    let mut offset = 0;
+    let mut progress = Progress::new(&format!("writing {}", path.display()), NOTE_EVERY);
+    let (mut offset, mut hash) = (0, Sha256::new());
     loop {
-        let length = std::io::copy(&mut piece, &mut file).map_err(usage)?;
-        offset += length;
-        waiting.say(format!("writing {}: {}", path.display(), mebibytes(offset)));
-        if length < DOWNLOAD_BYTES_MAX as u64 {
-            return Ok(());
+        file.write_all(&piece).map_err(usage)?;
+        hash.update(&piece);
+        offset += piece.len();
+        progress.say(format!("writing {}: {}", path.display(), mebibytes(offset as u64)));
+        if piece.len() < DOWNLOAD_BYTES_MAX {
+            break;
         }
-        piece = read(offset)?;
+        piece = read(offset)?.0;
+    }
+    let found = hex::encode(hash.finalize());
+    // A proxy may put a tag of its own there.
+    match expected.filter(|tag| tag.len() == found.len() && *tag != found) {
+        Some(expected) => Err(Failure::Call(client.strange(format!(
+            "{url} has the SHA-256 digest {found}, not {expected}; it was damaged on its way, or \
+             the circuit was replaced meanwhile"
+        )))),
+        None => Ok(()),
     }
 }

@@ -7,6 +7,7 @@
 
 use super::cors::CorsHeaders;
 use super::rate_limit::RateLimit;
+use crate::actors::circuits::{AddPhase, AddProgress};
 use crate::actors::tasks::TaskError;
 use crate::ledger::TaskId;
 use actix_web::http::StatusCode;
@@ -105,6 +106,9 @@ pub enum ProblemCode {
     BadRequest,
     /// An internal error of the node.
     Internal,
+    /// The circuit or its key is still being checked. Repeat the request. `progress` has the
+    /// `phase` and the `percent`.
+    StillChecking,
 }
 
 impl ProblemCode {
@@ -144,6 +148,7 @@ impl ProblemCode {
             | Self::Overloaded
             | Self::NoLeader
             | Self::Unavailable
+            | Self::StillChecking
             | Self::OutcomeUnknown => StatusCode::SERVICE_UNAVAILABLE,
             Self::Internal => StatusCode::INTERNAL_SERVER_ERROR,
         }
@@ -187,6 +192,7 @@ impl ProblemCode {
             Self::NoLeader => "There is no leader",
             Self::Unavailable => "The node is not available",
             Self::OutcomeUnknown => "The outcome is not known",
+            Self::StillChecking => "The check is still running",
             Self::BadRequest => "The request is not valid",
             Self::Internal => "Internal error",
         }
@@ -209,7 +215,11 @@ impl ProblemCode {
             | Self::ArchiveBehind
             | Self::StorageLow
             | Self::ArchiveUnavailable => Some(5),
-            Self::Overloaded | Self::NoLeader | Self::Unavailable | Self::OutcomeUnknown => Some(1),
+            Self::Overloaded
+            | Self::NoLeader
+            | Self::Unavailable
+            | Self::OutcomeUnknown
+            | Self::StillChecking => Some(1),
             _ => None,
         }
     }
@@ -254,6 +264,15 @@ pub struct ProblemBody {
     pub task_id: Option<String>,
 }
 
+/// A body with the extension that only `still_checking` has.
+#[derive(Serialize)]
+struct ExtendedBody {
+    #[serde(flatten)]
+    body: ProblemBody,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    progress: Option<serde_json::Value>,
+}
+
 /// An error, as the client receives it.
 #[derive(Clone, Debug)]
 pub(crate) struct Problem {
@@ -270,6 +289,7 @@ pub(crate) struct Problem {
     /// How much of a quota is left, if that is the reason.
     pub(super) rate_limit: Option<Box<RateLimit>>,
     pub(super) context: Option<Box<Context>>,
+    pub(super) progress: Option<AddProgress>,
 }
 
 /// Makes a page of an error.
@@ -298,6 +318,7 @@ impl Problem {
             status: None,
             rate_limit: None,
             context: None,
+            progress: None,
         }
     }
 
@@ -377,8 +398,32 @@ impl Problem {
             answer.insert_header(header.clone());
         }
         answer.insert_header((CONTENT_TYPE, PROBLEM_JSON));
+        let progress = self.progress.map(|AddProgress { phase, percent }| {
+            serde_json::json!({"phase": phase_name(phase), "percent": percent})
+        });
         // Strings and numbers always serialise.
-        answer.body(serde_json::to_vec(&body).unwrap_or_default())
+        answer.body(serde_json::to_vec(&ExtendedBody { body, progress }).unwrap_or_default())
+    }
+}
+
+const fn phase_name(phase: AddPhase) -> &'static str {
+    match phase {
+        AddPhase::Waiting => "waiting",
+        AddPhase::Files => "files",
+        AddPhase::Key => "key",
+        AddPhase::Storing => "storing",
+    }
+}
+
+impl From<AddProgress> for Problem {
+    fn from(progress: AddProgress) -> Self {
+        let detail = match progress.phase {
+            AddPhase::Waiting => "the check of the files has not begun yet".to_owned(),
+            AddPhase::Files => "the service checks the files".to_owned(),
+            AddPhase::Key => format!("the service checks the key: {} %", progress.percent),
+            AddPhase::Storing => "the service copies the files to its coordinators".to_owned(),
+        };
+        Self { progress: Some(progress), ..Self::new(ProblemCode::StillChecking, detail) }
     }
 }
 

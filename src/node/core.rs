@@ -111,7 +111,8 @@ async fn start_file_services(
         .configured(data_key.clone(), config.tasks.tenant_input_bytes_max.bytes());
     let actor = files::Files::launch(guardian, blobs.clone(), config.storage.scrub_interval).await;
     let checks = pool("inputs", INPUT_THREADS, INPUT_QUEUE)?;
-    Ok((blobs, actor, CircuitService::new(raft_node.clone(), peers, checks)))
+    let circuits = CircuitService::launch(guardian, raft_node.clone(), peers, checks).await;
+    Ok((blobs, actor, circuits))
 }
 
 /// Starts the loop that seals inputs again after the data key was replaced.
@@ -270,6 +271,7 @@ impl Core {
         self.guardian.retire().await;
         // If it has stopped already, that is just as good.
         let _ = self.files.tell(files::Stop);
+        self.circuits.stop();
         if let Err(error) = self.raft.shutdown().await {
             // Nothing is lost: acknowledged commands are in the log.
             tracing::error!(%error, "raft did not stop in order");

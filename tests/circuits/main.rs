@@ -3,13 +3,16 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, missing_docs)]
 
+mod adding;
 mod answers;
 mod as_shipped;
 mod cases;
 mod failures;
 mod hosted;
+mod large_generators;
 mod offline;
 mod store;
+mod transfers;
 mod versions;
 mod witnesses;
 

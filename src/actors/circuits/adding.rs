@@ -1,47 +1,40 @@
 //! Checks the files and the key of a circuit, and adds it or replaces its key.
 
-use super::{
-    CircuitError, CircuitService, NewCircuit, UserCircuitView, has_r1cs, named, paths, registration,
-};
+use super::actor::{Delivered, Join};
+use super::additions::{AddOptions, AddPhase, Job, NewKey, Outcome, Request, Step};
+use super::views::has_r1cs;
+use super::{CircuitError, CircuitService, NewCircuit, UserCircuitView, paths, registration};
+use crate::actors::raft_node::leading_term;
 use crate::codec;
-use crate::common::lock;
 use crate::ledger::{
-    BlobId, Circuit, CircuitId, Command, Digest, FileRef, PutCircuit, RulesVersion,
+    BlobId, Circuit, CircuitId, Command, Digest, FileRef, PutCircuit, RulesVersion, TenantId,
     USERS_PUBLIC_INPUTS_MAX, UserCircuit, Worker, WorkerState,
 };
-use crate::proof::circom::{self, Details, Inspection, Refusal};
-use crate::proof::files::Progress;
+use crate::proof::KeyOrigin;
+use crate::proof::circom::{self, Details, GENERATOR_LIMITS, Inspection, Refusal};
 use crate::proof::groth16::circom::TestKeys;
 use crate::proof::groth16::{KeygenProgress, Stop};
-use crate::proof::{FileError, FileStore, KeyOrigin};
+use crate::store::{FileError, Holding, Pin, Progress, Store, named};
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+use tokio::sync::oneshot;
 
 /// The most public signals before version 5 of the ledger's rules.
 const EARLIER_SIGNALS_MAX: u32 = 128;
+/// How long the actor may take to attach a request to its addition.
+const JOIN_LIMIT: Duration = Duration::from_secs(5);
+/// How often a running addition looks whether this node still leads.
+const LEADERSHIP_EVERY: Duration = Duration::from_millis(200);
+/// The most threads of one check. Each takes memory.
+const CHECK_THREADS_MAX: usize = 8;
+/// How often a file is offered to the other coordinators before a finished check is given up.
+const COPY_ATTEMPTS: usize = 10;
+const COPY_PAUSE: Duration = Duration::from_secs(1);
 
-/// How long the reason for a refusal is kept, and for how many circuits.
-const REFUSAL_KEPT: Duration = Duration::from_secs(60);
-const REFUSALS_MAX: usize = 64;
-
-/// A circuit that was refused.
-pub(super) struct Refused {
-    new: NewCircuit,
-    test_keys: TestKeys,
-    field: &'static str,
-    reason: String,
-    at: Instant,
-}
-
-/// How a circuit is added.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct AddOptions {
-    /// Whether it may take the name of another circuit. Open tasks finish with that one.
-    pub(crate) replace: bool,
-    /// Whether a key with which anyone can forge proofs is accepted, with the origin `dev`.
-    pub(crate) allow_test_key: bool,
-}
+/// Files by the fields of the request that name them.
+type Fields<'a> = &'a [(&'static str, Option<Digest>)];
 
 impl CircuitService {
     /// Checks the files of a circuit, and adds it. Checking the key of a large circuit takes
@@ -50,51 +43,152 @@ impl CircuitService {
     /// # Errors
     /// Names the file that is wrong, and why.
     pub async fn add(&self, new: NewCircuit) -> Result<UserCircuitView, CircuitError> {
-        self.add_with(new, AddOptions::default()).await
+        finished(self.add_within(new, AddOptions::default(), Duration::MAX).await?)
     }
 
-    pub(crate) async fn add_with(
+    pub(crate) async fn add_within(
         &self,
         new: NewCircuit,
         options: AddOptions,
-    ) -> Result<UserCircuitView, CircuitError> {
-        self.require_leader().await?;
-        if let Some(known) = self.added(&new.id).filter(|known| is_same(known, &new, options)) {
-            return Ok(known);
-        }
-        let adding = Adding::begin(&self.adding, &new)?;
-        let (service, added) = (self.clone(), new.clone());
-        // The task does not end when the client leaves.
-        let adding = actix_rt::spawn(async move {
-            let _adding = adding;
-            service.check_and_add(&added, options).await
-        });
-        match adding.await {
-            Ok(result) => result?,
-            Err(_) => return Err(CircuitError::OutcomeUnknown("checking it failed".to_owned())),
-        }
-        self.added(&new.id).ok_or(CircuitError::Unknown(new.id))
+        wait: Duration,
+    ) -> Result<Step<UserCircuitView>, CircuitError> {
+        self.follow(Request::Circuit(new, options), wait).await
     }
 
-    async fn check_and_add(
+    /// Gives a circuit the key of a `.zkey` that was uploaded. `replaces` is the digest of the
+    /// present verifying key, if there is one. With `ptau`, the ceremony is checked. If the caller
+    /// leaves, the work continues, and a repeated request finds the result.
+    ///
+    /// # Errors
+    /// Says why the key is refused.
+    pub async fn replace_key(
+        &self,
+        id: &CircuitId,
+        replaces: Option<Digest>,
+        zkey: Digest,
+        ptau: Option<Digest>,
+    ) -> Result<Circuit, CircuitError> {
+        let new = NewKey { id: id.clone(), replaces, zkey, ptau };
+        finished(self.replace_key_within(new, Duration::MAX).await?)
+    }
+
+    pub(crate) async fn replace_key_within(
+        &self,
+        new: NewKey,
+        wait: Duration,
+    ) -> Result<Step<Circuit>, CircuitError> {
+        Ok(match self.follow(Request::Key(new), wait).await? {
+            Step::Done(view) => Step::Done(view.key.ok_or(CircuitError::Unknown(view.circuit.id))?),
+            Step::Running(progress) => Step::Running(progress),
+        })
+    }
+
+    async fn follow(
+        &self,
+        request: Request,
+        wait: Duration,
+    ) -> Result<Step<UserCircuitView>, CircuitError> {
+        self.require_leader().await?;
+        // A success that has waited for its client may have been undone since.
+        for _ in 0..2 {
+            if let Some(view) = self.needs_no_check(&request) {
+                return Ok(Step::Done(view));
+            }
+            let join = Join { request: request.clone(), service: self.clone() };
+            let outcome = match self.actor.ask(join, JOIN_LIMIT).await??.wait(wait).await {
+                Step::Done(outcome) => outcome,
+                Step::Running(progress) => return Ok(Step::Running(progress)),
+            };
+            // If the message is lost, the result is delivered once more.
+            let _ = self.actor.tell(Delivered(request.clone()));
+            outcome?;
+            if let Some(view) = self.with_files_of(&request) {
+                return Ok(Step::Done(view));
+            }
+        }
+        Err(CircuitError::Conflict("another request has changed the circuit meanwhile".to_owned()))
+    }
+
+    /// The circuit, if it has the files that the request names.
+    fn with_files_of(&self, request: &Request) -> Option<UserCircuitView> {
+        let known = self.added(request.id())?;
+        let key = known.key.as_ref().map(|key| key.proving_key);
+        let is_same = match request {
+            Request::Circuit(new, _) => {
+                let zkey = new.zkey.and(key);
+                *new == NewCircuit { zkey, ptau: new.ptau, ..files_of(&known.circuit) }
+            }
+            Request::Key(new) => key == Some(new.zkey),
+        };
+        is_same.then_some(known)
+    }
+
+    /// The circuit, if the request would change nothing.
+    fn needs_no_check(&self, request: &Request) -> Option<UserCircuitView> {
+        let known = self.with_files_of(request)?;
+        let has_origin = |origin: KeyOrigin| {
+            known.key.as_ref().is_some_and(|key| &*key.key_origin == origin.as_str())
+        };
+        let is_enough = match request {
+            Request::Circuit(new, options) => {
+                new.ptau.is_none() || (options.allow_test_key && has_origin(KeyOrigin::Dev))
+            }
+            Request::Key(new) => new.ptau.is_none() && has_origin(KeyOrigin::Imported),
+        };
+        (is_enough || has_origin(KeyOrigin::Ceremony)).then_some(known)
+    }
+
+    /// The work of an addition. It ends when this node no longer leads.
+    pub(super) async fn fulfil(&self, request: &Request, job: &Job) -> Outcome {
+        if self.needs_no_check(request).is_some() {
+            return Ok(());
+        }
+        let term = leading_term(&self.raft.leadership());
+        let deposed = async {
+            while term.is_some() && leading_term(&self.raft.leadership()) == term {
+                tokio::time::sleep(LEADERSHIP_EVERY).await;
+            }
+        };
+        let prepared = async {
+            match request {
+                Request::Circuit(new, options) => self.prepare_circuit(new, *options, job).await,
+                Request::Key(new) => self.prepare_key(new, job).await,
+            }
+        };
+        let (command, _pins) = tokio::select! {
+            prepared = prepared => prepared?,
+            () = deposed => return Err(self.not_leading()),
+        };
+        let replaces_key = matches!(command, Command::ReplaceKey { .. });
+        self.propose(command, request.id()).await.map_err(|error| match error {
+            CircuitError::Conflict(_) if replaces_key => CircuitError::Conflict(
+                "this key is or was that of a circuit, or the circuit's key was replaced meanwhile; \
+                 to use an earlier key, remove the circuit and add it again"
+                    .to_owned(),
+            ),
+            error => error,
+        })
+    }
+
+    async fn prepare_circuit(
         &self,
         new: &NewCircuit,
         options: AddOptions,
-    ) -> Result<(), CircuitError> {
-        let named = [
+        job: &Job,
+    ) -> Result<(Command, Vec<Pin>), CircuitError> {
+        let uploaded = [
+            ("wasm", new.wasm),
             ("zkey", new.zkey),
             ("r1cs", Some(new.r1cs)),
-            ("wasm", new.wasm),
             ("sym", new.sym),
             ("ptau", new.ptau),
         ];
-        let _pins = self.require_uploaded(new.id.tenant(), &named).await?;
         let test_keys = if options.allow_test_key { TestKeys::Allow } else { TestKeys::Refuse };
-        let inspected = self.inspected(new, test_keys).await?;
+        let (inspected, pins) = self.inspected(new, &uploaded, &[], test_keys, job).await?;
         // The files may have been uploaded long ago, and deleted on other coordinators since.
         let files = inspected.circuit.files().map(|file| file.digest);
         for file in files.chain(new.zkey).collect::<BTreeSet<_>>() {
-            self.blobs.peers().replicate(BlobId::file(file)).await?;
+            self.replicate(file).await?;
         }
         let known = self.added(&new.id);
         let replace = options.replace && known.is_some();
@@ -113,7 +207,109 @@ impl CircuitService {
             }
             None => inspected.add_under_earlier_rules(replace)?,
         };
-        self.propose(command, &new.id).await
+        Ok((command, pins))
+    }
+
+    async fn prepare_key(
+        &self,
+        NewKey { id, replaces, zkey, ptau }: &NewKey,
+        job: &Job,
+    ) -> Result<(Command, Vec<Pin>), CircuitError> {
+        let unknown = || CircuitError::Unknown(id.clone());
+        let view = self.find(id).ok_or_else(unknown)?;
+        if !has_r1cs(&view.circuit, view.key.as_ref()) {
+            return Err(CircuitError::Conflict(format!(
+                "circuit {} has no .r1cs with which a new key could be compared; add it again with \
+                 the new key, and replace it (`circuit add --replace`)",
+                id.name()
+            )));
+        }
+        let new = NewCircuit { zkey: Some(*zkey), ptau: *ptau, ..files_of(&view.circuit) };
+        let replaced = match (replaces, &view.key) {
+            (Some(replaces), Some(_)) => *replaces,
+            (None, None) => {
+                self.store_built_in(id).await?;
+                return self.prepare_circuit(&new, AddOptions::default(), job).await;
+            }
+            (None, Some(_)) => {
+                let reason = "is missing: the circuit has a key".to_owned();
+                return Err(CircuitError::Invalid { field: "replaces", reason });
+            }
+            (Some(_), None) => {
+                let reason = "must be left out: the circuit has no key yet".to_owned();
+                return Err(CircuitError::Invalid { field: "replaces", reason });
+            }
+        };
+        let uploaded = [("key", new.zkey), ("ptau", new.ptau)];
+        let stored: Vec<FileRef> = view.circuit.files().collect();
+        let (inspected, pins) =
+            self.inspected(&new, &uploaded, &stored, TestKeys::Refuse, job).await?;
+        let circuit = Box::new(inspected.key.ok_or_else(unknown)?);
+        self.replicate(*zkey).await?;
+        Ok((Command::ReplaceKey { replaced, circuit }, pins))
+    }
+
+    /// Waits for a turn, and checks the files: those that the tenant has uploaded, and those that
+    /// the circuit has already.
+    async fn inspected(
+        &self,
+        new: &NewCircuit,
+        uploaded: Fields<'_>,
+        stored: &[FileRef],
+        test_keys: TestKeys,
+        job: &Job,
+    ) -> Result<(Inspected, Vec<Pin>), CircuitError> {
+        let stored_bytes: u64 = stored.iter().map(|file| file.bytes).sum();
+        let turn = job.turn(stored_bytes + self.measure(new.id.tenant(), uploaded).await?).await?;
+        let mut pins = self.require_uploaded(new.id.tenant(), uploaded).await?;
+        for file in stored {
+            pins.push(self.blobs.peers().open(BlobId::file(file.digest)).await?);
+        }
+        tracing::info!(circuit = %new.id, "checks the files of a circuit");
+        let (files, new) = (self.files.clone(), new.clone());
+        let (report, stop) = (Arc::clone(&job.report), job.stop.clone());
+        let inspected = on_own_threads(move || {
+            // A check that was stopped keeps its turn until it has freed its memory.
+            let _turn = turn;
+            inspect(&files, &new, test_keys, &report.key, &stop)
+        });
+        let inspected = inspected.await?.inspect_err(|error| {
+            let is_refused = matches!(error, CircuitError::Invalid { .. });
+            job.report.is_refused.store(is_refused, Ordering::Relaxed);
+        })?;
+        job.report.phase.send_replace(AddPhase::Storing);
+        Ok((inspected, pins))
+    }
+
+    /// The size of the files that the tenant has uploaded. This reads none of them, and refuses a
+    /// generator that is too large.
+    async fn measure(&self, tenant: TenantId, files: Fields<'_>) -> Result<u64, CircuitError> {
+        let mut total = 0;
+        for &(field, digest) in files {
+            let Some(blob) = digest.map(BlobId::file) else { continue };
+            if self.may_use(tenant, blob.digest, true).await
+                && let Ok(_pin) = self.blobs.peers().obtain(blob).await
+                && let Holding::Here(bytes) = self.files.holding(blob)
+            {
+                if field == "wasm" {
+                    circom::check_generator_size(bytes, GENERATOR_LIMITS)?;
+                }
+                total += bytes;
+            }
+        }
+        Ok(total)
+    }
+
+    /// Copies a file to a majority. Giving up at the first failure would repeat the whole check.
+    async fn replicate(&self, file: Digest) -> Result<(), CircuitError> {
+        let (peers, blob) = (self.blobs.peers(), BlobId::file(file));
+        for _ in 1..COPY_ATTEMPTS {
+            if peers.replicate(blob).await.is_ok() {
+                return Ok(());
+            }
+            tokio::time::sleep(COPY_PAUSE).await;
+        }
+        Ok(peers.replicate(blob).await?)
     }
 
     /// All versions of a name share one queue. So a version that no worker can prove would also
@@ -139,133 +335,40 @@ impl CircuitService {
             false => Ok(()),
         }
     }
+}
 
-    /// Checks the files of a circuit. A refusal is kept for a while: the check may take longer than
-    /// a request, and the repeated request must get the reason instead of starting another check.
-    async fn inspected(
-        &self,
-        new: &NewCircuit,
-        test_keys: TestKeys,
-    ) -> Result<Inspected, CircuitError> {
-        let is_it = |it: &&Refused| {
-            it.new == *new && it.test_keys == test_keys && it.at.elapsed() < REFUSAL_KEPT
-        };
-        if let Some(Refused { field, reason, .. }) = lock(&self.refused).iter().find(is_it) {
-            return Err(CircuitError::Invalid { field, reason: reason.clone() });
+/// The result of a wait without a time limit.
+fn finished<T>(step: Step<T>) -> Result<T, CircuitError> {
+    match step {
+        Step::Done(done) => Ok(done),
+        Step::Running(_) => {
+            Err(CircuitError::TryAgain("the circuit is still being checked".to_owned()))
         }
-        let (files, wanted) = (self.files.clone(), new.clone());
-        let inspected = self.pool.run(move || inspect(&files, &wanted, test_keys)).await?;
-        if let Err(CircuitError::Invalid { field, reason }) = &inspected {
-            let (new, reason, at) = (new.clone(), reason.clone(), Instant::now());
-            let mut refused = lock(&self.refused);
-            refused.truncate(REFUSALS_MAX - 1);
-            refused.push_front(Refused { new, test_keys, field, reason, at });
-        }
-        inspected
-    }
-
-    /// Gives a circuit the key of a `.zkey` that was uploaded. `replaces` is the digest of the
-    /// present verifying key, if there is one. With `ptau`, the ceremony is checked.
-    ///
-    /// # Errors
-    /// Says why the key is refused.
-    pub async fn replace_key(
-        &self,
-        id: &CircuitId,
-        replaces: Option<Digest>,
-        zkey: Digest,
-        ptau: Option<Digest>,
-    ) -> Result<Circuit, CircuitError> {
-        self.require_leader().await?;
-        let view = self.find(id).ok_or_else(|| CircuitError::Unknown(id.clone()))?;
-        if !has_r1cs(&view.circuit, view.key.as_ref()) {
-            return Err(CircuitError::Conflict(format!(
-                "circuit {} has no .r1cs with which a new key could be compared; add it again with \
-                 the new key, and replace it (`circuit add --replace`)",
-                id.name()
-            )));
-        }
-        let _pins =
-            self.require_uploaded(id.tenant(), &[("key", Some(zkey)), ("ptau", ptau)]).await?;
-        let digest = |file: Option<FileRef>| file.map(|file| file.digest);
-        let UserCircuit { constraints, generator, symbols, .. } = view.circuit;
-        let new = NewCircuit {
-            id: id.clone(),
-            r1cs: constraints.digest,
-            wasm: digest(generator),
-            sym: digest(symbols),
-            zkey: Some(zkey),
-            ptau,
-        };
-        let unknown = || CircuitError::Unknown(id.clone());
-        let replaces = match (replaces, &view.key) {
-            (Some(replaces), Some(_)) => replaces,
-            (None, None) => {
-                self.store_built_in(id).await?;
-                return self.add(new).await?.key.ok_or_else(unknown);
-            }
-            (None, Some(_)) => {
-                let reason = "is missing: the circuit has a key".to_owned();
-                return Err(CircuitError::Invalid { field: "replaces", reason });
-            }
-            (Some(_), None) => {
-                let reason = "must be left out: the circuit has no key yet".to_owned();
-                return Err(CircuitError::Invalid { field: "replaces", reason });
-            }
-        };
-        let inspected = self.inspected(&new, TestKeys::Refuse).await?;
-        let key = inspected.key.ok_or_else(unknown)?;
-        self.blobs.peers().replicate(BlobId::file(zkey)).await?;
-        let circuit = Box::new(key.clone());
-        let replaced = self.propose(Command::ReplaceKey { replaced: replaces, circuit }, id).await;
-        replaced.map_err(|error| match error {
-            CircuitError::Conflict(_) => CircuitError::Conflict(
-                "this key is or was that of a circuit, or the circuit's key was replaced meanwhile; \
-                 to use an earlier key, remove the circuit and add it again"
-                    .to_owned(),
-            ),
-            error => error,
-        })?;
-        Ok(key)
     }
 }
 
-/// Marks a circuit as being checked, until it is dropped.
-struct Adding {
-    all: Arc<Mutex<BTreeSet<NewCircuit>>>,
-    new: NewCircuit,
-}
-
-impl Adding {
-    fn begin(
-        all: &Arc<Mutex<BTreeSet<NewCircuit>>>,
-        new: &NewCircuit,
-    ) -> Result<Self, CircuitError> {
-        if !lock(all).insert(new.clone()) {
-            return Err(CircuitError::TryAgain("the circuit is still being checked".to_owned()));
-        }
-        Ok(Self { all: Arc::clone(all), new: new.clone() })
-    }
-}
-
-impl Drop for Adding {
-    fn drop(&mut self) {
-        lock(&self.all).remove(&self.new);
-    }
-}
-
-/// Whether the request would change nothing.
-fn is_same(known: &UserCircuitView, new: &NewCircuit, options: AddOptions) -> bool {
-    let UserCircuit { constraints, generator, symbols, .. } = &known.circuit;
+/// The request that would add a circuit's files without a key.
+fn files_of(circuit: &UserCircuit) -> NewCircuit {
     let digest = |file: &Option<FileRef>| file.map(|file| file.digest);
-    let has_origin = |origin: KeyOrigin| {
-        known.key.as_ref().is_some_and(|key| &*key.key_origin == origin.as_str())
-    };
-    let is_test_key = options.allow_test_key && has_origin(KeyOrigin::Dev);
-    let key = known.key.as_ref().map(|key| key.proving_key);
-    (constraints.digest, digest(generator), digest(symbols)) == (new.r1cs, new.wasm, new.sym)
-        && new.zkey.is_none_or(|wanted| key == Some(wanted))
-        && (new.ptau.is_none() || has_origin(KeyOrigin::Ceremony) || is_test_key)
+    let (id, r1cs) = (circuit.id.clone(), circuit.constraints.digest);
+    let (wasm, sym) = (digest(&circuit.generator), digest(&circuit.symbols));
+    NewCircuit { id, r1cs, wasm, sym, zkey: None, ptau: None }
+}
+
+/// Runs a check on a rayon pool that ends with it. So it delays no upload, input or key generation.
+async fn on_own_threads<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, CircuitError> {
+    let pool = rayon::ThreadPoolBuilder::new()
+        .num_threads(num_cpus::get().min(CHECK_THREADS_MAX))
+        .thread_name(|number| format!("key-check-{number}"))
+        // Without a handler, rayon ends the process. The dropped sender reports the panic.
+        .panic_handler(|_| {})
+        .build()
+        .map_err(|error| CircuitError::System(format!("it has no threads: {error}")))?;
+    let (sender, result) = oneshot::channel();
+    pool.spawn(move || drop(sender.send(work())));
+    result.await.map_err(|_| CircuitError::System("the check has a defect".to_owned()))
 }
 
 /// A circuit whose files were checked. Its record lacks the encoded details.
@@ -316,9 +419,11 @@ fn encoded(details: &impl serde::Serialize, bytes_max: usize) -> Result<Vec<u8>,
 
 /// Reads and checks all files of a circuit. Blocks.
 fn inspect(
-    files: &FileStore,
+    files: &Store,
     new: &NewCircuit,
     test_keys: TestKeys,
+    progress: &KeygenProgress,
+    stop: &Stop,
 ) -> Result<Inspected, CircuitError> {
     let size = |digest: Digest| match files.progress(&named(digest)) {
         Progress::Complete(bytes) => Ok(FileRef { digest, bytes }),
@@ -335,9 +440,8 @@ fn inspect(
     let (sources, key) = paths(files, &circuit, new.zkey);
     let file = if sources.r1cs.is_some() { "r1cs" } else { "zkey" };
     let ptau = new.ptau.map(|ptau| files.path(&named(ptau)));
-    let (progress, stop) = (KeygenProgress::default(), Stop::new());
     let Inspection { details, memory_bytes, key } =
-        circom::inspect(sources, key.as_deref(), ptau.as_deref(), test_keys, &progress, &stop)?;
+        circom::inspect(sources, key.as_deref(), ptau.as_deref(), test_keys, progress, stop)?;
     circuit.memory_bytes = memory_bytes;
     let key = new.zkey.zip(key).map(|(digest, (verifier, origin))| {
         registration(&new.id, new.r1cs, digest, &verifier, origin)

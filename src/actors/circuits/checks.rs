@@ -1,15 +1,16 @@
 //! Checks the inputs of a task before it is accepted, and finds the public inputs that bind its
 //! proof to it.
 
-use super::{
-    CircuitError, CircuitService, NewCircuit, UserCircuitView, big_endian, details, has_r1cs,
-    named, paths,
+use super::actor::Load;
+use super::checkers::Usage;
+use super::views::{details, has_r1cs};
+use super::{CircuitError, CircuitService, UserCircuitView, big_endian, paths};
+use crate::ledger::{
+    BlobId, Circuit, CircuitId, Digest, FileRef, Ledger, RulesVersion, Task, UserCircuit,
 };
-use crate::common::lock;
-use crate::ledger::{BlobId, CircuitId, Digest, FileRef, Ledger, RulesVersion, Task, UserCircuit};
-use crate::proof::circom::{Details, Refusal, WitnessError, WitnessMaker};
-use crate::proof::{FileStore, UserInput};
-use crate::raft::until;
+use crate::proof::UserInput;
+use crate::proof::circom::{COMPILED_BYTES_MAX, Details, Refusal, WitnessError, WitnessMaker};
+use crate::store::{Store, named};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use zeroize::Zeroizing;
@@ -19,24 +20,29 @@ use zkpnet_witness::Limits;
 /// The coordinator computes the witnesses of circuits with at most this many constraints before it
 /// accepts a task. For larger circuits, the worker finds out.
 const CHECKED_CONSTRAINTS_MAX: u32 = 1 << 17;
-/// How many circuits stay in memory for checking inputs.
-const CHECKED_CIRCUITS_MAX: usize = 16;
+/// The same for the size of the `.r1cs`, because few constraints can have many terms.
+const CHECKED_R1CS_BYTES_MAX: u64 = 256 << 20;
 /// What a witness generator may use on a coordinator.
 const CHECK_LIMITS: Limits = Limits {
-    module: 32 << 20,
+    module: COMPILED_BYTES_MAX as usize,
     compilation: Duration::from_secs(20),
     time: Duration::from_secs(5),
     memory: 512 << 20,
     wires: 1 << 20,
 };
+/// The memory that every loaded circuit is assumed to take, and a compiled generator for each byte
+/// of its file.
+const CHECKER_BYTES: u64 = 128 << 10;
+const COMPILED_PER_BYTE: u64 = 4;
+/// How long a request waits for its circuit to be loaded.
+const LOAD_LIMIT: Duration = Duration::from_secs(60);
 /// Inputs whose check has not begun within this time are refused. Their client may have left.
 const CHECK_WAIT: Duration = Duration::from_secs(8);
-/// How long a request waits until another one has added the same built-in circuit.
-const ADDING_WAIT: Duration = Duration::from_secs(8);
 
 /// Checks the inputs of one version of a circuit.
 pub(super) struct Checker {
-    circuit: UserCircuit,
+    pub(super) circuit: UserCircuit,
+    pub(super) usage: Usage,
     details: Details,
     /// `None` for a large circuit, so only the form of its inputs is checked.
     maker: Option<WitnessMaker>,
@@ -86,47 +92,48 @@ impl CircuitService {
         self.checks.run(check).await?
     }
 
-    /// Adds a built-in circuit, or waits until another request has added it.
-    async fn add_built_in(&self, new: NewCircuit) -> Result<UserCircuitView, CircuitError> {
-        let id = new.id.clone();
-        let added = self.add(new).await;
-        if let Err(CircuitError::TryAgain(_)) = added {
-            until(Instant::now() + ADDING_WAIT, || self.added(&id).is_some()).await;
-            return self.added(&id).map_or(added, Ok);
-        }
-        added
-    }
-
     async fn checker(&self, id: &CircuitId) -> Result<Arc<Checker>, CircuitError> {
+        let is_current = |checker: &Arc<Checker>| {
+            self.raft.with_ledger(|ledger| ledger.user_circuit(id) == Some(&checker.circuit))
+        };
+        let known = self.loaded.borrow().get(id).cloned();
+        if let Some(checker) = known.filter(is_current) {
+            checker.usage.note();
+            return Ok(checker);
+        }
         let view = match self.added(id) {
             Some(view) => view,
             // A built-in circuit is added when its first task comes.
             None => match self.store_built_in(id).await? {
-                Some(new) => self.add_built_in(new).await?,
+                Some(new) => self.add(new).await?,
                 None => return Err(CircuitError::Unknown(id.clone())),
             },
         };
-        let is_it = |(name, checker): &(CircuitId, Arc<Checker>)| {
-            name == id && checker.circuit == view.circuit
-        };
-        if let Some((_, checker)) = lock(&self.loaded).iter().find(|loaded| is_it(loaded)) {
-            return Ok(Arc::clone(checker));
+        // Loads of one name take turns, so the first replies may be for other versions.
+        for _ in 0..4 {
+            let load = Load { view: view.clone(), service: self.clone() };
+            let checker = self.actor.ask(load, LOAD_LIMIT).await??;
+            if checker.circuit == view.circuit || is_current(&checker) {
+                return Ok(checker);
+            }
         }
-        let details = details(&view.circuit).ok_or_else(|| CircuitError::Unknown(id.clone()))?;
+        Err(CircuitError::TryAgain("the circuit is being replaced".to_owned()))
+    }
+
+    /// Only the actor calls this.
+    pub(super) async fn load(&self, view: UserCircuitView) -> Result<Checker, CircuitError> {
+        let UserCircuitView { circuit, key, .. } = view;
+        let details = details(&circuit).ok_or_else(|| CircuitError::Unknown(circuit.id.clone()))?;
+        if !is_small(&circuit, key.as_ref(), &details) {
+            return Ok(Checker::new(circuit, details, None, None));
+        }
         let mut pins = Vec::new();
-        for file in view.circuit.files().filter(|_| is_small(&details)) {
+        for file in circuit.files() {
             pins.push(self.blobs.peers().open(BlobId::file(file.digest)).await?);
         }
-        let files = self.files.clone();
-        let checker =
-            Arc::new(self.checks.run(move || Checker::load(&files, view, details)).await??);
-        let mut loaded = lock(&self.loaded);
-        loaded.retain(|(name, _)| name != id);
-        if loaded.len() >= CHECKED_CIRCUITS_MAX {
-            loaded.remove(0);
-        }
-        loaded.push((id.clone(), Arc::clone(&checker)));
-        Ok(checker)
+        tracing::info!(circuit = %circuit.id, "loads a circuit to check its inputs");
+        let (files, key) = (self.files.clone(), key.map(|key| key.proving_key));
+        self.checks.run(move || Checker::load(&files, circuit, key, details)).await?
     }
 }
 
@@ -136,8 +143,10 @@ fn has_older_workers(ledger: &Ledger) -> bool {
 }
 
 /// Whether the coordinator computes the circuit's witnesses.
-pub(super) fn is_small(details: &Details) -> bool {
+pub(super) fn is_small(circuit: &UserCircuit, key: Option<&Circuit>, details: &Details) -> bool {
     details.description.constraints <= CHECKED_CONSTRAINTS_MAX
+        && circuit.generator.is_none_or(|wasm| wasm.bytes <= COMPILED_BYTES_MAX)
+        && (circuit.constraints.bytes <= CHECKED_R1CS_BYTES_MAX || !has_r1cs(circuit, key))
         && details.wires.is_none_or(|wires| wires <= CHECK_LIMITS.wires)
 }
 
@@ -147,21 +156,37 @@ pub(crate) fn is_witness_checked(ledger: &Ledger, task: &Task) -> bool {
         return true;
     }
     ledger.circuit_of(task).is_some_and(|circuit| {
-        has_r1cs(circuit, ledger.key_of(task)) && details(circuit).is_some_and(|it| is_small(&it))
+        let key = ledger.key_of(task);
+        has_r1cs(circuit, key) && details(circuit).is_some_and(|it| is_small(circuit, key, &it))
     })
 }
 
 impl Checker {
+    fn new(
+        circuit: UserCircuit,
+        details: Details,
+        maker: Option<WitnessMaker>,
+        r1cs: Option<R1cs>,
+    ) -> Self {
+        let wasm = circuit.generator.filter(|_| maker.is_some()).map_or(0, |wasm| wasm.bytes);
+        let constraints = r1cs.as_ref().map_or(0, |r1cs| {
+            let rows = r1cs.matrices.iter().flat_map(|matrix| matrix.rows());
+            let rows: usize = rows.map(|row| size_of::<u32>() + size_of_val(row)).sum();
+            rows + size_of_val(r1cs.coefficients.as_slice())
+        });
+        // The details are here in three forms.
+        let own = (constraints + 3 * circuit.details.len()) as u64;
+        let usage = Usage::new(CHECKER_BYTES + COMPILED_PER_BYTE * wasm + own);
+        Self { circuit, usage, details, maker, r1cs }
+    }
+
     fn load(
-        files: &FileStore,
-        view: UserCircuitView,
+        files: &Store,
+        circuit: UserCircuit,
+        key: Option<Digest>,
         details: Details,
     ) -> Result<Self, CircuitError> {
-        let UserCircuitView { circuit, key, .. } = view;
-        if !is_small(&details) {
-            return Ok(Self { circuit, details, maker: None, r1cs: None });
-        }
-        let (sources, key) = paths(files, &circuit, key.map(|key| key.proving_key));
+        let (sources, key) = paths(files, &circuit, key);
         let refused = |refusal: Refusal| match refusal.file {
             _ if refusal.is_of_system() => refusal.into(),
             // An earlier release took the names on trust.
@@ -172,7 +197,7 @@ impl Checker {
         };
         let (maker, r1cs) =
             WitnessMaker::open(sources, key.as_deref(), CHECK_LIMITS).map_err(refused)?;
-        Ok(Self { circuit, details, maker: Some(maker), r1cs })
+        Ok(Self::new(circuit, details, Some(maker), r1cs))
     }
 
     /// The form in which the inputs are stored, if that is not the one in which they came.

@@ -2,8 +2,11 @@
 
 #![allow(clippy::unwrap_used)]
 
-use super::*;
-use crate::proof::circom::WitnessMaker;
+use super::built_ins::built_in_views;
+use super::views::details;
+use crate::codec;
+use crate::ledger::UserCircuit;
+use crate::proof::circom::{Sources, WitnessMaker};
 use std::path::Path;
 
 /// The details of `age_check` from its `.wasm`, `.sym` and `.r1cs`, under version 5 of the rules.

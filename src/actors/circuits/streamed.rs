@@ -1,10 +1,12 @@
 //! What a circuit's version expects of a witness that arrives as a stream.
 
 use super::checks::is_small;
-use super::{CircuitError, UserCircuitView, details, has_r1cs, named};
+use super::views::{details, has_r1cs};
+use super::{CircuitError, UserCircuitView};
 use crate::ledger::FileRef;
 use crate::proof::UserInput;
 use crate::proof::circom::{Details, WitnessError, WitnessScan};
+use crate::store::named;
 
 pub(crate) struct ExpectedWitness {
     pub(crate) scan: WitnessScan,
@@ -23,6 +25,7 @@ impl ExpectedWitness {
         let UserCircuitView { circuit, key, .. } = view;
         let details = details(circuit).ok_or_else(|| CircuitError::Unknown(circuit.id.clone()))?;
         let scan = WitnessScan::new(&details, bytes).map_err(wrong_witness)?;
+        let is_small = |details: &Details| is_small(circuit, key.as_ref(), details);
         let needs_full_check = has_r1cs(circuit, key.as_ref()) && is_small(&details);
         let suits_older_workers = !details.needs_newer_worker;
         // This bounds the witness of a small circuit whose number of wires is not stored.

@@ -105,7 +105,7 @@ impl CircuitService {
     }
 
     /// Whether the tenant may use a file. With `asks_peers`, a claim of earlier rules is fetched.
-    async fn may_use(&self, tenant: TenantId, digest: Digest, asks_peers: bool) -> bool {
+    pub(super) async fn may_use(&self, tenant: TenantId, digest: Digest, asks_peers: bool) -> bool {
         let Some(claim) = self.claim(tenant, digest) else { return true };
         let ask = |ledger: &Ledger| (ledger.has_uploaded(tenant, digest), ledger.knows_all_blobs());
         match self.raft.with_ledger(ask) {
@@ -144,7 +144,11 @@ impl CircuitService {
             let is_new = |digest: &Digest| pins.iter().all(|pin| pin.digest() != *digest);
             let Some(digest) = digest.filter(is_new) else { continue };
             let pin = match self.may_use(tenant, digest, true).await {
-                true => self.blobs.peers().open(BlobId::file(digest)).await.ok(),
+                true => match self.blobs.peers().open(BlobId::file(digest)).await {
+                    // The file is here, so this node has failed to read it.
+                    Err(error) if self.files.has(&named(digest)) => return Err(error.into()),
+                    opened => opened.ok(),
+                },
                 false => None,
             };
             let (Some(pin), Holding::Here(bytes)) = (pin, self.files.holding(BlobId::file(digest)))

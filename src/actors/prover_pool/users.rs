@@ -6,7 +6,8 @@ mod damage;
 use crate::common::lock;
 use crate::ledger::{Digest, FailureCause, FailureKind};
 use crate::proof::circom::{
-    CircomError, CircomProof, CircomProver, CircuitPaths, Refusal, Sources, memory_of_key,
+    CircomError, CircomProof, CircomProver, CircuitPaths, GENERATOR_LIMITS, Refusal, Sources,
+    memory_of_key,
 };
 use crate::proof::groth16::circom::{PointChecks, TestKeys};
 use crate::proof::{Digest32, FileStore, UserInput};
@@ -15,7 +16,6 @@ use crate::telemetry::memory;
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 use zeroize::Zeroizing;
-use zkpnet_witness::Limits;
 
 /// Supplies keys that the folder does not have.
 pub trait KeySource: Send + Sync + 'static {
@@ -107,7 +107,7 @@ impl UserCircuits {
         // The coordinator checked the key's points before it added the circuit.
         // It also decided whether a test key may be used.
         let (sources, checks) = (Sources::of_stored(paths, Some(&zkey)), PointChecks::AlreadyDone);
-        let prover = CircomProver::open(sources, &zkey, checks, TestKeys::Allow, Limits::default())
+        let prover = CircomProver::open(sources, &zkey, checks, TestKeys::Allow, GENERATOR_LIMITS)
             .map_err(|refusal| load_failure(&refusal))?;
         let circuit = Arc::new(LoadedCircuit { files, prover });
         self.put(Arc::clone(&circuit));

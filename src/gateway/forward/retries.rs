@@ -39,6 +39,8 @@ pub(super) fn verdict(reply: &Reply) -> Verdict {
             Some("overloaded" | "archive_behind" | "storage_low" | "archive_unavailable") => {
                 Verdict::Busy
             }
+            // The client shows the progress, and repeats the request itself.
+            Some("still_checking") => Verdict::Final,
             // Only the codes above guarantee that nothing was stored.
             _ => Verdict::Unknown,
         },
@@ -113,6 +115,7 @@ mod tests {
             (503, r#"{"code":"storage_low"}"#, Verdict::Busy),
             (503, r#"{"code":"archive_unavailable"}"#, Verdict::Busy),
             (503, r#"{"code":"outcome_unknown"}"#, Verdict::Unknown),
+            (503, r#"{"code":"still_checking"}"#, Verdict::Final),
             (503, r#"{"code":7}"#, Verdict::Unknown),
             (503, "<html>", Verdict::Unknown),
         ];

@@ -1,6 +1,8 @@
 //! `POST /api/v1/cluster/replace-key`: replaces a circuit's key.
 
 use super::circuits::digest;
+use super::user_circuits::{checked, wait_for_check};
+use crate::actors::circuits;
 use crate::actors::key_keeper::{ReplaceKey, ReplaceKeyError};
 use crate::http::access::Caller;
 use crate::http::problem::{FieldError, Problem, ProblemCode};
@@ -54,6 +56,12 @@ pub(super) struct ReplaceKeyAnswer {
 #[utoipa::path(
     post, path = "/api/v1/cluster/replace-key", tag = "cluster", operation_id = "replaceKey",
     request_body = ReplaceKeyRequest,
+    params(
+        ("wait" = Option<String>, Query,
+            description = "How long to wait for the check before 503 `still_checking` tells its \
+                           progress; `http.request_timeout` when absent",
+            example = "2s")
+    ),
     responses(
         (status = 200, description = "The circuit has another key", body = ReplaceKeyAnswer),
         (status = 400, description = "A field is wrong"),
@@ -78,9 +86,11 @@ pub(in crate::http) async fn replace(
         let detail = "only operators can replace the key of a built-in circuit";
         return Err(Problem::new(ProblemCode::Forbidden, detail));
     }
-    if let (true, Some(circuits)) = (circuit.is_users(), &state.circuits) {
+    if let (true, Some(service)) = (circuit.is_users(), &state.circuits) {
         let zkey = key.ok_or_else(|| Problem::field("key", "must name an uploaded .zkey"))?;
-        let key = circuits.replace_key(&circuit, replaces, zkey, ptau).await?;
+        let new = circuits::NewKey { id: circuit, replaces, zkey, ptau };
+        let wait = wait_for_check(&request, &limits);
+        let key = checked(service.replace_key_within(new, wait).await?)?;
         return Ok(replaced(&key, id));
     }
     let replaces = replaces.ok_or_else(|| Problem::field("replaces", "is missing"))?;

@@ -85,7 +85,7 @@ pub(in crate::http) async fn received(
         (status = 400, description = "The piece does not continue the file, or the file has \
                                       another digest"),
         (status = 401, description = "The API key is missing or wrong"),
-        (status = 413, description = "The piece is too large"),
+        (status = 413, description = "The piece is too large, or the file does not fit on the disks"),
         (status = 503, description = "Ask the leader, or try again")
     )
 )]

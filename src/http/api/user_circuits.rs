@@ -2,7 +2,10 @@
 
 use super::catch_up::read_current;
 use super::circuits::CircuitAnswer;
-use crate::actors::circuits::{AddOptions, CircuitError, CircuitFile, CircuitService, NewCircuit};
+use super::tasks::read::requested_wait;
+use crate::actors::circuits::{
+    AddOptions, CircuitError, CircuitFile, CircuitService, NewCircuit, Piece, Step,
+};
 use crate::http::access::Caller;
 use crate::http::problem::{FieldError, Problem, ProblemCode};
 use crate::http::request::{Fields, Json, Query, RequestId, boolean, read_json, text};
@@ -10,8 +13,9 @@ use crate::http::state::{AppState, Limits};
 use crate::ledger::{CircuitId, Digest, TenantId};
 use crate::proof::circuits::built_in::BuiltIn;
 use crate::proof::{Digest32, FileError};
-use actix_web::http::header::CONTENT_RANGE;
+use actix_web::http::header::{CONTENT_RANGE, ETAG};
 use actix_web::{HttpRequest, HttpResponse, web};
+use std::time::Duration;
 use utoipa::ToSchema;
 
 pub(super) fn service(state: &AppState) -> Result<&CircuitService, Problem> {
@@ -21,6 +25,20 @@ pub(super) fn service(state: &AppState) -> Result<&CircuitService, Problem> {
 
 pub(super) fn circuit(caller: &Caller, name: &str) -> Result<CircuitId, Problem> {
     caller.circuit(name).map_err(|error| Problem::field("id", error.to_string()))
+}
+
+/// How long a request waits for the check of a circuit or a key.
+pub(super) fn wait_for_check(request: &HttpRequest, limits: &Limits) -> Duration {
+    let requested = requested_wait(request.query_string());
+    requested.map_or(limits.request_timeout, |wait| wait.min(limits.wait_max))
+}
+
+/// The result, or else the response that tells the progress.
+pub(super) fn checked<T>(step: Step<T>) -> Result<T, Problem> {
+    match step {
+        Step::Done(done) => Ok(done),
+        Step::Running(progress) => Err(progress.into()),
+    }
 }
 
 /// A new circuit, as files that were uploaded before. Each is named by its SHA-256 digest.
@@ -66,6 +84,12 @@ pub(super) struct AddCircuitRequest {
 #[utoipa::path(
     post, path = "/api/v1/circuits", tag = "circuits", operation_id = "addCircuit",
     request_body = AddCircuitRequest,
+    params(
+        ("wait" = Option<String>, Query,
+            description = "How long to wait for the check before 503 `still_checking` tells its \
+                           progress; `http.request_timeout` when absent",
+            example = "2s")
+    ),
     responses(
         (status = 201, description = "The circuit can be used", body = CircuitAnswer),
         (status = 400, description = "A file or a field is wrong"),
@@ -84,7 +108,8 @@ pub(in crate::http) async fn add(
 ) -> Result<HttpResponse, Problem> {
     let decode = move |body| decode_circuit(caller.tenant, body);
     let (new, options) = read_json(&request, payload, &limits, decode).await?;
-    let circuit = service(&state)?.add_with(new, options).await?;
+    let wait = wait_for_check(&request, &limits);
+    let circuit = checked(service(&state)?.add_within(new, options, wait).await?)?;
     Ok(HttpResponse::Created().json(CircuitAnswer::of(circuit.into(), id)))
 }
 
@@ -119,6 +144,7 @@ fn decode_circuit(tenant: TenantId, body: Json) -> Result<(NewCircuit, AddOption
 ///
 /// The constraints of any circuit can be downloaded, so that a group can make a key for it in a
 /// ceremony of snarkjs. An answer has at most 256 KiB. For the rest, ask again with `offset`.
+/// `ETag` has the SHA-256 digest of the whole file.
 #[utoipa::path(
     get, path = "/api/v1/circuits/{id}/files/{kind}", tag = "circuits",
     operation_id = "getCircuitFile",
@@ -149,8 +175,8 @@ pub(in crate::http) async fn file(
     let kind = CircuitFile::parse(&kind)
         .ok_or_else(|| Problem::field("kind", "must be r1cs, sym, wasm or zkey"))?;
     let circuit = circuit(&caller, &name)?;
-    let read = async || Ok(service(&state)?.read_file(&circuit, kind, offset).await?);
-    let (piece, total) = read_current(&state, read).await?;
+    let read = async || Ok(service(&state)?.read_piece(&circuit, kind, offset).await?);
+    let Piece { bytes: piece, total, digest } = read_current(&state, read).await?;
     if offset > total {
         return Err(Problem::field("offset", format!("the file has only {total} bytes")));
     }
@@ -160,6 +186,7 @@ pub(in crate::http) async fn file(
         answer = HttpResponse::PartialContent();
         answer.insert_header((CONTENT_RANGE, format!("bytes {offset}-{}/{total}", end - 1)));
     }
+    answer.insert_header((ETAG, format!("\"{digest}\"")));
     Ok(answer.content_type("application/octet-stream").body(piece))
 }
 
@@ -200,9 +227,17 @@ impl From<CircuitError> for Problem {
                 Self::new(ProblemCode::UnknownCircuit, text)
             }
             CircuitError::Conflict(_) => Self::new(ProblemCode::ChangeRefused, text),
-            CircuitError::File(FileError::Io { .. }) => {
-                tracing::error!(error = text, "an uploaded file cannot be stored");
-                Self::new(ProblemCode::Unavailable, "the file cannot be stored here")
+            CircuitError::File(FileError::Io { operation, source, .. }) => {
+                // Only the log gets the path.
+                tracing::error!(error = text, "the store of files has failed");
+                let detail = format!("a coordinator cannot {operation} the file: {source}");
+                Self::new(ProblemCode::Internal, detail)
+            }
+            CircuitError::File(FileError::NotFound(_) | FileError::Damaged(_)) => {
+                Self::new(ProblemCode::Unavailable, text)
+            }
+            CircuitError::File(FileError::NoRoom { .. }) => {
+                Self::new(ProblemCode::StorageLow, text)
             }
             CircuitError::File(_) => Self::field("digest", text),
             CircuitError::NoLeader { .. } => Self::new(ProblemCode::NoLeader, text),

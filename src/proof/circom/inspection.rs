@@ -1,10 +1,6 @@
-//! Checks all files of a circuit before it is added. The memory does not depend on their sizes,
-//! except for that of the witness generator.
+//! Checks all files of a circuit before it is added. The memory does not depend on their sizes.
 
 use std::path::Path;
-
-use zkpnet_circom::R1csHeader;
-use zkpnet_witness::Limits;
 
 use super::description::Details;
 use super::files::{Refusal, Sources, open_key, open_ptau, open_r1cs};
@@ -51,7 +47,7 @@ pub(crate) fn inspect(
     if let Some(ptau) = &mut ptau {
         is_dev = is_test_key(check.compare_powers(ptau).map_err(Refusal::of_setup), test_keys)?;
     }
-    let mut details = details(sources, header, Some(path))?;
+    let mut details = WitnessMaker::inspect(sources, header, Some(path))?;
     let checked = check.key(test_keys).map_err(|error| Refusal::of_key(&error))?;
     if let Some(ptau) = ptau.as_mut().filter(|_| !is_dev) {
         is_dev = is_test_key(check.setup(ptau).map(drop).map_err(Refusal::of_setup), test_keys)?;
@@ -75,17 +71,8 @@ fn inspect_without_key(sources: Sources, stop: &Stop) -> Result<Inspection, Refu
         r1cs.terms(|_, _, _, _| if stop.is_stopped() { Err(LoadError::Stopped) } else { Ok(()) });
     read.unwrap_or_else(|error| Err(LoadError::Constraints(error)))
         .map_err(|error| Refusal::of_key(&error))?;
-    let details = details(sources, Some(*r1cs.header()), None)?;
+    let details = WitnessMaker::inspect(sources, Some(*r1cs.header()), None)?;
     Ok(Inspection { details, memory_bytes, key: None })
-}
-
-/// Checks the generator and the names. The compiled generator is dropped before the key is read.
-fn details(
-    sources: Sources,
-    r1cs: Option<R1csHeader>,
-    key: Option<&Path>,
-) -> Result<Details, Refusal> {
-    WitnessMaker::with_header(sources, r1cs, key, Limits::default())?.details()
 }
 
 /// Whether a check failed only because the key's secrets are public, and such keys are allowed.

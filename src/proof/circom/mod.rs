@@ -9,6 +9,7 @@ mod description;
 mod files;
 mod inspection;
 mod keys;
+mod outline;
 mod prover;
 mod scan;
 mod witness;
@@ -26,4 +27,6 @@ pub use self::keys::{
 pub use self::prover::{CircomError, CircomProof, CircomProver};
 pub(crate) use self::scan::WitnessScan;
 pub use self::witness::WitnessMaker;
-pub(crate) use self::witness::{Log, calculate_witness};
+pub(crate) use self::witness::{
+    COMPILED_BYTES_MAX, GENERATOR_LIMITS, Log, calculate_witness, check_generator_size,
+};

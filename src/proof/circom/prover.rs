@@ -10,7 +10,7 @@ use zkpnet_witness::Limits;
 
 use super::description::{Description, WitnessError};
 use super::files::{CircuitPaths, FileRefused, Refusal, Sources, open_key};
-use super::witness::{Log, WitnessMaker};
+use super::witness::{GENERATOR_LIMITS, Log, WitnessMaker};
 use crate::proof::groth16::circom::{PointChecks, ProveError, Prover, TestKeys, Verifier};
 use crate::proof::groth16::{MemoryBound, PhaseTimes, Stop};
 
@@ -55,7 +55,7 @@ impl CircomProver {
     /// # Errors
     /// Names the file that cannot be used.
     pub fn load(paths: CircuitPaths, key: &Path, checks: PointChecks) -> Result<Self, FileRefused> {
-        Ok(Self::open(paths.into(), key, checks, TestKeys::Refuse, Limits::default())?)
+        Ok(Self::open(paths.into(), key, checks, TestKeys::Refuse, GENERATOR_LIMITS)?)
     }
 
     /// Loads a key, and the other files that its circuit has.

@@ -1,7 +1,9 @@
 //! Checks that the files of a circuit belong together, and turns a client's inputs into a witness.
 
-use std::io::{BufRead as _, BufReader, Cursor, Read as _};
+use std::fs::File;
+use std::io::{BufRead as _, BufReader, Cursor, ErrorKind, Read as _};
 use std::path::Path;
+use std::time::Duration;
 
 use thiserror::Error;
 use zeroize::Zeroizing;
@@ -10,8 +12,24 @@ use zkpnet_witness::{Generator, GeneratorError, Limits};
 
 use super::description::{Description, Details, Given, WitnessError};
 use super::files::{CircuitPaths, FileRefused, Refusal, Sources, open, open_key, read_r1cs};
+use super::outline::outline;
 use crate::proof::circuits::built_in::BuiltIn;
 use crate::proof::groth16::circom::{ProveError, check_witness};
+
+/// What a witness generator may use in a service. Compiling takes up to 5 µs for each byte.
+pub(crate) const GENERATOR_LIMITS: Limits = Limits {
+    module: 256 << 20,
+    compilation: Duration::from_secs(30 * 60),
+    time: Duration::from_secs(120),
+    memory: 2 << 30,
+    wires: 1 << 24,
+};
+/// The largest generator that a coordinator compiles. Of larger ones, it compiles the outline.
+pub(crate) const COMPILED_BYTES_MAX: u64 = 8 << 20;
+/// How long a coordinator waits for that.
+const INSPECTION_TIME: Duration = Duration::from_secs(300);
+/// The largest generator that the release 50c829e runs.
+const RELEASE_BYTES_MAX: u64 = 32 << 20;
 
 /// Receives the lines of circom's `log()`. They can contain secrets, so no service reads them.
 pub(crate) type Log<'a> = Option<&'a mut (dyn FnMut(&str) + Send)>;
@@ -49,7 +67,8 @@ impl WitnessMaker {
     /// Names the file that cannot be used.
     pub fn load(paths: CircuitPaths, limits: Limits) -> Result<(Self, R1cs), FileRefused> {
         let r1cs = read_r1cs(&paths.constraints)?;
-        Ok((Self::with_header(paths.into(), Some(r1cs.header()), None, limits)?, r1cs))
+        let compile = |path: &Path| compile(path, limits);
+        Ok((Self::with_header(paths.into(), Some(r1cs.header()), None, compile)?, r1cs))
     }
 
     /// As [`Self::load`]. Without an `.r1cs`, the key has the circuit's sizes, and the description
@@ -60,15 +79,37 @@ impl WitnessMaker {
         limits: Limits,
     ) -> Result<(Self, Option<R1cs>), Refusal> {
         let r1cs = sources.r1cs.as_deref().map(read_r1cs).transpose()?;
-        Ok((Self::with_header(sources, r1cs.as_ref().map(R1cs::header), key, limits)?, r1cs))
+        let compile = |path: &Path| compile(path, limits);
+        Ok((Self::with_header(sources, r1cs.as_ref().map(R1cs::header), key, compile)?, r1cs))
     }
 
-    /// As [`Self::open`], without reading the constraints. `r1cs` is the header of their file.
-    pub(super) fn with_header(
+    /// Checks that the files belong together, and returns what the ledger stores about them. The
+    /// memory does not depend on their sizes. `r1cs` is the header of the constraints.
+    pub(super) fn inspect(
         sources: Sources,
         r1cs: Option<R1csHeader>,
         key: Option<&Path>,
-        limits: Limits,
+    ) -> Result<Details, Refusal> {
+        let (mut bytes, limits) = (0, Limits { compilation: INSPECTION_TIME, ..GENERATOR_LIMITS });
+        let maker = Self::with_header(sources, r1cs, key, |path| {
+            let (file, length) = open_generator(path, limits)?;
+            bytes = length;
+            match length <= COMPILED_BYTES_MAX {
+                true => compile(path, limits),
+                false => compile_outline(file, length, limits),
+            }
+        })?;
+        let mut details = maker.details()?;
+        details.needs_newer_worker |= bytes > RELEASE_BYTES_MAX;
+        Ok(details)
+    }
+
+    /// As [`Self::open`], without reading the constraints. `r1cs` is the header of their file.
+    fn with_header(
+        sources: Sources,
+        r1cs: Option<R1csHeader>,
+        key: Option<&Path>,
+        compile: impl FnOnce(&Path) -> Result<WitnessGenerator, Refusal>,
     ) -> Result<Self, Refusal> {
         let sizes = match (&r1cs, key) {
             (Some(r1cs), _) => Sizes::of(r1cs),
@@ -76,7 +117,7 @@ impl WitnessMaker {
             (None, None) => return Err(Refusal::new("zkey", "is missing")),
         };
         // The generator comes first, because its refusal names a compiler that is too old.
-        let generator = sources.wasm.as_deref().map(|path| compile(path, limits)).transpose()?;
+        let generator = sources.wasm.as_deref().map(compile).transpose()?;
         if let Some(generator) = &generator
             && !generator.is_for(sizes, r1cs.zip(sources.r1cs.as_deref()))?
         {
@@ -252,11 +293,44 @@ impl WitnessGenerator {
     }
 }
 
+/// Refuses a generator by its size.
+pub(crate) fn check_generator_size(bytes: u64, limits: Limits) -> Result<(), Refusal> {
+    if bytes <= limits.module as u64 {
+        return Ok(());
+    }
+    let reason = format!(
+        "has {bytes} bytes, and a witness generator may have at most {} MiB; leave it out, and send \
+         finished witnesses",
+        limits.module >> 20
+    );
+    Err(Refusal::new("wasm", reason))
+}
+
+/// Also returns the size of the file.
+fn open_generator(path: &Path, limits: Limits) -> Result<(File, u64), Refusal> {
+    let file = open("wasm", path)?;
+    let bytes = file.metadata().map_err(|error| Refusal::of_system("wasm", error))?.len();
+    check_generator_size(bytes, limits)?;
+    Ok((file, bytes))
+}
+
+/// The result describes the circuit, and computes no witness.
+fn compile_outline(file: File, bytes: u64, limits: Limits) -> Result<WitnessGenerator, Refusal> {
+    let module = outline(file, bytes).map_err(|error| match error.kind() {
+        ErrorKind::InvalidData | ErrorKind::UnexpectedEof => {
+            Refusal::of_generator(&GeneratorError::NotCircom(error.to_string()))
+        }
+        _ => Refusal::of_system("wasm", error),
+    })?;
+    let generator = Generator::compile(&module, limits);
+    generator.map(WitnessGenerator::Circom).map_err(|error| Refusal::of_generator(&error))
+}
+
 fn compile(path: &Path, limits: Limits) -> Result<WitnessGenerator, Refusal> {
-    let mut module = Vec::new();
-    // One byte more than allowed, so that the compiler refuses a longer file.
-    let read =
-        open("wasm", path)?.take((limits.module as u64).saturating_add(1)).read_to_end(&mut module);
+    let (file, bytes) = open_generator(path, limits)?;
+    let mut module = Vec::with_capacity(bytes as usize);
+    // A pipe tells no size. One byte more than allowed lets the compiler refuse it.
+    let read = file.take((limits.module as u64).saturating_add(1)).read_to_end(&mut module);
     read.map_err(|error| Refusal::of_system("wasm", error))?;
     if let Some(circuit) = BuiltIn::of_generator(&module) {
         return Ok(WitnessGenerator::BuiltIn(circuit));

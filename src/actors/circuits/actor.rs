@@ -1,0 +1,191 @@
+//! The circuits actor and its messages. It only keeps state: the work runs on other threads.
+
+use super::additions::{Additions, Request, Ticket};
+use super::checkers::{Loaded, keep};
+use super::checks::Checker;
+use super::downloads::Exported;
+use super::{CircuitError, CircuitService, UserCircuitView};
+use crate::actors::runtime::{Address, Ask, CpuPool, JobError, ReplyTo, Supervised};
+use crate::ledger::CircuitId;
+use crate::proof::circuits::built_in::BuiltIn;
+use actix::fut::wrap_future;
+use actix::{Actor, ActorContext as _, ActorFutureExt, AsyncContext, Context, Handler, Message};
+use std::collections::BTreeMap;
+use std::sync::{Arc, mpsc};
+use std::time::Instant;
+use tokio::sync::watch;
+
+/// How many requests may wait for one circuit to be loaded.
+const LOAD_WAITERS_MAX: usize = 1_024;
+
+type LoadResult = Result<Arc<Checker>, CircuitError>;
+
+pub(super) struct Circuits {
+    additions: Additions,
+    loaded: watch::Sender<Loaded>,
+    /// The circuits that are being loaded, with the requests that wait for them.
+    loading: BTreeMap<CircuitId, Vec<ReplyTo<LoadResult>>>,
+    /// The built-in circuit whose files were read last. A client reads them in many pieces.
+    exported: Option<(BuiltIn, Arc<Exported>)>,
+}
+
+/// Attaches a request to its addition, and starts that if there is none.
+#[derive(Message)]
+#[rtype(result = "Result<Ticket, CircuitError>")]
+pub(super) struct Join {
+    pub(super) request: Request,
+    pub(super) service: CircuitService,
+}
+
+/// Says that a client has got the result of an addition.
+#[derive(Message)]
+#[rtype(result = "()")]
+pub(super) struct Delivered(pub(super) Request);
+
+/// Loads a circuit. If a load of its name is running, the reply may be another version.
+#[derive(Message)]
+#[rtype(result = "Result<Arc<Checker>, CircuitError>")]
+pub(super) struct Load {
+    pub(super) view: UserCircuitView,
+    pub(super) service: CircuitService,
+}
+
+/// Makes the files of a built-in circuit.
+#[derive(Message)]
+#[rtype(result = "Result<Arc<Exported>, JobError>")]
+pub(super) struct Export {
+    pub(super) built_in: BuiltIn,
+    pub(super) pool: CpuPool,
+}
+
+#[derive(Message)]
+#[rtype(result = "()")]
+pub(super) struct Stop;
+
+impl Circuits {
+    pub(super) fn new(loaded: watch::Sender<Loaded>) -> Self {
+        loaded.send_replace(Loaded::default());
+        Self { additions: Additions::new(), loaded, loading: BTreeMap::new(), exported: None }
+    }
+
+    /// Runs the actor on a thread of its own, until its last address is dropped. Without a thread,
+    /// requests fail with `AskError::Stopped`.
+    pub(super) fn start_alone(self) -> Address<Self> {
+        let (sender, receiver) = watch::channel(None);
+        let (starting, started) = mpsc::channel::<()>();
+        let run = move || {
+            actix_rt::System::new().block_on(async move {
+                sender.send_replace(Some(Self::create(|context| {
+                    context.set_mailbox_capacity(Self::MAILBOX_CAPACITY);
+                    self
+                })));
+                drop(starting);
+                sender.closed().await;
+            });
+        };
+        if let Err(error) = std::thread::Builder::new().name(Self::NAME.to_owned()).spawn(run) {
+            tracing::error!(%error, "the circuits actor has no thread");
+        }
+        // This returns when the sender is dropped.
+        let _ = started.recv();
+        Address::new(Self::NAME, receiver)
+    }
+}
+
+impl Supervised for Circuits {
+    const NAME: &'static str = "circuits";
+    const MAILBOX_CAPACITY: usize = 1_024;
+}
+
+impl Actor for Circuits {
+    type Context = Context<Self>;
+}
+
+impl Handler<Ask<Join>> for Circuits {
+    type Result = ();
+
+    fn handle(&mut self, Ask { message, reply }: Ask<Join>, context: &mut Self::Context) {
+        let Join { request, service } = message;
+        if let Some(ticket) = self.additions.find(&request, Instant::now()) {
+            return reply.send(Ok(ticket));
+        }
+        let (ticket, job) = match self.additions.begin(&request) {
+            Ok(begun) => begun,
+            Err(error) => return reply.send(Err(error)),
+        };
+        reply.send(Ok(ticket));
+        let work = wrap_future(async move { (service.fulfil(&request, &job).await, request) });
+        context.spawn(work.map(|(outcome, request), circuits: &mut Self, _| {
+            circuits.additions.end(&request, outcome, Instant::now());
+        }));
+    }
+}
+
+impl Handler<Delivered> for Circuits {
+    type Result = ();
+
+    fn handle(&mut self, Delivered(request): Delivered, _: &mut Self::Context) {
+        self.additions.note_delivery(&request, Instant::now());
+    }
+}
+
+impl Handler<Ask<Load>> for Circuits {
+    type Result = ();
+
+    fn handle(&mut self, Ask { message, reply }: Ask<Load>, context: &mut Self::Context) {
+        let Load { view, service } = message;
+        let id = view.circuit.id.clone();
+        let known = self.loaded.borrow().get(&id).cloned();
+        if let Some(checker) = known.filter(|checker| checker.circuit == view.circuit) {
+            return reply.send(Ok(checker));
+        }
+        let waiting = self.loading.entry(id.clone()).or_default();
+        if waiting.len() >= LOAD_WAITERS_MAX {
+            let reason = "too many inputs wait for the circuit to be loaded".to_owned();
+            return reply.send(Err(CircuitError::TryAgain(reason)));
+        }
+        waiting.push(reply);
+        if waiting.len() > 1 {
+            return;
+        }
+        let load = wrap_future(async move { service.load(view).await.map(Arc::new) });
+        context.spawn(load.map(move |result: LoadResult, circuits: &mut Self, _| {
+            if let Ok(checker) = &result {
+                // Freeing a circuit takes a while, so it happens after readers may go on.
+                let mut evicted = Vec::new();
+                circuits.loaded.send_modify(|loaded| evicted = keep(loaded, Arc::clone(checker)));
+                drop(evicted);
+            }
+            for reply in circuits.loading.remove(&id).unwrap_or_default() {
+                reply.send(result.as_ref().map(Arc::clone).map_err(CircuitError::shared));
+            }
+        }));
+    }
+}
+
+impl Handler<Ask<Export>> for Circuits {
+    type Result = ();
+
+    fn handle(&mut self, Ask { message, reply }: Ask<Export>, context: &mut Self::Context) {
+        let Export { built_in, pool } = message;
+        if let Some((_, files)) = self.exported.as_ref().filter(|(it, _)| *it == built_in) {
+            return reply.send(Ok(Arc::clone(files)));
+        }
+        let make = async move { pool.run(move || Arc::new(Exported::of(built_in))).await };
+        let keep = move |made: Result<Arc<Exported>, JobError>,
+                         circuits: &mut Self,
+                         _: &mut Context<Self>| {
+            circuits.exported = made.as_ref().ok().map(|files| (built_in, Arc::clone(files)));
+            reply.send(made);
+        };
+        context.spawn(wrap_future(make).map(keep));
+    }
+}
+
+impl Handler<Stop> for Circuits {
+    type Result = ();
+
+    fn handle(&mut self, _: Stop, context: &mut Self::Context) {
+        context.stop();
+    }
+}

@@ -1,0 +1,276 @@
+//! The additions that run or have ended: their progress, their results, and their limits.
+//!
+//! An addition is named by its request, which includes the tenant. So a repeated request finds it,
+//! and no request of another tenant does.
+
+use super::built_ins::built_in_with;
+use super::{CircuitError, NewCircuit};
+use crate::ledger::{CircuitId, Digest};
+use crate::proof::groth16::{KeygenPhase, KeygenProgress, Stop};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+
+/// How many additions run or wait, in all and for one tenant.
+const OPEN_MAX: usize = 64;
+const OPEN_OF_TENANT_MAX: usize = 8;
+/// Circuits whose files have at most this size take seconds. They do not wait for larger ones.
+const SMALL_BYTES_MAX: u64 = 16 << 20;
+/// How many circuits are checked at once. These numbers bound the memory.
+const SMALL_AT_ONCE: usize = 2;
+const LARGE_AT_ONCE: usize = 1;
+/// How long a result waits for its client, and how many results do.
+const RESULT_KEPT: Duration = Duration::from_secs(3600);
+const RESULTS_MAX: usize = 1_024;
+/// How long a refusal of the files stays after its client has got it. Other results go at once,
+/// because their cause may have been removed.
+const REFUSAL_KEPT: Duration = Duration::from_secs(60);
+
+/// How a circuit is added.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct AddOptions {
+    /// Whether it may take the name of another circuit. Open tasks finish with that one.
+    pub(crate) replace: bool,
+    /// Whether a key with which anyone can forge proofs is accepted, with the origin `dev`.
+    pub(crate) allow_test_key: bool,
+}
+
+/// Another key for a circuit, as files that were uploaded before.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct NewKey {
+    pub(crate) id: CircuitId,
+    /// The digest of the present verifying key, if there is one.
+    pub(crate) replaces: Option<Digest>,
+    pub(crate) zkey: Digest,
+    pub(crate) ptau: Option<Digest>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Request {
+    Circuit(NewCircuit, AddOptions),
+    Key(NewKey),
+}
+
+impl Request {
+    pub(super) const fn id(&self) -> &CircuitId {
+        match self {
+            Self::Circuit(new, _) => &new.id,
+            Self::Key(new) => &new.id,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum AddPhase {
+    /// The check has not begun.
+    Waiting,
+    /// The digests, the constraints, the generator and the names are checked.
+    Files,
+    /// The points of the key and its ceremony are checked.
+    Key,
+    /// The files are copied to a majority of the coordinators.
+    Storing,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct AddProgress {
+    pub(crate) phase: AddPhase,
+    /// How much of the key and its ceremony is checked.
+    pub(crate) percent: u8,
+}
+
+/// How far a request has come within the time that its client waits.
+pub(crate) enum Step<T> {
+    Done(T),
+    Running(AddProgress),
+}
+
+pub(super) type Outcome = Result<(), CircuitError>;
+
+/// What the work of an addition tells others.
+pub(super) struct Report {
+    pub(super) phase: watch::Sender<AddPhase>,
+    pub(super) key: KeygenProgress,
+    /// Whether the files themselves were refused. Another check would have the same result.
+    pub(super) is_refused: AtomicBool,
+}
+
+/// With this, a request follows an addition.
+#[derive(Clone)]
+pub(super) struct Ticket {
+    report: Arc<Report>,
+    outcome: watch::Receiver<Option<Outcome>>,
+}
+
+impl Ticket {
+    /// Waits for the outcome.
+    pub(super) async fn wait(mut self, limit: Duration) -> Step<Outcome> {
+        let ended = async {
+            let outcome = self.outcome.wait_for(Option::is_some).await;
+            match outcome.as_deref() {
+                Ok(Some(outcome)) => outcome.as_ref().copied().map_err(CircuitError::shared),
+                _ => Err(CircuitError::OutcomeUnknown("the check was interrupted".to_owned())),
+            }
+        };
+        let ended = tokio::time::timeout(limit, ended).await;
+        ended.map_or_else(|_| Step::Running(self.progress()), Step::Done)
+    }
+
+    fn progress(&self) -> AddProgress {
+        let (phase, key) = (*self.report.phase.borrow(), self.report.key.status());
+        let percent = (key.done.saturating_mul(100) / key.total.max(1)).min(100) as u8;
+        match phase {
+            AddPhase::Files if key.phase >= KeygenPhase::Points => {
+                AddProgress { phase: AddPhase::Key, percent }
+            }
+            AddPhase::Storing => AddProgress { phase, percent: 100 },
+            _ => AddProgress { phase, percent },
+        }
+    }
+}
+
+/// What the work of an addition holds. Dropping it stops the threads of the check.
+pub(super) struct Job {
+    pub(super) report: Arc<Report>,
+    pub(super) stop: Stop,
+    small: Arc<Semaphore>,
+    large: Arc<Semaphore>,
+}
+
+impl Job {
+    /// Waits until files of this size may be checked.
+    pub(super) async fn turn(&self, bytes: u64) -> Result<OwnedSemaphorePermit, CircuitError> {
+        let turns = if bytes <= SMALL_BYTES_MAX { &self.small } else { &self.large };
+        let turn = Arc::clone(turns).acquire_owned().await;
+        self.report.phase.send_replace(AddPhase::Files);
+        turn.map_err(|error| CircuitError::System(error.to_string()))
+    }
+}
+
+impl Drop for Job {
+    fn drop(&mut self) {
+        self.stop.stop();
+    }
+}
+
+struct Addition {
+    ticket: Ticket,
+    outcome: watch::Sender<Option<Outcome>>,
+    /// `None` while it runs.
+    kept_until: Option<Instant>,
+}
+
+pub(super) struct Additions {
+    all: BTreeMap<Request, Addition>,
+    small: Arc<Semaphore>,
+    large: Arc<Semaphore>,
+}
+
+impl Additions {
+    pub(super) fn new() -> Self {
+        let [small, large] = [SMALL_AT_ONCE, LARGE_AT_ONCE].map(Semaphore::new).map(Arc::new);
+        Self { all: BTreeMap::new(), small, large }
+    }
+
+    pub(super) fn find(&mut self, request: &Request, now: Instant) -> Option<Ticket> {
+        self.all.retain(|_, addition| addition.kept_until.is_none_or(|until| now < until));
+        self.all.get(request).map(|addition| addition.ticket.clone())
+    }
+
+    pub(super) fn begin(&mut self, request: &Request) -> Result<(Ticket, Job), CircuitError> {
+        let open = || self.all.iter().filter(|(_, addition)| addition.kept_until.is_none());
+        let tenant = request.id().tenant();
+        let own = open().filter(|(other, _)| other.id().tenant() == tenant).count();
+        // Tasks wait for a built-in circuit, and there are only a few of them.
+        let is_for_task =
+            matches!(request, Request::Circuit(new, _) if built_in_with(&new.id).is_some());
+        if !is_for_task && (own >= OPEN_OF_TENANT_MAX || open().count() >= OPEN_MAX) {
+            let reason = format!(
+                "too many circuits wait to be checked: at most {OPEN_OF_TENANT_MAX} of a tenant, \
+                 and {OPEN_MAX} in all"
+            );
+            return Err(CircuitError::TryAgain(reason));
+        }
+        let report = Arc::new(Report {
+            phase: watch::Sender::new(AddPhase::Waiting),
+            key: KeygenProgress::default(),
+            is_refused: AtomicBool::new(false),
+        });
+        let (outcome, receiver) = watch::channel(None);
+        let ticket = Ticket { report: Arc::clone(&report), outcome: receiver };
+        let addition = Addition { ticket: ticket.clone(), outcome, kept_until: None };
+        self.all.insert(request.clone(), addition);
+        let (small, large) = (Arc::clone(&self.small), Arc::clone(&self.large));
+        Ok((ticket, Job { report, stop: Stop::new(), small, large }))
+    }
+
+    pub(super) fn end(&mut self, request: &Request, outcome: Outcome, now: Instant) {
+        let circuit = request.id();
+        match &outcome {
+            Ok(()) => tracing::info!(%circuit, "added a circuit or its key"),
+            Err(error) => tracing::warn!(%circuit, %error, "a circuit or its key was not added"),
+        }
+        if let Some(addition) = self.all.get_mut(request) {
+            addition.kept_until = Some(now + RESULT_KEPT);
+            addition.outcome.send_replace(Some(outcome));
+        }
+        let ended = || self.all.iter().filter_map(|(key, it)| Some((it.kept_until?, key)));
+        let oldest = ended().min().filter(|_| ended().count() > RESULTS_MAX);
+        if let Some(oldest) = oldest.map(|(_, request)| request.clone()) {
+            self.all.remove(&oldest);
+        }
+    }
+
+    pub(super) fn note_delivery(&mut self, request: &Request, now: Instant) {
+        let Some(addition) = self.all.get_mut(request) else { return };
+        let is_refused = addition.ticket.report.is_refused.load(Ordering::Relaxed);
+        let end = if is_refused { now + REFUSAL_KEPT } else { now };
+        addition.kept_until = addition.kept_until.map(|until| until.min(end));
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+    use crate::ledger::TenantId;
+
+    fn request(tenant: u64, number: usize) -> Request {
+        let id = CircuitId::of_tenant(TenantId(tenant), &format!("c{number}")).unwrap();
+        Request::Key(NewKey { id, replaces: None, zkey: Digest([1; 32]), ptau: None })
+    }
+
+    #[test]
+    fn a_result_waits_for_its_client_and_only_a_refusal_of_the_files_stays_longer() {
+        let (mut additions, now) = (Additions::new(), Instant::now());
+        let [failed, refused, left] = [0, 1, 2].map(|number| request(1, number));
+        for request in [&failed, &refused, &left] {
+            let (_, job) = additions.begin(request).unwrap();
+            job.report.is_refused.store(*request == refused, Ordering::Relaxed);
+            additions.end(request, Err(CircuitError::System("a disk".to_owned())), now);
+        }
+        let later = now + RESULT_KEPT / 2;
+        for request in [&failed, &refused] {
+            assert!(additions.find(request, later).is_some());
+            additions.note_delivery(request, later);
+        }
+        assert!(additions.find(&failed, later).is_none());
+        assert!(additions.find(&refused, later).is_some());
+        assert!(additions.find(&refused, later + REFUSAL_KEPT).is_none());
+        assert!(additions.find(&left, later + REFUSAL_KEPT).is_some());
+        assert!(additions.find(&left, now + RESULT_KEPT).is_none());
+    }
+
+    #[test]
+    fn a_tenant_has_its_own_additions_and_its_own_limit() {
+        let mut additions = Additions::new();
+        for number in 0..OPEN_OF_TENANT_MAX {
+            assert!(additions.begin(&request(1, number)).is_ok());
+        }
+        assert!(additions.begin(&request(1, OPEN_OF_TENANT_MAX)).is_err());
+        assert!(additions.find(&request(2, 0), Instant::now()).is_none());
+        assert!(additions.begin(&request(2, 0)).is_ok());
+    }
+}

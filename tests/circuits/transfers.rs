@@ -1,0 +1,76 @@
+//! What the command line says if a file cannot be stored, or arrives damaged.
+
+use super::adding::upload;
+use super::as_shipped::add_files;
+use super::*;
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::TcpListener;
+use zkpnet_test_support::said;
+
+/// Starts a server that answers each request by its first line: with a status, headers and a body.
+fn scripted(answer: impl Fn(&str) -> (u16, String, String) + Send + 'static) -> Client {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let client = Client::new(&listener.local_addr().unwrap().to_string());
+    std::thread::spawn(move || {
+        for stream in listener.incoming() {
+            let mut stream = BufReader::new(stream.unwrap());
+            let lines = stream.by_ref().lines().map(Result::unwrap);
+            let head: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
+            let length = head.iter().find_map(|line| line.strip_prefix("content-length: "));
+            stream.read_exact(&mut vec![0; length.map_or(0, |it| it.parse().unwrap())]).unwrap();
+            let (status, headers, body) = answer(&head[0]);
+            let head =
+                format!("HTTP/1.1 {status} X\r\ncontent-length: {}\r\n{headers}", body.len());
+            write!(stream.get_mut(), "{head}connection: close\r\n\r\n{body}").unwrap();
+        }
+    });
+    client
+}
+
+#[test]
+fn a_lack_of_room_ends_an_upload_at_once_with_its_reason() {
+    for (status, code) in [(413, "body_too_large"), (503, "storage_low")] {
+        let client = scripted(move |request| match request.starts_with("PUT") {
+            true => (status, String::new(), json!({"code": code, "detail": "no room"}).to_string()),
+            false => (200, String::new(), json!({"received": 0, "complete": false}).to_string()),
+        });
+        let output =
+            add_files(&client, "a", &[age_check("bn128", "circuit.zkey")]).output().unwrap();
+        let said = said(&output);
+        assert!(!output.status.success() && said.contains("circuit.zkey: no room"), "{said}");
+    }
+}
+
+#[test]
+fn a_failure_of_the_disk_is_named_and_not_blamed_on_the_file() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = DevNode::start(folder.path(), &[]);
+    let (client, store) = (&node.client, folder.path().join("keys/files"));
+    assert!(store.join(upload(client, b"any file")).exists());
+    // No file can be renamed to the name of a folder.
+    let zkey = age_check("bn128", "circuit.zkey");
+    let digest = hex::encode(Sha256::digest(std::fs::read(&zkey).unwrap()));
+    std::fs::create_dir_all(store.join(digest).join("in the way")).unwrap();
+    let said = said(&add_files(client, "a", &[zkey]).output().unwrap());
+    assert!(said.contains("a coordinator cannot") && said.contains("os error"), "{said}");
+    assert!(said.contains("500 internal") && !said.contains("keys/files"), "{said}");
+}
+
+#[test]
+fn a_download_is_compared_with_its_digest() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = DevNode::start(folder.path(), &[]);
+    let r1cs = age_check("bn128", "circuit.r1cs");
+    let digest = hex::encode(Sha256::digest(std::fs::read(&r1cs).unwrap()));
+    succeeded(&mut add_files(&node.client, "a", &[r1cs, age_check("bn128", "circuit.zkey")]));
+    let piece = node.client.get("/api/v1/circuits/a/files/r1cs?offset=9").unwrap();
+    assert_eq!(piece.header("etag"), Some(&*format!("\"{digest}\"")));
+
+    let tag = format!("etag: \"{digest}\"\r\n");
+    let client = scripted(move |_| (200, tag.clone(), "{}".to_owned()));
+    let to = tempfile::tempdir().unwrap();
+    let output = command(&client, &["circuit", "export", "a", "--to"]).arg(to.path()).output();
+    let said = said_with(1, &output.unwrap());
+    assert!(said.contains(&format!("not {digest}")), "{said}");
+    assert_eq!(to.path().read_dir().unwrap().count(), 0);
+}
