@@ -19,7 +19,8 @@ fn take_number(bytes: &mut &[u8]) -> usize {
     digits.iter().rev().fold(0, |value, byte| value << 7 | usize::from(byte & 0x7f))
 }
 
-/// Writes our generator with 12 MiB more code and 20 MiB more data. A custom section fills the rest.
+/// Writes our generator with 12 MiB more code and 20 MiB more data. A custom section fills the
+/// rest.
 fn write_padded(path: &Path, bytes: u64) {
     let own = std::fs::read(age_check("bn128", "own.wasm")).unwrap();
     let (mut module, mut rest, mut new_type) = (own[..8].to_vec(), &own[8..], 0);

@@ -45,7 +45,7 @@ fn a_lack_of_room_ends_an_upload_at_once_with_its_reason() {
 fn a_failure_of_the_disk_is_named_and_not_blamed_on_the_file() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);
-    let (client, store) = (&node.client, folder.path().join("keys/files"));
+    let (client, store) = (&node.client, folder.path().join("keys/circuits"));
     assert!(store.join(upload(client, b"any file")).exists());
     // No file can be renamed to the name of a folder.
     let zkey = age_check("bn128", "circuit.zkey");
@@ -53,7 +53,7 @@ fn a_failure_of_the_disk_is_named_and_not_blamed_on_the_file() {
     std::fs::create_dir_all(store.join(digest).join("in the way")).unwrap();
     let said = said(&add_files(client, "a", &[zkey]).output().unwrap());
     assert!(said.contains("a coordinator cannot") && said.contains("os error"), "{said}");
-    assert!(said.contains("500 internal") && !said.contains("keys/files"), "{said}");
+    assert!(said.contains("500 internal") && !said.contains("keys/circuits"), "{said}");
 }
 
 #[test]

@@ -1,9 +1,9 @@
 //! The circuits actor and its messages. It only keeps state: the work runs on other threads.
 
 use super::additions::{Additions, Request, Ticket};
-use super::checkers::{Loaded, keep};
 use super::checks::Checker;
 use super::downloads::Exported;
+use super::usage::beyond;
 use super::{CircuitError, CircuitService, UserCircuitView};
 use crate::actors::runtime::{Address, Ask, CpuPool, JobError, ReplyTo, Supervised};
 use crate::ledger::CircuitId;
@@ -12,12 +12,18 @@ use actix::fut::wrap_future;
 use actix::{Actor, ActorContext as _, ActorFutureExt, AsyncContext, Context, Handler, Message};
 use std::collections::BTreeMap;
 use std::sync::{Arc, mpsc};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
 /// How many requests may wait for one circuit to be loaded.
 const LOAD_WAITERS_MAX: usize = 1_024;
+/// How long a request waits for a circuit to be loaded, or for the files of a built-in one.
+const LOAD_LIMIT: Duration = Duration::from_secs(60);
+/// The memory for all loaded circuits.
+const LOADED_BYTES_MAX: u64 = 256 << 20;
 
+/// The latest version that was loaded for each name.
+pub(super) type Loaded = BTreeMap<CircuitId, Arc<Checker>>;
 type LoadResult = Result<Arc<Checker>, CircuitError>;
 
 pub(super) struct Circuits {
@@ -42,7 +48,7 @@ pub(super) struct Join {
 #[rtype(result = "()")]
 pub(super) struct Delivered(pub(super) Request);
 
-/// Loads a circuit. If a load of its name is running, the reply may be another version.
+/// Loads a circuit. Requests for one name share a load.
 #[derive(Message)]
 #[rtype(result = "Result<Arc<Checker>, CircuitError>")]
 pub(super) struct Load {
@@ -90,6 +96,26 @@ impl Circuits {
         let _ = started.recv();
         Address::new(Self::NAME, receiver)
     }
+}
+
+impl CircuitService {
+    /// If a load of the same name is running, the result may be another version.
+    pub(super) async fn loaded_version(&self, view: UserCircuitView) -> LoadResult {
+        self.actor.ask(Load { view, service: self.clone() }, LOAD_LIMIT).await?
+    }
+
+    pub(super) async fn exported(&self, built_in: BuiltIn) -> Result<Arc<Exported>, CircuitError> {
+        Ok(self.actor.ask(Export { built_in, pool: self.pool.clone() }, LOAD_LIMIT).await??)
+    }
+}
+
+/// Puts a circuit into the cache. Returns those that leave it.
+fn keep(loaded: &mut Loaded, checker: Arc<Checker>) -> Vec<Arc<Checker>> {
+    checker.usage.note();
+    let replaced = loaded.insert(checker.circuit.id.clone(), checker);
+    let usages = loaded.iter().map(|(id, checker)| (id.clone(), &checker.usage));
+    let excess = beyond(LOADED_BYTES_MAX, usages);
+    excess.iter().filter_map(|id| loaded.remove(id)).chain(replaced).collect()
 }
 
 impl Supervised for Circuits {
@@ -172,13 +198,13 @@ impl Handler<Ask<Export>> for Circuits {
             return reply.send(Ok(Arc::clone(files)));
         }
         let make = async move { pool.run(move || Arc::new(Exported::of(built_in))).await };
-        let keep = move |made: Result<Arc<Exported>, JobError>,
-                         circuits: &mut Self,
-                         _: &mut Context<Self>| {
+        let remember = move |made: Result<Arc<Exported>, JobError>,
+                             circuits: &mut Self,
+                             _: &mut Context<Self>| {
             circuits.exported = made.as_ref().ok().map(|files| (built_in, Arc::clone(files)));
             reply.send(made);
         };
-        context.spawn(wrap_future(make).map(keep));
+        context.spawn(wrap_future(make).map(remember));
     }
 }
 

@@ -1,8 +1,7 @@
 //! Checks the inputs of a task before it is accepted, and finds the public inputs that bind its
 //! proof to it.
 
-use super::actor::Load;
-use super::checkers::Usage;
+use super::usage::Usage;
 use super::views::{details, has_r1cs};
 use super::{CircuitError, CircuitService, UserCircuitView, big_endian, paths};
 use crate::ledger::{
@@ -34,8 +33,6 @@ const CHECK_LIMITS: Limits = Limits {
 /// of its file.
 const CHECKER_BYTES: u64 = 128 << 10;
 const COMPILED_PER_BYTE: u64 = 4;
-/// How long a request waits for its circuit to be loaded.
-const LOAD_LIMIT: Duration = Duration::from_secs(60);
 /// Inputs whose check has not begun within this time are refused. Their client may have left.
 const CHECK_WAIT: Duration = Duration::from_secs(8);
 
@@ -111,8 +108,7 @@ impl CircuitService {
         };
         // Loads of one name take turns, so the first replies may be for other versions.
         for _ in 0..4 {
-            let load = Load { view: view.clone(), service: self.clone() };
-            let checker = self.actor.ask(load, LOAD_LIMIT).await??;
+            let checker = self.loaded_version(view.clone()).await?;
             if checker.circuit == view.circuit || is_current(&checker) {
                 return Ok(checker);
             }

@@ -1,6 +1,5 @@
 //! Sends the files of circuits to clients, in pieces.
 
-use super::actor::Export;
 use super::built_ins::exported_by;
 use super::views::has_r1cs;
 use super::{CircuitError, CircuitService};
@@ -8,10 +7,6 @@ use crate::ledger::{BlobId, CircuitId, Digest};
 use crate::proof::circuits::built_in::{BuiltIn, CircuitFiles};
 use crate::store::{DOWNLOAD_BYTES_MAX, named};
 use sha2::{Digest as _, Sha256};
-use std::time::Duration;
-
-/// How long it may take to make the files of a built-in circuit.
-const EXPORT_LIMIT: Duration = Duration::from_secs(60);
 
 /// The kinds of files that a circuit has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -99,9 +94,7 @@ impl CircuitService {
         let missing = || CircuitError::NoFile { circuit: id.clone(), kind: kind.as_str() };
         let Some(view) = self.added(id) else {
             let built_in = exported_by(id).ok_or_else(|| CircuitError::Unknown(id.clone()))?;
-            let export = Export { built_in, pool: self.pool.clone() };
-            let files = self.actor.ask(export, EXPORT_LIMIT).await??;
-            return files.piece(kind, offset).ok_or_else(missing);
+            return self.exported(built_in).await?.piece(kind, offset).ok_or_else(missing);
         };
         let digest = match kind {
             CircuitFile::Constraints => has_r1cs(&view.circuit, view.key.as_ref())

@@ -9,7 +9,6 @@ mod actor;
 mod adding;
 mod additions;
 mod built_ins;
-mod checkers;
 mod checks;
 #[cfg(test)]
 mod details_tests;
@@ -18,6 +17,7 @@ mod errors;
 mod streamed;
 mod unused;
 mod uploads;
+mod usage;
 mod views;
 
 pub(crate) use self::additions::{AddOptions, AddPhase, AddProgress, NewKey, Step};
@@ -29,9 +29,8 @@ pub(crate) use self::streamed::{ExpectedWitness, wrong_witness};
 pub use self::unused::delete_unused_files;
 pub use self::views::{UserCircuitView, circuit_of, is_visible};
 
-use self::actor::Circuits;
+use self::actor::{Circuits, Loaded};
 use self::built_ins::built_in_with;
-use self::checkers::Loaded;
 use super::files::{Blobs, Peers};
 use super::raft_node::{RaftNodeHandle, leading_term};
 use super::runtime::{Address, CpuPool, GuardianHandle};

@@ -1,16 +1,6 @@
-//! The cache of loaded circuits that check inputs. It has one budget in bytes.
+//! Decides which loaded circuits leave the cache, by their sizes and their latest uses.
 
-use super::checks::Checker;
-use crate::ledger::CircuitId;
-use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-
-/// The memory for all loaded circuits.
-const LOADED_BYTES_MAX: u64 = 256 << 20;
-
-/// The latest version that was loaded for each name.
-pub(super) type Loaded = BTreeMap<CircuitId, Arc<Checker>>;
 
 /// What the cache knows about a loaded circuit.
 pub(super) struct Usage {
@@ -30,17 +20,11 @@ impl Usage {
     }
 }
 
-/// Puts a circuit into the cache. Returns those that leave it.
-pub(super) fn keep(loaded: &mut Loaded, checker: Arc<Checker>) -> Vec<Arc<Checker>> {
-    checker.usage.note();
-    let replaced = loaded.insert(checker.circuit.id.clone(), checker);
-    let usages = loaded.iter().map(|(id, checker)| (id.clone(), &checker.usage));
-    let excess = beyond(LOADED_BYTES_MAX, usages);
-    excess.iter().filter_map(|id| loaded.remove(id)).chain(replaced).collect()
-}
-
 /// The least recently used entries that exceed the budget. The latest one always stays.
-fn beyond<'a, K>(bytes_max: u64, usages: impl Iterator<Item = (K, &'a Usage)>) -> Vec<K> {
+pub(super) fn beyond<'a, K>(
+    bytes_max: u64,
+    usages: impl Iterator<Item = (K, &'a Usage)>,
+) -> Vec<K> {
     let mut entries: Vec<_> =
         usages.map(|(key, it)| (it.latest.load(Ordering::Relaxed), it.bytes, key)).collect();
     entries.sort_by_key(|(latest, ..)| std::cmp::Reverse(*latest));
