@@ -2,11 +2,12 @@
 //!
 //! To add a circuit, a coordinator needs the generator's field, its number of wires and the
 //! positions of its inputs. A few small functions tell these, and no signal is computed for it. The
-//! outline has those functions and the beginning of each data segment. All other functions trap.
-//! So compiling the outline takes the same time and memory for a generator of any size.
+//! outline has those functions and the beginning of each data segment. Calls of other functions
+//! trap. So compiling the outline takes the same time and memory for a generator of any size.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufReader, Read, Seek};
+use std::ops::Range;
 
 use wasmparser::{
     BinaryReader, ExportSectionReader, ExternalKind, FunctionBody, ImportSectionReader, Operator,
@@ -16,6 +17,7 @@ use wasmparser::{
 /// The ids of sections.
 const CUSTOM: u8 = 0;
 const IMPORTS: u8 = 2;
+const FUNCTIONS: u8 = 3;
 const EXPORTS: u8 = 7;
 const START: u8 = 8;
 const ELEMENTS: u8 = 9;
@@ -23,10 +25,13 @@ const CODE: u8 = 10;
 const DATA: u8 = 11;
 const DATA_COUNT: u8 = 12;
 
-/// The most functions or data segments. circom makes two functions for each instance of a template.
-const ENTRIES_MAX: u64 = 100_000;
+/// The most functions and data segments that a worker compiles.
+const FUNCTIONS_MAX: u64 = 1_000_000;
+const SEGMENTS_MAX: u64 = 100_000;
+/// The most functions that are kept. Each takes the compiler some kilobytes.
+const KEPT_MAX: usize = 2_048;
 /// The largest section that is copied as it is.
-const SECTION_BYTES_MAX: u64 = 1 << 20;
+const SECTION_BYTES_MAX: u64 = 2 << 20;
 /// How much code is kept of one function, and of all.
 const FUNCTION_BYTES_MAX: u64 = 64 << 10;
 const CODE_BYTES_MAX: u64 = 512 << 10;
@@ -34,8 +39,11 @@ const CODE_BYTES_MAX: u64 = 512 << 10;
 const SEGMENT_BYTES_MIN: u64 = 256;
 const SEGMENT_BYTES_MAX: u64 = 2 << 20;
 const DATA_BYTES_MAX: u64 = 16 << 20;
-/// A function without variables that traps.
-const TRAP: &[u8] = &[0x00, 0x00, 0x0b];
+/// Instructions, and a function without variables that traps.
+const UNREACHABLE: u8 = 0x00;
+const CALL: u8 = 0x10;
+const END: u8 = 0x0b;
+const TRAP: [u8; 3] = [0, UNREACHABLE, END];
 
 /// Reads a module of `length` bytes, and returns its outline. The errors `InvalidData` and
 /// `UnexpectedEof` are the module's fault.
@@ -46,7 +54,8 @@ pub(super) fn outline(file: impl Read + Seek, length: u64) -> io::Result<Vec<u8>
         // The compiler says what the file is.
         return Ok(outline);
     }
-    let (mut seen, mut imports, mut entries) = (BTreeSet::new(), 0, BTreeSet::new());
+    let (mut seen, mut functions, mut sections) =
+        (BTreeSet::new(), Functions::default(), Vec::new());
     while module.place < length {
         let (id, size) = (module.byte()?, module.number()?);
         let end = module.place + size;
@@ -56,7 +65,7 @@ pub(super) fn outline(file: impl Read + Seek, length: u64) -> io::Result<Vec<u8>
         let content = match id {
             // The elements are for calls between templates.
             CUSTOM | ELEMENTS => None,
-            CODE => Some(module.code(imports, std::mem::take(&mut entries))?),
+            CODE => Some(module.keep_functions(&mut functions).map(|()| Vec::new())?),
             DATA => Some(module.data()?),
             _ if size > SECTION_BYTES_MAX => return Err(malformed("a section is too large")),
             _ => Some(module.bytes(size)?),
@@ -66,47 +75,103 @@ pub(super) fn outline(file: impl Read + Seek, length: u64) -> io::Result<Vec<u8>
         }
         module.go_to(end)?;
         let Some(content) = content else { continue };
-        note_functions(id, &content, &mut imports, &mut entries).map_err(malformed)?;
+        functions.note(id, &content).map_err(malformed)?;
+        sections.push((id, content));
+    }
+    for (id, content) in sections {
+        let content = match id {
+            FUNCTIONS => functions.types(&content).map_err(malformed)?,
+            CODE => functions.code().map_err(malformed)?,
+            _ => content,
+        };
         outline.push(id);
         put_bytes(&mut outline, &content);
     }
     Ok(outline)
 }
 
-/// Counts the imported functions of a section, and collects those that the host can call.
-fn note_functions(
-    id: u8,
-    content: &[u8],
-    imports: &mut u32,
-    entries: &mut BTreeSet<u32>,
-) -> wasmparser::Result<()> {
-    let mut reader = BinaryReader::new(content, 0);
-    match id {
-        IMPORTS => {
-            for import in ImportSectionReader::new(reader)?.into_imports() {
-                *imports += u32::from(matches!(import?.ty, TypeRef::Func(_)));
-            }
-        }
-        EXPORTS => {
-            for export in ExportSectionReader::new(reader)? {
-                let export = export?;
-                entries.extend((export.kind == ExternalKind::Func).then_some(export.index));
-            }
-        }
-        START => entries.extend([reader.read_var_u32()?]),
-        _ => {}
-    }
-    Ok(())
+/// The functions of a module, by their indices. The imported ones come first.
+#[derive(Default)]
+struct Functions {
+    imports: u32,
+    /// Those that the host can call.
+    entries: BTreeSet<u32>,
+    /// The bodies in the outline. All indices up to the last entry are here, so that no entry gets
+    /// another index.
+    kept: BTreeMap<u32, Vec<u8>>,
 }
 
-fn called_by(body: &[u8]) -> wasmparser::Result<Vec<u32>> {
-    let mut called = Vec::new();
-    for operator in FunctionBody::new(BinaryReader::new(body, 0)).get_operators_reader()? {
-        if let Operator::Call { function_index } = operator? {
-            called.push(function_index);
+impl Functions {
+    fn note(&mut self, id: u8, section: &[u8]) -> wasmparser::Result<()> {
+        let mut reader = BinaryReader::new(section, 0);
+        match id {
+            IMPORTS => {
+                for import in ImportSectionReader::new(reader)?.into_imports() {
+                    self.imports += u32::from(matches!(import?.ty, TypeRef::Func(_)));
+                }
+            }
+            EXPORTS => {
+                for export in ExportSectionReader::new(reader)? {
+                    let export = export?;
+                    let is_function = export.kind == ExternalKind::Func;
+                    self.entries.extend(is_function.then_some(export.index));
+                }
+            }
+            START => self.entries.extend([reader.read_var_u32()?]),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// The function section of the outline, from that of the module.
+    fn types(&self, original: &[u8]) -> wasmparser::Result<Vec<u8>> {
+        let (mut reader, mut section) = (BinaryReader::new(original, 0), Vec::new());
+        put_number(&mut section, self.kept.len() as u64);
+        for index in (self.imports..).take(reader.read_var_u32()? as usize) {
+            let signature = reader.read_var_u32()?;
+            if self.kept.contains_key(&index) {
+                put_number(&mut section, signature.into());
+            }
+        }
+        Ok(section)
+    }
+
+    /// The code section of the outline, in which calls have the new indices.
+    fn code(&self) -> wasmparser::Result<Vec<u8>> {
+        let indices: Vec<u32> = (0..self.imports).chain(self.kept.keys().copied()).collect();
+        let mut section = Vec::new();
+        put_number(&mut section, self.kept.len() as u64);
+        for body in self.kept.values() {
+            let (mut new, mut copied) = (Vec::<u8>::new(), 0);
+            for (callee, place) in calls_in(body)? {
+                new.extend(&body[copied..place.start]);
+                copied = place.end;
+                match indices.binary_search(&callee) {
+                    Ok(index) => {
+                        new.push(CALL);
+                        put_number(&mut new, index as u64);
+                    }
+                    Err(_) => new.push(UNREACHABLE),
+                }
+            }
+            new.extend(&body[copied..]);
+            put_bytes(&mut section, &new);
+        }
+        Ok(section)
+    }
+}
+
+/// The functions that a body calls, each with the place of the instruction.
+fn calls_in(body: &[u8]) -> wasmparser::Result<Vec<(u32, Range<usize>)>> {
+    let mut operators = FunctionBody::new(BinaryReader::new(body, 0)).get_operators_reader()?;
+    let mut calls = Vec::new();
+    while !operators.eof() {
+        let start = operators.original_position();
+        if let Operator::Call { function_index } = operators.read()? {
+            calls.push((function_index, start..operators.original_position()));
         }
     }
-    Ok(called)
+    Ok(calls)
 }
 
 struct Module<R> {
@@ -115,50 +180,52 @@ struct Module<R> {
 }
 
 impl<R: Read + Seek> Module<R> {
-    /// The code section, with the functions that `wanted` ones call as far as they fit.
-    fn code(&mut self, imports: u32, mut wanted: BTreeSet<u32>) -> io::Result<Vec<u8>> {
+    /// Reads the code section. Keeps the entries and the functions that they call, as far as they
+    /// fit.
+    fn keep_functions(&mut self, functions: &mut Functions) -> io::Result<()> {
+        let Functions { imports, entries, kept } = functions;
+        let fixed = *imports..entries.last().map_or(0, |last| last.saturating_add(1));
+        if fixed.len() > KEPT_MAX {
+            return Err(malformed("its interface does not come before its templates"));
+        }
         let mut bodies = Vec::new();
-        for _ in 0..self.count("functions")? {
+        for _ in 0..self.count("functions", FUNCTIONS_MAX)? {
             let size = self.number()?;
             bodies.push((self.place, size));
             self.go_to(self.place + size)?;
         }
-        let (end, mut kept, mut left) = (self.place, BTreeMap::new(), CODE_BYTES_MAX);
+        let (end, mut wanted, mut left) = (self.place, entries.clone(), CODE_BYTES_MAX);
         // circom puts its field functions and its interface before the templates, and each
-        // template's constructor before its code. So the lowest numbers get the room first.
-        while let Some(function) = wanted.pop_first() {
-            let Some(number) = function.checked_sub(imports).map(|it| it as usize) else {
-                continue;
-            };
-            let Some(&(place, size)) = bodies.get(number) else { continue };
-            if size <= left.min(FUNCTION_BYTES_MAX) && !kept.contains_key(&number) {
+        // template's constructor before its code. So the lowest indices get the room first.
+        while let Some(index) = wanted.pop_first().filter(|_| kept.len() < KEPT_MAX) {
+            let own = index.checked_sub(*imports).and_then(|own| bodies.get(own as usize));
+            let Some(&(place, size)) = own else { continue };
+            if size <= left.min(FUNCTION_BYTES_MAX) && !kept.contains_key(&index) {
                 self.go_to(place)?;
                 let body = self.bytes(size)?;
-                wanted.extend(called_by(&body).map_err(malformed)?);
-                kept.insert(number, body);
+                let calls = calls_in(&body).map_err(malformed)?;
+                wanted.extend(calls.into_iter().map(|(callee, _)| callee));
+                kept.insert(index, body);
                 left -= size;
             }
         }
-        self.go_to(end)?;
-        let mut section = Vec::new();
-        put_number(&mut section, bodies.len() as u64);
-        for number in 0..bodies.len() {
-            put_bytes(&mut section, kept.get(&number).map_or(TRAP, Vec::as_slice));
+        for index in fixed {
+            kept.entry(index).or_insert_with(|| TRAP.to_vec());
         }
-        Ok(section)
+        self.go_to(end)
     }
 
     /// The data section, with the beginning of each segment.
     fn data(&mut self) -> io::Result<Vec<u8>> {
         let (count, mut section, mut left) =
-            (self.count("data segments")?, Vec::new(), DATA_BYTES_MAX);
+            (self.count("data segments", SEGMENTS_MAX)?, Vec::new(), DATA_BYTES_MAX);
         put_number(&mut section, count);
         for _ in 0..count {
             let begin = self.place;
             // A segment is passive, or its address is `i32.const` with a number and `end`.
             let kind = self.number()?;
-            let has_address = kind == 0
-                && matches!((self.byte()?, self.number()?, self.byte()?), (0x41, _, 0x0b));
+            let has_address =
+                kind == 0 && matches!((self.byte()?, self.number()?, self.byte()?), (0x41, _, END));
             if kind != 1 && !has_address {
                 return Err(malformed("a data segment has an unknown form"));
             }
@@ -174,12 +241,10 @@ impl<R: Read + Seek> Module<R> {
         Ok(section)
     }
 
-    fn count(&mut self, what: &str) -> io::Result<u64> {
+    fn count(&mut self, what: &str, most: u64) -> io::Result<u64> {
         match self.number()? {
-            count @ 0..=ENTRIES_MAX => Ok(count),
-            count => {
-                Err(malformed(format!("it has {count} {what}, and {ENTRIES_MAX} are allowed")))
-            }
+            count if count <= most => Ok(count),
+            count => Err(malformed(format!("it has {count} {what}, and {most} are allowed"))),
         }
     }
 
