@@ -258,8 +258,8 @@ section! {
     slots: Option<u32> = Unset, Between("1", "1024"), Roles::PROVING;
     /// Number of threads for all proofs together. If not set: one per core.
     threads: Option<u32> = Unset, Between("1", "1024"), Roles::PROVING;
-    /// Maximum memory for proving keys. A key takes four to five times the size of its file. The
-    /// least recently used keys are removed first.
+    /// Maximum memory for the proving keys of all circuits together. A key takes up to five times
+    /// the size of its file. The least recently used keys are removed first.
     keys_memory_bytes_max: ByteSize = Same("2GiB"), Between("16MiB", "1TiB"), Roles::PROVING;
     /// Maximum memory for tables that speed up proofs with frequently used keys. It is part of
     /// `prover.keys_memory_bytes_max`. 0 turns the tables off.
@@ -271,7 +271,8 @@ section! {
     /// circuits go to other workers, or wait for one. If not set: the memory of the machine, or the
     /// limit of the container. Set it if other processes need much of that.
     circuit_memory_bytes_max: Option<ByteSize> = Unset, Between("1MiB", "64TiB"), Roles::PROVING;
-    /// Circuits whose keys are loaded at start. Keys that do not exist yet are created first.
+    /// Circuits that are loaded at start, or as soon as they exist: a built-in one, `NAME:TAG`, or
+    /// `TENANT/NAME:TAG`. Missing keys of Merkle circuits are created first.
     preload: Vec<CircuitName> = Same("merkle-poseidon-4"), Type, Roles::KEYS;
 }
 

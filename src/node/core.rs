@@ -89,7 +89,7 @@ async fn start_key_keeper(
     blobs: &Blobs,
     workshop: Option<Arc<dyn KeygenExecutor>>,
 ) -> Result<KeyKeeperHandle, NodeError> {
-    let preload = parts::preload(config)?;
+    let preload = parts::preload(config);
     let mut key_maker = KeyMaker::from(pool("key-maker", 1, 1)?);
     if let Some(workshop) = workshop {
         key_maker = key_maker.within(workshop);

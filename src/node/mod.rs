@@ -18,7 +18,7 @@ pub use worker::run_worker;
 
 use self::core::{Core, Files};
 use crate::actors::key_keeper::KeygenExecutor;
-use crate::actors::prover_pool::ProverPool;
+use crate::actors::prover_pool::{CurrentCircuit, ProverPool};
 use crate::actors::raft_node::RaftNodeHandle;
 use crate::actors::runtime::CpuPool;
 use crate::actors::session::{Session, SessionHandle};
@@ -152,7 +152,10 @@ impl Node {
         let slots = parts::slots(config);
         let profile = parts::profile(config)?;
         let pool = pool("prover", slots, profile.capacity as usize)?;
-        let prover_pool = ProverPool::launch(&core.guardian, pool, prover).await;
+        let prover_pool = ProverPool::launch(&core.guardian, pool, prover.clone()).await;
+        let raft = core.raft_node.clone();
+        let find = move |name: &str| raft.with_ledger(|ledger| CurrentCircuit::find(ledger, name));
+        parts::start_preloading(config, &core.guardian, prover, find).await?;
         let session =
             Session::launch(&core.guardian, profile, core.registry.clone(), prover_pool).await;
 

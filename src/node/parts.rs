@@ -3,8 +3,9 @@
 use super::NodeError;
 use crate::actors::archivist::ArchiveParts;
 use crate::actors::disk_room::DiskRoom;
-use crate::actors::prover_pool::{Groth16Prover, Limits};
+use crate::actors::prover_pool::{CurrentCircuit, Groth16Prover, Limits, Preloader};
 use crate::actors::raft_node::RaftNodeHandle;
+use crate::actors::runtime::GuardianHandle;
 use crate::actors::runtime::Loops;
 use crate::actors::session::WorkerProfile;
 use crate::actors::worker_registry::LeaseTimes;
@@ -25,6 +26,7 @@ use crate::telemetry::{disk_space, memory, table};
 use crate::tls::{ClusterToken, TlsFiles, TlsMaterial, random_secret, write_private};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 /// The limit of open files that is requested from the system.
 const FILES_WANTED: u64 = 65_536;
@@ -214,19 +216,24 @@ pub(super) fn profile(config: &Config) -> Result<WorkerProfile, NodeError> {
     Ok(WorkerProfile { worker, capacity, memory_bytes: circuit_memory(config), circuits })
 }
 
-pub(super) fn preload(config: &Config) -> Result<Vec<CircuitId>, NodeError> {
-    let known = |name: &CircuitName| {
-        let spec = catalog::find(name.as_str()).and_then(|spec| CircuitId::new(spec.name).ok());
-        let names = || catalog::all().iter().map(|spec| spec.name).collect::<Vec<_>>().join(", ");
-        spec.ok_or_else(|| {
-            NodeError::Config(format!(
-                "prover.preload: there is no circuit {:?}; this version has {}",
-                name.as_str(),
-                names()
-            ))
-        })
-    };
-    config.prover.preload.iter().map(known).collect()
+/// The circuits of the catalog that `prover.preload` names. A coordinator makes their keys.
+pub(super) fn preload(config: &Config) -> Vec<CircuitId> {
+    let specs = config.prover.preload.iter().filter_map(|name| catalog::find(name.as_str()));
+    specs.filter_map(|spec| CircuitId::new(spec.name).ok()).collect()
+}
+
+/// Begins to load the circuits of `prover.preload`. `find` looks one up, and may block.
+pub(super) async fn start_preloading(
+    config: &Config,
+    guardian: &GuardianHandle,
+    prover: Arc<Groth16Prover>,
+    find: impl Fn(&str) -> Option<CurrentCircuit> + Send + Sync + 'static,
+) -> Result<(), NodeError> {
+    let names: Vec<String> = config.prover.preload.iter().map(CircuitName::to_string).collect();
+    if !names.is_empty() {
+        Preloader::launch(guardian, (prover, super::pool("preload", 1, 1)?), names, find).await;
+    }
+    Ok(())
 }
 
 pub(super) fn http_options(config: &Config) -> Result<HttpOptions, NodeError> {

@@ -10,14 +10,16 @@ use crate::actors::runtime::{GivenUp, Guardian, GuardianHandle, Loops};
 use crate::actors::session::{Session, SessionHandle, Spool};
 use crate::config::{Config, Loaded};
 use crate::http::{self, Phase, Problem, ProblemCode, Readiness, RunningServer};
-use crate::proof::{FileStore, KeyStore, catalog};
+use crate::proof::catalog;
 use crate::rpc::{ClientOptions, RemoteCoordinator};
+use crate::store::{KeyStore, Store};
 use crate::telemetry::table;
 use crate::tls::{ClusterToken, TlsFiles, TlsMaterial};
 use actix_web::http::header::ContentType;
 use actix_web::{HttpResponse, web};
 use metrics_exporter_prometheus::PrometheusHandle;
 use serde::Serialize;
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -95,29 +97,12 @@ impl WorkerNode {
         parts::raise_file_limit();
         let store = KeyStore::open(&config.storage.keys_dir)?;
         let profile = parts::profile(config)?;
-        let preload = parts::preload(config)?;
         let tls = tls(config)?;
         let options = parts::http_options(config)?;
         let coordinator = coordinator(config, tls.clone())?;
         let (guardian, given_up) = Guardian::launch();
 
-        parts::build_proving_threads(config);
-        // A coordinator on the same machine may use the same folder of keys. The worker must not
-        // delete its files.
-        let circuits = FileStore::at(data_dir.join("circuit-cache"));
-        let prover = parts::prover(store, config)
-            .with_circuit_files(circuits, config.worker.circuit_files_bytes_max.bytes())
-            .with_source(Arc::new(coordinator.clone()));
-        let prover = Arc::new(prover);
-        let threads = pool("prover", parts::slots(config), profile.capacity as usize)?;
-        for spec in preload.iter().filter_map(|circuit| catalog::find(circuit.as_str())) {
-            let prover = Arc::clone(&prover);
-            let loaded = threads.run(move || prover.preload(spec)).await;
-            if let Ok(Err(error)) = loaded {
-                tracing::warn!(circuit = spec.name, %error, "the key is not loaded at start");
-            }
-        }
-        let prover_pool = ProverPool::launch(&guardian, threads, prover).await;
+        let prover_pool = start_prover(config, &guardian, store, &coordinator).await?;
         let spool = Spool::of(data_dir, &profile.worker);
         let (worker_id, capacity) = (profile.worker.to_string(), profile.capacity);
         let session =
@@ -189,6 +174,36 @@ impl RunningNode for WorkerNode {
     }
 }
 
+async fn start_prover(
+    config: &Config,
+    guardian: &GuardianHandle,
+    store: KeyStore,
+    coordinator: &RemoteCoordinator,
+) -> Result<ProverPoolHandle, NodeError> {
+    parts::build_proving_threads(config);
+    // A coordinator on the same machine may use the same folder of keys. The worker must not delete
+    // its files.
+    let circuits = Store::at(config.storage.data_dir.join("circuit-cache"));
+    let prover = parts::prover(store, config)
+        .with_circuit_files(circuits, config.worker.circuit_files_bytes_max.bytes())
+        .with_source(Arc::new(coordinator.clone()));
+    coordinator.report_keys_of(prover.held());
+    let prover = Arc::new(prover);
+    let threads = pool("prover", parts::slots(config), parts::profile(config)?.capacity as usize)?;
+    // These need no coordinator, so the worker has them when it registers.
+    for spec in config.prover.preload.iter().filter_map(|name| catalog::find(name.as_str())) {
+        let prover = Arc::clone(&prover);
+        if let Ok(Err(error)) = threads.run(move || prover.preload(spec)).await {
+            tracing::warn!(circuit = spec.name, %error, "the key is not loaded at start");
+        }
+    }
+    let pool = ProverPool::launch(guardian, threads, prover.clone()).await;
+    let coordinator = coordinator.clone();
+    let find = move |name: &str| coordinator.find_circuit(name);
+    parts::start_preloading(config, guardian, prover, find).await?;
+    Ok(pool)
+}
+
 fn invalid(error: &dyn std::fmt::Display) -> NodeError {
     NodeError::Config(error.to_string())
 }
@@ -244,7 +259,8 @@ struct HealthDocument {
     leases_held: usize,
     /// Number of finished proofs that no coordinator has acknowledged yet.
     unacknowledged_results: usize,
-    held_keys: Vec<String>,
+    /// The circuits in memory. Those of a tenant have one name, because anyone can read this page.
+    held_keys: BTreeSet<String>,
     /// Why the worker is not registered.
     #[serde(skip_serializing_if = "Option::is_none")]
     problem: Option<String>,
@@ -283,7 +299,7 @@ fn document(state: &PageState) -> HealthDocument {
             .pool
             .held_keys()
             .iter()
-            .map(|circuit| circuit.as_str().to_owned())
+            .map(|circuit| circuit.public_name().into_owned())
             .collect(),
         problem: session.problem,
     }

@@ -9,6 +9,7 @@
 //! `docs/proofs.md` explains what a proof states and what it does not.
 
 pub mod circom;
+pub(crate) mod circuit;
 pub mod circuits;
 pub mod groth16;
 pub mod keys;

@@ -6,27 +6,29 @@
 //! next known one. The session repeats its message and thus reaches the leader. When the stream of
 //! orders ends, or its connection is abandoned, the session is told to register again.
 
-use super::server;
+use super::transfer;
 use super::wire::{self, proto};
 use super::{CONNECT_LIMIT, LEADER_KEY, MESSAGE_BYTES_MAX};
-use crate::actors::prover_pool::KeySource;
+use crate::actors::prover_pool::{CurrentCircuit, FetchError, Held, KeySource};
 use crate::actors::session::{CallError, Coordinator};
 use crate::actors::worker_registry::{
     Drain, Heartbeat, Order, Register, Registered, Report, WorkerLink, WorkerStanding,
 };
 use crate::client::Addresses;
 use crate::common::lock;
-use crate::ledger::Incarnation;
-use crate::proof::{Digest32, FileStore};
+use crate::ledger::{BlobId, Digest, Incarnation, TenantId};
+use crate::proof::Digest32;
+use crate::store::{Store, digest_of};
 use crate::tls::{ClusterToken, TlsMaterial};
 use futures_util::future::BoxFuture;
 use hyper_util::rt::TokioIo;
 use proto::worker_client::WorkerClient;
 use rustls::pki_types::ServerName;
+use std::collections::BTreeSet;
 use std::io;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -84,6 +86,8 @@ struct Shared {
     registrations: AtomicU64,
     /// The coordinator that sends orders.
     registered_with: watch::Sender<Option<String>>,
+    /// See [`RemoteCoordinator::report_keys_of`].
+    held: OnceLock<watch::Receiver<Held>>,
     runtime: tokio::runtime::Handle,
 }
 
@@ -113,6 +117,7 @@ impl RemoteCoordinator {
             addresses: Mutex::new(Addresses::new(options.coordinators)),
             registrations: AtomicU64::new(0),
             registered_with: watch::Sender::new(None),
+            held: OnceLock::new(),
             runtime: tokio::runtime::Handle::current(),
         })))
     }
@@ -123,9 +128,24 @@ impl RemoteCoordinator {
         self.0.registered_with.borrow().clone()
     }
 
+    /// Reports the digests of these keys beside their circuits' names. The coordinator then knows
+    /// which version of a circuit is loaded.
+    pub(crate) fn report_keys_of(&self, held: watch::Receiver<Held>) {
+        self.0.held.get_or_init(|| held);
+    }
+
+    /// Asks the current coordinator for a circuit by its name. Blocks.
+    pub(crate) fn find_circuit(&self, name: &str) -> Option<CurrentCircuit> {
+        // An earlier version does not know this call, which is no reason to leave the coordinator.
+        let mut client = client(&lock(&self.0.current).channel);
+        let request = self.0.request(proto::FilesRequest { name: name.to_owned() });
+        let call = async { tokio::time::timeout(HEARTBEAT_LIMIT, client.files(request)).await };
+        wire::circuit(self.0.runtime.block_on(call).ok()?.ok()?.get_ref())
+    }
+
     async fn open(&self, request: &Register) -> Result<Registered, CallError> {
         let shared = &self.0;
-        let message = wire::register_message(request);
+        let message = wire::register_message(request, shared.held_digests());
         let call = async |mut client: WorkerClient<Channel>| {
             let mut orders = client.work(shared.request(message)).await?.into_inner();
             let first = orders.message().await?.and_then(|order| order.order);
@@ -150,39 +170,57 @@ impl RemoteCoordinator {
         })
     }
 
-    /// Begins to fetch a key's bundle, or a user's file.
+    /// Begins to fetch a blob from this offset.
     async fn pieces(
         &self,
         address: &str,
-        digest: &Digest32,
-    ) -> Result<Streaming<proto::KeyPiece>, String> {
-        let connection = connect(address, self.0.tls.as_ref()).ok_or("not an address")?;
-        let request = self.0.request(proto::FetchKeyRequest { digest: digest.as_bytes().to_vec() });
+        digest: Digest,
+        offset: u64,
+    ) -> Result<Streaming<proto::KeyPiece>, FetchError> {
+        let failed = |reason: &str| FetchError::Source(reason.to_owned());
+        let connection = connect(address, self.0.tls.as_ref());
+        let connection = connection.ok_or_else(|| failed("not an address"))?;
+        let request = self.0.request(proto::FetchKeyRequest { digest: digest.0.to_vec(), offset });
         // A coordinator that hangs must not use up the time in which another one could send the
         // key.
         let mut client = client(&connection.channel);
         let pieces = tokio::time::timeout(FETCH_START_LIMIT, client.fetch_key(request)).await;
-        let pieces = pieces.map_err(|_| "no answer in time")?;
-        Ok(pieces.map_err(|status| status.message().to_owned())?.into_inner())
+        let pieces = pieces.map_err(|_| failed("no answer in time"))?;
+        Ok(pieces.map_err(|status| failed(status.message()))?.into_inner())
     }
 
+    /// Fetches a blob from one coordinator, or the rest of it.
+    async fn fetch_into(&self, address: &str, id: BlobId, store: &Store) -> Result<(), FetchError> {
+        let received = || store.received(id.digest, TenantId::DEFAULT);
+        let fetch_from = async |offset: u64| -> Result<(), FetchError> {
+            transfer::collect_into(self.pieces(address, id.digest, offset).await?, id, store).await
+        };
+        let offset = received();
+        match fetch_from(offset).await {
+            // The store has discarded the blob. The wrong bytes may have come from another sender.
+            Err(FetchError::Source(_)) if offset > 0 && received() == 0 => fetch_from(0).await,
+            fetched => fetched,
+        }
+    }
+
+    /// Tries the coordinators in turn, unless this worker's disk is at fault.
     async fn fetch_from_any<T>(
         &self,
-        digest: &Digest32,
-        collect: impl AsyncFn(Streaming<proto::KeyPiece>) -> Result<T, String>,
-    ) -> Result<T, String> {
+        digest: Digest,
+        fetch: impl AsyncFn(&str) -> Result<T, FetchError>,
+    ) -> Result<T, FetchError> {
         let current = lock(&self.0.current).address.clone();
         let others =
             lock(&self.0.addresses).all().into_iter().filter(|address| *address != current);
         let mut failures = Vec::new();
         for address in std::iter::once(current.clone()).chain(others) {
-            let fetched = async { collect(self.pieces(&address, digest).await?).await };
-            match fetched.await {
-                Ok(fetched) => return Ok(fetched),
-                Err(error) => failures.push(format!("{address}: {error}")),
+            match fetch(&address).await {
+                Err(FetchError::Source(error)) => failures.push(format!("{address}: {error}")),
+                settled => return settled,
             }
         }
-        Err(format!("no coordinator could send key {digest}: {}", failures.join("; ")))
+        let failures = failures.join("; ");
+        Err(FetchError::Source(format!("no coordinator could send key {digest}: {failures}")))
     }
 }
 
@@ -202,6 +240,12 @@ fn client(channel: &Channel) -> WorkerClient<Channel> {
 }
 
 impl Shared {
+    fn held_digests(&self) -> Vec<Vec<u8>> {
+        let Some(held) = self.held.get() else { return Vec::new() };
+        let keys: BTreeSet<Digest32> = held.borrow().names.values().flatten().copied().collect();
+        keys.iter().map(|key| key.as_bytes().to_vec()).collect()
+    }
+
     fn request<T>(&self, message: T) -> Request<T> {
         let mut request = Request::new(message);
         if let Some(token) = &self.token {
@@ -335,7 +379,8 @@ impl Coordinator for RemoteCoordinator {
             if self.0.registered_with.borrow().is_none() {
                 return Err(CallError::UnknownWorker);
             }
-            let message = self.0.request(wire::heartbeat_message(&heartbeat));
+            let message =
+                self.0.request(wire::heartbeat_message(&heartbeat, self.0.held_digests()));
             let call = async |mut client: WorkerClient<Channel>| client.heartbeat(message).await;
             let (_, reply) = self.0.call(HEARTBEAT_LIMIT, call).await?;
             let reply = reply.into_inner();
@@ -366,18 +411,24 @@ impl Coordinator for RemoteCoordinator {
 
 impl KeySource for RemoteCoordinator {
     fn fetch(&self, digest: &Digest32) -> Result<Vec<u8>, String> {
-        let fetch = self.fetch_from_any(digest, server::collect);
-        let fetch = async { tokio::time::timeout(FETCH_LIMIT, fetch).await };
-        self.0
-            .runtime
-            .block_on(fetch)
-            .unwrap_or_else(|_| Err("the key did not come in time".to_owned()))
+        let digest = digest_of(digest);
+        let from = async |address: &str| -> Result<Vec<u8>, FetchError> {
+            transfer::collect(self.pieces(address, digest, 0).await?).await
+        };
+        let fetch =
+            async { tokio::time::timeout(FETCH_LIMIT, self.fetch_from_any(digest, from)).await };
+        let fetched = self.0.runtime.block_on(fetch).map_err(|_| "the key did not come in time")?;
+        fetched.map_err(|error| error.to_string())
     }
 
-    fn fetch_file(&self, digest: &Digest32, files: &FileStore) -> Result<(), String> {
-        let collect = async |pieces| server::collect_file(pieces, digest, files).await;
+    fn fetch_file(&self, digest: &Digest32, files: &Store) -> Result<(), String> {
+        self.fetch_blob(BlobId::file(digest_of(digest)), files).map_err(|error| error.to_string())
+    }
+
+    fn fetch_blob(&self, id: BlobId, store: &Store) -> Result<(), FetchError> {
+        let from = async |address: &str| self.fetch_into(address, id, store).await;
         // Each piece has a time limit, so a large file may take long.
-        self.0.runtime.block_on(self.fetch_from_any(digest, collect))
+        self.0.runtime.block_on(self.fetch_from_any(id.digest, from))
     }
 }
 

@@ -12,6 +12,7 @@
 mod client;
 mod otlp;
 mod server;
+mod transfer;
 mod wire;
 mod worker_text;
 

@@ -5,23 +5,22 @@
 //! or has registered elsewhere. This ends the stream. If the worker disconnects, the registry sees
 //! that the queue is closed.
 
-use super::wire::proto::{self, KeyPiece};
-use super::wire::{self};
-use super::{
-    CONNECT_LIMIT, KEY_PIECE_BYTES, LEADER_KEY, MESSAGE_BYTES_MAX, PING_EVERY, PING_LIMIT,
-};
+use super::transfer::{BlobServer, KeyPieces};
+use super::wire::{self, proto};
+use super::{CONNECT_LIMIT, LEADER_KEY, MESSAGE_BYTES_MAX, PING_EVERY, PING_LIMIT};
+use crate::actors::prover_pool::CurrentCircuit;
 use crate::actors::runtime::AskError;
 use crate::actors::worker_registry::{
     Drain, Order, OrderSink, Registered, WorkerError, WorkerLink, WorkerRegistryHandle,
 };
 use crate::common::lock;
-use crate::ledger::{Digest, Incarnation, Rejection};
-use crate::proof::files::Progress;
-use crate::proof::{BUNDLE_BYTES_MAX, Digest32, FileStore, KeyError, KeyStore};
+use crate::ledger::{CircuitId, Incarnation, Rejection};
+use crate::store::KeyStore;
 use crate::strangers::{Evicted, Place, UnauthenticatedSlots, next_connection};
 use crate::tls::{CertRole, ClusterToken, TlsMaterial, role_of};
 use futures_util::stream::{BoxStream, StreamExt as _};
 use proto::worker_server::{Worker, WorkerServer};
+use std::collections::BTreeSet;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
@@ -35,7 +34,7 @@ use tokio::time::Sleep;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::metadata::MetadataMap;
 use tonic::transport::server::Connected;
-use tonic::{Extensions, Request, Response, Status, Streaming};
+use tonic::{Extensions, Request, Response, Status};
 
 /// How many orders may wait for one worker beyond its capacity. They are revocations.
 const ORDERS_SPARE: usize = 32;
@@ -87,7 +86,7 @@ pub fn serve(listener: TcpListener, options: ServeOptions) -> std::io::Result<Ru
         registry: options.registry,
         topology: options.topology,
         authenticator: Authenticator { token: options.token, tls: options.tls },
-        keys: KeyServer::new(options.keys),
+        keys: BlobServer::new(options.keys),
         closing: is_closing.clone(),
     };
     let service = WorkerServer::new(service)
@@ -147,7 +146,7 @@ struct Service {
     registry: WorkerRegistryHandle,
     topology: Arc<dyn Fn() -> Topology + Send + Sync>,
     authenticator: Authenticator,
-    keys: KeyServer,
+    keys: BlobServer,
     closing: watch::Receiver<bool>,
 }
 
@@ -193,6 +192,23 @@ impl Service {
         }
     }
 
+    /// Removes the circuits of which a worker has only a former version.
+    fn keep_current(
+        &self,
+        held: &mut BTreeSet<CircuitId>,
+        digests: &[Vec<u8>],
+    ) -> Result<(), Status> {
+        let digests = wire::held_digests(digests)?;
+        if !digests.is_empty() {
+            self.registry.with_ledger(|ledger| {
+                held.retain(|id| {
+                    ledger.circuit(id).is_some_and(|it| digests.contains(&it.proving_key))
+                });
+            });
+        }
+        Ok(())
+    }
+
     fn registered(&self, registered: Registered) -> proto::Order {
         let registered = proto::Registered {
             incarnation: registered.incarnation.0,
@@ -224,14 +240,17 @@ impl Worker for Service {
         &self,
         request: Request<proto::WorkRequest>,
     ) -> Result<Response<Self::WorkStream>, Status> {
-        let request = self.admit(request)?;
+        let mut request = self.admit(request)?;
         if *self.closing.borrow() {
             return Err(Status::unavailable("this coordinator is about to end"));
         }
         let room = (request.capacity as usize).min(ORDERS_MAX) + ORDERS_SPARE;
         let (sender, orders) = mpsc::channel(room);
         let link: WorkerLink = Arc::new(Outgoing(sender));
-        let registered = self.registry.register(wire::register(request, link)?).await;
+        let digests = std::mem::take(&mut request.held_digests);
+        let mut register = wire::register(request, link)?;
+        self.keep_current(&mut register.held_keys, &digests)?;
+        let registered = self.registry.register(register).await;
         let registered = registered.map_err(|error| self.of_worker(error))?;
         // This comes before any order that is already in the queue.
         let first = futures_util::stream::iter([Ok(self.registered(registered))]);
@@ -244,7 +263,10 @@ impl Worker for Service {
         &self,
         request: Request<proto::HeartbeatRequest>,
     ) -> Result<Response<proto::HeartbeatReply>, Status> {
-        let heartbeat = wire::heartbeat(self.admit(request)?)?;
+        let mut request = self.admit(request)?;
+        let digests = std::mem::take(&mut request.held_digests);
+        let mut heartbeat = wire::heartbeat(request)?;
+        self.keep_current(&mut heartbeat.held_keys, &digests)?;
         let standing =
             self.registry.heartbeat(heartbeat).await.map_err(|error| self.of_worker(error))?;
         let standing = wire::standing_message(standing).into();
@@ -274,13 +296,22 @@ impl Worker for Service {
         Ok(Response::new(proto::DrainReply {}))
     }
 
+    async fn files(
+        &self,
+        request: Request<proto::FilesRequest>,
+    ) -> Result<Response<proto::FilesReply>, Status> {
+        let name = self.admit(request)?.name;
+        let found = self.registry.with_ledger(|ledger| CurrentCircuit::find(ledger, &name));
+        Ok(Response::new(found.map(wire::circuit_message).unwrap_or_default()))
+    }
+
     async fn fetch_key(
         &self,
         request: Request<proto::FetchKeyRequest>,
     ) -> Result<Response<Self::FetchKeyStream>, Status> {
         let request = self.admit(request)?;
         let digest = wire::digest(&request.digest, "digest")?;
-        Ok(Response::new(self.keys.pieces(digest).await?))
+        Ok(Response::new(self.keys.pieces(digest, request.offset).await?))
     }
 }
 
@@ -531,118 +562,4 @@ async fn greet(stream: TcpStream, tls: Option<TlsMaterial>) -> io::Result<(Box<d
         Err(error) => return Err(io::Error::other(error)),
     };
     Ok((Box::new(stream), is_certified))
-}
-
-// Transfers proving keys: a coordinator sends a key's bundle in pieces, and a worker collects
-// them.
-//
-// Only the size is checked here. The worker's key store checks the digest, the manifest and every
-// point.
-
-/// How many keys are sent at once. Each piece is read from the disk.
-const SENT_AT_ONCE: usize = 8;
-/// How long the next piece may take.
-const PIECE_LIMIT: Duration = Duration::from_secs(10);
-
-/// The pieces of a key.
-pub(super) type KeyPieces = BoxStream<'static, Result<KeyPiece, Status>>;
-
-pub(super) struct KeyServer {
-    store: KeyStore,
-    room: Arc<Semaphore>,
-}
-
-impl KeyServer {
-    pub(super) fn new(store: KeyStore) -> Self {
-        Self { store, room: Arc::new(Semaphore::new(SENT_AT_ONCE)) }
-    }
-
-    pub(super) async fn pieces(&self, digest: Digest) -> Result<KeyPieces, Status> {
-        let busy = |_| Status::resource_exhausted("too many keys are being fetched");
-        let place = Arc::clone(&self.room).try_acquire_owned().map_err(busy)?;
-        // The first piece is read now, so that a missing key fails the call itself.
-        let first = read(self.store.clone(), digest, 0).await?;
-        let (store, offset, total) =
-            (self.store.clone(), first.bytes.len() as u64, first.bytes_total);
-        let rest = futures_util::stream::unfold((offset, place), move |(offset, place)| {
-            let store = store.clone();
-            async move {
-                if offset >= total {
-                    return None;
-                }
-                let piece = read(store, digest, offset).await;
-                // The stream ends after an error, or if the file has become shorter.
-                let sent = piece.as_ref().map_or(0, |piece| piece.bytes.len() as u64);
-                let next = if sent == 0 { total } else { offset + sent };
-                Some((piece, (next, place)))
-            }
-        });
-        Ok(futures_util::stream::iter([Ok(first)]).chain(rest).boxed())
-    }
-}
-
-async fn read(store: KeyStore, digest: Digest, offset: u64) -> Result<KeyPiece, Status> {
-    let reading = tokio::task::spawn_blocking(move || {
-        store.read_piece(&Digest32::new(digest.0), offset, KEY_PIECE_BYTES)
-    });
-    let read = reading.await.map_err(|_| Status::internal("reading the key failed"))?;
-    let (bytes, bytes_total) = read.map_err(|error| match error {
-        KeyError::NotFound { .. } => Status::not_found("this coordinator does not have the key"),
-        error => {
-            tracing::error!(%error, "a key that a worker asks for cannot be read");
-            Status::internal("the key cannot be read here")
-        }
-    })?;
-    Ok(KeyPiece { bytes, bytes_total })
-}
-
-pub(super) async fn collect(mut pieces: Streaming<KeyPiece>) -> Result<Vec<u8>, String> {
-    let mut bundle = Vec::new();
-    let mut total = 0;
-    while let Some(KeyPiece { bytes, bytes_total }) = next(&mut pieces).await? {
-        total = bytes_total;
-        if total > BUNDLE_BYTES_MAX {
-            return Err(format!("the key has {total} bytes, at most {BUNDLE_BYTES_MAX} are taken"));
-        }
-        bundle.extend_from_slice(&bytes);
-        if bundle.len() as u64 > total {
-            return Err(format!("the key is longer than the {total} bytes that were announced"));
-        }
-    }
-    if (bundle.len() as u64) < total {
-        return Err(format!("the key ends after {} of {total} bytes", bundle.len()));
-    }
-    Ok(bundle)
-}
-
-/// Writes a user's file to the folder. Pieces that are there already are skipped.
-pub(super) async fn collect_file(
-    mut pieces: Streaming<KeyPiece>,
-    digest: &Digest32,
-    files: &FileStore,
-) -> Result<(), String> {
-    let mut offset = 0;
-    while let Some(KeyPiece { bytes, bytes_total }) = next(&mut pieces).await? {
-        let begin = offset;
-        offset += bytes.len() as u64;
-        match files.progress(digest) {
-            Progress::Complete(_) => return Ok(()),
-            Progress::Partial(received) if received >= offset => continue,
-            Progress::Partial(received) => {
-                let known = usize::try_from(received.saturating_sub(begin)).unwrap_or(0);
-                let rest = bytes.get(known..).unwrap_or_default();
-                let written = files.write(digest, begin + known as u64, bytes_total, rest);
-                written.map_err(|error| error.to_string())?;
-            }
-        }
-    }
-    if files.has(digest) { Ok(()) } else { Err("the file is incomplete".to_owned()) }
-}
-
-async fn next(pieces: &mut Streaming<KeyPiece>) -> Result<Option<KeyPiece>, String> {
-    match tokio::time::timeout(PIECE_LIMIT, pieces.message()).await {
-        Ok(Ok(piece)) => Ok(piece),
-        Ok(Err(status)) => Err(status.message().to_owned()),
-        Err(_) => Err("the rest of the key does not come".to_owned()),
-    }
 }

@@ -2,7 +2,7 @@
 //! fields are refused here. The error contains the field's name and never its value.
 
 use super::worker_text::shown;
-use crate::actors::prover_pool::SelfTestProof;
+use crate::actors::prover_pool::{CurrentCircuit, SelfTestProof};
 use crate::actors::worker_registry::{
     Assignment, Heartbeat, LeaseName, News, Order, Register, Report, WorkerLink, WorkerStanding,
 };
@@ -10,6 +10,7 @@ use crate::ledger::{
     Attempt, CircuitId, Digest, FailureCause, FailureKind, Incarnation, RulesVersion, TaskId,
     USERS_PUBLIC_INPUTS_MAX, WorkerId,
 };
+use crate::proof::circuit::NamedFiles;
 use crate::proof::{Bytes32, CircuitInput, Digest32, MerkleWitness, UserInput};
 use crate::telemetry::trace::TraceContext;
 use std::collections::BTreeSet;
@@ -80,6 +81,49 @@ pub(super) fn digest(bytes: &[u8], field: &str) -> Result<Digest, Status> {
     bytes32(bytes, field).map(Digest)
 }
 
+pub(super) fn held_digests(all: &[Vec<u8>]) -> Result<BTreeSet<Digest>, Status> {
+    if all.len() > NAMES_MAX {
+        return Err(malformed("held_digests"));
+    }
+    all.iter().map(|bytes| digest(bytes, "held_digests")).collect()
+}
+
+fn files_message(files: NamedFiles, inputs: Vec<u8>) -> proto::UserInput {
+    let bytes = |digest: Digest32| digest.as_bytes().to_vec();
+    proto::UserInput {
+        constraints: bytes(files.constraints),
+        generator: files.generator.map(bytes).unwrap_or_default(),
+        symbols: files.symbols.map(bytes).unwrap_or_default(),
+        inputs,
+    }
+}
+
+fn files(message: &proto::UserInput) -> Result<NamedFiles, Status> {
+    let file = |bytes: &[u8]| bytes32(bytes, "input.user").map(Digest32::new);
+    let optional = |bytes: &Vec<u8>| (!bytes.is_empty()).then(|| file(bytes)).transpose();
+    Ok(NamedFiles {
+        constraints: file(&message.constraints)?,
+        generator: optional(&message.generator)?,
+        symbols: optional(&message.symbols)?,
+    })
+}
+
+pub(super) fn circuit_message(circuit: CurrentCircuit) -> proto::FilesReply {
+    proto::FilesReply {
+        circuit: circuit.id.as_str().to_owned(),
+        proving_key: circuit.key.0.to_vec(),
+        files: circuit.files.map(|files| files_message(files, Vec::new())),
+    }
+}
+
+pub(super) fn circuit(reply: &proto::FilesReply) -> Option<CurrentCircuit> {
+    Some(CurrentCircuit {
+        id: CircuitId::stored(&reply.circuit).ok()?,
+        key: digest(&reply.proving_key, "proving_key").ok()?,
+        files: reply.files.as_ref().map(files).transpose().ok()?,
+    })
+}
+
 pub(super) fn register(request: proto::WorkRequest, link: WorkerLink) -> Result<Register, Status> {
     Ok(Register {
         worker: worker(&request.worker)?,
@@ -96,7 +140,10 @@ pub(super) fn register(request: proto::WorkRequest, link: WorkerLink) -> Result<
     })
 }
 
-pub(super) fn register_message(request: &Register) -> proto::WorkRequest {
+pub(super) fn register_message(
+    request: &Register,
+    held_digests: Vec<Vec<u8>>,
+) -> proto::WorkRequest {
     proto::WorkRequest {
         worker: request.worker.as_str().to_owned(),
         session: request.session,
@@ -110,6 +157,7 @@ pub(super) fn register_message(request: &Register) -> proto::WorkRequest {
             .map(|holds| proto::HeldLeases { leases: held_messages(holds) }),
         slots: request.slots,
         memory_bytes: request.memory_bytes,
+        held_digests,
     }
 }
 
@@ -155,13 +203,17 @@ pub(super) fn heartbeat(request: proto::HeartbeatRequest) -> Result<Heartbeat, S
     })
 }
 
-pub(super) fn heartbeat_message(heartbeat: &Heartbeat) -> proto::HeartbeatRequest {
+pub(super) fn heartbeat_message(
+    heartbeat: &Heartbeat,
+    held_digests: Vec<Vec<u8>>,
+) -> proto::HeartbeatRequest {
     proto::HeartbeatRequest {
         worker: heartbeat.worker.as_str().to_owned(),
         session: heartbeat.session.unwrap_or_default(),
         incarnation: heartbeat.incarnation.0,
         holds: held_messages(&heartbeat.holds),
         held_keys: names(&heartbeat.held_keys),
+        held_digests,
     }
 }
 
@@ -292,13 +344,9 @@ fn assignment_message(assignment: &Assignment) -> proto::Assignment {
             })
         }
         CircuitInput::User(input) => {
-            let bytes = |digest: &Digest32| digest.as_bytes().to_vec();
-            proto::assignment::Input::User(proto::UserInput {
-                constraints: bytes(&input.constraints),
-                generator: input.generator.as_ref().map(bytes).unwrap_or_default(),
-                symbols: input.symbols.as_ref().map(bytes).unwrap_or_default(),
-                inputs: input.inputs.clone(),
-            })
+            let UserInput { constraints, generator, symbols, .. } = *input;
+            let files = NamedFiles { constraints, generator, symbols };
+            proto::assignment::Input::User(files_message(files, input.inputs.clone()))
         }
     };
     proto::Assignment {
@@ -322,14 +370,8 @@ pub(super) fn assignment(message: proto::Assignment) -> Result<Assignment, Statu
             })
         }
         proto::assignment::Input::User(input) => {
-            let file = |bytes: &[u8]| bytes32(bytes, "input.user").map(Digest32::new);
-            let optional = |bytes: &Vec<u8>| (!bytes.is_empty()).then(|| file(bytes)).transpose();
-            CircuitInput::User(UserInput {
-                constraints: file(&input.constraints)?,
-                generator: optional(&input.generator)?,
-                symbols: optional(&input.symbols)?,
-                inputs: input.inputs,
-            })
+            let NamedFiles { constraints, generator, symbols } = files(&input)?;
+            CircuitInput::User(UserInput { constraints, generator, symbols, inputs: input.inputs })
         }
     };
     Ok(Assignment {

@@ -24,6 +24,10 @@ impl Store {
         *lock(&self.shared.cache_bytes_max) = Some(bytes_max);
     }
 
+    pub(crate) fn is_cache(&self) -> bool {
+        lock(&self.shared.cache_bytes_max).is_some()
+    }
+
     /// How many more bytes the disk takes.
     pub(crate) fn room_bytes(&self) -> u64 {
         let space = self.folder.ancestors().find_map(disk_space);

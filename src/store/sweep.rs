@@ -97,7 +97,7 @@ impl Store {
     /// Deletes a blob of a cache that will not be needed again, unless it is pinned. Does nothing
     /// in a coordinator's store.
     pub(crate) fn evict(&self, digest: Digest) -> Result<(), FileError> {
-        if lock(&self.shared.cache_bytes_max).is_none() {
+        if !self.is_cache() {
             return Ok(());
         }
         let entry = Entry { name: Name::Complete(digest), path: self.path(&named(digest)) };
@@ -112,10 +112,13 @@ impl Sweep {
         // happens after the lock is released.
         let file = File::open(&entry.path).ok();
         let is_locked = |file: &File| matches!(file.try_lock(), Err(TryLockError::WouldBlock));
+        let is_cache = self.store.is_cache();
         let mut state = lock(&self.store.shared.state);
         let is_in_use = state.writing.contains(&entry.path)
             || match entry.name {
                 Name::Draft => file.as_ref().is_some_and(is_locked),
+                // In a cache it is never the last copy, and its replacement may need the room.
+                Name::Damaged(_) if is_cache => false,
                 Name::Complete(_) if state.held.strong_count() > 0 => true,
                 name => name.digest().is_some_and(|it| lock(&self.pinned).contains(&named(it))),
             };

@@ -245,6 +245,6 @@ fn a_lost_input_is_the_clusters_fault_and_a_damaged_copy_is_fetched_again() {
         failed(&site.client, &task, "file_unavailable", "input cannot be fetched");
     }
     assert_eq!(site.proves_a_good_task()["status"], "completed");
-    assert!(site.workers[0].said().contains("a stored file of a circuit is damaged"));
+    assert!(site.workers[0].said().contains("a file is damaged, and is set aside"));
     assert_no_pause(&site.coordinator.said());
 }

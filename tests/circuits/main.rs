@@ -15,6 +15,7 @@ mod store;
 mod transfers;
 mod versions;
 mod witnesses;
+mod workers;
 
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};

@@ -26,14 +26,16 @@ fn the_demo_proves_its_tasks_checks_the_proofs_and_ends_well() {
 
 #[test]
 fn a_demo_that_cannot_start_says_why_and_fails() {
-    let output =
-        zkpnet().arg("demo").env("ZKPNET_PROVER__PRELOAD", "merkle-poseidon-5").output().unwrap();
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let output = zkpnet()
+        .arg("demo")
+        .env("ZKPNET_HTTP__TLS_CERT_FILE", file.path())
+        .env("ZKPNET_HTTP__TLS_KEY_FILE", file.path())
+        .output()
+        .unwrap();
     let logged = String::from_utf8_lossy(&output.stderr);
     assert_ne!(output.status.code(), Some(0));
-    assert!(
-        logged.contains("merkle-poseidon-5") && logged.contains("merkle-poseidon-8"),
-        "{logged}"
-    );
+    assert!(logged.contains("HTTPS"), "{logged}");
 }
 
 #[test]

@@ -54,9 +54,10 @@ async fn a_worker_that_cannot_store_the_key_proves_with_it_all_the_same() {
     let rig = Rig::single(folder.path(), Worker::None, LONG_LEASE).await;
     let port = open_one(&rig, shared_keys(), Guards::default()).await;
     let coordinator = reach(&port.addr(), Guards::default());
-    let store = KeyStore::open(own_keys.path()).unwrap();
-    // Nothing can be written to a folder that does not exist.
-    own_keys.close().unwrap();
+    let store = KeyStore::open(own_keys.path().join("keys")).unwrap();
+    // Nothing can be written to a folder that has become a file.
+    std::fs::remove_dir(own_keys.path().join("keys")).unwrap();
+    std::fs::write(own_keys.path().join("keys"), []).unwrap();
     let prover = Groth16Prover::new(store).with_source(Arc::new(coordinator.clone()));
     let remote = Remote::start("worker-1", coordinator, Arc::new(prover)).await;
     for number in 1..=2 {

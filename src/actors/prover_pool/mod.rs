@@ -1,31 +1,41 @@
 //! The prover pool: threads that make proofs. It knows neither tasks nor leases. The worker's
 //! session gives it a circuit, a key and a witness, and gets a proof or the reason why there is
 //! none.
+//!
+//! The actor owns the index of the cache and the admission of proofs (`resources.rs`).
 
+mod admission;
+mod cache;
+mod disk;
 mod groth16;
+mod preload;
+mod resources;
 pub(super) mod self_test;
-mod users;
+mod threads;
 
+pub use admission::Limits;
+pub(crate) use cache::Held;
+pub use disk::{FetchError, KeySource};
 pub use groth16::Groth16Prover;
+pub(crate) use preload::{CurrentCircuit, Preloader};
+#[doc(hidden)]
+pub use resources::Resources;
 pub use self_test::SelfTestProof;
-pub use users::KeySource;
 
 use super::runtime::{
     Address, Ask, AskError, CpuPool, GuardianHandle, JobError, Supervised, Thread,
 };
-use crate::common::lock;
 use crate::ledger::{CircuitId, Digest, FailureCause, FailureKind};
-use crate::proof::{
-    CheckedProof, CircuitInput, MemoryBound, PhaseTimes, ProofBytes, Stop, catalog, wipe_stack,
-};
+use crate::proof::{CheckedProof, CircuitInput, PhaseTimes, ProofBytes, Stop, catalog};
 use crate::telemetry::table;
-use actix::{Actor, Context, Handler, Message};
+use actix::{Actor, ActorFuture, AsyncContext, Context, Handler, Message};
 use metrics::Gauge;
-use rayon::{ThreadPool, ThreadPoolBuildError, ThreadPoolBuilder};
-use std::collections::{BTreeSet, VecDeque};
-use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use resources::Owned;
+use std::collections::BTreeSet;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{self, Poll};
 use std::time::{Duration, Instant};
-use zkpnet_circom::Curve;
 
 /// How long a proof may take, including its time in the queue. This is far more than the deepest
 /// circuit takes.
@@ -115,6 +125,12 @@ pub trait ProofMaker: Send + Sync + 'static {
     fn self_test(&self, _challenge: u64) -> Option<Vec<SelfTestProof>> {
         None
     }
+
+    /// The cache and the admission, which the pool's actor takes over.
+    #[doc(hidden)]
+    fn resources(&self) -> Option<Resources> {
+        None
+    }
 }
 
 #[derive(Message)]
@@ -162,6 +178,8 @@ pub struct ProverPool {
     pool: CpuPool,
     maker: Arc<dyn ProofMaker>,
     running: Gauge,
+    /// `None` for a prover that has none.
+    resources: Option<Owned>,
 }
 
 impl ProverPool {
@@ -178,6 +196,7 @@ impl ProverPool {
             pool: pool.clone(),
             maker: Arc::clone(&factory_maker),
             running: running.clone(),
+            resources: None,
         };
         ProverPoolHandle { address: guardian.supervise(factory).await, slots, maker }
     }
@@ -191,6 +210,30 @@ impl Supervised for ProverPool {
 
 impl Actor for ProverPool {
     type Context = Context<Self>;
+
+    fn started(&mut self, context: &mut Self::Context) {
+        // This runs on the thread of the actor that failed, so that one has been dropped.
+        self.resources = self.maker.resources().and_then(|resources| resources.own());
+        context.spawn(ServeResources);
+    }
+}
+
+/// Handles the requests of the threads that prove. Their mailbox outlives the actor.
+struct ServeResources;
+
+impl ActorFuture<ProverPool> for ServeResources {
+    type Output = ();
+
+    fn poll(
+        self: Pin<&mut Self>,
+        pool: &mut ProverPool,
+        _: &mut Context<ProverPool>,
+        context: &mut task::Context<'_>,
+    ) -> Poll<()> {
+        let Some(resources) = &mut pool.resources else { return Poll::Ready(()) };
+        resources.serve(context);
+        Poll::Pending
+    }
 }
 
 impl Handler<Ask<Prove>> for ProverPool {
@@ -264,14 +307,6 @@ fn circuit_label(circuit: &CircuitId) -> &'static str {
 /// known.
 const USER_CIRCUIT: &str = "user-circuit";
 
-/// Stands for the circuits that users added on this curve.
-const fn label_of_curve(curve: Curve) -> &'static str {
-    match curve {
-        Curve::Bls12_381 => "user-circuit-bls12-381",
-        Curve::Bn254 => "user-circuit-bn254",
-    }
-}
-
 fn record_phases(circuit: &'static str, wait: Duration, times: &PhaseTimes, check: Duration) {
     let sums = times.msm_a + times.msm_b + times.msm_c;
     let phases = [
@@ -317,243 +352,49 @@ impl Drop for Running {
     }
 }
 
-// Divides threads and memory among proofs.
-//
-// Proofs are served in the order of their arrival. A proof that is alone gets all threads and is
-// done soonest. If others wait, the free threads are divided among them, down to one each. Proofs
-// on a single thread lose no time on coordination.
-//
-// A proof that had to wait also leaves a share for the next one, even if that has not arrived yet.
-// A busy worker gets its next order only when a proof has ended. Without this rule it would always
-// make one proof after the other, each on all threads.
-//
-// A proof begins only when the memory that it may need is free. Ten large proofs thus wait for
-// each other, and the system does not kill the process. Each thread needs some of the memory, so
-// with little memory a proof gets few threads. A thread is never assigned twice. A proof that is
-// not wanted any more leaves the queue, whatever its position.
-
-/// How many idle threads are kept, in pools of all sizes, for each thread that may prove. This is
-/// enough to alternate between one proof on all threads and one proof on each thread.
-const IDLE_THREADS_PER_THREAD: usize = 2;
-
-/// How often a waiting proof checks whether it is still wanted.
-const STOP_CHECK: Duration = Duration::from_millis(50);
-/// After this time background work lends its thread to a waiting proof. This is about as long as a
-/// proof takes.
-const IDLE_TURN: Duration = Duration::from_millis(100);
-
-/// The limits for all proofs together.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Limits {
-    /// The number of threads. 0 counts as 1.
-    pub threads: usize,
-    /// Bytes of memory, not counting the keys. A proof that needs more than this runs alone.
-    pub memory_bytes_max: u64,
-}
-
-struct Shares {
-    limits: Limits,
-    state: Mutex<State>,
-    changed: Condvar,
-    /// Unused thread pools of any size. Keeping them costs less than starting threads for each
-    /// proof.
-    idle: Mutex<Vec<Arc<ThreadPool>>>,
-}
-
-#[derive(Default)]
-struct State {
-    threads_used: usize,
-    bytes_used: u64,
-    next_ticket: u64,
-    /// The tickets that wait. The first one is next.
-    waiting: VecDeque<u64>,
-}
-
-/// Threads and memory for one proof. They are released on drop.
-struct Share<'a> {
-    shares: &'a Shares,
-    pool: Arc<ThreadPool>,
-    grant: Grant,
-}
-
-#[derive(Debug)]
-enum NoShare {
-    /// The proof is not wanted any more.
-    Stopped,
-    /// The system could not start more threads.
-    Threads(ThreadPoolBuildError),
-}
-
-/// A thread for background work. It is released on drop.
-struct IdleShare<'a> {
-    share: Share<'a>,
-    /// Since when the background work has had the thread.
-    since: Mutex<Instant>,
-}
-
-/// What was taken from the state. [`Shares::give_back`] returns it.
-struct Grant {
-    threads: usize,
-    bytes: u64,
-}
-
-impl Shares {
-    fn new(limits: Limits) -> Self {
-        let limits = Limits { threads: limits.threads.max(1), ..limits };
-        Self { limits, state: Mutex::default(), changed: Condvar::new(), idle: Mutex::default() }
-    }
-
-    /// Waits until it is this proof's turn, and threads and memory are free. Blocks.
-    fn take(&self, bound: MemoryBound, stop: &Stop) -> Result<Share<'_>, NoShare> {
-        let grant = self.wait_for(bound, stop).ok_or(NoShare::Stopped)?;
-        self.share(grant)
-    }
-
-    fn share(&self, grant: Grant) -> Result<Share<'_>, NoShare> {
-        match self.pool(grant.threads) {
-            Ok(pool) => Ok(Share { shares: self, pool, grant }),
-            Err(error) => {
-                self.give_back(&grant);
-                Err(NoShare::Threads(error))
-            }
-        }
-    }
-
-    /// Waits until no proof waits and a thread is free, and takes that thread. Blocks.
-    fn take_idle(&self) -> Result<IdleShare<'_>, NoShare> {
-        self.wait_until_idle();
-        let share = self.share(Grant { threads: 1, bytes: 0 })?;
-        Ok(IdleShare { share, since: Mutex::new(Instant::now()) })
-    }
-
-    fn wait_until_idle(&self) {
-        let is_busy = |state: &mut State| {
-            !state.waiting.is_empty() || state.threads_used == self.limits.threads
-        };
-        let state = self.changed.wait_while(lock(&self.state), is_busy);
-        state.unwrap_or_else(PoisonError::into_inner).threads_used += 1;
-    }
-
-    /// Returns `None` if the proof is not wanted any more.
-    fn wait_for(&self, bound: MemoryBound, stop: &Stop) -> Option<Grant> {
-        let bytes_max = self.limits.memory_bytes_max;
-        let least = bound.on(1).min(bytes_max);
-        let mut state = lock(&self.state);
-        let ticket = state.next_ticket;
-        state.next_ticket += 1;
-        state.waiting.push_back(ticket);
-        let must_wait = |state: &State| {
-            let fits = state.bytes_used.saturating_add(least) <= bytes_max;
-            state.waiting.front() != Some(&ticket)
-                || state.threads_used == self.limits.threads
-                || !fits
-        };
-        let had_to_wait = must_wait(&state);
-        while must_wait(&state) && !stop.is_stopped() {
-            let woken = self.changed.wait_timeout(state, STOP_CHECK);
-            state = woken.unwrap_or_else(PoisonError::into_inner).0;
-        }
-        if stop.is_stopped() {
-            state.waiting.retain(|waiting| *waiting != ticket);
-            drop(state);
-            // The next proof in the queue may be the first one now.
-            self.changed.notify_all();
-            return None;
-        }
-        let expected = usize::from(had_to_wait);
-        // Waiting proofs for which there is no memory beside this one leave their threads to it.
-        let beside = usize::try_from((bytes_max - state.bytes_used) / least.max(1))
-            .unwrap_or(usize::MAX)
-            .max(1);
-        let proofs = (state.waiting.len() + expected).min(beside);
-        let threads = threads_for(self.limits.threads - state.threads_used, proofs);
-        let fits =
-            |threads: &usize| state.bytes_used.saturating_add(bound.on(*threads)) <= bytes_max;
-        // A proof that exceeds the limit in any case runs alone. Fewer threads would only make it
-        // slower.
-        let is_too_large = bound.on(1) > bytes_max;
-        let threads =
-            if is_too_large { threads } else { (1..=threads).rev().find(fits).unwrap_or(1) };
-        let bytes = bound.on(threads).min(bytes_max);
-        state.waiting.pop_front();
-        state.threads_used += threads;
-        state.bytes_used += bytes;
-        drop(state);
-        self.changed.notify_all();
-        Some(Grant { threads, bytes })
-    }
-
-    fn give_back(&self, grant: &Grant) {
-        let mut state = lock(&self.state);
-        state.threads_used -= grant.threads;
-        state.bytes_used -= grant.bytes;
-        drop(state);
-        self.changed.notify_all();
-    }
-
-    /// A thread pool of this size: an idle one, or a new one. There are never more pools of one
-    /// size than concurrent proofs, and only some are kept.
-    fn pool(&self, threads: usize) -> Result<Arc<ThreadPool>, ThreadPoolBuildError> {
-        let mut idle = lock(&self.idle);
-        if let Some(found) = idle.iter().position(|pool| pool.current_num_threads() == threads) {
-            return Ok(idle.swap_remove(found));
-        }
-        drop(idle);
-        let name = move |number| format!("proof-{threads}-{number}");
-        ThreadPoolBuilder::new().num_threads(threads).thread_name(name).build().map(Arc::new)
-    }
-}
-
-/// How many of `free` threads the first of `proofs` proofs gets.
-fn threads_for(free: usize, proofs: usize) -> usize {
-    (free / proofs.max(1)).max(1)
-}
-
-impl Share<'_> {
-    /// Runs `work` on the share's threads and waits for it. If the work panics, this panics.
-    fn run<R: Send>(&self, work: impl FnOnce() -> R + Send) -> R {
-        let result = self.pool.install(work);
-        self.pool.broadcast(|_| wipe_stack());
-        result
-    }
-
-    #[cfg(test)]
-    fn threads(&self) -> usize {
-        self.grant.threads
-    }
-}
-
-impl IdleShare<'_> {
-    /// Runs `work` on the thread and waits for it, like [`Share::run`]. The work should call the
-    /// function that it is given every few milliseconds. If a proof waits then, and the work has
-    /// had the thread for long enough, the proof gets the thread first.
-    fn run<R: Send>(&self, work: impl FnOnce(&(dyn Fn() + Sync)) -> R + Send) -> R {
-        self.share.run(|| work(&|| self.pause()))
-    }
-
-    fn pause(&self) {
-        let mut since = lock(&self.since);
-        let shares = self.share.shares;
-        if since.elapsed() < IDLE_TURN || lock(&shares.state).waiting.is_empty() {
-            return;
-        }
-        shares.give_back(&self.share.grant);
-        shares.wait_until_idle();
-        *since = Instant::now();
-    }
-}
-
-impl Drop for Share<'_> {
-    fn drop(&mut self) {
-        let mut idle = lock(&self.shares.idle);
-        let kept: usize = idle.iter().map(|pool| pool.current_num_threads()).sum();
-        if kept + self.grant.threads <= IDLE_THREADS_PER_THREAD * self.shares.limits.threads {
-            idle.push(Arc::clone(&self.pool));
-        }
-        drop(idle);
-        self.shares.give_back(&self.grant);
-    }
-}
-
 #[cfg(test)]
-mod shares_tests;
+#[allow(clippy::panic, clippy::unwrap_used)]
+mod tests {
+    use super::*;
+    use crate::actors::runtime::Guardian;
+    use crate::proof::{Bytes32, KeyStore, MerkleWitness, ProvingKey};
+
+    #[derive(Message)]
+    #[rtype(result = "()")]
+    struct Fail;
+
+    impl Handler<Ask<Fail>> for ProverPool {
+        type Result = ();
+
+        fn handle(&mut self, _: Ask<Fail>, _: &mut Self::Context) {
+            panic!("as planned: the prover pool");
+        }
+    }
+
+    #[actix_rt::test]
+    async fn a_rebuilt_pool_proves_with_the_circuits_that_were_loaded() {
+        let (folder, spec) = (tempfile::tempdir().unwrap(), &catalog::all()[0]);
+        let store = KeyStore::open(folder.path()).unwrap();
+        let key = store.store(&ProvingKey::generate(spec, &mut rand_core::OsRng).unwrap()).unwrap();
+        let prover = Arc::new(Groth16Prover::new(store));
+        prover.preload(spec).unwrap();
+        folder.close().unwrap();
+        let (guardian, _given_up) = Guardian::launch();
+        let threads = CpuPool::start("prover", 1, 1).unwrap();
+        let pool = ProverPool::launch(&guardian, threads, prover.clone()).await;
+        assert!(pool.address.ask(Fail, PROVE_LIMIT).await.is_err());
+        while pool.self_test(1).await.is_none() {
+            tokio::task::yield_now().await;
+        }
+        assert!(prover.resources().unwrap().own().is_none(), "the new actor owns the state");
+        let leaves = [Bytes32::new([1; 32]), Bytes32::new([2; 32])];
+        let request = Prove {
+            circuit: CircuitId::new(spec.name).unwrap(),
+            proving_key: Digest(*key.proving_key.as_bytes()),
+            input: CircuitInput::MerklePoseidon(MerkleWitness::open(&leaves, 0).unwrap()),
+            stop: Stop::new(),
+        };
+        pool.prove(request).await.unwrap();
+        guardian.retire().await;
+    }
+}

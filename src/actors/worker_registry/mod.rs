@@ -45,6 +45,7 @@ const PAUSED_TOLD_MAX: usize = 32;
 #[derive(Clone)]
 pub struct WorkerRegistryHandle {
     address: Address<WorkerRegistry>,
+    raft: RaftNodeHandle,
     fleet_changes: watch::Receiver<u64>,
     suspect_count: watch::Receiver<u64>,
 }
@@ -67,6 +68,11 @@ impl WorkerRegistryHandle {
     /// Stops giving work to a worker.
     pub async fn drain(&self, request: Drain) -> Result<(), WorkerError> {
         self.address.ask(request, REQUEST_LIMIT).await?
+    }
+
+    /// Reads this node's ledger, for the questions of workers.
+    pub(crate) fn with_ledger<T>(&self, read: impl FnOnce(&Ledger) -> T) -> T {
+        self.raft.with_ledger(read)
     }
 
     /// The live workers that are not paused.
@@ -142,7 +148,7 @@ impl WorkerRegistry {
         if let Err(error) = raft.subscribe(Subscriber::new(&address, concerns_workers)) {
             tracing::error!(%error, "the worker registry will not be notified of revoked leases");
         }
-        WorkerRegistryHandle { address, fleet_changes, suspect_count }
+        WorkerRegistryHandle { address, raft, fleet_changes, suspect_count }
     }
 
     /// The workers that the ledger does not count as lost.

@@ -202,7 +202,7 @@ fn each_fault_of_a_peer_is_named_at_its_place() {
 fn names_of_circuits_are_well_formed() {
     refuses(
         "prover.preload",
-        &["Merkle", "a b", "-a", "a-", "a_b"],
+        &["Merkle", "a b", "-a", "a-", "a_b", "a:", "a:b:c", "/a", "a/b/c"],
         "item 1: expected a circuit's name",
     );
     refuses("prover.preload", &["a,,b", "a,"], "of the list is empty");

@@ -384,7 +384,8 @@ const ID_CHARS_MAX: usize = 64;
 pub struct Id(String);
 
 /// The name of a circuit: 1 to 64 characters of `a–z 0–9 -`, beginning and ending with a letter or
-/// digit. The prover checks whether such a circuit exists.
+/// digit. A user's circuit can also be `NAME:TAG` or `TENANT/NAME:TAG`, with the characters that
+/// users may choose. The prover checks whether such a circuit exists.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CircuitName(String);
 
@@ -435,7 +436,18 @@ impl Value for CircuitName {
             && text.bytes().all(allowed)
             && !text.starts_with('-')
             && !text.ends_with('-');
-        if well_formed { Ok(CircuitName(text.to_owned())) } else { Err(expected::<Self>(text)) }
+        let is_part = |part: &str| {
+            let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
+            (1..=2 * ID_CHARS_MAX).contains(&part.len()) && part.bytes().all(allowed)
+        };
+        let (tenant, name) = text.split_once('/').map_or((None, text), |(a, b)| (Some(a), b));
+        let is_qualified = (tenant.is_some() || name.contains(':'))
+            && tenant.into_iter().chain(name.splitn(2, ':')).all(is_part);
+        if well_formed || is_qualified {
+            Ok(CircuitName(text.to_owned()))
+        } else {
+            Err(expected::<Self>(text))
+        }
     }
 
     fn render(&self) -> Option<String> {

@@ -118,10 +118,26 @@ impl CircomProver {
         stop: &Stop,
         clock: &(dyn Fn() -> Duration + Sync),
     ) -> Result<CircomProof, CircomError> {
+        self.prove_within(inputs, log, &MemoryBound::ANY, stop, clock)
+    }
+
+    pub(crate) const fn engine(&self) -> &Prover {
+        &self.prover
+    }
+
+    /// As [`Self::prove_logged`], within an earlier result of [`Self::proof_bound`].
+    pub(crate) fn prove_within(
+        &self,
+        inputs: &[u8],
+        log: Log<'_>,
+        within: &MemoryBound,
+        stop: &Stop,
+        clock: &(dyn Fn() -> Duration + Sync),
+    ) -> Result<CircomProof, CircomError> {
         let began = clock();
         let witness = self.maker.witness_logged(inputs, log)?;
         let synthesis = clock().saturating_sub(began);
-        let made = self.prover.prove_timed(&witness, &mut OsRng, stop, clock);
+        let made = self.prover.prove_within(&witness, &mut OsRng, within, stop, clock);
         let (proof, times) = made.map_err(|error| match error {
             ProveError::Stopped => CircomError::Stopped,
             ProveError::InvalidKey if self.maker.has_constraints() => CircomError::InvalidKey,

@@ -20,18 +20,23 @@ pub struct WorkRequest {
     /// The circuits whose key is in its memory.
     #[prost(string, repeated, tag = "6")]
     pub held_keys: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// The leases that it works on or has results for. The coordinator assigns the tasks of its other
-    /// leases to other workers. Workers of 0.1.0 send neither this nor, in later calls, their session.
+    /// The leases that it works on or has results for. The coordinator assigns the tasks of its
+    /// other leases to other workers. Workers of 0.1.0 send neither this nor, in later calls, their
+    /// session.
     #[prost(message, optional, tag = "7")]
     pub holds: ::core::option::Option<HeldLeases>,
-    /// Number of tasks that it proves at the same time. Further leases wait on the worker. 0: as many
-    /// as `capacity`.
+    /// Number of tasks that it proves at the same time. Further leases wait on the worker. 0: as
+    /// many as `capacity`.
     #[prost(uint32, tag = "8")]
     pub slots: u32,
-    /// Memory that it can use, in bytes. It gets no task of a user's circuit that needs more. 0: not
-    /// known.
+    /// Memory that it can use, in bytes. It gets no task of a user's circuit that needs more. 0:
+    /// not known.
     #[prost(uint64, tag = "9")]
     pub memory_bytes: u64,
+    /// The digests of the keys in its memory. A name in `held_keys` counts only if its current key
+    /// is among them. Empty: every name counts.
+    #[prost(bytes = "vec", repeated, tag = "10")]
+    pub held_digests: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct HeldLeases {
@@ -90,7 +95,8 @@ pub struct Assignment {
     /// BLAKE3 of the proving key's file.
     #[prost(bytes = "vec", tag = "3")]
     pub proving_key: ::prost::alloc::vec::Vec<u8>,
-    /// The span that the proof belongs to, in the format of W3C Trace Context. Empty if there is none.
+    /// The span that the proof belongs to, in the format of W3C Trace Context. Empty if there is
+    /// none.
     #[prost(string, tag = "5")]
     pub traceparent: ::prost::alloc::string::String,
     /// Secret: must not be logged, and must be wiped after use.
@@ -120,8 +126,8 @@ pub struct MerkleWitness {
     #[prost(bytes = "vec", repeated, tag = "3")]
     pub path: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
 }
-/// The input of a circuit that a user added. FetchKey returns its files and its key by their SHA-256
-/// digests.
+/// The input of a circuit that a user added. FetchKey returns its files and its key by their
+/// SHA-256 digests.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 #[prost(skip_debug)]
 pub struct UserInput {
@@ -149,10 +155,13 @@ pub struct HeartbeatRequest {
     pub holds: ::prost::alloc::vec::Vec<Lease>,
     #[prost(string, repeated, tag = "4")]
     pub held_keys: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// The session that the worker registered with. A process that does not know it cannot act for the
-    /// worker.
+    /// The session that the worker registered with. A process that does not know it cannot act for
+    /// the worker.
     #[prost(fixed64, tag = "5")]
     pub session: u64,
+    /// As in WorkRequest.
+    #[prost(bytes = "vec", repeated, tag = "6")]
+    pub held_digests: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct HeartbeatReply {
@@ -172,8 +181,8 @@ pub struct ReportRequest {
     /// trace from it.
     #[prost(string, tag = "7")]
     pub traceparent: ::prost::alloc::string::String,
-    /// As in HeartbeatRequest. A valid proof is accepted without it, because an earlier process of the
-    /// worker may have made it.
+    /// As in HeartbeatRequest. A valid proof is accepted without it, because an earlier process of
+    /// the worker may have made it.
     #[prost(fixed64, tag = "8")]
     pub session: u64,
     #[prost(oneof = "report_request::News", tags = "3, 4, 5, 6")]
@@ -218,8 +227,8 @@ pub struct Failed {
     #[prost(message, optional, tag = "4")]
     pub self_test: ::core::option::Option<SelfTest>,
 }
-/// Proofs of a statement that is known to be true, on BN254 and on BLS12-381. Their public signal is
-/// the last eight bytes of the task's id as a big-endian number, halved, XOR the attempt.
+/// Proofs of a statement that is known to be true, on BN254 and on BLS12-381. Their public signal
+/// is the last eight bytes of the task's id as a big-endian number, halved, XOR the attempt.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct SelfTest {
     /// Empty if the worker could not make them.
@@ -250,10 +259,30 @@ pub struct DrainRequest {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct DrainReply {}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FilesRequest {
+    /// NAME, NAME:TAG or TENANT/NAME:TAG.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FilesReply {
+    /// As in Assignment. Empty if there is no such circuit, or if it has no key yet.
+    #[prost(string, tag = "1")]
+    pub circuit: ::prost::alloc::string::String,
+    #[prost(bytes = "vec", tag = "2")]
+    pub proving_key: ::prost::alloc::vec::Vec<u8>,
+    /// The files of a user's circuit, without inputs.
+    #[prost(message, optional, tag = "3")]
+    pub files: ::core::option::Option<UserInput>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct FetchKeyRequest {
     /// BLAKE3 of the proving key's file.
     #[prost(bytes = "vec", tag = "1")]
     pub digest: ::prost::alloc::vec::Vec<u8>,
+    /// The first byte that the worker lacks. Coordinators of earlier versions send all bytes.
+    #[prost(uint64, tag = "2")]
+    pub offset: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct KeyPiece {
@@ -264,13 +293,17 @@ pub struct KeyPiece {
     /// The length of the whole bundle.
     #[prost(uint64, tag = "2")]
     pub bytes_total: u64,
+    /// The position of these bytes. Coordinators of earlier versions always send 0.
+    #[prost(uint64, tag = "3")]
+    pub offset: u64,
 }
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum WorkerStanding {
     /// The worker gets tasks.
     Active = 0,
-    /// The worker finishes its leases and gets no new ones. To get tasks again, it opens Work again.
+    /// The worker finishes its leases and gets no new ones. To get tasks again, it opens Work
+    /// again.
     Draining = 1,
     /// The worker's attempts fail, so it gets no tasks for a while.
     Paused = 2,
@@ -441,9 +474,9 @@ pub mod worker_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// Registers the worker, which gets tasks for as long as the stream lasts. The first order is
-        /// `registered`. When the stream ends, for whatever reason, the worker opens another one. Its
-        /// leases remain valid.
+        /// Registers the worker, which gets tasks for as long as the stream lasts. The first order
+        /// is `registered`. When the stream ends, for whatever reason, the worker opens another
+        /// one. Its leases remain valid.
         pub async fn work(
             &mut self,
             request: impl tonic::IntoRequest<super::WorkRequest>,
@@ -535,6 +568,28 @@ pub mod worker_client {
                 .insert(GrpcMethod::new("zkpnet.worker.v1.Worker", "Drain"));
             self.inner.unary(req, path, codec).await
         }
+        /// Names the key and the files that a circuit has now. Any coordinator can answer.
+        pub async fn files(
+            &mut self,
+            request: impl tonic::IntoRequest<super::FilesRequest>,
+        ) -> std::result::Result<tonic::Response<super::FilesReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/zkpnet.worker.v1.Worker/Files",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("zkpnet.worker.v1.Worker", "Files"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Returns the file of a proving key. Any coordinator that has it can answer.
         pub async fn fetch_key(
             &mut self,
@@ -572,7 +627,8 @@ pub mod worker_server {
         clippy::let_unit_value,
     )]
     use tonic::codegen::*;
-    /// Generated trait containing gRPC methods that should be implemented for use with WorkerServer.
+    /// Generated trait containing gRPC methods that should be implemented for use with
+    /// WorkerServer.
     #[async_trait]
     pub trait Worker: std::marker::Send + std::marker::Sync + 'static {
         /// Server streaming response type for the Work method.
@@ -581,9 +637,9 @@ pub mod worker_server {
             >
             + std::marker::Send
             + 'static;
-        /// Registers the worker, which gets tasks for as long as the stream lasts. The first order is
-        /// `registered`. When the stream ends, for whatever reason, the worker opens another one. Its
-        /// leases remain valid.
+        /// Registers the worker, which gets tasks for as long as the stream lasts. The first order
+        /// is `registered`. When the stream ends, for whatever reason, the worker opens another
+        /// one. Its leases remain valid.
         async fn work(
             &self,
             request: tonic::Request<super::WorkRequest>,
@@ -604,6 +660,11 @@ pub mod worker_server {
             &self,
             request: tonic::Request<super::DrainRequest>,
         ) -> std::result::Result<tonic::Response<super::DrainReply>, tonic::Status>;
+        /// Names the key and the files that a circuit has now. Any coordinator can answer.
+        async fn files(
+            &self,
+            request: tonic::Request<super::FilesRequest>,
+        ) -> std::result::Result<tonic::Response<super::FilesReply>, tonic::Status>;
         /// Server streaming response type for the FetchKey method.
         type FetchKeyStream: tonic::codegen::tokio_stream::Stream<
                 Item = std::result::Result<super::KeyPiece, tonic::Status>,
@@ -852,6 +913,49 @@ pub mod worker_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = DrainSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/zkpnet.worker.v1.Worker/Files" => {
+                    #[allow(non_camel_case_types)]
+                    struct FilesSvc<T: Worker>(pub Arc<T>);
+                    impl<T: Worker> tonic::server::UnaryService<super::FilesRequest>
+                    for FilesSvc<T> {
+                        type Response = super::FilesReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::FilesRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Worker>::files(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = FilesSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

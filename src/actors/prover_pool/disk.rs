@@ -1,0 +1,195 @@
+//! The prover's blobs. Each is checked against its digest before it is loaded. One that is missing
+//! or damaged is fetched from a [`KeySource`].
+//!
+//! On a worker the store is a cache. With `zkpnet dev` it is the coordinator's store, and the
+//! prover deletes nothing.
+
+use super::cache::Pinned;
+use super::resources::Ticket;
+use crate::ledger::{BlobId, BlobKind, FailureCause, FailureKind, TenantId};
+use crate::proof::{Digest32, ProvingKey};
+use crate::sealing::InputFile;
+use crate::store::{FileError, Holding, Pin, Store, digest_of, named};
+use std::io::ErrorKind;
+use std::sync::Arc;
+use zeroize::Zeroizing;
+
+/// Supplies keys and files that the store does not have.
+pub trait KeySource: Send + Sync + 'static {
+    /// Returns a key's bundle (see `KeyStore::open_bundle`). Nothing in it is trusted. Blocks.
+    fn fetch(&self, digest: &Digest32) -> Result<Vec<u8>, String>;
+
+    /// Fetches the file of a user's circuit, or the rest of it. Blocks.
+    fn fetch_file(&self, digest: &Digest32, files: &Store) -> Result<(), String>;
+
+    /// Fetches a blob of either kind into the store. Blocks.
+    fn fetch_blob(&self, id: BlobId, store: &Store) -> Result<(), FetchError> {
+        let name = named(id.digest);
+        if id.kind == BlobKind::File {
+            return self.fetch_file(&name, store).map_err(FetchError::Source);
+        }
+        let bundle = self.fetch(&name).map_err(FetchError::Source)?;
+        store.receive(id, TenantId::DEFAULT, (0, bundle.len() as u64), &bundle)?;
+        Ok(())
+    }
+}
+
+/// Why a blob was not fetched.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum FetchError {
+    /// It cannot be had, or its content is wrong.
+    #[error("{0}")]
+    Source(String),
+    /// This node's disk is full.
+    #[error("{0}")]
+    NoRoom(String),
+    /// This node's disk fails for another reason.
+    #[error("{0}")]
+    Disk(String),
+}
+
+impl From<FileError> for FetchError {
+    fn from(error: FileError) -> Self {
+        let kind = match &error {
+            FileError::NoRoom { .. } => Self::NoRoom,
+            FileError::Io { source, .. } => match source.kind() {
+                ErrorKind::StorageFull | ErrorKind::QuotaExceeded => Self::NoRoom,
+                // The store has refused a key's bundle.
+                ErrorKind::Other => Self::Source,
+                _ => Self::Disk,
+            },
+            _ => Self::Source,
+        };
+        kind(error.to_string())
+    }
+}
+
+/// A task's input in a file. A worker deletes the file when this is dropped.
+pub(super) struct LargeInput {
+    file: InputFile,
+    pub(super) bytes: u64,
+    /// `None` only during the drop.
+    pin: Option<Pin>,
+    store: Store,
+}
+
+impl LargeInput {
+    pub(super) fn read(self) -> Result<Zeroizing<Vec<u8>>, FailureCause> {
+        let file = self.store.file(self.file.digest()).map_err(no_input)?;
+        self.file.read(file, self.bytes).map_err(no_input)
+    }
+}
+
+impl Drop for LargeInput {
+    fn drop(&mut self) {
+        drop(self.pin.take());
+        // If this fails, the file is evicted when its room is needed.
+        let _ = self.store.evict(digest_of(self.file.digest()));
+    }
+}
+
+/// This counts as a failed attempt. Otherwise a task whose input is lost would never end.
+fn no_input(reason: impl std::fmt::Display) -> FailureCause {
+    let reason = format!("the task's input cannot be fetched: {reason}");
+    FailureCause::new(FailureKind::FileUnavailable, &reason)
+}
+
+/// The lease is returned, and the task waits for a worker that can load the circuit.
+pub(super) fn unavailable(reason: impl std::fmt::Display) -> FailureCause {
+    FailureCause::new(FailureKind::KeyUnavailable, &reason.to_string())
+}
+
+pub(super) struct Disk {
+    pub(super) store: Store,
+    pub(super) source: Option<Arc<dyn KeySource>>,
+}
+
+impl Disk {
+    /// Checks a blob or fetches it, and pins it. If the disk is full, idle circuits are unloaded so
+    /// that their files can be evicted.
+    fn provide(&self, id: BlobId, ticket: &Ticket) -> Result<Pin, FetchError> {
+        let pin = self.store.pin(id.digest);
+        let missing = match self.store.open(id) {
+            Ok(checked) => return Ok(checked),
+            Err(error) => error,
+        };
+        if let Holding::Here(_) = self.store.holding(id) {
+            // It can neither be read nor be set aside.
+            return Err(FetchError::Disk(missing.to_string()));
+        }
+        let source = self.source.as_ref().ok_or_else(|| FetchError::Source(missing.to_string()))?;
+        loop {
+            match source.fetch_blob(id, &self.store) {
+                Ok(()) => {
+                    tracing::info!(file = %id.digest, "fetched a file");
+                    return Ok(pin);
+                }
+                // Each turn unloads a circuit, so the loop ends.
+                Err(FetchError::NoRoom(_)) if id.kind == BlobKind::File && ticket.unpin() => {}
+                Err(error) => {
+                    // A failure's cause is cut short, and the system's error comes last.
+                    tracing::warn!(file = %id.digest, %error, "a file cannot be fetched");
+                    return Err(error);
+                }
+            }
+        }
+    }
+
+    /// Provides the files of a circuit.
+    pub(super) fn files(
+        &self,
+        all: &[Digest32],
+        ticket: &Ticket,
+    ) -> Result<Vec<Pin>, FailureCause> {
+        // Fetching one of them must not evict another.
+        let pins = all.iter().map(|file| self.store.pin(digest_of(file))).collect();
+        for id in all.iter().map(|file| BlobId::file(digest_of(file))) {
+            let Err(error) = self.provide(id, ticket) else { continue };
+            if self.source.is_none() && self.store.holding(id) == Holding::Damaged {
+                // There is no better copy to fetch, so the task must end at some time.
+                let reason = format!("the file {} is damaged on the coordinator's disk", id.digest);
+                return Err(FailureCause::new(FailureKind::FileUnavailable, &reason));
+            }
+            return Err(unavailable(error));
+        }
+        Ok(pins)
+    }
+
+    /// Keeps files while their circuit is loaded. In a coordinator's store the ledger decides, so
+    /// the files of a removed circuit do not stay there.
+    pub(super) fn keep(&self, pins: Vec<Pin>) -> Vec<Pinned> {
+        let pins = pins.into_iter().filter(|_| self.store.is_cache());
+        pins.map(|pin| Pinned { pin, store: self.store.clone() }).collect()
+    }
+
+    /// Reads a key in bellman's format.
+    pub(super) fn bellman_key(
+        &self,
+        digest: &Digest32,
+        ticket: &Ticket,
+    ) -> Result<Arc<ProvingKey>, FailureCause> {
+        let id = BlobId { digest: digest_of(digest), kind: BlobKind::BellmanKey };
+        match (self.provide(id, ticket), &self.source) {
+            (Ok(_pin), _) => self.store.keys().load(digest).map_err(unavailable),
+            // Such a key is small, so the worker can prove without a disk.
+            (Err(FetchError::NoRoom(_) | FetchError::Disk(_)), Some(source)) => {
+                let bundle = source.fetch(digest).map_err(unavailable)?;
+                self.store.keys().open_bundle(digest, &bundle).map_err(unavailable)
+            }
+            (Err(error), _) => Err(unavailable(error)),
+        }
+    }
+
+    /// Provides the file that an input refers to. `None` if this is the input itself.
+    pub(super) fn large_input(
+        &self,
+        input: &[u8],
+        ticket: &Ticket,
+    ) -> Result<Option<LargeInput>, FailureCause> {
+        let Some(file) = InputFile::referred_to(input) else { return Ok(None) };
+        let pin = self.provide(BlobId::file(digest_of(file.digest())), ticket).map_err(no_input)?;
+        let bytes = pin.path().metadata().map_err(no_input)?.len();
+        Ok(Some(LargeInput { file, bytes, pin: Some(pin), store: self.store.clone() }))
+    }
+}
