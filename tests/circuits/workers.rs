@@ -33,7 +33,8 @@ fn a_task_goes_to_the_worker_that_has_preloaded_the_current_version_of_its_circu
     let prover_of = |curve: &str, is_held: bool| {
         poll_until("the leader to know the workers' keys", || {
             let overview = page(&client, "/").replace('"', "'");
-            (overview.contains("'wide quiet'>age:latest<") == is_held).then_some(())
+            (overview.contains("'quiet'>age:latest</td><td class='wide quiet'>") == is_held)
+                .then_some(())
         });
         task(&prove(&client, "age", &age_check(curve, "input.json")))["worker_id"].clone()
     };
