@@ -213,11 +213,13 @@ impl<L: Clone> Fleet<L> {
         let Some(live) = live.filter(|_| matches!(speaker, Speaker::Registered(_))) else {
             return Err(Rejection::UnknownWorker(worker).into());
         };
+        // An idle scheduler has already chosen the worker for each circuit's next task.
+        let has_other_keys = live.process.held_keys != held_keys;
         (live.seen, live.process.held_keys) = (now, held_keys);
         // The worker may have asked for it while the ledger had not decided yet.
         live.is_draining |= is_draining;
         let over = live.leases.compare(leases, &holds, self.times, now);
-        let mut actions = Vec::new();
+        let mut actions = Vec::from_iter(has_other_keys.then_some(Action::FleetChanged));
         let treatment = self.failures.treatment(&worker, now);
         if !live.leases.overdue.is_empty() {
             self.failures.pause(

@@ -80,7 +80,7 @@ impl WorkerRegistryHandle {
         self.address.ask(GetFleet, REQUEST_LIMIT).await
     }
 
-    /// Changes whenever a worker has registered, or its pause has begun or ended.
+    /// Changes whenever a worker has registered, holds other keys, or its pause has begun or ended.
     #[must_use]
     pub fn fleet_changes(&self) -> watch::Receiver<u64> {
         self.fleet_changes.clone()
@@ -105,7 +105,7 @@ impl WorkerRegistryHandle {
 pub struct WorkerRegistry {
     parts: Parts,
     fleet: Fleet,
-    /// Counts registrations, and pauses that begin or end, for the scheduler.
+    /// Counts the changes that concern the scheduler.
     changes: Arc<watch::Sender<u64>>,
     /// How many workers have been silent for longer than they should be.
     suspects: Arc<watch::Sender<u64>>,
