@@ -4,7 +4,7 @@
 pub use super::files::Blobs as InputFiles;
 use super::files::is_needed;
 use super::raft_node::Consistency;
-use crate::ledger::{Digest, Ledger};
+use crate::ledger::{Digest, Ledger, Need};
 use crate::sealing::InputFile;
 use crate::store::digest_of;
 use std::collections::BTreeSet;
@@ -16,11 +16,17 @@ pub const LOOK_EVERY: Duration = Duration::from_secs(10);
 pub const UNKNOWN_KEPT: Duration = Duration::from_secs(15 * 60);
 
 impl InputFiles {
-    /// Deletes the inputs that no task needs. Runs until it is aborted.
+    /// Fetches the blobs that the ledger needs, and deletes the inputs that no task needs. Runs
+    /// until it is aborted.
     pub async fn look_after(self, look_every: Duration, unknown_kept: Duration) {
         loop {
             tokio::time::sleep(look_every).await;
             self.delete_unneeded(unknown_kept).await;
+            let needed: Vec<_> = self.raft().with_ledger(|ledger| ledger.needed_blobs().collect());
+            for blob in needed.into_iter().filter(|blob| blob.need > Need::Kept) {
+                // The next look tries again.
+                let _ = self.peers().obtain(blob.id).await;
+            }
         }
     }
 

@@ -1,13 +1,19 @@
 //! Checks stored blobs against their digests. A damaged one is set aside, so that it counts as
 //! missing and is fetched again.
 
-use super::{FileError, Pin, Store, damaged_path, failed, length_of, named};
+use super::{FileError, Pin, Store, damaged_path, failed, hash_file, length_of, named};
+use crate::common::lock;
 use crate::ledger::{BlobId, BlobKind};
 use crate::proof::KeyError;
 use crate::telemetry::table;
 use sha2::{Digest as _, Sha256};
 use std::fs::{self, File};
 use std::io::{self, Read as _};
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+/// See [`Store::open_unless_recent`].
+const RECENT: Duration = Duration::from_secs(60);
 
 /// What the store has of a blob.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,9 +54,38 @@ impl Store {
     pub(crate) fn has_sound(&self, id: BlobId) -> bool {
         let name = named(id.digest);
         match id.kind {
-            BlobKind::File => super::hash_file(&self.path(&name)).is_ok_and(|found| found == name),
+            BlobKind::File => hash_file(&self.path(&name)).is_ok_and(|found| found == name),
             BlobKind::BellmanKey => self.keys().is_sound(&name).unwrap_or(false),
         }
+    }
+
+    /// Like [`Self::open`], but a file that was sound a moment ago and has not changed is not read
+    /// again. This is for requests that a client can repeat at will.
+    pub(crate) fn open_unless_recent(&self, id: BlobId) -> Result<Pin, FileError> {
+        let (pin, path) = (self.pin(id.digest), self.content_path(id));
+        let changed = fs::metadata(path).and_then(|about| about.modified()).ok();
+        let is_recent = {
+            let mut state = lock(&self.shared.state);
+            state.checked.retain(|_, (at, _)| at.elapsed() < RECENT);
+            state.checked.get(&id.digest).is_some_and(|(_, then)| Some(*then) == changed)
+        };
+        if !is_recent {
+            self.open(id)?;
+            let checked = changed.map(|changed| (id.digest, (Instant::now(), changed)));
+            lock(&self.shared.state).checked.extend(checked);
+        }
+        Ok(pin)
+    }
+
+    /// Checks a file that was set aside once more, and puts it back if it is sound. This happens
+    /// once for each file and process. Returns whether the file is back.
+    pub(crate) fn reconsider(&self, id: BlobId) -> bool {
+        let path = damaged_path(&self.content_path(id));
+        id.kind == BlobKind::File
+            && lock(&self.shared.state).reconsidered.insert(id.digest)
+            && hash_file(&path).is_ok_and(|found| found == named(id.digest))
+            && File::open(&path)
+                .is_ok_and(|file| self.put_in_place(id.digest, &path, &file).is_ok())
     }
 
     pub(crate) fn scrub(&self, id: BlobId) -> Result<Scrub, FileError> {
@@ -67,6 +102,7 @@ impl Store {
     fn set_aside(&self, id: BlobId) -> FileError {
         let path = self.content_path(id);
         tracing::error!(file = %path.display(), "a file is damaged, and is set aside");
+        lock(&self.shared.state).reconsidered.remove(&id.digest);
         table::FILES_DAMAGED.counter(&[]).increment(1);
         if id.kind == BlobKind::BellmanKey {
             let manifest = path.with_extension("json");
@@ -99,8 +135,26 @@ impl Scrub {
                 _ => FileError::NotFound(name),
             })?,
         };
-        if is_sound { Ok(true) } else { Err(store.set_aside(self.id)) }
+        match &self.reading {
+            _ if is_sound => Ok(true),
+            // It was repaired while this check read the earlier copy.
+            Some((file, _)) if !is_at(file, &self.pin.path()) => Err(FileError::Damaged(name)),
+            _ => Err(store.set_aside(self.id)),
+        }
     }
+}
+
+/// Whether the path still names this open file.
+#[cfg(unix)]
+fn is_at(file: &File, path: &Path) -> bool {
+    use std::os::unix::fs::MetadataExt as _;
+    let number = |about: io::Result<fs::Metadata>| about.ok().map(|about| about.ino());
+    number(file.metadata()) == number(fs::metadata(path))
+}
+
+#[cfg(not(unix))]
+fn is_at(_: &File, _: &Path) -> bool {
+    true
 }
 
 /// `EIO`, which has no `io::ErrorKind`.

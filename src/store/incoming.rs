@@ -106,6 +106,8 @@ impl Store {
                 return Ok(Progress::Partial(end));
             }
         }
+        // An earlier piece may have announced a larger size, and reserved room for it.
+        file.set_len(total).map_err(failed("write", path))?;
         match id.kind {
             BlobKind::File => self.accept_file(id.digest, path, &file)?,
             BlobKind::BellmanKey => self.accept_bundle(id, path)?,
@@ -121,6 +123,15 @@ impl Store {
         }
         // After a failed fsync the pages look clean, so a second one would succeed without writing.
         self.put_in_place(digest, part, file).inspect_err(|_| drop(fs::remove_file(part)))
+    }
+
+    /// Deletes what a sender has sent of a blob, with the room that was reserved for it.
+    pub(crate) fn discard(&self, digest: Digest, from: TenantId) -> Result<(), FileError> {
+        let writing = self.begin_writing(self.part(&named(digest), from.0))?;
+        match fs::remove_file(&writing.path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            removed => removed.map_err(failed("delete", &writing.path)),
+        }
     }
 
     pub(super) fn put_in_place(

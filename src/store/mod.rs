@@ -46,7 +46,7 @@ use std::io::{self, Read, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Condvar, Mutex, Weak};
-use std::time::Instant;
+use std::time::{Instant, SystemTime};
 
 /// The size of the largest file. The key of a circuit with 2^22 constraints has about 3 GB.
 pub const FILE_BYTES_MAX: u64 = 16 << 30;
@@ -129,6 +129,10 @@ struct State {
     writing: BTreeSet<PathBuf>,
     /// When this process last wrote to each incomplete file.
     written_at: BTreeMap<PathBuf, Instant>,
+    /// See [`Store::open_unless_recent`]: when each file was checked, and had last changed.
+    checked: BTreeMap<Digest, (Instant, SystemTime)>,
+    /// See [`Store::reconsider`].
+    reconsidered: BTreeSet<Digest>,
     /// See [`Store::hold`].
     held: Weak<()>,
 }

@@ -48,6 +48,36 @@ fn a_scrub_in_steps_finds_damage_in_the_last_byte() {
 }
 
 #[test]
+fn a_sound_copy_does_not_stay_set_aside() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = Store::at(folder.path());
+    let id = put(&store, b"constraints");
+    let path = store.path(&named(id.digest));
+    flip_a_bit(&path);
+    let mut slow = store.scrub(id).unwrap();
+    put(&store, b"constraints");
+    assert!(slow.step(u64::MAX).is_err());
+    assert_eq!(store.holding(id), Holding::Here(11), "it was repaired during the scrub");
+    flip_a_bit(&path);
+    assert!(store.open(id).is_err());
+    // The fault was in reading it.
+    flip_a_bit(&damaged_path(&path));
+    assert!(store.reconsider(id) && store.open(id).is_ok());
+}
+
+#[cfg(unix)]
+#[test]
+fn a_file_keeps_no_room_that_a_larger_announced_size_has_reserved() {
+    use std::os::unix::fs::MetadataExt as _;
+    let folder = tempfile::tempdir().unwrap();
+    let store = Store::at(folder.path());
+    let id = BlobId::file(digest_of(&sha256(&b"ab"[..]).unwrap()));
+    store.receive(id, TenantId(1), (0, 16 << 20), b"a").unwrap();
+    assert_eq!(store.receive(id, TenantId(1), (1, 2), b"b").unwrap(), Progress::Complete(2));
+    assert!(store.open(id).unwrap().path().metadata().unwrap().blocks() * 512 < 1 << 20);
+}
+
+#[test]
 fn a_key_in_bellmans_format_is_repaired_in_the_same_way() {
     let folders = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let [good, hurt] = folders.each_ref().map(|it| KeyStore::open(it.path()).unwrap());

@@ -11,10 +11,10 @@ use std::collections::BTreeMap;
 /// How much a blob is needed. A later variant is a stronger need.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Need {
-    /// It must not be deleted, but may be incomplete or lost.
+    /// It must not be deleted, but may be incomplete or gone.
     Kept,
-    /// Every coordinator should have it, but no task depends on it: an unused upload, or the input
-    /// of a failed task.
+    /// Every coordinator should have it, but no task depends on it: an unused upload, the input
+    /// of a failed task, or a circuit's file whose loss was accepted.
     Spare,
     /// A circuit or an open task depends on it.
     Required,
@@ -39,7 +39,11 @@ impl Ledger {
     /// Every blob that must not be deleted. One that is needed for several reasons appears several
     /// times. The list lacks the inputs of [`Self::tasks_with_unknown_inputs`].
     pub fn needed_blobs(&self) -> impl Iterator<Item = NeededBlob> {
-        let of_circuits = self.circuit_blobs().map(|blob| (blob.id, blob.bytes, Need::Required));
+        let of_circuits = self.circuit_blobs().map(|CircuitBlob { id, bytes, .. }| {
+            // The members go on asking each other for a lost file, because it may come back.
+            let need = if self.blobs.is_lost(id.digest) { Need::Spare } else { Need::Required };
+            NeededBlob { id, bytes, need }
+        });
         let others = self.blobs.records().filter_map(|record| {
             let (blob, need) = match record {
                 BlobRecord::Input(input) => (input.blob, Need::Required),
@@ -49,12 +53,11 @@ impl Ledger {
                 },
                 _ => return None,
             };
-            Some((BlobId::file(blob.key.digest), Some(blob.bytes), need))
-        });
-        of_circuits.chain(others).map(|(id, bytes, need)| {
+            let id = BlobId::file(blob.key.digest);
             let need = if self.blobs.is_lost(id.digest) { Need::Kept } else { need };
-            NeededBlob { id, bytes, need }
-        })
+            Some(NeededBlob { id, bytes: Some(blob.bytes), need })
+        });
+        of_circuits.chain(others)
     }
 
     /// Whether [`Self::needed_blobs`] is the whole list, so that every other blob is released.
@@ -158,6 +161,15 @@ impl Ledger {
             *known = bytes.max(*known);
         }
         files
+    }
+
+    /// Checks the tenant's quota before the leader makes one more key for it. A key counts when it
+    /// exists. Until then the size of its constraints stands in for it.
+    pub(super) fn check_room_for_keys(&self, tenant: TenantId) -> Result<(), Rejection> {
+        let is_waiting =
+            |it: &&UserCircuit| it.id.tenant() == tenant && !self.circuits.contains_key(&it.id);
+        let waiting = self.user_circuits.values().filter(is_waiting).map(|it| it.constraints.bytes);
+        self.check_stored_bytes(tenant, waiting.fold(0, u64::saturating_add))
     }
 
     /// Checks the tenant's quota for those of the files that it does not store yet.

@@ -189,8 +189,11 @@ impl Ledger {
             }
         }
         let used: BTreeSet<Digest> = self.circuit_blobs().map(|blob| blob.id.digest).collect();
-        let unused: Vec<Digest> = self.blobs.sized_keys().filter(|it| !used.contains(it)).collect();
-        unused.into_iter().for_each(|digest| self.drop_blob(BlobKey::KeyBytes(digest), effects));
+        let sizes = self.blobs.sized_keys().filter(|it| !used.contains(it)).map(BlobKey::KeyBytes);
+        let lost =
+            self.blobs.lost().filter(|it| it.task.is_none() && !used.contains(&it.id.digest));
+        let unused: Vec<_> = sizes.chain(lost.map(|it| BlobKey::Lost(it.id.digest))).collect();
+        unused.into_iter().for_each(|key| self.drop_blob(key, effects));
     }
 
     /// The staged blob that is released next, and when.

@@ -45,6 +45,9 @@ impl Ledger {
         }
         if self.rules >= RulesVersion::BLOBS {
             self.check_stored_files(new.id.tenant(), new.files().map(|it| (it.digest, it.bytes)))?;
+            if key.is_none() {
+                self.check_room_for_keys(new.id.tenant())?;
+            }
         } else {
             // The files of the version that is replaced stop counting when its open tasks end.
             let bytes = |circuit: &UserCircuit| circuit.files().map(|it| it.bytes).sum::<u64>();

@@ -22,8 +22,8 @@ impl CircuitService {
     ) -> Result<Progress, CircuitError> {
         self.require_leader().await?;
         let digest = digest_of(digest);
-        Ok(match self.uploaded(tenant, digest).await? {
-            Some((_, bytes)) => Progress::Complete(bytes),
+        Ok(match self.uploaded(tenant, digest).await {
+            Some(bytes) => Progress::Complete(bytes),
             None => Progress::Partial(self.files.received(digest, tenant)),
         })
     }
@@ -45,8 +45,8 @@ impl CircuitService {
         check_form(offset, total, &piece)?;
         let (id, peers) = (BlobId::file(digest_of(&digest)), self.blobs.peers());
         let _pin = self.files.pin(id.digest);
-        let bytes = match self.uploaded(tenant, id.digest).await? {
-            Some((_, bytes)) => bytes,
+        let bytes = match self.uploaded(tenant, id.digest).await {
+            Some(bytes) => bytes,
             None => {
                 self.admit(staging(Purpose::Upload, tenant, id.digest, total), offset).await?;
                 let is_recorded = self.blobs.are_recorded();
@@ -75,8 +75,15 @@ impl CircuitService {
         if !low.is_empty() {
             return Err(CircuitError::StorageLow(low.join(", ")));
         }
-        if offset > 0 && self.raft.with_ledger(|it| it.staged(upload.key)) == Some(upload) {
-            return Ok(());
+        match self.raft.with_ledger(|ledger| ledger.staged(upload.key)) {
+            Some(staged) if staged == upload && offset > 0 => return Ok(()),
+            // What was sent under another size would take room that no quota counts.
+            Some(staged) if staged != upload => {
+                let discard =
+                    move |store: &Store| store.discard(upload.key.digest, upload.key.tenant);
+                self.blobs.peers().with_store(discard).await??;
+            }
+            _ => {}
         }
         let checked = self.raft.with_ledger(|ledger| ledger.check_staging(&upload, u64::MAX));
         checked.map_err(|rejection| CircuitError::Quota(rejection.to_string()))?;
@@ -115,21 +122,16 @@ impl CircuitService {
         }
     }
 
-    /// The file and its size, if the tenant has sent it and this node has a sound copy. So sending
+    /// The size of the file, if the tenant has sent it and this node has a sound copy. So sending
     /// a file again repairs it.
-    async fn uploaded(
-        &self,
-        tenant: TenantId,
-        digest: Digest,
-    ) -> Result<Option<(Pin, u64)>, CircuitError> {
+    async fn uploaded(&self, tenant: TenantId, digest: Digest) -> Option<u64> {
+        let id = BlobId::file(digest);
         if !self.may_use(tenant, digest, false).await {
-            return Ok(None);
+            return None;
         }
-        let open = move |store: &Store| {
-            let Holding::Here(bytes) = store.holding(BlobId::file(digest)) else { return None };
-            Some((store.open(BlobId::file(digest)).ok()?, bytes))
-        };
-        Ok(self.blobs.peers().with_store(open).await?)
+        let _pin = self.blobs.peers().open_for_client(id, false).await.ok()?;
+        let Holding::Here(bytes) = self.files.holding(id) else { return None };
+        Some(bytes)
     }
 
     /// Makes sure that this node has sound copies of files that the tenant has sent, and that the
@@ -164,7 +166,7 @@ impl CircuitService {
 }
 
 fn check_form(offset: u64, total: u64, piece: &[u8]) -> Result<(), CircuitError> {
-    if !(1..=FILE_BYTES_MAX).contains(&total) {
+    if !(1..=FILE_BYTES_MAX).contains(&total) || offset.saturating_add(piece.len() as u64) > total {
         return Err(FileError::Size(total).into());
     }
     if offset == 0

@@ -43,6 +43,8 @@ pub struct Blobs {
     /// Opens the inputs of tasks that were submitted under earlier rules.
     pub(super) data_key: Option<DataKey>,
     pub(super) hidden: Arc<Mutex<Hidden>>,
+    /// See [`Self::with_rules_fixed`].
+    proposing: Arc<Mutex<()>>,
     tenant_input_bytes_max: u64,
 }
 
@@ -80,8 +82,8 @@ impl Drop for StagedInput {
 impl Blobs {
     #[must_use]
     pub fn new(raft: RaftNodeHandle, peers: Peers) -> Self {
-        let (data_key, hidden) = (None, Arc::default());
-        Self { raft, peers, data_key, hidden, tenant_input_bytes_max: u64::MAX }
+        let (data_key, hidden, proposing) = (None, Arc::default(), Arc::default());
+        Self { raft, peers, data_key, hidden, proposing, tenant_input_bytes_max: u64::MAX }
     }
 
     /// Adds what a coordinator's configuration says.
@@ -100,6 +102,13 @@ impl Blobs {
     /// Whether the rules in force record blobs. Under earlier rules nothing is staged.
     pub(crate) fn are_recorded(&self) -> bool {
         self.raft.with_ledger(Ledger::rules) >= RulesVersion::BLOBS
+    }
+
+    /// Runs `propose` with the answer of [`Self::are_recorded`]. If that is no, its proposals are
+    /// in the log before the leader notes the inputs of earlier rules. It must not wait.
+    pub(crate) fn with_rules_fixed(&self, propose: impl FnOnce(bool)) {
+        let _one_at_a_time = lock(&self.proposing);
+        propose(self.are_recorded());
     }
 
     /// Proposes a command, and waits until the ledger has accepted it.

@@ -20,6 +20,10 @@ const NOTES_MAX: usize = 256;
 /// How long the input of a failed task stays, so that the task can be submitted again.
 const FAILED_KEPT_MS: u64 = 24 * 3_600_000;
 
+/// This names no file. It is staged for a day from when the ledger begins to record blobs.
+/// Meanwhile no member deletes the files of circuits, of which the leader may not have known.
+pub(super) const FIRST_DAY: Staging = staging(Purpose::Found, TenantId::DEFAULT, Digest::ZERO, 0);
+
 impl Blobs {
     /// The blobs that this node's copy of the ledger needs, each with its strongest need. This
     /// includes inputs that were stored under earlier rules.
@@ -27,7 +31,16 @@ impl Blobs {
     /// # Errors
     /// Fails if the input of such a task cannot be opened, so that the list would be incomplete.
     pub(crate) async fn needed(&self) -> Result<BTreeMap<Digest, NeededBlob>, String> {
-        let hidden = self.hidden_inputs().await?.into_iter().map(|(_, blob)| {
+        let (needed, error) = self.needed_as_far_as_known().await;
+        error.map_or(Ok(needed), Err)
+    }
+
+    /// Also returns the first reason why the list is incomplete.
+    pub(super) async fn needed_as_far_as_known(
+        &self,
+    ) -> (BTreeMap<Digest, NeededBlob>, Option<String>) {
+        let (hidden, error) = self.open_hidden().await;
+        let hidden = hidden.into_iter().map(|(_, blob)| {
             let need =
                 if blob.key.purpose == Purpose::Input { Need::Required } else { Need::Spare };
             NeededBlob { id: BlobId::file(blob.key.digest), bytes: Some(blob.bytes), need }
@@ -40,12 +53,17 @@ impl Blobs {
                 *known = blob;
             }
         }
-        Ok(needed)
+        (needed, error)
     }
 
     /// The inputs that only the sealed bytes of their tasks name. That of a failed task has the
     /// purpose [`Purpose::FailedInput`]. Each task is opened once.
     pub(crate) async fn hidden_inputs(&self) -> Result<Vec<(TaskId, Staging)>, String> {
+        let (inputs, error) = self.open_hidden().await;
+        error.map_or(Ok(inputs), Err)
+    }
+
+    async fn open_hidden(&self) -> (Vec<(TaskId, Staging)>, Option<String>) {
         let tasks: BTreeMap<TaskId, (TenantId, Purpose)> = self.raft.with_ledger(|ledger| {
             let may_hide = |task: &&Task| {
                 task.input_bytes <= InputFile::SEALED_REFERENCE_BYTES_MAX && is_needed(ledger, task)
@@ -56,12 +74,18 @@ impl Blobs {
             tasks.map(|task| (task.id, (task.tenant, purpose(task)))).collect()
         });
         lock(&self.hidden).retain(|task, _| tasks.contains_key(task));
-        let mut inputs = Vec::new();
+        let (mut inputs, mut first_error) = (Vec::new(), None);
         for (task, (tenant, purpose)) in tasks {
             let known = lock(&self.hidden).get(&task).copied();
             let found = match known {
                 Some(known) => known.map(|blob| blob.key.digest),
-                None => self.open_reference(task, purpose).await?,
+                None => match self.open_reference(task, purpose).await {
+                    Ok(found) => found,
+                    Err(error) => {
+                        first_error.get_or_insert(error);
+                        continue;
+                    }
+                },
             };
             // A file that was missing may have arrived.
             let bytes = known.flatten().map(|blob| blob.bytes).filter(|bytes| *bytes > 0);
@@ -72,7 +96,7 @@ impl Blobs {
             lock(&self.hidden).insert(task, blob);
             inputs.extend(blob.map(|blob| (task, blob)));
         }
-        Ok(inputs)
+        (inputs, first_error)
     }
 
     async fn open_reference(
@@ -110,7 +134,8 @@ impl Blobs {
             self.propose(note).await.map_err(|error| error.to_string())
         };
         // Submissions that were prepared under the earlier rules are in the log before this.
-        note(Vec::new(), Vec::new(), Vec::new()).await?;
+        self.with_rules_fixed(drop);
+        note(Vec::new(), Vec::new(), vec![FIRST_DAY]).await?;
         let mut inputs = self.hidden_inputs().await?;
         for (_, blob) in inputs.iter_mut().filter(|(_, blob)| blob.bytes == 0) {
             blob.bytes = self.peers.size_of(blob.key.digest).await.unwrap_or(0);
@@ -143,18 +168,26 @@ impl Blobs {
         &self,
         files: Vec<Digest>,
     ) -> Result<BTreeSet<Digest>, String> {
+        let inputs = self.tasks_of_inputs(files).await?;
+        Ok(self.raft.with_ledger(|ledger| {
+            let has_ended = |task| ledger.task(task).is_some_and(|task| !is_needed(ledger, task));
+            inputs.into_iter().filter(|(_, task)| has_ended(*task)).map(|(it, _)| it).collect()
+        }))
+    }
+
+    /// Those of the files that are inputs, each with the task for which it was written.
+    pub(super) async fn tasks_of_inputs(
+        &self,
+        files: Vec<Digest>,
+    ) -> Result<BTreeMap<Digest, TaskId>, String> {
         let read_heads = move |store: &Store| {
             let task_of = |digest: Digest| {
                 let (head, _) = store.read(&named(digest), 0, InputFile::HEAD_BYTES).ok()?;
                 Some((digest, InputFile::task_of(&head)?))
             };
-            files.into_iter().filter_map(task_of).collect::<Vec<_>>()
+            files.into_iter().filter_map(task_of).collect()
         };
-        let inputs = self.peers.with_store(read_heads).await.map_err(|error| error.to_string())?;
-        Ok(self.raft.with_ledger(|ledger| {
-            let has_ended = |task| ledger.task(task).is_some_and(|task| !is_needed(ledger, task));
-            inputs.into_iter().filter(|(_, task)| has_ended(*task)).map(|(it, _)| it).collect()
-        }))
+        self.peers.with_store(read_heads).await.map_err(|error| error.to_string())
     }
 }
 

@@ -95,7 +95,7 @@ impl Files {
             (self.blobs.clone(), Arc::clone(&self.presence), Instant::now());
         let work = async move { (blobs.survey(presence).await, blobs.lead().await) };
         context.spawn(wrap_future(work).map(move |(survey, led), files: &mut Self, context| {
-            let hindrance = survey.map(|survey| files.take(survey, context)).and(led).err();
+            let hindrance = survey.and_then(|survey| files.take(survey, context)).and(led).err();
             if let Some(error) = hindrance.as_ref().filter(|_| hindrance != files.hindrance) {
                 tracing::warn!(error, "the files are not compared with the ledger now");
             }
@@ -105,8 +105,8 @@ impl Files {
         }));
     }
 
-    fn take(&mut self, survey: Survey, context: &mut Context<Self>) {
-        let Survey { required, lost, is_alone, mut lacks } = survey;
+    fn take(&mut self, survey: Survey, context: &mut Context<Self>) -> Result<(), String> {
+        let Survey { required, lost, is_alone, hindrance, mut lacks } = survey;
         if std::mem::replace(&mut self.is_alone, is_alone) && !is_alone {
             tracing::warn!(
                 "another coordinator uses storage.keys_dir, so no file is deleted there"
@@ -121,6 +121,7 @@ impl Files {
         self.failed.retain(|digest, _| self.lacks.contains_key(digest));
         self.publish();
         self.fetch_more(context);
+        hindrance.map_or(Ok(()), Err)
     }
 
     fn fetch_more(&mut self, context: &mut Context<Self>) {

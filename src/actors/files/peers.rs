@@ -54,6 +54,9 @@ pub enum SpreadError {
     },
 }
 
+/// How a copy that is here is checked.
+type Check = fn(&Store, BlobId) -> Result<Pin, FileError>;
+
 /// Which of some blobs a member lacks.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Stock {
@@ -119,9 +122,8 @@ impl Peers {
         let has_room = |voter| async move {
             let stock = KeyRequest::Stock { blobs: vec![id] };
             match self.call(voter, stock, ROOM_LIMIT).await {
-                Ok(KeyReply::Stock { missing, room_bytes, .. })
-                    if !missing.is_empty() && room_bytes < bytes =>
-                {
+                // A refusal must not tell a tenant whether another one has stored the same file.
+                Ok(KeyReply::Stock { room_bytes, .. }) if room_bytes < bytes => {
                     Err(FileError::NoRoom { bytes, room_bytes, keeps_reserve: true }.to_string())
                 }
                 _ => Ok(()),
@@ -163,12 +165,27 @@ impl Peers {
 
     /// Pins a blob whose digest is right. One that is missing or damaged here is fetched.
     pub(crate) async fn open(&self, id: BlobId) -> Result<Pin, SpreadError> {
-        self.provide(id, true, self.others()).await
+        self.provide(id, Some(Store::open), self.others()).await
     }
 
     /// Like [`Self::open`], but a copy that is here is not read.
     pub(crate) async fn obtain(&self, id: BlobId) -> Result<Pin, SpreadError> {
-        self.provide(id, false, self.others()).await
+        self.provide(id, None, self.others()).await
+    }
+
+    /// Like [`Self::open`], for requests that a client can repeat at will. They take turns, and a
+    /// copy that was sound a moment ago is not read again.
+    pub(crate) async fn open_for_client(
+        &self,
+        id: BlobId,
+        fetches: bool,
+    ) -> Result<Pin, SpreadError> {
+        self.provide(
+            id,
+            Some(Store::open_unless_recent),
+            if fetches { self.others() } else { Vec::new() },
+        )
+        .await
     }
 
     /// The other members. Those that have not been heard recently come last.
@@ -185,18 +202,18 @@ impl Peers {
     async fn provide(
         &self,
         id: BlobId,
-        checks: bool,
+        check: Option<Check>,
         sources: Vec<NodeId>,
     ) -> Result<Pin, SpreadError> {
         let nowhere = |last: String| SpreadError::Nowhere { digest: id.digest, last };
         let (pin, _turn) = (self.store.pin(id.digest), self.fetching.take(id.digest).await);
-        let look = move |store: &Store| match store.holding(id) {
-            Holding::Here(bytes) if checks => match store.open(id) {
+        let look = move |store: &Store| match (store.holding(id), check) {
+            (Holding::Here(bytes), Some(check)) => match check(store, id) {
                 Ok(_) => Ok(Holding::Here(bytes)),
                 Err(FileError::Damaged(_) | FileError::NotFound(_)) => Ok(store.holding(id)),
                 Err(error) => Err(error.to_string()),
             },
-            other => Ok(other),
+            (other, _) => Ok(other),
         };
         let holding = self.with_store(look).await.map_err(|error| nowhere(error.to_string()))?;
         let holding = holding.map_err(nowhere)?;
@@ -215,7 +232,11 @@ impl Peers {
                 Err(reason) => last = reason,
             }
         }
-        Err(nowhere(last))
+        let reconsider = move |store: &Store| store.reconsider(id);
+        match holding == Holding::Damaged && self.with_store(reconsider).await == Ok(true) {
+            true => Ok(pin),
+            false => Err(nowhere(last)),
+        }
     }
 
     /// Continues the blob where an earlier transfer stopped.
@@ -349,7 +370,7 @@ impl Peers {
                 return Ok(KeyReply::Piece { bytes, bytes_total });
             }
         };
-        match self.provide(id, true, vec![from]).await {
+        match self.provide(id, Some(Store::open), vec![from]).await {
             Ok(_) => Ok(KeyReply::Held),
             Err(SpreadError::Nowhere { last, .. } | SpreadError::NoMajority { last, .. }) => {
                 Err(last)

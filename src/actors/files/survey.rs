@@ -1,6 +1,7 @@
 //! One comparison of this node's disk with the ledger: what is missing, and what is left over.
 
 use super::blobs::Blobs;
+use super::earlier::FIRST_DAY;
 use crate::actors::raft_node::{Consistency, leading_term};
 use crate::ledger::{BlobCommand, BlobId, BlobKind, Digest, Ledger, Need, NeededBlob};
 use crate::store::{Entry, Holding, Listing, Name, Presence, Store};
@@ -24,6 +25,8 @@ pub(super) struct Survey {
     pub(super) lost: usize,
     /// Whether no other coordinator uses the folder.
     pub(super) is_alone: bool,
+    /// Why further blobs may be needed, and none is deleted.
+    pub(super) hindrance: Option<String>,
     pub(super) lacks: Vec<Lack>,
 }
 
@@ -37,11 +40,12 @@ impl Blobs {
         };
         let listing = self.peers.with_store(list).await.map_err(|error| error.to_string())?;
         let (listing, is_alone) = listing.map_err(|error| error.to_string())?;
-        let needed = self.needed().await?;
+        let (needed, hindrance) = self.needed_as_far_as_known().await;
         let survey = Survey {
             required: needed.values().filter(|blob| blob.need == Need::Required).count(),
             lost: self.raft.with_ledger(|ledger| ledger.lost_blobs().count()),
             is_alone,
+            hindrance,
             lacks: self.lacks(&listing.entries, &needed).await?,
         };
         if is_alone && listing.entries.iter().any(|entry| is_left_over(entry, &needed)) {
@@ -83,6 +87,12 @@ impl Blobs {
             let files = entries.iter().filter_map(|entry| entry.name.digest()).collect();
             let ended = self.inputs_of_ended_tasks(files).await?;
             entries.retain(|entry| entry.name.digest().is_none_or(|it| ended.contains(&it)));
+        } else if self.raft.with_ledger(|ledger| ledger.staged(FIRST_DAY.key).is_some()) {
+            let files = entries.iter().filter_map(|entry| entry.name.digest()).collect();
+            let inputs = self.tasks_of_inputs(files).await?;
+            entries.retain(
+                |entry| !matches!(entry.name, Name::Complete(it) if !inputs.contains_key(&it)),
+            );
         }
         let delete = move || {
             for entry in &entries {
@@ -107,14 +117,15 @@ impl Blobs {
             let of_circuits = ledger.lost_blobs().filter(|lost| lost.task.is_none());
             (ledger.abandoned_inputs(term), of_circuits.map(|it| it.id).collect::<Vec<BlobId>>())
         });
-        let release = (!abandoned.is_empty()).then_some(BlobCommand::Release(abandoned));
-        let find = move |store: &Store| {
-            let back = lost.into_iter().filter(|id| store.open(*id).is_ok());
-            back.map(|id| BlobCommand::Regain(id.digest)).collect::<Vec<_>>()
-        };
-        let back = self.peers.with_store(find).await.map_err(|error| error.to_string())?;
-        for command in release.into_iter().chain(back) {
-            self.propose(command).await.map_err(|error| error.to_string())?;
+        if !abandoned.is_empty() {
+            self.propose(BlobCommand::Release(abandoned)).await.map_err(|it| it.to_string())?;
+        }
+        for id in lost {
+            let is_here = self.peers.with_store(move |store| store.open(id).is_ok()).await;
+            if is_here == Ok(true) {
+                self.peers.replicate(id).await.map_err(|error| error.to_string())?;
+                self.propose(BlobCommand::Regain(id.digest)).await.map_err(|it| it.to_string())?;
+            }
         }
         Ok(())
     }

@@ -226,12 +226,7 @@ impl TasksHandle {
         }
         let (id, circuit) = (first.id, first.circuit.clone());
         let lease = self.parts.scheduler.lease_for_submission(raft, id, &circuit);
-        let inputs = staged.inputs.iter().map(|(task, input)| (*task, input.digest()));
-        // If the rules were raised since the inputs were stored, the ledger rejects the tasks.
-        let command = match !staged.inputs.is_empty() && self.parts.input_files.are_recorded() {
-            true => Command::Blob(Box::new(BlobCommand::Submit { all, inputs: inputs.collect() })),
-            false => command(all),
-        };
+        let inputs: Vec<_> = staged.inputs.iter().map(|(task, it)| (*task, it.digest())).collect();
         let take = move |decided| {
             let accepted = accepted(id, decided);
             if accepted.is_ok() {
@@ -240,9 +235,18 @@ impl TasksHandle {
             drop(staged);
             answer(accepted);
         };
-        let mut commands: Vec<(Command, TakeDecision)> = vec![(command, Box::new(take))];
-        commands.extend(lease);
-        raft.propose_together(commands);
+        let has_blobs = !inputs.is_empty();
+        // If the rules were raised since the inputs were stored, the ledger rejects the tasks.
+        let propose = |names_blobs: bool| {
+            let command = match names_blobs {
+                true => Command::Blob(Box::new(BlobCommand::Submit { all, inputs })),
+                false => command(all),
+            };
+            let mut commands: Vec<(Command, TakeDecision)> = vec![(command, Box::new(take))];
+            commands.extend(lease);
+            raft.propose_together(commands);
+        };
+        if has_blobs { self.parts.input_files.with_rules_fixed(propose) } else { propose(false) }
     }
 
     /// The error if too few disks have room for another task. Repeated submissions are answered all

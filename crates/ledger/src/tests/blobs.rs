@@ -232,7 +232,7 @@ fn an_accepted_loss_fails_only_the_tasks_that_need_the_blob() {
     let key = user_key().proving_key;
     lose(&mut world, key);
     assert_eq!(statuses(&world), [TaskStatus::Failed; 2]);
-    assert_eq!(need(&world, key), Some(Need::Kept));
+    assert_eq!([key, INPUT].map(|it| need(&world, it)), [Some(Need::Spare), Some(Need::Kept)]);
     assert_eq!(submit(&mut world, other, None), Err(Rejection::BlobLost(key)));
     stage(&mut world, staging(Purpose::Uploaded, key, 700)).unwrap();
     assert_eq!(need(&world, key), Some(Need::Required));
@@ -252,6 +252,20 @@ fn a_blob_with_many_tasks_is_lost_only_when_all_of_them_have_failed() {
         let found = (world.ledger.count(TaskStatus::Pending), world.ledger.lost_blobs().count());
         assert_eq!(found, (open, lost));
     }
+    world.done(Command::RemoveCircuit(id()));
+    assert_eq!(world.ledger.lost_blobs().count(), 0);
+}
+
+#[test]
+fn the_same_files_under_further_names_get_no_keys_beyond_the_quota() {
+    let mut world = World::new();
+    let quota = Quota { stored_bytes_max: Some(3_500), ..Quota::default() };
+    world.done(Command::SetQuota { tenant: TenantId::DEFAULT, quota });
+    let accepted = ["first", "second", "third"].map(|name| {
+        let circuit = UserCircuit { id: CircuitId::users(name).unwrap(), ..user_circuit() };
+        world.apply(Command::AddCircuit { circuit: Box::new(circuit), key: None }).reply.is_ok()
+    });
+    assert_eq!(accepted, [true, true, false]);
 }
 
 #[test]
