@@ -4,6 +4,7 @@
 use super::blob_records::{
     BlobKey, BlobRecord, Purpose, StagedBlob, StagedKey, Staging, TaskInput,
 };
+use super::blob_table::Total;
 use super::command::{BlobCommand, Submission};
 use super::ids::{CircuitId, Digest, RulesVersion, TaskId, TenantId, Term, UnixMillis};
 use super::outcome::{Decision, Effects, Event, LimitedResource, Rejection, Reply};
@@ -15,6 +16,9 @@ use std::collections::BTreeSet;
 /// How many unused uploads a tenant has at most, in each of their states. A further one
 /// releases the oldest.
 const UPLOADS_PER_TENANT_MAX: u64 = 1_000;
+/// With streamed ones, the inputs of failed tasks take at most this many times the limit for other
+/// open inputs. So the largest witness can be submitted again with default settings.
+const FAILED_STREAMS_FACTOR: u64 = 4;
 
 impl Ledger {
     pub(super) fn change_blobs(
@@ -200,8 +204,13 @@ impl Ledger {
     pub(super) fn next_to_release(&self) -> Option<(UnixMillis, StagedKey)> {
         // Inputs of failed tasks must not take the room of new ones.
         let failed = || self.blobs.totals(Purpose::FailedInput);
-        let bytes = failed().fold(0, |sum: u64, (_, total)| sum.saturating_add(total.bytes));
-        if bytes > self.meta.policy.open_input_bytes_max / 2 {
+        let sum = |bytes: fn(Total) -> u64| {
+            failed().map(|(_, it)| bytes(it)).fold(0, u64::saturating_add)
+        };
+        let limit = self.meta.policy.open_input_bytes_max;
+        if sum(|it| it.whole_bytes) > limit / 2
+            || sum(|it| it.bytes) > limit.saturating_mul(FAILED_STREAMS_FACTOR)
+        {
             let (tenant, _) = failed().max_by_key(|(_, total)| total.bytes)?;
             return Some((self.meta.now, self.blobs.oldest_of(Purpose::FailedInput, tenant)?));
         }

@@ -16,6 +16,9 @@ use crate::store::{Draft, FileError, Pin};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+/// So many bytes reach another member within one attempt, even at about 1 MB/s.
+const BYTES_PER_ATTEMPT: u64 = 128 << 20;
+
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum BlobError {
     /// *Refused*: a limit is reached.
@@ -180,7 +183,7 @@ impl Blobs {
         decided?;
         finished??;
         if !is_planted(Defect::AcknowledgeBeforeReplication) {
-            self.peers.replicate(BlobId::file(digest)).await?;
+            self.replicate_input(blob).await?;
         }
         Ok(staged)
     }
@@ -199,8 +202,20 @@ impl Blobs {
         let staged = self.staged_input(blob, task);
         self.stage(blob).await?;
         self.peers.open(BlobId::file(digest)).await?;
-        self.peers.replicate(BlobId::file(digest)).await?;
+        self.replicate_input(blob).await?;
         Ok(Some(staged))
+    }
+
+    /// A client's retry has another ciphertext, and cannot continue the transfer. So a larger input
+    /// gets further attempts here.
+    async fn replicate_input(&self, blob: Staging) -> Result<(), SpreadError> {
+        let id = BlobId::file(blob.key.digest);
+        for _ in 0..blob.bytes / BYTES_PER_ATTEMPT {
+            if self.peers.replicate(id).await.is_ok() {
+                return Ok(());
+            }
+        }
+        self.peers.replicate(id).await
     }
 
     fn staged_input(&self, blob: Staging, task: TaskId) -> StagedInput {

@@ -143,6 +143,12 @@ fn inputs_of_failed_tasks_leave_half_of_the_room() {
         world.live(1_000);
     }
     assert_eq!(inputs.map(|it| need(&world, it)), [None, Some(Need::Spare), Some(Need::Spare)]);
+    stage(&mut world, Staging { is_streamed: true, ..staging(Purpose::Input, INPUT, 3_700) })
+        .unwrap();
+    submit(&mut world, INPUT, None).unwrap();
+    world.live(1_000);
+    let left = [inputs[1], inputs[2], INPUT].map(|it| need(&world, it).is_some());
+    assert_eq!(left, [false, true, true], "a streamed one may be larger");
 }
 
 #[test]
