@@ -16,6 +16,8 @@
 //! ```
 //!
 //! - `Session` and `ProverPool` are the worker's side. In a cluster they are reached over gRPC.
+//! - `Circuits` adds users' circuits and checks inputs, before `Tasks` gets a submission.
+//! - `Files` fetches and deletes blobs by what the ledger names. No request waits for it.
 //! - `Archivist` writes to PostgreSQL. `Tasks` reads from it, too.
 //! - `Webhooks` sends messages to the servers of tenants.
 //! - `Tasks` runs requests on their callers' threads. Its actor wakes those that wait for a task.
