@@ -1,4 +1,4 @@
-//! Checks all files of a circuit before it is added. The memory does not depend on their sizes.
+//! Checks all files of a circuit before it is added, with a few bytes of memory for each wire.
 
 use std::path::Path;
 
