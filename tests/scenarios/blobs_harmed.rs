@@ -8,8 +8,8 @@ const SCRUB: (&str, &str) = ("ZKPNET_STORAGE__SCRUB_INTERVAL", "1s");
 /// Harms every blob of a host, and returns how many these are.
 fn harm_all(cluster: &Cluster, host: &str, harm: Harm) -> u64 {
     let names = blobs::of(cluster, host);
-    // The key of the Merkle circuit, and the constraints and keys of two others.
-    assert!(names.len() >= 5, "{host} has only {names:?}");
+    // The key of the Merkle circuit, and the constraints and keys of three others.
+    assert!(names.len() >= 7, "{host} has only {names:?}");
     blobs::harm(cluster, host, &names, harm);
     names.len() as u64
 }

@@ -10,7 +10,7 @@ fn no_task_is_acknowledged_while_only_the_leader_has_its_input() {
     let plan = Plan { coordinator_variables, ..Plan::default() };
     let mut cluster = Cluster::start_prepared(&plan, |cluster| {
         for host in cluster.coordinators.clone() {
-            let disk = SmallDisk::mount(&cluster.data(&host).join("keys"), 256);
+            let disk = SmallDisk::mount(&cluster.data(&host).join("keys"), 32);
             cluster.disks.insert(host, disk);
         }
     });
@@ -22,8 +22,10 @@ fn no_task_is_acknowledged_while_only_the_leader_has_its_input() {
     followers.iter().for_each(|host| blobs::until_complete(&cluster, host));
     followers.iter().for_each(|host| cluster.disks[host].fill());
     let client = cluster.client(&leader, LIMIT);
-    let number = cluster.book.new_number_of(Kind::Large);
-    let taken = cluster.book.try_submit("alone", &client, "one-copy", number);
+    let taken = Kind::IN_BLOBS.map(|kind| {
+        let number = cluster.book.new_number_of(kind);
+        cluster.book.try_submit("alone", &client, &format!("one-copy-{number}"), number)
+    });
     // The log still works.
     cluster.submit_one("in-the-log", Kind::Small);
 
@@ -31,7 +33,7 @@ fn no_task_is_acknowledged_while_only_the_leader_has_its_input() {
     cluster.forget_coordinator(&leader);
     followers.iter().for_each(|host| cluster.disks[host].empty());
     cluster.start_host("worker-1");
-    // This repeats the refused submission.
+    // This repeats the refused submissions.
     checks::conclude(&mut cluster);
-    assert_eq!(taken, None, "it was acknowledged, so the followers' disks were not full");
+    assert_eq!(taken, [None, None], "the followers' disks were not full");
 }

@@ -3,7 +3,7 @@
 use crate::support::{Cluster, Plan, blobs, checks, poll_until};
 
 /// A new member then needs seconds for the blobs, and far less for the log.
-const KILOBITS: u32 = 10_000;
+const KILOBITS: u32 = 20_000;
 
 #[test]
 fn a_member_that_is_called_healthy_has_every_blob_so_all_disks_can_be_replaced() {

@@ -90,6 +90,13 @@ pub(crate) fn check(operations: &[Operation]) -> Result<usize, String> {
     let mut wrong = String::new();
     for (object, operations) in &mut objects {
         operations.sort_by_key(|operation| operation.invoked);
+        // A client may repeat a submission in vain for seconds. The first one without an answer can
+        // take effect whenever a later one could, and only one of them creates the task.
+        let mut is_in_doubt = false;
+        operations.retain(|operation| {
+            let is_unanswered = operation.call == Call::Submit && operation.returned.is_none();
+            !(is_unanswered && std::mem::replace(&mut is_in_doubt, true))
+        });
         if !search::is_linearizable(operations) {
             let _ = writeln!(wrong, "no order explains what was seen of {object}:");
             for operation in operations {

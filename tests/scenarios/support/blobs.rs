@@ -137,8 +137,8 @@ pub(crate) fn queue_inputs(cluster: &Cluster, count: usize) {
     assert_eq!(cluster.running_workers(), Vec::<String>::new());
     until_no_input_is_left(cluster);
     let of_circuits = of_circuits(cluster);
-    for _ in 0..count {
-        cluster.submit_one("queued", Kind::Large);
+    for kind in Kind::IN_BLOBS.into_iter().cycle().take(count) {
+        cluster.submit_one("queued", kind);
     }
     for host in cluster.running_coordinators() {
         let is_input = |name: &&PathBuf| {

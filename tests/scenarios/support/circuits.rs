@@ -23,6 +23,8 @@ pub(crate) struct Circuit<'a> {
 pub(crate) const SMALL: Circuit<'static> = Circuit { name: "small", wires: 3 };
 /// Its witnesses have more than 64 KiB, so they are stored as blobs.
 pub(crate) const LARGE: Circuit<'static> = Circuit { name: "large", wires: 2_100 };
+/// Its witnesses exceed `http.body_limit_bytes` (`configs.rs`), and take two chunks of a blob.
+pub(crate) const WIDE: Circuit<'static> = Circuit { name: "wide", wires: 4_200 };
 
 impl Circuit<'_> {
     fn r1cs(self) -> Vec<u8> {

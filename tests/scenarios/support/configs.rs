@@ -5,6 +5,9 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
+/// So low that a witness of moderate size is streamed.
+const BODY_LIMIT: &str = "128KiB";
+
 /// What the configuration files have in common.
 pub(crate) struct Configs<'a> {
     pub(crate) folder: &'a Path,
@@ -62,6 +65,7 @@ auth:
   required: false
 http:
   workers: 2
+  body_limit_bytes: {BODY_LIMIT}
 raft:
   node_id: \"{host}\"
 {members}storage:
@@ -119,6 +123,8 @@ cluster:
   insecure: true
 auth:
   required: false
+http:
+  body_limit_bytes: {BODY_LIMIT}
 shutdown:
   grace: 5s
 ",

@@ -5,7 +5,7 @@
 //! prover.
 
 use super::LIMIT;
-use super::circuits::{self, Circuit, LARGE, SMALL};
+use super::circuits::{self, Circuit, LARGE, SMALL, WIDE};
 use super::cluster::Cluster;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -27,6 +27,8 @@ pub(crate) enum Kind {
     Small,
     /// A user's circuit, with an input that is stored as a blob.
     Large,
+    /// The same, but the input is sent as binary, and streamed to the leader's disk.
+    Streamed,
 }
 
 /// A submission as it is sent.
@@ -37,13 +39,15 @@ pub(super) struct Request {
 }
 
 impl Kind {
-    pub(crate) const ALL: [Self; 3] = [Self::Merkle, Self::Small, Self::Large];
+    pub(crate) const ALL: [Self; 4] = [Self::Merkle, Self::Small, Self::Large, Self::Streamed];
+    pub(crate) const IN_BLOBS: [Self; 2] = [Self::Large, Self::Streamed];
 
     /// The period is a prime, so that a load which keeps every nth task keeps all kinds.
     pub(crate) const fn of(number: u64) -> Self {
         match number % 7 {
             1 => Self::Merkle,
             2 => Self::Small,
+            4 | 6 => Self::Streamed,
             _ => Self::Large,
         }
     }
@@ -58,6 +62,7 @@ impl Kind {
             Self::Merkle => None,
             Self::Small => Some(SMALL),
             Self::Large => Some(LARGE),
+            Self::Streamed => Some(WIDE),
         }
     }
 }
@@ -73,6 +78,13 @@ pub(super) fn request(number: u64) -> Request {
         return in_json("/api/v1/tasks/merkle".to_owned(), body.to_string());
     };
     let path = format!("/api/v1/circuits/{}/prove", circuit.name);
+    if Kind::of(number) == Kind::Streamed {
+        return Request {
+            path: format!("{path}?max_attempts={ATTEMPTS_MAX}"),
+            content_type: "application/octet-stream",
+            body: circuit.witness(number),
+        };
+    }
     let witness = STANDARD.encode(circuit.witness(number));
     in_json(path, format!(r#"{{"witness": "{witness}", "max_attempts": {ATTEMPTS_MAX}}}"#))
 }
