@@ -382,8 +382,7 @@ fn make_for_user(
     tracing::info!(circuit = %circuit.id, "makes a key (origin dev: one machine's randomness)");
     let files = store.files();
     let constraints = files.path(&named(circuit.constraints.digest));
-    // The file of a key takes about half of the memory that a worker needs for it.
-    let mut draft = files.begin(circuit.memory_bytes / 2).map_err(|error| error.to_string())?;
+    let mut draft = files.begin(circuits::key_bytes(circuit)).map_err(|error| error.to_string())?;
     let mut made = Err("the key was not made".to_owned());
     let mut make = || {
         let file = std::io::BufWriter::new(&mut draft);

@@ -27,6 +27,7 @@ pub(crate) use self::downloads::Piece;
 pub use self::errors::CircuitError;
 pub(crate) use self::streamed::{ExpectedWitness, wrong_witness};
 pub use self::unused::delete_unused_files;
+pub(crate) use self::views::key_bytes;
 pub use self::views::{UserCircuitView, circuit_of, is_visible};
 
 use self::actor::{Circuits, Loaded};

@@ -80,6 +80,13 @@ pub fn is_visible(tenant: TenantId, id: &CircuitId) -> bool {
     id.tenant() == tenant || !id.is_users() || exported_by(id).is_some()
 }
 
+/// About the size of the key that is made for a circuit, and not less.
+pub(crate) fn key_bytes(circuit: &UserCircuit) -> u64 {
+    let known = details(circuit).and_then(|it| it.key_bytes(circuit.constraints.bytes));
+    // A key takes at most about half of the memory that a worker needs for it.
+    known.unwrap_or(circuit.memory_bytes / 2)
+}
+
 pub(super) fn details(circuit: &UserCircuit) -> Option<Details> {
     // The leader encoded this. A newer version may have done it differently.
     let earlier = || codec::decode::<Description>(&circuit.details).map(Details::from);

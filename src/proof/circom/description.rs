@@ -116,6 +116,19 @@ impl From<Description> for Details {
 }
 
 impl Details {
+    /// An upper bound for the size of a new `.zkey`. `None` if the number of wires is not stored.
+    pub(crate) fn key_bytes(&self, r1cs_bytes: u64) -> Option<u64> {
+        let Description { curve, constraints, public_signals, .. } = self.description;
+        let g1_bytes = if curve == Curve::Bn254 { 64 } else { 96 };
+        let added_rows = u64::from(public_signals) + 1;
+        // Each wire has three points in G1 and one of twice the size in G2. Each row has one more.
+        let rows = (u64::from(constraints) + added_rows).next_power_of_two();
+        let points = 5 * u64::from(self.wires?) + rows;
+        // A term takes 44 bytes in a key, and 36 in an `.r1cs`.
+        let terms = r1cs_bytes / 36 + added_rows;
+        Some(points * g1_bytes + terms * 44 + 4096)
+    }
+
     /// As [`Description::public_inputs`]. A proof is bound to its task by these values, so this
     /// fails if their positions are unknown.
     pub(crate) fn public_inputs(
