@@ -12,6 +12,7 @@ use crate::config::{Config, Loaded};
 use crate::http::{self, Phase, Problem, ProblemCode, Readiness, RunningServer};
 use crate::proof::catalog;
 use crate::rpc::{ClientOptions, RemoteCoordinator};
+use crate::sealing::InputFile;
 use crate::store::{KeyStore, Store};
 use crate::telemetry::table;
 use crate::tls::{ClusterToken, TlsFiles, TlsMaterial};
@@ -185,8 +186,12 @@ async fn start_prover(
     // its files.
     let circuits = Store::at(config.storage.data_dir.join("circuit-cache"));
     let prover = parts::prover(store, config)
-        .with_circuit_files(circuits, config.worker.circuit_files_bytes_max.bytes())
+        .with_circuit_files(circuits.clone(), config.worker.circuit_files_bytes_max.bytes())
         .with_source(Arc::new(coordinator.clone()));
+    // A process that was killed has left the inputs of its tasks.
+    if let Err(error) = circuits.evict_by_head(InputFile::may_begin_with) {
+        tracing::warn!(%error, "the inputs of earlier tasks cannot be deleted");
+    }
     coordinator.report_keys_of(prover.held());
     let prover = Arc::new(prover);
     let threads = pool("prover", parts::slots(config), parts::profile(config)?.capacity as usize)?;

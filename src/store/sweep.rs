@@ -1,12 +1,12 @@
 //! Lists the files of the store, and deletes those that a caller found to be unneeded.
 
-use super::{FileError, Store, digest_of, failed, named};
+use super::{FileError, Store, damaged_path, digest_of, failed, named};
 use crate::common::lock;
 use crate::ledger::{Digest, TenantId};
 use crate::proof::Digest32;
 use std::collections::BTreeSet;
 use std::fs::{self, File, TryLockError};
-use std::io;
+use std::io::{self, Read as _};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
@@ -94,14 +94,32 @@ impl Store {
         Ok(entries)
     }
 
-    /// Deletes a blob of a cache that will not be needed again, unless it is pinned. Does nothing
-    /// in a coordinator's store.
+    /// Deletes what a cache has of a blob that will not be needed again, unless it is pinned. Does
+    /// nothing in a coordinator's store.
     pub(crate) fn evict(&self, digest: Digest) -> Result<(), FileError> {
         if !self.is_cache() {
             return Ok(());
         }
-        let entry = Entry { name: Name::Complete(digest), path: self.path(&named(digest)) };
-        self.begin_sweep().delete(&entry).map(drop)
+        let (path, from) = (self.path(&named(digest)), TenantId::DEFAULT);
+        let entries = [
+            Entry { name: Name::Part(digest, from), path: self.part(&named(digest), from.0) },
+            Entry { name: Name::Damaged(digest), path: damaged_path(&path) },
+            Entry { name: Name::Complete(digest), path },
+        ];
+        let sweep = self.begin_sweep();
+        entries.iter().try_for_each(|entry| sweep.delete(entry).map(drop))
+    }
+
+    /// Evicts the blobs, complete or not, whose first bytes are accepted.
+    pub(crate) fn evict_by_head(&self, accepts: impl Fn(&[u8]) -> bool) -> Result<(), FileError> {
+        for entry in self.entries()? {
+            let mut head = Vec::new();
+            let read = File::open(&entry.path).and_then(|it| it.take(64).read_to_end(&mut head));
+            if let Some(digest) = entry.name.digest().filter(|_| read.is_ok() && accepts(&head)) {
+                self.evict(digest)?;
+            }
+        }
+        Ok(())
     }
 }
 

@@ -69,7 +69,7 @@ impl From<FileError> for FetchError {
 pub(super) struct LargeInput {
     file: InputFile,
     pub(super) bytes: u64,
-    /// `None` only during the drop.
+    /// `None` until the file is here, and during the drop.
     pin: Option<Pin>,
     store: Store,
 }
@@ -188,8 +188,18 @@ impl Disk {
         ticket: &Ticket,
     ) -> Result<Option<LargeInput>, FailureCause> {
         let Some(file) = InputFile::referred_to(input) else { return Ok(None) };
-        let pin = self.provide(BlobId::file(digest_of(file.digest())), ticket).map_err(no_input)?;
-        let bytes = pin.path().metadata().map_err(no_input)?.len();
-        Ok(Some(LargeInput { file, bytes, pin: Some(pin), store: self.store.clone() }))
+        let id = BlobId::file(digest_of(file.digest()));
+        // Dropping it also deletes what a failed transfer has left.
+        let mut input = LargeInput { file, bytes: 0, pin: None, store: self.store.clone() };
+        let pin = self.provide(id, ticket).map_err(|error| match error {
+            // This worker's disk must not use up the attempts of a task that others can prove.
+            FetchError::NoRoom(_) | FetchError::Disk(_) if self.source.is_some() => {
+                unavailable(error)
+            }
+            _ => no_input(error),
+        })?;
+        input.bytes = pin.path().metadata().map_err(no_input)?.len();
+        input.pin = Some(pin);
+        Ok(Some(input))
     }
 }
