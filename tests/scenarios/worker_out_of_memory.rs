@@ -11,7 +11,8 @@ fn a_worker_that_is_killed_at_every_task_loses_none_and_leaves_no_input_behind()
     let mut cluster = Cluster::start(&Plan { workers: 2, lease: "2s", ..Plan::default() });
     cluster.kill("worker-1");
     cluster.kill("worker-2");
-    blobs::queue_inputs(&cluster, 30);
+    let name = blobs::queue_inputs(&cluster, 30).pop_first().unwrap();
+    let input = std::fs::read(cluster.data(&cluster.leader()).join(&name)).unwrap();
     let mut interrupted = Vec::new();
     for _ in 0..3 {
         cluster.start_host("worker-1");
@@ -21,9 +22,16 @@ fn a_worker_that_is_killed_at_every_task_loses_none_and_leaves_no_input_behind()
         // Otherwise the next round would take the leases of this process for its own.
         poll_until("its leases to end", || cluster.held_by("worker-1").is_empty().then_some(()));
     }
+    // A kill rarely hits the moments at which an input is on the disk, so one is put there.
+    let left = cluster.data("worker-1").join("circuit-cache").join(name.file_name().unwrap());
+    for path in [left.with_extension("part"), left] {
+        std::fs::write(path, &input).unwrap();
+    }
     cluster.start_host("worker-2");
-    cluster.start_host("worker-1");
     checks::conclude(&mut cluster);
+    // No task is left that would make it read and delete these files.
+    cluster.start_host("worker-1");
+    blobs::until_no_input_is_left(&cluster);
     let client = cluster.client(&cluster.leader(), LIMIT);
     for task in interrupted {
         let (_, ended) = client.look(&task, "");

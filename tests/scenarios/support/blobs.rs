@@ -36,6 +36,8 @@ fn files(cluster: &Cluster, host: &str) -> Names {
 pub(crate) fn of(cluster: &Cluster, host: &str) -> Names {
     let mut names = files(cluster, host);
     names.retain(|name| name.extension().is_none_or(|extension| extension == "params"));
+    // Each process marks the folder with a file of its own.
+    names.retain(|name| digest(name).len() == 64);
     names
 }
 
@@ -132,21 +134,24 @@ pub(super) fn until_circuits_are_everywhere(cluster: &Cluster) {
 }
 
 /// Submits tasks with large inputs while no worker runs, and checks that each input is a blob on
-/// every running coordinator. No other task may be open.
-pub(crate) fn queue_inputs(cluster: &Cluster, count: usize) {
+/// every running coordinator. No other task may be open. Returns the blobs.
+pub(crate) fn queue_inputs(cluster: &Cluster, count: usize) -> Names {
     assert_eq!(cluster.running_workers(), Vec::<String>::new());
     until_no_input_is_left(cluster);
     let of_circuits = of_circuits(cluster);
     for kind in Kind::IN_BLOBS.into_iter().cycle().take(count) {
         cluster.submit_one("queued", kind);
     }
+    let mut inputs = Names::new();
     for host in cluster.running_coordinators() {
-        let is_input = |name: &&PathBuf| {
+        let is_input = |name: &PathBuf| {
             let bytes = fs::metadata(cluster.data(&host).join(name)).map_or(0, |it| it.len());
             bytes > 64 << 10 && name.extension().is_none() && !of_circuits.contains(digest(name))
         };
         poll_until(&format!("{host} to have one blob for each input"), || {
-            (of(cluster, &host).iter().filter(is_input).count() == count).then_some(())
+            inputs = of(cluster, &host).into_iter().filter(is_input).collect();
+            (inputs.len() == count).then_some(())
         });
     }
+    inputs
 }
