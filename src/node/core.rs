@@ -57,7 +57,8 @@ impl Files {
         make_folder(&config.raft.data_dir)?;
         let data_key = DataKey::for_store(&key_file, &config.raft.data_dir.join("data-key.id"))?;
         let store = KeyStore::open(&config.storage.keys_dir)?;
-        store.files().keep_free(enough_room(config.storage.free_bytes_min.bytes()));
+        let least = config.storage.free_bytes_min.bytes();
+        store.files().keep_free(least, enough_room(least) - least);
         Ok(Self { data_key, store })
     }
 }

@@ -116,6 +116,7 @@ struct Shared {
     reserving: Mutex<()>,
     /// See [`Store::keep_free`].
     free_bytes_min: AtomicU64,
+    margin_bytes: AtomicU64,
     /// See [`Store::limit_as_cache`]. `None` unless the store is a cache.
     cache_bytes_max: Mutex<Option<u64>>,
 }

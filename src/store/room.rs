@@ -13,8 +13,10 @@ use std::time::Duration;
 const IDLE_AFTER: Duration = Duration::from_secs(60);
 
 impl Store {
-    /// Makes the store leave this many bytes of its disk free.
-    pub(crate) fn keep_free(&self, bytes: u64) {
+    /// Makes the store leave this many bytes of its disk free. Uploads leave `margin` more, so that
+    /// they do not stop the submission of tasks.
+    pub(crate) fn keep_free(&self, bytes: u64, margin: u64) {
+        self.shared.margin_bytes.store(margin, Ordering::Relaxed);
         self.shared.free_bytes_min.store(bytes, Ordering::Relaxed);
     }
 
@@ -29,10 +31,28 @@ impl Store {
     }
 
     /// How many more bytes the disk takes.
-    pub(crate) fn room_bytes(&self) -> u64 {
+    fn room_bytes(&self) -> u64 {
         let space = self.folder.ancestors().find_map(disk_space);
         let kept_free = self.shared.free_bytes_min.load(Ordering::Relaxed);
         space.map_or(u64::MAX, |space| space.free_bytes.saturating_sub(kept_free))
+    }
+
+    /// The size of the largest upload that the disk takes.
+    pub(crate) fn upload_room_bytes(&self) -> u64 {
+        self.room_bytes().saturating_sub(self.shared.margin_bytes.load(Ordering::Relaxed))
+    }
+
+    /// Like [`Self::make_room`], for an upload.
+    pub(crate) fn make_room_for_upload(&self, bytes: u64) -> Result<(), FileError> {
+        let margin = self.shared.margin_bytes.load(Ordering::Relaxed);
+        self.make_room(bytes.saturating_add(margin)).map_err(|error| match error {
+            FileError::NoRoom { room_bytes, keeps_reserve, .. } => FileError::NoRoom {
+                bytes,
+                room_bytes: room_bytes.saturating_sub(margin),
+                keeps_reserve,
+            },
+            other => other,
+        })
     }
 
     /// Deletes what can be spared until the disk takes so many more bytes: incomplete files that

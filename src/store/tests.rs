@@ -123,7 +123,10 @@ fn a_file_that_cannot_fit_is_refused_by_its_announced_size_and_leaves_nothing() 
     let left_over = store.part(&Digest32::new([2; 32]), 7);
     fs::write(&left_over, b"from before a restart").unwrap();
     store.receive(BlobId::file(Digest([3; 32])), TenantId(7), (0, 9), b"sent").unwrap();
-    store.keep_free(u64::MAX);
+    store.keep_free(1, u64::MAX / 2);
+    assert!(matches!(store.make_room_for_upload(5), Err(FileError::NoRoom { bytes: 5, .. })));
+    store.begin(5).unwrap();
+    store.keep_free(u64::MAX, 0);
     let refused = store.receive(id, TenantId(7), (0, 1 << 30), b"x").unwrap_err();
     assert!(refused.to_string().contains("storage.free_bytes_min"), "{refused}");
     assert!(matches!(store.begin(1), Err(FileError::NoRoom { .. })));

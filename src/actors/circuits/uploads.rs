@@ -87,6 +87,13 @@ impl CircuitService {
         }
         let checked = self.raft.with_ledger(|ledger| ledger.check_staging(&upload, u64::MAX));
         checked.map_err(|rejection| CircuitError::Quota(rejection.to_string()))?;
+        // An upload that has begun has reserved its room.
+        if self.files.received(upload.key.digest, upload.key.tenant) == 0 {
+            let make_room = move |store: &Store| store.make_room_for_upload(upload.bytes);
+            if let Err(error) = self.blobs.peers().with_store(make_room).await? {
+                return Err(self.refuse(upload.key.tenant, upload.key.digest, error).await);
+            }
+        }
         if self.blobs.are_recorded() {
             let room = self.blobs.peers().check_room(BlobId::file(upload.key.digest), upload.bytes);
             room.await.map_err(CircuitError::NoRoom)?;

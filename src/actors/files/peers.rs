@@ -337,7 +337,7 @@ impl Peers {
                     Holding::Damaged => damaged.push(id),
                 }
             }
-            KeyReply::Stock { missing, damaged, room_bytes: store.room_bytes() }
+            KeyReply::Stock { missing, damaged, room_bytes: store.upload_room_bytes() }
         };
         self.with_store(count).await.map_err(|error| error.to_string())
     }

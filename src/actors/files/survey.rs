@@ -35,7 +35,7 @@ impl Blobs {
     pub(super) async fn survey(&self, presence: Arc<Presence>) -> Result<Survey, String> {
         let list = move |store: &Store| {
             // An unfinished upload must not keep the disk too full for tasks.
-            let _ = store.make_room(1);
+            let _ = store.make_room_for_upload(1);
             store.list().map(|listing| (listing, presence.is_alone()))
         };
         let listing = self.peers.with_store(list).await.map_err(|error| error.to_string())?;

@@ -211,7 +211,7 @@ pub enum KeyReply {
         missing: Vec<BlobId>,
         /// The blobs whose copy was found to be damaged. They are not in `missing`.
         damaged: Vec<BlobId>,
-        /// How many more bytes of blobs its disk takes.
+        /// The size of the largest upload that its disk takes.
         room_bytes: u64,
     },
 }
