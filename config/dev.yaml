@@ -68,8 +68,11 @@ http:
   # workers:
   # Largest request body. 100,000 leaves of 66 characters are about 7 MB.
   body_limit_bytes: 10MiB
+  # Largest witness that is sent as binary. It has 32 bytes for each wire. Gateways leave this limit
+  # to the leader.
+  witness_bytes_max: 1GiB
   # Longest time from a request's first byte to its response, not counting the time that `?wait=`
-  # asks for.
+  # asks for. A witness larger than `http.body_limit_bytes` has this time for each 128 KiB.
   request_timeout: 30s
   # Longest time that `?wait=` can ask for. Larger values are reduced to this.
   wait_max: 1m
@@ -121,8 +124,12 @@ storage:
   # key_file:
   # Minimum free space on the disk of `raft.data_dir`. A coordinator with less reports this to the
   # others. New tasks are refused (503) unless a majority of the coordinators has enough space. The
-  # remaining space is for finishing, archiving and removing existing tasks. 0 turns this check off.
+  # remaining space is for finishing, archiving and removing existing tasks. No file is stored that
+  # would leave less on the disk of `storage.keys_dir`. 0 turns this check off.
   free_bytes_min: 256MiB
+  # How often a coordinator begins to check all its keys, circuit files and large inputs against
+  # their digests. It reads at most 16 MiB in a second, and fetches damaged files again.
+  scrub_interval: 6h
 
 # Which keys the service proves with.
 keys:
@@ -147,9 +154,12 @@ tasks:
   attempt_time_max: 10m
   # Maximum number of waiting tasks. Further tasks are refused with 429.
   queued_tasks_max: 100000
-  # Maximum bytes of inputs of all tasks that wait or are being proved. Further tasks are refused
-  # with 429.
+  # Maximum bytes of inputs of all tasks that wait or are being proved, without witnesses that are
+  # larger than a JSON request. Further tasks are refused with 429.
   queued_input_bytes_max: 1GiB
+  # Maximum bytes of one tenant's large inputs and witnesses in tasks that wait or are being proved.
+  # Further ones are refused with 429.
+  tenant_input_bytes_max: 16GiB
   # How long the ledger keeps a finished task.
   retention_age: 7d
   # Maximum number of finished tasks in the ledger. Cancelled tasks and those past their deadline
@@ -173,8 +183,8 @@ prover:
   # slots:
   # Number of threads for all proofs together. If not set: one per core.
   # threads:
-  # Maximum memory for proving keys. A key takes four to five times the size of its file. The least
-  # recently used keys are removed first.
+  # Maximum memory for the proving keys of all circuits together. A key takes up to five times the
+  # size of its file. The least recently used keys are removed first.
   keys_memory_bytes_max: 2GiB
   # Maximum memory for tables that speed up proofs with frequently used keys. It is part of
   # `prover.keys_memory_bytes_max`. 0 turns the tables off.
@@ -186,7 +196,8 @@ prover:
   # circuits go to other workers, or wait for one. If not set: the memory of the machine, or the
   # limit of the container. Set it if other processes need much of that.
   # circuit_memory_bytes_max:
-  # Circuits whose keys are loaded at start. Keys that do not exist yet are created first.
+  # Circuits that are loaded at start, or as soon as they exist: a built-in one, `NAME:TAG`, or
+  # `TENANT/NAME:TAG`. Missing keys of Merkle circuits are created first.
   preload: [merkle-poseidon-4]
 
 # The verifier. It checks proofs from worker processes before they are accepted, and proofs sent to
