@@ -20,8 +20,9 @@ use crate::http::{Access, AdminGate, HttpOptions, IdentityProvider, TokenRules};
 use crate::ledger::{
     ArchivePolicy, CircuitId, Policy, RulesVersion, WORKER_CAPACITY_MAX, WorkerId,
 };
-use crate::proof::{KeyOrigin, KeyStore, catalog};
+use crate::proof::{KeyOrigin, catalog};
 use crate::raft::{NodeId, RaftConfig};
+use crate::store::KeyStore;
 use crate::telemetry::{disk_space, memory, table};
 use crate::tls::{ClusterToken, TlsFiles, TlsMaterial, random_secret, write_private};
 use std::net::SocketAddr;

@@ -1,10 +1,12 @@
 //! The one store: what is kept, what is deleted, and what is repaired.
 
 use super::{add, age_check, cluster, command, prove, task};
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use zkpnet_circom::{Curve, Matrix, R1cs, Term, Witness};
 use zkpnet_test_support::lab::{Entrance, Lab, Place, proved};
 use zkpnet_test_support::{
     Answer, Client, DevNode, metric, poll_until, said_with, succeeded, zkpnet,
@@ -181,6 +183,33 @@ fn every_coordinator_fetches_files_that_were_deleted_or_damaged() {
     proved(&client, &task);
 }
 
+/// Writes the constraints of a circuit, and returns a request with its witness. A coordinator may
+/// shorten JSON for workers of a release, but not a witness.
+fn wide_circuit(r1cs: &Path) -> Value {
+    const WIRES: u32 = 2_100;
+    let mut matrices: [Matrix; 3] = Default::default();
+    for (matrix, wire) in matrices.iter_mut().zip([2, 2, 1]) {
+        matrix.push([Term { wire, coefficient: 0 }]);
+    }
+    let (curve, one) = (Curve::Bn254, std::array::from_fn(|place| u8::from(place == 0)));
+    let (public_outputs, public_inputs, private_inputs) = (1, 0, 1);
+    let coefficients = vec![one];
+    R1cs {
+        curve,
+        wires: WIRES,
+        public_outputs,
+        public_inputs,
+        private_inputs,
+        matrices,
+        coefficients,
+    }
+    .write(std::fs::File::create(r1cs).unwrap())
+    .unwrap();
+    let mut witness = std::io::Cursor::new(Vec::new());
+    Witness::new(curve, vec![one; WIRES as usize]).unwrap().write(&mut witness).unwrap();
+    json!({"witness": BASE64_STANDARD.encode(witness.into_inner())})
+}
+
 /// The released coordinators and their worker are replaced while large inputs wait.
 #[test]
 #[ignore = "needs ZKPNET_RELEASED"]
@@ -199,10 +228,13 @@ fn with_release_a_cluster_with_queued_large_inputs_upgrades_one_member_at_a_time
     wait(&places[0]);
     let (_gateway, client) = lab.gateway(&places, &[]);
     poll_until("the gateway", || client.get("/readyz").ok().filter(|it| it.status == 200));
-    succeeded(add_age_check(&client).arg("--token-file").arg(lab.path("token")));
+    let request = wide_circuit(&lab.path("wide.r1cs"));
+    let mut add = command(&client, &["circuit", "add", "--name", "wide"]);
+    succeeded(add.arg(lab.path("wide.r1cs")).arg("--token-file").arg(lab.path("token")));
     let mut tasks = Vec::new();
     let mut submit_two = || {
-        let taken = || Some(submit(&client, &[], "")).filter(|answer| answer.status == 202);
+        let sent = || client.post("/api/v1/circuits/wide/prove", &[], &request).ok();
+        let taken = || sent().filter(|answer| answer.status == 202);
         tasks.extend([(); 2].map(|()| id(&poll_until("a submission to be taken", taken))));
     };
     for (place, process) in places.iter().zip(&mut coordinators) {
@@ -215,7 +247,8 @@ fn with_release_a_cluster_with_queued_large_inputs_upgrades_one_member_at_a_time
         wait(place);
     }
     submit_two();
-    let count = FILES.len() + tasks.len();
+    // The circuit has its constraints and a key.
+    let count = 2 + tasks.len();
     let all_have = |count: usize| places.iter().all(|it| names(&it.data).len() == count);
     poll_until("every member to have every file", || all_have(count).then_some(()));
     // Only the new rules count inputs that are in files.
@@ -227,5 +260,5 @@ fn with_release_a_cluster_with_queued_large_inputs_upgrades_one_member_at_a_time
     let _worker = lab.worker_of(released(), "old-worker", &places, &[]);
     let ended: Vec<Value> = tasks.iter().map(|task| proved(&client, task)).collect();
     assert_eq!(ended.len(), 14);
-    poll_until("the inputs to go", || all_have(FILES.len()).then_some(()));
+    poll_until("the inputs to go", || all_have(2).then_some(()));
 }

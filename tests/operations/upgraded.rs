@@ -126,6 +126,9 @@ fn begin(lab: &Lab, places: &[Place]) -> Vec<Option<Process>> {
         let path = format!("/api/v1/tasks/{}/cancel", task["task_id"].as_str().unwrap());
         assert_eq!(first.client().post(&path, &[], &json!({})).unwrap().status, 200, "{task}");
     }
+    poll_until("the loss of that key to be accepted", || {
+        lab.operate(first, &["files", "--accept-loss"]).status.success().then_some(())
+    });
     processes.extend(
         places[1..].iter().map(|place| Some(lab.coordinator(place, &Entrance::Joins(first)))),
     );

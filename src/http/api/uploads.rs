@@ -6,7 +6,7 @@ use crate::http::problem::{Problem, ProblemCode};
 use crate::http::request::{RequestId, receive};
 use crate::http::state::{AppState, Limits};
 use crate::proof::Digest32;
-use crate::proof::files::{PIECE_BYTES_MAX, Progress};
+use crate::store::{PIECE_BYTES_MAX, Progress};
 use actix_web::http::header::CONTENT_RANGE;
 use actix_web::{HttpRequest, HttpResponse, web};
 use serde::Serialize;
