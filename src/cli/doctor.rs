@@ -408,22 +408,26 @@ fn check_cluster(place: &Place, report: &mut Report) -> Result<(), Failure> {
 
 /// Names the files that members lack.
 fn check_files(census: &Value, report: &mut Report) {
+    let nowhere = names(&census["nowhere"]);
     for one in items(&census["members"]) {
         for state in ["missing", "damaged"] {
             for file in names(&one[state]) {
                 let found = format!("{state} on {}: {file}", member(one, "name"));
-                let advice = "it fetches a copy from another member; if that lasts, read its log";
+                let advice = match nowhere.contains(&file) {
+                    true => "no reachable member has a copy; see below",
+                    false => "it fetches a copy from another member; if that lasts, read its log",
+                };
                 report.add(Status::Problem, "files", found, advice);
             }
         }
     }
-    for file in names(&census["nowhere"]) {
+    for file in nowhere {
         let advice = "bring a copy back, or run `zkpnet cluster files --accept-loss`";
         report.add(Status::Problem, "files", format!("on no reachable member: {file}"), advice);
     }
     // The task of a lost input has failed, which leaves nothing to do.
     for file in items(&census["lost"]["files"]).iter().filter(|file| file["task_id"].is_null()) {
-        let advice = "the circuit takes no tasks: add it again with --replace, or replace its key";
+        let advice = "the circuit takes no tasks: add it again, or replace its key";
         report.add(Status::Warning, "files", format!("lost: {}", name(file)), advice);
     }
 }
@@ -434,7 +438,10 @@ fn remedy(complaint: &str) -> &'static str {
         ("does not answer", "start it, and check that the members reach each other's Raft port"),
         ("does not follow the leader", "wait some seconds; if it lasts, restart this member"),
         ("committed entries", "wait until it has them; a slow disk or network delays it"),
-        ("required files", "wait until it has fetched them; `zkpnet cluster files` names them"),
+        (
+            "required files",
+            "`zkpnet cluster files` names them, and says whether a member has a copy",
+        ),
         ("could not be counted", "try again; `zkpnet cluster files` shows the reason"),
         ("no leader", "start the coordinators that are down: a majority of them must run"),
         ("states differ", "one has wrong data: see \"The node's data\" in docs/troubleshooting.md"),

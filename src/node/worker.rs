@@ -182,6 +182,8 @@ async fn start_prover(
     coordinator: &RemoteCoordinator,
 ) -> Result<ProverPoolHandle, NodeError> {
     parts::build_proving_threads(config);
+    // Makes the metric visible before the first damage.
+    table::FILES_DAMAGED.counter(&[]).increment(0);
     // A coordinator on the same machine may use the same folder of keys. The worker must not delete
     // its files.
     let circuits = Store::at(config.storage.data_dir.join("circuit-cache"));

@@ -215,12 +215,16 @@ impl RemoteCoordinator {
         let mut failures = Vec::new();
         for address in std::iter::once(current.clone()).chain(others) {
             match fetch(&address).await {
-                Err(FetchError::Source(error)) => failures.push(format!("{address}: {error}")),
+                Err(FetchError::Source(error)) => {
+                    tracing::warn!(file = %digest, %address, error, "a coordinator did not send a file");
+                    // Clients see this text, so it has no addresses.
+                    failures.extend((!failures.contains(&error)).then_some(error));
+                }
                 settled => return settled,
             }
         }
         let failures = failures.join("; ");
-        Err(FetchError::Source(format!("no coordinator could send key {digest}: {failures}")))
+        Err(FetchError::Source(format!("no coordinator could send the file: {failures}")))
     }
 }
 

@@ -32,7 +32,7 @@ impl BlobServer {
     }
 
     pub(super) async fn pieces(&self, digest: Digest, offset: u64) -> Result<KeyPieces, Status> {
-        let busy = |_| Status::resource_exhausted("too many keys are being fetched");
+        let busy = |_| Status::resource_exhausted("too many files are being fetched");
         let place = Arc::clone(&self.room).try_acquire_owned().map_err(busy)?;
         let sending = Sending { store: self.store.clone(), digest, offset, hash: None, place };
         // The first piece is read now, so that a missing blob fails the call itself.
@@ -63,12 +63,10 @@ impl Sending {
     async fn next(self) -> Result<(KeyPiece, Option<Self>), Status> {
         let read = tokio::task::spawn_blocking(move || self.read()).await;
         read.map_err(|_| Status::internal("reading the key failed"))?.map_err(|error| match error {
-            KeyError::NotFound { .. } => {
-                Status::not_found("this coordinator does not have the key")
-            }
+            KeyError::NotFound { .. } => Status::not_found("it is missing or damaged there"),
             error => {
                 tracing::error!(%error, "a key that a worker asks for cannot be read");
-                Status::internal("the key cannot be read here")
+                Status::internal("it cannot be read there")
             }
         })
     }

@@ -4,6 +4,7 @@
 use super::turns::Turns;
 use crate::actors::runtime::{CpuPool, JobError};
 use crate::ledger::{BlobId, BlobKind, CircuitId, Digest, RulesVersion, TenantId};
+use crate::proof::KeyError;
 use crate::raft::{
     KeyReply, KeyRequest, KeyRequestHandler, MemberRole, NodeId, PeerReply, PeerRequest,
     RaftService,
@@ -366,7 +367,10 @@ impl Peers {
                     store.keys().read_piece(&named(digest), offset, PIECE_BYTES)
                 };
                 let read = self.with_store(read).await.map_err(|error| error.to_string())?;
-                let (bytes, bytes_total) = read.map_err(|error| error.to_string())?;
+                let (bytes, bytes_total) = read.map_err(|error| match error {
+                    KeyError::NotFound { .. } => "it does not have the file".to_owned(),
+                    error => error.to_string(),
+                })?;
                 return Ok(KeyReply::Piece { bytes, bytes_total });
             }
         };
