@@ -128,7 +128,9 @@ impl Machine {
         let kept = rng.next_u64() as usize % (count + 1);
         for number in (kept..count).rev() {
             let text = fs::read_to_string(record(number)).unwrap();
-            let (from, to) = text.trim_end().split_once('\n').unwrap();
+            // The process may have been killed before it wrote the record, and so before the
+            // rename.
+            let Some((from, to)) = text.trim_end().split_once('\n') else { continue };
             // The file may have been removed since.
             if fs::rename(to, from).is_ok() {
                 let _ = fs::hard_link(record(number).with_extension("old"), to);
