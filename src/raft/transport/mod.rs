@@ -200,6 +200,7 @@ pub enum KeyReply {
     /// A piece of the file, and the file's length.
     Piece {
         /// Empty beyond the end of the file.
+        #[serde(with = "serde_bytes")]
         bytes: Vec<u8>,
         /// The length of the whole file.
         bytes_total: u64,
