@@ -1,13 +1,19 @@
 //! A follower is down while circuits and large inputs are uploaded. Then the leader's disk is lost,
 //! so that the other follower has the only copies.
 
-use crate::support::{Cluster, Kind, Plan, blobs, checks, poll_until};
+use crate::support::{Cluster, Kind, LIMIT, Plan, blobs, checks, poll_until};
+use zkpnet::ledger::RulesVersion;
 
 #[test]
 fn a_member_that_missed_the_uploads_gets_them_from_the_last_copy() {
     let mut cluster = Cluster::launch(&Plan::default(), |_| {});
     let leader = cluster.leader_among(&cluster.coordinators);
     let [absent, last] = &cluster.others(&leader)[..] else { panic!("three coordinators") };
+    // A new cluster adopts the newest rules when the leader has heard from every member.
+    poll_until("the newest rules", || {
+        let status = cluster.client(&leader, LIMIT).get("/api/v1/cluster").ok()?.body;
+        (status["ledger_rules"] == RulesVersion::NEWEST.0).then_some(())
+    });
     cluster.kill(absent);
     cluster.kill("worker-1");
     cluster.add_circuits();
