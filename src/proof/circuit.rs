@@ -84,6 +84,7 @@ pub(crate) enum LoadedCircuit {
 }
 
 /// A proof that this process has verified.
+#[allow(clippy::large_enum_variant, reason = "there is one for each running proof")]
 pub(crate) enum Proof {
     /// The task has all its public inputs.
     Checked(CheckedProof),
