@@ -16,7 +16,7 @@ if [ "${1:-}" = --control ]; then control=yes; shift; fi
 
 # defect | test target | test | message of the test that finds it (extended regular expression)
 table='
-acknowledge-before-disk        | scenarios | all_killed::      | was acknowledged and came to this|has a copy, or an older state, of node
+acknowledge-before-disk        | scenarios | all_killed::      | was acknowledged and came to this|failed for a missing file|problem:unknown_circuit|has a copy, or an older state, of node
 no-attempt-fence               | sim       | every_history_    | right: .Err.StaleAttempt
 double-lease                   | sim       | every_history_    | right: .Err.TaskNotPending
 stale-read                     | scenarios | leader_cut_off::  | not linearizable

@@ -177,7 +177,7 @@ impl RemoteCoordinator {
         digest: Digest,
         offset: u64,
     ) -> Result<Streaming<proto::KeyPiece>, FetchError> {
-        let failed = |reason: &str| FetchError::Source(reason.to_owned());
+        let failed = |reason: &str| FetchError::Unreachable(reason.to_owned());
         let connection = connect(address, self.0.tls.as_ref());
         let connection = connection.ok_or_else(|| failed("not an address"))?;
         let request = self.0.request(proto::FetchKeyRequest { digest: digest.0.to_vec(), offset });
@@ -186,7 +186,7 @@ impl RemoteCoordinator {
         let mut client = client(&connection.channel);
         let pieces = tokio::time::timeout(FETCH_START_LIMIT, client.fetch_key(request)).await;
         let pieces = pieces.map_err(|_| failed("no answer in time"))?;
-        Ok(pieces.map_err(|status| failed(status.message()))?.into_inner())
+        Ok(pieces.map_err(|status| transfer::failure(&status))?.into_inner())
     }
 
     /// Fetches a blob from one coordinator, or the rest of it.
@@ -212,10 +212,12 @@ impl RemoteCoordinator {
         let current = lock(&self.0.current).address.clone();
         let others =
             lock(&self.0.addresses).all().into_iter().filter(|address| *address != current);
-        let mut failures = Vec::new();
+        let (mut failures, mut have_all_answered) = (Vec::new(), true);
         for address in std::iter::once(current.clone()).chain(others) {
-            match fetch(&address).await {
-                Err(FetchError::Source(error)) => {
+            let fetched = fetch(&address).await;
+            have_all_answered &= !matches!(fetched, Err(FetchError::Unreachable(_)));
+            match fetched {
+                Err(FetchError::Source(error) | FetchError::Unreachable(error)) => {
                     tracing::warn!(file = %digest, %address, error, "a coordinator did not send a file");
                     // Clients see this text, so it has no addresses.
                     failures.extend((!failures.contains(&error)).then_some(error));
@@ -224,7 +226,8 @@ impl RemoteCoordinator {
             }
         }
         let failures = failures.join("; ");
-        Err(FetchError::Source(format!("no coordinator could send the file: {failures}")))
+        let kind = if have_all_answered { FetchError::Source } else { FetchError::Unreachable };
+        Err(kind(format!("no coordinator could send the file: {failures}")))
     }
 }
 

@@ -149,10 +149,32 @@ pub(super) async fn collect(mut pieces: Streaming<KeyPiece>) -> Result<Vec<u8>, 
     Ok(bundle)
 }
 
+/// Only a coordinator that lacks the blob has answered for good.
+pub(super) fn failure(status: &Status) -> FetchError {
+    let reason = status.message().to_owned();
+    match status.code() {
+        tonic::Code::NotFound => FetchError::Source(reason),
+        _ => FetchError::Unreachable(reason),
+    }
+}
+
 async fn next(pieces: &mut Streaming<KeyPiece>) -> Result<Option<KeyPiece>, FetchError> {
     match tokio::time::timeout(PIECE_LIMIT, pieces.message()).await {
         Ok(Ok(piece)) => Ok(piece),
-        Ok(Err(status)) => Err(FetchError::Source(status.message().to_owned())),
-        Err(_) => Err(FetchError::Source("the rest of the key does not come".to_owned())),
+        Ok(Err(status)) => Err(failure(&status)),
+        Err(_) => Err(FetchError::Unreachable("the rest of the file does not come".to_owned())),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_coordinator_that_is_down_or_busy_may_still_have_the_blob() {
+        for status in [Status::unavailable("down"), Status::resource_exhausted("busy")] {
+            assert!(matches!(failure(&status), FetchError::Unreachable(_)));
+        }
+        assert!(matches!(failure(&Status::not_found("gone")), FetchError::Source(_)));
     }
 }

@@ -41,6 +41,9 @@ pub enum FetchError {
     /// It cannot be had, or its content is wrong.
     #[error("{0}")]
     Source(String),
+    /// A coordinator that may have it is down or busy.
+    #[error("{0}")]
+    Unreachable(String),
     /// This node's disk is full.
     #[error("{0}")]
     NoRoom(String),
@@ -192,8 +195,10 @@ impl Disk {
         // Dropping it also deletes what a failed transfer has left.
         let mut input = LargeInput { file, bytes: 0, pin: None, store: self.store.clone() };
         let pin = self.provide(id, ticket).map_err(|error| match error {
-            // This worker's disk must not use up the attempts of a task that others can prove.
-            FetchError::NoRoom(_) | FetchError::Disk(_) if self.source.is_some() => {
+            // Neither an outage nor this worker's disk may use up the attempts of a task.
+            FetchError::Unreachable(_) | FetchError::NoRoom(_) | FetchError::Disk(_)
+                if self.source.is_some() =>
+            {
                 unavailable(error)
             }
             _ => no_input(error),
