@@ -144,35 +144,34 @@ impl LoadedCircuit {
         }
     }
 
+    /// The key, if it gets tables. A `.zkey` gets none: for a real circuit, making them takes the
+    /// time of many proofs, and delays all others meanwhile.
+    fn key_with_tables(&self) -> Option<&ProvingKey> {
+        match self {
+            Self::Bellman(key) => Some(key),
+            Self::Zkey(_) => None,
+        }
+    }
+
     /// Computes tables of at most `bytes_max` bytes, which make proofs cheaper. Calls `pause` every
     /// few milliseconds.
     pub(crate) fn make_tables(&self, bytes_max: u64, pause: &(dyn Fn() + Sync)) {
-        match self {
-            // Only a key that cannot be prepared fails, and such a key is not loaded.
-            Self::Bellman(key) => drop(key.make_tables_in_pieces(bytes_max, pause)),
-            Self::Zkey(prover) => prover.engine().make_tables(bytes_max, pause),
-        }
+        // Only a key that cannot be prepared fails, and such a key is not loaded.
+        drop(self.key_with_tables().map(|key| key.make_tables_in_pieces(bytes_max, pause)));
     }
 
     /// The size of the tables that [`Self::make_tables`] would make.
     pub(crate) fn tables_bytes_for(&self, bytes_max: u64) -> u64 {
-        match self {
-            Self::Bellman(key) => key.tables_bytes_for(bytes_max),
-            Self::Zkey(prover) => prover.engine().tables_bytes_for(bytes_max),
-        }
+        self.key_with_tables().map_or(0, |key| key.tables_bytes_for(bytes_max))
     }
 
     pub(crate) fn tables_bytes(&self) -> u64 {
-        match self {
-            Self::Bellman(key) => key.tables_bytes(),
-            Self::Zkey(prover) => prover.engine().tables_bytes(),
-        }
+        self.key_with_tables().map_or(0, ProvingKey::tables_bytes)
     }
 
     pub(crate) fn drop_tables(&self) {
-        match self {
-            Self::Bellman(key) => key.drop_tables(),
-            Self::Zkey(prover) => prover.engine().drop_tables(),
+        if let Some(key) = self.key_with_tables() {
+            key.drop_tables();
         }
     }
 

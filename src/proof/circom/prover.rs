@@ -121,10 +121,6 @@ impl CircomProver {
         self.prove_within(inputs, log, &MemoryBound::ANY, stop, clock)
     }
 
-    pub(crate) const fn engine(&self) -> &Prover {
-        &self.prover
-    }
-
     /// As [`Self::prove_logged`], within an earlier result of [`Self::proof_bound`].
     pub(crate) fn prove_within(
         &self,
