@@ -20,21 +20,20 @@ pub struct WorkRequest {
     /// The circuits whose key is in its memory.
     #[prost(string, repeated, tag = "6")]
     pub held_keys: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// The leases that it works on or has results for. The coordinator assigns the tasks of its
-    /// other leases to other workers. Workers of 0.1.0 send neither this nor, in later calls, their
-    /// session.
+    /// The leases that it works on or has results for. The coordinator assigns the tasks of its other
+    /// leases to other workers. Workers of 0.1.0 send neither this nor, in later calls, their session.
     #[prost(message, optional, tag = "7")]
     pub holds: ::core::option::Option<HeldLeases>,
-    /// Number of tasks that it proves at the same time. Further leases wait on the worker. 0: as
-    /// many as `capacity`.
+    /// Number of tasks that it proves at the same time. Further leases wait on the worker. 0: as many
+    /// as `capacity`.
     #[prost(uint32, tag = "8")]
     pub slots: u32,
-    /// Memory that it can use, in bytes. It gets no task of a user's circuit that needs more. 0:
-    /// not known.
+    /// Memory that it can use, in bytes. It gets no task of a user's circuit that needs more. 0: not
+    /// known.
     #[prost(uint64, tag = "9")]
     pub memory_bytes: u64,
-    /// The digests of the keys in its memory. A name in `held_keys` counts only if its current key
-    /// is among them. Empty: every name counts.
+    /// The digests of the keys in its memory. A name in `held_keys` counts only if its current key is
+    /// among them. Empty: every name counts.
     #[prost(bytes = "vec", repeated, tag = "10")]
     pub held_digests: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
 }
@@ -95,8 +94,7 @@ pub struct Assignment {
     /// BLAKE3 of the proving key's file.
     #[prost(bytes = "vec", tag = "3")]
     pub proving_key: ::prost::alloc::vec::Vec<u8>,
-    /// The span that the proof belongs to, in the format of W3C Trace Context. Empty if there is
-    /// none.
+    /// The span that the proof belongs to, in the format of W3C Trace Context. Empty if there is none.
     #[prost(string, tag = "5")]
     pub traceparent: ::prost::alloc::string::String,
     /// Secret: must not be logged, and must be wiped after use.
@@ -126,8 +124,8 @@ pub struct MerkleWitness {
     #[prost(bytes = "vec", repeated, tag = "3")]
     pub path: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
 }
-/// The input of a circuit that a user added. FetchKey returns its files and its key by their
-/// SHA-256 digests.
+/// The input of a circuit that a user added. FetchKey returns its files and its key by their SHA-256
+/// digests.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 #[prost(skip_debug)]
 pub struct UserInput {
@@ -155,8 +153,8 @@ pub struct HeartbeatRequest {
     pub holds: ::prost::alloc::vec::Vec<Lease>,
     #[prost(string, repeated, tag = "4")]
     pub held_keys: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// The session that the worker registered with. A process that does not know it cannot act for
-    /// the worker.
+    /// The session that the worker registered with. A process that does not know it cannot act for the
+    /// worker.
     #[prost(fixed64, tag = "5")]
     pub session: u64,
     /// As in WorkRequest.
@@ -181,8 +179,8 @@ pub struct ReportRequest {
     /// trace from it.
     #[prost(string, tag = "7")]
     pub traceparent: ::prost::alloc::string::String,
-    /// As in HeartbeatRequest. A valid proof is accepted without it, because an earlier process of
-    /// the worker may have made it.
+    /// As in HeartbeatRequest. A valid proof is accepted without it, because an earlier process of the
+    /// worker may have made it.
     #[prost(fixed64, tag = "8")]
     pub session: u64,
     #[prost(oneof = "report_request::News", tags = "3, 4, 5, 6")]
@@ -227,8 +225,8 @@ pub struct Failed {
     #[prost(message, optional, tag = "4")]
     pub self_test: ::core::option::Option<SelfTest>,
 }
-/// Proofs of a statement that is known to be true, on BN254 and on BLS12-381. Their public signal
-/// is the last eight bytes of the task's id as a big-endian number, halved, XOR the attempt.
+/// Proofs of a statement that is known to be true, on BN254 and on BLS12-381. Their public signal is
+/// the last eight bytes of the task's id as a big-endian number, halved, XOR the attempt.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct SelfTest {
     /// Empty if the worker could not make them.
@@ -302,8 +300,7 @@ pub struct KeyPiece {
 pub enum WorkerStanding {
     /// The worker gets tasks.
     Active = 0,
-    /// The worker finishes its leases and gets no new ones. To get tasks again, it opens Work
-    /// again.
+    /// The worker finishes its leases and gets no new ones. To get tasks again, it opens Work again.
     Draining = 1,
     /// The worker's attempts fail, so it gets no tasks for a while.
     Paused = 2,
@@ -474,9 +471,9 @@ pub mod worker_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// Registers the worker, which gets tasks for as long as the stream lasts. The first order
-        /// is `registered`. When the stream ends, for whatever reason, the worker opens another
-        /// one. Its leases remain valid.
+        /// Registers the worker, which gets tasks for as long as the stream lasts. The first order is
+        /// `registered`. When the stream ends, for whatever reason, the worker opens another one. Its
+        /// leases remain valid.
         pub async fn work(
             &mut self,
             request: impl tonic::IntoRequest<super::WorkRequest>,
@@ -627,8 +624,7 @@ pub mod worker_server {
         clippy::let_unit_value,
     )]
     use tonic::codegen::*;
-    /// Generated trait containing gRPC methods that should be implemented for use with
-    /// WorkerServer.
+    /// Generated trait containing gRPC methods that should be implemented for use with WorkerServer.
     #[async_trait]
     pub trait Worker: std::marker::Send + std::marker::Sync + 'static {
         /// Server streaming response type for the Work method.
@@ -637,9 +633,9 @@ pub mod worker_server {
             >
             + std::marker::Send
             + 'static;
-        /// Registers the worker, which gets tasks for as long as the stream lasts. The first order
-        /// is `registered`. When the stream ends, for whatever reason, the worker opens another
-        /// one. Its leases remain valid.
+        /// Registers the worker, which gets tasks for as long as the stream lasts. The first order is
+        /// `registered`. When the stream ends, for whatever reason, the worker opens another one. Its
+        /// leases remain valid.
         async fn work(
             &self,
             request: tonic::Request<super::WorkRequest>,
