@@ -1,6 +1,6 @@
-//! Checks a whole backup: the hash of every part, the ledger with its state hash and its rules, the
-//! digest of every blob, and that it has every input that its ledger requires. It uses no network
-//! and writes nothing.
+//! Checks a whole backup: the hash of every part, the ledger with its state hash and its rules, and
+//! the digest of every blob. The backup must also have every input that its ledger requires. The
+//! check uses no network and writes nothing.
 
 use super::container::{
     BackupError, Manifest, PartDigest, PartKind, PartReader, io_error, open, read_manifest,

@@ -2,9 +2,11 @@
 //! Neither side holds more than one piece of a part in memory.
 //!
 //! The file begins with `zkpbakup` and the format's number (4 bytes, little-endian). Then the parts
-//! follow. A part consists of its kind (1 ledger, 2 key, 3 manifest, 4 file, 5 input), its pieces
-//! (4 bytes of length, then the bytes; a length of 0 ends the part), and the BLAKE3 hash of the
-//! kind and the bytes. The manifest is the last part, and nothing follows it, so a file without a
+//! follow. A part begins with its kind: 1 ledger, 2 key, 3 manifest, 4 file, 5 input. Each of its
+//! pieces has 4 bytes of length, and then the bytes. A length of 0 ends the pieces. The BLAKE3 hash
+//! of the kind and the bytes follows.
+//!
+//! The manifest is the last part, and nothing follows it, so a file without a
 //! manifest was cut short. The manifest lists the hashes of the other parts. No part can therefore
 //! be removed or replaced by a part of another file. It also lists the blobs whose loss was
 //! accepted for this backup, in a field that earlier releases ignore.

@@ -7,8 +7,9 @@
 //! are served from memory where possible ([`Tail`]). Otherwise they run on a blocking thread, never
 //! on the runtime that heartbeats depend on.
 //!
-//! The store refuses a file that another process has open, a file of another node, a damaged record
-//! (the error names file, table and key), a log with a gap, and every write after a failed one.
+//! The store refuses a file that another process has open, a file of another node, and a log with a
+//! gap. For a damaged record, the error names file, table and key. After a failed write, it refuses
+//! every further one.
 
 mod identity;
 mod index;
