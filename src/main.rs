@@ -3,8 +3,10 @@
 
 mod allocator;
 
+use std::fmt::Display;
 use std::process::ExitCode;
-use zkpnet::cli::{self, Command, CoordinatorArgs, DemoArgs, DevArgs, GatewayArgs, WorkerArgs};
+use zkpnet::cli::{self, Command, DemoArgs};
+use zkpnet::config::Loaded;
 use zkpnet::node;
 
 /// A submission makes some hundred small allocations on one thread, and another thread frees them.
@@ -17,39 +19,25 @@ fn main() -> ExitCode {
         return code;
     }
     match cli::parse().command {
-        Command::Dev(args) => dev(&args),
+        Command::Dev(args) => serve(|| args.load(), node::run_dev),
         Command::Demo(args) => demo(&args),
-        Command::Coordinator(args) => coordinator(&args),
-        Command::Gateway(args) => gateway(&args),
-        Command::Worker(args) => args.answer().unwrap_or_else(|| worker(&args)),
+        Command::Coordinator(args) => serve(|| args.load(), node::run_coordinator),
+        Command::Gateway(args) => serve(|| args.load(), node::run_gateway),
+        Command::Worker(args) => {
+            args.answer().unwrap_or_else(|| serve(|| args.load(), node::run_worker))
+        }
         Command::Client(command) => cli::run(command),
     }
 }
 
-fn dev(args: &DevArgs) -> ExitCode {
-    match args.load() {
-        Ok(loaded) => ended(node::run_dev(loaded)),
-        Err(errors) => cli::refuse(&errors),
-    }
-}
-
-fn coordinator(args: &CoordinatorArgs) -> ExitCode {
-    match args.load() {
-        Ok(loaded) => ended(node::run_coordinator(loaded)),
-        Err(errors) => cli::refuse(&errors),
-    }
-}
-
-fn gateway(args: &GatewayArgs) -> ExitCode {
-    match args.load() {
-        Ok(loaded) => ended(node::run_gateway(loaded)),
-        Err(errors) => cli::refuse(&errors),
-    }
-}
-
-fn worker(args: &WorkerArgs) -> ExitCode {
-    match args.load() {
-        Ok(loaded) => ended(node::run_worker(loaded)),
+/// Loads the configuration of a role, and runs it.
+fn serve<E: Display>(
+    load: impl FnOnce() -> Result<Loaded, E>,
+    run: fn(Loaded) -> anyhow::Result<ExitCode>,
+) -> ExitCode {
+    node::ignore_reload_signals();
+    match load() {
+        Ok(loaded) => ended(run(loaded)),
         Err(errors) => cli::refuse(&errors),
     }
 }
@@ -63,5 +51,5 @@ fn demo(args: &DemoArgs) -> ExitCode {
 }
 
 fn ended(result: anyhow::Result<ExitCode>) -> ExitCode {
-    result.unwrap_or_else(|error| cli::fail(&error, node::wants_a_person(&error)))
+    result.unwrap_or_else(|error| node::fail(&error))
 }

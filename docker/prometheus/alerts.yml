@@ -37,6 +37,14 @@ groups:
         annotations:
           summary: No other member reaches {{ $labels.peer }}; one more loss may cost the majority.
 
+      - alert: ZkpnetMemberHangs
+        # The other members report it, too, because its own /metrics may not answer.
+        expr: max by (member) (zkpnet_raft_member_hangs) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Coordinator {{ $labels.member }} hangs; its log names the part that makes no progress.
+
       - alert: ZkpnetFollowerBehind
         expr: (max(zkpnet_raft_commit_index) - on() group_right() zkpnet_raft_applied_index) > 10000
         for: 5m
@@ -225,6 +233,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'The clock of {{ $labels.instance }} is {{ $value | humanizeDuration }} off the cluster''s time.'
+
+      - alert: ZkpnetLogLinesDropped
+        expr: increase(zkpnet_log_lines_dropped_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} dropped lines of its {{ $labels.log }} log: the reader stalls, or the disk is full.'
 
       - alert: ZkpnetFilesNearlyExhausted
         expr: process_open_fds{job=~"zkpnet-.*"} / process_max_fds > 0.8

@@ -150,6 +150,7 @@ fn voter_with_room(raft: &RaftService) -> Option<NodeId> {
         let (report, age) = reports.get(&member.id)?;
         let is_good = *age <= RaftService::REPORT_AGE_MAX
             && !report.facts.disk_is_low
+            && !raft.has_hung_recently(member.id)
             && (report.facts.has_archive || !has_archive);
         is_good.then_some((report.applied, member.id))
     });

@@ -285,8 +285,15 @@ pub fn refuse(error: &dyn std::fmt::Display) -> ExitCode {
 /// Prints why a node did not start or had to stop. The exit code tells a supervisor whether a
 /// restart may help.
 pub fn fail(error: &anyhow::Error, wants_a_person: bool) -> ExitCode {
-    print_error(&in_words(error));
-    ExitCode::from(if wants_a_person { 2 } else { 1 })
+    let (line, code) = describe_failure(error, wants_a_person);
+    let _ = io::stderr().write_all(line.as_bytes());
+    code
+}
+
+/// The line that [`fail`] prints, and its exit code.
+pub(crate) fn describe_failure(error: &anyhow::Error, wants_a_person: bool) -> (String, ExitCode) {
+    let label = terminal::error_label(terminal::has_colours(&io::stderr()));
+    (format!("{label} {}\n", in_words(error)), ExitCode::from(if wants_a_person { 2 } else { 1 }))
 }
 
 /// An error with its causes. A cause that the text already contains is not repeated, since many of

@@ -3,7 +3,7 @@
 
 use super::core::{Core, Files};
 use super::process::{self, RunningNode};
-use super::{NodeError, ended, parts};
+use super::{NodeError, ended, logging, parts};
 use crate::actors::disk_room::{LOOK_EVERY, hand_over_when_low};
 use crate::actors::runtime::Loops;
 use crate::config::{Config, Loaded, Peer};
@@ -36,7 +36,7 @@ const STORES_EVERY: Duration = Duration::from_secs(1);
 /// # Errors
 /// If it cannot be started or cannot continue.
 pub fn run_coordinator(loaded: Loaded) -> anyhow::Result<ExitCode> {
-    process::start_logging_with_notices(&loaded);
+    logging::start_logging_with_notices(&loaded);
     process::use_small_pages();
     process::within_system(async move {
         let grace = loaded.config.shutdown.grace;
@@ -46,6 +46,7 @@ pub fn run_coordinator(loaded: Loaded) -> anyhow::Result<ExitCode> {
                 process::start_tracing(config, "coordinator", config.coordinator.id.as_str())?;
             let node = Coordinator::start(config, metrics).await?;
             process::export_traces(&node.core.loops, exporter);
+            process::watch_for_hangs(&node.core.loops, &node.core.raft);
             Ok(node)
         };
         process::run_until_ended(start, grace, |node: &Coordinator| {

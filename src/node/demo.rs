@@ -4,10 +4,8 @@
 
 mod age_check;
 
-use super::process::{
-    self, RunningNode, install_metrics, start_logging, start_logging_with_notices, start_tracing,
-    within_system,
-};
+use super::logging::{self, start_logging, start_logging_with_notices};
+use super::process::{self, RunningNode, install_metrics, start_tracing, within_system};
 use super::{Node, NodeError, parts};
 use crate::cli::Client;
 use crate::config::Loaded;
@@ -146,7 +144,7 @@ pub fn run_dev(loaded: Loaded) -> anyhow::Result<ExitCode> {
     start_logging_with_notices(&loaded);
     within_system(async move {
         let start = async { Ok(start_node(&loaded).await?) };
-        let greet = |node: &Node| process::greet(&greeting(node, &loaded));
+        let greet = |node: &Node| logging::greet(&greeting(node, &loaded));
         process::run_until_ended(start, loaded.config.shutdown.grace, greet).await
     })
 }
@@ -166,6 +164,7 @@ pub(super) async fn start_node(loaded: &Loaded) -> Result<Node, NodeError> {
     let exporter = start_tracing(config, "dev", config.coordinator.id.as_str())?;
     let node = Node::start(config, metrics).await?;
     process::export_traces(&node.core.loops, exporter);
+    process::watch_for_hangs(&node.core.loops, &node.core.raft);
     Ok(node)
 }
 

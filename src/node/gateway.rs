@@ -1,9 +1,8 @@
 //! `zkpnet gateway`: runs the HTTP proxy in front of the coordinators until a signal.
 
-use super::process::{
-    self, OVERTIME, Signals, greet, install_metrics, start_logging_with_notices, start_tracing,
-    within_system,
-};
+use super::logging::{greet, start_logging_with_notices};
+use super::process::{self, OVERTIME, install_metrics, start_tracing, within_system};
+use super::signals::Signals;
 use super::{NodeError, parts};
 use crate::actors::runtime::{Guardian, Loops};
 use crate::config::{Config, Loaded};

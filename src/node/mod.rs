@@ -7,13 +7,16 @@ mod coordinator;
 mod core;
 mod demo;
 mod gateway;
+mod logging;
 mod parts;
 mod process;
+mod signals;
 mod worker;
 
 pub use coordinator::run_coordinator;
 pub use demo::{run_demo, run_dev};
 pub use gateway::run_gateway;
+pub use signals::ignore_reload_signals;
 pub use worker::run_worker;
 
 use self::core::{Core, Files};
@@ -34,6 +37,7 @@ use metrics_exporter_prometheus::PrometheusHandle;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -122,6 +126,16 @@ pub fn wants_a_person(error: &anyhow::Error) -> bool {
         Some(NodeError::Refused { refusal, .. }) => refusal.wants_a_person(),
         _ => false,
     }
+}
+
+/// Prints why a node did not start or had to stop, after its log, and returns the exit code. This
+/// waits only a limited time for standard error.
+#[must_use]
+pub fn fail(error: &anyhow::Error) -> ExitCode {
+    let _flush = logging::FlushAtEnd;
+    let (line, code) = crate::cli::describe_failure(error, wants_a_person(error));
+    logging::greet(&line);
+    code
 }
 
 /// A whole node in one process: coordinator and worker, with one HTTP port.

@@ -1,29 +1,33 @@
-//! Code that the processes of all roles share: runtime, log, metrics, and the shutdown after a
-//! signal.
+//! Code that the processes of all roles share: runtime, metrics, and the shutdown after a signal.
 
 use super::NodeError;
+use super::logging::FlushAtEnd;
+use super::signals::Signals;
 use crate::actors::runtime::Loops;
-use crate::config::{Config, Loaded, LogFormat, LogLevel};
+use crate::config::Config;
 use crate::ledger::{CircuitId, Ledger, WorkerState};
 use crate::proof::wipe_stack;
 use crate::raft::{MemberRole, RaftService, Role};
 use crate::rpc::{OtlpOptions, SpanExporter};
+use crate::telemetry::pulse::Pulses;
 use crate::telemetry::{self, Page, Source, disk_space, table, trace};
 use crate::tls::TlsMaterial;
 use anyhow::Context as _;
 use metrics_exporter_prometheus::PrometheusHandle;
 use std::collections::BTreeMap;
-use std::io::{IsTerminal as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 use tokio::task::JoinError;
-use tracing_subscriber::filter::{LevelFilter, Targets};
-use tracing_subscriber::layer::SubscriberExt as _;
-use tracing_subscriber::util::SubscriberInitExt as _;
 
 /// The process ends when a shutdown has taken this much longer than its grace.
 pub(super) const OVERTIME: Duration = Duration::from_secs(5);
+/// How long the exit waits for the runtime's threads. One of them may hang in a system call.
+const THREADS_LIMIT: Duration = Duration::from_secs(2);
+/// A node hangs when one of its parts makes no progress for this long. A client's proposal has
+/// timed out by then.
+const HANG_AFTER: Duration = Duration::from_secs(10);
 
 pub(super) trait RunningNode {
     /// Waits until the node cannot continue, and returns the reason.
@@ -72,14 +76,26 @@ pub(super) async fn run_until_ended<N: RunningNode>(
     }
 }
 
+/// Runs the main future of a process, and flushes the log afterwards.
 pub(super) fn within_system<T>(
     future: impl Future<Output = anyhow::Result<T>>,
 ) -> anyhow::Result<T> {
+    let _flush = FlushAtEnd;
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     let runtime =
         runtime.enable_all().on_thread_park(wipe_stack).build().context("cannot start tokio")?;
-    let system = actix_rt::System::with_tokio_rt(move || runtime);
-    system.block_on(future)
+    let runtime = Arc::new(runtime);
+    let result = actix_rt::System::with_tokio_rt(|| Arc::clone(&runtime)).block_on(future);
+    if let Some(runtime) = Arc::into_inner(runtime) {
+        runtime.shutdown_timeout(THREADS_LIMIT);
+    }
+    result
+}
+
+/// Makes Raft watch the threads of this process, the current runtime, and its own files.
+pub(super) fn watch_for_hangs(loops: &Loops, raft: &RaftService) {
+    loops.spawn("pulse", || Pulses::of_process().answer_for_runtime("main runtime"));
+    raft.watch_for_hangs(Pulses::of_process(), HANG_AFTER);
 }
 
 /// Makes the system use small memory pages for this process. The ledger and the log grow by some
@@ -129,115 +145,6 @@ pub(super) fn start_tracing(
 pub(super) fn export_traces(loops: &Loops, exporter: Option<SpanExporter>) {
     if let Some(exporter) = exporter {
         loops.spawn_thread("otlp", move |_| exporter.run());
-    }
-}
-
-/// Starts logging to standard error. Standard output is reserved for the results of commands.
-pub(super) fn start_logging(loaded: &Loaded) {
-    let log = &loaded.config.log;
-    let lines = tracing_subscriber::fmt::layer()
-        .with_ansi(std::io::stderr().is_terminal())
-        // If standard error cannot be written, this would report that to standard error, and panic.
-        .log_internal_errors(false)
-        .with_writer(std::io::stderr);
-    let subscriber = tracing_subscriber::registry().with(log_filter(log.level));
-    // This fails only for a second start in one process. The first subscriber stays active.
-    let _ = match log.format {
-        LogFormat::Json => subscriber.with(lines.json()).try_init(),
-        LogFormat::Console => subscriber.with(lines).try_init(),
-    };
-}
-
-/// Starts logging, and logs the notices about the configuration.
-pub(super) fn start_logging_with_notices(loaded: &Loaded) {
-    start_logging(loaded);
-    for notice in &loaded.notices {
-        tracing::warn!("{notice}");
-    }
-}
-
-/// Prints a text to standard error for the person who started the process. Ignores failures.
-pub(super) fn greet(text: &str) {
-    let _ = std::io::stderr().write_all(text.as_bytes());
-}
-
-/// The log filter. Libraries log at the chosen level only for `debug` and `trace`.
-fn log_filter(level: LogLevel) -> Targets {
-    let own = match level {
-        LogLevel::Error => LevelFilter::ERROR,
-        LogLevel::Warn => LevelFilter::WARN,
-        LogLevel::Info => LevelFilter::INFO,
-        LogLevel::Debug => return Targets::new().with_default(LevelFilter::DEBUG),
-        LogLevel::Trace => return Targets::new().with_default(LevelFilter::TRACE),
-    };
-    Targets::new()
-        .with_default(LevelFilter::WARN)
-        .with_target("zkpnet", own)
-        // openraft logs every failed attempt to reach a peer, ten times a second. zkpnet logs the
-        // important ones itself.
-        .with_target("openraft", LevelFilter::OFF)
-        // actix-http logs every malformed request from outside as an error.
-        .with_target("actix_http::h1::dispatcher", LevelFilter::OFF)
-}
-
-// Signals that ask a process to end: SIGTERM and SIGINT; on Windows the console's events.
-
-#[cfg(unix)]
-pub(super) struct Signals {
-    terminate: tokio::signal::unix::Signal,
-    interrupt: tokio::signal::unix::Signal,
-}
-
-#[cfg(unix)]
-impl Signals {
-    pub(super) fn listen() -> anyhow::Result<Self> {
-        use tokio::signal::unix::{SignalKind, signal};
-        let listen = |kind| signal(kind).context("cannot listen for signals");
-        Ok(Self {
-            terminate: listen(SignalKind::terminate())?,
-            interrupt: listen(SignalKind::interrupt())?,
-        })
-    }
-
-    pub(super) async fn next(&mut self) -> &'static str {
-        tokio::select! {
-            _ = self.terminate.recv() => "SIGTERM",
-            _ = self.interrupt.recv() => "SIGINT",
-        }
-    }
-}
-
-/// The console events that ask a process to end: Ctrl-C, Ctrl-Break, a closed window, a system
-/// shutdown. After the last two Windows ends the process within some seconds, whatever
-/// `shutdown.grace` says.
-#[cfg(windows)]
-pub(super) struct Signals {
-    interrupt: tokio::signal::windows::CtrlC,
-    stop: tokio::signal::windows::CtrlBreak,
-    close: tokio::signal::windows::CtrlClose,
-    shutdown: tokio::signal::windows::CtrlShutdown,
-}
-
-#[cfg(windows)]
-impl Signals {
-    pub(super) fn listen() -> anyhow::Result<Self> {
-        use tokio::signal::windows::{ctrl_break, ctrl_c, ctrl_close, ctrl_shutdown};
-        let failed = "cannot listen for the console's events";
-        Ok(Self {
-            interrupt: ctrl_c().context(failed)?,
-            stop: ctrl_break().context(failed)?,
-            close: ctrl_close().context(failed)?,
-            shutdown: ctrl_shutdown().context(failed)?,
-        })
-    }
-
-    pub(super) async fn next(&mut self) -> &'static str {
-        tokio::select! {
-            _ = self.interrupt.recv() => "Ctrl-C",
-            _ = self.stop.recv() => "Ctrl-Break",
-            _ = self.close.recv() => "closed console",
-            _ = self.shutdown.recv() => "system shutdown",
-        }
     }
 }
 
@@ -347,6 +254,9 @@ impl NodeFigures {
         let by_standing =
             [("voter", count(MemberRole::Voter)), ("learner", count(MemberRole::Learner))];
         page.by_label(&table::RAFT_MEMBERS, by_standing);
+        let hanging = self.raft.hanging_members();
+        let hangs = members.iter().map(|it| (&it.name, u64::from(hanging.contains(&it.name))));
+        page.by_label(&table::RAFT_MEMBER_HANGS, hangs);
         let peers = || members.iter().filter(|member| member.id != own);
         let age = |id| reports.get(&id).map(|(_, age)| *age);
         let up = peers().map(|peer| {
@@ -447,19 +357,6 @@ pub(super) fn write_disk(page: &mut Page, folder: &Path) {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use tracing::Level;
-
-    #[test]
-    fn libraries_log_at_the_chosen_level_only_for_developers() {
-        let is_logged = |level, target, event| log_filter(level).would_enable(target, &event);
-        assert!(is_logged(LogLevel::Info, "zkpnet::raft", Level::INFO));
-        assert!(!is_logged(LogLevel::Info, "zkpnet::raft", Level::DEBUG));
-        assert!(!is_logged(LogLevel::Error, "zkpnet::raft", Level::WARN));
-        assert!(is_logged(LogLevel::Info, "hyper", Level::WARN));
-        assert!(!is_logged(LogLevel::Info, "hyper", Level::INFO));
-        assert!(!is_logged(LogLevel::Info, "openraft::core", Level::ERROR));
-        assert!(is_logged(LogLevel::Trace, "openraft::core", Level::TRACE));
-    }
 
     #[cfg(target_os = "linux")]
     #[test]

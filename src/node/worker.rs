@@ -4,7 +4,7 @@
 //! again, and the proofs that no coordinator has acknowledged when the worker ends.
 
 use super::process::{self, RunningNode};
-use super::{NodeError, ended, parts, pool};
+use super::{NodeError, ended, logging, parts, pool};
 use crate::actors::prover_pool::{ProverPool, ProverPoolHandle};
 use crate::actors::runtime::{GivenUp, Guardian, GuardianHandle, Loops};
 use crate::actors::session::{Session, SessionHandle, Spool};
@@ -38,7 +38,7 @@ const CLOSING_SHARE: u32 = 4;
 /// # Errors
 /// If it cannot be started or cannot continue.
 pub fn run_worker(loaded: Loaded) -> anyhow::Result<ExitCode> {
-    process::start_logging_with_notices(&loaded);
+    logging::start_logging_with_notices(&loaded);
     process::within_system(async move {
         let grace = loaded.config.shutdown.grace;
         let start = async {
@@ -50,7 +50,7 @@ pub fn run_worker(loaded: Loaded) -> anyhow::Result<ExitCode> {
         };
         process::run_until_ended(start, grace, |node: &WorkerNode| {
             // With port 0 this message shows the actual port.
-            process::greet(&format!(
+            logging::greet(&format!(
                 "zkpnet {} worker {}: health {}/health\n",
                 env!("CARGO_PKG_VERSION"),
                 loaded.config.worker.id.as_str(),

@@ -14,6 +14,7 @@
 //! explain the choices.
 
 use super::engine::{Engine, is_majority, until};
+use super::hangs::Hangs;
 use super::transport::{PeerReply, PeerReport, PeerRequest, Probe};
 use super::types::{AdminError, LogId, Member, Metrics, NodeId, StoredMembership, TypeConfig};
 use crate::common::lock;
@@ -36,6 +37,7 @@ pub(super) struct Elections {
     mute: Mute,
     /// Whether this node is transferring its leadership.
     is_transferring: AtomicBool,
+    pub(super) hangs: Hangs,
 }
 
 impl Elections {
@@ -47,6 +49,7 @@ impl Elections {
             quorum,
             mute,
             is_transferring: AtomicBool::new(false),
+            hangs: Hangs::default(),
         }
     }
 
@@ -92,6 +95,9 @@ impl Elections {
 /// Maximum number of unanswered probes to one peer. A slow peer is probed again before it has
 /// answered.
 const PROBES_WAITING_MAX: u32 = 4;
+/// A node that hangs starts an election this many leases later than the others. It must start one
+/// in the end: its log may be the only one that is new enough to win.
+const HANGING_WAIT_LEASES: u32 = 5;
 
 impl Elections {
     /// Probes the other members with this node's `report`, and decides, until it is aborted.
@@ -102,7 +108,8 @@ impl Elections {
         let pause = (engine.timing.heartbeat / 2).max(Duration::from_millis(1));
         loop {
             let (voters, members) = engine.membership();
-            prober.ask(engine, &members, &report);
+            prober.ask(engine, &members, || self.hangs.for_probe(report()));
+            self.hangs.retain(|id| members.contains_key(id));
             let reachable =
                 engine.peers.of_reachable(engine.timing.election_timeout_max, Follows::of);
             let is_in_reach =
@@ -258,6 +265,8 @@ impl ElectionTimer {
         let is_alone = voters.iter().all(|set| set.iter().eq([&engine.node]));
         let begin = || (now, if is_alone { Duration::ZERO } else { hold(timeout) });
         let (since, pause) = *self.since.get_or_insert_with(begin);
+        let holds_back = elections.hangs.is_own() && !is_alone;
+        let pause = if holds_back { pause + lease * HANGING_WAIT_LEASES } else { pause };
         if now.duration_since(since) < pause {
             return false;
         }
@@ -269,8 +278,10 @@ impl ElectionTimer {
     /// not show such a vote yet. To start an election now would depose the leader that this node
     /// has just helped to elect.
     async fn has_the_newest_vote(&self, engine: &Engine) -> bool {
-        let vote = engine.raft.with_raft_state(|state| *state.vote_ref()).await;
-        vote.is_ok_and(|vote| self.vote == Some(vote))
+        // openraft does not answer while its disk hangs. The probes must go on meanwhile.
+        let vote = engine.raft.with_raft_state(|state| *state.vote_ref());
+        let vote = tokio::time::timeout(engine.timing.lease(), vote).await;
+        matches!(vote, Ok(Ok(vote)) if self.vote == Some(vote))
     }
 }
 
@@ -426,6 +437,11 @@ impl QuorumClock {
 // successor requests it and its log is as new as the voter's. If the successor fails at that
 // moment, another leader is elected after the next election timeout.
 
+/// Number of entries that a voter may have left to apply when it is chosen to become the leader.
+pub(super) const SUCCESSOR_LAG_MAX: u64 = 100;
+/// How long a leader that hangs waits for the proposals in progress. They may never end.
+const HANGING_DRAIN_LIMIT: Duration = Duration::from_secs(1);
+
 impl Elections {
     /// Transfers leadership to `to`, or to the reachable voter with the newest log. Waits for a new
     /// leader for at most `limit`.
@@ -456,19 +472,26 @@ impl Elections {
         let (voters, members) = engine.membership();
         // A leader that was elected a moment ago may not have all members' reports yet.
         let soon = deadline.min(Instant::now() + engine.timing.heartbeat * 3);
-        until(soon, || !matches!(successor(engine, &voters, to), Err(AdminError::Unavailable(_))))
-            .await;
-        let successor = successor(engine, &voters, to)?;
+        let choose = || successor(engine, &self.hangs, &voters, to);
+        until(soon, || !matches!(choose(), Err(AdminError::Unavailable(_)))).await;
+        let successor = choose()?;
         let _transferring = Transferring::begin(&self.is_transferring);
         // Half of the time is for the proposals in progress. The rest is for the election.
         let half = Instant::now() + deadline.saturating_duration_since(Instant::now()) / 2;
-        let is_ready = || engine.proposal_room.is_unused() && has_everything(engine, successor);
+        let began = Instant::now();
+        let is_given_up = || self.hangs.is_own() && began.elapsed() >= HANGING_DRAIN_LIMIT;
+        let is_ready = || {
+            (engine.proposal_room.is_unused() || is_given_up()) && has_everything(engine, successor)
+        };
         if !until(half, is_ready).await {
             return Err(AdminError::Unavailable(format!(
                 "node {successor} has not caught up in time"
             )));
         }
-        free_voters(engine, &voters, &members, successor, term).await?;
+        // This stores a vote, and the disk may hang.
+        let freed = free_voters(engine, &voters, &members, successor, term);
+        let late = |_| AdminError::OutcomeUnknown("no new leader was elected in time".to_owned());
+        tokio::time::timeout_at(deadline.into(), freed).await.map_err(late)??;
         let Some(member) = members.get(&successor) else {
             return Err(AdminError::Refused(format!("node {successor} is no member")));
         };
@@ -493,6 +516,9 @@ impl Elections {
         }
         if leader.is_none_or(|(leader, _)| Some(leader) != from) {
             return Err("the sender is not the leader".to_owned());
+        }
+        if self.hangs.is_own() {
+            return Err(format!("node {} hangs", self.engine.node));
         }
         self.engine.raft.trigger().elect().await.map_err(|error| error.to_string())
     }
@@ -532,6 +558,7 @@ async fn ask_to_take_over(
 /// Chooses the next leader, or checks `to`.
 fn successor(
     engine: &Engine,
+    hangs: &Hangs,
     voters: &[BTreeSet<NodeId>],
     to: Option<NodeId>,
 ) -> Result<NodeId, AdminError> {
@@ -545,13 +572,19 @@ fn successor(
         Some(to) if !reachable.contains(&to) => {
             Err(AdminError::Unavailable(format!("node {to} is unreachable")))
         }
+        Some(to) if hangs.is_hanging(to) => {
+            Err(AdminError::Unavailable(format!("node {to} hangs")))
+        }
         Some(to) => Ok(to),
         None => {
             let candidates = reachable.iter().filter(|id| **id != engine.node && is_voter(id));
-            let newest = candidates.max_by_key(|id| engine.matched(**id));
-            newest
-                .copied()
-                .ok_or_else(|| AdminError::Unavailable("no other voter is reachable".to_owned()))
+            let rank = |id: NodeId| {
+                (!hangs.is_hanging(id), !hangs.has_hung_recently(id), engine.matched(id))
+            };
+            match candidates.copied().max_by_key(|id| rank(*id)) {
+                Some(best) => successor(engine, hangs, voters, Some(best)),
+                None => Err(AdminError::Unavailable("no other voter is reachable".to_owned())),
+            }
         }
     }
 }

@@ -14,11 +14,13 @@
 //! - `offline`: works on the files of a node that is not running, and makes backups.
 //! - `transport`: the messages between members, and the connections that carry them.
 //! - `engine`: what all parts of a running node work with.
+//! - `hangs`: which members hang.
 //! - `elections`: what openraft 0.9 lacks, until version 0.10 replaces it.
 //! - `clock` and `local_node`: this node, and what it reports to the others.
 //! - `service`: the API for the rest of zkpnet.
 //! - `membership`: the life of a member.
 //! - `ledger_upkeep`: the ledger's clock and the version of its rules.
+//! - `watchdog`: finds out whether this node hangs, and then transfers its leadership.
 //! - `network`: connects openraft to the transport, in both directions.
 //! - `thread`: starts and stops all of it.
 
@@ -27,6 +29,7 @@ mod copies;
 mod elections;
 mod engine;
 mod files;
+mod hangs;
 mod ledger_store;
 mod ledger_upkeep;
 mod local_node;
@@ -41,6 +44,7 @@ mod state_machine;
 mod thread;
 mod transport;
 mod types;
+mod watchdog;
 
 pub use clock::wall_clock;
 pub use copies::{Outdated, Progress};

@@ -356,6 +356,7 @@ impl LocalNode {
             PeerRequest::Vote(request) => self.vote(request).await,
             PeerRequest::InstallSnapshot(request) => self.install(request).await,
             PeerRequest::Probe(probe) => {
+                self.elections.hangs.note_probe(from, &probe.sender);
                 let asked = probe.state_hash_at;
                 let hash = asked.and_then(|index| self.stores.ledger.state_hash_at(index));
                 Ok(PeerReply::Probe(Box::new(self.report()), hash))

@@ -6,6 +6,7 @@ mod at_once;
 mod compare;
 mod damage;
 mod disk;
+mod hangs;
 mod journal;
 mod ledger_reopen;
 mod log_reopen;

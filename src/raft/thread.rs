@@ -11,7 +11,7 @@ use super::service::{BatchLimits, Batcher, Control, Inner, Outcomes, Proposal, R
 use super::state_machine::{self, EventStream, LedgerReader, StateMachine};
 use super::transport::{PeerEndpoint, PeerTransport};
 use super::types::{AdminError, LogId, NodeId, Raft, StartError, StorageError, StoreError};
-use super::{ledger_upkeep, membership};
+use super::{ledger_upkeep, membership, watchdog};
 use futures_util::FutureExt as _;
 use openraft::RaftLogReader as _;
 use openraft::error::Fatal;
@@ -213,6 +213,7 @@ impl RaftThread {
         let tasks = vec![
             vital.spawn("quorum check", quorum.follow(raft.metrics())),
             vital.spawn("elections", local.elections.clone().run(move || reporter.report())),
+            vital.spawn("watchdog", watchdog::run(local.clone())),
             vital.spawn("membership", membership::look_after(local.clone())),
             vital.spawn("rules version", ledger_upkeep::raise_rules(local.clone())),
             vital.spawn("clock", ledger_upkeep::keep_time(local.clone())),

@@ -11,9 +11,14 @@
 //! `/metrics` is requested, and written directly to the [`Page`]. The recorder exists once per
 //! process, so values of the ledger in it would outlive the request.
 //!
+//! `log_queue` keeps a stalled reader of the log from blocking the process. `pulse` has the signs
+//! of life of the threads that serve requests.
+//!
 //! `common` contains small helpers of other modules, because nearly all of them may import this
 //! module.
 
+pub(crate) mod log_queue;
+pub(crate) mod pulse;
 pub mod table;
 pub mod trace;
 
@@ -118,6 +123,8 @@ fn escaped(value: &str) -> String {
 
 /// Writes the figures of this process. Blocks.
 pub fn write_process(page: &mut Page) {
+    let log_queue::Gap { service, audit } = log_queue::LOG.dropped();
+    page.by_label(&table::LOG_LINES_DROPPED, [("service", service), ("audit", audit)]);
     if let Some(figures) = Figures::read() {
         page.value(&table::PROCESS_CPU, figures.cpu_seconds);
         page.value(&table::PROCESS_RESIDENT_MEMORY, figures.resident_bytes);

@@ -253,6 +253,9 @@ metrics! {
         RAFT_PEER_LAST_CONTACT: GAUGE, "zkpnet_raft_peer_last_contact_seconds" ["peer"],
             COORDINATOR, only with "several members";
             "The age of the newest question that another member has answered, by its name."
+        RAFT_MEMBER_HANGS: GAUGE, "zkpnet_raft_member_hangs" ["member"], COORDINATOR,
+            only with "a cluster";
+            "Whether a member reports that one of its parts makes no progress, by its name."
         RAFT_MEMBERS: GAUGE, "zkpnet_raft_members" ["standing"], COORDINATOR;
             "Members of the cluster: standing is voter or learner."
         RAFT_COMMIT_INDEX: GAUGE, "zkpnet_raft_commit_index", COORDINATOR;
@@ -440,6 +443,9 @@ metrics! {
         TRACE_SPANS: COUNTER, "zkpnet_trace_spans_total" ["outcome"], ALL;
             "Spans that ended: outcome is exported, failed (the collector did not take them) or \
              dropped (the queue was full); all 0 without tracing.otlp_endpoint."
+        LOG_LINES_DROPPED: COUNTER, "zkpnet_log_lines_dropped_total" ["log"], ALL;
+            "Lines that standard error did not accept in time: log is audit, or service for all \
+             others."
         PROCESS_CPU: COUNTER, "process_cpu_seconds_total", ALL;
             "Processor time that the process has used."
         PROCESS_RESIDENT_MEMORY: GAUGE, "process_resident_memory_bytes", ALL;

@@ -132,5 +132,8 @@ fn twenty_small_circuits_stay_loaded_and_each_is_loaded_once() {
         std::thread::scope(|scope| (0..3).for_each(|_| drop(scope.spawn(|| submit(number)))));
     }
     (0..20).for_each(submit);
-    assert_eq!(node.said().matches("loads a circuit to check its inputs").count(), 20);
+    // The log is written a moment later, in order.
+    client.get("/the-end").unwrap();
+    let log = poll_until("the log", || Some(node.said()).filter(|log| log.contains("/the-end")));
+    assert_eq!(log.matches("loads a circuit to check its inputs").count(), 20);
 }

@@ -5,12 +5,17 @@
 use zkpnet_test_support as support;
 
 mod demo;
+#[cfg(target_os = "linux")]
+mod hangs;
 mod keys;
 mod kill;
 mod local_cluster;
 mod memory;
 mod recording;
+mod roles;
 mod shutdown;
+mod signals;
+mod stalled_log;
 mod strangers;
 #[cfg(target_os = "linux")]
 mod unread;

@@ -166,3 +166,24 @@ tests:
           - exp_labels: {severity: warning, instance: coordinator-2:8090}
             exp_annotations:
               summary: 'One in a hundred commits takes longer than 2.50 s.'
+
+  # A member hangs for five minutes. Only another member can say so.
+  - interval: 1m
+    input_series:
+      - series: 'zkpnet_raft_member_hangs{job="zkpnet-coordinator",instance="coordinator-1:8090",member="coordinator-2"}'
+        values: '0x4 1x4 0x5'
+      - series: 'zkpnet_raft_member_hangs{job="zkpnet-coordinator",instance="coordinator-2:8090",member="coordinator-2"}'
+        values: '0x4 _x5 0x5'
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: ZkpnetMemberHangs
+        exp_alerts: []
+      - eval_time: 7m
+        alertname: ZkpnetMemberHangs
+        exp_alerts:
+          - exp_labels: {severity: critical, member: coordinator-2}
+            exp_annotations:
+              summary: 'Coordinator coordinator-2 hangs; its log names the part that makes no progress.'
+      - eval_time: 12m
+        alertname: ZkpnetMemberHangs
+        exp_alerts: []

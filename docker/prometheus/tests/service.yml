@@ -257,3 +257,24 @@ tests:
           - exp_labels: {severity: warning, job: zkpnet-coordinator, instance: coordinator-1:8090}
             exp_annotations:
               summary: 'coordinator-1:8090 has 90% of its files and sockets open.'
+
+  # Lines are dropped once, and none of the audit log.
+  - interval: 1m
+    input_series:
+      - series: 'zkpnet_log_lines_dropped_total{job="zkpnet-gateway",instance="gateway:8080",log="service"}'
+        values: '0x5 300x25'
+      - series: 'zkpnet_log_lines_dropped_total{job="zkpnet-gateway",instance="gateway:8080",log="audit"}'
+        values: '0x31'
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: ZkpnetLogLinesDropped
+        exp_alerts: []
+      - eval_time: 8m
+        alertname: ZkpnetLogLinesDropped
+        exp_alerts:
+          - exp_labels: {severity: warning, job: zkpnet-gateway, instance: gateway:8080, log: service}
+            exp_annotations:
+              summary: 'gateway:8080 dropped lines of its service log: the reader stalls, or the disk is full.'
+      - eval_time: 30m
+        alertname: ZkpnetLogLinesDropped
+        exp_alerts: []

@@ -8,6 +8,7 @@
 
 use super::Address;
 use super::wiping::wipe_before_waiting;
+use crate::telemetry::pulse::Pulses;
 use actix::{Actor, Addr, AsyncContext, Context, Handler, Message};
 use actix_rt::{Arbiter, ArbiterHandle};
 use std::collections::{BTreeMap, VecDeque};
@@ -109,17 +110,19 @@ impl Guardian {
         let (sender, receiver) = tokio::sync::mpsc::channel(1);
         let guardian =
             Self { wards: BTreeMap::new(), next_ward: 0, given_up: sender, is_stopping: false };
-        let guardian = Self::start_in_arbiter(&new_arbiter(), |_| guardian);
-        (GuardianHandle { guardian, shared: new_arbiter() }, receiver)
+        let guardian = Self::start_in_arbiter(&new_arbiter("supervisor"), |_| guardian);
+        (GuardianHandle { guardian, shared: new_arbiter("shared thread of actors") }, receiver)
     }
 }
 
 /// Starts a thread for actors. Messages with witnesses pass through its stack, which is wiped when
-/// the thread is idle.
-fn new_arbiter() -> ArbiterHandle {
+/// the thread is idle. The log shows `name` if the thread hangs.
+fn new_arbiter(name: &'static str) -> ArbiterHandle {
     let runtime =
         || Builder::new_current_thread().enable_all().on_thread_park(wipe_before_waiting).build();
-    Arbiter::try_with_tokio_rt(runtime).unwrap_or_else(|_| Arbiter::new()).handle()
+    let arbiter = Arbiter::try_with_tokio_rt(runtime).unwrap_or_else(|_| Arbiter::new()).handle();
+    arbiter.spawn(Pulses::of_process().answer_for_thread(name));
+    arbiter
 }
 
 impl GuardianHandle {
@@ -137,7 +140,7 @@ impl GuardianHandle {
     ) -> Address<A> {
         let (sender, receiver) = watch::channel(None);
         let arbiter = match A::THREAD {
-            Thread::Own => new_arbiter(),
+            Thread::Own => new_arbiter(A::NAME),
             Thread::Shared => self.shared.clone(),
         };
         let restart = move |notice: Notice| {

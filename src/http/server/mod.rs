@@ -20,6 +20,7 @@ pub(crate) use routes::{get, post, unknown_path};
 use super::cors::Cors;
 use super::state::{AppState, Limits, WITNESS_BYTES_MAX};
 use crate::config::Network;
+use crate::telemetry::pulse::Pulses;
 use crate::tls::TlsMaterial;
 use actix_http::HttpServiceBuilder;
 use actix_http::error::DispatchError;
@@ -281,6 +282,7 @@ impl Connections {
             .h1(map_config(app, |()| AppConfig::default()));
         let (places, sweep) = ConnectionSlots::open(self.connections_max);
         actix_rt::spawn(report_panic("connection sweep", sweep, self.panics.clone()));
+        actix_rt::spawn(Pulses::of_process().answer_for_thread("HTTP worker"));
         let (tls, closing) = (self.tls.clone(), self.closing.clone());
         let guard = fn_service(move |io: TcpStream| {
             accept(io, Rc::clone(&places), tls.clone(), closing.clone())

@@ -96,6 +96,9 @@ pub(super) struct LogMemory {
     outdated: Option<String>,
     /// Whether every release that may still be started on these files knows the journal.
     may_use_journal: bool,
+    /// How many jobs were queued for the writer, and how many it has finished.
+    jobs_queued: u64,
+    jobs_done: u64,
     /// The first error that made this store unusable.
     failure: Option<String>,
 }
@@ -259,7 +262,9 @@ impl LogStore {
 
     async fn queue(&self, job: Job) -> Result<(), StoreError> {
         let jobs = self.inner.jobs.as_ref().ok_or_else(|| self.inner.file.closed())?;
-        jobs.send(job).await.map_err(|_| self.inner.file.closed())
+        jobs.send(job).await.map_err(|_| self.inner.file.closed())?;
+        lock(&self.inner.keep).jobs_queued += 1;
+        Ok(())
     }
 
     /// The entries of `[start, end)`, as far as they exist.
@@ -329,6 +334,12 @@ impl LogView {
     /// Records why Raft stops, when the cause is not in the files.
     pub(super) fn note_failure(&self, reason: String) {
         lock(&self.keep).failure.get_or_insert(reason);
+    }
+
+    /// The number of finished writes, if another one waits for the disk.
+    pub(super) fn writes_if_waiting(&self) -> Option<u64> {
+        let keep = lock(&self.keep);
+        (keep.jobs_queued > keep.jobs_done).then_some(keep.jobs_done)
     }
 
     /// The newest entry that this node knows to be committed.
@@ -515,6 +526,8 @@ fn load(file: &DatabaseFile, limits: LogLimits) -> Result<LogMemory, StoreError>
         starts_seen: decode_meta(file, &records, meta::STARTS_SEEN)?.unwrap_or_default(),
         outdated: decode_meta(file, &records, meta::OUTDATED)?,
         may_use_journal: false,
+        jobs_queued: 0,
+        jobs_done: 0,
         failure: None,
     })
 }

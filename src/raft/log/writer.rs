@@ -80,6 +80,7 @@ impl Writer {
                 lock(&self.keep).fail(error);
                 tracing::error!(%error, "the Raft log cannot be written");
             }
+            lock(&self.keep).jobs_done += waiting.len() as u64;
             self.answer(waiting.drain(..), result.map_err(Arc::new));
         }
         let copied = self.await_copy();

@@ -284,8 +284,8 @@ impl RaftService {
     ///
     /// # Errors
     /// [`AdminError::NotLeader`] on another node. Refused for a member without a vote. Unavailable
-    /// when the successor is unreachable or does not catch up in time. Outcome unknown when there
-    /// is no new leader in time.
+    /// when the successor is unreachable, hangs, or does not catch up in time. Outcome unknown when
+    /// there is no new leader in time.
     pub async fn transfer_leadership(&self, to: Option<NodeId>) -> Result<NodeId, AdminError> {
         let limit = self.inner.local.timing.proposal_time_limit;
         let elections = self.inner.local.elections.clone();

@@ -4,19 +4,19 @@
 use super::RaftService;
 use crate::common::lock;
 use crate::ledger::{Digest, LogIndex};
+use crate::raft::elections::SUCCESSOR_LAG_MAX;
 use crate::raft::engine::{MemberStatus, PeerReports, is_majority};
+use crate::raft::hangs::Watch;
 use crate::raft::local_node::NodeAbout;
 use crate::raft::transport::{
     FleetFacts, KeyRequestHandler, PeerFacts, PeerReply, PeerReport, PeerRequest, Probe,
     TransportError,
 };
 use crate::raft::types::{MemberRole, NodeId};
+use crate::telemetry::pulse::Pulses;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-
-/// Number of entries that a voter may lack when it is asked to become the leader.
-const SUCCESSOR_LAG_MAX: u64 = 100;
 
 impl RaftService {
     /// A member whose latest report is older than this counts as missing.
@@ -62,12 +62,34 @@ impl RaftService {
         low.map(|(_, member)| member.name).collect()
     }
 
-    /// A voter that has an archive database, and has applied nearly everything that this node has.
+    /// Begins to watch these threads, the log's disk and the applying of entries. This node hangs
+    /// while one of them has made no progress for `patience`.
+    pub(crate) fn watch_for_hangs(&self, pulses: Pulses, patience: Duration) {
+        self.inner.local.elections.hangs.begin_watch(Watch { pulses, patience });
+    }
+
+    /// The names of the members that report that they hang, including this node.
+    #[must_use]
+    pub fn hanging_members(&self) -> Vec<String> {
+        let hangs = &self.inner.local.elections.hangs;
+        let is_hanging = |id| if id == self.node() { hangs.is_own() } else { hangs.is_hanging(id) };
+        let hanging = self.members().into_iter().filter(|member| is_hanging(member.id));
+        hanging.map(|member| member.name).collect()
+    }
+
+    /// Whether another member hangs, or did so too recently to get the leadership without need.
+    pub(crate) fn has_hung_recently(&self, id: NodeId) -> bool {
+        self.inner.local.elections.hangs.has_hung_recently(id)
+    }
+
+    /// A voter that has an archive database, has applied nearly everything that this node has, and
+    /// has not hung recently.
     #[must_use]
     pub fn voter_with_archive(&self) -> Option<NodeId> {
         let (applied, reports) = (self.report().applied.0, self.peer_reports());
         let could_lead = |member: &MemberStatus| {
             member.standing == MemberRole::Voter
+                && !self.has_hung_recently(member.id)
                 && reports.get(&member.id).is_some_and(|(report, age)| {
                     *age <= Self::REPORT_AGE_MAX
                         && report.facts.has_archive

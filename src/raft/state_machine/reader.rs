@@ -100,6 +100,11 @@ impl LedgerReader {
 
 #[cfg(test)]
 impl LedgerReader {
+    /// Blocks all other writes to the file until the result is dropped.
+    pub(in crate::raft) fn block_writes(&self) -> Option<redb::WriteTransaction> {
+        self.store.upgrade()?.store.file.begin_write(redb::Durability::None).ok()
+    }
+
     /// Makes the hash differ, as if there were a record that no other replica has.
     pub(in crate::raft) fn disturb(&self) {
         lock(&self.hash).change(&crate::ledger::RecordKey::Outbox(u64::MAX), Some(b"wrong"));

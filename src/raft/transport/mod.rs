@@ -58,7 +58,7 @@ pub enum PeerRequest {
 /// See [`PeerRequest::Probe`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Probe {
-    /// The sender's report about itself.
+    /// The sender's report about itself. Its role is `Hanging` while the sender hangs.
     pub sender: PeerReport,
     /// Asks for the state hash after this entry, if the receiver still remembers it.
     pub state_hash_at: Option<LogIndex>,

@@ -1,0 +1,180 @@
+//! Finds out whether this node hangs, and then transfers its leadership to a healthy voter.
+//!
+//! Heartbeats only show that Raft's thread runs. A request also needs the log's disk, the applying
+//! of entries, and the threads that have a pulse. The watchdog looks at each of these parts
+//! regularly. A part hangs when it has work and makes no progress at all, for the whole patience.
+//!
+//! Overload is no hang, since another leader would get the same load. So slow progress counts as
+//! progress, and a thread that computes gets more time. The watchdog counts its looks instead of
+//! reading a clock. Time in which the whole process did not run is therefore not counted.
+//!
+//! If Raft's own runtime hangs, heartbeats stop, and the others elect a leader by themselves.
+
+use super::elections::SUCCESSOR_LAG_MAX;
+use super::hangs::Watch;
+use super::local_node::LocalNode;
+use super::transport::PeerReport;
+use super::types::NodeId;
+use crate::common::Pause;
+use crate::telemetry::pulse::{Reading, Sign};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+/// The number of looks within the patience.
+const LOOKS: u32 = 20;
+/// A thread that computes gets this many times the patience.
+const BUSY_FACTOR: u32 = 6;
+/// The pauses after failed transfers. Each attempt refuses proposals while it lasts.
+const RETRY_MIN: Duration = Duration::from_secs(2);
+const RETRY_MAX: Duration = Duration::from_secs(60);
+
+/// Runs until it is aborted.
+pub(super) async fn run(local: Arc<LocalNode>) {
+    let watch = local.elections.hangs.watch().await;
+    tokio::join!(judge(&local, watch), hand_over(&local, watch.patience / LOOKS));
+}
+
+async fn judge(local: &LocalNode, watch: &Watch) {
+    let (interval, mut stalls) = (watch.patience / LOOKS, Stalls::default());
+    let (mut writes, mut applied) = (Progress(None), Progress(None));
+    loop {
+        let began = Instant::now();
+        tokio::time::sleep(interval).await;
+        if began.elapsed() > interval * 2 {
+            // The process was stopped or got no CPU, so the other threads had no chance either.
+            continue;
+        }
+        let own = [
+            ("disk of the Raft log", writes.sign(local.stores.log.writes_if_waiting())),
+            ("applying of log entries", applied.sign(applied_if_behind(local))),
+        ];
+        let own = own.into_iter().map(|(part, sign)| Reading { number: 0, part, sign });
+        let part = stalls.note(own.chain(watch.pulses.read()));
+        if local.elections.hangs.set_own(part.is_some()) {
+            match part {
+                Some(part) => tracing::error!(part, "this node hangs: a part makes no progress"),
+                None => tracing::info!("this node has recovered from a hang"),
+            }
+        }
+    }
+}
+
+/// The newest entry that the ledger has applied, if openraft waits for committed entries. openraft
+/// learns only of the end of a run of entries, and a long run is no hang.
+fn applied_if_behind(local: &LocalNode) -> Option<u64> {
+    let committed = local.stores.log.committed();
+    let is_behind = committed > local.metrics.borrow().last_applied;
+    // Entries wait while a snapshot is installed, which takes as long as its size needs.
+    let is_installing = local.receiving.try_lock().is_err();
+    let applied = local.stores.ledger.state_hash().map_or(0, |(index, _)| index.0);
+    (is_behind && !is_installing).then_some(applied)
+}
+
+/// How far a part had come at the last look, if it had work left.
+struct Progress(Option<u64>);
+
+impl Progress {
+    fn sign(&mut self, now: Option<u64>) -> Sign {
+        let before = std::mem::replace(&mut self.0, now);
+        if now.is_some() && now == before { Sign::Blocked } else { Sign::Alive }
+    }
+}
+
+/// For each part: its looks since the last progress. A blocked part's count [`BUSY_FACTOR`] times.
+#[derive(Default)]
+struct Stalls(BTreeMap<(&'static str, u64), u32>);
+
+impl Stalls {
+    /// Adds one look at all parts. Returns a part that hangs.
+    fn note(&mut self, readings: impl Iterator<Item = Reading>) -> Option<&'static str> {
+        let before = std::mem::take(&mut self.0);
+        for Reading { number, part, sign } in readings {
+            let weight = match sign {
+                Sign::Alive => continue,
+                Sign::Busy => 1,
+                Sign::Blocked => BUSY_FACTOR,
+            };
+            let count = before.get(&(part, number)).copied().unwrap_or(0);
+            self.0.insert((part, number), count.saturating_add(weight));
+        }
+        let longest = self.0.iter().max_by_key(|(_, count)| **count);
+        longest.filter(|(_, count)| **count >= LOOKS * BUSY_FACTOR).map(|((part, _), _)| *part)
+    }
+}
+
+/// Transfers the leadership whenever this node leads and hangs. Without a healthy voter it goes on
+/// leading.
+async fn hand_over(local: &LocalNode, interval: Duration) {
+    let mut pause = Pause::new(RETRY_MIN, RETRY_MAX);
+    let mut is_told = false;
+    loop {
+        tokio::time::sleep(interval).await;
+        if !local.elections.hangs.is_own() {
+            (pause, is_told) = (Pause::new(RETRY_MIN, RETRY_MAX), false);
+            continue;
+        }
+        if !local.status().is_leading() {
+            continue;
+        }
+        let Some(successor) = healthy_voter(local) else {
+            if !std::mem::replace(&mut is_told, true) {
+                tracing::warn!("this node hangs and goes on leading: no other voter is healthy");
+            }
+            continue;
+        };
+        match local.elections.transfer(Some(successor), local.timing.proposal_time_limit).await {
+            Ok(leader) => tracing::warn!(%leader, "this node hangs: another member leads"),
+            Err(error) => {
+                tracing::warn!(%error, "this node hangs, and no other member can lead yet");
+                tokio::time::sleep(pause.next_length()).await;
+            }
+        }
+    }
+}
+
+/// A voter that is reachable, has caught up, and has not hung recently. One with an archive and
+/// with room on its disk is preferred, because the others would pass the leadership on.
+fn healthy_voter(local: &LocalNode) -> Option<NodeId> {
+    let (voters, _) = local.membership();
+    let applied = local.status().applied.map_or(0, |index| index.0);
+    let rank = |report: &PeerReport| {
+        let has_caught_up = report.applied.0.saturating_add(SUCCESSOR_LAG_MAX) >= applied;
+        let facts = &report.facts;
+        has_caught_up.then_some((facts.has_archive, !facts.disk_is_low, report.applied))
+    };
+    let reachable = local.peers.of_reachable(local.timing.election_timeout_max, rank);
+    let healthy = reachable.into_iter().filter(|(id, _)| {
+        voters.iter().all(|set| set.contains(id)) && !local.elections.hangs.has_hung_recently(*id)
+    });
+    healthy.filter_map(|(id, rank)| Some((rank?, id))).max().map(|(_, id)| id)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The number of looks until a part with these signs hangs.
+    fn looks_until_hang(mut signs: impl Iterator<Item = Sign>) -> Option<usize> {
+        let mut stalls = Stalls::default();
+        let found = signs.position(|sign| {
+            let healthy = Reading { number: 1, part: "worker", sign: Sign::Alive };
+            stalls.note([Reading { number: 2, sign, ..healthy }, healthy].into_iter()).is_some()
+        });
+        found.map(|position| position + 1)
+    }
+
+    #[test]
+    fn a_blocked_part_hangs_after_the_patience_and_a_busy_one_much_later() {
+        assert_eq!(looks_until_hang(std::iter::repeat_n(Sign::Blocked, 1000)), Some(20));
+        assert_eq!(looks_until_hang(std::iter::repeat_n(Sign::Busy, 1000)), Some(120));
+    }
+
+    #[test]
+    fn a_slow_part_and_an_idle_one_do_not_hang() {
+        let mut progress = Progress(None);
+        assert_eq!(looks_until_hang((0..1000).map(|look| progress.sign(Some(look / 20)))), None);
+        assert_eq!(looks_until_hang((0..1000).map(|_| progress.sign(None))), None);
+        assert_eq!(looks_until_hang((0..1000).map(|_| progress.sign(Some(7)))), Some(21));
+    }
+}

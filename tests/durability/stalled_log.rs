@@ -1,0 +1,124 @@
+//! A reader of the log that stalls blocks no role: not its start, its requests or its exit.
+
+use crate::roles::{ROLES, Site};
+use crate::support::{LIMIT, Process, metric, poll_for, succeeded};
+use serde_json::Value;
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::TcpListener;
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
+use std::process::{Child, Command};
+use std::time::Duration;
+
+const WAIT: Duration = Duration::from_secs(60);
+
+/// A process whose standard error is a full socket, as with a stalled journald.
+struct Stalled {
+    child: Child,
+    reader: UnixStream,
+}
+
+impl Stalled {
+    fn start(mut command: Command) -> Self {
+        let (reader, mut writer) = UnixStream::pair().unwrap();
+        writer.set_nonblocking(true).unwrap();
+        while writer.write(&[b'\n'; 4096]).is_ok() {}
+        writer.set_nonblocking(false).unwrap();
+        reader.set_read_timeout(Some(WAIT)).unwrap();
+        Self { child: command.stderr(OwnedFd::from(writer)).spawn().unwrap(), reader }
+    }
+
+    fn terminate(&self) {
+        succeeded(Command::new("kill").args(["-s", "TERM", &self.child.id().to_string()]));
+    }
+
+    fn exit_code(&mut self) -> Option<i32> {
+        poll_for(WAIT, "the exit", || self.child.try_wait().unwrap()).code()
+    }
+}
+
+impl Drop for Stalled {
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+#[test]
+fn every_role_starts_serves_and_stops_while_its_log_is_not_read() {
+    let mut all = ROLES.map(|role| {
+        let site = Site::new();
+        (Stalled::start(site.command(role)), site)
+    });
+    for (process, site) in &all {
+        poll_for(WAIT, "the start", || site.is_alive().then_some(()));
+        assert_eq!(site.client.get("/no/such/path").unwrap().status, 404);
+        process.terminate();
+    }
+    for (process, _) in &mut all {
+        assert_eq!(process.exit_code(), Some(0));
+    }
+}
+
+#[test]
+fn a_fatal_error_follows_the_log_and_ends_the_process_even_if_it_is_not_read() {
+    let (read, unread) = (Site::new(), Site::new());
+    let _taken = [&read, &unread].map(|site| TcpListener::bind(site.client.address()).unwrap());
+    let mut stalled = Stalled::start(unread.command("dev"));
+    let mut process = Process::start(&mut read.command("dev"), &read.folder.path().join("log"));
+    assert_eq!(process.wait(LIMIT).code(), Some(1));
+    let said = process.said();
+    let (before, _) = said.split_once("\nerror: cannot listen for HTTP").expect(&said);
+    assert!(before.contains("INFO"), "{said}");
+    assert_eq!(stalled.exit_code(), Some(1));
+}
+
+#[test]
+fn what_a_stalled_reader_and_a_stalled_collector_miss_is_counted_and_the_gaps_are_marked() {
+    let site = Site::new();
+    let mut command = site.command("dev");
+    let collector = format!("http://{}", site.silent.local_addr().unwrap());
+    command.env("ZKPNET_LOG__FORMAT", "json").env("ZKPNET_TRACING__OTLP_ENDPOINT", collector);
+    command.env("NO_PROXY", "127.0.0.1");
+    let mut process = Stalled::start(command);
+    poll_for(WAIT, "the start", || {
+        site.client.get("/readyz").is_ok_and(|answer| answer.status == 200).then_some(())
+    });
+    let value = |series: &str| metric(&site.client.get("/metrics").unwrap().text, series);
+    let dropped = |log: &str| value(&format!("zkpnet_log_lines_dropped_total{{log=\"{log}\"}}"));
+    // Each request makes a long line, a long line of the audit log, and a span.
+    let path = format!("/api/v1/circuits/{}", "x".repeat(250));
+    let sampled = [("traceparent", "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01")];
+    let mut sent = 0;
+    while dropped("audit") == 0 || value("zkpnet_trace_spans_total{outcome=\"dropped\"}") == 0 {
+        assert!(sent < 50_000, "a queue has no limit");
+        for _ in 0..500 {
+            assert_eq!(site.client.send("DELETE", &path, &sampled, b"").unwrap().status, 400);
+        }
+        sent += 500;
+    }
+    let (service, audit) = (dropped("service"), dropped("audit"));
+    assert!(service > audit, "the audit log has room of its own: {service}, {audit}");
+
+    // Every request is in the audit log, or in one of its gaps.
+    let (mut written, mut marked, mut marked_in_all) = (0, 0, 0);
+    let mut lines = BufReader::new(&process.reader).lines();
+    while written + marked < sent {
+        let line = lines.next().unwrap().unwrap();
+        // The other lines are the greeting, and what has filled the socket.
+        if !line.starts_with('{') {
+            continue;
+        }
+        let line: Value = serde_json::from_str(&line).unwrap();
+        match (line["target"].as_str().unwrap(), line["fields"]["lines"].as_u64()) {
+            ("zkpnet::audit", None) => written += 1,
+            ("zkpnet::audit", Some(count)) => marked += count,
+            ("zkpnet::log", Some(count)) => marked_in_all += count,
+            _ => {}
+        }
+    }
+    assert_eq!((written, marked), (sent - audit, audit));
+    assert!(marked_in_all >= service + audit, "{marked_in_all} of {service} and {audit}");
+    process.terminate();
+    assert_eq!(process.exit_code(), Some(0));
+}
