@@ -18,12 +18,10 @@ cluster:
 
 # API, health and metrics.
 http:
-  host: 0.0.0.0
   port: 8090
 
 # Workers connect here.
 grpc:
-  host: 0.0.0.0
   port: 9090
 
 raft:

@@ -4,7 +4,6 @@
 
 # Clients connect here.
 http:
-  host: 0.0.0.0
   port: 8080
 
 # HTTP addresses of coordinators. From these the gateway learns the other coordinators, and finds

@@ -18,7 +18,6 @@ worker:
 
 # Health and metrics.
 http:
-  host: 0.0.0.0
   port: 8070
 
 storage:

@@ -17,8 +17,9 @@
 //! - `main`
 //!
 //! All modules may import `telemetry` (metrics, traces and common helpers), `client` (an HTTP
-//! client and the coordinators' addresses), `strangers` (slots for unauthenticated connections) and
-//! `planted` (deliberate defects for tests, empty in normal builds).
+//! client and the coordinators' addresses), `net` (connections and name lookups), `strangers`
+//! (slots for unauthenticated connections) and `planted` (deliberate defects for tests, empty in
+//! normal builds).
 
 pub mod actors;
 pub mod archive;
@@ -30,6 +31,7 @@ mod common;
 pub mod config;
 pub mod gateway;
 pub mod http;
+mod net;
 pub mod node;
 pub mod proof;
 pub mod raft;

@@ -5,7 +5,7 @@
 //! all slots are taken, a new connection replaces the oldest one from the address with the most
 //! connections. A member authenticates within milliseconds from an address of its own, so it is the
 //! last to be replaced. There is no fixed limit for each address, because many workers may share
-//! one.
+//! one. With IPv6, the network with the most connections is chosen first, and then its address.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -25,7 +25,11 @@ pub(crate) async fn next_connection(
 ) -> (TcpStream, SocketAddr) {
     loop {
         match listener.accept().await {
-            Ok(accepted) => return accepted,
+            Ok((stream, mut from)) => {
+                // A listener on `::` shows a client of IPv4 as `::ffff:a.b.c.d`.
+                from.set_ip(from.ip().to_canonical());
+                return (stream, from);
+            }
             Err(error) => report(&error),
         }
         tokio::time::sleep(ACCEPT_PAUSE).await;
@@ -70,7 +74,7 @@ impl UnauthenticatedSlots {
         let (notice, sent_away) = oneshot::channel();
         let (number, gone) = self.with_room(|room| {
             room.last += 1;
-            room.there.insert(room.last, (network(from), notice));
+            room.there.insert(room.last, (from.to_canonical(), notice));
             let gone =
                 if room.there.len() > self.places { room.remove_one_of_most() } else { None };
             (room.last, gone)
@@ -94,23 +98,31 @@ impl UnauthenticatedSlots {
 }
 
 impl Room {
-    /// Removes the oldest connection of the network with the most connections.
+    /// Removes the oldest connection of the address with the most connections, in the network with
+    /// the most. A member and a flooding host often share their network.
     fn remove_one_of_most(&mut self) -> Option<oneshot::Sender<()>> {
-        let mut oldest_and_count: BTreeMap<IpAddr, (u64, usize)> = BTreeMap::new();
-        for (number, (network, _)) in &self.there {
-            oldest_and_count.entry(*network).or_insert((*number, 0)).1 += 1;
-        }
-        let most = oldest_and_count
-            .into_values()
-            .max_by_key(|(oldest, count)| (*count, std::cmp::Reverse(*oldest)));
-        self.there.remove(&most?.0).map(|(_, notice)| notice)
+        let all = || self.there.iter().map(|(number, (from, _))| (*number, *from));
+        let (_, crowded) = oldest_of_most(all().map(|(number, from)| (number, network(from))))?;
+        let (oldest, _) = oldest_of_most(all().filter(|(_, from)| network(*from) == crowded))?;
+        self.there.remove(&oldest).map(|(_, notice)| notice)
     }
+}
+
+/// The first of the connections from the most frequent origin.
+fn oldest_of_most(connections: impl Iterator<Item = (u64, IpAddr)>) -> Option<(u64, IpAddr)> {
+    let mut oldest_and_count: BTreeMap<IpAddr, (u64, usize)> = BTreeMap::new();
+    for (number, origin) in connections {
+        oldest_and_count.entry(origin).or_insert((number, 0)).1 += 1;
+    }
+    let origins = oldest_and_count.into_iter();
+    let most = origins.max_by_key(|(_, (oldest, count))| (*count, std::cmp::Reverse(*oldest)));
+    most.map(|(origin, (oldest, _))| (oldest, origin))
 }
 
 /// Reduces an IPv6 address to its /64 network, because a single party can use any number of
 /// addresses in it.
 fn network(from: IpAddr) -> IpAddr {
-    match from.to_canonical() {
+    match from {
         IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() & (u128::MAX << 64)).into(),
         address => address,
     }
@@ -153,6 +165,14 @@ mod tests {
             })
             .collect();
         assert_eq!(stay, [93, 94, 95, 96, 97, 98, 99], "the newest stay");
+    }
+
+    #[test]
+    fn a_flood_from_one_host_spares_a_member_in_the_same_ipv6_network() {
+        let strangers = UnauthenticatedSlots::new(8);
+        let (_member, mut member) = strangers.admit(address("2001:db8::1"));
+        let _flood: Vec<_> = (0..100).map(|_| strangers.admit(address("2001:db8::66"))).collect();
+        assert_eq!(member.try_recv(), Err(TryRecvError::Empty));
     }
 
     #[test]

@@ -13,16 +13,17 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("planted", &[]),
     ("telemetry", &[]),
     ("strangers", &[]),
-    ("client", &[]),
+    ("net", &[]),
+    ("tls", &["net"]),
+    ("client", &["net", "tls"]),
     ("ledger", &["planted"]),
     ("proof", &["planted"]),
     ("codec", &[]),
-    ("tls", &[]),
     ("sealing", &["ledger", "proof", "codec", "tls"]),
     ("store", &["ledger", "proof", "telemetry"]),
     ("config", &[]),
-    ("raft", &["planted", "telemetry", "strangers", "ledger", "codec", "tls"]),
-    ("archive", &["ledger"]),
+    ("raft", &["planted", "telemetry", "strangers", "net", "ledger", "codec", "tls"]),
+    ("archive", &["net", "tls", "ledger"]),
     ("backup", &["ledger", "proof", "sealing", "store", "raft"]),
     (
         "actors",
@@ -42,17 +43,40 @@ const LAYERS: &[(&str, &[&str])] = &[
     ),
     (
         "http",
-        &["telemetry", "ledger", "proof", "tls", "config", "store", "raft", "backup", "actors"],
+        &[
+            "telemetry",
+            "net",
+            "ledger",
+            "proof",
+            "tls",
+            "config",
+            "store",
+            "raft",
+            "backup",
+            "actors",
+        ],
     ),
     (
         "rpc",
-        &["client", "telemetry", "strangers", "ledger", "proof", "codec", "tls", "store", "actors"],
+        &[
+            "client",
+            "telemetry",
+            "strangers",
+            "net",
+            "ledger",
+            "proof",
+            "codec",
+            "tls",
+            "store",
+            "actors",
+        ],
     ),
     ("gateway", &["client", "telemetry", "ledger", "http"]),
     (
         "cli",
         &[
             "telemetry",
+            "net",
             "client",
             "ledger",
             "proof",
@@ -69,6 +93,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         "node",
         &[
             "telemetry",
+            "net",
             "ledger",
             "proof",
             "codec",
@@ -333,6 +358,18 @@ fn libraries_that_have_one_home_are_named_nowhere_else() {
             let is_home = file.strip_prefix(source()).unwrap().starts_with(home);
             assert!(is_home || !code_of(&file).contains(word), "{} names {word}", file.display());
         }
+    }
+}
+
+/// Other ways to connect wait for a dead address, or look names up on tokio's blocking pool.
+#[test]
+fn connections_are_opened_and_names_are_looked_up_in_one_module() {
+    let words = ["TcpStream::connect(", "HttpConnector", "lookup_host", "to_socket_addrs"];
+    for file in rust_files(&source()).into_iter().filter(|file| !is_test_file(file)) {
+        let code = code_of(&file);
+        let named = words.iter().find(|word| code.contains(**word));
+        let is_home = file.starts_with(source().join("net"));
+        assert!(is_home || named.is_none(), "{} names {named:?}", file.display());
     }
 }
 

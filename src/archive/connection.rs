@@ -8,6 +8,7 @@
 //! operation. The next operation connects again and resolves the server's name again, in case the
 //! server was restarted, replaced or cut off. If only no connection was free, nothing is closed.
 
+use super::dial::Dialler;
 use super::tls::connector;
 use super::{ArchiveError, ArchiveSettings, ArchiveSslMode};
 use deadpool_postgres::{
@@ -16,7 +17,6 @@ use deadpool_postgres::{
 use std::fmt;
 use std::time::Duration;
 use tokio_postgres::config::SslMode;
-use tokio_postgres_rustls::MakeRustlsConnect;
 
 /// Additional time for an operation, on top of the time limits for connecting and for one
 /// statement.
@@ -68,7 +68,7 @@ pub(super) struct Connections {
     /// The server's host and port, for errors.
     server: String,
     config: tokio_postgres::Config,
-    tls: MakeRustlsConnect,
+    dialler: Dialler,
     connect_timeout: Duration,
     statement_timeout: Duration,
     operation_limit: Duration,
@@ -80,17 +80,17 @@ impl Connections {
     /// # Errors
     /// If TLS cannot be set up according to the settings.
     pub(super) fn new(settings: &ArchiveSettings) -> Result<Self, ArchiveError> {
-        let tls = connector(settings)?;
+        let dialler = Dialler::new(settings, connector(settings)?);
         let config = config(settings);
         let (readers, writers) = shares(settings.connections_max);
         let (connect_timeout, statement_timeout) =
             (settings.connect_timeout, settings.statement_timeout);
         Ok(Self {
-            readers: pool(settings, &config, &tls, readers)?,
-            writers: pool(settings, &config, &tls, writers)?,
+            readers: pool(settings, &config, &dialler, readers)?,
+            writers: pool(settings, &config, &dialler, writers)?,
             server: format!("PostgreSQL at {}, port {}", settings.host, settings.port),
             config,
-            tls,
+            dialler,
             connect_timeout,
             statement_timeout,
             operation_limit: connect_timeout + statement_timeout + MARGIN,
@@ -117,11 +117,7 @@ impl Connections {
     ) -> Result<tokio_postgres::Client, ArchiveError> {
         let failed = |error| ArchiveError::of(operation, &error);
         self.bounded_by(operation, self.connect_timeout, async {
-            let (client, connection) =
-                self.config.connect(self.tls.clone()).await.map_err(failed)?;
-            // The task ends when the client is dropped. The client's next statement reports errors
-            // of the connection.
-            tokio::spawn(connection);
+            let (client, _) = self.dialler.dial(&self.config).await.map_err(failed)?;
             client.batch_execute(&introduction(self.statement_timeout)).await.map_err(failed)?;
             Ok(client)
         })
@@ -175,11 +171,11 @@ fn shares(connections_max: usize) -> (usize, usize) {
 fn pool(
     settings: &ArchiveSettings,
     config: &tokio_postgres::Config,
-    tls: &MakeRustlsConnect,
+    dialler: &Dialler,
     size: usize,
 ) -> Result<Pool, ArchiveError> {
     let recycling = ManagerConfig { recycling_method: RecyclingMethod::Fast };
-    let manager = Manager::from_config(config.clone(), tls.clone(), recycling);
+    let manager = Manager::from_connect(config.clone(), dialler.clone(), recycling);
     let first = introduction(settings.statement_timeout);
     Pool::builder(manager)
         .max_size(size)
@@ -206,11 +202,6 @@ fn config(settings: &ArchiveSettings) -> tokio_postgres::Config {
         .user(&settings.user)
         .dbname(&settings.database)
         .application_name("zkpnet")
-        .connect_timeout(settings.connect_timeout)
-        // With keepalives the kernel notices a lost server even if nothing is being sent.
-        .keepalives_idle(Duration::from_secs(30))
-        .keepalives_interval(Duration::from_secs(10))
-        .keepalives_retries(3)
         .ssl_mode(match settings.ssl_mode {
             ArchiveSslMode::Disable => SslMode::Disable,
             ArchiveSslMode::Prefer => SslMode::Prefer,
@@ -259,9 +250,13 @@ mod tests {
 
     #[tokio::test]
     async fn an_error_names_the_server_and_not_the_password() {
+        // The port is taken, and nothing listens on it.
+        let socket = tokio::net::TcpSocket::new_v4().unwrap();
+        socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+        let port = socket.local_addr().unwrap().port();
         let settings = ArchiveSettings {
-            host: "db.invalid".to_owned(),
-            port: 5433,
+            host: "127.0.0.1".to_owned(),
+            port,
             user: "zkpnet".to_owned(),
             password: Some("hunter2".to_owned()),
             database: "zkpnet".to_owned(),
@@ -272,8 +267,11 @@ mod tests {
             statement_timeout: Duration::from_secs(5),
         };
         let connections = Connections::new(&settings).unwrap();
-        let error = connections.alone(PREPARE_SCHEMA).await.err().unwrap().to_string();
-        assert!(error.contains("PostgreSQL at db.invalid, port 5433"), "{error}");
+        let error = connections.alone(PREPARE_SCHEMA).await.err().unwrap();
+        assert!(error.is_unavailable(), "{error}");
+        let error = error.to_string();
+        assert!(error.contains(&format!("PostgreSQL at 127.0.0.1, port {port}")), "{error}");
+        assert!(error.contains("refused"), "{error}");
         assert!(!error.contains("hunter2"), "{error}");
     }
 }

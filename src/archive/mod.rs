@@ -21,6 +21,7 @@
 
 mod batch;
 mod connection;
+mod dial;
 mod form;
 mod migrations;
 mod read;

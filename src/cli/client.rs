@@ -14,6 +14,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 use std::fmt;
 use std::io::{self, Read};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpStream};
 use std::sync::OnceLock;
 use std::time::Duration;
 use time::OffsetDateTime;
@@ -37,6 +38,7 @@ const SILENCE_MAX: Duration = Duration::from_secs(40);
 pub(crate) struct Client {
     http: HttpClient,
     runtime: &'static Runtime,
+    /// The URL before the API's paths. Behind a proxy it may end in a path prefix.
     base: String,
     /// The value of `Authorization`.
     authorization: Option<HeaderValue>,
@@ -125,8 +127,8 @@ impl Client {
                  https://zkpnet.example.com"
             );
         }
-        if !matches!(uri.path(), "" | "/") || uri.query().is_some() {
-            bail!("{server:?} must not have a path");
+        if base.contains(['?', '#']) {
+            bail!("{server:?} must not have a query or a fragment");
         }
         let http = HttpClient::trusting(trust, &HTTP).context("cannot set up TLS")?;
         let runtime = runtime().context("cannot start tokio")?;
@@ -379,10 +381,27 @@ fn runtime() -> io::Result<&'static Runtime> {
     Ok(RUNTIME.get_or_init(|| runtime))
 }
 
-/// The URL of a server that was given as `host:port`. Other texts stay as they are.
+/// The URL of a server that was given as `host:port`, with or without a path. Other texts stay as
+/// they are.
 pub(super) fn with_scheme(server: &str) -> String {
-    let scheme = if is_usable_address(server) { "http://" } else { "" };
+    let address = server.split('/').next().unwrap_or_default();
+    let scheme = if is_usable_address(address) { "http://" } else { "" };
     format!("{scheme}{server}")
+}
+
+/// How long this machine may take to accept a connection. A firewall may drop the packets.
+const LOOPBACK_LIMIT: Duration = Duration::from_millis(300);
+
+/// The loopback address at which a process accepts connections on this port.
+pub(super) fn listening_on(port: u16) -> Option<SocketAddr> {
+    let loopback: [IpAddr; 2] = [Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()];
+    let mut addresses = loopback.into_iter().map(|ip| SocketAddr::new(ip, port));
+    addresses.find(|address| TcpStream::connect_timeout(address, LOOPBACK_LIMIT).is_ok())
+}
+
+/// The address of this port on this machine: 127.0.0.1, unless a process listens only on ::1.
+pub(super) fn on_this_machine(port: u16) -> SocketAddr {
+    listening_on(port).unwrap_or_else(|| (Ipv4Addr::LOCALHOST, port).into())
 }
 
 /// Encodes a text as a part of a path or a query.
@@ -394,16 +413,9 @@ pub(super) fn percent_encode(text: &str) -> String {
 
 // `zkpnet healthcheck`: checks one node and exits with 0 or 1. Container images have no `curl`.
 
-/// Default addresses of the roles: a gateway or `zkpnet dev`, a coordinator, a worker. A container
-/// runs one of them, and the image knows neither which nor whether it serves HTTPS.
-const USUAL_SERVERS: [&str; 6] = [
-    "http://127.0.0.1:8080",
-    "http://127.0.0.1:8090",
-    "http://127.0.0.1:8070",
-    "https://127.0.0.1:8080",
-    "https://127.0.0.1:8090",
-    "https://127.0.0.1:8070",
-];
+/// Default ports of the roles: a gateway or `zkpnet dev`, a coordinator, a worker. A container runs
+/// one of them, and the image knows neither which nor whether it serves HTTPS.
+const USUAL_PORTS: [u16; 3] = [8080, 8090, 8070];
 /// Time limit of the whole check. It is below the limits in docker/Dockerfile and the compose
 /// files.
 const LIMIT: Duration = Duration::from_secs(5);
@@ -412,8 +424,8 @@ const LIMIT: Duration = Duration::from_secs(5);
 #[derive(Debug, clap::Args)]
 pub struct HealthcheckArgs {
     /// The node's address; by default the first of http://127.0.0.1:8080, 8090 and 8070 that
-    /// answers (gateway or dev, coordinator, worker), or else of the same with https. Any
-    /// certificate is accepted
+    /// answers (gateway or dev, coordinator, worker), or else of the same with https. [::1] is
+    /// tried, too. Any certificate is accepted
     #[arg(long, env = super::SERVER_VARIABLE, value_name = "URL")]
     server: Option<String>,
     /// Check whether the node accepts requests (/readyz), not only whether it is alive (/livez)
@@ -423,14 +435,13 @@ pub struct HealthcheckArgs {
 
 pub(super) fn check_health(args: &HealthcheckArgs) -> Result<Verdict, Failure> {
     let path = if args.ready { "/readyz" } else { "/livez" };
-    let servers =
-        args.server.as_deref().map_or_else(|| USUAL_SERVERS.to_vec(), |server| vec![server]);
+    let began = Instant::now();
+    let servers = args.server.clone().map_or_else(usual_servers, |server| vec![server]);
     let clients = servers
-        .into_iter()
-        .map(Client::of_this_machine)
+        .iter()
+        .map(|server| Client::of_this_machine(server))
         .collect::<Result<Vec<_>, _>>()
         .map_err(Failure::Usage)?;
-    let began = Instant::now();
     match first_answer(&clients, |client| client.probe(path, LIMIT.saturating_sub(began.elapsed())))
     {
         Ok(()) => {
@@ -443,6 +454,12 @@ pub(super) fn check_health(args: &HealthcheckArgs) -> Result<Verdict, Failure> {
             Ok(Verdict::No)
         }
     }
+}
+
+fn usual_servers() -> Vec<String> {
+    let addresses = USUAL_PORTS.map(on_this_machine);
+    let urls = |scheme: &str| addresses.map(|address| format!("{scheme}://{address}"));
+    [urls("http"), urls("https")].concat()
 }
 
 /// Probes the servers one after the other until one answers, with success or not. If none does,

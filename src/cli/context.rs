@@ -4,7 +4,7 @@
 //! Options come first, then the context that is named, then the variables, then the context in use.
 //! The credentials of a context go only to its own server.
 
-use super::client::{Client, with_scheme};
+use super::client::{Client, listening_on, with_scheme};
 use super::typed_file::{decode, read_token};
 use super::{API_KEY_VARIABLE, CA_VARIABLE, Failure, SERVER_VARIABLE, Verdict};
 use super::{print_line, printable, table};
@@ -13,7 +13,6 @@ use crate::tls::{read_authorities, write_private};
 use anyhow::{Context as _, anyhow};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::{fmt, io};
 
@@ -22,10 +21,10 @@ pub(super) const GATEWAY: &str = "http://127.0.0.1:8080";
 /// The port of coordinators.
 pub(super) const COORDINATOR: &str = "http://127.0.0.1:8090";
 
-/// Whether a process of this machine accepts connections there.
-fn answers(address: &str) -> bool {
-    let port = address.rsplit(':').next().and_then(|port| port.parse::<u16>().ok());
-    port.is_some_and(|port| TcpStream::connect(("127.0.0.1", port)).is_ok())
+/// The URL at which a process of this machine accepts connections on the port of `usual`.
+fn answering(usual: &str) -> Option<String> {
+    let port = usual.rsplit(':').next()?.parse().ok()?;
+    listening_on(port).map(|address| format!("http://{address}"))
 }
 
 /// The id of the arguments that name a context.
@@ -69,9 +68,13 @@ impl Access {
         let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
         let stored = || Contexts::read(contexts_file(&variable).as_deref());
         let usual = || {
-            // `zkpnet dev` is a coordinator at the port of gateways.
-            let is_dev = usual == COORDINATOR && !answers(COORDINATOR) && answers(GATEWAY);
-            if is_dev { GATEWAY } else { usual }.to_owned()
+            let found = match usual {
+                GATEWAY => answering(GATEWAY),
+                // `zkpnet dev` is a coordinator at the port of gateways.
+                COORDINATOR => answering(COORDINATOR).or_else(|| answering(GATEWAY)),
+                _ => None,
+            };
+            found.unwrap_or_else(|| usual.to_owned())
         };
         self.choose(usual, &variable, stored).and_then(Choice::open).map_err(Failure::Usage)
     }

@@ -1,7 +1,7 @@
 //! `zkpnet doctor`: checks a configuration, this machine and a running cluster. Each finding says
 //! what to do.
 
-use super::client::CallError;
+use super::client::{CallError, on_this_machine};
 use super::cluster::{HEALTH_LIMIT, HEALTH_PAGE, complaints};
 use super::cluster_files::{FILES, items, name, names};
 use super::context::{GATEWAY, Place};
@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
-use std::net::{TcpListener, TcpStream, ToSocketAddrs as _};
+use std::net::TcpListener;
 use std::path::Path;
 use std::time::{Duration, Instant};
 use time::OffsetDateTime;
@@ -133,8 +133,6 @@ fn now() -> i64 {
 
 /// How long another process may take to accept a connection, or to answer.
 const PROBE_LIMIT: Duration = Duration::from_secs(3);
-/// How many addresses of a name are tried.
-const ADDRESSES_MAX: usize = 4;
 
 /// Checks what a process of the role needs. Returns the address at which it serves the API, or an
 /// empty text if it does not run or serves none.
@@ -154,7 +152,7 @@ fn check_machine(role: Role, config: &Config, report: &mut Report) -> String {
     let http = &config.http;
     let scheme = if http.tls_cert_file.is_some() { "https" } else { "http" };
     let host = if http.host.is_wildcard() {
-        format!("127.0.0.1:{}", http.port)
+        on_this_machine(http.port).to_string()
     } else {
         http.host.with_port(http.port)
     };
@@ -347,8 +345,7 @@ fn check_neighbours(role: Role, config: &Config, report: &mut Report) {
 
 /// Whether something accepts connections at the address.
 fn accepts(address: &str) -> bool {
-    let mut resolved = address.to_socket_addrs().into_iter().flatten().take(ADDRESSES_MAX);
-    resolved.any(|address| TcpStream::connect_timeout(&address, PROBE_LIMIT).is_ok())
+    crate::net::accepts(address, PROBE_LIMIT)
 }
 
 // The running cluster.

@@ -114,7 +114,7 @@ fn nodes_and_checks_are_taken() {
 #[test]
 fn a_wrong_server_is_refused_before_anything_is_sent() {
     for wrong in
-        ["", "nowhere", "host:port", "ftp://host", "http://", "http://host/path", "http://host?x=1"]
+        ["", "nowhere", "host:port", "ftp://host", "http://", "http://host/#x", "http://host?x=1"]
     {
         assert!(Client::of_this_machine(wrong).is_err(), "{wrong:?}");
     }
@@ -126,6 +126,8 @@ fn a_wrong_server_is_refused_before_anything_is_sent() {
         "127.0.0.1:8080",
         "[::1]:8080",
         "coordinator-1:8090/",
+        "https://example.com/zkp/",
+        "proxy:8000/zkp",
     ] {
         assert!(Client::of_this_machine(right).is_ok(), "{right:?}");
     }

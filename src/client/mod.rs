@@ -5,36 +5,31 @@
 //! Workers, the command line and `zkpnet-bench` use [`Addresses`]. The gateway has a list of its
 //! own, because it knows more about each coordinator than its address.
 
+mod dial;
 mod upload;
 
+use self::dial::Dialler;
 pub(crate) use self::upload::BodySource;
 use self::upload::StreamedBody;
 use crate::common::is_usable_address;
+use crate::tls::{ServerCheck, remedy};
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Either, Full, LengthLimitError, Limited};
 use hyper::body::Incoming;
-use hyper::{Request, Response, Uri};
+use hyper::{Request, Response};
 use hyper_rustls::{ConfigBuilderExt as _, HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::proxy::Tunnel;
-use hyper_util::client::legacy::connect::{Connected, Connection, HttpConnector};
 use hyper_util::client::proxy::matcher::Matcher;
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::rt::{TokioExecutor, TokioTimer};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::ring::default_provider;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
 use serde::Deserialize;
 use std::error::Error;
-use std::io;
-use std::net::{IpAddr, SocketAddr};
-use std::pin::Pin;
+use std::net::IpAddr;
 use std::sync::Arc;
-use std::task::{Context, Poll, ready};
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::TcpStream;
-use tower_service::Service;
 
 // An HTTP client with limits on time and size. It follows no redirects.
 //
@@ -48,13 +43,6 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 const HEAD_BYTES_MAX: usize = 64 << 10;
 /// The most headers of an answer.
 const HEADERS_MAX: usize = 64;
-/// How long a restricted client tries each address of a host.
-const ADDRESS_LIMIT: Duration = Duration::from_secs(3);
-/// How many of them it tries. A name can have thousands, and each would get a packet.
-const ADDRESSES_MAX: usize = 5;
-/// The most bytes that a restricted client reads from a connection: a TLS handshake and a head. A
-/// server could otherwise send interim answers (status 100) without end, and keep a core busy.
-const STRANGERS_BYTES_MAX: usize = 2 * HEAD_BYTES_MAX;
 
 #[derive(Clone, Copy, Debug)]
 pub struct HttpOptions {
@@ -72,7 +60,7 @@ pub struct HttpOptions {
 pub enum Trust {
     /// Those of the authorities that browsers trust.
     Browsers,
-    /// Those of these authorities.
+    /// Those that these authorities have issued, and their own.
     Authorities(RootCertStore),
     /// Every certificate. Only for requests without secrets, to a process of this machine: its
     /// certificate is for another name.
@@ -156,6 +144,8 @@ type Body = Either<Full<Bytes>, StreamedBody>;
 pub struct HttpClient {
     client: Client<HttpsConnector<Dialler>, Body>,
     answer_bytes_max: usize,
+    /// Whether errors say what an operator can do. A restricted client's errors are for tenants.
+    names_remedies: bool,
 }
 
 impl HttpClient {
@@ -188,16 +178,14 @@ impl HttpClient {
         options: &HttpOptions,
         is_allowed: Option<fn(IpAddr) -> bool>,
     ) -> Result<Self, rustls::Error> {
-        let mut direct = HttpConnector::new();
-        direct.enforce_http(false);
-        direct.set_connect_timeout(Some(options.connect_timeout));
-        direct.set_nodelay(true);
         let proxies = options.uses_proxy.then(|| Arc::new(Matcher::from_env()));
         let tls = ClientConfig::builder_with_provider(Arc::new(default_provider()))
             .with_safe_default_protocol_versions()?;
         let tls = match trust {
             Trust::Browsers => tls.with_webpki_roots(),
-            Trust::Authorities(roots) => tls.with_root_certificates(roots),
+            Trust::Authorities(roots) => {
+                tls.dangerous().with_custom_certificate_verifier(Arc::new(ServerCheck::full(roots)))
+            }
             Trust::Everyone => {
                 tls.dangerous().with_custom_certificate_verifier(Arc::new(AnyCertificate))
             }
@@ -206,7 +194,7 @@ impl HttpClient {
             .with_tls_config(tls.with_no_client_auth())
             .https_or_http()
             .enable_http1()
-            .wrap_connector(Dialler { direct, proxies, is_allowed });
+            .wrap_connector(Dialler::new(options.connect_timeout, proxies, is_allowed));
         let client = Client::builder(TokioExecutor::new())
             .pool_timer(TokioTimer::new())
             .pool_idle_timeout(IDLE_TIMEOUT)
@@ -214,7 +202,8 @@ impl HttpClient {
             .http1_max_buf_size(HEAD_BYTES_MAX)
             .http1_max_headers(HEADERS_MAX)
             .build(connector);
-        Ok(Self { client, answer_bytes_max: options.answer_bytes_max })
+        let names_remedies = is_allowed.is_none();
+        Ok(Self { client, answer_bytes_max: options.answer_bytes_max, names_remedies })
     }
 
     /// Sends a request and reads the whole answer.
@@ -251,11 +240,13 @@ impl HttpClient {
     async fn send_body(&self, request: Request<Body>) -> Result<Response<Incoming>, ExchangeError> {
         self.client.request(request).await.map_err(|error| {
             let text = causes(&error);
-            if error.is_connect() {
-                ExchangeError::NotSent(text)
-            } else {
-                ExchangeError::Unknown(text)
+            if !error.is_connect() {
+                return ExchangeError::Unknown(text);
             }
+            ExchangeError::NotSent(match remedy(&text).filter(|_| self.names_remedies) {
+                Some(remedy) => format!("{text}; {remedy}"),
+                None => text,
+            })
         })
     }
 
@@ -292,155 +283,6 @@ fn causes(error: &dyn Error) -> String {
         cause = error.source();
     }
     if causes.is_empty() { error.to_string() } else { causes.join(": ") }
-}
-
-/// Connects directly, or through a proxy.
-#[derive(Clone)]
-struct Dialler {
-    direct: HttpConnector,
-    proxies: Option<Arc<Matcher>>,
-    /// Decides to which addresses it connects. `None` allows all.
-    is_allowed: Option<fn(IpAddr) -> bool>,
-}
-
-type BoxError = Box<dyn Error + Send + Sync>;
-type Dialling = Pin<Box<dyn Future<Output = Result<TokioIo<Dialled>, BoxError>> + Send>>;
-
-/// A connection from which only so many bytes can be read.
-struct Dialled {
-    tcp: TcpStream,
-    bytes_left: usize,
-}
-
-impl Dialled {
-    fn unlimited(connected: TokioIo<TcpStream>) -> TokioIo<Self> {
-        TokioIo::new(Self { tcp: connected.into_inner(), bytes_left: usize::MAX })
-    }
-}
-
-impl Connection for Dialled {
-    fn connected(&self) -> Connected {
-        self.tcp.connected()
-    }
-}
-
-impl AsyncRead for Dialled {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        buf: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        let before = buf.filled().len();
-        ready!(Pin::new(&mut self.tcp).poll_read(cx, buf))?;
-        let read = buf.filled().len() - before;
-        let left = self.bytes_left.checked_sub(read);
-        self.bytes_left = left.ok_or_else(|| io::Error::other("the answer is too long"))?;
-        Poll::Ready(Ok(()))
-    }
-}
-
-impl AsyncWrite for Dialled {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.tcp).poll_write(cx, bytes)
-    }
-
-    fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        pieces: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.tcp).poll_write_vectored(cx, pieces)
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        self.tcp.is_write_vectored()
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.tcp).poll_flush(cx)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.tcp).poll_shutdown(cx)
-    }
-}
-
-impl Service<Uri> for Dialler {
-    type Response = TokioIo<Dialled>;
-    type Error = BoxError;
-    type Future = Dialling;
-
-    fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), BoxError>> {
-        self.direct.poll_ready(cx).map_err(Into::into)
-    }
-
-    fn call(&mut self, uri: Uri) -> Dialling {
-        if let Some(is_allowed) = self.is_allowed {
-            return Box::pin(connect_to_allowed(uri, is_allowed));
-        }
-        let proxies = self.proxies.as_ref().filter(|_| !uri.host().is_some_and(is_local));
-        let Some(proxy) = proxies.and_then(|proxies| proxies.intercept(&uri)) else {
-            let connecting = self.direct.call(uri);
-            return Box::pin(async { Ok(Dialled::unlimited(connecting.await?)) });
-        };
-        let mut tunnel = Tunnel::new(proxy.uri().clone(), self.direct.clone());
-        if let Some(credentials) = proxy.basic_auth() {
-            tunnel = tunnel.with_auth(credentials.clone());
-        }
-        let connecting = tunnel.call(with_port(&uri));
-        Box::pin(async { Ok(Dialled::unlimited(connecting.await?)) })
-    }
-}
-
-/// Resolves the host once, checks its addresses, and connects to one that was accepted. With a
-/// second resolution, a name server could return another address after the check.
-async fn connect_to_allowed(
-    uri: Uri,
-    is_allowed: fn(IpAddr) -> bool,
-) -> Result<TokioIo<Dialled>, BoxError> {
-    let host = uri.host().unwrap_or_default().trim_start_matches('[').trim_end_matches(']');
-    let port = uri.port_u16().unwrap_or(if uri.scheme_str() == Some("http") { 80 } else { 443 });
-    let found = tokio::net::lookup_host((host, port)).await.into_iter().flatten();
-    let allowed = found.filter(|address| is_allowed(address.ip()));
-    let allowed: Vec<SocketAddr> = allowed.take(ADDRESSES_MAX).collect();
-    if allowed.is_empty() {
-        // The same text for an unknown host. Otherwise it would say which names exist inside.
-        return Err("the host has no address to which this service may connect".into());
-    }
-    let tcp = connect_to_any(&allowed).await?;
-    Ok(TokioIo::new(Dialled { tcp, bytes_left: STRANGERS_BYTES_MAX }))
-}
-
-/// Connects to the first address that answers in time. A host may have an address that drops every
-/// packet, and the resolver may always name that one first.
-async fn connect_to_any(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
-    let mut latest = io::ErrorKind::AddrNotAvailable.into();
-    for address in addresses {
-        match tokio::time::timeout(ADDRESS_LIMIT, TcpStream::connect(address)).await {
-            Ok(Ok(stream)) => return Ok(stream),
-            Ok(Err(error)) => latest = error,
-            Err(_) => latest = io::ErrorKind::TimedOut.into(),
-        }
-    }
-    Err(latest)
-}
-
-/// The same address with its port. Without one, [`Tunnel`] takes 443 for http, too.
-fn with_port(uri: &Uri) -> Uri {
-    let scheme = uri.scheme_str().unwrap_or("http");
-    let port = uri.port_u16().unwrap_or(if scheme == "https" { 443 } else { 80 });
-    let named = format!("{scheme}://{}:{port}/", uri.host().unwrap_or_default());
-    named.parse().unwrap_or_else(|_| uri.clone())
-}
-
-fn is_local(host: &str) -> bool {
-    let bare = host.trim_start_matches('[').trim_end_matches(']');
-    bare.eq_ignore_ascii_case("localhost")
-        || bare.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
 }
 
 /// The most addresses that are learned from coordinators. A cluster has a handful.
@@ -523,30 +365,6 @@ mod tests {
     use tokio::net::TcpListener;
 
     #[tokio::test]
-    async fn a_proxy_is_asked_for_a_tunnel_except_to_this_machine() {
-        let proxy = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = proxy.local_addr().unwrap();
-        let matcher = Matcher::builder().all(format!("http://{address}")).build();
-        let mut direct = HttpConnector::new();
-        direct.enforce_http(false);
-        let proxies = Some(Arc::new(matcher));
-        let mut dialler = Dialler { direct, proxies, is_allowed: None };
-        for (uri, port) in [("https://zkp.example", 443), ("http://zkp.example", 80)] {
-            let connecting = tokio::spawn(dialler.call(Uri::from_static(uri)));
-            let mut line = String::new();
-            let stream = proxy.accept().await.unwrap().0;
-            BufReader::new(stream).read_line(&mut line).await.unwrap();
-            assert_eq!(line, format!("CONNECT zkp.example:{port} HTTP/1.1\r\n"));
-            assert!(connecting.await.unwrap().is_err(), "the proxy closed the connection");
-        }
-
-        let local = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let uri = format!("http://{}", local.local_addr().unwrap()).parse().unwrap();
-        let connected = dialler.call(uri).await.unwrap().into_inner();
-        assert_eq!(connected.tcp.peer_addr().unwrap(), local.local_addr().unwrap());
-    }
-
-    #[tokio::test]
     async fn the_kind_of_a_failure_says_whether_the_request_may_have_arrived() {
         let client = HttpClient::new(&HttpOptions {
             connect_timeout: Duration::from_secs(10),
@@ -588,25 +406,6 @@ mod tests {
         // The system accepts the connection, and no one answers.
         let late = call("127.0.0.1", |ip| ip.is_loopback(), 50).await;
         assert!(matches!(late, ExchangeError::Late(_)), "{late}");
-    }
-
-    #[tokio::test]
-    async fn an_address_that_drops_every_packet_does_not_hide_the_next_one() {
-        // A full queue of connections drops further ones.
-        let socket = tokio::net::TcpSocket::new_v4().unwrap();
-        socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
-        let full = socket.listen(1).unwrap();
-        let silent = full.local_addr().unwrap();
-        let mut queued = Vec::new();
-        while let Ok(Ok(stream)) =
-            tokio::time::timeout(Duration::from_millis(200), TcpStream::connect(silent)).await
-        {
-            queued.push(stream);
-        }
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let open = listener.local_addr().unwrap();
-        let connected = connect_to_any(&[silent, open]).await.unwrap();
-        assert_eq!(connected.peer_addr().unwrap(), open);
     }
 
     #[tokio::test]

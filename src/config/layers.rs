@@ -15,6 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::{OsStr, OsString};
 use std::fs::File;
 use std::io::Read;
+use std::net::Ipv4Addr;
 use std::path::Path;
 use zeroize::Zeroizing;
 
@@ -520,6 +521,7 @@ pub(crate) fn lay_derived(hostname: Option<&str>, layers: &mut Layers) {
     lay_beside("http.advertise_address", "http.port", layers);
     lay_beside("grpc.advertise_address", "grpc.port", layers);
     lay_hosts(layers);
+    lay_ipv4_hosts(layers);
     let host = normal("http.host", layers).and_then(|host| Host::from_text(&host).ok());
     let is_local = host.is_some_and(|host| host.is_loopback());
     lay_derived_text("auth.required", (!is_local).to_string(), "http.host", "http.host", layers);
@@ -555,6 +557,26 @@ fn lay_hosts(layers: &mut Layers) {
             );
         }
     }
+}
+
+/// Replaces the default `::` where a listener on it would fail, or would take no clients of IPv4.
+/// A host that the operator has set stays as it is.
+fn lay_ipv4_hosts(layers: &mut Layers) {
+    for path in ["raft.host", "grpc.host", "http.host"] {
+        let is_read = key(path).is_some_and(|spec| spec.roles.contains(layers.role));
+        let is_default = !layers.is_set(path) && normal(path, layers).as_deref() == Some("::");
+        if is_read && is_default && !has_dual_stack() {
+            let from = "a system without sockets for both IPv6 and IPv4";
+            lay_derived_text(path, Ipv4Addr::UNSPECIFIED.to_string(), path, from, layers);
+        }
+    }
+}
+
+/// Whether a socket of IPv6 takes IPv4, too. Only such a socket can be bound to a mapped address.
+/// It never listens.
+fn has_dual_stack() -> bool {
+    let mapped = (Ipv4Addr::UNSPECIFIED.to_ipv6_mapped(), 0).into();
+    tokio::net::TcpSocket::new_v6().and_then(|socket| socket.bind(mapped)).is_ok()
 }
 
 /// Derives an address from the host of the Raft address and another port.

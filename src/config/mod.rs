@@ -2,9 +2,10 @@
 //!
 //! There are four layers. Each overrides the ones before it: built-in defaults (by role), a YAML
 //! file, environment variables, flags. `load` is a pure function of its request, apart from reading
-//! the file that the request names. It uses no global state; only `LoadRequest::from_process_env`
-//! reads the process's environment. `load` refuses unknown keys and variables instead of ignoring
-//! them. It does not guess types, and it reports all errors at once.
+//! the file that the request names, and asking whether the system has IPv6. It uses no global
+//! state; only `LoadRequest::from_process_env` reads the process's environment. `load` refuses
+//! unknown keys and variables instead of ignoring them. It does not guess types, and it reports all
+//! errors at once.
 //!
 //! Reading order: `sections` (the keys), `keys` (how a key is declared), `values` (how text becomes
 //! a value), `layers` (where values come from), `rules` (conditions that involve several keys).

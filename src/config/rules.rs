@@ -11,6 +11,7 @@ use super::{ConfigError, ConfigErrors, Loaded, Notice, Origin, Role};
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::io::{self, ErrorKind, Read as _};
+use std::net::IpAddr;
 
 pub(crate) fn check(config: &Config, layers: &mut Layers) {
     raft_timing(config, layers);
@@ -21,6 +22,7 @@ pub(crate) fn check(config: &Config, layers: &mut Layers) {
     https(config, layers);
     shared_key(config, layers);
     who_may_speak(config, layers);
+    families(config, layers);
     tasks(config, layers);
     ports(config, layers);
     required_lists(config, layers);
@@ -215,6 +217,30 @@ fn who_may_speak(config: &Config, layers: &mut Layers) {
          the same"
     );
     conflict(layers, &[path, "raft.tls_enabled", "cluster.token_file"], true, reason);
+}
+
+/// Warns about a port that listens on IPv4 and advertises IPv6, or the reverse. It is no error,
+/// because a proxy may translate between them.
+fn families(config: &Config, layers: &mut Layers) {
+    let (raft, grpc, http) = (&config.raft, &config.grpc, &config.http);
+    for (keys, host, address) in [
+        (["raft.host", "raft.advertise_address"], &raft.host, &raft.advertise_address),
+        (["grpc.host", "grpc.advertise_address"], &grpc.host, &grpc.advertise_address),
+        (["http.host", "http.advertise_address"], &http.host, &http.advertise_address),
+    ] {
+        let ips = [host, address.host()].map(|host| host.as_str().parse::<IpAddr>());
+        let [Ok(own), Ok(advertised)] = ips else { continue };
+        let takes_both = own.is_ipv6() && own.is_unspecified();
+        if own.is_ipv6() != advertised.is_ipv6() && !takes_both && applies(layers, &keys) {
+            let (family, all) =
+                if advertised.is_ipv6() { ("IPv6", "\"::\"") } else { ("IPv4", "0.0.0.0") };
+            let text = format!(
+                "{host} takes no connections over {family}, but `{}` is {address}; set it to {all}",
+                keys[1]
+            );
+            advise(layers, keys[0], &text);
+        }
+    }
 }
 
 fn tasks(config: &Config, layers: &mut Layers) {

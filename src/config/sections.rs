@@ -57,12 +57,13 @@ section! {
 section! {
     /// The HTTP server: API, health and metrics.
     HttpConfig = "http"
-    /// Host name or IP address to listen on. The default is the loopback address for a coordinator
-    /// that advertises a loopback address and has neither a token nor certificates, unless
-    /// `cluster.insecure` is set.
+    /// Host name or IP address to listen on. `::` is every address of IPv6 and IPv4, and `0.0.0.0`
+    /// every address of IPv4. Where the system has no sockets for both, `0.0.0.0` replaces the
+    /// default `::`. The default is the loopback address for a coordinator that advertises a
+    /// loopback address and has neither a token nor certificates, unless `cluster.insecure` is set.
     host: Host = PerRole {
         demo: "127.0.0.1", dev: "127.0.0.1",
-        coordinator: "0.0.0.0", worker: "0.0.0.0", gateway: "0.0.0.0",
+        coordinator: "::", worker: "::", gateway: "::",
     }, Type, Roles::ALL;
     /// Port to listen on. 0 selects any free port.
     port: u16 = PerRole {
@@ -106,9 +107,9 @@ section! {
 section! {
     /// The port that workers connect to.
     GrpcConfig = "grpc"
-    /// Host name or IP address to listen on. The default is loopback in the same case as for
-    /// `http.host`.
-    host: Host = Same("0.0.0.0"), Type, Roles::CLUSTER;
+    /// Host name or IP address to listen on. The default is `0.0.0.0` or loopback in the same
+    /// cases as for `http.host`.
+    host: Host = Same("::"), Type, Roles::CLUSTER;
     /// Port to listen on.
     port: u16 = Same("9090"), Between("1", "65535"), Roles::CLUSTER;
     /// Address at which workers reach this coordinator, as `host:port`. The other coordinators pass
@@ -123,9 +124,9 @@ section! {
     /// This node's name among the members. Never give it to another node, and never reuse it after
     /// this node's disk is lost.
     node_id: Id = Derived("`coordinator.id`"), Type, Roles::LEDGER;
-    /// Host name or IP address to listen on for the other members. The default is loopback in the
-    /// same case as for `http.host`.
-    host: Host = Same("0.0.0.0"), Type, Roles::CLUSTER;
+    /// Host name or IP address to listen on for the other members. The default is `0.0.0.0` or
+    /// loopback in the same cases as for `http.host`.
+    host: Host = Same("::"), Type, Roles::CLUSTER;
     /// Port for Raft connections between the members.
     raft_port: u16 = Same("7000"), Between("1", "65535"), Roles::LEDGER;
     /// Address at which the other members reach this node, as `host:port`. Wildcards such as

@@ -14,6 +14,7 @@ mod api;
 mod auth;
 mod cors;
 mod dashboard;
+mod departure;
 mod problem;
 mod rate_limit;
 mod request;

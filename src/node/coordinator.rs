@@ -274,7 +274,8 @@ async fn serve_workers(
 ) -> Result<RunningRpc, NodeError> {
     let address = config.grpc.host.with_port(config.grpc.port);
     let failed = |source| NodeError::Grpc { address: address.clone(), source };
-    let listener = tokio::net::TcpListener::bind(&address).await.map_err(failed)?;
+    let addresses = crate::net::listen_addresses(&address).map_err(failed)?;
+    let listener = tokio::net::TcpListener::bind(addresses.as_slice()).await.map_err(failed)?;
     let raft = core.raft.clone();
     let options = ServeOptions {
         registry: core.registry.clone(),

@@ -266,6 +266,10 @@ pub(super) fn http_options(config: &Config) -> Result<HttpOptions, NodeError> {
 /// The URL of this process, for people. `addr` is the address that it listens on.
 pub(super) fn url(config: &Config, addr: SocketAddr) -> String {
     let scheme = if config.http.tls_cert_file.is_some() { "https" } else { "http" };
+    // Browsers and many other clients refuse `[::]`.
+    if addr.is_ipv6() && addr.ip().is_unspecified() {
+        return format!("{scheme}://localhost:{}", addr.port());
+    }
     format!("{scheme}://{addr}")
 }
 

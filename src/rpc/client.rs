@@ -17,6 +17,7 @@ use crate::actors::worker_registry::{
 use crate::client::Addresses;
 use crate::common::lock;
 use crate::ledger::{BlobId, Digest, Incarnation, TenantId};
+use crate::net;
 use crate::proof::Digest32;
 use crate::store::{Store, digest_of};
 use crate::tls::{ClusterToken, TlsMaterial};
@@ -32,7 +33,6 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tonic::codegen::Service;
 use tonic::codegen::http::Uri;
@@ -484,11 +484,10 @@ impl Service<Uri> for Dialler {
 
 async fn dial(uri: &Uri, tls: Option<TlsMaterial>) -> io::Result<Box<dyn Io>> {
     let invalid = || io::Error::new(io::ErrorKind::InvalidInput, "the address is not host:port");
-    let host = uri.host().ok_or_else(invalid)?;
-    let host = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(host);
-    let stream = TcpStream::connect((host, uri.port_u16().ok_or_else(invalid)?)).await?;
-    stream.set_nodelay(true)?;
+    let authority = uri.authority().ok_or_else(invalid)?;
+    let stream = net::connect(authority.as_str()).await?;
     let Some(tls) = tls else { return Ok(Box::new(stream)) };
+    let host = net::without_brackets(authority.host());
     let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
     Ok(Box::new(tokio_rustls::TlsConnector::from(tls.client_config()).connect(name, stream).await?))
 }

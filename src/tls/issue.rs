@@ -6,6 +6,7 @@
 //! by a server.
 
 use super::CertRole;
+use crate::net::without_brackets;
 use rcgen::string::BmpString;
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, DnValue,
@@ -141,7 +142,7 @@ impl DevelopmentCertificates {
 }
 
 fn host_name(host: &str) -> Result<SanType, IssueError> {
-    if let Ok(address) = host.parse() {
+    if let Ok(address) = without_brackets(host).parse() {
         return Ok(SanType::IpAddress(address));
     }
     let refused = || IssueError::Host(host.to_owned());
@@ -205,7 +206,10 @@ mod tests {
         let authority = DevelopmentCertificates::new().unwrap();
         for role in CertRole::ALL {
             let pair = authority
-                .issue(role, &["localhost".into(), "127.0.0.1".into(), "::1".into()])
+                .issue(
+                    role,
+                    &["localhost".into(), "127.0.0.1".into(), "::1".into(), "[::2]".into()],
+                )
                 .unwrap();
             assert_eq!(role_of(&[der(&pair.certificate)]), Ok(role));
             assert!(!format!("{pair:?}").contains("PRIVATE KEY"));

@@ -13,9 +13,11 @@
 
 mod issue;
 mod material;
+mod trust;
 
 pub use issue::{DevelopmentCertificates, IssueError, PemPair};
 pub use material::{TlsError, TlsFiles, TlsMaterial, read_authorities};
+pub(crate) use trust::{ServerCheck, remedy};
 
 use rand_core::{OsRng, RngCore as _};
 use rustls::pki_types::CertificateDer;

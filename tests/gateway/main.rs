@@ -3,12 +3,14 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, missing_docs)]
 
+mod departed;
 mod door;
 mod fake;
 mod https;
 mod members;
 mod protocol;
 mod public;
+mod reaching;
 mod reads;
 mod real;
 mod streams;

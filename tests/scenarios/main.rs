@@ -18,6 +18,7 @@
 mod history;
 mod support;
 
+mod addresses;
 mod all_killed;
 mod backup_restored;
 mod blobs_harmed;

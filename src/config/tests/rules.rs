@@ -165,6 +165,20 @@ fn a_node_that_others_can_reach_requires_api_keys_or_is_warned_of() {
 }
 
 #[test]
+fn a_listener_of_one_family_that_advertises_the_other_is_told() {
+    let told = |host: &str, address: &str| {
+        let yaml = format!("grpc: {{host: '{host}', advertise_address: '{address}'}}");
+        notices(&loaded(load_yaml(Role::Coordinator, &yaml))).concat()
+    };
+    let ipv6 = told("0.0.0.0", "[2001:db8::1]:9090");
+    assert!(ipv6.contains("grpc.host") && ipv6.contains("over IPv6"), "{ipv6}");
+    assert!(told("2001:db8::1", "10.0.0.1:9090").contains("over IPv4"));
+    for (host, address) in [("::", "10.0.0.1:1"), ("::", "[::1]:1"), ("0.0.0.0", "name:1")] {
+        assert_eq!(told(host, address), "", "{host} {address}");
+    }
+}
+
+#[test]
 fn a_database_without_a_host_is_told() {
     let loaded = loaded(load_yaml(Role::Coordinator, "database: {ssl_mode: disable}"));
     assert!(
@@ -206,7 +220,9 @@ fn a_coordinator_that_asks_nobody_who_they_are_listens_on_loopback() {
     };
     assert_eq!(hosts(loaded(load_open(""))), ["127.0.0.1"; 3]);
     for protected in ["cluster: {token_file: token}", "cluster: {insecure: true}"] {
-        assert_eq!(hosts(loaded(load_open(protected))), ["0.0.0.0"; 3], "{protected}");
+        // It depends on whether this machine has IPv6.
+        let hosts = hosts(loaded(load_open(protected)));
+        assert!(hosts == ["::"; 3] || hosts == ["0.0.0.0"; 3], "{protected}: {hosts:?}");
     }
     for section in ["grpc", "http"] {
         let message = only_error(load_open(&format!("{section}: {{host: 0.0.0.0}}")));

@@ -144,6 +144,7 @@ fn a_range_contains_the_addresses_that_share_its_first_bits() {
         ("0.0.0.0/0", "192.0.2.1", "::1"),
         ("2001:db8::/33", "2001:db8:7fff::1", "2001:db8:8000::1"),
         ("::1", "::1", "::2"),
+        ("::ffff:10.0.0.0/104", "10.255.0.1", "11.0.0.1"),
     ] {
         assert!(contains(range, inside) && !contains(range, outside), "{range}");
     }

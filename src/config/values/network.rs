@@ -1,9 +1,9 @@
 //! Hosts to listen on, addresses of other nodes, and Raft peers.
 //!
-//! A `Host` may be a wildcard (`0.0.0.0`), which means listening on all interfaces. An `Address` is
-//! advertised to other nodes, so it must name one host. Wildcards and missing hosts are refused,
-//! and the error shows what to write instead. `Network` and `WebOrigin` say which proxies and web
-//! pages are trusted.
+//! A `Host` may be a wildcard (`::`, `0.0.0.0`), which means listening on all interfaces. An
+//! `Address` is advertised to other nodes, so it must name one host. Wildcards and missing hosts
+//! are refused, and the error shows what to write instead. `Network` and `WebOrigin` say which
+//! proxies and web pages are trusted.
 
 use ipnet::IpNet;
 use std::fmt;
@@ -274,7 +274,16 @@ impl FromStr for Network {
         };
         let single = || text.parse::<IpAddr>().ok().map(IpNet::from);
         let network = text.split_once('/').map_or_else(single, range);
-        network.map(Self).ok_or_else(|| expected::<Self>(text))
+        network.map(unmapped).map(Self).ok_or_else(|| expected::<Self>(text))
+    }
+}
+
+/// Turns `::ffff:a.b.c.d` into its IPv4 address. Clients' addresses are compared in that form.
+fn unmapped(network: IpNet) -> IpNet {
+    let bits = network.prefix_len().checked_sub(96);
+    match (network.addr().to_canonical(), bits) {
+        (address @ IpAddr::V4(_), Some(bits)) => IpNet::new(address, bits).unwrap_or(network),
+        _ => network,
     }
 }
 

@@ -20,6 +20,7 @@ pub(crate) use routes::{get, post, unknown_path};
 use super::cors::Cors;
 use super::state::{AppState, Limits, WITNESS_BYTES_MAX};
 use crate::config::Network;
+use crate::net::listen_addresses;
 use crate::telemetry::pulse::Pulses;
 use crate::tls::TlsMaterial;
 use actix_http::HttpServiceBuilder;
@@ -38,7 +39,7 @@ use metrics_exporter_prometheus::PrometheusHandle;
 use observe::{HostNames, observe};
 use routes::configure;
 use std::io;
-use std::net::{SocketAddr, TcpListener, ToSocketAddrs as _};
+use std::net::{SocketAddr, TcpListener};
 use std::panic::AssertUnwindSafe;
 use std::rc::Rc;
 use std::time::Duration;
@@ -91,7 +92,7 @@ pub struct HttpOptions {
 #[derive(Debug, thiserror::Error)]
 pub enum HttpError {
     /// The server cannot listen on the address.
-    #[error("cannot listen for HTTP on {host}:{port}: {source}{}", advice(source))]
+    #[error("cannot listen for HTTP on {}: {source}{}", with_port(host, *port), advice(source))]
     Bind {
         /// The configured host.
         host: String,
@@ -100,6 +101,10 @@ pub enum HttpError {
         #[source]
         source: io::Error,
     },
+}
+
+fn with_port(host: &str, port: u16) -> String {
+    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
 
 /// What to do about an error of the address, as the end of a sentence.
@@ -221,7 +226,7 @@ fn listen(host: &str, port: u16) -> io::Result<Vec<TcpListener>> {
         socket.listen(BACKLOG)?.into_std()
     };
     let mut refused = None;
-    let addrs = (host, port).to_socket_addrs()?;
+    let addrs = listen_addresses(&with_port(host, port))?.into_iter();
     let listeners: Vec<_> =
         addrs.filter_map(|addr| listen(addr).map_err(|e| refused = Some(e)).ok()).collect();
     match refused {

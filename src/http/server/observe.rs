@@ -72,12 +72,16 @@ pub(super) async fn observe<B: MessageBody + 'static>(
             seen.caller = caller;
             seen.subject = request.extensions().get::<Subject>().cloned();
             let state = request.app_data::<web::Data<AppState>>().cloned();
+            let is_read = access::is_read(&seen.method, &seen.route);
             let answer = match preflight {
-                Some(answer) => Ok(seen.finish(request.into_response(answer))),
-                None => seen.answer(request, next).await,
+                Some(answer) => Some(Ok(seen.finish(request.into_response(answer)))),
+                None => {
+                    Serving::attend(connection.as_ref(), is_read, seen.answer(request, next)).await
+                }
             };
+            let Some(answer) = answer else { return Err(seen.abandoned()) };
             match (state, caller) {
-                (Some(state), Some(caller)) if access::is_read(&seen.method, &seen.route) => {
+                (Some(state), Some(caller)) if is_read => {
                     access::recheck(&state, caller).and(answer)
                 }
                 _ => answer,
@@ -273,6 +277,14 @@ impl Seen {
                 Problem { cause: Some(error.to_string().into()), ..problem }
             }
         }
+    }
+
+    /// Records a request whose client has left, with the status that nginx logs for that. The error
+    /// reaches no client.
+    fn abandoned(&mut self) -> Error {
+        wipe_soon();
+        self.record(499, None, Answerer::Middleware);
+        Problem::new(ProblemCode::Unavailable, "the client has left").into()
     }
 
     fn out_of_time(&self) -> Problem {

@@ -8,6 +8,7 @@ use super::{accepted_with, answer};
 use crate::actors::runtime::wipe_soon;
 use crate::actors::tasks::{Accepted, AwaitTask, TaskView};
 use crate::http::access::{self, Caller};
+use crate::http::departure;
 use crate::http::request::RequestId;
 use crate::http::state::{AppState, Limits};
 use actix_web::http::StatusCode;
@@ -64,6 +65,7 @@ impl Wait {
         if self.length.is_zero() {
             return None;
         }
+        departure::end_with_client();
         let now = Instant::now();
         let end = self.latest_end.min(now + self.length);
         timeout_at(end + LAST_READ, read(end.saturating_duration_since(now))).await.ok()?

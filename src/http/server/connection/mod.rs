@@ -11,8 +11,12 @@
 //! lock. When all slots are taken, a new connection replaces one that has no request in progress.
 //! If there is none, the new connection may only make health checks. With HTTPS, a connection has
 //! its slot from the beginning of its handshake.
+//!
+//! When a client leaves, its read or its wait ends at once. A write that has arrived whole is
+//! finished. A client that has only closed its sending side gets its response (`presence`).
 
 mod framing;
+mod presence;
 mod slots;
 mod stream;
 
@@ -20,6 +24,7 @@ pub(super) use slots::ConnectionSlots;
 pub(super) use stream::LimitedStream;
 
 use crate::http::api::events::EVENT_STREAM;
+use crate::http::departure::{CONNECTION, Departure};
 use crate::http::request::is_binary;
 use actix_web::body::{BodySize, BoxBody, MessageBody};
 use actix_web::dev::{RequestHead, ResponseHead, ServiceRequest};
@@ -28,7 +33,8 @@ use bytes::Bytes;
 use framing::{Body, Framing};
 use std::cell::{Cell, RefCell};
 use std::convert::Infallible;
-use std::pin::Pin;
+use std::future::poll_fn;
+use std::pin::{Pin, pin};
 use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 use std::time::Instant;
@@ -48,8 +54,12 @@ pub(super) struct Connection {
     is_unread: Cell<bool>,
     /// Whether the stream holds bytes that it has not passed to actix-http.
     has_more: Cell<bool>,
-    /// Whether the client has closed its side of the connection during a request.
+    /// Whether the client has closed its side of the connection during a request, or has reset it.
     is_client_done: Cell<bool>,
+    /// Whether a handler runs that ends when its client leaves.
+    ends_with_client: Cell<bool>,
+    /// Whether the client is known to read nothing more.
+    has_client_left: Cell<bool>,
     /// Whether the connection has received its answer. A connection in a slot for health checks
     /// gets only one.
     is_answered: Cell<bool>,
@@ -73,6 +83,8 @@ impl Connection {
             is_unread: Cell::new(false),
             has_more: Cell::new(false),
             is_client_done: Cell::new(false),
+            ends_with_client: Cell::new(false),
+            has_client_left: Cell::new(false),
             is_answered: Cell::new(false),
             has_binary_body: Cell::new(false),
             waits_since: Cell::new(None),
@@ -172,9 +184,10 @@ impl Connection {
 
     fn end(self: &Rc<Self>) {
         self.is_serving.set(false);
+        self.ends_with_client.set(false);
         self.is_answered.set(self.is_for_probes);
         self.places.wait(self);
-        if self.has_more.get() || self.is_for_probes {
+        if self.has_more.get() || self.is_for_probes || self.is_client_done.get() {
             self.wake();
         }
     }
@@ -186,6 +199,15 @@ impl Connection {
         }
         self.take_turns();
         if !is_unread && self.has_more.get() {
+            self.wake();
+        }
+    }
+}
+
+impl Departure for Connection {
+    fn end_with_client(&self) {
+        self.ends_with_client.set(true);
+        if self.is_client_done.get() {
             self.wake();
         }
     }
@@ -205,6 +227,27 @@ impl Serving {
     /// Whether the connection may only make health checks.
     pub(super) fn is_for_probes(&self) -> bool {
         self.0.is_for_probes
+    }
+
+    /// Runs a request's handler. `None` if it was dropped because the client has left.
+    pub(super) async fn attend<T>(
+        serving: Option<&Self>,
+        is_read: bool,
+        handler: impl Future<Output = T>,
+    ) -> Option<T> {
+        let Some(Self(connection)) = serving else { return Some(handler.await) };
+        if is_read {
+            connection.end_with_client();
+        }
+        let mut handler = pin!(CONNECTION.scope(Rc::<Connection>::clone(connection), handler));
+        // The stream is read on the same task, and before this is polled.
+        let answer = poll_fn(|cx| match handler.as_mut().poll(cx) {
+            Poll::Pending if connection.has_client_left.get() => Poll::Ready(None),
+            polled => polled.map(Some),
+        })
+        .await;
+        connection.ends_with_client.set(false);
+        answer
     }
 
     /// Keeps the request in progress until its answer's body is sent.

@@ -2,6 +2,7 @@
 //! the client reads the answers.
 
 use super::Connection;
+use super::presence::PresenceCheck;
 use super::slots::ConnectionSlots;
 use crate::tls::TlsMaterial;
 use bytes::{Buf, BytesMut};
@@ -49,13 +50,18 @@ pub(crate) struct LimitedStream {
     io: Box<dyn Io>,
     /// Bytes that were read and not passed on yet.
     ahead: BytesMut,
+    presence: PresenceCheck,
     connection: Rc<Slot>,
 }
 
 impl LimitedStream {
     /// Assigns a slot to the connection.
     pub(crate) fn new(io: TcpStream, places: &Rc<ConnectionSlots>) -> Self {
-        Self { io: Box::new(io), ahead: BytesMut::new(), connection: Rc::new(Slot(places.admit())) }
+        Self::over(Box::new(io), Rc::new(Slot(places.admit())))
+    }
+
+    fn over(io: Box<dyn Io>, connection: Rc<Slot>) -> Self {
+        Self { io, ahead: BytesMut::new(), presence: PresenceCheck::default(), connection }
     }
 
     /// Assigns a slot to the connection, and completes its TLS handshake. Until then, the
@@ -85,7 +91,7 @@ impl LimitedStream {
         });
         let io = Box::new(secured.await?);
         connection.is_in_handshake.set(false);
-        Ok(Self { io, ahead: BytesMut::new(), connection })
+        Ok(Self::over(io, connection))
     }
 
     /// The connection's state. The server attaches it to each request of the connection.
@@ -104,24 +110,37 @@ impl LimitedStream {
         written
     }
 
-    /// Passes no bytes on. Reads a little ahead if the buffer is empty, and reports only the end of
-    /// the connection.
+    /// Passes no bytes on. Reads a little ahead if the buffer is empty, to notice the end of the
+    /// connection. actix-http does not learn of it during a request: after an error it would drop
+    /// the handler, even that of a write.
     fn hold(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        if self.ahead.is_empty() {
+        if self.ahead.is_empty() && !self.connection.is_client_done.get() {
             let mut bytes = [0; AHEAD_BYTES];
             let mut bytes = ReadBuf::new(&mut bytes);
-            ready!(Pin::new(&mut self.io).poll_read(cx, &mut bytes))?;
-            if bytes.filled().is_empty() {
+            let read = ready!(Pin::new(&mut self.io).poll_read(cx, &mut bytes));
+            if read.is_ok() && !bytes.filled().is_empty() {
+                self.ahead.extend_from_slice(bytes.filled());
+                self.connection.has_more.set(true);
+            } else {
                 self.connection.is_client_done.set(true);
-                return Poll::Ready(Ok(()));
             }
-            self.ahead.extend_from_slice(bytes.filled());
-            self.connection.has_more.set(true);
         }
         if self.connection.is_being_judged() {
             // actix-http parses what it has received only after a read returned `Pending`. It must
             // then be woken to read again.
             cx.waker().wake_by_ref();
+            return Poll::Pending;
+        }
+        if !self.connection.is_client_done.get() {
+            return Poll::Pending;
+        }
+        if !self.connection.is_serving.get() {
+            return Poll::Ready(Ok(()));
+        }
+        // While bytes are unread, a response is under way and nothing can be sent ahead.
+        if self.connection.ends_with_client.get() && !self.connection.is_unread.get() {
+            ready!(self.presence.poll_left(Pin::new(&mut *self.io), cx));
+            self.connection.has_client_left.set(true);
         }
         Poll::Pending
     }
@@ -135,6 +154,7 @@ impl LimitedStream {
         let mut rest = Self {
             io: std::mem::replace(&mut self.io, Box::new(tokio::io::empty())),
             ahead: std::mem::take(&mut self.ahead),
+            presence: PresenceCheck::default(),
             connection: Rc::clone(&self.connection),
         };
         let discard = async move {
@@ -166,6 +186,9 @@ impl AsyncRead for LimitedStream {
         if !this.connection.may_pass_on() {
             return this.hold(cx);
         }
+        if this.connection.is_client_done.get() {
+            return Poll::Ready(Ok(()));
+        }
         if this.ahead.is_empty() {
             let before = buf.filled().len();
             ready!(Pin::new(&mut this.io).poll_read(cx, buf))?;
@@ -193,6 +216,10 @@ impl AsyncWrite for LimitedStream {
         cx: &mut Context<'_>,
         buf: &[u8],
     ) -> Poll<io::Result<usize>> {
+        let sent_ahead = self.presence.take_sent(buf);
+        if sent_ahead > 0 {
+            return Poll::Ready(Ok(sent_ahead));
+        }
         let written = Pin::new(&mut self.io).poll_write(cx, buf);
         self.written(cx, written)
     }

@@ -12,6 +12,7 @@ use super::handshake::{
     Stream, ToAcceptor, ToDialler, Welcome, WireError,
 };
 use crate::common::{Pause, lock};
+use crate::net;
 use crate::raft::transport::{PeerReply, PeerRequest};
 use crate::raft::types::{NodeId, StoreId};
 use crate::tls::role_of;
@@ -467,7 +468,7 @@ async fn dial<J: Future<Output = Result<(), Refusal>>>(
     purpose: Purpose,
     judge: impl FnOnce(Welcome) -> J,
 ) -> Result<(Stream, Welcome), Failed> {
-    let connected = tokio::time::timeout(CONNECT_TIME_LIMIT, TcpStream::connect(address)).await;
+    let connected = tokio::time::timeout(CONNECT_TIME_LIMIT, net::connect(address)).await;
     let tcp = match connected {
         Ok(Ok(tcp)) => tcp,
         Ok(Err(error)) => return Err(Failed::Unreachable(format!("{address}: {error}"))),
@@ -476,9 +477,6 @@ async fn dial<J: Future<Output = Result<(), Refusal>>>(
             return Err(Failed::Unreachable(reason));
         }
     };
-    // Heartbeats are small and must not be delayed to be sent together. If this fails, the
-    // connection is only slower.
-    let _ = tcp.set_nodelay(true);
     let hello = Hello {
         purpose,
         name: shared.options.name.clone(),
@@ -530,8 +528,7 @@ async fn secure(
 
 /// The host in `host:port`, without the brackets of an IPv6 address.
 fn host_of(address: &str) -> &str {
-    let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
-    host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host)
+    net::without_brackets(address.rsplit_once(':').map_or(address, |(host, _)| host))
 }
 
 /// Why a request to an address got no reply.

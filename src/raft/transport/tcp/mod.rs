@@ -21,6 +21,7 @@ use super::{
     Identity, NodeAssignment, PeerEndpoint, PeerReply, PeerRequest, PeerTransport, TransportError,
 };
 use crate::common::lock;
+use crate::net::listen_addresses;
 use crate::raft::copies::{Outdated, Shown};
 use crate::raft::types::{ClusterId, Member, NodeId, ProcessId, StoreId};
 use crate::strangers::UnauthenticatedSlots;
@@ -141,7 +142,8 @@ impl TcpTransport {
     /// When the address cannot be bound.
     pub fn bind(options: TcpOptions) -> Result<Arc<Self>, BindError> {
         let failed = |source| BindError { address: options.listen.clone(), source };
-        let listener = TcpListener::bind(&options.listen).map_err(failed)?;
+        let addresses = listen_addresses(&options.listen).map_err(failed)?;
+        let listener = TcpListener::bind(addresses.as_slice()).map_err(failed)?;
         listener.set_nonblocking(true).map_err(failed)?;
         let address = listener.local_addr().map_err(failed)?;
         let shared = Shared {

@@ -1,0 +1,137 @@
+//! Checks the certificate of a server against a CA file: for HTTPS and for PostgreSQL.
+//!
+//! `openssl req -x509` marks a self-signed certificate as an authority, and rustls refuses an
+//! authority as a server. curl and libpq accept it if the CA file contains it, and so does this
+//! module. Its name and its validity period are still checked. Only alternative names count, not
+//! the common name.
+
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
+use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::server::ParsedCertificate;
+use rustls::{CertificateError, DigitallySignedStruct, RootCertStore, SignatureScheme};
+use x509_cert::Certificate;
+use x509_cert::der::Decode as _;
+
+/// Checks a server's certificate. The signature of the handshake is always checked.
+#[derive(Debug)]
+pub(crate) struct ServerCheck {
+    /// `None` accepts every certificate.
+    authorities: Option<RootCertStore>,
+    is_name_checked: bool,
+    algorithms: WebPkiSupportedAlgorithms,
+}
+
+impl ServerCheck {
+    /// Accepts certificates for the server's name that these authorities have issued, or have.
+    pub(crate) fn full(authorities: RootCertStore) -> Self {
+        Self { is_name_checked: true, ..Self::without_name(authorities) }
+    }
+
+    /// The same for any name.
+    pub(crate) fn without_name(authorities: RootCertStore) -> Self {
+        Self { authorities: Some(authorities), ..Self::any_certificate() }
+    }
+
+    /// This protects only against passive listeners.
+    pub(crate) fn any_certificate() -> Self {
+        let algorithms = rustls::crypto::ring::default_provider().signature_verification_algorithms;
+        Self { authorities: None, is_name_checked: false, algorithms }
+    }
+}
+
+/// Whether the certificate is that of a trusted authority. The store has only their subjects and
+/// keys, and that is enough: the handshake proves that the server has this key, with which it could
+/// issue any certificate. That does not hold for an authority with name constraints.
+fn is_among(authorities: &RootCertStore, shown: &CertificateDer<'_>) -> bool {
+    let mut own = RootCertStore::empty();
+    own.add_parsable_certificates([shown.clone()]);
+    own.roots.iter().any(|own| own.name_constraints.is_none() && authorities.roots.contains(own))
+}
+
+/// Checks the validity period of a certificate that is itself trusted.
+fn check_time(certificate: &CertificateDer<'_>, now: UnixTime) -> Result<(), rustls::Error> {
+    let parsed = Certificate::from_der(certificate)
+        .map_err(|_| rustls::Error::InvalidCertificate(CertificateError::BadEncoding))?;
+    let validity = parsed.tbs_certificate.validity;
+    if now.as_secs() < validity.not_before.to_unix_duration().as_secs() {
+        return Err(CertificateError::NotValidYet.into());
+    }
+    if now.as_secs() > validity.not_after.to_unix_duration().as_secs() {
+        return Err(CertificateError::Expired.into());
+    }
+    Ok(())
+}
+
+impl ServerCertVerifier for ServerCheck {
+    fn verify_server_cert(
+        &self,
+        shown: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        _ocsp_response: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, rustls::Error> {
+        let Some(authorities) = &self.authorities else {
+            return Ok(ServerCertVerified::assertion());
+        };
+        let (parsed, algorithms) = (ParsedCertificate::try_from(shown)?, self.algorithms.all);
+        let issued = verify_server_cert_signed_by_trust_anchor(
+            &parsed,
+            authorities,
+            intermediates,
+            now,
+            algorithms,
+        );
+        match issued {
+            Err(_) if is_among(authorities, shown) => check_time(shown, now)?,
+            issued => issued?,
+        }
+        if self.is_name_checked {
+            verify_server_name(&parsed, name)?;
+        }
+        Ok(ServerCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        cert: &CertificateDer<'_>,
+        dss: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        verify_tls12_signature(message, cert, dss, &self.algorithms)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        cert: &CertificateDer<'_>,
+        dss: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        verify_tls13_signature(message, cert, dss, &self.algorithms)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.algorithms.supported_schemes()
+    }
+}
+
+/// What an operator can do about a refused certificate. It goes by the error's text, because rustls
+/// has no public type for some of these errors.
+pub(crate) fn remedy(error: &str) -> Option<&'static str> {
+    const REMEDIES: [(&str, &str); 2] = [
+        (
+            "CaUsedAsEndEntity",
+            "the server's certificate is self-signed or an authority's: name that same certificate \
+             as the CA file (--ca-file, gateway.ca_file), or give the server one that an authority \
+             has issued",
+        ),
+        (
+            "not valid for any names",
+            "the common name does not count: make the certificate with `-addext \
+             subjectAltName=DNS:NAME` (openssl), or with `zkpnet tls init`",
+        ),
+    ];
+    REMEDIES.iter().find(|(part, _)| error.contains(part)).map(|(_, remedy)| *remedy)
+}
