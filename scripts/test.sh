@@ -159,7 +159,8 @@ if ! cargo deny --log-level error check advisories; then
     echo "the advisory database cannot be fetched from here: advisories were NOT checked"
 fi
 
-# The tests of crates/export compile its contracts again if this is set. `solc` is in no registry.
+# The tests of crates/export compile its contracts again if this is set. solar comes from crates.io;
+# `solc` would need npm.
 export ZKPNET_SOLAR="${ZKPNET_SOLAR:-solar}"
 if ! "$ZKPNET_SOLAR" --version 2> /dev/null | grep "Version: 0.2.0" > /dev/null; then
     step "installing the Solidity compiler solar (once)"

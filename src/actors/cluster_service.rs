@@ -119,7 +119,7 @@ pub enum ClusterError {
     /// *Refused*: there is no such member.
     #[error("there is no member {0:?}")]
     UnknownMember(String),
-    /// *Refused*: there is no node at the given address that could be added.
+    /// *Refused*: there is no node at the given address that could be added or moved.
     #[error("{0}")]
     Address(String),
     /// *Refused*: the node at the address has another name.
@@ -195,6 +195,29 @@ impl ClusterService {
     pub async fn change(&self, wanted: ChangeCluster) -> Result<Option<NodeId>, ClusterError> {
         tracing::info!(change = ?wanted, "an operator changes the cluster");
         self.requests.run(CHANGE_LIMIT, change(self, wanted)).await?
+    }
+
+    /// Records the new address of a member. See [`RaftService::move_member`].
+    pub(crate) async fn move_member(
+        &self,
+        member: &str,
+        address: String,
+        is_forced: bool,
+    ) -> Result<NodeId, ClusterError> {
+        tracing::info!(
+            change = "Move",
+            member,
+            address,
+            is_forced,
+            "an operator changes the cluster"
+        );
+        let change = Administer::Move { member: find(&self.raft, member)?, address, is_forced };
+        self.requests.run(CHANGE_LIMIT, self.administer(change)).await?
+    }
+
+    /// What the operator has to do, if the cluster knows this node by an earlier address.
+    pub(crate) fn advice_to_move(&self) -> Option<String> {
+        self.raft.advice_to_move()
     }
 
     /// Which members lack which files. `None` if this program keeps no files.
@@ -386,8 +409,8 @@ async fn ask(
                 (raft.report(), hash_at.and_then(|index| raft.state_hash_at(index))),
             ));
         }
-        let answer = tokio::time::timeout(PROBE_LIMIT, raft.probe(node, hash_at)).await;
-        Some((node, answer.ok()?.ok()?))
+        let answer = tokio::time::timeout(PROBE_LIMIT, raft.report_of(node, hash_at)).await;
+        Some((node, answer.ok()??))
     });
     join_all(asked).await.into_iter().flatten().collect()
 }

@@ -36,6 +36,8 @@ enum ClusterCommand {
     /// Add a waiting coordinator: one that was started without raft.bootstrap, raft.peers and
     /// raft.join
     Add(AddArgs),
+    /// Record the new address of a member that was started there with its data
+    Move(super::cluster_move::MoveArgs),
     /// Make a learner a voter
     Promote(MemberArgs),
     /// Make a voter a learner
@@ -120,6 +122,7 @@ pub(super) fn run(args: ClusterArgs) -> Result<Verdict, Failure> {
                 json!({"member": args.member, "address": args.address, "promote": args.promote});
             change(&args.service, "add", &body)
         }
+        ClusterCommand::Move(args) => super::cluster_move::run(&args),
         ClusterCommand::Promote(args) => change_member("promote", &args),
         ClusterCommand::Demote(args) => change_member("demote", &args),
         ClusterCommand::Remove(args) => remove(&args),

@@ -26,6 +26,7 @@ mod circuit_files;
 mod client;
 mod cluster;
 mod cluster_files;
+mod cluster_move;
 mod context;
 mod doctor;
 mod follow;

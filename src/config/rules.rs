@@ -127,7 +127,8 @@ fn own_address(config: &Config, layers: &mut Layers) {
     let listed = raft.peers.iter().find(|peer| peer.id == raft.node_id);
     let Some(listed) = listed.filter(|peer| peer.address != raft.advertise_address) else { return };
     let reason = format!(
-        "this node advertises {}, but their list says {} for {}",
+        "this node advertises {}, but their list says {} for {}; if the node has moved, correct \
+         its entry or delete raft.peers",
         raft.advertise_address, listed.address, raft.node_id
     );
     conflict(layers, &["raft.advertise_address", "raft.peers"], true, reason);

@@ -78,8 +78,8 @@ impl Coordinator {
         let transport = bind(config, &files, &security)?;
         let settings = Arc::new(member_settings(config));
         let Joined { node, awaits_vote } = raft::join(&settings, &transport).await?;
-        let (raft, events) =
-            RaftService::start(parts::raft_config(node, config), transport.clone()).await?;
+        let (raft_config, address) = (parts::raft_config(node, config), settings.address.clone());
+        let (raft, events) = RaftService::start_at(raft_config, transport.clone(), address).await?;
         raft.set_about(about(config, &settings));
         if let Some(tls) = security.tls.clone() {
             raft.add_facts(move |facts| facts.certificate_ends_at = Some(tls.known_end()));

@@ -1,6 +1,7 @@
 //! What all parts of a running node work with: openraft, the node's files, its connections to the
 //! other members, their latest reports, and the settings. Nothing here waits for the network.
 
+use super::addresses::Addresses;
 use super::clock::{millis, wall_clock};
 use super::log::LogView;
 use super::state_machine::LedgerReader;
@@ -26,6 +27,8 @@ pub(super) struct Engine {
     pub(super) metrics: watch::Receiver<Metrics>,
     pub(super) stores: Stores,
     pub(super) transport: Arc<dyn PeerTransport>,
+    /// The same transport, for moving a member.
+    pub(super) addresses: Arc<Addresses>,
     pub(super) timing: Timing,
     pub(super) peers: PeerReports,
     pub(super) proposal_room: ProposalRoom,

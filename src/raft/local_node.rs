@@ -73,6 +73,7 @@ pub(super) type FactSource = Box<dyn Fn(&mut PeerFacts) + Send + Sync>;
 
 impl LocalNode {
     pub(super) fn new(engine: Engine, mute: Mute, config: &RaftConfig) -> Self {
+        engine.addresses.compare_with(engine.node, &engine.newest_membership());
         let engine = Arc::new(engine);
         Self {
             elections: Arc::new(Elections::new(engine.clone(), mute)),

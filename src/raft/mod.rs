@@ -13,6 +13,7 @@
 //!   snapshot files.
 //! - `offline`: works on the files of a node that is not running, and makes backups.
 //! - `transport`: the messages between members, and the connections that carry them.
+//! - `addresses`: the transport's exceptions for a member that moves.
 //! - `engine`: what all parts of a running node work with.
 //! - `hangs`: which members hang.
 //! - `elections`: what openraft 0.9 lacks, until version 0.10 replaces it.
@@ -24,6 +25,7 @@
 //! - `network`: connects openraft to the transport, in both directions.
 //! - `thread`: starts and stops all of it.
 
+mod addresses;
 mod clock;
 mod copies;
 mod elections;

@@ -351,6 +351,10 @@ impl LocalNode {
         from: Option<NodeId>,
         request: PeerRequest,
     ) -> Result<PeerReply, TransportError> {
+        if from.is_some() {
+            // Members connect only to a recorded address, or to one that an operator has named.
+            self.addresses.end_waiting();
+        }
         match request {
             PeerRequest::AppendEntries(request) => self.append(request).await,
             PeerRequest::Vote(request) => self.vote(request).await,
@@ -377,18 +381,19 @@ impl LocalNode {
             }
             PeerRequest::Identify => Ok(PeerReply::Identity(Box::new(self.identity()))),
             PeerRequest::Assign(assignment) => Ok(PeerReply::Assigned(self.confirm(&assignment))),
+            PeerRequest::Introduce(members) => Ok(membership::introduce(self, members).await),
             PeerRequest::Join(request) => {
                 Ok(PeerReply::Join(membership::handle_request(self, request).await))
             }
         }
     }
 
-    /// Identifies this node to a leader that is to let the process at this address join.
+    /// Identifies this node to a member that is to add or move the process at this address.
     fn identity(&self) -> Identity {
-        let own = self.member(self.node);
+        let recorded = || self.member(self.node).map(|own| own.address);
         Identity {
             name: lock(&self.about).name.clone(),
-            address: own.map(|own| own.address).unwrap_or_default(),
+            address: self.addresses.advertised().or_else(recorded).unwrap_or_default(),
             store: self.stores.log.store_id(),
             node: Some(self.node),
             cluster: self.stores.log.cluster(),

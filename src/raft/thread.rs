@@ -1,6 +1,7 @@
 //! The thread that Raft runs on, from opening the files to closing them. Its runtime serves nothing
 //! else, so neither a slow request nor a proof can delay a heartbeat.
 
+use super::addresses::Addresses;
 use super::elections::Mute;
 use super::engine::{Engine, PeerReports, ProposalRoom, RaftConfig, Stores, Timing};
 use super::files::{make_directory, refuse_unfinished_restore};
@@ -40,6 +41,26 @@ impl RaftService {
     pub async fn start(
         config: RaftConfig,
         transport: Arc<dyn PeerTransport>,
+    ) -> Result<(Self, EventStream), StartError> {
+        Self::start_on(config, Arc::new(Addresses::new(transport, None))).await
+    }
+
+    /// Like [`Self::start`], for a node that is reached at `address`. If the membership records
+    /// another one, the node waits for [`Self::move_member`].
+    ///
+    /// # Errors
+    /// As for [`Self::start`].
+    pub async fn start_at(
+        config: RaftConfig,
+        transport: Arc<dyn PeerTransport>,
+        address: String,
+    ) -> Result<(Self, EventStream), StartError> {
+        Self::start_on(config, Arc::new(Addresses::new(transport, Some(address)))).await
+    }
+
+    async fn start_on(
+        config: RaftConfig,
+        transport: Arc<Addresses>,
     ) -> Result<(Self, EventStream), StartError> {
         config.to_openraft()?;
         let (node, entry_bytes_max, hand_over_time_limit) =
@@ -85,7 +106,7 @@ struct Started {
 
 struct RaftThread {
     config: RaftConfig,
-    transport: Arc<dyn PeerTransport>,
+    transport: Arc<Addresses>,
     proposals: mpsc::Receiver<Vec<Proposal>>,
     control: mpsc::Receiver<Control>,
 }
@@ -235,6 +256,7 @@ impl RaftThread {
             raft,
             stores: Stores { log: log.progress(), ledger: machine.reader() },
             transport: self.transport.clone(),
+            addresses: self.transport.clone(),
             timing: Timing::new(&self.config),
             peers: PeerReports::default(),
             proposal_room: ProposalRoom::new(self.config.proposal_bytes_max),

@@ -77,8 +77,6 @@ impl Project {
             }
         }
         command
-            .env("TREE", self.tree())
-            .env("ZKPNET", zkpnet().get_program())
             .env("COMPOSE_PROJECT_NAME", NAME)
             .env("ZKP_TAG", TAG)
             .env("POSTGRES_IMAGE", "zkp-ci/postgres")

@@ -11,6 +11,7 @@ mod interrupted;
 mod limits;
 mod lost_files;
 mod majority_lost;
+mod moved;
 mod old_circuits;
 mod old_files;
 mod restored;

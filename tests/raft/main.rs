@@ -12,6 +12,7 @@ mod late_grants;
 mod leadership;
 mod members;
 mod mixed_rules;
+mod moving;
 mod narrow_wire;
 mod network;
 mod network_support;

@@ -122,6 +122,7 @@ impl Handler<Propose> for RaftNode {
 pub(in crate::actors) enum Administer {
     TransferLeadership { to: Option<NodeId> },
     Add { name: String, address: String, role: MemberRole },
+    Move { member: NodeId, address: String, is_forced: bool },
     Promote(NodeId),
     Demote(NodeId),
     Remove(NodeId),
@@ -133,6 +134,9 @@ impl Administer {
             Self::TransferLeadership { to } => raft.transfer_leadership(to).await,
             Self::Add { name, address, role } => {
                 return raft.join_address(name, address, role).await;
+            }
+            Self::Move { member, address, is_forced } => {
+                return raft.move_member(member, address, is_forced).await.map(|()| member);
             }
             Self::Promote(member) => raft.promote(member).await.map(|()| member),
             Self::Demote(member) => raft.demote(member).await.map(|()| member),

@@ -225,15 +225,15 @@ pub(super) struct ChangeAnswer {
 /// The details of a change.
 #[derive(Serialize, ToSchema)]
 pub(super) struct ChangeRequest {
-    /// The member's name or number (`promote`, `demote`, `remove`), or the new member's name
-    /// (`add`).
+    /// The member's name or number (`move`, `promote`, `demote`, `remove`), or the new member's
+    /// name (`add`).
     #[schema(required = false, nullable = false)]
     member: Option<String>,
     /// The name or number of the new leader (`transfer-leader`). If absent, the most advanced voter
     /// becomes leader.
     #[schema(required = false, nullable = false)]
     to: Option<String>,
-    /// The address of the new member's Raft port (`add`).
+    /// The address of the member's Raft port (`add`, `move`).
     #[schema(required = false, nullable = false, example = "coordinator-4:7000")]
     address: Option<String>,
     /// Whether the new member becomes a voter after it has caught up (`add`). False if absent.
@@ -243,20 +243,25 @@ pub(super) struct ChangeRequest {
     /// tasks that need such a file fail. False if absent.
     #[schema(required = false, nullable = false)]
     accept_loss: Option<bool>,
+    /// Whether to move the member even if too few voters answer to shut its old process out
+    /// (`move`). Tasks can be lost if that process still runs. False if absent.
+    #[schema(required = false, nullable = false)]
+    force: Option<bool>,
 }
 
 /// Change the cluster
 ///
-/// The actions are `transfer-leader`, `add`, `promote` (after the member has caught up), `demote`,
-/// `remove` and `archive-off`. If the node has a cluster token, the request needs it as
+/// The actions are `transfer-leader`, `add`, `move`, `promote` (after the member has caught up),
+/// `demote`, `remove` and `archive-off`. If the node has a cluster token, the request needs it as
 /// `Authorization: Bearer`. `add` is for a process that was started without `raft.bootstrap`,
-/// `raft.peers` and `raft.join`. A process with `raft.join` asks to be added by itself.
+/// `raft.peers` and `raft.join`. A process with `raft.join` asks to be added by itself. `move` is
+/// for a member that was started with its data at a new address.
 #[utoipa::path(
     post, path = "/api/v1/cluster/{action}", tag = "cluster", operation_id = "changeCluster",
     request_body = ChangeRequest,
     params(
         ("action" = String, Path,
-            description = "transfer-leader, add, promote, demote, remove or archive-off")
+            description = "transfer-leader, add, move, promote, demote, remove or archive-off")
     ),
     responses(
         (status = 200, description = "It is done", body = ChangeAnswer),
@@ -276,17 +281,16 @@ pub(in crate::http) async fn change(
     limits: web::Data<Limits>,
 ) -> Result<HttpResponse, Problem> {
     let action = Action::of(&action)?;
-    let (change, accepts_loss) =
-        read_json(&request, payload, &limits, move |body| decode(action, body)).await?;
-    let mut message = match &change {
-        ChangeCluster::Add { aim: MemberRole::Voter, .. } => {
+    let wanted = read_json(&request, payload, &limits, move |body| decode(action, body)).await?;
+    let mut message = match &wanted {
+        Wanted::Change(ChangeCluster::Add { aim: MemberRole::Voter, .. }) => {
             "the member was added, and becomes a voter when it has caught up"
         }
         _ => action.done(),
     }
     .to_owned();
-    let (member, loss) = match change {
-        ChangeCluster::Remove { member } if accepts_loss => {
+    let (member, loss) = match wanted {
+        Wanted::RemoveWithLoss { member } => {
             let removal = state.cluster.remove_with_loss(&member).await?;
             if let Err(error) = &removal.loss {
                 message = format!(
@@ -296,7 +300,11 @@ pub(in crate::http) async fn change(
             }
             (Some(removal.member), removal.loss.ok().map(LossDocument::from))
         }
-        change => (state.cluster.change(change).await?, None),
+        Wanted::Move { member, address, is_forced } => {
+            message = format!("{message} {address}");
+            (Some(state.cluster.move_member(&member, address, is_forced).await?), None)
+        }
+        Wanted::Change(change) => (state.cluster.change(change).await?, None),
     };
     Ok(HttpResponse::Ok().json(ChangeAnswer {
         success: true,
@@ -311,6 +319,7 @@ pub(in crate::http) async fn change(
 enum Action {
     TransferLeader,
     Add,
+    Move,
     Promote,
     Demote,
     Remove,
@@ -322,14 +331,15 @@ impl Action {
         match word {
             "transfer-leader" => Ok(Self::TransferLeader),
             "add" => Ok(Self::Add),
+            "move" => Ok(Self::Move),
             "promote" => Ok(Self::Promote),
             "demote" => Ok(Self::Demote),
             "remove" => Ok(Self::Remove),
             "archive-off" => Ok(Self::ArchiveOff),
             _ => Err(Problem::new(
                 ProblemCode::UnknownPath,
-                "there is no such change of the cluster; there are transfer-leader, add, promote, \
-                 demote, remove and archive-off",
+                "there is no such change of the cluster; there are transfer-leader, add, move, \
+                 promote, demote, remove and archive-off",
             )),
         }
     }
@@ -338,6 +348,7 @@ impl Action {
         match self {
             Self::TransferLeader => "another member leads now",
             Self::Add => "the member was added as a learner; `promote` makes it a voter",
+            Self::Move => "the member has moved to",
             Self::Promote => "the member is a voter now",
             Self::Demote => "the member is a learner now",
             Self::Remove => "the member was removed; its number is not reused",
@@ -346,20 +357,28 @@ impl Action {
     }
 }
 
-/// Returns the change, and whether it may lose files.
-fn decode(action: Action, body: Json) -> Result<(ChangeCluster, bool), FieldError> {
+/// What a request asks for.
+enum Wanted {
+    Change(ChangeCluster),
+    RemoveWithLoss { member: String },
+    Move { member: String, address: String, is_forced: bool },
+}
+
+fn decode(action: Action, body: Json) -> Result<Wanted, FieldError> {
     let known: &[&str] = match action {
         Action::TransferLeader => &["to"],
         Action::ArchiveOff => &[],
         Action::Add => &["member", "address", "promote"],
+        Action::Move => &["member", "address", "force"],
         Action::Promote | Action::Demote => &["member"],
         Action::Remove => &["member", "accept_loss"],
     };
     let mut fields = Fields::of_body(body, &[known])?;
-    let promote = fields.optional("promote").map(|json| boolean("promote", &json)).transpose()?;
-    let accepts_loss = fields.optional("accept_loss").map(|json| boolean("accept_loss", &json));
-    let accepts_loss = accepts_loss.transpose()? == Some(true);
-    let aim = if promote == Some(true) { MemberRole::Voter } else { MemberRole::Learner };
+    let mut flag =
+        |name: &str| fields.optional(name).map_or(Ok(false), |json| boolean(name, &json));
+    let (promote, accepts_loss, is_forced) =
+        (flag("promote")?, flag("accept_loss")?, flag("force")?);
+    let aim = if promote { MemberRole::Voter } else { MemberRole::Learner };
     let mut required = |name: &str| -> Result<String, FieldError> {
         let json = fields.required(name)?;
         let value = text(name, json)?;
@@ -378,12 +397,19 @@ fn decode(action: Action, body: Json) -> Result<(ChangeCluster, bool), FieldErro
             let (member, address) = (required("member")?, required("address")?);
             ChangeCluster::Add { member, address, aim }
         }
+        Action::Move => {
+            let (member, address) = (required("member")?, required("address")?);
+            return Ok(Wanted::Move { member, address, is_forced });
+        }
         Action::Promote => ChangeCluster::Promote { member: required("member")? },
         Action::Demote => ChangeCluster::Demote { member: required("member")? },
+        Action::Remove if accepts_loss => {
+            return Ok(Wanted::RemoveWithLoss { member: required("member")? });
+        }
         Action::Remove => ChangeCluster::Remove { member: required("member")? },
         Action::ArchiveOff => ChangeCluster::TurnArchiveOff,
     };
-    Ok((change, accepts_loss))
+    Ok(Wanted::Change(change))
 }
 
 /// Longest name or address, in bytes.

@@ -262,7 +262,14 @@ fn judge(view: &HealthView) -> (HealthStatus, Vec<String>) {
 )]
 pub(in crate::http) async fn health(state: web::Data<AppState>) -> HttpResponse {
     match state.tasks.health().await {
-        Ok(view) => HttpResponse::Ok().json(HealthDocument::from(view)),
+        Ok(view) => {
+            let mut health = HealthDocument::from(view);
+            health.problems.extend(state.cluster.advice_to_move());
+            if health.status == HealthStatus::Healthy && !health.problems.is_empty() {
+                health.status = HealthStatus::Degraded;
+            }
+            HttpResponse::Ok().json(health)
+        }
         Err(error) => HttpResponse::Ok()
             .json(Silent { status: HealthStatus::Unhealthy, error: error.to_string() }),
     }

@@ -9,13 +9,16 @@
 //! - the node has another name than the operator gave;
 //! - the node advertises another address than the operator gave;
 //! - the node belongs to another cluster, or already has a node id that is not a member here with
-//!   its
-//!   storage.
+//!   its storage;
+//! - the node is a member with another recorded address ([`super::moving`]).
 //!
 //! So a typing mistake cannot add a wrong member. The request may be repeated: a storage that
 //! joined before keeps its node id, and the process receives it again.
 
-use super::{FOUNDERS_MAX, begin, change, find};
+use super::{
+    ASK_LIMIT, FOUNDERS_MAX, JoinError, MEMBERS_MAX, begin, change, find, identify,
+    refuse_taken_address,
+};
 use crate::common::lock;
 use crate::raft::engine::{MemberStatus, is_majority, until};
 use crate::raft::local_node::LocalNode;
@@ -28,37 +31,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// Time limit of each of the two requests. Each needs a connection, TLS and a handshake.
-const ASK_LIMIT: Duration = Duration::from_secs(5);
-/// Maximum number of members. Each member probes all others.
-const MEMBERS_MAX: usize = 64;
 /// Maximum size of a name or an address. Every copy of the membership contains both.
 const TEXT_BYTES_MAX: usize = 255;
 
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum JoinError {
-    /// *Refused*: no node that may join answers at the address.
-    #[error("{reason}")]
-    Address {
-        /// The reason and the remedy.
-        reason: String,
-    },
-    /// *Refused*: the node at the address has another name than the operator gave.
-    #[error("the node at {address} is named {found:?}, not {named:?}")]
-    Name {
-        address: String,
-        /// The name that the operator gave.
-        named: String,
-        /// The name of the node at the address.
-        found: String,
-    },
-    /// The change of members failed.
-    #[error(transparent)]
-    Change(#[from] AdminError),
+/// Who asks that a storage joins.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Asker {
+    Operator,
+    /// The process with that storage. It may run on a copy, so it changes no address.
+    Process,
 }
 
-/// Adds the storage as a learner. A repeated call for the same storage returns the same node id and
-/// records a new address.
+/// Adds the storage as a learner. A repeated call for the same storage returns the same node id. An
+/// operator's call also records the new address of a learner.
 ///
 /// Refuses a second member with the same name, and a second storage for one node id.
 pub(super) async fn join(
@@ -66,6 +51,7 @@ pub(super) async fn join(
     name: String,
     address: String,
     store: StoreId,
+    asker: Asker,
 ) -> Result<NodeId, AdminError> {
     for (what, text) in [("name", &name), ("address", &address)] {
         if text.is_empty() || text.len() > TEXT_BYTES_MAX || text.chars().any(char::is_control) {
@@ -81,6 +67,14 @@ pub(super) async fn join(
         Storage::New => {}
         Storage::Known(id) => return Ok(id),
         Storage::Moved(id, member) => {
+            if asker == Asker::Process || known.voter_ids().any(|voter| voter == id) {
+                return Err(AdminError::Refused(format!(
+                    "this storage belongs to member {id}, which has another address: start that \
+                     member's newest data directory here, and run `zkpnet cluster move {name} \
+                     {address}`. If the member has never run, remove it first"
+                )));
+            }
+            refuse_taken_address(&members, &address).map_err(AdminError::Refused)?;
             change(local, ChangeMembers::SetNodes(BTreeMap::from([(id, member)])), true).await?;
             return Ok(id);
         }
@@ -144,7 +138,7 @@ fn judge_storage(
 /// repeats its request until it is a voter, and the new leader promotes it.
 pub(in crate::raft) async fn handle_request(local: &LocalNode, request: JoinRequest) -> JoinReply {
     let JoinRequest { name, address, store } = request;
-    let joined = join(local, name, address, store).await;
+    let joined = join(local, name, address, store, Asker::Process).await;
     match (joined, local.stores.log.cluster()) {
         (Ok(node), Some(cluster)) => {
             if is_learner(local, node) {
@@ -184,7 +178,7 @@ pub(super) async fn join_address(
     let (_, members) = local.membership();
     judge_identity(&identity, &name, &address, cluster, &members)?;
     let store = identity.store;
-    let id = join(local, name, identity.address, store).await?;
+    let id = join(local, name, identity.address, store, Asker::Operator).await?;
     if role == MemberRole::Voter && is_learner(local, id) {
         lock(&local.future_voters).insert(id);
     }
@@ -196,16 +190,6 @@ pub(super) async fn join_address(
 
 fn is_learner(local: &LocalNode, id: NodeId) -> bool {
     find(local, id).is_ok_and(|member| member.standing == MemberRole::Learner)
-}
-
-async fn identify(local: &LocalNode, address: &str) -> Result<Identity, JoinError> {
-    let asked =
-        local.transport.call_address(address.to_owned(), PeerRequest::Identify, ASK_LIMIT).await;
-    match asked {
-        Ok(PeerReply::Identity(identity)) => Ok(*identity),
-        Ok(_) => Err(JoinError::Address { reason: format!("{address} did not identify itself") }),
-        Err(error) => Err(JoinError::Address { reason: error.to_string() }),
-    }
 }
 
 /// Checks that this is the process that the operator meant, and that it may join or has joined
@@ -234,6 +218,14 @@ fn judge_identity(
             "the node at {address} has number {node} already, which is no member's here with its \
              storage: start it with an empty raft.data_dir, and without raft.bootstrap, raft.peers \
              and raft.join"
+        ));
+    }
+    let member = identity.node.and_then(|node| members.get(&node));
+    if let Some(member) = member.filter(|member| member.address != address) {
+        return wrong(format!(
+            "{name} is a member already, at {}: if it has moved, run `zkpnet cluster move {name} \
+             {address}`",
+            member.address
         ));
     }
     if identity.address != address {
@@ -334,7 +326,7 @@ pub(super) async fn remove(local: &LocalNode, id: NodeId) -> Result<(), AdminErr
 
 /// While this node leads, promotes new learners that have caught up, and completes changes of
 /// voters that were left in the middle. Runs until it is aborted.
-pub(in crate::raft) async fn look_after(local: Arc<LocalNode>) {
+pub(super) async fn complete_changes(local: Arc<LocalNode>) {
     loop {
         tokio::time::sleep(PROMOTE_EVERY).await;
         end_half_made_change(&local).await;

@@ -15,6 +15,8 @@
 //! - `member`: the leader lets the process join as a learner. It gets a node id, and receives the
 //!   log. A learner that has caught up gets a vote. A member can lose its vote again, or be
 //!   removed.
+//! - `misplaced` and `moving`: a member that starts at a new address waits until an operator has
+//!   that address recorded.
 //! - `outdated`: a member whose data is a copy, or differs from the others', stops for good. It
 //!   must be removed.
 //!
@@ -31,11 +33,13 @@
 //! complete it ([`look_after`]).
 
 mod member;
+mod misplaced;
+mod moving;
 pub(super) mod outdated;
 mod unjoined;
 
-pub use member::JoinError;
-pub(super) use member::{handle_request, look_after};
+pub(super) use member::handle_request;
+pub(super) use misplaced::introduce;
 pub(super) use outdated::{compare_ledgers, is_new, remember, was_found_outdated};
 pub use unjoined::{
     InitialMembers, Joined, MemberSettings, UnjoinedError, become_voter, create_or_await_cluster,
@@ -46,21 +50,51 @@ pub(super) use unjoined::{initialize, learn_cluster};
 use super::engine::MemberStatus;
 use super::local_node::LocalNode;
 use super::service::RaftService;
+use super::transport::{Identity, PeerReply, PeerRequest};
 use super::types::{AdminError, Member, MemberRole, NodeId, StoreId};
+use member::Asker;
 use openraft::ChangeMembers;
 use openraft::error::{ChangeMembershipError, ClientWriteError, RaftError};
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
 
 /// The largest node id that an initial member may have.
 pub(super) const FOUNDERS_MAX: u64 = 1000;
+/// Maximum number of members. Each member probes all others.
+const MEMBERS_MAX: usize = 64;
+/// Time limit of a request to an address. Each needs a connection, TLS and a handshake.
+const ASK_LIMIT: Duration = Duration::from_secs(5);
+
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum JoinError {
+    /// *Refused*: no node that may join, or move there, answers at the address.
+    #[error("{reason}")]
+    Address {
+        /// The reason and the remedy.
+        reason: String,
+    },
+    /// *Refused*: the node at the address has another name than the operator gave.
+    #[error("the node at {address} is named {found:?}, not {named:?}")]
+    Name {
+        address: String,
+        /// The name that the operator gave.
+        named: String,
+        /// The name of the node at the address.
+        found: String,
+    },
+    /// The change of members failed.
+    #[error(transparent)]
+    Change(#[from] AdminError),
+}
 
 impl RaftService {
     /// Lets a process join as a learner, and returns its node id. The same storage always gets the
-    /// same id.
+    /// same id. A learner gets the new address, without any check of the process there.
     ///
     /// # Errors
     /// [`AdminError::NotLeader`] on another node. Refused, with the remedy, when the name belongs
-    /// to another storage.
+    /// to another storage, or a voter has another address.
     pub async fn join(
         &self,
         name: impl Into<String>,
@@ -68,7 +102,8 @@ impl RaftService {
         store: StoreId,
     ) -> Result<NodeId, AdminError> {
         let (local, name, address) = (self.inner.local.clone(), name.into(), address.into());
-        self.administer(async move { member::join(&local, name, address, store).await }).await
+        let join = async move { member::join(&local, name, address, store, Asker::Operator).await };
+        self.administer(join).await
     }
 
     /// Lets the process at `address` join, if its name is `name`, and returns its node id. A
@@ -87,6 +122,26 @@ impl RaftService {
         let joined =
             self.on_runtime(async move { member::join_address(&local, name, address, role).await });
         joined.await.unwrap_or(Err(JoinError::Change(AdminError::Stopped)))
+    }
+
+    /// Records that a member runs at `address` with its data. Repeating the call is harmless.
+    ///
+    /// `is_forced` moves the member even if too few voters answer to shut its old process out. The
+    /// caller must know that this process is stopped.
+    ///
+    /// # Errors
+    /// See [`JoinError`]. Only the leader records the address, and another node returns
+    /// [`AdminError::NotLeader`]. If there is no leader, this node first lets the member help to
+    /// elect one.
+    pub async fn move_member(
+        &self,
+        id: NodeId,
+        address: impl Into<String>,
+        is_forced: bool,
+    ) -> Result<(), JoinError> {
+        let (local, address) = (self.inner.local.clone(), address.into());
+        let moved = async move { moving::move_member(&local, id, &address, is_forced).await };
+        self.on_runtime(moved).await.unwrap_or(Err(JoinError::Change(AdminError::Stopped)))
     }
 
     /// Gives a vote to a learner that has caught up.
@@ -131,11 +186,18 @@ impl RaftService {
     }
 }
 
+/// Completes changes of members while this node leads, and watches this node's own address. Runs
+/// until it is aborted.
+pub(super) async fn look_after(local: Arc<LocalNode>) {
+    tokio::join!(member::complete_changes(local.clone()), misplaced::watch_own_address(&local));
+}
+
 /// Records the storage of an initial member that has none recorded.
 async fn record_store(local: &LocalNode, id: NodeId, store: StoreId) -> Result<(), AdminError> {
     let _changing = begin(local).await?;
-    let (_, members) = local.membership();
-    let member = members.get(&id).ok_or_else(|| no_member(id))?;
+    // An older record could bring back the address from which the member has just moved.
+    let known = local.newest_membership();
+    let member = known.membership().get_node(&id).ok_or_else(|| no_member(id))?;
     match member.store {
         Some(known) if known == store => Ok(()),
         Some(_) => Err(AdminError::Refused(format!(
@@ -155,6 +217,27 @@ fn find(local: &LocalNode, id: NodeId) -> Result<MemberStatus, AdminError> {
 
 fn no_member(id: NodeId) -> AdminError {
     AdminError::Refused(format!("there is no member {id}"))
+}
+
+async fn identify(local: &LocalNode, address: &str) -> Result<Identity, JoinError> {
+    let asked =
+        local.transport.call_address(address.to_owned(), PeerRequest::Identify, ASK_LIMIT).await;
+    match asked {
+        Ok(PeerReply::Identity(identity)) => Ok(*identity),
+        Ok(_) => Err(JoinError::Address { reason: format!("{address} did not identify itself") }),
+        Err(error) => Err(JoinError::Address { reason: error.to_string() }),
+    }
+}
+
+/// Checks that a member may move to `address`. An error contains the reason and the remedy.
+fn refuse_taken_address(members: &BTreeMap<NodeId, Member>, address: &str) -> Result<(), String> {
+    match members.values().find(|member| member.address == address) {
+        Some(other) => Err(format!(
+            "{address} is the address of {}: name another one, or move or remove that member first",
+            other.name
+        )),
+        None => Ok(()),
+    }
 }
 
 /// Begins a change of members. Only the leader can do so, and only one change runs at a time.

@@ -626,7 +626,8 @@ pub async fn warn_of_differences(settings: Arc<MemberSettings>, raft: RaftServic
         }
         let recorded = raft.members().into_iter().find(|member| member.id == raft.node());
         let recorded = recorded.map(|member| (member.name, member.address));
-        if recorded != known_as {
+        // A misplaced node logs its own advice.
+        if recorded != known_as && raft.advice_to_move().is_none() {
             tell_of_other_name(&settings, recorded.as_ref());
             known_as = recorded;
         }
@@ -639,9 +640,9 @@ pub async fn warn_of_differences(settings: Arc<MemberSettings>, raft: RaftServic
         let is_left_out = is_left_out(led_or_followed.elapsed(), &reports);
         if is_left_out && !is_told {
             tracing::warn!(
-                "the other members follow a leader that does not contact this node: if it was \
-                 removed (see `zkpnet cluster status` of another node), stop it; to join again it \
-                 needs an empty raft.data_dir, a new raft.node_id and raft.join"
+                "the other members follow a leader that does not contact this node: see \
+                 `zkpnet cluster status` of another node. If this node has moved, set its \
+                 raft.advertise_address, and use `zkpnet cluster move`. If it was removed, stop it"
             );
         }
         is_told = is_left_out;
@@ -663,8 +664,8 @@ fn tell_of_other_name(settings: &MemberSettings, recorded: Option<&(String, Stri
             recorded = address,
             configured = %settings.address,
             "the other members reach this node under another address than raft.advertise_address: \
-             correct it, or let the node join anew (zkpnet cluster remove, then an empty \
-             raft.data_dir and raft.join)"
+             correct it, or record it with `zkpnet cluster move {name} {}`",
+            settings.address
         );
     }
 }

@@ -9,7 +9,7 @@ mod tcp;
 pub use tcp::{AddressError, BindError, Refusal, Refused, TcpOptions, TcpTransport};
 
 use super::copies::{Outdated, Shown};
-use super::types::{ClusterId, Member, MemberRole, NodeId, StoreId, TypeConfig};
+use super::types::{ClusterId, Member, MemberRole, NodeId, ProcessId, StoreId, TypeConfig};
 use crate::common::lock;
 use crate::ledger::{
     BlobId, CircuitId, Digest, LogIndex, RulesVersion, Term, UnixMillis, WorkerId,
@@ -53,6 +53,8 @@ pub enum PeerRequest {
     Identify,
     /// The receiver has joined, and the leader sends it its node id.
     Assign(NodeAssignment),
+    /// An operator moves the receiver. It is to connect to these members, at these addresses.
+    Introduce(BTreeMap<NodeId, String>),
 }
 
 /// See [`PeerRequest::Probe`].
@@ -289,6 +291,13 @@ pub enum PeerReply {
     Identity(Box<Identity>),
     /// Whether the receiver accepts its node id.
     Assigned(Result<(), String>),
+    /// The answer to [`PeerRequest::Introduce`].
+    Introduced {
+        /// The process that answers.
+        process: ProcessId,
+        /// The members that it has no connection to, with the reasons.
+        failures: BTreeMap<NodeId, String>,
+    },
 }
 
 /// Why a request got no reply.

@@ -311,6 +311,7 @@ const fn may_be_asked_by_anybody(request: &PeerRequest) -> bool {
             | PeerRequest::Probe(_)
             | PeerRequest::Identify
             | PeerRequest::Assign(_)
+            | PeerRequest::Introduce(_)
     )
 }
 

@@ -1,0 +1,29 @@
+//! `zkpnet cluster move`: records the new address of a member.
+
+use super::leader::{MemberService, change};
+use super::{Failure, Verdict};
+use serde_json::json;
+
+#[derive(Debug, clap::Args)]
+#[command(after_help = "\
+Stop the member, move its data directory, set its raft.advertise_address, and start it. Then:
+  zkpnet cluster move coordinator-3 10.0.0.13:7000 --server http://coordinator-1:8090")]
+pub(super) struct MoveArgs {
+    #[command(flatten)]
+    service: MemberService,
+    /// The member, by name or number
+    #[arg(value_name = "MEMBER")]
+    member: String,
+    /// The new address of its Raft port, host:port, as in its raft.advertise_address
+    #[arg(value_name = "ADDRESS")]
+    address: String,
+    /// Move it even if too few voters answer to shut its old process out; tasks can be lost if that
+    /// process still runs
+    #[arg(long)]
+    force: bool,
+}
+
+pub(super) fn run(args: &MoveArgs) -> Result<Verdict, Failure> {
+    let body = json!({"member": args.member, "address": args.address, "force": args.force});
+    change(&args.service, "move", &body)
+}
