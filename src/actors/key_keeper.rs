@@ -1,21 +1,24 @@
 //! The key keeper: it makes sure that every circuit in demand has a key.
 //!
-//! While this node leads, the key keeper makes missing keys, one at a time on a separate thread,
-//! and stores them. It makes a majority of the coordinators fetch each key, and then proposes its
-//! registration. The first registration of a circuit wins. If the same process makes proofs, keys
-//! are made within the proofs' limits ([`KeygenExecutor`]).
+//! While this node leads, the key keeper makes missing keys and stores them. Each tenant has one
+//! key in progress, and the tenants take turns on the threads. It makes a majority of the
+//! coordinators fetch each key, and then proposes its registration. The first registration of a
+//! circuit wins. If the same process makes proofs, keys are made within the proofs' limits
+//! ([`KeygenExecutor`]).
 //!
 //! An operator can replace a circuit's key, because the old key leaked or there is a better one.
 //! The leader makes the key, or takes one from its folder, and then proceeds as above. Open tasks
 //! continue with the new key.
 
-use super::circuits;
+use super::circuits::{self, owner_of};
 use super::files::{Blobs, Peers};
 use super::key_audit::{Audit, audit_next};
 use super::raft_node::{
     Committed, Completeness, LeadershipChanged, RaftNodeHandle, Subscriber, leading_term,
 };
-use super::runtime::{Address, Ask, AskError, CpuPool, GuardianHandle, JobError, Supervised};
+use super::runtime::{
+    Address, Ask, AskError, CpuPool, GuardianHandle, JobError, Party, Supervised, on_own_threads,
+};
 use crate::common::lock;
 use crate::ledger::{
     BlobId, Circuit, CircuitId, Command, Digest, Event, Ledger, Rejection, RulesVersion,
@@ -50,15 +53,26 @@ pub trait KeygenExecutor: Send + Sync + 'static {
     fn run(&self, work: &mut (dyn FnMut() + Send));
 }
 
+/// Makes a party's key on as many threads as the global rayon pool has, or on its share of them.
+struct OwnThreads(Party);
+
+impl KeygenExecutor for OwnThreads {
+    fn run(&self, work: &mut (dyn FnMut() + Send)) {
+        if on_own_threads("keys", self.0, rayon::current_num_threads(), &mut *work).is_err() {
+            work();
+        }
+    }
+}
+
 #[derive(Clone)]
 pub struct KeyMaker {
-    /// Waits for the key that is being made. One thread is enough.
+    /// Each of its threads waits for a key that is being made.
     pool: CpuPool,
     workshop: Option<Arc<dyn KeygenExecutor>>,
 }
 
 impl From<CpuPool> for KeyMaker {
-    /// Keys are made on all threads of the process's global rayon pool.
+    /// Keys are made on threads of their own.
     fn from(pool: CpuPool) -> Self {
         Self { pool, workshop: None }
     }
@@ -75,6 +89,9 @@ impl KeyMaker {
 pub struct KeyKeeper {
     parts: Parts,
     is_leading: bool,
+    /// The parties for which a key is being provided.
+    providing: BTreeSet<Party>,
+    /// Whether a key is being examined.
     is_busy: bool,
     is_woken: bool,
     /// Circuits whose key could not be provided in this pass. They do not delay the others.
@@ -100,8 +117,8 @@ struct Parts {
     in_progress: InProgress,
 }
 
-/// The circuit whose key is being made here.
-type InProgress = Arc<Mutex<Option<(String, Arc<KeygenProgress>)>>>;
+/// The circuits whose keys are being made here.
+type InProgress = Arc<Mutex<BTreeMap<String, Arc<KeygenProgress>>>>;
 
 #[derive(Message)]
 #[rtype(result = "()")]
@@ -124,6 +141,7 @@ impl KeyKeeper {
         let factory = move || Self {
             parts: parts.clone(),
             is_leading: false,
+            providing: BTreeSet::new(),
             is_busy: false,
             is_woken: false,
             set_aside: BTreeSet::new(),
@@ -142,57 +160,75 @@ impl KeyKeeper {
     }
 
     fn run(&mut self, context: &mut Context<Self>) {
-        if self.is_busy {
-            self.is_woken = true;
-            return;
+        if self.is_leading {
+            self.provide_missing(context);
+            self.audit(context);
         }
-        self.is_busy = true;
-        self.is_woken = false;
-        let parts = self.parts.clone();
-        let (is_leading, set_aside) = (self.is_leading, self.set_aside.clone());
-        let (audited, passed_over) = (Arc::clone(&self.audited), self.passed_over.clone());
-        let work = async move {
-            if !is_leading {
-                return Progress::NothingWanted;
-            }
-            match parts.provide_next(set_aside).await {
-                Progress::NothingWanted => {
-                    let is_seen = |key: &Digest| audited.contains(key) || passed_over.contains(key);
-                    match audit_next(&parts.raft, parts.blobs.peers(), is_seen).await {
-                        Audit::Done(digest) => Progress::Audited(digest),
-                        Audit::Missing(digest) => Progress::Missing(digest),
-                        Audit::NotNow => Progress::NotNow,
-                        Audit::NothingLeft => Progress::NothingWanted,
-                    }
-                }
-                other => other,
-            }
-        };
-        let next = |progress, keeper: &mut Self, context: &mut _| keeper.go_on(progress, context);
-        context.spawn(actix::fut::wrap_future(work).map(next));
+    }
+
+    /// Begins with the next missing key of every party that has none in progress.
+    fn provide_missing(&mut self, context: &mut Context<Self>) {
+        let Self { parts, providing, set_aside, .. } = self;
+        let next: Vec<_> = parts.raft.with_ledger(|ledger| {
+            let missing = parts.preload.iter().filter(|id| ledger.circuit(id).is_none());
+            let ids = missing.chain(ledger.wanted_circuits()).filter(|id| !set_aside.contains(*id));
+            let next = ids.filter_map(|id| {
+                let party = Some(owner_of(id)).filter(|party| !providing.contains(party))?;
+                let wanted = Wanted::find(ledger, id)?;
+                providing.insert(party);
+                Some((id.clone(), wanted))
+            });
+            next.collect()
+        });
+        for (id, wanted) in next {
+            let (parts, party) = (self.parts.clone(), owner_of(&id));
+            let work = actix::fut::wrap_future(async move { parts.provide(id, wanted).await });
+            context.spawn(work.map(move |progress, keeper: &mut Self, context| {
+                keeper.providing.remove(&party);
+                keeper.go_on(progress, context);
+            }));
+        }
     }
 
     fn go_on(&mut self, progress: Progress, context: &mut Context<Self>) {
-        self.is_busy = false;
         match progress {
-            Progress::Provided => self.run(context),
-            Progress::Audited(digest) => {
-                Arc::make_mut(&mut self.audited).insert(digest);
-                self.run(context);
-            }
-            Progress::Missing(digest) => {
-                self.passed_over.insert(digest);
-                self.wake_later(MISSING_PAUSE, context);
-                self.run(context);
-            }
-            Progress::NothingWanted if self.is_woken => self.run(context),
-            Progress::NothingWanted if self.set_aside.is_empty() => {}
-            Progress::NothingWanted | Progress::NotNow => self.wake_later(RETRY_PAUSE, context),
-            Progress::Failed(circuit) => {
-                self.set_aside.insert(circuit);
-                self.run(context);
-            }
+            Progress::Provided => {}
+            Progress::Failed(circuit) => _ = self.set_aside.insert(circuit),
+            Progress::NotNow => return self.wake_later(RETRY_PAUSE, context),
         }
+        if !self.set_aside.is_empty() {
+            self.wake_later(RETRY_PAUSE, context);
+        }
+        self.run(context);
+    }
+
+    /// Examines the keys for public secrets, one after the other.
+    fn audit(&mut self, context: &mut Context<Self>) {
+        self.is_woken = self.is_busy;
+        if self.is_busy || !self.is_leading {
+            return;
+        }
+        self.is_busy = true;
+        let (raft, peers) = (self.parts.raft.clone(), self.parts.blobs.peers().clone());
+        let (audited, passed_over) = (Arc::clone(&self.audited), self.passed_over.clone());
+        let work = async move {
+            let is_seen = |key: &Digest| audited.contains(key) || passed_over.contains(key);
+            audit_next(&raft, &peers, is_seen).await
+        };
+        context.spawn(actix::fut::wrap_future(work).map(|audit, keeper: &mut Self, context| {
+            keeper.is_busy = false;
+            match audit {
+                Audit::Done(digest) => _ = Arc::make_mut(&mut keeper.audited).insert(digest),
+                Audit::Missing(digest) => {
+                    keeper.passed_over.insert(digest);
+                    keeper.wake_later(MISSING_PAUSE, context);
+                }
+                Audit::NotNow => return keeper.wake_later(RETRY_PAUSE, context),
+                Audit::NothingLeft if keeper.is_woken => {}
+                Audit::NothingLeft => return,
+            }
+            keeper.audit(context);
+        }));
     }
 
     fn wake_later(&mut self, pause: Duration, context: &mut Context<Self>) {
@@ -204,32 +240,19 @@ impl KeyKeeper {
 
 enum Progress {
     Provided,
-    /// No coordinator could send this key for its examination.
-    Missing(Digest),
-    /// This key was examined for public secrets.
-    Audited(Digest),
-    NothingWanted,
     /// The key of this circuit could not be provided.
     Failed(CircuitId),
-    /// The ledger or too many coordinators cannot be reached now.
+    /// The ledger or too many coordinators cannot be reached now, or the key is not needed.
     NotNow,
 }
 
 impl Parts {
-    /// Finds or makes the key of one circuit that has none, and registers it.
-    async fn provide_next(&self, set_aside: BTreeSet<CircuitId>) -> Progress {
-        let question = |ledger: &Ledger| {
-            let missing = self.preload.iter().filter(|id| ledger.circuit(id).is_none());
-            let wanted =
-                missing.chain(ledger.wanted_circuits()).filter(|id| !set_aside.contains(*id));
-            wanted.filter_map(|id| Some((id.clone(), Wanted::find(ledger, id)?))).next()
-        };
-        let Some((id, wanted)) = self.raft.with_ledger(question) else {
-            return Progress::NothingWanted;
-        };
+    /// Finds or makes the key of a circuit that has none, and registers it.
+    async fn provide(&self, id: CircuitId, wanted: Wanted) -> Progress {
+        let peers = self.blobs.peers().acting_for(owner_of(&id));
         let _constraints = match &wanted {
             Wanted::Users(circuit) => {
-                match self.blobs.peers().open(BlobId::file(circuit.constraints.digest)).await {
+                match peers.open(BlobId::file(circuit.constraints.digest)).await {
                     Ok(pin) => Some(pin),
                     Err(error) => {
                         tracing::warn!(circuit = %id, %error, "a circuit has no key yet");
@@ -247,7 +270,8 @@ impl Parts {
         }
         let provided = self.with_progress(&id, wanted).await.map_err(|error| error.to_string());
         let (circuit, _key) = match provided.flatten() {
-            Ok(provided) => provided,
+            Ok(Some(provided)) => provided,
+            Ok(None) => return Progress::NotNow,
             Err(error) => {
                 tracing::error!(circuit = %id, error, "no key could be provided");
                 return Progress::Failed(id);
@@ -290,23 +314,31 @@ impl Parts {
         self.blobs.publish(key.id.tenant(), id, bytes).await.map_err(|error| error.to_string())
     }
 
-    /// Finds or makes a key, and logs the progress.
+    /// Finds or makes a key, and logs the progress. `None` if the key is not needed when its turn
+    /// comes.
     async fn with_progress(
         &self,
         id: &CircuitId,
         wanted: Wanted,
-    ) -> Result<Result<(Circuit, Pin), String>, JobError> {
-        let earlier = Arc::clone(&self.made);
+    ) -> Result<Result<Option<(Circuit, Pin)>, String>, JobError> {
+        let (earlier, raft, own_id) = (Arc::clone(&self.made), self.raft.clone(), id.clone());
+        let is_needed = move || {
+            let is_missing = |ledger: &Ledger| {
+                ledger.circuit(&own_id).is_none() && Wanted::find(ledger, &own_id).is_some()
+            };
+            leading_term(&raft.leadership()).is_some() && raft.with_ledger(is_missing)
+        };
         let provide = move |store: &KeyStore,
                             workshop: Option<&dyn KeygenExecutor>,
                             progress: &KeygenProgress| match &wanted {
+            _ if !is_needed() => Ok(None),
             Wanted::BuiltIn(spec) => {
                 let manifest = find_or_make(store, workshop, spec, progress);
                 let manifest = manifest.map_err(|error| error.to_string())?;
                 let circuit = registration(spec, &manifest);
                 let circuit = circuit.ok_or("the key's manifest cannot be registered")?;
                 let pin = store.files().pin(circuit.proving_key);
-                Ok((circuit, pin))
+                Ok(Some((circuit, pin)))
             }
             Wanted::Users(circuit) => {
                 let known = lock(&earlier).get(&circuit.id).cloned();
@@ -314,32 +346,34 @@ impl Parts {
                     && made.constraint_digest == circuit.constraints.digest
                     && let Ok(pin) = store.files().open(BlobId::file(made.proving_key))
                 {
-                    return Ok((made, pin));
+                    return Ok(Some((made, pin)));
                 }
                 let (made, pin) = make_for_user(store, workshop, circuit, progress)?;
                 lock(&earlier).insert(circuit.id.clone(), made.clone());
-                Ok((made, pin))
+                Ok(Some((made, pin)))
             }
         };
-        self.watched(id.as_str(), provide).await
+        self.watched(id, provide).await
     }
 
     /// Runs `work` on a circuit's key, and logs its progress.
     async fn watched<T: Send + 'static>(
         &self,
-        circuit: &str,
+        id: &CircuitId,
         work: impl FnOnce(&KeyStore, Option<&dyn KeygenExecutor>, &KeygenProgress) -> T + Send + 'static,
     ) -> Result<T, JobError> {
         let progress = Arc::new(KeygenProgress::default());
         let (store, shown) = (self.store.clone(), Arc::clone(&progress));
-        *lock(&self.in_progress) = Some((circuit.to_owned(), Arc::clone(&progress)));
-        let KeyMaker { pool, workshop } = self.maker.clone();
+        let (circuit, party) = (id.as_str(), owner_of(id));
+        lock(&self.in_progress).insert(circuit.to_owned(), Arc::clone(&progress));
+        let pool = self.maker.pool.acting_for(party);
+        let workshop = self.maker.workshop.clone().unwrap_or_else(|| Arc::new(OwnThreads(party)));
         let mut making =
-            std::pin::pin!(pool.run(move || work(&store, workshop.as_deref(), &progress)));
+            std::pin::pin!(pool.run(move || work(&store, Some(&*workshop), &progress)));
         loop {
             match tokio::time::timeout(PROGRESS_PAUSE, making.as_mut()).await {
                 Ok(made) => {
-                    lock(&self.in_progress).take();
+                    lock(&self.in_progress).remove(circuit);
                     return made;
                 }
                 Err(_) => {
@@ -506,7 +540,8 @@ impl Handler<Wake> for KeyKeeper {
 
     fn handle(&mut self, _: Wake, context: &mut Self::Context) {
         self.timer = None;
-        self.set_aside.clear();
+        // A party's pass ends first, or two slow failures would starve its other circuits.
+        self.set_aside.retain(|id| self.providing.contains(&owner_of(id)));
         self.passed_over.clear();
         self.run(context);
     }
@@ -565,9 +600,7 @@ impl KeyKeeperHandle {
     /// How far this node is with the circuit's key, in percent. `None` if it makes no key for it.
     #[must_use]
     pub fn progress(&self, circuit: &str) -> Option<u8> {
-        let in_progress = lock(&self.in_progress);
-        let (_, progress) = in_progress.as_ref().filter(|(name, _)| name == circuit)?;
-        let KeygenStatus { done, total, .. } = progress.status();
+        let KeygenStatus { done, total, .. } = lock(&self.in_progress).get(circuit)?.status();
         u8::try_from(done.saturating_mul(100).checked_div(total).unwrap_or(0)).ok()
     }
 
@@ -619,7 +652,7 @@ impl Parts {
                           all are upgraded";
             return Err(ReplaceKeyError::Refused(reason.into()));
         }
-        let provided = self.watched(spec.name, move |store, workshop, progress| match key {
+        let provided = self.watched(&id, move |store, workshop, progress| match key {
             Some(digest) => {
                 let digest = Digest32::new(digest.0);
                 if store.files().has(&digest) {

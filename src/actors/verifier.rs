@@ -5,9 +5,13 @@
 //! half as long for each. No proof waits for others to arrive: a free thread takes what is there.
 //! Each proof still has its own job in the pool's queue and its own answer, whatever the results of
 //! the others.
+//!
+//! The proofs of workers and those that each tenant sends take turns. Tenants bypass the mailbox,
+//! so they cannot fill it.
 
 use super::runtime::{
-    Address, Ask, AskError, CpuPool, GuardianHandle, JobError, ReplyTo, Supervised, Thread,
+    Address, Ask, AskError, Cache, CpuPool, GuardianHandle, JobError, Party, ReplyTo, Supervised,
+    Thread,
 };
 use crate::common::lock;
 use crate::ledger::Digest;
@@ -23,7 +27,7 @@ use std::time::{Duration, Instant};
 const CHECK_LIMIT: Duration = Duration::from_secs(20);
 /// How many prepared keys are kept. Each takes about a hundred kilobytes for a key of one or two
 /// inputs, and at most 260.
-const PREPARED_KEYS_MAX: usize = 256;
+const PREPARED_KEYS_MAX: u64 = 256;
 /// The most proofs that are checked together. Beyond this a proof gains little, and the first waits
 /// for the last.
 const BATCH_MAX: usize = 64;
@@ -70,59 +74,54 @@ pub enum CheckError {
 }
 
 #[derive(Clone)]
-pub struct VerifierHandle(Address<Verifier>);
+pub struct VerifierHandle(Address<Verifier>, Checks);
 
 impl VerifierHandle {
     pub async fn check(&self, request: CheckProof) -> Result<Verdict, CheckError> {
         self.0.ask(request, CHECK_LIMIT).await?
     }
-}
 
-type PreparedKeys = Arc<Mutex<BTreeMap<Digest, Arc<AnyVerifyingKey>>>>;
+    /// Like [`Self::check`], within a party's share of the threads.
+    pub(crate) async fn check_for(
+        &self,
+        party: Party,
+        request: CheckProof,
+    ) -> Result<Verdict, CheckError> {
+        let (reply, answer) = ReplyTo::channel();
+        self.1.queue(party, Pending { request, reply });
+        let answer = tokio::time::timeout(CHECK_LIMIT, answer).await;
+        answer.ok().and_then(Result::ok).ok_or(AskError::NoReply(Verifier::NAME))?
+    }
+}
 
 /// A proof that waits for a thread.
 struct Pending {
-    number: u64,
     request: CheckProof,
     reply: ReplyTo<Result<Verdict, CheckError>>,
 }
 
-/// The waiting proofs by key, the oldest first. Each has a job in the pool's queue. The first job
-/// that runs takes its share of the proofs, and a job that finds none has nothing to do.
+/// The proofs that can be checked together: those of one party for one key.
+type Group = (Party, Digest);
+
+/// The waiting proofs, the oldest first. Each has a job in the pool's queue. The first job that
+/// runs takes its share of the proofs, and a job that finds none has nothing to do.
 #[derive(Default)]
-struct Waiting {
-    last: u64,
-    of_key: BTreeMap<Digest, VecDeque<Pending>>,
-}
+struct Waiting(BTreeMap<Group, VecDeque<Pending>>);
 
 impl Waiting {
-    /// Returns a number with which the proof can be withdrawn.
-    fn push(&mut self, request: CheckProof, reply: ReplyTo<Result<Verdict, CheckError>>) -> u64 {
-        self.last += 1;
-        let number = self.last;
-        self.of_key.entry(request.key).or_default().push_back(Pending { number, request, reply });
-        number
+    fn push(&mut self, party: Party, pending: Pending) {
+        self.0.entry((party, pending.request.key)).or_default().push_back(pending);
     }
 
     /// Takes the share of one of `threads` threads, so that the others have work, too.
-    fn take(&mut self, key: Digest, threads: usize) -> Vec<Pending> {
-        let Some(of_key) = self.of_key.get_mut(&key) else { return Vec::new() };
-        let share = of_key.len().div_ceil(threads.max(1)).min(BATCH_MAX);
-        let taken = of_key.drain(..share).collect();
-        if of_key.is_empty() {
-            self.of_key.remove(&key);
+    fn take(&mut self, group: Group, threads: usize) -> Vec<Pending> {
+        let Some(of_group) = self.0.get_mut(&group) else { return Vec::new() };
+        let share = of_group.len().div_ceil(threads.max(1)).min(BATCH_MAX);
+        let taken = of_group.drain(..share).collect();
+        if of_group.is_empty() {
+            self.0.remove(&group);
         }
         taken
-    }
-
-    fn withdraw(&mut self, key: Digest, number: u64) -> Option<Pending> {
-        let of_key = self.of_key.get_mut(&key)?;
-        let place = of_key.iter().position(|pending| pending.number == number)?;
-        let withdrawn = of_key.remove(place);
-        if of_key.is_empty() {
-            self.of_key.remove(&key);
-        }
-        withdrawn
     }
 }
 
@@ -157,25 +156,23 @@ impl Meters {
     }
 }
 
-pub struct Verifier {
+/// The threads and what they work with. Clones share them.
+#[derive(Clone)]
+struct Checks {
     pool: CpuPool,
     meters: Arc<Meters>,
-    prepared: PreparedKeys,
+    prepared: Arc<Cache<Digest, Arc<AnyVerifyingKey>>>,
     waiting: Arc<Mutex<Waiting>>,
 }
 
+pub struct Verifier(Checks);
+
 impl Verifier {
     pub async fn launch(guardian: &GuardianHandle, pool: CpuPool) -> VerifierHandle {
-        let prepared = PreparedKeys::default();
-        let waiting = Arc::<Mutex<Waiting>>::default();
-        let meters = Arc::new(Meters::new());
-        let factory = move || Self {
-            pool: pool.clone(),
-            meters: Arc::clone(&meters),
-            prepared: Arc::clone(&prepared),
-            waiting: Arc::clone(&waiting),
-        };
-        VerifierHandle(guardian.supervise(factory).await)
+        let (meters, prepared) = (Arc::new(Meters::new()), Arc::new(Cache::new(PREPARED_KEYS_MAX)));
+        let checks = Checks { pool, meters, prepared, waiting: Arc::default() };
+        let own = checks.clone();
+        VerifierHandle(guardian.supervise(move || Self(own.clone())).await, checks)
     }
 }
 
@@ -193,44 +190,43 @@ impl Handler<Ask<CheckProof>> for Verifier {
     type Result = ();
 
     fn handle(&mut self, ask: Ask<CheckProof>, _: &mut Self::Context) {
-        let (pool, prepared, waiting) =
-            (self.pool.clone(), Arc::clone(&self.prepared), Arc::clone(&self.waiting));
-        let meters = Arc::clone(&self.meters);
-        let Ask { message, reply } = ask;
-        let (key, threads) = (message.key, pool.threads());
-        let number = lock(&waiting).push(message, reply);
-        actix_rt::spawn(async move {
-            let (queue, own_meters) = (Arc::clone(&waiting), Arc::clone(&meters));
-            let check = move || {
-                let batch = lock(&queue).take(key, threads);
-                check(&prepared, batch, &own_meters);
-            };
-            if let Err(error) = pool.run(check).await {
-                // If no other job has taken this proof, no job will. If a job panicked while it was
-                // checking this proof, the proof is lost, and the caller sees that no answer comes.
-                if let Some(Pending { reply, .. }) = lock(&waiting).withdraw(key, number) {
-                    meters.not_checked.increment(1);
-                    reply.send(Err(error.into()));
-                }
-            }
-        });
+        self.0.queue(Party::Node, Pending { request: ask.message, reply: ask.reply });
     }
 }
 
-/// Checks proofs for one key, and answers each of them.
-fn check(prepared: &PreparedKeys, batch: Vec<Pending>, meters: &Meters) {
-    let began = Instant::now();
-    let Some(first) = batch.first() else { return };
-    let verdicts = match prepare(prepared, &first.request) {
-        Ok(key) => check_with(&key, &batch),
-        Err(refused) => batch.iter().map(|_| Err(refused.clone())).collect(),
-    };
-    let took = began.elapsed() / u32::try_from(batch.len()).unwrap_or(u32::MAX);
-    for (pending, verdict) in batch.into_iter().zip(verdicts) {
-        meters.count(&verdict, took);
-        pending
-            .reply
-            .send(verdict.map(|is_valid| Verdict { is_valid, took }).map_err(CheckError::from));
+impl Checks {
+    /// If a job panics, its proofs are lost, and their callers see that no answer comes.
+    fn queue(&self, party: Party, pending: Pending) {
+        let (checks, key) = (self.clone(), pending.request.key);
+        // The lock is held until the proof is queued, because the job looks for it there.
+        let mut waiting = lock(&self.waiting);
+        match self.pool.acting_for(party).queue(move || checks.check(party, key)) {
+            Ok(()) => waiting.push(party, pending),
+            Err(error) => {
+                drop(waiting);
+                self.meters.not_checked.increment(1);
+                pending.reply.send(Err(error.into()));
+            }
+        }
+    }
+
+    /// Checks waiting proofs of a party for one key, and answers each of them.
+    fn check(&self, party: Party, key: Digest) {
+        let mut batch = lock(&self.waiting).take((party, key), self.pool.threads());
+        batch.retain(|pending| pending.reply.is_awaited());
+        let began = Instant::now();
+        let Some(first) = batch.first() else { return };
+        let prepare = || AnyVerifyingKey::of_ledger(&first.request.key_bytes).map(Arc::new);
+        let verdicts = match self.prepared.get_or_make(key, party, prepare) {
+            Ok(key) => check_with(&key, &batch),
+            Err(error) => vec![Err(VerifyError::from(error).into()); batch.len()],
+        };
+        let took = began.elapsed() / u32::try_from(batch.len()).unwrap_or(u32::MAX);
+        for (pending, verdict) in batch.into_iter().zip(verdicts) {
+            self.meters.count(&verdict, took);
+            let verdict = verdict.map(|is_valid| Verdict { is_valid, took });
+            pending.reply.send(verdict.map_err(CheckError::from));
+        }
     }
 }
 
@@ -239,22 +235,6 @@ fn check_with(key: &AnyVerifyingKey, batch: &[Pending]) -> Vec<Result<bool, Veri
     let claims: Vec<(&[u8], &[Bytes32])> =
         requests.map(|request| (&*request.proof, &*request.public_inputs)).collect();
     key.verify_batch(&claims).into_iter().map(|verdict| Ok(verdict?)).collect()
-}
-
-fn prepare(
-    prepared: &PreparedKeys,
-    request: &CheckProof,
-) -> Result<Arc<AnyVerifyingKey>, VerifyRefused> {
-    if let Some(key) = lock(prepared).get(&request.key) {
-        return Ok(Arc::clone(key));
-    }
-    let key = Arc::new(AnyVerifyingKey::of_ledger(&request.key_bytes).map_err(VerifyError::from)?);
-    let mut keys = lock(prepared);
-    if keys.len() >= PREPARED_KEYS_MAX {
-        keys.pop_first();
-    }
-    keys.insert(request.key, Arc::clone(&key));
-    Ok(key)
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@
 
 use super::*;
 use crate::actors::runtime::Guardian;
+use crate::ledger::TenantId;
 use crate::proof::keys::tests::shared_key;
 use crate::proof::{CircuitInput, MerkleWitness};
 use futures_util::future::join_all;
@@ -22,29 +23,24 @@ fn honest() -> CheckProof {
     request(proof.as_bytes().to_vec(), input.public_inputs().unwrap())
 }
 
-/// A verifier with one thread that is busy until the sender is dropped, and the proofs that wait
-/// for it.
-async fn blocked() -> (VerifierHandle, Arc<Mutex<Waiting>>, mpsc::Sender<()>) {
-    let pool = CpuPool::start("verifier", 1, 64).unwrap();
+/// A verifier whose one thread for this party is busy until the sender is dropped, and the proofs
+/// that wait for it.
+async fn blocked(party: Party) -> (VerifierHandle, Arc<Mutex<Waiting>>, mpsc::Sender<()>) {
+    let pool = CpuPool::fair("verifier", 1, 64);
     let (release, held) = mpsc::channel::<()>();
-    let holder = pool.clone();
-    actix_rt::spawn(async move { holder.run(move || held.recv().is_err()).await });
-    let waiting = Arc::<Mutex<Waiting>>::default();
+    let (started, has_started) = tokio::sync::oneshot::channel();
+    pool.acting_for(party).queue(move || _ = (started.send(()), held.recv())).unwrap();
+    has_started.await.unwrap();
     let (guardian, _) = Guardian::launch();
-    let shared = Arc::clone(&waiting);
-    let factory = move || Verifier {
-        pool: pool.clone(),
-        meters: Arc::new(Meters::new()),
-        prepared: PreparedKeys::default(),
-        waiting: Arc::clone(&shared),
-    };
-    (VerifierHandle(guardian.supervise(factory).await), waiting, release)
+    let verifier = Verifier::launch(&guardian, pool).await;
+    let waiting = Arc::clone(&verifier.1.waiting);
+    (verifier, waiting, release)
 }
 
 #[actix_rt::test]
 async fn proofs_that_wait_together_are_checked_together_and_each_gets_its_own_answer() {
     let honest = honest();
-    let (verifier, waiting, release) = blocked().await;
+    let (verifier, waiting, release) = blocked(Party::Node).await;
     let false_one = CheckProof { public_inputs: vec![Bytes32::ZERO], ..honest.clone() };
     let cut_short = CheckProof { proof: honest.proof[..191].to_vec(), ..honest.clone() };
     let no_points = CheckProof { proof: vec![0; 192], ..honest.clone() };
@@ -64,7 +60,7 @@ async fn proofs_that_wait_together_are_checked_together_and_each_gets_its_own_an
         let verifier = verifier.clone();
         async move { verifier.check(request).await }
     })));
-    while lock(&waiting).of_key.values().map(VecDeque::len).sum::<usize>() < count {
+    while lock(&waiting).0.values().map(VecDeque::len).sum::<usize>() < count {
         tokio::task::yield_now().await;
     }
     drop(release);
@@ -87,28 +83,36 @@ async fn proofs_that_wait_together_are_checked_together_and_each_gets_its_own_an
     let shares: std::collections::BTreeSet<Duration> =
         answers.iter().flatten().map(|verdict| verdict.took).collect();
     assert_eq!(shares.len(), 1, "{answers:?}");
-    assert!(lock(&waiting).of_key.is_empty());
+    assert!(lock(&waiting).0.is_empty());
 }
 
-fn reply() -> ReplyTo<Result<Verdict, CheckError>> {
-    ReplyTo::to_nobody()
+#[actix_rt::test]
+async fn a_tenant_with_a_full_queue_holds_up_neither_workers_nor_other_tenants() {
+    let [busy, quiet] = [1, 2].map(|tenant| Party::Tenant(TenantId(tenant)));
+    let (honest, (verifier, _, _release)) = (honest(), blocked(busy).await);
+    for _ in 0..64 {
+        verifier.1.queue(busy, Pending { request: honest.clone(), reply: ReplyTo::to_nobody() });
+    }
+    let full = CheckError::Job(JobError::QueueFull("verifier"));
+    assert_eq!(verifier.check_for(busy, honest.clone()).await, Err(full));
+    assert!(verifier.check_for(quiet, honest.clone()).await.unwrap().is_valid);
+    assert!(verifier.check(honest).await.unwrap().is_valid);
 }
 
 #[test]
 fn a_thread_takes_its_share_of_one_key_the_oldest_first_and_never_too_many() {
-    let of = |key: u8| CheckProof { key: Digest([key; 32]), ..request(Vec::new(), Vec::new()) };
+    let group = |key: u8| (Party::Node, Digest([key; 32]));
     let mut waiting = Waiting::default();
-    let numbers: Vec<u64> = (0..200).map(|_| waiting.push(of(1), reply())).collect();
-    let other = waiting.push(of(2), reply());
-    let taken: Vec<u64> =
-        waiting.take(Digest([1; 32]), 4).iter().map(|pending| pending.number).collect();
-    assert_eq!(taken, numbers[..50]);
-    assert_eq!(waiting.take(Digest([1; 32]), 1).len(), BATCH_MAX);
-    assert_eq!(waiting.take(Digest([1; 32]), 2).len(), 43);
-    assert!(waiting.withdraw(Digest([1; 32]), numbers[0]).is_none(), "it was taken");
-    assert_eq!(waiting.withdraw(Digest([1; 32]), numbers[199]).unwrap().number, numbers[199]);
-    assert_eq!(waiting.take(Digest([1; 32]), 1).len(), 42);
-    assert!(waiting.take(Digest([1; 32]), 1).is_empty());
-    assert_eq!(waiting.withdraw(Digest([2; 32]), other).unwrap().number, other);
-    assert!(waiting.of_key.is_empty());
+    for (key, number) in (0..200).map(|number| (1, number)).chain([(2, 0)]) {
+        let request = CheckProof { key: group(key).1, ..request(vec![number], Vec::new()) };
+        waiting.push(Party::Node, Pending { request, reply: ReplyTo::to_nobody() });
+    }
+    let taken = waiting.take(group(1), 4);
+    assert!(taken.iter().map(|pending| pending.request.proof[0]).eq(0..50));
+    assert_eq!(waiting.take(group(1), 1).len(), BATCH_MAX);
+    assert_eq!(waiting.take(group(1), 2).len(), 43);
+    assert_eq!(waiting.take(group(1), 1).len(), 43);
+    assert!(waiting.take(group(1), 1).is_empty());
+    assert_eq!(waiting.take(group(2), 1).len(), 1);
+    assert!(waiting.0.is_empty());
 }

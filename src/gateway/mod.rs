@@ -16,7 +16,7 @@ mod waiting;
 
 use crate::http::{
     self, Check, HttpError, HttpOptions, Limits, Phase, Problem, ProblemCode, Readiness, RequestId,
-    RunningServer,
+    RunningServer, Shares,
 };
 use crate::telemetry::table;
 use actix_web::{HttpRequest, HttpResponse, web};
@@ -26,13 +26,11 @@ use rustls::RootCertStore;
 use serde::Serialize;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-/// The most writes in progress at once. Each holds a body in memory.
+/// The most writes of a lone credential in progress at once. Each holds a body in memory.
 const WRITES_IN_HAND_MAX: usize = 1024;
-/// The most reads in progress at once. Most of them wait for a proof. Each holds a connection to a
-/// coordinator.
+/// The same for reads. Most of them wait for a proof. Each holds a connection to a coordinator.
 const READS_IN_HAND_MAX: usize = 8192;
 
 #[derive(Clone, Debug)]
@@ -68,11 +66,11 @@ pub enum GatewayError {
 /// The state that all requests share.
 struct GatewayState {
     coordinators: Arc<Coordinators>,
-    writes: Arc<Semaphore>,
-    reads: Arc<Semaphore>,
+    writes: Shares,
+    reads: Shares,
     /// Limits the reads that wait for the end of a task, and the streams of events, so that slots
     /// and connections remain for other requests.
-    waits: Arc<Semaphore>,
+    waits: Shares,
     readiness: Readiness,
     metrics: PrometheusHandle,
     /// The longest time for one request, without its `wait` and without retries.
@@ -103,11 +101,12 @@ pub fn start(
     }
     let connections =
         options.http.threads.max(1).saturating_mul(options.http.connections_per_thread_max);
+    let waits = connections.min(READS_IN_HAND_MAX) / 2;
     let state = web::Data::new(GatewayState {
         coordinators: Arc::new(coordinators),
-        writes: Arc::new(Semaphore::new(WRITES_IN_HAND_MAX)),
-        reads: Arc::new(Semaphore::new(READS_IN_HAND_MAX)),
-        waits: Arc::new(Semaphore::new(connections.min(READS_IN_HAND_MAX) / 2)),
+        writes: Shares::with_reserve(WRITES_IN_HAND_MAX),
+        reads: Shares::with_reserve(READS_IN_HAND_MAX),
+        waits: Shares::new(waits + waits / 2, waits),
         readiness,
         metrics: metrics.clone(),
         request_timeout: options.http.request_timeout,

@@ -29,6 +29,7 @@ pub use problem::{ProblemBody, ProblemCode};
 pub use server::{HttpError, HttpOptions, RunningServer, openapi_json, start};
 pub use state::{AdminGate, AppState, Phase, Readiness};
 // The gateway serves the same API and reuses these items.
+pub(crate) use crate::actors::runtime::{Party, Share, Shares};
 pub(crate) use access::KEY_REQUIRED_HEADER;
 pub(crate) use api::health::{Check, answer_readiness, livez, metrics_page};
 pub(crate) use api::iden3;

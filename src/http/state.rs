@@ -6,6 +6,7 @@ use crate::actors::circuits::CircuitService;
 use crate::actors::cluster_service::ClusterService;
 use crate::actors::key_keeper::KeyKeeperHandle;
 use crate::actors::raft_node::RaftNodeHandle;
+use crate::actors::runtime::{CpuPool, Shares};
 use crate::actors::tasks::TasksHandle;
 use crate::actors::webhooks::WebhooksHandle;
 use crate::actors::worker_registry::WorkerRegistryHandle;
@@ -15,7 +16,7 @@ use metrics_exporter_prometheus::PrometheusHandle;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::watch;
 
 /// The state of the handlers. Cheap to clone.
 #[derive(Clone)]
@@ -231,28 +232,39 @@ pub(crate) struct Limits {
     /// Extra time for the task service beyond the request's time limit. The task service ends its
     /// own work in time, and its errors say more than a timeout here.
     pub(super) answer_grace: Duration,
-    /// Memory that the bodies of all requests share, in units of [`BODY_UNIT_BYTES`]. The first
-    /// [`BODY_FREE_BYTES`] of each body do not count.
-    pub(super) body_room: Arc<Semaphore>,
-    /// Limits the checks of proofs with a key that came in the request.
-    pub(super) key_checks: Arc<Semaphore>,
+    /// The bytes of memory that the bodies of all requests share. The first [`BODY_FREE_BYTES`] of
+    /// each body do not count.
+    pub(super) body_room: Shares,
+    /// The requests in progress.
+    pub(super) requests: Shares,
+    /// Those of them that propose a command other than a submission.
+    pub(super) changes: Shares,
+    /// Threads for what would delay the other clients of a serving thread, such as parsing a large
+    /// body. Their number bounds the memory of parsed bodies.
+    pub(super) threads: CpuPool,
 }
 
 /// The default of `http.witness_bytes_max`.
 pub(super) const WITNESS_BYTES_MAX: u64 = 1 << 30;
 const ANSWER_GRACE: Duration = Duration::from_secs(5);
-/// Bodies are counted in units of this many bytes, because a semaphore has a limited number of
-/// permits.
-pub(super) const BODY_UNIT_BYTES: usize = 1024;
 /// The first bytes of each body that do not count against the shared memory. A few slow clients
 /// with large bodies must not block the usual small ones. The number of connections limits the
 /// total.
 pub(super) const BODY_FREE_BYTES: usize = 16 * 1024;
-/// Memory for all bodies together: about a dozen bodies of the default size limit. A parsed body
-/// takes a small multiple of its size.
+/// Memory for all bodies together. A lone tenant gets half of it: six bodies of the default limit.
 const BODIES_BYTES_MAX: usize = 128 << 20;
-/// How many keys of clients are read at once. Each keeps a CPU core busy.
-const KEY_CHECKS_MAX: usize = 2;
+/// The most requests in progress that the task service takes.
+const REQUESTS_MAX: usize = 16_384;
+/// Half of the commands that may wait in the Raft node. The scheduler and inputs need the rest.
+const CHANGES_MAX: usize = 512;
+/// The threads of a lone tenant, and the length of its queue.
+const THREADS_MAX: usize = 4;
+const QUEUE: usize = 1_024;
+
+/// Slots of which a lone tenant gets three quarters.
+fn slots(total: usize) -> Shares {
+    Shares::new(total, total - total / 4)
+}
 
 impl Limits {
     pub(crate) fn new(
@@ -260,20 +272,24 @@ impl Limits {
         wait_max: Duration,
         request_timeout: Duration,
     ) -> Self {
-        let room = BODIES_BYTES_MAX
-            .max(body_bytes_max)
-            .div_ceil(BODY_UNIT_BYTES)
-            .min(Semaphore::MAX_PERMITS);
-        let body_room = Arc::new(Semaphore::new(room));
+        // A second tenant gets a quarter, which must be enough for its largest body.
+        let room = BODIES_BYTES_MAX.max(body_bytes_max.saturating_mul(4));
         Self {
             body_bytes_max,
             witness_bytes_max: WITNESS_BYTES_MAX,
             wait_max,
             request_timeout,
             answer_grace: ANSWER_GRACE,
-            body_room,
-            key_checks: Arc::new(Semaphore::new(KEY_CHECKS_MAX)),
+            body_room: Shares::with_reserve(room / 2),
+            requests: slots(REQUESTS_MAX),
+            changes: slots(CHANGES_MAX),
+            threads: CpuPool::fair("requests", num_cpus::get().min(THREADS_MAX), QUEUE),
         }
+    }
+
+    /// Fits the requests in progress to the server's number of connections.
+    pub(super) fn with_connections(self, connections: usize) -> Self {
+        Self { requests: slots(connections.min(REQUESTS_MAX)), ..self }
     }
 
     /// Extends the grace time of answers by `more`.

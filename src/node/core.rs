@@ -3,7 +3,7 @@
 //! workers run in the same process or elsewhere.
 
 use super::process::NodeFigures;
-use super::{NodeError, parts, pool};
+use super::{NodeError, parts};
 use crate::actors::archivist::{Archivist, ArchivistHandle};
 use crate::actors::circuits::CircuitService;
 use crate::actors::cluster_service::ClusterService;
@@ -12,7 +12,7 @@ use crate::actors::files::{self, Blobs, Peers};
 use crate::actors::key_keeper::{KeyKeeper, KeyKeeperHandle, KeyMaker, KeygenExecutor};
 use crate::actors::raft_node::{RaftNode, RaftNodeHandle};
 use crate::actors::resealer;
-use crate::actors::runtime::{Address, GivenUp, Guardian, GuardianHandle, Loops};
+use crate::actors::runtime::{Address, CpuPool, GivenUp, Guardian, GuardianHandle, Loops};
 use crate::actors::scheduler::Scheduler;
 use crate::actors::tasks::{Tasks, TasksHandle, TasksParts};
 use crate::actors::verifier::Verifier;
@@ -21,6 +21,7 @@ use crate::actors::worker_registry::{WorkerRegistry, WorkerRegistryHandle};
 use crate::backup::BackupService;
 use crate::config::Config;
 use crate::http::{self, Access};
+use crate::ledger::Policy;
 use crate::raft::{EventStream, RaftService};
 use crate::sealing::DataKey;
 use crate::store::KeyStore;
@@ -28,6 +29,8 @@ use crate::telemetry::Source;
 use std::path::Path;
 use std::sync::Arc;
 use tokio::sync::mpsc;
+
+// The threads and queues are those of a lone tenant. Each pool has more for the others.
 
 /// Maximum number of large trees that wait to be hashed. Each one takes megabytes.
 const TREE_QUEUE: usize = 8;
@@ -39,6 +42,8 @@ const FILE_QUEUE: usize = 256;
 /// Threads that check the inputs of users' circuits, and the length of their queue.
 const INPUT_THREADS: usize = 2;
 const INPUT_QUEUE: usize = 64;
+/// Each tenant has at most one key that waits to be made.
+const KEY_QUEUE: usize = Policy::TENANTS_MAX;
 
 /// Files that are opened before Raft starts. A node that lacks one of them fails before it takes
 /// part in the cluster.
@@ -89,14 +94,14 @@ async fn start_key_keeper(
     store: &KeyStore,
     blobs: &Blobs,
     workshop: Option<Arc<dyn KeygenExecutor>>,
-) -> Result<KeyKeeperHandle, NodeError> {
+) -> KeyKeeperHandle {
     let preload = parts::preload(config);
-    let mut key_maker = KeyMaker::from(pool("key-maker", 1, 1)?);
+    let mut key_maker = KeyMaker::from(CpuPool::fair("key-maker", 1, KEY_QUEUE));
     if let Some(workshop) = workshop {
         key_maker = key_maker.within(workshop);
     }
     let (raft_node, store, peers) = (raft_node.clone(), store.clone(), blobs.peers().clone());
-    Ok(KeyKeeper::launch(guardian, raft_node, store, key_maker, peers, preload).await)
+    KeyKeeper::launch(guardian, raft_node, store, key_maker, peers, preload).await
 }
 
 /// Starts what stores files on all coordinators.
@@ -105,15 +110,16 @@ async fn start_file_services(
     guardian: &GuardianHandle,
     (raft, raft_node): (&RaftService, &RaftNodeHandle),
     Files { data_key, store }: &Files,
-) -> Result<(Blobs, Address<files::Files>, CircuitService), NodeError> {
-    let peers = Peers::new(raft.clone(), store.clone(), pool("files", FILE_THREADS, FILE_QUEUE)?);
+) -> (Blobs, Address<files::Files>, CircuitService) {
+    let pool = CpuPool::fair("files", FILE_THREADS, FILE_QUEUE);
+    let peers = Peers::new(raft.clone(), store.clone(), pool);
     raft.answer_key_requests(Arc::new(peers.clone()));
     let blobs = Blobs::new(raft_node.clone(), peers.clone())
         .configured(data_key.clone(), config.tasks.tenant_input_bytes_max.bytes());
     let actor = files::Files::launch(guardian, blobs.clone(), config.storage.scrub_interval).await;
-    let checks = pool("inputs", INPUT_THREADS, INPUT_QUEUE)?;
+    let checks = CpuPool::fair("inputs", INPUT_THREADS, INPUT_QUEUE);
     let circuits = CircuitService::launch(guardian, raft_node.clone(), peers, checks).await;
-    Ok((blobs, actor, circuits))
+    (blobs, actor, circuits)
 }
 
 /// Starts the loop that seals inputs again after the data key was replaced.
@@ -170,9 +176,8 @@ impl Core {
         let (data_key, store) = (files.data_key.clone(), files.store.clone());
         let (guardian, given_up) = Guardian::launch();
         let raft_node = RaftNode::launch(&guardian, raft.clone(), events).await;
-        let verifier_pool =
-            pool("verifier", config.verifier.threads as usize, config.verifier.queue as usize)?;
-        let verifier = Verifier::launch(&guardian, verifier_pool).await;
+        let (threads, queue) = (config.verifier.threads as usize, config.verifier.queue as usize);
+        let verifier = Verifier::launch(&guardian, CpuPool::fair("verifier", threads, queue)).await;
         let registry = WorkerRegistry::launch(
             &guardian,
             raft_node.clone(),
@@ -185,7 +190,7 @@ impl Core {
         let scheduler =
             Scheduler::launch(&guardian, raft_node.clone(), registry.clone(), policy).await;
         let (blobs, files, circuits) =
-            start_file_services(config, &guardian, (&raft, &raft_node), &files).await?;
+            start_file_services(config, &guardian, (&raft, &raft_node), &files).await;
         let (archivist, webhooks) =
             start_senders(config, &guardian, &raft, &raft_node, &data_key, &circuits).await?;
         let loops = Loops::new(&guardian);
@@ -201,15 +206,14 @@ impl Core {
             scheduler,
             archivist,
             room: parts::disk_room(config, &loops),
-            reducer: pool("reducer", 1, REDUCER_QUEUE)?,
-            tree_builder: pool("tree-builder", 1, TREE_QUEUE)?,
+            reducer: CpuPool::fair("reducer", 1, REDUCER_QUEUE),
+            tree_builder: CpuPool::fair("tree-builder", 1, TREE_QUEUE),
             data_key,
             input_files: blobs.clone(),
             key_origin_min: parts::key_origin_min(config),
         };
         let tasks = Tasks::launch(&guardian, parts).await;
-        let keys =
-            start_key_keeper(config, &guardian, &raft_node, &store, &blobs, workshop).await?;
+        let keys = start_key_keeper(config, &guardian, &raft_node, &store, &blobs, workshop).await;
         Ok(Self {
             cluster: ClusterService::new(raft.clone())
                 .with_blobs(blobs)

@@ -13,6 +13,7 @@ mod large_generators;
 mod offline;
 mod store;
 mod transfers;
+mod turns;
 mod versions;
 mod witnesses;
 mod workers;

@@ -14,6 +14,7 @@ mod reaching;
 mod reads;
 mod real;
 mod streams;
+mod turns;
 mod waits;
 mod writes;
 

@@ -120,6 +120,10 @@ impl Faults {
         }
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     pub(crate) fn json(&self) -> Value {
         json!(self.0)
     }

@@ -10,6 +10,7 @@ mod statements;
 mod submit;
 mod target;
 mod tasks;
+mod turns;
 
 use clap::Parser as _;
 use std::io;
@@ -27,7 +28,8 @@ const CONCURRENCY_MAX: u32 = 4096;
     version,
     about = "Measures a running zkpnet under load",
     after_help = "The variable ZKPNET_API_KEY has the API key, if the service requires one.\n\
-                  Exit codes: 0 done, 2 wrong usage, 3 the service did not answer or made no proof"
+                  Exit codes: 0 done, 1 `turns` missed its target, 2 wrong usage, 3 the service did \
+                  not answer or made no proof"
 )]
 struct Args {
     #[command(subcommand)]
@@ -42,6 +44,12 @@ enum BenchCommand {
     Tasks(TasksArgs),
     /// Compare the proofs per second of the service with those of the prover alone, in turns
     Service(ServiceArgs),
+    /// Let one tenant overload each shared resource in turn, and time the submissions of another
+    ///
+    /// The target is no error, and a median of at most three times that of the idle service. This
+    /// leaves two tenants and their files behind, so use a service that is made for it. Run it
+    /// without workers: tasks are cancelled, and the load `waits` needs a task that stays open.
+    Turns(TurnsArgs),
 }
 
 #[derive(Debug, clap::Args)]
@@ -127,15 +135,47 @@ struct ServiceArgs {
     tables: u32,
 }
 
+#[derive(Debug, clap::Args)]
+struct TurnsArgs {
+    /// Address of a gateway, or of the leader
+    #[arg(long, env = SERVER_VARIABLE, default_value = "http://127.0.0.1:8080", value_name = "URL")]
+    server: String,
+    /// The file with the cluster's token, with which two tenants are created; without it,
+    /// ZKPNET_API_KEY must have an operator's key
+    #[arg(long, value_name = "FILE")]
+    token_file: Option<PathBuf>,
+    /// The folder with the small circuit and the endless generator, from zkpnet's source
+    #[arg(long, default_value = "tests/fixtures/circom", value_name = "FOLDER")]
+    fixtures: PathBuf,
+    /// A `.zkey` of real size, for the load `key-checks`
+    #[arg(long, value_name = "FILE")]
+    key: Option<PathBuf>,
+    /// The `.wasm` of that key's circuit
+    #[arg(long, value_name = "FILE", requires = "key")]
+    generator: Option<PathBuf>,
+    /// The loads to run; by default all
+    #[arg(long, value_enum, value_delimiter = ',', value_name = "LOAD")]
+    only: Vec<turns::Load>,
+    /// Duration of each idle and each loaded phase
+    #[arg(long, default_value = "1500ms", value_parser = duration, value_name = "TIME")]
+    phase: Duration,
+    /// Output format
+    #[arg(long, value_enum, default_value_t = Format::Text)]
+    output: Format,
+}
+
 /// What a measurement found.
 enum Outcome {
     Measured,
+    /// The service missed the target.
+    Missed,
     NoAnswer,
 }
 
 fn main() -> ExitCode {
     match run(&Args::parse().command) {
         Ok(Outcome::Measured) => ExitCode::SUCCESS,
+        Ok(Outcome::Missed) => ExitCode::from(1),
         Ok(Outcome::NoAnswer) => ExitCode::from(3),
         // The reader of the output has closed it, as `| head` does. This is not an error.
         Err(error) if is_broken_pipe(&error) => ExitCode::SUCCESS,
@@ -153,6 +193,7 @@ fn run(command: &BenchCommand) -> anyhow::Result<Outcome> {
         BenchCommand::Submit(args) => runtime.block_on(submit::run(args)),
         BenchCommand::Tasks(args) => runtime.block_on(tasks::run(args)),
         BenchCommand::Service(args) => runtime.block_on(service::run(args)),
+        BenchCommand::Turns(args) => runtime.block_on(turns::run(args)),
     }
 }
 

@@ -125,7 +125,7 @@ fn refusal(status: u16, body: &[u8]) -> Kind {
     Kind(code.map_or_else(|| format!("status_{status}"), str::to_owned))
 }
 
-fn authority(url: &str) -> anyhow::Result<String> {
+pub(crate) fn authority(url: &str) -> anyhow::Result<String> {
     let uri: hyper::Uri =
         url.trim_end_matches('/').parse().with_context(|| format!("{url:?} is no address"))?;
     ensure!(

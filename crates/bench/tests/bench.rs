@@ -20,6 +20,7 @@ struct Service {
     url: String,
     /// Stops the node when it is dropped.
     running: Option<(oneshot::Sender<()>, JoinHandle<()>)>,
+    folder: tempfile::TempDir,
     _alone: MutexGuard<'static, ()>,
 }
 
@@ -34,12 +35,23 @@ impl Drop for Service {
 
 impl Service {
     fn start() -> Self {
+        Self::with(&[])
+    }
+
+    fn with(settings: &'static [(&'static str, &'static str)]) -> Self {
         static ALONE: Mutex<()> = Mutex::new(());
         let alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
         let ((stop, stopped), (sender, address)) = (oneshot::channel(), mpsc::channel());
-        let thread = std::thread::spawn(move || run_node(&sender, stopped));
+        let folder = tempfile::tempdir().unwrap();
+        let data = folder.path().display().to_string();
+        let thread = std::thread::spawn(move || run_node(&data, settings, &sender, stopped));
         let address: SocketAddr = address.recv_timeout(Duration::from_secs(120)).unwrap();
-        Self { url: format!("http://{address}"), running: Some((stop, thread)), _alone: alone }
+        Self {
+            url: format!("http://{address}"),
+            running: Some((stop, thread)),
+            folder,
+            _alone: alone,
+        }
     }
 
     /// The number of tasks that the node has counted as submitted.
@@ -58,14 +70,18 @@ impl Service {
 }
 
 /// Runs a node until the other end of `stopped` is dropped.
-fn run_node(started: &mpsc::Sender<SocketAddr>, stopped: oneshot::Receiver<()>) {
+fn run_node(
+    data: &str,
+    more: &[(&'static str, &str)],
+    started: &mpsc::Sender<SocketAddr>,
+    stopped: oneshot::Receiver<()>,
+) {
     static METRICS: OnceLock<PrometheusHandle> = OnceLock::new();
     let metrics = || PrometheusBuilder::new().install_recorder().unwrap();
     let metrics = METRICS.get_or_init(metrics).clone();
-    let folder = tempfile::tempdir().unwrap();
-    let settings =
-        [("http.port", "0".to_owned()), ("storage.data_dir", folder.path().display().to_string())];
-    let flags = settings.map(|(key, value)| FlagOverride { key, value, flag: "--test" }).to_vec();
+    let settings = [&[("http.port", "0"), ("storage.data_dir", data)], more].concat();
+    let flag = |(key, value): (_, &str)| FlagOverride { key, value: value.into(), flag: "--test" };
+    let flags = settings.into_iter().map(flag).collect();
     let loaded = load(&LoadRequest { flags, ..LoadRequest::new(Role::Dev) }).unwrap();
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
     actix_rt::System::with_tokio_rt(move || runtime).block_on(async move {
@@ -211,6 +227,24 @@ fn a_bench_of_a_service_that_is_not_there_ends_before_its_first_round() {
     assert_eq!((output.status.code(), output.stdout.len()), (Some(3), 0));
     let said = String::from_utf8(output.stderr).unwrap();
     assert!(said.contains("not_connected"), "{said}");
+}
+
+#[test]
+fn a_bench_of_turns_has_both_tenants_served_and_reports_each_load() {
+    let service = Service::with(&[("auth.required", "true")]);
+    let fixtures = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/fixtures/circom");
+    let arguments = ["turns", "--server", &service.url, "--fixtures", fixtures, "--phase", "1ms"];
+    let token = service.folder.path().join("admin.token");
+    let only = ["--token-file", token.to_str().unwrap(), "--only", "key-checks,downloads,verify"];
+    let (report, code) = bench(&[&arguments[..], &only].concat());
+    assert_eq!(code, i32::from(report["met"] != true), "{report}");
+    let loads = report["loads"].as_array().unwrap();
+    assert_eq!(loads.len(), 2, "without a key, its checks are left out: {report}");
+    for load in loads {
+        assert_eq!((&load["server_errors"], &load["errors"]), (&json!(0), &json!({})), "{report}");
+        assert!(load["busy_tenant"]["done"].as_u64() > Some(0), "{report}");
+        assert!(load["small"]["ratio"].is_f64() && load["large"]["ratio"].is_f64(), "{report}");
+    }
 }
 
 #[test]

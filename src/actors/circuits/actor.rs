@@ -3,9 +3,8 @@
 use super::additions::{Additions, Request, Ticket};
 use super::checks::Checker;
 use super::downloads::Exported;
-use super::usage::beyond;
-use super::{CircuitError, CircuitService, UserCircuitView};
-use crate::actors::runtime::{Address, Ask, CpuPool, JobError, ReplyTo, Supervised};
+use super::{CircuitError, CircuitService, UserCircuitView, owner_of};
+use crate::actors::runtime::{Address, Ask, CpuPool, JobError, ReplyTo, Supervised, Usage};
 use crate::ledger::CircuitId;
 use crate::proof::circuits::built_in::BuiltIn;
 use actix::fut::wrap_future;
@@ -101,7 +100,8 @@ impl Circuits {
 impl CircuitService {
     /// If a load of the same name is running, the result may be another version.
     pub(super) async fn loaded_version(&self, view: UserCircuitView) -> LoadResult {
-        self.actor.ask(Load { view, service: self.clone() }, LOAD_LIMIT).await?
+        let service = self.acting_for(owner_of(&view.circuit.id));
+        self.actor.ask(Load { view, service }, LOAD_LIMIT).await?
     }
 
     pub(super) async fn exported(&self, built_in: BuiltIn) -> Result<Arc<Exported>, CircuitError> {
@@ -114,7 +114,7 @@ fn keep(loaded: &mut Loaded, checker: Arc<Checker>) -> Vec<Arc<Checker>> {
     checker.usage.note();
     let replaced = loaded.insert(checker.circuit.id.clone(), checker);
     let usages = loaded.iter().map(|(id, checker)| (id.clone(), &checker.usage));
-    let excess = beyond(LOADED_BYTES_MAX, usages);
+    let excess = Usage::beyond(LOADED_BYTES_MAX, usages);
     excess.iter().filter_map(|id| loaded.remove(id)).chain(replaced).collect()
 }
 
@@ -168,7 +168,7 @@ impl Handler<Ask<Load>> for Circuits {
         let waiting = self.loading.entry(id.clone()).or_default();
         if waiting.len() >= LOAD_WAITERS_MAX {
             let reason = "too many inputs wait for the circuit to be loaded".to_owned();
-            return reply.send(Err(CircuitError::TryAgain(reason)));
+            return reply.send(Err(CircuitError::Overloaded(reason)));
         }
         waiting.push(reply);
         if waiting.len() > 1 {

@@ -3,8 +3,11 @@
 use super::actor::{Delivered, Join};
 use super::additions::{AddOptions, AddPhase, Job, NewKey, Outcome, Request, Step};
 use super::views::has_r1cs;
-use super::{CircuitError, CircuitService, NewCircuit, UserCircuitView, paths, registration};
+use super::{
+    CircuitError, CircuitService, NewCircuit, UserCircuitView, owner_of, paths, registration,
+};
 use crate::actors::raft_node::leading_term;
+use crate::actors::runtime::{JobError, on_own_threads};
 use crate::codec;
 use crate::ledger::{
     BlobId, Circuit, CircuitId, Command, Digest, FileRef, PutCircuit, RulesVersion, TenantId,
@@ -19,7 +22,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use tokio::sync::oneshot;
 
 /// The most public signals before version 5 of the ledger's rules.
 const EARLIER_SIGNALS_MAX: u32 = 128;
@@ -94,7 +96,8 @@ impl CircuitService {
             if let Some(view) = self.needs_no_check(&request) {
                 return Ok(Step::Done(view));
             }
-            let join = Join { request: request.clone(), service: self.clone() };
+            let service = self.acting_for(owner_of(request.id()));
+            let join = Join { request: request.clone(), service };
             let outcome = match self.actor.ask(join, JOIN_LIMIT).await??.wait(wait).await {
                 Step::Done(outcome) => outcome,
                 Step::Running(progress) => return Ok(Step::Running(progress)),
@@ -260,20 +263,27 @@ impl CircuitService {
         job: &Job,
     ) -> Result<(Inspected, Vec<Pin>), CircuitError> {
         let stored_bytes: u64 = stored.iter().map(|file| file.bytes).sum();
-        let turn = job.turn(stored_bytes + self.measure(new.id.tenant(), uploaded).await?).await?;
+        let pool = job.pool(stored_bytes + self.measure(new.id.tenant(), uploaded).await?);
         let mut pins = self.require_uploaded(new.id.tenant(), uploaded).await?;
         for file in stored {
             pins.push(self.blobs.peers().open(BlobId::file(file.digest)).await?);
         }
-        tracing::info!(circuit = %new.id, "checks the files of a circuit");
         let (files, new) = (self.files.clone(), new.clone());
         let (report, stop) = (Arc::clone(&job.report), job.stop.clone());
-        let inspected = on_own_threads(move || {
-            // A check that was stopped keeps its turn until it has freed its memory.
-            let _turn = turn;
-            inspect(&files, &new, test_keys, &report.key, &stop)
+        // A check that was stopped keeps its thread until it has freed its memory.
+        let check = move || {
+            tracing::info!(circuit = %new.id, "checks the files of a circuit");
+            report.phase.send_replace(AddPhase::Files);
+            let threads = num_cpus::get().min(CHECK_THREADS_MAX);
+            let work = || inspect(&files, &new, test_keys, &report.key, &stop);
+            on_own_threads("key-check", owner_of(&new.id), threads, work)
+                .map_err(|error| CircuitError::System(format!("it has no threads: {error}")))?
+        };
+        let inspected = pool.run(check).await.map_err(|error| match error {
+            JobError::Panicked(_) => CircuitError::System("the check has a defect".to_owned()),
+            error => error.into(),
         });
-        let inspected = inspected.await?.inspect_err(|error| {
+        let inspected = inspected?.inspect_err(|error| {
             let is_refused = matches!(error, CircuitError::Invalid { .. });
             job.report.is_refused.store(is_refused, Ordering::Relaxed);
         })?;
@@ -353,22 +363,6 @@ fn files_of(circuit: &UserCircuit) -> NewCircuit {
     let (id, r1cs) = (circuit.id.clone(), circuit.constraints.digest);
     let (wasm, sym) = (digest(&circuit.generator), digest(&circuit.symbols));
     NewCircuit { id, r1cs, wasm, sym, zkey: None, ptau: None }
-}
-
-/// Runs a check on a rayon pool that ends with it. So it delays no upload, input or key generation.
-async fn on_own_threads<T: Send + 'static>(
-    work: impl FnOnce() -> T + Send + 'static,
-) -> Result<T, CircuitError> {
-    let pool = rayon::ThreadPoolBuilder::new()
-        .num_threads(num_cpus::get().min(CHECK_THREADS_MAX))
-        .thread_name(|number| format!("key-check-{number}"))
-        // Without a handler, rayon ends the process. The dropped sender reports the panic.
-        .panic_handler(|_| {})
-        .build()
-        .map_err(|error| CircuitError::System(format!("it has no threads: {error}")))?;
-    let (sender, result) = oneshot::channel();
-    pool.spawn(move || drop(sender.send(work())));
-    result.await.map_err(|_| CircuitError::System("the check has a defect".to_owned()))
 }
 
 /// A circuit whose files were checked. Its record lacks the encoded details.

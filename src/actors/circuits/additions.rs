@@ -4,21 +4,23 @@
 //! and no request of another tenant does.
 
 use super::built_ins::built_in_with;
-use super::{CircuitError, NewCircuit};
-use crate::ledger::{CircuitId, Digest};
+use super::{CircuitError, NewCircuit, owner_of};
+use crate::actors::runtime::{CpuPool, Party, Share, Shares};
+use crate::ledger::{CircuitId, Digest, TenantId};
 use crate::proof::groth16::{KeygenPhase, KeygenProgress, Stop};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use tokio::sync::watch;
 
-/// How many additions run or wait, in all and for one tenant.
+/// How many additions run or wait, in all and for a lone tenant.
 const OPEN_MAX: usize = 64;
 const OPEN_OF_TENANT_MAX: usize = 8;
 /// Circuits whose files have at most this size take seconds. They do not wait for larger ones.
 const SMALL_BYTES_MAX: u64 = 16 << 20;
-/// How many circuits are checked at once. These numbers bound the memory.
+/// How many circuits of a lone tenant are checked at once. As many again can be checked for other
+/// tenants. These numbers bound the memory.
 const SMALL_AT_ONCE: usize = 2;
 const LARGE_AT_ONCE: usize = 1;
 /// How long a result waits for its client, and how many results do.
@@ -135,17 +137,14 @@ impl Ticket {
 pub(super) struct Job {
     pub(super) report: Arc<Report>,
     pub(super) stop: Stop,
-    small: Arc<Semaphore>,
-    large: Arc<Semaphore>,
+    small: CpuPool,
+    large: CpuPool,
 }
 
 impl Job {
-    /// Waits until files of this size may be checked.
-    pub(super) async fn turn(&self, bytes: u64) -> Result<OwnedSemaphorePermit, CircuitError> {
-        let turns = if bytes <= SMALL_BYTES_MAX { &self.small } else { &self.large };
-        let turn = Arc::clone(turns).acquire_owned().await;
-        self.report.phase.send_replace(AddPhase::Files);
-        turn.map_err(|error| CircuitError::System(error.to_string()))
+    /// The threads on which files of this size are checked.
+    pub(super) const fn pool(&self, bytes: u64) -> &CpuPool {
+        if bytes <= SMALL_BYTES_MAX { &self.small } else { &self.large }
     }
 }
 
@@ -160,18 +159,25 @@ struct Addition {
     outcome: watch::Sender<Option<Outcome>>,
     /// `None` while it runs.
     kept_until: Option<Instant>,
+    /// Its slot while it runs.
+    slot: Option<Share>,
 }
 
 pub(super) struct Additions {
     all: BTreeMap<Request, Addition>,
-    small: Arc<Semaphore>,
-    large: Arc<Semaphore>,
+    open: Shares,
+    small: CpuPool,
+    large: CpuPool,
 }
 
 impl Additions {
     pub(super) fn new() -> Self {
-        let [small, large] = [SMALL_AT_ONCE, LARGE_AT_ONCE].map(Semaphore::new).map(Arc::new);
-        Self { all: BTreeMap::new(), small, large }
+        Self {
+            all: BTreeMap::new(),
+            open: Shares::new(OPEN_MAX, OPEN_OF_TENANT_MAX),
+            small: CpuPool::fair("small-checks", SMALL_AT_ONCE, OPEN_MAX),
+            large: CpuPool::fair("large-checks", LARGE_AT_ONCE, OPEN_MAX),
+        }
     }
 
     pub(super) fn find(&mut self, request: &Request, now: Instant) -> Option<Ticket> {
@@ -180,19 +186,16 @@ impl Additions {
     }
 
     pub(super) fn begin(&mut self, request: &Request) -> Result<(Ticket, Job), CircuitError> {
-        let open = || self.all.iter().filter(|(_, addition)| addition.kept_until.is_none());
-        let tenant = request.id().tenant();
-        let own = open().filter(|(other, _)| other.id().tenant() == tenant).count();
         // Tasks wait for a built-in circuit, and there are only a few of them.
         let is_for_task =
             matches!(request, Request::Circuit(new, _) if built_in_with(&new.id).is_some());
-        if !is_for_task && (own >= OPEN_OF_TENANT_MAX || open().count() >= OPEN_MAX) {
-            let reason = format!(
+        let party = Party::Tenant(request.id().tenant());
+        let slot = (!is_for_task).then(|| self.open.take(party)).transpose().map_err(|_| {
+            CircuitError::Overloaded(format!(
                 "too many circuits wait to be checked: at most {OPEN_OF_TENANT_MAX} of a tenant, \
                  and {OPEN_MAX} in all"
-            );
-            return Err(CircuitError::TryAgain(reason));
-        }
+            ))
+        })?;
         let report = Arc::new(Report {
             phase: watch::Sender::new(AddPhase::Waiting),
             key: KeygenProgress::default(),
@@ -200,9 +203,10 @@ impl Additions {
         });
         let (outcome, receiver) = watch::channel(None);
         let ticket = Ticket { report: Arc::clone(&report), outcome: receiver };
-        let addition = Addition { ticket: ticket.clone(), outcome, kept_until: None };
+        let addition = Addition { ticket: ticket.clone(), outcome, kept_until: None, slot };
         self.all.insert(request.clone(), addition);
-        let (small, large) = (Arc::clone(&self.small), Arc::clone(&self.large));
+        let [small, large] =
+            [&self.small, &self.large].map(|it| it.acting_for(owner_of(request.id())));
         Ok((ticket, Job { report, stop: Stop::new(), small, large }))
     }
 
@@ -214,11 +218,18 @@ impl Additions {
         }
         if let Some(addition) = self.all.get_mut(request) {
             addition.kept_until = Some(now + RESULT_KEPT);
+            addition.slot.take();
             addition.outcome.send_replace(Some(outcome));
         }
-        let ended = || self.all.iter().filter_map(|(key, it)| Some((it.kept_until?, key)));
-        let oldest = ended().min().filter(|_| ended().count() > RESULTS_MAX);
-        if let Some(oldest) = oldest.map(|(_, request)| request.clone()) {
+        let mut ended = BTreeMap::<TenantId, Vec<(Instant, &Request)>>::new();
+        for (request, addition) in &self.all {
+            let result = addition.kept_until.map(|until| (until, request));
+            ended.entry(request.id().tenant()).or_default().extend(result);
+        }
+        // The tenant with the most results loses one.
+        let is_full = ended.values().map(Vec::len).sum::<usize>() > RESULTS_MAX;
+        let most = ended.into_values().max_by_key(Vec::len).filter(|_| is_full);
+        if let Some(oldest) = most.into_iter().flatten().min().map(|(_, it)| it.clone()) {
             self.all.remove(&oldest);
         }
     }
@@ -235,7 +246,6 @@ impl Additions {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::ledger::TenantId;
 
     fn request(tenant: u64, number: usize) -> Request {
         let id = CircuitId::of_tenant(TenantId(tenant), &format!("c{number}")).unwrap();
@@ -272,5 +282,30 @@ mod tests {
         assert!(additions.begin(&request(1, OPEN_OF_TENANT_MAX)).is_err());
         assert!(additions.find(&request(2, 0), Instant::now()).is_none());
         assert!(additions.begin(&request(2, 0)).is_ok());
+    }
+
+    #[test]
+    fn the_results_of_one_tenant_displace_none_of_another() {
+        let (mut additions, now) = (Additions::new(), Instant::now());
+        for (tenant, number) in [(1, 0)].into_iter().chain((0..RESULTS_MAX).map(|it| (2, it))) {
+            additions.begin(&request(tenant, number)).unwrap();
+            additions.end(&request(tenant, number), Ok(()), now);
+        }
+        assert_eq!(additions.all.len(), RESULTS_MAX);
+        assert!(additions.find(&request(1, 0), now).is_some());
+    }
+
+    #[actix_rt::test]
+    async fn a_tenant_is_checked_while_the_checks_of_another_one_run_without_end() {
+        let (mut additions, mut held) = (Additions::new(), Vec::new());
+        let [busy, quiet] = [1, 2].map(|tenant| additions.begin(&request(tenant, 0)).unwrap().1);
+        for bytes in [SMALL_BYTES_MAX, SMALL_BYTES_MAX + 1] {
+            for _ in 0..OPEN_OF_TENANT_MAX {
+                let (release, blocked) = std::sync::mpsc::channel::<()>();
+                busy.pool(bytes).queue(move || _ = blocked.recv()).unwrap();
+                held.push(release);
+            }
+            assert_eq!(quiet.pool(bytes).run(|| 7).await, Ok(7));
+        }
     }
 }

@@ -1,9 +1,9 @@
 //! Checks the inputs of a task before it is accepted, and finds the public inputs that bind its
 //! proof to it.
 
-use super::usage::Usage;
 use super::views::{details, has_r1cs};
-use super::{CircuitError, CircuitService, UserCircuitView, big_endian, paths};
+use super::{CircuitError, CircuitService, UserCircuitView, big_endian, owner_of, paths};
+use crate::actors::runtime::{Party, Usage};
 use crate::ledger::{
     BlobId, Circuit, CircuitId, Digest, FileRef, Ledger, RulesVersion, Task, UserCircuit,
 };
@@ -11,7 +11,7 @@ use crate::proof::UserInput;
 use crate::proof::circom::{COMPILED_BYTES_MAX, Details, Refusal, WitnessError, WitnessMaker};
 use crate::store::{Store, named};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use zeroize::Zeroizing;
 use zkpnet_circom::R1cs;
 use zkpnet_witness::Limits;
@@ -57,15 +57,19 @@ impl CircuitService {
         id: &CircuitId,
         inputs: Zeroizing<Vec<u8>>,
     ) -> Result<(UserInput, Vec<Digest>), CircuitError> {
-        let checker = self.checker(id).await?;
-        let (queued, has_older_workers) =
-            (Instant::now(), self.raft.with_ledger(has_older_workers));
+        self.check_for(owner_of(id), id, Arc::new(inputs)).await
+    }
+
+    /// Like [`Self::check`], within a party's share of the threads. Waiting inputs are not copied.
+    pub(crate) async fn check_for(
+        &self,
+        party: Party,
+        id: &CircuitId,
+        inputs: Arc<Zeroizing<Vec<u8>>>,
+    ) -> Result<(UserInput, Vec<Digest>), CircuitError> {
+        let checker = self.checker(party, id).await?;
+        let has_older_workers = self.raft.with_ledger(has_older_workers);
         let check = move || {
-            if queued.elapsed() > CHECK_WAIT {
-                return Err(CircuitError::TryAgain(
-                    "too many inputs wait to be checked".to_owned(),
-                ));
-            }
             let refused = |error: WitnessError| match error.is_of_system() {
                 true => CircuitError::System(error.to_string()),
                 false => CircuitError::Inputs {
@@ -86,10 +90,10 @@ impl CircuitService {
             };
             Ok((input, public_inputs))
         };
-        self.checks.run(check).await?
+        self.checks.acting_for(party).run_soon(CHECK_WAIT, check).await?
     }
 
-    async fn checker(&self, id: &CircuitId) -> Result<Arc<Checker>, CircuitError> {
+    async fn checker(&self, party: Party, id: &CircuitId) -> Result<Arc<Checker>, CircuitError> {
         let is_current = |checker: &Arc<Checker>| {
             self.raft.with_ledger(|ledger| ledger.user_circuit(id) == Some(&checker.circuit))
         };
@@ -101,7 +105,7 @@ impl CircuitService {
         let view = match self.added(id) {
             Some(view) => view,
             // A built-in circuit is added when its first task comes.
-            None => match self.store_built_in(id).await? {
+            None => match self.acting_for(party).store_built_in(id).await? {
                 Some(new) => self.add(new).await?,
                 None => return Err(CircuitError::Unknown(id.clone())),
             },
@@ -172,7 +176,8 @@ impl Checker {
         });
         // The details are here in three forms.
         let own = (constraints + 3 * circuit.details.len()) as u64;
-        let usage = Usage::new(CHECKER_BYTES + COMPILED_PER_BYTE * wasm + own);
+        let usage =
+            Usage::new(owner_of(&circuit.id), CHECKER_BYTES + COMPILED_PER_BYTE * wasm + own);
         Self { circuit, usage, details, maker, r1cs }
     }
 

@@ -48,6 +48,10 @@ pub enum CircuitError {
     /// *Refused*: the file does not fit on the disks.
     #[error("{0}")]
     NoRoom(String),
+    /// *Unavailable*: the tenant has its share of a queue, or the node is overloaded. Another
+    /// coordinator would not help.
+    #[error("{0}; repeat the request")]
+    Overloaded(String),
 }
 
 impl From<BlobError> for CircuitError {
@@ -58,6 +62,11 @@ impl From<BlobError> for CircuitError {
                 Self::NoLeader { leader_address: leader.map(|leader| leader.address) }
             }
             BlobError::File(error) => error.into(),
+            BlobError::Job(error) => error.into(),
+            BlobError::Spread(error) => error.into(),
+            BlobError::Propose(error @ ProposeError::Overloaded) => {
+                Self::Overloaded(error.to_string())
+            }
             error => Self::TryAgain(error.to_string()),
         }
     }
@@ -74,19 +83,28 @@ impl From<Refusal> for CircuitError {
 
 impl From<JobError> for CircuitError {
     fn from(error: JobError) -> Self {
-        Self::TryAgain(error.to_string())
+        match error {
+            JobError::QueueFull(_) => Self::Overloaded(error.to_string()),
+            JobError::Ended(_) | JobError::Panicked(_) => Self::TryAgain(error.to_string()),
+        }
     }
 }
 
 impl From<SpreadError> for CircuitError {
     fn from(error: SpreadError) -> Self {
-        Self::TryAgain(error.to_string())
+        match error {
+            SpreadError::Job(error) => error.into(),
+            error => Self::TryAgain(error.to_string()),
+        }
     }
 }
 
 impl From<AskError> for CircuitError {
     fn from(error: AskError) -> Self {
-        Self::TryAgain(error.to_string())
+        match error {
+            AskError::Full(_) => Self::Overloaded(error.to_string()),
+            AskError::Stopped(_) | AskError::NoReply(_) => Self::TryAgain(error.to_string()),
+        }
     }
 }
 
@@ -116,6 +134,7 @@ impl CircuitError {
             Self::OutcomeUnknown(text) => Self::OutcomeUnknown(text.clone()),
             Self::System(text) => Self::System(text.clone()),
             Self::NoRoom(text) => Self::NoRoom(text.clone()),
+            Self::Overloaded(text) => Self::Overloaded(text.clone()),
         }
     }
 }

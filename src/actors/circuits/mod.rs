@@ -17,7 +17,6 @@ mod errors;
 mod streamed;
 mod unused;
 mod uploads;
-mod usage;
 mod views;
 
 pub(crate) use self::additions::{AddOptions, AddPhase, AddProgress, NewKey, Step};
@@ -34,7 +33,7 @@ use self::actor::{Circuits, Loaded};
 use self::built_ins::built_in_with;
 use super::files::{Blobs, Peers};
 use super::raft_node::{RaftNodeHandle, leading_term};
-use super::runtime::{Address, CpuPool, GuardianHandle};
+use super::runtime::{Address, CpuPool, GuardianHandle, Party};
 use crate::ledger::{
     Circuit, CircuitId, Command, Digest, FileRef, LimitedResource, Rejection, RulesVersion,
     UserCircuit,
@@ -105,6 +104,12 @@ impl CircuitService {
         Self { blobs: Blobs::new(raft.clone(), peers), raft, files, pool, checks, actor, loaded }
     }
 
+    /// The same service, whose jobs count against this party's share of the threads.
+    pub(crate) fn acting_for(&self, party: Party) -> Self {
+        let (pool, checks) = (self.pool.acting_for(party), self.checks.acting_for(party));
+        Self { blobs: self.blobs.acting_for(party), pool, checks, ..self.clone() }
+    }
+
     /// Stops the actor and its additions. The supervisor must have retired.
     pub(crate) fn stop(&self) {
         // If it has stopped already, that is just as good.
@@ -163,6 +168,14 @@ impl CircuitService {
             }
             Err(rejection) => Err(CircuitError::Conflict(rejection.to_string())),
         }
+    }
+}
+
+/// The party that work on a circuit counts for. Built-in circuits serve all tenants.
+pub(crate) fn owner_of(id: &CircuitId) -> Party {
+    match id.is_users() && built_in_with(id).is_none() {
+        true => Party::Tenant(id.tenant()),
+        false => Party::Node,
     }
 }
 

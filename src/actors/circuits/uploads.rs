@@ -4,7 +4,7 @@
 //! have. The operators' tenant may use every file.
 
 use super::{CircuitError, CircuitService};
-use crate::actors::files::staging;
+use crate::actors::files::{SpreadError, staging};
 use crate::ledger::{BlobId, Digest, Ledger, Purpose, Staging, TenantId};
 use crate::proof::Digest32;
 use crate::sealing::InputFile;
@@ -22,7 +22,7 @@ impl CircuitService {
     ) -> Result<Progress, CircuitError> {
         self.require_leader().await?;
         let digest = digest_of(digest);
-        Ok(match self.uploaded(tenant, digest).await {
+        Ok(match self.uploaded(tenant, digest).await? {
             Some(bytes) => Progress::Complete(bytes),
             None => Progress::Partial(self.files.received(digest, tenant)),
         })
@@ -45,7 +45,7 @@ impl CircuitService {
         check_form(offset, total, &piece)?;
         let (id, peers) = (BlobId::file(digest_of(&digest)), self.blobs.peers());
         let _pin = self.files.pin(id.digest);
-        let bytes = match self.uploaded(tenant, id.digest).await {
+        let bytes = match self.uploaded(tenant, id.digest).await? {
             Some(bytes) => bytes,
             None => {
                 self.admit(staging(Purpose::Upload, tenant, id.digest, total), offset).await?;
@@ -131,14 +131,20 @@ impl CircuitService {
 
     /// The size of the file, if the tenant has sent it and this node has a sound copy. So sending
     /// a file again repairs it.
-    async fn uploaded(&self, tenant: TenantId, digest: Digest) -> Option<u64> {
+    async fn uploaded(
+        &self,
+        tenant: TenantId,
+        digest: Digest,
+    ) -> Result<Option<u64>, CircuitError> {
         let id = BlobId::file(digest);
         if !self.may_use(tenant, digest, false).await {
-            return None;
+            return Ok(None);
         }
-        let _pin = self.blobs.peers().open_for_client(id, false).await.ok()?;
-        let Holding::Here(bytes) = self.files.holding(id) else { return None };
-        Some(bytes)
+        match (self.blobs.peers().open_for_client(id, false).await, self.files.holding(id)) {
+            (Err(SpreadError::Job(error)), _) => Err(error.into()),
+            (Ok(_pin), Holding::Here(bytes)) => Ok(Some(bytes)),
+            _ => Ok(None),
+        }
     }
 
     /// Makes sure that this node has sound copies of files that the tenant has sent, and that the
@@ -156,6 +162,7 @@ impl CircuitService {
                 true => match self.blobs.peers().open(BlobId::file(digest)).await {
                     // The file is here, so this node has failed to read it.
                     Err(error) if self.files.has(&named(digest)) => return Err(error.into()),
+                    Err(SpreadError::Job(error)) => return Err(error.into()),
                     opened => opened.ok(),
                 },
                 false => None,

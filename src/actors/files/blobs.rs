@@ -3,7 +3,7 @@
 
 use super::peers::{Peers, SpreadError};
 use crate::actors::raft_node::RaftNodeHandle;
-use crate::actors::runtime::JobError;
+use crate::actors::runtime::{JobError, Party};
 use crate::common::lock;
 use crate::ledger::{
     BlobCommand, BlobId, Command, Digest, InputBytes, Ledger, Purpose, Rejection, RulesVersion,
@@ -94,6 +94,11 @@ impl Blobs {
         Self { data_key: Some(data_key), tenant_input_bytes_max, ..self }
     }
 
+    /// See [`Peers::acting_for`].
+    pub(crate) fn acting_for(&self, party: Party) -> Self {
+        Self { peers: self.peers.acting_for(party), ..self.clone() }
+    }
+
     pub(crate) const fn peers(&self) -> &Peers {
         &self.peers
     }
@@ -177,8 +182,9 @@ impl Blobs {
         let (digest, bytes) = draft.written();
         let blob = Staging { is_streamed, ..staging(Purpose::Input, tenant, digest, bytes) };
         let staged = self.staged_input(blob, task);
+        let pool = self.peers.pool().acting_for(Party::Tenant(tenant));
         // The pin protects this node's copy, so its fsync need not wait for that of the log.
-        let finish = self.peers.pool().run(move || draft.finish());
+        let finish = pool.run(move || draft.finish());
         let (finished, decided) = tokio::join!(finish, self.stage(blob));
         decided?;
         finished??;
@@ -201,7 +207,7 @@ impl Blobs {
         let blob = Staging { key: StagedKey { purpose: Purpose::Input, ..failed.key }, ..failed };
         let staged = self.staged_input(blob, task);
         self.stage(blob).await?;
-        self.peers.open(BlobId::file(digest)).await?;
+        self.peers.acting_for(Party::Tenant(tenant)).open(BlobId::file(digest)).await?;
         self.replicate_input(blob).await?;
         Ok(Some(staged))
     }

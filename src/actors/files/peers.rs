@@ -2,7 +2,7 @@
 //! pulls, and checks what it gets against the digest.
 
 use super::turns::Turns;
-use crate::actors::runtime::{CpuPool, JobError};
+use crate::actors::runtime::{CpuPool, JobError, Party};
 use crate::ledger::{BlobId, BlobKind, CircuitId, Digest, RulesVersion, TenantId};
 use crate::proof::KeyError;
 use crate::raft::{
@@ -19,6 +19,8 @@ use std::time::Duration;
 /// Bytes of a blob in one message. This is small compared to the limit of a frame, so that other
 /// messages can pass in between.
 const PIECE_BYTES: usize = 1 << 20;
+/// Checking a larger blob takes so long that the inputs of other tenants must not wait for it.
+const QUICK_BYTES_MAX: u64 = 16 << 20;
 /// How long one piece may take.
 const PIECE_LIMIT: Duration = Duration::from_secs(10);
 /// How long a peer may take to fetch and check a blob.
@@ -53,6 +55,18 @@ pub enum SpreadError {
         /// The last error of another coordinator.
         last: String,
     },
+    /// *Unavailable*: the threads for files did not take the work. The blob may be sound.
+    #[error(transparent)]
+    Job(#[from] JobError),
+}
+
+impl SpreadError {
+    fn into_cause(self) -> String {
+        match self {
+            Self::NoMajority { last, .. } | Self::Nowhere { last, .. } => last,
+            Self::Job(error) => error.to_string(),
+        }
+    }
 }
 
 /// How a copy that is here is checked.
@@ -80,6 +94,19 @@ impl Peers {
     #[must_use]
     pub fn new(raft: RaftService, store: KeyStore, pool: CpuPool) -> Self {
         Self { raft, store: store.files().clone(), pool, fetching: Turns::default() }
+    }
+
+    /// The same, with jobs that count against this party's share of the threads.
+    pub(crate) fn acting_for(&self, party: Party) -> Self {
+        Self { pool: self.pool.acting_for(party), ..self.clone() }
+    }
+
+    /// The same, for work on a blob of this size. A transfer between members has no tenant.
+    fn for_size(&self, bytes: u64) -> Self {
+        match self.pool.party() {
+            Party::Node if bytes > QUICK_BYTES_MAX => self.acting_for(Party::LargeFiles),
+            _ => self.clone(),
+        }
     }
 
     pub(crate) const fn store(&self) -> &Store {
@@ -130,11 +157,9 @@ impl Peers {
                 _ => Ok(()),
             }
         };
-        self.majority(has_room).await.map_err(|error| match error {
-            SpreadError::NoMajority { last, .. } | SpreadError::Nowhere { last, .. } => {
-                format!("on another coordinator, {last}")
-            }
-        })
+        self.majority(has_room)
+            .await
+            .map_err(|error| format!("on another coordinator, {}", error.into_cause()))
     }
 
     /// Asks the other voters, until a majority has agreed. This node counts as agreeing.
@@ -207,7 +232,14 @@ impl Peers {
         sources: Vec<NodeId>,
     ) -> Result<Pin, SpreadError> {
         let nowhere = |last: String| SpreadError::Nowhere { digest: id.digest, last };
-        let (pin, _turn) = (self.store.pin(id.digest), self.fetching.take(id.digest).await);
+        let pin = self.store.pin(id.digest);
+        let bytes = match self.with_store(move |store| store.holding(id)).await? {
+            // Downloads take no turn, because another tenant may need the same file.
+            Holding::Here(_) if check.is_none() => return Ok(pin),
+            Holding::Here(bytes) => bytes,
+            Holding::Missing | Holding::Damaged => 0,
+        };
+        let _turn = self.fetching.take(id.digest).await;
         let look = move |store: &Store| match (store.holding(id), check) {
             (Holding::Here(bytes), Some(check)) => match check(store, id) {
                 Ok(_) => Ok(Holding::Here(bytes)),
@@ -216,8 +248,7 @@ impl Peers {
             },
             (other, _) => Ok(other),
         };
-        let holding = self.with_store(look).await.map_err(|error| nowhere(error.to_string()))?;
-        let holding = holding.map_err(nowhere)?;
+        let holding = self.for_size(bytes).with_store(look).await?.map_err(nowhere)?;
         if let Holding::Here(_) = holding {
             return Ok(pin);
         }
@@ -251,7 +282,8 @@ impl Peers {
             // A damaged copy may have been longer than this one. The store then begins again.
             let place = (offset.min(total), total);
             let write = move |store: &Store| store.receive(id, TenantId::DEFAULT, place, &bytes);
-            offset = match self.with_store(write).await.map_err(|error| error.to_string())? {
+            let written = self.for_size(total).with_store(write).await;
+            offset = match written.map_err(|error| error.to_string())? {
                 Ok(Progress::Complete(_)) => break,
                 Ok(Progress::Partial(received)) => received,
                 Err(error) => return Err(error.to_string()),
@@ -374,12 +406,8 @@ impl Peers {
                 return Ok(KeyReply::Piece { bytes, bytes_total });
             }
         };
-        match self.provide(id, Some(Store::open), vec![from]).await {
-            Ok(_) => Ok(KeyReply::Held),
-            Err(SpreadError::Nowhere { last, .. } | SpreadError::NoMajority { last, .. }) => {
-                Err(last)
-            }
-        }
+        let held = self.provide(id, Some(Store::open), vec![from]).await;
+        held.map(|_| KeyReply::Held).map_err(SpreadError::into_cause)
     }
 }
 

@@ -6,14 +6,21 @@
 //! ([`AskError::Full`]), and the message was surely not executed. A lost reply is a separate error
 //! ([`AskError::NoReply`]), whose outcome is unknown.
 
+mod cache;
+mod cores;
 mod cpu_pool;
 mod guardian;
 mod loops;
+mod queues;
+mod shares;
 mod wiping;
 
+pub(crate) use cache::{Cache, Usage};
+pub(crate) use cores::on_own_threads;
 pub use cpu_pool::{CpuPool, JobError};
 pub use guardian::{GivenUp, Guardian, GuardianHandle, Supervised, Thread};
 pub use loops::Loops;
+pub(crate) use shares::{NoShare, Party, Share, Shares};
 pub(crate) use wiping::wipe_soon;
 
 use actix::dev::ToEnvelope;
@@ -52,6 +59,16 @@ impl<M: Message> Message for Ask<M> {
 pub struct ReplyTo<R>(oneshot::Sender<R>);
 
 impl<R> ReplyTo<R> {
+    pub(super) fn channel() -> (Self, oneshot::Receiver<R>) {
+        let (sender, receiver) = oneshot::channel();
+        (Self(sender), receiver)
+    }
+
+    /// Whether the caller still waits for the answer.
+    pub(super) fn is_awaited(&self) -> bool {
+        !self.0.is_closed()
+    }
+
     /// For tests that ignore the answer.
     #[cfg(test)]
     pub(super) fn to_nobody() -> Self {

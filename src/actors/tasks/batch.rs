@@ -8,6 +8,7 @@ use super::{
     TasksHandle,
 };
 use crate::actors::raft_node::Consistency;
+use crate::actors::runtime::Party;
 use crate::ledger::{IdempotencyKey, TaskId, TenantId};
 use crate::proof::UserInput;
 use std::collections::BTreeMap;
@@ -49,7 +50,7 @@ pub struct GetResults {
 impl TasksHandle {
     /// Submits several tasks. The answer comes when they are durable.
     pub async fn submit_batch(&self, request: SubmitBatch) -> Result<AcceptedBatch, BatchError> {
-        let place = self.submissions.enter().map_err(TaskError::from)?;
+        let place = self.submission_slot(Party::Tenant(request.tenant))?;
         self.require_batches().await?;
         let SubmitBatch { tenant, tasks, mut idempotency_key } = request;
         let (ids, options): (Vec<_>, Vec<_>) = tasks
@@ -105,13 +106,10 @@ impl TasksHandle {
         }
         let leaves: usize = trees.iter().map(|raw| weight(&raw.statement)).sum();
         let pool = if leaves <= QUICK_LEAVES_MAX { &parts.reducer } else { &parts.tree_builder };
-        let (data_key, queued) = (parts.data_key.clone(), Instant::now());
-        let reduce =
-            move || (queued.elapsed() <= START_LIMIT).then(|| reduce_all(&data_key, &trees));
-        let sealed = pool.run(reduce).await;
+        let (data_key, pool) = (parts.data_key.clone(), pool.acting_for(Party::Tenant(tenant)));
+        let sealed = pool.run_soon(START_LIMIT, move || reduce_all(&data_key, &trees)).await;
         let sealed = sealed.map_err(|error| TaskError::Overloaded(error.to_string()))?;
-        let late = || TaskError::Overloaded("submissions wait too long to be reduced".into());
-        for (place, sealed) in places.into_iter().zip(sealed.ok_or_else(late)?) {
+        for (place, sealed) in places.into_iter().zip(sealed) {
             reduced.insert(place, sealed.map_err(wrong(place))?);
         }
         Ok((reduced, inputs))

@@ -4,6 +4,7 @@
 
 use super::{AcceptedBatch, REQUEST_LIMIT, TaskError, TasksHandle, propose_error, rejection_error};
 use crate::actors::files::{BlobError, SpreadError, StagedInput, Turn};
+use crate::actors::runtime::Party;
 use crate::ledger::{CircuitId, IdempotencyKey, NewTask, Submission, TaskId, TenantId};
 use crate::sealing::InputFile;
 use crate::store::{FileError, Store, digest_of, named};
@@ -112,7 +113,8 @@ impl TasksHandle {
             draft.append(&content).map_err(BlobError::from)?;
             Ok::<_, TaskError>((key, draft))
         };
-        let (key, draft) = blobs.peers().with_store(write).await.map_err(BlobError::from)??;
+        let peers = blobs.peers().acting_for(Party::Tenant(tenant));
+        let (key, draft) = peers.with_store(write).await.map_err(BlobError::from)??;
         let staged = blobs.store_input((tenant, task), draft, false).await?;
         *input = InputFile::new(named(staged.digest()), key).reference();
         Ok(staged)
@@ -134,7 +136,9 @@ impl From<BlobError> for TaskError {
                 table::STORAGE_REFUSALS.counter(&[]).increment(1);
                 Self::LimitReached(format!("the input does not fit on the leader's disk: {error}"))
             }
-            BlobError::Job(error) => Self::Overloaded(error.to_string()),
+            BlobError::Job(error) | BlobError::Spread(SpreadError::Job(error)) => {
+                Self::Overloaded(error.to_string())
+            }
             BlobError::File(_) | BlobError::Spread(_) => Self::Unavailable(error.to_string()),
         }
     }

@@ -24,7 +24,7 @@ use super::raft_node::{
     AsOf, Committed, Completeness, Consistency, LeadershipChanged, RaftNodeHandle, Subscriber,
     leading_term,
 };
-use super::runtime::{AskError, CpuPool, GuardianHandle, RequestLimit, Supervised};
+use super::runtime::{AskError, CpuPool, GuardianHandle, Party, RequestLimit, Shares, Supervised};
 use super::scheduler::SchedulerHandle;
 use super::verifier::{CheckError, CheckProof, VerifierHandle, VerifyRefused};
 use crate::ledger::{
@@ -56,8 +56,8 @@ const REQUEST_LIMIT: Duration = Duration::from_secs(30);
 /// The most requests in progress at once. Most of them wait for a quorum or a proof, and cost a few
 /// hundred bytes.
 const REQUESTS_MAX: usize = 16_384;
-/// The most submissions in progress at once, together with requests for roots. Each may hold
-/// megabytes of leaves.
+/// The most submissions of a lone tenant in progress at once, together with requests for roots.
+/// Each may hold megabytes of leaves.
 const SUBMISSIONS_MAX: usize = 512;
 
 /// Wakes the requests that wait for a task.
@@ -74,7 +74,7 @@ pub struct TasksHandle {
     waiters: Waiters,
     streams: Streams,
     requests: RequestLimit,
-    submissions: RequestLimit,
+    submissions: Shares,
     /// The idempotency keys of the requests whose large inputs are being stored.
     storing: Turns<(TenantId, IdempotencyKey)>,
     arriving: Arriving,
@@ -126,7 +126,7 @@ impl Tasks {
             waiters,
             streams,
             requests: RequestLimit::new(Self::NAME, REQUESTS_MAX),
-            submissions: RequestLimit::new(Self::NAME, SUBMISSIONS_MAX),
+            submissions: Shares::with_reserve(SUBMISSIONS_MAX),
             storing: Turns::default(),
             arriving: Arriving::default(),
             parts: Arc::new(parts),
@@ -260,7 +260,7 @@ impl TasksHandle {
             proof: request.proof,
             public_inputs: request.public_inputs,
         };
-        match self.parts.verifier.check(check).await {
+        match self.parts.verifier.check_for(Party::Tenant(request.tenant), check).await {
             Ok(verdict) => Ok(verdict.is_valid),
             Err(CheckError::Refused(refused)) => Err(TaskError::BadProof(refused)),
             Err(error @ (CheckError::Job(_) | CheckError::Ask(_))) => {

@@ -10,6 +10,7 @@ use super::{
 };
 use crate::actors::archivist::ReadingError;
 use crate::actors::raft_node::{AsOf, BodyError, Consistency};
+use crate::actors::runtime::{Party, Share, Shares};
 use crate::archive::{ArchivePlace, ArchivedTask};
 use crate::common::lock;
 use crate::ledger::{
@@ -25,8 +26,8 @@ use tokio::time::{Instant, timeout_at};
 
 /// The largest number that PostgreSQL can hold. It is above every sequence number.
 const SEQUENCE_MAX: u64 = i64::MAX as u64;
-/// The most requests that wait for a task at once. They also count as requests in progress. The
-/// lower limit keeps one client from blocking others by waiting.
+/// The most requests of a lone tenant that wait for a task at once. They also count as requests in
+/// progress. The lower limit keeps waiting clients from blocking others.
 const WAITING_MAX: usize = REQUESTS_MAX / 4;
 
 impl TasksHandle {
@@ -73,7 +74,7 @@ impl TasksHandle {
         mut consistency: Consistency,
     ) -> Result<TaskView, TaskError> {
         let deadline = Instant::now() + request.limit;
-        let waiting = self.waiters.enter(request.task)?;
+        let waiting = self.waiters.enter(request.tenant, request.task)?;
         loop {
             // This is registered before the state is read, so that an end in between is not missed.
             let woken = waiting.woken();
@@ -289,15 +290,21 @@ fn merge(
 }
 
 /// Requests that wait for a task to end. When they are woken, they read the ledger themselves.
-#[derive(Clone, Default)]
+#[derive(Clone)]
 pub(super) struct Waiters {
     room: Arc<Mutex<Room>>,
+    slots: Shares,
+}
+
+impl Default for Waiters {
+    fn default() -> Self {
+        Self { room: Arc::default(), slots: Shares::with_reserve(WAITING_MAX) }
+    }
 }
 
 #[derive(Default)]
 struct Room {
     by_task: BTreeMap<TaskId, Entry>,
-    waiting: usize,
 }
 
 #[derive(Default)]
@@ -311,20 +318,18 @@ pub(super) struct Waiting {
     waiters: Waiters,
     task: TaskId,
     notify: Arc<Notify>,
+    _slot: Share,
 }
 
 impl Waiters {
-    pub(super) fn enter(&self, task: TaskId) -> Result<Waiting, TaskError> {
+    pub(super) fn enter(&self, tenant: TenantId, task: TaskId) -> Result<Waiting, TaskError> {
+        let slot = self.slots.take(Party::Tenant(tenant)).map_err(|_| {
+            TaskError::Overloaded("too many requests wait for a task; ask without `wait`".into())
+        })?;
         let mut room = lock(&self.room);
-        if room.waiting >= WAITING_MAX {
-            return Err(TaskError::Overloaded(
-                "too many requests wait for a task; ask without `wait`".into(),
-            ));
-        }
-        room.waiting += 1;
         let entry = room.by_task.entry(task).or_default();
         entry.waiting += 1;
-        Ok(Waiting { waiters: self.clone(), task, notify: Arc::clone(&entry.notify) })
+        Ok(Waiting { waiters: self.clone(), task, notify: Arc::clone(&entry.notify), _slot: slot })
     }
 
     pub(super) fn wake(&self, task: TaskId) {
@@ -348,7 +353,6 @@ impl Waiting {
 impl Drop for Waiting {
     fn drop(&mut self) {
         let mut room = lock(&self.waiters.room);
-        room.waiting -= 1;
         if let Some(entry) = room.by_task.get_mut(&self.task) {
             entry.waiting -= 1;
             if entry.waiting == 0 {
@@ -373,14 +377,15 @@ mod tests {
     #[test]
     fn one_client_cannot_wait_without_end_for_one_task() {
         let (waiters, task) = (Waiters::default(), TaskId(uuid::Uuid::nil()));
-        let mut waiting: Vec<_> = (0..WAITING_MAX).map(|_| waiters.enter(task)).collect();
+        let enter = |tenant| waiters.enter(TenantId(tenant), task);
+        let mut waiting: Vec<_> = (0..WAITING_MAX).map(|_| enter(1)).collect();
         assert!(waiting.iter().all(Result::is_ok));
-        assert!(matches!(waiters.enter(task), Err(TaskError::Overloaded(_))));
+        assert!(matches!(enter(1), Err(TaskError::Overloaded(_))));
+        assert!(enter(2).is_ok(), "another tenant has a share of its own");
         waiting.pop();
-        assert!(waiters.enter(task).is_ok());
+        assert!(enter(1).is_ok());
         drop(waiting);
-        let room = lock(&waiters.room);
-        assert!(room.by_task.is_empty() && room.waiting == 0);
+        assert!(lock(&waiters.room).by_task.is_empty());
     }
 
     /// Blocks the actor's thread when it is woken there, and then panics.
@@ -410,7 +415,7 @@ mod tests {
             (task, Committed { index: LogIndex(1), events, completeness })
         };
         let ((trapped, trapped_end), (task, its_end)) = (end(1), end(2));
-        let (first, second) = (waiters.enter(trapped).unwrap(), waiters.enter(task).unwrap());
+        let [first, second] = [trapped, task].map(|it| waiters.enter(TenantId(1), it).unwrap());
 
         let (caught, is_caught) = mpsc::channel();
         let (release, released) = mpsc::channel();

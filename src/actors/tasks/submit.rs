@@ -16,7 +16,7 @@ use super::{
     TasksHandle, propose_error, rejection_error,
 };
 use crate::actors::raft_node::{Decided, TakeDecision, leading_term};
-use crate::actors::runtime::{CpuPool, JobError};
+use crate::actors::runtime::{CpuPool, JobError, Party, Share};
 use crate::common::{lock, millis};
 use crate::ledger::{
     BlobCommand, CacheUse, CircuitId, Command, Digest, IdempotencyKey, NewTask, Reply,
@@ -30,9 +30,9 @@ use crate::sealing::{DataKey, InputFile};
 use crate::telemetry::table;
 use crate::telemetry::trace::{self, Span, SpanKind, TraceContext};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 use zeroize::{Zeroize, Zeroizing};
@@ -56,23 +56,35 @@ impl TasksHandle {
         leaves: Vec<Bytes32>,
         leaf_index: Option<u64>,
     ) -> Result<MerkleRoot, TaskError> {
-        let place = self.submissions.enter()?;
-        let queued = Instant::now();
+        self.merkle_root_for(Party::Tenant(TenantId::DEFAULT), leaves, leaf_index).await
+    }
+
+    /// Like [`Self::merkle_root`], within a party's shares.
+    pub(crate) async fn merkle_root_for(
+        &self,
+        party: Party,
+        leaves: Vec<Bytes32>,
+        leaf_index: Option<u64>,
+    ) -> Result<MerkleRoot, TaskError> {
+        let place = self.submission_slot(party)?;
         let leaves = Zeroizing::new(leaves);
         let parts = &self.parts;
         let pool =
             if leaves.len() <= QUICK_LEAVES_MAX { &parts.reducer } else { &parts.tree_builder };
-        let work = pool.run(move || {
+        let pool = pool.acting_for(party);
+        let work = pool.run_soon(START_LIMIT, move || {
             let _place = place;
-            if queued.elapsed() > START_LIMIT {
-                return Err(TaskError::Overloaded("trees wait too long to be hashed".into()));
-            }
             let tree = MerkleTree::new(&leaves).map_err(|error| merkle_error(&error))?;
             let path = leaf_index.map(|index| tree.path(index)).transpose();
             let path = path.map_err(|error| merkle_error(&error))?;
             Ok(MerkleRoot { root: tree.root(), depth: tree.depth(), path })
         });
         work.await.map_err(|error| TaskError::Overloaded(error.to_string()))?
+    }
+
+    pub(super) fn submission_slot(&self, party: Party) -> Result<Share, TaskError> {
+        let busy = |_| TaskError::Overloaded("too many submissions are in progress".into());
+        self.submissions.take(party).map_err(busy)
     }
 
     /// Submits a task. The answer comes when the task is durable.
@@ -93,7 +105,7 @@ impl TasksHandle {
     /// The caller chooses the id, so that a client that loses the answer can still ask for the
     /// task.
     async fn submit_as(&self, id: TaskId, request: Submit) -> Result<Accepted, TaskError> {
-        let place = self.submissions.enter()?;
+        let place = self.submission_slot(Party::Tenant(request.tenant))?;
         let Submit { tenant, statement, options, idempotency_key } = request;
         if !options.labels.is_empty() {
             self.require_batches().await?;
@@ -106,6 +118,8 @@ impl TasksHandle {
             // The client may have given up. The task remains valid.
             let _ = sender.send(result);
         };
+        // This is dropped with the request if its client leaves.
+        let client = Arc::new(());
         match statement {
             Statement::User { circuit, input, public_inputs } => {
                 let reduced = Reduced::unsealed(circuit, &input, public_inputs);
@@ -126,7 +140,7 @@ impl TasksHandle {
                     }
                     Err(error) => answer_with(Err(error)),
                 };
-                reducer.reduce(Raw { id, tenant, statement, options }, propose);
+                reducer.reduce(Raw { id, tenant, statement, options }, &client, propose);
             }
         }
         answered(answer, Some(id)).await.and_then(single)
@@ -386,9 +400,9 @@ impl Drop for Raw {
     }
 }
 
-/// Reduces submissions on a thread pool. A thread takes all submissions that wait and reduces them
-/// together. Eight hashes at once cost little more than one, and under load one wake-up of a thread
-/// serves many submissions.
+/// Reduces submissions on a thread pool. A thread takes all waiting submissions of one tenant and
+/// reduces them together. Eight hashes at once cost little more than one, and under load one
+/// wake-up of a thread serves many submissions.
 ///
 /// The pool's queue bounds how many submissions wait, and each batch is bounded, too. Each
 /// submission gets exactly one answer. If a submission makes the reduction panic, only that one
@@ -397,12 +411,13 @@ impl Drop for Raw {
 pub(super) struct Reducer {
     pool: CpuPool,
     data_key: DataKey,
-    waiting: Arc<Mutex<VecDeque<Waiting>>>,
+    waiting: Arc<Mutex<BTreeMap<TenantId, VecDeque<Waiting>>>>,
 }
 
 struct Waiting {
     raw: Raw,
     queued: Instant,
+    client: Weak<()>,
     reply: Box<dyn FnOnce(Result<Reduced, TaskError>) + Send>,
 }
 
@@ -413,13 +428,21 @@ impl Reducer {
 
     /// Queues a submission. `reply` is called on the reducer's thread, or on this one if the
     /// submission is not accepted.
-    fn reduce(&self, raw: Raw, reply: impl FnOnce(Result<Reduced, TaskError>) + Send + 'static) {
-        let reducer = self.clone();
+    fn reduce(
+        &self,
+        raw: Raw,
+        client: &Arc<()>,
+        reply: impl FnOnce(Result<Reduced, TaskError>) + Send + 'static,
+    ) {
+        let (reducer, tenant) = (self.clone(), raw.tenant);
+        let pool = self.pool.acting_for(Party::Tenant(tenant));
         // The lock is held until the submission is queued, because the job looks for it there.
         let mut waiting = lock(&self.waiting);
-        match self.pool.queue(move || reducer.reduce_waiting()) {
+        match pool.queue(move || reducer.reduce_waiting(tenant)) {
             Ok(()) => {
-                waiting.push_back(Waiting { raw, queued: Instant::now(), reply: Box::new(reply) });
+                let (queued, client) = (Instant::now(), Arc::downgrade(client));
+                let new = Waiting { raw, queued, client, reply: Box::new(reply) };
+                waiting.entry(tenant).or_default().push_back(new);
             }
             Err(error) => {
                 drop(waiting);
@@ -430,10 +453,10 @@ impl Reducer {
 
     /// Each submission queues a job, and each job takes as many submissions as it may. So many jobs
     /// find nothing to do.
-    fn reduce_waiting(&self) {
+    fn reduce_waiting(&self, tenant: TenantId) {
         let (mut all, mut replies) = (Vec::new(), Vec::new());
-        for Waiting { raw, queued, reply } in self.take() {
-            if queued.elapsed() > START_LIMIT {
+        for Waiting { raw, queued, client, reply } in self.take(tenant) {
+            if queued.elapsed() > START_LIMIT || client.strong_count() == 0 {
                 reply(Err(TaskError::Overloaded("submissions wait too long to be reduced".into())));
             } else {
                 all.push(raw);
@@ -455,8 +478,9 @@ impl Reducer {
         catch_unwind(AssertUnwindSafe(|| reduce_all(&self.data_key, all))).ok()
     }
 
-    fn take(&self) -> Vec<Waiting> {
-        let mut waiting = lock(&self.waiting);
+    fn take(&self, tenant: TenantId) -> Vec<Waiting> {
+        let mut all = lock(&self.waiting);
+        let Some(waiting) = all.get_mut(&tenant) else { return Vec::new() };
         let mut leaves = 0;
         let mut taken = Vec::new();
         while let Some(next) = waiting.front() {
@@ -465,6 +489,9 @@ impl Reducer {
                 break;
             }
             taken.extend(waiting.pop_front());
+        }
+        if waiting.is_empty() {
+            all.remove(&tenant);
         }
         taken
     }
@@ -621,6 +648,30 @@ mod tests {
             let (witness, root) = witness.unwrap();
             assert_eq!(witness.root().unwrap(), root, "leaf {}", witness.index);
         }
+    }
+
+    #[test]
+    fn a_tenant_is_reduced_beside_the_full_queue_of_another_and_not_after_its_client_has_left() {
+        let pool = CpuPool::fair("reducer", 1, 4);
+        let reducer = Reducer::new(pool.clone(), DataKey::from_bytes(&[7; 32]));
+        let (release, blocked) = std::sync::mpsc::channel::<()>();
+        let (sender, answers) = std::sync::mpsc::channel();
+        let (busy, started) = (pool.acting_for(Party::Tenant(TenantId(1))), sender.clone());
+        busy.queue(move || _ = (started.send((0, true)), blocked.recv())).unwrap();
+        answers.recv().unwrap();
+        let reduce = |number, client: &Arc<()>| {
+            let statement = Statement::MerkleLeaves { leaves: leaves(2), leaf_index: 0 };
+            let (id, tenant, sender) =
+                (TaskId(uuid::Uuid::nil()), TenantId(number), sender.clone());
+            let raw = Raw { id, tenant, statement, options: TaskOptions::default() };
+            reducer.reduce(raw, client, move |it| _ = sender.send((number, it.is_ok())));
+        };
+        let (leaving, staying) = (Arc::new(()), Arc::new(()));
+        (0..5).for_each(|_| reduce(1, &leaving));
+        reduce(2, &staying);
+        assert_eq!(answers.iter().take(2).collect::<Vec<_>>(), [(1, false), (2, true)]);
+        drop((leaving, release));
+        assert_eq!(answers.iter().take(4).collect::<Vec<_>>(), [(1, false); 4]);
     }
 
     #[test]

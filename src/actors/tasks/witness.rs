@@ -7,7 +7,7 @@ use super::submit::{Reduced, answered, seal_user_input, single, traced};
 use super::{Accepted, TaskError, TaskOptions, TasksHandle};
 use crate::actors::circuits::{CircuitError, ExpectedWitness, big_endian, wrong_witness};
 use crate::actors::files::BlobError;
-use crate::common::lock;
+use crate::actors::runtime::{NoShare, Party, Share, Shares};
 use crate::ledger::{
     BlobId, CircuitId, Digest, IdempotencyKey, Ledger, NewTask, RulesVersion, Submission, TaskId,
     TenantId, WorkerState,
@@ -17,7 +17,6 @@ use crate::proof::circom::WitnessScan;
 use crate::sealing::{InputFile, InputWriter};
 use crate::store::{Draft, Store, named};
 use crate::telemetry::trace::TraceContext;
-use std::sync::{Arc, Mutex};
 use tokio::sync::oneshot;
 use zeroize::Zeroizing;
 
@@ -44,37 +43,27 @@ pub(crate) trait WitnessSource {
     async fn read(&mut self, bytes: usize) -> Result<Zeroizing<Vec<u8>>, Self::Error>;
 }
 
-/// The tenant of each witness that is arriving. Clones share their state.
-#[derive(Clone, Default)]
-pub(super) struct Arriving(Arc<Mutex<Vec<TenantId>>>);
+/// The slots of the witnesses that are arriving. Clones share their state.
+#[derive(Clone)]
+pub(super) struct Arriving(Shares);
 
-struct Place(Arriving, TenantId);
-
-impl Arriving {
-    fn enter(&self, tenant: TenantId) -> Result<Place, TaskError> {
-        let mut tenants = lock(&self.0);
-        if tenants.iter().filter(|it| **it == tenant).count() >= UPLOADS_PER_TENANT_MAX {
-            return Err(TaskError::LimitReached(format!(
-                "a tenant may send {UPLOADS_PER_TENANT_MAX} large witnesses at once"
-            )));
-        }
-        if tenants.len() >= UPLOADS_MAX {
-            return Err(TaskError::Overloaded(format!(
-                "{UPLOADS_MAX} large witnesses are arriving"
-            )));
-        }
-        tenants.push(tenant);
-        Ok(Place(self.clone(), tenant))
+impl Default for Arriving {
+    fn default() -> Self {
+        Self(Shares::new(UPLOADS_MAX, UPLOADS_PER_TENANT_MAX))
     }
 }
 
-impl Drop for Place {
-    fn drop(&mut self) {
-        let Self(Arriving(tenants), tenant) = self;
-        let mut tenants = lock(tenants);
-        if let Some(place) = tenants.iter().position(|it| it == tenant) {
-            tenants.swap_remove(place);
-        }
+impl Arriving {
+    fn enter(&self, tenant: TenantId) -> Result<Share, TaskError> {
+        self.0.take(Party::Tenant(tenant)).map_err(|refusal| match refusal {
+            NoShare::UsedUp => TaskError::LimitReached(format!(
+                "a tenant may send {UPLOADS_PER_TENANT_MAX} large witnesses at once, and fewer \
+                 while others send some"
+            )),
+            NoShare::Full => {
+                TaskError::Overloaded(format!("{UPLOADS_MAX} large witnesses are arriving"))
+            }
+        })
     }
 }
 
@@ -110,7 +99,7 @@ impl TasksHandle {
             Next::Store(staged) => staged,
         };
         admitted?;
-        let file = self.receive_witness((id, bytes), scan, first, source).await?;
+        let file = self.receive_witness((tenant, id, bytes), scan, first, source).await?;
         Ok(traced(id, request_span, self.store_witness(new, input, file, staged)).await?)
     }
 
@@ -140,7 +129,8 @@ impl TasksHandle {
                           http.body_limit_bytes";
             return Err(TaskError::Unavailable(reason.to_owned()));
         }
-        let (peers, bytes) = (self.parts.input_files.peers(), InputFile::chunked_bytes(bytes));
+        let peers = self.parts.input_files.peers().acting_for(Party::Tenant(task.tenant));
+        let bytes = InputFile::chunked_bytes(bytes);
         self.check_large_input(task.tenant, &task.circuit, bytes, true)?;
         let room = peers.with_store(move |store| store.make_room(bytes)).await;
         room.map_err(BlobError::from)?.map_err(BlobError::from)?;
@@ -152,12 +142,12 @@ impl TasksHandle {
     /// Writes the first chunk, which is checked, and all further ones. An error deletes the draft.
     async fn receive_witness<S: WitnessSource>(
         &self,
-        (task, bytes): (TaskId, u64),
+        (tenant, task, bytes): (TenantId, TaskId, u64),
         mut scan: WitnessScan,
         mut first: Zeroizing<Vec<u8>>,
         source: &mut S,
     ) -> Result<InputWriter<Draft>, S::Error> {
-        let peers = self.parts.input_files.peers();
+        let peers = self.parts.input_files.peers().acting_for(Party::Tenant(tenant));
         let not_run = |error| TaskError::from(BlobError::Job(error));
         let begin = move |store: &Store| {
             let draft = store.begin(InputFile::chunked_bytes(bytes)).map_err(BlobError::from)?;
@@ -212,12 +202,13 @@ mod tests {
     #[test]
     fn no_tenant_takes_all_places() {
         let arriving = Arriving::default();
-        let enter =
-            |number: usize| arriving.enter(TenantId((number / UPLOADS_PER_TENANT_MAX) as u64));
-        let mut places: Vec<Place> = (0..UPLOADS_MAX).map(|it| enter(it).unwrap()).collect();
-        assert!(matches!(enter(UPLOADS_MAX), Err(TaskError::Overloaded(_))));
-        places.pop();
-        assert!(matches!(enter(0), Err(TaskError::LimitReached(_))));
-        assert!(enter(UPLOADS_MAX).is_ok());
+        let all = |tenant| std::iter::from_fn(|| arriving.enter(TenantId(tenant)).ok()).collect();
+        let mut held: Vec<Vec<Share>> = (0..12).map(all).collect();
+        assert_eq!(held[0].len(), UPLOADS_PER_TENANT_MAX);
+        assert!(held[..10].iter().all(|held| !held.is_empty()));
+        assert!(matches!(arriving.enter(TenantId(12)), Err(TaskError::Overloaded(_))));
+        held[1].pop();
+        assert!(matches!(arriving.enter(TenantId(0)), Err(TaskError::LimitReached(_))));
+        assert!(arriving.enter(TenantId(12)).is_ok());
     }
 }

@@ -18,18 +18,19 @@ pub(super) use witness::large_witness_bytes;
 
 use super::GatewayState;
 use super::coordinators::{Outgoing, Reply};
-use crate::http::{KEY_REQUIRED_HEADER, Limits, Problem, ProblemCode, RequestId, receive};
+use crate::http::{
+    KEY_REQUIRED_HEADER, Limits, Party, Problem, ProblemCode, RequestId, Share, Shares, receive,
+};
 use crate::ledger::RETRY_KEY_PREFIX;
 use actix_web::{HttpRequest, HttpResponse, web};
 use bytes::Bytes;
 use headers::{goes_outward, inward, named_by_connection};
 use hyper::Method;
-use hyper::header::HeaderValue;
+use hyper::header::{AUTHORIZATION, HeaderValue};
 use hyper::http::uri::PathAndQuery;
 use reads::{read, read_waiting, waits};
 use retries::RetryPolicy;
 use std::sync::Arc;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use writes::{Attempt, attempt, write};
@@ -67,7 +68,7 @@ pub(super) async fn single_write(
 ) -> Result<HttpResponse, Problem> {
     let mut outgoing = outgoing(&request, &state, Method::POST, &id)?;
     let mut received = receive(&request, payload, &limits).await?;
-    let _room = room(&state.writes)?;
+    let _room = room(&state.writes, &outgoing)?;
     outgoing.body = Bytes::from(received.take_bytes());
     let leader = state.coordinators.leader().await.ok_or_else(|| {
         let detail = "the cluster has no leader that can be reached; nothing was stored";
@@ -133,7 +134,7 @@ pub(super) async fn put_write(
     let mut received = receive(request, payload, limits).await?;
     // The slot is taken only now, after the body has arrived. Otherwise slow clients could take all
     // slots.
-    let room = room(&state.writes)?;
+    let room = room(&state.writes, &outgoing)?;
     outgoing.body = Bytes::from(received.take_bytes());
     let coordinators = Arc::clone(&state.coordinators);
     let (retries, limit) =
@@ -157,7 +158,7 @@ pub(super) async fn question(
     let mut received = receive(&request, payload, &limits).await?;
     // Questions that wait for tasks must not take the places of writes.
     let is_waiting = waits(&outgoing.target).is_some();
-    let room = room(if is_waiting { &state.waits } else { &state.writes })?;
+    let room = room(if is_waiting { &state.waits } else { &state.writes }, &outgoing)?;
     outgoing.body = Bytes::from(received.take_bytes());
     let reply = put_read(&state, outgoing, (room, Some(received))).await;
     answer(reply?)
@@ -178,8 +179,8 @@ pub(super) async fn read_in_slot(
     state: &web::Data<GatewayState>,
     outgoing: Outgoing,
 ) -> Result<Reply, Problem> {
-    let waiting = waits(&outgoing.target).map(|_| room(&state.waits)).transpose()?;
-    let room = room(&state.reads)?;
+    let waiting = waits(&outgoing.target).map(|_| room(&state.waits, &outgoing)).transpose()?;
+    let room = room(&state.reads, &outgoing)?;
     put_read(state, outgoing, (room, waiting)).await
 }
 
@@ -202,11 +203,13 @@ async fn put_read<H: Send + 'static>(
     (&mut work.0).await.map_err(|error| lost(&error))?
 }
 
-fn room(of: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, Problem> {
+/// Takes a slot from the share of the request's credential.
+fn room(of: &Shares, outgoing: &Outgoing) -> Result<Share, Problem> {
     let full = |_| {
         Problem::new(ProblemCode::Overloaded, "too many requests are in hand; nothing was stored")
     };
-    Arc::clone(of).try_acquire_owned().map_err(full)
+    let credential = outgoing.headers.get(AUTHORIZATION).map(HeaderValue::as_bytes);
+    of.take(Party::of_authorization(credential)).map_err(full)
 }
 
 fn lost(error: &tokio::task::JoinError) -> Problem {

@@ -9,7 +9,7 @@ use super::retries::{RetryPolicy, Verdict, verdict};
 use super::{EndsWithClient, answer, lost, outgoing, room};
 use crate::gateway::GatewayState;
 use crate::gateway::coordinators::{Coordinators, Outgoing, Reply};
-use crate::http::{Problem, Readiness, RequestId};
+use crate::http::{Problem, Readiness, RequestId, Share};
 use crate::telemetry::table;
 use actix_web::body::BodyStream;
 use actix_web::{HttpRequest, HttpResponse, web};
@@ -20,7 +20,6 @@ use hyper::{Method, Response, StatusCode};
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::OwnedSemaphorePermit;
 
 /// Coordinators send a comment every 15 seconds. One that is silent for longer than this has
 /// failed.
@@ -30,7 +29,7 @@ const SILENCE_MAX: Duration = Duration::from_secs(40);
 struct Passing {
     body: Incoming,
     readiness: Readiness,
-    _held: [OwnedSemaphorePermit; 2],
+    _held: [Share; 2],
 }
 
 /// Forwards a request for a stream of events.
@@ -42,7 +41,7 @@ pub(in crate::gateway) async fn stream(
     let is_head = request.method() == actix_web::http::Method::HEAD;
     let method = if is_head { Method::HEAD } else { Method::GET };
     let outgoing = outgoing(&request, &state, method, &id)?;
-    let held = [room(&state.waits)?, room(&state.reads)?];
+    let held = [room(&state.waits, &outgoing)?, room(&state.reads, &outgoing)?];
     let (coordinators, retries) =
         (Arc::clone(&state.coordinators), RetryPolicy::new(state.failover_wait));
     let begin = async move { begin_stream(&coordinators, &outgoing, retries).await };

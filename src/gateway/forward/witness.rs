@@ -47,7 +47,7 @@ pub(super) async fn forward(
     payload: web::Payload,
     bytes: u64,
 ) -> Result<Reply, Problem> {
-    let _room = room(&state.writes)?;
+    let _room = room(&state.writes, outgoing)?;
     let (coordinators, leader) = (&state.coordinators, leader(state).await?);
     let mut body = Passing { payload, bytes_left: bytes, silence_max: state.request_timeout };
     let result = tokio::select! {

@@ -13,7 +13,8 @@ use crate::config::parse_duration;
 use crate::http::access::{Caller, count_submissions};
 use crate::http::problem::{FieldError, Problem};
 use crate::http::request::{
-    Fields, Json, Query, RequestId, array, parse_verbatim, read_body, read_json, text,
+    Fields, Json, Query, RequestId, array, parse_verbatim, party_of, read_body, read_json,
+    run_apart, text,
 };
 use crate::http::state::{AppState, Limits};
 use crate::ledger::{Policy, TaskId};
@@ -23,6 +24,7 @@ use actix_web::{HttpRequest, HttpResponse, web};
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use serde::Serialize;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 use utoipa::ToSchema;
 
@@ -131,7 +133,7 @@ pub(in crate::http) async fn submit(
 /// What to prove. The inputs of a circuit have not been checked yet.
 enum Wanted {
     Merkle(Statement),
-    Circuit { name: String, inputs: Inputs },
+    Circuit { name: String, inputs: Arc<Inputs> },
 }
 
 impl Wanted {
@@ -150,7 +152,7 @@ impl Wanted {
         let circuit = caller.circuit(name);
         let circuit = circuit.map_err(|error| Problem::field("circuit", error.to_string()))?;
         current_circuit(state, &circuit).await?;
-        prove::check(state, &circuit, inputs).await
+        prove::check(state, caller, &circuit, inputs).await
     }
 }
 
@@ -204,7 +206,7 @@ fn decode_submission(json: Json) -> Result<(Wanted, TaskOptions), Problem> {
         return Ok((Wanted::Merkle(statement), options));
     }
     let mut fields = Fields::of_body(json, &[&["circuit"], INPUTS, OPTIONS])?;
-    let inputs = decode_inputs(&mut fields)?;
+    let inputs = Arc::new(decode_inputs(&mut fields)?);
     let name = text("circuit", fields.required("circuit")?)?;
     Ok((Wanted::Circuit { name, inputs }, decode_options(&mut fields)?))
 }
@@ -303,7 +305,7 @@ pub(in crate::http) async fn results(
     let has_open = views.iter().any(|view| view.task.is_open());
     // Decoding a hundred proofs would delay the other clients of this thread.
     let show = move || views.iter().map(|view| TaskDocument::of_result(&state, view)).collect();
-    let documents = web::block(show).await.map_err(|error| Problem::internal(error.to_string()))?;
+    let documents = run_apart(&limits, party_of(&request), show).await?;
     Ok(HttpResponse::Ok().json(ResultsAnswer {
         success: true,
         status: if has_open { ResultsStatus::InProgress } else { ResultsStatus::Finished },
@@ -372,6 +374,6 @@ mod tests {
             r#"{"tasks": [{"circuit": "a", "inputs": {"n": 123456789012345678901234567890}}]}"#;
         let (wanted, _) = decode_batch(body.as_bytes()).ok().unwrap().pop().unwrap();
         let Wanted::Circuit { inputs, .. } = wanted else { unreachable!() };
-        assert_eq!(*inputs, br#"{"n": 123456789012345678901234567890}"#);
+        assert_eq!(**inputs, br#"{"n": 123456789012345678901234567890}"#);
     }
 }

@@ -3,21 +3,20 @@
 use super::catch_up::read_current;
 use super::formats::{Format, key_warning};
 use super::snarkjs::SnarkjsKey;
-use crate::actors::circuits::UserCircuitView;
+use crate::actors::circuits::{UserCircuitView, owner_of};
+use crate::actors::runtime::{Cache, Party};
 use crate::actors::tasks::{CircuitView, TaskError};
-use crate::common::lock;
 use crate::http::access::Caller;
 use crate::http::problem::{FieldError, Problem, ProblemCode};
-use crate::http::request::{Json, Query, RequestId, text};
-use crate::http::state::AppState;
+use crate::http::request::{Json, Query, RequestId, run_apart, text};
+use crate::http::state::{AppState, Limits};
 use crate::ledger::{Circuit, CircuitId, Digest};
 use crate::proof::circuits::built_in::BuiltIn;
 use crate::proof::groth16::circom::Verifier;
 use crate::proof::{AnyVerifyingKey, Digest32, catalog};
 use actix_web::{HttpRequest, HttpResponse, web};
 use serde::Serialize;
-use std::collections::VecDeque;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use utoipa::ToSchema;
 use zkpnet_circom::{Curve, Signal};
 
@@ -254,6 +253,7 @@ pub(in crate::http) async fn verifying_key(
     id: RequestId,
     caller: Caller,
     state: web::Data<AppState>,
+    limits: web::Data<Limits>,
 ) -> Result<HttpResponse, Problem> {
     let format = Query::of(&request, &["format"])?.take_as("format", |format| match format {
         "json" => Ok(None),
@@ -286,7 +286,7 @@ pub(in crate::http) async fn verifying_key(
             request_id: id.0,
         })
     };
-    let answer = web::block(show).await.map_err(|error| Problem::internal(error.to_string()))??;
+    let answer = run_apart(&limits, Party::Tenant(caller.tenant), show).await??;
     Ok(HttpResponse::Ok().json(answer))
 }
 
@@ -308,18 +308,10 @@ pub(super) fn key_named(state: &AppState, caller: &Caller, name: &str) -> Result
 /// Decodes a key of the ledger. The latest ones are kept, because each export of a proof needs its
 /// key, and one with thousands of public signals takes a good part of a second.
 pub(in crate::http) fn read_key(registered: &Circuit) -> Result<Arc<Verifier>, Problem> {
-    const KEPT: usize = 32;
-    static LATEST: Mutex<VecDeque<(Digest, Arc<Verifier>)>> = Mutex::new(VecDeque::new());
-    let digest = registered.verifying_key;
-    if let Some((_, key)) = lock(&LATEST).iter().find(|(known, _)| *known == digest) {
-        return Ok(Arc::clone(key));
-    }
-    let key = AnyVerifyingKey::read(&registered.verifying_key_bytes);
-    let key = Arc::new(key.map_err(|error| Problem::internal(error.to_string()))?);
-    let mut latest = lock(&LATEST);
-    latest.truncate(KEPT - 1);
-    latest.push_front((digest, Arc::clone(&key)));
-    Ok(key)
+    static LATEST: Cache<Digest, Arc<Verifier>> = Cache::new(32);
+    let read = || AnyVerifyingKey::read(&registered.verifying_key_bytes).map(Arc::new);
+    let key = LATEST.get_or_make(registered.verifying_key, owner_of(&registered.id), read);
+    key.map_err(|error| Problem::internal(error.to_string()))
 }
 
 /// The names of the public signals that a key checks. Numbers stand for names that are gone.

@@ -2,7 +2,7 @@
 
 use super::tasks::{all_leaves, index_among};
 use crate::http::problem::{FieldError, Problem};
-use crate::http::request::{Fields, Json, RequestId, read_json};
+use crate::http::request::{Fields, Json, RequestId, party_of, read_json};
 use crate::http::state::{AppState, Limits};
 use crate::proof::Bytes32;
 use actix_web::{HttpRequest, HttpResponse, web};
@@ -66,7 +66,7 @@ pub(in crate::http) async fn root(
 ) -> Result<HttpResponse, Problem> {
     let MerkleRootRequest { leaves, leaf_index } =
         read_json(&request, payload, &limits, decode).await?;
-    let computed = state.tasks.merkle_root(leaves, leaf_index).await?;
+    let computed = state.tasks.merkle_root_for(party_of(&request), leaves, leaf_index).await?;
     Ok(HttpResponse::Ok().json(MerkleRootAnswer {
         success: true,
         root: computed.root,

@@ -6,6 +6,7 @@ use super::tasks::wait::{Wait, answer_after};
 use super::tasks::{OPTIONS, decode_options, idempotency_key};
 use super::user_circuits::{circuit, service};
 use super::witness;
+use crate::actors::runtime::Party;
 use crate::actors::tasks::{Accepted, Statement, Submit, TaskOptions};
 use crate::http::access::{Caller, count_submissions};
 use crate::http::problem::{Problem, ProblemCode};
@@ -18,6 +19,7 @@ use actix_web::{HttpRequest, HttpResponse, web};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use utoipa::ToSchema;
 use zeroize::Zeroizing;
 
@@ -160,10 +162,11 @@ pub(super) async fn submit(
     order: Order,
 ) -> Result<Accepted, Problem> {
     count_submissions(request, state, &caller, 1)?;
+    let inputs = Arc::new(order.inputs);
     while_replaced(async || {
         let submit = Submit {
             tenant: caller.tenant,
-            statement: check(state, &order.circuit, &order.inputs).await?,
+            statement: check(state, &caller, &order.circuit, &inputs).await?,
             options: order.options.clone(),
             idempotency_key: order.idempotency_key.clone(),
         };
@@ -172,13 +175,15 @@ pub(super) async fn submit(
     .await
 }
 
-/// Checks a copy of the inputs with the circuit's current version.
+/// Checks the inputs with the circuit's current version.
 pub(super) async fn check(
     state: &AppState,
+    caller: &Caller,
     circuit: &CircuitId,
-    inputs: &Inputs,
+    inputs: &Arc<Inputs>,
 ) -> Result<Statement, Problem> {
-    let (input, public_inputs) = service(state)?.check(circuit, inputs.clone()).await?;
+    let (party, inputs) = (Party::Tenant(caller.tenant), Arc::clone(inputs));
+    let (input, public_inputs) = service(state)?.check_for(party, circuit, inputs).await?;
     Ok(Statement::User { circuit: circuit.clone(), input, public_inputs })
 }
 

@@ -1,6 +1,7 @@
 //! `/api/v1/uploads/{digest}`: receives the files of circuits in pieces.
 
 use super::user_circuits::service;
+use crate::actors::runtime::Party;
 use crate::http::access::Caller;
 use crate::http::problem::{Problem, ProblemCode};
 use crate::http::request::{RequestId, receive};
@@ -63,7 +64,8 @@ pub(in crate::http) async fn received(
     state: web::Data<AppState>,
 ) -> Result<HttpResponse, Problem> {
     let digest = digest(&path)?;
-    Ok(uploaded(digest, service(&state)?.received(caller.tenant, &digest).await?, id))
+    let service = service(&state)?.acting_for(Party::Tenant(caller.tenant));
+    Ok(uploaded(digest, service.received(caller.tenant, &digest).await?, id))
 }
 
 /// Upload a file
@@ -98,7 +100,8 @@ pub(in crate::http) async fn upload(
     state: web::Data<AppState>,
     limits: web::Data<Limits>,
 ) -> Result<HttpResponse, Problem> {
-    let (digest, service) = (digest(&path)?, service(&state)?);
+    let digest = digest(&path)?;
+    let service = service(&state)?.acting_for(Party::Tenant(caller.tenant));
     let range = request.headers().get(CONTENT_RANGE).map(|value| {
         let range = value.to_str().ok().and_then(content_range);
         range.ok_or_else(|| Problem::field("Content-Range", "must be `bytes FIRST-LAST/TOTAL`"))

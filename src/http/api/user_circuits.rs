@@ -6,6 +6,7 @@ use super::tasks::read::requested_wait;
 use crate::actors::circuits::{
     AddOptions, CircuitError, CircuitFile, CircuitService, NewCircuit, Piece, Step,
 };
+use crate::actors::runtime::Party;
 use crate::http::access::Caller;
 use crate::http::problem::{FieldError, Problem, ProblemCode};
 use crate::http::request::{Fields, Json, Query, RequestId, boolean, read_json, text};
@@ -176,7 +177,8 @@ pub(in crate::http) async fn file(
     let kind = CircuitFile::parse(&kind)
         .ok_or_else(|| Problem::field("kind", "must be r1cs, sym, wasm or zkey"))?;
     let circuit = circuit(&caller, &name)?;
-    let read = async || Ok(service(&state)?.read_piece(&circuit, kind, offset).await?);
+    let service = service(&state)?.acting_for(Party::Tenant(caller.tenant));
+    let read = async || Ok(service.read_piece(&circuit, kind, offset).await?);
     let Piece { bytes: piece, total, digest } = read_current(&state, read).await?;
     if offset > total {
         return Err(Problem::field("offset", format!("the file has only {total} bytes")));
@@ -246,6 +248,7 @@ impl From<CircuitError> for Problem {
             CircuitError::NoRoom(_) => Self::new(ProblemCode::BodyTooLarge, text),
             CircuitError::StorageLow(_) => Self::new(ProblemCode::StorageLow, text),
             CircuitError::TryAgain(_) => Self::new(ProblemCode::Unavailable, text),
+            CircuitError::Overloaded(_) => Self::new(ProblemCode::Overloaded, text),
             CircuitError::System(_) => {
                 tracing::error!(error = text, "a circuit cannot be used on this machine");
                 Self::new(ProblemCode::Internal, text)

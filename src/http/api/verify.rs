@@ -8,10 +8,13 @@ use super::snarkjs::{self, decimal, little_endian, read_signal};
 use super::tasks::read::{input_names, named_inputs};
 use super::tasks::task_id;
 use crate::actors::raft_node::Consistency;
+use crate::actors::runtime::Party;
 use crate::actors::tasks::{GetTask, VerifyProof};
 use crate::http::access::Caller;
 use crate::http::problem::{FieldError, Problem, ProblemCode};
-use crate::http::request::{Fields, Json, RequestId, array, read_json, shown_key, text};
+use crate::http::request::{
+    Fields, Json, RequestId, array, read_json, run_apart_within, shown_key, text,
+};
 use crate::http::state::{AppState, Limits};
 use crate::ledger::{Circuit, Digest, Task, TaskId, USERS_PUBLIC_INPUTS_MAX};
 use crate::proof::groth16::circom::{Proof, Verifier};
@@ -20,7 +23,6 @@ use actix_web::{HttpRequest, HttpResponse, web};
 use serde::Serialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 use utoipa::ToSchema;
 use zkpnet_circom::KeyPoints;
@@ -176,7 +178,7 @@ pub(in crate::http) async fn verify(
     let (other_key, failure) = match (own_key, &registered) {
         (Some(key), _) => {
             let expected = registered.iter().chain(key_of_task).cloned().collect();
-            with_own_key(&limits, key, expected, proof, &signals).await?
+            with_own_key(&limits, &caller, key, expected, proof, &signals).await?
         }
         (None, Some(key)) => {
             let named = key_digest.into_iter().chain(key_of_task.map(|key| key.verifying_key));
@@ -240,19 +242,14 @@ async fn with_registered_key(
 /// kept, so it cannot displace the prepared keys that the workers' proofs need.
 async fn with_own_key(
     limits: &Limits,
+    caller: &Caller,
     key: KeyPoints,
     expected: Vec<Circuit>,
     proof: Vec<u8>,
     signals: &[Bytes32],
 ) -> Result<Reasons, Problem> {
-    let turn = tokio::time::timeout(TURN_LIMIT, Arc::clone(&limits.key_checks).acquire_owned());
-    let Ok(Ok(turn)) = turn.await else {
-        let detail = "too many requests bring their own key; try again, or name a circuit";
-        return Err(Problem::new(ProblemCode::Overloaded, detail));
-    };
     let signals: Vec<_> = signals.iter().map(|signal| little_endian(signal.as_bytes())).collect();
     let check = move || {
-        let _turn = turn;
         let verifier = Verifier::from_points(&key)
             .map_err(|error| Problem::field("verifying_key", error.to_string()))?;
         let proof = Proof::from_bytes(key.curve, &proof).map_err(invalid_proof)?;
@@ -267,7 +264,7 @@ async fn with_own_key(
         let fails = || "the proof does not hold for these inputs and this key".to_owned();
         Ok((other, (!holds).then(fails)))
     };
-    web::block(check).await.map_err(|error| Problem::internal(error.to_string()))?
+    run_apart_within(limits, Party::Tenant(caller.tenant), TURN_LIMIT, check).await?
 }
 
 fn invalid_proof(error: impl std::error::Error) -> Problem {

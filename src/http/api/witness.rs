@@ -8,6 +8,7 @@ use super::catch_up::current_circuit;
 use super::tasks::decode_options;
 use super::user_circuits::service;
 use crate::actors::circuits::ExpectedWitness;
+use crate::actors::runtime::Party;
 use crate::actors::tasks::{Accepted, SubmitWitness, TaskOptions, WitnessSource};
 use crate::http::access::{self, Caller, count_submissions};
 use crate::http::problem::{Problem, ProblemCode};
@@ -21,6 +22,7 @@ use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, web};
 use bytes::Bytes;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
@@ -41,7 +43,7 @@ pub(super) async fn stream(
     count_submissions(request, state, &caller, 1)?;
     let expected = ExpectedWitness::of(&view, bytes)?;
     let whole = expected.needs_full_check.then(|| Whole {
-        received: Received::new(limits),
+        received: Received::new(limits, Party::Tenant(caller.tenant), bytes as usize),
         circuit: circuit.clone(),
         constraints: expected.input.constraints,
     });
@@ -133,16 +135,17 @@ impl WitnessSource for Body<'_> {
         if self.bytes_left == 0
             && let Some(whole) = self.whole.take()
         {
-            whole.check(self.state).await?;
+            whole.check(self.state, self.caller).await?;
         }
         Ok(chunk)
     }
 }
 
 impl Whole {
-    async fn check(mut self, state: &AppState) -> Result<(), Problem> {
-        let witness = Zeroizing::new(self.received.take_bytes());
-        let (input, _) = service(state)?.check(&self.circuit, witness).await?;
+    async fn check(mut self, state: &AppState, caller: Caller) -> Result<(), Problem> {
+        let witness = Arc::new(Zeroizing::new(self.received.take_bytes()));
+        let party = Party::Tenant(caller.tenant);
+        let (input, _) = service(state)?.check_for(party, &self.circuit, witness).await?;
         if input.constraints != self.constraints {
             let detail = "the circuit has changed; nothing was stored";
             return Err(Problem::new(ProblemCode::Unavailable, detail));

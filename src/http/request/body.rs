@@ -2,43 +2,56 @@
 //!
 //! The framework's extractor for bodies is not used, for two reasons. Its errors name neither the
 //! field nor the position in the text. And it limits each request alone, while this module also
-//! limits the bodies of all requests together.
+//! gives each tenant a share of the memory for all bodies.
 //!
 //! A witness that is larger than other bodies may be is not read at once, but in chunks.
 
 use super::json::{Json, parse};
+use super::party::party_of;
+use crate::actors::runtime::{JobError, Party, Share};
 use crate::http::access::{self, Caller};
 use crate::http::problem::{FieldError, Problem, ProblemCode};
-use crate::http::state::{AppState, BODY_FREE_BYTES, BODY_UNIT_BYTES, Limits};
+use crate::http::state::{AppState, BODY_FREE_BYTES, Limits};
 use crate::proof::wipe_stack;
 use actix_web::http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, HeaderMap};
 use actix_web::{HttpMessage, HttpRequest, web};
 use bytes::Bytes;
 use futures_util::StreamExt;
-use std::sync::Arc;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use std::time::Duration;
 use zeroize::Zeroizing;
 
-/// Bodies of at least this size are parsed on the pool for blocking work. Parsing a megabyte takes
+/// Bodies of at least this size are parsed on threads of their own. Parsing a megabyte takes
 /// milliseconds and would delay the other clients of the serving thread.
 const PARSED_APART_FROM_BYTES: usize = 32 << 10;
+/// How long such work may wait for a thread. Its client may have left by then.
+const THREAD_WAIT: Duration = Duration::from_secs(8);
 
 /// A body in memory. Its share of [`Limits::body_room`] is released when this is dropped.
 pub(crate) struct Received {
     bytes: Vec<u8>,
-    room: Room,
+    room: Share,
+    /// The size that the body is expected to reach.
+    expected: usize,
 }
 
 impl Received {
-    pub(in crate::http) fn new(limits: &Limits) -> Self {
-        let room = Room { of: Arc::clone(&limits.body_room), taken: None, bytes: 0 };
-        Self { bytes: Vec::new(), room }
+    pub(in crate::http) fn new(limits: &Limits, party: Party, expected: usize) -> Self {
+        Self { bytes: Vec::new(), room: limits.body_room.empty(party), expected }
     }
 
     /// Memory is reserved as bytes arrive. A client could otherwise reserve it with a large
     /// `Content-Length` alone.
     pub(in crate::http) fn append(&mut self, chunk: &[u8]) -> Result<(), Problem> {
-        self.room.grow_to(self.bytes.len() + chunk.len())?;
+        let length = self.bytes.len() + chunk.len();
+        self.room.grow_to(length.saturating_sub(BODY_FREE_BYTES)).map_err(|_| {
+            let detail = "too many large requests at once; nothing was stored";
+            Problem::new(ProblemCode::Overloaded, detail)
+        })?;
+        if length > self.bytes.capacity() {
+            // Spare capacity costs memory, too, because it is wiped when it is freed.
+            let capacity = (2 * self.bytes.capacity()).min(self.expected).max(length);
+            self.bytes.reserve_exact(capacity - self.bytes.len());
+        }
         self.bytes.extend_from_slice(chunk);
         Ok(())
     }
@@ -80,10 +93,34 @@ pub(in crate::http) async fn read_body<T: Send + 'static>(
         wipe_stack();
         result
     };
-    match web::block(run_and_wipe).await {
-        Ok(result) => result,
-        Err(error) => Err(Problem::internal(format!("reading a body: {error}"))),
-    }
+    run_apart(limits, party_of(request), run_and_wipe).await?
+}
+
+/// Runs work that would delay the other clients of the serving thread, within a party's share of
+/// [`Limits::threads`].
+pub(in crate::http) async fn run_apart<T: Send + 'static>(
+    limits: &Limits,
+    party: Party,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, Problem> {
+    run_apart_within(limits, party, THREAD_WAIT, work).await
+}
+
+/// Like [`run_apart`], with another limit for the time until the work starts.
+pub(in crate::http) async fn run_apart_within<T: Send + 'static>(
+    limits: &Limits,
+    party: Party,
+    wait: Duration,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, Problem> {
+    let result = limits.threads.acting_for(party).run_soon(wait, work).await;
+    result.map_err(|error| match error {
+        JobError::QueueFull(_) => {
+            let detail = "too many costly requests at once; nothing was stored";
+            Problem::new(ProblemCode::Overloaded, detail)
+        }
+        JobError::Ended(_) | JobError::Panicked(_) => Problem::internal(error.to_string()),
+    })
 }
 
 /// Reads the body of a request that needs none: it must be empty or an empty object.
@@ -167,11 +204,13 @@ pub(crate) async fn receive(
     payload: web::Payload,
     limits: &Limits,
 ) -> Result<Received, Problem> {
-    if content_length(request.headers()).is_some_and(|length| length > limits.body_bytes_max as u64)
-    {
+    let expected = content_length(request.headers()).unwrap_or(limits.body_bytes_max as u64);
+    if expected > limits.body_bytes_max as u64 {
         return Err(too_large(limits));
     }
-    let reading = tokio::time::timeout(limits.request_timeout, receive_chunks(payload, limits));
+    let received = Received::new(limits, party_of(request), expected as usize);
+    let reading = receive_chunks(payload, received, limits);
+    let reading = tokio::time::timeout(limits.request_timeout, reading);
     let received = reading.await.unwrap_or_else(|_| {
         Err(Problem::new(ProblemCode::RequestTimeout, "the body did not come in time"))
     })?;
@@ -183,8 +222,11 @@ pub(crate) async fn receive(
     Ok(received)
 }
 
-async fn receive_chunks(mut payload: web::Payload, limits: &Limits) -> Result<Received, Problem> {
-    let mut received = Received::new(limits);
+async fn receive_chunks(
+    mut payload: web::Payload,
+    mut received: Received,
+    limits: &Limits,
+) -> Result<Received, Problem> {
     while let Some(chunk) = payload.next().await {
         let chunk = chunk.map_err(unreadable)?;
         if received.bytes.len() + chunk.len() > limits.body_bytes_max {
@@ -201,64 +243,40 @@ fn too_large(limits: &Limits) -> Problem {
     Problem::new(ProblemCode::BodyTooLarge, detail)
 }
 
-/// One request's share of the memory for bodies.
-struct Room {
-    of: Arc<Semaphore>,
-    taken: Option<OwnedSemaphorePermit>,
-    bytes: usize,
-}
-
-impl Room {
-    fn grow_to(&mut self, bytes: usize) -> Result<(), Problem> {
-        let in_units =
-            |bytes: usize| bytes.saturating_sub(BODY_FREE_BYTES).div_ceil(BODY_UNIT_BYTES);
-        let units = in_units(bytes) - in_units(self.bytes);
-        if units == 0 {
-            self.bytes = bytes;
-            return Ok(());
-        }
-        let units = u32::try_from(units).unwrap_or(u32::MAX);
-        let more = Arc::clone(&self.of).try_acquire_many_owned(units).map_err(|_| {
-            Problem::new(
-                ProblemCode::Overloaded,
-                "too many large requests at once; nothing was stored",
-            )
-        })?;
-        match &mut self.taken {
-            Some(taken) => taken.merge(more),
-            None => self.taken = Some(more),
-        }
-        self.bytes = bytes;
-        Ok(())
-    }
-}
-
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
+    use crate::actors::runtime::Shares;
+    use crate::ledger::TenantId;
 
-    fn room(units: usize) -> Room {
-        Room { of: Arc::new(Semaphore::new(units)), taken: None, bytes: 0 }
+    const ROOM: usize = 4_000;
+
+    fn limits() -> Limits {
+        let limits = Limits::new(1 << 20, Duration::ZERO, Duration::ZERO);
+        Limits { body_room: Shares::with_reserve(ROOM), ..limits }
+    }
+
+    fn body(limits: &Limits, tenant: u64, bytes: usize) -> Option<Received> {
+        let mut received = Received::new(limits, Party::Tenant(TenantId(tenant)), bytes);
+        vec![0; bytes].chunks(100).try_for_each(|chunk| received.append(chunk)).ok()?;
+        Some(received)
     }
 
     #[test]
-    fn small_bodies_need_none_of_the_room_that_large_ones_share() {
-        let mut small = room(0);
-        small.grow_to(BODY_FREE_BYTES).unwrap();
-        assert!(small.grow_to(BODY_FREE_BYTES + 1).is_err());
+    fn a_body_takes_what_it_has_beyond_the_free_bytes_and_no_spare_capacity() {
+        let limits = limits();
+        assert!(body(&limits, 1, BODY_FREE_BYTES + ROOM + 1).is_none());
+        let received = body(&limits, 1, BODY_FREE_BYTES + ROOM).unwrap();
+        assert_eq!(received.bytes.capacity(), BODY_FREE_BYTES + ROOM);
     }
 
     #[test]
-    fn a_body_takes_what_it_has_beyond_that_however_it_comes() {
-        let mut whole = room(3);
-        whole.grow_to(BODY_FREE_BYTES + 3 * BODY_UNIT_BYTES).unwrap();
-        assert_eq!(whole.of.available_permits(), 0);
-        let mut pieces = room(3);
-        for bytes in (0..=BODY_FREE_BYTES + 3 * BODY_UNIT_BYTES).step_by(100) {
-            pieces.grow_to(bytes).unwrap();
-        }
-        assert_eq!(pieces.of.available_permits(), 0);
-        assert!(pieces.grow_to(BODY_FREE_BYTES + 3 * BODY_UNIT_BYTES + 1).is_err());
+    fn a_tenant_that_has_its_share_leaves_room_for_its_small_bodies_and_for_other_tenants() {
+        let limits = limits();
+        let _held = body(&limits, 1, BODY_FREE_BYTES + ROOM).unwrap();
+        assert!(body(&limits, 1, BODY_FREE_BYTES + 1).is_none());
+        assert!(body(&limits, 1, BODY_FREE_BYTES).is_some());
+        assert!(body(&limits, 2, BODY_FREE_BYTES + ROOM / 2).is_some());
     }
 }

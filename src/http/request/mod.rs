@@ -4,9 +4,13 @@ mod body;
 mod fields;
 mod id;
 mod json;
+mod party;
 mod times;
 
-pub(super) use body::{Received, content_length, is_binary, read_body, read_json, read_nothing};
+pub(super) use body::{
+    Received, content_length, is_binary, read_body, read_json, read_nothing, run_apart,
+    run_apart_within,
+};
 pub(crate) use body::{next_chunk, receive, streamed_bytes};
 pub(super) use fields::{
     Fields, Query, array, boolean, bytes32, bytes32_array, text, whole_number, whole_number_between,
@@ -14,4 +18,5 @@ pub(super) use fields::{
 pub(super) use id::context_of;
 pub(crate) use id::{RequestId, TRACEPARENT, span_of};
 pub(super) use json::{Json, parse, parse_verbatim, shown_key, text_of};
+pub(super) use party::{party_of, take_slots};
 pub(super) use times::{parse_rfc3339, rfc3339};

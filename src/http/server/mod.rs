@@ -152,7 +152,9 @@ pub(crate) fn start_with(
 
 pub(crate) fn limits(options: &HttpOptions) -> Limits {
     let body_bytes_max = usize::try_from(options.body_limit_bytes).unwrap_or(usize::MAX);
+    let connections = options.threads.max(1).saturating_mul(options.connections_per_thread_max);
     Limits::new(body_bytes_max, options.wait_max, options.request_timeout)
+        .with_connections(connections)
 }
 
 /// Starts to serve any routes, with the middleware around every request and errors in the common

@@ -21,7 +21,7 @@ use crate::http::cors::{self, Cors};
 use crate::http::dashboard;
 use crate::http::problem::{Context, Problem, ProblemCode, ProblemPage, X_REQUEST_ID};
 use crate::http::rate_limit::RateLimit;
-use crate::http::request::{RequestId, context_of, streamed_bytes};
+use crate::http::request::{RequestId, context_of, streamed_bytes, take_slots};
 use crate::http::state::{AppState, Limits};
 use crate::telemetry::table;
 use crate::telemetry::trace::{Attribute, Span, SpanKind};
@@ -67,8 +67,9 @@ pub(super) async fn observe<B: MessageBody + 'static>(
         None if preflight.is_some() => Ok(None),
         None => access::admit(&request, &seen.route).await,
     };
+    let admitted = admitted.and_then(|it| Ok((it, take_slots(request.request(), &seen.route)?)));
     let result = match admitted {
-        Ok(caller) => {
+        Ok((caller, _slots)) => {
             seen.caller = caller;
             seen.subject = request.extensions().get::<Subject>().cloned();
             let state = request.app_data::<web::Data<AppState>>().cloned();

@@ -1,0 +1,95 @@
+//! How many threads a tenant's work may keep busy.
+//!
+//! A fair queue is not enough: while long jobs keep every core busy, each step of another tenant's
+//! request waits for the operating system's scheduler. So a tenant gets all threads only while it
+//! is alone. The state belongs to the process, because all its pools share the cores.
+
+use super::shares::Party;
+use crate::common::lock;
+use crate::ledger::TenantId;
+use crate::proof::wipe_stack;
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
+
+/// A tenant counts as active for this long after it has queued a job.
+const ACTIVE_FOR: Duration = Duration::from_secs(10);
+
+static ACTIVITY: Mutex<Activity> = Mutex::new(Activity { latest: None, of_another: None });
+
+struct Activity {
+    /// The tenant of the latest job.
+    latest: Option<(TenantId, Instant)>,
+    /// The latest job of any other tenant.
+    of_another: Option<Instant>,
+}
+
+impl Activity {
+    fn note(&mut self, tenant: TenantId, now: Instant) {
+        self.of_another = self.latest_except(tenant);
+        self.latest = Some((tenant, now));
+    }
+
+    fn latest_except(&self, tenant: TenantId) -> Option<Instant> {
+        self.latest.filter(|(of, _)| *of != tenant).map(|(_, at)| at).or(self.of_another)
+    }
+
+    fn threads_for(&self, tenant: TenantId, threads: usize, now: Instant) -> usize {
+        let is_active = |at| now.saturating_duration_since(at) < ACTIVE_FOR;
+        if self.latest_except(tenant).is_some_and(is_active) {
+            (threads / 2).max(1)
+        } else {
+            threads
+        }
+    }
+}
+
+pub(super) fn note_job(party: Party) {
+    if let Party::Tenant(tenant) = party {
+        lock(&ACTIVITY).note(tenant, Instant::now());
+    }
+}
+
+/// How many of these threads the party may use now.
+pub(super) fn threads_for(party: Party, threads: usize) -> usize {
+    match party {
+        Party::Tenant(tenant) => lock(&ACTIVITY).threads_for(tenant, threads, Instant::now()),
+        _ => threads,
+    }
+}
+
+/// Runs long parallel work on a rayon pool that ends with it, and waits for it. On the global pool
+/// it would delay the checks of witnesses. If the work panics, this panics.
+pub(crate) fn on_own_threads<T: Send>(
+    name: &'static str,
+    party: Party,
+    threads_max: usize,
+    work: impl FnOnce() -> T + Send,
+) -> Result<T, rayon::ThreadPoolBuildError> {
+    let pool = rayon::ThreadPoolBuilder::new()
+        .num_threads(threads_for(party, threads_max))
+        .thread_name(move |number| format!("{name}-{number}"))
+        .build()?;
+    let result = pool.install(work);
+    pool.broadcast(|_| wipe_stack());
+    Ok(result)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_tenant_has_all_threads_unless_another_one_was_active_a_moment_ago() {
+        let (mut activity, now) = (Activity { latest: None, of_another: None }, Instant::now());
+        let [busy, quiet] = [1, 2].map(TenantId);
+        activity.note(busy, now);
+        assert_eq!(activity.threads_for(busy, 4, now), 4);
+        activity.note(quiet, now);
+        for later in [now, now + ACTIVE_FOR / 2] {
+            activity.note(busy, later);
+            assert_eq!([1, 2, 4].map(|all| activity.threads_for(busy, all, later)), [1, 1, 2]);
+        }
+        assert_eq!(activity.threads_for(busy, 4, now + ACTIVE_FOR), 4);
+        assert_eq!(activity.threads_for(quiet, 4, now + ACTIVE_FOR), 2);
+    }
+}

@@ -1,0 +1,77 @@
+//! The party whose shares a request uses, and its slot among the requests in progress.
+
+use crate::actors::runtime::{Party, Share};
+use crate::http::access::{Caller, is_administrative};
+use crate::http::problem::{Problem, ProblemCode};
+use crate::http::state::{AppState, Limits};
+use actix_web::http::header::{AUTHORIZATION, HeaderValue};
+use actix_web::{HttpMessage as _, HttpRequest, web};
+
+pub(in crate::http) fn party_of(request: &HttpRequest) -> Party {
+    identified(request).unwrap_or_else(|| match request.extensions().get::<Caller>() {
+        Some(caller) => Party::Tenant(caller.tenant),
+        None => Party::of_authorization(None),
+    })
+}
+
+/// The tenant of an API key or a token. A gateway knows only the credential itself.
+fn identified(request: &HttpRequest) -> Option<Party> {
+    if let Some(caller) = request.extensions().get::<Caller>() {
+        return caller.is_identified.then_some(Party::Tenant(caller.tenant));
+    }
+    let header = request.headers().get(AUTHORIZATION).map(HeaderValue::as_bytes)?;
+    let is_gateway = request.app_data::<web::Data<AppState>>().is_none();
+    is_gateway.then(|| Party::of_authorization(Some(header)))
+}
+
+/// Counts a request until the result is dropped, so that no tenant keeps all connections busy, or
+/// fills the leader's queue of commands. The cluster's token and requests without a key are free.
+pub(in crate::http) fn take_slots(
+    request: &HttpRequest,
+    route: &str,
+) -> Result<[Option<Share>; 2], Problem> {
+    let (Some(party), Some(limits)) =
+        (identified(request), request.app_data::<web::Data<Limits>>())
+    else {
+        return Ok([None, None]);
+    };
+    let busy = |_| {
+        let detail = "this tenant has too many requests in progress; nothing was stored";
+        Problem::new(ProblemCode::Overloaded, detail)
+    };
+    // Submissions have a limit of their own.
+    let is_change = matches!(party, Party::Tenant(_))
+        && (is_administrative(request.method(), route)
+            || route.ends_with("/cancel")
+            || route.ends_with("/delete"));
+    let change = is_change.then(|| limits.changes.take(party)).transpose().map_err(busy)?;
+    Ok([Some(limits.requests.take(party).map_err(busy)?), change])
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+    use crate::ledger::{KeyRole, TenantId};
+    use actix_web::test::TestRequest;
+    use std::time::Duration;
+
+    #[test]
+    fn no_tenant_takes_all_slots_for_requests_or_for_changes() {
+        let limits = Limits::new(1024, Duration::ZERO, Duration::ZERO).with_connections(1_000);
+        let limits = web::Data::new(limits);
+        let take = |tenant, is_identified, route| {
+            let request = TestRequest::post().app_data(limits.clone()).to_http_request();
+            let (tenant, role) = (TenantId(tenant), KeyRole::Admin);
+            let caller = Caller { tenant, role, key: None, is_identified, is_operator: false };
+            request.extensions_mut().insert(caller);
+            take_slots(&request, route).ok()
+        };
+        for (route, most) in [("/api/v1/tasks/merkle", 750), ("/api/v1/tasks/{id}/cancel", 384)] {
+            let held: Vec<_> = std::iter::from_fn(|| take(1, true, route)).collect();
+            assert_eq!(held.len(), most);
+            assert!(take(2, true, route).is_some());
+            assert!(take(0, false, route).unwrap().iter().all(Option::is_none));
+        }
+    }
+}
