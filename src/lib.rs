@@ -1,8 +1,9 @@
-//! zkpnet: a self-hosted, fault-tolerant service that makes zero-knowledge proofs.
+//! zkpnet: a self-hosted, fault-tolerant service that makes Groth16 proofs of circom circuits, on
+//! BN254 and BLS12-381.
 //!
-//! Clients submit proof tasks over HTTP. A Raft log makes the tasks durable, and a ledger decides
-//! about their state. Workers make the proofs with Groth16 on BLS12-381. Every proof is verified
-//! before a client can get it.
+//! Clients add circuits and submit tasks over HTTP. A Raft log makes the tasks durable, and a
+//! ledger decides about their state. Workers make the proofs. Every proof is verified before a
+//! client can get it.
 //!
 //! The modules in reading order. A module may import only from the lines above its own
 //! (`tests/tidy.rs` checks the details):

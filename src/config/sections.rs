@@ -25,8 +25,8 @@ section! {
 section! {
     /// Authentication between the processes of a cluster.
     ClusterConfig = "cluster"
-    /// File with the cluster's token, at least 16 characters. A process with the token can connect
-    /// as a member or as a worker, and can use the admin routes. Certificates (`raft.tls_enabled`,
+    /// File with the cluster token, at least 16 characters. A process with the token can connect as
+    /// a member or a worker, and can use the admin routes. Certificates (`raft.tls_enabled`,
     /// `worker.tls_enabled`) are the alternative.
     token_file: Option<PathBuf> = Unset, Type, Roles::ALL;
     /// Start even if others on the network can reach this process without a token or certificate.
@@ -36,12 +36,12 @@ section! {
 section! {
     /// Authentication of the API's clients.
     AuthConfig = "auth"
-    /// Refuse API requests without an API key (`zkpnet keys create`). A gateway that requires keys
-    /// does so even if its coordinators do not.
+    /// Refuse API requests without an API key (`zkpnet keys create`). A gateway that requires API
+    /// keys does so even if its coordinators do not.
     required: bool = Derived("true, unless `http.host` is a loopback address"), Type, Roles::API;
-    /// File with the public keys of your identity provider: a JWKS, or one key as PEM. With it,
-    /// clients can send tokens of the provider (JWT) instead of API keys. The file is read again
-    /// when it changes. Set the `jwt_` keys the same on every coordinator.
+    /// File with the public keys of your identity provider: a JWKS, or one key as PEM. Clients can
+    /// then send its tokens (JWT) instead of API keys. The file is reloaded when it changes. The
+    /// `jwt_` settings must be the same on every coordinator.
     jwt_key_file: Option<PathBuf> = Unset, Type, Roles::LEDGER;
     /// Issuer that tokens must have as `iss`. Needed with `auth.jwt_key_file`.
     jwt_issuer: Option<String> = Unset, Type, Roles::LEDGER;
@@ -49,8 +49,7 @@ section! {
     jwt_audience: Option<String> = Unset, Type, Roles::LEDGER;
     /// Claim with the name of the client's tenant.
     jwt_tenant_claim: String = Same("zkpnet_tenant"), Type, Roles::LEDGER;
-    /// Claim with the client's role: read, prove or admin. It can be a list, and then the highest
-    /// role counts.
+    /// Claim with the client's role: read, prove or admin. Of a list, the highest role counts.
     jwt_role_claim: String = Same("zkpnet_role"), Type, Roles::LEDGER;
 }
 
@@ -74,27 +73,27 @@ section! {
     /// `host:port`.
     advertise_address: Address = Derived("the host of `raft.advertise_address` with `http.port`"),
         Type, Roles::CLUSTER;
-    /// Certificate chain for HTTPS, PEM. If not set, the port serves plain HTTP. The process uses a
-    /// new certificate as soon as its files are replaced.
+    /// Certificate chain for HTTPS, PEM. If not set, the port serves plain HTTP. The certificate is
+    /// reloaded when its files change.
     tls_cert_file: Option<PathBuf> = Unset, Type, Roles::ALL;
     /// Private key of the certificate, PEM.
     tls_key_file: Option<PathBuf> = Unset, Type, Roles::ALL;
-    /// Origins of the web pages that may use the API from a browser. `*` allows all pages, but they
-    /// cannot send credentials of the browser. If not set, no page can read an answer.
+    /// Origins of the web pages that may use the API (CORS). `*` allows all, but without the
+    /// browser's credentials. If not set, no other origin can read a response.
     cors_origins: Vec<WebOrigin> = Unset, Type, Roles::API;
-    /// Proxies in front of this process. Only their `X-Forwarded-For` is believed, and says whose
-    /// address the logs show. On a coordinator, list the gateways.
+    /// Proxies whose `X-Forwarded-For` is trusted for the client address in the logs. On a
+    /// coordinator, list the gateways.
     trusted_proxies: Vec<Network> = Unset, Type, Roles::API;
     /// Additional host names that a development node accepts, such as `host.docker.internal`. It
-    /// refuses requests for other names, so that a web page cannot read it through a host name of
-    /// its own. IP addresses and `localhost` are always accepted.
+    /// refuses other names, to prevent DNS rebinding. IP addresses and `localhost` are always
+    /// accepted.
     allowed_hosts: Vec<Host> = Unset, Type, Roles::DEV;
     /// Threads that serve HTTP. If not set: one per core.
     workers: Option<u32> = Unset, Between("1", "256"), Roles::ALL;
     /// Largest request body. 100,000 leaves of 66 characters are about 7 MB.
     body_limit_bytes: ByteSize = Same("10MiB"), Between("1KiB", "1GiB"), Roles::API;
-    /// Largest witness that is sent as binary. It has 32 bytes for each wire. Gateways leave this
-    /// limit to the leader.
+    /// Largest binary witness. A witness has 32 bytes per wire. Gateways leave this limit to the
+    /// leader.
     witness_bytes_max: ByteSize = Same("1GiB"), Between("1KiB", "8GiB"), Roles::LEDGER;
     /// Longest time from a request's first byte to its response, not counting the time that
     /// `?wait=` asks for. A witness larger than `http.body_limit_bytes` has this time for each
@@ -121,8 +120,8 @@ section! {
 section! {
     /// Consensus: the replicated log and its members.
     RaftConfig = "raft"
-    /// This node's name among the members. Never give it to another node, and never reuse it after
-    /// this node's disk is lost.
+    /// This node's name among the members. It must be unique. A node that has lost its disk may
+    /// join again under the same name after `zkpnet cluster remove`.
     node_id: Id = Derived("`coordinator.id`"), Type, Roles::LEDGER;
     /// Host name or IP address to listen on for the other members. The default is `0.0.0.0` or
     /// loopback in the same cases as for `http.host`.
@@ -159,8 +158,7 @@ section! {
     /// Bytes of log after which a snapshot is made.
     snapshot_log_bytes: ByteSize = Same("64MiB"), Between("1MiB", "16GiB"), Roles::LEDGER;
     /// Newest version of the ledger's rules that this coordinator supports. If not set: the newest
-    /// that its release knows. An older version here keeps the whole cluster on that version, so
-    /// that the previous release can be installed again.
+    /// of its release. An older version keeps the whole cluster on it, which allows a downgrade.
     ledger_rules_max: Option<u32> = Unset, Between("1", "1000000"), Roles::LEDGER;
     /// Maximum number of commands in one log entry.
     batch_commands_max: u32 = Same("256"), Between("1", "65536"), Roles::LEDGER;
@@ -172,7 +170,7 @@ section! {
     cert_file: Option<PathBuf> = Unset, Type, Roles::CLUSTER;
     /// Private key of the certificate, PEM.
     key_file: Option<PathBuf> = Unset, Type, Roles::CLUSTER;
-    /// Certificates of the trusted authorities, PEM.
+    /// Trusted CA certificates, PEM.
     ca_file: Option<PathBuf> = Unset, Type, Roles::CLUSTER;
 }
 
@@ -184,29 +182,30 @@ section! {
         demo: "data/demo", dev: "data/dev",
         coordinator: "/var/lib/zkp", worker: "/var/lib/zkp", gateway: "/var/lib/zkp",
     }, Type, Roles::KEYS;
-    /// Directory of proving and verifying keys.
+    /// Directory of proving and verifying keys. A coordinator also stores circuit files and large
+    /// inputs there.
     keys_dir: PathBuf = Derived("`keys` in `storage.data_dir`"), Type, Roles::KEYS;
     /// File with the data key, which encrypts the inputs of tasks. It must be the same on every
-    /// coordinator. Further lines hold earlier keys. If not set, a node without other members
+    /// coordinator. Further lines hold earlier data keys. If not set, a node without other members
     /// creates `data.key` in `storage.data_dir`.
     key_file: Option<PathBuf> = Unset, Type, Roles::LEDGER;
-    /// Minimum free space on the disk of `raft.data_dir`. A coordinator with less reports this to
-    /// the others. New tasks are refused (503) unless a majority of the coordinators has enough
-    /// space. The remaining space is for finishing, archiving and removing existing tasks. No file
-    /// is stored that would leave less on the disk of `storage.keys_dir`. 0 turns this check off.
+    /// Minimum free space on the disk of `raft.data_dir`. New tasks are refused (503) unless a
+    /// majority of the coordinators has it. The reserve is for finishing, archiving and deleting
+    /// existing tasks. No file is stored that would leave less on the disk of `storage.keys_dir`. 0
+    /// turns the check off.
     free_bytes_min: ByteSize = Same("256MiB"), Between("0", "1TiB"), Roles::LEDGER;
-    /// How often a coordinator begins to check all its keys, circuit files and large inputs against
-    /// their digests. It reads at most 16 MiB in a second, and fetches damaged files again.
+    /// How often a coordinator checks its proving keys, circuit files and large inputs against
+    /// their digests. It reads at most 16 MiB per second, and fetches damaged files again.
     scrub_interval: Duration = Same("6h"), Between("1s", "365d"), Roles::LEDGER;
 }
 
 section! {
-    /// Which keys the service proves with.
+    /// Which proving keys the service accepts.
     KeysConfig = "keys"
-    /// The weakest accepted origin of a circuit's key. Tasks for circuits with a weaker key are
-    /// refused (409). `any` also accepts keys for development: an attacker who controlled the
-    /// machine that made such a key can forge proofs. For `ceremony`, add circuits with `--ptau`.
-    /// Set the same on every coordinator.
+    /// The weakest accepted origin of a circuit's proving key. Tasks for other circuits are refused
+    /// (409). `any` also accepts development keys, whose toxic waste one machine knew: an attacker
+    /// who controlled it can forge proofs. For `ceremony`, add circuits with `--ptau`. It must be
+    /// the same on every coordinator.
     require: KeyRequirement = Same("any"), Type, Roles::LEDGER;
 }
 
@@ -215,38 +214,41 @@ section! {
     TasksConfig = "tasks"
     /// Number of attempts before a task fails for good, unless its submission sets another number.
     max_attempts: u32 = Same("5"), Between("1", "16"), Roles::LEDGER;
-    /// Wait before the second attempt. It doubles before each further attempt.
+    /// Back-off before the second attempt. It doubles with each further attempt.
     retry_backoff_base: Duration = Same("500ms"), Between("1ms", "1h"), Roles::LEDGER;
-    /// Longest wait between two attempts.
+    /// Longest back-off between two attempts.
     retry_backoff_max: Duration = Same("1m"), Between("1ms", "24h"), Roles::LEDGER;
     /// How long a worker can hold a task without a heartbeat.
     lease_duration: Duration = Same("30s"), Between("1s", "1h"), Roles::LEDGER;
     /// How long a worker can hold a task in total before another worker gets it. It should be far
     /// longer than the slowest proof takes.
     attempt_time_max: Duration = Same("10m"), Between("1s", "7d"), Roles::LEDGER;
-    /// Maximum number of waiting tasks. Further tasks are refused with 429.
+    /// Maximum number of open tasks: those that wait or are being proved. Further tasks are refused
+    /// (429), unless their tenant uses less than an equal share of the limit.
     queued_tasks_max: u64 = Same("100000"), Between("1", "10000000"), Roles::LEDGER;
-    /// Maximum bytes of inputs of all tasks that wait or are being proved, without witnesses that
-    /// are larger than a JSON request. Further tasks are refused with 429.
+    /// Maximum size of the inputs of all open tasks, without witnesses that are larger than a JSON
+    /// request. Further tasks are refused (429), unless their tenant uses less than an equal share
+    /// of the limit.
     queued_input_bytes_max: ByteSize = Same("1GiB"), Between("1MiB", "1TiB"), Roles::LEDGER;
-    /// Maximum bytes of one tenant's large inputs and witnesses in tasks that wait or are being
-    /// proved. Further ones are refused with 429.
+    /// Maximum size of one tenant's large inputs and witnesses in open tasks. Further ones are
+    /// refused (429).
     tenant_input_bytes_max: ByteSize = Same("16GiB"), Between("1MiB", "1TiB"), Roles::LEDGER;
     /// How long the ledger keeps a finished task.
     retention_age: Duration = Same("7d"), Between("1m", "3650d"), Roles::LEDGER;
-    /// Maximum number of finished tasks in the ledger. Cancelled tasks and those past their
-    /// deadline are removed first, then the oldest results.
+    /// Maximum number of results in the ledger. The oldest results of the tenant with the most are
+    /// deleted first. Cancelled tasks and those past their deadline have an additional sixteenth of
+    /// this number.
     retention_count: u64 = Same("100000"), Between("1", "10000000"), Roles::LEDGER;
-    /// Minimum time that a result is kept. If `tasks.retention_count` results are all more recent
-    /// than this, new tasks are refused with 429.
+    /// Minimum time that a result is kept. If the ledger is full of newer results, tasks are
+    /// refused (429), unless their tenant has less than an equal share of `tasks.retention_count`.
     retention_min: Duration = Same("10m"), Between("0ms", "30d"), Roles::LEDGER;
 }
 
 section! {
     /// Messages to the servers of tenants when their tasks end.
     WebhooksConfig = "webhooks"
-    /// Also send messages to private addresses, and over `http`. Everyone who may add a webhook can
-    /// then send requests to the network of the coordinators. Set the same on every coordinator.
+    /// Allow webhooks at private addresses, and over `http`. Every user who may add a webhook can
+    /// then send requests into the coordinators' network. It must be the same on every coordinator.
     allow_private: bool = Derived("true for demo and dev on a loopback address, else false"),
         Type, Roles::LEDGER;
 }
@@ -259,31 +261,33 @@ section! {
     slots: Option<u32> = Unset, Between("1", "1024"), Roles::PROVING;
     /// Number of threads for all proofs together. If not set: one per core.
     threads: Option<u32> = Unset, Between("1", "1024"), Roles::PROVING;
-    /// Maximum memory for the proving keys of all circuits together. A key takes up to five times
-    /// the size of its file. The least recently used keys are removed first.
+    /// Maximum memory for the proving keys of all circuits. A `.zkey` takes 1.2 times its file size
+    /// on BN254, and 1.6 times on BLS12-381. The key of a Merkle circuit takes up to 5 times. The
+    /// least recently used keys are evicted first. A single larger key is still loaded.
     keys_memory_bytes_max: ByteSize = Same("2GiB"), Between("16MiB", "1TiB"), Roles::PROVING;
-    /// Maximum memory for tables that speed up proofs with frequently used keys. It is part of
-    /// `prover.keys_memory_bytes_max`. 0 turns the tables off.
+    /// Maximum memory for precomputed MSM tables. Only frequently used Merkle circuits get them,
+    /// and no circom circuit does. It is part of `prover.keys_memory_bytes_max`. 0 turns the tables
+    /// off.
     tables_memory_bytes_max: ByteSize = Same("512MiB"), Between("0B", "1TiB"), Roles::PROVING;
-    /// Maximum memory for proofs in progress, not counting keys. A proof waits until there is
-    /// enough memory. A proof that needs more than the maximum is made alone.
+    /// Maximum memory for proofs in progress, without proving keys. A proof waits until there is
+    /// enough. One that needs more than the maximum runs alone.
     proofs_memory_bytes_max: ByteSize = Same("4GiB"), Between("16MiB", "1TiB"), Roles::PROVING;
-    /// Maximum memory that a user's circuit may need, with its key and a proof. Tasks of larger
-    /// circuits go to other workers, or wait for one. If not set: the memory of the machine, or the
-    /// limit of the container. Set it if other processes need much of that.
+    /// Maximum memory that a user's circuit may need for its proving key and one proof. Tasks of
+    /// larger circuits go to other workers, or wait for one. If not set: the memory of the machine
+    /// or container. Set it if other processes need much of that.
     circuit_memory_bytes_max: Option<ByteSize> = Unset, Between("1MiB", "64TiB"), Roles::PROVING;
     /// Circuits that are loaded at start, or as soon as they exist: a built-in one, `NAME:TAG`, or
-    /// `TENANT/NAME:TAG`. Missing keys of Merkle circuits are created first.
+    /// `TENANT/NAME:TAG`. Missing proving keys of Merkle circuits are generated first.
     preload: Vec<CircuitName> = Same("merkle-poseidon-4"), Type, Roles::KEYS;
 }
 
 section! {
-    /// The verifier. It checks proofs from worker processes before they are accepted, and proofs
-    /// sent to `POST /proofs/verify`.
+    /// Verification of proofs from worker processes, and of those sent to
+    /// `POST /api/v1/proofs/verify`.
     VerifierConfig = "verifier"
-    /// Number of threads that check proofs.
+    /// Number of threads that verify proofs.
     threads: u32 = Same("2"), Between("1", "256"), Roles::LEDGER;
-    /// Maximum number of proofs that wait to be checked. Further ones are refused with 503.
+    /// Maximum number of proofs that wait for verification. Further ones are refused (503).
     queue: u32 = Same("256"), Between("1", "65536"), Roles::LEDGER;
 }
 
@@ -308,7 +312,7 @@ section! {
     cert_file: Option<PathBuf> = Unset, Type, Roles::REMOTE_WORKER;
     /// Private key of the certificate, PEM.
     key_file: Option<PathBuf> = Unset, Type, Roles::REMOTE_WORKER;
-    /// Certificates of the trusted authorities, PEM.
+    /// Trusted CA certificates, PEM.
     ca_file: Option<PathBuf> = Unset, Type, Roles::REMOTE_WORKER;
 }
 
@@ -318,11 +322,10 @@ section! {
     /// HTTP addresses of one or more coordinators. The gateway discovers the others and finds the
     /// leader.
     coordinators: Vec<Address> = Same("127.0.0.1:8090"), Type, Roles::DOOR;
-    /// Certificates of the authorities that may have issued the coordinators' certificates for
-    /// HTTPS, PEM. Set it if the coordinators serve HTTPS. If not set, the gateway connects with
+    /// CA certificates for the coordinators' HTTPS, PEM. If not set, the gateway connects with
     /// plain HTTP.
     ca_file: Option<PathBuf> = Unset, Type, Roles::DOOR;
-    /// How long a request waits for a new leader during a failover before it is answered with 503.
+    /// How long a request waits for a new leader before it gets 503.
     failover_wait: Duration = Same("10s"), Between("0ms", "1h"), Roles::DOOR;
 }
 
@@ -342,8 +345,7 @@ section! {
     name: String = Same("zkp_network"), Type, Roles::LEDGER;
     /// TLS mode of the connection: disable, prefer, require, verify-ca or verify-full.
     ssl_mode: SslMode = Same("prefer"), Type, Roles::LEDGER;
-    /// Certificates of the authorities that may have issued the server's certificate, PEM.
-    /// `verify-ca` and `verify-full` need them.
+    /// CA certificates for the server's certificate, PEM. `verify-ca` and `verify-full` need them.
     ca_file: Option<PathBuf> = Unset, Type, Roles::LEDGER;
     /// Maximum number of connections from each coordinator to the server. Two of them are reserved
     /// for archiving (one if the maximum is 2). The others serve reads.
@@ -362,8 +364,8 @@ section! {
     retention_failed: Duration = Same("365d"), Between("1m", "36500d"), Roles::LEDGER;
     /// How long the database keeps cancelled tasks.
     retention_cancelled: Duration = Same("90d"), Between("1m", "36500d"), Roles::LEDGER;
-    /// Maximum number of tasks of each status in the database, unless one of the following keys
-    /// sets another. The oldest are removed first.
+    /// Maximum number of tasks of each status in the database, unless one of the next settings
+    /// overrides it. The oldest are deleted first.
     retention_count: u64 = Same("100000000"), Between("1", "1000000000000"), Roles::LEDGER;
     /// Maximum number of completed tasks in the database. If not set: `retention_count`.
     retention_count_completed: Option<u64> = Unset, Between("1", "1000000000000"), Roles::LEDGER;
@@ -391,16 +393,15 @@ section! {
     /// URL of the OpenTelemetry collector that receives spans over HTTP (OTLP, protobuf).
     /// `/v1/traces` is appended to it. If not set, no spans are sent.
     otlp_endpoint: Option<HttpUrl> = Unset, Type, Roles::ALL;
-    /// One in this many traces is sent, if the trace begins in this process. For traces that a
-    /// client began, the client decides.
+    /// Export one in this many traces that begin in this process. For traces that a client began,
+    /// the client decides.
     sample_one_in: u32 = Same("1"), Between("1", "1000000"), Roles::ALL;
 }
 
 section! {
     /// Shutdown of the process.
     ShutdownConfig = "shutdown"
-    /// Time that the process has to shut down after SIGTERM. It does not wait longer for proofs in
-    /// progress.
+    /// Time to shut down after SIGTERM. The process waits no longer for proofs in progress.
     grace: Duration = Same("20s"), Between("0ms", "1h"), Roles::ALL;
 }
 

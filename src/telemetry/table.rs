@@ -214,111 +214,110 @@ const WITH_DATA: &[On] = &[On::Coordinator, On::Worker];
 metrics! {
     section "HTTP" {
         HTTP_REQUESTS: COUNTER, "zkpnet_http_requests_total" ["method", "route", "status"], ALL;
-            "Requests answered, by method, pattern of the route, and status."
+            "Responses sent, by method, route pattern and status."
         HTTP_DURATION: REQUEST_TIMES, "zkpnet_http_request_duration_seconds" ["method", "route"],
             ALL;
-            "From a request's head to its answer, the wait that it asked for included."
+            "Time from a request's headers to its response, including `?wait=`."
         HTTP_IN_FLIGHT: GAUGE, "zkpnet_http_requests_in_flight", ALL;
             "Requests being served."
         HTTP_CONNECTIONS_CLOSED: COUNTER, "zkpnet_http_connections_closed_total" ["reason"], ALL;
-            "Connections that the server closed on a client: `unread` answers, an `unfinished` \
-             request, or an idle connection whose place was needed (`crowded`)."
+            "Client connections that the server closed: reason is unread (the response), \
+             unfinished (the request) or crowded (idle, and its slot was needed)."
     }
     section "Gateway" {
         GATEWAY_HAS_LEADER: GAUGE, "zkpnet_gateway_has_leader", GATEWAY;
-            "Whether a leader can be reached."
+            "Whether the gateway reaches a leader."
         GATEWAY_COORDINATOR_REACHABLE: GAUGE, "zkpnet_gateway_coordinator_reachable"
             ["coordinator"], GATEWAY;
-            "Whether a coordinator answers its health, by its address."
+            "Whether a coordinator responds to health checks, by address."
         GATEWAY_REPETITIONS: COUNTER, "zkpnet_gateway_repetitions_total" ["kind"], GATEWAY;
-            "Requests that were put to a coordinator again: kind is write, read or wait."
+            "Retries of requests to coordinators: kind is write, read or wait."
     }
     section "Raft" {
         RAFT_IS_LEADER: GAUGE, "zkpnet_raft_is_leader", COORDINATOR;
-            "Whether this node leads."
+            "Whether this node is the leader."
         RAFT_HAS_LEADER: GAUGE, "zkpnet_raft_has_leader", COORDINATOR;
             "Whether this node knows a leader."
         RAFT_TERM: GAUGE, "zkpnet_raft_term", COORDINATOR;
-            "The term."
+            "The current Raft term."
         RAFT_LEADER_CHANGES: COUNTER, "zkpnet_raft_leader_changes_total", COORDINATOR;
-            "How often this node came to know a leader that it did not know before, since it was \
-             started."
+            "Leader changes that this process has seen."
         RAFT_LEADER_LAST_CONTACT: GAUGE, "zkpnet_raft_leader_last_contact_seconds", COORDINATOR,
-            only with "a leader that was heard";
-            "Of a follower, the time since it heard its leader; of the leader, since a majority \
-             confirmed it."
+            only with "earlier contact with a leader";
+            "On a follower, the time since it heard from the leader. On the leader, the time since \
+             a majority confirmed it."
         RAFT_PEER_UP: GAUGE, "zkpnet_raft_peer_up" ["peer"], COORDINATOR,
             only with "several members";
-            "Whether another member answered this node within the last seconds, by its name."
+            "Whether another member has responded within the last seconds, by name."
         RAFT_PEER_LAST_CONTACT: GAUGE, "zkpnet_raft_peer_last_contact_seconds" ["peer"],
             COORDINATOR, only with "several members";
-            "The age of the newest question that another member has answered, by its name."
+            "Age of the newest request to which another member has responded, by name."
         RAFT_MEMBER_HANGS: GAUGE, "zkpnet_raft_member_hangs" ["member"], COORDINATOR,
             only with "a cluster";
             "Whether a member reports that one of its parts makes no progress, by its name."
         RAFT_MEMBERS: GAUGE, "zkpnet_raft_members" ["standing"], COORDINATOR;
             "Members of the cluster: standing is voter or learner."
         RAFT_COMMIT_INDEX: GAUGE, "zkpnet_raft_commit_index", COORDINATOR;
-            "The last entry known to be committed."
+            "Index of the last log entry known to be committed."
         RAFT_APPLIED_INDEX: GAUGE, "zkpnet_raft_applied_index", COORDINATOR;
-            "The last entry applied."
+            "Index of the last applied log entry."
         RAFT_LAST_LOG_INDEX: GAUGE, "zkpnet_raft_last_log_index", COORDINATOR;
-            "The newest entry of the log."
+            "Index of the last log entry."
         RAFT_SNAPSHOT_INDEX: GAUGE, "zkpnet_raft_snapshot_index", COORDINATOR;
-            "The newest entry in the snapshot; 0 without one."
+            "Index of the last log entry in the snapshot; 0 without one."
         RAFT_COMMANDS: COUNTER, "zkpnet_raft_commands_total" ["outcome"], COORDINATOR;
-            "Commands proposed here: outcome is committed, not_leader, overloaded, too_large, \
-             stopped or unknown."
+            "Commands proposed on this node: outcome is committed, not_leader, overloaded, \
+             too_large, stopped or unknown."
         RAFT_COMMIT_DURATION: DISK_TIMES, "zkpnet_raft_commit_duration_seconds", COORDINATOR;
-            "From handing an entry to Raft to its being stored by a majority and applied here; of \
-             the leader."
+            "Time from proposing a log entry until it is committed and applied, on the leader."
         RAFT_APPLY_DURATION: DISK_TIMES, "zkpnet_raft_apply_duration_seconds", COORDINATOR;
-            "Applying a run of entries to the ledger, writing what is due included."
+            "Time to apply a batch of log entries to the ledger, including disk writes."
         RAFT_FSYNC_DURATION: DISK_TIMES, "zkpnet_raft_log_fsync_duration_seconds", COORDINATOR;
-            "One write to the log's files, fsync included."
+            "Time of one write to the Raft log, including fsync."
         RAFT_SNAPSHOT_DURATION: PROOF_TIMES, "zkpnet_raft_snapshot_duration_seconds" ["kind"],
             COORDINATOR;
-            "Making a snapshot (kind is build), or taking over one that was received (install)."
+            "Time to build a snapshot or to install a received one: kind is build or install."
         RAFT_SNAPSHOT_BYTES: GAUGE, "zkpnet_raft_snapshot_bytes", COORDINATOR;
-            "The size of the snapshot that was made last; 0 before the first."
+            "Size of the last snapshot built; 0 before the first."
         RAFT_STORE_BYTES: GAUGE, "zkpnet_raft_store_bytes", COORDINATOR;
-            "The size of the files of Raft and of the ledger."
+            "Size of Raft's and the ledger's files."
         CLOCK_OFFSET: GAUGE, "zkpnet_clock_offset_seconds", COORDINATOR;
-            "How far this machine's clock is ahead of the cluster's time; negative when it is \
-             behind."
+            "How far this machine's clock is ahead of the cluster's time; negative if behind."
     }
     section "Ledger" {
         TASKS: GAUGE, "zkpnet_tasks" ["status"], COORDINATOR;
             "Tasks in the ledger by status."
         TASKS_TOTAL: COUNTER, "zkpnet_tasks_total" ["outcome"], COORDINATOR;
-            "What became of submissions and tasks since the cluster began, the same on every \
-             coordinator."
+            "Tasks since the cluster was created: outcome is submitted, completed, failed, \
+             cancelled or forgotten (deleted by retention). The same on every coordinator."
         QUEUE_TASKS: GAUGE, "zkpnet_queue_tasks" ["circuit"], COORDINATOR;
-            "Tasks that wait for a worker, by circuit; those in back-off are not counted. In all \
-             metrics, the circuits of a tenant count together, as tenant-N."
+            "Tasks that wait for a worker, without those in back-off. In the ledger's metrics, all \
+             circuits of a tenant other than `default` have the label tenant-N."
         QUEUE_HEAD_AGE: GAUGE, "zkpnet_queue_head_age_seconds" ["circuit"], COORDINATOR,
             only with "tasks in the queue";
-            "The time since the task was submitted that stands first in the circuit's queue."
+            "Age of the first task in the circuit's queue."
         QUEUE_DELAYED: GAUGE, "zkpnet_queue_delayed_tasks", COORDINATOR;
             "Tasks in back-off after a failed attempt."
         QUEUE_LIMIT: GAUGE, "zkpnet_queue_limit_tasks", COORDINATOR;
-            "Open tasks at which submissions are refused."
+            "Limit on open tasks (`tasks.queued_tasks_max`)."
         OPEN_INPUT_BYTES: GAUGE, "zkpnet_open_input_bytes", COORDINATOR;
-            "Bytes of the sealed inputs of open tasks."
+            "Size of the encrypted inputs of open tasks, without large inputs that are stored as \
+             files."
         OPEN_INPUT_LIMIT: GAUGE, "zkpnet_open_input_limit_bytes", COORDINATOR;
-            "Bytes of inputs of open tasks at which submissions are refused."
+            "Limit on the inputs of open tasks (`tasks.queued_input_bytes_max`)."
         TASK_QUEUE_TIME: PROOF_TIMES, "zkpnet_task_queue_seconds" ["circuit"], COORDINATOR;
-            "From a task's submission to its first lease; on the leader that granted it."
+            "Time from a task's submission to its first lease, on the leader that granted it."
         TASK_DURATION: PROOF_TIMES, "zkpnet_task_duration_seconds" ["circuit"], COORDINATOR;
-            "From a task's submission to its verified proof; on the coordinator that verified it."
+            "Time from a task's submission to its verified proof, on the coordinator that verified \
+             it."
         LEDGER_REJECTIONS: COUNTER, "zkpnet_ledger_rejections_total" ["kind"], COORDINATOR,
-            only with "a refusal since the process began";
-            "Committed commands that the ledger refused, by the rule that said no; on the node \
-             that proposed them."
+            only with "a rejection since the process started";
+            "Committed commands that the ledger rejected, by reason, on the node that proposed \
+             them."
     }
     section "Scheduler" {
         SCHEDULER_ENABLED: GAUGE, "zkpnet_scheduler_enabled", COORDINATOR;
-            "Whether this node schedules."
+            "Whether the scheduler runs on this node."
         SCHEDULER_TASKS_ASSIGNED: COUNTER, "zkpnet_scheduler_tasks_assigned_total", COORDINATOR;
             "Leases granted, the same on every coordinator."
         SCHEDULER_ENDED: COUNTER, "zkpnet_scheduler_assignments_ended_total" ["reason"],
@@ -326,140 +325,137 @@ metrics! {
             "Leases that ended without a proof: reason is failed, lost or returned."
         SCHEDULER_ROUND_DURATION: DISK_TIMES, "zkpnet_scheduler_round_duration_seconds",
             COORDINATOR;
-            "One round of the scheduler, the commit of the leases that it grants included."
+            "Time of one scheduler round, including the commit of its leases."
     }
     section "Workers, as the coordinators see them" {
         WORKERS: GAUGE, "zkpnet_workers" ["state"], COORDINATOR;
-            "Workers: state is active, draining or dead. Paused ones fail and get nothing for a \
-             while, suspect ones are silent: both count as active too, and only the leader knows \
-             the suspect ones."
+            "Workers: state is active, draining, dead, paused (after failures) or suspect \
+             (silent). Paused and suspect workers also count as active. Only the leader knows the \
+             suspect ones."
         CIRCUIT_WORKERS: GAUGE, "zkpnet_circuit_workers" ["circuit"], COORDINATOR;
-            "Active workers that prove a circuit; 0 if none has enough memory for it."
+            "Active workers that can prove a circuit; 0 if none has enough memory for it."
         CAPACITY_LEASES: GAUGE, "zkpnet_capacity_leases", COORDINATOR;
             "Leases that active workers may hold."
         CAPACITY_LEASES_USED: GAUGE, "zkpnet_capacity_leases_used", COORDINATOR;
-            "Leases held."
+            "Leases that workers hold."
         REGISTRY_REPORTS: COUNTER, "zkpnet_registry_reports_total" ["news"], COORDINATOR;
-            "Reports of workers: news is started, proven, failed or given_back."
+            "Reports from workers: news is started, proven, failed or given_back."
     }
     section "Verifier" {
         VERIFIER_CHECKS: COUNTER, "zkpnet_verifier_checks_total" ["verdict"], COORDINATOR;
-            "Proofs checked by the coordinator: verdict is valid, invalid, malformed, or \
-             not_checked for want of room. A worker of the same process checks its own."
+            "Proof verifications on the coordinator: verdict is valid, invalid, malformed or \
+             not_checked (overload). A worker in the same process verifies its own proofs."
         VERIFIER_DURATION: DISK_TIMES, "zkpnet_verifier_check_duration_seconds", COORDINATOR;
-            "Checking a proof; of proofs that were checked together, each one's share."
+            "Time to verify a proof. In a batch, each proof counts with its share."
     }
     section "Worker" {
         WORKER_REGISTERED: GAUGE, "zkpnet_worker_registered", WORKER;
-            "Whether a coordinator hands it work."
+            "Whether the worker is registered with a coordinator."
         WORKER_CAPACITY: GAUGE, "zkpnet_worker_capacity", WORKER;
-            "Tasks that it takes at once."
+            "Tasks that the worker may hold at once."
         WORKER_SLOTS: GAUGE, "zkpnet_worker_slots", WORKER;
-            "Proofs that it makes at once."
+            "Proofs that the worker may make at once."
         WORKER_LEASES: GAUGE, "zkpnet_worker_leases", WORKER;
-            "Leases in hand."
+            "Leases that the worker holds."
         WORKER_UNACKNOWLEDGED: GAUGE, "zkpnet_worker_unacknowledged_results", WORKER;
             "Finished proofs that no coordinator has acknowledged yet."
     }
     section "Prover" {
         PROVER_PROOFS: COUNTER, "zkpnet_prover_proofs_total" ["circuit", "outcome"], WORKER;
-            "Proofs asked for: outcome is proved, failed, stopped, or not_tried for want of a key \
-             or of room. Users' circuits count together, as user-circuit-bn254 or \
-             user-circuit-bls12-381, and as user-circuit if their files could not be loaded."
+            "Proof attempts: outcome is proved, failed, stopped or not_tried (no proving key, or \
+             overload). All circuits except the Merkle ones have the label user-circuit-bn254 or \
+             user-circuit-bls12-381, or user-circuit if they could not be loaded."
         PROVER_DURATION: PROOF_TIMES, "zkpnet_prover_proof_duration_seconds" ["circuit"], WORKER;
-            "A proof, from its turn on a thread to its bytes, loading its key included."
+            "Time of a proof from getting a slot to its result, including loading the proving key."
         PROVER_PHASE_DURATION: PROOF_TIMES, "zkpnet_prover_phase_duration_seconds"
             ["circuit", "phase"], WORKER;
-            "A phase of a proof: wait (for threads and memory), synthesis, products, fft, msm (its \
-             five sums), check. On several threads phases run beside each other."
+            "Time of a proof's phase: wait (for threads and memory), synthesis (witness), products \
+             (matrices times witness), fft (NTTs), msm (three MSMs) or check (0 except for Merkle \
+             circuits). With several threads, phases overlap."
         PROVER_RUNNING: GAUGE, "zkpnet_prover_proofs_running", WORKER;
-            "Proofs being made, those that wait for threads and memory included."
+            "Proofs in progress, including those that wait for threads and memory."
         PROVER_KEYS: GAUGE, "zkpnet_prover_keys", WORKER;
-            "Proving keys in memory."
+            "Proving keys in memory, of all kinds of circuits."
         PROVER_KEY_BYTES: GAUGE, "zkpnet_prover_key_bytes", WORKER;
-            "What the proving keys take in memory, their tables included, when the last one came \
-             or went."
+            "Memory of these proving keys, including the precomputed tables of Merkle circuits."
     }
     section "Archive" {
         ARCHIVE_UP: GAUGE, "zkpnet_archive_up", COORDINATOR, only with "a database";
-            "Whether the database answered when this node last spoke to it: the leader with every \
-             batch, all now and then."
+            "Whether the database responded to this node's last request. The leader sends one with \
+             every batch, and every node periodically."
         ARCHIVE_LAG: GAUGE, "zkpnet_archive_lag_items", COORDINATOR, only with "a database";
-            "Finished tasks, circuits and workers that the archive has not been told of; the same \
-             on every coordinator."
+            "Finished tasks, circuits and workers that are not archived yet. The same on every \
+             coordinator."
         ARCHIVE_BATCHES: COUNTER, "zkpnet_archive_batches_total", COORDINATOR,
             only with "a database";
             "Batches that this node committed to the archive."
         ARCHIVE_ERRORS: COUNTER, "zkpnet_archive_errors_total", COORDINATOR, only with "a database";
-            "Batches that failed and are tried again."
+            "Batches that failed and are retried."
         ARCHIVE_UPKEEP_ERRORS: COUNTER, "zkpnet_archive_upkeep_errors_total", COORDINATOR,
             only with "a database";
-            "Failures to remove old tasks from the database, or to record the coordinators in it; \
-             batches go on meanwhile."
+            "Failures of maintenance: deleting old tasks, or recording the coordinators. Archiving \
+             continues meanwhile."
         ARCHIVE_BATCH_DURATION: REQUEST_TIMES, "zkpnet_archive_batch_duration_seconds", COORDINATOR,
             only with "a database";
-            "From reading a batch out of the ledger to its commit in the database."
+            "Time from reading a batch from the ledger to its commit in the database."
     }
     section "Webhooks" {
         WEBHOOK_ATTEMPTS: COUNTER, "zkpnet_webhook_attempts_total" ["outcome"], COORDINATOR;
-            "Messages sent to webhooks by this node: outcome is delivered, refused (the receiver \
-             answered with an error) or unanswered."
+            "Webhook requests of this node: outcome is delivered, refused (error response) or \
+             unanswered."
         WEBHOOK_PENDING: GAUGE, "zkpnet_webhook_messages_pending", COORDINATOR;
-            "Messages to webhooks that are not delivered yet, the same on every coordinator."
+            "Webhook messages that are not delivered yet. The same on every coordinator."
     }
     section "Backups" {
         BACKUP_TAKEN: GAUGE, "zkpnet_backup_taken_timestamp_seconds", COORDINATOR;
-            "When a backup was last taken from this node to its end, in seconds since 1970; 0 \
-             before the first since it was started."
+            "Unix time of the last complete backup from this process; 0 before the first."
     }
     section "Storage" {
         STORAGE_FREE: GAUGE, "zkpnet_storage_free_bytes", WITH_DATA;
-            "Bytes that may still be written to the file system of the data folder."
+            "Available space on the file system of the data directory."
         STORAGE_SIZE: GAUGE, "zkpnet_storage_size_bytes", WITH_DATA;
-            "The size of the file system of the data folder."
+            "Size of the file system of the data directory."
         STORAGE_REFUSALS: COUNTER, "zkpnet_storage_refusals_total", COORDINATOR;
-            "Submissions refused because too few coordinators had `storage.free_bytes_min` left on \
-             their disks."
+            "Submissions refused because too few coordinators had `storage.free_bytes_min` free."
         FILES: GAUGE, "zkpnet_files" ["state"], COORDINATOR;
-            "Keys, circuit files and large inputs: those that circuits and open tasks need \
-             (`needed`), those of them that this node lacks (`missing`, `damaged`), and those \
-             whose loss an operator has accepted (`lost`)."
+            "Proving keys, circuit files and large inputs: state is needed (by circuits and open \
+             tasks), missing or damaged (on this node), or lost (an operator has accepted the \
+             loss)."
         FILES_DAMAGED: COUNTER, "zkpnet_files_damaged_total", WITH_DATA;
-            "Stored files that were found not to match their digest."
+            "Stored files that did not match their digest."
         FILES_REPAIRED: COUNTER, "zkpnet_files_repaired_total", COORDINATOR;
             "Damaged files that were replaced by another coordinator's copy."
     }
     section "Certificates" {
         CERTIFICATE_LEFT: GAUGE, "zkpnet_certificate_left_seconds" ["file"], ALL,
             only with "TLS";
-            "How long a certificate of the process is still valid, by its file; negative when it \
-             has ended."
+            "Time until a certificate expires, by file; negative after that."
     }
     section "Process" {
         UP: GAUGE, "zkpnet_up", ALL;
-            "Whether the process does its work: of a coordinator, whether its task service answers."
+            "Whether the process works. On a coordinator, whether its task service responds."
         BUILD_INFO: GAUGE, "zkpnet_build_info" ["version"], ALL;
             "Always 1; the version is its label."
         TRACE_SPANS: COUNTER, "zkpnet_trace_spans_total" ["outcome"], ALL;
-            "Spans that ended: outcome is exported, failed (the collector did not take them) or \
-             dropped (the queue was full); all 0 without tracing.otlp_endpoint."
+            "Finished spans: outcome is exported, failed (the collector did not accept them) or \
+             dropped (the queue was full). All are 0 without `tracing.otlp_endpoint`."
         LOG_LINES_DROPPED: COUNTER, "zkpnet_log_lines_dropped_total" ["log"], ALL;
             "Lines that standard error did not accept in time: log is audit, or service for all \
              others."
         PROCESS_CPU: COUNTER, "process_cpu_seconds_total", ALL;
-            "Processor time that the process has used."
+            "CPU time of the process."
         PROCESS_RESIDENT_MEMORY: GAUGE, "process_resident_memory_bytes", ALL;
-            "Memory that the process occupies."
+            "Resident memory of the process."
         PROCESS_VIRTUAL_MEMORY: GAUGE, "process_virtual_memory_bytes", ALL;
-            "Address space that the process has asked for."
+            "Virtual memory of the process."
         PROCESS_THREADS: GAUGE, "process_threads", ALL;
             "Threads of the process."
         PROCESS_OPEN_FDS: GAUGE, "process_open_fds", ALL;
-            "Open files and sockets."
+            "Open file descriptors."
         PROCESS_MAX_FDS: GAUGE, "process_max_fds", ALL;
-            "Files and sockets that may be open."
+            "Limit on open file descriptors."
         PROCESS_START_TIME: GAUGE, "process_start_time_seconds", ALL;
-            "When the process was started, in seconds since 1970."
+            "Unix time at which the process started."
     }
 }
 

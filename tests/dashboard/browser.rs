@@ -97,6 +97,11 @@ impl Browser {
         self.call("Emulation.setDeviceMetricsOverride", size);
     }
 
+    /// Pages that are opened from now on run no scripts of their own.
+    pub(crate) fn turn_off_scripts(&mut self) {
+        self.call("Emulation.setScriptExecutionDisabled", json!({"value": true}));
+    }
+
     /// Opens an address, and waits until the page is loaded.
     pub(crate) fn open(&mut self, url: &str) {
         let is_loaded = |event: &Value| event["method"] == "Page.loadEventFired";

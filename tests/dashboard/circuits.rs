@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use std::path::Path;
 use zkpnet_test_support::{Client, DevNode, succeeded, zkpnet};
 
-fn fixture(name: &str) -> String {
+pub(crate) fn fixture(name: &str) -> String {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures").join(name).display().to_string()
 }
 

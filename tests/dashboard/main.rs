@@ -4,6 +4,7 @@
 
 mod browser;
 mod circuits;
+mod overview;
 
 use browser::Browser;
 use serde_json::{Value, json};

@@ -19,6 +19,7 @@ mod blob_table;
 mod candidates;
 mod circuits;
 mod command;
+mod deleted;
 mod deliveries;
 mod history;
 mod ids;

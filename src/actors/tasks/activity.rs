@@ -5,7 +5,7 @@ use crate::ledger::{Queue, Task, TenantId, UnixMillis, Usage};
 use std::time::Duration;
 
 /// About how many ended tasks are read. If there are more, the period is shorter.
-const ENDED_MAX: usize = 20_000;
+const ENDED_MAX: usize = 50_000;
 
 pub struct Activity<T> {
     pub now: UnixMillis,
@@ -45,6 +45,8 @@ impl TasksHandle {
             if since == until {
                 break;
             }
+            // The other requests of this thread must not wait for all parts.
+            tokio::task::yield_now().await;
         }
         self.read(|ledger| {
             let last = ledger.last_in_queue(tenant);
@@ -60,5 +62,14 @@ impl TasksHandle {
             }
         })
         .await
+    }
+
+    /// The ledger may have deleted tasks of the tenant that ended until this time. `None` if it has
+    /// deleted none.
+    pub(crate) async fn deleted_until(
+        &self,
+        tenant: TenantId,
+    ) -> Result<Option<UnixMillis>, TaskError> {
+        self.read(|ledger| ledger.deleted_until(tenant)).await
     }
 }

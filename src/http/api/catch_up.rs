@@ -15,7 +15,7 @@ use std::time::Duration;
 const CATCH_UP_LIMIT: Duration = Duration::from_secs(2);
 
 /// Runs `read` on a current copy of the ledger, if there is a leader.
-pub(super) async fn read_current<T>(
+pub(in crate::http) async fn read_current<T>(
     state: &AppState,
     read: impl AsyncFn() -> Result<T, Problem>,
 ) -> Result<T, Problem> {

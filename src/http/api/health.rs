@@ -48,7 +48,7 @@ pub(super) struct HealthDocument {
 /// The overall condition of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum HealthStatus {
+pub(in crate::http) enum HealthStatus {
     /// Everything works.
     Healthy,
     /// The node works, but it reports at least one problem.
@@ -210,7 +210,7 @@ impl From<HealthView> for HealthDocument {
 }
 
 /// The node's condition, and why it is not healthy.
-fn judge(view: &HealthView) -> (HealthStatus, Vec<String>) {
+pub(in crate::http) fn judge(view: &HealthView) -> (HealthStatus, Vec<String>) {
     let (raft, archive) = (&view.raft, &view.archive);
     let mut severe = Vec::from_iter(raft.fatal_error.clone());
     if raft.leader_address.is_none() {

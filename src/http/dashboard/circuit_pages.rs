@@ -1,28 +1,36 @@
 //! The circuits: what can be proved, and with which key.
 
+use super::circuit_names::{CircuitNames, first_step};
+use super::history::History;
 use super::markup::{Html, html};
-use super::words::{number, sentence};
-use super::{Section, Viewer, circuit_forms, download, page, value};
+use super::words::{count, number, sentence};
+use super::{
+    Section, Viewer, chosen_range, circuit_forms, download, page, parameter, times, value,
+};
 use crate::http::access::Caller;
-use crate::http::api::circuits::{self, CircuitDocument, known};
+use crate::http::api::catch_up::read_current;
+use crate::http::api::circuits::{self, CircuitDocument};
 use crate::http::api::formats::contract;
 use crate::http::problem::{Problem, ProblemCode};
 use crate::http::state::AppState;
-use crate::ledger::KeyRole;
+use crate::ledger::{CircuitId, KeyRole};
 use crate::proof::KeyOrigin;
 use crate::proof::circuits::built_in::BuiltIn;
-use actix_web::{HttpResponse, web};
+use actix_web::{HttpRequest, HttpResponse, web};
 use zkpnet_export::snarkjs;
 
+/// The tenant's circuits on a page of the list.
+const PAGE_CIRCUITS: usize = 50;
+
 /// A table of circuits.
-pub(super) fn table(circuits: &[CircuitDocument]) -> Html {
+fn table(circuits: &[CircuitDocument]) -> Html {
     let row = |circuit: &CircuitDocument| {
         html!(
-            "<tr><td><a class='name' href='/circuits/{}'>{}</a><span class='more'>{}</span></td>\
+            "<tr><td><a class='name' href='/circuits/{}'>{}</a>{}</td>\
              <td>{}</td><td class='number wide'>{}</td><td>{}</td></tr>",
             circuit.circuit,
             circuit.circuit,
-            circuit.description,
+            description(circuit).map(|text| html!("<span class='more'>{}</span>", text)),
             circuit.curve,
             circuit.constraints.map(|constraints| number(constraints.into())),
             key(circuit)
@@ -34,6 +42,11 @@ pub(super) fn table(circuits: &[CircuitDocument]) -> Html {
          <th>Key</th></tr></thead><tbody>{}</tbody></table>",
         rows
     )
+}
+
+/// What a built-in circuit proves. The service does not know that of users' circuits.
+fn description(circuit: &CircuitDocument) -> Option<&str> {
+    (circuit.circuit_type != "circom").then_some(circuit.description.as_str())
 }
 
 /// Where the circuit's key comes from.
@@ -52,31 +65,59 @@ fn key(circuit: &CircuitDocument) -> Html {
 }
 
 pub(in crate::http) async fn list(
+    request: HttpRequest,
     caller: Caller,
     state: web::Data<AppState>,
 ) -> Result<HttpResponse, Problem> {
     let viewer = Viewer::new(caller, &state);
+    let names =
+        read_current(&state, async || Ok(CircuitNames::read(&state, caller.tenant))).await?;
+    let after = parameter(&request, "after").unwrap_or_default();
+    let rest = names.own.iter().filter(|id| id.name() > after.as_str());
+    let shown: Vec<&CircuitId> = rest.take(PAGE_CIRCUITS).collect();
+    let find = |id: &CircuitId| Some(CircuitDocument::from(state.circuits.as_ref()?.find(id)?));
+    let own = match names.own.is_empty() {
+        true => first_step(&viewer),
+        false => table(&shown.iter().filter_map(|id| find(id)).collect::<Vec<_>>()),
+    };
+    let first = (!after.is_empty()).then(|| html!("<a href='/circuits'>First page</a>"));
+    let next = shown.last().filter(|last| Some(**last) != names.own.last());
+    let next = next.map(|last| html!("<a href='/circuits?after={}'>Next page</a>", last.name()));
+    let pages = (first.is_some() || next.is_some()).then(|| {
+        html!("<nav class='pages' aria-label='Pages of the list'>{}{}</nav>", first, next)
+    });
+    let merkle = state.tasks.circuits().await?.into_iter().map(CircuitDocument::from);
+    let built_in: Vec<_> = merkle.chain(names.built_in.iter().filter_map(find)).collect();
     let can_add = viewer.may(KeyRole::Admin) && state.circuits.is_some();
     let link = can_add.then(|| html!("<a class='button needs-js' href='#add'>Add a circuit</a>"));
-    let form = can_add.then(circuit_forms::add);
     let main = html!(
         "<div class='title' id='title'><div><h1>Circuits</h1><p>What this service can prove</p>\
-         </div><div class='do'>{}</div></div><section id='circuits'>{}</section>{}",
+         </div><div class='do'>{}</div></div><section id='circuits' class='listed'>\
+         <div class='head'><h2>Your circuits</h2><span>{}</span></div>{}{}</section>{}\
+         <section id='built-in' class='listed'><div class='head'><h2>Built-in circuits</h2></div>{}\
+         </section>",
         link,
-        table(&known(&state, &caller).await?),
-        form
+        count(names.own.len() as u64, "circuit"),
+        own,
+        pages,
+        can_add.then(circuit_forms::add),
+        table(&built_in)
     );
     Ok(page("Circuits", Section::Circuits, &viewer, main))
 }
 
 pub(in crate::http) async fn one(
+    request: HttpRequest,
     path: web::Path<String>,
     caller: Caller,
     state: web::Data<AppState>,
 ) -> Result<HttpResponse, Problem> {
-    let viewer = Viewer::new(caller, &state);
+    let (viewer, range) = (Viewer::new(caller, &state), chosen_range(&request)?);
     let circuit = circuits::one(&state, &caller, &path).await?;
-    let stored = state.circuits.as_ref().zip(caller.circuit(&circuit.circuit).ok());
+    let (mut history, _turn) = History::read(&state, caller.tenant, range).await?;
+    let id = caller.circuit(&circuit.circuit).ok();
+    history.activity.ended.retain(|ending| Some(&ending.circuit) == id.as_ref());
+    let stored = state.circuits.as_ref().zip(id);
     let stored = stored.and_then(|(circuits, id)| circuits.find(&id));
     let has_generator = stored.is_some_and(|view| view.circuit.generator.is_some());
     let form = viewer.may(KeyRole::Prove).then(|| circuit_forms::try_it(&circuit, has_generator));
@@ -102,14 +143,16 @@ pub(in crate::http) async fn one(
     });
     let main = html!(
         "<div class='title' id='title'><div><h1>{}</h1><p>{}</p><p>{}{}</p></div>\
-         <div class='do'>{}{}</div></div><p class='said' id='said' role='status' data-keep></p>\
-         <div class='pair'>{}{}</div>",
+         <div class='do'><a class='button' href='/tasks?circuit={}'>Tasks</a>{}{}</div></div>\
+         <p class='said' id='said' role='status' data-keep></p>{}<div class='pair'>{}{}</div>",
         circuit.circuit,
-        circuit.description,
+        description(&circuit),
         circuit.curve,
         constraints,
+        circuit.circuit,
         files,
         remove,
+        times::of_circuit(&history),
         form,
         facts(&circuit)
     );

@@ -9,11 +9,16 @@
 //! Every coordinator serves these pages. The gateway forwards them to the leader, which knows most.
 
 mod circuit_forms;
+mod circuit_names;
 mod circuit_pages;
+mod headline;
+mod history;
 mod markup;
 mod overview;
 mod plot;
 mod task_pages;
+mod time_range;
+mod times;
 mod words;
 
 pub(super) use circuit_pages::{file as circuit_file, list as circuits, one as circuit};
@@ -33,6 +38,7 @@ use actix_web::http::header::{
 use actix_web::{HttpMessage, HttpRequest, HttpResponse, web};
 use markup::{Html, html};
 use std::sync::LazyLock;
+use time_range::TimeRange;
 use words::sentence;
 
 /// What a page may load: nothing but its own files.
@@ -203,6 +209,20 @@ fn download(name: &str, kind: &str, content: String) -> HttpResponse {
         .body(content)
 }
 
+/// A parameter of the address. Links from elsewhere may add others, which are ignored.
+fn parameter(request: &HttpRequest, name: &str) -> Option<String> {
+    let mut all = form_urlencoded::parse(request.query_string().as_bytes());
+    all.find(|(other, _)| other == name).map(|(_, value)| value.into_owned())
+}
+
+fn chosen_range(request: &HttpRequest) -> Result<TimeRange, Problem> {
+    let Some(name) = parameter(request, "range") else { return Ok(TimeRange::DEFAULT) };
+    TimeRange::named(&name).ok_or_else(|| {
+        let names = TimeRange::ALL.map(|range| range.name).join(", ");
+        Problem::field("range", format!("must be one of {names}"))
+    })
+}
+
 /// The start page.
 pub(super) async fn start(
     request: &HttpRequest,
@@ -211,7 +231,8 @@ pub(super) async fn start(
     let caller = request.extensions().get::<Caller>().copied();
     let caller = caller.ok_or_else(|| Problem::internal("the request was not authenticated"))?;
     let viewer = Viewer::new(caller, state);
-    Ok(page("Overview", Section::Overview, &viewer, overview::main(&viewer, state).await?))
+    let main = overview::main(&viewer, state, chosen_range(request)?).await?;
+    Ok(page("Overview", Section::Overview, &viewer, main))
 }
 
 // Errors and the login. Both are pages at the address that was asked for.
@@ -383,6 +404,11 @@ mod tests {
             include_str!("task_pages.rs"),
             include_str!("circuit_pages.rs"),
             include_str!("circuit_forms.rs"),
+            include_str!("circuit_names.rs"),
+            include_str!("headline.rs"),
+            include_str!("plot.rs"),
+            include_str!("time_range.rs"),
+            include_str!("times.rs"),
         ] {
             let pages = source.split("#[cfg(test)]").next().unwrap_or_default();
             for forbidden in ["style='", "onclick", "onsubmit", "<style", "http://", "https://"] {

@@ -1,209 +1,344 @@
-//! Plots of the tasks that ended recently, as SVG.
+//! Bar charts over time, as SVG with labelled axes.
+//!
+//! Positions are percentages, and there is no `viewBox`. So a chart takes any width, and its text
+//! keeps its size.
 
 use super::markup::{Html, html};
-use super::words::{count, duration};
+use super::time_range::TimeRange;
+use super::words::{DAY, HOUR, MINUTE, SECOND, count, duration, number};
 use crate::ledger::UnixMillis;
 
-/// How a task has ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum End {
-    Proved,
-    /// The kind of failure.
-    Failed(&'static str),
-    Cancelled,
-}
+/// The height and the width of a chart, in the unit of all positions.
+const WHOLE: u64 = 10_000;
+/// A lower bar would not be seen.
+const HEIGHT_MIN: u64 = 150;
+/// The most steps of the value axis.
+const STEPS_MAX: u64 = 3;
+/// The units of a value axis with durations, and the steps that each has.
+const DURATION_STEPS: [(u64, &str, &[u64]); 4] = [
+    (1, "ms", &[1, 2, 5, 10, 20, 50, 100, 200]),
+    (SECOND, "s", &[1, 2, 5, 10, 20, 30]),
+    (MINUTE, "min", &[1, 2, 5, 10, 20, 30]),
+    (HOUR, "h", &[1, 2, 4, 8]),
+];
+/// 1 January 1970 was a Thursday.
+const WEEKDAYS: [&str; 7] = ["Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"];
 
-/// What the plots need of an ended task.
+/// The time axis that all charts of a page share. Columns begin at round times, so a task stays in
+/// its column when the page is refreshed.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Ending {
-    pub(super) at: UnixMillis,
-    pub(super) end: End,
-    /// From the submission to the end.
-    pub(super) took_ms: u64,
-    /// Making and checking the proof.
-    pub(super) proving_ms: u64,
+pub(super) struct TimeAxis {
+    pub(super) now: UnixMillis,
+    pub(super) range: TimeRange,
+    /// Tasks that ended before this time may be missing. That part of a chart is shaded.
+    pub(super) complete_since: Option<UnixMillis>,
 }
 
-/// The number of columns of a plot.
-const COLUMNS: u64 = 60;
-/// Each column takes this much of the width, and a part of that is free.
-const WIDTH: u64 = 10;
-
-/// The tasks that ended during a part of the time.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Column {
-    /// How long the proved tasks took, in order.
-    took_ms: Vec<u64>,
-    failed: u64,
-}
-
-impl Column {
-    fn ended(&self) -> u64 {
-        self.took_ms.len() as u64 + self.failed
+impl TimeAxis {
+    /// How many tasks were proved and how many failed, given the times at which they ended.
+    pub(super) fn counts(
+        &self,
+        proved: impl Iterator<Item = UnixMillis>,
+        failed: impl Iterator<Item = UnixMillis>,
+    ) -> Html {
+        let count_of = |column: &Vec<()>| column.len() as u64;
+        let proved = self.columns(proved.map(|at| (at, ())));
+        let failed = self.columns(failed.map(|at| (at, ())));
+        let counts = || proved.iter().map(count_of).zip(failed.iter().map(count_of));
+        let scale = Scale::of_counts(counts().map(|(a, b)| a + b).max().unwrap_or(0));
+        let bar = |(place, (proved, failed)): (u64, (u64, u64))| {
+            let text = format!("{}, {} failed", count(proved, "proof"), number(failed));
+            // A single failure must show among thousands of proofs.
+            let upper = if failed > 0 { scale.height(failed) } else { 0 };
+            let lower = if proved > 0 { scale.height(proved).min(WHOLE - upper) } else { 0 };
+            (proved + failed > 0).then(|| self.bar(place, &text, lower, ("bad", upper)))
+        };
+        let bars = (0..).zip(counts()).filter_map(bar).collect();
+        self.chart("Proved and failed tasks over time", &scale, bars)
     }
-}
 
-/// The tasks that ended between two times.
-pub(super) struct Plot {
-    columns: Vec<Column>,
-    /// The length of a column.
-    step_ms: u64,
-}
+    /// Durations in milliseconds, by the time at which their tasks ended. A bar reaches the median,
+    /// and its lighter part the 95th percentile.
+    pub(super) fn durations(
+        &self,
+        label: &str,
+        durations: impl Iterator<Item = (UnixMillis, u64)>,
+    ) -> Html {
+        let spreads: Vec<_> = self.columns(durations).into_iter().map(Spread::of).collect();
+        let longest = spreads.iter().flatten().map(|spread| spread.high).max();
+        let scale = Scale::of_durations(longest.unwrap_or(0));
+        let bar = |(place, spread): (u64, Option<Spread>)| {
+            let Spread { median, high } = spread?;
+            let text = format!("median {}, 95th percentile {}", duration(median), duration(high));
+            let lower = scale.height(median);
+            Some(self.bar(place, &text, lower, ("high", scale.height(high) - lower)))
+        };
+        self.chart(label, &scale, (0..).zip(spreads).filter_map(bar).collect())
+    }
 
-impl Plot {
-    pub(super) fn new(endings: &[Ending], since: UnixMillis, now: UnixMillis) -> Self {
-        let step_ms = (now.0.saturating_sub(since.0) / COLUMNS).max(1);
-        let mut columns = vec![Column::default(); COLUMNS as usize];
-        for ending in endings {
-            let place = (ending.at.0.saturating_sub(since.0) / step_ms).min(COLUMNS - 1);
-            let Some(column) = columns.get_mut(place as usize) else { continue };
-            match ending.end {
-                End::Proved => column.took_ms.push(ending.took_ms),
-                End::Failed(_) => column.failed += 1,
-                End::Cancelled => {}
+    /// The range begins within the first column, and ends within the last.
+    const fn column_count(&self) -> u64 {
+        self.range.length_ms / self.range.column_ms + 1
+    }
+
+    /// When the first column begins.
+    const fn start_ms(&self) -> u64 {
+        let begin = self.now.0.saturating_sub(self.range.length_ms);
+        begin - begin % self.range.column_ms
+    }
+
+    /// The distance of a time from the left edge.
+    fn position(&self, at_ms: u64) -> u64 {
+        share(at_ms.saturating_sub(self.start_ms()), self.column_count() * self.range.column_ms)
+    }
+
+    fn columns<T: Clone>(&self, values: impl Iterator<Item = (UnixMillis, T)>) -> Vec<Vec<T>> {
+        let mut columns = vec![Vec::new(); self.column_count() as usize];
+        for (at, value) in values {
+            let place = at.0.saturating_sub(self.start_ms()) / self.range.column_ms;
+            if let Some(column) = columns.get_mut(place.min(self.column_count() - 1) as usize) {
+                column.push(value);
             }
         }
-        columns.iter_mut().for_each(|column| column.took_ms.sort_unstable());
-        Self { columns, step_ms }
+        columns
     }
 
-    /// The columns with their places from the left, and the time from their end until now.
-    fn placed(&self) -> impl Iterator<Item = (u64, String, &Column)> {
-        (0..).zip(&self.columns).map(move |(place, column)| {
-            let before = (COLUMNS - 1 - place) * self.step_ms;
-            let when = if before < self.step_ms { "now".into() } else { duration(before) + " ago" };
-            (place * WIDTH + 1, when, column)
-        })
+    /// A bar of two parts, given by their heights. `text` appears under the pointer.
+    fn bar(&self, place: u64, text: &str, lower: u64, (class, upper): (&str, u64)) -> Html {
+        let begin = self.start_ms() + place * self.range.column_ms;
+        let (left, width) = (self.position(begin), WHOLE / self.column_count() * 3 / 4);
+        let part = |class: &str, from: u64, height: u64| {
+            let top = WHOLE.saturating_sub(from + height);
+            (height > 0).then(|| rectangle(class, [left, top, width, height]))
+        };
+        let when = match self.range.column_ms {
+            ..MINUTE => format!("{}:{:02}", time_of_day(begin), begin % MINUTE / SECOND),
+            _ if self.range.length_ms < DAY => time_of_day(begin),
+            _ => format!("{} {}", weekday(begin), time_of_day(begin)),
+        };
+        let parts = vec![part("low", 0, lower), part(class, lower, upper)];
+        html!("<g><title>{} UTC: {}</title>{}</g>", when, text, parts)
     }
 
-    /// How many tasks were proved and failed.
-    pub(super) fn counts(&self, label: &str) -> Html {
-        let highest = self.highest().max(1);
-        let bar = |(left, when, column): (u64, String, &Column)| {
-            let proved = column.took_ms.len() as u64;
-            let (done, failed) = (height(proved, highest), height(column.failed, highest));
-            let failures = (column.failed > 0).then(|| {
-                let (top, height) = (tenths(1000 - done - failed), tenths(failed.max(20)));
-                html!("<rect class='bad' x='{}' y='{}' width='7' height='{}'/>", left, top, height)
+    fn chart(&self, label: &str, scale: &Scale, bars: Vec<Html>) -> Html {
+        let missing = self.complete_since.map(|since| {
+            let width = self.position(since.0);
+            let text = (width > WHOLE / 3).then(|| {
+                html!("<text class='middle' x='{}' y='22%'>incomplete</text>", percent(width / 2))
             });
-            let told = format!("{when}: {}, {} failed", count(proved, "proof"), column.failed);
+            html!("{}{}", rectangle("missing", [0, 0, width, WHOLE]), text)
+        });
+        html!(
+            "<div class='chart'><svg role='img' aria-label='{}'>{}{}{}{}</svg></div>",
+            label,
+            missing,
+            scale.lines(),
+            self.ticks(),
+            bars
+        )
+    }
+
+    fn ticks(&self) -> Vec<Html> {
+        let every = self.range.tick_ms;
+        let tick = |at: u64| {
+            let text = if every < DAY { time_of_day(at) } else { weekday(at).to_owned() };
+            let (position, left) = (self.position(at), percent(self.position(at)));
+            // The label must not leave the page on the right.
+            let class = if position > WHOLE / 100 * 94 { "end" } else { "middle" };
             html!(
-                "<g><title>{}</title><rect x='{}' y='{}' width='7' height='{}'/>{}</g>",
-                told,
+                "<line class='tick' x1='{}' x2='{}' y1='100%' y2='104%'/>\
+                 <text class='time {}' x='{}' y='100%' dy='19'>{}</text>",
                 left,
-                tenths(1000 - done),
-                tenths(done),
-                failures
+                left,
+                class,
+                left,
+                text
             )
         };
-        svg(label, self.placed().filter(|(.., column)| column.ended() > 0).map(bar).collect())
+        (self.start_ms().div_ceil(every)..=self.now.0 / every).map(|n| tick(n * every)).collect()
+    }
+}
+
+/// A value axis from 0 to a round number.
+struct Scale {
+    step: u64,
+    steps: u64,
+    /// The size and the name of the labels' unit.
+    unit: (u64, &'static str),
+}
+
+impl Scale {
+    fn of_counts(highest: u64) -> Self {
+        Self::reaching(highest, round_steps().map(|step| (step, (1, ""))))
     }
 
-    /// How long the proved tasks took: a line at the median, below a bar up to the 95th percentile.
-    pub(super) fn durations(&self, label: &str) -> Html {
-        let longest = self.longest_ms().max(1);
-        let bar = |(left, when, column): (u64, String, &Column)| {
-            let median = percentile(&column.took_ms, 50)?;
-            let high = percentile(&column.took_ms, 95)?;
-            let [to_median, to_high] = [median, high].map(|ms| height(ms, longest).max(25));
-            let told = format!("{when}: {}, 95 % within {}", duration(median), duration(high));
-            Some(html!(
-                "<g><title>{}</title>\
-                 <rect class='range' x='{}' y='{}' width='7' height='{}'/>\
-                 <rect x='{}' y='{}' width='7' height='2.5'/></g>",
-                told,
-                left,
-                tenths(1000 - to_high),
-                tenths(to_high - to_median),
-                left,
-                tenths(1000 - to_median)
-            ))
+    fn of_durations(longest_ms: u64) -> Self {
+        let short = DURATION_STEPS.into_iter().flat_map(|(size, name, steps)| {
+            steps.iter().map(move |step| (step * size, (size, name)))
+        });
+        let days = round_steps().map(|step| (step.saturating_mul(DAY), (DAY, "d")));
+        Self::reaching(longest_ms, short.chain(days))
+    }
+
+    /// The scale with the first of these steps that is large enough.
+    fn reaching(highest: u64, mut steps: impl Iterator<Item = (u64, (u64, &'static str))>) -> Self {
+        let found = steps.find(|(step, _)| highest.div_ceil(*step) <= STEPS_MAX);
+        let (step, unit) = found.unwrap_or((u64::MAX, (1, "")));
+        Self { step, steps: highest.div_ceil(step).max(1), unit }
+    }
+
+    fn height(&self, value: u64) -> u64 {
+        share(value, self.step.saturating_mul(self.steps)).max(HEIGHT_MIN)
+    }
+
+    fn lines(&self) -> Vec<Html> {
+        let line = |place: u64| {
+            let (size, name) = self.unit;
+            let value = number(place.saturating_mul(self.step / size));
+            let text = if place == 0 { value } else { format!("{value} {name}") };
+            let top = percent(WHOLE - share(place, self.steps));
+            html!(
+                "<line x2='100%' y1='{}' y2='{}'/>\
+                 <text class='amount end' x='-8' y='{}' dy='4'>{}</text>",
+                top,
+                top,
+                top,
+                text.trim_end()
+            )
         };
-        svg(label, self.placed().filter_map(bar).collect())
-    }
-
-    /// The greatest number of tasks in one column.
-    pub(super) fn highest(&self) -> u64 {
-        self.columns.iter().map(Column::ended).max().unwrap_or(0)
-    }
-
-    /// The greatest 95th percentile of a column.
-    pub(super) fn longest_ms(&self) -> u64 {
-        let longest = self.columns.iter().filter_map(|column| percentile(&column.took_ms, 95));
-        longest.max().unwrap_or(0)
-    }
-
-    pub(super) const fn step_ms(&self) -> u64 {
-        self.step_ms
+        (0..=self.steps).map(line).collect()
     }
 }
 
-fn svg(label: &str, columns: Vec<Html>) -> Html {
-    html!(
-        "<svg viewBox='0 0 598 100' preserveAspectRatio='none' role='img' aria-label='{}'>{}</svg>",
-        label,
-        columns
-    )
+/// 1, 2, 5, 10, 20 and so on.
+fn round_steps() -> impl Iterator<Item = u64> {
+    (0..19).flat_map(|power| [1, 2, 5].map(|digit| digit * 10_u64.pow(power)))
 }
 
-/// The height of a value, in thousandths of the plot.
-fn height(value: u64, highest: u64) -> u64 {
-    value.saturating_mul(1000).checked_div(highest).unwrap_or(0).min(1000)
+/// The median and the 95th percentile. Both are values that occurred.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Spread {
+    pub(super) median: u64,
+    pub(super) high: u64,
 }
 
-fn tenths(value: u64) -> String {
-    format!("{}.{}", value / 10, value % 10)
+impl Spread {
+    /// `None` without values.
+    pub(super) fn of(mut values: Vec<u64>) -> Option<Self> {
+        let mut percentile = |percent: usize| {
+            let place = (values.len() * percent).div_ceil(100).checked_sub(1)?;
+            Some(*values.select_nth_unstable(place).1)
+        };
+        Some(Self { median: percentile(50)?, high: percentile(95)? })
+    }
 }
 
-/// The value below which this share of the sorted values is.
-pub(super) fn percentile(sorted: &[u64], percent: usize) -> Option<u64> {
-    let place = (sorted.len() * percent).div_ceil(100).saturating_sub(1);
-    sorted.get(place).copied()
+/// `part` of `whole`, as a part of [`WHOLE`].
+fn share(part: u64, whole: u64) -> u64 {
+    (u128::from(part.min(whole)) * u128::from(WHOLE) / u128::from(whole.max(1))) as u64
+}
+
+fn percent(position: u64) -> String {
+    format!("{}.{:02}%", position / 100, position % 100)
+}
+
+fn rectangle(class: &str, place: [u64; 4]) -> Html {
+    let [x, y, width, height] = place.map(percent);
+    html!("<rect class='{}' x='{}' y='{}' width='{}' height='{}'/>", class, x, y, width, height)
+}
+
+fn time_of_day(at_ms: u64) -> String {
+    format!("{:02}:{:02}", at_ms % DAY / HOUR, at_ms % HOUR / MINUTE)
+}
+
+fn weekday(at_ms: u64) -> &'static str {
+    WEEKDAYS.get((at_ms / DAY % 7) as usize).copied().unwrap_or_default()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn ending(at: u64, end: End, took_ms: u64) -> Ending {
-        Ending { at: UnixMillis(at), end, took_ms, proving_ms: took_ms }
+    /// Monday, 5 January 1970, 14:07:30.
+    const NOW: u64 = 4 * DAY + 14 * HOUR + 7 * MINUTE + 30 * SECOND;
+
+    fn axis(range: &str) -> TimeAxis {
+        let range = TimeRange::named(range).unwrap_or(TimeRange::DEFAULT);
+        TimeAxis { now: UnixMillis(NOW), range, complete_since: None }
+    }
+
+    /// The texts of the elements whose start tag contains `mark`.
+    fn texts(chart: &Html, mark: &str) -> Vec<String> {
+        let chart = chart.clone().into_text();
+        let elements = chart.split('<').filter_map(|element| element.split_once('>'));
+        let marked = elements.filter(|(tag, _)| tag.contains(mark) && !tag.starts_with('/'));
+        marked.map(|(_, text)| text.to_owned()).collect()
+    }
+
+    fn one(axis: &TimeAxis, ms: u64) -> Html {
+        axis.durations("Times", [(axis.now, ms)].into_iter())
     }
 
     #[test]
     fn each_task_is_in_the_column_of_its_end() {
-        let endings = [
-            ending(0, End::Proved, 4_000),
-            ending(59_999, End::Failed("prover_error"), 1),
-            ending(60_000, End::Cancelled, 1),
-            ending(3_599_999, End::Proved, 1_000),
-            ending(3_600_000, End::Proved, 3_000),
+        // The last one ended by a clock that is ahead of this node's.
+        let proved = [NOW - HOUR, NOW - 30 * SECOND, NOW, NOW + HOUR].map(UnixMillis);
+        let failed = [NOW - HOUR + 29_999, NOW - 30_001].map(UnixMillis);
+        let chart = axis("1h").counts(proved.into_iter(), failed.into_iter());
+        let bars = [
+            "13:07 UTC: 1 proof, 1 failed",
+            "14:06 UTC: 0 proofs, 1 failed",
+            "14:07 UTC: 3 proofs, 0 failed",
         ];
-        let plot = Plot::new(&endings, UnixMillis(0), UnixMillis(3_600_000));
-        assert_eq!(plot.columns[0], Column { took_ms: vec![4_000], failed: 1 });
-        assert_eq!(plot.columns[1], Column::default());
-        assert_eq!(plot.columns[59], Column { took_ms: vec![1_000, 3_000], failed: 0 });
-        let counts = plot.counts("Proofs").into_text();
-        assert!(counts.contains("<title>59 min ago: 1 proof, 1 failed</title>"), "{counts}");
-        assert!(counts.contains("<title>now: 2 proofs, 0 failed</title>"), "{counts}");
-        let durations = plot.durations("Times").into_text();
-        assert!(durations.contains("<title>now: 1.0 s, 95 % within 3.0 s</title>"), "{durations}");
-        assert_eq!(durations.matches("<g>").count(), 2);
+        assert_eq!(texts(&chart, "title"), bars);
+        assert_eq!(texts(&chart, "amount"), ["0", "1", "2", "3"]);
+    }
+
+    #[test]
+    fn the_time_axis_has_round_times_in_every_range() {
+        let ticks = |range| texts(&one(&axis(range), 1), "'time");
+        assert_eq!(ticks("15m"), ["13:55", "14:00", "14:05"]);
+        assert_eq!(ticks("1h"), ["13:15", "13:30", "13:45", "14:00"]);
+        assert_eq!(ticks("6h"), ["10:00", "12:00", "14:00"]);
+        assert_eq!(ticks("24h"), ["18:00", "00:00", "06:00", "12:00"]);
+        let later = TimeAxis { now: UnixMillis(NOW + 7 * DAY), ..axis("7d") };
+        let week = one(&later, 40);
+        assert_eq!(texts(&week, "'time"), ["Tue", "Wed", "Thu", "Fri", "Sat", "Sun", "Mon"]);
+        assert_eq!(texts(&week, "title"), ["Mon 12:00 UTC: median 40 ms, 95th percentile 40 ms"]);
+    }
+
+    #[test]
+    fn the_value_axis_has_the_unit_that_suits_its_durations() {
+        let values = |ms| texts(&one(&axis("1h"), ms), "amount");
+        assert_eq!(values(0), ["0", "1 ms"]);
+        assert_eq!(values(50), ["0", "20 ms", "40 ms", "60 ms"]);
+        assert_eq!(values(2_174), ["0", "1 s", "2 s", "3 s"]);
+        assert_eq!(values(5 * MINUTE), ["0", "2 min", "4 min", "6 min"]);
+        assert_eq!(values(3 * DAY), ["0", "1 d", "2 d", "3 d"]);
+        // Workers report the durations, so any number can occur.
+        assert!(values(u64::MAX).len() <= 4);
+    }
+
+    #[test]
+    fn one_failure_among_thousands_of_proofs_is_visible_and_inside_the_chart() {
+        let now = UnixMillis(NOW);
+        let chart = axis("1h").counts(std::iter::repeat_n(now, 5_999), [now].into_iter());
+        let chart = chart.into_text();
+        assert!(chart.contains("class='bad' x='98.36%' y='0.00%' width='1.22%' height='1.50%'"));
+    }
+
+    #[test]
+    fn the_time_without_complete_data_is_shaded() {
+        assert_eq!(texts(&one(&axis("1h"), 1), "missing").len(), 0);
+        let cut = TimeAxis { complete_since: Some(UnixMillis(NOW - 30 * MINUTE)), ..axis("1h") };
+        let chart = one(&cut, 1).into_text();
+        assert!(chart.contains("class='missing' x='0.00%' y='0.00%' width='50.00%'"), "{chart}");
     }
 
     #[test]
     fn percentiles_are_values_that_occurred() {
-        let values: Vec<u64> = (1..=100).collect();
-        assert_eq!(percentile(&values, 50), Some(50));
-        assert_eq!(percentile(&values, 95), Some(95));
-        assert_eq!(percentile(&[7], 95), Some(7));
-        assert_eq!(percentile(&[], 50), None);
-    }
-
-    #[test]
-    fn a_plot_of_nothing_or_of_no_time_is_no_error() {
-        let plot = Plot::new(&[ending(9, End::Proved, 0)], UnixMillis(5), UnixMillis(5));
-        assert_eq!(plot.highest(), 1);
-        assert!(!plot.durations("Times").into_text().contains("'-"), "no height is negative");
-        assert_eq!(Plot::new(&[], UnixMillis(0), UnixMillis(9)).counts("x"), svg("x", vec![]));
+        assert_eq!(Spread::of((1..=100).rev().collect()), Some(Spread { median: 50, high: 95 }));
+        assert_eq!(Spread::of(vec![7]), Some(Spread { median: 7, high: 7 }));
+        assert_eq!(Spread::of(Vec::new()), None);
     }
 }

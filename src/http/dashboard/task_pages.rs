@@ -1,5 +1,6 @@
 //! The list of tasks, with filters that are kept in the address, and the page of one task.
 
+use super::circuit_names::{CircuitNames, first_step};
 use super::markup::{Html, html};
 use super::words::{ago, count, decimal, duration, failure_text, sentence};
 use super::{Section, Viewer, download, page, value};
@@ -7,7 +8,6 @@ use crate::actors::raft_node::Consistency;
 use crate::actors::tasks::{GetTask, ListTasks, TaskList, TaskView};
 use crate::config::parse_duration;
 use crate::http::access::Caller;
-use crate::http::api::circuits::known;
 use crate::http::api::formats::contract;
 use crate::http::api::proofs::{FinishedProof, key_of_task};
 use crate::http::api::tasks::read::{
@@ -18,8 +18,8 @@ use crate::http::problem::{Problem, ProblemCode};
 use crate::http::request::{Query, rfc3339};
 use crate::http::state::AppState;
 use crate::ledger::{
-    AttemptEnd, AttemptRecord, KeyRole, Labels, Outlook, Task, TaskFilter, TaskId, TaskState,
-    TaskStatus, UnixMillis,
+    AttemptEnd, AttemptRecord, CircuitId, KeyRole, Labels, Outlook, Task, TaskFilter, TaskId,
+    TaskState, TaskStatus, UnixMillis,
 };
 use actix_web::http::header::LOCATION;
 use actix_web::{HttpRequest, HttpResponse, web};
@@ -134,8 +134,11 @@ pub(in crate::http) async fn list(
     }
     let now = state.raft.as_ref().map_or(UnixMillis(0), |raft| raft.now());
     let viewer = Viewer::new(caller, &state);
-    let circuits = known(&state, &caller).await?.into_iter().map(|circuit| circuit.circuit);
-    let circuits: Vec<String> = circuits.collect();
+    let circuits = CircuitNames::read(&state, caller.tenant);
+    // The form has the names with their tags.
+    if let Ok(circuit) = caller.circuit(&wanted.circuit) {
+        wanted.circuit = circuit.name().to_owned();
+    }
     let filter = match wanted.filter(&caller, now) {
         Err(problem) if problem.field.as_deref() == Some("find") => {
             let main = filters(&wanted, &circuits, Some(&problem.detail));
@@ -159,6 +162,8 @@ pub(in crate::http) async fn list(
         }
     };
     let filters = filters(&wanted, &circuits, None);
+    let has_none = wanted == Wanted::default() && before.is_none() && found.tasks.is_empty();
+    let tasks = if has_none { first_task(&circuits, &viewer) } else { table(now, &found, &viewer) };
     wanted.since = filter.since.map(|since| since.0.to_string()).unwrap_or_default();
     let next = found.next_before.map(|before| {
         html!("<a href='{}'>Older tasks</a>", wanted.address(&encode(before, &filter)))
@@ -167,11 +172,24 @@ pub(in crate::http) async fn list(
         "{}<section id='tasks'>{}</section>{}\
          <nav class='pages' aria-label='Pages of the list'>{}</nav>",
         filters,
-        table(now, &found, &viewer),
+        tasks,
         viewer.may(KeyRole::Prove).then(chosen),
         next
     );
     Ok(page("Tasks", Section::Tasks, &viewer, main))
+}
+
+/// What a tenant without tasks can do.
+fn first_task(circuits: &CircuitNames, viewer: &Viewer) -> Html {
+    let Some(name) = circuits.own.first().map(CircuitId::name) else { return first_step(viewer) };
+    html!(
+        "<div class='start'><p>There are no tasks. Submit one for <a href='/circuits/{}'>{}</a>:\
+         </p><div class='command'><code>zkpnet task prove {} input.json</code>\
+         <button class='plain needs-js' data-do='copy'>Copy</button></div></div>",
+        name,
+        name,
+        name
+    )
 }
 
 fn to_task(task: TaskId) -> HttpResponse {
@@ -199,7 +217,7 @@ fn short_id(task: &Task) -> String {
 
 /// The title, a form that sends what it asks for as a part of the address, and links for each
 /// status. `refusal` says what is wrong with the search term.
-fn filters(wanted: &Wanted, circuits: &[String], refusal: Option<&str>) -> Html {
+fn filters(wanted: &Wanted, circuits: &CircuitNames, refusal: Option<&str>) -> Html {
     let refusal = refusal.map(|why| why.trim_start_matches("find: "));
     let refusal =
         refusal.map(|why| html!("<p class='said bad' role='alert'>{}.</p>", sentence(why)));
@@ -207,7 +225,19 @@ fn filters(wanted: &Wanted, circuits: &[String], refusal: Option<&str>) -> Html 
         let mark = (value == chosen).then(|| html!(" selected"));
         html!("<option value='{}'{}>{}</option>", value, mark, text)
     };
-    let circuits = circuits.iter().map(|name| option(name, name, &wanted.circuit));
+    let group = |label: &str, ids: &[CircuitId]| {
+        let options = ids.iter().map(|id| option(id.name(), id.name(), &wanted.circuit));
+        let options: Vec<Html> = options.collect();
+        (!ids.is_empty()).then(|| html!("<optgroup label='{}'>{}</optgroup>", label, options))
+    };
+    // A removed circuit may still have tasks.
+    let mut known = circuits.own.iter().chain(&circuits.built_in);
+    let is_removed = !wanted.circuit.is_empty() && !known.any(|id| id.name() == wanted.circuit);
+    let circuits = vec![
+        is_removed.then(|| option(&wanted.circuit, &wanted.circuit, &wanted.circuit)),
+        group("Your circuits", &circuits.own),
+        group("Built-in circuits", &circuits.built_in),
+    ];
     let periods = PERIODS.iter().map(|(value, text)| option(value, text, &wanted.within));
     let all = std::iter::once(("", "all"));
     let statuses = TaskStatus::ALL.iter().map(|status| (status.as_str(), status_word(*status)));
@@ -227,7 +257,7 @@ fn filters(wanted: &Wanted, circuits: &[String], refusal: Option<&str>) -> Html 
          <nav aria-label='Status'>{}</nav></div>",
         wanted.status,
         wanted.find,
-        circuits.collect::<Vec<_>>(),
+        circuits,
         periods.collect::<Vec<_>>(),
         refusal,
         links.collect::<Vec<_>>()

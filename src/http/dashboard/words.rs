@@ -5,10 +5,10 @@ use crate::http::request::rfc3339;
 use crate::ledger::UnixMillis;
 use zkpnet_export::snarkjs;
 
-const SECOND: u64 = 1000;
-const MINUTE: u64 = 60 * SECOND;
-const HOUR: u64 = 60 * MINUTE;
-const DAY: u64 = 24 * HOUR;
+pub(super) const SECOND: u64 = 1000;
+pub(super) const MINUTE: u64 = 60 * SECOND;
+pub(super) const HOUR: u64 = 60 * MINUTE;
+pub(super) const DAY: u64 = 24 * HOUR;
 
 /// A duration, with two digits at least.
 pub(super) fn duration(ms: u64) -> String {
@@ -17,9 +17,17 @@ pub(super) fn duration(ms: u64) -> String {
         100..SECOND => format!("0.{:02} s", ms / 10),
         SECOND..10_000 => format!("{}.{} s", ms / SECOND, ms % SECOND / 100),
         10_000..MINUTE => format!("{} s", ms / SECOND),
-        MINUTE..HOUR => format!("{} min", ms / MINUTE),
-        HOUR..DAY => format!("{} h", ms / HOUR),
+        MINUTE..HOUR => format!("{} min", units(ms, MINUTE)),
+        HOUR..DAY => format!("{} h", units(ms, HOUR)),
         _ => count(ms / DAY, "day"),
+    }
+}
+
+/// Below ten units, the tenths are shown too. Otherwise 119 s would be 1 min.
+fn units(ms: u64, unit: u64) -> String {
+    match (ms / unit, ms % unit * 10 / unit) {
+        (whole @ 0..10, tenths @ 1..) => format!("{whole}.{tenths}"),
+        (whole, _) => whole.to_string(),
     }
 }
 
@@ -27,9 +35,10 @@ pub(super) fn duration(ms: u64) -> String {
 pub(super) fn ago(now: UnixMillis, at: UnixMillis) -> Html {
     let text = match now.0.saturating_sub(at.0) {
         0..SECOND => "now".to_owned(),
-        // Tenths of a second would change all the time.
+        // Tenths would change all the time.
         ms @ SECOND..MINUTE => format!("{} s ago", ms / SECOND),
-        ms => format!("{} ago", duration(ms)),
+        ms @ MINUTE..HOUR => format!("{} min ago", ms / MINUTE),
+        ms => format!("{} ago", duration(ms - ms % HOUR)),
     };
     let exact = rfc3339(at);
     html!("<time datetime='{}' title='{}'>{}</time>", exact, exact, text)
@@ -98,10 +107,11 @@ mod tests {
     fn durations_and_numbers_are_short() {
         let shown = [7, 340, 1_849, 42_900, 61_000, 7_200_000, 200_000_000].map(duration);
         assert_eq!(shown, ["7 ms", "0.34 s", "1.8 s", "42 s", "1 min", "2 h", "2 days"]);
+        assert_eq!([119_000, 630_000, 5_400_000].map(duration), ["1.9 min", "10 min", "1.5 h"]);
         assert_eq!([0, 999, 1_000, 1_234_567].map(number), ["0", "999", "1,000", "1,234,567"]);
         assert_eq!([0, 1, 1_000].map(|n| count(n, "task")), ["0 tasks", "1 task", "1,000 tasks"]);
         assert_eq!([sentence("a free worker"), sentence("")], ["A free worker", ""]);
-        let later = ago(UnixMillis(100_000), UnixMillis(40_000)).into_text();
+        let later = ago(UnixMillis(130_000), UnixMillis(40_000)).into_text();
         assert!(later.ends_with(">1 min ago</time>"), "{later}");
         assert!(ago(UnixMillis(1), UnixMillis(2)).into_text().ends_with(">now</time>"));
     }

@@ -7,6 +7,7 @@ mod batch;
 mod blame;
 mod blobs;
 mod circuits;
+mod deleted;
 mod history;
 mod keys;
 mod leases;

@@ -1,0 +1,62 @@
+//! The names of the circuits that a tenant can use. Every page puts the tenant's own first.
+//!
+//! Names are cheap to read while the ledger is locked. The descriptions of a thousand circuits are
+//! not, so a page reads only those that it shows.
+
+use super::Viewer;
+use super::markup::{Html, html};
+use crate::actors::circuits::is_visible;
+use crate::http::state::AppState;
+use crate::ledger::{CircuitId, KeyRole, Ledger, TenantId};
+use crate::proof::catalog;
+use crate::proof::circuits::built_in::BuiltIn;
+
+pub(super) struct CircuitNames {
+    /// The circuits that the tenant has added, ordered by name.
+    pub(super) own: Vec<CircuitId>,
+    pub(super) built_in: Vec<CircuitId>,
+}
+
+impl CircuitNames {
+    /// Reads this node's copy of the ledger.
+    pub(super) fn read(state: &AppState, tenant: TenantId) -> Self {
+        let visible = |ledger: &Ledger| -> Vec<CircuitId> {
+            let ids = ledger.user_circuits().map(|circuit| &circuit.id);
+            ids.filter(|id| is_visible(tenant, id)).cloned().collect()
+        };
+        let stored = state.raft.as_ref().map(|raft| raft.with_ledger(visible));
+        let (own, shared): (Vec<_>, Vec<_>) = stored.into_iter().flatten().partition(is_own);
+        let merkle = catalog::all().iter().map(|spec| CircuitId::new(spec.name));
+        let others = BuiltIn::ALL.map(|circuit| CircuitId::users(circuit.name()));
+        let mut built_in: Vec<CircuitId> = merkle.chain(others).flatten().collect();
+        for id in shared {
+            if !built_in.contains(&id) {
+                built_in.push(id);
+            }
+        }
+        Self { own, built_in }
+    }
+}
+
+/// Whether a user added the circuit. Some built-in circuits have a tag, as those of users do.
+pub(super) fn is_own(id: &CircuitId) -> bool {
+    id.is_users() && BuiltIn::find(id.as_str().trim_end_matches(":latest")).is_none()
+}
+
+/// What a tenant without circuits of its own can do.
+pub(super) fn first_step(viewer: &Viewer) -> Html {
+    let how = match viewer.may(KeyRole::Admin) {
+        true => html!(
+            "<span class='needs-js'><a href='/circuits#add'>Upload its files</a>. </span>\
+             On the command line:"
+        ),
+        false => html!("With an API key of the role admin, run:"),
+    };
+    html!(
+        "<div class='start'><p>You have not added a circom circuit yet. {}</p>\
+         <div class='command'><code>zkpnet circuit add --name NAME --wasm circuit.wasm \
+         --zkey circuit.zkey</code><button class='plain needs-js' data-do='copy'>Copy</button>\
+         </div></div>",
+        how
+    )
+}

@@ -1,0 +1,179 @@
+//! The tasks of a tenant that ended within a time range, and how far back they are complete.
+
+use super::plot::TimeAxis;
+use super::time_range::TimeRange;
+use crate::actors::files::{Turn, Turns};
+use crate::actors::tasks::Activity;
+use crate::http::problem::Problem;
+use crate::http::state::AppState;
+use crate::ledger::{
+    AttemptEnd, AttemptRecord, CircuitId, FailureReason, Task, TaskState, TenantId, UnixMillis,
+};
+use std::sync::LazyLock;
+use std::time::Duration;
+
+/// A tenant's pages read its tasks one after the other. So many requests at once take no more
+/// memory than one, and do not delay the pages of other tenants.
+static READERS: LazyLock<Turns<TenantId>> = LazyLock::new(Turns::default);
+
+/// What the pages need of an ended task.
+#[derive(Clone, Debug)]
+pub(super) struct Ending {
+    pub(super) at: UnixMillis,
+    pub(super) circuit: CircuitId,
+    pub(super) end: End,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum End {
+    Proved(Times),
+    /// The kind of failure.
+    Failed(&'static str),
+    Cancelled,
+}
+
+/// The two parts of the time from a submission to its proof.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Times {
+    /// In the queue, inside a worker, and in failed attempts.
+    pub(super) waiting_ms: u64,
+    /// Making and verifying the proof.
+    pub(super) proving_ms: u64,
+}
+
+/// Why tasks that ended before this time may be missing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Gap {
+    Deleted(UnixMillis),
+    TooMany(UnixMillis),
+}
+
+pub(super) struct History {
+    pub(super) range: TimeRange,
+    pub(super) activity: Activity<Ending>,
+    /// `None` if no task of the range is missing.
+    pub(super) gap: Option<Gap>,
+}
+
+impl History {
+    /// Keep the turn for as long as the history.
+    pub(super) async fn read(
+        state: &AppState,
+        tenant: TenantId,
+        range: TimeRange,
+    ) -> Result<(Self, Turn), Problem> {
+        let turn = READERS.take(tenant).await;
+        let period = Duration::from_millis(range.length_ms);
+        let activity = state.tasks.activity(tenant, period, ending).await?;
+        let deleted = state.tasks.deleted_until(tenant).await?;
+        Ok((Self::new(range, activity, deleted), turn))
+    }
+
+    pub(super) fn new(
+        range: TimeRange,
+        activity: Activity<Ending>,
+        deleted_until: Option<UnixMillis>,
+    ) -> Self {
+        let begin = UnixMillis(activity.now.0.saturating_sub(range.length_ms));
+        let deleted = deleted_until.filter(|until| *until > activity.since).map(Gap::Deleted);
+        let unread = (activity.since > begin).then_some(Gap::TooMany(activity.since));
+        Self { range, gap: deleted.or(unread), activity }
+    }
+
+    pub(super) fn axis(&self) -> TimeAxis {
+        let complete_since = self.gap.map(|(Gap::Deleted(at) | Gap::TooMany(at))| at);
+        TimeAxis { now: self.activity.now, range: self.range, complete_since }
+    }
+
+    pub(super) fn proofs(&self) -> impl Iterator<Item = (&Ending, Times)> {
+        self.activity.ended.iter().filter_map(|ending| match ending.end {
+            End::Proved(times) => Some((ending, times)),
+            End::Failed(_) | End::Cancelled => None,
+        })
+    }
+
+    /// The failed tasks, with the kinds of their failures.
+    pub(super) fn failures(&self) -> impl Iterator<Item = (&Ending, &'static str)> {
+        self.activity.ended.iter().filter_map(|ending| match ending.end {
+            End::Failed(cause) => Some((ending, cause)),
+            End::Proved(_) | End::Cancelled => None,
+        })
+    }
+
+    pub(super) fn proofs_of_last_minute(&self) -> u64 {
+        let age_ms = |ending: &Ending| self.activity.now.0.saturating_sub(ending.at.0);
+        self.proofs().filter(|(ending, _)| age_ms(ending) < 60_000).count() as u64
+    }
+}
+
+fn ending(task: &Task) -> Ending {
+    let at = task.finished_at().unwrap_or(task.created_at);
+    let end = match &task.state {
+        TaskState::Completed { timings, .. } => {
+            let proving_ms = timings.proving_ms.saturating_add(timings.verifying_ms);
+            // `queued_ms` ends with the lease, but the task may still wait inside its worker.
+            let waiting_ms = at.0.saturating_sub(task.created_at.0).saturating_sub(proving_ms);
+            End::Proved(Times { waiting_ms, proving_ms })
+        }
+        TaskState::Failed { reason, .. } => End::Failed(cause(reason, &task.attempts)),
+        _ => End::Cancelled,
+    };
+    Ending { at, circuit: task.circuit.clone(), end }
+}
+
+/// The kind of a failure. If all attempts failed, that of the latest.
+fn cause(reason: &FailureReason, attempts: &[AttemptRecord]) -> &'static str {
+    let of_attempt = |attempt: &AttemptRecord| match &attempt.end {
+        Some((_, AttemptEnd::Failed(cause))) => Some(cause.kind.as_str()),
+        Some((_, AttemptEnd::WorkerLost)) => Some("worker_lost"),
+        Some((_, AttemptEnd::LeaseExpired)) => Some("lease_expired"),
+        _ => None,
+    };
+    match reason {
+        FailureReason::Permanent(cause) => cause.kind.as_str(),
+        FailureReason::DeadlinePassed => "deadline_passed",
+        FailureReason::AttemptsExhausted => {
+            attempts.iter().rev().find_map(of_attempt).unwrap_or("attempts_exhausted")
+        }
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+pub(super) mod tests {
+    use super::*;
+    use crate::ledger::Usage;
+
+    pub(in crate::http::dashboard) const NOW: UnixMillis = UnixMillis(36_000_000);
+
+    pub(in crate::http::dashboard) fn proof(circuit: &str, age_ms: u64, proving_ms: u64) -> Ending {
+        let end = End::Proved(Times { waiting_ms: 7, proving_ms });
+        Ending { at: UnixMillis(NOW.0 - age_ms), circuit: CircuitId::stored(circuit).unwrap(), end }
+    }
+
+    /// The whole last hour of a tenant without open tasks.
+    pub(in crate::http::dashboard) fn hour_with(ended: Vec<Ending>) -> History {
+        let activity = Activity {
+            now: NOW,
+            since: UnixMillis(NOW.0 - TimeRange::DEFAULT.length_ms),
+            ended,
+            queues: Vec::new(),
+            usage: Usage::default(),
+            queue_ends_in_ms: None,
+        };
+        History::new(TimeRange::DEFAULT, activity, None)
+    }
+
+    #[test]
+    fn the_later_of_both_limits_says_how_far_the_data_reaches() {
+        let ago = |minutes: u64| UnixMillis(NOW.0 - minutes * 60_000);
+        let gap = |read: u64, deleted: Option<u64>| {
+            let activity = Activity { since: ago(read), ..hour_with(Vec::new()).activity };
+            History::new(TimeRange::DEFAULT, activity, deleted.map(ago)).gap
+        };
+        assert_eq!([gap(60, None), gap(60, Some(61))], [None, None]);
+        assert_eq!(gap(60, Some(20)), Some(Gap::Deleted(ago(20))));
+        assert_eq!(gap(10, Some(20)), Some(Gap::TooMany(ago(10))));
+        assert_eq!(gap(30, Some(20)), Some(Gap::Deleted(ago(20))));
+    }
+}
