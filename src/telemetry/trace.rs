@@ -5,7 +5,7 @@
 //! trace id. The gateway sends it to the coordinator in a header. The coordinator sends it to the
 //! worker with the order, and the worker returns it with its report over gRPC. Between submission
 //! and lease, the leader keeps it in memory ([`remember_task`]). It is not replicated. If the trace
-//! of a task is not known, its id is derived from the task's id (`docs/decisions/0009-traces.md`).
+//! of a task is not known, its id is derived from the task's id (`docs/monitoring.md`).
 //!
 //! This module owns the ids, the spans, and the bounded queue to the exporter ([`export_to`]).
 //! Nothing here makes decisions, blocks, or holds any part of an input.

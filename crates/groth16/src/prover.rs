@@ -206,7 +206,7 @@ impl<G: Groups, R: Reduction<Value = G::Value>> Key<G, R> {
     /// `A' = α + Σa`, `B' = β + Σb` and `C' = Σh + Σl` are the proof of the paper for `r = s = 0`.
     /// The proof is `A = A' / t`, `B = t (B' + u δ)` and `C = C' + u A'`, for random t and u. It
     /// holds because `A B = A' B' + u δ A'`. A and B are uniform and independent, and C is the only
-    /// point that fits them, as in the paper (`docs/decisions/0033-no-b-in-g1.md`).
+    /// point that fits them, as in the paper (`docs/decisions/0008-a-prover-of-our-own.md`).
     pub(crate) fn assemble(&self, sums: &Points<G>, t: &G::Value, u: &G::Value) -> Points<G> {
         let (in_g1, in_g2) = (G::First::projective, G::Second::projective);
         let mut a = in_g1(self.alpha1) + in_g1(sums.a);

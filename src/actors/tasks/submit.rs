@@ -5,7 +5,7 @@
 //!    sealed, because it is secret.
 //! 2. The same thread proposes the task. If a worker is free for it, the thread also proposes the
 //!    task's first lease, so that both share a log entry
-//!    (`docs/decisions/0013-a-lease-beside-its-task.md`).
+//!    (`docs/decisions/0035-a-journal-before-the-log.md`).
 //! 3. Raft's thread passes on the ledger's decision.
 //!
 //! No step needs the client. A client that disconnects leaves either a complete task or none.
