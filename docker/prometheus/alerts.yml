@@ -90,7 +90,7 @@ groups:
       - alert: ZkpnetQueueNearlyFull
         expr: >
           max(sum by (instance) (zkpnet_tasks{status=~"pending|assigned|in_progress"})) / max(zkpnet_queue_limit_tasks) > 0.8
-          or max(zkpnet_open_input_bytes) / max(zkpnet_open_input_limit_bytes) > 0.8
+          or max(zkpnet_queued_input_bytes or zkpnet_open_input_bytes) / max(zkpnet_open_input_limit_bytes) > 0.8
         for: 2m
         labels: {severity: critical}
         annotations:

@@ -215,11 +215,6 @@ impl ClusterService {
         self.requests.run(CHANGE_LIMIT, self.administer(change)).await?
     }
 
-    /// What the operator has to do, if the cluster knows this node by an earlier address.
-    pub(crate) fn advice_to_move(&self) -> Option<String> {
-        self.raft.advice_to_move()
-    }
-
     /// Which members lack which files. `None` if this program keeps no files.
     pub(crate) async fn files(&self) -> Result<Option<Census>, ClusterError> {
         self.requests.run(CENSUS_LIMIT, self.census()).await?

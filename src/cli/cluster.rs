@@ -1,5 +1,6 @@
 //! `zkpnet cluster`: shows the members of a cluster and changes them.
 
+use super::examination::{Examination, HEALTH_LIMIT, examine};
 use super::leader::{ANSWER_LIMIT, MemberService, PAGE, change, transfer, with_name};
 use super::terminal::Consent;
 use super::waiting::Waiting;
@@ -19,10 +20,10 @@ pub struct ClusterArgs {
 
 #[derive(Debug, clap::Subcommand)]
 enum ClusterCommand {
-    /// Show all members and their current state; exits with 1 and the reasons if the cluster is not
-    /// healthy
+    /// Show all members and their current state; exits with 1 and the reasons if a member is not
+    /// well, submissions are refused, or tasks are not proved
     Status(StatusArgs),
-    /// Wait until the cluster is healthy; for scripts that restart the coordinators one after the
+    /// Wait until all members are well; for scripts that restart the coordinators one after the
     /// other
     #[command(after_help = "Example:\n  zkpnet cluster wait --healthy --timeout 10m")]
     Wait(WaitArgs),
@@ -181,9 +182,26 @@ fn removal_question(cluster: &Value, name: &str) -> String {
 
 fn status(args: &StatusArgs) -> Result<Verdict, Failure> {
     let service = &args.service;
-    let answer = service.client()?.get(HEALTH_PAGE, Duration::ZERO)?;
-    service.printer().print(&answer, describe)?;
-    Ok(if complaints(&answer).is_empty() { Verdict::Done } else { Verdict::No })
+    let examination = examine(&service.place()?, &service.client()?, HEALTH_LIMIT)?;
+    let faults = [examination.faults_of_members(), examination.others(true)].concat();
+    show(service, &examination, &examination.others(false), &faults)?;
+    Ok(if faults.is_empty() { Verdict::Done } else { Verdict::No })
+}
+
+fn show(
+    service: &MemberService,
+    Examination { page, findings }: &Examination,
+    warnings: &[String],
+    faults: &[String],
+) -> Result<(), Failure> {
+    let mut answer = page.clone();
+    if let Some(answer) = answer.as_object_mut() {
+        answer.insert("findings".to_owned(), json!(findings));
+    }
+    let mut lines: Vec<String> = warnings.iter().map(|it| format!("\nwarning: {it}")).collect();
+    lines.extend((!faults.is_empty()).then(|| format!("\nNOT HEALTHY: {}", faults.join("; "))));
+    service.printer().print(&answer, |answer| describe(answer) + &lines.concat())?;
+    Ok(())
 }
 
 fn describe(answer: &Value) -> String {
@@ -222,14 +240,8 @@ fn describe(answer: &Value) -> String {
             printable(day)
         )
     });
-    let complaints = complaints(answer);
-    let verdict = if complaints.is_empty() {
-        String::new()
-    } else {
-        format!("\nNOT HEALTHY: {}", complaints.join("; "))
-    };
     format!(
-        "{}\n\ncluster {}, leader {}, term {}, ledger's rules {}\n{states}{certificate}{verdict}",
+        "{}\n\ncluster {}, leader {}, term {}, ledger's rules {}\n{states}{certificate}",
         table(&header, &rows),
         printable(&or_none(member(answer, "cluster_id"))),
         printable(&or_none(member(answer, "leader"))),
@@ -264,16 +276,8 @@ fn row(one: &Value) -> Vec<String> {
     ]
 }
 
-// `zkpnet cluster wait`, and the definition of a healthy cluster that `status` and `wait` share.
+// `zkpnet cluster wait`.
 
-/// The page with all that [`complaints`] reads. It needs no credentials, and a coordinator of an
-/// earlier release ignores the parameter.
-pub(super) const HEALTH_PAGE: &str = "/api/v1/cluster?files=true";
-/// Time limit of a request for it. It is longer than a coordinator counts the files.
-pub(super) const HEALTH_LIMIT: Duration = Duration::from_secs(15);
-/// A member that lacks more committed entries than this is not healthy yet. Under load a healthy
-/// one lacks a few.
-const LAG_MAX: u64 = 1_000;
 /// The pause between two requests.
 const ASK_EVERY: Duration = Duration::from_millis(250);
 
@@ -295,65 +299,23 @@ struct WaitArgs {
     service: MemberService,
 }
 
-/// The reasons why the cluster is not healthy. Empty if it is healthy. `answer` is a coordinator's
-/// description of the cluster.
-pub(super) fn complaints(answer: &Value) -> Vec<String> {
-    let members = answer.get("members").and_then(Value::as_array).map_or(&[][..], Vec::as_slice);
-    let number = |one: &Value, name: &str| one.get(name).and_then(Value::as_u64).unwrap_or(0);
-    let answers = |one: &&Value| one.get("reachable") == Some(&Value::Bool(true));
-    let committed =
-        members.iter().filter(answers).map(|one| number(one, "commit_index")).max().unwrap_or(0);
-    let leader = answer.get("leader").and_then(Value::as_str);
-    let mut found = Vec::new();
-    if members.is_empty() {
-        found.push("the coordinator belongs to no cluster".to_owned());
-    }
-    for one in members {
-        let name = printable(&member(one, "name"));
-        let lacks = committed.saturating_sub(number(one, "applied_index"));
-        // Version 0.1.0 does not report which leader a member follows.
-        let follows = one.get("leader").map(Value::as_str);
-        if !answers(&one) {
-            found.push(format!("{name} does not answer"));
-        } else if leader.is_some() && follows.is_some_and(|follows| follows != leader) {
-            found.push(format!("{name} does not follow the leader"));
-        } else if lacks > LAG_MAX {
-            found.push(format!("{name} lacks more than {LAG_MAX} committed entries"));
-        } else if let Some(files) = one.get("files") {
-            match number(files, "missing") + number(files, "damaged") {
-                _ if files["counted"] != true => {
-                    found.push(format!("the files of {name} could not be counted"));
-                }
-                0 => {}
-                count => found.push(format!("{name} lacks {count} of the required files")),
-            }
-        }
-    }
-    if leader.is_none() {
-        found.push("there is no leader".to_owned());
-    }
-    if member(answer, "state_hashes") == "differ" {
-        found.push("the members' states differ".to_owned());
-    }
-    found
-}
-
 /// Polls until the cluster has been healthy for long enough, or the time limit is reached.
 fn wait(args: &WaitArgs) -> Result<Verdict, Failure> {
     if args.timeout <= args.stable_for {
         return Err(Failure::Usage(anyhow::anyhow!("--timeout must be longer than --stable-for")));
     }
     let service = &args.service;
-    let client = service.client()?;
+    let (place, client) = (service.place()?, service.client()?);
     let (began, waiting) = (Instant::now(), Waiting::new("asking the cluster"));
     let mut healthy_since = None;
     let mut told = String::new();
     loop {
         let asked = Instant::now();
         let left = args.timeout.saturating_sub(began.elapsed());
-        let answer = client.get_within(HEALTH_PAGE, left.clamp(ASK_EVERY, HEALTH_LIMIT));
+        let answer = examine(&place, &client, left.clamp(ASK_EVERY, HEALTH_LIMIT));
         let reason = match &answer {
-            Ok(answer) => complaints(answer).join("; "),
+            // A full queue or a paused worker must not hold up the restart that may cure it.
+            Ok(answer) => answer.faults_of_members().join("; "),
             Err(error) if error.is_no() => String::new(),
             // The end of the wait has cut this request short, which is not the reason to report.
             Err(_) if began.elapsed() >= args.timeout && !told.is_empty() => told.clone(),
@@ -366,7 +328,7 @@ fn wait(args: &WaitArgs) -> Result<Verdict, Failure> {
             waiting.say("healthy so far".to_owned());
             if healthy_since.get_or_insert(asked).elapsed() >= args.stable_for {
                 drop(waiting);
-                service.printer().print(&answer, describe)?;
+                show(service, &answer, &[answer.others(true), answer.others(false)].concat(), &[])?;
                 return Ok(Verdict::Done);
             }
         } else {
@@ -447,60 +409,6 @@ mod tests {
         assert_eq!(removal_question(&cluster, "c-1"), expected);
         assert!(removal_question(&cluster, "4").contains("2 of its 3 voters"));
         assert_eq!(removal_question(&Value::Null, "c-1"), "Remove c-1 from the cluster for good?");
-    }
-
-    fn answer() -> Value {
-        let member = |name: &str, applied: u64| json!({"name": name, "reachable": true, "leader": "a", "commit_index": 5_000, "applied_index": applied});
-        json!({
-            "leader": "a", "state_hashes": "agree",
-            "members": [member("a", 5_000), member("b", 4_000)],
-        })
-    }
-
-    #[test]
-    fn a_cluster_is_healthy_when_all_answer_follow_and_are_close() {
-        assert_eq!(complaints(&answer()), [""; 0]);
-        let with = |pointer: &str, value: Value| {
-            let mut answer = answer();
-            if let Some(place) = answer.pointer_mut(pointer) {
-                *place = value;
-            }
-            complaints(&answer)
-        };
-        assert_eq!(with("/members/1/reachable", json!(false)), ["b does not answer"]);
-        assert_eq!(with("/members/1/leader", Value::Null), ["b does not follow the leader"]);
-        assert_eq!(
-            with("/members/1/applied_index", json!(3_999)),
-            ["b lacks more than 1000 committed entries"]
-        );
-        assert_eq!(with("/leader", Value::Null), ["there is no leader"]);
-        assert_eq!(with("/state_hashes", json!("differ")), ["the members' states differ"]);
-        assert_eq!(with("/members", json!([])), ["the coordinator belongs to no cluster"]);
-    }
-
-    #[test]
-    fn a_member_is_healthy_only_with_all_required_files() {
-        let with = |counted: bool, missing: u64, damaged: u64| {
-            let mut answer = answer();
-            answer["members"][1]["files"] =
-                json!({"counted": counted, "missing": missing, "damaged": damaged});
-            complaints(&answer)
-        };
-        assert_eq!(with(true, 0, 0), [""; 0]);
-        assert_eq!(with(true, 2, 1), ["b lacks 3 of the required files"]);
-        assert_eq!(with(false, 0, 0), ["the files of b could not be counted"]);
-    }
-
-    #[test]
-    fn a_member_of_version_0_1_0_does_not_say_whom_it_follows() {
-        let mut answer = answer();
-        let members = answer.get_mut("members").and_then(Value::as_array_mut);
-        members
-            .into_iter()
-            .flatten()
-            .filter_map(Value::as_object_mut)
-            .for_each(|one| drop(one.remove("leader")));
-        assert_eq!(complaints(&answer), [""; 0]);
     }
 
     #[test]

@@ -2,13 +2,17 @@
 //! what to do.
 
 use super::client::{CallError, on_this_machine};
-use super::cluster::{HEALTH_LIMIT, HEALTH_PAGE, complaints};
 use super::cluster_files::{FILES, items, name, names};
 use super::context::{GATEWAY, Place};
+use super::examination::{
+    Examination, HEALTH_LIMIT, complaints, examine, findings_in, is_of_members,
+};
 use super::leader::ANSWER_LIMIT;
 use super::node_args::{LoadArgs, check_secrets, load_whole};
 use super::{Client, Failure, ServiceArgs, Verdict, in_words, member, printable};
 use crate::config::{Config, Role};
+use crate::http::Finding as HealthFinding;
+use crate::net::accepts;
 use crate::telemetry::disk_space;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -329,7 +333,7 @@ fn check_neighbours(role: Role, config: &Config, report: &mut Report) {
     };
     for (setting, addresses) in neighbours.into_iter().filter(|(_, all)| !all.is_empty()) {
         let silent: Vec<String> =
-            addresses.iter().filter(|address| !accepts(address)).cloned().collect();
+            addresses.iter().filter(|address| !accepts(address, PROBE_LIMIT)).cloned().collect();
         if silent.is_empty() {
             report.ok("reachability", format!("{} ({setting})", addresses.join(", ")));
             continue;
@@ -343,17 +347,12 @@ fn check_neighbours(role: Role, config: &Config, report: &mut Report) {
     }
 }
 
-/// Whether something accepts connections at the address.
-fn accepts(address: &str) -> bool {
-    crate::net::accepts(address, PROBE_LIMIT)
-}
-
 // The running cluster.
 
 fn check_cluster(place: &Place, report: &mut Report) -> Result<(), Failure> {
     let client = place.client(&place.server)?;
-    let cluster = match client.get_within(HEALTH_PAGE, HEALTH_LIMIT) {
-        Ok(cluster) => cluster,
+    let Examination { page: cluster, findings } = match examine(place, &client, HEALTH_LIMIT) {
+        Ok(examination) => examination,
         Err(error) => {
             let advice = if matches!(error, CallError::Problem { status: 401 | 403, .. }) {
                 "set ZKPNET_API_KEY to a key with the role admin, or use --token-file"
@@ -364,6 +363,11 @@ fn check_cluster(place: &Place, report: &mut Report) -> Result<(), Failure> {
             return Ok(());
         }
     };
+    // What a removed member says about files and workers is out of date.
+    if let Some(removed) = findings.iter().find(|finding| finding.code == "removed") {
+        report_health(removed, report);
+        return Ok(());
+    }
     let members = cluster.get("members").and_then(Value::as_array).cloned().unwrap_or_default();
     let complaints = complaints(&cluster);
     if complaints.is_empty() {
@@ -387,9 +391,11 @@ fn check_cluster(place: &Place, report: &mut Report) -> Result<(), Failure> {
         check_certificate(&format!("that of {name}"), end, now(), report);
     }
     let reachable = |one: &&Value| one.get("reachable") == Some(&Value::Bool(true));
+    let mut reports = vec![findings];
     for one in members.iter().filter(reachable) {
-        check_member(one, place, report)?;
+        reports.push(check_member(one, place, report)?);
     }
+    HealthFinding::merge(reports).iter().for_each(|finding| report_health(finding, report));
     let workers = match client.get_within("/api/v1/workers", ANSWER_LIMIT) {
         Ok(answer) => answer.get("workers").and_then(Value::as_array).cloned().unwrap_or_default(),
         Err(error) => {
@@ -433,7 +439,11 @@ fn check_files(census: &Value, report: &mut Report) {
 fn remedy(complaint: &str) -> &'static str {
     let remedies = [
         ("does not answer", "start it, and check that the members reach each other's Raft port"),
-        ("does not follow the leader", "wait some seconds; if it lasts, restart this member"),
+        (
+            "does not follow the leader",
+            "wait some seconds; if it lasts, ask the leader with --server: a member that it does \
+             not list was removed and must stay stopped, and any other needs a restart",
+        ),
         ("committed entries", "wait until it has them; a slow disk or network delays it"),
         (
             "required files",
@@ -448,11 +458,36 @@ fn remedy(complaint: &str) -> &'static str {
     found.map_or("see docs/troubleshooting.md", |(_, remedy)| *remedy)
 }
 
+fn report_health(finding: &HealthFinding, report: &mut Report) {
+    let advice = match finding.code.as_str() {
+        "removed" => {
+            "stop it for good, and ask another coordinator; to join again, it needs an empty \
+             raft.data_dir, a new raft.node_id and raft.join"
+        }
+        "leader_hangs" | "member_hangs" => "read its log; if this lasts, restart it",
+        "leader_unreachable" => "check the leader's HTTP port; if its process hangs, restart it",
+        "workers_paused" => "`zkpnet worker list` shows which, and each worker's log says why",
+        "no_worker" => "start a worker that proves the circuit",
+        "worker_memory" => "start a worker with more memory",
+        "queue_full" | "inputs_full" => "add workers, cancel tasks, or raise this setting",
+        "results_full" => "raise this setting, or lower tasks.retention_min",
+        "storage_low" | "disk_low" => "free some space, or move the folder to a larger disk",
+        _ => "search docs/troubleshooting.md for it",
+    };
+    let is_problem = finding.affects_clients || is_of_members(finding);
+    let status = if is_problem { Status::Problem } else { Status::Warning };
+    report.add(status, "health", finding.to_string(), advice);
+}
+
 /// A clock that is wrong by more seconds than this is reported.
 const CLOCK_ERROR_MAX: u64 = 2;
 
-/// Asks a member itself for its health and its time.
-fn check_member(one: &Value, place: &Place, report: &mut Report) -> Result<(), Failure> {
+/// Asks a member itself for its time, and returns its findings.
+fn check_member(
+    one: &Value,
+    place: &Place,
+    report: &mut Report,
+) -> Result<Vec<HealthFinding>, Failure> {
     let (name, address) = (member(one, "name"), member(one, "http_address"));
     let scheme = place.server.split_once("://").map_or("http", |(scheme, _)| scheme);
     // The only member of `zkpnet dev` has no address for others.
@@ -466,17 +501,13 @@ fn check_member(one: &Value, place: &Place, report: &mut Report) -> Result<(), F
             let advice =
                 "open its HTTP port for this machine, or run this command on a coordinator";
             report.add(Status::Warning, "reachability", format!("{name}: {error}"), advice);
-            return Ok(());
+            return Ok(Vec::new());
         }
     };
-    for problem in health.get("problems").and_then(Value::as_array).into_iter().flatten() {
-        let found = format!("{name}: {}", problem.as_str().unwrap_or_default());
-        report.add(Status::Warning, "health", found, "search docs/troubleshooting.md for it");
-    }
     if let Some(time) = time {
         judge_clock(&name, clock_error(before, time, now()), report);
     }
-    Ok(())
+    Ok(findings_in(&health))
 }
 
 /// By how many seconds the clock of a server is ahead of the own one, which showed `before` and
@@ -496,18 +527,25 @@ fn judge_clock(name: &str, error: i64, report: &mut Report) {
 }
 
 fn check_workers(workers: &[Value], report: &mut Report) {
-    let active = workers.iter().filter(|worker| member(worker, "state") == "active").count();
-    if active == 0 {
+    let active = workers.iter().filter(|worker| member(worker, "state") == "active");
+    let (paused, working): (Vec<&Value>, Vec<&Value>) =
+        active.partition(|worker| worker.get("paused").is_some());
+    if !working.is_empty() {
+        report.ok("workers", format!("active: {}", working.len()));
+    } else if paused.is_empty() {
         let advice =
             "start one with `zkpnet worker`; if one runs, its log says why it is not listed";
         report.add(Status::Problem, "workers", "none is active", advice);
-    } else {
-        report.ok("workers", format!("active: {active}"));
     }
-    for worker in workers.iter().filter(|worker| worker.get("paused").is_some()) {
-        let found = format!("{} is paused, because its attempts fail", member(worker, "worker_id"));
-        let advice =
-            "`zkpnet worker list` shows the cause, and docs/troubleshooting.md explains it";
+    for worker in paused {
+        let (cause, advice) = match worker["paused"]["reason"] == "given_back" {
+            true => ("it returns its tasks", "its log says why; check the space on its disk"),
+            false => (
+                "its attempts fail",
+                "`zkpnet worker list` shows the cause, and docs/troubleshooting.md explains it",
+            ),
+        };
+        let found = format!("{} is paused, because {cause}", member(worker, "worker_id"));
         report.add(Status::Warning, "workers", found, advice);
     }
 }

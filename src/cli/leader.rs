@@ -2,12 +2,13 @@
 //! follow it to the leader.
 
 use super::client::{CallError, Client, percent_encode};
-use super::context::{Access, COORDINATOR};
+use super::context::{Access, COORDINATOR, Place};
+use super::examination::require_answer;
 use super::waiting::Waiting;
 use super::{Failure, Format, Printer, Verdict, member, printable};
 use crate::client::ClusterPage;
 use serde_json::{Value, json};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// Path of the page that describes the cluster.
 pub(super) const PAGE: &str = "/api/v1/cluster";
@@ -33,6 +34,10 @@ pub(super) struct MemberService {
 impl MemberService {
     pub(super) fn client(&self) -> Result<Client, Failure> {
         self.access.client(COORDINATOR)
+    }
+
+    pub(super) fn place(&self) -> Result<Place, Failure> {
+        self.access.place(COORDINATOR)
     }
 
     /// Sends a change. If the coordinator does not lead, follows it to the leader.
@@ -65,6 +70,7 @@ impl MemberService {
     pub(super) fn change_cluster(&self, action: &str, body: &Value) -> Result<Value, Failure> {
         let path = format!("/api/v1/cluster/{}", percent_encode(action));
         self.change(|client| {
+            require_answer(client)?;
             client.post(&path, &[], body).map_err(|error| naming_coordinator(error, client))
         })
     }
@@ -91,8 +97,10 @@ pub(super) fn transfer(service: &MemberService, to: Option<&str>) -> Result<Verd
     let body = to.map_or_else(|| json!({}), |to| json!({"to": to}));
     let mut answer = service.change_cluster("transfer-leader", &body)?;
     let client = service.client()?;
-    for _ in 0..ASKED_MAX {
+    let (began, mut has_leader) = (Instant::now(), false);
+    while began.elapsed() < ANSWER_LIMIT {
         let cluster = client.get_within(PAGE, ANSWER_LIMIT).unwrap_or_default();
+        has_leader = cluster["leader"].is_string();
         if let Some(leader) = leading(&cluster, &answer["member"]) {
             answer["leader"] = leader["name"].clone();
             answer["term"] = leader["term"].clone();
@@ -100,6 +108,9 @@ pub(super) fn transfer(service: &MemberService, to: Option<&str>) -> Result<Verd
         }
         // The service that was named has not heard of the election yet.
         std::thread::sleep(ASK_AGAIN_AFTER);
+    }
+    if !has_leader && answer.get("leader").is_none() {
+        return Err(client.lost(&"the leadership was transferred, but no leader answers").into());
     }
     service.printer().print(&answer, |answer| {
         let [leader, term] = ["leader", "term"].map(|name| printable(&member(answer, name)));

@@ -29,6 +29,7 @@ mod cluster_files;
 mod cluster_move;
 mod context;
 mod doctor;
+mod examination;
 mod follow;
 mod keys;
 mod leader;

@@ -14,7 +14,7 @@ use crate::client::{
     BodySource, ClusterPage, ExchangeError, HttpClient, HttpOptions, Member, Trust,
 };
 use crate::common::lock;
-use crate::http::CLUSTER_HEADER;
+use crate::http::{CLUSTER_HEADER, Finding};
 use bytes::Bytes;
 use hyper::body::Incoming;
 use hyper::header::{HeaderMap, HeaderName, HeaderValue};
@@ -93,6 +93,15 @@ impl Outgoing {
 
 /// A complete answer of a coordinator.
 pub(super) type Reply = Response<Bytes>;
+
+/// Whether a coordinator takes requests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Standing {
+    Leads,
+    Follows,
+    /// It starts or stops, knows no leader, belongs to another cluster, or does not answer.
+    NotReady,
+}
 
 pub(super) struct Coordinators {
     http: HttpClient,
@@ -227,7 +236,30 @@ impl Coordinators {
 
     async fn ask(&self, coordinator: &Coordinator) -> Result<Said, String> {
         let reply = self.page(coordinator, "/health", PROBE_LIMIT).await?;
-        serde_json::from_slice(&reply).map_err(|_| "does not answer as a coordinator".to_owned())
+        let said = serde_json::from_slice(&reply).map(Said::for_the_public);
+        said.map_err(|_| "does not answer as a coordinator".to_owned())
+    }
+
+    /// Asks a coordinator whether it takes requests, after it has answered `unavailable`. That code
+    /// does not say whether the node is leaving, or has a reason that a retry would meet again.
+    ///
+    /// Callers that arrive during one probe share the next one.
+    pub(super) async fn standing(&self, of: &Coordinator) -> Standing {
+        let arrived = Instant::now();
+        let mut last = of.standing.lock().await;
+        if let Some((_, standing)) = last.filter(|(began, _)| *began > arrived) {
+            return standing;
+        }
+        let began = Instant::now();
+        let (said, ready) = tokio::join!(self.ask(of), self.page(of, "/readyz", PROBE_LIMIT));
+        let is_ours = |said: &Said| said.cluster() == self.view.borrow().cluster.as_deref();
+        let standing = match ready.and(said).ok().filter(is_ours).and_then(|said| said.raft) {
+            Some(raft) if raft.is_leader => Standing::Leads,
+            Some(_) => Standing::Follows,
+            None => Standing::NotReady,
+        };
+        *last = Some((began, standing));
+        standing
     }
 
     /// Requests a page that a coordinator serves about itself or the cluster. Errors are texts for
@@ -426,6 +458,9 @@ fn tell_of_changes(before: &[Arc<Coordinator>], after: &[Arc<Coordinator>]) -> b
 // address that the gateway knows. Its answers would come from a different ledger. The gateway
 // serves the cluster that a majority of the coordinators named in their last answers. Until a
 // majority has named one, it serves a cluster only if no other is named.
+//
+// A restored coordinator is such a stranger, too. The gateway cannot know that the old cluster is
+// gone for good, so it follows the restored one only after a restart, or with a majority.
 
 /// Longest id of a cluster, in characters.
 const CLUSTER_ID_LENGTH_MAX: usize = 64;
@@ -437,6 +472,8 @@ pub(super) struct Said {
     /// Why the coordinator is not healthy.
     #[serde(default)]
     pub(super) problems: Vec<String>,
+    #[serde(default)]
+    pub(super) findings: Vec<Finding>,
     #[serde(default)]
     pub(super) coordinator_id: Option<String>,
     #[serde(default)]
@@ -459,6 +496,25 @@ pub(super) struct SaidOfRaft {
 }
 
 impl Said {
+    /// Removes what the coordinator says about circuits and tenants, because the gateway's
+    /// `/health` is public. Earlier releases name tenants, in sentences without a code.
+    fn for_the_public(mut self) -> Self {
+        let details = self.findings.iter_mut().map(|finding| &mut finding.detail);
+        for sentence in details.chain(&mut self.problems) {
+            let Some((count, rest)) = sentence.split_once(' ') else { continue };
+            if count.parse::<u64>().is_ok() && rest.starts_with("task") {
+                *sentence = match rest.contains("MiB of memory") {
+                    true => Finding::SOME_LACK_MEMORY.to_owned(),
+                    false => Finding::SOME_LACK_A_WORKER.to_owned(),
+                };
+            }
+        }
+        let (mut findings, mut problems) = (BTreeSet::new(), BTreeSet::new());
+        self.findings.retain(|finding| findings.insert(finding.to_string()));
+        self.problems.retain(|problem| problems.insert(problem.clone()));
+        self
+    }
+
     /// Returns the coordinator's cluster if it reported a valid id.
     pub(super) fn cluster(&self) -> Option<&str> {
         let cluster = self.raft.as_ref()?.cluster_id.as_deref()?;
@@ -630,7 +686,8 @@ impl View {
                     cluster = theirs,
                     serves,
                     "this coordinator belongs to another cluster and gets no request: it may have \
-                     lost its disk and founded a new one"
+                     lost its disk and founded a new one. If it was restored from a backup, \
+                     restart this gateway"
                 );
             }
             strangers.insert(stranger);
@@ -659,6 +716,8 @@ pub(super) struct Coordinator {
     pub(super) is_well: AtomicBool,
     /// Whether a request for `/health` is open.
     is_asked: AtomicBool,
+    /// Locked during a probe of its standing. Holds when the last one began, and its result.
+    standing: Mutex<Option<(Instant, Standing)>>,
 }
 
 /// An open request for a coordinator's `/health`. It counts as finished when this is dropped.
@@ -677,6 +736,7 @@ impl Coordinator {
             learned_as: None,
             is_well: AtomicBool::new(false),
             is_asked: AtomicBool::new(false),
+            standing: Mutex::new(None),
         }
     }
 
@@ -688,6 +748,7 @@ impl Coordinator {
             learned_as,
             is_well: AtomicBool::new(false),
             is_asked: AtomicBool::new(false),
+            standing: Mutex::new(None),
         }
     }
 

@@ -11,12 +11,13 @@
 //! answer is final, `waiting` waits for submitted tasks, and `coordinators` knows where to send.
 
 mod coordinators;
+mod findings;
 mod forward;
 mod waiting;
 
 use crate::http::{
-    self, Check, HttpError, HttpOptions, Limits, Phase, Problem, ProblemCode, Readiness, RequestId,
-    RunningServer, Shares,
+    self, Check, Finding, HttpError, HttpOptions, Limits, Phase, Problem, ProblemCode, Readiness,
+    RequestId, RunningServer, Shares,
 };
 use crate::telemetry::table;
 use actix_web::{HttpRequest, HttpResponse, web};
@@ -286,6 +287,11 @@ const VIEW_AGE_MAX: Duration = Duration::from_millis(500);
 #[derive(Serialize)]
 struct HealthDocument<'a> {
     status: Status,
+    /// What is wrong, one sentence for each finding. Both are absent if nothing is.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    problems: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    findings: Vec<Finding>,
     /// The leader's address, as configured or learned.
     leader: Option<&'a str>,
     /// The id of the cluster that the gateway serves. Absent while it is unknown.
@@ -301,7 +307,7 @@ enum Status {
     Healthy,
     /// There is a leader, but a coordinator is unreachable or not healthy.
     Degraded,
-    /// No leader can be reached.
+    /// No leader can be reached, or the leader hangs.
     Unhealthy,
 }
 
@@ -370,8 +376,11 @@ async fn health(state: web::Data<GatewayState>) -> HttpResponse {
             error,
         }
     });
+    let findings = findings::findings(&view);
     HttpResponse::Ok().json(HealthDocument {
-        status: judge(&view),
+        status: if findings::lacks_leader(&findings) { Status::Unhealthy } else { judge(&view) },
+        problems: findings.iter().map(Finding::to_string).collect(),
+        findings,
         leader: view.leader.as_ref().map(|leader| leader.address()),
         cluster_id: view.cluster.as_deref(),
         coordinators: coordinators.collect(),

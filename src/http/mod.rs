@@ -31,7 +31,7 @@ pub use state::{AdminGate, AppState, Phase, Readiness};
 // The gateway serves the same API and reuses these items.
 pub(crate) use crate::actors::runtime::{Party, Share, Shares};
 pub(crate) use access::KEY_REQUIRED_HEADER;
-pub(crate) use api::health::{Check, answer_readiness, livez, metrics_page};
+pub(crate) use api::health::{Check, Finding, answer_readiness, livez, metrics_page};
 pub(crate) use api::iden3;
 pub(crate) use api::prove::PROVE_PATH;
 pub(crate) use api::tasks::read::requested_wait;

@@ -97,7 +97,7 @@ pub enum ProblemCode {
     Overloaded,
     /// The cluster has no leader. Nothing was stored.
     NoLeader,
-    /// The node is starting or shutting down. Nothing was stored.
+    /// The node cannot do it now, for the reason in `detail`. Nothing was stored.
     Unavailable,
     /// The request may have succeeded. Check the result, or repeat the request with the same
     /// idempotency key.
@@ -356,6 +356,23 @@ impl Problem {
         self.status.unwrap_or_else(|| self.code.status())
     }
 
+    /// Why the service has failed or refused, for the log. Other errors describe the request.
+    pub(super) fn reason(&self) -> Option<&str> {
+        let status = self.status();
+        let is_of_service = status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS;
+        is_of_service.then_some(self.detail.as_str())
+    }
+
+    /// Whether this only tells the progress of a check. Nothing has failed.
+    pub(super) fn is_progress(&self) -> bool {
+        self.code == ProblemCode::StillChecking
+    }
+
+    /// Whether the request only asked for a check that an earlier request has begun.
+    pub(super) fn is_poll(&self) -> bool {
+        self.progress.is_some_and(|progress| progress.is_repetition)
+    }
+
     pub(super) fn render(&self) -> HttpResponse {
         if let Some(page) = self.context.as_ref().and_then(|context| context.page) {
             return page(self);
@@ -398,7 +415,7 @@ impl Problem {
             answer.insert_header(header.clone());
         }
         answer.insert_header((CONTENT_TYPE, PROBLEM_JSON));
-        let progress = self.progress.map(|AddProgress { phase, percent }| {
+        let progress = self.progress.map(|AddProgress { phase, percent, .. }| {
             serde_json::json!({"phase": phase_name(phase), "percent": percent})
         });
         // Strings and numbers always serialise.

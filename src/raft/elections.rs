@@ -10,8 +10,8 @@
 //! - **Transfer**: another voter takes over the leadership. Replaced by `Trigger::transfer_leader`.
 //!
 //! Everything works from outside, by probes and by messages that openraft understands. The other
-//! modules use only [`Elections`] and the types that it returns. `docs/decisions/0007` and `0015`
-//! explain the choices.
+//! modules use only [`Elections`] and the types that it returns. `docs/decisions/0001` explains
+//! the choices.
 
 use super::engine::{Engine, is_majority, until};
 use super::hangs::Hangs;

@@ -303,6 +303,8 @@ metrics! {
         OPEN_INPUT_BYTES: GAUGE, "zkpnet_open_input_bytes", COORDINATOR;
             "Size of the encrypted inputs of open tasks, without large inputs that are stored as \
              files."
+        QUEUED_INPUT_BYTES: GAUGE, "zkpnet_queued_input_bytes", COORDINATOR;
+            "Size of the inputs that count towards the limit, including large ones."
         OPEN_INPUT_LIMIT: GAUGE, "zkpnet_open_input_limit_bytes", COORDINATOR;
             "Limit on the inputs of open tasks (`tasks.queued_input_bytes_max`)."
         TASK_QUEUE_TIME: PROOF_TIMES, "zkpnet_task_queue_seconds" ["circuit"], COORDINATOR;

@@ -71,6 +71,10 @@ struct Shared {
     cluster: Mutex<Option<&'static str>>,
     /// Whether it answers nothing more, not even `/health`, and keeps its connections open.
     is_frozen: AtomicBool,
+    /// Whether `/readyz` fails.
+    is_leaving: AtomicBool,
+    /// Fields that replace or extend those of `/health`.
+    report: Mutex<Value>,
     /// What `/api/v1/cluster` does, and how often it was requested.
     page: Mutex<Deed>,
     pages: AtomicUsize,
@@ -80,8 +84,8 @@ struct Shared {
     open: Mutex<Vec<TcpStream>>,
 }
 
-/// A fake coordinator. It answers `/health` by its role, `/api/v1/cluster` with its page, and
-/// everything else by its script.
+/// A fake coordinator. It answers `/health` and `/readyz` by its state, `/api/v1/cluster` with its
+/// page, and everything else by its script.
 #[derive(Clone)]
 pub(crate) struct Fake {
     pub(crate) addr: SocketAddr,
@@ -100,6 +104,8 @@ impl Fake {
             leads: Mutex::new((leads, 1)),
             cluster: Mutex::new(None),
             is_frozen: AtomicBool::new(false),
+            is_leaving: AtomicBool::new(false),
+            report: Mutex::new(json!({})),
             page: Mutex::new(problem(503, "unavailable")),
             pages: AtomicUsize::new(0),
             seen: Mutex::default(),
@@ -140,6 +146,14 @@ impl Fake {
         self.shared.is_frozen.store(true, Ordering::SeqCst);
     }
 
+    pub(crate) fn begin_shutdown(&self) {
+        self.shared.is_leaving.store(true, Ordering::SeqCst);
+    }
+
+    pub(crate) fn report(&self, fields: Value) {
+        *self.shared.report.lock().unwrap() = fields;
+    }
+
     pub(crate) fn set_page(&self, page: Deed) {
         *self.shared.page.lock().unwrap() = page;
     }
@@ -159,7 +173,7 @@ impl Fake {
         }
     }
 
-    /// The requests so far, without those for `/health` and for the members.
+    /// The requests so far, without probes and those for the members.
     pub(crate) fn seen(&self) -> Vec<Seen> {
         self.shared.seen.lock().unwrap().clone()
     }
@@ -184,6 +198,9 @@ impl Fake {
                 Deed::Hang
             } else if seen.target == "/health" {
                 self.health()
+            } else if seen.target == "/readyz" {
+                let is_leaving = self.shared.is_leaving.load(Ordering::SeqCst);
+                if is_leaving { problem(503, "unavailable") } else { answer(200, &json!("ok")) }
             } else if seen.target == "/api/v1/cluster" {
                 self.shared.pages.fetch_add(1, Ordering::SeqCst);
                 self.shared.page.lock().unwrap().clone()
@@ -233,9 +250,11 @@ impl Fake {
         if let Some(cluster) = *self.shared.cluster.lock().unwrap() {
             raft["cluster_id"] = json!(cluster);
         }
-        answer(
-            200,
-            &json!({"status": "healthy", "coordinator_id": self.addr.to_string(), "raft": raft}),
-        )
+        let mut health =
+            json!({"status": "healthy", "coordinator_id": self.addr.to_string(), "raft": raft});
+        for (name, value) in self.shared.report.lock().unwrap().as_object().unwrap() {
+            health[name] = value.clone();
+        }
+        answer(200, &health)
     }
 }

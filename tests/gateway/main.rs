@@ -13,6 +13,7 @@ mod public;
 mod reaching;
 mod reads;
 mod real;
+mod reasons;
 mod streams;
 mod turns;
 mod waits;

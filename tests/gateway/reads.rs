@@ -65,9 +65,12 @@ fn a_coordinator_that_is_gone_costs_a_read_nothing_that_is_seen() {
 fn answers_that_make_no_sense_everywhere_are_a_503() {
     let fakes = [true, false]
         .map(|leads| Fake::start(leads, |_| Deed::Raw(b"HTTP/1.1 2x0 OK\r\n\r\n".to_vec())));
-    let door = Door::with_patience(&fakes.map(|fake| fake.addr), Duration::from_millis(300));
+    let door =
+        Door::with_patience(&fakes.clone().map(|fake| fake.addr), Duration::from_millis(300));
     let answer = door.get(TASK);
-    assert_eq!((answer.status, answer.problem_code().as_str()), (503, "no_leader"));
+    assert_eq!((answer.status, answer.problem_code().as_str()), (503, "unavailable"));
+    fakes[0].set_leader(false, 1);
+    assert_eq!(door.get(TASK).problem_code(), "no_leader");
 }
 
 #[test]

@@ -11,7 +11,9 @@ mod balance;
 mod cluster;
 mod exposition;
 mod files;
+mod findings;
 mod live;
+mod polling;
 mod traces;
 
 use zkpnet_test_support::{self as support, postgres};

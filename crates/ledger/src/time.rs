@@ -130,15 +130,23 @@ impl Ledger {
     /// recent to be deleted. One client must not push out results that another has not fetched yet.
     pub(super) fn check_results(&self, tenant: TenantId) -> Result<(), Rejection> {
         let (policy, results) = (&self.meta.policy, &self.index.results);
-        let is_recent = |at| self.reaches_age_at(at, policy.retention_min_ms) > self.meta.now;
-        let is_full = self.rules >= RulesVersion(2)
-            && results.count >= policy.retention_count
-            && !self.is_within_share(results.count_of(tenant), policy.retention_count);
-        if is_full && self.next_of(results).is_some_and(|(at, _)| is_recent(at)) {
+        if self.is_full_of_recent_results()
+            && !self.is_within_share(results.count_of(tenant), policy.retention_count)
+        {
             let what = LimitedResource::RecentResults;
             return Err(Rejection::LimitReached { what, limit: policy.retention_count });
         }
         Ok(())
+    }
+
+    /// Whether the ledger holds as many results as it may, and can delete none of them yet.
+    #[must_use]
+    pub fn is_full_of_recent_results(&self) -> bool {
+        let (policy, results) = (&self.meta.policy, &self.index.results);
+        let is_recent = |at| self.reaches_age_at(at, policy.retention_min_ms) > self.meta.now;
+        self.rules >= RulesVersion(2)
+            && results.count >= policy.retention_count
+            && self.next_of(results).is_some_and(|(at, _)| is_recent(at))
     }
 
     fn forget_lost_workers(&mut self, effects: &mut Effects) {

@@ -86,6 +86,8 @@ tests:
       - series: 'zkpnet_queue_limit_tasks{job="zkpnet-coordinator",instance="coordinator-1:8090"}'
         values: '1000x20'
       - series: 'zkpnet_open_input_bytes{job="zkpnet-coordinator",instance="coordinator-1:8090"}'
+        values: '10x20'
+      - series: 'zkpnet_queued_input_bytes{job="zkpnet-coordinator",instance="coordinator-1:8090"}'
         values: '900x20'
       - series: 'zkpnet_open_input_limit_bytes{job="zkpnet-coordinator",instance="coordinator-1:8090"}'
         values: '1000x20'

@@ -81,6 +81,8 @@ pub(crate) struct AddProgress {
     pub(crate) phase: AddPhase,
     /// How much of the key and its ceremony is checked.
     pub(crate) percent: u8,
+    /// Whether an earlier request has begun the addition.
+    pub(crate) is_repetition: bool,
 }
 
 /// How far a request has come within the time that its client waits.
@@ -104,6 +106,7 @@ pub(super) struct Report {
 pub(super) struct Ticket {
     report: Arc<Report>,
     outcome: watch::Receiver<Option<Outcome>>,
+    is_repetition: bool,
 }
 
 impl Ticket {
@@ -123,12 +126,13 @@ impl Ticket {
     fn progress(&self) -> AddProgress {
         let (phase, key) = (*self.report.phase.borrow(), self.report.key.status());
         let percent = (key.done.saturating_mul(100) / key.total.max(1)).min(100) as u8;
+        let progress = AddProgress { phase, percent, is_repetition: self.is_repetition };
         match phase {
             AddPhase::Files if key.phase >= KeygenPhase::Points => {
-                AddProgress { phase: AddPhase::Key, percent }
+                AddProgress { phase: AddPhase::Key, ..progress }
             }
-            AddPhase::Storing => AddProgress { phase, percent: 100 },
-            _ => AddProgress { phase, percent },
+            AddPhase::Storing => AddProgress { percent: 100, ..progress },
+            _ => progress,
         }
     }
 }
@@ -182,7 +186,7 @@ impl Additions {
 
     pub(super) fn find(&mut self, request: &Request, now: Instant) -> Option<Ticket> {
         self.all.retain(|_, addition| addition.kept_until.is_none_or(|until| now < until));
-        self.all.get(request).map(|addition| addition.ticket.clone())
+        self.all.get(request).map(|it| Ticket { is_repetition: true, ..it.ticket.clone() })
     }
 
     pub(super) fn begin(&mut self, request: &Request) -> Result<(Ticket, Job), CircuitError> {
@@ -202,7 +206,8 @@ impl Additions {
             is_refused: AtomicBool::new(false),
         });
         let (outcome, receiver) = watch::channel(None);
-        let ticket = Ticket { report: Arc::clone(&report), outcome: receiver };
+        let ticket =
+            Ticket { report: Arc::clone(&report), outcome: receiver, is_repetition: false };
         let addition = Addition { ticket: ticket.clone(), outcome, kept_until: None, slot };
         self.all.insert(request.clone(), addition);
         let [small, large] =

@@ -267,6 +267,11 @@ impl RaftNodeHandle {
         self.service.cluster_id()
     }
 
+    /// Raft itself, for reading what the members report.
+    pub(super) const fn service(&self) -> &RaftService {
+        &self.service
+    }
+
     /// Publishes to all members what this node, as the leader, knows about the workers.
     pub fn set_fleet(&self, fleet: FleetFacts) {
         self.service.set_fleet(fleet);

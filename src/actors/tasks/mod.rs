@@ -6,6 +6,7 @@
 
 mod activity;
 mod batch;
+mod condition;
 mod events;
 mod large_inputs;
 #[doc(hidden)]
@@ -38,10 +39,13 @@ use crate::sealing::DataKey;
 pub use activity::Activity;
 use actix::{Actor, Context, Handler};
 pub use batch::{BatchError, GetResults, SubmitBatch};
+#[cfg(test)]
+pub(crate) use condition::Pauses;
+pub(crate) use condition::{Condition, Obstacle, Refusal};
 use events::Streams;
 pub use events::{Changes, News, TaskChange};
 use read::Waiters;
-pub(crate) use read::read_error;
+pub(crate) use read::{Explanation, read_error};
 pub use retry::Retry;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -285,7 +289,7 @@ impl TasksHandle {
     }
 
     pub async fn workers(&self) -> Result<Vec<WorkerView>, TaskError> {
-        let mut paused = self.parts.raft.fleet().paused_workers;
+        let mut paused = self.paused_workers();
         self.read(|ledger| {
             let view = |worker: &Worker| {
                 let is_this = |paused: &PausedWorker| paused.worker == worker.id;
@@ -306,10 +310,11 @@ impl TasksHandle {
         // The Raft node must not be asked while the ledger is locked.
         let (raft_view, fleet) = (raft_view(raft, &self.parts.node_id), raft.fleet());
         let (archive, shortage) = (archivist.health(), room.shortage());
+        let paused = self.paused_workers().len() as u64;
         self.read(|ledger| {
             let (mut workers, capacity) = count_workers(ledger);
             workers.suspect = scheduler.suspect_workers();
-            workers.paused = fleet.paused_workers.len() as u64;
+            workers.paused = paused;
             HealthView {
                 coordinator_id: self.parts.coordinator_id.clone(),
                 raft: raft_view,

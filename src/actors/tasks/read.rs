@@ -4,6 +4,7 @@
 //! task is in the archive before the ledger deletes it, so the later read of the archive finds it.
 //! In the opposite order, a task that moves between the two reads could be missed.
 
+use super::condition::Obstacle;
 use super::{
     AwaitTask, GetTask, ListPlace, ListTasks, REQUEST_LIMIT, REQUESTS_MAX, TaskError, TaskList,
     TaskView, TasksHandle,
@@ -30,6 +31,13 @@ const SEQUENCE_MAX: u64 = i64::MAX as u64;
 /// progress. The lower limit keeps waiting clients from blocking others.
 const WAITING_MAX: usize = REQUESTS_MAX / 4;
 
+/// A task with its prospects.
+pub(crate) struct Explanation {
+    pub(crate) task: Task,
+    pub(crate) outlook: Outlook,
+    pub(crate) obstacle: Option<Obstacle>,
+}
+
 impl TasksHandle {
     pub async fn get(&self, request: GetTask) -> Result<TaskView, TaskError> {
         let GetTask { tenant, task, consistency } = request;
@@ -44,20 +52,27 @@ impl TasksHandle {
 
     /// Returns a task with its prospects.
     pub async fn explain(&self, request: GetTask) -> Result<(Task, Outlook), TaskError> {
+        self.explanation(request).await.map(|it| (it.task, it.outlook))
+    }
+
+    pub(crate) async fn explanation(&self, request: GetTask) -> Result<Explanation, TaskError> {
         self.run(REQUEST_LIMIT, async {
             let GetTask { tenant, task: id, consistency } = request;
-            let (now, fleet) = (self.parts.raft.now(), self.parts.raft.fleet());
+            let (now, reported) = (self.parts.raft.now(), self.reported());
+            let fleet = &reported.fleet;
             let find = |ledger: &Ledger| {
                 let task = ledger.task_of(tenant, id)?;
-                let outlook = ledger.outlook(task, now, fleet.worker_memory_max, fleet.slots);
-                Some((task.clone(), outlook))
+                let mut outlook = ledger.outlook(task, now, fleet.worker_memory_max, fleet.slots);
+                let obstacle = reported.correct(ledger, task, &mut outlook);
+                Some(Explanation { task: task.clone(), outlook, obstacle })
             };
             let found = self.parts.raft.query(find, consistency).await.map_err(read_error)?;
-            match found.value {
-                Some(explained) => Ok(explained),
-                // Only the archive may have it, so the task has ended.
-                None => Ok((self.view(tenant, id, consistency).await?.task, Outlook::default())),
+            if let Some(explanation) = found.value {
+                return Ok(explanation);
             }
+            // Only the archive may have it, so the task has ended.
+            let task = self.view(tenant, id, consistency).await?.task;
+            Ok(Explanation { task, outlook: Outlook::default(), obstacle: None })
         })
         .await
     }

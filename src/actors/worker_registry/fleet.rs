@@ -418,10 +418,12 @@ impl<L: Clone> Fleet<L> {
         workers.map(|live| live.process.memory_bytes).max().filter(|bytes| *bytes < u64::MAX)
     }
 
-    /// How many tasks the workers together prove at once.
-    pub(super) fn slots(&self) -> u64 {
-        let workers = self.live.values().filter(|live| !live.is_draining);
-        workers.map(|live| u64::from(live.process.slots)).sum()
+    /// How many tasks the workers together prove at once. Paused ones prove none.
+    pub(super) fn slots(&self, now: Instant) -> u64 {
+        let workers = self.live.iter().filter(|(worker, live)| {
+            !live.is_draining && self.failures.treatment(worker, now) != Treatment::Paused
+        });
+        workers.map(|(_, live)| u64::from(live.process.slots)).sum()
     }
 
     /// How many workers have been silent for more than half their lease. Only the leader receives
@@ -441,6 +443,20 @@ impl<L: Clone> Fleet<L> {
         now: Instant,
     ) -> impl Iterator<Item = (&WorkerId, &Failures, Duration)> {
         self.failures.paused(now).filter(|_| self.term.is_some())
+    }
+
+    /// The workers that were paused for returning tasks, and whose trial has just begun. They are
+    /// reported with an ended pause. Otherwise the cluster would look healthy during each trial.
+    pub(super) fn returning(
+        &self,
+        now: Instant,
+    ) -> impl Iterator<Item = (&WorkerId, &Failures, Duration)> {
+        let returning = self.failures.0.iter().filter(move |(worker, failures)| {
+            failures.latest == GIVEN_BACK
+                && self.failures.treatment(worker, now) == Treatment::OnTrial
+                && now.duration_since(failures.latest_at) < PAUSE_MIN * 2
+        });
+        returning.map(|(worker, failures)| (worker, failures, Duration::ZERO))
     }
 }
 

@@ -45,6 +45,20 @@ fn a_worker_that_gives_tasks_back_is_never_paused_for_long() {
 }
 
 #[test]
+fn a_worker_that_gives_tasks_back_is_still_reported_when_its_trial_begins() {
+    let (times, now) = (LeaseTimes { lease: PAUSE_MAX, attempt_max: PAUSE_MAX }, Instant::now());
+    let mut fleet = Fleet::<u64>::new(times, Some(Term(1)), now);
+    for _ in 0..FAILURES_MAX {
+        fleet.failures.fail(&worker(), SESSION, GIVEN_BACK, now);
+    }
+    let reported = |pauses: u32| {
+        let at = now + PAUSE_MIN * pauses + Duration::from_millis(1);
+        (fleet.paused(at).count(), fleet.returning(at).count())
+    };
+    assert_eq!([0, 1, 2].map(reported), [(1, 0), (0, 1), (0, 0)]);
+}
+
+#[test]
 fn a_new_process_is_on_trial_at_once_and_the_same_one_is_not() {
     let (mut failures, now) = (FailureTracker::default(), Instant::now());
     failures.pause(&worker(), SESSION, "x", now, Duration::ZERO);

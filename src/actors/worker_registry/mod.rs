@@ -234,7 +234,7 @@ impl WorkerRegistry {
         let count = self.fleet.suspects(now);
         self.suspects.send_if_modified(|noted| std::mem::replace(noted, count) != count);
         let at = self.parts.raft.now();
-        let paused = self.fleet.paused(now).take(PAUSED_TOLD_MAX);
+        let paused = self.fleet.paused(now).chain(self.fleet.returning(now)).take(PAUSED_TOLD_MAX);
         let paused = paused.map(|(worker, failures, rest)| PausedWorker {
             worker: worker.clone(),
             failures: failures.count,
@@ -244,7 +244,7 @@ impl WorkerRegistry {
         self.parts.raft.set_fleet(FleetFacts {
             paused_workers: paused.collect(),
             worker_memory_max: self.fleet.memory_max(),
-            slots: self.fleet.slots(),
+            slots: self.fleet.slots(now),
         });
     }
 }

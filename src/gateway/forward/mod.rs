@@ -6,6 +6,7 @@
 
 mod headers;
 mod reads;
+mod refusals;
 mod retries;
 mod streams;
 mod witness;
@@ -29,7 +30,7 @@ use hyper::Method;
 use hyper::header::{AUTHORIZATION, HeaderValue};
 use hyper::http::uri::PathAndQuery;
 use reads::{read, read_waiting, waits};
-use retries::RetryPolicy;
+use retries::{RetryPolicy, problem_in};
 use std::sync::Arc;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
@@ -79,10 +80,10 @@ pub(super) async fn single_write(
         Attempt::Answered(reply) | Attempt::Refused(reply) | Attempt::MayBeDone(Some(reply)) => {
             answer(reply)
         }
-        Attempt::NotDone => {
+        Attempt::NotDone(reply) => {
             state.coordinators.not_the_leader(&leader);
             let detail = "the leader has changed; nothing was stored";
-            Err(Problem::new(ProblemCode::NoLeader, detail))
+            answer(reply.ok_or_else(|| Problem::new(ProblemCode::NoLeader, detail))?)
         }
         Attempt::MayBeDone(None) => {
             let detail = "the connection to the leader was lost";
@@ -250,6 +251,9 @@ pub(super) fn answer(reply: Reply) -> Result<HttpResponse, Problem> {
         {
             answer.append_header((name, value));
         }
+    }
+    if let Some(problem) = problem_in(&reply) {
+        answer.extensions_mut().insert(problem);
     }
     Ok(answer.body(reply.into_body()))
 }

@@ -4,7 +4,8 @@
 //! into slices, each for part of the remaining time. If a coordinator dies, hangs or shuts down,
 //! only a slice is lost and not the whole wait.
 
-use super::retries::{RetryPolicy, Verdict, verdict};
+use super::refusals::{Refusals, no_answer};
+use super::retries::RetryPolicy;
 use crate::gateway::coordinators::{Coordinator, Coordinators, Outgoing, Reply};
 use crate::http::{Problem, ProblemCode, requested_wait};
 use crate::telemetry::table;
@@ -63,7 +64,7 @@ pub(super) async fn read(
             Round::Failed(None) => {}
         }
         if Instant::now() >= question.deadline || !retries.another().await {
-            return Err(no_answer());
+            return Err(no_answer(coordinators).await);
         }
         table::GATEWAY_REPETITIONS.counter(&["read"]).increment(1);
     }
@@ -100,24 +101,20 @@ pub(super) async fn read_waiting(
             }
         }
         if Instant::now() >= question.deadline || !trouble.another().await {
-            return latest.ok_or_else(no_answer);
+            return match latest {
+                Some(reply) => Ok(reply),
+                None => Err(no_answer(coordinators).await),
+            };
         }
         table::GATEWAY_REPETITIONS.counter(&["wait"]).increment(1);
     }
-}
-
-pub(super) fn no_answer() -> Problem {
-    Problem::new(
-        ProblemCode::NoLeader,
-        "no coordinator could answer: the cluster has no leader that can be reached",
-    )
 }
 
 async fn round(
     coordinators: &Arc<Coordinators>,
     question: &Question<'_>,
 ) -> Result<Round, Problem> {
-    let mut worth_telling = None;
+    let mut refusals = Refusals::default();
     for by in coordinators.in_turn().await {
         let began = Instant::now();
         let rest = question.deadline.saturating_duration_since(began);
@@ -136,17 +133,12 @@ async fn round(
         else {
             continue;
         };
-        match verdict(&reply) {
-            Verdict::Final => {
-                let has_waited = began.elapsed() >= slice.min(WAITED_MIN);
-                return Ok(Round::Answered(Answered { reply, by, has_waited }));
-            }
-            // A busy coordinator is healthy, but another one may have capacity.
-            Verdict::Busy | Verdict::Defect => worth_telling = Some(reply),
-            Verdict::Elsewhere | Verdict::Unknown => by.does_badly(),
+        if let Some(reply) = refusals.sift(&by, reply) {
+            let has_waited = began.elapsed() >= slice.min(WAITED_MIN);
+            return Ok(Round::Answered(Answered { reply, by, has_waited }));
         }
     }
-    Ok(Round::Failed(worth_telling))
+    Ok(Round::Failed(refusals.reason(coordinators).await))
 }
 
 /// Returns the `wait` of a request if it is valid. Such a read is split into slices.

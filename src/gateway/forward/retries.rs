@@ -5,7 +5,7 @@
 
 use crate::common::Pause;
 use crate::gateway::coordinators::Reply;
-use crate::http::PROBLEM_CODE_HEADER;
+use crate::http::{PROBLEM_CODE_HEADER, Problem, ProblemCode};
 use hyper::StatusCode;
 use serde::Deserialize;
 use std::time::Duration;
@@ -17,6 +17,9 @@ pub(super) enum Verdict {
     Final,
     /// This coordinator cannot fulfil the request, but another one may. Nothing was stored.
     Elsewhere,
+    /// This coordinator cannot fulfil the request now. Nothing was stored. A retry helps only if
+    /// the reason is that the coordinator starts, stops or has lost its leadership.
+    Unavailable,
     /// This coordinator has no capacity now. Nothing was stored.
     Busy,
     /// The request may have been fulfilled.
@@ -35,7 +38,8 @@ pub(super) fn verdict(reply: &Reply) -> Verdict {
     match reply.status() {
         StatusCode::TOO_MANY_REQUESTS => Verdict::Busy,
         StatusCode::SERVICE_UNAVAILABLE => match code(reply) {
-            Some("no_leader" | "unavailable") => Verdict::Elsewhere,
+            Some("no_leader") => Verdict::Elsewhere,
+            Some("unavailable") => Verdict::Unavailable,
             Some("overloaded" | "archive_behind" | "storage_low" | "archive_unavailable") => {
                 Verdict::Busy
             }
@@ -56,6 +60,22 @@ fn code(reply: &Reply) -> Option<&str> {
         return code.to_str().ok();
     }
     serde_json::from_slice::<Code<'_>>(reply.body()).ok()?.code
+}
+
+#[derive(Deserialize)]
+struct Reason {
+    code: ProblemCode,
+    detail: String,
+}
+
+/// The coordinator's reason for an error of the service, for the gateway's log.
+pub(super) fn problem_in(reply: &Reply) -> Option<Problem> {
+    let status = reply.status();
+    if !status.is_server_error() && status != StatusCode::TOO_MANY_REQUESTS {
+        return None;
+    }
+    let Reason { code, detail } = serde_json::from_slice(reply.body()).ok()?;
+    Some(Problem::new(code, detail))
 }
 
 /// The pause between two attempts. After an election a client waits at most this much longer.
@@ -109,7 +129,7 @@ mod tests {
             (500, r#"{"code":"internal"}"#, Verdict::Defect),
             (502, "", Verdict::Unknown),
             (503, r#"{"code":"no_leader"}"#, Verdict::Elsewhere),
-            (503, r#"{"code":"unavailable"}"#, Verdict::Elsewhere),
+            (503, r#"{"code":"unavailable"}"#, Verdict::Unavailable),
             (503, r#"{"code":"overloaded"}"#, Verdict::Busy),
             (503, r#"{"code":"archive_behind"}"#, Verdict::Busy),
             (503, r#"{"code":"storage_low"}"#, Verdict::Busy),

@@ -4,8 +4,9 @@
 //! own coordinator fails, the gateway closes the stream. The client then connects again with the id
 //! of its last event, and another coordinator continues after that event.
 
-use super::reads::{ATTEMPT_LIMIT, no_answer};
-use super::retries::{RetryPolicy, Verdict, verdict};
+use super::reads::ATTEMPT_LIMIT;
+use super::refusals::{Refusals, no_answer};
+use super::retries::RetryPolicy;
 use super::{EndsWithClient, answer, lost, outgoing, room};
 use crate::gateway::GatewayState;
 use crate::gateway::coordinators::{Coordinators, Outgoing, Reply};
@@ -70,7 +71,7 @@ async fn begin_stream(
     mut retries: RetryPolicy,
 ) -> Result<Begun, Problem> {
     loop {
-        let mut worth_telling = None;
+        let mut refusals = Refusals::default();
         for by in coordinators.in_turn().await {
             let Ok(response) = coordinators.begin(&by, outgoing, ATTEMPT_LIMIT).await else {
                 continue;
@@ -79,17 +80,15 @@ async fn begin_stream(
                 return Ok(Begun::Stream(response));
             }
             let Ok(reply) = coordinators.read(response, ATTEMPT_LIMIT).await else { continue };
-            match verdict(&reply) {
-                Verdict::Final => return Ok(Begun::Answered(reply)),
-                Verdict::Busy | Verdict::Defect => worth_telling = Some(reply),
-                Verdict::Elsewhere | Verdict::Unknown => by.does_badly(),
+            if let Some(reply) = refusals.sift(&by, reply) {
+                return Ok(Begun::Answered(reply));
             }
         }
-        if let Some(reply) = worth_telling {
+        if let Some(reply) = refusals.reason(coordinators).await {
             return Ok(Begun::Answered(reply));
         }
         if !retries.another().await {
-            return Err(no_answer());
+            return Err(no_answer(coordinators).await);
         }
         table::GATEWAY_REPETITIONS.counter(&["read"]).increment(1);
     }

@@ -57,7 +57,10 @@ pub(super) async fn forward(
     };
     let error = match result {
         Ok(reply) => {
-            if matches!(verdict(&reply), Verdict::Elsewhere | Verdict::Unknown) {
+            if matches!(
+                verdict(&reply),
+                Verdict::Elsewhere | Verdict::Unavailable | Verdict::Unknown
+            ) {
                 coordinators.not_the_leader(&leader);
             }
             return Ok(reply);

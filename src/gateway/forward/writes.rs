@@ -5,10 +5,13 @@
 //! After a failure, the same request therefore goes to the current leader, until an answer is final
 //! or the time for retries is over. If the outcome is still unknown then, the client gets exactly
 //! that answer.
+//!
+//! A leader that takes requests and refuses this one has the last word. Its response goes to the
+//! client at once, because a retry would meet the same reason and add to its load.
 
 use super::retries::{RetryPolicy, Verdict, verdict};
 use crate::client::ExchangeError;
-use crate::gateway::coordinators::{Coordinator, Coordinators, Outgoing, Reply};
+use crate::gateway::coordinators::{Coordinator, Coordinators, Outgoing, Reply, Standing};
 use crate::http::{Problem, ProblemCode};
 use crate::telemetry::table;
 use std::sync::Arc;
@@ -19,9 +22,10 @@ use tokio::time::Instant;
 pub(super) enum Attempt {
     /// A final answer.
     Answered(Reply),
-    /// Nothing was stored.
-    NotDone,
-    /// Nothing was stored, because the coordinator has no capacity. Holds its answer.
+    /// Nothing was stored, and another leader may store it. Holds the answer if it has a reason
+    /// for the client.
+    NotDone(Option<Reply>),
+    /// Nothing was stored, because the leader cannot do it now. Holds its answer.
     Refused(Reply),
     /// Something may have been stored. Holds the answer, if there is one.
     MayBeDone(Option<Reply>),
@@ -37,7 +41,7 @@ pub(super) async fn write(
     let deadline = Instant::now() + limit;
     let mut may_be_done = None;
     loop {
-        let leader = coordinators.leader().await;
+        let (leader, mut reason) = (coordinators.leader().await, None);
         if let Some(leader) = &leader {
             match attempt(coordinators, leader, &outgoing, deadline).await {
                 Attempt::Answered(reply) => return Ok(reply),
@@ -45,7 +49,10 @@ pub(super) async fn write(
                 // wrong.
                 Attempt::Refused(reply) if may_be_done.is_none() => return Ok(reply),
                 Attempt::Refused(_) => {}
-                Attempt::NotDone => coordinators.not_the_leader(leader),
+                Attempt::NotDone(reply) => {
+                    coordinators.not_the_leader(leader);
+                    reason = reply;
+                }
                 Attempt::MayBeDone(reply) => {
                     coordinators.not_the_leader(leader);
                     may_be_done = Some(reply);
@@ -55,18 +62,20 @@ pub(super) async fn write(
         // A search for a leader without a result has taken time already, so no pause follows.
         let goes_on = if leader.is_some() { retries.another().await } else { retries.lasts() };
         if !goes_on || Instant::now() >= deadline {
-            return given_up(may_be_done);
+            return given_up(may_be_done, reason);
         }
         table::GATEWAY_REPETITIONS.counter(&["write"]).increment(1);
     }
 }
 
-fn given_up(may_be_done: Option<Option<Reply>>) -> Result<Reply, Problem> {
+/// `reason` is the answer to the last attempt. It says that nothing was stored, which holds only if
+/// no attempt has an unknown outcome.
+fn given_up(may_be_done: Option<Option<Reply>>, reason: Option<Reply>) -> Result<Reply, Problem> {
     match may_be_done {
-        None => Err(Problem::new(
-            ProblemCode::NoLeader,
-            "the cluster has no leader that can be reached; nothing was stored",
-        )),
+        None => reason.ok_or_else(|| {
+            let detail = "the cluster has no leader that can be reached; nothing was stored";
+            Problem::new(ProblemCode::NoLeader, detail)
+        }),
         Some(Some(reply)) => Ok(reply),
         Some(None) => Err(Problem::new(
             ProblemCode::OutcomeUnknown,
@@ -90,11 +99,15 @@ pub(super) async fn attempt(
     match result {
         Ok(reply) => match verdict(&reply) {
             Verdict::Final | Verdict::Defect => Attempt::Answered(reply),
-            Verdict::Elsewhere => Attempt::NotDone,
+            Verdict::Elsewhere => Attempt::NotDone(None),
+            Verdict::Unavailable => match coordinators.standing(leader).await {
+                Standing::Leads => Attempt::Refused(reply),
+                Standing::Follows | Standing::NotReady => Attempt::NotDone(Some(reply)),
+            },
             Verdict::Busy => Attempt::Refused(reply),
             Verdict::Unknown => Attempt::MayBeDone(Some(reply)),
         },
-        Err(ExchangeError::NotSent(_)) => Attempt::NotDone,
+        Err(ExchangeError::NotSent(_)) => Attempt::NotDone(None),
         Err(_) => Attempt::MayBeDone(None),
     }
 }

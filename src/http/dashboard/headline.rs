@@ -6,7 +6,7 @@ use super::history::History;
 use super::markup::{Html, html};
 use super::words::{count, duration, number};
 use crate::actors::tasks::HealthView;
-use crate::http::api::health::{HealthStatus, judge};
+use crate::http::api::health::{HealthStatus, judge, problems};
 use crate::http::problem::Problem;
 use crate::http::state::AppState;
 use crate::ledger::{Queue, WaitingFor};
@@ -28,10 +28,10 @@ impl Health {
         state: &AppState,
         own: &[Queue],
     ) -> Result<Self, Problem> {
-        let mut view = state.tasks.health().await?;
-        hide_other_tenants(viewer, &mut view, own);
-        let (status, problems) = judge(&view);
-        Ok(Self { view, status, problems })
+        let mut condition = state.tasks.condition().await?;
+        hide_other_tenants(viewer, &mut condition.view, own);
+        let (status, findings) = judge(&condition);
+        Ok(Self { problems: problems(&condition.view, &findings), view: condition.view, status })
     }
 }
 

@@ -97,6 +97,8 @@ pub(super) async fn observe<B: MessageBody + 'static>(
         Ok(answer) => {
             let problem =
                 answer.response().error().and_then(|error| error.as_error::<Problem>()).cloned();
+            // A gateway attaches the problem of the coordinator whose response it passes on.
+            let problem = problem.or_else(|| answer.response().extensions().get().cloned());
             seen.record(answer.status().as_u16(), problem.as_ref(), Answerer::Handler);
             Ok(match connection {
                 Some(connection) => answer.map_body(|head, body| connection.until_sent(head, body)),
@@ -323,7 +325,9 @@ impl Seen {
         self.tell_span(status);
         record(method_label(&self.method), &self.route, status, elapsed);
         self.log(status, elapsed, problem, by);
-        self.audit(status);
+        if !problem.is_some_and(Problem::is_poll) {
+            self.audit(status);
+        }
     }
 
     /// Logs what administrators change, and with which key.
@@ -385,7 +389,9 @@ impl Seen {
         }
         // The readiness handler logs itself when the node's readiness changes.
         let is_told = by == Answerer::Handler && self.asks_for_readiness() && status == 503;
-        if status >= 500 && !is_told {
+        let is_progress = problem.is_some_and(Problem::is_progress);
+        let reason = problem.and_then(Problem::reason);
+        if status >= 500 && !is_told && !is_progress {
             tracing::warn!(
                 request_id = id,
                 %trace_id,
@@ -395,9 +401,10 @@ impl Seen {
                 status,
                 ms,
                 code,
+                reason,
                 "request"
             );
-        } else if is_probe(&self.route) {
+        } else if is_probe(&self.route) || is_progress {
             tracing::debug!(
                 request_id = id,
                 %trace_id,
@@ -419,6 +426,7 @@ impl Seen {
                 ms,
                 code,
                 field,
+                reason,
                 "request"
             );
         } else {

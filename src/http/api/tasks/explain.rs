@@ -4,12 +4,12 @@
 use super::read::{AttemptDocument, StatusName, attempt, waiting_for_text};
 use super::task_id;
 use crate::actors::raft_node::Consistency;
-use crate::actors::tasks::GetTask;
+use crate::actors::tasks::{Explanation, GetTask, Obstacle};
 use crate::http::access::Caller;
 use crate::http::problem::Problem;
 use crate::http::request::{Query, RequestId, rfc3339};
 use crate::http::state::AppState;
-use crate::ledger::{Outlook, Task, TaskStatus, WaitingFor};
+use crate::ledger::{Outlook, TaskStatus, WaitingFor};
 use actix_web::{HttpRequest, HttpResponse, web};
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -49,7 +49,7 @@ pub(in crate::http) struct ExplainAnswer {
     #[schema(required = false, nullable = false)]
     tasks_ahead: Option<u64>,
     /// The estimated time until a worker starts to prove the task, in milliseconds. It follows from
-    /// recent proofs, and is absent if there were none.
+    /// recent proofs. It is absent if there were none, or if the task waits for more than its turn.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required = false, nullable = false)]
     starts_in_ms: Option<u64>,
@@ -65,8 +65,8 @@ pub(in crate::http) struct ExplainAnswer {
 #[derive(Serialize, ToSchema)]
 #[schema(as = TaskWaitingFor)]
 pub(in crate::http) struct WaitingDocument {
-    /// For programs: `circuit_key`, `worker`, `worker_memory`, `backoff`, `quota`, `tasks_ahead` or
-    /// `free_worker`.
+    /// For programs: `circuit_key`, `worker`, `worker_memory`, `backoff`, `quota`, `tasks_ahead`,
+    /// `free_worker`, `worker_paused` or `leader`.
     #[schema(example = "tasks_ahead")]
     reason: &'static str,
     /// For people.
@@ -92,10 +92,28 @@ impl WaitingDocument {
     }
 }
 
+impl From<Obstacle> for WaitingDocument {
+    fn from(obstacle: Obstacle) -> Self {
+        match obstacle {
+            Obstacle::PausedWorkers { until } => {
+                let trial = until.map(|at| format!("; the next trial is at {}", rfc3339(at)));
+                let detail = "a worker: all that can prove it are paused, because they fail or \
+                              return their tasks";
+                let detail = format!("{detail}{}", trial.unwrap_or_default());
+                Self { reason: "worker_paused", detail }
+            }
+            Obstacle::HangingLeader => {
+                Self { reason: "leader", detail: "the leader, which hangs".to_owned() }
+            }
+        }
+    }
+}
+
 impl ExplainAnswer {
-    fn new(task: &Task, outlook: &Outlook, RequestId(request_id): RequestId) -> Self {
+    fn new(explanation: &Explanation, RequestId(request_id): RequestId) -> Self {
+        let Explanation { task, outlook, obstacle } = explanation;
         let Outlook { waiting_for, tasks_ahead, starts_in_ms, ends_in_ms } = outlook;
-        let waiting_for = waiting_for.as_ref();
+        let waiting_for = waiting_for.as_ref().map(|it| WaitingDocument::new(it, *tasks_ahead));
         Self {
             success: true,
             task_id: task.id.to_string(),
@@ -104,7 +122,7 @@ impl ExplainAnswer {
             submitted_at: rfc3339(task.created_at),
             attempts: task.attempts.iter().map(attempt).collect(),
             ended_at: task.finished_at().map(rfc3339),
-            waiting_for: waiting_for.map(|reason| WaitingDocument::new(reason, *tasks_ahead)),
+            waiting_for: obstacle.map(WaitingDocument::from).or(waiting_for),
             tasks_ahead: *tasks_ahead,
             starts_in_ms: *starts_in_ms,
             ends_in_ms: *ends_in_ms,
@@ -137,8 +155,8 @@ pub(in crate::http) async fn get(
     Query::of(&request, &[])?;
     let (tenant, task) = (caller.tenant, task_id(&path)?);
     let consistency = Consistency::Linearizable;
-    let (task, outlook) = state.tasks.explain(GetTask { tenant, task, consistency }).await?;
-    Ok(HttpResponse::Ok().json(ExplainAnswer::new(&task, &outlook, id)))
+    let explanation = state.tasks.explanation(GetTask { tenant, task, consistency }).await?;
+    Ok(HttpResponse::Ok().json(ExplainAnswer::new(&explanation, id)))
 }
 
 #[cfg(test)]

@@ -1,0 +1,227 @@
+//! What keeps the cluster from accepting tasks or from proving them. `/health` and the explanation
+//! of a task both read it here.
+
+use super::{HealthView, TaskError, TasksHandle};
+use crate::ledger::{
+    CircuitId, Ledger, Outlook, Task, TaskStatus, UnixMillis, WaitingFor, Worker, WorkerState,
+};
+use crate::raft::{FleetFacts, PausedWorker, RaftService};
+
+/// The queue counts as full for large inputs when less than one part in this many is free. With the
+/// default settings, that is the size of the largest request.
+const INPUT_ROOM_SHARE: u64 = 100;
+
+/// A node's health, with the facts that say how clients fare.
+#[derive(Clone, Debug)]
+pub(crate) struct Condition {
+    pub(crate) view: HealthView,
+    /// The size of the inputs that `tasks.queued_input_bytes_max` limits.
+    pub(crate) queued_input_bytes: u64,
+    pub(crate) refusals: Vec<Refusal>,
+    pub(crate) pauses: Pauses,
+    /// The other members whose disks are nearly full.
+    pub(crate) low_disks: Vec<String>,
+    /// The members that hang.
+    pub(crate) hanging: Vec<String>,
+    /// The leader's name.
+    pub(crate) leader: Option<String>,
+    /// What the operator has to do, if the cluster knows this node by an earlier address.
+    pub(crate) advice_to_move: Option<String>,
+}
+
+/// A reason for which the leader refuses submissions. The quotas of tenants are not among them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Refusal {
+    OpenTasks,
+    InputBytes,
+    RecentResults,
+    ArchiveBacklog,
+    /// Without these voters there is no majority with room on its disks.
+    LowDisks(Vec<String>),
+}
+
+/// The active workers that get no tasks.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Pauses {
+    pub(crate) workers: u64,
+    /// Whether one of them has returned its tasks.
+    pub(crate) has_returned: bool,
+    /// Whether the attempts of one of them have failed.
+    pub(crate) has_failed: bool,
+    /// Whether tasks wait that only paused workers can prove.
+    pub(crate) stalls_tasks: bool,
+    /// The leases that the other active workers can still take.
+    pub(crate) usable_leases: u64,
+}
+
+/// Why a task that waits for its turn does not get it. The ledger knows neither reason.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Obstacle {
+    /// All workers that can prove it are paused.
+    PausedWorkers {
+        /// When the first of them is tried again, if that is known.
+        until: Option<UnixMillis>,
+    },
+    HangingLeader,
+}
+
+/// What the members report about the workers and about themselves.
+pub(super) struct Reported {
+    pub(super) fleet: FleetFacts,
+    hanging: Vec<String>,
+    leader: Option<String>,
+}
+
+impl TasksHandle {
+    /// The node's condition. This is answered without a leader, too.
+    pub(crate) async fn condition(&self) -> Result<Condition, TaskError> {
+        let (view, raft) = (self.health().await?, &self.parts.raft);
+        // The Raft node must not be asked while the ledger is locked.
+        let (reported, low_disks) = (self.reported(), low_disks(raft.service()));
+        let without_room = raft.voters_with_low_disks();
+        let read = |ledger: &Ledger| {
+            (ledger.queued_input_bytes(), reached_limits(ledger), reported.pauses(ledger))
+        };
+        let (queued_input_bytes, mut refusals, pauses) = self.read(read).await?;
+        refusals.extend((!without_room.is_empty()).then_some(Refusal::LowDisks(without_room)));
+        let Reported { hanging, leader, .. } = reported;
+        let advice_to_move = raft.service().advice_to_move();
+        Ok(Condition {
+            view,
+            queued_input_bytes,
+            refusals,
+            pauses,
+            low_disks,
+            hanging,
+            leader,
+            advice_to_move,
+        })
+    }
+
+    pub(super) fn reported(&self) -> Reported {
+        let raft = &self.parts.raft;
+        let leader = raft.status().leader.map(|leader| leader.name);
+        Reported { fleet: raft.fleet(), hanging: raft.service().hanging_members(), leader }
+    }
+
+    /// The workers whose pause lasts. The leader also reports those whose pause has just ended.
+    pub(super) fn paused_workers(&self) -> Vec<PausedWorker> {
+        let (mut paused, now) = (self.parts.raft.fleet().paused_workers, self.parts.raft.now());
+        paused.retain(|paused| paused.until > now);
+        paused
+    }
+}
+
+fn low_disks(raft: &RaftService) -> Vec<String> {
+    let reports = raft.peer_reports();
+    let low = raft.members().into_iter().filter(|member| {
+        reports.get(&member.id).is_some_and(|(report, age)| {
+            report.facts.disk_is_low && *age <= RaftService::REPORT_AGE_MAX
+        })
+    });
+    low.map(|member| member.name).collect()
+}
+
+/// The limits of [`Ledger::check_room`] that are reached. Tenants below their share still get in.
+fn reached_limits(ledger: &Ledger) -> Vec<Refusal> {
+    let (policy, archive) = (ledger.policy(), ledger.archive());
+    let open = TaskStatus::ALL.into_iter().filter(|status| status.is_open());
+    let open_tasks: u64 = open.map(|status| ledger.count(status)).sum();
+    let (bytes, bytes_max) = (ledger.queued_input_bytes(), policy.open_input_bytes_max);
+    let is_behind = archive.policy.is_some_and(|policy| archive.lag >= policy.backlog_max);
+    let limits = [
+        (open_tasks >= policy.open_tasks_max, Refusal::OpenTasks),
+        (lacks_room_for_input(bytes, open_tasks, bytes_max), Refusal::InputBytes),
+        (ledger.is_full_of_recent_results(), Refusal::RecentResults),
+        (is_behind, Refusal::ArchiveBacklog),
+    ];
+    limits.into_iter().filter_map(|(is_reached, limit)| is_reached.then_some(limit)).collect()
+}
+
+/// The inputs never reach their limit, because the one that would exceed it is refused. So this
+/// asks whether another input of their mean size fits, and a large one.
+fn lacks_room_for_input(bytes: u64, tasks: u64, bytes_max: u64) -> bool {
+    let mean = bytes.checked_div(tasks).unwrap_or(0);
+    bytes.saturating_add(mean.max(bytes_max / INPUT_ROOM_SHARE)) > bytes_max
+}
+
+fn active(ledger: &Ledger) -> impl Iterator<Item = &Worker> {
+    ledger.workers().filter(|worker| worker.state == WorkerState::Active)
+}
+
+impl Reported {
+    fn pause_of(&self, worker: &Worker) -> Option<&PausedWorker> {
+        self.fleet.paused_workers.iter().find(|paused| paused.worker == worker.id)
+    }
+
+    /// The leader names only some of many paused workers. If no slot is left, all are paused.
+    fn is_paused(&self, worker: &Worker) -> bool {
+        let are_all_paused = self.fleet.slots == 0 && !self.fleet.paused_workers.is_empty();
+        are_all_paused || self.pause_of(worker).is_some()
+    }
+
+    /// Whether there are workers for the circuit, and all of them are paused.
+    fn stalls(&self, ledger: &Ledger, circuit: &CircuitId) -> bool {
+        let needs = ledger.needs_of(circuit);
+        let mut suited = active(ledger).filter(|worker| needs.suit(worker, circuit)).peekable();
+        suited.peek().is_some() && suited.all(|worker| self.is_paused(worker))
+    }
+
+    fn pauses(&self, ledger: &Ledger) -> Pauses {
+        let mut pauses = Pauses::default();
+        for worker in active(ledger) {
+            if !self.is_paused(worker) {
+                let held = ledger.leases_of(&worker.id);
+                pauses.usable_leases += u64::from(worker.capacity).saturating_sub(held);
+                continue;
+            }
+            pauses.workers += 1;
+            match self.pause_of(worker) {
+                Some(paused) if paused.reason == "given_back" => pauses.has_returned = true,
+                Some(_) => pauses.has_failed = true,
+                None => {}
+            }
+        }
+        pauses.stalls_tasks = pauses.workers > 0
+            && ledger.queues().any(|(circuit, tasks, _)| tasks > 0 && self.stalls(ledger, circuit));
+        pauses
+    }
+
+    /// Finds what holds a task up, and removes the estimates that do not hold because of it.
+    pub(super) fn correct(
+        &self,
+        ledger: &Ledger,
+        task: &Task,
+        outlook: &mut Outlook,
+    ) -> Option<Obstacle> {
+        if outlook.waiting_for != Some(WaitingFor::FreeWorker) {
+            return None;
+        }
+        let needs = ledger.needs_of(&task.circuit);
+        let suited = active(ledger).filter(|worker| needs.suit(worker, &task.circuit));
+        let until = suited.filter_map(|worker| Some(self.pause_of(worker)?.until)).min();
+        let obstacle = if self.leader.as_ref().is_some_and(|it| self.hanging.contains(it)) {
+            Some(Obstacle::HangingLeader)
+        } else {
+            self.stalls(ledger, &task.circuit).then_some(Obstacle::PausedWorkers { until })
+        };
+        // A task that waits beside a free slot may need the memory of a paused worker.
+        let is_doubtful = until.is_some() && outlook.starts_in_ms == Some(0);
+        if obstacle.is_some() || is_doubtful {
+            (outlook.starts_in_ms, outlook.ends_in_ms) = (None, None);
+        }
+        obstacle
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_queue_is_full_when_a_usual_or_a_large_input_does_not_fit() {
+        assert!(!lacks_room_for_input(0, 0, 1_000));
+        assert!(!lacks_room_for_input(600, 2, 1_000) && lacks_room_for_input(900, 3, 1_000));
+        assert!(!lacks_room_for_input(990, 990, 1_000) && lacks_room_for_input(991, 991, 1_000));
+    }
+}

@@ -1,0 +1,260 @@
+//! Finds out what is wrong with a running cluster, for `cluster status`, `cluster wait` and
+//! `doctor`.
+//!
+//! The findings are those of `/health`. This adds what no single node knows: how the members
+//! compare, and whether the leader answers this client.
+
+use super::client::{CallError, Client};
+use super::context::Place;
+use super::{member, printable};
+use crate::client::ClusterPage;
+use crate::http::Finding;
+use crate::net::accepts;
+use serde::Deserialize as _;
+use serde_json::Value;
+use std::time::{Duration, Instant};
+
+/// The page with all that [`complaints`] reads. It needs no credentials, and a coordinator of an
+/// earlier release ignores the parameter.
+const HEALTH_PAGE: &str = "/api/v1/cluster?files=true";
+/// Time limit of a request for it. It is longer than a coordinator counts the files.
+pub(super) const HEALTH_LIMIT: Duration = Duration::from_secs(15);
+/// A member that lacks more committed entries than this is not healthy yet. Under load a healthy
+/// one lacks a few.
+const LAG_MAX: u64 = 1_000;
+/// A node that does not answer `/health` within this time hangs.
+const SILENCE_MAX: Duration = Duration::from_secs(10);
+/// A leader whose port accepts no connection within this time is out of this machine's reach.
+const CONNECT_LIMIT: Duration = Duration::from_secs(1);
+
+pub(super) struct Examination {
+    /// The description of the cluster.
+    pub(super) page: Value,
+    pub(super) findings: Vec<Finding>,
+}
+
+impl Examination {
+    /// Why the members are not all well. While there is a reason, no member may be stopped.
+    pub(super) fn faults_of_members(&self) -> Vec<String> {
+        let found = self.findings.iter().filter(|finding| is_of_members(finding));
+        complaints(&self.page).into_iter().chain(found.map(sentence)).collect()
+    }
+
+    /// The other findings: those that affect clients, or those that do not.
+    pub(super) fn others(&self, affects_clients: bool) -> Vec<String> {
+        let others = self.findings.iter().filter(|finding| !is_of_members(finding));
+        others.filter(|it| it.affects_clients == affects_clients).map(sentence).collect()
+    }
+}
+
+pub(super) fn is_of_members(finding: &Finding) -> bool {
+    let codes = ["leader_hangs", "leader_unreachable", "member_hangs", "removed"];
+    codes.contains(&finding.code.as_str())
+}
+
+fn sentence(finding: &Finding) -> String {
+    printable(&finding.to_string())
+}
+
+/// Asks the service of `client`, which is that of `place`. `limit` holds for each of its responses.
+pub(super) fn examine(
+    place: &Place,
+    client: &Client,
+    limit: Duration,
+) -> Result<Examination, CallError> {
+    let health = health_of(client, limit)?;
+    let mut page = client.get_within(HEALTH_PAGE, limit)?;
+    let mut findings = findings_in(&health);
+    // A gateway checks the leader itself, and so has no `raft`.
+    let is_follower = health["raft"]["is_leader"] == false;
+    let Some(leader) = is_follower.then(|| leader_of(place, &page)).flatten() else {
+        return Ok(Examination { page, findings });
+    };
+    let asked = Instant::now();
+    match leader.get_within("/health", limit.min(SILENCE_MAX)) {
+        Ok(of_leader) if of_leader["raft"]["cluster_id"] == page["cluster_id"] => {
+            findings = Finding::merge([findings_in(&of_leader), findings]);
+            // A member without a leader has missed the changes of the members, also its removal.
+            if health["raft"]["leader_address"].is_null()
+                && let Ok(current) = leader.get_within(HEALTH_PAGE, limit)
+            {
+                findings.extend(removal(&member(&health["raft"], "node_id"), &page, &current));
+                page = current;
+            }
+        }
+        Err(_) if asked.elapsed() >= SILENCE_MAX => {
+            let silent = Finding::fault("leader_unreachable", "the leader does not answer");
+            findings.insert(0, silent.of(&member(&page, "leader")));
+        }
+        Err(error) if asked.elapsed() >= limit => return Err(error),
+        // The address leads to something else from here, or needs another certificate.
+        _ => {}
+    }
+    Ok(Examination { page, findings })
+}
+
+/// A node's `/health`. Null if a proxy does not pass this path on.
+fn health_of(client: &Client, limit: Duration) -> Result<Value, CallError> {
+    match client.get_within("/health", limit.min(SILENCE_MAX)) {
+        Err(error @ CallError::NoAnswer { .. }) => Err(error),
+        answer => Ok(answer.unwrap_or_default()),
+    }
+}
+
+/// Fails if the node hangs. A change that was sent to it would time out with an unknown outcome.
+pub(super) fn require_answer(client: &Client) -> Result<(), CallError> {
+    health_of(client, SILENCE_MAX).map(drop).map_err(|error| match error {
+        CallError::NoAnswer { base, reason } => {
+            CallError::NoAnswer { base, reason: format!("{reason}; the change was not sent") }
+        }
+        other => other,
+    })
+}
+
+/// The findings in a response of `/health`, without those that [`complaints`] says more exactly.
+pub(super) fn findings_in(health: &Value) -> Vec<Finding> {
+    let findings = Vec::<Finding>::deserialize(&health["findings"]).unwrap_or_default();
+    let problems = Vec::<String>::deserialize(&health["problems"]).unwrap_or_default();
+    let mut findings = Finding::reported(findings, &problems, health["raft"]["node_id"].as_str());
+    findings.retain(|finding| !matches!(finding.code.as_str(), "members_missing" | "no_leader"));
+    findings
+}
+
+/// A client for the leader. `None` if this machine does not reach its port, which is no fault of
+/// the cluster.
+fn leader_of(place: &Place, page: &Value) -> Option<Client> {
+    let page = ClusterPage::deserialize(page).ok()?;
+    let address = page.leader_address().filter(|address| accepts(address, CONNECT_LIMIT))?;
+    let scheme = place.server.split_once("://").map_or("http", |(scheme, _)| scheme);
+    place.client_without_credentials(&format!("{scheme}://{address}")).ok()
+}
+
+/// A finding if the leader's page lacks the member. A later member may have taken its name.
+fn removal(name: &str, own: &Value, of_leader: &Value) -> Option<Finding> {
+    let id_in = |page: &Value| {
+        page["members"].as_array()?.iter().find(|one| one["name"] == name)?["id"].as_u64()
+    };
+    let (own, current) = (id_in(own), id_in(of_leader));
+    let is_removed = current.is_none() || own.is_some() && own != current;
+    is_removed.then(|| Finding::fault("removed", "it was removed from the cluster").of(name))
+}
+
+/// What the comparison of the members shows to be wrong. `answer` is a coordinator's description
+/// of the cluster.
+pub(super) fn complaints(answer: &Value) -> Vec<String> {
+    let members = answer.get("members").and_then(Value::as_array).map_or(&[][..], Vec::as_slice);
+    let number = |one: &Value, name: &str| one.get(name).and_then(Value::as_u64).unwrap_or(0);
+    let answers = |one: &&Value| one.get("reachable") == Some(&Value::Bool(true));
+    let committed =
+        members.iter().filter(answers).map(|one| number(one, "commit_index")).max().unwrap_or(0);
+    let leader = answer.get("leader").and_then(Value::as_str);
+    let mut found = Vec::new();
+    if members.is_empty() {
+        found.push("the coordinator belongs to no cluster".to_owned());
+    }
+    for one in members {
+        let name = printable(&member(one, "name"));
+        let lacks = committed.saturating_sub(number(one, "applied_index"));
+        // Version 0.1.0 does not report which leader a member follows.
+        let follows = one.get("leader").map(Value::as_str);
+        if !answers(&one) {
+            found.push(format!("{name} does not answer"));
+        } else if leader.is_some() && follows.is_some_and(|follows| follows != leader) {
+            found.push(format!("{name} does not follow the leader"));
+        } else if lacks > LAG_MAX {
+            found.push(format!("{name} lacks more than {LAG_MAX} committed entries"));
+        } else if let Some(files) = one.get("files") {
+            match number(files, "missing") + number(files, "damaged") {
+                _ if files["counted"] != true => {
+                    found.push(format!("the files of {name} could not be counted"));
+                }
+                0 => {}
+                count => found.push(format!("{name} lacks {count} of the required files")),
+            }
+        }
+    }
+    if leader.is_none() {
+        found.push("there is no leader".to_owned());
+    }
+    if member(answer, "state_hashes") == "differ" {
+        found.push("the members' states differ".to_owned());
+    }
+    found
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    fn answer() -> Value {
+        let member = |name: &str, applied: u64| json!({"name": name, "reachable": true, "leader": "a", "commit_index": 5_000, "applied_index": applied});
+        json!({
+            "leader": "a", "state_hashes": "agree",
+            "members": [member("a", 5_000), member("b", 4_000)],
+        })
+    }
+
+    #[test]
+    fn a_cluster_is_healthy_when_all_answer_follow_and_are_close() {
+        assert_eq!(complaints(&answer()), [""; 0]);
+        let with = |pointer: &str, value: Value| {
+            let mut answer = answer();
+            if let Some(place) = answer.pointer_mut(pointer) {
+                *place = value;
+            }
+            complaints(&answer)
+        };
+        assert_eq!(with("/members/1/reachable", json!(false)), ["b does not answer"]);
+        assert_eq!(with("/members/1/leader", Value::Null), ["b does not follow the leader"]);
+        assert_eq!(
+            with("/members/1/applied_index", json!(3_999)),
+            ["b lacks more than 1000 committed entries"]
+        );
+        assert_eq!(with("/leader", Value::Null), ["there is no leader"]);
+        assert_eq!(with("/state_hashes", json!("differ")), ["the members' states differ"]);
+        assert_eq!(with("/members", json!([])), ["the coordinator belongs to no cluster"]);
+    }
+
+    #[test]
+    fn a_member_is_healthy_only_with_all_required_files() {
+        let with = |counted: bool, missing: u64, damaged: u64| {
+            let mut answer = answer();
+            answer["members"][1]["files"] =
+                json!({"counted": counted, "missing": missing, "damaged": damaged});
+            complaints(&answer)
+        };
+        assert_eq!(with(true, 0, 0), [""; 0]);
+        assert_eq!(with(true, 2, 1), ["b lacks 3 of the required files"]);
+        assert_eq!(with(false, 0, 0), ["the files of b could not be counted"]);
+    }
+
+    #[test]
+    fn a_member_of_version_0_1_0_does_not_say_whom_it_follows() {
+        let mut answer = answer();
+        let members = answer.get_mut("members").and_then(Value::as_array_mut);
+        members
+            .into_iter()
+            .flatten()
+            .filter_map(Value::as_object_mut)
+            .for_each(|one| drop(one.remove("leader")));
+        assert_eq!(complaints(&answer), [""; 0]);
+    }
+
+    #[test]
+    fn a_member_is_removed_if_the_leader_does_not_list_its_number() {
+        let page = |id: u64, name: &str| json!({"members": [{"id": id, "name": name}]});
+        let is_removed = |own, of_leader| removal("c", &own, &of_leader).is_some();
+        assert!(!is_removed(page(3, "c"), page(3, "c")));
+        assert!(!is_removed(page(1, "a"), page(3, "c")), "it is joining");
+        assert!(is_removed(page(3, "c"), page(1, "a")) && is_removed(page(3, "c"), page(4, "c")));
+    }
+
+    #[test]
+    fn the_problems_of_an_earlier_release_are_warnings() {
+        let health = json!({"problems": ["archive: away"], "raft": {"node_id": "c1"}});
+        let examination = Examination { page: answer(), findings: findings_in(&health) };
+        assert_eq!(examination.others(false), ["c1: archive: away"]);
+        assert!(examination.others(true).is_empty() && examination.faults_of_members().is_empty());
+    }
+}

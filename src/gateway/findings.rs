@@ -1,0 +1,42 @@
+//! What is wrong, as clients of this gateway meet it: the findings of the coordinators, and the
+//! gateway's own.
+
+use super::coordinators::{Answer, View};
+use crate::http::Finding;
+use std::sync::Arc;
+
+pub(super) fn findings(view: &View) -> Vec<Finding> {
+    let no_leader = Finding::fault("leader_unreachable", "no leader can be reached");
+    let no_leader = Vec::from_iter(view.leader.is_none().then_some(no_leader));
+    let mut answers: Vec<&Answer> = view.answers.iter().collect();
+    // The leader has the newest ledger.
+    answers.sort_by_key(|it| !view.leader.as_ref().is_some_and(|of| Arc::ptr_eq(of, &it.of)));
+    let reports = answers.into_iter().map(|answer| of_coordinator(view, answer));
+    Finding::merge(std::iter::once(no_leader).chain(reports))
+}
+
+/// Whether no leader takes requests.
+pub(super) fn lacks_leader(findings: &[Finding]) -> bool {
+    findings.iter().any(|it| matches!(it.code.as_str(), "leader_unreachable" | "leader_hangs"))
+}
+
+fn of_coordinator(view: &View, answer: &Answer) -> Vec<Finding> {
+    let address = answer.of.address();
+    let (code, detail) = match &answer.said {
+        Err(_) => ("member_unreachable", "the gateway cannot reach it"),
+        Ok(_) if view.is_stranger(answer) => (
+            "other_cluster",
+            "it belongs to another cluster and gets no requests (after a restore, restart the \
+             gateway)",
+        ),
+        Ok(said) => {
+            let name = said.raft.as_ref().and_then(|raft| raft.node_id.as_deref());
+            return Finding::reported(
+                said.findings.clone(),
+                &said.problems,
+                name.or(Some(address)),
+            );
+        }
+    };
+    vec![Finding::warning(code, detail).of(address)]
+}

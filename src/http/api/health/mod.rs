@@ -1,0 +1,237 @@
+//! The node's health. `/health` answers 200 whenever the process serves, and reports the node's
+//! condition in `status`, `problems` and `findings`.
+//!
+//! `rules` decides what is wrong, `probes` has `/livez` and `/readyz`, and `exposition` has
+//! `/metrics`.
+
+mod exposition;
+mod finding;
+mod probes;
+mod rules;
+
+pub(crate) use exposition::metrics_page;
+pub(in crate::http) use exposition::{__path_metrics, metrics};
+pub(crate) use finding::Finding;
+pub(in crate::http) use probes::{__path_livez, __path_readyz, readyz};
+pub(crate) use probes::{Check, answer_readiness, livez};
+pub(in crate::http) use rules::{HealthStatus, judge, problems};
+
+use crate::actors::tasks::Condition;
+use crate::http::state::AppState;
+use actix_web::{HttpResponse, web};
+use serde::Serialize;
+use utoipa::ToSchema;
+
+/// The health of a coordinator.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Health)]
+pub(super) struct HealthDocument {
+    /// The overall condition of the node.
+    status: HealthStatus,
+    /// Why the node is not healthy, one sentence for each problem. Absent when it is healthy.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    problems: Vec<String>,
+    /// The same problems, for programs. Absent when the node is healthy.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    findings: Vec<Finding>,
+    /// The node's configured id.
+    coordinator_id: String,
+    /// The state of Raft on this node.
+    raft: RaftDocument,
+    /// Counts of the workers.
+    workers: WorkersDocument,
+    /// How many leases the workers can hold.
+    capacity: CapacityDocument,
+    /// The scheduler.
+    scheduler: SchedulerDocument,
+    /// The archive of finished tasks.
+    archive: ArchiveDocument,
+    /// This node's disk. Present only when it has less free space than `storage.free_bytes_min`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    storage: Option<StorageDocument>,
+}
+
+/// The state of Raft on one node.
+#[derive(Serialize, ToSchema)]
+#[schema(as = RaftHealth)]
+pub(super) struct RaftDocument {
+    /// `Leader`, `Follower`, `Candidate`, `Learner` or `Stopped`.
+    state: &'static str,
+    /// Whether this node is the leader.
+    is_leader: bool,
+    /// The leader's address. Null when no leader is known.
+    leader_address: Option<String>,
+    /// This node's name.
+    node_id: String,
+    /// The node's current Raft term.
+    term: u64,
+    /// The index of the last log entry that this node knows to be committed.
+    commit_index: u64,
+    /// The index of the last log entry that this node has applied.
+    applied_index: u64,
+    /// The id of the node's cluster. Absent until the node belongs to one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    cluster_id: Option<String>,
+    /// The error that stopped Raft on this node. Absent while Raft runs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    error: Option<String>,
+}
+
+/// How many workers there are.
+#[derive(Serialize, ToSchema)]
+#[schema(as = WorkersHealth)]
+pub(super) struct WorkersDocument {
+    /// All registered workers, in any state.
+    total: u64,
+    /// Workers that take tasks, or would without a pause.
+    active: u64,
+    /// Workers that have been silent for more than half of their lease. Only the leader can tell,
+    /// so other nodes report 0.
+    suspect: u64,
+    /// Workers that finish their current tasks and take no new ones.
+    draining: u64,
+    /// Workers that are lost.
+    dead: u64,
+    /// Active workers that get no tasks for a while, because they fail or return them.
+    paused: u64,
+}
+
+/// How many leases the workers can hold.
+#[derive(Serialize, ToSchema)]
+#[schema(as = CapacityHealth)]
+pub(super) struct CapacityDocument {
+    /// Leases that the active workers can hold in total.
+    total: u64,
+    /// Leases that workers hold now.
+    used: u64,
+    /// `total` minus `used`.
+    available: u64,
+    /// Leases that can be granted now: `available` without those of paused workers.
+    usable: u64,
+}
+
+/// The scheduler's counters. They are the same on every coordinator.
+#[derive(Serialize, ToSchema)]
+#[schema(as = SchedulerHealth)]
+pub(super) struct SchedulerDocument {
+    /// Whether the scheduler runs on this node. It runs on the leader only.
+    enabled: bool,
+    /// Total number of granted leases.
+    tasks_assigned: u64,
+    /// Total number of failed attempts and lost leases.
+    assignments_failed: u64,
+}
+
+/// The state of the archive.
+#[derive(Serialize, ToSchema)]
+#[schema(as = ArchiveHealth)]
+pub(super) struct ArchiveDocument {
+    /// `postgres`, or `none`. Without an archive, finished tasks stay in the ledger.
+    kind: &'static str,
+    /// Finished tasks, circuits and workers that are not archived yet. The same on every
+    /// coordinator.
+    lag: u64,
+    /// Why this node cannot use the archive or write to it. Absent when it can.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    error: Option<String>,
+    /// Why the archive's upkeep fails: old tasks are not removed, or the coordinators are not
+    /// recorded. Absent when it works. Finished tasks are still archived meanwhile.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    upkeep_error: Option<String>,
+}
+
+/// This node's disk.
+#[derive(Serialize, ToSchema)]
+#[schema(as = StorageHealth)]
+pub(super) struct StorageDocument {
+    /// How much space is missing. While a majority of the coordinators lacks space, the cluster
+    /// accepts no tasks.
+    error: String,
+}
+
+/// The answer of `/health` when the task service does not respond.
+#[derive(Serialize)]
+struct Silent {
+    status: HealthStatus,
+    error: String,
+    findings: [Finding; 1],
+}
+
+impl From<Condition> for HealthDocument {
+    fn from(condition: Condition) -> Self {
+        let (status, findings) = judge(&condition);
+        let Condition { view, pauses, .. } = condition;
+        let (workers, capacity, counters) = (view.workers, view.capacity, view.counters);
+        Self {
+            status,
+            problems: problems(&view, &findings),
+            findings,
+            coordinator_id: view.coordinator_id,
+            raft: RaftDocument {
+                state: view.raft.state,
+                is_leader: view.raft.is_leader,
+                leader_address: view.raft.leader_address,
+                node_id: view.raft.node_id,
+                term: view.raft.term,
+                commit_index: view.raft.commit_index,
+                applied_index: view.raft.applied_index,
+                cluster_id: view.raft.cluster_id,
+                error: view.raft.fatal_error,
+            },
+            workers: WorkersDocument {
+                total: workers.total,
+                active: workers.active,
+                suspect: workers.suspect,
+                draining: workers.draining,
+                dead: workers.dead,
+                paused: pauses.workers,
+            },
+            capacity: CapacityDocument {
+                total: capacity.total,
+                used: capacity.used,
+                available: capacity.total.saturating_sub(capacity.used),
+                usable: pauses.usable_leases,
+            },
+            scheduler: SchedulerDocument {
+                enabled: view.scheduler_enabled,
+                tasks_assigned: counters.leases_granted,
+                assignments_failed: counters.leases_lost.saturating_add(counters.attempts_failed),
+            },
+            archive: ArchiveDocument {
+                kind: if view.archive.is_configured { "postgres" } else { "none" },
+                lag: view.archive.lag,
+                error: view.archive.error,
+                upkeep_error: view.archive.upkeep_error,
+            },
+            storage: view.shortage.map(|shortage| StorageDocument { error: shortage.to_string() }),
+        }
+    }
+}
+
+/// Get the node's health
+///
+/// Answers 200 whenever the process serves. `status` reports the node's condition.
+#[utoipa::path(
+    get, path = "/health", tag = "node", operation_id = "getHealth",
+    responses((status = 200, description = "How the node does", body = HealthDocument))
+)]
+pub(in crate::http) async fn health(state: web::Data<AppState>) -> HttpResponse {
+    match state.tasks.condition().await {
+        Ok(condition) => HttpResponse::Ok().json(HealthDocument::from(condition)),
+        Err(error) => {
+            let (status, error) = (HealthStatus::Unhealthy, error.to_string());
+            let findings = [Finding::fault("node_silent", error.as_str())];
+            HttpResponse::Ok().json(Silent { status, error, findings })
+        }
+    }
+}
+
+#[cfg(test)]
+pub(in crate::http) mod tests;

@@ -1,0 +1,175 @@
+//! Turns a node's condition into findings.
+//!
+//! `/health` needs no credentials. So no finding names a tenant or a worker, or says anything about
+//! the circuits of a tenant.
+
+use super::finding::Finding;
+use crate::actors::tasks::{Condition, HealthView, Refusal, TaskError};
+use crate::http::api::tasks::read::waiting_for_text;
+use crate::ledger::{TenantId, WaitingFor};
+use serde::Serialize;
+use utoipa::ToSchema;
+
+/// The overall condition of a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub(in crate::http) enum HealthStatus {
+    /// Everything works.
+    Healthy,
+    /// The node works, but it reports at least one problem.
+    Degraded,
+    /// The node cannot take tasks.
+    Unhealthy,
+}
+
+/// The node's status, and why it is not healthy. The gravest findings come first.
+pub(in crate::http) fn judge(condition: &Condition) -> (HealthStatus, Vec<Finding>) {
+    let view = &condition.view;
+    let mut findings = severe(condition);
+    let is_severe = !findings.is_empty();
+    // Without a leader, this node's copy of the ledger may be old.
+    if view.raft.leader_address.is_some() {
+        findings.extend(condition.refusals.iter().map(refusal));
+        findings.extend(unserved(view));
+        findings.extend(paused(condition));
+    }
+    let misplaced = |advice: &String| Finding::warning("misplaced", advice).of(&view.raft.node_id);
+    findings.extend(condition.advice_to_move.as_ref().map(misplaced));
+    findings.extend(of_members(condition));
+    findings.extend(of_archive(view));
+    let status = match (is_severe, findings.is_empty()) {
+        (true, _) => HealthStatus::Unhealthy,
+        (false, false) => HealthStatus::Degraded,
+        (false, true) => HealthStatus::Healthy,
+    };
+    (status, findings)
+}
+
+/// The findings as sentences. Those about other members begin with the member's name.
+pub(in crate::http) fn problems(view: &HealthView, findings: &[Finding]) -> Vec<String> {
+    let sentence = |finding: &Finding| match finding.member.as_ref() == Some(&view.raft.node_id) {
+        true => finding.detail.clone(),
+        false => finding.to_string(),
+    };
+    findings.iter().map(sentence).collect()
+}
+
+/// The reasons for which the node cannot take tasks.
+fn severe(Condition { view, hanging, leader, .. }: &Condition) -> Vec<Finding> {
+    let raft = &view.raft;
+    let stopped = raft.fatal_error.as_deref().map(|error| Finding::fault("raft_stopped", error));
+    let no_leader =
+        raft.leader_address.is_none().then(|| Finding::fault("no_leader", "no leader is known"));
+    let own = stopped.into_iter().chain(no_leader).map(|finding| finding.of(&raft.node_id));
+    let hangs = leader.as_ref().filter(|leader| hanging.contains(leader));
+    let hangs = hangs.map(|leader| Finding::fault("leader_hangs", "the leader hangs").of(leader));
+    own.chain(hangs).collect()
+}
+
+fn refusal(refusal: &Refusal) -> Finding {
+    let (code, reason) = match refusal {
+        Refusal::OpenTasks => ("queue_full", "the queue is full (tasks.queued_tasks_max)".into()),
+        Refusal::InputBytes => (
+            "inputs_full",
+            "the queue has no room for more inputs (tasks.queued_input_bytes_max)".into(),
+        ),
+        Refusal::RecentResults => (
+            "results_full",
+            "all stored results are too recent to be deleted (tasks.retention_count)".into(),
+        ),
+        Refusal::ArchiveBacklog => {
+            ("archive_behind", "the archive is too far behind (database.backlog_max)".into())
+        }
+        Refusal::LowDisks(voters) => {
+            ("storage_low", TaskError::StorageLow(voters.join(", ")).to_string())
+        }
+    };
+    Finding::fault(code, format!("submissions are refused: {reason}"))
+}
+
+/// The tasks that no worker can prove.
+fn unserved(view: &HealthView) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for (missing, tasks) in &view.unserved {
+        let wait = if *tasks == 1 { "1 task waits".into() } else { format!("{tasks} tasks wait") };
+        let finding = match missing {
+            WaitingFor::WorkerForCircuit(circuit) if circuit.tenant() == TenantId::DEFAULT => {
+                Finding::fault(
+                    "no_worker",
+                    format!("{wait}, and no active worker proves {circuit}"),
+                )
+            }
+            WaitingFor::WorkerWithMemory { circuit, .. } => {
+                let detail = match circuit.tenant() == TenantId::DEFAULT {
+                    true => format!("{wait} for {}", waiting_for_text(missing)),
+                    false => Finding::SOME_LACK_MEMORY.to_owned(),
+                };
+                Finding::fault("worker_memory", detail)
+            }
+            _ => Finding::fault("no_worker", Finding::SOME_LACK_A_WORKER),
+        };
+        if !findings.contains(&finding) {
+            findings.push(finding);
+        }
+    }
+    findings
+}
+
+fn paused(Condition { view, pauses, .. }: &Condition) -> Option<Finding> {
+    let (paused, active) = (pauses.workers, view.workers.active);
+    let are_all = paused >= active;
+    let workers = match paused {
+        0 => return None,
+        1 if are_all => "the only worker is".to_owned(),
+        _ if are_all => format!("all {paused} workers are"),
+        1 => format!("1 of {active} workers is"),
+        _ => format!("{paused} of {active} workers are"),
+    };
+    let cause = match (pauses.has_returned, pauses.has_failed) {
+        (true, false) => "returning tasks, as with a full disk",
+        (true, true) => "failing or returning tasks",
+        (false, _) => "failed attempts",
+    };
+    let (code, detail) = ("workers_paused", format!("{workers} paused after {cause}"));
+    Some(match (are_all, pauses.stalls_tasks) {
+        (true, _) => Finding::fault(code, format!("no task is proved: {detail}")),
+        (false, true) => Finding::fault(code, format!("some tasks are not proved: {detail}")),
+        (false, false) => Finding::warning(code, detail),
+    })
+}
+
+fn of_members(Condition { view, low_disks, hanging, leader, .. }: &Condition) -> Vec<Finding> {
+    let (raft, mut findings) = (&view.raft, Vec::new());
+    let leads = |member: &str| leader.as_deref() == Some(member);
+    let missing = match raft.members_missing {
+        0 => None,
+        1 => Some("1 other member does not answer".to_owned()),
+        missing => Some(format!("{missing} other members do not answer")),
+    };
+    findings.extend(missing.map(|it| Finding::warning("members_missing", it).of(&raft.node_id)));
+    for member in hanging.iter().filter(|member| !leads(member)) {
+        findings.push(Finding::warning("member_hangs", "the member hangs").of(member));
+    }
+    if raft.is_leader && !view.scheduler_enabled {
+        let detail = "this node leads, and its scheduler is not enabled yet";
+        findings.push(Finding::warning("scheduler_disabled", detail).of(&raft.node_id));
+    }
+    let own = view.shortage.map(|shortage| (&raft.node_id, shortage.to_string()));
+    let of_other = |member| (member, "the disk is nearly full (storage.free_bytes_min)".to_owned());
+    for (member, detail) in own.into_iter().chain(low_disks.iter().map(of_other)) {
+        // Large inputs and uploads are written to the leader's disk first.
+        let finding = Finding::warning("disk_low", detail).of(member);
+        findings.push(Finding { affects_clients: leads(member), ..finding });
+    }
+    findings
+}
+
+fn of_archive(HealthView { archive, raft, .. }: &HealthView) -> Vec<Finding> {
+    let is_late = archive.is_configured && archive.lag > archive.lag_max / 2;
+    let late = is_late.then(|| {
+        let wait = if archive.lag == 1 { "item waits" } else { "items wait" };
+        format!("{} {wait}, and the limit is {}", archive.lag, archive.lag_max)
+    });
+    let all = [&archive.error, &archive.upkeep_error, &late].into_iter().flatten();
+    all.map(|it| Finding::warning("archive", format!("archive: {it}")).of(&raft.node_id)).collect()
+}

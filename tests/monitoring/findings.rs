@@ -1,0 +1,240 @@
+//! `/health`, `cluster status`, `doctor` and `explain` say what a client experiences.
+
+use crate::files::path;
+use crate::support::lab::{Entrance, Lab, Place, proved};
+use crate::support::{
+    Answer, Client, Process, metric, poll_until, said, said_with, succeeded, zkpnet,
+};
+use serde_json::{Value, json};
+use std::fs;
+use std::net::TcpListener;
+use std::process::{Command, Output};
+
+const AGE_CHECK: &str = "tests/fixtures/circom/bn128/age_check";
+
+/// One coordinator behind a gateway.
+struct Site {
+    coordinator: Process,
+    _gateway: Process,
+    gateway: Client,
+    places: Vec<Place>,
+    lab: Lab,
+}
+
+impl Site {
+    fn start(settings: &[(&str, String)]) -> Self {
+        let lab = Lab::new();
+        let places = lab.places(1, "data");
+        let coordinator = lab.coordinator_with(&places[0], &Entrance::Founds(&places), settings);
+        lab.ready(&places[0]);
+        poll_until("rules that record large inputs", || {
+            let page = places[0].client().get("/api/v1/cluster").ok()?.body;
+            (page["ledger_rules"].as_u64()? >= 6).then_some(())
+        });
+        let (mut process, gateway) = lab.gateway(&places, &[]);
+        process.until_ready(&gateway);
+        Self { coordinator, _gateway: process, gateway, places, lab }
+    }
+
+    fn client(&self) -> Client {
+        self.places[0].client()
+    }
+
+    fn run(&self, args: &[&str]) -> Output {
+        command(&self.lab, &self.places[0], args).output().unwrap()
+    }
+
+    /// Adds the circuit `age` with the credentials in this file.
+    fn add_circuit(&self, credentials: &str) {
+        let mut add = zkpnet();
+        add.args(["circuit", "add", "--name", "age", "--server", &self.places[0].server()]);
+        add.args(["circuit.zkey", "own.wasm"].map(|file| path(AGE_CHECK).join(file)));
+        succeeded(add.arg("--token-file").arg(self.lab.path(credentials)));
+    }
+
+    /// Submits an input that has so many more bytes than it needs.
+    fn submit(&self, headers: &[(&str, &str)], padding: usize) -> Answer {
+        let input = fs::read_to_string(path(AGE_CHECK).join("input.json")).unwrap();
+        let input = input.replacen(',', &format!(",{}", " ".repeat(padding)), 1);
+        let body = format!("{{\"inputs\":{input}}}");
+        self.client().send("POST", "/api/v1/circuits/age/prove", headers, body.as_bytes()).unwrap()
+    }
+
+    /// Checks that everything reports the fault, and that no probe fails for it. Returns the
+    /// coordinator's `/health`.
+    fn assert_reported(&self, code: &str, text: &str) -> Value {
+        let [health, _] = [&self.client(), &self.gateway].map(|client| {
+            let health = poll_until(code, || {
+                let health = client.get("/health").unwrap().body;
+                let finding =
+                    health["findings"].as_array()?.iter().find(|it| it["code"] == code)?;
+                (finding["affects_clients"] == true).then(|| health.clone())
+            });
+            assert_eq!(health["status"], "degraded");
+            assert!(health["problems"].to_string().contains(text), "{health}");
+            for probe in ["/livez", "/readyz"] {
+                poll_until(probe, || (client.get(probe).unwrap().status == 200).then_some(()));
+            }
+            health
+        });
+        let status = said_with(1, &self.run(&["cluster", "status"]));
+        assert!(status.split("NOT HEALTHY: ").nth(1).unwrap().contains(text), "{status}");
+        let doctor = said_with(1, &self.run(&["doctor"]));
+        assert!(
+            doctor.lines().any(|it| it.starts_with("problem") && it.contains(text)),
+            "{doctor}"
+        );
+        // The script of a rolling restart goes on.
+        said_with(0, &self.run(&["cluster", "wait", "--healthy", "--stable-for", "0ms"]));
+        health
+    }
+}
+
+fn command(lab: &Lab, place: &Place, args: &[&str]) -> Command {
+    let mut command = zkpnet();
+    command.args(args).args(["--server", &place.server(), "--token-file"]).arg(lab.path("token"));
+    command
+}
+
+#[test]
+fn a_worker_that_keeps_returning_tasks_does_not_count_as_available() {
+    let site = Site::start(&[]);
+    site.add_circuit("token");
+    let folder = site.lab.path("worker");
+    let settings = [("ZKPNET_STORAGE__DATA_DIR", folder.display().to_string())];
+    let (mut worker, of_worker) = site.lab.worker_with("worker-1", &site.places, &settings);
+    worker.until_ready(&of_worker);
+    // With a file in the place of its cache, the worker can store no circuit.
+    let cache = folder.join("circuit-cache");
+    let _ = fs::remove_dir_all(&cache);
+    fs::write(&cache, "").unwrap();
+    let task = site.submit(&[], 0).body["task_id"].as_str().unwrap().to_owned();
+
+    let health = site.assert_reported("workers_paused", "paused after returning tasks");
+    assert_eq!(
+        (&health["workers"]["paused"], &health["capacity"]["usable"]),
+        (&json!(1), &json!(0))
+    );
+    let explained = poll_until("the reason", || {
+        let explained = site.gateway.get(&format!("/api/v1/tasks/{task}/explain")).unwrap().body;
+        (explained["waiting_for"]["reason"] == "worker_paused").then_some(explained)
+    });
+    assert!(explained["starts_in_ms"].is_null(), "{explained}");
+
+    fs::remove_file(&cache).unwrap();
+    proved(&site.client(), &task);
+    poll_until("health", || site.run(&["cluster", "status"]).status.success().then_some(()));
+}
+
+#[test]
+fn a_full_queue_is_reported_and_the_log_names_the_reason_of_a_refusal() {
+    let site = Site::start(&[("ZKPNET_TASKS__QUEUED_TASKS_MAX", "1".into())]);
+    site.add_circuit("token");
+    assert_eq!([(); 2].map(|()| site.submit(&[], 0).status), [202, 429]);
+    let health = site.assert_reported("queue_full", "(tasks.queued_tasks_max)");
+    assert_eq!(health["problems"][1], "1 task waits, and no active worker proves age:latest");
+    poll_until("the reason in the log", || {
+        let names_it =
+            |line: &str| line.contains("status=429") && line.contains("queued_tasks_max");
+        site.coordinator.said().lines().any(names_it).then_some(())
+    });
+}
+
+#[test]
+fn large_inputs_that_fill_the_queue_are_reported_and_have_a_gauge() {
+    let site = Site::start(&[("ZKPNET_TASKS__QUEUED_INPUT_BYTES_MAX", "1MiB".into())]);
+    site.add_circuit("token");
+    assert_eq!([(); 3].map(|()| site.submit(&[], 400_000).status), [202, 202, 429]);
+    let page = site.client().get("/metrics").unwrap().text;
+    assert!(metric(&page, "zkpnet_queued_input_bytes ") > 800_000);
+    assert!(metric(&page, "zkpnet_open_input_bytes ") < 10_000);
+    site.assert_reported("inputs_full", "(tasks.queued_input_bytes_max)");
+}
+
+#[test]
+fn results_that_leave_no_room_for_tasks_are_reported() {
+    let site = Site::start(&[("ZKPNET_TASKS__RETENTION_COUNT", "1".into())]);
+    site.add_circuit("token");
+    let _worker = site.lab.worker(&site.places);
+    proved(&site.client(), site.submit(&[], 0).body["task_id"].as_str().unwrap());
+    assert_eq!(site.submit(&[], 0).status, 429);
+    site.assert_reported("results_full", "(tasks.retention_count)");
+}
+
+#[test]
+fn disks_that_take_no_tasks_are_reported() {
+    let site = Site::start(&[("ZKPNET_STORAGE__FREE_BYTES_MIN", "1TiB".into())]);
+    if site.client().get("/health").unwrap().body["storage"].is_null() {
+        return eprintln!("skipped: more than the largest storage.free_bytes_min is free");
+    }
+    let tree = json!({"leaves": ["0x1"], "leaf_index": 0});
+    let refused = site.gateway.post("/api/v1/tasks/merkle", &[], &tree).unwrap();
+    assert_eq!(refused.problem_code(), "storage_low");
+    site.assert_reported("storage_low", "submissions are refused: the disks of coordinator-1");
+}
+
+#[test]
+fn health_says_nothing_about_the_tenant_whose_tasks_wait() {
+    let site = Site::start(&[]);
+    let token = format!("Bearer {}", fs::read_to_string(site.lab.path("token")).unwrap().trim());
+    let post = |path: &str, body: Value| {
+        let answer = site.client().post(path, &[("authorization", &token)], &body).unwrap();
+        assert_eq!(answer.status, 201, "{}", answer.text);
+        answer.body
+    };
+    post("/api/v1/tenants", json!({"name": "payroll"}));
+    let key = post("/api/v1/keys", json!({"name": "k", "role": "admin", "tenant": "payroll"}));
+    let key = key["key"].as_str().unwrap();
+    fs::write(site.lab.path("key"), key).unwrap();
+    site.add_circuit("key");
+    assert_eq!(site.submit(&[("authorization", &format!("Bearer {key}"))], 0).status, 202);
+    let text = "some tasks wait, and no worker can prove them";
+    assert_eq!(site.assert_reported("no_worker", text)["problems"], json!([text]));
+    let health = site.gateway.get("/health").unwrap().text;
+    assert!(!health.contains("tenant") && !health.contains("age:"), "{health}");
+}
+
+/// Three coordinators. Returns the place of the leader, and that of a follower.
+fn three(lab: &Lab, settings: &[(&str, String)]) -> (Vec<Process>, Place, Place) {
+    let places = lab.places(3, "data");
+    let start = |place| lab.coordinator_with(place, &Entrance::Founds(&places), settings);
+    let processes = places.iter().map(start).collect();
+    places.iter().for_each(|place| lab.ready(place));
+    let leader = poll_until("three voters and a leader", || {
+        let page = places[0].client().get("/api/v1/cluster").ok()?.body;
+        let is_voter = |one: &&Value| one["kind"] == "voter" && one["leader"] == page["leader"];
+        let voters = page["members"].as_array()?.iter().filter(is_voter).count();
+        places.iter().position(|place| voters == 3 && page["leader"] == place.name.as_str())
+    });
+    (processes, places[leader].clone(), places[(leader + 1) % 3].clone())
+}
+
+#[test]
+fn commands_fail_and_say_so_when_the_leader_leads_but_does_not_answer() {
+    // The members name a port that accepts connections and never answers.
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = silent.local_addr().unwrap().to_string();
+    let lab = Lab::new();
+    let (_processes, _, follower) = three(&lab, &[("ZKPNET_HTTP__ADVERTISE_ADDRESS", address)]);
+    std::thread::scope(|scope| {
+        let transfer = scope.spawn(|| lab.operate(&follower, &["transfer-leader"]));
+        let status = said_with(1, &lab.operate(&follower, &["status"]));
+        assert!(status.contains(": the leader does not answer"), "{status}");
+        let transfer = said_with(3, &transfer.join().unwrap());
+        assert!(transfer.contains("the change was not sent"), "{transfer}");
+    });
+}
+
+#[test]
+fn doctor_does_not_advise_restarting_a_removed_member() {
+    let lab = Lab::new();
+    let (_processes, leader, removed) = three(&lab, &[]);
+    said_with(0, &lab.operate(&leader, &["remove", &removed.name, "--yes"]));
+    poll_until("the removed member to miss the leader", || {
+        let health = removed.client().get("/health").ok()?.body;
+        health["raft"]["leader_address"].is_null().then_some(())
+    });
+    let doctor = said(&command(&lab, &removed, &["doctor"]).output().unwrap());
+    assert!(doctor.contains(&format!("{}: it was removed", removed.name)), "{doctor}");
+    assert!(doctor.contains("stop it for good") && !doctor.contains("restart"), "{doctor}");
+}
