@@ -15,13 +15,13 @@ use super::raft_node::{
 use super::runtime::{Address, AskError, GuardianHandle, Supervised};
 use super::worker_registry::WorkerRegistryHandle;
 use crate::ledger::{
-    Attempt, CircuitId, Command, Event, FleetMember, Ledger, Placement, Policy, Recall, TaskId,
-    Term, UnixMillis,
+    Attempt, CircuitId, Command, Event, FleetMember, Ledger, Placement, Plan, Policy, Recall,
+    TaskId, Term, UnixMillis,
 };
 use crate::raft::ProposeError;
 use crate::telemetry::table;
 use actix::{Actor, ActorFutureExt, AsyncContext, Context, Handler, Message, SpawnHandle};
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use metrics::Histogram;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -246,8 +246,7 @@ struct Look {
     /// Whether a sweep of deadlines and retention is due.
     is_due: bool,
     placements: Vec<(Placement, Option<Waited>)>,
-    /// A lease to take back, if no task can be placed.
-    recall: Option<Recall>,
+    recalls: Vec<Recall>,
     vacancies: BTreeMap<CircuitId, FleetMember>,
     /// When the next round is due if no event comes.
     next: Option<UnixMillis>,
@@ -257,18 +256,15 @@ fn look(raft: &RaftNodeHandle, fleet: &[FleetMember], policy: &Policy) -> Look {
     let now = raft.now();
     raft.with_ledger(|ledger| {
         let next_sweep = ledger.next_sweep_at();
-        let placements = ledger.place(fleet, now, ROUND_MAX);
-        // While tasks can be placed, the others are not needed.
-        let (recall, vacancies) = if placements.is_empty() {
-            (ledger.recall(fleet, now), ledger.vacancies(fleet, now))
-        } else {
-            (None, BTreeMap::new())
-        };
+        let Plan { placements, recalls, .. } = ledger.plan(fleet, now, ROUND_MAX);
+        // A round with proposals is followed by another, which determines the vacancies.
+        let is_last = placements.is_empty() && recalls.is_empty();
+        let vacancies = if is_last { ledger.vacancies(fleet, now) } else { BTreeMap::new() };
         Look {
             is_in_force: ledger.policy() == policy,
             is_due: next_sweep.is_some_and(|due| due <= now),
             placements: with_waits(ledger, placements, now),
-            recall,
+            recalls,
             vacancies,
             next: [ledger.next_backoff_end(), next_sweep].into_iter().flatten().min(),
         }
@@ -312,25 +308,25 @@ async fn round(
     if !seen.is_in_force || seen.is_due {
         seen = look(raft, &fleet, &policy);
     }
-    let Look { placements, recall, vacancies: by_circuit, next, .. } = seen;
-    if let Some(Recall { task, attempt }) = recall {
-        let recall = Command::RecallLease { term, task, attempt, at: raft.now() };
-        let is_recalled = raft.propose(recall).await.is_ok_and(|decided| decided.reply.is_ok());
-        return if is_recalled { Next::AtOnce.into() } else { Next::Retry.into() };
-    }
-    if placements.is_empty() {
+    let Look { placements, recalls, vacancies: by_circuit, next, .. } = seen;
+    if placements.is_empty() && recalls.is_empty() {
         let vacancies = NextWorkers { term, by_circuit, is_used: AtomicBool::new(false) };
         return Ended { next: Next::At(next), vacancies };
     }
-    let granted = join_all(
-        placements
-            .into_iter()
-            .map(|(placement, waited)| grant(raft, registry, term, placement, waited)),
-    )
-    .await;
-    // If no lease was granted, the state that was read is outdated, or this node does not lead. The
+    let recalls = recalls.into_iter().take(ROUND_MAX).map(|it| recall(raft, term, it));
+    let grants = placements
+        .into_iter()
+        .map(|(placement, waited)| grant(raft, registry, term, placement, waited));
+    let (recalled, granted) = join(join_all(recalls), join_all(grants)).await;
+    // If nothing was accepted, the state that was read is outdated, or this node does not lead. The
     // pause prevents a busy loop.
-    if granted.iter().any(|granted| *granted) { Next::AtOnce.into() } else { Next::Retry.into() }
+    let is_changed = recalled.contains(&true) || granted.contains(&true);
+    if is_changed { Next::AtOnce.into() } else { Next::Retry.into() }
+}
+
+async fn recall(raft: &RaftNodeHandle, term: Term, Recall { task, attempt }: Recall) -> bool {
+    let recall = Command::RecallLease { term, task, attempt, at: raft.now() };
+    raft.propose(recall).await.is_ok_and(|decided| decided.reply.is_ok())
 }
 
 async fn grant(

@@ -220,8 +220,8 @@ section! {
     retry_backoff_max: Duration = Same("1m"), Between("1ms", "24h"), Roles::LEDGER;
     /// How long a worker can hold a task without a heartbeat.
     lease_duration: Duration = Same("30s"), Between("1s", "1h"), Roles::LEDGER;
-    /// How long a worker can hold a task in total before another worker gets it. It should be far
-    /// longer than the slowest proof takes.
+    /// How long a worker can prove a task before another worker gets it. Waiting inside the worker
+    /// does not count. It should be far longer than the slowest proof takes.
     attempt_time_max: Duration = Same("10m"), Between("1s", "7d"), Roles::LEDGER;
     /// Maximum number of open tasks: those that wait or are being proved. Further tasks are refused
     /// (429), unless their tenant uses less than an equal share of the limit.

@@ -29,5 +29,6 @@ mod stall;
 mod support;
 mod task_service;
 mod verifier;
+mod waiting;
 mod worker_registry;
 mod workers;

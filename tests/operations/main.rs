@@ -18,5 +18,6 @@ mod restored;
 mod rolling;
 mod rules;
 mod rust_paths;
+mod shares;
 mod surface;
 mod upgraded;

@@ -36,3 +36,4 @@ mod liveness;
 mod model;
 mod ops;
 mod placement;
+mod shares;

@@ -38,8 +38,14 @@ fn members(ledger: &Ledger, picks: &[Pick]) -> Vec<FleetMember> {
     picks.iter().map(member).collect()
 }
 
-/// The definition of placement. The next task is one of the tenant with the fewest running tasks,
-/// and among those the first by priority and age. A tenant that has reached its quota is left out.
+/// What a proof counts while its circuit has had none.
+const UNKNOWN_MS: u64 = 1_000;
+
+/// The definition of placement in a ledger that was just restored. It knows only the current
+/// leases, and no tenant is quiet. The rest is the subject of `shares.rs`.
+///
+/// The next task is one of the tenant that has used the least time, and among those the first by
+/// priority and age. A tenant that has reached its quota is left out.
 /// Tasks for which there is no worker are tried again at the end. Only then does a worker on trial
 /// get a task that it has failed.
 fn naive(ledger: &Ledger, fleet: &[FleetMember], now: UnixMillis, limit: usize) -> Vec<Placement> {
@@ -52,8 +58,10 @@ fn naive(ledger: &Ledger, fleet: &[FleetMember], now: UnixMillis, limit: usize) 
     // Only tasks whose back-off has ended by the ledger's clock are counted, also if overdue.
     let mut waiting = queue.iter().filter(|task| waits(task, ledger.now())).count() as u64;
     let mut running: BTreeMap<TenantId, u64> = BTreeMap::new();
+    let mut used_ms: BTreeMap<TenantId, u64> = BTreeMap::new();
     for task in &queue {
         *running.entry(task.tenant).or_default() += u64::from(task.lease().is_some());
+        used_ms.insert(task.tenant, ledger.used_ms(task.tenant, now));
     }
     queue.retain(|task| waits(task, now) && task.deadline.is_none_or(|deadline| deadline > now));
     let running_max = |tenant| ledger.tenant(tenant).and_then(|it| it.quota.running_tasks_max);
@@ -64,7 +72,7 @@ fn naive(ledger: &Ledger, fleet: &[FleetMember], now: UnixMillis, limit: usize) 
         let may_run =
             |task: &Task| running_max(task.tenant).is_none_or(|max| running[&task.tenant] < max);
         let eligible = (0..queue.len()).filter(|n| may_run(&queue[*n]));
-        let next = eligible.min_by_key(|n| (running[&queue[*n].tenant], *n));
+        let next = eligible.min_by_key(|n| (used_ms[&queue[*n].tenant], *n));
         let may_repeat = next.is_none();
         let next = next.map(|n| queue.remove(n)).or_else(|| passed_over.pop_front());
         let Some(task) = next else { break };
@@ -77,6 +85,7 @@ fn naive(ledger: &Ledger, fleet: &[FleetMember], now: UnixMillis, limit: usize) 
         };
         *leases.get_mut(&member.worker).unwrap() += 1;
         *running.get_mut(&task.tenant).unwrap() += 1;
+        *used_ms.get_mut(&task.tenant).unwrap() += UNKNOWN_MS;
         waiting = waiting.saturating_sub(1);
         placements.push(Placement {
             task: task.id,
@@ -164,17 +173,11 @@ fn placement_is_what_its_definition_says() {
             for step in steps {
                 cluster.run(step)?;
             }
-            let ledger = cluster.ledger();
+            let ledger = &Ledger::restore(cluster.ledger().records()).unwrap();
             let fleet = members(ledger, &picks);
             let now = UnixMillis(ledger.now().0.saturating_add_signed(skew_ms));
             let placements = ledger.place(&fleet, now, limit);
             prop_assert_eq!(&placements, &naive(ledger, &fleet, now, limit));
-            let restored = Ledger::restore(ledger.records()).unwrap();
-            prop_assert_eq!(
-                &placements,
-                &restored.place(&fleet, now, limit),
-                "a restored ledger places otherwise"
-            );
             Ok(())
         },
     );

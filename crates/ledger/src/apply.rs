@@ -236,6 +236,7 @@ impl Ledger {
             self.tell_archive(OutboxItem::Task(id), effects);
             self.tell_webhooks(id, effects);
         }
+        self.meter(id);
     }
 
     fn cancel(&mut self, tenant: TenantId, id: TaskId, effects: &mut Effects) -> Decision {
@@ -322,6 +323,7 @@ impl Ledger {
         }
         let worker = lease.worker.clone();
         effects.events.push(Event::LeaseRecalled { task: id, attempt, worker });
+        self.shares.note_recall(id, attempt);
         self.meta.counters.leases_returned += 1;
         self.put_back(id, AttemptEnd::Returned, effects);
         Ok(Reply::Done)

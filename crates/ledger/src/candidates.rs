@@ -4,7 +4,7 @@
 use super::ids::{CircuitId, Incarnation, WorkerId};
 use super::record::{Worker, WorkerState};
 use super::state::Ledger;
-use super::task::{AttemptEnd, Task};
+use super::task::{AttemptEnd, AttemptRecord, Task};
 use super::versions::Needs;
 use std::cmp::{Ordering, Reverse};
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
@@ -29,6 +29,10 @@ pub(super) struct Candidate<'a> {
     pub(super) member: &'a FleetMember,
     pub(super) record: &'a Worker,
     leases: u64,
+    /// The expected times of the leases of this round.
+    pub(super) placed_ms: Vec<u64>,
+    /// Whether its next free slot is kept for a quiet tenant's task.
+    is_reserved: bool,
 }
 
 impl Candidate<'_> {
@@ -39,13 +43,14 @@ impl Candidate<'_> {
     pub(super) fn has_room(&self) -> bool {
         self.leases < u64::from(self.record.capacity)
             && !(self.member.is_on_trial && self.leases > 0)
+            && !self.is_reserved
     }
 
-    fn slots(&self) -> u64 {
+    pub(super) fn slots(&self) -> u64 {
         u64::from(self.member.slots.min(self.record.capacity).max(1))
     }
 
-    fn has_free_slot(&self) -> bool {
+    pub(super) fn has_free_slot(&self) -> bool {
         self.leases < self.slots()
     }
 
@@ -60,11 +65,14 @@ impl Candidate<'_> {
 
 type Cost = (bool, bool, u64, usize);
 
-/// How many attempts of this worker at the task ended without a proof.
-fn failures(task: &Task, worker: &WorkerId) -> usize {
+/// How many attempts of this worker at the task ended without a proof, except by a recall.
+fn failures(ledger: &Ledger, task: &Task, worker: &WorkerId) -> usize {
     let is_failure =
         |end: &AttemptEnd| !matches!(end, AttemptEnd::Completed | AttemptEnd::Superseded);
-    let ended = task.attempts.iter().filter(|record| record.worker == *worker);
+    let is_own = |record: &&AttemptRecord| {
+        record.worker == *worker && !ledger.shares.was_recalled(task.id, record.attempt)
+    };
+    let ended = task.attempts.iter().filter(is_own);
     ended.filter(|record| record.end.as_ref().is_some_and(|(_, end)| is_failure(end))).count()
 }
 
@@ -101,11 +109,38 @@ impl<'a> Candidates<'a> {
     }
 
     /// Counts another lease of the candidate at this place.
-    pub(super) fn lease_to(&mut self, place: usize) -> Option<&'a FleetMember> {
+    pub(super) fn lease_to(
+        &mut self,
+        place: usize,
+        circuit: &CircuitId,
+    ) -> Option<&'a FleetMember> {
         let candidate = self.all.get_mut(place)?;
         candidate.leases += 1;
+        candidate.placed_ms.push(self.ledger.shares.expected_ms(circuit));
         self.room -= usize::from(!candidate.has_room());
+        self.waiting = self.waiting.saturating_sub(1);
         Some(candidate.member)
+    }
+
+    /// Gives the candidate at this place no more tasks in this round.
+    pub(super) fn reserve(&mut self, place: usize) {
+        if let Some(candidate) = self.all.get_mut(place) {
+            self.room -= usize::from(candidate.has_room());
+            candidate.is_reserved = true;
+        }
+    }
+
+    pub(super) fn named(&self, worker: &WorkerId) -> Option<&Candidate<'a>> {
+        self.all.get(self.all.binary_search_by(|it| it.member.worker.cmp(worker)).ok()?)
+    }
+
+    /// The places of the candidates that a task of this circuit may wait for.
+    pub(super) fn claimable(&self, circuit: &CircuitId) -> impl Iterator<Item = usize> {
+        let needed = self.ledger.needs_of(circuit);
+        let is_claimable = move |it: &Candidate| {
+            !it.is_reserved && !it.member.is_on_trial && it.can_prove(circuit, needed)
+        };
+        self.all.iter().enumerate().filter_map(move |(place, it)| is_claimable(it).then_some(place))
     }
 
     /// All candidates that can prove the circuit.
@@ -129,6 +164,9 @@ impl<'a> Candidates<'a> {
     /// Otherwise one task that cannot be proved would keep the worker from all others, after every
     /// pause.
     pub(super) fn best(&mut self, circuit: &'a CircuitId, task: Option<&Task>) -> Option<usize> {
+        if !self.have_room() {
+            return None;
+        }
         let mut suited = match self.suited.remove(circuit) {
             Some(suited) => suited,
             None => self.sort(circuit),
@@ -188,7 +226,8 @@ impl<'a> Candidates<'a> {
                 continue;
             }
             passed.push(Reverse(cost));
-            let failed = tried.map_or(0, |task| failures(task, &candidate.member.worker));
+            let failed =
+                tried.map_or(0, |task| failures(self.ledger, task, &candidate.member.worker));
             let may_try = self.may_repeat || !candidate.member.is_on_trial || failed == 0;
             if may_try && failed == fewest {
                 break Some(cost.3);
@@ -202,7 +241,7 @@ impl<'a> Candidates<'a> {
     fn fewest_failures(&self, circuit: &CircuitId, task: &Task) -> usize {
         let mut fewest = usize::MAX;
         for candidate in self.suited(circuit) {
-            fewest = fewest.min(failures(task, &candidate.member.worker));
+            fewest = fewest.min(failures(self.ledger, task, &candidate.member.worker));
             // Most workers have never had the task, so few are examined.
             if fewest == 0 {
                 break;
@@ -226,7 +265,13 @@ impl Ledger {
             let record = find(&mut records, &mut record, &member.worker).filter(|record| {
                 record.state == WorkerState::Active && record.incarnation == member.incarnation
             });
-            all.extend(record.map(|record| Candidate { member, record, leases: leases as u64 }));
+            all.extend(record.map(|record| Candidate {
+                member,
+                record,
+                leases: leases as u64,
+                placed_ms: Vec::new(),
+                is_reserved: false,
+            }));
         }
         let with_room = all.iter().enumerate().filter(|(_, candidate)| candidate.has_room());
         let with_room: Vec<usize> = with_room.map(|(place, _)| place).collect();

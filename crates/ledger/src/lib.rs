@@ -18,15 +18,18 @@ mod blob_records;
 mod blob_table;
 mod candidates;
 mod circuits;
+mod claims;
 mod command;
 mod deleted;
 mod deliveries;
+mod fair_queue;
 mod history;
 mod ids;
 mod index;
 mod invariants;
 mod labels;
 mod loss;
+mod metering;
 mod needed;
 mod outcome;
 mod outlook;
@@ -35,6 +38,7 @@ mod query;
 mod record;
 mod restore;
 mod retry;
+mod shares;
 mod signals;
 mod staging;
 mod state;
@@ -56,6 +60,7 @@ pub use blob_records::{
     TaskInput,
 };
 pub use candidates::FleetMember;
+pub use claims::Recall;
 pub use command::{BlobCommand, CacheUse, Command, NewTask, ProvenResult, PutCircuit, Submission};
 pub use history::ChangeId;
 pub use ids::{
@@ -69,7 +74,7 @@ pub use labels::Labels;
 pub use needed::{Need, NeededBlob};
 pub use outcome::{BodyKey, BodyOp, Event, LimitedResource, Outcome, Rejection, Reply};
 pub use outlook::Outlook;
-pub use placement::{Placement, Recall};
+pub use placement::{Placement, Plan};
 pub use query::{TaskFilter, TaskPage, WaitingFor};
 pub use record::{
     ApiKey, ArchivePolicy, ArchiveState, Circuit, CircuitVersion, Counters, FileRef, FormerVersion,

@@ -52,7 +52,9 @@ impl Ledger {
                 tasks_ahead = ahead.as_ref().map(|ahead| ahead.len() as u64);
                 let is_queued = waiting_for == Some(WaitingFor::FreeWorker);
                 let ahead = ahead.filter(|_| is_queued);
-                ahead.and_then(|ahead| estimate.wait_ms(self.leases(), &ahead, slots))
+                ahead.and_then(|ahead| {
+                    estimate.wait_ms(self.leases_before(task, now), &ahead, slots)
+                })
             }
             TaskState::Leased(lease) if lease.started_at.is_none() => {
                 // The worker proves what it got earlier first.
@@ -69,6 +71,21 @@ impl Ledger {
             None => starts_in_ms.zip(usual).map(|(wait, usual)| wait + usual),
         };
         Outlook { waiting_for, tasks_ahead, starts_in_ms, ends_in_ms }
+    }
+
+    /// The leases that start before a pending task. A quiet tenant's task overtakes some.
+    fn leases_before(
+        &self,
+        task: &Task,
+        now: UnixMillis,
+    ) -> impl Iterator<Item = (TaskId, &Lease)> {
+        let is_quiet = self.usage(task.tenant).running == 0
+            && task.sequence > self.shares.quiet_after(task.tenant);
+        let used_ms = self.used_ms(task.tenant, now);
+        self.leases().filter(move |(id, _)| {
+            let charge = is_quiet.then(|| self.shares.charge(*id)).flatten();
+            !charge.is_some_and(|charge| self.is_recallable(*id, charge, used_ms))
+        })
     }
 
     /// The median duration of recent proofs, by circuit.

@@ -167,6 +167,7 @@ impl Ledger {
         }
         ledger.index = ledger.indices_of_records();
         ledger.check_records()?;
+        ledger.shares = ledger.shares_of_records();
         Ok(ledger)
     }
 }

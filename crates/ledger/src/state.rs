@@ -7,6 +7,7 @@ use super::index::Indices;
 use super::record::{
     ApiKey, Circuit, CircuitVersion, Meta, Outbox, TaskExtra, Tenant, TimeGap, UserCircuit, Worker,
 };
+use super::shares::Shares;
 use super::task::Task;
 use super::webhooks::{Delivery, DeliveryId, Webhook};
 use std::collections::BTreeMap;
@@ -37,6 +38,8 @@ pub struct Ledger {
     /// The order of the tasks' latest changes.
     pub(super) history: History,
     pub(super) index: Indices,
+    /// Only placement reads this. It may differ between replicas.
+    pub(super) shares: Shares,
 }
 
 impl Ledger {

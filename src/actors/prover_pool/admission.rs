@@ -1,8 +1,9 @@
 //! Divides threads and memory among proofs.
 //!
-//! Proofs are served in the order of their arrival. A proof that is alone gets all threads and is
-//! done soonest. If others wait, the free threads are divided among them, down to one each. Proofs
-//! on a single thread lose no time on coordination.
+//! Proofs are served in the order of their tickets, so one that had to load its circuit keeps its
+//! place. A proof that is alone gets all threads and is done soonest. If others wait, the free
+//! threads are divided among them, down to one each. Proofs on a single thread lose no time on
+//! coordination.
 //!
 //! A proof that had to wait also leaves a share for the next one, even if that has not arrived yet.
 //! A busy worker gets its next order only when a proof has ended. Without this rule it would always
@@ -16,7 +17,7 @@ use crate::proof::MemoryBound;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::mpsc::Sender;
 
-/// Names one piece of work, such as a proof.
+/// Names one piece of work, such as a proof. Later work has greater numbers.
 pub(super) type TicketId = u64;
 
 /// The limits for all proofs together.
@@ -59,9 +60,10 @@ impl Admission {
 
     /// Queues a proof. `reply` gets its number of threads when it is its turn.
     pub(super) fn ask(&mut self, ticket: TicketId, bound: MemoryBound, reply: Sender<usize>) {
-        self.waiting.push_back(Waiting { ticket, bound, had_to_wait: false, reply });
+        let place = self.waiting.partition_point(|waiting| waiting.ticket < ticket);
+        self.waiting.insert(place, Waiting { ticket, bound, had_to_wait: false, reply });
         self.admit();
-        if let Some(this) = self.waiting.back_mut() {
+        if let Some(this) = self.waiting.iter_mut().rfind(|waiting| waiting.ticket == ticket) {
             this.had_to_wait = true;
         }
     }
@@ -197,6 +199,15 @@ mod tests {
         assert_eq!(proofs.each_ref().map(got), [Some(4), None, None]);
         all.release(1);
         assert_eq!(proofs.each_ref().map(got), [None, Some(4), None]);
+    }
+
+    #[test]
+    fn a_proof_that_had_to_load_its_circuit_keeps_its_place() {
+        let mut all = admission(1, 100);
+        occupy(&mut all, 1);
+        let (later, loaded) = (ask(&mut all, 2, 1), ask(&mut all, 1, 1));
+        all.release(0);
+        assert_eq!((got(&loaded), got(&later)), (Some(1), None));
     }
 
     #[test]

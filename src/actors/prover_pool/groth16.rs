@@ -238,6 +238,10 @@ impl Groth16Prover {
 
 impl ProofMaker for Groth16Prover {
     fn make(&self, request: &Prove) -> Result<Made, FailureCause> {
+        self.make_noting_start(request, &|| {})
+    }
+
+    fn make_noting_start(&self, request: &Prove, started: &dyn Fn()) -> Result<Made, FailureCause> {
         let Prove { circuit: name, proving_key, input, stop } = request;
         let def = CircuitDef::new(name.as_str(), named(*proving_key), NamedFiles::of(input));
         let def = def.ok_or_else(|| unavailable("this version does not have the circuit"))?;
@@ -250,6 +254,7 @@ impl ProofMaker for Groth16Prover {
         let began = Instant::now();
         let threads = wait(&threads, stop).map_err(stopped)?;
         let waited = began.elapsed();
+        started();
         let large = large.map(LargeInput::read).transpose()?;
         let input = (input, large.as_ref().map(|content| content.as_slice()));
         let prove = || resident.circuit.prove(input, &bound, stop, &|| began.elapsed());

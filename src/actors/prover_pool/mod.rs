@@ -29,17 +29,21 @@ use crate::ledger::{CircuitId, Digest, FailureCause, FailureKind};
 use crate::proof::{CheckedProof, CircuitInput, PhaseTimes, ProofBytes, Stop, catalog};
 use crate::telemetry::table;
 use actix::{Actor, ActorFuture, AsyncContext, Context, Handler, Message};
+use futures_util::FutureExt;
 use metrics::Gauge;
 use resources::Owned;
 use std::collections::BTreeSet;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{self, Poll};
 use std::time::{Duration, Instant};
+use tokio::sync::Notify;
 
-/// How long a proof may take, including its time in the queue. This is far more than the deepest
-/// circuit takes.
+/// How long a proof may take from its start. This is far more than the deepest circuit takes.
 const PROVE_LIMIT: Duration = Duration::from_secs(3600);
+/// How long a proof may take with its wait for files, threads and memory. A wait behind many long
+/// proofs is no failure, and the leader takes back a task that does not start.
+const WAIT_LIMIT: Duration = Duration::from_secs(7 * 24 * 3600);
 
 #[derive(Debug, Message)]
 #[rtype(result = "Result<Proven, NoProof>")]
@@ -111,6 +115,16 @@ pub trait ProofMaker: Send + Sync + 'static {
     /// The cause must not contain anything of the input.
     fn make(&self, request: &Prove) -> Result<Made, FailureCause>;
 
+    /// Like [`Self::make`]. Calls `started` when the proof waits for nothing more: its circuit is
+    /// loaded, and it has threads and memory.
+    ///
+    /// # Errors
+    /// As for [`Self::make`].
+    fn make_noting_start(&self, request: &Prove, started: &dyn Fn()) -> Result<Made, FailureCause> {
+        started();
+        self.make(request)
+    }
+
     /// The circuits whose key is in memory.
     fn held_keys(&self) -> BTreeSet<CircuitId>;
 
@@ -134,6 +148,13 @@ pub trait ProofMaker: Send + Sync + 'static {
 }
 
 #[derive(Message)]
+#[rtype(result = "Result<Proven, NoProof>")]
+struct MakeProof {
+    request: Prove,
+    started: Arc<Notify>,
+}
+
+#[derive(Message)]
 #[rtype(result = "Option<Vec<SelfTestProof>>")]
 struct TestSelf(u64);
 
@@ -146,7 +167,35 @@ pub struct ProverPoolHandle {
 
 impl ProverPoolHandle {
     pub async fn prove(&self, request: Prove) -> Result<Proven, NoProof> {
-        self.address.ask(request, PROVE_LIMIT).await.unwrap_or_else(|error| {
+        self.prove_noting_start(request, || {}).await
+    }
+
+    /// Like [`Self::prove`]. Calls `on_start` if the proof starts, before it returns.
+    pub(super) async fn prove_noting_start(
+        &self,
+        request: Prove,
+        on_start: impl FnOnce(),
+    ) -> Result<Proven, NoProof> {
+        let started = Arc::new(Notify::new());
+        let message = MakeProof { request, started: Arc::clone(&started) };
+        let mut answer = pin!(self.address.ask(message, WAIT_LIMIT));
+        let early = tokio::select! {
+            biased;
+            () = started.notified() => None,
+            answer = &mut answer => Some(answer),
+        };
+        // A quick proof may start and end between the two checks above.
+        if early.is_none() || started.notified().now_or_never().is_some() {
+            on_start();
+        }
+        let answer = match early {
+            Some(answer) => answer,
+            None => {
+                let answer = tokio::time::timeout(PROVE_LIMIT, answer).await;
+                answer.unwrap_or(Err(AskError::NoReply(ProverPool::NAME)))
+            }
+        };
+        answer.unwrap_or_else(|error| {
             Err(match error {
                 AskError::Full(_) | AskError::Stopped(_) => NoProof::NotTried(error.to_string()),
                 AskError::NoReply(_) => {
@@ -236,20 +285,20 @@ impl ActorFuture<ProverPool> for ServeResources {
     }
 }
 
-impl Handler<Ask<Prove>> for ProverPool {
+impl Handler<Ask<MakeProof>> for ProverPool {
     type Result = ();
 
-    fn handle(&mut self, ask: Ask<Prove>, _: &mut Self::Context) {
+    fn handle(&mut self, ask: Ask<MakeProof>, _: &mut Self::Context) {
         let (pool, maker, running) =
             (self.pool.clone(), Arc::clone(&self.maker), self.running.clone());
         actix_rt::spawn(async move {
-            let Ask { message, reply } = ask;
+            let Ask { message: MakeProof { request: message, started }, reply } = ask;
             let stop = message.stop.clone();
             let circuit = circuit_label(&message.circuit);
             let job = move || {
                 let began = Instant::now();
                 let _running = Running::enter(&running);
-                let made = maker.make(&message);
+                let made = maker.make_noting_start(&message, &|| started.notify_one());
                 let took = began.elapsed();
                 (maker.label(&message), made.map(|proof| Proven { proof, took }))
             };

@@ -16,7 +16,9 @@ use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::{Notify, OwnedSemaphorePermit, watch};
+use tokio::task::JoinHandle;
 
+#[derive(Clone)]
 pub(super) struct ProofJob {
     pub(super) worker: WorkerId,
     /// The session with which the worker registers.
@@ -66,13 +68,9 @@ impl ProofJob {
         span.tell_text("zkpnet.circuit", &assignment.circuit);
         span.tell("zkpnet.attempt", || trace::Attribute::Count(u64::from(attempt.0)));
         let trace = Some(span.context());
-        let started = self.told(News::Started, trace);
-        let coordinator = Arc::clone(&self.coordinator);
-        // Proving does not wait until a quorum has recorded its start.
-        let notes_start = actix_rt::spawn(async move {
-            let _ = coordinator.report(started).await;
-        });
-        let proven = prove(&pool, assignment, &revoked).await;
+        let mut notes_start = None;
+        let on_start = || notes_start = Some(self.note_start(trace));
+        let proven = prove(&pool, assignment, &revoked, on_start).await;
         let self_test = match &proven {
             Err(NoProof::Failed(cause)) if cause.kind.is_verdict() => {
                 pool.self_test(challenge(task, attempt)).await
@@ -101,7 +99,7 @@ impl ProofJob {
             Err(NoProof::Stopped) => {
                 span.fail();
                 tracing::info!(%task, attempt = attempt.0, "stopped proving: the task is over");
-                let _ = notes_start.await;
+                notes_start.iter().for_each(JoinHandle::abort);
                 return self.drop_unreported();
             }
             Err(NoProof::NotTried(reason)) => {
@@ -116,9 +114,18 @@ impl ProofJob {
         };
         // The span covers the proof, but not its report.
         drop(span);
-        let _ = notes_start.await;
+        if let Some(notes_start) = notes_start {
+            let _ = notes_start.await;
+        }
         self.report(news, trace).await;
         self.held.remove(self.lease);
+    }
+
+    /// Reports the start of the proof, which does not wait until a quorum has recorded it. The
+    /// report is repeated, because the time limit of the attempt begins with it.
+    fn note_start(&self, trace: Option<TraceContext>) -> JoinHandle<()> {
+        let job = self.clone();
+        actix_rt::spawn(async move { job.report(News::Started, trace).await })
     }
 
     fn told(&self, news: News, trace: Option<TraceContext>) -> Report {
@@ -157,10 +164,12 @@ async fn prove(
     pool: &ProverPoolHandle,
     assignment: Assignment,
     revoked: &Notify,
+    on_start: impl FnOnce(),
 ) -> Result<Proven, NoProof> {
     let Assignment { circuit, proving_key, input, .. } = assignment;
     let stop = Stop::new();
-    let mut proving = pin!(pool.prove(Prove { circuit, proving_key, input, stop: stop.clone() }));
+    let request = Prove { circuit, proving_key, input, stop: stop.clone() };
+    let mut proving = pin!(pool.prove_noting_start(request, on_start));
     tokio::select! {
         biased;
         proven = &mut proving => proven,

@@ -10,6 +10,7 @@ use crate::sealing::{OpenError, OpenInputError};
 use crate::telemetry::trace::{self, Span, SpanKind, TraceContext};
 use actix::{Addr, AsyncContext, Handler, Message};
 use std::time::Duration;
+use tokio::sync::oneshot;
 
 /// The pause before a task whose input could not be read now returns to the queue.
 const DISPATCH_PAUSE: Duration = Duration::from_secs(1);
@@ -21,7 +22,27 @@ impl Handler<Dispatch> for WorkerRegistry {
         let Dispatch(placement) = message;
         let link = self.fleet.link(&placement);
         let (parts, own_address) = (self.parts.clone(), context.address());
-        actix_rt::spawn(async move { dispatch(&parts, &own_address, link, placement).await });
+        let (ends, ended) = oneshot::channel();
+        let turn = Turn { earlier: self.latest_dispatch.replace(ended), _ends: ends };
+        actix_rt::spawn(async move { dispatch(&parts, &own_address, link, placement, turn).await });
+    }
+}
+
+/// Keeps orders in the sequence of their leases, although their inputs are read concurrently. A
+/// worker starts its tasks as they arrive, and the shares of tenants depend on that.
+struct Turn {
+    earlier: Option<oneshot::Receiver<()>>,
+    /// Dropping it lets the next order go.
+    _ends: oneshot::Sender<()>,
+}
+
+impl Turn {
+    /// Waits for the earlier orders, whose reads have a time limit. The next order goes when the
+    /// caller yields, because all run on one thread.
+    async fn take(self) {
+        if let Some(earlier) = self.earlier {
+            let _ = earlier.await;
+        }
     }
 }
 
@@ -49,6 +70,7 @@ async fn dispatch(
     registry: &Addr<WorkerRegistry>,
     link: Option<WorkerLink>,
     placement: Placement,
+    turn: Turn,
 ) {
     let Placement { task, attempt, worker, incarnation } = placement;
     let mut span = Span::begin("lease", SpanKind::Producer, &trace::of_task(task.0.as_u128()));
@@ -63,7 +85,9 @@ async fn dispatch(
         "leased a task"
     );
     let give_back = |worker| Command::ReturnLease { task, attempt, worker, at: parts.raft.now() };
-    let command = match assignment(parts, task, attempt, span.context()).await {
+    let assignment = assignment(parts, task, attempt, span.context()).await;
+    turn.take().await;
+    let command = match assignment {
         Ok(Some(assignment)) => {
             match link.map(|link| link.push(Order::Assign(Box::new(assignment)))) {
                 Some(Ok(())) => return,

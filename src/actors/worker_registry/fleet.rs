@@ -194,12 +194,12 @@ impl<L: Clone> Fleet<L> {
     /// Handles a heartbeat. `leases` are the worker's leases in the ledger, and `is_draining` is
     /// its state there.
     ///
-    /// Leases end that the worker has not mentioned for a lease's time, or has held for too long.
-    /// If it still holds an ended lease, its prover hangs, and it is paused.
+    /// Leases end that the worker has not mentioned for a lease's time, or that take too long. If
+    /// it still holds an ended lease, its prover hangs, and it is paused.
     pub(super) fn heartbeat(
         &mut self,
         message: Heartbeat,
-        leases: &BTreeSet<LeaseName>,
+        leases: &BTreeMap<LeaseName, Stage>,
         is_draining: bool,
         now: Instant,
     ) -> Result<(WorkerStanding, Vec<Action<L>>), WorkerError> {
@@ -460,14 +460,34 @@ impl<L: Clone> Fleet<L> {
     }
 }
 
+/// How long a worker may need to start a task that waits for no earlier one. It fetches and loads
+/// the circuit in this time, and compiling a generator alone may take 30 minutes.
+const START_TIME_MAX: Duration = Duration::from_secs(3600);
+
+/// How far a lease is, according to the ledger.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Stage {
+    /// It waits in the worker: for a slot, for files, or for threads and memory.
+    Waiting,
+    Proving,
+}
+
+/// A lease that a worker's heartbeats mention.
+struct Held {
+    /// When it was first mentioned.
+    arrived: Instant,
+    stage: Stage,
+    /// Since when the time limit of this stage runs.
+    since: Instant,
+}
+
 /// The leases that a worker has in the ledger, compared with its heartbeats. This finds orders that
 /// never reached the worker, and attempts that take too long.
 #[derive(Default)]
 struct Leases {
     /// Leases that its heartbeats do not mention, and since when. Their order was lost on the way.
     unspoken: BTreeMap<LeaseName, Instant>,
-    /// Leases that it holds, and since when.
-    held: BTreeMap<LeaseName, Instant>,
+    held: BTreeMap<LeaseName, Held>,
     /// Leases that were taken from it because they took too long, while it still holds them.
     overdue: BTreeSet<LeaseName>,
 }
@@ -475,35 +495,54 @@ struct Leases {
 impl Leases {
     /// Applies `change` to all recorded times.
     fn adjust(&mut self, change: impl FnMut(&mut Instant)) {
-        self.unspoken.values_mut().chain(self.held.values_mut()).for_each(change);
+        let held = self.held.values_mut().flat_map(|held| [&mut held.arrived, &mut held.since]);
+        self.unspoken.values_mut().chain(held).for_each(change);
     }
 
     /// Records a heartbeat. Returns the leases that must end now.
+    ///
+    /// The time of an attempt runs from the start of its proof. A wait does not count while the
+    /// worker proves leases that it got earlier. These are few, so every wait ends.
     fn compare(
         &mut self,
-        leases: &BTreeSet<LeaseName>,
+        leases: &BTreeMap<LeaseName, Stage>,
         holds: &BTreeSet<LeaseName>,
         times: LeaseTimes,
         now: Instant,
     ) -> Vec<LeaseName> {
-        self.unspoken.retain(|lease, _| leases.contains(lease) && !holds.contains(lease));
-        self.held.retain(|lease, _| leases.contains(lease) && holds.contains(lease));
+        let is_waiting = |lease: &LeaseName| leases.get(lease) == Some(&Stage::Waiting);
+        let moved = self.held.iter().filter(|(lease, _)| !is_waiting(lease));
+        let first_moved = moved.map(|(_, held)| held.arrived).min();
+        self.unspoken.retain(|lease, _| leases.contains_key(lease) && !holds.contains(lease));
+        self.held.retain(|lease, _| leases.contains_key(lease) && holds.contains(lease));
         self.overdue.retain(|lease| holds.contains(lease));
         let mut over = Vec::new();
-        for lease in leases {
-            let is_held = holds.contains(lease);
-            let (noted, limit) = if is_held {
-                (&mut self.held, times.attempt_max)
-            } else {
-                (&mut self.unspoken, times.lease)
-            };
-            let since = noted.entry(*lease).or_insert(now);
-            if now.duration_since(*since) > limit {
-                over.push(*lease);
-                if is_held {
-                    self.overdue.insert(*lease);
-                }
+        for (&lease, &stage) in leases {
+            if !holds.contains(&lease) {
+                let since = self.unspoken.entry(lease).or_insert(now);
+                over.extend((now.duration_since(*since) > times.lease).then_some(lease));
+                continue;
             }
+            let held = self.held.entry(lease).or_insert(Held { arrived: now, stage, since: now });
+            let is_behind = first_moved.is_some_and(|first| first <= held.arrived);
+            if held.stage != stage || (stage == Stage::Waiting && is_behind) {
+                (held.stage, held.since) = (stage, now);
+            }
+            let limit = match stage {
+                Stage::Waiting => times.attempt_max.max(START_TIME_MAX),
+                Stage::Proving => times.attempt_max,
+            };
+            if now.duration_since(held.since) > limit {
+                over.push(lease);
+                self.overdue.insert(lease);
+            }
+        }
+        if !self.overdue.is_empty() {
+            // The prover hangs, so the leases behind it may never start. They lose no attempt.
+            let behind = self.held.iter().filter(|(lease, held)| {
+                held.stage == Stage::Waiting && !self.overdue.contains(*lease)
+            });
+            over.extend(behind.map(|(lease, _)| *lease));
         }
         over
     }
@@ -879,7 +918,7 @@ pub struct Dispatch(pub Placement);
 pub struct LeaseTimes {
     /// A worker that is silent for this long loses its leases.
     pub lease: Duration,
-    /// A worker that holds a task for longer than this loses it, even if it sends heartbeats.
+    /// A worker that proves a task for longer than this loses it, even if it sends heartbeats.
     pub attempt_max: Duration,
 }
 

@@ -70,6 +70,26 @@ impl World {
         leases: &[LeaseName],
         holds: &[LeaseName],
     ) -> Result<(WorkerStanding, Vec<Action<u64>>), WorkerError> {
+        self.heartbeat_with(leases, &[], holds)
+    }
+
+    /// A heartbeat of a worker that holds all its leases.
+    fn holding(
+        &mut self,
+        proving: &[LeaseName],
+        waiting: &[LeaseName],
+    ) -> (WorkerStanding, Vec<Action<u64>>) {
+        self.heartbeat_with(proving, waiting, &[proving, waiting].concat()).unwrap()
+    }
+
+    fn heartbeat_with(
+        &mut self,
+        proving: &[LeaseName],
+        waiting: &[LeaseName],
+        holds: &[LeaseName],
+    ) -> Result<(WorkerStanding, Vec<Action<u64>>), WorkerError> {
+        let proving = proving.iter().map(|lease| (*lease, Stage::Proving));
+        let leases = proving.chain(waiting.iter().map(|lease| (*lease, Stage::Waiting))).collect();
         let message = Heartbeat {
             worker: worker(),
             session: Some(1),
@@ -77,7 +97,7 @@ impl World {
             holds: holds.iter().copied().collect(),
             held_keys: BTreeSet::new(),
         };
-        self.fleet.heartbeat(message, &leases.iter().copied().collect(), false, self.now)
+        self.fleet.heartbeat(message, &leases, false, self.now)
     }
 }
 
@@ -150,6 +170,45 @@ fn a_worker_that_holds_a_task_for_too_long_loses_it_and_is_paused_until_it_lets_
     world.now += LEASE;
     assert_eq!(world.heartbeat(&[], &[]), Ok((WorkerStanding::Active, vec![])));
     assert!(world.fleet.members(world.now).first().unwrap().is_on_trial);
+}
+
+#[test]
+fn waiting_for_files_and_behind_earlier_proofs_takes_no_time_of_an_attempt() {
+    let mut world = World::with_worker();
+    let leases: Vec<LeaseName> = (0..100).map(lease).collect();
+    let well = (WorkerStanding::Active, vec![]);
+    assert_eq!(world.holding(&[], &leases), well);
+    world.now += START_TIME_MAX;
+    assert_eq!(world.holding(&[], &leases), well);
+    for done in 0..leases.len() {
+        let (proving, waiting) = leases[done..].split_at(1);
+        assert_eq!(world.holding(proving, waiting), well);
+        world.now += TIMES.attempt_max;
+        assert_eq!(world.holding(proving, waiting), well);
+    }
+}
+
+#[test]
+fn a_task_that_never_starts_is_taken_back_although_its_worker_proves_later_ones() {
+    let mut world = World::with_worker();
+    world.holding(&[], &[lease(0)]);
+    for later in 1..=4 {
+        world.now += START_TIME_MAX / 4;
+        assert_eq!(world.holding(&[lease(later)], &[lease(0)]).1, []);
+    }
+    world.now += Duration::from_millis(1);
+    let expire = Action::Expire(TERM, worker(), vec![lease(0)]);
+    let paused = (WorkerStanding::Paused, vec![Action::FleetChanged, expire]);
+    assert_eq!(world.holding(&[], &[lease(0)]), paused);
+}
+
+#[test]
+fn the_tasks_behind_a_proof_that_hangs_are_taken_back_with_it() {
+    let mut world = World::with_worker();
+    world.holding(&[lease(1)], &[lease(2)]);
+    world.now += TIMES.attempt_max + Duration::from_millis(1);
+    let expire = Action::Expire(TERM, worker(), vec![lease(1), lease(2)]);
+    assert_eq!(world.holding(&[lease(1)], &[lease(2)]).1, [Action::FleetChanged, expire]);
 }
 
 #[test]

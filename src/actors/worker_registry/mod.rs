@@ -28,13 +28,13 @@ use crate::ledger::{
 use crate::raft::{FleetFacts, PausedWorker, ProposeError, ReadError};
 use crate::sealing::DataKey;
 use actix::{Actor, ActorFutureExt, AsyncContext, Context, Handler, Message};
-use fleet::{Action, Ended, Fleet, Life, Process, Speaker};
+use fleet::{Action, Ended, Fleet, Life, Process, Speaker, Stage};
 use futures_util::future::join_all;
 use results::Meters;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 
 /// How long a worker's request may take, including a proposal's quorum and the check of a proof.
 const REQUEST_LIMIT: Duration = Duration::from_secs(40);
@@ -109,6 +109,8 @@ pub struct WorkerRegistry {
     changes: Arc<watch::Sender<u64>>,
     /// How many workers have been silent for longer than they should be.
     suspects: Arc<watch::Sender<u64>>,
+    /// Closes when the latest order has been sent.
+    latest_dispatch: Option<oneshot::Receiver<()>>,
 }
 
 #[derive(Clone)]
@@ -137,6 +139,7 @@ impl WorkerRegistry {
             fleet: Fleet::new(times, leading_term(&parts.raft.leadership()), Instant::now()),
             changes: Arc::clone(&changes),
             suspects: Arc::clone(&suspects),
+            latest_dispatch: None,
         };
         let address = guardian.supervise(factory).await;
         let concerns_workers = |event: &Event| {
@@ -377,8 +380,11 @@ impl Handler<Ask<Drain>> for WorkerRegistry {
     }
 }
 
-fn leases_of(ledger: &Ledger, worker: &WorkerId) -> BTreeSet<LeaseName> {
-    ledger.leases_held_by(worker).map(|(task, lease)| (task, lease.attempt)).collect()
+fn leases_of(ledger: &Ledger, worker: &WorkerId) -> BTreeMap<LeaseName, Stage> {
+    let leases = ledger.leases_held_by(worker).map(|(task, lease)| {
+        ((task, lease.attempt), lease.started_at.map_or(Stage::Waiting, |_| Stage::Proving))
+    });
+    leases.collect()
 }
 
 async fn register(raft: &RaftNodeHandle, request: &Register) -> Result<Incarnation, WorkerError> {
@@ -428,7 +434,7 @@ async fn propose(raft: &RaftNodeHandle, command: Command) -> Result<(), WorkerEr
 /// leader would wait until its lease expires.
 async fn return_unheld(raft: &RaftNodeHandle, worker: &WorkerId, holds: &BTreeSet<LeaseName>) {
     let leases = raft.with_ledger(|ledger| leases_of(ledger, worker));
-    let returned = leases.difference(holds).map(|&(task, attempt)| {
+    let returned = leases.keys().filter(|lease| !holds.contains(*lease)).map(|&(task, attempt)| {
         tracing::info!(
             %task,
             attempt = attempt.0,

@@ -15,6 +15,7 @@ mod outlook;
 mod placement;
 mod queries;
 mod restore;
+mod shares;
 mod submit;
 mod tenants;
 mod time;

@@ -270,7 +270,7 @@ fn round(world: &mut World, fleet: &[FleetMember]) {
             .leases_held_by(&member.worker)
             .map(|(task, lease)| (task, lease.clone()))
             .collect();
-        held.sort_by_key(|(task, lease)| (lease.granted_at, *task));
+        held.sort_by_key(|(task, _)| world.ledger.shares.charge(*task).unwrap().order);
         held
     };
     let accept = |world: &mut World, command: &Command| {

@@ -168,38 +168,6 @@ fn a_recalled_task_has_used_no_attempt_and_one_that_was_started_stays() {
 }
 
 #[test]
-fn the_latest_lease_of_the_tenant_with_the_most_is_recalled_for_one_that_has_none() {
-    let mut world = World::with_worker(5);
-    let names = ["most", "some", "stuck", "next"];
-    let [most, some, stuck, next] = names.map(|name| world.add_tenant(name, Quota::default()));
-    let recalled =
-        |world: &World| world.ledger.recall(&world.fleet(), world.now).map(|recall| recall.task);
-    // No worker proves the circuit of this task. That must not matter to the others.
-    let other = Circuit { id: CircuitId::new("other").unwrap(), ..circuit() };
-    world.done(Command::RegisterCircuit(Box::new(other.clone())));
-    world.submit_with(|new| (new.tenant, new.circuit) = (stuck, other.id.clone()));
-    let held: Vec<TaskId> =
-        [most, most, most, some, some].map(|tenant| world.submit_as(tenant)).to_vec();
-    for task in &held {
-        world.grant(*task);
-        world.now(1);
-    }
-    let attempt = Attempt(1);
-    world.done(Command::StartAttempt { task: held[2], attempt, worker: worker(), at: world.now });
-    world.submit_as(most);
-    assert_eq!(recalled(&world), None, "each tenant that could use the worker has a lease there");
-    let waiting = world.submit_as(next);
-    assert_eq!(recalled(&world), Some(held[1]));
-    world.done(Command::RecallLease { term: TERM, task: held[1], attempt, at: world.now });
-    assert_eq!(recalled(&world), None, "the worker has room now");
-    let placed = world.ledger.place(&world.fleet(), world.now, 9);
-    assert_eq!(placed.iter().map(|placement| placement.task).collect::<Vec<_>>(), [waiting]);
-    // If the place went to the recalled task again, another lease would be recalled.
-    world.grant(held[1]);
-    assert_eq!(recalled(&world), Some(held[0]));
-}
-
-#[test]
 fn a_ledger_keeps_its_tasks_through_the_upgrade_and_has_no_tenants_before() {
     let mut world = World { ledger: Ledger::default(), ..World::new() };
     world.done(Command::RaiseRules { to: RulesVersion(3) });

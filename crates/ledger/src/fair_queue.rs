@@ -1,0 +1,168 @@
+//! The order in which pending tasks get workers. Placement and its forecast both read it from here.
+
+use super::ids::{CircuitId, TenantId, UnixMillis};
+use super::index::QueueKey;
+use super::state::Ledger;
+use super::task::{Task, TaskState};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
+
+/// The queues of all tenants, for circuits that have a key. The next task is always one of the
+/// tenant that has used the least worker time. They include tasks whose back-off ended after the
+/// ledger's clock last moved.
+pub(super) struct FairQueue<'a> {
+    ledger: &'a Ledger,
+    tenants: BTreeMap<TenantId, TenantQueue<'a>>,
+    /// The tenants that may get a task, by their used time and their first task.
+    turns: BinaryHeap<Reverse<(u64, QueueKey, TenantId)>>,
+    /// The tenants that enter `turns` before the next task is taken. They may change until then.
+    unsorted: Vec<TenantId>,
+    /// Circuits that are skipped for one tenant, or for all.
+    skipped: BTreeSet<(&'a CircuitId, Option<TenantId>)>,
+    now: UnixMillis,
+    clock_ms: u64,
+}
+
+/// The queues of a tenant for each circuit, merged in order.
+#[derive(Default)]
+struct TenantQueue<'a> {
+    used_ms: u64,
+    quiet_after: u64,
+    running: u64,
+    running_max: u64,
+    queues: Vec<Box<dyn Iterator<Item = QueueKey> + 'a>>,
+    heads: BinaryHeap<Reverse<(QueueKey, usize)>>,
+}
+
+impl<'a> TenantQueue<'a> {
+    const fn may_run_more(&self) -> bool {
+        self.running < self.running_max
+    }
+
+    const fn is_quiet_for(&self, sequence: u64) -> bool {
+        self.running == 0 && sequence > self.quiet_after
+    }
+
+    fn add(&mut self, queue: impl Iterator<Item = QueueKey> + 'a) {
+        self.queues.push(Box::new(queue));
+        self.refill(self.queues.len() - 1);
+    }
+
+    fn refill(&mut self, queue: usize) {
+        if let Some(key) = self.queues.get_mut(queue).and_then(Iterator::next) {
+            self.heads.push(Reverse((key, queue)));
+        }
+    }
+}
+
+impl<'a> FairQueue<'a> {
+    pub(super) fn new(ledger: &'a Ledger, now: UnixMillis) -> Self {
+        // The leader's clock may be behind the ledger's, which decides about leases. Without this
+        // line, a task that is overdue by the ledger's clock would be proposed and rejected again
+        // and again, in the place of other tasks.
+        let now = now.max(ledger.meta.now);
+        let (tenants, turns, unsorted, skipped) = Default::default();
+        let clock_ms = ledger.share_clock_ms(now);
+        let mut fair = Self { ledger, tenants, turns, unsorted, skipped, now, clock_ms };
+        let due = ledger
+            .index
+            .delayed
+            .iter()
+            .take_while(|(not_before, _)| *not_before <= now)
+            .filter_map(|(_, id)| ledger.tasks.get(id))
+            .filter(|task| ledger.circuits.contains_key(&task.circuit));
+        let mut due_by_tenant: BTreeMap<TenantId, Vec<QueueKey>> = BTreeMap::new();
+        for task in due {
+            due_by_tenant.entry(task.tenant).or_default().push(QueueKey::of(task));
+        }
+        for (tenant, mut due) in due_by_tenant {
+            due.sort_unstable();
+            fair.tenant(tenant).add(due.into_iter());
+        }
+        for (circuit, ready) in &ledger.index.ready {
+            if ledger.circuits.contains_key(circuit) {
+                for (tenant, tasks) in ready {
+                    fair.tenant(*tenant).add(tasks.iter().copied());
+                }
+            }
+        }
+        fair.unsorted.extend(fair.tenants.keys());
+        fair
+    }
+
+    fn tenant(&mut self, id: TenantId) -> &mut TenantQueue<'a> {
+        let (ledger, clock_ms) = (self.ledger, self.clock_ms);
+        self.tenants.entry(id).or_insert_with(|| TenantQueue {
+            used_ms: ledger.shares.used_ms(id, clock_ms),
+            quiet_after: ledger.shares.quiet_after(id),
+            running: ledger.usage(id).running,
+            running_max: ledger.running_max(id),
+            ..TenantQueue::default()
+        })
+    }
+
+    /// Lifts the quota of a tenant. `None` if no task of the tenant is in the queue.
+    pub(super) fn ignore_quota(&mut self, tenant: TenantId) -> Option<()> {
+        self.tenants.get_mut(&tenant).map(|tenant| tenant.running_max = u64::MAX)
+    }
+
+    pub(super) fn may_run_more(&self, tenant: TenantId) -> bool {
+        self.tenants.get(&tenant).is_some_and(TenantQueue::may_run_more)
+    }
+
+    /// Whether the task is one of a quiet tenant (see `Shares::quiet_after`).
+    pub(super) fn is_quiet(&self, task: &Task) -> bool {
+        self.tenants.get(&task.tenant).is_some_and(|tenant| tenant.is_quiet_for(task.sequence))
+    }
+
+    /// Whether the first task of some queue is one of a quiet tenant.
+    pub(super) fn has_quiet(&self) -> bool {
+        self.tenants.values().any(|tenant| {
+            tenant.heads.iter().any(|Reverse((key, _))| tenant.is_quiet_for(key.sequence))
+        })
+    }
+
+    /// Skips all other tasks of this circuit, or only those of one tenant.
+    pub(super) fn skip(&mut self, circuit: &'a CircuitId, tenant: Option<TenantId>) {
+        self.skipped.insert((circuit, tenant));
+    }
+
+    /// Counts the task as leased. It must be the latest one that was taken, unless the queue is
+    /// empty.
+    pub(super) fn placed(&mut self, task: &Task) {
+        let shares = &self.ledger.shares;
+        let tenant = self.tenant(task.tenant);
+        tenant.running += 1;
+        tenant.used_ms = shares.used_with(tenant.used_ms, &task.circuit);
+    }
+
+    pub(super) fn next(&mut self) -> Option<&'a Task> {
+        loop {
+            let turn = |id| {
+                let tenant = self.tenants.get(&id).filter(|tenant| tenant.may_run_more())?;
+                let Reverse((first, _)) = tenant.heads.peek()?;
+                Some(Reverse((tenant.used_ms, *first, id)))
+            };
+            self.turns.extend(self.unsorted.drain(..).filter_map(turn));
+            let Reverse((_, _, id)) = self.turns.pop()?;
+            self.unsorted.push(id);
+            let tenant = self.tenants.get_mut(&id)?;
+            let Reverse((key, queue)) = tenant.heads.pop()?;
+            let task = self.ledger.task(key.task)?;
+            // Tasks whose back-off has just ended are in one queue for all circuits. Each other
+            // queue has a single circuit, and ends when that circuit is skipped.
+            let is_skipped =
+                [None, Some(id)].iter().any(|of| self.skipped.contains(&(&task.circuit, *of)));
+            let has_just_ended = |not_before| not_before > self.ledger.meta.now;
+            if !is_skipped
+                || matches!(task.state, TaskState::Pending { not_before } if has_just_ended(not_before))
+            {
+                tenant.refill(queue);
+            }
+            let is_overdue = task.deadline.is_some_and(|deadline| deadline <= self.now);
+            if !is_skipped && !is_overdue {
+                return Some(task);
+            }
+        }
+    }
+}
