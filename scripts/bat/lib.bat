@@ -142,6 +142,7 @@ set "peers="
 for %%O in (1 2 3) do call :add_peer %%O
 call :ports %n%
 if not exist "%data%\data.key" "%binary%" tls data-key --out "%data%\data.key" >nul
+call :share_token %n%
 set "ZKPNET_COORDINATOR__ID=coordinator-%n%"
 set "ZKPNET_RAFT__NODE_ID=coordinator-%n%"
 set "ZKPNET_RAFT__PEERS=%peers%"
@@ -155,6 +156,15 @@ set "ZKPNET_STORAGE__DATA_DIR=%data%\coordinator-%n%"
 set "ZKPNET_STORAGE__KEY_FILE=%data%\data.key"
 call :launch coordinator-%n% coordinator coordinator-cluster.yaml
 endlocal
+exit /b 0
+
+rem Gives coordinator N the cluster's one admin token. A coordinator that requires API keys would
+rem otherwise make its own, which the other two refuse.
+:share_token
+if not exist "%data%\admin.token" if exist "%data%\coordinator-1\admin.token" copy /y "%data%\coordinator-1\admin.token" "%data%\admin.token" >nul
+if not exist "%data%\admin.token" "%binary%" tls token --out "%data%\admin.token" >nul
+if not exist "%data%\coordinator-%~1" mkdir "%data%\coordinator-%~1"
+copy /y "%data%\admin.token" "%data%\coordinator-%~1\admin.token" >nul
 exit /b 0
 
 :add_peer
@@ -266,6 +276,7 @@ setlocal
 echo gateway        http://127.0.0.1:%gateway_port%/api/v1/tasks
 for %%N in (1 2 3) do call :print_coordinator %%N
 for /l %%N in (1,1,%workers%) do call :print_worker %%N
+echo admin token    %data%\admin.token
 echo logs           %data%\log
 endlocal
 exit /b 0

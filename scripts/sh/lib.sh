@@ -80,10 +80,20 @@ launch() {
   echo $! >"$data/run/$name.pid"
 }
 
+# share_token N: gives coordinator N the cluster's one admin token. A coordinator that requires API
+# keys would otherwise make its own, which the other two refuse.
+share_token() {
+  local token=$data/admin.token first=$data/coordinator-1/admin.token
+  if [ ! -f "$token" ] && [ -f "$first" ]; then cp "$first" "$token"; fi
+  [ -f "$token" ] || "$(binary)" tls token --out "$token" >/dev/null
+  (umask 077 && mkdir -p "$data/coordinator-$1" && cp "$token" "$data/coordinator-$1/admin.token")
+}
+
 start_coordinator() {
   local n=$1 peers="" other
   for other in 1 2 3; do peers+="${peers:+,}coordinator-$other=127.0.0.1:$(raft_port "$other")"; done
   [ -f "$data/data.key" ] || "$(binary)" tls data-key --out "$data/data.key" >/dev/null
+  share_token "$n"
   launch "coordinator-$n" env \
     "ZKPNET_COORDINATOR__ID=coordinator-$n" "ZKPNET_RAFT__NODE_ID=coordinator-$n" \
     "ZKPNET_RAFT__PEERS=$peers" "ZKPNET_RAFT__RAFT_PORT=$(raft_port "$n")" ZKPNET_RAFT__HOST=127.0.0.1 \
@@ -184,5 +194,6 @@ print_addresses() {
     echo "coordinator-$n  http://127.0.0.1:$(http_port "$n")/health   workers 127.0.0.1:$(grpc_port "$n")   raft 127.0.0.1:$(raft_port "$n")"
   done
   for n in $(seq 1 "$workers"); do echo "worker-$n       http://127.0.0.1:$(worker_port "$n")/health"; done
+  echo "admin token    $data/admin.token"
   echo "logs           $data/log"
 }

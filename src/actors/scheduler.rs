@@ -449,6 +449,7 @@ const fn frees_or_brings_work(event: &Event) -> bool {
             | Event::CircuitRegistered(_)
             | Event::OutboxChanged
             | Event::BlobStaged
+            | Event::TenantDeleted(_)
     )
 }
 

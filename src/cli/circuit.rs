@@ -3,7 +3,8 @@
 
 use super::circuit_files::CircuitFiles;
 use super::client::{CallError, Client, percent_encode};
-use super::leader::{MemberService, change, naming_coordinator};
+use super::context::GATEWAY;
+use super::leader::{MemberService, PAGE, change, naming_coordinator};
 use super::terminal::Consent;
 use super::transfer::{
     PATIENCE, PAUSE, Progress, WITH_PROGRESS, download, is_still_checking, repeated, upload,
@@ -12,6 +13,7 @@ use super::waiting::Waiting;
 use super::{
     Failure, Format, ServiceArgs, Verdict, member, print_line, print_note, printable, table,
 };
+use crate::client::ClusterPage;
 use crate::proof::circom::{GENERATOR_LIMITS, check_generator_size, verify_ceremony};
 use anyhow::{Context as _, anyhow};
 use bytes::Bytes;
@@ -256,7 +258,39 @@ fn add(args: &AddArgs) -> Result<Verdict, Failure> {
         check_generator_size(bytes, GENERATOR_LIMITS)
             .map_err(|refusal| Failure::Usage(anyhow!("{} {}", path.display(), refusal.reason)))?;
     }
-    let client = args.service.client()?;
+    at_leader(&args.service, |client| add_files(args, &files, client))
+}
+
+/// Sends a change. A follower refuses it at once, and then its leader gets it.
+fn at_leader<T>(
+    service: &ServiceArgs,
+    send: impl Fn(&Client) -> Result<T, Failure>,
+) -> Result<T, Failure> {
+    let place = service.access.place(GATEWAY)?;
+    let client = place.client(&place.server)?;
+    let result = send(&client);
+    let is_refused = matches!(&result, Err(Failure::Call(error)) if has_code(error, "no_leader"));
+    let Some(leader) = is_refused.then(|| leader_of_follower(&client)).flatten() else {
+        return result;
+    };
+    let scheme = place.server.split_once("://").map_or("http", |(scheme, _)| scheme);
+    send(&place.client(&format!("{scheme}://{leader}"))?)
+}
+
+/// `None` for a gateway, whose clients may not reach the coordinators.
+fn leader_of_follower(client: &Client) -> Option<String> {
+    if client.get("/health", Duration::ZERO).ok()?.get("coordinators").is_some() {
+        return None;
+    }
+    let page: ClusterPage = serde_json::from_value(client.get(PAGE, Duration::ZERO).ok()?).ok()?;
+    page.leader_address().map(str::to_owned)
+}
+
+fn has_code(error: &CallError, wanted: &str) -> bool {
+    matches!(error, CallError::Problem { code, .. } if code == wanted)
+}
+
+fn add_files(args: &AddArgs, files: &CircuitFiles, client: &Client) -> Result<Verdict, Failure> {
     let name = args.name.clone().unwrap_or_else(|| files.name());
     let mut body = json!({"name": name});
     // Options that are not set are left out, because a service of an earlier release refuses them.
@@ -266,7 +300,7 @@ fn add(args: &AddArgs) -> Result<Verdict, Failure> {
         }
     }
     for (kind, path) in files.named() {
-        body[kind] = upload(&client, path)?.into();
+        body[kind] = upload(client, path)?.into();
     }
     let mut progress = Progress::new("the service checks the files", Duration::ZERO);
     let path = format!("/api/v1/circuits{WITH_PROGRESS}");
@@ -276,7 +310,7 @@ fn add(args: &AddArgs) -> Result<Verdict, Failure> {
         print_note(
             "one machine makes a key for development; anyone who controls that machine can forge proofs",
         );
-        circuit = wait_for_key(&client, &circuit_path(&name), circuit)?;
+        circuit = wait_for_key(client, &circuit_path(&name), circuit)?;
     }
     args.service.printer().print(&circuit, describe)?;
     Ok(Verdict::Done)
@@ -374,9 +408,10 @@ fn remove(args: &RemoveArgs) -> Result<Verdict, Failure> {
     if !args.consent.is_given(question)? {
         return Ok(Verdict::No);
     }
-    let client = args.service.client()?;
     let path = circuit_path(&args.circuit);
-    client.send(Method::DELETE, &path, &[], Bytes::new())?;
+    at_leader(&args.service, |client| {
+        Ok(client.send(Method::DELETE, &path, &[], Bytes::new())?)
+    })?;
     print_line(&format!("{} removed", args.circuit))?;
     Ok(Verdict::Done)
 }
@@ -447,7 +482,7 @@ fn replace_key(args: &ReplaceKeyArgs) -> Result<Verdict, Failure> {
         )));
     }
     let replaces = member(&present, "verifying_key");
-    let mut body = json!({"circuit": args.circuit});
+    let mut body = json!({});
     match replaces.is_empty() {
         false => body["replaces"] = json!(&replaces),
         true if args.zkey.is_some() => {}
@@ -477,17 +512,29 @@ fn replace_key(args: &ReplaceKeyArgs) -> Result<Verdict, Failure> {
         body[field] = upload(&leader, file)?.into();
     }
     if member(&present, "circuit_type") == "merkle_proof" {
+        body["circuit"] = json!(args.circuit);
         return change(&args.service, "replace-key", &body);
     }
-    let answer = wait_for_replacement(&args.service, &body)?;
+    let answer = match wait_for_replacement(&args.service, &format!("{path}/replace-key"), &body) {
+        // A service of an earlier release has only the path that gateways do not forward.
+        Err(Failure::Call(error)) if has_code(&error, "unknown_path") => {
+            body["circuit"] = json!(args.circuit);
+            wait_for_replacement(&args.service, "/api/v1/cluster/replace-key", &body)?
+        }
+        answer => answer?,
+    };
     args.service.printer().print(&answer, |answer| printable(&member(answer, "message")))?;
     Ok(Verdict::Done)
 }
 
 /// Repeats the request while the leader checks the key.
-fn wait_for_replacement(service: &MemberService, body: &Value) -> Result<Value, Failure> {
+fn wait_for_replacement(
+    service: &MemberService,
+    path: &str,
+    body: &Value,
+) -> Result<Value, Failure> {
     let mut progress = Progress::new("the service checks the key", Duration::ZERO);
-    let path = format!("/api/v1/cluster/replace-key{WITH_PROGRESS}");
+    let path = format!("{path}{WITH_PROGRESS}");
     let send = |client: Client| {
         client.post(&path, &[], body).map_err(|error| naming_coordinator(error, &client))
     };

@@ -89,12 +89,30 @@ enum TenantCommand {
     Add(QuotaArgs),
     /// Replace a tenant's quota; what is left out is no longer limited
     SetQuota(QuotaArgs),
-    /// List the tenants with their quotas and what they use
+    /// List the tenants with their quotas, what they use, and their numbers
     List(TenantListArgs),
+    /// Delete a tenant with its API keys, webhooks, circuits, tasks and proofs
+    Delete(DeleteArgs),
+}
+
+#[derive(Debug, clap::Args)]
+struct DeleteArgs {
+    /// The tenant's name
+    name: String,
+    /// Cancel its open tasks; without this, they prevent the deletion
+    #[arg(long)]
+    cancel_tasks: bool,
+    #[command(flatten)]
+    consent: Consent,
+    #[command(flatten)]
+    service: MemberService,
 }
 
 #[derive(Debug, clap::Args)]
 struct TenantListArgs {
+    /// List the deleted tenants instead
+    #[arg(long)]
+    deleted: bool,
     #[command(flatten)]
     service: MemberService,
 }
@@ -187,16 +205,47 @@ pub(super) fn run_tenant(args: &TenantArgs) -> Result<Verdict, Failure> {
                 args.service.change(|client| client.send(Method::PUT, &path, &[], body.clone()))?;
             args.service.printer().print(&answer, describe)?;
         }
-        TenantCommand::List(TenantListArgs { service }) => {
+        TenantCommand::List(TenantListArgs { deleted: false, service }) => {
             let answer = service.client()?.get(TENANTS, Duration::ZERO)?;
             service.printer().print(&answer, |answer| {
                 let tenants = answer.get("tenants").and_then(Value::as_array);
-                let lines: Vec<String> = tenants.into_iter().flatten().map(describe).collect();
+                let lines: Vec<String> = tenants.into_iter().flatten().map(with_number).collect();
                 lines.join("\n")
             })?;
         }
+        TenantCommand::List(TenantListArgs { deleted: true, service }) => {
+            let answer = service.client()?.get(TENANTS, Duration::ZERO)?;
+            service.printer().print_table(&answer, |answer| {
+                let rows = rows(answer, "deleted", &["tenant", "number", "deleted_at", "cleared"]);
+                table(&["TENANT", "NUMBER", "DELETED", "CLEARED"], &rows)
+            })?;
+        }
+        TenantCommand::Delete(args) => return delete_tenant(args),
     }
     Ok(Verdict::Done)
+}
+
+fn delete_tenant(args: &DeleteArgs) -> Result<Verdict, Failure> {
+    let DeleteArgs { name, cancel_tasks, consent, service } = args;
+    let question =
+        || format!("Delete the tenant {name} for good, with its API keys, circuits and proofs?");
+    if !consent.is_given(question)? {
+        return Ok(Verdict::No);
+    }
+    let path = format!("{TENANTS}/{}?cancel_tasks={cancel_tasks}", percent_encode(name));
+    let answer = service.change(|client| client.send(Method::DELETE, &path, &[], Bytes::new()))?;
+    service.printer().print(&answer, |answer| {
+        let [name, number] = ["tenant", "number"].map(|field| printable(&member(answer, field)));
+        format!("{name} deleted; its number {number} is not used again")
+    })?;
+    Ok(Verdict::Done)
+}
+
+/// The number comes last, so that scripts find the other columns in their places.
+fn with_number(tenant: &Value) -> String {
+    // A service of an earlier release sends no number.
+    let number = tenant.get("number").and_then(Value::as_u64);
+    describe(tenant) + &number.map(|number| format!("  number {number}")).unwrap_or_default()
 }
 
 fn quota(args: &QuotaArgs) -> Value {

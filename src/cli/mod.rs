@@ -160,7 +160,7 @@ pub enum ClientCommand {
     Key(circuit::SetupArgs),
     /// Create, list, rotate and revoke API keys
     Keys(keys::KeysArgs),
-    /// Create tenants, and change their quotas
+    /// Create and delete tenants, and change their quotas
     Tenant(keys::TenantArgs),
     /// Have messages sent to your server when tasks end
     Webhook(webhook::WebhookArgs),

@@ -46,6 +46,7 @@ fn keys_and_tenants_are_managed_with_a_token_or_an_api_key() {
     assert!(parses("zkpnet keys list --api-key zkp_1 --server http://a:8090 --output json"));
     assert!(parses("zkpnet keys rotate 00000000000000ff --overlap 1h --token-file t"));
     assert!(parses("zkpnet tenant set-quota shop --open-tasks-max 7"));
+    assert!(parses("zkpnet tenant delete shop --cancel-tasks --yes"));
     assert!(!parses("zkpnet keys create"));
     assert!(!parses("zkpnet keys revoke"));
     assert!(!parses("zkpnet tenant add shop --open-tasks-max many"));

@@ -161,6 +161,7 @@ fn configure(config: &mut web::ServiceConfig) {
         )
         .service(http::get("/api/v1/circuits/{id}/verifying-key", forward::get))
         .service(http::get("/api/v1/circuits/{id}/files/{kind}", forward::get))
+        .service(http::post("/api/v1/circuits/{id}/replace-key", forward::idempotent_write))
         .service(http::get("/api/v1/usage", forward::get))
         .service(
             http::get("/api/v1/keys", forward::get).route(web::post().to(forward::single_write)),
@@ -181,6 +182,7 @@ fn configure(config: &mut web::ServiceConfig) {
         .service(
             web::resource("/api/v1/tenants/{name}")
                 .route(web::put().to(forward::idempotent_write))
+                .route(web::delete().to(forward::idempotent_write))
                 .default_service(web::to(http::unknown_path)),
         )
         .service(http::get("/api/v1/workers", forward::get))
@@ -226,7 +228,7 @@ fn configure_dashboard(config: &mut web::ServiceConfig) {
         .service(page("/circuits/{id}"))
         .service(page("/circuits/{id}/{file}"))
         .service(page("/login").route(web::post().to(forward::question)))
-        .service(http::post("/logout", forward::question))
+        .service(http::post("/logout", forward::idempotent_write))
         .service(page("/assets/{name}"));
 }
 

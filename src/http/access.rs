@@ -13,9 +13,9 @@ use super::auth::jwt::{self, IdentityProvider};
 use super::problem::{Problem, ProblemCode};
 use super::state::AppState;
 use crate::actors::circuits::circuit_of;
-use crate::actors::raft_node::{Consistency, RaftNodeHandle, leading_term};
+use crate::actors::raft_node::RaftNodeHandle;
 use crate::ledger::{
-    ApiKey, CircuitId, Digest, IdError, KeyId, KeyRole, Ledger, TenantId, UnixMillis,
+    ApiKey, CircuitId, Digest, IdError, KeyId, KeyRole, Ledger, RulesVersion, TenantId, UnixMillis,
 };
 use actix_web::dev::{Payload, ServiceRequest};
 use actix_web::http::Method;
@@ -78,6 +78,7 @@ pub const RULES: &[(&str, &str, Permission)] = &[
     ("GET", "/api/v1/circuits/{id}/verifying-key", READ),
     ("GET", "/api/v1/circuits/{id}/files/{kind}", READ),
     ("POST", "/api/v1/circuits/{id}/prove", PROVE),
+    ("POST", "/api/v1/circuits/{id}/replace-key", ADMIN),
     ("GET", "/api/v1/uploads/{digest}", ADMIN),
     ("PUT", "/api/v1/uploads/{digest}", ADMIN),
     ("GET", "/api/v1/circuit/list", READ),
@@ -110,6 +111,7 @@ pub const RULES: &[(&str, &str, Permission)] = &[
     ("GET", "/api/v1/tenants", Permission::Operator),
     ("POST", "/api/v1/tenants", Permission::Operator),
     ("PUT", "/api/v1/tenants/{name}", Permission::Operator),
+    ("DELETE", "/api/v1/tenants/{name}", Permission::Operator),
     ("GET", "/api/v1/cluster", Permission::Inside),
     ("GET", "/api/v1/workers", Permission::Inside),
     ("GET", "/api/v1/cluster/backup", Permission::Operator),
@@ -150,6 +152,8 @@ pub(crate) struct Caller {
     /// `None` for the cluster's token and for tokens of the identity provider, and if the node
     /// requires no key.
     pub(crate) key: Option<KeyId>,
+    /// When the login expires, if the sender has a login to the dashboard in place of the key.
+    pub(crate) login: Option<UnixMillis>,
     /// Whether an API key or a token of the identity provider says who this is.
     pub(crate) is_identified: bool,
     /// Whether it may administrate the cluster.
@@ -282,7 +286,7 @@ async fn authenticate(
     }
     let role = if is_operator { KeyRole::Admin } else { KeyRole::Prove };
     let tenant = TenantId::DEFAULT;
-    Ok(Caller { tenant, role, key: None, is_identified: false, is_operator })
+    Ok(Caller { tenant, role, key: None, login: None, is_identified: false, is_operator })
 }
 
 fn bearer(headers: &HeaderMap) -> Option<&str> {
@@ -301,14 +305,49 @@ pub(super) fn is_read(method: &Method, route: &str) -> bool {
     method.is_safe() || rule(method.as_str(), route) == Some(READ)
 }
 
-/// Refuses a caller whose key has ended since it was accepted: while the request's body came, or
-/// while the answer was made. A follower may also learn of that only when it catches up with the
-/// leader to answer the request.
+/// Refuses a caller whose key, login or tenant has ended since it was accepted: while the request's
+/// body came, or while the answer was made. A follower may also learn of that only when it catches
+/// up with the leader to answer the request.
 pub(super) fn recheck(state: &AppState, caller: Caller) -> Result<(), Problem> {
-    let (Some(id), Some(raft)) = (caller.key, &state.raft) else { return Ok(()) };
+    let (Some(id), Some(raft)) = (caller.key, &state.raft) else {
+        return check_tenant(state, caller);
+    };
     let now = raft.now();
-    let is_valid = |ledger: &Ledger| ledger.api_key(id).is_some_and(|key| key.is_valid(now));
+    let is_valid = |ledger: &Ledger| {
+        ledger.api_key(id).is_some_and(|key| key.is_valid(now))
+            && caller.login.is_none_or(|ends_at| !ledger.is_signed_out(id, ends_at))
+    };
     if raft.with_ledger(is_valid) { Ok(()) } else { Err(refused()) }
+}
+
+/// Refuses a caller whose tenant was deleted since it was accepted. A write that the deletion has
+/// overtaken can fail at many places. This gives all of them one answer.
+pub(super) fn check_tenant(state: &AppState, caller: Caller) -> Result<(), Problem> {
+    let raft = state.raft.as_ref().filter(|_| caller.tenant != TenantId::DEFAULT);
+    if raft.is_some_and(|raft| raft.with_ledger(|ledger| ledger.is_deleted(caller.tenant))) {
+        return Err(Problem::new(ProblemCode::Unauthorized, "the request's tenant was deleted"));
+    }
+    Ok(())
+}
+
+/// Ends the login with which a request came, so that no copy of its cookie works.
+pub(super) async fn sign_out(state: &AppState, headers: &HeaderMap) -> Result<(), Problem> {
+    let (Some(login), Some(raft)) = (bearer(headers).and_then(Login::parse), &state.raft) else {
+        return Ok(());
+    };
+    // Anyone may send this request. Only a valid login causes a log entry.
+    match of_login(state, &login).await {
+        Err(problem) if problem.code == ProblemCode::Unauthorized => return Ok(()),
+        checked => checked?,
+    };
+    // During an upgrade, the browser can only forget its cookie.
+    if !raft.follows_rules(RulesVersion(6)).await {
+        return Ok(());
+    }
+    raft.sign_out(login.key, login.ends_at).await.map_err(|reason| {
+        let detail = format!("you are still signed in, so try again: {reason}");
+        Problem::new(ProblemCode::Unavailable, detail)
+    })
 }
 
 /// The sender of an API key.
@@ -321,7 +360,9 @@ pub(super) async fn of_key(state: &AppState, text: &str) -> Result<Caller, Probl
 async fn of_login(state: &AppState, login: &Login) -> Result<Caller, Problem> {
     let is_right =
         |key: &ApiKey, now: UnixMillis| login.is_for(key, &state.access.login_secret, now);
-    owner_of(state, login.key, is_right).await
+    let owner = owner_of(state, login.key, is_right).await?;
+    let caller = Caller { login: Some(login.ends_at), ..owner };
+    recheck(state, caller).map(|()| caller)
 }
 
 async fn owner_of(
@@ -350,32 +391,46 @@ async fn of_token(
     };
     let raft = state.raft.as_ref().ok_or_else(|| refused(&"this node has no ledger"))?;
     let identity = provider.identify(text, raft.now()).map_err(|reason| refused(&reason))?;
-    let tenant = find(state, raft, |ledger| ledger.tenant_named(&identity.tenant)).await?;
-    let tenant = tenant.ok_or_else(|| refused(&"its tenant does not exist"))?;
+    let look_up = |ledger: &Ledger| {
+        let tenant = ledger.tenant_named(&identity.tenant)?;
+        // A token names its tenant only by name. One for a deleted tenant must not open the next.
+        let mut former = ledger.deleted_tenants().filter(|it| it.name == tenant.name);
+        Some((tenant.id, former.all(|it| identity.is_issued_since(it.deleted_at))))
+    };
+    let found = find(state, raft, look_up).await?;
+    let (tenant, is_recent) = found.ok_or_else(|| refused(&"its tenant does not exist"))?;
+    if !is_recent {
+        return Err(refused(
+            &"a tenant with this name was deleted, and `iat` is earlier or absent",
+        ));
+    }
     let subject = identity.subject.map(|subject| Subject(subject.into()));
-    Ok((identified(tenant.id, identity.role), subject))
+    Ok((identified(tenant, identity.role), subject))
 }
 
 fn identified(tenant: TenantId, role: KeyRole) -> Caller {
     let is_operator = tenant == TenantId::DEFAULT && role == KeyRole::Admin;
-    Caller { tenant, role, key: None, is_identified: true, is_operator }
+    Caller { tenant, role, key: None, login: None, is_identified: true, is_operator }
 }
 
-/// Looks something up in the ledger. A node that does not lead asks the leader before it returns
+/// Looks something up in the ledger. A node whose copy may be behind catches up before it returns
 /// `None`, because another coordinator may have acknowledged it a moment ago.
 async fn find<T>(
     state: &AppState,
     raft: &RaftNodeHandle,
     look_up: impl Fn(&Ledger) -> Option<T>,
 ) -> Result<Option<T>, Problem> {
-    let found = raft.with_ledger(&look_up);
-    if found.is_some() || leading_term(&raft.leadership()).is_some() {
-        return Ok(found);
+    if let Some(found) = raft.with_ledger(&look_up) {
+        return Ok(Some(found));
     }
-    let busy = |_| Problem::new(ProblemCode::Overloaded, "too many unknown API keys at once");
-    let _place = state.access.unknown_keys.try_acquire().map_err(busy)?;
-    let answer = raft.query(look_up, Consistency::Linearizable).await;
-    Ok(answer.map_err(|_| no_leader())?.value)
+    if !state.access.is_current(raft) {
+        let busy = |_| Problem::new(ProblemCode::Overloaded, "too many unknown API keys at once");
+        let _place = state.access.unknown_keys.try_acquire().map_err(busy)?;
+        if !state.access.catch_up(raft).await {
+            return Err(no_leader());
+        }
+    }
+    Ok(raft.with_ledger(look_up))
 }
 
 fn no_leader() -> Problem {

@@ -369,6 +369,9 @@ impl LocalNode {
                 Ok(PeerReply::TakeOver(self.elections.take_over(from, term).await))
             }
             PeerRequest::ReadIndex => Ok(PeerReply::ReadIndex(service::read_index(self).await)),
+            PeerRequest::SignOut { key, ends_at } => {
+                Ok(PeerReply::SignedOut(service::sign_out(self, from, key, ends_at).await))
+            }
             PeerRequest::Key(request) => {
                 let Some(from) = from else {
                     return Err(self.refused("only members may request keys"));

@@ -153,6 +153,8 @@ fn add_ledger(found: &mut Inspection, file: &DatabaseFile) -> Result<(), StoreEr
             | Record::UserCircuit(_)
             | Record::CircuitVersion(_)
             | Record::Tenant(_)
+            | Record::DeletedTenant(_)
+            | Record::SignOuts(_)
             | Record::ApiKey(_)
             | Record::TaskExtra(_)
             | Record::Forgotten(..)

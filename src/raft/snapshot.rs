@@ -338,6 +338,8 @@ pub(super) fn record_key(key: &RecordKey) -> Vec<u8> {
             (VERSION_KIND, [id.as_str().as_bytes(), &[0], &after.to_be_bytes()].concat())
         }
         RecordKey::Blob(key) => (BLOB_KIND, blob_key(key)),
+        RecordKey::DeletedTenant(id) => (18, id.0.to_be_bytes().into()),
+        RecordKey::SignOuts(id) => (19, id.0.to_be_bytes().into()),
     };
     [&[kind], id.as_slice()].concat()
 }

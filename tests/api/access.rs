@@ -633,8 +633,8 @@ fn an_operator_creates_the_first_key_on_the_nodes_host() {
     assert_eq!(tenant, "command-line  0 of 7 open tasks  0 running  0 bytes");
     ran(&["tenant", "set-quota", "command-line", "--submissions-per-minute-max", "5"]);
     let tenants = ran(&["tenant", "list"]);
-    let expected = "command-line  0 open tasks  0 running  0 bytes  5 a minute";
-    assert!(tenants.lines().any(|line| line == expected), "{tenants}");
+    let expected = "command-line  0 open tasks  0 running  0 bytes  5 a minute  number ";
+    assert!(tenants.lines().any(|line| line.starts_with(expected)), "{tenants}");
 
     let key = operator.with(&ran(&["keys", "create", "app", "--tenant", "command-line"]));
     let id = key.own_key().rsplit('/').next().unwrap().to_owned();

@@ -116,6 +116,14 @@ fn a_token_of_the_identity_provider_gives_a_tenant_and_a_role() {
         .collect();
     assert_eq!(reasons.len(), 1, "the answer tells what is wrong: {reasons:?}");
     assert!(!node.said().contains("eyJ"), "a token is in the log");
+
+    // A token for a deleted tenant does not open the next tenant with that name.
+    let status = |changes: Value| get(client, "/api/v1/usage", &provider.token(&changes)).status;
+    assert_eq!(client.send("DELETE", "/api/v1/tenants/shop", &headers, b"").unwrap().status, 200);
+    assert_eq!(status(json!({"iat": in_seconds(5)})), 401);
+    client.post("/api/v1/tenants", &headers, &json!({"name": "shop"})).unwrap();
+    let tokens = [json!({}), json!({"iat": in_seconds(-300)}), json!({"iat": in_seconds(5)})];
+    assert_eq!(tokens.map(status), [401, 401, 200]);
 }
 
 #[test]

@@ -12,6 +12,7 @@ mod hosted;
 mod large_generators;
 mod offline;
 mod store;
+mod tenants;
 mod transfers;
 mod turns;
 mod versions;

@@ -4,7 +4,7 @@
 //! In most tests the script runs a fake program that only records when it ended, which shows the
 //! order. One test uses the real program.
 
-use crate::support::{poll_until, without_settings, zkpnet};
+use crate::support::{Client, poll_until, without_settings, zkpnet};
 use std::fs;
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt as _;
@@ -37,13 +37,14 @@ esac
 struct Script {
     child: Child,
     folder: tempfile::TempDir,
+    port_base: u16,
 }
 
 impl Script {
     /// Starts the script with this program as `zkpnet`.
     fn start(binary: impl FnOnce(&Path) -> PathBuf) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let path = folder.path();
+        let (path, port_base) = (folder.path(), free_base());
         let output = fs::File::create(path.join("output")).unwrap();
         // A shell cannot trap signals that were ignored when it started. Processes that a script
         // starts in the background ignore SIGINT.
@@ -51,7 +52,7 @@ impl Script {
         command
             .args(["--default-signal=INT", "bash"])
             .arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts/sh/start-local-cluster.sh"))
-            .args(["--port-base", &free_base().to_string(), "--data"])
+            .args(["--port-base", &port_base.to_string(), "--data"])
             .arg(path.join("data"))
             .env("ZKP_BINARY", binary(path))
             .env("NOTES", path)
@@ -60,7 +61,8 @@ impl Script {
             .stderr(output)
             .process_group(0);
         without_settings(&mut command);
-        Self { child: command.spawn().unwrap(), folder }
+        command.env("ZKPNET_AUTH__REQUIRED", "true");
+        Self { child: command.spawn().unwrap(), folder, port_base }
     }
 
     /// Starts the script with [`ACTOR`] as `zkpnet`.
@@ -237,13 +239,24 @@ fn an_interruption_before_they_are_ready_ends_everything_too() {
 }
 
 #[test]
-fn a_real_cluster_that_is_interrupted_ends_by_itself_and_keeps_its_data() {
+fn a_real_cluster_has_one_admin_token_and_keeps_its_data_when_it_is_interrupted() {
     let mut script = Script::start(|folder| {
         fs::write(folder.join("ready"), "").unwrap();
         zkpnet().get_program().into()
     });
     let processes = script.processes();
     script.becomes_ready();
+    let token = fs::read_to_string(script.path("data/admin.token")).unwrap();
+    let bearer = format!("Bearer {}", token.trim());
+    // The gateway and the three coordinators.
+    for offset in [80, 90, 91, 92] {
+        let client = Client::new(&format!("127.0.0.1:{}", script.port_base + offset));
+        let answer = poll_until("a leader", || {
+            let answer = client.send("GET", "/api/v1/tenants", &[("authorization", &bearer)], b"");
+            answer.ok().filter(|answer| answer.status != 503)
+        });
+        assert_eq!(answer.status, 200, "{offset}: {}", answer.text);
+    }
     script.interrupt();
     assert_eq!(script.ended().code(), Some(130), "it said:\n{}", script.output());
     script.has_left_nothing(&processes);

@@ -14,6 +14,7 @@ mod memory;
 mod recording;
 mod roles;
 mod shutdown;
+mod sign_out;
 mod signals;
 mod stalled_log;
 mod strangers;

@@ -225,7 +225,22 @@ impl History {
         }
     }
 
+    /// Commands that delete a tenant or end a login. Tenant 1 has half of the tasks, so it is
+    /// deleted only near the end.
+    fn about_ends(&mut self, ledger: &Ledger) -> Command {
+        let is_late = ledger.applied().0 > ENTRIES * 7 / 8;
+        let tenant = TenantId(if is_late { self.below(3) } else { 2 + self.below(6) });
+        let (cancel_tasks, at) = (self.below(2) == 0, UnixMillis(self.now));
+        match self.below(3) {
+            0 => Command::SignOut { key: KeyId(self.below(40)), ends_at: at },
+            _ => Command::DeleteTenant { tenant, cancel_tasks, at },
+        }
+    }
+
     fn next(&mut self, ledger: &Ledger) -> Command {
+        if self.rules > RulesVersion(5) && self.below(30) == 0 {
+            return self.about_ends(ledger);
+        }
         if self.rules > RulesVersion(5) && self.below(6) == 0 {
             return Command::Blob(Box::new(self.about_blobs()));
         }

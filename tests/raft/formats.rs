@@ -343,6 +343,26 @@ fn blob_commands() -> Vec<(&'static str, Command)> {
         .collect()
 }
 
+/// More commands of version 6 of the rules. The archive keeps the second tenant from being cleared.
+fn deletion_commands() -> Vec<(&'static str, Command)> {
+    let add = |name| {
+        let (name, quota) = (TenantName::new(name).unwrap(), Quota::default());
+        Command::AddTenant { name, quota, at: AT }
+    };
+    let delete = |tenant, cancel_tasks| Command::DeleteTenant { tenant, cancel_tasks, at: AT };
+    let Command::SubmitTask(mut open) = submit(60, None) else { unreachable!() };
+    open.tenant = TenantId(3);
+    vec![
+        ("sign out", Command::SignOut { key: KeyId(23), ends_at: AT.plus(60_000) }),
+        ("add tenant", add("idle")),
+        ("delete tenant", delete(TenantId(2), false)),
+        ("add tenant", add("busy")),
+        ("set archive", Command::SetArchive(Some(ArchivePolicy { backlog_max: 1000 }))),
+        ("submit", Command::SubmitTask(open)),
+        ("delete tenant", delete(TenantId(3), true)),
+    ]
+}
+
 #[test]
 fn the_bytes_of_commands_and_records_are_those_of_the_file() {
     let mut ledger = Ledger::default();
@@ -371,6 +391,10 @@ fn the_bytes_of_commands_and_records_are_those_of_the_file() {
     write_records(&ledger, |key| matches!(key, RecordKey::CircuitVersion(..)), &mut text);
     blob_commands().into_iter().for_each(|command| apply(&mut ledger, command, &mut text));
     write_records(&ledger, |key| matches!(key, RecordKey::Blob(_)), &mut text);
+    deletion_commands().into_iter().for_each(|command| apply(&mut ledger, command, &mut text));
+    let is_of_end =
+        |key: &RecordKey| matches!(key, RecordKey::DeletedTenant(_) | RecordKey::SignOuts(_));
+    write_records(&ledger, is_of_end, &mut text);
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/formats.txt");
     if std::env::var_os("REGENERATE").is_some() {
         std::fs::write(&file, &text).unwrap();

@@ -337,6 +337,14 @@ impl Cluster {
                 at: after_ms.map(|ms| at.plus(ms)),
             },
             Op::UseKey { key } => Command::NoteKeyUses(vec![(KeyId(u64::from(*key)), at)]),
+            Op::DeleteTenant { tenant, cancel_tasks } => {
+                let tenant = TenantId(u64::from(*tenant));
+                Command::DeleteTenant { tenant, cancel_tasks: *cancel_tasks, at }
+            }
+            Op::SignOut { key, login } => Command::SignOut {
+                key: KeyId(u64::from(*key)),
+                ends_at: UnixMillis(u64::from(*login)),
+            },
             Op::AdvanceClock => Command::AdvanceClock { at },
             Op::SetClockBack { by_ms } => {
                 let to = UnixMillis(self.ledger().now().0.saturating_sub(*by_ms));

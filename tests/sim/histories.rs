@@ -41,11 +41,12 @@ fn the_histories_reach_every_kind_of_answer_and_event() {
         "StaleIncarnation WorkerUnavailable WorkerFull WorkerUnsuited CircuitUnknown \
          CircuitConflict",
         "ResultMismatch IdempotencyConflict OpenTasks OpenInputBytes RecentResults Malformed",
-        "UnknownTenant TenantExists UnknownKey TenantTasks TenantRunning TenantBytes",
+        "UnknownTenant TenantExists UnknownKey TenantTasks TenantRunning TenantBytes TenantBusy",
         // Events.
         "CircuitRegistered TaskSubmitted LeaseGranted AttemptStarted LeaseRevoked \
          LeaseRecalled TaskRequeued TaskCompleted",
         "TaskFailed TaskCancelled WorkerRegistered WorkerDraining WorkerLost TaskForgotten",
+        "TenantDeleted",
         // Reasons.
         "AttemptsExhausted DeadlinePassed Permanent",
     ]

@@ -149,10 +149,12 @@ pub(crate) struct Model {
     counters: Counters,
     /// Steps of the clock that do not count for any age: the time before each step, and its length.
     gaps: Vec<(UnixMillis, u64)>,
-    /// The names of the tenants that were added. The first one has number 1.
-    tenants: Vec<TenantName>,
+    /// The names of the tenants that were added. The first one has number 1. A deleted one keeps
+    /// its place as `None`.
+    tenants: Vec<Option<TenantName>>,
     quotas: BTreeMap<TenantId, Quota>,
     api_keys: Vec<ApiKey>,
+    sign_outs: Vec<(KeyId, UnixMillis)>,
 }
 
 type Answer = Result<Reply, Rejection>;
@@ -209,6 +211,9 @@ impl Model {
             }
             Command::RegisterCircuit(circuit) => self.register_circuit(circuit),
             Command::ReplaceKey { replaced, circuit } => self.replace_key(*replaced, circuit),
+            Command::SubmitTask(new) if self.is_deleted(new.tenant) => {
+                Err(Rejection::UnknownTenant)
+            }
             Command::SubmitTask(new) => {
                 self.pass(new.at);
                 self.submit(new)
@@ -348,6 +353,11 @@ impl Model {
                 self.note_key_uses(uses);
                 Ok(Reply::Done)
             }
+            Command::DeleteTenant { tenant, cancel_tasks, at } => {
+                self.pass(*at);
+                self.delete_tenant(*tenant, *cancel_tasks)
+            }
+            Command::SignOut { key, ends_at } => self.sign_out(*key, *ends_at),
             // No history here has them. `crates/ledger/src/tests/circuits.rs` tests them.
             Command::AddCircuit { .. } | Command::RemoveCircuit(_) => {
                 Err(Rejection::CircuitUnknown)

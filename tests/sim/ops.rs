@@ -14,6 +14,8 @@ pub(crate) const WORKERS: u8 = 3;
 pub(crate) const CIRCUITS: u8 = 3;
 pub(crate) const TENANTS: u8 = 3;
 const KEYS: u8 = 4;
+/// The number of logins with one API key.
+pub(crate) const LOGINS: u8 = 3;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Step {
@@ -118,6 +120,14 @@ pub(crate) enum Op {
     },
     UseKey {
         key: u8,
+    },
+    DeleteTenant {
+        tenant: u8,
+        cancel_tasks: bool,
+    },
+    SignOut {
+        key: u8,
+        login: u8,
     },
     AdvanceClock,
     SetPolicy(Policy),
@@ -288,6 +298,9 @@ fn op() -> impl Strategy<Value = Op> {
         2 => (0..KEYS, 0..TENANTS, prop::option::of(0_u64..60_000))
             .prop_map(|(key, tenant, after_ms)| Op::EndKey { key, tenant, after_ms }),
         1 => (0..KEYS).prop_map(|key| Op::UseKey { key }),
+        1 => (0..=TENANTS, any::<bool>())
+            .prop_map(|(tenant, cancel_tasks)| Op::DeleteTenant { tenant, cancel_tasks }),
+        1 => (0..KEYS, 0..LOGINS).prop_map(|(key, login)| Op::SignOut { key, login }),
         6 => Just(Op::AdvanceClock),
         2 => policy().prop_map(Op::SetPolicy),
         2 => (0..CIRCUITS, 0_u8..4)

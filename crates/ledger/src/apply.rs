@@ -30,7 +30,8 @@ impl Ledger {
         self.meta.applied = at.index;
         effects.touched.insert(RecordKey::Meta);
         let latest_gap = self.gaps.last().copied();
-        let reply = self.decide(at.term, command, &mut effects);
+        let reply =
+            self.check_owner(command).and_then(|()| self.decide(at.term, command, &mut effects));
         if let Some(circuit) = changed_circuit(command).filter(|_| reply.is_ok()) {
             self.take_over_blobs(circuit, &mut effects);
         }
@@ -207,6 +208,11 @@ impl Ledger {
                 self.note_key_uses(uses, effects);
                 Ok(Reply::Done)
             }
+            Command::DeleteTenant { tenant, cancel_tasks, at } => {
+                self.advance_now(*at);
+                self.delete_tenant(*tenant, *cancel_tasks, effects)
+            }
+            Command::SignOut { key, ends_at } => self.sign_out(*key, *ends_at, effects),
         }
     }
 
@@ -252,6 +258,11 @@ impl Ledger {
             }
             TaskStatus::Pending | TaskStatus::Assigned | TaskStatus::InProgress => {}
         }
+        self.cancel_open(id, effects);
+        Ok(Reply::Done)
+    }
+
+    pub(super) fn cancel_open(&mut self, id: TaskId, effects: &mut Effects) {
         self.revoke_lease(id, effects);
         self.meta.counters.tasks_cancelled += 1;
         let now = self.meta.now;
@@ -261,7 +272,6 @@ impl Ledger {
         });
         effects.bodies.push(BodyOp::Drop(BodyKey::Input(id)));
         effects.events.push(Event::TaskCancelled(id));
-        Ok(Reply::Done)
     }
 
     fn grant_lease(

@@ -202,6 +202,20 @@ pub enum Command {
     },
     /// Needs version 6 of the rules.
     Blob(Box<BlobCommand>),
+    /// Deletes a tenant with all that it owns. Repeating it is harmless. Needs version 6 of the
+    /// rules.
+    DeleteTenant {
+        tenant: TenantId,
+        /// Without this, a tenant that has open tasks stays.
+        cancel_tasks: bool,
+        at: UnixMillis,
+    },
+    /// Ends a login to the dashboard. Needs version 6 of the rules.
+    SignOut {
+        key: KeyId,
+        /// When the login expires. This tells it from the key's other logins.
+        ends_at: UnixMillis,
+    },
 }
 
 /// A command about blobs: keys, the files of circuits, and large inputs. Repeating one is harmless.

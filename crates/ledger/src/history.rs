@@ -59,6 +59,11 @@ impl History {
         is_greater
     }
 
+    /// Removes the last trace of a tenant that has no tasks.
+    pub(super) fn forget_tenant(&mut self, tenant: TenantId) {
+        self.forgotten.remove(&tenant);
+    }
+
     fn remove(&mut self, task: &Task) -> Option<ChangeId> {
         let index = self.latest.remove(&task.id)?;
         let change = ChangeId { index, sequence: task.sequence };

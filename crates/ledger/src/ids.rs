@@ -241,6 +241,11 @@ impl CircuitId {
         Ok(Self(format!("{tenant}/{circuit}").into()))
     }
 
+    /// The circuits of a tenant that was added follow this id directly. It names no circuit.
+    pub(super) fn before_all_of(tenant: TenantId) -> Self {
+        Self(format!("{tenant}/").into())
+    }
+
     /// Reads what [`Self::as_str`] returned.
     ///
     /// # Errors

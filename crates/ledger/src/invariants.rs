@@ -21,7 +21,7 @@ pub enum InvariantViolation {
     #[error("task {task} has a time {time} ahead of the ledger's clock {now}")]
     TimeAhead { task: TaskId, time: UnixMillis, now: UnixMillis },
     /// Two tasks share a sequence number or an idempotency key, or a sequence number was never
-    /// assigned.
+    /// assigned. Or a record has no owner.
     #[error("{0}")]
     Identity(&'static str),
     #[error("{0}")]
@@ -57,6 +57,9 @@ impl Ledger {
             self.check_task(task)?;
         }
         self.check_identities()?;
+        if let Some(problem) = self.deletion_problem() {
+            return Err(InvariantViolation::Identity(problem));
+        }
         if let Some(problem) = self.outbox_problem() {
             return Err(InvariantViolation::Outbox(problem));
         }
@@ -103,6 +106,9 @@ impl Ledger {
         }
         if !self.blobs.inputs().all(|input| self.task(input.task).is_some_and(Task::is_open)) {
             return Err(InvariantViolation::Identity("an input belongs to no open task"));
+        }
+        if !self.sign_outs.keys().all(|id| self.api_keys.contains_key(id)) {
+            return Err(InvariantViolation::Identity("there are sign-outs of an unknown API key"));
         }
         Ok(())
     }

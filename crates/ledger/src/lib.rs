@@ -39,11 +39,13 @@ mod record;
 mod restore;
 mod retry;
 mod shares;
+mod sign_outs;
 mod signals;
 mod staging;
 mod state;
 mod submit;
 mod task;
+mod tenant_deletion;
 mod tenants;
 #[cfg(test)]
 mod tests;
@@ -77,9 +79,9 @@ pub use outlook::Outlook;
 pub use placement::{Placement, Plan};
 pub use query::{TaskFilter, TaskPage, WaitingFor};
 pub use record::{
-    ApiKey, ArchivePolicy, ArchiveState, Circuit, CircuitVersion, Counters, FileRef, FormerVersion,
-    KeyRole, Meta, OutboxEntry, OutboxItem, Policy, Quota, Record, RecordKey, TaskExtra, Tenant,
-    TimeGap, UserCircuit, WORKER_CAPACITY_MAX, Worker, WorkerState,
+    ApiKey, ArchivePolicy, ArchiveState, Circuit, CircuitVersion, Counters, DeletedTenant, FileRef,
+    FormerVersion, KeyRole, Meta, OutboxEntry, OutboxItem, Policy, Quota, Record, RecordKey,
+    SignOuts, TaskExtra, Tenant, TimeGap, UserCircuit, WORKER_CAPACITY_MAX, Worker, WorkerState,
 };
 pub use restore::RestoreError;
 pub use state::Ledger;

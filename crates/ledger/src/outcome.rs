@@ -123,6 +123,8 @@ pub enum Rejection {
     BlobUnknown,
     #[error("the circuit's file {0} is lost; upload it again, or replace the circuit or its key")]
     BlobLost(Digest),
+    #[error("the tenant has open tasks ({open_tasks})")]
+    TenantBusy { open_tasks: u64 },
 }
 
 impl Rejection {
@@ -156,6 +158,7 @@ impl Rejection {
             Self::UnknownDelivery => "unknown_delivery",
             Self::BlobUnknown => "blob_unknown",
             Self::BlobLost(_) => "blob_lost",
+            Self::TenantBusy { .. } => "tenant_busy",
         }
     }
 }
@@ -323,4 +326,6 @@ pub enum Event {
     DeliveriesChanged,
     /// A blob is kept for a limited time.
     BlobStaged,
+    /// Sweeps may have to clear what the tenant owned.
+    TenantDeleted(TenantId),
 }

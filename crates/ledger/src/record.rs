@@ -10,7 +10,7 @@ use super::labels::Labels;
 use super::task::Task;
 use super::webhooks::{Delivery, DeliveryId, Webhook};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A circuit and the one key pair that its proofs are made and verified with.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -279,6 +279,9 @@ pub enum RecordKey {
     /// A version of a user's circuit, by [`CircuitVersion::after`].
     CircuitVersion(CircuitId, u64),
     Blob(BlobKey),
+    DeletedTenant(TenantId),
+    /// The ended logins of an API key.
+    SignOuts(KeyId),
 }
 
 /// See [`RecordKey::Meta`].
@@ -348,6 +351,8 @@ pub enum Record {
     Delivery(Delivery),
     CircuitVersion(Box<CircuitVersion>),
     Blob(BlobRecord),
+    DeletedTenant(DeletedTenant),
+    SignOuts(SignOuts),
 }
 
 /// What a task has besides [`Task`], whose encoding is fixed.
@@ -382,6 +387,8 @@ impl Record {
             Self::Delivery(delivery) => RecordKey::Delivery(delivery.id),
             Self::CircuitVersion(it) => RecordKey::CircuitVersion(it.id.clone(), it.after),
             Self::Blob(record) => RecordKey::Blob(record.key()),
+            Self::DeletedTenant(tenant) => RecordKey::DeletedTenant(tenant.id),
+            Self::SignOuts(ended) => RecordKey::SignOuts(ended.key),
         }
     }
 }
@@ -392,6 +399,24 @@ pub struct Tenant {
     pub name: TenantName,
     pub quota: Quota,
     pub created_at: UnixMillis,
+}
+
+/// What stays of a deleted tenant.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DeletedTenant {
+    pub id: TenantId,
+    pub name: TenantName,
+    pub deleted_at: UnixMillis,
+    /// Its open tasks have smaller sequence numbers than this. `None` when it is cleared.
+    pub open_before: Option<u64>,
+}
+
+impl DeletedTenant {
+    /// Whether the ledger has nothing else of the tenant.
+    #[must_use]
+    pub const fn is_cleared(&self) -> bool {
+        self.open_before.is_none()
+    }
 }
 
 /// What a tenant may use. Without a number, only the limits of the cluster apply.
@@ -457,6 +482,20 @@ impl ApiKey {
     }
 }
 
+/// The ended logins of an API key, each named by the time at which it expires.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SignOuts {
+    pub key: KeyId,
+    /// The latest [`Self::LOGINS_MAX`].
+    pub logins: BTreeSet<UnixMillis>,
+    /// Every login that expires at this time or earlier has ended, too.
+    pub all_until: Option<UnixMillis>,
+}
+
+impl SignOuts {
+    pub const LOGINS_MAX: usize = 64;
+}
+
 /// Limits and times of the ledger. `Command::SetPolicy` replaces them as a whole.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Policy {
@@ -502,6 +541,7 @@ impl Policy {
     pub const CIRCUITS_MAX: usize = 10_000;
     /// The maximum number of circuits that users added.
     pub const USER_CIRCUITS_MAX: usize = 1_000;
+    /// A deleted tenant counts until it is cleared.
     pub const TENANTS_MAX: usize = 1_000;
     /// The maximum number of API keys of a tenant. Keys that have ended are deleted to make room.
     pub const KEYS_PER_TENANT_MAX: usize = 100;

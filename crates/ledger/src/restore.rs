@@ -71,6 +71,10 @@ impl Ledger {
                 Some(Record::CircuitVersion(Box::new(version.clone())))
             }
             RecordKey::Blob(key) => self.blobs.get(key).cloned().map(Record::Blob),
+            RecordKey::DeletedTenant(id) => {
+                self.deleted_tenants.get(id).cloned().map(Record::DeletedTenant)
+            }
+            RecordKey::SignOuts(id) => self.sign_outs.get(id).cloned().map(Record::SignOuts),
         }
     }
 
@@ -97,6 +101,8 @@ impl Ledger {
             .chain(self.deliveries.values().cloned().map(Record::Delivery))
             .chain(versions.cloned().map(Box::new).map(Record::CircuitVersion))
             .chain(self.blobs.records().cloned().map(Record::Blob))
+            .chain(self.deleted_tenants.values().cloned().map(Record::DeletedTenant))
+            .chain(self.sign_outs.values().cloned().map(Record::SignOuts))
     }
 
     /// Builds a ledger from its records, in any order. Without records, the result is a new ledger.
@@ -154,6 +160,8 @@ impl Ledger {
                     versions.insert(version.after, *version).is_none()
                 }
                 Record::Blob(record) => ledger.blobs.insert(record),
+                Record::DeletedTenant(it) => ledger.deleted_tenants.insert(it.id, it).is_none(),
+                Record::SignOuts(ended) => ledger.sign_outs.insert(ended.key, ended).is_none(),
             };
             if !is_new {
                 return Err(RestoreError::Duplicate(key));

@@ -61,10 +61,11 @@ impl Ledger {
     /// Whether the tenant's limits have room for a blob. A leader asks this before it receives one.
     ///
     /// # Errors
-    /// Names the limit that is reached.
+    /// Names the limit that is reached, or says that the tenant was deleted.
     pub fn check_staging(&self, blob: &Staging, input_bytes_max: u64) -> Result<(), Rejection> {
         let StagedKey { purpose, tenant, digest } = blob.key;
         match purpose {
+            _ if self.is_deleted(tenant) => Err(Rejection::UnknownTenant),
             Purpose::Input if self.blobs.staged(blob.key).is_some() => Ok(()),
             Purpose::Input => {
                 self.check_stored_bytes(tenant, blob.bytes)?;
@@ -85,6 +86,9 @@ impl Ledger {
 
     fn stage(&mut self, blob: Staging, term: Term, effects: &mut Effects) {
         let StagedKey { purpose, tenant, digest } = blob.key;
+        if self.is_deleted(tenant) {
+            return;
+        }
         let is_upload = matches!(purpose, Purpose::Upload | Purpose::Uploaded | Purpose::Used);
         if is_upload
             && self.blobs.staged(blob.key).is_none()
@@ -192,6 +196,11 @@ impl Ledger {
                 }
             }
         }
+        self.forget_unused_blobs(effects);
+    }
+
+    /// Deletes the sizes and the losses of blobs that no circuit uses.
+    pub(super) fn forget_unused_blobs(&mut self, effects: &mut Effects) {
         let used: BTreeSet<Digest> = self.circuit_blobs().map(|blob| blob.id.digest).collect();
         let sizes = self.blobs.sized_keys().filter(|it| !used.contains(it)).map(BlobKey::KeyBytes);
         let lost =

@@ -5,7 +5,8 @@ use super::history::History;
 use super::ids::{CircuitId, Digest, KeyId, RulesVersion, TaskId, TenantId, WebhookId, WorkerId};
 use super::index::Indices;
 use super::record::{
-    ApiKey, Circuit, CircuitVersion, Meta, Outbox, TaskExtra, Tenant, TimeGap, UserCircuit, Worker,
+    ApiKey, Circuit, CircuitVersion, DeletedTenant, Meta, Outbox, SignOuts, TaskExtra, Tenant,
+    TimeGap, UserCircuit, Worker,
 };
 use super::shares::Shares;
 use super::task::Task;
@@ -30,7 +31,9 @@ pub struct Ledger {
     pub(super) versions: BTreeMap<CircuitId, BTreeMap<u64, CircuitVersion>>,
     /// The tenants that were added. The first tenant is here only if it has a quota.
     pub(super) tenants: BTreeMap<TenantId, Tenant>,
+    pub(super) deleted_tenants: BTreeMap<TenantId, DeletedTenant>,
     pub(super) api_keys: BTreeMap<KeyId, ApiKey>,
+    pub(super) sign_outs: BTreeMap<KeyId, SignOuts>,
     pub(super) webhooks: BTreeMap<(TenantId, WebhookId), Webhook>,
     pub(super) deliveries: BTreeMap<DeliveryId, Delivery>,
     pub(super) extras: BTreeMap<TaskId, TaskExtra>,

@@ -20,10 +20,11 @@ impl Ledger {
         if self.tenant_named(name.as_str()).is_some() {
             return Err(Rejection::TenantExists);
         }
-        check_limit(self.tenants.len(), Policy::TENANTS_MAX, LimitedResource::Tenants)?;
-        // Tenants are never deleted, so no number is used again.
-        let latest = self.tenants.keys().next_back().copied().unwrap_or(TenantId::DEFAULT);
-        let id = TenantId(latest.0 + 1);
+        let uncleared = self.deleted_tenants.values().filter(|it| !it.is_cleared()).count();
+        check_limit(self.tenants.len() + uncleared, Policy::TENANTS_MAX, LimitedResource::Tenants)?;
+        // No number is used again, because the archive refers to it.
+        let latest = self.tenants.keys().next_back().max(self.deleted_tenants.keys().next_back());
+        let id = TenantId(latest.unwrap_or(&TenantId::DEFAULT).0 + 1);
         let (name, quota, created_at) = (name.clone(), quota.clone(), self.meta.now);
         self.tenants.insert(id, Tenant { id, name, quota, created_at });
         effects.touched.insert(RecordKey::Tenant(id));
@@ -59,12 +60,19 @@ impl Ledger {
         if let Err(full) = room {
             let ended = self.api_keys_of(key.tenant).filter(|key| !key.is_valid(now));
             let oldest = ended.min_by_key(|key| (key.created_at, key.id)).ok_or(full)?.id;
-            self.api_keys.remove(&oldest);
-            effects.touched.insert(RecordKey::ApiKey(oldest));
+            self.forget_key(oldest, effects);
         }
         self.api_keys.insert(key.id, key.clone());
         effects.touched.insert(RecordKey::ApiKey(key.id));
         Ok(Reply::Done)
+    }
+
+    pub(super) fn forget_key(&mut self, id: KeyId, effects: &mut Effects) {
+        self.api_keys.remove(&id);
+        effects.touched.insert(RecordKey::ApiKey(id));
+        if self.sign_outs.remove(&id).is_some() {
+            effects.touched.insert(RecordKey::SignOuts(id));
+        }
     }
 
     pub(super) fn end_key(
@@ -179,6 +187,9 @@ impl Ledger {
 
     /// How many tasks of the tenant workers may hold.
     pub(super) fn running_max(&self, tenant: TenantId) -> u64 {
+        if self.is_deleted(tenant) {
+            return 0;
+        }
         let quota = self.tenants.get(&tenant).and_then(|tenant| tenant.quota.running_tasks_max);
         quota.unwrap_or(u64::MAX)
     }

@@ -18,6 +18,9 @@ impl Ledger {
         self.sweep_outbox(effects);
         self.sweep_deliveries(effects);
         self.sweep_blobs(effects);
+        if let Some(tenant) = self.tenant_to_clear() {
+            self.clear_tenant(tenant, effects);
+        }
     }
 
     /// When an `AdvanceClock` command will next have work to do. The result is 0 if work is due
@@ -25,7 +28,10 @@ impl Ledger {
     #[must_use]
     pub fn next_sweep_at(&self) -> Option<UnixMillis> {
         let overdue = self.index.deadlines.first().map(|(deadline, _)| *deadline);
-        if self.is_outbox_sweep_due() || self.is_delivery_sweep_due() {
+        if self.is_outbox_sweep_due()
+            || self.is_delivery_sweep_due()
+            || self.tenant_to_clear().is_some()
+        {
             return Some(UnixMillis(0));
         }
         // A task that waits for the archive is not due. It is deleted once the archive has it.
@@ -109,21 +115,26 @@ impl Ledger {
             if due > self.meta.now {
                 return;
             }
-            let sequence = self.tasks.get(&id).map_or(0, |task| task.sequence);
-            self.note_forgotten(&OutboxItem::Task(id), sequence, effects);
-            if let Some(task) = self.tasks.remove(&id) {
-                self.index.remove(&task);
-                if self.history.forget(&task) {
-                    effects.touched.insert(RecordKey::Forgotten(task.tenant));
-                }
-                self.forget_extra(&task, effects);
-            }
-            self.meta.counters.tasks_forgotten += 1;
-            effects.touched.insert(RecordKey::Task(id));
-            effects.bodies.push(BodyOp::Drop(BodyKey::Input(id)));
-            effects.bodies.push(BodyOp::Drop(BodyKey::Proof(id)));
-            effects.events.push(Event::TaskForgotten(id));
+            self.forget_task(id, effects);
         }
+    }
+
+    /// Deletes a finished task, with its idempotency keys.
+    pub(super) fn forget_task(&mut self, id: TaskId, effects: &mut Effects) {
+        let sequence = self.tasks.get(&id).map_or(0, |task| task.sequence);
+        self.note_forgotten(&OutboxItem::Task(id), sequence, effects);
+        if let Some(task) = self.tasks.remove(&id) {
+            self.index.remove(&task);
+            if self.history.forget(&task) {
+                effects.touched.insert(RecordKey::Forgotten(task.tenant));
+            }
+            self.forget_extra(&task, effects);
+        }
+        self.meta.counters.tasks_forgotten += 1;
+        effects.touched.insert(RecordKey::Task(id));
+        effects.bodies.push(BodyOp::Drop(BodyKey::Input(id)));
+        effects.bodies.push(BodyOp::Drop(BodyKey::Proof(id)));
+        effects.events.push(Event::TaskForgotten(id));
     }
 
     /// Rejects a submission if the ledger holds as many results as it may, and the oldest is too
@@ -212,6 +223,7 @@ impl Ledger {
         self.take_back_gaps(back_ms);
         self.redate_deliveries(to, back_ms, effects);
         self.redate_blobs(to, effects);
+        self.redate_deletions(to, effects);
         self.index = self.indices_of_records();
         self.restart_backfill(effects);
         effects.events.push(Event::OutboxChanged);

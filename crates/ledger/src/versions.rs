@@ -116,14 +116,24 @@ impl Ledger {
         self.content_of(version).map_or(0, |(circuit, key)| bytes_of(circuit, key))
     }
 
-    /// Takes the name from the current version of a circuit, which keeps its tasks.
-    pub(super) fn retire(&mut self, id: &CircuitId, effects: &mut Effects) {
-        let Some(circuit) = self.user_circuits.remove(id) else { return };
+    /// Deletes the records of a circuit's current files and key, and returns them.
+    pub(super) fn take_circuit(
+        &mut self,
+        id: &CircuitId,
+        effects: &mut Effects,
+    ) -> Option<(UserCircuit, Option<Circuit>)> {
+        let circuit = self.user_circuits.remove(id)?;
         let key = self.circuits.remove(id);
         effects
             .touched
             .extend([RecordKey::UserCircuit(id.clone()), RecordKey::Circuit(id.clone())]);
         self.note_forgotten(&OutboxItem::Circuit(id.clone()), 0, effects);
+        Some((circuit, key))
+    }
+
+    /// Takes the name from the current version of a circuit, which keeps its tasks.
+    pub(super) fn retire(&mut self, id: &CircuitId, effects: &mut Effects) {
+        let Some((circuit, key)) = self.take_circuit(id, effects) else { return };
         // A circuit that was added under earlier rules has no record of its version.
         let mut version = self.current_version(id).cloned().unwrap_or_else(|| CircuitVersion {
             id: id.clone(),
@@ -160,14 +170,18 @@ impl Ledger {
                 return;
             }
             (count, bytes) = (count - 1, bytes - size);
-            if let Some(versions) = self.versions.get_mut(&id) {
-                versions.remove(&after);
-                if versions.is_empty() {
-                    self.versions.remove(&id);
-                }
-            }
-            effects.touched.insert(RecordKey::CircuitVersion(id, after));
+            self.forget_version(id, after, effects);
         }
+    }
+
+    pub(super) fn forget_version(&mut self, id: CircuitId, after: u64, effects: &mut Effects) {
+        if let Some(versions) = self.versions.get_mut(&id) {
+            versions.remove(&after);
+            if versions.is_empty() {
+                self.versions.remove(&id);
+            }
+        }
+        effects.touched.insert(RecordKey::CircuitVersion(id, after));
     }
 
     /// Lets a former version release its files if this task, which has ended, was its last open

@@ -6,7 +6,7 @@
 
 use super::{RaftNode, RaftNodeHandle};
 use crate::actors::runtime::{Ask, AskError, RequestLimit, Supervised as _};
-use crate::ledger::Command;
+use crate::ledger::{Command, KeyId, UnixMillis};
 use crate::raft::{AdminError, Deliver, JoinError, MemberRole, NodeId, ProposeError, RaftService};
 use crate::telemetry::table;
 use actix::{Handler, Message};
@@ -48,6 +48,8 @@ const fn is_control(command: &Command) -> bool {
             | Command::AddKey(_)
             | Command::EndKey { .. }
             | Command::NoteKeyUses(_)
+            | Command::DeleteTenant { .. }
+            | Command::SignOut { .. }
             | Command::Webhook(_)
     )
 }
@@ -168,6 +170,24 @@ impl Handler<Ask<Administer>> for RaftNode {
 }
 
 impl RaftNodeHandle {
+    /// Ends a login to the dashboard, whether this node leads or not.
+    ///
+    /// # Errors
+    /// Says why the login may not have ended.
+    pub(crate) async fn sign_out(&self, key: KeyId, ends_at: UnixMillis) -> Result<(), String> {
+        match self.propose(Command::SignOut { key, ends_at }).await {
+            // The ledger rejects only a key that is gone, whose logins have ended with it.
+            Ok(_) => Ok(()),
+            Err(ProposeError::NotLeader { .. }) => {
+                self.service.sign_out_at_leader(key, ends_at).await?;
+                // The browser's next request comes to this node.
+                let _ = self.service.read_barrier().await;
+                Ok(())
+            }
+            Err(error) => Err(error.to_string()),
+        }
+    }
+
     /// Passes commands to Raft, directly or through the actor.
     pub(super) fn route(&self, commands: Vec<(Command, Deliver)>) {
         // A direct call would overtake the proposals in the mailbox, which may be the caller's own.

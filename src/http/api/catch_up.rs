@@ -1,11 +1,11 @@
-//! Reads of circuits that reflect what any coordinator has acknowledged.
+//! Reads of circuits, tenants and API keys that reflect what any coordinator has acknowledged.
 //!
 //! A follower's copy of the ledger may lack a circuit that was added or replaced a moment ago, so
 //! the follower catches up with the leader first. Without a leader it answers from its own copy,
-//! but never claims that a circuit does not exist.
+//! but never claims that one of them does not exist.
 
 use crate::actors::circuits::{CircuitError, UserCircuitView};
-use crate::actors::raft_node::{Consistency, RaftNodeHandle, leading_term};
+use crate::actors::raft_node::RaftNodeHandle;
 use crate::http::problem::{Problem, ProblemCode};
 use crate::http::state::AppState;
 use crate::ledger::CircuitId;
@@ -20,26 +20,28 @@ pub(in crate::http) async fn read_current<T>(
     read: impl AsyncFn() -> Result<T, Problem>,
 ) -> Result<T, Problem> {
     let Some(raft) = &state.raft else { return read().await };
-    let is_leader = leading_term(&raft.leadership()).is_some();
-    if !is_leader && catch_up(raft).await {
+    let is_current = state.access.is_current(raft);
+    if !is_current && catch_up(state, raft).await {
         return read().await;
     }
-    match read().await {
-        Err(problem) if problem.code == ProblemCode::UnknownCircuit => {
-            // A new leader may not have applied its predecessor's last entries yet.
-            if is_leader && catch_up(raft).await {
-                return read().await;
-            }
-            let detail = "this coordinator does not know the circuit, and reaches no leader";
-            Err(Problem::new(ProblemCode::NoLeader, detail))
-        }
-        result => result,
+    let result = read().await;
+    let missing = match result.as_ref().map_err(|problem| problem.code) {
+        Err(ProblemCode::UnknownCircuit) => "circuit",
+        Err(ProblemCode::UnknownTenant) => "tenant",
+        Err(ProblemCode::UnknownKey) => "API key",
+        _ => return result,
+    };
+    // A leader may have a successor that it does not know of yet.
+    if is_current && catch_up(state, raft).await {
+        return read().await;
     }
+    let detail = format!("this coordinator does not know the {missing}, and reaches no leader");
+    Err(Problem::new(ProblemCode::NoLeader, detail))
 }
 
-async fn catch_up(raft: &RaftNodeHandle) -> bool {
-    let barrier = raft.query(|_| (), Consistency::Linearizable);
-    raft.has_leader() && matches!(tokio::time::timeout(CATCH_UP_LIMIT, barrier).await, Ok(Ok(_)))
+async fn catch_up(state: &AppState, raft: &RaftNodeHandle) -> bool {
+    let barrier = state.access.catch_up(raft);
+    raft.has_leader() && tokio::time::timeout(CATCH_UP_LIMIT, barrier).await == Ok(true)
 }
 
 /// A user's circuit or a built-in one, in its current version.

@@ -12,7 +12,7 @@ use super::tasks::read::StatusName;
 use super::tasks::task_id;
 use crate::actors::raft_node::RaftNodeHandle;
 use crate::actors::tasks::{Changes, News, TaskChange};
-use crate::http::access::Caller;
+use crate::http::access::{self, Caller};
 use crate::http::problem::Problem;
 use crate::http::request::{Query, rfc3339};
 use crate::http::state::AppState;
@@ -268,13 +268,9 @@ impl Stream {
     }
 
     fn is_authenticated(&self) -> bool {
-        match (self.caller.key, &self.state.raft) {
-            (Some(id), Some(raft)) => {
-                let now = raft.now();
-                raft.with_ledger(|ledger| ledger.api_key(id).is_some_and(|key| key.is_valid(now)))
-            }
-            _ => !self.caller.is_identified || self.opened_at.elapsed() < TOKEN_STREAM_MAX,
-        }
+        let has_token = self.caller.is_identified && self.caller.key.is_none();
+        access::recheck(&self.state, self.caller).is_ok()
+            && (!has_token || self.opened_at.elapsed() < TOKEN_STREAM_MAX)
     }
 }
 

@@ -1,5 +1,6 @@
 //! API keys and tenants: `/api/v1/keys`, `/api/v1/tenants` and `/api/v1/usage`.
 
+use super::catch_up::read_current;
 use crate::actors::raft_node::{Consistency, RaftNodeHandle};
 use crate::actors::tasks::{propose_error, read_error};
 use crate::http::access::{Caller, NewKey, id_text, parse_id};
@@ -9,8 +10,8 @@ use crate::http::request::{
 };
 use crate::http::state::{AppState, Limits};
 use crate::ledger::{
-    ApiKey, Command, KeyId, KeyRole, Ledger, Quota, Rejection, Reply, RulesVersion, Tenant,
-    TenantId, TenantName, UnixMillis,
+    ApiKey, Command, DeletedTenant, KeyId, KeyRole, Ledger, Quota, Rejection, Reply, RulesVersion,
+    Tenant, TenantId, TenantName, UnixMillis,
 };
 use actix_web::{HttpRequest, HttpResponse, web};
 use serde::Serialize;
@@ -104,6 +105,13 @@ pub(super) async fn propose(raft: &RaftNodeHandle, command: Command) -> Result<R
     }
     let decided = raft.propose(command).await.map_err(|error| propose_error(error, None))?;
     decided.reply.map_err(|rejection| {
+        let remedy = match rejection {
+            Rejection::TenantBusy { .. } => {
+                "; wait until they have ended, or cancel them with `zkpnet tenant delete \
+                 --cancel-tasks` (`?cancel_tasks=true`)"
+            }
+            _ => "",
+        };
         let code = match rejection {
             Rejection::UnknownTenant => ProblemCode::UnknownTenant,
             Rejection::UnknownKey => ProblemCode::UnknownKey,
@@ -112,7 +120,7 @@ pub(super) async fn propose(raft: &RaftNodeHandle, command: Command) -> Result<R
             Rejection::LimitReached { .. } => ProblemCode::LimitReached,
             _ => ProblemCode::ChangeRefused,
         };
-        Problem::new(code, rejection.to_string())
+        Problem::new(code, format!("{rejection}{remedy}"))
     })
 }
 
@@ -222,7 +230,8 @@ pub(in crate::http) async fn create(
 ) -> Result<HttpResponse, Problem> {
     let wanted = read_json(&request, payload, &limits, decode_key).await?;
     let raft = raft(&state)?;
-    let tenant = tenant_of(raft, &caller, wanted.tenant.as_deref())?;
+    let name = wanted.tenant.as_deref();
+    let tenant = read_current(&state, async || tenant_of(raft, &caller, name)).await?;
     let now = raft.now();
     let expires_at = wanted.expires_in_ms.map(|ms| now.plus(ms));
     add_key(raft, &tenant, wanted.name, wanted.role, expires_at, id).await
@@ -306,7 +315,8 @@ pub(in crate::http) async fn revoke(
     state: web::Data<AppState>,
 ) -> Result<HttpResponse, Problem> {
     let raft = raft(&state)?;
-    let ApiKey { id: key, tenant, .. } = key_of(raft, &caller, &path)?;
+    let ApiKey { id: key, tenant, .. } =
+        read_current(&state, async || key_of(raft, &caller, &path)).await?;
     propose(raft, Command::EndKey { tenant, key, at: None }).await?;
     Ok(HttpResponse::NoContent().finish())
 }
@@ -354,8 +364,9 @@ pub(in crate::http) async fn rotate(
         Ok(seconds("overlap_seconds", 0, &mut fields)?.unwrap_or(OVERLAP_SECONDS))
     };
     let overlap = read_json(&request, payload, &limits, decode).await?;
-    let (raft, now) = (raft(&state)?, raft(&state)?.now());
-    let old = key_of(raft, &caller, &path)?;
+    let raft = raft(&state)?;
+    let old = read_current(&state, async || key_of(raft, &caller, &path)).await?;
+    let now = raft.now();
     if !old.is_valid(now) {
         return Err(Problem::new(ProblemCode::ChangeRefused, "the key has expired or was revoked"));
     }
@@ -436,6 +447,11 @@ pub(super) struct TenantDocument {
     /// The tenant's name.
     #[schema(example = "shop")]
     tenant: String,
+    /// The number by which logs, metrics and the archive name the tenant. It is never used again.
+    /// `/api/v1/usage` does not show it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    number: Option<u64>,
     quota: QuotaDocument,
     /// Tasks that wait or are being proved.
     open_tasks: u64,
@@ -463,6 +479,7 @@ impl TenantDocument {
         let usage = ledger.usage(tenant.id);
         Self {
             tenant: tenant.name.to_string(),
+            number: Some(tenant.id.0),
             quota: tenant.quota.clone().into(),
             open_tasks: usage.open_tasks,
             running_tasks: usage.running,
@@ -500,8 +517,10 @@ pub(in crate::http) async fn usage(
     state: web::Data<AppState>,
 ) -> Result<HttpResponse, Problem> {
     let raft = raft(&state)?;
-    let tenant = tenant_of(raft, &caller, None)?;
+    let tenant = read_current(&state, async || tenant_of(raft, &caller, None)).await?;
     let tenant = raft.with_ledger(|ledger| TenantDocument::new(&tenant, ledger));
+    // The number would tell how many tenants were there first.
+    let tenant = TenantDocument { number: None, ..tenant };
     let role = caller.role.as_str();
     Ok(HttpResponse::Ok().json(UsageAnswer { success: true, tenant, role, request_id: id.0 }))
 }
@@ -512,6 +531,8 @@ pub(super) struct TenantListAnswer {
     /// Always true.
     success: bool,
     tenants: Vec<TenantDocument>,
+    /// The latest 1,000 deleted tenants.
+    deleted: Vec<DeletedTenantDocument>,
     /// The request's id.
     request_id: String,
 }
@@ -528,9 +549,14 @@ pub(in crate::http) async fn tenants(
     id: RequestId,
     state: web::Data<AppState>,
 ) -> Result<HttpResponse, Problem> {
-    let answer = raft(&state)?.query(TenantDocument::all, Consistency::Linearizable).await;
-    let tenants = answer.map_err(read_error)?.value;
-    Ok(HttpResponse::Ok().json(TenantListAnswer { success: true, tenants, request_id: id.0 }))
+    let read = |ledger: &Ledger| TenantListAnswer {
+        success: true,
+        tenants: TenantDocument::all(ledger),
+        deleted: ledger.deleted_tenants().map(DeletedTenantDocument::new).collect(),
+        request_id: id.0,
+    };
+    let answer = raft(&state)?.query(read, Consistency::Linearizable).await;
+    Ok(HttpResponse::Ok().json(answer.map_err(read_error)?.value))
 }
 
 /// A new tenant.
@@ -633,7 +659,99 @@ pub(in crate::http) async fn change_tenant(
     let decode = |body| decode_quota(&mut Fields::of_body(body, &[QUOTA])?);
     let quota = read_json(&request, payload, &limits, decode).await?;
     let raft = raft(&state)?;
-    let tenant = tenant_of(raft, &caller, Some(&path))?.id;
+    let tenant = read_current(&state, async || tenant_of(raft, &caller, Some(&path))).await?.id;
     propose(raft, Command::SetQuota { tenant, quota }).await?;
     Ok(HttpResponse::Ok().json(tenant_answer(raft, tenant, id)?))
+}
+
+/// A tenant that was deleted.
+#[derive(Serialize, ToSchema)]
+#[schema(as = DeletedTenant)]
+pub(super) struct DeletedTenantDocument {
+    /// The name that it had. Another tenant may have it now.
+    #[schema(example = "shop")]
+    tenant: String,
+    /// The number by which the archive names it.
+    number: u64,
+    #[schema(format = DateTime)]
+    deleted_at: String,
+    /// Whether the ledger has deleted all its tasks and circuits, and released its files. With an
+    /// archive, this waits until the archive has the tasks.
+    cleared: bool,
+}
+
+impl DeletedTenantDocument {
+    fn new(deleted: &DeletedTenant) -> Self {
+        Self {
+            tenant: deleted.name.to_string(),
+            number: deleted.id.0,
+            deleted_at: rfc3339(deleted.deleted_at),
+            cleared: deleted.is_cleared(),
+        }
+    }
+}
+
+/// The answer after a tenant was deleted.
+#[derive(Serialize, ToSchema)]
+pub(super) struct DeletedTenantAnswer {
+    /// Always true.
+    success: bool,
+    #[serde(flatten)]
+    tenant: DeletedTenantDocument,
+    /// The request's id.
+    request_id: String,
+}
+
+/// Delete a tenant
+///
+/// Its API keys and webhooks end at once. Its tasks, proofs, circuits and files are deleted soon
+/// after. An archive keeps its rows, which no tenant can read. Deleting a tenant twice is harmless.
+#[utoipa::path(
+    delete, path = "/api/v1/tenants/{name}", tag = "keys", operation_id = "deleteTenant",
+    params(
+        ("name" = String, Path, description = "The tenant's name"),
+        ("cancel_tasks" = Option<bool>, Query,
+            description = "Whether open tasks are cancelled. Otherwise they prevent the deletion")
+    ),
+    responses(
+        (status = 200, description = "The tenant is deleted", body = DeletedTenantAnswer),
+        (status = 400, description = "A parameter is wrong"),
+        (status = 404, description = "There is no such tenant"),
+        (status = 409,
+            description = "The tenant has open tasks or is `default`, or the cluster cannot \
+                           delete tenants yet"),
+        (status = 503, description = "Ask the leader, or try again")
+    )
+)]
+pub(in crate::http) async fn delete_tenant(
+    request: HttpRequest,
+    path: web::Path<String>,
+    RequestId(request_id): RequestId,
+    state: web::Data<AppState>,
+) -> Result<HttpResponse, Problem> {
+    let cancel_tasks = Query::of(&request, &["cancel_tasks"])?.take("cancel_tasks");
+    let cancel_tasks = cancel_tasks.map_or(Ok(false), |text| text.parse());
+    let cancel_tasks =
+        cancel_tasks.map_err(|_| Problem::field("cancel_tasks", "must be true or false"))?;
+    let (raft, name) = (raft(&state)?, path.as_str());
+    // A retry finds the tenant among the deleted ones.
+    let find = |ledger: &Ledger| {
+        let deleted = ledger.deleted_tenants().filter(|it| it.name.as_str() == name);
+        ledger.tenant_named(name).map(|it| it.id).or(deleted.map(|it| it.id).max())
+    };
+    let tenant =
+        read_current(&state, async || raft.with_ledger(find).ok_or_else(unknown_tenant)).await?;
+    let refused = |detail| Err(Problem::new(ProblemCode::ChangeRefused, detail));
+    if tenant == TenantId::DEFAULT {
+        return refused("the tenant `default` is that of the operators, and cannot be deleted");
+    }
+    if !raft.follows_rules(RulesVersion(6)).await {
+        return refused("not all coordinators run a version that can delete tenants");
+    }
+    propose(raft, Command::DeleteTenant { tenant, cancel_tasks, at: raft.now() }).await?;
+    let document = |ledger: &Ledger| {
+        ledger.deleted_tenants().find(|it| it.id == tenant).map(DeletedTenantDocument::new)
+    };
+    let tenant = raft.with_ledger(document).ok_or_else(unknown_tenant)?;
+    Ok(HttpResponse::Ok().json(DeletedTenantAnswer { success: true, tenant, request_id }))
 }

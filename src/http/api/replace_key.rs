@@ -1,4 +1,5 @@
-//! `POST /api/v1/cluster/replace-key`: replaces a circuit's key.
+//! Replaces a circuit's key. `POST /api/v1/circuits/{id}/replace-key` takes a `.zkey`, and gateways
+//! forward it. `POST /api/v1/cluster/replace-key` also replaces the keys of the Merkle circuits.
 
 use super::circuits::digest;
 use super::user_circuits::{checked, wait_for_check};
@@ -80,8 +81,83 @@ pub(in crate::http) async fn replace(
     limits: web::Data<Limits>,
 ) -> Result<HttpResponse, Problem> {
     let decode = move |body| decode_key_replacement(&caller, body);
-    let NewKey { circuit, replaces, key, ptau } =
-        read_json(&request, payload, &limits, decode).await?;
+    let new = read_json(&request, payload, &limits, decode).await?;
+    replace_with(new, &request, id, &caller, &state, &limits).await
+}
+
+/// A new key of snarkjs.
+#[derive(ToSchema)]
+#[serde(deny_unknown_fields)]
+#[allow(dead_code)] // Only for OpenAPI.
+pub(super) struct ReplaceZkeyRequest {
+    /// The digest of an uploaded `.zkey`.
+    key: String,
+    /// The digest of the current verifying key. It ensures that a repeated request does not replace
+    /// the next key. Absent if the circuit has no key yet.
+    #[schema(required = false, nullable = false)]
+    replaces: Option<String>,
+    /// The digest of the powers of tau (`.ptau`) that the key was made from. With them, the service
+    /// checks the key's ceremony.
+    #[schema(required = false, nullable = false)]
+    ptau: Option<String>,
+}
+
+/// Replace a circuit's key by a .zkey
+///
+/// Open tasks continue with the new key. Finished tasks keep the key that made their proofs.
+#[utoipa::path(
+    post, path = "/api/v1/circuits/{id}/replace-key", tag = "circuits",
+    operation_id = "replaceCircuitKey", request_body = ReplaceZkeyRequest,
+    params(
+        ("id" = String, Path, description = "The circuit's name"),
+        ("wait" = Option<String>, Query,
+            description = "How long to wait for the check before 503 `still_checking` tells its \
+                           progress; `http.request_timeout` when absent",
+            example = "2s")
+    ),
+    responses(
+        (status = 200, description = "The circuit has another key", body = ReplaceKeyAnswer),
+        (status = 400, description = "A field is wrong, or the circuit takes no .zkey"),
+        (status = 404, description = "There is no such circuit"),
+        (status = 409, description = "The key or the cluster does not allow it"),
+        (status = 413, description = "The body is too large"),
+        (status = 415, description = "The body is not application/json"),
+        (status = 429, description = "A limit or the tenant's quota is reached"),
+        (status = 503, description = "Ask the leader, or try again")
+    )
+)]
+pub(in crate::http) async fn replace_zkey(
+    request: HttpRequest,
+    payload: web::Payload,
+    path: web::Path<String>,
+    id: RequestId,
+    caller: Caller,
+    state: web::Data<AppState>,
+    limits: web::Data<Limits>,
+) -> Result<HttpResponse, Problem> {
+    let name = path.into_inner();
+    let decode = move |body| {
+        let mut fields = Fields::of_body(body, &[&["replaces", "key", "ptau"]])?;
+        let circuit = caller.circuit(&name);
+        let circuit = circuit.map_err(|error| FieldError::new("id", error.to_string()))?;
+        if !circuit.is_users() {
+            let reason = "takes no .zkey; use /api/v1/cluster/replace-key at a coordinator";
+            return Err(FieldError::new("id", reason));
+        }
+        decode_digests(circuit, &mut fields)
+    };
+    let new = read_json(&request, payload, &limits, decode).await?;
+    replace_with(new, &request, id, &caller, &state, &limits).await
+}
+
+async fn replace_with(
+    NewKey { circuit, replaces, key, ptau }: NewKey,
+    request: &HttpRequest,
+    id: RequestId,
+    caller: &Caller,
+    state: &AppState,
+    limits: &Limits,
+) -> Result<HttpResponse, Problem> {
     if circuit.tenant() != caller.tenant {
         let detail = "only operators can replace the key of a built-in circuit";
         return Err(Problem::new(ProblemCode::Forbidden, detail));
@@ -89,7 +165,7 @@ pub(in crate::http) async fn replace(
     if let (true, Some(service)) = (circuit.is_users(), &state.circuits) {
         let zkey = key.ok_or_else(|| Problem::field("key", "must name an uploaded .zkey"))?;
         let new = circuits::NewKey { id: circuit, replaces, zkey, ptau };
-        let wait = wait_for_check(&request, &limits);
+        let wait = wait_for_check(request, limits);
         let key = checked(service.replace_key_within(new, wait).await?)?;
         return Ok(replaced(&key, id));
     }
@@ -125,6 +201,10 @@ fn decode_key_replacement(caller: &Caller, body: Json) -> Result<NewKey, FieldEr
     let circuit = text("circuit", fields.required("circuit")?)?;
     let circuit =
         caller.circuit(&circuit).map_err(|error| FieldError::new("circuit", error.to_string()))?;
+    decode_digests(circuit, &mut fields)
+}
+
+fn decode_digests(circuit: CircuitId, fields: &mut Fields) -> Result<NewKey, FieldError> {
     let mut optional =
         |name: &'static str| fields.optional(name).map(|json| digest(name, json)).transpose();
     let (replaces, key, ptau) = (optional("replaces")?, optional("key")?, optional("ptau")?);

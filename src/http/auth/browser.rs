@@ -2,9 +2,10 @@
 //! and protection from the pages of other sites.
 //!
 //! A login is a token in a cookie that scripts cannot read. It names an API key, and the
-//! coordinators have sealed it with a key that all of them know. So no node has to remember it, and
-//! it ends with the API key. The middleware turns the cookie into an `Authorization` header, at the
-//! gateway already. From there on, the request is like that of a program.
+//! coordinators have sealed it with a key that all of them know. It ends with the API key, or when
+//! the ledger records that its user has signed out. The middleware turns the cookie into an
+//! `Authorization` header, at the gateway already. From there on, the request is like that of a
+//! program.
 
 use crate::http::problem::{Problem, ProblemCode};
 use crate::ledger::{ApiKey, KeyId, UnixMillis};
@@ -31,7 +32,8 @@ const LIFETIME_SECONDS: u64 = 7 * 24 * 3600;
 /// A login, as the browser sends it.
 pub(in crate::http) struct Login {
     pub(in crate::http) key: KeyId,
-    ends_at: UnixMillis,
+    /// This also tells the login from the key's other ones.
+    pub(in crate::http) ends_at: UnixMillis,
     seal: blake3::Hash,
 }
 
@@ -44,7 +46,7 @@ impl Login {
         Some(Self { key, ends_at, seal: blake3::Hash::from_hex(seal).ok()? })
     }
 
-    /// Whether a coordinator has made this login for the key, and it has not ended.
+    /// Whether a coordinator has made this login for the key, and it has not expired.
     pub(in crate::http) fn is_for(&self, key: &ApiKey, secret: &[u8; 32], now: UnixMillis) -> bool {
         // Comparing two hashes takes the same time whether they are equal or not.
         self.ends_at > now && self.seal == seal(key, secret, self.ends_at)

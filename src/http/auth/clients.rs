@@ -1,12 +1,13 @@
 //! What authentication remembers of clients: which API keys they used, and how much they submitted.
 
 use super::jwt::IdentityProvider;
-use crate::actors::raft_node::{RaftNodeHandle, leading_term};
+use crate::actors::raft_node::{Consistency, RaftNodeHandle, leading_term};
 use crate::common::lock;
 use crate::http::rate_limit::{RateLimit, WINDOW};
-use crate::ledger::{ApiKey, Command, KeyId, Quota, Tenant, TenantId, UnixMillis};
+use crate::ledger::{ApiKey, Command, KeyId, Policy, Quota, Tenant, TenantId, UnixMillis};
 use rand_core::{OsRng, RngCore as _};
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tokio::sync::Semaphore;
@@ -33,6 +34,8 @@ pub struct Access {
     /// Keys that were used in this hour for the first time.
     uses: Arc<Mutex<BTreeMap<KeyId, UnixMillis>>>,
     submissions: Arc<Mutex<BTreeMap<TenantId, Window>>>,
+    /// The latest term in which this node has led, and has applied all entries of earlier leaders.
+    current_term: Arc<AtomicU64>,
 }
 
 struct Window {
@@ -48,13 +51,39 @@ impl Access {
         let mut login_secret = Zeroizing::new([0; 32]);
         OsRng.fill_bytes(login_secret.as_mut());
         let login_secret = Arc::new(login_secret);
-        Self { requires_keys, unknown_keys, identity_provider, login_secret, uses, submissions }
+        Self {
+            requires_keys,
+            unknown_keys,
+            identity_provider,
+            login_secret,
+            uses,
+            submissions,
+            current_term: Arc::default(),
+        }
     }
 
     /// Without this, logins end when the process does, and count for this node only.
     #[must_use]
     pub fn with_login_secret(self, secret: [u8; 32]) -> Self {
         Self { login_secret: Arc::new(Zeroizing::new(secret)), ..self }
+    }
+
+    /// Whether this node's ledger has everything that any coordinator has acknowledged. A new
+    /// leader may not have applied its predecessor's last entries yet.
+    pub(in crate::http) fn is_current(&self, raft: &RaftNodeHandle) -> bool {
+        let current = self.current_term.load(Ordering::Acquire);
+        leading_term(&raft.leadership()).is_some_and(|term| term.0 == current)
+    }
+
+    /// Waits until this node's ledger has all that is acknowledged. Returns false without a leader.
+    pub(in crate::http) async fn catch_up(&self, raft: &RaftNodeHandle) -> bool {
+        let led = leading_term(&raft.leadership());
+        // The box keeps this rare path out of the future of every request.
+        let is_done = Box::pin(raft.query(|_| (), Consistency::Linearizable)).await.is_ok();
+        if let Some(term) = led.filter(|_| is_done) {
+            self.current_term.fetch_max(term.0, Ordering::Release);
+        }
+        is_done
     }
 
     pub(in crate::http) fn note_use(&self, key: &ApiKey, now: UnixMillis) {
@@ -90,6 +119,10 @@ impl Access {
             return Ok(None);
         };
         let (now, mut windows) = (Instant::now(), lock(&self.submissions));
+        if windows.len() > 2 * Policy::TENANTS_MAX {
+            // At least half of them belong to deleted tenants.
+            windows.retain(|_, window| window.began.elapsed() < WINDOW);
+        }
         let window = windows.entry(tenant.id).or_insert(Window { began: now, submissions: 0 });
         if window.began.elapsed() >= WINDOW {
             *window = Window { began: now, submissions: 0 };

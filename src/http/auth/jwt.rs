@@ -70,6 +70,15 @@ pub(in crate::http) struct Identity {
     pub(in crate::http) role: KeyRole,
     /// The provider's name for the sender.
     pub(in crate::http) subject: Option<Box<str>>,
+    /// The claim `iat`, in seconds since 1970.
+    issued_at: Option<u64>,
+}
+
+impl Identity {
+    /// Whether the token says that it was issued in the second of this time, or later.
+    pub(in crate::http) fn is_issued_since(&self, time: UnixMillis) -> bool {
+        self.issued_at >= Some(time.0 / 1000)
+    }
 }
 
 /// Why a token is refused. This is for the log, and clients do not learn it.
@@ -237,7 +246,8 @@ impl TokenRules {
         let role = texts(claims.get(&self.role_claim)).filter_map(known).max();
         let role = role.ok_or(Refusal::NoRole)?;
         let subject = text("sub").map(|subject| subject.chars().take(SUBJECT_LENGTH_MAX).collect());
-        Ok(Identity { tenant, role, subject })
+        let issued_at = claims.get("iat").and_then(Value::as_f64).map(|seconds| seconds as u64);
+        Ok(Identity { tenant, role, subject, issued_at })
     }
 }
 

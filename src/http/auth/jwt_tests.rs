@@ -119,8 +119,12 @@ fn a_token_must_be_valid_now_and_for_this_service() {
         claims.retain(|_, value| !value.is_null());
         provider.rules.check(&claims, NOW)
     };
-    let identity =
-        Identity { tenant: "shop".to_owned(), role: KeyRole::Admin, subject: Some("u-1".into()) };
+    let identity = Identity {
+        tenant: "shop".to_owned(),
+        role: KeyRole::Admin,
+        subject: Some("u-1".into()),
+        issued_at: None,
+    };
     for fine in [
         json!({}),
         json!({"exp": SECONDS - 60}),

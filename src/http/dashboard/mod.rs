@@ -326,8 +326,12 @@ pub(super) async fn log_in(
     Ok(redirect(next, cookie))
 }
 
-pub(super) async fn log_out() -> HttpResponse {
-    redirect("/", logout_cookie())
+pub(super) async fn log_out(
+    request: HttpRequest,
+    state: web::Data<AppState>,
+) -> Result<HttpResponse, Problem> {
+    access::sign_out(&state, request.headers()).await?;
+    Ok(redirect("/", logout_cookie()))
 }
 
 fn redirect(to: &str, cookie: String) -> HttpResponse {

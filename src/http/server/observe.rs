@@ -85,6 +85,11 @@ pub(super) async fn observe<B: MessageBody + 'static>(
                 (Some(state), Some(caller)) if is_read => {
                     access::recheck(&state, caller).and(answer)
                 }
+                (Some(state), Some(caller))
+                    if !answer.as_ref().is_ok_and(|it| it.status().is_success()) =>
+                {
+                    access::check_tenant(&state, caller).and(answer)
+                }
                 _ => answer,
             }
         }

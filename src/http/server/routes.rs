@@ -40,6 +40,7 @@ pub(super) fn configure(config: &mut web::ServiceConfig) {
         )
         .service(get("/api/v1/circuits/{id}/verifying-key", circuits::verifying_key))
         .service(get("/api/v1/circuits/{id}/files/{kind}", user_circuits::file))
+        .service(post("/api/v1/circuits/{id}/replace-key", replace_key::replace_zkey))
         .service(get("/api/v1/usage", keys::usage))
         .service(
             get("/api/v1/keys", keys::list)
@@ -60,7 +61,8 @@ pub(super) fn configure(config: &mut web::ServiceConfig) {
         .service(
             web::resource("/api/v1/tenants/{name}")
                 .route(web::put().to(keys::change_tenant))
-                .default_service(web::to(only_put)),
+                .route(web::delete().to(keys::delete_tenant))
+                .default_service(web::to(only_put_or_delete)),
         )
         .service(get("/api/v1/cluster", cluster::get))
         .service(get("/api/v1/cluster/backup", cluster::take_backup))
@@ -208,8 +210,8 @@ async fn only_delete() -> Result<HttpResponse, Problem> {
     Err(method_not_allowed("DELETE"))
 }
 
-async fn only_put() -> Result<HttpResponse, Problem> {
-    Err(method_not_allowed("PUT"))
+async fn only_put_or_delete() -> Result<HttpResponse, Problem> {
+    Err(method_not_allowed("PUT, DELETE"))
 }
 
 async fn only_post() -> Result<HttpResponse, Problem> {

@@ -58,6 +58,8 @@ const fn is_of_one_task(command: &Command) -> bool {
         | Command::AddKey(_)
         | Command::EndKey { .. }
         | Command::NoteKeyUses(_)
+        | Command::DeleteTenant { .. }
+        | Command::SignOut { .. }
         | Command::Webhook(_) => false,
     }
 }

@@ -12,7 +12,7 @@ use super::copies::{Outdated, Shown};
 use super::types::{ClusterId, Member, MemberRole, NodeId, ProcessId, StoreId, TypeConfig};
 use crate::common::lock;
 use crate::ledger::{
-    BlobId, CircuitId, Digest, LogIndex, RulesVersion, Term, UnixMillis, WorkerId,
+    BlobId, CircuitId, Digest, KeyId, LogIndex, RulesVersion, Term, UnixMillis, WorkerId,
 };
 use futures_util::future::BoxFuture;
 use openraft::error::InstallSnapshotError;
@@ -55,6 +55,8 @@ pub enum PeerRequest {
     Assign(NodeAssignment),
     /// An operator moves the receiver. It is to connect to these members, at these addresses.
     Introduce(BTreeMap<NodeId, String>),
+    /// Asks the leader to end a login. Members know this from version 6 of the rules on.
+    SignOut { key: KeyId, ends_at: UnixMillis },
 }
 
 /// See [`PeerRequest::Probe`].
@@ -298,6 +300,7 @@ pub enum PeerReply {
         /// The members that it has no connection to, with the reasons.
         failures: BTreeMap<NodeId, String>,
     },
+    SignedOut(Result<(), String>),
 }
 
 /// Why a request got no reply.

@@ -1,7 +1,7 @@
 //! Compares the model with the ledger: they must agree on everything that both know.
 
 use super::{Checked, Model, ModelTask, State, Wait};
-use crate::ops::TENANTS;
+use crate::ops::{LOGINS, TENANTS};
 use proptest::prelude::*;
 use proptest::test_runner::TestCaseError;
 use zkpnet::ledger::*;
@@ -50,12 +50,13 @@ impl Model {
 
 impl Model {
     fn compare_tenants(&self, ledger: &Ledger) -> Checked {
-        let known = ledger.all_tenants();
-        prop_assert_eq!(known.len(), self.tenants.len() + 1);
-        for (number, tenant) in (0..).zip(known) {
-            prop_assert_eq!(tenant.id, TenantId(number));
-            prop_assert_eq!(tenant.quota, self.quota(tenant.id));
-        }
+        let numbers = || (0..=self.tenants.len() as u64).map(TenantId);
+        let known: Vec<_> = ledger.all_tenants().into_iter().map(|it| (it.id, it.quota)).collect();
+        let live = numbers().filter(|id| self.is_tenant(*id)).map(|id| (id, self.quota(id)));
+        prop_assert_eq!(known, live.collect::<Vec<_>>());
+        let known: Vec<_> = ledger.deleted_tenants().map(|it| (it.id, it.is_cleared())).collect();
+        let deleted = numbers().filter(|id| self.is_deleted(*id)).map(|id| (id, true));
+        prop_assert_eq!(known, deleted.collect::<Vec<_>>());
         // Tasks may belong to tenants that do not exist yet.
         for tenant in (0..u64::from(TENANTS)).map(TenantId) {
             prop_assert_eq!(ledger.usage(tenant), self.usage(tenant), "tenant {}", tenant);
@@ -64,6 +65,10 @@ impl Model {
         }
         for key in &self.api_keys {
             prop_assert_eq!(ledger.api_key(key.id), Some(key));
+            for ends_at in (0..u64::from(LOGINS)).map(UnixMillis) {
+                let has_ended = self.sign_outs.contains(&(key.id, ends_at));
+                prop_assert_eq!(ledger.is_signed_out(key.id, ends_at), has_ended);
+            }
         }
         Ok(())
     }

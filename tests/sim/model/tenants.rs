@@ -1,21 +1,58 @@
-//! The model of tenants: quotas, shares of the cluster's limits, and API keys.
+//! The model of tenants: quotas, shares of the cluster's limits, API keys, and deletion.
 
 use super::{Answer, Model, ModelTask, State};
 use zkpnet::ledger::*;
 
 impl Model {
     pub(super) fn add_tenant(&mut self, name: &TenantName, quota: &Quota) -> Answer {
-        if name.as_str() == "default" || self.tenants.contains(name) {
+        if name.as_str() == "default" || self.tenants.iter().flatten().any(|it| it == name) {
             return Err(Rejection::TenantExists);
         }
-        self.tenants.push(name.clone());
+        self.tenants.push(Some(name.clone()));
         let tenant = TenantId(self.tenants.len() as u64);
         self.quotas.insert(tenant, quota.clone());
         Ok(Reply::TenantAdded(tenant))
     }
 
-    fn is_tenant(&self, tenant: TenantId) -> bool {
-        tenant.0 <= self.tenants.len() as u64
+    pub(super) fn is_tenant(&self, tenant: TenantId) -> bool {
+        tenant.0 <= self.tenants.len() as u64 && !self.is_deleted(tenant)
+    }
+
+    pub(super) fn is_deleted(&self, tenant: TenantId) -> bool {
+        tenant.0 > 0 && self.tenants.get(tenant.0 as usize - 1) == Some(&None)
+    }
+
+    /// No history has so many tasks that the ledger needs a second step.
+    pub(super) fn delete_tenant(&mut self, tenant: TenantId, cancel_tasks: bool) -> Answer {
+        let open_tasks = self.usage(tenant).open_tasks;
+        if tenant == TenantId::DEFAULT {
+            return Err(Rejection::Malformed("".into()));
+        } else if tenant.0 > self.tenants.len() as u64 {
+            return Err(Rejection::UnknownTenant);
+        } else if open_tasks > 0 && !cancel_tasks {
+            return Err(Rejection::TenantBusy { open_tasks });
+        }
+        self.tenants[tenant.0 as usize - 1] = None;
+        self.api_keys.retain(|key| key.tenant != tenant);
+        self.sign_outs.retain(|(id, _)| self.api_keys.iter().any(|key| key.id == *id));
+        self.counters.tasks_cancelled += open_tasks;
+        for task in self.tasks.iter_mut().filter(|it| it.tenant == tenant && !it.is_forgotten) {
+            if task.is_open() {
+                task.state = State::Cancelled { at: self.now };
+            }
+            task.is_forgotten = true;
+            self.counters.tasks_forgotten += 1;
+        }
+        Ok(Reply::Done)
+    }
+
+    /// No history has as many logins as the ledger tells apart.
+    pub(super) fn sign_out(&mut self, id: KeyId, ends_at: UnixMillis) -> Answer {
+        if !self.api_keys.iter().any(|key| key.id == id) {
+            return Err(Rejection::UnknownKey);
+        }
+        self.sign_outs.push((id, ends_at));
+        Ok(Reply::Done)
     }
 
     pub(super) fn set_quota(&mut self, tenant: TenantId, quota: &Quota) -> Answer {
@@ -137,9 +174,9 @@ impl Model {
         if let Some(limit) = bytes_max.filter(|limit| mine.input_bytes + input_bytes > *limit) {
             return Err(Rejection::LimitReached { what: LimitedResource::TenantBytes, limit });
         }
+        let others = self.tenants.iter().flatten().count() as u64;
         for (what, limit, is_exceeded, used) in cluster {
-            let share = limit / (self.tenants.len() as u64 + 1);
-            if is_exceeded && (self.tenants.is_empty() || used >= share) {
+            if is_exceeded && (others == 0 || used >= limit / (others + 1)) {
                 return Err(Rejection::LimitReached { what, limit });
             }
         }

@@ -7,7 +7,8 @@ use proptest::prelude::*;
 
 fn asked(request: &HttpRequest) -> Result<ListTasks, Problem> {
     let (tenant, role) = (TenantId::DEFAULT, KeyRole::Read);
-    let caller = Caller { tenant, role, key: None, is_identified: false, is_operator: false };
+    let caller =
+        Caller { tenant, role, key: None, login: None, is_identified: false, is_operator: false };
     list_request(request, &caller)
 }
 

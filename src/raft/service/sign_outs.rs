@@ -1,0 +1,53 @@
+//! Passes a sign-out to the leader. Every other write tells its client to ask the leader. A browser
+//! cannot do that, because its cookie belongs to the host that it has opened.
+
+use super::RaftService;
+use crate::ledger::{Command, KeyId, UnixMillis};
+use crate::raft::local_node::LocalNode;
+use crate::raft::transport::{PeerReply, PeerRequest};
+use crate::raft::types::{Batch, NodeId};
+
+impl RaftService {
+    /// Asks the leader to propose [`Command::SignOut`]. Returns when the ledger has decided.
+    ///
+    /// # Errors
+    /// Says why that is not certain. Repeating the request is harmless.
+    pub(crate) async fn sign_out_at_leader(
+        &self,
+        key: KeyId,
+        ends_at: UnixMillis,
+    ) -> Result<(), String> {
+        let local = self.inner.local.clone();
+        let asking = async move {
+            let (leader, member) = local.leader().ok_or("there is no leader")?;
+            let (request, limit) =
+                (PeerRequest::SignOut { key, ends_at }, local.timing.proposal_time_limit);
+            match local.transport.call(leader, &member, request, limit).await {
+                Ok(PeerReply::SignedOut(result)) => result,
+                Ok(_) => Err("the leader answered another kind of request".to_owned()),
+                Err(error) => Err(error.to_string()),
+            }
+        };
+        self.on_runtime(asking).await.unwrap_or_else(|| Err("the node is stopping".to_owned()))
+    }
+}
+
+/// The leader's part. The member `from` has checked the login.
+pub(in crate::raft) async fn sign_out(
+    local: &LocalNode,
+    from: Option<NodeId>,
+    key: KeyId,
+    ends_at: UnixMillis,
+) -> Result<(), String> {
+    if from.is_none() {
+        return Err("only members may end logins".to_owned());
+    }
+    if local.elections.is_transferring() || local.elections.has_lost_majority() {
+        return Err("the leader accepts no changes at the moment".to_owned());
+    }
+    let written = local.raft.client_write(Batch::new(vec![Command::SignOut { key, ends_at }]));
+    match tokio::time::timeout(local.timing.proposal_time_limit, Box::pin(written)).await {
+        Ok(written) => written.map(drop).map_err(|error| error.to_string()),
+        Err(_) => Err("no majority answered in time".to_owned()),
+    }
+}
