@@ -1,5 +1,5 @@
-//! The paths of Sindri, a hosted prover that closes, so that its clients need only another address
-//! and another key.
+//! The paths of Sindri, a hosted prover, so that its clients need only another address and another
+//! API key.
 //!
 //! Field names and statuses are Sindri's. This file translates them, and has no functions of its
 //! own. What zkpnet does not have is refused with the way to do it here.
