@@ -39,7 +39,7 @@ fn the_backup_of_any_member_has_all_that_was_acknowledged() {
     }
 }
 
-/// Makes a new cluster from a backup and nothing else, as `docs/production.md` says.
+/// Makes a new cluster from a backup and nothing else, as `docs/backup.md` says.
 fn restore(cluster: &mut Cluster, first: &str, file: &str) {
     for host in [&cluster.coordinators[..], &["worker-1".to_owned()]].concat() {
         cluster.lose_disk(&host);
