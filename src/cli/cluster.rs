@@ -20,8 +20,7 @@ pub struct ClusterArgs {
 
 #[derive(Debug, clap::Subcommand)]
 enum ClusterCommand {
-    /// Show all members and their current state; exits with 1 and the reasons if a member is not
-    /// well, submissions are refused, or tasks are not proved
+    /// Show all members and what is wrong; exits with 1 and the reasons if a member is not well
     Status(StatusArgs),
     /// Wait until all members are well; for scripts that restart the coordinators one after the
     /// other
@@ -55,6 +54,9 @@ enum ClusterCommand {
 
 #[derive(Debug, clap::Args)]
 struct StatusArgs {
+    /// Also exit with 1 while submissions are refused or tasks are not proved
+    #[arg(long)]
+    strict: bool,
     #[command(flatten)]
     service: MemberService,
 }
@@ -183,9 +185,12 @@ fn removal_question(cluster: &Value, name: &str) -> String {
 fn status(args: &StatusArgs) -> Result<Verdict, Failure> {
     let service = &args.service;
     let examination = examine(&service.place()?, &service.client()?, HEALTH_LIMIT)?;
-    let faults = [examination.faults_of_members(), examination.others(true)].concat();
+    let of_members = examination.faults_of_members();
+    let faults = [of_members.clone(), examination.others(true)].concat();
     show(service, &examination, &examination.others(false), &faults)?;
-    Ok(if faults.is_empty() { Verdict::Done } else { Verdict::No })
+    // Scripts restart the next member when this succeeds. A full queue must not stop them.
+    let decisive = if args.strict { faults } else { of_members };
+    Ok(if decisive.is_empty() { Verdict::Done } else { Verdict::No })
 }
 
 fn show(

@@ -474,8 +474,8 @@ fn report_health(finding: &HealthFinding, report: &mut Report) {
         "storage_low" | "disk_low" => "free some space, or move the folder to a larger disk",
         _ => "search docs/troubleshooting.md for it",
     };
-    let is_problem = finding.affects_clients || is_of_members(finding);
-    let status = if is_problem { Status::Problem } else { Status::Warning };
+    // The exit code judges the members, like that of `cluster status`.
+    let status = if is_of_members(finding) { Status::Problem } else { Status::Warning };
     report.add(status, "health", finding.to_string(), advice);
 }
 

@@ -41,7 +41,7 @@ const FILE_THREADS: usize = 4;
 const FILE_QUEUE: usize = 256;
 /// Threads that check the inputs of users' circuits, and the length of their queue.
 const INPUT_THREADS: usize = 2;
-const INPUT_QUEUE: usize = 64;
+const INPUT_QUEUE: usize = 512;
 /// Each tenant has at most one key that waits to be made.
 const KEY_QUEUE: usize = Policy::TENANTS_MAX;
 

@@ -77,14 +77,15 @@ impl Site {
             }
             health
         });
-        let status = said_with(1, &self.run(&["cluster", "status"]));
+        let status = said_with(1, &self.run(&["cluster", "status", "--strict"]));
         assert!(status.split("NOT HEALTHY: ").nth(1).unwrap().contains(text), "{status}");
-        let doctor = said_with(1, &self.run(&["doctor"]));
+        let doctor = said_with(0, &self.run(&["doctor"]));
         assert!(
-            doctor.lines().any(|it| it.starts_with("problem") && it.contains(text)),
+            doctor.lines().any(|it| it.starts_with("warning") && it.contains(text)),
             "{doctor}"
         );
         // The script of a rolling restart goes on.
+        assert!(said_with(0, &self.run(&["cluster", "status"])).contains(text));
         said_with(0, &self.run(&["cluster", "wait", "--healthy", "--stable-for", "0ms"]));
         health
     }
@@ -123,7 +124,9 @@ fn a_worker_that_keeps_returning_tasks_does_not_count_as_available() {
 
     fs::remove_file(&cache).unwrap();
     proved(&site.client(), &task);
-    poll_until("health", || site.run(&["cluster", "status"]).status.success().then_some(()));
+    poll_until("health", || {
+        site.run(&["cluster", "status", "--strict"]).status.success().then_some(())
+    });
 }
 
 #[test]

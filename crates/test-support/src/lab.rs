@@ -233,9 +233,7 @@ impl Lab {
     /// Waits for a cluster of three voters that all have the same state.
     pub fn has_three_voters(&self, place: &Place) {
         poll_until("three voters with one state", || {
-            // `status` would also fail while tasks wait for a worker.
-            let args = ["wait", "--healthy", "--stable-for", "0ms", "--output", "json"];
-            let status = self.operate(place, &args);
+            let status = self.operate(place, &["status", "--output", "json"]);
             if !status.status.success() {
                 return None;
             }

@@ -239,7 +239,7 @@ impl Peers {
             Holding::Here(bytes) => bytes,
             Holding::Missing | Holding::Damaged => 0,
         };
-        let _turn = self.fetching.take(id.digest).await;
+        let turn = self.fetching.take(id.digest).await;
         let look = move |store: &Store| match (store.holding(id), check) {
             (Holding::Here(bytes), Some(check)) => match check(store, id) {
                 Ok(_) => Ok(Holding::Here(bytes)),
@@ -248,7 +248,10 @@ impl Peers {
             },
             (other, _) => Ok(other),
         };
-        let holding = self.for_size(bytes).with_store(look).await?.map_err(nowhere)?;
+        // The job keeps the turn, because it continues when the client leaves.
+        let look = move |store: &Store| (look(store), turn);
+        let (holding, _turn) = self.for_size(bytes).with_store(look).await?;
+        let holding = holding.map_err(nowhere)?;
         if let Holding::Here(_) = holding {
             return Ok(pin);
         }

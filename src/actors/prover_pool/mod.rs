@@ -285,6 +285,15 @@ impl ActorFuture<ProverPool> for ServeResources {
     }
 }
 
+impl Handler<Ask<Prove>> for ProverPool {
+    type Result = ();
+
+    fn handle(&mut self, Ask { message, reply }: Ask<Prove>, context: &mut Self::Context) {
+        let message = MakeProof { request: message, started: Arc::default() };
+        <Self as Handler<Ask<MakeProof>>>::handle(self, Ask { message, reply }, context);
+    }
+}
+
 impl Handler<Ask<MakeProof>> for ProverPool {
     type Result = ();
 

@@ -182,7 +182,14 @@ mod tests {
     #[test]
     fn a_tenant_sees_only_its_own_tasks_among_the_problems() {
         let (tenant, role) = (TenantId(7), KeyRole::Read);
-        let caller = Caller { tenant, role, key: None, is_identified: true, is_operator: false };
+        let caller = Caller {
+            tenant,
+            role,
+            key: None,
+            login: None,
+            is_identified: true,
+            is_operator: false,
+        };
         let viewer = Viewer { caller, tenant: "team".into() };
         let mut health = healthy();
         health.unserved = vec![(unserved("secret:v1"), 41), (unserved("7/own:v1"), 3)];

@@ -63,7 +63,8 @@ mod tests {
         let take = |tenant, is_identified, route| {
             let request = TestRequest::post().app_data(limits.clone()).to_http_request();
             let (tenant, role) = (TenantId(tenant), KeyRole::Admin);
-            let caller = Caller { tenant, role, key: None, is_identified, is_operator: false };
+            let caller =
+                Caller { tenant, role, key: None, login: None, is_identified, is_operator: false };
             request.extensions_mut().insert(caller);
             take_slots(&request, route).ok()
         };

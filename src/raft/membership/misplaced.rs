@@ -73,12 +73,16 @@ pub(super) async fn probe_at(
 
 /// Checks the recorded address while this node is misplaced. Runs until it is aborted.
 pub(super) async fn watch_own_address(local: &LocalNode) {
-    let mut told = None::<Instant>;
+    let (mut told, mut has_seen_leader) = (None::<Instant>, false);
     loop {
         tokio::time::sleep(LOOK_EVERY).await;
         let Some(address) = local.addresses.unrecorded() else { continue };
         let Some(own) = own_record(local) else { continue };
-        if own.address == address || leads_here(local, own.address).await {
+        // A name may lead here only on this machine, as a cloned host's own name does. A leader's
+        // contact shows that it leads here from everywhere.
+        has_seen_leader =
+            local.addresses.is_waiting() && (has_seen_leader || others_have_leader(local).await);
+        if own.address == address || (!has_seen_leader && leads_here(local, own.address).await) {
             local.addresses.settle();
         } else if told.is_none_or(|told| told.elapsed() >= TELL_EVERY)
             && let Some(advice) = advice(local)
@@ -87,6 +91,12 @@ pub(super) async fn watch_own_address(local: &LocalNode) {
             tracing::warn!("{advice}");
         }
     }
+}
+
+async fn others_have_leader(local: &LocalNode) -> bool {
+    let others = local.membership().1.into_iter().filter(|(id, _)| *id != local.node);
+    let asked: Vec<_> = others.map(|(id, it)| probe_at(local, id, it.address, None)).collect();
+    join_all(asked).await.into_iter().flatten().any(|(report, _)| report.leader.is_some())
 }
 
 /// Whether this very process answers at the address.
