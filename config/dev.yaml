@@ -15,8 +15,8 @@ coordinator:
 
 # Authentication between the processes of a cluster.
 cluster:
-  # File with the cluster's token, at least 16 characters. A process with the token can connect as a
-  # member or as a worker, and can use the admin routes. Certificates (`raft.tls_enabled`,
+  # File with the cluster token, at least 16 characters. A process with the token can connect as a
+  # member or a worker, and can use the admin routes. Certificates (`raft.tls_enabled`,
   # `worker.tls_enabled`) are the alternative.
   # token_file:
   # Start even if others on the network can reach this process without a token or certificate.
@@ -24,12 +24,13 @@ cluster:
 
 # Authentication of the API's clients.
 auth:
-  # Refuse API requests without an API key (`zkpnet keys create`). A gateway that requires keys does
-  # so even if its coordinators do not. Default: true, unless `http.host` is a loopback address.
+  # Refuse API requests without an API key (`zkpnet keys create`). A gateway that requires API keys
+  # does so even if its coordinators do not. Default: true, unless `http.host` is a loopback
+  # address.
   # required:
-  # File with the public keys of your identity provider: a JWKS, or one key as PEM. With it, clients
-  # can send tokens of the provider (JWT) instead of API keys. The file is read again when it
-  # changes. Set the `jwt_` keys the same on every coordinator.
+  # File with the public keys of your identity provider: a JWKS, or one key as PEM. Clients can then
+  # send its tokens (JWT) instead of API keys. The file is reloaded when it changes. The `jwt_`
+  # settings must be the same on every coordinator.
   # jwt_key_file:
   # Issuer that tokens must have as `iss`. Needed with `auth.jwt_key_file`.
   # jwt_issuer:
@@ -37,39 +38,38 @@ auth:
   # jwt_audience:
   # Claim with the name of the client's tenant.
   jwt_tenant_claim: zkpnet_tenant
-  # Claim with the client's role: read, prove or admin. It can be a list, and then the highest role
-  # counts.
+  # Claim with the client's role: read, prove or admin. Of a list, the highest role counts.
   jwt_role_claim: zkpnet_role
 
 # The HTTP server: API, health and metrics.
 http:
-  # Host name or IP address to listen on. The default is the loopback address for a coordinator that
-  # advertises a loopback address and has neither a token nor certificates, unless
-  # `cluster.insecure` is set.
+  # Host name or IP address to listen on. `::` is every address of IPv6 and IPv4, and `0.0.0.0`
+  # every address of IPv4. Where the system has no sockets for both, `0.0.0.0` replaces the default
+  # `::`. The default is the loopback address for a coordinator that advertises a loopback address
+  # and has neither a token nor certificates, unless `cluster.insecure` is set.
   host: 127.0.0.1
   # Port to listen on. 0 selects any free port.
   port: 8080
-  # Certificate chain for HTTPS, PEM. If not set, the port serves plain HTTP. The process uses a new
-  # certificate as soon as its files are replaced.
+  # Certificate chain for HTTPS, PEM. If not set, the port serves plain HTTP. The certificate is
+  # reloaded when its files change.
   # tls_cert_file:
   # Private key of the certificate, PEM.
   # tls_key_file:
-  # Origins of the web pages that may use the API from a browser. `*` allows all pages, but they
-  # cannot send credentials of the browser. If not set, no page can read an answer.
+  # Origins of the web pages that may use the API (CORS). `*` allows all, but without the browser's
+  # credentials. If not set, no other origin can read a response.
   # cors_origins:
-  # Proxies in front of this process. Only their `X-Forwarded-For` is believed, and says whose
-  # address the logs show. On a coordinator, list the gateways.
+  # Proxies whose `X-Forwarded-For` is trusted for the client address in the logs. On a coordinator,
+  # list the gateways.
   # trusted_proxies:
   # Additional host names that a development node accepts, such as `host.docker.internal`. It
-  # refuses requests for other names, so that a web page cannot read it through a host name of its
-  # own. IP addresses and `localhost` are always accepted.
+  # refuses other names, to prevent DNS rebinding. IP addresses and `localhost` are always accepted.
   # allowed_hosts:
   # Threads that serve HTTP. If not set: one per core.
   # workers:
   # Largest request body. 100,000 leaves of 66 characters are about 7 MB.
   body_limit_bytes: 10MiB
-  # Largest witness that is sent as binary. It has 32 bytes for each wire. Gateways leave this limit
-  # to the leader.
+  # Largest binary witness. A witness has 32 bytes per wire. Gateways leave this limit to the
+  # leader.
   witness_bytes_max: 1GiB
   # Longest time from a request's first byte to its response, not counting the time that `?wait=`
   # asks for. A witness larger than `http.body_limit_bytes` has this time for each 128 KiB.
@@ -79,8 +79,8 @@ http:
 
 # Consensus: the replicated log and its members.
 raft:
-  # This node's name among the members. Never give it to another node, and never reuse it after this
-  # node's disk is lost. Default: `coordinator.id`.
+  # This node's name among the members. It must be unique. A node that has lost its disk may join
+  # again under the same name after `zkpnet cluster remove`. Default: `coordinator.id`.
   # node_id:
   # Port for Raft connections between the members.
   raft_port: 7000
@@ -103,9 +103,8 @@ raft:
   snapshot_entries: 10000
   # Bytes of log after which a snapshot is made.
   snapshot_log_bytes: 64MiB
-  # Newest version of the ledger's rules that this coordinator supports. If not set: the newest that
-  # its release knows. An older version here keeps the whole cluster on that version, so that the
-  # previous release can be installed again.
+  # Newest version of the ledger's rules that this coordinator supports. If not set: the newest of
+  # its release. An older version keeps the whole cluster on it, which allows a downgrade.
   # ledger_rules_max:
   # Maximum number of commands in one log entry.
   batch_commands_max: 256
@@ -116,64 +115,68 @@ raft:
 storage:
   # Directory of all stored data. Only one process at a time can use it.
   data_dir: data/dev
-  # Directory of proving and verifying keys. Default: `keys` in `storage.data_dir`.
+  # Directory of proving and verifying keys. A coordinator also stores circuit files and large
+  # inputs there. Default: `keys` in `storage.data_dir`.
   # keys_dir:
   # File with the data key, which encrypts the inputs of tasks. It must be the same on every
-  # coordinator. Further lines hold earlier keys. If not set, a node without other members creates
-  # `data.key` in `storage.data_dir`.
+  # coordinator. Further lines hold earlier data keys. If not set, a node without other members
+  # creates `data.key` in `storage.data_dir`.
   # key_file:
-  # Minimum free space on the disk of `raft.data_dir`. A coordinator with less reports this to the
-  # others. New tasks are refused (503) unless a majority of the coordinators has enough space. The
-  # remaining space is for finishing, archiving and removing existing tasks. No file is stored that
-  # would leave less on the disk of `storage.keys_dir`. 0 turns this check off.
+  # Minimum free space on the disk of `raft.data_dir`. New tasks are refused (503) unless a majority
+  # of the coordinators has it. The reserve is for finishing, archiving and deleting existing tasks.
+  # No file is stored that would leave less on the disk of `storage.keys_dir`. 0 turns the check
+  # off.
   free_bytes_min: 256MiB
-  # How often a coordinator begins to check all its keys, circuit files and large inputs against
-  # their digests. It reads at most 16 MiB in a second, and fetches damaged files again.
+  # How often a coordinator checks its proving keys, circuit files and large inputs against their
+  # digests. It reads at most 16 MiB per second, and fetches damaged files again.
   scrub_interval: 6h
 
-# Which keys the service proves with.
+# Which proving keys the service accepts.
 keys:
-  # The weakest accepted origin of a circuit's key. Tasks for circuits with a weaker key are refused
-  # (409). `any` also accepts keys for development: an attacker who controlled the machine that made
-  # such a key can forge proofs. For `ceremony`, add circuits with `--ptau`. Set the same on every
-  # coordinator.
+  # The weakest accepted origin of a circuit's proving key. Tasks for other circuits are refused
+  # (409). `any` also accepts development keys, whose toxic waste one machine knew: an attacker who
+  # controlled it can forge proofs. For `ceremony`, add circuits with `--ptau`. It must be the same
+  # on every coordinator.
   require: any
 
 # Limits, retries and retention of tasks.
 tasks:
   # Number of attempts before a task fails for good, unless its submission sets another number.
   max_attempts: 5
-  # Wait before the second attempt. It doubles before each further attempt.
+  # Back-off before the second attempt. It doubles with each further attempt.
   retry_backoff_base: 500ms
-  # Longest wait between two attempts.
+  # Longest back-off between two attempts.
   retry_backoff_max: 1m
   # How long a worker can hold a task without a heartbeat.
   lease_duration: 30s
-  # How long a worker can hold a task in total before another worker gets it. It should be far
-  # longer than the slowest proof takes.
+  # How long a worker can prove a task before another worker gets it. Waiting inside the worker does
+  # not count. It should be far longer than the slowest proof takes.
   attempt_time_max: 10m
-  # Maximum number of waiting tasks. Further tasks are refused with 429.
+  # Maximum number of open tasks: those that wait or are being proved. Further tasks are refused
+  # (429), unless their tenant uses less than an equal share of the limit.
   queued_tasks_max: 100000
-  # Maximum bytes of inputs of all tasks that wait or are being proved, without witnesses that are
-  # larger than a JSON request. Further tasks are refused with 429.
+  # Maximum size of the inputs of all open tasks, without witnesses that are larger than a JSON
+  # request. Further tasks are refused (429), unless their tenant uses less than an equal share of
+  # the limit.
   queued_input_bytes_max: 1GiB
-  # Maximum bytes of one tenant's large inputs and witnesses in tasks that wait or are being proved.
-  # Further ones are refused with 429.
+  # Maximum size of one tenant's large inputs and witnesses in open tasks. Further ones are refused
+  # (429).
   tenant_input_bytes_max: 16GiB
   # How long the ledger keeps a finished task.
   retention_age: 7d
-  # Maximum number of finished tasks in the ledger. Cancelled tasks and those past their deadline
-  # are removed first, then the oldest results.
+  # Maximum number of results in the ledger. The oldest results of the tenant with the most are
+  # deleted first. Cancelled tasks and those past their deadline have an additional sixteenth of
+  # this number.
   retention_count: 100000
-  # Minimum time that a result is kept. If `tasks.retention_count` results are all more recent than
-  # this, new tasks are refused with 429.
+  # Minimum time that a result is kept. If the ledger is full of newer results, tasks are refused
+  # (429), unless their tenant has less than an equal share of `tasks.retention_count`.
   retention_min: 10m
 
 # Messages to the servers of tenants when their tasks end.
 webhooks:
-  # Also send messages to private addresses, and over `http`. Everyone who may add a webhook can
-  # then send requests to the network of the coordinators. Set the same on every coordinator.
-  # Default: true for demo and dev on a loopback address, else false.
+  # Allow webhooks at private addresses, and over `http`. Every user who may add a webhook can then
+  # send requests into the coordinators' network. It must be the same on every coordinator. Default:
+  # true for demo and dev on a loopback address, else false.
   # allow_private:
 
 # The prover: its threads and memory.
@@ -183,29 +186,29 @@ prover:
   # slots:
   # Number of threads for all proofs together. If not set: one per core.
   # threads:
-  # Maximum memory for the proving keys of all circuits together. A key takes up to five times the
-  # size of its file. The least recently used keys are removed first.
+  # Maximum memory for the proving keys of all circuits. A `.zkey` takes 1.2 times its file size on
+  # BN254, and 1.6 times on BLS12-381. The key of a Merkle circuit takes up to 5 times. The least
+  # recently used keys are evicted first. A single larger key is still loaded.
   keys_memory_bytes_max: 2GiB
-  # Maximum memory for tables that speed up proofs with frequently used keys. It is part of
-  # `prover.keys_memory_bytes_max`. 0 turns the tables off.
+  # Maximum memory for precomputed MSM tables. Only frequently used Merkle circuits get them, and no
+  # circom circuit does. It is part of `prover.keys_memory_bytes_max`. 0 turns the tables off.
   tables_memory_bytes_max: 512MiB
-  # Maximum memory for proofs in progress, not counting keys. A proof waits until there is enough
-  # memory. A proof that needs more than the maximum is made alone.
+  # Maximum memory for proofs in progress, without proving keys. A proof waits until there is
+  # enough. One that needs more than the maximum runs alone.
   proofs_memory_bytes_max: 4GiB
-  # Maximum memory that a user's circuit may need, with its key and a proof. Tasks of larger
-  # circuits go to other workers, or wait for one. If not set: the memory of the machine, or the
-  # limit of the container. Set it if other processes need much of that.
+  # Maximum memory that a user's circuit may need for its proving key and one proof. Tasks of larger
+  # circuits go to other workers, or wait for one. If not set: the memory of the machine or
+  # container. Set it if other processes need much of that.
   # circuit_memory_bytes_max:
   # Circuits that are loaded at start, or as soon as they exist: a built-in one, `NAME:TAG`, or
-  # `TENANT/NAME:TAG`. Missing keys of Merkle circuits are created first.
+  # `TENANT/NAME:TAG`. Missing proving keys of Merkle circuits are generated first.
   preload: [merkle-poseidon-4]
 
-# The verifier. It checks proofs from worker processes before they are accepted, and proofs sent to
-# `POST /proofs/verify`.
+# Verification of proofs from worker processes, and of those sent to `POST /api/v1/proofs/verify`.
 verifier:
-  # Number of threads that check proofs.
+  # Number of threads that verify proofs.
   threads: 2
-  # Maximum number of proofs that wait to be checked. Further ones are refused with 503.
+  # Maximum number of proofs that wait for verification. Further ones are refused (503).
   queue: 256
 
 # This worker and its connection to the coordinators.
@@ -232,8 +235,7 @@ database:
   name: zkp_network
   # TLS mode of the connection: disable, prefer, require, verify-ca or verify-full.
   ssl_mode: prefer
-  # Certificates of the authorities that may have issued the server's certificate, PEM. `verify-ca`
-  # and `verify-full` need them.
+  # CA certificates for the server's certificate, PEM. `verify-ca` and `verify-full` need them.
   # ca_file:
   # Maximum number of connections from each coordinator to the server. Two of them are reserved for
   # archiving (one if the maximum is 2). The others serve reads.
@@ -252,8 +254,8 @@ database:
   retention_failed: 365d
   # How long the database keeps cancelled tasks.
   retention_cancelled: 90d
-  # Maximum number of tasks of each status in the database, unless one of the following keys sets
-  # another. The oldest are removed first.
+  # Maximum number of tasks of each status in the database, unless one of the next settings
+  # overrides it. The oldest are deleted first.
   retention_count: 100000000
   # Maximum number of completed tasks in the database. If not set: `retention_count`.
   # retention_count_completed:
@@ -274,12 +276,11 @@ tracing:
   # URL of the OpenTelemetry collector that receives spans over HTTP (OTLP, protobuf). `/v1/traces`
   # is appended to it. If not set, no spans are sent.
   # otlp_endpoint:
-  # One in this many traces is sent, if the trace begins in this process. For traces that a client
-  # began, the client decides.
+  # Export one in this many traces that begin in this process. For traces that a client began, the
+  # client decides.
   sample_one_in: 1
 
 # Shutdown of the process.
 shutdown:
-  # Time that the process has to shut down after SIGTERM. It does not wait longer for proofs in
-  # progress.
+  # Time to shut down after SIGTERM. The process waits no longer for proofs in progress.
   grace: 20s
