@@ -293,7 +293,7 @@ mod tests {
     #[test]
     fn what_is_no_host_is_refused() {
         let authority = DevelopmentCertificates::new().unwrap();
-        for wrong in ["", "a b", "http://host", "host:7000", "[::1]"] {
+        for wrong in ["", "a b", "http://host", "host:7000", "[::1]:7000"] {
             let issued = authority.issue(CertRole::Coordinator, &[wrong.to_owned()]);
             assert!(matches!(issued, Err(IssueError::Host(_))), "{wrong:?}");
         }

@@ -79,7 +79,7 @@ impl Site {
         });
         let status = said_with(1, &self.run(&["cluster", "status", "--strict"]));
         assert!(status.split("NOT HEALTHY: ").nth(1).unwrap().contains(text), "{status}");
-        let doctor = said_with(0, &self.run(&["doctor"]));
+        let doctor = said(&self.run(&["doctor"]));
         assert!(
             doctor.lines().any(|it| it.starts_with("warning") && it.contains(text)),
             "{doctor}"

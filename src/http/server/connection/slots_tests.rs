@@ -13,7 +13,8 @@ use futures_util::stream::pending;
 use std::future::poll_fn;
 use std::io::{self, ErrorKind};
 use std::pin::Pin;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use std::task::Poll;
+use tokio::io::{AsyncRead as _, AsyncReadExt, AsyncWriteExt, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
 
 /// Returns a client and the server's end of its connection.
@@ -68,7 +69,13 @@ async fn a_stream_of_events_ends_when_its_client_leaves_and_a_download_does_not(
         let mut next = || poll_fn(|cx| Pin::new(&mut body).poll_next(cx)).now_or_never();
         assert!(next().is_none());
         drop(client);
-        assert_eq!(server.read(&mut [0; 8]).await.unwrap(), 0);
+        // During a request, the stream notes the end and does not pass it on.
+        poll_fn(|cx| {
+            let read = Pin::new(&mut server).poll_read(cx, &mut ReadBuf::new(&mut [0; 8]));
+            assert!(read.is_pending());
+            if server.connection().is_client_done.get() { Poll::Ready(()) } else { Poll::Pending }
+        })
+        .await;
         assert_eq!(next().map(|piece| piece.map(drop)), expected, "{kind}");
     }
 }
