@@ -102,8 +102,13 @@ fn a_deleted_tenant_leaves_nothing_and_its_number_is_never_used_again() {
     let task = old.submit();
     let zkey = std::fs::read(age_check("bn128", "circuit.zkey")).unwrap();
     let zkey = hex::encode(Sha256::digest(zkey));
-    let has_key = |place: &Place| place.data.join("keys/circuits").join(&zkey).exists();
-    assert!(places.iter().any(has_key));
+    // A new cluster deletes no file of a circuit on its first day, so this asks what is needed.
+    let all_need = |files: u32| {
+        let sample = format!("zkpnet_files{{state=\"needed\"}} {files}");
+        let has_it = |text: String| text.lines().any(|line| line == sample);
+        places.iter().all(|it| has_it(it.client().get("/metrics").unwrap().text)).then_some(())
+    };
+    poll_until("the circuit's four files and the Merkle key", || all_need(5));
 
     assert_eq!(old.send("DELETE", "tenants/shop", &Value::Null).status, 403);
     let refusal = operator.run(1, &["tenant", "delete", "shop"]);
@@ -121,7 +126,7 @@ fn a_deleted_tenant_leaves_nothing_and_its_number_is_never_used_again() {
     for client in places.iter().map(Place::client).chain([gateway.clone()]) {
         poll_until("the key to end", || (old.at(&client).get("tasks").status == 401).then_some(()));
     }
-    poll_until("the files to go", || (!places.iter().any(has_key)).then_some(()));
+    poll_until("the files to be released", || all_need(1));
     let deleted = operator.run(0, &["tenant", "list", "--deleted"]);
     assert!(deleted.contains("shop") && deleted.contains("true"), "{deleted}");
 
