@@ -2,6 +2,7 @@
 //! limits of a request.
 
 use super::auth::clients::Access;
+use super::request::Precedence;
 use crate::actors::circuits::CircuitService;
 use crate::actors::cluster_service::ClusterService;
 use crate::actors::key_keeper::KeyKeeperHandle;
@@ -242,6 +243,7 @@ pub(crate) struct Limits {
     /// Threads for what would delay the other clients of a serving thread, such as parsing a large
     /// body. Their number bounds the memory of parsed bodies.
     pub(super) threads: CpuPool,
+    pub(crate) precedence: Precedence,
 }
 
 /// The default of `http.witness_bytes_max`.
@@ -284,6 +286,7 @@ impl Limits {
             requests: slots(REQUESTS_MAX),
             changes: slots(CHANGES_MAX),
             threads: CpuPool::fair("requests", num_cpus::get().min(THREADS_MAX), QUEUE),
+            precedence: Precedence::default(),
         }
     }
 

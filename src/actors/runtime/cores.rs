@@ -6,53 +6,53 @@
 
 use super::shares::Party;
 use crate::common::lock;
-use crate::ledger::TenantId;
 use crate::proof::wipe_stack;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-/// A tenant counts as active for this long after it has queued a job.
+/// A party counts as active for this long.
 const ACTIVE_FOR: Duration = Duration::from_secs(10);
 
+/// The tenants that have queued jobs.
 static ACTIVITY: Mutex<Activity> = Mutex::new(Activity { latest: None, of_another: None });
 
-struct Activity {
-    /// The tenant of the latest job.
-    latest: Option<(TenantId, Instant)>,
-    /// The latest job of any other tenant.
+/// Knows whether a party is alone.
+#[derive(Debug, Default)]
+pub(crate) struct Activity {
+    latest: Option<(Party, Instant)>,
+    /// When any other party than the latest was active.
     of_another: Option<Instant>,
 }
 
 impl Activity {
-    fn note(&mut self, tenant: TenantId, now: Instant) {
-        self.of_another = self.latest_except(tenant);
-        self.latest = Some((tenant, now));
+    pub(crate) fn note(&mut self, party: Party, now: Instant) {
+        self.of_another = self.latest_except(party);
+        self.latest = Some((party, now));
     }
 
-    fn latest_except(&self, tenant: TenantId) -> Option<Instant> {
-        self.latest.filter(|(of, _)| *of != tenant).map(|(_, at)| at).or(self.of_another)
+    fn latest_except(&self, party: Party) -> Option<Instant> {
+        self.latest.filter(|(of, _)| *of != party).map(|(_, at)| at).or(self.of_another)
     }
 
-    fn threads_for(&self, tenant: TenantId, threads: usize, now: Instant) -> usize {
-        let is_active = |at| now.saturating_duration_since(at) < ACTIVE_FOR;
-        if self.latest_except(tenant).is_some_and(is_active) {
-            (threads / 2).max(1)
-        } else {
-            threads
-        }
+    pub(crate) fn is_alone(&self, party: Party, now: Instant) -> bool {
+        self.latest_except(party).is_none_or(|at| now.saturating_duration_since(at) >= ACTIVE_FOR)
+    }
+
+    fn threads_for(&self, party: Party, threads: usize, now: Instant) -> usize {
+        if self.is_alone(party, now) { threads } else { (threads / 2).max(1) }
     }
 }
 
 pub(super) fn note_job(party: Party) {
-    if let Party::Tenant(tenant) = party {
-        lock(&ACTIVITY).note(tenant, Instant::now());
+    if let Party::Tenant(_) = party {
+        lock(&ACTIVITY).note(party, Instant::now());
     }
 }
 
 /// How many of these threads the party may use now.
 pub(super) fn threads_for(party: Party, threads: usize) -> usize {
     match party {
-        Party::Tenant(tenant) => lock(&ACTIVITY).threads_for(tenant, threads, Instant::now()),
+        Party::Tenant(_) => lock(&ACTIVITY).threads_for(party, threads, Instant::now()),
         _ => threads,
     }
 }
@@ -77,11 +77,12 @@ pub(crate) fn on_own_threads<T: Send>(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ledger::TenantId;
 
     #[test]
     fn a_tenant_has_all_threads_unless_another_one_was_active_a_moment_ago() {
-        let (mut activity, now) = (Activity { latest: None, of_another: None }, Instant::now());
-        let [busy, quiet] = [1, 2].map(TenantId);
+        let (mut activity, now) = (Activity::default(), Instant::now());
+        let [busy, quiet] = [1, 2].map(TenantId).map(Party::Tenant);
         activity.note(busy, now);
         assert_eq!(activity.threads_for(busy, 4, now), 4);
         activity.note(quiet, now);

@@ -130,7 +130,7 @@ pub(super) async fn put_write(
     mut outgoing: Outgoing,
 ) -> Result<Reply, Problem> {
     if let Some(bytes) = large_witness_bytes(request, limits) {
-        return witness::forward(state, &outgoing, payload, bytes).await;
+        return witness::forward(state, &outgoing, payload, bytes, limits).await;
     }
     let mut received = receive(request, payload, limits).await?;
     // The slot is taken only now, after the body has arrived. Otherwise slow clients could take all
@@ -209,8 +209,11 @@ fn room(of: &Shares, outgoing: &Outgoing) -> Result<Share, Problem> {
     let full = |_| {
         Problem::new(ProblemCode::Overloaded, "too many requests are in hand; nothing was stored")
     };
-    let credential = outgoing.headers.get(AUTHORIZATION).map(HeaderValue::as_bytes);
-    of.take(Party::of_authorization(credential)).map_err(full)
+    of.take(party_of(outgoing)).map_err(full)
+}
+
+fn party_of(outgoing: &Outgoing) -> Party {
+    Party::of_authorization(outgoing.headers.get(AUTHORIZATION).map(HeaderValue::as_bytes))
 }
 
 fn lost(error: &tokio::task::JoinError) -> Problem {

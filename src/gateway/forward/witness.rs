@@ -4,11 +4,13 @@
 //! leader first. After a failure, the client gets an error that lets it try again.
 
 use super::retries::{RetryPolicy, Verdict, verdict};
-use super::room;
+use super::{party_of, room};
 use crate::client::{BodySource, ExchangeError};
 use crate::gateway::coordinators::{Coordinator, Outgoing, Reply};
 use crate::gateway::{GatewayState, view};
-use crate::http::{Limits, PROVE_PATH, Problem, ProblemCode, next_chunk, streamed_bytes};
+use crate::http::{
+    Limits, PROVE_PATH, Party, Precedence, Problem, ProblemCode, next_chunk, streamed_bytes,
+};
 use actix_web::{HttpRequest, web};
 use bytes::Bytes;
 use std::sync::Arc;
@@ -28,12 +30,15 @@ struct Passing {
     payload: web::Payload,
     bytes_left: u64,
     silence_max: Duration,
+    precedence: Precedence,
+    party: Party,
 }
 
 impl BodySource for Passing {
     type Error = Problem;
 
     async fn next_piece(&mut self) -> Result<Bytes, Problem> {
+        self.precedence.pace(self.party, u64::MAX).await;
         let piece = next_chunk(&mut self.payload, Instant::now() + self.silence_max).await?;
         self.bytes_left = self.bytes_left.saturating_sub(piece.len() as u64);
         Ok(piece)
@@ -46,10 +51,17 @@ pub(super) async fn forward(
     outgoing: &Outgoing,
     payload: web::Payload,
     bytes: u64,
+    limits: &Limits,
 ) -> Result<Reply, Problem> {
     let _room = room(&state.writes, outgoing)?;
     let (coordinators, leader) = (&state.coordinators, leader(state).await?);
-    let mut body = Passing { payload, bytes_left: bytes, silence_max: state.request_timeout };
+    let mut body = Passing {
+        payload,
+        bytes_left: bytes,
+        silence_max: state.request_timeout,
+        precedence: limits.precedence.clone(),
+        party: party_of(outgoing),
+    };
     let result = tokio::select! {
         result = coordinators.upload(&leader, outgoing, bytes, &mut body) => result?,
         () = coordinators.deposed(&leader) =>

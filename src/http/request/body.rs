@@ -8,6 +8,7 @@
 
 use super::json::{Json, parse};
 use super::party::party_of;
+use super::precedence::Turn;
 use crate::actors::runtime::{JobError, Party, Share};
 use crate::http::access::{self, Caller};
 use crate::http::problem::{FieldError, Problem, ProblemCode};
@@ -26,17 +27,18 @@ const PARSED_APART_FROM_BYTES: usize = 32 << 10;
 /// How long such work may wait for a thread. Its client may have left by then.
 const THREAD_WAIT: Duration = Duration::from_secs(8);
 
-/// A body in memory. Its share of [`Limits::body_room`] is released when this is dropped.
+/// A body in memory. It holds a share of [`Limits::body_room`], and a large one a turn.
 pub(crate) struct Received {
     bytes: Vec<u8>,
     room: Share,
     /// The size that the body is expected to reach.
     expected: usize,
+    turn: Option<Turn>,
 }
 
 impl Received {
     pub(in crate::http) fn new(limits: &Limits, party: Party, expected: usize) -> Self {
-        Self { bytes: Vec::new(), room: limits.body_room.empty(party), expected }
+        Self { bytes: Vec::new(), room: limits.body_room.empty(party), expected, turn: None }
     }
 
     /// Memory is reserved as bytes arrive. A client could otherwise reserve it with a large
@@ -208,12 +210,15 @@ pub(crate) async fn receive(
     if expected > limits.body_bytes_max as u64 {
         return Err(too_large(limits));
     }
-    let received = Received::new(limits, party_of(request), expected as usize);
-    let reading = receive_chunks(payload, received, limits);
+    let party = party_of(request);
+    let received = Received::new(limits, party, expected as usize);
+    let announced = content_length(request.headers()).unwrap_or(0);
+    let reading = receive_chunks(payload, received, (party, announced), limits);
     let reading = tokio::time::timeout(limits.request_timeout, reading);
-    let received = reading.await.unwrap_or_else(|_| {
+    let mut received = reading.await.unwrap_or_else(|_| {
         Err(Problem::new(ProblemCode::RequestTimeout, "the body did not come in time"))
     })?;
+    received.turn = limits.precedence.turn(party, received.bytes.len() as u64).await;
     // A client that holds back its body must not be able to use a revoked key.
     let caller = request.extensions().get::<Caller>().copied();
     if let (Some(caller), Some(state)) = (caller, request.app_data::<web::Data<AppState>>()) {
@@ -225,6 +230,7 @@ pub(crate) async fn receive(
 async fn receive_chunks(
     mut payload: web::Payload,
     mut received: Received,
+    (party, announced): (Party, u64),
     limits: &Limits,
 ) -> Result<Received, Problem> {
     while let Some(chunk) = payload.next().await {
@@ -233,6 +239,7 @@ async fn receive_chunks(
             return Err(too_large(limits));
         }
         received.append(&chunk)?;
+        limits.precedence.pace(party, announced.max(received.bytes.len() as u64)).await;
     }
     Ok(received)
 }

@@ -1,9 +1,13 @@
 //! The party whose shares a request uses, and its slot among the requests in progress.
 
+use super::body::content_length;
+use super::precedence::Ahead;
 use crate::actors::runtime::{Party, Share};
 use crate::http::access::{Caller, is_administrative};
 use crate::http::problem::{Problem, ProblemCode};
 use crate::http::state::{AppState, Limits};
+use actix_web::body::{BodySize, MessageBody as _};
+use actix_web::dev::ServiceResponse;
 use actix_web::http::header::{AUTHORIZATION, HeaderValue};
 use actix_web::{HttpMessage as _, HttpRequest, web};
 
@@ -24,16 +28,23 @@ fn identified(request: &HttpRequest) -> Option<Party> {
     is_gateway.then(|| Party::of_authorization(Some(header)))
 }
 
+/// What a request in progress holds.
+#[derive(Default)]
+pub(in crate::http) struct Slots {
+    _shares: [Option<Share>; 2],
+    _ahead: Option<Ahead>,
+}
+
 /// Counts a request until the result is dropped, so that no tenant keeps all connections busy, or
 /// fills the leader's queue of commands. The cluster's token and requests without a key are free.
-pub(in crate::http) fn take_slots(
+pub(in crate::http) async fn take_slots(
     request: &HttpRequest,
     route: &str,
-) -> Result<[Option<Share>; 2], Problem> {
+) -> Result<Slots, Problem> {
     let (Some(party), Some(limits)) =
         (identified(request), request.app_data::<web::Data<Limits>>())
     else {
-        return Ok([None, None]);
+        return Ok(Slots::default());
     };
     let busy = |_| {
         let detail = "this tenant has too many requests in progress; nothing was stored";
@@ -45,7 +56,20 @@ pub(in crate::http) fn take_slots(
             || route.ends_with("/cancel")
             || route.ends_with("/delete"));
     let change = is_change.then(|| limits.changes.take(party)).transpose().map_err(busy)?;
-    Ok([Some(limits.requests.take(party).map_err(busy)?), change])
+    let shares = [Some(limits.requests.take(party).map_err(busy)?), change];
+    let ahead = limits.precedence.start(party, content_length(request.headers()).unwrap_or(0));
+    Ok(Slots { _shares: shares, _ahead: ahead.await })
+}
+
+/// A large response makes its party busy, as a large request does.
+pub(in crate::http) fn note_response(response: &ServiceResponse) {
+    let request = response.request();
+    if let BodySize::Sized(bytes) = response.response().body().size()
+        && let Some(limits) = request.app_data::<web::Data<Limits>>()
+        && let Some(party) = identified(request)
+    {
+        limits.precedence.note(party, bytes);
+    }
 }
 
 #[cfg(test)]

@@ -21,7 +21,7 @@ use crate::http::cors::{self, Cors};
 use crate::http::dashboard;
 use crate::http::problem::{Context, Problem, ProblemCode, ProblemPage, X_REQUEST_ID};
 use crate::http::rate_limit::RateLimit;
-use crate::http::request::{RequestId, context_of, streamed_bytes, take_slots};
+use crate::http::request::{RequestId, context_of, note_response, streamed_bytes, take_slots};
 use crate::http::state::{AppState, Limits};
 use crate::telemetry::table;
 use crate::telemetry::trace::{Attribute, Span, SpanKind};
@@ -67,7 +67,10 @@ pub(super) async fn observe<B: MessageBody + 'static>(
         None if preflight.is_some() => Ok(None),
         None => access::admit(&request, &seen.route).await,
     };
-    let admitted = admitted.and_then(|it| Ok((it, take_slots(request.request(), &seen.route)?)));
+    let admitted = match admitted {
+        Ok(caller) => take_slots(request.request(), &seen.route).await.map(|it| (caller, it)),
+        Err(problem) => Err(problem),
+    };
     let result = match admitted {
         Ok((caller, _slots)) => {
             seen.caller = caller;
@@ -100,6 +103,7 @@ pub(super) async fn observe<B: MessageBody + 'static>(
     wipe_soon();
     match result {
         Ok(answer) => {
+            note_response(&answer);
             let problem =
                 answer.response().error().and_then(|error| error.as_error::<Problem>()).cloned();
             // A gateway attaches the problem of the coordinator whose response it passes on.

@@ -1,0 +1,201 @@
+//! A quiet tenant's request goes ahead of a busy tenant's requests.
+//!
+//! Queues share the thread pools, but not the serving threads, the network, the disk or the Raft
+//! log. So a busy party pauses while a request of a quiet one is in progress: it starts no request
+//! and reads no more of a body. After a pause it runs freely for half as long. It therefore keeps
+//! a third of the time, and all of it while it is alone.
+//!
+//! A large body that has arrived is stored and copied to other members without a pause. So a party
+//! that is not alone gets one such body processed at a time.
+
+use crate::actors::runtime::{Activity, Party};
+use crate::common::lock;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tokio::sync::{Notify, oneshot};
+use tokio::time::Instant;
+
+/// How long a request keeps its precedence, and the longest pause. A request that takes longer
+/// waits for something else, such as a proof.
+const PRECEDENCE_FOR: Duration = Duration::from_millis(50);
+/// A party is busy if it starts a request while so many of its own have precedence.
+const AHEAD_MAX: usize = 3;
+/// A party is also busy if it sends or gets a larger body.
+const QUIET_BYTES_MAX: u64 = 1 << 20;
+const BUSY_FOR: Duration = Duration::from_secs(1);
+/// How long a large body keeps the next one waiting. One that takes longer mostly waits, too.
+const TURN_FOR: Duration = Duration::from_millis(200);
+/// After this time, a body is processed without a turn.
+const TURN_WAIT: Duration = Duration::from_secs(8);
+
+/// Clones share their state.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Precedence(Arc<Shared>);
+
+#[derive(Debug, Default)]
+struct Shared {
+    state: Mutex<State>,
+    /// A request with precedence has ended.
+    ended: Notify,
+}
+
+/// The end of a request's precedence, and a number that makes it unique.
+type Key = (Instant, u64);
+
+#[derive(Debug, Default)]
+struct State {
+    ahead: BTreeMap<Key, Party>,
+    numbers: u64,
+    busy: BTreeMap<Party, Busy>,
+    activity: Activity,
+}
+
+/// The large bodies of a party wait in order for this lock. It guards the latest turn: the signal
+/// of its end, and when it lapses.
+type Line = Arc<tokio::sync::Mutex<Option<(oneshot::Receiver<()>, Instant)>>>;
+
+/// The turn of a large body. It ends on drop.
+pub(super) type Turn = oneshot::Sender<()>;
+
+#[derive(Debug)]
+struct Busy {
+    until: Instant,
+    paused_since: Option<Instant>,
+    free_until: Instant,
+    line: Line,
+}
+
+/// A request that has precedence. That ends on drop.
+#[derive(Debug)]
+pub(in crate::http) struct Ahead {
+    of: Precedence,
+    key: Key,
+}
+
+impl Precedence {
+    /// Starts a request whose body has so many bytes. A busy party's request may wait here.
+    pub(in crate::http) async fn start(&self, party: Party, bytes: u64) -> Option<Ahead> {
+        self.note(party, bytes);
+        let key = lock(&self.0.state).start(party, Instant::now());
+        if key.is_none() {
+            self.give_way(party).await;
+        }
+        key.map(|key| Ahead { of: self.clone(), key })
+    }
+
+    /// Notes that the party sends or gets a body of at least so many bytes.
+    pub(in crate::http) fn note(&self, party: Party, bytes: u64) {
+        if bytes > QUIET_BYTES_MAX {
+            lock(&self.0.state).mark_busy(party, Instant::now());
+        }
+    }
+
+    /// Waits until more of a body of at least so many bytes may be read.
+    pub(crate) async fn pace(&self, party: Party, bytes: u64) {
+        if bytes > QUIET_BYTES_MAX {
+            self.note(party, bytes);
+            self.give_way(party).await;
+        }
+    }
+
+    /// Waits until a body of so many bytes may be processed.
+    pub(super) async fn turn(&self, party: Party, bytes: u64) -> Option<Turn> {
+        if bytes <= QUIET_BYTES_MAX {
+            return None;
+        }
+        let line = lock(&self.0.state).line(party, Instant::now())?;
+        let in_order = async {
+            let mut latest = line.lock().await;
+            if let Some((ended, lapses)) = &mut *latest {
+                let _ = tokio::time::timeout_at(*lapses, ended).await;
+                *latest = None;
+            }
+            self.pace(party, bytes).await;
+            let (turn, ended) = oneshot::channel();
+            *latest = Some((ended, Instant::now() + TURN_FOR));
+            turn
+        };
+        tokio::time::timeout(TURN_WAIT, in_order).await.ok()
+    }
+
+    async fn give_way(&self, party: Party) {
+        loop {
+            // This exists before the state is read, so that no end is missed.
+            let ended = self.0.ended.notified();
+            let Some(until) = lock(&self.0.state).pause(party, Instant::now()) else { return };
+            let _ = tokio::time::timeout_at(until, ended).await;
+        }
+    }
+}
+
+impl Drop for Ahead {
+    fn drop(&mut self) {
+        lock(&self.of.0.state).ahead.remove(&self.key);
+        self.of.0.ended.notify_waiters();
+    }
+}
+
+impl State {
+    /// The requests that have precedence, from the oldest to the latest.
+    fn ahead(&self, now: Instant) -> impl DoubleEndedIterator<Item = (Instant, Party)> {
+        self.ahead.range((now, u64::MAX)..).map(|(&(until, _), &party)| (until, party))
+    }
+
+    /// Gives a new request precedence, unless its party is busy.
+    fn start(&mut self, party: Party, now: Instant) -> Option<Key> {
+        self.activity.note(party, now.into_std());
+        if self.busy.get(&party).is_some_and(|busy| busy.until > now) {
+            return None;
+        }
+        if self.ahead(now).filter(|(_, of)| *of == party).count() >= AHEAD_MAX {
+            self.mark_busy(party, now);
+            return None;
+        }
+        self.numbers += 1;
+        let key = (now + PRECEDENCE_FOR, self.numbers);
+        self.ahead.insert(key, party);
+        Some(key)
+    }
+
+    fn mark_busy(&mut self, party: Party, now: Instant) {
+        let until = now + BUSY_FOR;
+        if let Some(busy) = self.busy.get_mut(&party) {
+            busy.until = until;
+        } else {
+            self.busy.retain(|_, busy| busy.until > now);
+            self.busy.insert(
+                party,
+                Busy { until, paused_since: None, free_until: now, line: Line::default() },
+            );
+        }
+    }
+
+    /// `None` if the party is alone.
+    fn line(&mut self, party: Party, now: Instant) -> Option<Line> {
+        self.mark_busy(party, now);
+        let is_alone = self.activity.is_alone(party, now.into_std());
+        self.busy.get(&party).filter(|_| !is_alone).map(|busy| Arc::clone(&busy.line))
+    }
+
+    /// Returns how long the party pauses at most. `None` lets it go on.
+    fn pause(&mut self, party: Party, now: Instant) -> Option<Instant> {
+        let latest = self.ahead(now).rfind(|(_, of)| *of != party);
+        let busy = self.busy.get_mut(&party).filter(|busy| busy.free_until <= now)?;
+        let since = busy.paused_since.take().unwrap_or(now);
+        match latest.map(|(until, _)| until.min(since + PRECEDENCE_FOR)) {
+            Some(until) if until > now => {
+                busy.paused_since = Some(since);
+                Some(until)
+            }
+            _ => {
+                busy.free_until = now + (now - since).min(PRECEDENCE_FOR) / 2;
+                None
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+#[path = "precedence_tests.rs"]
+mod tests;
