@@ -157,6 +157,9 @@ pub(super) async fn question(
 ) -> Result<HttpResponse, Problem> {
     let mut outgoing = outgoing(&request, &state, Method::POST, &id)?;
     let mut received = receive(&request, payload, &limits).await?;
+    if request.path().ends_with("/verify") || request.path().ends_with("/merkle/root") {
+        received.await_turn(&limits, party_of(&outgoing)).await;
+    }
     // Questions that wait for tasks must not take the places of writes.
     let is_waiting = waits(&outgoing.target).is_some();
     let room = room(if is_waiting { &state.waits } else { &state.writes }, &outgoing)?;

@@ -58,6 +58,13 @@ impl Received {
         Ok(())
     }
 
+    /// Waits for a turn to compute with this body. A large one has its turn already.
+    pub(crate) async fn await_turn(&mut self, limits: &Limits, party: Party) {
+        if self.turn.is_none() {
+            self.turn = limits.precedence.turn_to_compute(party).await;
+        }
+    }
+
     /// Takes the bytes out. Their share of the memory stays reserved while `self` lives.
     pub(crate) fn take_bytes(&mut self) -> Vec<u8> {
         std::mem::take(&mut self.bytes)

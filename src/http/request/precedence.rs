@@ -6,7 +6,8 @@
 //! a third of the time, and all of it while it is alone.
 //!
 //! A large body that has arrived is stored and copied to other members without a pause. So a party
-//! that is not alone gets one such body processed at a time.
+//! that is not alone gets one such body processed at a time. A gateway does the same
+//! with a busy party's computations, because only the leader sees who else is active.
 
 use crate::actors::runtime::{Activity, Party};
 use crate::common::lock;
@@ -24,9 +25,9 @@ const AHEAD_MAX: usize = 3;
 /// A party is also busy if it sends or gets a larger body.
 const QUIET_BYTES_MAX: u64 = 1 << 20;
 const BUSY_FOR: Duration = Duration::from_secs(1);
-/// How long a large body keeps the next one waiting. One that takes longer mostly waits, too.
+/// How long a turn keeps the next one waiting. A request that takes longer mostly waits, too.
 const TURN_FOR: Duration = Duration::from_millis(200);
-/// After this time, a body is processed without a turn.
+/// After this time, a request goes on without a turn.
 const TURN_WAIT: Duration = Duration::from_secs(8);
 
 /// Clones share their state.
@@ -51,11 +52,11 @@ struct State {
     activity: Activity,
 }
 
-/// The large bodies of a party wait in order for this lock. It guards the latest turn: the signal
+/// The requests of a party wait in order for this lock. It guards the latest turn: the signal
 /// of its end, and when it lapses.
 type Line = Arc<tokio::sync::Mutex<Option<(oneshot::Receiver<()>, Instant)>>>;
 
-/// The turn of a large body. It ends on drop.
+/// A turn ends on drop.
 pub(super) type Turn = oneshot::Sender<()>;
 
 #[derive(Debug)]
@@ -101,9 +102,16 @@ impl Precedence {
 
     /// Waits until a body of so many bytes may be processed.
     pub(super) async fn turn(&self, party: Party, bytes: u64) -> Option<Turn> {
-        if bytes <= QUIET_BYTES_MAX {
-            return None;
-        }
+        if bytes > QUIET_BYTES_MAX { self.queue_up(party).await } else { None }
+    }
+
+    /// Waits until a request that keeps a core busy may be passed on.
+    pub(super) async fn turn_to_compute(&self, party: Party) -> Option<Turn> {
+        let is_busy = lock(&self.0.state).is_busy(party, Instant::now());
+        if is_busy { self.queue_up(party).await } else { None }
+    }
+
+    async fn queue_up(&self, party: Party) -> Option<Turn> {
         let line = lock(&self.0.state).line(party, Instant::now())?;
         let in_order = async {
             let mut latest = line.lock().await;
@@ -111,7 +119,8 @@ impl Precedence {
                 let _ = tokio::time::timeout_at(*lapses, ended).await;
                 *latest = None;
             }
-            self.pace(party, bytes).await;
+            lock(&self.0.state).mark_busy(party, Instant::now());
+            self.give_way(party).await;
             let (turn, ended) = oneshot::channel();
             *latest = Some((ended, Instant::now() + TURN_FOR));
             turn
@@ -145,7 +154,7 @@ impl State {
     /// Gives a new request precedence, unless its party is busy.
     fn start(&mut self, party: Party, now: Instant) -> Option<Key> {
         self.activity.note(party, now.into_std());
-        if self.busy.get(&party).is_some_and(|busy| busy.until > now) {
+        if self.is_busy(party, now) {
             return None;
         }
         if self.ahead(now).filter(|(_, of)| *of == party).count() >= AHEAD_MAX {
@@ -156,6 +165,10 @@ impl State {
         let key = (now + PRECEDENCE_FOR, self.numbers);
         self.ahead.insert(key, party);
         Some(key)
+    }
+
+    fn is_busy(&self, party: Party, now: Instant) -> bool {
+        self.busy.get(&party).is_some_and(|busy| busy.until > now)
     }
 
     fn mark_busy(&mut self, party: Party, now: Instant) {
@@ -173,9 +186,11 @@ impl State {
 
     /// `None` if the party is alone.
     fn line(&mut self, party: Party, now: Instant) -> Option<Line> {
+        if self.activity.is_alone(party, now.into_std()) {
+            return None;
+        }
         self.mark_busy(party, now);
-        let is_alone = self.activity.is_alone(party, now.into_std());
-        self.busy.get(&party).filter(|_| !is_alone).map(|busy| Arc::clone(&busy.line))
+        self.busy.get(&party).map(|busy| Arc::clone(&busy.line))
     }
 
     /// Returns how long the party pauses at most. `None` lets it go on.

@@ -100,3 +100,15 @@ async fn large_bodies_take_turns_only_beside_another_tenant() {
     assert!(second.is_some());
     assert!(precedence.turn(BUSY, LARGE).await.is_some(), "a turn lapses");
 }
+
+#[tokio::test]
+async fn only_a_busy_tenant_takes_turns_to_compute() {
+    let precedence = Precedence::default();
+    drop(precedence.start(BUSY, LARGE).await);
+    drop(precedence.start(QUIET, 0).await);
+    assert!(matches!(precedence.turn_to_compute(QUIET).now_or_never(), Some(None)));
+    let first = precedence.turn(BUSY, LARGE).await;
+    assert!(first.is_some() && precedence.turn_to_compute(BUSY).now_or_never().is_none());
+    drop(first);
+    assert!(precedence.turn_to_compute(BUSY).await.is_some());
+}
