@@ -29,7 +29,7 @@ pub use problem::{ProblemBody, ProblemCode};
 pub use server::{HttpError, HttpOptions, RunningServer, openapi_json, start};
 pub use state::{AdminGate, AppState, Phase, Readiness};
 // The gateway serves the same API and reuses these items.
-pub(crate) use crate::actors::runtime::{Party, Share, Shares};
+pub(crate) use crate::actors::runtime::{Party, Precedence, Share, Shares};
 pub(crate) use access::KEY_REQUIRED_HEADER;
 pub(crate) use api::health::{Check, Finding, answer_readiness, livez, metrics_page};
 pub(crate) use api::iden3;
@@ -38,9 +38,7 @@ pub(crate) use api::tasks::read::requested_wait;
 pub(crate) use api::tasks::wait::{ENDED_MESSAGE, Wait};
 pub(crate) use auth::browser::wants_page;
 pub(crate) use problem::{PROBLEM_CODE_HEADER, Problem};
-pub(crate) use request::{
-    Precedence, RequestId, TRACEPARENT, next_chunk, receive, span_of, streamed_bytes,
-};
+pub(crate) use request::{RequestId, TRACEPARENT, next_chunk, receive, span_of, streamed_bytes};
 pub(crate) use server::{
     CLUSTER_HEADER, client_address, get, limits, post, root, serve, start_with, unknown_path,
 };

@@ -2,12 +2,11 @@
 //! limits of a request.
 
 use super::auth::clients::Access;
-use super::request::Precedence;
 use crate::actors::circuits::CircuitService;
 use crate::actors::cluster_service::ClusterService;
 use crate::actors::key_keeper::KeyKeeperHandle;
 use crate::actors::raft_node::RaftNodeHandle;
-use crate::actors::runtime::{CpuPool, Shares};
+use crate::actors::runtime::{CpuPool, Precedence, Shares};
 use crate::actors::tasks::TasksHandle;
 use crate::actors::webhooks::WebhooksHandle;
 use crate::actors::worker_registry::WorkerRegistryHandle;

@@ -18,14 +18,14 @@ static ACTIVITY: Mutex<Activity> = Mutex::new(Activity { latest: None, of_anothe
 
 /// Knows whether a party is alone.
 #[derive(Debug, Default)]
-pub(crate) struct Activity {
+pub(super) struct Activity {
     latest: Option<(Party, Instant)>,
     /// When any other party than the latest was active.
     of_another: Option<Instant>,
 }
 
 impl Activity {
-    pub(crate) fn note(&mut self, party: Party, now: Instant) {
+    pub(super) fn note(&mut self, party: Party, now: Instant) {
         self.of_another = self.latest_except(party);
         self.latest = Some((party, now));
     }
@@ -34,7 +34,7 @@ impl Activity {
         self.latest.filter(|(of, _)| *of != party).map(|(_, at)| at).or(self.of_another)
     }
 
-    pub(crate) fn is_alone(&self, party: Party, now: Instant) -> bool {
+    pub(super) fn is_alone(&self, party: Party, now: Instant) -> bool {
         self.latest_except(party).is_none_or(|at| now.saturating_duration_since(at) >= ACTIVE_FOR)
     }
 

@@ -11,15 +11,17 @@ mod cores;
 mod cpu_pool;
 mod guardian;
 mod loops;
+mod precedence;
 mod queues;
 mod shares;
 mod wiping;
 
 pub(crate) use cache::{Cache, Usage};
-pub(crate) use cores::{Activity, on_own_threads};
+pub(crate) use cores::on_own_threads;
 pub use cpu_pool::{CpuPool, JobError};
 pub use guardian::{GivenUp, Guardian, GuardianHandle, Supervised, Thread};
 pub use loops::Loops;
+pub(crate) use precedence::{Ahead, Precedence, Turn};
 pub(crate) use shares::{NoShare, Party, Share, Shares};
 pub(crate) use wiping::wipe_soon;
 

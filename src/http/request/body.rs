@@ -8,8 +8,7 @@
 
 use super::json::{Json, parse};
 use super::party::party_of;
-use super::precedence::Turn;
-use crate::actors::runtime::{JobError, Party, Share};
+use crate::actors::runtime::{JobError, Party, Share, Turn};
 use crate::http::access::{self, Caller};
 use crate::http::problem::{FieldError, Problem, ProblemCode};
 use crate::http::state::{AppState, BODY_FREE_BYTES, Limits};

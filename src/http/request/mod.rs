@@ -5,7 +5,6 @@ mod fields;
 mod id;
 mod json;
 mod party;
-mod precedence;
 mod times;
 
 pub(super) use body::{
@@ -19,6 +18,5 @@ pub(super) use fields::{
 pub(super) use id::context_of;
 pub(crate) use id::{RequestId, TRACEPARENT, span_of};
 pub(super) use json::{Json, parse, parse_verbatim, shown_key, text_of};
-pub(super) use party::{note_response, party_of, take_slots};
-pub(crate) use precedence::Precedence;
+pub(super) use party::{Slots, note_response, party_of, take_slots};
 pub(super) use times::{parse_rfc3339, rfc3339};

@@ -1,8 +1,6 @@
 //! The party whose shares a request uses, and its slot among the requests in progress.
 
-use super::body::content_length;
-use super::precedence::Ahead;
-use crate::actors::runtime::{Party, Share};
+use crate::actors::runtime::{Ahead, Party, Share};
 use crate::http::access::{Caller, is_administrative};
 use crate::http::problem::{Problem, ProblemCode};
 use crate::http::state::{AppState, Limits};
@@ -40,6 +38,7 @@ pub(in crate::http) struct Slots {
 pub(in crate::http) async fn take_slots(
     request: &HttpRequest,
     route: &str,
+    body_bytes: u64,
 ) -> Result<Slots, Problem> {
     let (Some(party), Some(limits)) =
         (identified(request), request.app_data::<web::Data<Limits>>())
@@ -57,8 +56,8 @@ pub(in crate::http) async fn take_slots(
             || route.ends_with("/delete"));
     let change = is_change.then(|| limits.changes.take(party)).transpose().map_err(busy)?;
     let shares = [Some(limits.requests.take(party).map_err(busy)?), change];
-    let ahead = limits.precedence.start(party, content_length(request.headers()).unwrap_or(0));
-    Ok(Slots { _shares: shares, _ahead: ahead.await })
+    let ahead = limits.precedence.start(party, body_bytes).await;
+    Ok(Slots { _shares: shares, _ahead: ahead })
 }
 
 /// A large response makes its party busy, as a large request does.
@@ -78,6 +77,7 @@ mod tests {
     use super::*;
     use crate::ledger::{KeyRole, TenantId};
     use actix_web::test::TestRequest;
+    use futures_util::FutureExt as _;
     use std::time::Duration;
 
     #[test]
@@ -90,13 +90,13 @@ mod tests {
             let caller =
                 Caller { tenant, role, key: None, login: None, is_identified, is_operator: false };
             request.extensions_mut().insert(caller);
-            take_slots(&request, route).ok()
+            take_slots(&request, route, 0).now_or_never().unwrap().ok()
         };
         for (route, most) in [("/api/v1/tasks/merkle", 750), ("/api/v1/tasks/{id}/cancel", 384)] {
             let held: Vec<_> = std::iter::from_fn(|| take(1, true, route)).collect();
             assert_eq!(held.len(), most);
             assert!(take(2, true, route).is_some());
-            assert!(take(0, false, route).unwrap().iter().all(Option::is_none));
+            assert!(take(0, false, route).unwrap()._shares.iter().all(Option::is_none));
         }
     }
 }

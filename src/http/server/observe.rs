@@ -21,7 +21,9 @@ use crate::http::cors::{self, Cors};
 use crate::http::dashboard;
 use crate::http::problem::{Context, Problem, ProblemCode, ProblemPage, X_REQUEST_ID};
 use crate::http::rate_limit::RateLimit;
-use crate::http::request::{RequestId, context_of, note_response, streamed_bytes, take_slots};
+use crate::http::request::{
+    RequestId, Slots, content_length, context_of, note_response, streamed_bytes, take_slots,
+};
 use crate::http::state::{AppState, Limits};
 use crate::telemetry::table;
 use crate::telemetry::trace::{Attribute, Span, SpanKind};
@@ -67,11 +69,7 @@ pub(super) async fn observe<B: MessageBody + 'static>(
         None if preflight.is_some() => Ok(None),
         None => access::admit(&request, &seen.route).await,
     };
-    let admitted = match admitted {
-        Ok(caller) => take_slots(request.request(), &seen.route).await.map(|it| (caller, it)),
-        Err(problem) => Err(problem),
-    };
-    let result = match admitted {
+    let result = match with_slots(admitted, &request, &seen.route).await {
         Ok((caller, _slots)) => {
             seen.caller = caller;
             seen.subject = request.extensions().get::<Subject>().cloned();
@@ -120,6 +118,15 @@ pub(super) async fn observe<B: MessageBody + 'static>(
             Err(problem.into())
         }
     }
+}
+
+async fn with_slots(
+    admitted: Result<Option<Caller>, Problem>,
+    request: &ServiceRequest,
+    route: &str,
+) -> Result<(Option<Caller>, Slots), Problem> {
+    let bytes = content_length(request.headers()).unwrap_or(0);
+    Ok((admitted?, take_slots(request.request(), route, bytes).await?))
 }
 
 /// Copies the URI and the values of the headers. They are views of the connection's buffer, and the

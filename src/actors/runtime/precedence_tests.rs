@@ -1,4 +1,4 @@
-//! Tests of `http::request::precedence`.
+//! Tests of `actors::runtime::precedence`.
 
 use super::*;
 use crate::ledger::TenantId;

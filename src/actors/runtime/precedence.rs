@@ -9,7 +9,8 @@
 //! that is not alone gets one such body processed at a time. A gateway does the same
 //! with a busy party's computations, because only the leader sees who else is active.
 
-use crate::actors::runtime::{Activity, Party};
+use super::cores::Activity;
+use super::shares::Party;
 use crate::common::lock;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -57,7 +58,7 @@ struct State {
 type Line = Arc<tokio::sync::Mutex<Option<(oneshot::Receiver<()>, Instant)>>>;
 
 /// A turn ends on drop.
-pub(super) type Turn = oneshot::Sender<()>;
+pub(crate) type Turn = oneshot::Sender<()>;
 
 #[derive(Debug)]
 struct Busy {
@@ -69,14 +70,14 @@ struct Busy {
 
 /// A request that has precedence. That ends on drop.
 #[derive(Debug)]
-pub(in crate::http) struct Ahead {
+pub(crate) struct Ahead {
     of: Precedence,
     key: Key,
 }
 
 impl Precedence {
     /// Starts a request whose body has so many bytes. A busy party's request may wait here.
-    pub(in crate::http) async fn start(&self, party: Party, bytes: u64) -> Option<Ahead> {
+    pub(crate) async fn start(&self, party: Party, bytes: u64) -> Option<Ahead> {
         self.note(party, bytes);
         let key = lock(&self.0.state).start(party, Instant::now());
         if key.is_none() {
@@ -86,7 +87,7 @@ impl Precedence {
     }
 
     /// Notes that the party sends or gets a body of at least so many bytes.
-    pub(in crate::http) fn note(&self, party: Party, bytes: u64) {
+    pub(crate) fn note(&self, party: Party, bytes: u64) {
         if bytes > QUIET_BYTES_MAX {
             lock(&self.0.state).mark_busy(party, Instant::now());
         }
@@ -101,12 +102,12 @@ impl Precedence {
     }
 
     /// Waits until a body of so many bytes may be processed.
-    pub(super) async fn turn(&self, party: Party, bytes: u64) -> Option<Turn> {
+    pub(crate) async fn turn(&self, party: Party, bytes: u64) -> Option<Turn> {
         if bytes > QUIET_BYTES_MAX { self.queue_up(party).await } else { None }
     }
 
     /// Waits until a request that keeps a core busy may be passed on.
-    pub(super) async fn turn_to_compute(&self, party: Party) -> Option<Turn> {
+    pub(crate) async fn turn_to_compute(&self, party: Party) -> Option<Turn> {
         let is_busy = lock(&self.0.state).is_busy(party, Instant::now());
         if is_busy { self.queue_up(party).await } else { None }
     }
