@@ -1,7 +1,23 @@
 #!/usr/bin/env bash
 # Makes a searchable book of the documentation, which works offline: target/book/index.html.
+#
+#   scripts/book.sh                   the book
+#   scripts/book.sh --pages FOLDER    only copies its pages, as Markdown
 set -euo pipefail
-cd "$(dirname "$0")/.."
+
+# pages FOLDER: the copy has the folders of the repository. So links between pages work in both.
+pages() {
+    mkdir -p "$1"
+    (cd "$root" && tar -c -- *.md LICENSE-* docs clients/*/README.md benches/peers/README.md crates/groth16/README.md) |
+        tar -x --no-same-owner -C "$1"
+}
+
+root=$(cd "$(dirname "$0")/.." && pwd)
+if [ "${1:-}" = --pages ]; then
+    pages "${2:?--pages wants a folder}"
+    exit
+fi
+cd "$root"
 tools="${XDG_CACHE_HOME:-$HOME/.cache}/zkpnet/mdbook-0.5.2"
 
 if [ ! -x "$tools/bin/mdbook" ]; then
@@ -14,11 +30,9 @@ if [ ! -x "$tools/bin/mdbook" ]; then
     fi
 fi
 
-# The book has the folders of the repository. So links between pages work in both.
 source=target/book-source
 rm -rf "$source"
-mkdir -p "$source"
-tar -c -- *.md LICENSE-* docs clients/*/README.md benches/peers/README.md crates/groth16/README.md | tar -x -C "$source"
+pages "$source"
 # mdbook looks for the list of pages in the root.
 sed 's,](,](docs/,; s,docs/\.\./,,' docs/SUMMARY.md > "$source/SUMMARY.md"
 "$tools/bin/mdbook" build docs

@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
 # Lints the new Python, JavaScript and shell files, and checks the types of those that are no tests.
+# It also lints GitHub's workflows.
 # A file is new unless scripts/lint/old-files.txt lists it. scripts/check.sh runs this script.
 #
 #   ./scripts/lint.sh
 #
 # It needs the Debian packages python3-venv, shellcheck and node-typescript, and installs the rest.
+# actionlint comes from the PATH or from micromamba.
 # shellcheck disable=SC2317 # `check` calls the functions by name
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -28,7 +30,7 @@ new_files() {
         sed 's,^\./,,' | sort | grep -vxFf scripts/lint/old-files.txt
 }
 
-shell=() python=() javascript=() python_source=() javascript_source=()
+shell=() python=() javascript=() python_source=() javascript_source=() workflows=()
 while read -r file; do
     case "${file##*/}" in
         *.sh | *.bash) shell+=("$file") ;;
@@ -40,6 +42,7 @@ while read -r file; do
             javascript+=("$file")
             [[ "/$file" == */tests/* ]] || javascript_source+=("$file")
             ;;
+        *.yml | *.yaml) [[ "$file" != .github/workflows/* ]] || workflows+=("$file") ;;
         *.*) ;;
         *) if sed 1q "$file" | grep -qE '^#!.*[/ ](ba|da)?sh\b'; then shell+=("$file"); fi ;;
     esac
@@ -81,6 +84,15 @@ type_javascript() {
         END { exit found }' scripts/lint/old-files.txt - <<< "$report"
 }
 
+actionlint="${XDG_CACHE_HOME:-$HOME/.cache}/zkpnet/actionlint-1.7.12"
+PATH="$PATH:$actionlint/bin"
+lint_workflows() {
+    if ! command -v actionlint > /dev/null; then
+        micromamba create -y -q -p "$actionlint" -c conda-forge actionlint=1.7.12 || return
+    fi
+    actionlint -oneline "$@"
+}
+
 failed=0
 # check FUNCTION FILE…
 check() {
@@ -92,4 +104,9 @@ check lint_python "${python[@]}"
 check lint_javascript "${javascript[@]}"
 check type_python "${python_source[@]}"
 check type_javascript "${javascript_source[@]}"
+if command -v actionlint > /dev/null || command -v micromamba > /dev/null; then
+    check lint_workflows "${workflows[@]}"
+else
+    echo "skipped lint_workflows: it needs actionlint or micromamba"
+fi
 exit "$failed"

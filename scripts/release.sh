@@ -1,12 +1,18 @@
 #!/usr/bin/env bash
 # Makes the files of a release, for x86-64 Linux, in target/release-files:
 #
-#   zkpnet-VERSION-linux.tar.gz      the programs zkpnet and zkpnet-bench, and example configurations
-#   zkpnet_VERSION_amd64.deb         the same as a Debian package, with systemd units
-#   zkp-coordinator-VERSION.tar.gz   the container image, for `docker load`
+#   zkpnet-VERSION-linux.tar.gz       the programs zkpnet and zkpnet-bench, example configurations, the manual
+#   zkpnet_VERSION_amd64.deb          the same as a Debian package, with systemd units
+#   zkp-coordinator-VERSION.tar.gz    the container image, for `docker load`
+#   zkpnet-VERSION-py3-none-any.whl   the Python client
+#   zkpnet-VERSION.tgz                the JavaScript client
 #   SHA256SUMS
 #
-#   scripts/release.sh                                    all of them; needs root, Docker and debootstrap
+#   scripts/release.sh                                    all of them; needs root, Docker, debootstrap,
+#                                                         python3-venv and npm
+#   scripts/release.sh --tag TAG                          the same, after the checks that gate a release;
+#                                                         also needs valgrind and the advisory database
+#   scripts/release.sh --clients FOLDER                   only the clients
 #   scripts/release.sh --deb PROGRAM FOLDER [OPTION…]     only the package, of a program that is built
 #                                                         already, with options of dpkg-deb; it takes
 #                                                         zkpnet-bench from the program's folder
@@ -15,20 +21,36 @@
 # glibc 2.28, so it runs on Debian 10, Ubuntu 20.04, RHEL 8 and everything newer. Without, it needs
 # the glibc of this machine.
 set -euo pipefail
+caller=$PWD
 cd "$(dirname "$0")/.."
 out=$PWD/target/release-files
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/zkpnet
 
 fail() { echo "release: $*" >&2; exit 1; }
+usage() { fail "usage: $0 [--tag TAG | --clients FOLDER | --deb PROGRAM FOLDER [OPTION…]]"; }
 [ "$(uname -sm)" = "Linux x86_64" ] || fail "releases are made on x86-64 Linux"
 
 temporary=$(mktemp -d)
 trap 'rm -rf --one-file-system "$temporary"' EXIT
 
+# absolute PATH: what a path means in the caller's folder.
+absolute() { if [[ "$1" == /* ]]; then echo "$1"; else echo "$caller/$1"; fi; }
+
 version_of() { "$1" --version | awk '{ print $2; exit }'; }
 
 # The newest glibc that a program asks for; nothing if it is static.
 glibc_of() { objdump -T "$1" 2> /dev/null | grep -o 'GLIBC_[0-9.]*' | sed 's/GLIBC_//' | sort -V | tail -n 1 || true; }
+
+# gates TAG: ends the script unless this commit may be released. The quick checks come first.
+gates() {
+    local version
+    version=$(sed -n '/^\[workspace.package\]/,/^$/s/^version = "\(.*\)"/\1/p' Cargo.toml)
+    [ "$1" = "v$version" ] || fail "the tag is $1, but the version in Cargo.toml needs the tag v$version"
+    scripts/deny.sh --release
+    scripts/sanitize.sh
+    scripts/contracts.sh
+    scripts/from-git.sh
+}
 
 # build: makes zkpnet, and zkpnet-bench beside it. Sets `program`.
 build() {
@@ -55,10 +77,35 @@ examples() {
     cp -r config/coordinator.yaml config/worker.yaml config/gateway.yaml config/prod "$1"
 }
 
+# manual FOLDER: copies the pages. The program's messages name them as `docs/….md`.
+manual() {
+    scripts/book.sh --pages "$1"
+    rm "$1"/docs/book.{css,toml}
+}
+
+# clients FOLDER: makes the wheel and npm's package. ZKPNET_PYTHON may name a Python with flit_core.
+clients() {
+    local python=${ZKPNET_PYTHON:-} pip=(-m pip --quiet --disable-pip-version-check) client
+    if [ -z "$python" ]; then
+        python3 -m venv "$temporary/venv"
+        python=$temporary/venv/bin/python
+        "$python" "${pip[@]}" install "$(grep '^flit_core==' tests/clients/requirements.txt)"
+    fi
+    mkdir -p "$1"
+    for client in python js; do
+        cp -r "clients/$client" "$temporary/$client"
+        cat LICENSE-MIT LICENSE-APACHE > "$temporary/$client/LICENSE"
+    done
+    "$python" "${pip[@]}" wheel --no-deps --no-index --no-build-isolation --wheel-dir "$1" "$temporary/python"
+    (cd "$temporary/js" && npm pack --offline --loglevel error --cache "$temporary/npm" --pack-destination "$1")
+}
+
 # deb PROGRAM FOLDER [OPTION…]: makes the Debian package.
 deb() {
     local program=$1 folder=$2 root=$temporary/deb version glibc bench
     shift 2
+    [ -f "$program" ] && [ -x "$program" ] || fail "$program is no program"
+    mkdir -p "$folder"
     version=$(version_of "$program")
     glibc=$(glibc_of "$program")
     mkdir -p "$root/DEBIAN" "$root"/usr/{bin,lib/systemd/system,share/doc/zkpnet,share/man/man1} \
@@ -82,6 +129,7 @@ deb() {
     "$program" completion fish > "$root/usr/share/fish/vendor_completions.d/zkpnet.fish"
     "$program" man --out "$root/usr/share/man/man1"
     gzip -9n "$root"/usr/share/man/man1/*
+    manual "$root/usr/share/doc/zkpnet"
     cat LICENSE-MIT LICENSE-APACHE > "$root/usr/share/doc/zkpnet/copyright"
     gzip -9nc CHANGELOG.md > "$root/usr/share/doc/zkpnet/changelog.gz"
 
@@ -97,6 +145,8 @@ Priority: optional
 Description: self-hosted service that makes zero-knowledge proofs
  Takes proof tasks over HTTP, stores them durably on several machines, and
  proves them with Groth16 on BLS12-381 or BN254.
+ .
+ The manual begins at /usr/share/doc/zkpnet/docs/README.md.
 EOF
     cat > "$root/DEBIAN/postinst" << 'EOF'
 #!/bin/sh
@@ -109,7 +159,6 @@ install -d -m 0700 -o zkp -g zkp /var/lib/zkp /var/backups/zkpnet
 # be restarted one after the other.
 if [ -d /run/systemd/system ]; then systemctl daemon-reload; fi
 EOF
-    # The tasks, the keys and their user stay, even with `purge`.
     cat > "$root/DEBIAN/prerm" << 'EOF'
 #!/bin/sh
 set -e
@@ -117,34 +166,64 @@ if [ "$1" = remove ] && [ -d /run/systemd/system ]; then
     systemctl disable --quiet --now zkpnet-backup.timer zkpnet-coordinator zkpnet-gateway zkpnet-worker || true
 fi
 EOF
-    chmod 0755 "$root"/DEBIAN/{postinst,prerm}
+    # Even `purge` deletes nothing that the package did not bring: without the data key, no backup
+    # can be restored.
+    cat > "$root/DEBIAN/postrm" << 'EOF'
+#!/bin/sh
+set -e
+if [ "$1" = remove ] && [ -d /run/systemd/system ]; then systemctl daemon-reload || true; fi
+if [ "$1" = purge ]; then
+    cat << 'END'
+zkpnet: the user zkp stays, and so do these secrets and data:
+  /etc/zkp             the configuration, the cluster's token, the data key, and private keys for TLS
+  /var/lib/zkp         tasks, circuits and proving keys
+  /var/backups/zkpnet  backups, which cannot be restored without the data key
+To delete them for good: rm -r /etc/zkp /var/lib/zkp /var/backups/zkpnet && userdel zkp
+END
+fi
+EOF
+    chmod 0755 "$root"/DEBIAN/{postinst,prerm,postrm}
     chmod -R u=rwX,go=rX "$root/usr"
     dpkg-deb --root-owner-group "$@" --build "$root" "$folder/zkpnet_${version}_amd64.deb"
 }
 
-if [ "${1:-}" = --deb ]; then
-    [ $# -ge 3 ] || fail "usage: $0 --deb PROGRAM FOLDER [OPTION…]"
-    shift
-    deb "$@"
-    exit
-fi
-[ $# = 0 ] || fail "usage: $0 [--deb PROGRAM FOLDER [OPTION…]]"
+case ${1:-} in
+    --deb)
+        [ $# -ge 3 ] || usage
+        deb "$(absolute "$2")" "$(absolute "$3")" "${@:4}"
+        exit
+        ;;
+    --clients)
+        [ $# = 2 ] || usage
+        clients "$(absolute "$2")"
+        exit
+        ;;
+    --tag)
+        [ $# = 2 ] || usage
+        gates "$2"
+        ;;
+    *) [ $# = 0 ] || usage ;;
+esac
 
 build
 version=$(version_of "$program")
 rm -rf "$out"
 mkdir -p "$out"
+clients "$out"
 
 folder=zkpnet-$version
+manual "$temporary/$folder"
 examples "$temporary/$folder/config"
-cp "$program" "$program-bench" LICENSE-MIT LICENSE-APACHE "$temporary/$folder/"
+cp "$program" "$program-bench" "$temporary/$folder/"
 tar -C "$temporary" --owner 0 --group 0 -czf "$out/$folder-linux.tar.gz" "$folder"
 deb "$program" "$out" -Zxz
 docker/ci/images.sh --binary "$program" "$version"
 docker save "zkp-coordinator:$version" | gzip > "$out/zkp-coordinator-$version.tar.gz"
 
-echo "release: a proof with the package in a clean Debian, and one with the image"
-docker run --rm --network none -v "$out:/release:ro" zkp-ci/debian sh -ec 'dpkg -i /release/*.deb; zkpnet demo; zkpnet bench --version'
+echo "release: the main job with the package in a clean Debian, and a proof with the image"
+docker run --rm --network none -v "$out:/release:ro" -v "$PWD/scripts/main-job.sh:/main-job.sh:ro" \
+    -v "$PWD/tests/fixtures/circom/bn128/age_check:/circuit:ro" zkp-ci/debian \
+    sh -ec 'dpkg -i /release/*.deb; /main-job.sh zkpnet /circuit; zkpnet demo; zkpnet bench --version'
 docker run --rm --network none "zkp-coordinator:$version" demo
 docker run --rm --network none "zkp-coordinator:$version" bench --version
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs the tests of the arithmetic that contains `unsafe` code with AddressSanitizer, which detects
 # accesses outside of allocated memory. This compiles the whole crate again, which takes some
-# minutes. `./scripts/test.sh --long` calls this script.
+# minutes. `./scripts/test.sh --long` and `./scripts/release.sh --tag` call this script.
 #
 # AddressSanitizer does not check assembly. Valgrind does, but it does not support AVX-512, so it
 # checks the products for AVX2.
@@ -12,11 +12,20 @@ cd "$(dirname "$0")/.."
 
 host="$(rustc --version --verbose | sed -n 's/^host: //p')"
 command -v valgrind > /dev/null || { echo "missing: valgrind (Debian package valgrind)" >&2; exit 1; }
+# The tests of the kernels are ignored unless they are asked for.
+kernels=" $(./scripts/kernels.sh | xargs) "
+[[ "$kernels" == *" with_avx2 "* ]] || { echo "the processor has no AVX2, so no kernel can be checked" >&2; exit 1; }
+ifma=()
+if [[ "$kernels" != *" with_ifma "* ]]; then
+    ifma=(--skip with_ifma)
+    echo "the tests with_ifma are skipped: they need a processor with AVX-512 IFMA"
+fi
 RUSTC_BOOTSTRAP=1 RUSTFLAGS="-Zsanitizer=address" cargo test --locked --release --target "$host" \
-    -p zkpnet -p zkpnet-groth16 --lib -- arith:: msm:: domain:: fixed_base:: miller:: scalars:: proof::poseidon
+    -p zkpnet -p zkpnet-groth16 --lib -- --include-ignored "${ifma[@]}" \
+    arith:: msm:: domain:: fixed_base:: miller:: scalars:: proof::poseidon
 
 triple="${host^^}"
 export "CARGO_TARGET_${triple//-/_}_RUNNER=valgrind --quiet --error-exitcode=9"
 # Valgrind is a hundred times slower, so this leaves out tests with thousands of points.
-PROPTEST_CASES=2 cargo test --locked -p zkpnet-groth16 --lib -- \
+PROPTEST_CASES=2 cargo test --locked -p zkpnet-groth16 --lib -- --include-ignored --skip with_ifma \
     arith:: scalars:: msm::endomorphism msm::tests::edge msm::tests::repeated

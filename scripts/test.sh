@@ -5,12 +5,17 @@
 #   ./scripts/test.sh           everything, bounded
 #   ./scripts/test.sh --long    also repetitions and what rarely changes: longer simulations, more
 #                               rounds of killing and fuzzing, all scenarios once more with an
-#                               archive, AddressSanitizer, and the evidence against little_raft
+#                               archive, AddressSanitizer, the Solidity compiler, an installation
+#                               from git, and the evidence against little_raft
 #
-# Some tests need a program that no registry has. Without it they are reported as skipped:
+# Some tests need instructions, or a program that no registry has prebuilt. Without that they are
+# reported as skipped:
 #
 #   with_circom     need `circom` on the PATH
 #   with_release    need ZKPNET_RELEASED, the path of the last release's `zkpnet`
+#   with_solar      need --long, which builds the Solidity compiler, or its path in ZKPNET_SOLAR
+#   with_avx2       need a processor with AVX2 and FMA
+#   with_ifma       need a processor with AVX-512 IFMA
 #
 # The build goes to $CARGO_TARGET_DIR if that is set, otherwise to a cache outside of the tree, so
 # that a fresh clone can use it: ${XDG_CACHE_HOME:-~/.cache}/zkpnet/target.
@@ -50,6 +55,7 @@ systemd-analyze                     systemd
 python3                             python3
 /usr/lib/python3*/ensurepip         python3-venv
 tsc                                 node-typescript
+npm                                 npm
 shellcheck                          shellcheck
 docker                              docker.io
 docker-compose                      docker-compose
@@ -87,6 +93,11 @@ else
     echo "ZKPNET_RELEASED names no program: $ZKPNET_RELEASED" >&2
     exit 2
 fi
+if [ -n "$long${ZKPNET_SOLAR:-}" ]; then possible+=(with_solar); else impossible+=(with_solar); fi
+kernels=" $(./scripts/kernels.sh | xargs) "
+for name in with_avx2 with_ifma; do
+    if [[ "$kernels" == *" $name "* ]]; then possible+=("$name"); else impossible+=("$name"); fi
+done
 
 step "tools"
 command -v cargo > /dev/null || { echo "missing: cargo; see https://rustup.rs" >&2; exit 1; }
@@ -140,33 +151,13 @@ trap 'kill "$images" 2> /dev/null || true' EXIT
 step "the documentation as a book"
 ./scripts/book.sh
 
-step "licences, bans and sources of the dependencies"
-deny="${XDG_CACHE_HOME:-$HOME/.cache}/zkpnet/cargo-deny-0.19.0"
-PATH="$PATH:$deny/bin"
-if ! cargo deny --version > /dev/null 2>&1; then
-    echo "installing cargo-deny (once)"
-    if command -v micromamba > /dev/null; then
-        micromamba create -y -q -p "$deny" -c conda-forge cargo-deny=0.19.0
-    else
-        cargo install --locked --quiet cargo-deny --target-dir "$CARGO_TARGET_DIR/cargo-deny"
-        rm -rf "$CARGO_TARGET_DIR/cargo-deny"
-    fi
-fi
-cargo deny --log-level error check licenses bans sources
-# The advisory database lives in a git repository that not every machine can reach.
-if ! cargo deny --log-level error check advisories; then
-    if cargo deny fetch > /dev/null 2>&1; then exit 1; fi
-    echo "the advisory database cannot be fetched from here: advisories were NOT checked"
-fi
+step "licences, bans, sources and advisories of the dependencies"
+./scripts/deny.sh
 
-# The tests of crates/export compile its contracts again if this is set. solar comes from crates.io;
-# `solc` would need npm.
-export ZKPNET_SOLAR="${ZKPNET_SOLAR:-solar}"
-if ! "$ZKPNET_SOLAR" --version 2> /dev/null | grep "Version: 0.2.0" > /dev/null; then
-    step "installing the Solidity compiler solar (once)"
-    cargo install --locked --quiet solar-compiler@0.2.0 --target-dir "$CARGO_TARGET_DIR/solar"
-    rm -rf "$CARGO_TARGET_DIR/solar"
-    ZKPNET_SOLAR="${CARGO_INSTALL_ROOT:-${CARGO_HOME:-$HOME/.cargo}}/bin/solar"
+if [[ " ${possible[*]} " == *" with_solar "* ]]; then
+    step "the Solidity compiler"
+    ZKPNET_SOLAR="$(./scripts/contracts.sh --compiler)"
+    export ZKPNET_SOLAR
 fi
 
 # tests/clients runs our Python client, and programs of others.
@@ -213,7 +204,10 @@ patient=" sim memory wiping tidy scripts "
 computing=$!
 # All others contain elections, leases and further timeouts in real time. Two of them side by side
 # would take the processor from each other, and some need the same ports. So they run one at a time.
-suite units cargo test "${build[@]}" --no-fail-fast --lib
+# Without vector instructions, this test would pass with nothing to compare.
+empty=()
+if [[ "$kernels" != *" with_avx2 "* ]]; then empty=(--skip=eight_scalars_at_once); fi
+suite units cargo test "${build[@]}" --no-fail-fast --lib -- "${empty[@]}"
 targets() { cargo metadata --format-version 1 --no-deps --locked | jq -r "$1" | sort; }
 suite doc cargo test "${build[@]}" --no-fail-fast --doc
 suites="$(targets '.packages[].targets[] | select(.kind == ["test"]).name')"
@@ -225,7 +219,7 @@ wait "$images" || { cat "$logs/images"; echo "the images were not made: the test
 run compose
 run scenarios
 if [ ${#possible[@]} -gt 0 ]; then
-    # A test that needs both programs runs only if both are there.
+    # A test that needs two things runs only if both are there.
     suite optional cargo test "${build[@]}" --no-fail-fast --lib --test '*' -- \
         --ignored "${possible[@]}" "${impossible[@]/#/--skip=}"
 fi
@@ -237,6 +231,7 @@ if [ -n "$long" ]; then
     archived scenarios-archived --skip database_ --skip history --skip lab
     suite little-raft cargo test --locked --manifest-path evidence/little-raft/Cargo.toml
     suite sanitize ./scripts/sanitize.sh
+    suite from-git ./scripts/from-git.sh
 else
     # A new leader, a restart and a repeated key, each with an archive that has most of the tasks.
     # The scenarios `database_*` always have one.
@@ -250,9 +245,15 @@ grep -E '^(found|MISSED|UNCLEAR) ' "$logs/planted.log" || true
 # count WHAT LOG…: the sum over the lines in which each test program counts its tests.
 count() { cat "${@:2}" | awk -v what="$1" '/^test result:/ { for (i = 1; i < NF; i++) if ($(i + 1) == what ";") sum += $i } END { print sum + 0 }'; }
 step "summary"
-declare -A needs=([with_circom]="circom on the PATH" [with_release]="a program in ZKPNET_RELEASED")
+declare -A needs=(
+    [with_circom]="circom on the PATH"
+    [with_release]="a program in ZKPNET_RELEASED"
+    [with_solar]="--long, or a program in ZKPNET_SOLAR"
+    [with_avx2]="a processor with AVX2 and FMA"
+    [with_ifma]="a processor with AVX-512 IFMA"
+)
 for name in "${impossible[@]}"; do echo "the tests $name were skipped: they need ${needs[$name]}"; done
-skipped="$(count ignored "$logs"/*.log)"
+skipped=$(($(count ignored "$logs"/*.log) + ${#empty[@]}))
 if [ -e "$logs/optional.log" ]; then
     # The logs of their own suites count these tests as ignored.
     skipped=$((skipped - $(count passed "$logs/optional.log") - $(count failed "$logs/optional.log")))

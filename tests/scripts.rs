@@ -5,9 +5,12 @@
 //! must contain the messages that `docs/troubleshooting.md` quotes. The programs in
 //! `docs/merkle-trees.md` must compute the same roots as the service. systemd must accept the
 //! units, and the script next to them must keep the right backups. A Git checkout must not change
-//! any file. The linters must check new files.
+//! any file. The linters must check new files. `scripts/release.rs` tests how releases are made.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, missing_docs)]
+
+#[path = "scripts/release.rs"]
+mod release;
 
 use rand_core::{OsRng, RngCore};
 use std::collections::BTreeSet;
@@ -314,13 +317,14 @@ fn the_linters_report_faults_in_new_files_and_leave_old_files_and_fixtures_alone
         ("docker/unquoted", "#!/usr/bin/env bash\nls $1\n"),
         ("clients/js/untyped.js", untyped_js),
         ("clients/untyped.py", untyped_py),
+        (".github/workflows/no-jobs.yml", "on: push\n"),
     ];
     write(&faulty);
     let said = said_with(1, &lint());
     for (name, _) in faulty {
         assert!(said.contains(name), "{name} is not in:\n{said}");
     }
-    assert_eq!(said.matches("FAILED").count(), 5, "{said}");
+    assert_eq!(said.matches("FAILED").count(), 6, "{said}");
 }
 
 #[test]

@@ -102,7 +102,11 @@ fn what_cannot_be_restored_is_refused_in_words_of_its_own_and_nothing_is_made() 
     refused(
         "newer.zkpbak",
         &newer,
-        "has format 2, and this version of zkpnet (0.2.0) reads format 1",
+        concat!(
+            "has format 2, and this version of zkpnet (",
+            env!("CARGO_PKG_VERSION"),
+            ") reads format 1"
+        ),
     );
 
     let key = std::fs::read(lab.path("data.key")).unwrap();

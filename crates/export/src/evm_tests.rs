@@ -1,7 +1,7 @@
 //! Runs the contracts, with real proofs and with spoiled ones.
 //!
 //! The contracts in `contracts/compiled/` were made by the compiler `solar`. After a change, run
-//! `ZKPNET_SOLAR=solar REGENERATE=1 cargo test -p zkpnet-export --lib compiled`.
+//! `REGENERATE=1 scripts/contracts.sh`.
 
 #![allow(clippy::unwrap_used, clippy::panic)]
 
@@ -71,12 +71,12 @@ impl Chain {
     }
 }
 
-fn path(name: &str) -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(format!("contracts/compiled/{name}.hex"))
+fn path(name: &str, extension: &str) -> PathBuf {
+    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(format!("contracts/compiled/{name}.{extension}"))
 }
 
 fn compiled(name: &str) -> Vec<u8> {
-    hex::decode(fs::read_to_string(path(name)).unwrap().trim()).unwrap()
+    hex::decode(fs::read_to_string(path(name, "hex")).unwrap().trim()).unwrap()
 }
 
 fn general(key: &KeyPoints) -> Vec<u8> {
@@ -99,35 +99,54 @@ fn plus(number: &[u8], modulus: &[u8], width: usize) -> Vec<u8> {
     padded(&sum.to_bytes_be(), width)
 }
 
-#[test]
-fn the_compiled_contracts_are_those_in_the_source() {
-    let Some(solar) = env::var_os("ZKPNET_SOLAR") else {
-        // scripts/test.sh installs the compiler and sets the variable.
-        eprintln!("ZKPNET_SOLAR is not set: nothing was compiled");
-        return;
-    };
-    let folder = tempfile::tempdir().unwrap();
-    for curve in Curve::ALL {
-        let example = fixtures::example(curve);
-        for (name, source) in [
+/// The name and the source of each contract in `contracts/compiled/`.
+fn sources() -> impl Iterator<Item = (String, String)> {
+    Curve::ALL.into_iter().flat_map(|curve| {
+        [
             (general_name(curve).to_owned(), contract(curve).to_owned()),
-            (format!("age-check-{curve}"), solidity(&example.key, "age-check")),
-        ] {
-            let file = folder.path().join("contract.sol");
-            fs::write(&file, source).unwrap();
-            let output =
-                Command::new(&solar).args(["-Zcodegen", "--emit", "bin"]).arg(&file).output();
-            let output = output.unwrap();
-            let stderr = String::from_utf8_lossy(&output.stderr);
-            assert!(output.status.success(), "{name}: {stderr}");
-            let json: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
-            let contract = json["contracts"].as_object().unwrap().values().next().unwrap();
-            let code = contract["bin"].as_str().unwrap();
-            if env::var_os("REGENERATE").is_some() {
-                fs::write(path(&name), format!("{code}\n")).unwrap();
-            }
-            assert_eq!(fs::read_to_string(path(&name)).unwrap().trim(), code, "{name}");
+            (format!("age-check-{curve}"), solidity(&fixtures::example(curve).key, "age-check")),
+        ]
+    })
+}
+
+/// The text of a `.digests` file, which ties compiled code to its source.
+fn digests(source: &str, code: &[u8]) -> String {
+    let [source, code] = [source.as_bytes(), code].map(|bytes| hex::encode(keccak256(bytes)));
+    format!("source {source}\ncode {code}\n")
+}
+
+/// Building `solar` takes minutes. Only a run of it writes the digests, so they stand in for it.
+#[test]
+fn no_contract_has_changed_since_it_was_compiled() {
+    for (name, source) in sources() {
+        assert_eq!(
+            fs::read_to_string(path(&name, "digests")).unwrap(),
+            digests(&source, &compiled(&name)),
+            "{name} has changed: run `REGENERATE=1 scripts/contracts.sh`"
+        );
+    }
+}
+
+#[test]
+#[ignore = "needs the compiler solar; scripts/contracts.sh installs it"]
+fn with_solar_the_compiled_contracts_are_those_in_the_source() {
+    let solar = env::var_os("ZKPNET_SOLAR").unwrap_or_else(|| "solar".into());
+    let folder = tempfile::tempdir().unwrap();
+    for (name, source) in sources() {
+        let file = folder.path().join("contract.sol");
+        fs::write(&file, &source).unwrap();
+        let output = Command::new(&solar).args(["-Zcodegen", "--emit", "bin"]).arg(&file).output();
+        let output = output.unwrap_or_else(|error| panic!("{solar:?}: {error}"));
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success(), "{name}: {stderr}");
+        let json: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+        let contract = json["contracts"].as_object().unwrap().values().next().unwrap();
+        let code = contract["bin"].as_str().unwrap();
+        if env::var_os("REGENERATE").is_some() {
+            fs::write(path(&name, "hex"), format!("{code}\n")).unwrap();
+            fs::write(path(&name, "digests"), digests(&source, &compiled(&name))).unwrap();
         }
+        assert_eq!(fs::read_to_string(path(&name, "hex")).unwrap().trim(), code, "{name}");
     }
 }
 

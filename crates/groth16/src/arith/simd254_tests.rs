@@ -1,7 +1,8 @@
-//! Compares the operations on eight elements with arkworks, element by element, for all
-//! instructions that this processor has.
+//! Compares the operations on eight elements with arkworks, element by element.
+//!
+//! As in `simd_tests.rs`, each kernel's tests are ignored unless they are asked for.
 
-#![allow(clippy::unwrap_used)]
+#![allow(clippy::unwrap_used, clippy::expect_used)]
 
 use super::field::BaseField;
 use super::fma254::Fma254;
@@ -63,13 +64,8 @@ fn assert_is_arkworks<S: Simd<Element: Packed<Field = Fq>>>(
     assert_eq!(inverses, (!has_zero).then(|| x.map(|element| element.inverse().unwrap())));
 }
 
-fn assert_elements(x: &Eight, y: &Eight) {
-    if let Some(simd) = Fma254::<Fq>::detect() {
-        assert_is_arkworks(simd, [&gathered(simd, x), &gathered(simd, y)], [x, y]);
-    }
-    if let Some(simd) = Ifma254::<Fq>::detect() {
-        assert_is_arkworks(simd, [&gathered(simd, x), &gathered(simd, y)], [x, y]);
-    }
+fn assert_elements<S: Simd<Element: Packed<Field = Fq>>>(simd: S, x: &Eight, y: &Eight) {
+    assert_is_arkworks(simd, [&gathered(simd, x), &gathered(simd, y)], [x, y]);
 }
 
 /// An element in whose limbs the digits `low` and `high` take turns. Random elements have no such
@@ -97,18 +93,9 @@ proptest! {
         assert_eq!(packed.unpack(), element);
         assert_eq!(packed.negated().unpack(), -element);
     }
-
-    #[test]
-    fn eight_at_a_time_give_what_arkworks_gives(seeds in any::<[[u8; 32]; 16]>()) {
-        let [x, y] = [0, 8].map(|at| {
-            std::array::from_fn(|i| Fq::from_le_bytes_mod_order(&seeds[at + i]))
-        });
-        assert_elements(&x, &y);
-    }
 }
 
-#[test]
-fn the_extremes_of_the_field_are_those_of_arkworks() {
+fn assert_extremes_are_arkworks<S: Simd<Element: Packed<Field = Fq>>>(simd: S) {
     let one = <Fq as Field>::ONE;
     let half = Fq::new_unchecked(BigInt([0, 0, 0, 1 << 60]));
     let (zero, last) = (<Fq as BaseField>::ZERO, -one);
@@ -118,14 +105,47 @@ fn the_extremes_of_the_field_are_those_of_arkworks() {
     for shift in 0..8 {
         for (x, mut y) in [(x, x), (x, zeros), (zeros, x), (zeros, zeros)] {
             y.rotate_left(shift);
-            assert_elements(&x, &y);
+            assert_elements(simd, &x, &y);
         }
     }
 }
 
+macro_rules! kernel_tests {
+    ($module:ident, $simd:ty, $needs:literal) => {
+        mod $module {
+            use super::*;
+
+            fn simd() -> $simd {
+                <$simd>::detect().expect($needs)
+            }
+
+            proptest! {
+                #[test]
+                #[ignore = $needs]
+                fn eight_at_a_time_give_what_arkworks_gives(seeds in any::<[[u8; 32]; 16]>()) {
+                    let [x, y] = [0, 8].map(|at| {
+                        std::array::from_fn(|i| Fq::from_le_bytes_mod_order(&seeds[at + i]))
+                    });
+                    assert_elements(simd(), &x, &y);
+                }
+            }
+
+            #[test]
+            #[ignore = $needs]
+            fn the_extremes_of_the_field_are_those_of_arkworks() {
+                assert_extremes_are_arkworks(simd());
+            }
+        }
+    };
+}
+
+kernel_tests!(with_avx2, Fma254<Fq>, "needs AVX2 and FMA");
+kernel_tests!(with_ifma, Ifma254<Fq>, "needs AVX-512 IFMA");
+
 #[test]
-fn limbs_as_large_as_possible_multiply_as_in_arkworks() {
-    let Some(simd) = Fma254::<Fq>::detect() else { return };
+#[ignore = "needs AVX2 and FMA"]
+fn with_avx2_limbs_as_large_as_possible_multiply_as_in_arkworks() {
+    let simd = Fma254::<Fq>::detect().expect("needs AVX2 and FMA");
     let (full, top) = ((1 << 51) - 1, 1 << 51);
     // Half of the topmost limb of p is 0.378 · 2^50.
     let most = 3 << 47;

@@ -1,10 +1,10 @@
-//! Compares the operations on eight elements with `blst`, element by element, for all instructions
-//! that this processor has.
+//! Compares the operations on eight elements with `blst`, element by element.
+//!
+//! A test cannot skip itself while it runs. So each kernel's tests are ignored, and
+//! `scripts/test.sh` runs those whose instructions the processor has.
 
-#![allow(clippy::unwrap_used)]
+#![allow(clippy::unwrap_used, clippy::expect_used)]
 
-use super::fma::Fma;
-use super::ifma::Ifma;
 use super::packed::{Limbs, Packed, multiple_of_p};
 use super::simd::Simd;
 use crate::arith::field::BaseField;
@@ -47,11 +47,10 @@ fn scattered<S: Simd<Element: Packed<Field = blst_fp>>>(simd: S, lanes: &S::Lane
 
 /// Compares each operation on lanes with the same operation on elements.
 fn assert_is_blst<S: Simd<Element: Looked>>(
-    simd: Option<S>,
+    simd: S,
     x: &[blst_fp; 8],
     y: &[blst_fp; 8],
 ) -> TestCaseResult {
-    let Some(simd) = simd else { return Ok(()) };
     let (a, b) = (gathered(simd, x), gathered(simd, y));
     let is = |lanes: S::Lanes, expected: &dyn Fn(&blst_fp, &blst_fp) -> blst_fp| {
         prop_assert_eq!(scattered(simd, &lanes), zip(x, y, expected));
@@ -139,17 +138,18 @@ proptest! {
             packing_keeps::<Limbs<52>>(&element);
         }
     }
-
-    #[test]
-    fn eight_at_a_time_give_what_blst_gives(left in any::<u64>(), right in any::<u64>()) {
-        let (left, right) = (elements(left), elements(right));
-        assert_is_blst(Ifma::detect(), &left, &right)?;
-        assert_is_blst(Fma::detect(), &left, &right)?;
-    }
 }
 
 #[test]
-fn the_extremes_of_the_field_are_those_of_blst() {
+fn packing_keeps_the_extremes_of_the_field() {
+    let [one, ..] = elements(3).map(|element| element.mul(&element.invert()));
+    for extreme in [blst_fp::ZERO, one, one.neg()] {
+        packing_keeps::<Limbs<51>>(&extreme);
+        packing_keeps::<Limbs<52>>(&extreme);
+    }
+}
+
+fn assert_extremes_are_blst<S: Simd<Element: Looked>>(simd: S) {
     let [one, ..] = elements(3).map(|element| element.mul(&element.invert()));
     let minus_one = one.neg();
     let half = one.add(&one).invert();
@@ -161,13 +161,8 @@ fn the_extremes_of_the_field_are_those_of_blst() {
             [(extremes, extremes), (extremes, zeros), (zeros, extremes), (zeros, zeros)]
         {
             right.rotate_left(shift);
-            assert_is_blst(Ifma::detect(), &left, &right).unwrap();
-            assert_is_blst(Fma::detect(), &left, &right).unwrap();
+            assert_is_blst(simd, &left, &right).unwrap();
         }
-    }
-    for extreme in [blst_fp::ZERO, one, minus_one] {
-        packing_keeps::<Limbs<51>>(&extreme);
-        packing_keeps::<Limbs<52>>(&extreme);
     }
 }
 
@@ -183,8 +178,7 @@ fn element_of<const BITS: u32>(limbs: &Limbs<BITS>) -> blst_fp {
 }
 
 /// Multiplies limbs that are as large as possible. They do not occur in random elements.
-fn assert_full_limbs_multiply<const BITS: u32, S: Simd<Element = Limbs<BITS>>>(simd: Option<S>) {
-    let Some(simd) = simd else { return };
+fn assert_full_limbs_multiply<const BITS: u32, S: Simd<Element = Limbs<BITS>>>(simd: S) {
     let mask = (1 << BITS) - 1;
     // Full limbs below p, 16 p and 120 p, which are as large as the bounds for products of two
     // allow.
@@ -221,8 +215,7 @@ fn assert_full_limbs_multiply<const BITS: u32, S: Simd<Element = Limbs<BITS>>>(s
 
 /// Reduces numbers at which the quotient changes: n p - 1, n p and n p + 1. The estimated quotient
 /// must not be too large.
-fn assert_reduces_at_multiples<const BITS: u32, S: Simd<Element = Limbs<BITS>>>(simd: Option<S>) {
-    let Some(simd) = simd else { return };
+fn assert_reduces_at_multiples<const BITS: u32, S: Simd<Element = Limbs<BITS>>>(simd: S) {
     let unit = Limbs::<BITS>([1, 0, 0, 0, 0, 0, 0, 0]).unpack();
     for n in 1..1000 {
         let [mut below, at, mut above] = [multiple_of_p::<BITS>(n); 3];
@@ -239,26 +232,56 @@ fn assert_reduces_at_multiples<const BITS: u32, S: Simd<Element = Limbs<BITS>>>(
     }
 }
 
-#[test]
-fn multiples_of_the_modulus_are_taken_away_wherever_a_quotient_changes() {
-    assert_reduces_at_multiples::<52, _>(Ifma::detect());
-    assert_reduces_at_multiples::<51, _>(Fma::detect());
-}
-
-#[test]
-fn full_limbs_multiply_as_in_blst() {
-    assert_full_limbs_multiply::<52, _>(Ifma::detect());
-    assert_full_limbs_multiply::<51, _>(Fma::detect());
-}
-
-#[test]
-fn zero_has_no_inverse_whether_it_is_written_as_zero_or_as_the_modulus() {
-    fn assert_has_none<const BITS: u32, S: Simd<Element = Limbs<BITS>>>(simd: Option<S>) {
-        let Some(simd) = simd else { return };
-        for zero in [Limbs::BLANK, Limbs(multiple_of_p::<BITS>(1))] {
-            assert!(simd.inverses(&simd.everywhere(&zero)).is_none());
-        }
+fn assert_zero_has_no_inverse<const BITS: u32, S: Simd<Element = Limbs<BITS>>>(simd: S) {
+    for zero in [Limbs::BLANK, Limbs(multiple_of_p::<BITS>(1))] {
+        assert!(simd.inverses(&simd.everywhere(&zero)).is_none());
     }
-    assert_has_none::<52, _>(Ifma::detect());
-    assert_has_none::<51, _>(Fma::detect());
 }
+
+macro_rules! kernel_tests {
+    ($module:ident, $simd:ty, $bits:literal, $needs:literal) => {
+        mod $module {
+            use super::*;
+
+            fn simd() -> $simd {
+                <$simd>::detect().expect($needs)
+            }
+
+            proptest! {
+                #[test]
+                #[ignore = $needs]
+                fn eight_at_a_time_give_what_blst_gives(seeds in any::<[u64; 2]>()) {
+                    let [left, right] = seeds.map(elements);
+                    assert_is_blst(simd(), &left, &right)?;
+                }
+            }
+
+            #[test]
+            #[ignore = $needs]
+            fn the_extremes_of_the_field_are_those_of_blst() {
+                assert_extremes_are_blst(simd());
+            }
+
+            #[test]
+            #[ignore = $needs]
+            fn multiples_of_the_modulus_are_taken_away_wherever_a_quotient_changes() {
+                assert_reduces_at_multiples::<$bits, _>(simd());
+            }
+
+            #[test]
+            #[ignore = $needs]
+            fn full_limbs_multiply_as_in_blst() {
+                assert_full_limbs_multiply::<$bits, _>(simd());
+            }
+
+            #[test]
+            #[ignore = $needs]
+            fn zero_has_no_inverse_whether_it_is_written_as_zero_or_as_the_modulus() {
+                assert_zero_has_no_inverse::<$bits, _>(simd());
+            }
+        }
+    };
+}
+
+kernel_tests!(with_avx2, crate::arith::fma::Fma, 51, "needs AVX2 and FMA");
+kernel_tests!(with_ifma, crate::arith::ifma::Ifma, 52, "needs AVX-512 IFMA");

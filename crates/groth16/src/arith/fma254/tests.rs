@@ -1,13 +1,16 @@
 //! The bounds that the limbs of five times 51 bits depend on.
 
+#![allow(clippy::expect_used)]
+
 use super::*;
 use crate::arith::packed::Packed;
 use ark_bn254::Fq;
 use ark_ff::Field;
 
 #[test]
-fn products_and_reduced_elements_are_as_small_as_their_users_need() {
-    let Some(simd) = Fma254::<Fq>::detect() else { return };
+#[ignore = "needs AVX2 and FMA"]
+fn with_avx2_products_and_reduced_elements_are_as_small_as_their_users_need() {
+    let simd = Fma254::<Fq>::detect().expect("needs AVX2 and FMA");
     let top = |lanes: &Lanes| {
         let limbs = lanes.map(|half| half[LIMBS - 1]);
         // SAFETY: four floating-point numbers have the size of the vector, and all bits are valid.

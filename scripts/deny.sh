@@ -1,0 +1,30 @@
+#!/usr/bin/env bash
+# Checks the licences, bans, sources and advisories of the dependencies (deny.toml).
+#
+#   scripts/deny.sh              only warns if the advisory database cannot be fetched
+#   scripts/deny.sh --release    fails then
+set -euo pipefail
+cd "$(dirname "$0")/.."
+case "$*" in
+    "" | --release) ;;
+    *) echo "usage: $0 [--release]" >&2; exit 2 ;;
+esac
+
+tools="${XDG_CACHE_HOME:-$HOME/.cache}/zkpnet/cargo-deny-0.19.0"
+PATH="$PATH:$tools/bin"
+if ! cargo deny --version > /dev/null 2>&1; then
+    echo "installing cargo-deny (once)"
+    if command -v micromamba > /dev/null; then
+        micromamba create -y -q -p "$tools" -c conda-forge cargo-deny=0.19.0
+    else
+        # Without the variable, cargo builds in a temporary folder.
+        env -u CARGO_TARGET_DIR cargo install --locked --quiet cargo-deny@0.19.0 --root "$tools"
+    fi
+fi
+
+cargo deny --log-level error check licenses bans sources
+if cargo deny --log-level error check advisories; then exit; fi
+# The advisory database lives in a git repository that not every machine can reach.
+if cargo deny fetch > /dev/null 2>&1; then exit 1; fi
+echo "the advisory database cannot be fetched from here: advisories were NOT checked"
+[ "${1:-}" != --release ]
