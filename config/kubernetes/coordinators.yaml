@@ -62,7 +62,8 @@ spec:
             - { name: COORDINATOR_RAFT_ADVERTISE_ADDRESS, value: "$(POD_NAME).coordinator:7000" }
             # Used by the coordinator, and by `kubectl exec coordinator-0 -- zkpnet …`.
             - { name: ZKPNET_CLUSTER__TOKEN_FILE, value: /run/zkp/token }
-            - { name: ZKPNET_SERVER, value: "http://127.0.0.1:8090" }
+            - { name: ZKPNET_SERVER, value: "https://$(POD_NAME).coordinator:8090" }
+            - { name: ZKPNET_CA_FILE, value: /run/zkp/ca.pem }
           envFrom:
             # Exists only while the cluster is created.
             - configMapRef: { name: first-start, optional: true }
@@ -74,19 +75,20 @@ spec:
             - { name: http, containerPort: 8090 }
           # A coordinator without a cluster serves no HTTP until it has joined one.
           startupProbe:
-            httpGet: { path: /livez, port: http }
+            httpGet: { path: /livez, port: http, scheme: HTTPS }
             periodSeconds: 2
             failureThreshold: 300
           livenessProbe:
-            httpGet: { path: /livez, port: http }
+            httpGet: { path: /livez, port: http, scheme: HTTPS }
             timeoutSeconds: 5
           readinessProbe:
-            httpGet: { path: /readyz, port: http }
+            httpGet: { path: /readyz, port: http, scheme: HTTPS }
             periodSeconds: 5
             timeoutSeconds: 5
           resources:
-            requests: { cpu: "1", memory: 1Gi }
-            limits: { memory: 2Gi }
+            requests: { cpu: "1", memory: 2Gi }
+            # The leader checks inputs with up to four witness generators of 512 MiB.
+            limits: { memory: 4Gi }
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

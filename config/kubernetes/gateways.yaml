@@ -62,9 +62,15 @@ spec:
             capabilities: { drop: [ALL] }
           volumeMounts:
             - { name: config, mountPath: /etc/zkp, readOnly: true }
+            - { name: authority, mountPath: /run/zkp, readOnly: true }
       volumes:
         - name: config
           configMap: { name: gateway }
+        # Only the CA's certificate. The gateway gets none of the worker's keys.
+        - name: authority
+          secret:
+            secretName: worker
+            items: [{ key: ca.pem, path: ca.pem }]
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

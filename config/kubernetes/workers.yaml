@@ -16,7 +16,7 @@ spec:
       # These variables would have the prefix of the worker's settings.
       enableServiceLinks: false
       # Longer than `shutdown.grace`. The worker finishes its proofs in this time, or returns the tasks.
-      terminationGracePeriodSeconds: 45
+      terminationGracePeriodSeconds: 870
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -27,6 +27,10 @@ spec:
         - name: worker
           image: zkp-coordinator
           args: [worker, --config, /etc/zkp/worker.yaml]
+          env:
+            # Otherwise the worker would take a task for every core of its machine.
+            - name: WORKER_PROVER_THREADS
+              valueFrom: { resourceFieldRef: { resource: requests.cpu } }
           ports:
             - { name: http, containerPort: 8070 }
           livenessProbe:
@@ -38,7 +42,8 @@ spec:
             periodSeconds: 5
             timeoutSeconds: 5
           resources:
-            requests: { cpu: "2", memory: 7Gi }
+            # The storage is for `worker.circuit_files_bytes_max`, and the built-in circuits' keys.
+            requests: { cpu: "2", memory: 7Gi, ephemeral-storage: 10Gi }
             # More than prover.keys_memory_bytes_max and prover.proofs_memory_bytes_max together.
             limits: { memory: 7Gi }
           securityContext:

@@ -11,7 +11,7 @@ use super::raft_node::{
     Committed, Completeness, LeadershipChanged, RaftNodeHandle, Subscriber, leading_term,
 };
 use super::runtime::{GuardianHandle, Supervised};
-use crate::client::{HttpClient, HttpOptions};
+use crate::client::{HttpClient, HttpOptions, retry_after_ms};
 use crate::ledger::{
     BodyKey, Command, Delivery, DeliveryId, Event, Labels, Ledger, SendReport, SendResult, Task,
     TaskId, TaskStatus, TenantId, Term, UnixMillis, Webhook, WebhookCommand, WebhookId,
@@ -23,16 +23,15 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use hmac::{Hmac, KeyInit as _, Mac as _};
-use hyper::header::{CONTENT_TYPE, HeaderMap, RETRY_AFTER, USER_AGENT};
+use hyper::header::{CONTENT_TYPE, USER_AGENT};
 use hyper::{Request, Uri};
 use rand_core::{OsRng, RngCore as _};
+use rustls::RootCertStore;
 use sha2::Sha256;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 use std::time::Duration;
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc2822;
 use zeroize::Zeroizing;
 
 /// The time limit of one attempt, from the resolution of the name to the head of the answer.
@@ -157,11 +156,26 @@ impl Webhooks {
         allows_private: bool,
         write_body: Arc<WriteBody>,
     ) -> Result<WebhooksHandle, rustls::Error> {
+        Self::launch_trusting(None, guardian, raft, data_key, allows_private, write_body).await
+    }
+
+    /// The same, with `authorities` trusted in addition to those of browsers.
+    pub(crate) async fn launch_trusting(
+        authorities: Option<RootCertStore>,
+        guardian: &GuardianHandle,
+        raft: RaftNodeHandle,
+        data_key: DataKey,
+        allows_private: bool,
+        write_body: Arc<WriteBody>,
+    ) -> Result<WebhooksHandle, rustls::Error> {
         for outcome in ["delivered", "refused", "unanswered"] {
             table::WEBHOOK_ATTEMPTS.counter(&[outcome]).increment(0);
         }
         let is_allowed: fn(IpAddr) -> bool = if allows_private { |_| true } else { is_public };
-        let client = HttpClient::restricted(&HTTP, is_allowed)?;
+        let client = match authorities {
+            Some(own) => HttpClient::restricted_also_trusting(own, &HTTP, is_allowed)?,
+            None => HttpClient::restricted(&HTTP, is_allowed)?,
+        };
         let sender = Sender { raft: raft.clone(), client, data_key: data_key.clone(), write_body };
         let (factory_raft, sender) = (raft.clone(), Arc::new(sender));
         let factory = move || Self {
@@ -366,7 +380,7 @@ impl Sender {
         let (result, retry_after_ms) = match answer {
             Ok(answer) => (
                 SendResult::Answered(answer.status().as_u16()),
-                retry_after_ms(answer.headers(), self.raft.now()),
+                retry_after_ms(answer.headers(), self.raft.now().0),
             ),
             Err(reason) => (SendResult::no_answer(&reason), None),
         };
@@ -409,16 +423,6 @@ fn signature(secret: &[u8], id: &str, timestamp: u64, body: &[u8]) -> Option<Str
     let mac = Hmac::<Sha256>::new_from_slice(secret).ok()?;
     let mac = mac.chain_update(format!("{id}.{timestamp}.")).chain_update(body);
     Some(format!("v1,{}", STANDARD.encode(mac.finalize().into_bytes())))
-}
-
-/// How long the receiver wants to be left alone. The header has seconds or a date.
-fn retry_after_ms(headers: &HeaderMap, now: UnixMillis) -> Option<u64> {
-    let text = headers.get(RETRY_AFTER)?.to_str().ok()?.trim();
-    if let Ok(seconds) = text.parse::<u64>() {
-        return Some(seconds.saturating_mul(1000));
-    }
-    let date = OffsetDateTime::parse(text, &Rfc2822).ok()?.unix_timestamp();
-    Some(u64::try_from(date).ok()?.saturating_mul(1000).saturating_sub(now.0))
 }
 
 /// Whether an address belongs to the public internet.
@@ -569,20 +573,6 @@ mod tests {
         let long = format!("https://shop.example/{}", "a".repeat(Webhook::URL_BYTES_MAX));
         for url in ["", "/hook", "shop.example", "ftp://shop.example/", "https://a:b@c/", &long] {
             assert!(handle(true).check_url(url).is_err(), "{url}");
-        }
-    }
-
-    #[test]
-    fn a_receiver_says_in_seconds_or_with_a_date_when_to_come_back() {
-        let now = UnixMillis(1_445_412_470_000);
-        for (text, expected) in [
-            ("120", Some(120_000)),
-            ("Wed, 21 Oct 2015 07:28:00 GMT", Some(10_000)),
-            ("Wed, 21 Oct 2015 07:27:00 GMT", Some(0)),
-            ("soon", None),
-        ] {
-            let headers = HeaderMap::from_iter([(RETRY_AFTER, text.parse().unwrap())]);
-            assert_eq!(retry_after_ms(&headers, now), expected, "{text}");
         }
     }
 }

@@ -203,6 +203,8 @@ fn config(settings: &ArchiveSettings) -> tokio_postgres::Config {
         .dbname(&settings.database)
         .application_name("zkpnet")
         .ssl_mode(match settings.ssl_mode {
+            // The server offers no TLS on a Unix socket, and libpq asks for none there.
+            _ if settings.is_socket() => SslMode::Disable,
             ArchiveSslMode::Disable => SslMode::Disable,
             ArchiveSslMode::Prefer => SslMode::Prefer,
             ArchiveSslMode::Require | ArchiveSslMode::VerifyCa | ArchiveSslMode::VerifyFull => {

@@ -23,17 +23,22 @@ type Connected = (Client, JoinHandle<()>);
 pub(super) struct Dialler {
     host: String,
     port: u16,
+    is_socket: bool,
     tls: MakeRustlsConnect,
 }
 
 impl Dialler {
     pub(super) fn new(settings: &ArchiveSettings, tls: MakeRustlsConnect) -> Self {
-        Self { host: settings.host.clone(), port: settings.port, tls }
+        Self {
+            host: settings.host.clone(),
+            port: settings.port,
+            is_socket: settings.is_socket(),
+            tls,
+        }
     }
 
     pub(super) async fn dial(&self, config: &Config) -> Result<Connected, Error> {
-        // The driver takes such a host for the folder of a Unix socket.
-        if self.host.starts_with('/') {
+        if self.is_socket {
             let (client, connection) = config.connect(self.tls.clone()).await?;
             return Ok((client, tokio::spawn(run(connection))));
         }

@@ -34,6 +34,7 @@ pub use form::{ArchivePlace, ArchivedTask};
 pub use read::ArchiveCounts;
 pub use upkeep::{CoordinatorRow, RetentionRule, RetentionRules};
 
+use crate::tls::remedy;
 use std::error::Error as StdError;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -105,7 +106,12 @@ impl ArchiveError {
                     Self::Unavailable { operation, detail }
                 }
                 // An untrusted certificate, a server without TLS, or a missing password.
-                _ => Self::Rejected { operation, detail },
+                _ => match remedy(&detail) {
+                    Some(remedy) => {
+                        Self::Rejected { operation, detail: format!("{detail}; {remedy}") }
+                    }
+                    None => Self::Rejected { operation, detail },
+                },
             },
         }
     }
@@ -198,7 +204,7 @@ pub enum ArchiveSslMode {
     /// TLS if the server offers it.
     #[default]
     Prefer,
-    /// TLS with any certificate.
+    /// TLS with any certificate. With a CA file, the same as [`Self::VerifyCa`].
     Require,
     /// TLS with a certificate from a trusted authority, for any name.
     VerifyCa,
@@ -207,7 +213,7 @@ pub enum ArchiveSslMode {
 }
 
 impl ArchiveSslMode {
-    /// Whether the server's certificate is checked. This needs the certificates of the authorities.
+    /// Whether the server's certificate is always checked. This needs a CA file.
     #[must_use]
     pub const fn verifies(self) -> bool {
         matches!(self, Self::VerifyCa | Self::VerifyFull)
@@ -225,7 +231,7 @@ pub struct ArchiveSettings {
     pub database: String,
     pub ssl_mode: ArchiveSslMode,
     /// Certificates (PEM) of the authorities that may have issued the server's certificate, or a
-    /// self-signed certificate itself. Only the verifying modes use this file, and they require it.
+    /// self-signed certificate itself. The verifying modes need this file, and `Require` uses it.
     pub ca_file: Option<PathBuf>,
     /// Maximum number of connections. They are opened when needed. Two are reserved for the
     /// Archivist (one if the maximum is 2), the others serve client requests.
@@ -241,6 +247,11 @@ impl ArchiveSettings {
     /// Default for the maximum number of connections: one for batches, one for retention, and six
     /// for reads.
     pub const CONNECTIONS_MAX: usize = 8;
+
+    /// The driver takes an absolute path for the folder of a Unix socket.
+    fn is_socket(&self) -> bool {
+        self.host.starts_with('/')
+    }
 }
 
 impl fmt::Debug for ArchiveSettings {

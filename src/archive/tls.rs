@@ -1,10 +1,10 @@
 //! TLS for connections to PostgreSQL.
 //!
-//! `disable`, `prefer` and `require` accept any certificate, which protects only against passive
-//! listeners. `verify-ca` requires a certificate from a trusted authority. `verify-full` also
-//! requires that it is for the host's name. Only the certificate's alternative names count, not its
-//! common name. A self-signed certificate is trusted if the CA file contains it, as in libpq, and
-//! if it has not expired.
+//! `prefer`, and `require` without a CA file, accept any certificate, which protects only against
+//! passive listeners. `verify-ca` requires a certificate from a trusted authority, and so does
+//! `require` with a CA file, as in libpq. `verify-full` also requires that it is for the host's
+//! name. Only the certificate's alternative names count, not its common name. A self-signed
+//! certificate is trusted if the CA file contains it, and if it has not expired.
 
 use super::{ArchiveError, ArchiveSettings, ArchiveSslMode};
 use crate::tls::ServerCheck;
@@ -25,7 +25,9 @@ pub(super) fn connector(settings: &ArchiveSettings) -> Result<MakeRustlsConnect,
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let check = match (&settings.ca_file, settings.ssl_mode) {
         (Some(path), ArchiveSslMode::VerifyFull) => ServerCheck::full(authorities(path)?),
-        (Some(path), ArchiveSslMode::VerifyCa) => ServerCheck::without_name(authorities(path)?),
+        (Some(path), ArchiveSslMode::VerifyCa | ArchiveSslMode::Require) => {
+            ServerCheck::without_name(authorities(path)?)
+        }
         (None, mode) if mode.verifies() => {
             return Err(tls_rejected(
                 "verifying the server's certificate needs the file of its authority".to_owned(),

@@ -144,6 +144,10 @@ pub(super) fn verify_setup(args: &SetupArgs) -> Result<Verdict, Failure> {
         let name = printable(contribution.name.as_deref().unwrap_or_default());
         let hash = hex::encode(contribution.hash);
         lines.push(format!("contribution {}{kind} {name}\n  {hash}", number + 1));
+        if let Some(beacon) = &contribution.beacon {
+            let (value, log) = (hex::encode(&beacon.value), beacon.iterations_log);
+            lines.push(format!("  beacon {value}, hashed 2^{log} times"));
+        }
     }
     print_line(&lines.join("\n"))?;
     Ok(Verdict::Done)

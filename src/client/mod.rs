@@ -16,6 +16,7 @@ use crate::tls::{ServerCheck, remedy};
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Either, Full, LengthLimitError, Limited};
 use hyper::body::Incoming;
+use hyper::header::{HeaderMap, RETRY_AFTER};
 use hyper::{Request, Response};
 use hyper_rustls::{ConfigBuilderExt as _, HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
@@ -30,6 +31,8 @@ use std::error::Error;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc2822;
 
 // An HTTP client with limits on time and size. It follows no redirects.
 //
@@ -146,6 +149,8 @@ pub struct HttpClient {
     answer_bytes_max: usize,
     /// Whether errors say what an operator can do. A restricted client's errors are for tenants.
     names_remedies: bool,
+    /// Takes the requests to servers whose certificate is from none of this client's authorities.
+    fallback: Option<Box<Self>>,
 }
 
 impl HttpClient {
@@ -171,6 +176,19 @@ impl HttpClient {
         is_allowed: fn(IpAddr) -> bool,
     ) -> Result<Self, rustls::Error> {
         Self::build(Trust::Browsers, options, Some(is_allowed))
+    }
+
+    /// A restricted client that trusts these authorities in addition to those of browsers.
+    /// hyper-rustls does not reveal its list, so a server with a public certificate costs a second
+    /// handshake.
+    pub(crate) fn restricted_also_trusting(
+        authorities: RootCertStore,
+        options: &HttpOptions,
+        is_allowed: fn(IpAddr) -> bool,
+    ) -> Result<Self, rustls::Error> {
+        let fallback = Some(Box::new(Self::restricted(options, is_allowed)?));
+        let own = Self::build(Trust::Authorities(authorities), options, Some(is_allowed))?;
+        Ok(Self { fallback, ..own })
     }
 
     fn build(
@@ -203,7 +221,12 @@ impl HttpClient {
             .http1_max_headers(HEADERS_MAX)
             .build(connector);
         let names_remedies = is_allowed.is_none();
-        Ok(Self { client, answer_bytes_max: options.answer_bytes_max, names_remedies })
+        Ok(Self {
+            client,
+            answer_bytes_max: options.answer_bytes_max,
+            names_remedies,
+            fallback: None,
+        })
     }
 
     /// Sends a request and reads the whole answer.
@@ -234,7 +257,14 @@ impl HttpClient {
     }
 
     async fn send(&self, request: Request<Bytes>) -> Result<Response<Incoming>, ExchangeError> {
-        self.send_body(request.map(|bytes| Either::Left(Full::new(bytes)))).await
+        let whole = |request: Request<Bytes>| request.map(|bytes| Either::Left(Full::new(bytes)));
+        let Some(fallback) = &self.fallback else { return self.send_body(whole(request)).await };
+        match self.send_body(whole(request.clone())).await {
+            Err(ExchangeError::NotSent(reason)) if reason.contains("UnknownIssuer") => {
+                fallback.send_body(whole(request)).await
+            }
+            answer => answer,
+        }
     }
 
     async fn send_body(&self, request: Request<Body>) -> Result<Response<Incoming>, ExchangeError> {
@@ -272,6 +302,17 @@ async fn within<T>(
     part: impl Future<Output = Result<T, ExchangeError>>,
 ) -> Result<T, ExchangeError> {
     tokio::time::timeout(limit, part).await.unwrap_or(Err(ExchangeError::Late(limit)))
+}
+
+/// How long a server wants to be left alone. The header has seconds or a date. `now_ms` is the
+/// Unix time.
+pub(crate) fn retry_after_ms(headers: &HeaderMap, now_ms: u64) -> Option<u64> {
+    let text = headers.get(RETRY_AFTER)?.to_str().ok()?.trim();
+    if let Ok(seconds) = text.parse::<u64>() {
+        return Some(seconds.saturating_mul(1000));
+    }
+    let date = OffsetDateTime::parse(text, &Rfc2822).ok()?.unix_timestamp();
+    Some(u64::try_from(date).ok()?.saturating_mul(1000).saturating_sub(now_ms))
 }
 
 /// The causes of an error. The error itself only says in which phase it happened.
@@ -428,6 +469,20 @@ mod tests {
         let refused = client.begin(request, Duration::from_secs(30)).await.unwrap_err();
         assert!(refused.reason().contains("too long"), "{refused}");
         server.await.unwrap();
+    }
+
+    #[test]
+    fn a_server_says_in_seconds_or_with_a_date_when_to_come_back() {
+        let now = 1_445_412_470_000;
+        for (text, expected) in [
+            ("120", Some(120_000)),
+            ("Wed, 21 Oct 2015 07:28:00 GMT", Some(10_000)),
+            ("Wed, 21 Oct 2015 07:27:00 GMT", Some(0)),
+            ("soon", None),
+        ] {
+            let headers = HeaderMap::from_iter([(RETRY_AFTER, text.parse().unwrap())]);
+            assert_eq!(retry_after_ms(&headers, now), expected, "{text}");
+        }
     }
 
     fn texts(texts: &[&str]) -> Vec<String> {

@@ -132,13 +132,24 @@ pub(crate) trait Source {
     fn value<T: Value>(&mut self, spec: &'static KeySpec) -> Option<T>;
 }
 
-/// Declares one section: the struct, and its part of the table.
+/// The type that reads a key: that of its field, unless another one follows.
+macro_rules! reader {
+    ($field:ty) => {
+        $field
+    };
+    ($field:ty, $reader:ty) => {
+        $reader
+    };
+}
+
+/// Declares one section: the struct, and its part of the table. With `Option<A> as Option<B>`, a
+/// key is read as a `B` and converted.
 macro_rules! section {
     (
         $(#[doc = $section_doc:literal])+
         $name:ident = $section:literal
         $($(#[doc = $doc:literal])+
-        $field:ident: $ty:ty = $default:expr, $limits:expr, $roles:expr;)+
+        $field:ident: $ty:ty $(as $reader:ty)? = $default:expr, $limits:expr, $roles:expr;)+
     ) => {
         $(#[doc = $section_doc])+
         #[derive(Debug, Clone)]
@@ -154,26 +165,33 @@ macro_rules! section {
                     section: $section,
                     name: stringify!($field),
                     doc: concat!($($doc, "\n"),+),
-                    expected: <$ty as $crate::config::values::Value>::EXPECTED,
+                    expected: <$crate::config::keys::reader!($ty $(, $reader)?)
+                        as $crate::config::values::Value>::EXPECTED,
                     default: $default,
                     limits: $limits,
                     roles: $roles,
-                    optional: <$ty as $crate::config::values::Value>::OPTIONAL,
-                    secret: <$ty as $crate::config::values::Value>::SECRET,
-                    list: <$ty as $crate::config::values::Value>::LIST,
-                    plain_only: <$ty as $crate::config::values::Value>::PLAIN_ONLY,
-                    read: $crate::config::keys::read::<$ty>,
+                    optional: <$crate::config::keys::reader!($ty $(, $reader)?)
+                        as $crate::config::values::Value>::OPTIONAL,
+                    secret: <$crate::config::keys::reader!($ty $(, $reader)?)
+                        as $crate::config::values::Value>::SECRET,
+                    list: <$crate::config::keys::reader!($ty $(, $reader)?)
+                        as $crate::config::values::Value>::LIST,
+                    plain_only: <$crate::config::keys::reader!($ty $(, $reader)?)
+                        as $crate::config::values::Value>::PLAIN_ONLY,
+                    read: $crate::config::keys::read::<
+                        $crate::config::keys::reader!($ty $(, $reader)?)>,
                 },)+
             ];
 
             /// Reads every key before returning, so that the source can report all missing ones.
             pub(crate) fn fill(source: &mut impl $crate::config::keys::Source) -> Option<Self> {
                 let mut specs = Self::KEYS.iter();
-                $(let $field = specs.next().and_then(|spec| source.value::<$ty>(spec));)+
+                $(let $field: Option<$ty> = specs.next().and_then(|spec| source.value(spec))
+                    $(.map(|value: $reader| value.map(Into::into)))?;)+
                 Some($name { $($field: $field?,)+ })
             }
         }
     };
 }
 
-pub(crate) use section;
+pub(crate) use {reader, section};

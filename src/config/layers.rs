@@ -7,8 +7,9 @@
 //! reported together.
 
 use super::keys::{KeySpec, Raw, RawFault, Source, parse};
+use super::quoting::{quote, shown_file};
 use super::sections::{RETIRED_KEYS, RetiredKey, SECTIONS, key, keys};
-use super::values::{Address, Host, Id, Peer, Value, quote};
+use super::values::{Address, Host, Id, Peer, Value};
 use super::yaml::{Content, FILE_BYTES_MAX, Node, Position};
 use super::{ConfigError, Notice, Origin, Role};
 use std::collections::{BTreeMap, BTreeSet};
@@ -216,7 +217,7 @@ pub(crate) fn lay_file(path: &Path, layers: &mut Layers) {
 }
 
 fn read(path: &Path, name: &str) -> Result<Zeroizing<String>, ConfigError> {
-    let unreadable = |source| ConfigError::Unreadable { file: name.to_owned(), source };
+    let unreadable = |source| ConfigError::Unreadable { file: shown_file(name).to_owned(), source };
     let file = File::open(path).map_err(unreadable)?;
     let mut bytes = Zeroizing::new(Vec::new());
     file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(unreadable)?;

@@ -12,6 +12,7 @@
 
 mod keys;
 mod layers;
+mod quoting;
 mod render;
 mod rules;
 mod sections;
@@ -19,6 +20,7 @@ mod values;
 mod yaml;
 
 pub(crate) use layers::nearest;
+pub use quoting::REDACTED;
 pub use render::{commented_defaults, reference_markdown, render_effective};
 pub use rules::{check_files, is_mistake};
 pub use sections::{
@@ -29,7 +31,7 @@ pub use sections::{
 pub(crate) use values::parse_duration;
 pub use values::{
     Address, ByteSize, CircuitName, Host, HttpUrl, Id, KeyRequirement, LogFormat, LogLevel,
-    Network, Peer, REDACTED, Secret, SslMode, WebOrigin,
+    Network, Peer, Secret, SecretHeaders, SslMode, WebOrigin,
 };
 
 use layers::{Layers, Written};

@@ -5,8 +5,9 @@
 
 use super::keys::KeySpec;
 use super::layers::Layers;
+use super::quoting::shown_file;
 use super::sections::{self, Config, key};
-use super::values::SslMode;
+use super::values::{HttpUrl, SslMode};
 use super::{ConfigError, ConfigErrors, Loaded, Notice, Origin, Role};
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -27,6 +28,7 @@ pub(crate) fn check(config: &Config, layers: &mut Layers) {
     ports(config, layers);
     required_lists(config, layers);
     database(config, layers);
+    collector(config, layers);
     exposure(config, layers);
     identity_provider(config, layers);
 }
@@ -288,6 +290,20 @@ fn database(config: &Config, layers: &mut Layers) {
     let paths = ["database.ssl_mode", "database.ca_file"];
     let reason = "checking the server's certificate needs the authorities that may have issued it";
     conflict(layers, &paths, is_used && verifies && config.database.ca_file.is_none(), reason);
+    let is_ignored = matches!(config.database.ssl_mode, SslMode::Disable | SslMode::Prefer);
+    if is_used && is_ignored && config.database.ca_file.is_some() && applies(layers, &paths) {
+        let text = "this file is not used with `disable` or `prefer`; set `database.ssl_mode` to \
+                    verify-full";
+        advise(layers, "database.ca_file", text);
+    }
+    // psql takes a URL as the database's name. Here, the server's refusal would log its password.
+    for (path, text) in
+        [("database.name", &config.database.name), ("database.user", &config.database.user)]
+    {
+        let reason = "this is a URL or a connection string: write its parts as `host`, `port`, \
+                      `user`, `password` and `name`";
+        conflict(layers, &[path], text.contains("://") || text.contains("password="), reason);
+    }
     if is_used || layers.is_broken("database.host") {
         return;
     }
@@ -301,6 +317,16 @@ fn database(config: &Config, layers: &mut Layers) {
         .find(|spec| is_changed(spec));
     if let Some(spec) = set.filter(|spec| spec.roles.contains(layers.role)) {
         advise(layers, spec.path, "without `database.host` no database is used");
+    }
+}
+
+/// Warns about credentials for the collector that others on the network can read.
+fn collector(config: &Config, layers: &mut Layers) {
+    let tracing = &config.tracing;
+    let is_exposed = tracing.otlp_endpoint.as_ref().is_some_and(HttpUrl::is_exposed);
+    if is_exposed && tracing.otlp_headers.is_some() {
+        let text = "they are sent unencrypted; use https in `tracing.otlp_endpoint`";
+        advise(layers, "tracing.otlp_headers", text);
     }
 }
 
@@ -353,7 +379,7 @@ pub fn check_files(loaded: &Loaded) -> Result<(), ConfigErrors> {
         Some(ConfigError::Invalid {
             key: spec.path.to_owned(),
             origin,
-            reason: format!("cannot read {file}: {error}"),
+            reason: format!("cannot read {}: {error}", shown_file(file)),
         })
     });
     let errors: Vec<ConfigError> = errors.collect();
@@ -385,6 +411,7 @@ fn is_used(config: &Config, key: &str) -> bool {
         Some("raft") => config.raft.tls_enabled,
         Some("worker") => config.worker.tls_enabled,
         Some("database") => config.database.host.is_some(),
+        Some("tracing") => config.tracing.otlp_endpoint.is_some(),
         _ => true,
     }
 }

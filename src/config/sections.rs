@@ -7,8 +7,8 @@ use super::keys::BuiltIn::{Derived, PerRole, Same, Unset};
 use super::keys::Limits::{Between, Type};
 use super::keys::{KeySpec, Source, section};
 use super::values::{
-    Address, ByteSize, CircuitName, Host, HttpUrl, Id, KeyRequirement, LogFormat, LogLevel,
-    Network, Peer, Secret, SslMode, WebOrigin,
+    Address, ByteSize, CircuitName, DatabaseHost, Host, HttpUrl, Id, KeyRequirement, LogFormat,
+    LogLevel, Network, Peer, Secret, SecretHeaders, SslMode, WebOrigin,
 };
 use std::path::PathBuf;
 use std::time::Duration;
@@ -251,6 +251,9 @@ section! {
     /// then send requests into the coordinators' network. It must be the same on every coordinator.
     allow_private: bool = Derived("true for demo and dev on a loopback address, else false"),
         Type, Roles::LEDGER;
+    /// CA certificates for the receivers' HTTPS, PEM. They are trusted in addition to the CAs that
+    /// browsers trust.
+    ca_file: Option<PathBuf> = Unset, Type, Roles::LEDGER;
 }
 
 section! {
@@ -333,8 +336,9 @@ section! {
     /// PostgreSQL, which stores finished tasks and the audit trail. Without `database.host` no
     /// database is used, and the ledger keeps them.
     DatabaseConfig = "database"
-    /// Host name or IP address of the server. If not set, no database is used.
-    host: Option<Host> = Unset, Type, Roles::LEDGER;
+    /// The server. A folder, such as `/run/postgresql`, begins with `/`, and its socket is used
+    /// without TLS. If not set, no database is used.
+    host: Option<Host> as Option<DatabaseHost> = Unset, Type, Roles::LEDGER;
     /// Port of the server.
     port: u16 = Same("5432"), Between("1", "65535"), Roles::LEDGER;
     /// Role to log in as.
@@ -346,6 +350,7 @@ section! {
     /// TLS mode of the connection: disable, prefer, require, verify-ca or verify-full.
     ssl_mode: SslMode = Same("prefer"), Type, Roles::LEDGER;
     /// CA certificates for the server's certificate, PEM. `verify-ca` and `verify-full` need them.
+    /// With them, `require` is the same as `verify-ca`.
     ca_file: Option<PathBuf> = Unset, Type, Roles::LEDGER;
     /// Maximum number of connections from each coordinator to the server. Two of them are reserved
     /// for archiving (one if the maximum is 2). The others serve reads.
@@ -393,6 +398,11 @@ section! {
     /// URL of the OpenTelemetry collector that receives spans over HTTP (OTLP, protobuf).
     /// `/v1/traces` is appended to it. If not set, no spans are sent.
     otlp_endpoint: Option<HttpUrl> = Unset, Type, Roles::ALL;
+    /// Headers for the collector, such as `Authorization=Bearer%20TOKEN`. Values are
+    /// percent-decoded, as in `OTEL_EXPORTER_OTLP_HEADERS`.
+    otlp_headers: Option<SecretHeaders> = Unset, Type, Roles::ALL;
+    /// CA certificates for the collector's HTTPS, PEM. If not set: the CAs that browsers trust.
+    ca_file: Option<PathBuf> = Unset, Type, Roles::ALL;
     /// Export one in this many traces that begin in this process. For traces that a client began,
     /// the client decides.
     sample_one_in: u32 = Same("1"), Between("1", "1000000"), Roles::ALL;

@@ -10,6 +10,8 @@ use std::fmt;
 use saphyr_parser::{Event, Marker, Parser, ScalarStyle, ScanError, Span};
 use zeroize::Zeroizing;
 
+use super::quoting::quote;
+
 /// Maximum size of a file. The longest sensible configuration has a few tens of kilobytes.
 pub(crate) const FILE_BYTES_MAX: u64 = 1024 * 1024;
 /// The configuration has three levels (`raft.peers[0].id`). Files up to this depth are parsed, so
@@ -228,8 +230,10 @@ impl<'a> Reader<'a> {
             let earlier =
                 entries.iter().find(|(known, _)| known.text == *text).map(|(known, _)| known.at);
             if let Some(first) = earlier {
+                let is_name = text.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_');
+                let shown = if is_name { format!("{:?}", *text) } else { quote(&text) };
                 let reason =
-                    format!("the key {:?} stands here twice, first in line {}", *text, first.line);
+                    format!("the key {shown} stands here twice, first in line {}", first.line);
                 self.fault(key.at, reason)?;
                 continue;
             }

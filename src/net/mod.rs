@@ -77,10 +77,14 @@ pub(crate) async fn within<T>(
     })
 }
 
-/// Whether something accepts a connection at `host:port`. This blocks. `limit` begins after the
-/// lookup.
+/// Whether something accepts a connection at `host:port`, or at the path of a Unix socket. This
+/// blocks. `limit` begins after the lookup.
 pub(crate) fn accepts(address: &str, limit: Duration) -> bool {
     let connecting = async {
+        #[cfg(unix)]
+        if address.starts_with('/') {
+            return tokio::net::UnixStream::connect(address).await.map(drop);
+        }
         let (host, port) = split(address)?;
         let addresses = OWN_NAMES.resolve(host, port).await?;
         within(limit, connect_to_any(&addresses)).await.map(drop)
@@ -122,6 +126,17 @@ pub(crate) fn without_brackets(host: &str) -> &str {
 mod tests {
     use super::*;
     use tokio::net::{TcpListener, TcpSocket};
+
+    #[cfg(unix)]
+    #[test]
+    fn a_path_is_taken_for_a_unix_socket() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join(".s.PGSQL.5432");
+        let is_open = || accepts(path.to_str().unwrap(), Duration::from_secs(60));
+        assert!(!is_open());
+        let _listener = std::os::unix::net::UnixListener::bind(&path).unwrap();
+        assert!(is_open());
+    }
 
     #[tokio::test]
     async fn addresses_that_drop_every_packet_or_refuse_do_not_hide_the_next_one() {

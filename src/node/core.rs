@@ -148,8 +148,10 @@ async fn start_senders(
     let archivist = Archivist::launch(guardian, raft_node.clone(), raft.clone(), archive, id).await;
     let write_body = http::message_writer(circuits.clone());
     let (data_key, allows_private) = (data_key.clone(), config.webhooks.allow_private);
+    let own = parts::authorities("webhooks.ca_file", config.webhooks.ca_file.as_deref())?;
+    let node = raft_node.clone();
     let webhooks =
-        Webhooks::launch(guardian, raft_node.clone(), data_key, allows_private, write_body).await;
+        Webhooks::launch_trusting(own, guardian, node, data_key, allows_private, write_body).await;
     let failed = |error: rustls::Error| NodeError::Failed(format!("cannot set up TLS: {error}"));
     Ok((archivist, webhooks.map_err(failed)?))
 }

@@ -97,6 +97,15 @@ pub(super) fn archive(config: &Config) -> Result<Option<ArchiveParts>, NodeError
     Ok(Some(ArchiveParts { store, policy, retention: retention(database) }))
 }
 
+/// The authorities in the CA file of the setting `key`, if it is set.
+pub(super) fn authorities(
+    key: &str,
+    file: Option<&std::path::Path>,
+) -> Result<Option<rustls::RootCertStore>, NodeError> {
+    let read = file.map(crate::tls::read_authorities).transpose();
+    read.map_err(|error| NodeError::Config(format!("`{key}`: {error}")))
+}
+
 fn retention(database: &DatabaseConfig) -> RetentionRules {
     let rule = |age, count: Option<u64>| {
         let count = count.unwrap_or(database.retention_count);

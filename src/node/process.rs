@@ -1,8 +1,8 @@
 //! Code that the processes of all roles share: runtime, metrics, and the shutdown after a signal.
 
-use super::NodeError;
 use super::logging::FlushAtEnd;
 use super::signals::Signals;
+use super::{NodeError, parts};
 use crate::actors::runtime::Loops;
 use crate::config::Config;
 use crate::ledger::{CircuitId, Ledger, WorkerState};
@@ -130,6 +130,8 @@ pub(super) fn start_tracing(
         table::TRACE_SPANS.counter(&[outcome]).increment(0);
     }
     let Some(endpoint) = &config.tracing.otlp_endpoint else { return Ok(None) };
+    let authorities = parts::authorities("tracing.ca_file", config.tracing.ca_file.as_deref())?;
+    let headers = config.tracing.otlp_headers.as_ref().map(|headers| headers.expose().clone());
     // A second node in the same process shares the first one's exporter.
     let Some(queue) = trace::export_to(config.tracing.sample_one_in) else { return Ok(None) };
     let options = OtlpOptions {
@@ -137,7 +139,8 @@ pub(super) fn start_tracing(
         service: format!("zkpnet-{role}"),
         instance: instance.to_owned(),
     };
-    SpanExporter::new(options, queue).map(Some).map_err(NodeError::Threads)
+    let exporter = SpanExporter::new(options, authorities, headers.unwrap_or_default(), queue);
+    exporter.map(Some).map_err(NodeError::Threads)
 }
 
 /// Starts the exporter's thread. The queue of spans belongs to the process, and so the thread ends

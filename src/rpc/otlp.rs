@@ -1,18 +1,21 @@
 //! Exports spans to an OpenTelemetry collector: OTLP over HTTP, in protobuf (`POST /v1/traces`).
 //!
 //! The messages contain only what a span needs of OTLP 1. Their field numbers are those of
-//! `opentelemetry/proto/trace/v1`. One thread sends the spans in batches. A batch that the
-//! collector does not accept is sent once more, and then dropped and counted. The number of waiting
-//! spans is bounded before they get here (`telemetry::trace`).
+//! `opentelemetry/proto/trace/v1`. One thread sends the spans in batches. It repeats a batch only
+//! where OTLP allows that, and after a pause. What the collector does not accept is dropped and
+//! counted. The number of waiting spans is bounded before they get here (`telemetry::trace`).
+//!
+//! No text of an answer is logged, because it may quote the credentials.
 
-use crate::client::{HttpClient, HttpOptions};
-use crate::common::lock;
+use crate::client::{HttpClient, HttpOptions, Trust, retry_after_ms};
+use crate::common::{Pause, lock, millis};
 use crate::telemetry::table;
 use crate::telemetry::trace::{Attribute, ExportQueue, FinishedSpan, SpanKind};
 use bytes::Bytes;
 use hyper::Request;
-use hyper::header::CONTENT_TYPE;
+use hyper::header::{CONTENT_TYPE, HeaderMap};
 use prost::Message;
+use rustls::RootCertStore;
 use std::io;
 use std::sync::mpsc::RecvTimeoutError;
 use std::sync::{Arc, Mutex};
@@ -25,6 +28,13 @@ const BATCH_MAX: usize = 512;
 const BATCH_WAIT: Duration = Duration::from_secs(1);
 /// How long a request to the collector may take.
 const SEND_LIMIT: Duration = Duration::from_secs(10);
+/// How often a batch is sent at most.
+const ATTEMPTS_MAX: usize = 4;
+const PAUSE: Pause = Pause::new(Duration::from_millis(500), Duration::from_secs(2));
+/// The longest pause that a collector can ask for.
+const RETRY_AFTER_MAX: Duration = Duration::from_secs(300);
+/// OTLP forbids repeating a request after any other status.
+const PASSING: [u16; 4] = [429, 502, 503, 504];
 const HTTP: HttpOptions = HttpOptions {
     connect_timeout: SEND_LIMIT,
     // Batches are sent once a second at most, and no connection is watched between them.
@@ -48,6 +58,22 @@ struct Collector<'a> {
     http: &'a HttpClient,
     runtime: Runtime,
     url: String,
+    headers: &'a HeaderMap,
+}
+
+/// Why the collector has not taken a batch.
+struct Refusal {
+    reason: String,
+    /// Whether another attempt is allowed.
+    is_passing: bool,
+    /// The pause that the collector has asked for.
+    retry_after: Duration,
+}
+
+impl Refusal {
+    fn new(reason: String, is_passing: bool) -> Self {
+        Self { reason, is_passing, retry_after: Duration::ZERO }
+    }
 }
 
 /// Exports the spans of a queue. Clones share the queue, so that it survives a failed thread.
@@ -55,13 +81,21 @@ struct Collector<'a> {
 pub(crate) struct SpanExporter {
     options: OtlpOptions,
     http: Arc<HttpClient>,
+    headers: HeaderMap,
     queue: Arc<Mutex<ExportQueue>>,
 }
 
 impl SpanExporter {
-    pub(crate) fn new(options: OtlpOptions, queue: ExportQueue) -> io::Result<Self> {
-        let http = Arc::new(HttpClient::new(&HTTP).map_err(io::Error::other)?);
-        Ok(Self { options, http, queue: Arc::new(Mutex::new(queue)) })
+    /// Without `authorities`, those of browsers are trusted. Each request gets the `headers`.
+    pub(crate) fn new(
+        options: OtlpOptions,
+        authorities: Option<RootCertStore>,
+        headers: HeaderMap,
+        queue: ExportQueue,
+    ) -> io::Result<Self> {
+        let trust = authorities.map_or(Trust::Browsers, Trust::Authorities);
+        let http = Arc::new(HttpClient::trusting(trust, &HTTP).map_err(io::Error::other)?);
+        Ok(Self { options, http, headers, queue: Arc::new(Mutex::new(queue)) })
     }
 
     /// Exports until the process ends. Blocks.
@@ -70,6 +104,7 @@ impl SpanExporter {
             http: &self.http,
             runtime: tokio::runtime::Builder::new_current_thread().enable_all().build()?,
             url: format!("{}/v1/traces", self.options.endpoint.trim_end_matches('/')),
+            headers: &self.headers,
         };
         run(&self.options, &collector, &lock(&self.queue));
         Ok(())
@@ -78,7 +113,7 @@ impl SpanExporter {
 
 /// Starts a thread that exports the spans from `queue` until the process ends.
 pub fn export(options: OtlpOptions, queue: ExportQueue) -> io::Result<()> {
-    let exporter = SpanExporter::new(options, queue)?;
+    let exporter = SpanExporter::new(options, None, HeaderMap::new(), queue)?;
     let run = move || {
         if let Err(error) = exporter.run() {
             tracing::error!(%error, "traces are not exported");
@@ -103,32 +138,69 @@ fn run(options: &OtlpOptions, collector: &Collector<'_>, ExportQueue(spans): &Ex
         }
         let count = batch.len() as u64;
         let body = Bytes::from(request(options, batch).encode_to_vec());
-        let sent = collector.send(&body).or_else(|_| collector.send(&body));
-        match &sent {
-            Ok(()) => exported.increment(count),
-            Err(_) => failed.increment(count),
-        }
-        // Only a change is logged, because a collector that is down fails every batch.
-        match (is_well, sent) {
-            (true, Err(error)) => tracing::warn!(%url, %error, "traces are not exported"),
-            (false, Ok(())) => tracing::info!(%url, "traces are exported again"),
-            (was_well, sent) => {
-                debug_assert_eq!(was_well, sent.is_ok());
-                continue;
+        let (lost, refusal) = match collector.deliver(&body) {
+            Ok(0) => (0, None),
+            Ok(rejected) => {
+                let reason = format!("the collector has rejected {rejected} of {count} spans");
+                (rejected.min(count), Some(Refusal::new(reason, false)))
             }
+            Err(refusal) => (count, Some(refusal)),
+        };
+        exported.increment(count - lost);
+        failed.increment(lost);
+        // Only a change is logged, because a collector that is down fails every batch.
+        match (is_well, &refusal) {
+            (true, Some(Refusal { reason: error, .. })) => {
+                tracing::warn!(%url, %error, "traces are not exported");
+            }
+            (false, None) => tracing::info!(%url, "traces are exported again"),
+            _ => {}
         }
-        is_well = !is_well;
+        is_well = refusal.is_none();
+        // The collector's wish also holds for the next batch.
+        std::thread::sleep(refusal.map_or(Duration::ZERO, |refusal| refusal.retry_after));
     }
 }
 
 impl Collector<'_> {
-    /// Sends a batch. What the collector says about single spans is of no use.
-    fn send(&self, body: &Bytes) -> Result<(), String> {
+    /// Sends a batch until it is taken or given up. Returns how many of its spans were rejected.
+    fn deliver(&self, body: &Bytes) -> Result<u64, Refusal> {
+        let mut pause = PAUSE;
+        for _ in 1..ATTEMPTS_MAX {
+            match self.runtime.block_on(self.send(body)) {
+                Err(Refusal { is_passing: true, retry_after, .. }) => {
+                    std::thread::sleep(pause.next_length().max(retry_after));
+                }
+                ended => return ended,
+            }
+        }
+        self.runtime.block_on(self.send(body))
+    }
+
+    async fn send(&self, body: &Bytes) -> Result<u64, Refusal> {
         let request = Request::post(&self.url).header(CONTENT_TYPE, "application/x-protobuf");
-        let request = request.body(body.clone()).map_err(|error| error.to_string())?;
-        let answer = self.runtime.block_on(self.http.begin(request, SEND_LIMIT));
-        let status = answer.map_err(|error| error.to_string())?.status();
-        if status.is_success() { Ok(()) } else { Err(format!("status {}", status.as_u16())) }
+        let mut request =
+            request.body(body.clone()).map_err(|error| Refusal::new(error.to_string(), false))?;
+        request.headers_mut().extend(self.headers.clone());
+        let answer = self.http.begin(request, SEND_LIMIT).await;
+        let answer = answer.map_err(|error| Refusal::new(error.to_string(), true))?;
+        if answer.status().is_success() {
+            // The batch was taken, even if the details cannot be read.
+            let answer = self.http.read(answer, SEND_LIMIT).await.ok();
+            let rejected = answer.and_then(|answer| {
+                let details = ExportTraceServiceResponse::decode(answer.into_body()).ok()?;
+                u64::try_from(details.partial_success?.rejected_spans).ok()
+            });
+            return Ok(rejected.unwrap_or(0));
+        }
+        let status = answer.status().as_u16();
+        let now = millis(UNIX_EPOCH.elapsed().unwrap_or_default());
+        let asked = Duration::from_millis(retry_after_ms(answer.headers(), now).unwrap_or(0));
+        Err(Refusal {
+            reason: format!("status {status}"),
+            is_passing: PASSING.contains(&status),
+            retry_after: asked.min(RETRY_AFTER_MAX),
+        })
     }
 }
 
@@ -152,6 +224,18 @@ fn request(options: &OtlpOptions, batch: Vec<FinishedSpan>) -> ExportTraceServic
 struct ExportTraceServiceRequest {
     #[prost(message, repeated, tag = "1")]
     resource_spans: Vec<ResourceSpans>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct ExportTraceServiceResponse {
+    #[prost(message, optional, tag = "1")]
+    partial_success: Option<PartialSuccess>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct PartialSuccess {
+    #[prost(int64, tag = "1")]
+    rejected_spans: i64,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -4,15 +4,22 @@
 //! authority as a server. curl and libpq accept it if the CA file contains it, and so does this
 //! module. Its name and its validity period are still checked. Only alternative names count, not
 //! the common name.
+//!
+//! rustls cannot read a certificate of X.509 version 1, which `openssl x509 -req` makes before
+//! OpenSSL 3.2. Where any certificate is accepted, this module reads its key itself.
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
+use rustls::crypto::{
+    WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature,
+    verify_tls13_signature_with_raw_key,
+};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, DigitallySignedStruct, RootCertStore, SignatureScheme};
 use x509_cert::Certificate;
-use x509_cert::der::Decode as _;
+use x509_cert::der::{Decode as _, Encode as _};
+use x509_cert::spki::SubjectPublicKeyInfoOwned;
 
 /// Checks a server's certificate. The signature of the handshake is always checked.
 #[derive(Debug)]
@@ -38,6 +45,14 @@ impl ServerCheck {
     pub(crate) fn any_certificate() -> Self {
         let algorithms = rustls::crypto::ring::default_provider().signature_verification_algorithms;
         Self { authorities: None, is_name_checked: false, algorithms }
+    }
+
+    /// The key of a certificate that is accepted, although rustls cannot read it.
+    fn key_of_unreadable(&self, shown: &CertificateDer<'_>) -> Option<SubjectPublicKeyInfoOwned> {
+        if self.authorities.is_some() || ParsedCertificate::try_from(shown).is_ok() {
+            return None;
+        }
+        Some(Certificate::from_der(shown).ok()?.tbs_certificate.subject_public_key_info)
     }
 }
 
@@ -100,7 +115,21 @@ impl ServerCertVerifier for ServerCheck {
         cert: &CertificateDer<'_>,
         dss: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls12_signature(message, cert, dss, &self.algorithms)
+        let Some(key) = self.key_of_unreadable(cert) else {
+            return verify_tls12_signature(message, cert, dss, &self.algorithms);
+        };
+        // rustls takes a bare key only for TLS 1.3. In TLS 1.2, a scheme does not name the curve.
+        let kind = key.algorithm.to_der().map_err(|_| CertificateError::BadEncoding)?;
+        let key = key.subject_public_key.raw_bytes();
+        let of_scheme = self.algorithms.mapping.iter().filter(|(scheme, _)| *scheme == dss.scheme);
+        let is_signed = of_scheme.flat_map(|(_, algorithms)| algorithms.iter()).any(|algorithm| {
+            kind.ends_with(algorithm.public_key_alg_id().as_ref())
+                && algorithm.verify_signature(key, message, dss.signature()).is_ok()
+        });
+        if !is_signed {
+            return Err(CertificateError::BadSignature.into());
+        }
+        Ok(HandshakeSignatureValid::assertion())
     }
 
     fn verify_tls13_signature(
@@ -109,7 +138,11 @@ impl ServerCertVerifier for ServerCheck {
         cert: &CertificateDer<'_>,
         dss: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls13_signature(message, cert, dss, &self.algorithms)
+        let Some(key) = self.key_of_unreadable(cert) else {
+            return verify_tls13_signature(message, cert, dss, &self.algorithms);
+        };
+        let key = key.to_der().map_err(|_| CertificateError::BadEncoding)?;
+        verify_tls13_signature_with_raw_key(message, &key.into(), dss, &self.algorithms)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
@@ -120,11 +153,16 @@ impl ServerCertVerifier for ServerCheck {
 /// What an operator can do about a refused certificate. It goes by the error's text, because rustls
 /// has no public type for some of these errors.
 pub(crate) fn remedy(error: &str) -> Option<&'static str> {
-    const REMEDIES: [(&str, &str); 2] = [
+    const REMEDIES: [(&str, &str); 3] = [
+        (
+            "UnsupportedCertVersion",
+            "the server's certificate is of X.509 version 1: issue it again with an extension, such \
+             as `subjectAltName=DNS:NAME` in the file of `openssl x509 -req -extfile`",
+        ),
         (
             "CaUsedAsEndEntity",
             "the server's certificate is self-signed or an authority's: name that same certificate \
-             as the CA file (--ca-file, gateway.ca_file), or give the server one that an authority \
+             as the CA file (--ca-file, or `ca_file` in the settings), or give the server one that an authority \
              has issued",
         ),
         (

@@ -1,15 +1,22 @@
 //! Every TLS mode with each kind of server certificate.
 
-use crate::postgres::{Archive as _, Postgres, PostgresOptions};
-use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair, SanType};
+use crate::postgres::{Archive as _, PASSWORD, Postgres, PostgresOptions, USER};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, SanType};
 use std::path::PathBuf;
+use std::process::Command;
 use time::{Duration, OffsetDateTime};
 use zkpnet::archive::{ArchiveError, ArchiveSslMode, ArchiveStore};
+use zkpnet_test_support::lab::{proved, submit_until_taken};
+use zkpnet_test_support::{DevNode, poll_until};
 
 const ADDRESS: &str = "127.0.0.1";
 
 fn params(name: &str) -> CertificateParams {
     let mut params = CertificateParams::default();
+    // OpenSSL takes a certificate with its issuer's name for a self-signed one.
+    params.distinguished_name.push(DnType::CommonName, name);
     params.subject_alt_names = vec![match name.parse() {
         Ok(address) => SanType::IpAddress(address),
         Err(_) => SanType::DnsName(name.to_owned().try_into().unwrap()),
@@ -58,8 +65,12 @@ struct Bench {
 
 impl Bench {
     fn new(tls: Option<(String, String)>) -> Self {
-        let server =
-            Postgres::start_with(PostgresOptions { fsync: false, tls, ..Default::default() });
+        Self::with_settings(tls, Vec::new())
+    }
+
+    fn with_settings(tls: Option<(String, String)>, settings: Vec<(String, String)>) -> Self {
+        let options = PostgresOptions { fsync: false, tls, settings, ..Default::default() };
+        let server = Postgres::start_with(options);
         Self { server, folder: tempfile::tempdir().unwrap(), databases: std::cell::Cell::new(0) }
     }
 
@@ -90,6 +101,15 @@ impl Bench {
         Ok(self.server.sql(&name, seen) == "t")
     }
 
+    /// Whether PostgreSQL's own client connects with `sslmode=require`.
+    fn psql_connects(&self, authority: Option<&str>) -> bool {
+        let file = authority.map_or_else(|| self.folder.path().join("none"), |pem| self.file(pem));
+        let mut psql = Command::new("psql");
+        psql.env("PGSSLMODE", "require").env("PGSSLROOTCERT", file).env("PGPASSWORD", PASSWORD);
+        psql.args(["-Xw", "-h", ADDRESS, "-p", &self.server.port().to_string(), "-U", USER]);
+        psql.args(["-c", "SELECT 1", "postgres"]).output().unwrap().status.success()
+    }
+
     async fn is_refused(&self, mode: ArchiveSslMode, authority: Option<&str>) -> bool {
         let result = self.is_tls(mode, authority).await;
         match result {
@@ -106,9 +126,8 @@ async fn a_certificate_is_checked_as_far_as_the_mode_says() {
     let (own, other) = (authority.pem.as_str(), Authority::new().pem);
     let bench = Bench::new(Some(authority.issue(ADDRESS)));
     assert!(!bench.is_tls(ArchiveSslMode::Disable, None).await.unwrap());
-    for mode in [ArchiveSslMode::Prefer, ArchiveSslMode::Require] {
-        assert!(bench.is_tls(mode, None).await.unwrap());
-        assert!(bench.is_tls(mode, Some(&other)).await.unwrap(), "{mode:?} looks at no authority");
+    for authority in [None, Some(other.as_str())] {
+        assert!(bench.is_tls(ArchiveSslMode::Prefer, authority).await.unwrap());
     }
     for mode in [ArchiveSslMode::VerifyCa, ArchiveSslMode::VerifyFull] {
         assert!(bench.is_tls(mode, Some(own)).await.unwrap());
@@ -147,4 +166,68 @@ async fn a_server_without_tls_is_good_enough_for_prefer_alone() {
     assert!(!bench.is_tls(ArchiveSslMode::Prefer, None).await.unwrap());
     assert!(bench.is_refused(ArchiveSslMode::Require, None).await);
     assert!(bench.is_refused(ArchiveSslMode::VerifyFull, Some(&authority)).await);
+}
+
+#[tokio::test]
+async fn require_checks_the_authority_if_it_has_one_as_psql_does() {
+    let (own, other) = (Authority::new(), Authority::new().pem);
+    let bench = Bench::new(Some(own.issue("database.example")));
+    for (authority, connects) in [(None, true), (Some(&*own.pem), true), (Some(&*other), false)] {
+        assert_eq!(bench.psql_connects(authority), connects);
+        assert_eq!(bench.is_refused(ArchiveSslMode::Require, authority).await, !connects);
+    }
+}
+
+/// A certificate of X.509 version 1 and its key, in PEM. rcgen makes only version 3. The signature
+/// is no longer right, which matters to none of the checks here.
+fn of_version_1() -> (String, String) {
+    use x509_cert::der::{Decode as _, Encode as _};
+    let key = KeyPair::generate().unwrap();
+    let issued = params(ADDRESS).signed_by(&key, &Authority::new().issuer).unwrap();
+    let mut certificate = x509_cert::Certificate::from_der(issued.der()).unwrap();
+    certificate.tbs_certificate.version = x509_cert::Version::V1;
+    certificate.tbs_certificate.extensions = None;
+    let text = STANDARD.encode(certificate.to_der().unwrap());
+    let lines: Vec<_> = text.as_bytes().chunks(64).map(String::from_utf8_lossy).collect();
+    let lines = lines.join("\n");
+    (
+        format!("-----BEGIN CERTIFICATE-----\n{lines}\n-----END CERTIFICATE-----\n"),
+        key.serialize_pem(),
+    )
+}
+
+#[tokio::test]
+async fn a_certificate_of_version_1_is_accepted_where_any_is_and_elsewhere_has_a_remedy() {
+    for version in ["TLSv1.2", "TLSv1.3"] {
+        let settings = vec![("ssl_max_protocol_version".to_owned(), version.to_owned())];
+        let bench = Bench::with_settings(Some(of_version_1()), settings);
+        assert!(bench.psql_connects(None), "{version}");
+        for mode in [ArchiveSslMode::Prefer, ArchiveSslMode::Require] {
+            assert!(bench.is_tls(mode, None).await.unwrap(), "{version}");
+        }
+        let checked = bench.is_tls(ArchiveSslMode::VerifyCa, Some(&Authority::new().pem)).await;
+        let error = checked.unwrap_err().to_string();
+        assert!(error.contains("X.509 version 1: issue it again"), "{error}");
+    }
+}
+
+#[test]
+fn a_node_archives_through_a_unix_socket_whatever_the_mode() {
+    let bench = Bench::new(None);
+    bench.server.create_database("archive");
+    let port = bench.server.port().to_string();
+    let settings = [
+        ("ZKPNET_DATABASE__HOST", bench.server.folder().to_str().unwrap()),
+        ("ZKPNET_DATABASE__PORT", port.as_str()),
+        ("ZKPNET_DATABASE__USER", USER),
+        ("ZKPNET_DATABASE__NAME", "archive"),
+        ("ZKPNET_DATABASE__SSL_MODE", "require"),
+    ];
+    let node = DevNode::start(bench.folder.path(), &settings);
+    let task = submit_until_taken(&node.client, 1);
+    proved(&node.client, &task);
+    let has_schema = "SELECT to_regclass('tasks') IS NOT NULL";
+    poll_until("the schema", || (bench.server.sql("archive", has_schema) == "t").then_some(()));
+    let count = || bench.server.sql("archive", "SELECT count(*) FROM tasks");
+    poll_until("the task in the archive", || (count() == "1").then_some(()));
 }

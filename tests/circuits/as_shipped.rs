@@ -162,6 +162,22 @@ fn a_key_with_a_public_secret_works_only_on_request_and_as_a_dev_key() {
     }
 }
 
+#[test]
+fn a_ceremony_shows_its_beacon_and_needs_powers_of_its_own_curve() {
+    let file = |name: &str| fixture("ceremony").join(name);
+    let (r1cs, zkey) = (file("bn128.r1cs"), file("bn128-bellman.zkey"));
+    let mut verify = zkpnet();
+    verify.args(["key", "verify", "--r1cs"]).arg(&r1cs).arg("--zkey").arg(&zkey);
+    let said = succeeded(verify.arg("--ptau").arg(file("bn128.ptau")));
+    let value = hex::encode((1..=32).collect::<Vec<u8>>());
+    assert!(said.contains(&format!("beacon {value}, hashed 2^10 times")), "{said}");
+
+    let folder = tempfile::tempdir().unwrap();
+    let node = DevNode::start(folder.path(), &[]);
+    let said = refusal(&node.client, &[zkey, r1cs, file("bls12381.ptau")]);
+    assert!(said.contains("the .ptau file is for bls12-381"), "{said}");
+}
+
 /// No coordinator computes the witness of so large a circuit, and no `.sym` names its inputs.
 #[test]
 fn the_generator_alone_tells_which_public_inputs_bind_the_proof_of_a_large_circuit() {
@@ -185,4 +201,14 @@ fn the_generator_alone_tells_which_public_inputs_bind_the_proof_of_a_large_circu
     assert_eq!(known, json!({"signal_1": value(7), "signal_2": value(18)}));
     let without_years = submit(json!({"salt": 5, "birth": [2004, 2, 29], "today": 7}));
     assert_eq!(without_years.status, 422, "{}", without_years.body);
+
+    // The salt changes only the output, which is not known yet.
+    let again = |salt: u8, years: u8| {
+        let inputs = json!({"years": years, "salt": salt, "birth": [2004, 2, 29], "today": 7});
+        let key = [("idempotency-key", "one")];
+        client.post("/api/v1/circuits/large/prove", &key, &json!({"inputs": inputs})).unwrap()
+    };
+    let first = again(5, 18).body["task_id"].take();
+    assert!(first.is_string() && again(6, 18).body["task_id"] == first, "{first}");
+    assert_eq!(again(5, 19).problem_code(), "idempotency_conflict");
 }

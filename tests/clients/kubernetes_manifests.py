@@ -1,10 +1,11 @@
 """Checks the manifests of a folder against the schemas that Kubernetes publishes.
 
 Kubernetes accepts a name or a selector that fits nothing. So this also checks that selectors find
-pods, and that the pods' configuration exists.
+pods, that the pods' configuration exists, and that the pods fit their configuration.
 """
 
 import pathlib
+import re
 import sys
 
 import kubernetes_validate
@@ -59,4 +60,39 @@ for manifest in manifests:
         assert {port["port"] for port in rule["ports"]} <= ports, f"{kind} {name}"
         for peer in rule.get("from", []):
             assert "podSelector" not in peer or found_by(peer["podSelector"]), f"{kind} {name}"
+
+
+def amount(text: str) -> int:
+    """A duration in seconds, or a size in bytes."""
+    number, unit = re.split(r"(?<=\d)(?=\D)", text)
+    return int(number) * {"s": 1, "m": 60, "Gi": 1 << 30, "GiB": 1 << 30}[unit]
+
+
+settings = {name: yaml.safe_load((folder / f"zkpnet/{name}.yaml").read_text()) for name in pods}
+graces = {name: amount(own.get("shutdown", {}).get("grace", "20s")) for name, own in settings.items()}
+for name, pod in pods.items():
+    # A process may overrun its grace by five seconds.
+    assert pod["spec"]["terminationGracePeriodSeconds"] > graces[name] + 5, name
+    (container,) = pod["spec"]["containers"]
+    scheme = "HTTPS" if "tls_cert_file" in settings[name].get("http", {}) else "HTTP"
+    probes = [probe for key, probe in container.items() if key.endswith("Probe")]
+    assert {probe["httpGet"].get("scheme", "HTTP") for probe in probes} == {scheme}, name
+    mounts = {mount["mountPath"] for mount in container["volumeMounts"]}
+    for section in settings[name].values():
+        files = [file for key, file in section.items() if key.endswith("_file")]
+        assert {file.rsplit("/", 1)[0] for file in files} <= mounts, name
+
+assert "tls_cert_file" in settings["coordinator"]["http"], "inputs would be sent unencrypted"
+assert "ca_file" in settings["gateway"]["gateway"], "inputs would be sent unencrypted"
+for volume in pods["gateway"]["spec"]["volumes"]:
+    if "secret" in volume:
+        assert [item["key"] for item in volume["secret"]["items"]] == ["ca.pem"], volume
+
+attempt = amount(settings["coordinator"].get("tasks", {}).get("attempt_time_max", "10m"))
+assert graces["worker"] * 3 / 4 >= attempt, "scaling down would discard proofs"
+(worker,) = pods["worker"]["spec"]["containers"]
+threads = {it["name"]: it for it in worker["env"]}["WORKER_PROVER_THREADS"]
+assert threads["valueFrom"]["resourceFieldRef"]["resource"] == "requests.cpu"
+cache = amount(settings["worker"]["worker"]["circuit_files_bytes_max"])
+assert amount(worker["resources"]["requests"]["ephemeral-storage"]) > cache
 print(f"{len(manifests)} manifests")

@@ -1,6 +1,10 @@
 //! Messages to webhooks reach their receiver, even if the leader is killed, and do not reach
 //! addresses that are not allowed.
 
+#[path = "../support/https.rs"]
+mod https;
+
+use self::https::HttpsServer;
 use crate::support::http::Seen;
 use crate::support::lab::{Entrance, Lab, submit_to_leader};
 use crate::support::{Answer, Client, DevNode, poll_until};
@@ -129,6 +133,24 @@ fn a_message_is_sent_again_until_the_receiver_accepts_it() {
     let stored = std::fs::read(folder.path().join("raft/raft.redb")).unwrap();
     let key = STANDARD.decode(secret.strip_prefix("whsec_").unwrap()).unwrap();
     assert!(!stored.windows(key.len()).any(|window| window == key), "the secret is in the log");
+}
+
+#[test]
+fn a_private_ca_is_trusted_in_addition_to_the_public_ones() {
+    let [own, other] = [(); 2].map(|()| HttpsServer::start(|_| ("200 OK", "")));
+    let folder = tempfile::tempdir().unwrap();
+    let node = DevNode::start(folder.path(), &[("ZKPNET_WEBHOOKS__CA_FILE", own.ca_file())]);
+    let [trusted, refused] = [&own, &other].map(|receiver| {
+        let (webhook, _) = add(&node.client, &receiver.url);
+        post(&node.client, &format!("{webhook}/test"));
+        sent(&node.client, &webhook, 1)
+    });
+    assert_eq!(trusted["status"], "delivered", "{trusted}");
+    assert!(refused["last_error"].as_str().unwrap().contains("UnknownIssuer"), "{refused}");
+    // The second handshake is that with the public CAs. It belongs to the same attempt.
+    let attempts = refused["attempts"].as_u64().unwrap() as usize;
+    let seen = || Some(other.connections()).filter(|seen| seen.len() >= 2 * attempts);
+    assert!(poll_until("both handshakes", seen).iter().all(Option::is_none));
 }
 
 #[test]

@@ -9,6 +9,7 @@ mod alerts;
 mod backend;
 mod balance;
 mod cluster;
+mod collectors;
 mod exposition;
 mod files;
 mod findings;

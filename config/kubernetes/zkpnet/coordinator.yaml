@@ -1,5 +1,10 @@
 # The configuration of all coordinators on Kubernetes. The StatefulSet sets what differs between them.
 
+http:
+  # Gateways send secret inputs and API keys to this port.
+  tls_cert_file: /run/zkp/coordinator.pem
+  tls_key_file: /run/zkp/coordinator-key.pem
+
 raft:
   # A coordinator with an empty volume joins the others. One that is a member ignores this.
   join:

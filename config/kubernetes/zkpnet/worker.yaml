@@ -10,6 +10,12 @@ worker:
   cert_file: /run/zkp/worker.pem
   key_file: /run/zkp/worker-key.pem
   ca_file: /run/zkp/ca.pem
+  circuit_files_bytes_max: 8GiB
+
+shutdown:
+  # Proofs in progress get three quarters of this, which covers `tasks.attempt_time_max` (10m). An
+  # idle worker ends at once.
+  grace: 14m
 
 log:
   format: json

@@ -195,9 +195,7 @@ impl Generator {
             )));
         }
         let templates = check::check(wasm)?;
-        let engine =
-            Engine::new(&config()).map_err(|error| GeneratorError::System(brief(&error)))?;
-        let module = compile_within(limits.compilation, &engine, wasm)?;
+        let module = compile_within(limits.compilation, wasm)?;
         let linker = sandbox::linker(&module, templates.into())
             .map(Box::new)
             .map_err(|error| failed(&error))?;
@@ -358,16 +356,25 @@ fn config() -> Config {
     config
 }
 
-fn compile_within(time: Duration, engine: &Engine, wasm: &[u8]) -> Result<Module, GeneratorError> {
+fn compile_within(time: Duration, wasm: &[u8]) -> Result<Module, GeneratorError> {
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
+    // Only our own field functions may use wide arithmetic: wasmtime 48 does not treat its defects
+    // as vulnerabilities. So the module is validated without it, before they are put in.
+    let [strict, engine] = [false, true].map(|is_wide| {
+        Engine::new(config().wasm_wide_arithmetic(is_wide))
+            .map_err(|error| GeneratorError::System(brief(&error)))
+    });
+    let (strict, engine) = (strict?, engine?);
     let caller = Arc::new(());
-    let (engine, wasm, waiting) = (engine.clone(), wasm.to_vec(), Arc::downgrade(&caller));
+    let (wasm, waiting) = (wasm.to_vec(), Arc::downgrade(&caller));
     let (send, receive) = mpsc::sync_channel(1);
     let compile = move || {
         let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
         if waiting.upgrade().is_some() {
+            let module = Module::validate(&strict, &wasm)
+                .and_then(|()| Module::from_binary(&engine, &field::accelerate(&wasm)));
             // The caller may have left in the meantime.
-            let _ = send.send(Module::from_binary(&engine, &field::accelerate(&wasm)));
+            let _ = send.send(module);
         }
     };
     thread::Builder::new()

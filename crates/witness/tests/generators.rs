@@ -213,3 +213,14 @@ fn modules_that_would_take_too_long_to_compile_are_refused() {
     let wires = wires.unwrap_err().to_string();
     assert!(wires.ends_with("its witness has 2 wires, and 1 are allowed"), "{wires}");
 }
+
+#[test]
+fn a_module_may_not_use_wide_arithmetic_itself() {
+    for (operator, operands) in [("add128", 4), ("sub128", 4), ("mul_wide_s", 2), ("mul_wide_u", 2)]
+    {
+        let set = format!("(i64.{operator} {}) (drop) (drop)", "(i64.const 1)".repeat(operands));
+        let error = run(&set, "").unwrap_err();
+        let is_refused = matches!(error, GeneratorError::NotCircom(_));
+        assert!(is_refused && error.to_string().contains("wide arithmetic"), "{error}");
+    }
+}

@@ -18,6 +18,7 @@ fn sample(spec: &KeySpec) -> &'static str {
         "raft.batch_bytes_max" | "raft.snapshot_log_bytes" | "http.body_limit_bytes" => "2MiB",
         "raft.peers" => "other-1=other-1:7001,other-2=[::1]:7002",
         "database.ssl_mode" => "verify-full",
+        "tracing.otlp_headers" => "x-api-key=abc",
         "keys.require" => "ceremony",
         "log.level" => "trace",
         "tasks.max_attempts" => "7",

@@ -179,6 +179,15 @@ fn a_listener_of_one_family_that_advertises_the_other_is_told() {
 }
 
 #[test]
+fn a_ca_file_that_the_databases_mode_does_not_use_is_told() {
+    for (mode, is_told) in [("disable", true), ("prefer", true), ("require", false)] {
+        let yaml = format!("database: {{host: db, ca_file: ca.pem, ssl_mode: {mode}}}");
+        let notices = notices(&loaded(load_yaml(Role::Dev, &yaml))).join("\n");
+        assert_eq!(notices.contains("this file is not used"), is_told, "{mode}: {notices}");
+    }
+}
+
+#[test]
 fn a_database_without_a_host_is_told() {
     let loaded = loaded(load_yaml(Role::Coordinator, "database: {ssl_mode: disable}"));
     assert!(

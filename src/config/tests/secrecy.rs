@@ -2,7 +2,10 @@
 
 use proptest::prelude::*;
 
-use super::super::{FlagOverride, LoadRequest, REDACTED, Role, Secret, load, render_effective};
+use super::super::sections::keys;
+use super::super::{
+    FlagOverride, LoadRequest, REDACTED, Role, Secret, check_files, load, render_effective,
+};
 use super::*;
 
 const SECRET: &str = "hunter2-tr0ub4dor";
@@ -72,6 +75,89 @@ fn a_secret_is_in_no_error() {
     ] {
         assert_unseen("Debug", &format!("{result:?}"));
         assert_unseen("the messages", &errors(result).join("\n"));
+    }
+}
+
+/// What services hand out, and operators paste.
+const CREDENTIALS: [&str; 10] = [
+    "postgres://zkp:hunter2@db.example:5432/zkp?sslmode=require",
+    "postgres://zkp:hunter2,x@db.example/zkp",
+    "jdbc:postgresql://db.example/zkp?pass=hunter2",
+    "https://collector.example/?auth=hunter2",
+    "zkp:hunter2@db.example:5432",
+    "zkp:hunter2,x@db.example",
+    ":hunter2@db.example",
+    "host=db.example password=hunter2",
+    "password=hunter2",
+    "Authorization: Bearer hunter2",
+];
+
+#[test]
+fn no_error_of_any_key_shows_credentials_that_were_pasted_into_it() {
+    for text in CREDENTIALS {
+        for spec in keys() {
+            let yaml = format!("{}: {{{}: '{text}'}}", spec.section, spec.name);
+            let results =
+                [load_env(Role::Dev, &[(&spec.variable(), text)]), load_yaml(Role::Dev, &yaml)];
+            for errors in results.into_iter().filter_map(Result::err) {
+                assert_unseen(spec.path, &format!("{errors} {errors:?}"));
+            }
+        }
+        for yaml in [
+            format!("'{text}': 1"),
+            format!("database: {{'{text}'}}"),
+            format!("database: {{'{text}': 1, '{text}': 2}}"),
+            format!("raft: {{join: ['{text}']}}"),
+        ] {
+            assert_unseen(&yaml, &errors(load_yaml(Role::Coordinator, &yaml)).join("\n"));
+        }
+    }
+}
+
+#[test]
+fn a_url_of_the_database_is_refused_with_the_keys_for_its_parts() {
+    for key in ["host", "user", "name"] {
+        for text in [CREDENTIALS[0], CREDENTIALS[7]] {
+            let message =
+                only_error(load_yaml(Role::Dev, &format!("database: {{{key}: '{text}'}}")));
+            assert!(message.contains("write its parts as `host`, `port`"), "{message}");
+            assert_unseen(key, &message);
+        }
+    }
+}
+
+#[test]
+fn a_secret_in_place_of_its_file_is_not_shown() {
+    for text in [SECRET, CREDENTIALS[0]] {
+        let loaded = loaded(load_env(Role::Worker, &[("ZKPNET_CLUSTER__TOKEN_FILE", text)]));
+        assert_unseen("the check of files", &check_files(&loaded).unwrap_err().to_string());
+        let mut request = LoadRequest::new(Role::Dev);
+        request.file = Some(text.into());
+        assert_unseen("the name of the file", &only_error(load(&request)));
+    }
+}
+
+#[test]
+fn the_collectors_headers_are_decoded_and_never_shown() {
+    let read = |url: &str, headers: &str| {
+        let names = ["ZKPNET_TRACING__OTLP_ENDPOINT", "ZKPNET_TRACING__OTLP_HEADERS"];
+        load_env(Role::Worker, &[(names[0], url), (names[1], headers)])
+    };
+    let text = "Authorization=Basic%20hunter2==, x-team = a%2Cb";
+    for (url, warnings) in
+        [("https://collector", 0), ("http://[::1]:4318", 0), ("http://collector:4318", 1)]
+    {
+        let loaded = loaded(read(url, text));
+        assert_eq!(notices(&loaded).len(), warnings, "{url}");
+        assert_unseen("a print", &format!("{loaded:?} {}", render_effective(&loaded)));
+        let headers = loaded.config.tracing.otlp_headers.unwrap();
+        assert_eq!(headers.expose()["authorization"], "Basic hunter2==");
+        assert_eq!(headers.expose()["x-team"], "a,b");
+    }
+    for wrong in ["hunter2", "Basic hunter2==", "a=hunter2%0A", "Content-Length=hunter2"] {
+        let message = only_error(read("https://collector", &format!("a=b,{wrong}")));
+        assert!(message.contains("header 2 "), "{message}");
+        assert_unseen("the error", &message);
     }
 }
 

@@ -114,6 +114,18 @@ fn hosts_are_names_or_addresses_without_a_port() {
 }
 
 #[test]
+fn only_the_databases_host_can_be_the_folder_of_a_socket() {
+    refuses("http.host", &["/run/postgresql"], "expected a host name");
+    refuses("database.host", &["db:5432"], "the port has a key of its own");
+    for folder in ["/run/postgresql", "/cloudsql/project:region:instance"] {
+        let config = loaded(load_env(Role::Dev, &[("ZKPNET_DATABASE__HOST", folder)])).config;
+        let host = config.database.host.unwrap();
+        assert_eq!((host.as_str(), host.is_loopback()), (folder, true));
+        assert_eq!(host.with_port(5432), format!("{folder}/.s.PGSQL.5432"));
+    }
+}
+
+#[test]
 fn origins_are_written_as_browsers_send_them() {
     refuses(
         "http.cors_origins",

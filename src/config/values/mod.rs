@@ -3,12 +3,17 @@
 //! Every type of a key implements [`Value`]. It describes what it expects, parses a text, and
 //! prints itself so that parsing the output gives the same value. No text is converted to a type by
 //! guessing: `yes` is not a boolean, `1e5` is not a number, and a text key keeps exactly the
-//! characters that were written. Error messages quote the invalid text, except for secrets.
+//! characters that were written. Error messages quote the invalid text, unless it may hold a
+//! secret.
 
+mod headers;
 mod network;
 
+pub use headers::SecretHeaders;
+pub(crate) use network::DatabaseHost;
 pub use network::{Address, Host, HttpUrl, Network, Peer, WebOrigin};
 
+use super::quoting::{REDACTED, has_credentials, quote};
 use super::yaml::{Content, Node, Position};
 use serde::{Serialize, Serializer};
 use std::fmt;
@@ -21,8 +26,6 @@ const TEXT_BYTES_MAX: usize = 4096;
 /// Maximum length of a list. Raft groups with more than a dozen members are not sensible, and there
 /// are fewer circuits than this to preload.
 const LIST_ITEMS_MAX: usize = 64;
-/// Maximum length of an invalid text in a message.
-const QUOTED_CHARS_MAX: usize = 60;
 
 pub(crate) type Reason = String;
 
@@ -79,15 +82,6 @@ pub(crate) trait Value: Sized {
 
     /// The value as text, in the notation of the configuration. `None` if it is not set.
     fn render(&self) -> Option<String>;
-}
-
-/// Quotes a text for a message: escaped, and truncated if long.
-pub(crate) fn quote(text: &str) -> String {
-    if text.chars().count() <= QUOTED_CHARS_MAX {
-        return format!("{text:?}");
-    }
-    let head: String = text.chars().take(QUOTED_CHARS_MAX).collect();
-    format!("{head:?}…")
 }
 
 /// The message for an invalid text.
@@ -186,9 +180,12 @@ impl<T: Value> Value for Vec<T> {
             if item.is_empty() {
                 return Err(format!("item {} of the list is empty", index + 1));
             }
-            values.push(
-                T::from_text(item).map_err(|reason| format!("item {}: {reason}", index + 1))?,
-            );
+            let refusal = |reason| {
+                // A comma or an `=` may have cut a secret off from its mark.
+                let reason = if has_credentials(text) { expected::<T>(text) } else { reason };
+                format!("item {}: {reason}", index + 1)
+            };
+            values.push(T::from_text(item).map_err(refusal)?);
         }
         Ok(values)
     }
@@ -321,8 +318,6 @@ impl Value for PathBuf {
         Some(self.display().to_string())
     }
 }
-
-pub const REDACTED: &str = "[redacted]";
 
 /// A text that is redacted when printed and wiped when dropped.
 ///
@@ -527,7 +522,7 @@ choice!(
         Disable = "disable",
         /// TLS if the server offers it.
         Prefer = "prefer",
-        /// TLS with any certificate.
+        /// TLS with any certificate. With a CA file, the same as `verify-ca`.
         Require = "require",
         /// TLS with a certificate from a trusted authority.
         VerifyCa = "verify-ca",

@@ -11,13 +11,13 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::str::FromStr;
 
 use super::super::yaml::{Content, Node};
-use super::{Id, NodeFault, Reason, Value, expected, quote};
+use super::{Id, NodeFault, Reason, Value, check_text, expected, quote};
 
 /// RFC 1035: maximum length of a name, and of a label in it.
 const HOST_CHARS_MAX: usize = 253;
 const LABEL_CHARS_MAX: usize = 63;
 
-/// An IP address or a host name.
+/// An IP address or a host name. That of the database can also be the folder of a Unix socket.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Host(String);
 
@@ -28,10 +28,13 @@ impl Host {
         &self.0
     }
 
-    /// Formats host and port as a socket address, with an IPv6 address in brackets.
+    /// Formats host and port as a socket address, with an IPv6 address in brackets. For a folder,
+    /// this is the path of PostgreSQL's socket.
     #[must_use]
     pub fn with_port(&self, port: u16) -> String {
-        if self.0.contains(':') {
+        if self.is_folder() {
+            format!("{}/.s.PGSQL.{port}", self.0.trim_end_matches('/'))
+        } else if self.0.contains(':') {
             format!("[{}]:{port}", self.0)
         } else {
             format!("{}:{port}", self.0)
@@ -47,7 +50,13 @@ impl Host {
     /// Whether only processes on this machine can reach the host.
     #[must_use]
     pub fn is_loopback(&self) -> bool {
-        self.0 == "localhost" || self.0.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
+        self.0 == "localhost"
+            || self.is_folder()
+            || self.0.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
+    }
+
+    fn is_folder(&self) -> bool {
+        self.0.starts_with('/')
     }
 }
 
@@ -100,6 +109,37 @@ impl Value for Host {
     }
 }
 
+/// Reads the host of PostgreSQL. As in libpq, an absolute path is the folder of its Unix socket.
+pub(crate) struct DatabaseHost(Host);
+
+impl From<DatabaseHost> for Host {
+    fn from(DatabaseHost(host): DatabaseHost) -> Self {
+        host
+    }
+}
+
+impl Value for DatabaseHost {
+    const EXPECTED: &'static str = "a host name, an IP address, or the folder of a Unix socket";
+
+    fn from_text(text: &str) -> Result<Self, Reason> {
+        if text.starts_with('/') && !text.starts_with("//") {
+            return check_text(text).map(|()| Self(Host(text.to_owned())));
+        }
+        if text.contains("//") || text.contains(['@', '=']) {
+            return Err(format!(
+                "expected {}, not a URL or a connection string: write its parts as `host`, `port`, \
+                 `user`, `password` and `name`",
+                Self::EXPECTED
+            ));
+        }
+        Host::from_text(text).map(Self)
+    }
+
+    fn render(&self) -> Option<String> {
+        self.0.render()
+    }
+}
+
 /// An address that other nodes connect to: a host that is not a wildcard, and a port.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Address {
@@ -142,9 +182,6 @@ impl Value for Address {
         };
         let elsewhere =
             "write the name or IP address at which the others reach it, such as coordinator-1";
-        if host.is_empty() {
-            return Err(format!("the address {} names no host: {elsewhere}:{port}", quote(text)));
-        }
         if host.contains(':') && !(host.starts_with('[') && host.ends_with(']')) {
             return Err(format!(
                 "{} (an IPv6 address stands in brackets: [::1]:7000)",
@@ -154,6 +191,9 @@ impl Value for Address {
         let port = u16::from_text(port).ok().filter(|port| *port > 0).ok_or_else(|| {
             format!("the port of {} is not a number from 1 to 65535", quote(text))
         })?;
+        if host.is_empty() {
+            return Err(format!("the address {} names no host: {elsewhere}:{port}", quote(text)));
+        }
         if host == "*" {
             return Err(format!(
                 "{} is a wildcard and reaches nobody: {elsewhere}:{port}",
@@ -183,6 +223,13 @@ impl HttpUrl {
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
+    }
+
+    /// Whether requests to it leave this machine unencrypted.
+    pub(crate) fn is_exposed(&self) -> bool {
+        let Ok(uri) = self.0.parse::<hyper::Uri>() else { return false };
+        let host = uri.host().and_then(|host| Host::from_text(host).ok());
+        uri.scheme_str() == Some("http") && !host.is_some_and(|host| host.is_loopback())
     }
 }
 
