@@ -1,7 +1,7 @@
 # One coordinator of a cluster. This file only holds what differs from the defaults.
 # docs/configuration.md lists every key.
 # `zkpnet config check --role coordinator --config config/coordinator.yaml` prints the resulting
-# values.
+# values. Its links are unencrypted, which suits only a private network. The files in prod/ use TLS.
 #
 # The three coordinators can share this file if variables give each one its own names:
 #

@@ -10,7 +10,7 @@ worker:
     - "coordinator-1:9090"
     - "coordinator-2:9090"
     - "coordinator-3:9090"
-  # On a shared network, set either these or cluster.token_file:
+  # Set either these or cluster.token_file. Only these encrypt the inputs, as in prod/worker.yaml:
   # tls_enabled: true
   # cert_file: "/etc/zkp/tls/worker.pem"
   # key_file: "/etc/zkp/tls/worker-key.pem"

@@ -277,6 +277,11 @@ export interface ClientOptions {
   server?: string;
   /** By default, that of the variable `ZKPNET_API_KEY`. */
   apiKey?: string;
+  /**
+   * In Node.js: a PEM file with further CAs to trust. By default, that of the variable
+   * `ZKPNET_CA_FILE`.
+   */
+  caFile?: string | URL;
   /** For how long a request is repeated when the service is busy or does not answer. */
   retrySeconds?: number;
 }

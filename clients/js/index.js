@@ -1,5 +1,6 @@
 // Client of zkpnet, a service that makes zero-knowledge proofs. `index.d.ts` describes it.
 
+import { fetchTrusting } from "./authority.js";
 import { addCircuit } from "./circuits.js";
 import { ApiError, ConnectionFailed, InvalidMessage, TaskFailed, aboutTask } from "./errors.js";
 import { nodeModule } from "./files.js";
@@ -24,11 +25,13 @@ export class Client {
   #server;
   #headers;
   #retryMs;
+  #caFile;
+  #trusting;
 
   constructor(options = {}, keyOfAddress = undefined) {
     const isAddress = typeof options === "string" || options instanceof URL;
     const named = isAddress ? { server: options, apiKey: keyOfAddress } : options;
-    const { server, apiKey, retrySeconds = 10 } = named;
+    const { server, apiKey, caFile, retrySeconds = 10 } = named;
     const variables = globalThis.process?.env ?? {};
     const url = String(server || variables.ZKPNET_SERVER || "http://127.0.0.1:8080");
     const { protocol, href } = new URL(url.includes("://") ? url : `http://${url}`);
@@ -42,6 +45,7 @@ export class Client {
     const key = (apiKey || variables.ZKPNET_API_KEY || "").trim();
     this.#headers = key ? { Authorization: `Bearer ${key}` } : {};
     this.#retryMs = retrySeconds * 1000;
+    if (protocol === "https:") this.#caFile = caFile || variables.ZKPNET_CA_FILE;
   }
 
   async submit({ circuit, ...task }, { idempotencyKey, signal } = {}) {
@@ -203,6 +207,8 @@ export class Client {
     let longest = 100;
     return async (error) => {
       signal?.throwIfAborted();
+      // A wrong CA file is thrown here, because no repetition corrects it.
+      await this.#trusting;
       const isRefused = error instanceof ApiError;
       if (isRefused && !BUSY.includes(error.status)) throw error;
       deadline ??= Date.now() + this.#retryMs;
@@ -219,6 +225,7 @@ export class Client {
 
   /** Sends a request once, and yields the text of its answer in pieces. */
   async *#open(method, path, headers, body, signal) {
+    const send = this.#caFile ? await (this.#trusting ??= fetchTrusting(this.#caFile)) : fetch;
     signal?.throwIfAborted();
     const controller = new AbortController();
     const stop = () => controller.abort(signal?.reason);
@@ -227,7 +234,7 @@ export class Client {
     let timer = setTimeout(stop, SILENCE_MAX_MS + sending);
     try {
       const options = { method, headers, body, signal: controller.signal, redirect: "error" };
-      const answer = await fetch(`${this.#server}/api/v1/${path}`, options);
+      const answer = await send(`${this.#server}/api/v1/${path}`, options);
       if (!answer.ok) throw await refusal(answer);
       const reader = answer.body?.getReader();
       const decoder = new TextDecoder();

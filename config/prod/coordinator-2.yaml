@@ -1,10 +1,11 @@
-# Coordinator 2 of three on separate machines, with mutual TLS between all processes. It needs no
-# environment variables.
-# `zkpnet tls init --out tls --host 192.168.1.10 --host 192.168.1.11 --host 192.168.1.12` creates
-# development certificates. Run it once for all machines, because each run creates its own
-# authority. Then copy the files that are named below to each machine.
-# In production, use certificates with the URI name zkpnet://role/coordinator. docs/production.md
-# has the commands, owners and modes.
+# Coordinator 2 of three on separate machines. With gateway.yaml and worker.yaml of this folder,
+# every link between the processes is encrypted. It needs no environment variables.
+# `zkpnet cluster init` writes such files for your hosts (docs/production.md). By hand, run this once
+# for all machines, because each run creates its own authority, and copy the files named below:
+#
+#   zkpnet tls init --out tls --host 192.168.1.10 --host 192.168.1.11 --host 192.168.1.12 --host 192.168.1.13
+#
+# docs/tls.md says what a certificate from your own authority needs.
 
 coordinator:
   id: "coordinator-2"
@@ -13,6 +14,12 @@ cluster:
   # For the admin routes of the HTTP port. Create the file once with `zkpnet tls token --out token`,
   # and copy it to all machines.
   token_file: /etc/zkp/token
+
+# Gateways and commands send private inputs and API keys to this port. The certificate must name
+# this coordinator's host in raft.peers.
+http:
+  tls_cert_file: "/etc/zkp/tls/coordinator.pem"
+  tls_key_file: "/etc/zkp/tls/coordinator-key.pem"
 
 raft:
   node_id: "coordinator-2"

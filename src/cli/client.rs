@@ -3,6 +3,7 @@
 use super::{Failure, Verdict, print_error, print_line, printable};
 use crate::client::{BodySource, ExchangeError, HttpClient, HttpOptions, Trust};
 use crate::common::is_usable_address;
+use crate::net::without_brackets;
 use anyhow::{Context, bail};
 use bytes::{Buf as _, Bytes};
 use http_body_util::BodyExt as _;
@@ -101,7 +102,15 @@ impl fmt::Display for CallError {
                 f.write_str(")")
             }
             Self::NoAnswer { base, reason } => {
-                write!(f, "no answer from {base}: {}", printable(reason))
+                write!(f, "no answer from {base}: {}", printable(reason))?;
+                // hyper says this about the TLS alert that answers a plain request.
+                if base.starts_with("http:") && reason.contains("invalid HTTP version") {
+                    f.write_str(
+                        "; the port may serve HTTPS: begin the address with https://, or name the \
+                         node's configuration with --config",
+                    )?;
+                }
+                Ok(())
             }
             Self::Strange { base, reason } => {
                 write!(f, "{base} does not answer as it should: {}", printable(reason))
@@ -387,6 +396,27 @@ pub(super) fn with_scheme(server: &str) -> String {
     let address = server.split('/').next().unwrap_or_default();
     let scheme = if is_usable_address(address) { "http://" } else { "" };
     format!("{scheme}{server}")
+}
+
+/// How long a node may take to show that it serves HTTPS.
+const HANDSHAKE_LIMIT: Duration = Duration::from_secs(3);
+
+/// The URL of the node at `host:port`, with the scheme that it serves. Members do not announce
+/// theirs. The question has no secrets, so any certificate will do.
+pub(super) fn url_of(address: &str) -> String {
+    let https = format!("https://{address}");
+    let answers = Client::trusting(Trust::Everyone, &https).is_ok_and(|client| {
+        !matches!(client.probe("/livez", HANDSHAKE_LIMIT), Err(CallError::NoAnswer { .. }))
+    });
+    if answers { https } else { format!("http://{address}") }
+}
+
+/// Whether requests to this URL leave this machine unencrypted.
+pub(super) fn is_exposed(url: &str) -> bool {
+    let Ok(uri) = url.parse::<Uri>() else { return false };
+    let host = without_brackets(uri.host().unwrap_or_default());
+    let is_local = host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
+    uri.scheme_str() == Some("http") && !is_local
 }
 
 /// How long this machine may take to accept a connection. A firewall may drop the packets.

@@ -2,13 +2,17 @@
 //! several clusters, by name.
 //!
 //! Options come first, then the context that is named, then the variables, then the context in use.
-//! The credentials of a context go only to its own server.
+//! The credentials of a context go only to its own server. A node's configuration (`--config`)
+//! names the server as an option does, and supplies the token and the authorities if nothing else
+//! does.
 
 use super::client::{Client, listening_on, with_scheme};
+use super::own_node::OwnNode;
 use super::typed_file::{decode, read_token};
 use super::{API_KEY_VARIABLE, CA_VARIABLE, Failure, SERVER_VARIABLE, Verdict};
 use super::{print_line, printable, table};
 use crate::client::Trust;
+use crate::config::Role;
 use crate::tls::{read_authorities, write_private};
 use anyhow::{Context as _, anyhow};
 use serde::{Deserialize, Serialize};
@@ -25,6 +29,20 @@ pub(super) const COORDINATOR: &str = "http://127.0.0.1:8090";
 fn answering(usual: &str) -> Option<String> {
     let port = usual.rsplit(':').next()?.parse().ok()?;
     listening_on(port).map(|address| format!("http://{address}"))
+}
+
+/// The node to ask if nothing names a service, and otherwise the URL. `usual` is [`GATEWAY`] or
+/// [`COORDINATOR`].
+fn of_this_machine(usual: &str) -> (Option<OwnNode>, String) {
+    let (found, roles) = match usual {
+        // `zkpnet dev` is a coordinator at the port of gateways.
+        COORDINATOR => {
+            (answering(usual).or_else(|| answering(GATEWAY)), [Role::Coordinator, Role::Gateway])
+        }
+        _ => (answering(usual), [Role::Gateway, Role::Coordinator]),
+    };
+    let url = found.unwrap_or_else(|| usual.to_owned());
+    (OwnNode::installed(roles, &url), url)
 }
 
 /// The id of the arguments that name a context.
@@ -44,6 +62,10 @@ pub(super) struct Access {
     /// A cluster that `zkpnet context add` has stored [env: ZKPNET_CONTEXT]
     #[arg(long, value_name = "NAME", conflicts_with = "server", help_heading = "Connection")]
     context: Option<String>,
+    /// The configuration of a node on this machine: gives the address, the authorities and the
+    /// token
+    #[arg(long, value_name = "FILE", help_heading = "Connection")]
+    pub(super) config: Option<PathBuf>,
     /// The API key. Better set the variable: other users may see options [env: ZKPNET_API_KEY]
     #[arg(long, value_name = "KEY", help_heading = "Connection")]
     api_key: Option<String>,
@@ -65,18 +87,34 @@ impl fmt::Debug for Access {
 impl Access {
     /// Finds the service. `usual` is the address if nothing names one.
     pub(super) fn place(&self, usual: &str) -> Result<Place, Failure> {
+        let mut choice = self.choice()?;
+        let node = match (&self.config, &choice.server) {
+            (Some(file), _) => Some(OwnNode::read(file).map_err(Failure::Usage)?),
+            (None, Some(_)) => None,
+            (None, None) => {
+                let (node, url) = of_this_machine(usual);
+                choice.server = node.is_none().then_some(url);
+                node
+            }
+        };
+        choice.open(node.as_ref()).map_err(Failure::Usage)
+    }
+
+    /// The service that an option other than `--config`, a variable or a context names.
+    pub(super) fn named_place(&self) -> Result<Option<Place>, Failure> {
+        let choice = Self { config: None, ..self.clone() }.choice()?;
+        choice.server.is_some().then(|| choice.open(None).map_err(Failure::Usage)).transpose()
+    }
+
+    /// The node as a service, if [`Self::named_place`] has found none.
+    pub(super) fn place_of(&self, node: &OwnNode) -> Result<Place, Failure> {
+        self.choice()?.open(Some(node)).map_err(Failure::Usage)
+    }
+
+    fn choice(&self) -> Result<Choice, Failure> {
         let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
         let stored = || Contexts::read(contexts_file(&variable).as_deref());
-        let usual = || {
-            let found = match usual {
-                GATEWAY => answering(GATEWAY),
-                // `zkpnet dev` is a coordinator at the port of gateways.
-                COORDINATOR => answering(COORDINATOR).or_else(|| answering(GATEWAY)),
-                _ => None,
-            };
-            found.unwrap_or_else(|| usual.to_owned())
-        };
-        self.choose(usual, &variable, stored).and_then(Choice::open).map_err(Failure::Usage)
+        self.choose(&variable, stored).map_err(Failure::Usage)
     }
 
     pub(super) fn client(&self, usual: &str) -> Result<Client, Failure> {
@@ -91,6 +129,7 @@ impl Access {
         let options = [
             ("server", self.server.clone()),
             ("context", self.context.clone()),
+            ("config", path(&self.config)),
             ("token-file", path(&self.token_file)),
             ("ca-file", path(&self.ca_file)),
         ];
@@ -99,15 +138,16 @@ impl Access {
 
     fn choose(
         &self,
-        usual: impl FnOnce() -> String,
         variable: &dyn Fn(&str) -> Option<String>,
         stored: impl FnOnce() -> anyhow::Result<Contexts>,
     ) -> anyhow::Result<Choice> {
-        let named = self.context.clone().or_else(|| variable(CONTEXT_VARIABLE));
+        // A configuration names the service, so the user's usual one does not count.
+        let usual = |name: &str| variable(name).filter(|_| self.config.is_none());
+        let named = self.context.clone().or_else(|| usual(CONTEXT_VARIABLE));
         let context = match named {
             _ if self.server.is_some() => None,
             Some(name) => Some(stored()?.of_name(&name)?),
-            None if variable(SERVER_VARIABLE).is_some() => None,
+            None if self.config.is_some() || variable(SERVER_VARIABLE).is_some() => None,
             None => stored()?.in_use(),
         };
         let context = context.as_ref();
@@ -122,7 +162,7 @@ impl Access {
         let ca_file =
             self.ca_file.clone().or_else(|| context.and_then(|context| context.ca_file.clone()));
         Ok(Choice {
-            server: server.or_else(|| variable(SERVER_VARIABLE)).unwrap_or_else(usual),
+            server: server.or_else(|| usual(SERVER_VARIABLE)),
             api_key,
             token_file,
             ca_file: ca_file.or_else(|| variable(CA_VARIABLE).map(PathBuf::from)),
@@ -132,7 +172,8 @@ impl Access {
 
 /// The settings that apply, before any of their files is read.
 struct Choice {
-    server: String,
+    /// `None` if nothing names one.
+    server: Option<String>,
     api_key: Option<String>,
     /// Read only if there is no API key.
     token_file: Option<PathBuf>,
@@ -140,15 +181,23 @@ struct Choice {
 }
 
 impl Choice {
-    fn open(self) -> anyhow::Result<Place> {
-        let bearer = match (self.api_key, self.token_file) {
+    /// Reads the files. `node` supplies what was not chosen.
+    fn open(self, node: Option<&OwnNode>) -> anyhow::Result<Place> {
+        let server = match self.server {
+            Some(server) => with_scheme(&server),
+            None => node.context("nothing names a service: add --server")?.url()?,
+        };
+        let bearer = match (self.api_key, self.token_file.or_else(|| node?.token_file())) {
             (Some(key), _) => Some(key.trim().to_owned()),
             (None, Some(path)) => Some(read_token(&path)?),
             (None, None) => None,
         };
-        let authorities = self.ca_file.as_deref().map(read_authorities).transpose()?;
-        let trust = authorities.map_or(Trust::Browsers, Trust::Authorities);
-        Ok(Place { server: with_scheme(&self.server), bearer, trust })
+        let trust = match (self.ca_file, node) {
+            (Some(file), _) => Trust::Authorities(read_authorities(&file)?),
+            (None, Some(node)) => node.trust()?,
+            (None, None) => Trust::Browsers,
+        };
+        Ok(Place { server, bearer, trust })
     }
 }
 
@@ -414,9 +463,9 @@ mod tests {
         let contexts = [("prod", stored("prod.com")), ("test", stored("test.com"))];
         let contexts = contexts.map(|(name, stored)| (name.to_owned(), stored)).into();
         let contexts = Contexts { current: current.map(str::to_owned), contexts };
-        let choice = access.choose(|| "usual".to_owned(), &variable, || Ok(contexts)).unwrap();
+        let choice = access.choose(&variable, || Ok(contexts)).unwrap();
         let token = choice.token_file.map(|path| path.display().to_string()).unwrap_or_default();
-        [choice.server, choice.api_key.unwrap_or(token)]
+        [choice.server.unwrap_or_else(|| "usual".to_owned()), choice.api_key.unwrap_or(token)]
     }
 
     #[test]
@@ -424,6 +473,7 @@ mod tests {
         let (none, unset): (_, &[(&str, &str)]) = (Access::default(), &[]);
         let server = Access { server: Some("option".to_owned()), ..Access::default() };
         let context = Access { context: Some("test".to_owned()), ..Access::default() };
+        let config = Access { config: Some("node.yaml".into()), ..Access::default() };
         let variables = [("ZKPNET_SERVER", "variable"), ("ZKPNET_API_KEY", "key")];
         let named = [("ZKPNET_CONTEXT", "test"), ("ZKPNET_SERVER", "variable")];
         for (access, variables, current, expected) in [
@@ -435,6 +485,9 @@ mod tests {
             (&server, &variables[..], Some("prod"), ["option", "key"]),
             // A context's credentials do not go to another server.
             (&server, &named[..], Some("prod"), ["option", ""]),
+            // The configuration supplies what is left open.
+            (&config, &named[..], Some("prod"), ["usual", ""]),
+            (&config, &variables[..], Some("prod"), ["usual", "key"]),
         ] {
             assert_eq!(chosen(access, variables, current), expected, "{variables:?} {current:?}");
         }

@@ -1,16 +1,18 @@
 //! `zkpnet doctor`: checks a configuration, this machine and a running cluster. Each finding says
 //! what to do.
 
-use super::client::{CallError, on_this_machine};
+use super::client::{CallError, is_exposed, url_of};
 use super::cluster_files::{FILES, items, name, names};
-use super::context::{GATEWAY, Place};
+use super::context::{Access, GATEWAY, Place};
 use super::examination::{
     Examination, HEALTH_LIMIT, complaints, examine, findings_in, is_of_members,
 };
 use super::leader::ANSWER_LIMIT;
 use super::node_args::{LoadArgs, check_secrets, load_whole};
+use super::own_node::{OwnNode, local_url, role_of};
+use super::service_user::unreadable_files;
 use super::{Client, Failure, ServiceArgs, Verdict, in_words, member, printable};
-use crate::config::{Config, Role};
+use crate::config::{Config, Loaded, Role};
 use crate::http::Finding as HealthFinding;
 use crate::net::accepts;
 use crate::telemetry::disk_space;
@@ -28,17 +30,15 @@ use time::OffsetDateTime;
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
   zkpnet doctor                                   the cluster that other commands ask
-  zkpnet doctor --server http://coordinator-1:8090
-  zkpnet doctor --role coordinator --config /etc/zkp/coordinator.yaml
+  zkpnet doctor --server https://coordinator-1:8090 --ca-file ca.pem --token-file token
+  zkpnet doctor --config /etc/zkp/coordinator.yaml   also this machine
 
 Exits with 1 if there is a problem. Warnings do not count.")]
 pub struct DoctorArgs {
     /// Also check this machine for a process of this role: dev, coordinator, worker or gateway;
-    /// with --config, the default is coordinator
+    /// with --config, the default is the role that the file is for
     #[arg(long)]
     role: Option<Role>,
-    #[command(flatten)]
-    load: LoadArgs,
     #[command(flatten)]
     service: ServiceArgs,
 }
@@ -105,23 +105,17 @@ impl Report {
 
 pub(super) fn run(args: &DoctorArgs) -> Result<Verdict, Failure> {
     let mut report = Report::default();
-    let mut usual = GATEWAY.to_owned();
-    if args.role.is_some() || args.load.config.is_some() {
-        let role = args.role.unwrap_or(Role::Coordinator);
-        usual = match load_whole(&args.load.request(role, &[])) {
-            Ok(loaded) => check_machine(role, &loaded.config, &mut report),
-            Err(errors) => {
-                for error in errors.errors() {
-                    let advice = "correct this setting; docs/configuration.md describes all";
-                    report.add(Status::Problem, "configuration", error.to_string(), advice);
-                }
-                String::new()
-            }
-        };
-    }
-    let place = args.service.access.place(&usual)?;
-    // Neither the user nor the configuration names a service that could be asked.
-    if !place.server.is_empty() {
+    let access = &args.service.access;
+    let place = if args.role.is_some() || access.config.is_some() {
+        let node = check_configuration(args, &mut report);
+        match (access.named_place()?, node) {
+            (None, Some(node)) => own_place(access, &node, &mut report),
+            (named, _) => named,
+        }
+    } else {
+        Some(access.place(GATEWAY)?)
+    };
+    if let Some(place) = place {
         check_cluster(&place, &mut report)?;
     }
     let answer = json!({"findings": report.0});
@@ -138,9 +132,39 @@ fn now() -> i64 {
 /// How long another process may take to accept a connection, or to answer.
 const PROBE_LIMIT: Duration = Duration::from_secs(3);
 
-/// Checks what a process of the role needs. Returns the address at which it serves the API, or an
-/// empty text if it does not run or serves none.
-fn check_machine(role: Role, config: &Config, report: &mut Report) -> String {
+/// Loads the configuration, and checks this machine for it. Returns the node if it runs and serves
+/// the API.
+fn check_configuration(args: &DoctorArgs, report: &mut Report) -> Option<OwnNode> {
+    let load = LoadArgs { config: args.service.access.config.clone() };
+    let role = args.role.or_else(|| role_of(load.config.as_deref()?)).unwrap_or(Role::Coordinator);
+    match load_whole(&load.request(role, &[])) {
+        Ok(loaded) => {
+            let serves = check_machine(&loaded, report) && role != Role::Worker;
+            serves.then_some(OwnNode { role, config: loaded.config })
+        }
+        Err(errors) => {
+            for error in errors.errors() {
+                let advice = "correct this setting; docs/configuration.md describes all";
+                report.add(Status::Problem, "configuration", error.to_string(), advice);
+            }
+            None
+        }
+    }
+}
+
+/// A node that cannot be asked is a finding, so that the findings before it are printed.
+fn own_place(access: &Access, node: &OwnNode, report: &mut Report) -> Option<Place> {
+    let place = access.place_of(node);
+    if let Err(Failure::Usage(error)) = &place {
+        let advice = "correct this, or name the service with --server";
+        report.add(Status::Problem, "cluster", in_words(error), advice);
+    }
+    place.ok()
+}
+
+/// Checks what a process of the role needs. Returns whether it runs.
+fn check_machine(loaded: &Loaded, report: &mut Report) -> bool {
+    let (role, config) = (loaded.role, &loaded.config);
     match check_secrets(config) {
         Ok(certificates) => {
             report.ok("configuration", format!("valid for the role {role}"));
@@ -153,28 +177,21 @@ fn check_machine(role: Role, config: &Config, report: &mut Report) -> String {
             report.add(Status::Problem, "configuration", in_words(&error), advice);
         }
     }
-    let http = &config.http;
-    let scheme = if http.tls_cert_file.is_some() { "https" } else { "http" };
-    let host = if http.host.is_wildcard() {
-        on_this_machine(http.port).to_string()
-    } else {
-        http.host.with_port(http.port)
-    };
+    for file in unreadable_files(loaded) {
+        report.add(Status::Problem, "permissions", file.found, file.advice);
+    }
+    for link in loaded.unencrypted_links() {
+        report.add(Status::Warning, "encryption", link.found, link.advice);
+    }
     let probe = |client: Client| client.probe("/livez", PROBE_LIMIT).map_err(anyhow::Error::from);
-    let is_running = Client::of_this_machine(&format!("{scheme}://{host}")).and_then(probe).is_ok();
+    let is_running = Client::of_this_machine(&local_url(config)).and_then(probe).is_ok();
     report.ok("process", if is_running { "runs" } else { "does not run on this machine" });
     check_ports(role, config, is_running, report);
     if role != Role::Gateway {
         check_folder(role, config, report);
     }
     check_neighbours(role, config, report);
-    if !is_running || role == Role::Worker {
-        return String::new();
-    }
-    // The certificate is for the name that others use.
-    let is_named = role == Role::Coordinator && scheme == "https";
-    let host = if is_named { http.advertise_address.to_string() } else { host };
-    format!("{scheme}://{host}")
+    is_running
 }
 
 fn check_ports(role: Role, config: &Config, is_running: bool, report: &mut Report) {
@@ -212,7 +229,7 @@ const CERTIFICATE_DAYS_MIN: i64 = 30;
 
 fn check_certificate(whose: &str, ends_at: i64, now: i64, report: &mut Report) {
     let days = ends_at.saturating_sub(now).div_euclid(86_400);
-    let advice = "replace the certificate and its key (docs/tls.md); no restart is needed";
+    let advice = "renew the certificate and its key as in docs/tls.md; no restart is needed";
     let (status, found) = match days {
         ..0 => (Status::Problem, format!("{whose} has expired")),
         0..CERTIFICATE_DAYS_MIN => (Status::Warning, format!("{whose} expires in {days} days")),
@@ -363,12 +380,13 @@ fn check_cluster(place: &Place, report: &mut Report) -> Result<(), Failure> {
             return Ok(());
         }
     };
+    let members = cluster.get("members").and_then(Value::as_array).cloned().unwrap_or_default();
+    check_entrance(&place.server, &members, report);
     // What a removed member says about files and workers is out of date.
     if let Some(removed) = findings.iter().find(|finding| finding.code == "removed") {
         report_health(removed, report);
         return Ok(());
     }
-    let members = cluster.get("members").and_then(Value::as_array).cloned().unwrap_or_default();
     let complaints = complaints(&cluster);
     if complaints.is_empty() {
         let leader = member(&cluster, "leader");
@@ -407,6 +425,16 @@ fn check_cluster(place: &Place, report: &mut Report) -> Result<(), Failure> {
     check_workers(&workers, report);
     check_versions(&members, &workers, report);
     Ok(())
+}
+
+/// Warns if the service was asked without TLS. [`check_member`] does so for a member's own address.
+fn check_entrance(server: &str, members: &[Value], report: &mut Report) {
+    let is_member = |one: &Value| server == format!("http://{}", member(one, "http_address"));
+    if is_exposed(server) && !members.iter().any(is_member) {
+        let found = format!("private inputs and API keys reach {server} unencrypted");
+        let advice = "set http.tls_cert_file and http.tls_key_file there";
+        report.add(Status::Warning, "encryption", found, advice);
+    }
 }
 
 /// Names the files that members lack.
@@ -489,21 +517,39 @@ fn check_member(
     report: &mut Report,
 ) -> Result<Vec<HealthFinding>, Failure> {
     let (name, address) = (member(one, "name"), member(one, "http_address"));
+    let ask = |server: &str| -> Result<_, Failure> {
+        let (before, client) = (now(), place.client_without_credentials(server)?);
+        Ok(client.get_with_time("/health", PROBE_LIMIT).map(|answer| (before, answer)))
+    };
     let scheme = place.server.split_once("://").map_or("http", |(scheme, _)| scheme);
     // The only member of `zkpnet dev` has no address for others.
-    let server =
+    let mut server =
         if address.is_empty() { place.server.clone() } else { format!("{scheme}://{address}") };
-    let before = now();
-    let answer = place.client_without_credentials(&server)?.get_with_time("/health", PROBE_LIMIT);
-    let (health, time) = match answer {
+    let mut answer = ask(&server)?;
+    // A gateway or a proxy need not have the scheme of the members behind it.
+    let is_open = answer.is_err() && accepts(&address, PROBE_LIMIT);
+    if is_open && let Some(other) = Some(url_of(&address)).filter(|other| *other != server) {
+        answer = ask(&other)?;
+        server = other;
+    }
+    let (before, (health, time)) = match answer {
         Ok(answer) => answer,
         Err(error) => {
-            let advice =
-                "open its HTTP port for this machine, or run this command on a coordinator";
+            let advice = if is_open && server.starts_with("https:") {
+                "name the members' CA with --ca-file, or run this command on a coordinator"
+            } else {
+                "open its HTTP port for this machine, or run this command on a coordinator"
+            };
             report.add(Status::Warning, "reachability", format!("{name}: {error}"), advice);
             return Ok(Vec::new());
         }
     };
+    if !address.is_empty() && is_exposed(&server) {
+        let found = format!("private inputs and API keys reach {name} unencrypted, at {server}");
+        let advice = "set http.tls_cert_file and http.tls_key_file there, and gateway.ca_file on \
+                      gateways";
+        report.add(Status::Warning, "encryption", found, advice);
+    }
     if let Some(time) = time {
         judge_clock(&name, clock_error(before, time, now()), report);
     }
@@ -621,6 +667,19 @@ mod tests {
             report.0.remove(0).status
         };
         assert_eq!((status(false), status(true)), (Status::Problem, Status::Ok));
+    }
+
+    #[test]
+    fn a_service_that_another_host_serves_without_tls_is_a_warning() {
+        let members = [json!({"http_address": "member:8090"})];
+        let mut report = Report::default();
+        for host in ["gateway", "member", "localhost", "127.0.0.2", "[::1]"] {
+            for scheme in ["http", "https"] {
+                check_entrance(&format!("{scheme}://{host}:8090"), &members, &mut report);
+            }
+        }
+        let expected = "private inputs and API keys reach http://gateway:8090 unencrypted";
+        assert_eq!(found(&report), [(Status::Warning, expected)]);
     }
 
     #[test]

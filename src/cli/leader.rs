@@ -1,7 +1,7 @@
 //! Requests that only the cluster's leader can fulfil. Any coordinator may be named: the commands
 //! follow it to the leader.
 
-use super::client::{CallError, Client, percent_encode};
+use super::client::{CallError, Client, percent_encode, url_of};
 use super::context::{Access, COORDINATOR, Place};
 use super::examination::require_answer;
 use super::waiting::Waiting;
@@ -144,7 +144,8 @@ pub(super) fn naming_coordinator(error: CallError, client: &Client) -> CallError
         {
             let health = client.get_within("/health", ANSWER_LIMIT).unwrap_or_default();
             let known = coordinator_behind(&health);
-            let advice = known.map(|address| format!(": --server {address}"));
+            let url = known.map(|address| url_of(&address));
+            let advice = url.map(|url| format!(": --server {}", url.trim_start_matches("http://")));
             let detail = detail + &advice.unwrap_or_default();
             CallError::Problem { status, detail, code, request_id, task_id }
         }

@@ -2,10 +2,11 @@
 //! `zkpnet config check` loads a configuration in the same way.
 
 use super::context::CONTEXT_VARIABLE;
+use super::service_user::unreadable_files;
 use super::test_keys;
 use super::{
     API_KEY_VARIABLE, CA_VARIABLE, Failure, SERVER_VARIABLE, Verdict, WorkersCommand, print_error,
-    print_line, print_note,
+    print_line, print_note, print_warning,
 };
 use crate::config::{
     Config, ConfigErrors, FlagOverride, LoadRequest, Loaded, Role, check_files, load,
@@ -321,6 +322,10 @@ pub(super) fn check_config(args: &ConfigArgs) -> Result<Verdict, Failure> {
         Ok(loaded) => {
             check_secrets(&loaded.config).map_err(Failure::Usage)?;
             loaded.notices.iter().for_each(|notice| print_note(&notice.to_string()));
+            loaded.unencrypted_links().iter().for_each(|link| print_warning(&link.to_string()));
+            for file in unreadable_files(&loaded) {
+                print_warning(&format!("{}; {}", file.found, file.advice));
+            }
             print_line(&render_effective(&loaded))?;
             Ok(Verdict::Done)
         }

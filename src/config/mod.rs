@@ -16,6 +16,7 @@ mod quoting;
 mod render;
 mod rules;
 mod sections;
+mod unencrypted;
 mod values;
 mod yaml;
 

@@ -388,6 +388,16 @@ pub fn check_files(loaded: &Loaded) -> Result<(), ConfigErrors> {
 
 const DATA_KEY: &str = "storage.key_file";
 
+impl Loaded {
+    /// The files that the settings name and the process reads.
+    pub(crate) fn files_read(&self) -> impl Iterator<Item = &str> {
+        let named = sections::keys()
+            .filter(|spec| spec.name.ends_with("_file") && spec.roles.contains(self.role));
+        let used = named.filter(|spec| is_used(&self.config, spec.path));
+        used.filter_map(|spec| self.effective.get(spec.path)?.as_deref())
+    }
+}
+
 /// Whether an error lasts until an operator fixes it.
 #[must_use]
 pub const fn is_mistake(kind: ErrorKind) -> bool {

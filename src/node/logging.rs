@@ -54,12 +54,15 @@ pub(super) fn start_logging(loaded: &Loaded) {
     }
 }
 
-/// Starts the log of a service. It begins with the notices about the configuration, and names the
-/// signals that the service ignores.
+/// Starts the log of a service. It begins with the notices about the configuration and its
+/// unencrypted links, and names the signals that the service ignores.
 pub(super) fn start_logging_with_notices(loaded: &Loaded) {
     start_logging(loaded);
     for notice in &loaded.notices {
         tracing::warn!("{notice}");
+    }
+    for link in loaded.unencrypted_links() {
+        tracing::warn!("{link}");
     }
     signals::log_ignored();
 }

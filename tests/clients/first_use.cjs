@@ -112,10 +112,42 @@ async function wrongFilesAreRefused(client) {
   await assert.rejects(client.fullProve(inputs, "a.wasm", "a.zkey"), /the name of a circuit/);
 }
 
+async function theVariableNamesAPrivateAuthority() {
+  const make = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=test";
+  const rest = "-addext subjectAltName=IP:127.0.0.1 -keyout js.key -out js.pem";
+  require("node:child_process").execFileSync("openssl", `${make} ${rest}`.split(" "), { stdio: "pipe" });
+  const identity = { key: readFileSync("js.key"), cert: readFileSync("js.pem") };
+  // It passes all requests on to the node.
+  const front = require("node:https").createServer(identity, (request, answer) => {
+    const { method, headers, url } = request;
+    const pass = (got) => got.pipe(answer.writeHead(got.statusCode, got.headers));
+    request.pipe(require("node:http").request(server + url, { method, headers }, pass));
+  });
+  await new Promise((listens) => front.listen(0, "127.0.0.1", listens));
+  const named = { server: `https://127.0.0.1:${front.address().port}`, apiKey };
+  await assert.rejects(new Client({ ...named, retrySeconds: 0 }).circuits(), /self.signed/);
+  await assert.rejects(new Client({ ...named, caFile: "missing.pem" }).circuits(), { code: "ENOENT" });
+  await assert.rejects(new Client({ ...named, caFile: "js.key" }).circuits(), /has no certificate/);
+  process.env.ZKPNET_CA_FILE = "js.pem";
+  const client = new Client(named);
+  const witness = new Blob([fixture("circom/bn128/age_check/circuit.wtns")]);
+  const taskId = await client.submit({ circuit: "age-check", witness });
+  const signal = AbortSignal.timeout(100);
+  await assert.rejects(client.wait(taskId, { signal }), { name: "TimeoutError" });
+  await client.cancel(taskId);
+  const statuses = [];
+  for await (const { data } of client.events({ taskId })) statuses.push(data.status);
+  assert.equal(statuses.at(-1), "cancelled");
+  await assert.rejects(client.submit({ circuit: "unknown", inputs }), { status: 404 });
+  front.close();
+  front.closeAllConnections();
+}
+
 (async () => {
   proofsAreCheckedInTheFormsThatPeopleHave();
   await theAddressCanBeTheFirstArgument();
   await aRepeatedProveWaitsForTheSameTask(new Client(server, apiKey));
   await aWitnessIsAFileOrBytes(new Client(server, apiKey));
   await wrongFilesAreRefused(new Client(server, apiKey));
+  await theVariableNamesAPrivateAuthority();
 })();

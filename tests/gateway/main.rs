@@ -5,6 +5,7 @@
 
 mod departed;
 mod door;
+mod examples;
 mod fake;
 mod https;
 mod members;
