@@ -32,7 +32,7 @@ pub use sections::{
 pub(crate) use values::parse_duration;
 pub use values::{
     Address, ByteSize, CircuitName, Host, HttpUrl, Id, KeyRequirement, LogFormat, LogLevel,
-    Network, Peer, Secret, SecretHeaders, SslMode, WebOrigin,
+    Network, Peer, Secret, SecretHeaders, SslMode, SubjectGrant, WebOrigin,
 };
 
 use layers::{Layers, Written};

@@ -356,6 +356,9 @@ fn identity_provider(config: &Config, layers: &mut Layers) {
             advise(layers, path, "without `auth.jwt_key_file` no tokens are accepted");
         }
     }
+    let mut seen = std::collections::BTreeSet::new();
+    let is_repeated = !auth.jwt_subjects.iter().all(|grant| seen.insert(&grant.subject));
+    conflict(layers, &["auth.jwt_subjects"], is_repeated, "a subject is listed twice".to_owned());
 }
 
 /// Opens every file that the role would read, with the permissions of the current user.

@@ -8,7 +8,7 @@ use super::keys::Limits::{Between, Type};
 use super::keys::{KeySpec, Source, section};
 use super::values::{
     Address, ByteSize, CircuitName, DatabaseHost, Host, HttpUrl, Id, KeyRequirement, LogFormat,
-    LogLevel, Network, Peer, Secret, SecretHeaders, SslMode, WebOrigin,
+    LogLevel, Network, Peer, Secret, SecretHeaders, SslMode, SubjectGrant, WebOrigin,
 };
 use std::path::PathBuf;
 use std::time::Duration;
@@ -47,10 +47,14 @@ section! {
     jwt_issuer: Option<String> = Unset, Type, Roles::LEDGER;
     /// Audience that tokens must have in `aud`. Needed with `auth.jwt_key_file`.
     jwt_audience: Option<String> = Unset, Type, Roles::LEDGER;
-    /// Claim with the name of the client's tenant.
+    /// Claim with the name of the client's tenant. Dots lead into nested claims.
     jwt_tenant_claim: String = Same("zkpnet_tenant"), Type, Roles::LEDGER;
-    /// Claim with the client's role: read, prove or admin. Of a list, the highest role counts.
+    /// Claim with the client's role: read, prove or admin. Of a list, or of words with spaces
+    /// between them, the highest role counts. Dots lead into nested claims: `realm_access.roles`.
     jwt_role_claim: String = Same("zkpnet_role"), Type, Roles::LEDGER;
+    /// Tenants and roles by the claim `sub`, for providers that cannot add claims, such as
+    /// Kubernetes and Google. For a listed subject, the two claims above do not count.
+    jwt_subjects: Vec<SubjectGrant> = Unset, Type, Roles::LEDGER;
 }
 
 section! {

@@ -254,6 +254,7 @@ fn configure_hosted(config: &mut web::ServiceConfig) {
             .default_service(web::to(http::unknown_path))
     };
     config
+        .service(http::get("/api/v1/team/me", forward::get))
         .service(http::get("/api/v1/circuit/list", forward::get))
         .service(http::post("/api/v1/circuit/create", forward::question))
         .service(http::post("/api/v1/circuit/{id}/prove", forward::submission))

@@ -81,6 +81,7 @@ pub const RULES: &[(&str, &str, Permission)] = &[
     ("POST", "/api/v1/circuits/{id}/replace-key", ADMIN),
     ("GET", "/api/v1/uploads/{digest}", ADMIN),
     ("PUT", "/api/v1/uploads/{digest}", ADMIN),
+    ("GET", "/api/v1/team/me", READ),
     ("GET", "/api/v1/circuit/list", READ),
     ("POST", "/api/v1/circuit/create", ADMIN),
     ("GET", "/api/v1/circuit/{id}/detail", READ),

@@ -18,7 +18,7 @@ use actix_web::http::header::{
 const METHODS: &str = "GET, HEAD, POST, PUT, DELETE";
 /// The request headers that a page may set.
 const REQUEST_HEADERS: &str = "authorization, content-range, content-type, idempotency-key, last-event-id, prefer, \
-     x-commit-index";
+     sindri-client, x-commit-index";
 /// The headers of answers that a page may read, besides those that it may always read.
 const ANSWER_HEADERS: &str =
     "ratelimit, ratelimit-policy, retry-after, location, x-commit-index, x-request-id";

@@ -6,8 +6,8 @@
 //! to a log or an error.
 //!
 //! Reading order: `server` (sockets, paths and the middleware), `access` (permissions), `auth`
-//! (tokens and logins), `cors` (web pages), `request` (strict parsing), `problem` (errors), then
-//! the handlers in `api`. `dashboard` shows the same to people.
+//! (tokens and logins), `cors` and `event_source` (web pages), `request` (strict parsing),
+//! `problem` (errors), then the handlers in `api`. `dashboard` shows the same to people.
 
 mod access;
 mod api;
@@ -15,6 +15,7 @@ mod auth;
 mod cors;
 mod dashboard;
 mod departure;
+mod event_source;
 mod problem;
 mod rate_limit;
 mod request;

@@ -18,7 +18,7 @@ use crate::config::{
 };
 use crate::http::{Access, AdminGate, HttpOptions, IdentityProvider, TokenRules};
 use crate::ledger::{
-    ArchivePolicy, CircuitId, Policy, RulesVersion, WORKER_CAPACITY_MAX, WorkerId,
+    ArchivePolicy, CircuitId, KeyRole, Policy, RulesVersion, WORKER_CAPACITY_MAX, WorkerId,
 };
 use crate::proof::{KeyOrigin, catalog};
 use crate::raft::{NodeId, RaftConfig};
@@ -327,7 +327,13 @@ fn identity_provider(auth: &AuthConfig) -> Result<Option<IdentityProvider>, Node
     };
     let (tenant_claim, role_claim) = (auth.jwt_tenant_claim.clone(), auth.jwt_role_claim.clone());
     let rules = TokenRules { key_file, issuer, audience, tenant_claim, role_claim };
-    IdentityProvider::open(rules).map(Some).map_err(|error| NodeError::Config(error.to_string()))
+    let subjects = auth.jwt_subjects.iter().filter_map(|grant| {
+        let role = KeyRole::ALL.into_iter().find(|role| role.as_str() == grant.role)?;
+        Some((grant.subject.clone(), (grant.tenant.clone(), role)))
+    });
+    let provider =
+        IdentityProvider::open(rules).map_err(|error| NodeError::Config(error.to_string()))?;
+    Ok(Some(provider.with_subjects(subjects.collect())))
 }
 
 /// The file with the token that permits administration, such as creating the first API key.

@@ -163,3 +163,30 @@ fn an_explanation_has_the_whole_history_of_a_task() {
     assert_eq!(ended["attempts"][0]["worker_id"], "worker-1");
     assert!(ended["submitted_at"].as_str() <= ended["ended_at"].as_str());
 }
+
+#[test]
+fn only_an_event_source_gets_a_stream_in_place_of_a_temporary_refusal() {
+    let service = Service::shared();
+    let source = [
+        ("accept", "text/event-stream"),
+        ("cache-control", "no-cache"),
+        ("user-agent", "Mozilla/5.0"),
+    ];
+    // A node answers a request for another cluster with 503.
+    let refused = |path: &str, headers: &[(&str, &str)]| {
+        service.send("GET", path, &[headers, &[("x-cluster-id", "another")]].concat(), b"")
+    };
+    let of_task = "/api/v1/tasks/01890a5d-ac96-774b-bcce-b302099a8057/events";
+    for path in [EVENTS, of_task] {
+        let answer = refused(path, &source);
+        assert_eq!((answer.status, answer.text.as_str()), (200, ": status 503\nretry: 1000\n"));
+        assert_eq!(answer.header("content-type"), Some("text/event-stream"));
+    }
+    let [accept, no_cache, browser] = source;
+    let with_key = [accept, no_cache, browser, ("authorization", "Bearer zkp_1")];
+    for program in [&[accept, no_cache][..], &[accept, browser], &[no_cache, browser], &with_key] {
+        assert_eq!(refused(EVENTS, program).status, 503, "{program:?}");
+    }
+    assert_eq!(refused("/api/v1/tasks", &source).status, 503);
+    assert_eq!(service.send("GET", of_task, &source, b"").status, 404, "this will not change");
+}

@@ -151,3 +151,39 @@ fn a_new_file_of_keys_replaces_the_earlier_keys() {
     poll_until("the new key", || (status(&second) == 200).then_some(()));
     assert_eq!(status(&first), 401);
 }
+
+#[test]
+fn tokens_of_keycloak_and_kubernetes_work_and_an_unknown_key_is_in_the_log() {
+    let folder = tempfile::tempdir().unwrap();
+    let (data, key_file) = (folder.path().join("data"), folder.path().join("jwks.json"));
+    let provider = Provider::new("first");
+    std::fs::write(&key_file, provider.key_set()).unwrap();
+    let settings = [
+        ("ZKPNET_AUTH__JWT_KEY_FILE", key_file.to_str().unwrap()),
+        ("ZKPNET_AUTH__JWT_ISSUER", ISSUER),
+        ("ZKPNET_AUTH__JWT_AUDIENCE", "zkpnet"),
+        ("ZKPNET_AUTH__JWT_TENANT_CLAIM", "azp"),
+        ("ZKPNET_AUTH__JWT_ROLE_CLAIM", "realm_access.roles"),
+        ("ZKPNET_AUTH__JWT_SUBJECTS", "system:serviceaccount:shop:web=default/read"),
+    ];
+    let node = DevNode::start(&data, &settings);
+    let usage = |changes: Value| get(&node.client, "/api/v1/usage", &provider.token(&changes));
+    let keycloak = json!({"azp": "default", "realm_access": {"roles": ["uma", "prove"]}});
+    assert_eq!(usage(keycloak).json()["role"], "prove");
+    let account = |name: &str| {
+        let subject = format!("system:serviceaccount:shop:{name}");
+        json!({"sub": subject, "aud": ["zkpnet"], "kubernetes.io": {"namespace": "shop"}})
+    };
+    let listed = usage(account("web")).json();
+    assert_eq!((&listed["tenant"], &listed["role"]), (&json!("default"), &json!("read")));
+    assert_eq!(usage(account("other")).status, 401);
+
+    let rotated = Provider::new("rotated-key").token(&json!({}));
+    for _ in 0..20 {
+        assert_eq!(get(&node.client, "/api/v1/usage", &rotated).status, 401);
+    }
+    // The log keeps its order, so this request's line follows all warnings.
+    node.client.get("/the-last-request").unwrap();
+    let log = poll_until("the log", || Some(node.said()).filter(|it| it.contains("the-last-req")));
+    assert!((1..10).contains(&log.matches("rotated-key").count()), "{log}");
+}

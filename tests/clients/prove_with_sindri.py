@@ -22,5 +22,7 @@ assert client.get_all_circuit_proofs(circuit)[0]["proof_id"] == proof_id
 circuit_id = client.get_circuit(circuit)["circuit_id"]
 assert circuit_id in [known["circuit_id"] for known in client.get_all_circuits()]
 assert "function verifyProof" in client.get_smart_contract_verifier(circuit)
+team = client.get_user_team_details()["team"]
+assert team["slug"] == proof["team_slug"], team
 client.delete_circuit(circuit)
 print(",".join(proof["public"]))

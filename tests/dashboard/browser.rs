@@ -10,6 +10,9 @@ use zkpnet_test_support::{LIMIT, poll_until};
 const END: u8 = 0;
 /// The browser expects its pipes at the descriptors 3 and 4.
 const START: &str = r#"exec chromium "$@" 3<&0 4>&1 1>&2"#;
+/// A name of the loopback address. The browser treats it as any host with plain HTTP, and sends it
+/// no `Sec-Fetch-Site`.
+pub(crate) const PLAIN_HOST: &str = "zkp.test";
 
 /// A browser with one page. It is killed when dropped.
 pub(crate) struct Browser {
@@ -37,6 +40,7 @@ impl Browser {
         let mut command = Command::new("sh");
         command.args(["-c", START, "chromium", "--headless", "--no-sandbox", "--disable-gpu"]);
         command.args(["--remote-debugging-pipe", "--hide-scrollbars", "--no-proxy-server"]);
+        command.arg(format!("--host-resolver-rules=MAP {PLAIN_HOST} 127.0.0.1"));
         command.arg(format!("--user-data-dir={}", profile.path().display()));
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
         let mut process = command.spawn().unwrap();

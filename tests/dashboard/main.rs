@@ -4,6 +4,7 @@
 
 mod browser;
 mod circuits;
+mod events;
 mod overview;
 
 use browser::Browser;

@@ -67,7 +67,8 @@ fn a_browser_asks_for_permission_without_a_key() {
         let headers = answer.header(&format!("access-control-{header}-headers")).unwrap();
         assert!(headers.contains("x-commit-index"), "{headers}");
     }
-    assert!(preflight.header("access-control-allow-headers").unwrap().contains("authorization"));
+    let permitted = preflight.header("access-control-allow-headers").unwrap();
+    assert!(permitted.contains("authorization") && permitted.contains("sindri-client"));
     assert_eq!((refused.status, refused.header(allowed)), (401, Some(PAGE)), "it can read why");
     for (method, status) in [("OPTIONS", 401), ("POST", 421)] {
         let foreign = send(method, "https://evil.example");

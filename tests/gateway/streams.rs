@@ -1,6 +1,7 @@
-//! Streams of events through the gateway, while the leader is killed.
+//! Streams of events through the gateway, while coordinators fail.
 
 use crate::door::Door;
+use crate::fake::{Fake, problem};
 use crate::support::http::EventStream;
 use crate::support::lab::{Entrance, Lab, Place, submit_until_taken};
 use crate::support::{Client, Process, poll_until};
@@ -81,4 +82,24 @@ fn no_event_is_lost_or_repeated_though_the_leader_is_killed() {
             assert_eq!(follower.join().unwrap(), expected);
         }
     });
+}
+
+#[test]
+fn an_event_source_is_told_to_come_again_and_programs_get_the_error() {
+    let source = [
+        ("accept", "text/event-stream"),
+        ("cache-control", "no-cache"),
+        ("user-agent", "Mozilla/5.0"),
+    ];
+    let busy = Fake::start(true, |_| problem(429, "limit_reached"));
+    for (coordinator, status) in [(Fake::nobody(), 503), (busy.addr, 429)] {
+        let door = Door::with_patience(&[coordinator], Duration::from_millis(500));
+        let answer = door.send("GET", EVENTS, &source, b"");
+        let kind = answer.header("content-type");
+        assert_eq!((answer.status, kind), (200, Some("text/event-stream")), "{}", answer.text);
+        assert_eq!(answer.text, format!(": status {status}\nretry: 1000\n"));
+        assert_eq!(door.send("GET", EVENTS, &source[..2], b"").status, status);
+    }
+    // A coordinator that saw an `EventSource` would hide its refusal from the gateway.
+    assert_eq!(busy.seen()[0].header("cache-control"), None);
 }

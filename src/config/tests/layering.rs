@@ -17,6 +17,7 @@ fn sample(spec: &KeySpec) -> &'static str {
         "tasks.retry_backoff_base" => "2s",
         "raft.batch_bytes_max" | "raft.snapshot_log_bytes" | "http.body_limit_bytes" => "2MiB",
         "raft.peers" => "other-1=other-1:7001,other-2=[::1]:7002",
+        "auth.jwt_subjects" => "system:serviceaccount:shop:web=shop/prove,1047=shop/read",
         "database.ssl_mode" => "verify-full",
         "tracing.otlp_headers" => "x-api-key=abc",
         "keys.require" => "ceremony",

@@ -79,6 +79,8 @@ fn tls_needs_its_files() {
 fn tokens_need_an_issuer_and_an_audience() {
     let keys = ["auth.jwt_key_file", "auth.jwt_audience"];
     contradiction("auth: {jwt_key_file: k, jwt_issuer: i}", &keys, "tokens need");
+    let twice = "auth: {jwt_subjects: [a=shop/read, a=shop/admin]}";
+    contradiction(twice, &["auth.jwt_subjects"], "listed twice");
     let yaml = "auth: {jwt_key_file: k, jwt_issuer: i, jwt_audience: a}";
     assert!(load_yaml(Role::Coordinator, yaml).is_ok());
     let unused = loaded(load_yaml(Role::Coordinator, "auth: {jwt_issuer: i}"));

@@ -8,10 +8,12 @@
 
 mod headers;
 mod network;
+mod subject;
 
 pub use headers::SecretHeaders;
 pub(crate) use network::DatabaseHost;
 pub use network::{Address, Host, HttpUrl, Network, Peer, WebOrigin};
+pub use subject::SubjectGrant;
 
 use super::quoting::{REDACTED, has_credentials, quote};
 use super::yaml::{Content, Node, Position};

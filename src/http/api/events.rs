@@ -13,6 +13,7 @@ use super::tasks::task_id;
 use crate::actors::raft_node::RaftNodeHandle;
 use crate::actors::tasks::{Changes, News, TaskChange};
 use crate::http::access::{self, Caller};
+use crate::http::event_source::EVENT_STREAM;
 use crate::http::problem::Problem;
 use crate::http::request::{Query, rfc3339};
 use crate::http::state::AppState;
@@ -26,8 +27,6 @@ use std::io;
 use std::time::{Duration, Instant};
 use utoipa::ToSchema;
 
-/// The type of an answer that is a stream of events.
-pub(in crate::http) const EVENT_STREAM: &str = "text/event-stream";
 const LAST_EVENT_ID: &str = "Last-Event-ID";
 /// Tells nginx to pass on each event at once.
 const X_ACCEL_BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering");
@@ -95,6 +94,8 @@ impl From<&TaskChange> for EventDocument {
 /// `Last-Event-ID`. A task that changed several times since then has one event with its latest
 /// state. If the changes since then are no longer known, there is an event `reset`: read the list
 /// of tasks. The stream goes on after that event.
+///
+/// In place of 429 and 503, a browser's `EventSource` gets a stream that ends at once.
 #[utoipa::path(
     get, path = "/api/v1/events", tag = "tasks", operation_id = "followTasks",
     params(
@@ -126,6 +127,8 @@ pub(in crate::http) async fn of_tenant(
 /// Server-sent events about one task. The first event has the task's present state, and the stream
 /// ends after the task has ended. If the client has seen that already, the answer is 204, which
 /// keeps browsers from connecting again.
+///
+/// In place of 429 and 503, a browser's `EventSource` gets a stream that ends at once.
 #[utoipa::path(
     get, path = "/api/v1/tasks/{id}/events", tag = "tasks", operation_id = "followTask",
     params(

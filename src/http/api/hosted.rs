@@ -18,10 +18,10 @@ use crate::actors::tasks::{Cancel, GetTask, ListTasks, TaskError, TaskOptions, T
 use crate::http::access::Caller;
 use crate::http::problem::{Problem, ProblemCode};
 use crate::http::request::{
-    Fields, Json, Query, parse, parse_verbatim, read_body, receive, rfc3339, text_of,
+    Fields, Json, Query, parse, parse_verbatim, read_compressed_body, receive, rfc3339, text_of,
 };
 use crate::http::state::{AppState, Limits};
-use crate::ledger::{Labels, Task, TaskFilter, TaskState, TaskStatus};
+use crate::ledger::{Labels, Task, TaskFilter, TaskState, TaskStatus, UnixMillis};
 use actix_web::{HttpRequest, HttpResponse, web};
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -59,7 +59,77 @@ impl Team {
     }
 }
 
-/// A circuit as Sindri shows it, without the fields for which zkpnet has no value.
+/// The caller's tenant, as Sindri shows a team.
+#[derive(Serialize, ToSchema)]
+#[schema(as = HostedOwnTeam)]
+pub(super) struct OwnTeam {
+    team: TeamDetail,
+}
+
+/// A tenant, with every field that Sindri's client for Rust demands.
+#[derive(Default, Serialize, ToSchema)]
+#[schema(as = HostedTeamDetail)]
+pub(super) struct TeamDetail {
+    /// The tenant's number.
+    id: u64,
+    /// The tenant's name.
+    name: String,
+    /// The same.
+    slug: String,
+    #[schema(format = DateTime)]
+    date_created: String,
+    /// How many circuits `circuit/list` has.
+    num_projects: usize,
+    /// Always null.
+    num_proofs: Option<u64>,
+    /// Always false.
+    is_personal: bool,
+    /// Always false.
+    sindri_corporate: bool,
+    /// Always empty.
+    description: &'static str,
+    /// Always empty.
+    url: &'static str,
+    /// Always empty.
+    avatar_url: &'static str,
+    /// Always empty.
+    github_url: &'static str,
+    /// Always empty.
+    twitter_url: &'static str,
+}
+
+/// Fields of a circuit for which zkpnet has no value. Sindri's client for Rust demands them.
+#[derive(Default, Serialize, ToSchema)]
+#[schema(as = HostedCircuitBlanks)]
+pub(super) struct Blanks {
+    /// Always the start of 1970: zkpnet does not store when a circuit was added.
+    #[schema(format = DateTime)]
+    date_created: String,
+    /// Always empty.
+    uploaded_file_name: &'static str,
+    /// Always null.
+    homepage: Option<String>,
+    /// Always null.
+    repository: Option<String>,
+    /// Always null.
+    num_proofs: Option<u64>,
+    /// Always null.
+    file_size: Option<u64>,
+    /// Always null.
+    compute_time: Option<String>,
+    /// Always null.
+    compute_time_sec: Option<f64>,
+    /// Always null.
+    compute_times: Option<serde_json::Value>,
+    /// Always null.
+    queue_time: Option<String>,
+    /// Always null.
+    queue_time_sec: Option<f64>,
+    /// Always null.
+    warnings: Option<Vec<String>>,
+}
+
+/// A circuit as Sindri shows it.
 #[derive(Serialize, ToSchema)]
 #[schema(as = HostedCircuit)]
 pub(super) struct CircuitInfo {
@@ -98,6 +168,8 @@ pub(super) struct CircuitInfo {
     verification_key: Option<serde_json::Value>,
     /// Always null.
     error: Option<String>,
+    #[serde(flatten)]
+    blanks: Blanks,
 }
 
 impl CircuitInfo {
@@ -131,6 +203,7 @@ impl CircuitInfo {
             has_verification_key: view.key.is_some(),
             verification_key: key.map(|key| json(&snarkjs::verification_key_json(key.points()))),
             error: None,
+            blanks: Blanks { date_created: rfc3339(UnixMillis(0)), ..Blanks::default() },
         }
     }
 }
@@ -305,6 +378,31 @@ pub(in crate::http) async fn create_circuit(
     Err(Problem::new(ProblemCode::NotSupported, detail))
 }
 
+/// Get the tenant, for clients of Sindri
+#[utoipa::path(
+    get, path = "/api/v1/team/me", tag = "hosted", operation_id = "hostedGetTeam",
+    responses((status = 200, description = "The tenant of the API key", body = OwnTeam))
+)]
+pub(in crate::http) async fn get_team(
+    caller: Caller,
+    state: web::Data<AppState>,
+) -> Result<HttpResponse, Problem> {
+    let circuits = read_current(&state, async || Ok(service(&state)?.list(caller.tenant))).await?;
+    let created_at = |raft: &RaftNodeHandle| {
+        raft.with_ledger(|ledger| Some(ledger.tenant(caller.tenant)?.created_at))
+    };
+    let Team { team: name, team_slug: slug, .. } = Team::of(&state, &caller);
+    let team = TeamDetail {
+        id: caller.tenant.0,
+        name,
+        slug,
+        date_created: rfc3339(state.raft.as_ref().and_then(created_at).unwrap_or(UnixMillis(0))),
+        num_projects: circuits.len(),
+        ..TeamDetail::default()
+    };
+    Ok(HttpResponse::Ok().json(OwnTeam { team }))
+}
+
 /// List the circuits, for clients of Sindri
 #[utoipa::path(
     get, path = "/api/v1/circuit/list", tag = "hosted", operation_id = "hostedListCircuits",
@@ -457,7 +555,8 @@ pub(super) struct ProveRequest {
     /// A value for each input of the circuit, by name: an object, or a text that contains one.
     #[schema(example = json!("{\"a\": 3, \"b\": 7}"))]
     proof_input: serde_json::Value,
-    /// Up to 16 labels. They must not contain secrets.
+    /// Up to 16 labels, with names of up to 40 characters and values of up to 200. They must not
+    /// contain secrets.
     #[schema(required = false, nullable = false)]
     meta: Option<BTreeMap<String, String>>,
     /// Ignored: the service verifies every proof.
@@ -474,6 +573,7 @@ pub(super) struct ProveRequest {
     request_body = ProveRequest,
     params(
         ("id" = String, Path, description = "The circuit's name, with an optional tag"),
+        ("Content-Encoding" = Option<String>, Header, description = "`zstd` for a compressed body"),
         ("Idempotency-Key" = Option<String>, Header,
             description = "The same key with the same public request gives the first answer again")
     ),
@@ -497,7 +597,8 @@ pub(in crate::http) async fn prove(
 ) -> Result<HttpResponse, Problem> {
     let idempotency_key = idempotency_key(request.headers())?;
     // An unknown circuit is reported before a wrong field.
-    let (decoded, _room) = read_body(&request, payload, &limits, |body| Ok(decode(body))).await?;
+    let (decoded, _room) =
+        read_compressed_body(&request, payload, &limits, |body| Ok(decode(body))).await?;
     let circuit = known_circuit(&state, &caller, &path).await?.circuit.id;
     let (inputs, options) = decoded?;
     let order = Order { circuit, inputs, options, idempotency_key };

@@ -7,6 +7,7 @@
 //! `Authorization` header, at the gateway already. From there on, the request is like that of a
 //! program.
 
+use crate::http::event_source;
 use crate::http::problem::{Problem, ProblemCode};
 use crate::ledger::{ApiKey, KeyId, UnixMillis};
 use actix_web::dev::ServiceRequest;
@@ -86,7 +87,10 @@ pub(crate) fn wants_page(headers: &HeaderMap) -> bool {
 /// must come from a page of this service, or from a person who follows a link.
 pub(in crate::http) fn adopt_login(request: &mut ServiceRequest, route: &str) {
     let headers = request.headers();
-    let is_own = if route.starts_with("/api/") {
+    let is_own = if event_source::is_sender(request, route) {
+        // It cannot set a header, and it only reads. One of another origin always has `Origin`.
+        check_origin(headers).is_ok()
+    } else if route.starts_with("/api/") {
         headers.contains_key(X_REQUESTED_WITH)
     } else {
         // Pages of `http.cors_origins` can read answers, but need a key of their own. Browsers add
@@ -213,6 +217,33 @@ mod tests {
         assert_eq!(adopted("/tasks", &[cookie, site]), bearer("abc"), "a link on another page");
         assert_eq!(adopted("/tasks", &[cookie, site, script]), None, "a page that CORS allows");
         assert_eq!(adopted("/tasks", &[cookie, script]), None, "the same over plain HTTP");
+    }
+
+    #[test]
+    fn a_cookie_counts_for_an_event_source_of_the_own_origin_only() {
+        let source = [
+            ("cookie", "zkpnet_login=abc"),
+            ("host", "zkp.example"),
+            ("accept", "text/event-stream"),
+            ("cache-control", "no-cache"),
+            ("user-agent", "Mozilla/5.0"),
+        ];
+        let counts = |route: &str, further: &[(&'static str, &'static str)]| {
+            adopted(route, &[&source, further].concat()).is_some()
+        };
+        for route in ["/api/v1/events", "/api/v1/tasks/{id}/events"] {
+            assert!(counts(route, &[("sec-fetch-site", "same-origin")]));
+            assert!(counts(route, &[]), "over plain HTTP");
+            for foreign in [
+                ("sec-fetch-site", "same-site"),
+                ("sec-fetch-site", "cross-site"),
+                ("origin", "http://zkp.example:3000"),
+                ("origin", "null"),
+            ] {
+                assert!(!counts(route, &[foreign]), "{foreign:?}");
+            }
+        }
+        assert!(!counts("/api/v1/tasks", &[("sec-fetch-site", "same-origin")]));
     }
 
     #[test]

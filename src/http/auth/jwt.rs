@@ -16,6 +16,7 @@ use rustls::pki_types::pem::PemObject as _;
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Map, Value};
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
@@ -35,6 +36,10 @@ const READ_EVERY: Duration = Duration::from_secs(5);
 const LEEWAY: f64 = 60.0;
 /// How many characters of a token's subject are kept.
 const SUBJECT_LENGTH_MAX: usize = 255;
+/// The shortest time between two warnings about unknown keys. Anyone can send such a token.
+const WARN_EVERY_MS: u64 = 60_000;
+/// How many characters of an unknown `kid` the warning shows.
+const SHOWN_ID_LENGTH_MAX: usize = 64;
 
 /// What tokens must look like.
 #[derive(Clone, Debug)]
@@ -43,9 +48,9 @@ pub struct TokenRules {
     pub key_file: PathBuf,
     pub issuer: String,
     pub audience: String,
-    /// The claim with the tenant's name.
+    /// The claim with the tenant's name. Dots lead into nested claims.
     pub tenant_claim: String,
-    /// The claim with the role.
+    /// The claim with the role. Dots lead into nested claims.
     pub role_claim: String,
 }
 
@@ -61,7 +66,13 @@ pub struct ProviderKeysError {
 pub struct IdentityProvider {
     rules: Arc<TokenRules>,
     keys: Arc<Mutex<Vec<Key>>>,
+    subjects: Arc<Subjects>,
+    /// When the log last had a warning about an unknown key.
+    warned_at: Arc<Mutex<Option<UnixMillis>>>,
 }
+
+/// The tenant and the role of some subjects (`sub`), for providers that cannot add claims.
+type Subjects = BTreeMap<String, (String, KeyRole)>;
 
 /// What a valid token says about its sender. The tenant may not exist.
 #[derive(Debug, PartialEq, Eq)]
@@ -100,7 +111,7 @@ pub(in crate::http) enum Refusal {
     WrongIssuer,
     #[error("its `aud` does not contain auth.jwt_audience")]
     WrongAudience,
-    #[error("it has no claim auth.jwt_tenant_claim")]
+    #[error("it has no claim auth.jwt_tenant_claim, and its `sub` is not in auth.jwt_subjects")]
     NoTenant,
     #[error("its claim auth.jwt_role_claim is not read, prove or admin")]
     NoRole,
@@ -153,9 +164,11 @@ struct Header {
     crit: Option<IgnoredAny>,
 }
 
-/// Whether a credential has the form of a token. They all begin with the same bytes of JSON.
+/// Whether a credential has the form of a token. It begins with `{"`, or with a brace and white
+/// space.
 pub(in crate::http) fn is_token(text: &str) -> bool {
-    text.starts_with("eyJ")
+    let is_spaced = ["eyA", "ewo", "ew0"].iter().any(|start| text.starts_with(start));
+    text.starts_with("eyJ") || is_spaced && text.matches('.').count() == 2
 }
 
 impl IdentityProvider {
@@ -165,7 +178,17 @@ impl IdentityProvider {
     /// Says why the file has no keys that can be used.
     pub fn open(rules: TokenRules) -> Result<Self, ProviderKeysError> {
         let keys = read_keys(&rules.key_file)?;
-        Ok(Self { rules: Arc::new(rules), keys: Arc::new(Mutex::new(keys)) })
+        Ok(Self::new(rules, keys))
+    }
+
+    fn new(rules: TokenRules, keys: Vec<Key>) -> Self {
+        let (rules, keys) = (Arc::new(rules), Arc::new(Mutex::new(keys)));
+        Self { rules, keys, subjects: Arc::default(), warned_at: Arc::default() }
+    }
+
+    /// Gives these subjects a tenant and a role, whatever their tokens claim.
+    pub(crate) fn with_subjects(self, subjects: Subjects) -> Self {
+        Self { subjects: Arc::new(subjects), ..self }
     }
 
     /// Uses new keys when the file changes. Runs until it is aborted.
@@ -204,7 +227,10 @@ impl IdentityProvider {
         let (header, claims) = signed.split_once('.').ok_or(Refusal::Malformed)?;
         let Header { alg, kid, crit } = decode(header)?;
         let key = key_of(&lock(&self.keys), kid.as_deref()).cloned();
-        let key = key.ok_or(Refusal::UnknownKey)?;
+        let Some(key) = key else {
+            self.warn_of_unknown_key(kid.as_deref().unwrap_or_default(), now);
+            return Err(Refusal::UnknownKey);
+        };
         if crit.is_some() || !key.algorithms().contains(&alg.as_str()) {
             return Err(Refusal::WrongAlgorithm);
         }
@@ -212,7 +238,28 @@ impl IdentityProvider {
         if !key.has_signed(signed.as_bytes(), &signature) {
             return Err(Refusal::WrongSignature);
         }
-        self.rules.check(&decode(claims)?, now)
+        self.rules.check(&decode(claims)?, &self.subjects, now)
+    }
+
+    /// After a rotation at the provider, all new tokens are refused until the file follows.
+    fn warn_of_unknown_key(&self, id: &str, now: UnixMillis) {
+        if self.may_warn(now) {
+            let kid: String = id.chars().take(SHOWN_ID_LENGTH_MAX).collect();
+            tracing::warn!(
+                ?kid,
+                "a token is refused, because auth.jwt_key_file has no usable key with its `kid`; \
+                 if the identity provider has a new key, fetch the file again"
+            );
+        }
+    }
+
+    fn may_warn(&self, now: UnixMillis) -> bool {
+        let mut warned_at = lock(&self.warned_at);
+        let is_due = warned_at.is_none_or(|at| at.0.abs_diff(now.0) >= WARN_EVERY_MS);
+        if is_due {
+            *warned_at = Some(now);
+        }
+        is_due
     }
 }
 
@@ -222,7 +269,12 @@ fn decode<T: DeserializeOwned>(part: &str) -> Result<T, Refusal> {
 }
 
 impl TokenRules {
-    fn check(&self, claims: &Map<String, Value>, now: UnixMillis) -> Result<Identity, Refusal> {
+    fn check(
+        &self,
+        claims: &Map<String, Value>,
+        subjects: &Subjects,
+        now: UnixMillis,
+    ) -> Result<Identity, Refusal> {
         let now = now.0 as f64 / 1000.0;
         let time = |name: &str| match claims.get(name) {
             Some(time) => time.as_f64().map(Some).ok_or(Refusal::Malformed),
@@ -241,13 +293,36 @@ impl TokenRules {
         if !texts(claims.get("aud")).any(|audience| audience == self.audience) {
             return Err(Refusal::WrongAudience);
         }
-        let tenant = text(&self.tenant_claim).ok_or(Refusal::NoTenant)?.to_owned();
-        let known = |name: &str| KeyRole::ALL.into_iter().find(|role| role.as_str() == name);
-        let role = texts(claims.get(&self.role_claim)).filter_map(known).max();
-        let role = role.ok_or(Refusal::NoRole)?;
+        let (tenant, role) = match text("sub").and_then(|subject| subjects.get(subject)) {
+            Some(listed) => listed.clone(),
+            None => {
+                let tenant = claim_at(claims, &self.tenant_claim).and_then(Value::as_str);
+                let role = claim_at(claims, &self.role_claim).and_then(highest_role);
+                (tenant.ok_or(Refusal::NoTenant)?.to_owned(), role.ok_or(Refusal::NoRole)?)
+            }
+        };
         let subject = text("sub").map(|subject| subject.chars().take(SUBJECT_LENGTH_MAX).collect());
         let issued_at = claims.get("iat").and_then(Value::as_f64).map(|seconds| seconds as u64);
         Ok(Identity { tenant, role, subject, issued_at })
+    }
+}
+
+/// The claim with this name, or else the nested one that its dots lead to. Names can have dots of
+/// their own, as in `kubernetes.io.namespace`, so the longest name counts at each level.
+fn claim_at<'c>(claims: &'c Map<String, Value>, path: &str) -> Option<&'c Value> {
+    claims.get(path).or_else(|| {
+        path.rmatch_indices('.')
+            .find_map(|(dot, _)| claim_at(claims.get(&path[..dot])?.as_object()?, &path[dot + 1..]))
+    })
+}
+
+/// The highest role in a list, or in a text of words such as OAuth's `scope`. The items of a list
+/// are not split: a group called `former admin` must not be `admin`.
+fn highest_role(claim: &Value) -> Option<KeyRole> {
+    let known = |name: &str| KeyRole::ALL.into_iter().find(|role| role.as_str() == name);
+    match claim {
+        Value::String(words) => words.split(' ').filter_map(known).max(),
+        list => texts(Some(list)).filter_map(known).max(),
     }
 }
 
@@ -303,11 +378,19 @@ fn parse_keys(content: &[u8]) -> Result<Vec<Key>, String> {
 
 impl Jwk {
     fn public_key(&self) -> Option<PublicKey> {
-        let bytes = |text: &Option<String>| URL_SAFE_NO_PAD.decode(text.as_ref()?).ok();
+        let bytes = |text: &Option<String>| key_bytes(text.as_ref()?);
+        // Libraries write numbers with a zero byte for the sign, or without their leading zeros.
+        let number = |text: &Option<String>| -> Option<Vec<u8>> {
+            Some(bytes(text)?.into_iter().skip_while(|byte| *byte == 0).collect())
+        };
+        let coordinate = |text: &Option<String>| {
+            let digits = number(text)?;
+            Some([vec![0; 32_usize.checked_sub(digits.len())?], digits].concat())
+        };
         let key = match (self.kty.as_str(), self.crv.as_deref()) {
-            ("RSA", _) => PublicKey::Rsa { n: bytes(&self.n)?, e: bytes(&self.e)? },
+            ("RSA", _) => PublicKey::Rsa { n: number(&self.n)?, e: number(&self.e)? },
             ("EC", Some("P-256")) => {
-                PublicKey::P256([vec![4], bytes(&self.x)?, bytes(&self.y)?].concat())
+                PublicKey::P256([vec![4], coordinate(&self.x)?, coordinate(&self.y)?].concat())
             }
             ("OKP", Some("Ed25519")) => PublicKey::Ed25519(bytes(&self.x)?),
             _ => return None,
@@ -316,6 +399,11 @@ impl Jwk {
             && self.alg.as_deref().is_none_or(|alg| key.algorithms().contains(&alg));
         Some(key).filter(|key| is_for_this && key.has_right_length())
     }
+}
+
+/// Decodes a field of a key. Some providers publish ordinary base64, with padding.
+fn key_bytes(text: &str) -> Option<Vec<u8>> {
+    URL_SAFE_NO_PAD.decode(text.trim_end_matches('=').replace('+', "-").replace('/', "_")).ok()
 }
 
 /// Reads a key in the form that certificates have, too.

@@ -1,6 +1,7 @@
 //! Tokens with each algorithm, and every claim that can be wrong.
 
 use super::*;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE};
 use ring::rand::SystemRandom;
 use ring::signature::{Ed25519KeyPair, KeyPair as _};
 use serde_json::json;
@@ -45,8 +46,7 @@ fn provider(keys: &[u8]) -> IdentityProvider {
         tenant_claim: "zkpnet_tenant".to_owned(),
         role_claim: "zkpnet_role".to_owned(),
     };
-    let keys = parse_keys(keys).unwrap();
-    IdentityProvider { rules: Arc::new(rules), keys: Arc::new(Mutex::new(keys)) }
+    IdentityProvider::new(rules, parse_keys(keys).unwrap())
 }
 
 fn part(json: &Value) -> String {
@@ -117,7 +117,7 @@ fn a_token_must_be_valid_now_and_for_this_service() {
         let mut claims = good.as_object().unwrap().clone();
         claims.extend(change.as_object().unwrap().clone());
         claims.retain(|_, value| !value.is_null());
-        provider.rules.check(&claims, NOW)
+        provider.rules.check(&claims, &Subjects::new(), NOW)
     };
     let identity = Identity {
         tenant: "shop".to_owned(),
@@ -147,4 +147,110 @@ fn a_token_must_be_valid_now_and_for_this_service() {
     ] {
         assert_eq!(check(wrong.clone()), Err(refusal), "{wrong}");
     }
+}
+
+#[test]
+fn keys_may_have_leading_zeros_and_padding() {
+    let modulus = URL_SAFE_NO_PAD.decode(RSA_MODULUS).unwrap();
+    let signed = [&[0], modulus.as_slice()].concat();
+    for (n, e) in [
+        (URL_SAFE_NO_PAD.encode(&signed), "AQAB"),
+        (URL_SAFE.encode(&modulus), "AQAB"),
+        (STANDARD.encode(&signed), "AAEAAQ=="),
+    ] {
+        let keys = json!({"keys": [{"kty": "RSA", "n": n, "e": e}]}).to_string();
+        assert_eq!(provider(keys.as_bytes()).identify(RSA_TOKEN, NOW).err(), None, "{keys}");
+    }
+
+    let point = |x: &[u8], y: &[u8]| {
+        let (x, y) = (URL_SAFE.encode(x), URL_SAFE.encode(y));
+        let keys = json!({"keys": [{"kty": "EC", "crv": "P-256", "x": x, "y": y}]});
+        parse_keys(keys.to_string().as_bytes()).ok()
+    };
+    let with_zero = |length: usize| [vec![0], vec![200; length]].concat();
+    let regular = point(&with_zero(31), &[200; 32]).unwrap();
+    assert_eq!(point(&[200; 31], &with_zero(32)), Some(regular));
+    assert_eq!(point(&[200; 33], &[200; 31]), None);
+}
+
+/// The tenant and the role of a valid token with these further claims.
+fn granted(
+    [tenant_claim, role_claim]: [&str; 2],
+    subjects: &Subjects,
+    further: &Value,
+) -> Result<String, Refusal> {
+    let rules = TokenRules {
+        tenant_claim: tenant_claim.to_owned(),
+        role_claim: role_claim.to_owned(),
+        ..TokenRules::clone(&provider(RSA_PEM.as_bytes()).rules)
+    };
+    let valid = json!({"iss": "https://id.example", "aud": ["zkpnet"], "exp": SECONDS});
+    let mut claims = valid.as_object().unwrap().clone();
+    claims.extend(further.as_object().unwrap().clone());
+    let identity = rules.check(&claims, subjects, NOW)?;
+    Ok(format!("{}/{}", identity.tenant, identity.role.as_str()))
+}
+
+#[test]
+fn claims_can_be_nested_and_roles_can_be_words() {
+    let claims = json!({
+        "azp": "shop",
+        "scope": "openid read prove administrator",
+        "groups": ["former admin", "read"],
+        "realm_access": {"roles": ["offline_access", "prove"]},
+        "resource_access": {"prover.example": {"roles": ["admin"]}},
+        "https://id.example/role": "read",
+        "kubernetes.io": {"namespace": "games"},
+        "a.b": "read",
+        "a": {"b": "admin"},
+    });
+    for (names, expected) in [
+        (["azp", "scope"], Ok("shop/prove")),
+        (["azp", "groups"], Ok("shop/read")),
+        (["azp", "realm_access.roles"], Ok("shop/prove")),
+        (["azp", "resource_access.prover.example.roles"], Ok("shop/admin")),
+        (["kubernetes.io.namespace", "https://id.example/role"], Ok("games/read")),
+        (["azp", "a.b"], Ok("shop/read")),
+        (["azp", "realm_access"], Err(Refusal::NoRole)),
+        (["azp", "scope.prove"], Err(Refusal::NoRole)),
+        (["kubernetes.io.", "scope"], Err(Refusal::NoTenant)),
+    ] {
+        let found = granted(names, &Subjects::new(), &claims);
+        assert_eq!(found, expected.map(str::to_owned), "{names:?}");
+    }
+}
+
+#[test]
+fn a_listed_subject_needs_no_claims_and_cannot_claim_more() {
+    let (account, long) = ("system:serviceaccount:shop:web", "7".repeat(SUBJECT_LENGTH_MAX));
+    let listed = |subject: &str| (subject.to_owned(), ("shop".to_owned(), KeyRole::Prove));
+    let subjects = Subjects::from([listed(account), listed(&long)]);
+    for (claims, expected) in [
+        (json!({"sub": account}), Ok("shop/prove")),
+        (json!({"sub": account, "tenant": "default", "role": "admin"}), Ok("shop/prove")),
+        (json!({"sub": "other", "tenant": "games", "role": "read"}), Ok("games/read")),
+        (json!({"sub": format!("{account}2")}), Err(Refusal::NoTenant)),
+        (json!({"sub": format!("{long}7")}), Err(Refusal::NoTenant)),
+        (json!({"sub": account, "aud": "other"}), Err(Refusal::WrongAudience)),
+        (json!({"sub": account, "exp": 1}), Err(Refusal::Expired)),
+    ] {
+        let found = granted(["tenant", "role"], &subjects, &claims);
+        assert_eq!(found, expected.map(str::to_owned), "{claims}");
+    }
+}
+
+#[test]
+fn unknown_keys_cause_one_warning_in_a_minute() {
+    let provider = provider(RSA_PEM.as_bytes());
+    let warns = [0, 1, 59_999, 60_000, 60_001].map(|ms| provider.clone().may_warn(NOW.plus(ms)));
+    assert_eq!(warns, [true, false, false, true, false]);
+}
+
+#[test]
+fn a_tokens_header_may_begin_with_white_space() {
+    for start in ["{", "{ ", "{\n  ", "{\r\n"] {
+        let header = URL_SAFE_NO_PAD.encode(format!("{start}\"alg\": \"RS256\"}}"));
+        assert!(is_token(&format!("{header}.e30.AA")), "{start:?}");
+    }
+    assert!(!is_token("eyAnd-so-begins-a-clusters-token"));
 }

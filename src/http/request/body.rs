@@ -8,6 +8,7 @@
 
 use super::json::{Json, parse};
 use super::party::party_of;
+use super::zstd;
 use crate::actors::runtime::{JobError, Party, Share, Turn};
 use crate::http::access::{self, Caller};
 use crate::http::problem::{FieldError, Problem, ProblemCode};
@@ -18,7 +19,7 @@ use actix_web::{HttpMessage, HttpRequest, web};
 use bytes::Bytes;
 use futures_util::StreamExt;
 use std::time::Duration;
-use zeroize::Zeroizing;
+use zeroize::{Zeroize as _, Zeroizing};
 
 /// Bodies of at least this size are parsed on threads of their own. Parsing a megabyte takes
 /// milliseconds and would delay the other clients of the serving thread.
@@ -89,7 +90,57 @@ pub(in crate::http) async fn read_body<T: Send + 'static>(
     limits: &Limits,
     decode: impl FnOnce(&[u8]) -> Result<T, Problem> + Send + 'static,
 ) -> Result<(T, Received), Problem> {
+    decode_body(request, receive(request, payload, limits).await?, limits, decode).await
+}
+
+/// Like [`read_body`], but the body may have `Content-Encoding: zstd`. Its content has the limit of
+/// a body, and takes a share of the memory like one.
+pub(in crate::http) async fn read_compressed_body<T: Send + 'static>(
+    request: &HttpRequest,
+    payload: web::Payload,
+    limits: &Limits,
+    decode: impl FnOnce(&[u8]) -> Result<T, Problem> + Send + 'static,
+) -> Result<(T, Received), Problem> {
     let mut received = receive(request, payload, limits).await?;
+    let encoding = request.headers().get(CONTENT_ENCODING);
+    if encoding.is_some_and(|name| name.as_bytes().eq_ignore_ascii_case(b"zstd")) {
+        received = decompressed(received, limits, party_of(request)).await?;
+    }
+    decode_body(request, received, limits, decode).await
+}
+
+/// Even a short body is decompressed on another thread, because its content can be large.
+async fn decompressed(
+    mut compressed: Received,
+    limits: &Limits,
+    party: Party,
+) -> Result<Received, Problem> {
+    compressed.await_turn(limits, party).await;
+    let bytes_max = limits.body_bytes_max;
+    let mut content = Received::new(limits, party, bytes_max);
+    content.turn = compressed.turn.take();
+    let work = move || {
+        let body = Zeroizing::new(compressed.take_bytes());
+        let result = zstd::decompress(&body, bytes_max, |piece| content.append(piece));
+        if result.is_err() {
+            content.bytes.zeroize();
+        }
+        wipe_stack();
+        result.map(|()| content)
+    };
+    let content = run_apart(limits, party, work).await?;
+    // A large content makes its party busy, as a large body does. A refused one may be large.
+    let bytes = content.as_ref().map_or(bytes_max, |content| content.bytes.len());
+    limits.precedence.note(party, bytes as u64);
+    content
+}
+
+async fn decode_body<T: Send + 'static>(
+    request: &HttpRequest,
+    mut received: Received,
+    limits: &Limits,
+    decode: impl FnOnce(&[u8]) -> Result<T, Problem> + Send + 'static,
+) -> Result<(T, Received), Problem> {
     let body = Zeroizing::new(received.take_bytes());
     let is_large = body.len() >= PARSED_APART_FROM_BYTES;
     let run = move || Ok((decode(&body)?, received));
@@ -282,6 +333,23 @@ mod tests {
         assert!(body(&limits, 1, BODY_FREE_BYTES + ROOM + 1).is_none());
         let received = body(&limits, 1, BODY_FREE_BYTES + ROOM).unwrap();
         assert_eq!(received.bytes.capacity(), BODY_FREE_BYTES + ROOM);
+    }
+
+    #[tokio::test]
+    async fn the_content_of_a_compressed_body_takes_a_share() {
+        let (limits, party) = (limits(), Party::Tenant(TenantId(1)));
+        let content = async |bytes: usize| {
+            let level = ruzstd::encoding::CompressionLevel::Fastest;
+            let frame = ruzstd::encoding::compress_to_vec(vec![b' '; bytes].as_slice(), level);
+            let mut compressed = Received::new(&limits, party, frame.len());
+            compressed.append(&frame).unwrap();
+            decompressed(compressed, &limits, party).await
+        };
+        let refused = content(BODY_FREE_BYTES + ROOM + 1).await.err().unwrap();
+        assert_eq!(refused.code, ProblemCode::Overloaded);
+        let held = content(BODY_FREE_BYTES + ROOM).await.unwrap();
+        assert_eq!(held.bytes.len(), BODY_FREE_BYTES + ROOM);
+        assert!(body(&limits, 1, BODY_FREE_BYTES + 1).is_none());
     }
 
     #[test]

@@ -6,10 +6,11 @@ mod id;
 mod json;
 mod party;
 mod times;
+mod zstd;
 
 pub(super) use body::{
-    Received, content_length, is_binary, read_body, read_json, read_nothing, run_apart,
-    run_apart_within,
+    Received, content_length, is_binary, read_body, read_compressed_body, read_json, read_nothing,
+    run_apart, run_apart_within,
 };
 pub(crate) use body::{next_chunk, receive, streamed_bytes};
 pub(super) use fields::{

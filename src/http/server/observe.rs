@@ -19,6 +19,7 @@ use crate::http::api::tasks::read::requested_wait;
 use crate::http::auth::browser;
 use crate::http::cors::{self, Cors};
 use crate::http::dashboard;
+use crate::http::event_source;
 use crate::http::problem::{Context, Problem, ProblemCode, ProblemPage, X_REQUEST_ID};
 use crate::http::rate_limit::RateLimit;
 use crate::http::request::{
@@ -29,6 +30,7 @@ use crate::telemetry::table;
 use crate::telemetry::trace::{Attribute, Span, SpanKind};
 use actix_web::body::{BoxBody, MessageBody};
 use actix_web::dev::{ServiceRequest, ServiceResponse};
+use actix_web::error::InternalError;
 use actix_web::http::header::{
     CACHE_CONTROL, HOST, HeaderMap, HeaderName, HeaderValue, ORIGIN, REFERRER_POLICY,
     X_CONTENT_TYPE_OPTIONS,
@@ -99,25 +101,7 @@ pub(super) async fn observe<B: MessageBody + 'static>(
     drop(in_flight);
     // The body was read and decoded on this thread, so the thread's stack may hold secrets.
     wipe_soon();
-    match result {
-        Ok(answer) => {
-            note_response(&answer);
-            let problem =
-                answer.response().error().and_then(|error| error.as_error::<Problem>()).cloned();
-            // A gateway attaches the problem of the coordinator whose response it passes on.
-            let problem = problem.or_else(|| answer.response().extensions().get().cloned());
-            seen.record(answer.status().as_u16(), problem.as_ref(), Answerer::Handler);
-            Ok(match connection {
-                Some(connection) => answer.map_body(|head, body| connection.until_sent(head, body)),
-                None => answer,
-            })
-        }
-        Err(problem) => {
-            let problem = problem.with_context(&seen.context);
-            seen.record(problem.status().as_u16(), Some(&problem), Answerer::Middleware);
-            Err(problem.into())
-        }
-    }
+    seen.deliver(result, connection)
 }
 
 async fn with_slots(
@@ -192,6 +176,8 @@ struct Seen {
     span: Span,
     /// Whether a browser sent a form over HTTPS.
     is_over_https: bool,
+    /// Whether a browser's `EventSource` sent the request.
+    is_event_source: bool,
     /// `None` if the path needs no permission, or the request did not have it.
     caller: Option<Caller>,
     subject: Option<Subject>,
@@ -207,6 +193,7 @@ impl Seen {
         }
         let cors = request.app_data::<web::Data<Cors>>();
         let wants_page = !route.starts_with("/api/") && browser::wants_page(request.headers());
+        let is_event_source = event_source::is_sender(request, &route);
         Self {
             context: Context {
                 request_id: RequestId::of_headers(request.headers()).0,
@@ -220,6 +207,7 @@ impl Seen {
             began: Instant::now(),
             span: Span::begin("http request", SpanKind::Server, &parent),
             is_over_https: browser::is_over_https(request.headers()),
+            is_event_source,
             caller: None,
             subject: None,
         }
@@ -286,6 +274,41 @@ impl Seen {
             browser::secure_login(answer.headers_mut());
         }
         answer
+    }
+
+    /// Records the result, and gives it to the server. The log and the metrics have the real status
+    /// of a refusal that an `EventSource` gets as a stream.
+    fn deliver(
+        &mut self,
+        result: Result<ServiceResponse<BoxBody>, Problem>,
+        connection: Option<Serving>,
+    ) -> Result<ServiceResponse<BoxBody>, Error> {
+        let mut answer = match result {
+            Ok(answer) => answer,
+            Err(problem) => {
+                let problem = problem.with_context(&self.context);
+                self.record(problem.status().as_u16(), Some(&problem), Answerer::Middleware);
+                if self.is_event_source && event_source::is_temporary(problem.status()) {
+                    let stream = event_source::come_again(problem.render());
+                    return Err(InternalError::from_response(problem, stream).into());
+                }
+                return Err(problem.into());
+            }
+        };
+        note_response(&answer);
+        let problem =
+            answer.response().error().and_then(|error| error.as_error::<Problem>()).cloned();
+        // A gateway attaches the problem of the coordinator whose response it passes on.
+        let problem = problem.or_else(|| answer.response().extensions().get().cloned());
+        self.record(answer.status().as_u16(), problem.as_ref(), Answerer::Handler);
+        if self.is_event_source && event_source::is_temporary(answer.status()) {
+            let (request, refusal) = answer.into_parts();
+            answer = ServiceResponse::new(request, event_source::come_again(refusal));
+        }
+        Ok(match connection {
+            Some(connection) => answer.map_body(|head, body| connection.until_sent(head, body)),
+            None => answer,
+        })
     }
 
     fn problem_of(&self, error: &Error) -> Problem {

@@ -50,6 +50,7 @@ use utoipa::{Modify, OpenApi};
         user_circuits::remove,
         prove::prove,
         proofs::export_proof,
+        hosted::get_team,
         hosted::list_circuits,
         hosted::create_circuit,
         hosted::get_circuit,

@@ -118,6 +118,7 @@ fn configure_webhooks(config: &mut web::ServiceConfig) {
 fn configure_hosted(config: &mut web::ServiceConfig) {
     let delete = |path: &str| web::resource(path).default_service(web::to(only_delete));
     config
+        .service(get("/api/v1/team/me", hosted::get_team))
         .service(get("/api/v1/circuit/list", hosted::list_circuits))
         .service(post("/api/v1/circuit/create", hosted::create_circuit))
         .service(get("/api/v1/circuit/{id}/detail", hosted::get_circuit))

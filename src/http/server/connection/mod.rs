@@ -23,8 +23,8 @@ mod stream;
 pub(super) use slots::ConnectionSlots;
 pub(super) use stream::LimitedStream;
 
-use crate::http::api::events::EVENT_STREAM;
 use crate::http::departure::{CONNECTION, Departure};
+use crate::http::event_source::EVENT_STREAM;
 use crate::http::request::is_binary;
 use actix_web::body::{BodySize, BoxBody, MessageBody};
 use actix_web::dev::{RequestHead, ResponseHead, ServiceRequest};

@@ -1,7 +1,7 @@
 //! Tests the slots and the streams of connections, over real sockets.
 
 use super::*;
-use crate::http::api::events::EVENT_STREAM;
+use crate::http::event_source::EVENT_STREAM;
 use crate::http::server::connection::{LimitedStream, Serving};
 use crate::tls::{CertRole, DevelopmentCertificates, TlsFiles, TlsMaterial};
 use actix_web::HttpResponse;
