@@ -20,6 +20,8 @@ pub struct ClusterArgs {
 
 #[derive(Debug, clap::Subcommand)]
 enum ClusterCommand {
+    /// Plan a cluster or change its plan, and write a bundle for each host's `zkpnet install`
+    Init(super::setup::InitArgs),
     /// Show all members and what is wrong; exits with 1 and the reasons if a member is not well
     Status(StatusArgs),
     /// Wait until all members are well; for scripts that restart the coordinators one after the
@@ -115,6 +117,7 @@ struct RemoveArgs {
 
 pub(super) fn run(args: ClusterArgs) -> Result<Verdict, Failure> {
     match args.command {
+        ClusterCommand::Init(args) => super::setup::init(&args),
         ClusterCommand::Status(args) => status(&args),
         ClusterCommand::Wait(args) => wait(&args),
         ClusterCommand::Files(args) => cluster_files::run(&args),

@@ -355,6 +355,39 @@ pub(super) fn names() -> Vec<String> {
     contexts.contexts.into_keys().collect()
 }
 
+/// Fails if the context exists with another token file, and so is that of another cluster.
+pub(super) fn check_free(name: &str, token_file: &Path) -> anyhow::Result<()> {
+    let file = contexts_file(&|name: &str| std::env::var(name).ok());
+    let stored = Contexts::read(file.as_deref())?.contexts.remove(name);
+    let real = |path: &Path| path.canonicalize().unwrap_or_else(|_| path.to_owned());
+    anyhow::ensure!(
+        stored.is_none_or(|it| it.token_file.as_deref().map(real) == Some(real(token_file))),
+        "the context {name} is that of another cluster: choose a name with --name, or run `zkpnet \
+         context remove {name}`"
+    );
+    Ok(())
+}
+
+/// Replaces the contexts of a planned cluster, `NAME` and `NAME/…`, by these names and servers.
+pub(super) fn store_cluster(
+    name: &str,
+    servers: &[(String, String)],
+    token_file: &Path,
+    ca_file: &Path,
+) -> anyhow::Result<()> {
+    let file = contexts_file(&|name: &str| std::env::var(name).ok());
+    let file = file.context("neither HOME nor XDG_CONFIG_HOME is set")?;
+    let mut all = Contexts::read(Some(&file))?;
+    let (token_file, ca_file) = (Some(token_file.to_owned()), Some(ca_file.to_owned()));
+    let prefix = format!("{name}/");
+    all.contexts.retain(|other, it| !other.starts_with(&prefix) || it.token_file != token_file);
+    for (name, server) in servers.iter().cloned() {
+        let (token_file, ca_file) = (token_file.clone(), ca_file.clone());
+        all.contexts.insert(name, Stored { server, token_file, ca_file });
+    }
+    all.write(&file)
+}
+
 pub(super) fn run(args: ContextArgs) -> Result<Verdict, Failure> {
     let file = contexts_file(&|name: &str| std::env::var(name).ok()).ok_or_else(|| {
         Failure::Usage(anyhow!("set HOME or XDG_CONFIG_HOME: contexts are stored there"))

@@ -43,6 +43,7 @@ mod own_node;
 mod proof;
 mod raft;
 mod service_user;
+mod setup;
 mod signals;
 mod snarkjs_files;
 mod task;
@@ -168,8 +169,10 @@ pub enum ClientCommand {
     Webhook(webhook::WebhookArgs),
     /// Measure a running service, with the program zkpnet-bench
     Bench(MovedArgs),
-    /// Show and change the members of a cluster, back it up, restore it
+    /// Plan a cluster, show and change its members, back it up, restore it
     Cluster(cluster::ClusterArgs),
+    /// Install this host's bundle from `cluster init`, and start its services
+    Install(setup::InstallArgs),
     /// Check a configuration, this machine and a running cluster, and say what to do
     Doctor(doctor::DoctorArgs),
     /// Check a configuration
@@ -254,6 +257,7 @@ pub fn run(command: ClientCommand) -> ExitCode {
         ClientCommand::Webhook(args) => webhook::run(&args),
         ClientCommand::Bench(args) => bench::run(&args),
         ClientCommand::Cluster(args) => cluster::run(args),
+        ClientCommand::Install(args) => setup::install(&args),
         ClientCommand::Config(args) => node_args::check_config(&args),
         ClientCommand::Healthcheck(args) => client::check_health(&args),
         ClientCommand::Tls(args) => tls::run(&args),

@@ -46,7 +46,8 @@ struct InitArgs {
 
 #[derive(Debug, clap::Args)]
 struct IssueArgs {
-    /// Directory with the authority's ca.pem and ca-key.pem, as `tls init` wrote them
+    /// Directory with the authority's ca.pem and ca-key.pem, as `tls init` or `cluster init` wrote
+    /// them
     #[arg(long, value_name = "DIR")]
     authority: PathBuf,
     /// The role that the certificate is for: coordinator, worker, gateway or admin
@@ -164,8 +165,15 @@ fn certificates(args: &InitArgs) -> anyhow::Result<Vec<Output>> {
 }
 
 /// The authority's files.
-const CA: &str = "ca.pem";
-const CA_KEY: &str = "ca-key.pem";
+pub(super) const CA: &str = "ca.pem";
+pub(super) const CA_KEY: &str = "ca-key.pem";
+
+pub(super) fn read_authority(folder: &Path) -> anyhow::Result<DevelopmentCertificates> {
+    let read = |name: &str| super::typed_file::read_text(&folder.join(name), PEM_BYTES_MAX);
+    let authority = PemPair { certificate: read(CA)?.to_string(), key: read(CA_KEY)? };
+    DevelopmentCertificates::of_authority(authority)
+        .with_context(|| format!("the authority in {} cannot be used", folder.display()))
+}
 
 fn issue(args: &IssueArgs) -> anyhow::Result<[Output; 2]> {
     if args.hosts.is_empty() && matches!(args.role, CertRole::Coordinator | CertRole::Gateway) {
@@ -175,10 +183,7 @@ fn issue(args: &IssueArgs) -> anyhow::Result<[Output; 2]> {
             args.role
         );
     }
-    let read = |name: &str| super::typed_file::read_text(&args.authority.join(name), PEM_BYTES_MAX);
-    let authority = PemPair { certificate: read(CA)?.to_string(), key: read(CA_KEY)? };
-    let authority = DevelopmentCertificates::of_authority(authority)
-        .with_context(|| format!("the authority in {} cannot be used", args.authority.display()))?;
+    let authority = read_authority(&args.authority)?;
     let holders =
         if args.hosts.is_empty() { format!("any {}", args.role) } else { args.hosts.join(", ") };
     Ok(pair(&args.out, args.role, &holders, authority.issue(args.role, &args.hosts)?))

@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 /// The commands in `zkpnet --help`.
 const GROUPS: [(&str, &[&str]); 5] = [
     ("Prove without a service", &["groth16", "wtns", "zkey"]),
-    ("Run the service", &["demo", "dev", "coordinator", "worker", "gateway"]),
+    ("Run the service", &["demo", "dev", "coordinator", "worker", "gateway", "install"]),
     ("Make proofs", &["circuit", "task", "proof", "merkle", "key", "webhook"]),
     (
         "Operate the service",

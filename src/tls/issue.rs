@@ -120,22 +120,38 @@ impl DevelopmentCertificates {
     /// Fails if a host is neither a DNS name nor an IP address, or if the certificate cannot be
     /// created.
     pub fn issue(&self, role: CertRole, hosts: &[String]) -> Result<PemPair, IssueError> {
-        let serves = matches!(role, CertRole::Coordinator | CertRole::Gateway);
+        self.certify(Some(role), hosts, None)
+    }
+
+    /// Like [`Self::issue`], for `key` (PEM) if there is one. A certificate without a role serves
+    /// HTTPS, and opens no port of the cluster.
+    pub(crate) fn certify(
+        &self,
+        role: Option<CertRole>,
+        hosts: &[String],
+        key: Option<&str>,
+    ) -> Result<PemPair, IssueError> {
+        let serves = matches!(role, None | Some(CertRole::Coordinator | CertRole::Gateway));
         let mut params = CertificateParams::default();
-        params.distinguished_name = name(&format!("zkpnet {role}"));
+        params.distinguished_name =
+            name(&format!("zkpnet {}", role.map_or("server", CertRole::name)));
         (params.not_before, params.not_after) = validity(CERTIFICATE_LIFE);
         params.use_authority_key_identifier_extension = true;
         params.is_ca = IsCa::ExplicitNoCa;
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
-        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
-        params.subject_alt_names = vec![SanType::URI(role.uri().try_into()?)];
+        if let Some(role) = role {
+            params.extended_key_usages.push(ExtendedKeyUsagePurpose::ClientAuth);
+            params.subject_alt_names.push(SanType::URI(role.uri().try_into()?));
+        }
         if serves {
             params.extended_key_usages.push(ExtendedKeyUsagePurpose::ServerAuth);
             for host in hosts {
                 params.subject_alt_names.push(host_name(host)?);
             }
         }
-        let key = KeyPair::generate()?;
+        // The default is derived from the key, and a renewed certificate needs a number of its own.
+        params.serial_number = Some(uuid::Uuid::new_v4().as_bytes().to_vec().into());
+        let key = key.map_or_else(KeyPair::generate, KeyPair::from_pem)?;
         let certificate = params.signed_by(&key, &self.issuer)?.pem();
         Ok(PemPair { certificate, key: Zeroizing::new(key.serialize_pem()) })
     }

@@ -36,8 +36,8 @@ pub struct TlsFiles {
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
     #[error(
-        "{what} file {}: {source}; check the path and its permissions, or make one with `zkpnet \
-         tls init`",
+        "{what} file {}: {source}; check the path, and that the service's user may read it; \
+         `zkpnet tls issue` makes a certificate with the cluster's authority",
         path.display()
     )]
     Unreadable {

@@ -6,6 +6,7 @@
 use zkpnet_test_support as support;
 
 mod archived;
+mod bundles;
 mod damage;
 mod interrupted;
 mod limits;

@@ -53,10 +53,11 @@ fn run_documented_script(
         }
         zkpnet() {
             local args=() arg
+            unset ZKPNET_CA_FILE
             for arg; do
                 case $arg in
-                    http://*) arg=${arg#http://}; arg=http://127.0.0.1:$(cat "${arg%:8090}.port") ;;
-                    /etc/zkp/token) arg=token ;;
+                    https://*) arg=${arg#https://}; arg=http://127.0.0.1:$(cat "${arg%:8090}.port") ;;
+                    cluster/token) arg=token ;;
                 esac
                 args+=("$arg")
             done

@@ -1,0 +1,326 @@
+//! `zkpnet cluster init` and `zkpnet install`. Each host is a folder (`--root`), and has a loopback
+//! address of its own. `tests/compose/` does the same under systemd.
+
+use crate::support::process::Process;
+use crate::support::{poll_until, said_with, zkpnet};
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// The operator's machine and the hosts. `H1` in a command is the address of host 1.
+struct Site {
+    folder: tempfile::TempDir,
+    network: String,
+}
+
+impl Site {
+    fn new() -> Self {
+        let [a, b, ..] = *uuid::Uuid::new_v4().as_bytes();
+        Self { folder: tempfile::tempdir().unwrap(), network: format!("127.{}.{b}.", a | 0x80) }
+    }
+
+    /// Three coordinators, and a host with a worker and a gateway.
+    fn planned() -> Self {
+        let site = Self::new();
+        site.run(0, PLAN);
+        site
+    }
+
+    fn expand(&self, text: &str) -> String {
+        (1..=9).fold(text.to_owned(), |text, host| {
+            text.replace(&format!("H{host}"), &format!("{}{host}", self.network))
+        })
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.folder.path().join(self.expand(name))
+    }
+
+    fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.path(name)).unwrap()
+    }
+
+    fn command(&self, line: &str) -> Command {
+        let mut command = zkpnet();
+        command.args(self.expand(line).split_whitespace()).current_dir(self.folder.path());
+        command.env("XDG_CONFIG_HOME", self.path("home")).env("NO_PROXY", "*").env("no_proxy", "*");
+        command
+    }
+
+    fn run(&self, code: i32, line: &str) -> String {
+        said_with(code, &self.command(line).output().unwrap())
+    }
+
+    fn install(&self, host: &str) -> String {
+        self.run(0, &format!("install cluster/{host}.bundle --root {host}"))
+    }
+
+    /// Starts a node as its unit would. It listens at its host's address alone.
+    fn start(&self, host: &str, role: &str) -> Process {
+        let mut command = self.command(&format!("{role} --config {host}/etc/zkp/{role}.yaml"));
+        let ports: &[&str] =
+            if role == "coordinator" { &["HTTP", "RAFT", "GRPC"] } else { &["HTTP"] };
+        for port in ports {
+            command.env(format!("ZKPNET_{port}__HOST"), self.expand(host));
+        }
+        Process::start(&mut command, &self.path(&format!("{host}-{role}.log")))
+    }
+
+    /// All files below a folder, with their contents.
+    fn files(&self, folder: &str) -> BTreeMap<String, String> {
+        let (top, mut found) = (self.path(folder), BTreeMap::new());
+        let mut open = vec![top.clone()];
+        while let Some(path) = open.pop() {
+            if path.is_dir() {
+                open.extend(fs::read_dir(&path).unwrap().map(|entry| entry.unwrap().path()));
+            } else {
+                let name = path.strip_prefix(&top).unwrap().display().to_string();
+                found.insert(name, fs::read_to_string(&path).unwrap());
+            }
+        }
+        found
+    }
+}
+
+const PLAN: &str = "cluster init --coordinator H1 --coordinator H2 --coordinator H3 --worker H4 \
+                    --gateway H4 --out cluster";
+
+fn mode(path: &Path) -> u32 {
+    path.metadata().unwrap().permissions().mode() & 0o777
+}
+
+fn changed(old: &BTreeMap<String, String>, new: &BTreeMap<String, String>) -> Vec<String> {
+    new.keys().filter(|name| old.get(*name) != new.get(*name)).cloned().collect()
+}
+
+#[test]
+fn a_host_gets_only_the_secrets_of_its_roles() {
+    let site = Site::planned();
+    let has = |host: &str, secret: &str| {
+        let secret = site.read(&format!("cluster/{secret}"));
+        let line = secret.lines().find(|line| !line.starts_with("-----")).unwrap();
+        site.read(&format!("cluster/{host}.bundle")).contains(line)
+    };
+    for secret in ["token", "data.key", "hosts/H1/coordinator-key.pem"] {
+        assert!(has("H1", secret) && !has("H4", secret), "{secret}");
+    }
+    assert!(!has("H2", "hosts/H1/coordinator-key.pem") && !has("H1", "hosts/H4/worker-key.pem"));
+    assert!(!has("H1", "ca-key.pem") && !has("H4", "ca-key.pem"));
+    assert_eq!(mode(&site.path("cluster")), 0o700);
+    for name in site.files("cluster").keys() {
+        assert_eq!(mode(&site.path("cluster").join(name)), 0o600, "{name}");
+    }
+    site.install("H4");
+    let names: Vec<String> = site.files("H4/etc/zkp").into_keys().collect();
+    assert_eq!(
+        names.join(" "),
+        "gateway.yaml installed.json tls/ca.pem tls/gateway-key.pem tls/gateway.pem \
+         tls/worker-https-key.pem tls/worker-https.pem tls/worker-key.pem tls/worker.pem worker.yaml"
+    );
+    assert!(names.iter().all(|name| mode(&site.path("H4/etc/zkp").join(name)) == 0o640));
+}
+
+#[test]
+fn repeating_changes_nothing_and_a_later_worker_changes_no_other_bundle() {
+    let site = Site::planned();
+    site.install("H1");
+    fs::write(site.path("H1/var/lib/zkp/data"), "tasks").unwrap();
+    let (planned, installed) = (site.files("cluster"), site.files("H1"));
+    assert!(site.run(0, PLAN).contains("No bundle has changed"));
+    site.install("H1");
+    assert!(site.files("cluster") == planned && site.files("H1") == installed);
+
+    let said = site.run(0, "cluster init --worker H5 --out cluster");
+    assert!(said.contains("worker-2") && said.matches("zkpnet install").count() == 1, "{said}");
+    let mut others = changed(&planned, &site.files("cluster"));
+    others.retain(|name| !name.contains(&site.expand("H5")));
+    assert_eq!(others, ["plan.json"]);
+
+    fs::remove_file(site.path("cluster/data.key")).unwrap();
+    assert!(site.run(2, PLAN).contains("data.key is missing"));
+    assert!(!site.path("cluster/data.key").exists());
+}
+
+#[test]
+fn a_renewal_replaces_the_certificate_alone_and_cannot_be_undone() {
+    let site = Site::planned();
+    site.install("H1");
+    let installed = site.files("H1/etc/zkp");
+    fs::copy(site.path("cluster/H1.bundle"), site.path("old.bundle")).unwrap();
+    site.run(0, "cluster init --renew --out cluster");
+    site.install("H1");
+    let renewed = changed(&installed, &site.files("H1/etc/zkp"));
+    assert_eq!(renewed, ["installed.json", "tls/coordinator.pem"]);
+    assert!(site.run(2, "install old.bundle --root H1").contains("has a newer bundle"));
+}
+
+#[test]
+fn edits_and_replaced_secrets_stay() {
+    let site = Site::planned();
+    site.install("H1");
+    let edited = site.read("H1/etc/zkp/coordinator.yaml") + "tasks:\n  max_attempts: 2\n";
+    fs::write(site.path("H1/etc/zkp/coordinator.yaml"), edited).unwrap();
+    site.run(0, "tls data-key --force --out H1/etc/zkp/data.key");
+    site.run(
+        0,
+        "tls issue --authority cluster --role coordinator --host H1 --force --out H1/etc/zkp/tls",
+    );
+    let own = site.files("H1/etc/zkp");
+    let said = site.install("H1");
+    assert!(said.contains("data.key differs") && !said.contains("from-bundle"), "{said}");
+    assert_eq!(mode(&site.path("H1/etc/zkp/tls/coordinator-key.pem")), 0o640);
+
+    site.run(0, "cluster init --renew --gateway H5 --out cluster");
+    assert!(site.install("H1").contains("coordinator.yaml.from-bundle"));
+    let new = changed(&own, &site.files("H1/etc/zkp"));
+    assert_eq!(new, ["coordinator.yaml.from-bundle", "installed.json"]);
+    assert!(site.read("H1/etc/zkp/coordinator.yaml.from-bundle").contains(&site.expand("H5")));
+
+    fs::write(site.path("H1/etc/zkp/coordinator.yaml"), "htp:\n  port: 1\n").unwrap();
+    assert!(site.run(2, "install cluster/H1.bundle --root H1").contains("htp"));
+}
+
+#[test]
+fn a_wrong_or_damaged_bundle_changes_nothing() {
+    let site = Site::planned();
+    site.install("H1");
+    let installed = site.files("H1");
+    let token = site.read("cluster/token").trim().to_owned();
+    let refused = |bundle: &str, cause: &str| {
+        let said = site.run(2, &format!("install {bundle} --root H1"));
+        assert!(said.contains(cause) && !said.contains(&token), "{said}");
+        assert!(site.files("H1") == installed, "{cause}");
+    };
+    refused("cluster/H2.bundle", "and the bundle is for");
+    site.run(0, &PLAN.replace("--out cluster", "--out other"));
+    refused("other/H1.bundle", "belongs to another cluster");
+    let text = site.read("cluster/H1.bundle");
+    let with = |pointer: &str, value: &str| {
+        let mut bundle: Value = serde_json::from_str(&text).unwrap();
+        *bundle.pointer_mut(pointer).unwrap() = value.into();
+        bundle.to_string()
+    };
+    let other = site.read("cluster/hosts/H2/coordinator.pem");
+    for (content, cause) in [
+        (text[..text.len() / 2].to_owned(), "is damaged"),
+        (text.clone() + &" ".repeat(1 << 20), "is larger than"),
+        (text.replace("\"zkpnet_bundle\": 1", "\"zkpnet_bundle\": 2"), "newer zkpnet"),
+        (text.replace("\"coordinator\": {", "\"../elsewhere\": {"), "is damaged"),
+        (text.replace("\"coordinator\": {", "\"worker\": {"), "do not fit its roles"),
+        (with("/nodes/1/host", "a\"\ncluster:"), "is damaged"),
+        (with("/revision", &token), "is damaged"),
+        (with("/certificates/coordinator/pem", &other), "must belong together"),
+    ] {
+        fs::write(site.path("wrong.bundle"), content).unwrap();
+        refused("wrong.bundle", cause);
+    }
+    // A host that was set up by hand has no record.
+    fs::remove_file(site.path("H1/etc/zkp/installed.json")).unwrap();
+    assert!(site.run(2, "install other/H1.bundle --root H1").contains("is not from this bundle"));
+}
+
+#[test]
+fn hosts_are_names_or_addresses_of_either_family_and_may_have_all_roles() {
+    let site = Site::new();
+    let plan = "cluster init --coordinator [2001:DB8::0:1] --coordinator Two.Example. --coordinator \
+                192.0.2.3 --worker 2001:db8::1 --gateway 2001:db8::1 --out cluster";
+    site.run(0, plan);
+    let install = "install cluster/2001:db8::1.bundle --root one";
+    assert!(site.run(2, install).contains("no address of this machine"));
+    assert!(!site.path("one").exists());
+    site.run(0, &format!("{install} --skip-address-check"));
+    let gateway = site.read("one/etc/zkp/gateway.yaml");
+    assert!(gateway.contains(r#"["[2001:db8::1]:8090", "two.example:8090", "192.0.2.3:8090"]"#));
+    assert!(site.read("one/etc/zkp/worker.yaml").contains("var/lib/zkp/worker"));
+    assert!(site.run(0, "context list").contains("https://[2001:db8::1]:8080"));
+
+    for (options, cause) in [
+        ("--coordinator a --worker a", "needs a gateway"),
+        ("--coordinator 127.0.0.1 --worker a --gateway a", "loopback"),
+        ("--coordinator 0.0.0.0", "one machine"),
+        ("--coordinator root@a", "without a user or port"),
+        ("--coordinator a:7000", "without a user or port"),
+        ("--coordinator ../a", "without a user or port"),
+        ("--renew", "has no plan"),
+        ("--coordinator a --worker a --gateway a --name cluster", "that of another cluster"),
+    ] {
+        let said = site.run(2, &format!("cluster init --out wrong {options}"));
+        assert!(said.contains(cause) && !site.path("wrong").exists(), "{options}: {said}");
+    }
+}
+
+fn voters(site: &Site) -> Vec<String> {
+    let output = site.command("cluster status --output json").output().unwrap();
+    let page: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
+    let members = page["members"].as_array().into_iter().flatten();
+    let voters = members.filter(|one| one["kind"] == "voter" && one["reachable"] == true);
+    let mut names: Vec<String> = voters.map(|one| one["name"].as_str().unwrap().into()).collect();
+    names.sort();
+    names
+}
+
+#[test]
+fn the_installed_cluster_proves_and_survives_a_lost_disk_and_a_replaced_host() {
+    let site = Site::planned();
+    let installed = |host: &str, role: &str| {
+        site.install(host);
+        site.start(host, role)
+    };
+    let [first, second, third] = ["H1", "H2", "H3"].map(|host| installed(host, "coordinator"));
+    let _others = ["worker", "gateway"].map(|role| installed("H4", role));
+    site.run(0, "context use cluster");
+    site.run(0, "cluster wait --healthy --stable-for 1s --timeout 3m");
+    let circuit =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/circom/bn128/age_check");
+    for name in ["circuit.zkey", "own.wasm", "input.json"] {
+        fs::copy(circuit.join(name), site.path(name)).unwrap();
+    }
+    site.run(0, "circuit add --name first --zkey circuit.zkey --wasm own.wasm");
+    let prove = || site.run(0, "task prove first input.json --wait 3m");
+    prove();
+    assert!(site.run(0, "keys create my-application").contains("zkp_"));
+    for server in ["H4:8080", "H1:8090"] {
+        let said =
+            site.run(1, &format!("task list --server https://{server} --ca-file cluster/ca.pem"));
+        assert!(said.contains("ZKPNET_API_KEY"), "{said}");
+    }
+    let of_worker = site.run(1, "task list --server https://H4:8070 --ca-file cluster/ca.pem");
+    assert!(of_worker.contains("unknown_path"), "its certificate is accepted: {of_worker}");
+
+    // The host that created the cluster returns empty, while no other member can be reached.
+    [first, second, third].into_iter().for_each(Process::kill);
+    fs::remove_dir_all(site.path("H3")).unwrap();
+    fs::remove_file(site.path("H3-coordinator.log")).unwrap();
+    let empty = installed("H3", "coordinator");
+    // It says so every ten seconds, which is long after it would have created a cluster.
+    poll_until("it to wait", || {
+        (empty.said().matches("waits for an earlier").count() > 1).then_some(())
+    });
+    assert!(!empty.said().contains("bootstrapped"), "{}", empty.said());
+    empty.kill();
+
+    site.run(0, "cluster init --join --out cluster");
+    let [_first, second] = ["H1", "H2"].map(|host| installed(host, "coordinator"));
+    let remove = |member: &str| {
+        let line = format!("cluster remove {member} --context cluster/coordinator-1");
+        poll_until(&line, || site.command(&line).output().unwrap().status.success().then_some(()));
+    };
+    remove("coordinator-3");
+    fs::remove_dir_all(site.path("H3/var")).unwrap();
+    let _third = installed("H3", "coordinator");
+    poll_until("three voters", || (voters(&site).len() == 3).then_some(()));
+    site.run(0, "cluster wait --healthy --stable-for 1s --timeout 3m");
+
+    second.kill();
+    let said = site.run(0, "cluster init --remove H2 --coordinator H5 --out cluster");
+    assert!(said.contains("zkpnet cluster remove coordinator-2 --context cluster/coordinator-1"));
+    assert!(!site.path("cluster/H2.bundle").exists());
+    remove("coordinator-2");
+    let _fourth = installed("H5", "coordinator");
+    let expected = ["coordinator-1", "coordinator-3", "coordinator-4"];
+    poll_until("the new voter", || (voters(&site) == expected).then_some(()));
+    prove();
+}
