@@ -107,7 +107,7 @@ impl fmt::Display for CallError {
                 if base.starts_with("http:") && reason.contains("invalid HTTP version") {
                     f.write_str(
                         "; the port may serve HTTPS: begin the address with https://, or name the \
-                         node's configuration with --config",
+                         node's configuration with --config instead",
                     )?;
                 }
                 Ok(())

@@ -183,11 +183,13 @@ struct Choice {
 impl Choice {
     /// Reads the files. `node` supplies what was not chosen.
     fn open(self, node: Option<&OwnNode>) -> anyhow::Result<Place> {
+        // The node's token goes only to the node itself.
+        let own_token = node.filter(|_| self.server.is_none()).and_then(OwnNode::token_file);
         let server = match self.server {
             Some(server) => with_scheme(&server),
             None => node.context("nothing names a service: add --server")?.url()?,
         };
-        let bearer = match (self.api_key, self.token_file.or_else(|| node?.token_file())) {
+        let bearer = match (self.api_key, self.token_file.or(own_token)) {
             (Some(key), _) => Some(key.trim().to_owned()),
             (None, Some(path)) => Some(read_token(&path)?),
             (None, None) => None,

@@ -154,8 +154,11 @@ impl OwnNode {
     /// The cluster's token, or else the one that the node has made for itself.
     pub(super) fn token_file(&self) -> Option<PathBuf> {
         let own = self.config.storage.data_dir.join("admin.token");
-        let has_own =
-            !matches!(self.role, Role::Worker | Role::Gateway) && File::open(&own).is_ok();
+        // The service's user could make this a link to a file that only root may read.
+        let is_file = own.symlink_metadata().is_ok_and(|found| found.is_file());
+        let has_own = !matches!(self.role, Role::Worker | Role::Gateway)
+            && is_file
+            && File::open(&own).is_ok();
         self.config.cluster.token_file.clone().or(has_own.then_some(own))
     }
 }

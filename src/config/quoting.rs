@@ -26,7 +26,8 @@ pub(crate) fn shown_file(name: &str) -> &str {
     /// The length of the shortest token.
     const SECRET_CHARS_MIN: usize = 16;
     let is_one_word = name.len() >= SECRET_CHARS_MIN && !name.contains(['/', '\\', '.']);
-    if is_one_word || name.contains("://") { REDACTED } else { name }
+    let is_base64 = name.ends_with('=') || name.contains('+');
+    if is_one_word || is_base64 || name.contains("://") { REDACTED } else { name }
 }
 
 /// Quotes a text for a message: escaped, and truncated if long. Every text that an operator wrote

@@ -49,8 +49,8 @@ section! {
     jwt_audience: Option<String> = Unset, Type, Roles::LEDGER;
     /// Claim with the name of the client's tenant. Dots lead into nested claims.
     jwt_tenant_claim: String = Same("zkpnet_tenant"), Type, Roles::LEDGER;
-    /// Claim with the client's role: read, prove or admin. Of a list, or of words with spaces
-    /// between them, the highest role counts. Dots lead into nested claims: `realm_access.roles`.
+    /// Claim with the client's role: read, prove or admin. Of a list, or of the words of `scope`
+    /// or `scp`, the highest role counts. Dots lead into nested claims: `realm_access.roles`.
     jwt_role_claim: String = Same("zkpnet_role"), Type, Roles::LEDGER;
     /// Tenants and roles by the claim `sub`, for providers that cannot add claims, such as
     /// Kubernetes and Google. For a listed subject, the two claims above do not count.

@@ -117,6 +117,8 @@ fn the_examples_prove_over_tls_and_commands_need_only_a_configuration() {
     let gateway = format!("https://127.0.0.1:{}", site.gateway);
     site.until(&format!("healthcheck --ready --server {gateway}"));
     let made = said_with(0, &site.run("--config coordinator.yaml keys create shop"));
+    let elsewhere = format!("keys list --config coordinator.yaml --server {gateway}");
+    assert!(said_with(1, &site.run(&elsewhere)).contains("401"), "the token stays with its node");
     let key = made.split_whitespace().find(|word| word.starts_with("zkp_")).unwrap();
     let submit =
         "task submit merkle --leaf 0x1 0x2 --leaf-index 0 --wait 170s --config gateway.yaml";

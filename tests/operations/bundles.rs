@@ -178,9 +178,23 @@ fn edits_and_replaced_secrets_stay() {
     let new = changed(&own, &site.files("H1/etc/zkp"));
     assert_eq!(new, ["coordinator.yaml.from-bundle", "installed.json"]);
     assert!(site.read("H1/etc/zkp/coordinator.yaml.from-bundle").contains(&site.expand("H5")));
+    assert!(site.install("H1").contains("from-bundle"), "the conflict is not resolved");
+    fs::remove_file(site.path("H1/etc/zkp/coordinator.yaml.from-bundle")).unwrap();
+    assert!(!site.install("H1").contains("from-bundle"));
 
     fs::write(site.path("H1/etc/zkp/coordinator.yaml"), "htp:\n  port: 1\n").unwrap();
     assert!(site.run(2, "install cluster/H1.bundle --root H1").contains("htp"));
+}
+
+#[test]
+fn a_removed_host_loses_its_keys_and_one_coordinator_must_stay() {
+    let site = Site::planned();
+    let all = "cluster init --remove H1 --remove H2 --remove H3 --coordinator H5 --out cluster";
+    assert!(site.run(2, all).contains("no coordinator would stay"));
+    site.run(2, "cluster init --remove .. --out cluster");
+    let said = site.run(0, "cluster init --remove H3 --out cluster");
+    assert!(said.contains("zkpnet-backup.timer"), "{said}");
+    assert!(site.path("cluster/hosts/H2").exists() && !site.path("cluster/hosts/H3").exists());
 }
 
 #[test]

@@ -12,7 +12,7 @@
 use super::cores::Activity;
 use super::shares::Party;
 use crate::common::lock;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::{Notify, oneshot};
@@ -28,8 +28,10 @@ const QUIET_BYTES_MAX: u64 = 1 << 20;
 const BUSY_FOR: Duration = Duration::from_secs(1);
 /// How long a turn keeps the next one waiting. A request that takes longer mostly waits, too.
 const TURN_FOR: Duration = Duration::from_millis(200);
-/// After this time, a request goes on without a turn.
-const TURN_WAIT: Duration = Duration::from_secs(8);
+/// After this time, a request goes on without a turn. A gateway repeats a read after 3 seconds.
+const TURN_WAIT: Duration = Duration::from_secs(2);
+/// A gateway forgets the accepted credentials when it knows so many.
+const ACCEPTED_MAX: usize = 16_384;
 
 /// Clones share their state.
 #[derive(Clone, Debug, Default)]
@@ -51,6 +53,8 @@ struct State {
     numbers: u64,
     busy: BTreeMap<Party, Busy>,
     activity: Activity,
+    /// The credentials that a coordinator has accepted. A stranger's must delay nobody.
+    accepted: BTreeSet<u64>,
 }
 
 /// The requests of a party wait in order for this lock. It guards the latest turn: the signal
@@ -84,6 +88,16 @@ impl Precedence {
             self.give_way(party).await;
         }
         key.map(|key| Ahead { of: self.clone(), key })
+    }
+
+    /// Notes that a coordinator has accepted the party's credential.
+    pub(crate) fn accept(&self, party: Party) {
+        let Party::Client(credential) = party else { return };
+        let accepted = &mut lock(&self.0.state).accepted;
+        if accepted.len() >= ACCEPTED_MAX {
+            accepted.clear();
+        }
+        accepted.insert(credential);
     }
 
     /// Notes that the party sends or gets a body of at least so many bytes.
@@ -152,8 +166,11 @@ impl State {
         self.ahead.range((now, u64::MAX)..).map(|(&(until, _), &party)| (until, party))
     }
 
-    /// Gives a new request precedence, unless its party is busy.
+    /// Gives a new request precedence, unless its party is busy or a stranger.
     fn start(&mut self, party: Party, now: Instant) -> Option<Key> {
+        if matches!(party, Party::Client(credential) if !self.accepted.contains(&credential)) {
+            return None;
+        }
         self.activity.note(party, now.into_std());
         if self.is_busy(party, now) {
             return None;
@@ -197,7 +214,8 @@ impl State {
     /// Returns how long the party pauses at most. `None` lets it go on.
     fn pause(&mut self, party: Party, now: Instant) -> Option<Instant> {
         let latest = self.ahead(now).rfind(|(_, of)| *of != party);
-        let busy = self.busy.get_mut(&party).filter(|busy| busy.free_until <= now)?;
+        let busy =
+            self.busy.get_mut(&party).filter(|busy| busy.free_until <= now && busy.until > now)?;
         let since = busy.paused_since.take().unwrap_or(now);
         match latest.map(|(until, _)| until.min(since + PRECEDENCE_FOR)) {
             Some(until) if until > now => {

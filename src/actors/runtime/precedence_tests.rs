@@ -63,11 +63,25 @@ fn a_busy_tenant_keeps_a_third_of_the_time_while_quiet_requests_never_cease() {
     let (mut state, began, mut free) = (State::default(), Instant::now(), 0);
     for step in 0..1_500 {
         let now = began + step * MS;
-        assert!(state.start(Party::Client(step.into()), now).is_some());
+        assert!(state.start(Party::Tenant(TenantId(10 + u64::from(step))), now).is_some());
         state.mark_busy(BUSY, now);
         free += u32::from(state.pause(BUSY, now).is_none());
     }
     assert_eq!(free, 500);
+}
+
+#[test]
+fn a_credential_delays_nobody_until_it_is_accepted() {
+    let (precedence, client, now) = (Precedence::default(), Party::Client(7), Instant::now());
+    *lock(&precedence.0.state) = flooded(now);
+    for is_accepted in [false, true] {
+        let mut state = lock(&precedence.0.state);
+        assert_eq!(state.start(client, now).is_some(), is_accepted);
+        assert_eq!(state.pause(BUSY, now).is_some(), is_accepted);
+        assert_eq!(state.line(BUSY, now).is_some(), is_accepted);
+        drop(state);
+        precedence.accept(client);
+    }
 }
 
 #[tokio::test]

@@ -31,6 +31,11 @@ pub(super) fn bundle_file(folder: &Path, host: &Host) -> PathBuf {
     folder.join(format!("{host}.bundle"))
 }
 
+/// Where a host's certificates and their keys are kept.
+pub(super) fn keys_folder(folder: &Path, host: &Host) -> PathBuf {
+    folder.join("hosts").join(host.to_string())
+}
+
 /// The files with which the operator's commands use the cluster: the token and the CA.
 pub(super) fn credentials(folder: &Path) -> std::io::Result<[PathBuf; 2]> {
     let folder = std::path::absolute(folder)?;
@@ -122,7 +127,7 @@ impl Folder {
         purpose: Purpose,
         renew: bool,
     ) -> anyhow::Result<Certificate> {
-        let folder = self.path.join("hosts").join(host.to_string());
+        let folder = keys_folder(&self.path, host);
         let [pem_file, key_file] = purpose.files().map(|name| folder.join(name));
         let key = read_if_there(&key_file)?;
         if let (Some(pem), Some(key), false) = (read_if_there(&pem_file)?, &key, renew) {

@@ -1,9 +1,10 @@
 //! `zkpnet cluster init`: plans a cluster or changes its plan, and writes the hosts' bundles. It
 //! contacts no host.
 
-use super::folder::{Folder, bundle_file, credentials, read_plan};
+use super::folder::{Folder, bundle_file, credentials, keys_folder, read_plan};
 use super::host::{Host, Node, Role};
 use super::plan::Plan;
+use super::system::BACKUP_TIMER;
 use crate::cli::{Failure, Verdict, context, print_line, print_warning, table};
 use anyhow::{Context as _, ensure};
 use std::io::ErrorKind;
@@ -78,10 +79,15 @@ fn write_all(args: &InitArgs) -> anyhow::Result<String> {
         }
     }
     for host in args.removed.iter().filter(|host| !plan.hosts().contains(host)) {
-        let file = bundle_file(&args.out, host);
-        match std::fs::remove_file(&file) {
-            Err(error) if error.kind() == ErrorKind::NotFound => {}
-            other => other.with_context(|| format!("cannot remove {}", file.display()))?,
+        // A later host at this address gets keys of its own.
+        let (file, keys) = (bundle_file(&args.out, host), keys_folder(&args.out, host));
+        for (path, removed) in
+            [(&file, std::fs::remove_file(&file)), (&keys, std::fs::remove_dir_all(&keys))]
+        {
+            match removed {
+                Err(error) if error.kind() == ErrorKind::NotFound => {}
+                other => other.with_context(|| format!("cannot remove {}", path.display()))?,
+            }
         }
     }
     if let Err(error) = context::store_cluster(&plan.name, &servers(&plan), &token, &ca) {
@@ -122,6 +128,12 @@ fn changed(old: Option<&Plan>, args: &InitArgs) -> anyhow::Result<Plan> {
         named(role).iter().for_each(|host| plan.add(role, host));
     }
     plan.check()?;
+    let stays = |old: &Plan| old.of_role(Role::Coordinator).any(|node| plan.nodes.contains(node));
+    ensure!(
+        old.is_none_or(stays),
+        "no coordinator would stay: add the new ones first, and remove the old ones when the \
+         cluster is healthy"
+    );
     // Other coordinators than the first ones must not create a cluster of their own.
     let differ = |old: &Plan| !old.of_role(Role::Coordinator).eq(plan.of_role(Role::Coordinator));
     let joins = args.join || old.is_some_and(differ);
@@ -171,7 +183,9 @@ fn next_steps(old: Option<&Plan>, plan: &Plan, written: &[&Host], out: &Path) ->
             lines.push(format!("  zkpnet cluster remove {} --context {context}", node.name()));
         }
         let (host, unit) = (&node.host, node.role.unit());
-        lines.push(format!("  ssh root@{host} systemctl disable --now {unit}"));
+        let timer = (node.role == Role::Coordinator).then(|| format!(" {BACKUP_TIMER}"));
+        let timer = timer.unwrap_or_default();
+        lines.push(format!("  ssh root@{host} systemctl disable --now {unit}{timer}"));
     }
     for host in written {
         let file = for_shell(&bundle_file(out, host));

@@ -164,8 +164,9 @@ fn warn(bundle: &Bundle, files: &[(&HostFile, Outcome)], etc: &Path) {
         let path = etc.join(&file.name);
         let (proposal, path) = (proposal(&path), path.display());
         match outcome {
-            Outcome::Conflict => print_warning(&format!(
-                "{path} has your edits, and lacks the bundle's changes: take them from {}",
+            Outcome::Conflict | Outcome::Edited if proposal.exists() => print_warning(&format!(
+                "{path} has your edits, and lacks the bundle's changes: take them from {}, and \
+                 delete that file",
                 proposal.display()
             )),
             Outcome::OtherSecret => print_warning(&format!(

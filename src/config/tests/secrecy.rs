@@ -128,7 +128,7 @@ fn a_url_of_the_database_is_refused_with_the_keys_for_its_parts() {
 
 #[test]
 fn a_secret_in_place_of_its_file_is_not_shown() {
-    for text in [SECRET, CREDENTIALS[0]] {
+    for text in [SECRET, CREDENTIALS[0], &format!("a/{SECRET}=")] {
         let loaded = loaded(load_env(Role::Worker, &[("ZKPNET_CLUSTER__TOKEN_FILE", text)]));
         assert_unseen("the check of files", &check_files(&loaded).unwrap_err().to_string());
         let mut request = LoadRequest::new(Role::Dev);

@@ -297,7 +297,9 @@ impl TokenRules {
             Some(listed) => listed.clone(),
             None => {
                 let tenant = claim_at(claims, &self.tenant_claim).and_then(Value::as_str);
-                let role = claim_at(claims, &self.role_claim).and_then(highest_role);
+                let is_scope = matches!(&*self.role_claim, "scope" | "scp");
+                let role =
+                    claim_at(claims, &self.role_claim).and_then(|it| highest_role(it, is_scope));
                 (tenant.ok_or(Refusal::NoTenant)?.to_owned(), role.ok_or(Refusal::NoRole)?)
             }
         };
@@ -316,12 +318,12 @@ fn claim_at<'c>(claims: &'c Map<String, Value>, path: &str) -> Option<&'c Value>
     })
 }
 
-/// The highest role in a list, or in a text of words such as OAuth's `scope`. The items of a list
-/// are not split: a group called `former admin` must not be `admin`.
-fn highest_role(claim: &Value) -> Option<KeyRole> {
+/// The highest role in a list, or among the words of OAuth's scope. Other texts are not
+/// split: a group called `former admin` must not be `admin`.
+fn highest_role(claim: &Value, is_scope: bool) -> Option<KeyRole> {
     let known = |name: &str| KeyRole::ALL.into_iter().find(|role| role.as_str() == name);
     match claim {
-        Value::String(words) => words.split(' ').filter_map(known).max(),
+        Value::String(words) if is_scope => words.split(' ').filter_map(known).max(),
         list => texts(Some(list)).filter_map(known).max(),
     }
 }

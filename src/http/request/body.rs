@@ -105,6 +105,7 @@ pub(in crate::http) async fn read_compressed_body<T: Send + 'static>(
     let encoding = request.headers().get(CONTENT_ENCODING);
     if encoding.is_some_and(|name| name.as_bytes().eq_ignore_ascii_case(b"zstd")) {
         received = decompressed(received, limits, party_of(request)).await?;
+        recheck(request)?;
     }
     decode_body(request, received, limits, decode).await
 }
@@ -276,12 +277,17 @@ pub(crate) async fn receive(
         Err(Problem::new(ProblemCode::RequestTimeout, "the body did not come in time"))
     })?;
     received.turn = limits.precedence.turn(party, received.bytes.len() as u64).await;
-    // A client that holds back its body must not be able to use a revoked key.
-    let caller = request.extensions().get::<Caller>().copied();
-    if let (Some(caller), Some(state)) = (caller, request.app_data::<web::Data<AppState>>()) {
-        access::recheck(state, caller)?;
-    }
+    recheck(request)?;
     Ok(received)
+}
+
+/// A client that holds back its body must not be able to use a revoked key.
+fn recheck(request: &HttpRequest) -> Result<(), Problem> {
+    let caller = request.extensions().get::<Caller>().copied();
+    match (caller, request.app_data::<web::Data<AppState>>()) {
+        (Some(caller), Some(state)) => access::recheck(state, caller),
+        _ => Ok(()),
+    }
 }
 
 async fn receive_chunks(

@@ -1,7 +1,7 @@
 //! The party whose shares a request uses, and its slot among the requests in progress.
 
 use crate::actors::runtime::{Ahead, Party, Share};
-use crate::http::access::{Caller, is_administrative};
+use crate::http::access::{Caller, Permission, is_administrative, rule};
 use crate::http::problem::{Problem, ProblemCode};
 use crate::http::state::{AppState, Limits};
 use actix_web::body::{BodySize, MessageBody as _};
@@ -60,14 +60,23 @@ pub(in crate::http) async fn take_slots(
     Ok(Slots { _shares: shares, _ahead: ahead })
 }
 
-/// A large response makes its party busy, as a large request does.
-pub(in crate::http) fn note_response(response: &ServiceResponse) {
+/// A large response makes its party busy, as a large request does. A success that needs a role
+/// tells a gateway that the credential is valid.
+pub(in crate::http) fn note_response(response: &ServiceResponse, route: &str) {
     let request = response.request();
-    if let BodySize::Sized(bytes) = response.response().body().size()
-        && let Some(limits) = request.app_data::<web::Data<Limits>>()
-        && let Some(party) = identified(request)
-    {
+    let (Some(party), Some(limits)) =
+        (identified(request), request.app_data::<web::Data<Limits>>())
+    else {
+        return;
+    };
+    if let BodySize::Sized(bytes) = response.response().body().size() {
         limits.precedence.note(party, bytes);
+    }
+    if matches!(party, Party::Client(_))
+        && response.status().is_success()
+        && matches!(rule(request.method().as_str(), route), Some(Permission::Role(_)))
+    {
+        limits.precedence.accept(party);
     }
 }
 
