@@ -7,7 +7,8 @@
 # Works with docker-compose 1.29 and newer. All containers use one image and share a private
 # network. Coordinators and workers authenticate with a token that is created at the first start.
 # Backups and changes of the cluster need it, too. All ports are published on loopback. For separate
-# machines, see docs/cluster.md.
+# machines, see docs/production.md. The nodes warn that their links are unencrypted. These links
+# stay on this machine, unless you publish a port on another address.
 #
 # To offer the task API to a network, set ZKP_REQUIRE_KEYS=true, so that each request needs an API
 # key (docs/access.md), and ZKP_BIND=0.0.0.0. It publishes the gateway, and the load balancer's port

@@ -8,7 +8,8 @@
 # Optional variables (defaults below): ZKP_IMAGE, ZKP_TAG, POSTGRES_IMAGE, ZKP_REQUIRE_KEYS,
 # ZKP_BIND, ZKP_ADMIN_BIND, POSTGRES_PORT, POSTGRES_PASSWORD. ZKP_BIND publishes the API and
 # ZKP_ADMIN_BIND the database, both on loopback by default. Publish the API only together with
-# ZKP_REQUIRE_KEYS=true (docs/access.md).
+# ZKP_REQUIRE_KEYS=true (docs/access.md). The node warns that its port is unencrypted, because it
+# cannot know that the port is published only on loopback.
 # Backups need the token that is created at the first start.
 # `docker exec coordinator-local zkpnet cluster backup …` finds it.
 

@@ -7,6 +7,8 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, missing_docs)]
 
+mod acceptance;
+mod dev;
 mod image;
 mod monitoring;
 mod package;

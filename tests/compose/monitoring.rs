@@ -2,7 +2,8 @@
 //! balancer. Debian has no package of Grafana, so it is not part of these tests. Its files are
 //! tested elsewhere.
 
-use crate::project::{Project, healthy};
+use crate::acceptance::{Service, main_job};
+use crate::project::{Project, healthy, service};
 use crate::shell::{json, line, poll_until};
 use crate::upkeep::{PORTS, proved, submit};
 
@@ -38,6 +39,9 @@ fn by_its_profiles_the_cluster_is_watched_and_has_a_load_balancer() {
         );
         assert_eq!(line(&project, &submit), "202");
     }
+    let gateway = service("coordinator-1", 8080);
+    main_job(&gateway);
+    main_job(&Service { url: "http://127.0.0.1:8001".to_owned(), ..gateway });
     for path in ["metrics", "api/v1/cluster/backup"] {
         for port in [8000, 8001] {
             let look =

@@ -1,6 +1,7 @@
 //! A compose project for the tests: a copy of the tree's files, the images and the ports.
 //! Everything is removed at the end.
 
+use crate::acceptance::Service;
 use crate::shell::poll_until;
 use crate::support::{free_port, succeeded, zkpnet};
 use serde_json::Value;
@@ -149,6 +150,14 @@ pub(crate) fn healthy(container: &str) {
     poll_until(&format!("{container} to be healthy"), || {
         (inspect(container.trim())["State"]["Health"]["Status"] == "healthy").then_some(())
     });
+}
+
+/// The API at this port of the host, with an administrator's key that the coordinator creates.
+pub(crate) fn service(coordinator: &str, port: u16) -> Service {
+    let mut create = Command::new("docker");
+    create.args(["exec", coordinator, "zkpnet", "keys", "create", "acceptance", "--role", "admin"]);
+    let api_key = Some(succeeded(&mut create).trim().to_owned());
+    Service { url: format!("http://127.0.0.1:{port}"), api_key, ca_file: None }
 }
 
 /// Builds the image under test at first use and returns its name. Needs no project.

@@ -1,6 +1,7 @@
 //! `docker/compose.yml`: one node and PostgreSQL.
 
-use crate::project::{Project, healthy, inspect};
+use crate::acceptance::main_job;
+use crate::project::{Project, healthy, inspect, service};
 use crate::shell::{json, line, poll_until};
 
 const FILE: &str = "compose.yml";
@@ -13,6 +14,7 @@ fn one_container_proves_and_keeps_what_it_has_proved() {
     let health = json(&project, "curl -s http://localhost:8090/health").unwrap();
     assert_eq!(health["coordinator_id"], "coordinator-local", "{health}");
     assert_eq!(health["raft"]["is_leader"], true, "{health}");
+    main_job(&service("coordinator-local", 8080));
 
     let submit = r#"curl -s -X POST http://localhost:8080/api/v1/tasks/merkle \
         -H "Content-Type: application/json" \

@@ -7,6 +7,9 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+/// The size of the response to `/large`. It exceeds the buffers of sockets.
+pub(crate) const LARGE_BYTES: usize = 32 << 20;
+
 pub(crate) struct Backend {
     pub(crate) addr: SocketAddr,
     state: Arc<State>,
@@ -91,6 +94,7 @@ fn serve(mut stream: TcpStream, state: &State) {
             "200 OK",
             format!(r#"{{"status":"healthy","raft":{{"state":"x","is_leader":{leads}}}}}"#),
         ),
+        "/large" => ("200 OK", "x".repeat(LARGE_BYTES)),
         _ => ("200 OK", state.name.to_owned()),
     };
     let length = text.len();

@@ -1,13 +1,20 @@
 //! Tests `docker/haproxy.cfg` and `docker/nginx.conf` with the real programs, in front of servers
-//! that come and go.
+//! that come and go. `nodes` puts them in front of real nodes.
 
-use crate::backend::Backend;
+#[path = "../compose/acceptance.rs"]
+mod acceptance;
+mod nodes;
+
+use crate::backend::{Backend, LARGE_BYTES};
 use crate::files::{self, run};
-use crate::support::{Answer, Client, free_port, poll_until, said};
+use crate::support::{Answer, Client, LIMIT, free_port, poll_until, said};
 use serde_json::json;
 use std::collections::BTreeSet;
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::time::Duration;
 
 /// Number of consecutive requests that show which servers get requests.
 const IN_A_ROW: usize = 30;
@@ -45,17 +52,20 @@ fn spawn(command: &mut Command, folder: &Path, package: &str) -> Program {
     }))
 }
 
-/// Waits until requests are answered. If the program ends instead, panics with its log.
-fn until_it_serves(program: &mut Program, folder: &Path, client: &Client) {
-    poll_until("the load balancer serves", || {
-        if let Some(status) = program.0.try_wait().unwrap() {
-            panic!(
-                "it ended with {status}: {}",
-                std::fs::read_to_string(folder.join("log")).unwrap()
-            );
-        }
-        client.get("/").ok().filter(|answer| answer.status == 200)
+fn log(folder: &Path) -> String {
+    std::fs::read_to_string(folder.join("log")).unwrap()
+}
+
+/// Waits until connections are accepted. If the program ends instead, panics with its log.
+fn until_it_listens(program: &mut Program, folder: &Path, client: &Client) {
+    poll_until("the load balancer listens", || {
+        assert_eq!(program.0.try_wait().unwrap(), None, "{}", log(folder));
+        TcpStream::connect(client.address()).ok()
     });
+}
+
+fn addresses(servers: &[&Backend]) -> Vec<String> {
+    servers.iter().map(|server| server.addr.to_string()).collect()
 }
 
 fn at(port: u16) -> Client {
@@ -72,21 +82,33 @@ struct Haproxy {
 
 /// Starts HAProxy with the shipped configuration, but with other ports and servers.
 fn haproxy(name: &str, gateways: &[&Backend], coordinators: &[&Backend]) -> Haproxy {
-    let mut text = files::text("docker/haproxy.cfg");
+    let text = files::text("docker/haproxy.cfg");
+    haproxy_of(text, name, &addresses(gateways), &addresses(coordinators))
+}
+
+fn haproxy_of(
+    mut text: String,
+    name: &str,
+    gateways: &[String],
+    coordinators: &[String],
+) -> Haproxy {
     let ports: [u16; 4] = std::array::from_fn(|_| free_port());
     for (from, port) in [8000, 8001, 8002, 8404].iter().zip(ports) {
-        text = replaced(&text, &format!("bind :{from}\n"), &format!("bind 127.0.0.1:{port}\n"));
+        text = replaced(&text, &format!("bind :{from}"), &format!("bind 127.0.0.1:{port}"));
     }
     let servers: Vec<String> = gateways
         .iter()
         .enumerate()
-        .map(|(n, gateway)| format!("server gateway-{n} {}", gateway.addr))
+        .map(|(n, gateway)| format!("server gateway-{n} {gateway}"))
         .collect();
     text = replaced(&text, "server gateway gateway:8080", &servers.join("\n    "));
     for (n, coordinator) in coordinators.iter().enumerate() {
         let from = format!("coordinator-{0} coordinator-{0}:8090", n + 1);
-        text = replaced(&text, &from, &format!("coordinator-{} {}", n + 1, coordinator.addr));
+        text = replaced(&text, &from, &format!("coordinator-{} {coordinator}", n + 1));
     }
+    // No test may look up or reach the example hosts.
+    let lines: Vec<&str> = text.lines().filter(|line| !line.ends_with(":8090")).collect();
+    let text = lines.join("\n") + "\n";
     let folder = folder(name);
     let path = folder.join("haproxy.cfg");
     std::fs::write(&path, text).unwrap();
@@ -95,7 +117,7 @@ fn haproxy(name: &str, gateways: &[&Backend], coordinators: &[&Backend]) -> Hapr
     let mut program =
         spawn(Command::new("haproxy").arg("-db").arg("-f").arg(&path), &folder, "haproxy");
     let [api, coordinators, leader, own] = ports.map(at);
-    until_it_serves(&mut program, &folder, &api);
+    until_it_listens(&mut program, &folder, &own);
     Haproxy { api, coordinators, leader, own, _program: program }
 }
 
@@ -190,6 +212,9 @@ fn haproxy_spreads_reads_over_ready_coordinators_and_brings_writes_and_operators
     assert_eq!(distinct(&|| write(&haproxy.coordinators)), ["one"]);
     assert_eq!(distinct(&|| read(&haproxy.coordinators)), ["one", "three", "two"]);
     assert_eq!(distinct(&check), ["one", "three", "two"]);
+    for path in ["/api/v1/uploads/00", "/", "/tasks", "/circuits/range"] {
+        assert_eq!(distinct(&|| haproxy.coordinators.get(path).unwrap().text), ["one"], "{path}");
+    }
     two.set_ready(false);
     poll_until("the one that is not ready gets nothing", || {
         (distinct(&|| read(&haproxy.coordinators)) == ["one", "three"]).then_some(())
@@ -244,14 +269,30 @@ fn haproxy_keeps_what_is_for_operators_from_the_public() {
     assert_eq!(haproxy.leader.post("/api/v1/cluster/remove", &[], &json!({})).unwrap().body, "one");
 }
 
+struct Nginx {
+    api: Client,
+    folder: PathBuf,
+    _program: Program,
+}
+
+impl Nginx {
+    fn assert_no_failure_and_no_temporary_file(&self) {
+        let log = log(&self.folder);
+        assert!(!log.contains("[error]") && !log.contains("temporary file"), "{log}");
+    }
+}
+
 /// Starts nginx with the shipped configuration, but with another port and other servers.
-fn nginx(name: &str, servers: &[&Backend]) -> (Client, Program) {
+fn nginx(name: &str, servers: &[&Backend]) -> Nginx {
+    nginx_of(&files::text("docker/nginx.conf"), name, &addresses(servers))
+}
+
+fn nginx_of(text: &str, name: &str, servers: &[String]) -> Nginx {
     let port = free_port();
-    let text = files::text("docker/nginx.conf");
-    let text = replaced(&text, "listen 8000;", &format!("listen 127.0.0.1:{port};"));
+    let text = replaced(text, "listen 8000", &format!("listen 127.0.0.1:{port}"));
     let lines: Vec<String> = servers
         .iter()
-        .map(|server| format!("server {} max_fails=1 fail_timeout=2s;", server.addr))
+        .map(|server| format!("server {server} max_fails=1 fail_timeout=2s;"))
         .collect();
     let text =
         replaced(&text, "server gateway:8080 max_fails=1 fail_timeout=2s;", &lines.join("\n"));
@@ -267,29 +308,47 @@ fn nginx(name: &str, servers: &[&Backend]) -> (Client, Program) {
     let checked = run(nginx().arg("-t"), "nginx-light");
     assert!(checked.status.success(), "{}", said(&checked));
     let mut program = spawn(&mut nginx(), &folder, "nginx-light");
-    let client = at(port);
-    until_it_serves(&mut program, &folder, &client);
-    (client, program)
+    let api = at(port);
+    until_it_listens(&mut program, &folder, &api);
+    Nginx { api, folder, _program: program }
 }
 
 #[test]
 fn nginx_passes_over_a_server_that_is_gone_and_no_request_fails() {
     let (first, second) = (Backend::start("first"), Backend::start("second"));
-    let (client, _program) = nginx("nginx-gone", &[&first, &second]);
-    until_answered_by(&client, &["first", "second"]);
+    let nginx = nginx("nginx-gone", &[&first, &second]);
+    until_answered_by(&nginx.api, &["first", "second"]);
     first.stop();
-    until_answered_by(&client, &["second"]);
+    until_answered_by(&nginx.api, &["second"]);
+    assert_eq!(nginx.api.get("/metrics").unwrap().status, 404, "the public sees no metrics");
 }
 
 #[test]
-fn nginx_puts_a_read_that_a_server_is_not_ready_for_to_another_one() {
+fn nginx_passes_on_a_503_and_still_uses_the_server() {
     let (first, second) = (Backend::start("first"), Backend::start("second"));
-    let (client, _program) = nginx("nginx-unready", &[&first, &second]);
-    until_answered_by(&client, &["first", "second"]);
+    let nginx = nginx("nginx-unready", &[&first, &second]);
     first.set_ready(false);
+    second.set_ready(false);
     for _ in 0..IN_A_ROW {
-        let answer = client.get("/unless-unready").unwrap();
-        assert_eq!((answer.status, answer.body.as_str()), (200, Some("second")));
+        let answer = nginx.api.get("/unless-unready").unwrap();
+        assert_eq!((answer.status, answer.text.as_str()), (503, "draining\n"));
+        assert_eq!(submit(&nginx.api).status, 200);
     }
-    assert_eq!(client.get("/metrics").unwrap().status, 404, "the public sees no metrics");
+}
+
+#[test]
+fn nginx_writes_no_request_and_no_response_to_its_disk() {
+    let server = Backend::start("server");
+    let nginx = nginx("nginx-disk", &[&server]);
+    // A gateway may allow more than the default of `http.body_limit_bytes`.
+    let answer = nginx.api.send("POST", "/api/v1/tasks/batch", &[], &vec![b' '; 11 << 20]);
+    assert_eq!(answer.unwrap().status, 200);
+
+    let mut slow = TcpStream::connect(nginx.api.address()).unwrap();
+    slow.set_read_timeout(Some(LIMIT)).unwrap();
+    slow.write_all(b"GET /large HTTP/1.0\r\n\r\n").unwrap();
+    slow.read_exact(&mut [0]).unwrap();
+    std::thread::sleep(Duration::from_millis(300));
+    assert!(slow.read_to_end(&mut Vec::new()).unwrap() > LARGE_BYTES);
+    nginx.assert_no_failure_and_no_temporary_file();
 }
