@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
-# Makes the images that the compose files name where no registry can be reached: a Debian from its packages, PostgreSQL, Prometheus
-# and HAProxy in it, and zkp-coordinator around a zkpnet that is built already. Needs root, Docker and debootstrap.
+# Makes the images that the compose files name where no registry can be reached: a Debian from its packages, PostgreSQL, Prometheus,
+# HAProxy and systemd in it, and zkp-coordinator around a zkpnet that is built already. Needs root, Docker and debootstrap.
 #
-#   docker/ci/images.sh                        the bases: zkp-ci/debian, zkp-ci/postgres, zkp-ci/prometheus, zkp-ci/haproxy
+#   docker/ci/images.sh                        the bases: zkp-ci/debian, zkp-ci/postgres, zkp-ci/prometheus, zkp-ci/haproxy,
+#                                              zkp-ci/systemd
 #   docker/ci/images.sh --binary FILE [TAG]    and zkp-coordinator:TAG (default ci) with this binary,
 #                                              and with zkpnet-bench if that is in the same folder
 #   docker/ci/images.sh --rust                 and zkp-ci/rust with this machine's Rust, to build docker/Dockerfile as a whole
@@ -94,7 +95,7 @@ fi
 
 base=$(id_of zkp-ci/debian)
 made=()
-for name in postgres prometheus haproxy; do
+for name in postgres prometheus haproxy systemd; do
     own=$(digest docker/ci/$name/* <<< "$base")
     is_made "zkp-ci/$name" "$own" && continue
     # The host's network: what reached Debian's mirror a moment ago reaches it again.

@@ -17,6 +17,7 @@ mod published;
 mod quickstart;
 mod shell;
 mod single;
+mod systemd;
 mod upkeep;
 
 use zkpnet_test_support as support;

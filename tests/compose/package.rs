@@ -10,6 +10,7 @@ const INSTALL: &str = r#"
 dpkg -i /package/*.deb
 zkpnet demo
 zkpnet bench tasks --help
+test -s /usr/share/doc/zkpnet/docs/production.md
 
 units=$(ls /usr/lib/systemd/system/zkpnet-*)
 test "$(echo "$units" | wc -l)" = 5
@@ -27,6 +28,14 @@ test ! -e /usr/bin/zkpnet
 ls /var/lib/zkp /var/backups/zkpnet
 "#;
 
+/// Writes the package of the program under test into the folder.
+pub(crate) fn make(folder: &Path) {
+    let mut make = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts/release.sh"));
+    make.arg("--deb").arg(zkpnet().get_program()).arg(folder);
+    // Compression takes longer than copying, and this package is only tried here.
+    succeeded(make.arg("-Znone"));
+}
+
 #[test]
 fn the_package_proves_in_a_clean_debian_and_leaves_the_tasks_when_it_is_removed() {
     let bench = Path::new(zkpnet().get_program()).with_file_name("zkpnet-bench");
@@ -35,13 +44,11 @@ fn the_package_proves_in_a_clean_debian_and_leaves_the_tasks_when_it_is_removed(
     in_image.args(["run", "--rm", "--network", "none", &images(), "bench", "--version"]);
     assert!(succeeded(&mut in_image).starts_with("zkpnet-bench "));
     let folder = tempfile::tempdir().unwrap();
-    let mut make = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts/release.sh"));
-    make.arg("--deb").arg(zkpnet().get_program()).arg(folder.path());
-    // The quickest compression, because this package is only tried here.
-    succeeded(make.args(["-Zgzip", "-z1"]));
+    make(folder.path());
     let mut install = Command::new("docker");
     install.args(["run", "--rm", "--network", "none", "-v"]);
     install.arg(format!("{}:/package:ro", folder.path().display()));
     let told = succeeded(install.args(["zkp-ci/debian", "sh", "-exc", INSTALL]));
+    assert!(told.contains("rm -r /etc/zkp /var/lib/zkp"), "the purge must name what stays: {told}");
     assert!(told.ends_with("/var/backups/zkpnet:\nbackup\n\n/var/lib/zkp:\ntask\n"), "{told}");
 }

@@ -1,0 +1,187 @@
+//! The Debian package on four hosts under systemd, installed with the commands of the manual.
+
+mod capture;
+mod hosts;
+mod manual;
+
+use crate::acceptance::{CANARY, Service, main_job};
+use crate::package;
+use crate::shell::poll_until;
+use crate::support::said;
+use hosts::{Machine, Site};
+use serde_json::{Value, json};
+use std::path::Path;
+
+const CIRCUIT: &str = "tests/fixtures/circom/bn128/age_check";
+const HEALTHY: &str = "zkpnet cluster wait --healthy --stable-for 1s --timeout 2m";
+
+#[test]
+fn the_manual_leads_from_bare_hosts_to_an_encrypted_cluster_that_survives_reboots_and_a_restore() {
+    let site = Site::start();
+    capture::start(&site);
+    let first_key = follow_the_manual(&site);
+    let first_task = the_only_task(&site.operator);
+
+    let operator = &site.operator;
+    let key = operator.run("zkpnet keys create acceptance --role admin");
+    let ca_file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&ca_file, operator.run("cat cluster/ca.pem")).unwrap();
+    let url = format!("https://{}:8080", site.hosts[3].address);
+    requests_need_a_key(operator, &url, &first_key);
+    let ca = Some(ca_file.path().to_owned());
+    main_job(&Service { url, api_key: Some(key.clone()), ca_file: ca });
+
+    repeating_changes_nothing(&site);
+    rebooted_hosts_prove_again(&site);
+    assert_proved(operator, &first_task);
+    let token = operator.run("cat cluster/token");
+    let secrets = [
+        ("the private input", CANARY),
+        ("the job's API key", &key),
+        ("the manual's API key", &first_key),
+        ("the token", &token),
+    ];
+    capture::assert_hidden(&site, &secrets);
+    the_timers_backup_is_restored(&site, &first_task);
+}
+
+/// Returns the API key that the commands print last.
+fn follow_the_manual(site: &Site) -> String {
+    let folder = &site.operator.folder;
+    package::make(folder);
+    let circuit = Path::new(env!("CARGO_MANIFEST_DIR")).join(CIRCUIT);
+    std::fs::copy(circuit.join("circuit.zkey"), folder.join("circuit.zkey")).unwrap();
+    std::fs::copy(circuit.join("own.wasm"), folder.join("circuit.wasm")).unwrap();
+    write_input(&site.operator, 18);
+    let output = site.operator.run(&site.addressed(&manual::first_proof()));
+    println!("{output}");
+    output.lines().last().unwrap().to_owned()
+}
+
+/// Each number of years gives another statement, so no earlier proof can answer it.
+fn write_input(operator: &Machine, years: u8) {
+    let input = json!({"birth": [1990, 1, 2], "salt": CANARY, "today": 20_261_217, "years": years});
+    std::fs::write(operator.folder.join("input.json"), input.to_string()).unwrap();
+}
+
+fn answer(operator: &Machine, command: &str) -> Value {
+    serde_json::from_str(&operator.run(&format!("{command} --output json"))).unwrap()
+}
+
+fn the_only_task(operator: &Machine) -> String {
+    let list = answer(operator, "zkpnet task list");
+    let [task] = &list["tasks"].as_array().unwrap()[..] else { panic!("{list}") };
+    let task = task["task_id"].as_str().unwrap();
+    assert_proved(operator, task);
+    task.to_owned()
+}
+
+/// Verifies the task's proof with the key that snarkjs made.
+fn assert_proved(operator: &Machine, task: &str) {
+    let key = Path::new(env!("CARGO_MANIFEST_DIR")).join(CIRCUIT).join("verification_key.json");
+    std::fs::copy(key, operator.folder.join("key.json")).unwrap();
+    operator.run(&format!(
+        "rm -rf proof; zkpnet proof export {task} --to proof
+         zkpnet proof verify key.json proof/public.json proof/proof.json"
+    ));
+}
+
+fn prove(operator: &Machine, years: u8) -> String {
+    write_input(operator, years);
+    let task = answer(operator, "zkpnet task prove first input.json --wait 2m");
+    let task = task["task_id"].as_str().unwrap();
+    assert_proved(operator, task);
+    task.to_owned()
+}
+
+fn requests_need_a_key(operator: &Machine, url: &str, key: &str) {
+    // Another home has no context, and so no token.
+    let list = format!("HOME=/tmp zkpnet task list --server {url} --ca-file cluster/ca.pem");
+    operator.run(&format!("ZKPNET_API_KEY={key} {list}"));
+    let refused = operator.attempt(&list);
+    assert!(!refused.status.success() && said(&refused).contains("API key"), "{}", said(&refused));
+}
+
+fn repeating_changes_nothing(site: &Site) {
+    let files = |folder: &str| {
+        format!("find {folder} -type f -printf '%m %u %g ' -exec sha256sum {{}} ';' | sort")
+    };
+    let processes = "systemctl show -p MainPID zkpnet-{coordinator,worker,gateway}";
+    let state = || {
+        let of_host = |host: &Machine| host.run(&format!("{}; {processes}", files("/etc/zkp")));
+        (site.operator.run(&files("cluster")), site.hosts.each_ref().map(of_host))
+    };
+    let before = state();
+    for (place, host) in before.1.iter().enumerate() {
+        assert!(host.contains("-key.pem") && !host.contains("ca-key.pem"), "{host}");
+        for secret in ["/etc/zkp/token", "/etc/zkp/data.key"] {
+            assert_eq!(host.contains(secret), place < 3, "only coordinators need {secret}: {host}");
+        }
+    }
+    let script = site.addressed(&manual::first_proof());
+    site.operator.run(script.lines().find(|line| line.starts_with("zkpnet cluster init")).unwrap());
+    for host in &site.hosts {
+        install(site, host);
+    }
+    assert_eq!(state(), before);
+}
+
+fn install(site: &Site, host: &Machine) {
+    let host = host.address;
+    site.operator.run(&format!("ssh root@{host} zkpnet install - < cluster/{host}.bundle"));
+}
+
+/// The third coordinator is the one that may create a cluster. The last host has the other roles.
+fn rebooted_hosts_prove_again(site: &Site) {
+    for host in &site.hosts[2..] {
+        host.reboot();
+    }
+    wait_for_three_voters(&site.operator);
+    prove(&site.operator, 19);
+    for host in &site.hosts[..3] {
+        host.run("systemctl is-active zkpnet-backup.timer");
+    }
+}
+
+fn wait_for_three_voters(operator: &Machine) {
+    poll_until("three voters", || {
+        let status = operator.attempt("zkpnet cluster status --output json").stdout;
+        let status: Value = serde_json::from_slice(&status).ok()?;
+        let voters = status["members"].as_array()?.iter().filter(|it| it["kind"] == "voter");
+        (voters.count() == 3).then_some(())
+    });
+    operator.run(HEALTHY);
+}
+
+/// Follows the steps of `docs/backup.md`.
+fn the_timers_backup_is_restored(site: &Site, kept: &str) {
+    let ([first, second, third, last], operator) = (&site.hosts, &site.operator);
+    // The timer is stopped, so that its hour cannot come in between.
+    first.run(
+        "unit=$(systemctl show -P Unit zkpnet-backup.timer)
+         systemctl stop zkpnet-backup.timer $unit; rm -f /var/backups/zkpnet/*
+         systemctl start $unit
+         cp /var/backups/zkpnet/*.zkpbak cluster.zkpbak",
+    );
+    let lost = prove(operator, 20);
+
+    for host in [first, second, third] {
+        host.run("systemctl stop zkpnet-coordinator");
+    }
+    let steps = manual::blocks("backup.md", "## Restore");
+    let [on_the_first, on_the_others] = &steps[..] else { panic!("other steps: {steps:#?}") };
+    first.run(on_the_first);
+    first.run("systemctl enable --now zkpnet-coordinator zkpnet-backup.timer");
+    last.run("systemctl restart zkpnet-gateway");
+    operator.run("zkpnet cluster init --join --out cluster");
+    for host in [second, third] {
+        host.run(on_the_others);
+        install(site, host);
+    }
+    wait_for_three_voters(operator);
+
+    assert_proved(operator, kept);
+    let tasks = operator.run("zkpnet task list --all --output json");
+    assert!(tasks.contains(kept) && !tasks.contains(&lost), "{lost} is newer: {tasks}");
+    prove(operator, 21);
+}
