@@ -120,7 +120,8 @@ fn the_main_job_and_the_login_work_through_nginx_and_both_entrances_of_haproxy()
 fn a_wait_ends_when_its_client_leaves_a_proxy_and_a_large_body_gets_the_nodes_refusal() {
     let nodes = Nodes::start(Lab::new(), 1, |_| vec![("ZKPNET_HTTP__WAIT_MAX", "10m".to_owned())]);
     let nginx = nodes.nginx(&files::text("docker/nginx.conf"), "nginx-wait");
-    let haproxy = nodes.haproxy(files::text("docker/haproxy.cfg"), "haproxy-wait");
+    let aborting = files::text("docker/haproxy.cfg").replace("# option abort", "option abort");
+    let haproxy = nodes.haproxy(aborting, "haproxy-wait");
     // There is no worker, so the task does not end.
     let task = submit_until_taken(&nodes.gateway, 1);
     let coordinator = nodes.places[0].client();
