@@ -295,7 +295,7 @@ impl Seen {
                 return Err(problem.into());
             }
         };
-        note_response(&answer, &seen.route);
+        note_response(&answer, &self.route);
         let problem =
             answer.response().error().and_then(|error| error.as_error::<Problem>()).cloned();
         // A gateway attaches the problem of the coordinator whose response it passes on.
