@@ -36,10 +36,14 @@ auth:
   # jwt_issuer:
   # Audience that tokens must have in `aud`. Needed with `auth.jwt_key_file`.
   # jwt_audience:
-  # Claim with the name of the client's tenant.
+  # Claim with the name of the client's tenant. Dots lead into nested claims.
   jwt_tenant_claim: zkpnet_tenant
-  # Claim with the client's role: read, prove or admin. Of a list, the highest role counts.
+  # Claim with the client's role: read, prove or admin. Of a list, or of the words of `scope` or
+  # `scp`, the highest role counts. Dots lead into nested claims: `realm_access.roles`.
   jwt_role_claim: zkpnet_role
+  # Tenants and roles by the claim `sub`, for providers that cannot add claims, such as Kubernetes
+  # and Google. For a listed subject, the two claims above do not count.
+  # jwt_subjects:
 
 # The HTTP server: API, health and metrics.
 http:
@@ -178,6 +182,9 @@ webhooks:
   # send requests into the coordinators' network. It must be the same on every coordinator. Default:
   # true for demo and dev on a loopback address, else false.
   # allow_private:
+  # CA certificates for the receivers' HTTPS, PEM. They are trusted in addition to the CAs that
+  # browsers trust.
+  # ca_file:
 
 # The prover: its threads and memory.
 prover:
@@ -223,7 +230,8 @@ worker:
 # PostgreSQL, which stores finished tasks and the audit trail. Without `database.host` no database
 # is used, and the ledger keeps them.
 database:
-  # Host name or IP address of the server. If not set, no database is used.
+  # The server. A folder, such as `/run/postgresql`, begins with `/`, and its socket is used without
+  # TLS. If not set, no database is used.
   # host:
   # Port of the server.
   port: 5432
@@ -235,7 +243,8 @@ database:
   name: zkp_network
   # TLS mode of the connection: disable, prefer, require, verify-ca or verify-full.
   ssl_mode: prefer
-  # CA certificates for the server's certificate, PEM. `verify-ca` and `verify-full` need them.
+  # CA certificates for the server's certificate, PEM. `verify-ca` and `verify-full` need them. With
+  # them, `require` is the same as `verify-ca`.
   # ca_file:
   # Maximum number of connections from each coordinator to the server. Two of them are reserved for
   # archiving (one if the maximum is 2). The others serve reads.
@@ -276,6 +285,11 @@ tracing:
   # URL of the OpenTelemetry collector that receives spans over HTTP (OTLP, protobuf). `/v1/traces`
   # is appended to it. If not set, no spans are sent.
   # otlp_endpoint:
+  # Headers for the collector, such as `Authorization=Bearer%20TOKEN`. Values are percent-decoded,
+  # as in `OTEL_EXPORTER_OTLP_HEADERS`.
+  # otlp_headers:
+  # CA certificates for the collector's HTTPS, PEM. If not set: the CAs that browsers trust.
+  # ca_file:
   # Export one in this many traces that begin in this process. For traces that a client began, the
   # client decides.
   sample_one_in: 1
