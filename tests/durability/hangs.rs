@@ -1,6 +1,8 @@
 //! A leader that hangs gives up its leadership, and one that is only overloaded does not.
 
-use crate::support::lab::{Entrance, Lab, Place, submit_to_leader, submit_until_taken};
+use crate::support::lab::{
+    Entrance, Lab, Place, proved, submit, submit_to_leader, submit_until_taken,
+};
 use crate::support::{DevNode, Process, metric, poll_every, poll_for, poll_until};
 use serde_json::json;
 use std::fs;
@@ -112,6 +114,35 @@ fn a_leader_whose_http_hangs_hands_over_to_the_voter_whose_disk_does_not() {
     drop((disk, http));
     poll_until("the recovery", || (!hangs(old, old) && !hangs(stuck, stuck)).then_some(()));
     assert!(is_leader(healthy));
+}
+
+#[test]
+fn explain_names_a_leader_that_hangs() {
+    let lab = Lab::new();
+    let places = lab.places(1, "c");
+    let settings = [("ZKPNET_TASKS__LEASE_DURATION", "10m".to_owned())];
+    let leader = lab.coordinator_with(&places[0], &Entrance::Founds(&places), &settings);
+    let capacity = [("ZKPNET_WORKER__CAPACITY", "1".to_owned())];
+    let ((worker, _), client) = (lab.worker_with("w", &places, &capacity), places[0].client());
+    proved(&client, &submit_until_taken(&client, 1));
+    // The worker keeps its only slot, so the last task waits.
+    worker.signal("STOP");
+    submit_until_taken(&client, 2);
+    let explain = format!("/api/v1/tasks/{}/explain", submit_until_taken(&client, 3));
+    let until_it_waits_for = |reason: &str| {
+        poll_every(Duration::from_millis(200), reason, || {
+            (client.get(&explain).ok()?.json()["waiting_for"]["reason"] == reason).then_some(())
+        });
+    };
+    until_it_waits_for("free_worker");
+
+    std::thread::scope(|scope| {
+        let disk =
+            Frozen::thread(&leader, |name| name.starts_with("raft-") && name.ends_with("-log"));
+        scope.spawn(|| submit(&places[0].client(), 4));
+        until_it_waits_for("leader");
+        drop(disk);
+    });
 }
 
 #[test]

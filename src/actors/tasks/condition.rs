@@ -150,6 +150,10 @@ fn active(ledger: &Ledger) -> impl Iterator<Item = &Worker> {
 }
 
 impl Reported {
+    pub(super) fn leader_hangs(&self) -> bool {
+        self.leader.as_ref().is_some_and(|it| self.hanging.contains(it))
+    }
+
     fn pause_of(&self, worker: &Worker) -> Option<&PausedWorker> {
         self.fleet.paused_workers.iter().find(|paused| paused.worker == worker.id)
     }
@@ -200,7 +204,7 @@ impl Reported {
         let needs = ledger.needs_of(&task.circuit);
         let suited = active(ledger).filter(|worker| needs.suit(worker, &task.circuit));
         let until = suited.filter_map(|worker| Some(self.pause_of(worker)?.until)).min();
-        let obstacle = if self.leader.as_ref().is_some_and(|it| self.hanging.contains(it)) {
+        let obstacle = if self.leader_hangs() {
             Some(Obstacle::HangingLeader)
         } else {
             self.stalls(ledger, &task.circuit).then_some(Obstacle::PausedWorkers { until })

@@ -66,6 +66,13 @@ impl TasksHandle {
                 let obstacle = reported.correct(ledger, task, &mut outlook);
                 Some(Explanation { task: task.clone(), outlook, obstacle })
             };
+            // A leader that hangs confirms no read, and the error would say that there is none.
+            if reported.leader_hangs()
+                && let Some(explanation) = self.parts.raft.with_ledger(find)
+                && matches!(explanation.obstacle, Some(Obstacle::HangingLeader))
+            {
+                return Ok(explanation);
+            }
             let found = self.parts.raft.query(find, consistency).await.map_err(read_error)?;
             if let Some(explanation) = found.value {
                 return Ok(explanation);
