@@ -139,8 +139,8 @@ fn configure(config: &mut web::ServiceConfig) {
         .service(http::get("/api/v1/tasks/{id}", forward::get))
         .service(http::post("/api/v1/tasks/{id}/cancel", forward::idempotent_write))
         .service(http::post("/api/v1/tasks/{id}/retry", forward::submission))
-        .service(http::post("/api/v1/merkle/root", forward::question))
-        .service(http::post("/api/v1/proofs/verify", forward::question))
+        .service(http::post("/api/v1/merkle/root", forward::computation))
+        .service(http::post("/api/v1/proofs/verify", forward::computation))
         .service(http::get("/api/v1/tasks/{id}/proof", forward::get))
         .service(http::get("/api/v1/tasks/{id}/explain", forward::get))
         .service(http::get("/api/v1/tasks/{id}/events", forward::stream))
@@ -269,7 +269,7 @@ fn configure_iden3(config: &mut web::ServiceConfig) {
     config
         .service(http::get("/api/v1/status", http::iden3::status))
         .service(http::post(http::iden3::GENERATE_PATH, waiting::generation))
-        .service(http::post("/api/v1/proof/verify", forward::question));
+        .service(http::post("/api/v1/proof/verify", forward::computation));
 }
 
 async fn not_here() -> Result<HttpResponse, Problem> {

@@ -39,7 +39,9 @@ pub(crate) use api::tasks::read::requested_wait;
 pub(crate) use api::tasks::wait::{ENDED_MESSAGE, Wait};
 pub(crate) use auth::browser::wants_page;
 pub(crate) use problem::{PROBLEM_CODE_HEADER, Problem};
-pub(crate) use request::{RequestId, TRACEPARENT, next_chunk, receive, span_of, streamed_bytes};
+pub(crate) use request::{
+    Received, RequestId, TRACEPARENT, next_chunk, receive, span_of, streamed_bytes,
+};
 pub(crate) use server::{
     CLUSTER_HEADER, client_address, get, limits, post, root, serve, start_with, unknown_path,
 };

@@ -188,7 +188,7 @@ fn age_check(file: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/circom/bn128/age_check").join(file)
 }
 
-/// The claim that somebody who was born in this year is an adult in 2026.
+/// The claim that a person with this year of birth is an adult in 2026.
 fn inputs(year: u16) -> Vec<u8> {
     let inputs = json!({"birth": [year, 2, 29], "salt": CANARY, "today": 20_261_217, "years": 18});
     inputs.to_string().into_bytes()

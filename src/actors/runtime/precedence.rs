@@ -53,7 +53,7 @@ struct State {
     numbers: u64,
     busy: BTreeMap<Party, Busy>,
     activity: Activity,
-    /// The credentials that a coordinator has accepted. A stranger's must delay nobody.
+    /// The credentials that a coordinator has accepted. Other credentials get no precedence.
     accepted: BTreeSet<u64>,
 }
 

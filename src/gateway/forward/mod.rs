@@ -20,7 +20,8 @@ pub(super) use witness::large_witness_bytes;
 use super::GatewayState;
 use super::coordinators::{Outgoing, Reply};
 use crate::http::{
-    KEY_REQUIRED_HEADER, Limits, Party, Problem, ProblemCode, RequestId, Share, Shares, receive,
+    KEY_REQUIRED_HEADER, Limits, Party, Problem, ProblemCode, Received, RequestId, Share, Shares,
+    receive,
 };
 use crate::ledger::RETRY_KEY_PREFIX;
 use actix_web::{HttpRequest, HttpResponse, web};
@@ -155,16 +156,34 @@ pub(super) async fn question(
     state: web::Data<GatewayState>,
     limits: web::Data<Limits>,
 ) -> Result<HttpResponse, Problem> {
-    let mut outgoing = outgoing(&request, &state, Method::POST, &id)?;
+    let outgoing = outgoing(&request, &state, Method::POST, &id)?;
+    ask(&state, outgoing, receive(&request, payload, &limits).await?).await
+}
+
+/// Forwards a question that keeps a core busy. Those of a busy party take turns.
+pub(super) async fn computation(
+    request: HttpRequest,
+    payload: web::Payload,
+    id: RequestId,
+    state: web::Data<GatewayState>,
+    limits: web::Data<Limits>,
+) -> Result<HttpResponse, Problem> {
+    let outgoing = outgoing(&request, &state, Method::POST, &id)?;
     let mut received = receive(&request, payload, &limits).await?;
-    if request.path().ends_with("/verify") || request.path().ends_with("/merkle/root") {
-        received.await_turn(&limits, party_of(&outgoing)).await;
-    }
+    received.await_turn(&limits, party_of(&outgoing)).await;
+    ask(&state, outgoing, received).await
+}
+
+async fn ask(
+    state: &web::Data<GatewayState>,
+    mut outgoing: Outgoing,
+    mut received: Received,
+) -> Result<HttpResponse, Problem> {
     // Questions that wait for tasks must not take the places of writes.
     let is_waiting = waits(&outgoing.target).is_some();
     let room = room(if is_waiting { &state.waits } else { &state.writes }, &outgoing)?;
     outgoing.body = Bytes::from(received.take_bytes());
-    let reply = put_read(&state, outgoing, (room, Some(received))).await;
+    let reply = put_read(state, outgoing, (room, Some(received))).await;
     answer(reply?)
 }
 

@@ -8,11 +8,11 @@ mod party;
 mod times;
 mod zstd;
 
+pub(crate) use body::{Received, next_chunk, receive, streamed_bytes};
 pub(super) use body::{
-    Received, content_length, is_binary, read_body, read_compressed_body, read_json, read_nothing,
-    run_apart, run_apart_within,
+    content_length, is_binary, read_body, read_compressed_body, read_json, read_nothing, run_apart,
+    run_apart_within,
 };
-pub(crate) use body::{next_chunk, receive, streamed_bytes};
 pub(super) use fields::{
     Fields, Query, array, boolean, bytes32, bytes32_array, text, whole_number, whole_number_between,
 };
