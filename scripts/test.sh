@@ -204,10 +204,7 @@ patient=" sim memory wiping tidy scripts "
 computing=$!
 # All others contain elections, leases and further timeouts in real time. Two of them side by side
 # would take the processor from each other, and some need the same ports. So they run one at a time.
-# Without vector instructions, this test would pass with nothing to compare.
-empty=()
-if [[ "$kernels" != *" with_avx2 "* ]]; then empty=(--skip=eight_scalars_at_once); fi
-suite units cargo test "${build[@]}" --no-fail-fast --lib -- "${empty[@]}"
+suite units cargo test "${build[@]}" --no-fail-fast --lib
 targets() { cargo metadata --format-version 1 --no-deps --locked | jq -r "$1" | sort; }
 suite doc cargo test "${build[@]}" --no-fail-fast --doc
 suites="$(targets '.packages[].targets[] | select(.kind == ["test"]).name')"
@@ -253,7 +250,7 @@ declare -A needs=(
     [with_ifma]="a processor with AVX-512 IFMA"
 )
 for name in "${impossible[@]}"; do echo "the tests $name were skipped: they need ${needs[$name]}"; done
-skipped=$(($(count ignored "$logs"/*.log) + ${#empty[@]}))
+skipped=$(count ignored "$logs"/*.log)
 if [ -e "$logs/optional.log" ]; then
     # The logs of their own suites count these tests as ignored.
     skipped=$((skipped - $(count passed "$logs/optional.log") - $(count failed "$logs/optional.log")))

@@ -22,7 +22,7 @@ use bellman::groth16::Proof;
 use blstrs::{G1Affine, Scalar};
 use ff::Field;
 use group::Curve;
-use rand_core::{CryptoRng, RngCore};
+use rand_core::{CryptoRng, CryptoRngCore, RngCore};
 use rayon::prelude::*;
 
 use crate::encoding::ProofBytes;
@@ -61,6 +61,16 @@ impl Verifier {
         proofs: &[(ProofBytes, Vec<Scalar>)],
         rng: &mut (impl RngCore + CryptoRng),
     ) -> Vec<Result<bool, VerifyError>> {
+        self.verify_all(proofs, rng)
+    }
+
+    /// Has no type parameters, so that this crate compiles the arithmetic.
+    #[inline(never)]
+    fn verify_all(
+        &self,
+        proofs: &[(ProofBytes, Vec<Scalar>)],
+        mut rng: &mut dyn CryptoRngCore,
+    ) -> Vec<Result<bool, VerifyError>> {
         let read = |(proof, inputs): &(ProofBytes, Vec<Scalar>)| self.read(proof, inputs);
         let claims: Vec<Result<Claim, VerifyError>> = if is_in_pool() {
             proofs.par_iter().map(read).collect()
@@ -78,7 +88,7 @@ impl Verifier {
             .enumerate()
             .filter_map(|(place, claim)| Some((place, claim?)))
             .collect();
-        self.settle(&waiting, Suspicion::None, &mut verdicts, rng);
+        self.settle(&waiting, Suspicion::None, &mut verdicts, &mut rng);
         verdicts
     }
 

@@ -74,7 +74,17 @@ fn generate(
 ) -> Result<Parameters<Bls12>, SynthesisError> {
     progress.enter(KeygenPhase::Constraints);
     let matrices = Matrices::of(circuit)?.ok_or(SynthesisError::PolynomialDegreeTooLarge)?;
+    generate_for(matrices, generators, toxic, progress)
+}
 
+/// Has no type parameters, so that this crate compiles the arithmetic.
+#[inline(never)]
+fn generate_for(
+    matrices: Matrices,
+    generators: (G1Projective, G2Projective),
+    toxic: &ToxicValues,
+    progress: &KeygenProgress,
+) -> Result<Parameters<Bls12>, SynthesisError> {
     progress.enter(KeygenPhase::Polynomials);
     let scalars = KeyScalars::new(&matrices, toxic)?;
     drop(matrices);

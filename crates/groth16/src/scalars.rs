@@ -126,6 +126,7 @@ impl<S: Lazy<Lanes: 'static, Element: Packed<Field = Prime>>> ScalarSimd for Ope
 }
 
 #[cfg(test)]
+#[allow(clippy::unwrap_used)]
 mod tests {
     use super::{ScalarSimd, ScalarWork, with_vectors};
     use blstrs::Scalar;
@@ -150,7 +151,8 @@ mod tests {
     }
 
     #[test]
-    fn eight_scalars_at_once_give_what_each_gives_alone() {
+    #[ignore = "needs a processor with AVX2 and FMA"]
+    fn with_avx2_eight_scalars_at_once_give_what_each_gives_alone() {
         let mut scalars = vec![Scalar::ZERO, Scalar::ONE, -Scalar::ONE, Scalar::from(u64::MAX)];
         for bits in [50, 51, 52, 104, 153, 204, 208, 254] {
             let power = Scalar::from(2).pow_vartime([bits]);
@@ -159,8 +161,7 @@ mod tests {
         for (shift, first) in scalars.iter().enumerate() {
             let at = |place: usize| &scalars[(shift + place) % scalars.len()];
             let factors = [0, 3, 7, 11].map(|side| std::array::from_fn(|lane| at(side * lane)));
-            // Other processors have nothing to compare.
-            let Some(results) = with_vectors(Example(factors)) else { return };
+            let results = with_vectors(Example(factors)).unwrap();
             for (lane, result) in results.iter().enumerate() {
                 let [a, b, c, d] = factors.map(|scalars: [&Scalar; 8]| scalars[lane]);
                 assert_eq!(*result, a * b + c * d + a, "lane {lane}, from {first}");

@@ -6,7 +6,7 @@ use std::io::{Read, Seek};
 use ark_bls12_381::Bls12_381;
 use ark_bn254::Bn254;
 use ark_ec::AffineRepr;
-use rand_core::{CryptoRng, RngCore};
+use rand_core::{CryptoRng, CryptoRngCore, RngCore};
 use thiserror::Error;
 use zkpnet_circom::{AnyFile, Curve, KeyPoints, ProofPoints, Zkey};
 
@@ -374,9 +374,19 @@ impl Verifier {
         claims: &[Claim<'_>],
         rng: &mut (impl RngCore + CryptoRng),
     ) -> Vec<Result<bool, VerifyError>> {
+        self.verify_all(claims, rng)
+    }
+
+    /// See [`Self::from_any_file`].
+    #[inline(never)]
+    fn verify_all(
+        &self,
+        claims: &[Claim<'_>],
+        mut rng: &mut dyn CryptoRngCore,
+    ) -> Vec<Result<bool, VerifyError>> {
         match &self.prepared {
-            Prepared::Bls12_381(key) => self.batch::<Bls12_381>(key, claims, rng),
-            Prepared::Bn254(key) => self.batch::<Bn254>(key, claims, rng),
+            Prepared::Bls12_381(key) => self.batch::<Bls12_381>(key, claims, &mut rng),
+            Prepared::Bn254(key) => self.batch::<Bn254>(key, claims, &mut rng),
         }
     }
 
