@@ -99,6 +99,20 @@ impl<R: Read + Seek> Sections<R> {
         found.map_or(0, |(_, _, length)| *length)
     }
 
+    pub(crate) fn check_length(&self, number: u32, expected: u64) -> Result<(), FormatError> {
+        let found = self.length(number);
+        if found == expected {
+            return Ok(());
+        }
+        let reason = format!("section {number} has {found} bytes instead of {expected}");
+        Err(FormatError::malformed(reason))
+    }
+
+    /// The numbers of the sections, in the order of the file.
+    pub(crate) fn numbers(&self) -> impl Iterator<Item = u32> {
+        self.table.iter().map(|(number, ..)| *number)
+    }
+
     /// Goes to the beginning of a section.
     ///
     /// # Errors
@@ -143,6 +157,18 @@ pub struct Section<'a, R> {
 }
 
 impl<R: Read> Section<'_, R> {
+    /// The section's number in its file.
+    #[must_use]
+    pub const fn number(&self) -> u32 {
+        self.number
+    }
+
+    /// Copies the rest of the section.
+    pub(crate) fn copy_to(mut self, file: &mut impl Write) -> io::Result<()> {
+        let is_whole = io::copy(&mut self.bytes, file)? == self.left;
+        if is_whole { Ok(()) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
+    }
+
     /// How many bytes of the section are left. This is never more than the file has.
     #[must_use]
     pub const fn left(&self) -> u64 {

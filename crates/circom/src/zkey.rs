@@ -9,8 +9,8 @@ use std::io::{self, Read, Seek, Write};
 use crate::r1cs::read_field;
 use crate::{AnyFile, Curve, FormatError, Section, Sections, Writer};
 
-const MAGIC: [u8; 4] = *b"zkey";
-const VERSION: u32 = 1;
+pub(crate) const MAGIC: [u8; 4] = *b"zkey";
+pub(crate) const VERSION: u32 = 1;
 const PROTOCOL: u32 = 1;
 const HEADER: u32 = 2;
 const CONTRIBUTIONS: u32 = 10;
@@ -119,7 +119,7 @@ impl Curve {
 /// An open key, whose parts can be read one after the other.
 pub struct Zkey<R> {
     header: ZkeyHeader,
-    sections: Sections<R>,
+    pub(crate) sections: Sections<R>,
 }
 
 impl<R: Read + Seek> Zkey<R> {
@@ -310,12 +310,7 @@ fn check_lengths<R: Read + Seek>(
         (Part::H, u64::from(*domain), g1),
     ];
     for (part, points, bytes) in lists {
-        let (number, expected) = (part as u32, points * bytes as u64);
-        let found = sections.length(number);
-        if found != expected {
-            let reason = format!("section {number} has {found} bytes instead of {expected}");
-            return malformed(reason);
-        }
+        sections.check_length(part as u32, points * bytes as u64)?;
     }
     Ok(())
 }

@@ -95,7 +95,7 @@ impl<F: Element> Fingerprint<F> {
 }
 
 /// Gives the entries of the constraints, or those of the key if there are no constraints.
-fn entries<F: Element>(
+pub(super) fn entries<F: Element>(
     source: Option<&mut Source<'_>>,
     file: &mut KeyFile<'_>,
     watch: Watch<'_>,

@@ -65,7 +65,7 @@ impl<F: Element> Constraints<F> {
     }
 
     /// The number of all rows.
-    fn rows_len(&self) -> usize {
+    pub(super) fn rows_len(&self) -> usize {
         self.constraints + self.public_signals + 1
     }
 
@@ -83,31 +83,76 @@ impl<F: Element> Constraints<F> {
     }
 
     /// The rows of A·w, B·w and C·w in the order of the domain, or the first constraint that the
-    /// witness w does not satisfy.
+    /// witness w does not satisfy. `without_constants` leaves out those of A and of B.
     pub(super) fn rows<V: Scalar<Prime = F>>(
         &self,
         domain: &Domain<V>,
         witness: &[F],
+        without_constants: [bool; 2],
     ) -> Result<[Wiped<V>; 3], usize> {
+        let (rows, failed) = self.multiply(domain, witness, without_constants);
+        failed.map_or(Ok(rows), Err)
+    }
+
+    /// As [`Self::rows`], for any values of the wires. The third list is A·w times B·w.
+    pub(super) fn unchecked_rows<V: Scalar<Prime = F>>(
+        &self,
+        domain: &Domain<V>,
+        values: &[F],
+        without_constants: [bool; 2],
+    ) -> [Wiped<V>; 3] {
+        self.multiply(domain, values, without_constants).0
+    }
+
+    fn multiply<V: Scalar<Prime = F>>(
+        &self,
+        domain: &Domain<V>,
+        witness: &[F],
+        without_constants: [bool; 2],
+    ) -> ([Wiped<V>; 3], Option<usize>) {
         let mut rows = [(); 3].map(|()| Wiped::blanks(V::ZERO, domain.size()));
         let [a, b, c] = &mut rows;
         let places = a.par_iter_mut().zip(&mut **b).zip(&mut **c).enumerate();
         let failed = places.with_min_len(TASK_LEN).filter_map(|(place, ((a, b), c))| {
             let row = domain.row_at(place);
             if let Some(signal) = row.checked_sub(self.constraints) {
-                if signal <= self.public_signals {
+                if (usize::from(without_constants[0])..=self.public_signals).contains(&signal) {
                     *a = V::of_prime(witness[signal]);
                 }
                 return None;
             }
             let of =
                 |matrix: usize| product(&self.matrices[matrix], &self.coefficients, row, witness);
-            let (of_a, of_b) = (of(0), of(1));
-            let of_c = of_a * of_b;
-            [*a, *b, *c] = [of_a, of_b, of_c].map(V::of_prime);
+            let mut factors = [of(0), of(1)];
+            let of_c = factors[0] * factors[1];
+            for matrix in [0, 1].into_iter().filter(|matrix| without_constants[*matrix]) {
+                factors[matrix] -= self.constant(matrix, row);
+            }
+            [*a, *b, *c] = [factors[0], factors[1], of_c].map(V::of_prime);
             (self.has_c && of(2) != of_c).then_some(row)
         });
-        failed.min().map_or(Ok(rows), Err)
+        let failed = failed.min();
+        (rows, failed)
+    }
+
+    /// The coefficient of the constant 1 in a constraint.
+    fn constant(&self, matrix: usize, row: usize) -> F {
+        let terms = self.matrices[matrix].row(row).iter().filter(|term| term.wire == 0);
+        terms.map(|term| self.coefficients[term.coefficient as usize]).sum()
+    }
+
+    /// The coefficients of the constant 1 in A or B, in the order of the domain.
+    pub(super) fn constants<V: Scalar<Prime = F>>(
+        &self,
+        matrix: usize,
+        domain: &Domain<V>,
+    ) -> Vec<V> {
+        let constant = |row: usize| match row.checked_sub(self.constraints) {
+            None => V::of_prime(self.constant(matrix, row)),
+            Some(0) if matrix == 0 => V::ONE,
+            Some(_) => V::ZERO,
+        };
+        (0..domain.size()).map(|place| constant(domain.row_at(place))).collect()
     }
 
     /// For each matrix, the sum of each wire's column times the weights of the rows.

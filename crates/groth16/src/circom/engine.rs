@@ -13,6 +13,7 @@ use crate::arith::curve::Affine;
 use crate::domain::{self, Products, Scalar, exponent};
 use crate::groups::Groups;
 use crate::msm::{Bases, Instructions, Integer, MsmCurve};
+use crate::wiped::Wiped;
 
 /// A curve on which this crate proves.
 pub(super) trait Engine:
@@ -90,12 +91,11 @@ impl<V: Scalar<Prime: PrimeField>> Domain<V> {
 }
 
 impl<V: Scalar> Domain<V> {
-    /// Bytes of the tables for each element: three scalars in the form that the vector instructions
-    /// need.
-    pub(super) const TABLE_BYTES: u64 = 3 * 40;
+    /// Bytes of the tables for each element.
+    pub(super) const TABLE_BYTES: u64 = 32;
     /// Upper bound of the memory that [`Self::on_odd_roots`] takes for each element, in bytes: a, b
-    /// and c as scalars of 32 bytes and again in vectors of 40 bytes, and the result.
-    pub(super) const TRANSFORM_BYTES: u64 = 3 * 32 + 3 * 40 + 32;
+    /// and c, of which two are in vectors of 40 bytes, and one of those is still in scalars.
+    pub(super) const TRANSFORM_BYTES: u64 = 2 * 32 + 2 * 40;
 
     pub(super) fn size(&self) -> usize {
         self.transforms.size()
@@ -104,6 +104,30 @@ impl<V: Scalar> Domain<V> {
     /// The row whose value the transforms expect at this place.
     pub(super) fn row_at(&self, place: usize) -> usize {
         place.wrapping_mul(self.inverse) & (self.size() - 1)
+    }
+
+    /// The reverse of [`Self::row_at`].
+    pub(super) fn place_of_row(&self, row: usize) -> usize {
+        row.wrapping_mul(self.power) & (self.size() - 1)
+    }
+
+    /// Where [`Self::derivative`] puts the value for a place. This is its own reverse.
+    pub(super) fn leaf_of(&self, place: usize) -> usize {
+        exponent(place, self.log)
+    }
+
+    /// The values of n·X·p'(X), from those of p.
+    pub(super) fn derivative(&self, values: &[V]) -> Wiped<V> {
+        self.transforms.derivative(values)
+    }
+
+    /// The values of h·(X^n − 1) at the odd roots, from the values of n²·h in the rows.
+    pub(super) fn quotient_on_odd_roots(&self, mut h: Vec<V>) -> Zeroizing<Vec<Integer>> {
+        // X^n − 1 is −2 there, and the transforms negate c.
+        let factor = (0..2 * self.log).fold(V::ONE + V::ONE, |factor, _| factor * V::half());
+        h.iter_mut().for_each(|value| *value *= factor);
+        let [a, b] = [(); 2].map(|()| Wiped::blanks(V::ZERO, h.len()));
+        self.on_odd_roots(Products { a, b, c: Wiped::of(h, V::ZERO) })
     }
 
     /// Where [`Self::on_odd_roots`] puts the value at the odd root with this number.

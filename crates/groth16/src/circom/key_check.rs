@@ -15,15 +15,15 @@ use super::powers::{Powers, PowersFile};
 use super::secret::check_powers_record;
 use super::terms::Source;
 use super::verifier::Known;
-use super::{LoadError, Setup, SetupError, TestKeys, Verifier, expected};
+use super::{LoadError, Setup, SetupError, TestKeys, Verifier, expected, prepared};
 use crate::progress::{KeygenPhase, KeygenProgress};
 use crate::prover::Stop;
 
 /// Checks a key, and reads its files piece by piece.
 ///
 /// The check of the key takes one byte for each wire, and some tens of megabytes. The check of its
-/// setup takes up to 72 MiB more for 2^23 wires, and 9 bytes for each further one. All work runs on
-/// the caller's rayon pool.
+/// setup takes up to 72 MiB more for 2^23 wires, and 9 bytes for each further one. A prepared key
+/// takes [more](super::memory_to_check_prepared). All work runs on the caller's rayon pool.
 pub struct KeyCheck<'a> {
     source: Option<Source<'a>>,
     file: KeyFile<'a>,
@@ -58,14 +58,14 @@ impl<'a> KeyCheck<'a> {
 
     fn of(
         source: Option<Source<'a>>,
-        file: KeyFile<'a>,
+        mut file: KeyFile<'a>,
         watch: Watch<'a>,
     ) -> Result<Self, LoadError> {
         if let Some(r1cs) = source.as_ref().map(Source::header) {
             check_curve(file.header(), &r1cs)?;
             compare_sizes(file.header(), &r1cs)?;
         }
-        watch.progress.expect(check::points_to_check(file.header()));
+        watch.progress.expect(points_to_check(&mut file)?);
         Ok(Self { source, file, watch, constraints: None })
     }
 
@@ -91,8 +91,8 @@ impl<'a> KeyCheck<'a> {
     fn claimed<E: Engine>(&mut self, ptau: &mut PowersFile<'_>) -> Result<Claimed<E>, SetupError> {
         self.source.as_ref().ok_or(SetupError::NoConstraints)?;
         let claimed = claimed::<E>(&mut self.file, ptau)?;
-        let key = self.file.header();
-        let of_key = check::points_to_check(key) + expected::points_to_check(key);
+        let (of_lists, key) = (points_to_check(&mut self.file)?, self.file.header());
+        let of_key = of_lists + expected::points_to_check(key);
         self.watch.progress.expect(of_key + Powers::<E>::points_to_check(key.domain as usize));
         Ok(claimed)
     }
@@ -126,6 +126,7 @@ impl<'a> KeyCheck<'a> {
             return Ok(constraints);
         }
         let constraints = check_lists(self.source.as_mut(), &mut self.file, fixed, self.watch)?;
+        prepared::check::check::<E>(self.source.as_mut(), &mut self.file, self.watch)?;
         Ok(*self.constraints.insert(constraints))
     }
 
@@ -159,6 +160,13 @@ impl<'a> KeyCheck<'a> {
         self.watch.progress.enter(KeygenPhase::Finished);
         Ok(setup)
     }
+}
+
+/// The points that the check of a key's lists counts as progress.
+fn points_to_check(file: &mut KeyFile<'_>) -> Result<usize, LoadError> {
+    let preparation = file.preparation()?;
+    let of_prepared = |it| prepared::check::points_to_check(file.header(), it);
+    Ok(check::points_to_check(file.header()) + preparation.map_or(0, of_prepared))
 }
 
 /// Checks that a key was made from exactly these constraints and powers of tau, and that its record

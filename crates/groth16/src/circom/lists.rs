@@ -86,16 +86,24 @@ pub(super) fn read_list<C: Bridge>(
     file: &mut Zkey<impl Read + Seek>,
     part: Part,
     checks: PointChecks,
+    take: impl FnMut(usize, &[C::Point]) -> Result<(), LoadError>,
+) -> Result<(), LoadError> {
+    read_section::<C>(file.part(part)?, checks, take)
+}
+
+/// As [`read_list`], for any section of a key.
+pub(super) fn read_section<C: Bridge>(
+    mut section: Section<'_, impl Read>,
+    checks: PointChecks,
     mut take: impl FnMut(usize, &[C::Point]) -> Result<(), LoadError>,
 ) -> Result<(), LoadError> {
-    let mut section = file.part(part)?;
     let (count, piece) = (section.left() as usize / <C::Point as Point>::BYTES, piece_len());
     for first in (0..count).step_by(piece) {
         let points = read_piece::<C>(&mut section, piece.min(count - first), checks);
         let points = points.map_err(|error| match error {
             PointError::File(error) => error.into(),
             PointError::Point { place, defect } => {
-                let point = format!("number {} of section {}", first + place, part as u32);
+                let point = format!("number {} of section {}", first + place, section.number());
                 LoadError::Point { point, defect }
             }
         })?;

@@ -3,7 +3,8 @@
 //! The curve is a property of the key. A [`Prover`] is made of a key (`.zkey`), with or without
 //! the constraints (`.r1cs`), and turns witnesses (`.wtns`) into proofs. [`generate`] makes a key
 //! for development. [`verify_setup`] checks the ceremony in which a key was made. [`KeyCheck`]
-//! makes all checks with little memory, and without a prover.
+//! makes all checks with little memory, and without a prover. [`prepare`] adds points to a key that
+//! make its proofs cheaper.
 //!
 //! # Inside the module
 //!
@@ -36,6 +37,7 @@ mod key_check;
 mod lists;
 mod points;
 mod powers;
+mod prepared;
 mod secret;
 #[cfg(test)]
 mod secret_tests;
@@ -51,7 +53,7 @@ use ark_bls12_381::Bls12_381;
 use ark_bn254::Bn254;
 use rand_core::{CryptoRng, CryptoRngCore, RngCore};
 use thiserror::Error;
-use zkpnet_circom::{Curve, FormatError, R1cs, Witness, Zkey, ZkeyHeader};
+use zkpnet_circom::{Curve, FormatError, Preparation, R1cs, Witness, Zkey, ZkeyHeader};
 
 pub use self::ceremony::{Contribution, Setup, SetupError};
 use self::check::{KeyFile, check_curve, check_lists, compare_sizes};
@@ -60,6 +62,7 @@ pub use self::generator::{GenerateError, generate};
 use self::key::Key;
 pub use self::key_check::{CheckedKey, KeyCheck, verify_setup};
 use self::lists::Watch;
+pub use self::prepared::convert::{PreparedPoints, prepare};
 use self::terms::Source;
 use self::verifier::Known;
 pub use self::verifier::{Claim, Proof, ProofError, Verifier, VerifyError};
@@ -192,6 +195,12 @@ pub enum LoadError {
     /// The caller cancelled the check with [`Stop`].
     #[error("the check was given up")]
     Stopped,
+    /// Matrix C is in the prepared points of the key, and nothing else has it.
+    #[error(
+        "the key was prepared with its .r1cs, and cannot be checked without it: give the .r1cs \
+         too, or prepare the key without it"
+    )]
+    PreparedWithConstraints,
 }
 
 impl LoadError {
@@ -257,12 +266,34 @@ pub fn check_secret(file: &mut Zkey<impl Read + Seek>) -> Result<(), LoadError> 
 
 /// An estimate of the memory that loading a key and making a proof with it take, in bytes. It needs
 /// only the header of the key. For most circuits it is too high, because it assumes that all wires
-/// occur in the matrices A and B.
+/// occur in the matrices A and B. A prepared key can take more: see [`memory_to_prove_with`].
 #[must_use]
 pub fn memory_to_prove(header: &ZkeyHeader, threads: usize) -> u64 {
+    memory_for(header, None, threads)
+}
+
+/// As [`memory_to_prove`], for a key that may be prepared.
+///
+/// # Errors
+/// Fails if the prepared parts of the key are damaged.
+pub fn memory_to_prove_with(
+    key: &mut Zkey<impl Read + Seek>,
+    threads: usize,
+) -> Result<u64, LoadError> {
+    let preparation = key.preparation()?;
+    Ok(memory_for(key.header(), preparation, threads))
+}
+
+/// The memory that [`KeyCheck`] takes for the prepared points of a key, in bytes.
+#[must_use]
+pub fn memory_to_check_prepared(key: &Zkey<impl Read + Seek>) -> u64 {
+    u64::from(key.is_prepared()) * u64::from(key.header().domain) * prepared::check::BYTES_PER_ROW
+}
+
+fn memory_for(header: &ZkeyHeader, preparation: Option<Preparation>, threads: usize) -> u64 {
     match header.curve {
-        Curve::Bls12_381 => key::memory_to_prove::<Bls12_381>(header, threads),
-        Curve::Bn254 => key::memory_to_prove::<Bn254>(header, threads),
+        Curve::Bls12_381 => key::memory_to_prove::<Bls12_381>(header, preparation, threads),
+        Curve::Bn254 => key::memory_to_prove::<Bn254>(header, preparation, threads),
     }
 }
 
@@ -299,6 +330,7 @@ fn read_on<E: Known>(
     if checks == PointChecks::Full {
         let watch = Watch { progress: &KeygenProgress::default(), stop: &Stop::new() };
         check_lists(r1cs.map(Source::Loaded).as_mut(), file, &fixed, watch)?;
+        prepared::check::check::<E>(r1cs.map(Source::Loaded).as_mut(), file, watch)?;
     }
     Ok((Box::new(key::load(r1cs, file, &fixed, instructions)?), Verifier::of(&fixed)))
 }
@@ -381,6 +413,12 @@ impl Prover {
     #[must_use]
     pub const fn verifier(&self) -> &Verifier {
         &self.verifier
+    }
+
+    /// Whether the key has the points of [`prepare`].
+    #[must_use]
+    pub fn is_prepared(&self) -> bool {
+        with_key!(self, key => key.reduction.prepared.is_some())
     }
 
     /// The number of constraints.

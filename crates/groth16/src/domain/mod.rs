@@ -37,15 +37,15 @@ use std::ops::{Add, AddAssign, Mul, MulAssign, Sub};
 use zeroize::Zeroizing;
 
 use self::portable::Portable;
-pub(super) use self::roots::exponent;
+pub(super) use self::roots::{Roots, exponent};
 use crate::arith::bn254::Prime254;
 use crate::msm::{Instructions, Integer};
 use crate::wiped::Wiped;
 
 /// The root of the tree of X^n − 1.
-const CYCLIC: usize = 0;
+pub(crate) const CYCLIC: usize = 0;
 /// The root of the tree of X^n + 1.
-const NEGACYCLIC: usize = 1;
+pub(crate) const NEGACYCLIC: usize = 1;
 
 /// The scalars of a curve.
 pub(crate) trait Scalar:
@@ -64,7 +64,7 @@ pub(crate) trait Scalar:
     const ZERO: Self;
     const ONE: Self;
     /// The field as the vector instructions know it. It has the same Montgomery form.
-    type Prime: Prime254;
+    type Prime: Prime254 + From<u64>;
 
     /// 1/2.
     fn half() -> Self;
@@ -96,6 +96,8 @@ pub(crate) trait Transforms<F: Scalar>: Send + Sync {
     fn on_odd_roots(&self, products: Products<F>) -> Zeroizing<Vec<Integer>>;
     /// See [`Domain::quotient`].
     fn quotient(&self, products: Products<F>) -> Zeroizing<Vec<Integer>>;
+    /// See [`Domain::derivative`].
+    fn derivative(&self, values: &[F]) -> Wiped<F>;
 }
 
 /// A domain of n-th roots of unity, with the tables of its transforms.
@@ -151,6 +153,12 @@ impl<F: Scalar> Domain<F> {
     /// `c = a·b`.
     pub(crate) fn quotient(&self, products: Products<F>) -> Zeroizing<Vec<Integer>> {
         self.transforms.quotient(products)
+    }
+
+    /// Takes the values of a polynomial p on the n-th roots of unity, and returns those of
+    /// n·X·p'(X) in the order of the leaves.
+    pub(crate) fn derivative(&self, values: &[F]) -> Wiped<F> {
+        self.transforms.derivative(values)
     }
 }
 

@@ -11,6 +11,7 @@ use super::roots::{Roots, exponent};
 use super::{CYCLIC, NEGACYCLIC, Scalar, Scales, Transforms};
 use crate::domain::Products;
 use crate::msm::Integer;
+use crate::wiped::Wiped;
 
 /// A subtree with fewer than this many values in each half is one task.
 const PARALLEL_LEN: usize = 1 << 11;
@@ -69,6 +70,19 @@ impl<F: Scalar> Transforms<F> for Portable<F> {
         rows.for_each(|(((value, a), b), c)| {
             *value = ((*a * *b * inverse - *c) * inverse).integer()
         });
+        values
+    }
+
+    fn derivative(&self, values: &[F]) -> Wiped<F> {
+        let mut values = Wiped::of(values.to_vec(), F::ZERO);
+        self.order_of_leaves(&mut values);
+        self.up(&mut values, CYCLIC);
+        let mut degree = F::ZERO;
+        for coefficient in values.iter_mut() {
+            *coefficient *= degree;
+            degree += F::ONE;
+        }
+        self.down(&mut values, CYCLIC);
         values
     }
 }

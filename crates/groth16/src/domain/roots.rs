@@ -3,10 +3,10 @@
 use super::Scalar;
 
 /// The t of the nodes in the trees of X^n − 1 and X^n + 1, where n = 2^log.
-pub(super) struct Roots<F>(Vec<F>);
+pub(crate) struct Roots<F>(Vec<F>);
 
 impl<F: Scalar> Roots<F> {
-    pub(super) fn new(log: u32) -> Self {
+    pub(crate) fn new(log: u32) -> Self {
         let psi = F::psi(log);
         let mut roots = vec![F::ONE; 1 << log];
         let mut power = F::ONE;
@@ -23,16 +23,22 @@ impl<F: Scalar> Roots<F> {
     }
 
     /// The t of a node.
-    pub(super) fn of(&self, node: usize) -> F {
+    pub(crate) fn of(&self, node: usize) -> F {
         self.0[node]
     }
 
-    /// −1/t of a node, which is the t of its mirror image in the layer. A layer consists of the
-    /// nodes m to 2m − 1. The exponents of a node and its mirror image add up to n, and ψ^n = −1,
-    /// so −1/ψ^e = ψ^(n − e). Node 0 has t = 1 and no mirror image.
-    pub(super) fn negated_inverse(&self, node: usize) -> F {
-        node.checked_ilog2().map_or(F::ZERO - F::ONE, |layer| self.0[(3 << layer) - 1 - node])
+    /// −1/t of a node.
+    pub(crate) fn negated_inverse(&self, node: usize) -> F {
+        mirror(node).map_or(F::ZERO - F::ONE, |node| self.0[node])
     }
+}
+
+/// The node whose t is −1/t of this one: its mirror image in the layer. A layer consists of the
+/// nodes m to 2m − 1. The exponents of a node and its mirror image add up to n, and ψ^n = −1, so
+/// −1/ψ^e = ψ^(n − e). Node 0 has t = 1 and no mirror image.
+#[inline]
+pub(super) fn mirror(node: usize) -> Option<usize> {
+    node.checked_ilog2().map(|layer| (3 << layer) - 1 - node)
 }
 
 /// The exponent e of t = ψ^e at a node, in a domain of 2^log elements. It is the bits of the node's

@@ -202,3 +202,32 @@ fn the_values_at_odd_roots_are_those_of_the_polynomials_on_both_curves() {
         _ => ark_ff::Field::pow(&ark_bn254::Fr::from(seed), [5]),
     });
 }
+
+fn derivatives_are_right<F: super::Scalar>(scalar: impl Fn(u64) -> F) {
+    let mut rng = ChaCha20Rng::seed_from_u64(5);
+    for log in [0, 1, 5, 6, 7, 12, 17] {
+        // The polynomial has three terms, so that its values are cheap in every size.
+        let size = 1usize << log;
+        let terms = [0, size / 3, size - 1].map(|degree| (degree, scalar(rng.next_u64())));
+        let omega = F::psi(log) * F::psi(log);
+        let powers = std::iter::successors(Some(F::ONE), |power| Some(*power * omega));
+        let powers: Vec<F> = powers.take(size).collect();
+        let at = |place: usize, factor: &dyn Fn(usize) -> F| {
+            let term = |(k, it): (usize, F)| it * factor(k) * powers[place * k % size];
+            terms.into_iter().map(term).fold(F::ZERO, |sum, term| sum + term)
+        };
+        let values: Vec<F> = (0..size).map(|place| at(place, &|_| F::ONE)).collect();
+        let times = |degree: usize| F::of_prime(((size * degree) as u64).into());
+        let expected: Vec<_> = (0..size).map(|it| at(exponent(it, log), &times).words()).collect();
+        for instructions in [Instructions::Portable, Instructions::Avx2, Instructions::Best] {
+            let found = Domain::<F>::for_rows(size, instructions).unwrap().derivative(&values);
+            assert!(found.iter().map(F::words).eq(expected.clone()), "2^{log}, {instructions:?}");
+        }
+    }
+}
+
+#[test]
+fn the_derivative_multiplies_each_coefficient_by_its_degree_on_both_curves() {
+    derivatives_are_right(|seed| -Scalar::from(seed).square().square());
+    derivatives_are_right(|seed| ark_ff::Field::pow(&ark_bn254::Fr::from(seed), [5]));
+}

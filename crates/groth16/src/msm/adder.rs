@@ -80,6 +80,17 @@ pub(crate) trait Adder<C: Curve>: Copy + Send + Sync {
         sums: &mut [Self::Point],
     ) -> Sums;
 
+    /// As [`Self::add`], for pairs whose two operands are the same.
+    fn double(
+        self,
+        scratch: &mut Self::Scratch,
+        sources: &[Self::Point],
+        pairs: &[Pair],
+        sums: &mut [Self::Point],
+    ) -> Sums {
+        self.add(scratch, sources, pairs, sums)
+    }
+
     /// The point that an operand stands for.
     #[inline]
     fn fetch(sources: &[Self::Point], operand: Operand) -> Self::Point {

@@ -13,7 +13,9 @@ use super::adder::Operand;
 use super::digits::{Cutter, Integer, Signed};
 use super::endomorphism::{Endomorphic, Parts};
 use crate::wiped::Wiped;
-use rayon::prelude::{IndexedParallelIterator, ParallelIterator, ParallelSlice};
+use rayon::prelude::{
+    IndexedParallelIterator, IntoParallelRefMutIterator, ParallelIterator, ParallelSlice,
+};
 use std::sync::atomic::{AtomicU32, Ordering};
 
 /// Minimum number of scalars in the chunk of a task. Smaller chunks are not worth a task.
@@ -52,6 +54,11 @@ impl Layout {
 
     pub(super) fn buckets(&self) -> usize {
         self.buckets_per_set() * self.sets as usize
+    }
+
+    /// The layout for some windows of one that has a set for each window.
+    pub(super) fn of_windows(&self, windows: u32) -> Layout {
+        Layout { windows, sets: windows, ..*self }
     }
 
     /// Number of digits of the longest scalar, in all parts.
@@ -107,31 +114,45 @@ struct Members {
     short: Wiped<(u32, i32)>,
 }
 
+/// The scalars of a multiplication, and the bits of their magnitudes.
+pub(super) struct Scalars<'a> {
+    values: &'a [Integer],
+    bits: Wiped<u8>,
+}
+
+impl<'a> Scalars<'a> {
+    /// Scalar i belongs to base i. Those of the bases `skipped` count as zero.
+    pub(super) fn new<C: Endomorphic>(values: &'a [Integer], skipped: &[u32]) -> Self {
+        let mut bits = Wiped::blanks(0, values.len());
+        let pairs = bits.par_iter_mut().zip(values).with_min_len(CHUNK_SCALARS_MIN);
+        pairs.for_each(|(bits, value)| *bits = Signed::new::<C>(value).bits() as u8);
+        let skipped = skipped.iter().map(|base| *base as usize).filter(|base| *base < values.len());
+        skipped.for_each(|base| bits[base] = 0);
+        Self { values, bits }
+    }
+}
+
 /// Upper bound of the memory for sorting `scalars` scalars, including the result. Each thread sorts
 /// one chunk.
 pub(super) fn sort_bound(layout: &Layout, scalars: usize) -> MemoryBound {
-    let of_scalar = size_of::<u32>() + size_of::<(u32, i32)>() + size_of::<Signed>();
+    let of_scalar = size_of::<u8>() + size_of::<u32>();
     let of_digit = size_of::<i32>() + size_of::<Operand>();
     let whole =
         scalars * (of_scalar + layout.digits() * of_digit) + layout.buckets() * size_of::<u32>();
     MemoryBound { whole: whole as u64, each_thread: (layout.buckets() * size_of::<u32>()) as u64 }
 }
 
-/// Sorts the digits of `scalars`. Scalar i belongs to base i and is left out if `skipped(i)`.
-pub(super) fn sort<C: Endomorphic>(
-    layout: &Layout,
-    scalars: &[Integer],
-    skipped: impl Fn(usize) -> bool + Sync,
-) -> Sorted {
-    let cutter = Cutter::new(layout.digit_bits, layout.windows);
-    let size = scalars.len().div_ceil(chunks_max(layout, scalars.len())).max(CHUNK_SCALARS_MIN);
-    let mut chunks: Vec<Chunk> = scalars
-        .par_chunks(size)
-        .enumerate()
-        .map(|(chunk, scalars)| {
-            let first = chunk * size;
-            let used = scalars.iter().enumerate().filter(|(i, _)| !skipped(first + i));
-            Chunk::cut::<C>(layout, &cutter, used.map(|(i, scalar)| ((first + i) as u32, scalar)))
+/// Sorts the digits of as many windows as the layout has, from the window `lowest` on.
+pub(super) fn sort<C: Endomorphic>(layout: &Layout, lowest: u32, scalars: &Scalars<'_>) -> Sorted {
+    let Scalars { values, bits } = scalars;
+    let size = values.len().div_ceil(chunks_max(layout, values.len())).max(CHUNK_SCALARS_MIN);
+    let chunks = values.par_chunks(size).zip(bits.par_chunks(size)).enumerate();
+    let mut chunks: Vec<Chunk> = chunks
+        .map(|(chunk, (values, bits))| {
+            let members = Members::cut::<C>(layout, lowest, (chunk * size) as u32, values, bits);
+            let mut positions = Wiped::blanks(0, layout.buckets());
+            members.for_each(layout, |bucket, _| positions[bucket] += 1);
+            Chunk { members, positions }
         })
         .collect();
     let counts = assign_positions(layout, &mut chunks);
@@ -180,17 +201,6 @@ fn assign_positions(layout: &Layout, chunks: &mut [Chunk]) -> Wiped<u32> {
 }
 
 impl Chunk {
-    fn cut<'a, C: Endomorphic>(
-        layout: &Layout,
-        cutter: &Cutter,
-        scalars: impl Iterator<Item = (u32, &'a Integer)>,
-    ) -> Chunk {
-        let members = Members::cut::<C>(layout, cutter, scalars);
-        let mut positions = Wiped::blanks(0, layout.buckets());
-        members.for_each(layout, |bucket, _| positions[bucket] += 1);
-        Chunk { members, positions }
-    }
-
     fn scatter(&mut self, layout: &Layout, operands: &[AtomicU32]) {
         let Chunk { members, positions } = self;
         members.for_each(layout, |bucket, operand| {
@@ -201,41 +211,43 @@ impl Chunk {
 }
 
 impl Members {
-    fn cut<'a, C: Endomorphic>(
+    /// The scalars belong to the bases from `first` on.
+    fn cut<C: Endomorphic>(
         layout: &Layout,
-        cutter: &Cutter,
-        scalars: impl Iterator<Item = (u32, &'a Integer)>,
+        lowest: u32,
+        first: u32,
+        scalars: &[Integer],
+        bits: &[u8],
     ) -> Self {
-        // All vectors have their full capacity from the start, because growing would leave copies
+        // A carry can give a scalar a digit in the window above its highest bit, if that is the
+        // highest of its window or the one below.
+        let long_bits = layout.digit_bits.max((lowest * layout.digit_bits).saturating_sub(1));
+        let short_bits = if lowest == 0 { 1..layout.digit_bits } else { 0..0 };
+        let is_long = |bits: &u8| u32::from(*bits) >= long_bits;
+        let is_short = |bits: &u8| short_bits.contains(&u32::from(*bits));
+        // All vectors have their final size from the start, because growing would leave copies
         // behind.
-        let most = scalars.size_hint().1.unwrap_or(0);
-        let mut of_one = Wiped::with_capacity((0, 0), most);
-        let mut bases = Wiped::with_capacity(0, most);
-        let mut long = Wiped::with_capacity(Signed::ZERO, most);
-        for (base, scalar) in scalars {
-            let scalar = Signed::new::<C>(scalar);
-            match scalar.bits() {
-                0 => {}
-                bits if bits < layout.digit_bits => {
-                    let digit = scalar.magnitude[0] as i32;
-                    of_one.push((base, if scalar.negative { -digit } else { digit }));
-                }
-                _ => {
-                    bases.push(base);
-                    long.push(scalar);
-                }
+        let len = bits.iter().filter(|bits| is_long(bits)).count();
+        let mut short = Wiped::with_capacity((0, 0), bits.iter().filter(|it| is_short(it)).count());
+        let mut long = Wiped::with_capacity(0, len);
+        let mut digits = Wiped::blanks(0, len * layout.digits());
+        let cutter = Cutter::new(layout.digit_bits, lowest..lowest + layout.windows);
+        for (base, (scalar, bits)) in (first..).zip(scalars.iter().zip(bits)) {
+            if is_short(bits) {
+                let scalar = Signed::new::<C>(scalar);
+                let digit = scalar.magnitude[0] as i32;
+                short.push((base, if scalar.negative { -digit } else { digit }));
+            } else if is_long(bits) {
+                C::split(layout.parts, &Signed::new::<C>(scalar), |part, scalar| {
+                    cutter.cut(scalar, |window, digit| {
+                        let column = part * layout.windows + window - lowest;
+                        digits[column as usize * len + long.len()] = digit;
+                    });
+                });
+                long.push(base);
             }
         }
-        let mut digits = Wiped::blanks(0, long.len() * layout.digits());
-        for (i, scalar) in long.iter().enumerate() {
-            C::split(layout.parts, scalar, |part, scalar| {
-                let first = part * layout.windows;
-                cutter.cut(scalar, |window, digit| {
-                    digits[(first + window) as usize * long.len() + i] = digit;
-                });
-            });
-        }
-        Members { long: bases, digits, short: of_one }
+        Members { long, digits, short }
     }
 
     /// Calls `put` with the bucket and the operand of every digit that is not zero.

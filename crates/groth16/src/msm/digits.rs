@@ -9,6 +9,7 @@
 
 use super::endomorphism::Parts;
 use crate::arith::curve::Curve;
+use std::ops::Range;
 
 /// A scalar as a canonical little-endian integer below the order r.
 pub(crate) type Integer = [u64; 4];
@@ -31,8 +32,6 @@ pub(crate) struct Signed {
 }
 
 impl Signed {
-    pub(super) const ZERO: Signed = Signed { magnitude: [0; 4], negative: false };
-
     #[inline]
     pub(crate) fn new<C: Curve>(scalar: &Integer) -> Signed {
         let negated = difference(&C::ORDER, scalar);
@@ -173,7 +172,7 @@ fn bucket_cost(digit_bits: u32) -> u64 {
 
 /// Number of windows for any magnitudes of `bits` bits. The topmost digit must not exceed 2^(c-1)
 /// after the carry from below. Two spare bits are enough for that.
-const fn window_count(bits: u32, digit_bits: u32) -> u32 {
+pub(super) const fn window_count(bits: u32, digit_bits: u32) -> u32 {
     if bits == 0 { 0 } else { (bits + 2).div_ceil(digit_bits) }
 }
 
@@ -188,14 +187,15 @@ pub(super) const fn full_windows(parts: Parts, digit_bits: u32) -> u32 {
 /// subtracts 2^(c-1) from every group of c bits. This needs no carry from digit to digit.
 pub(super) struct Cutter {
     digit_bits: u32,
-    windows: u32,
+    windows: Range<u32>,
     offset: [u64; 5],
 }
 
 impl Cutter {
-    pub(super) fn new(digit_bits: u32, windows: u32) -> Cutter {
+    /// Gives only the digits of these windows. Those above them do not change them.
+    pub(super) fn new(digit_bits: u32, windows: Range<u32>) -> Cutter {
         let mut offset = [0u64; 5];
-        for window in 0..windows {
+        for window in 0..windows.end {
             let bit = window * digit_bits + digit_bits - 1;
             offset[(bit / 64) as usize] |= 1 << (bit % 64);
         }
@@ -217,7 +217,7 @@ impl Cutter {
         }
         let half = 1i32 << (self.digit_bits - 1);
         let mask = (1u64 << self.digit_bits) - 1;
-        for window in 0..self.windows {
+        for window in self.windows.clone() {
             let bit = window * self.digit_bits;
             let (word, shift) = ((bit / 64) as usize, bit % 64);
             // Two adjacent words contain the whole digit, wherever it begins.

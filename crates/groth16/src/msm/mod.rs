@@ -23,6 +23,7 @@ mod endomorphism;
 mod multiply;
 mod portable;
 mod reduce;
+mod scale;
 mod sum;
 #[cfg(target_arch = "x86_64")]
 mod vector;
@@ -33,6 +34,7 @@ pub(crate) use self::digits::{Integer, Signed};
 use self::endomorphism::Endomorphic;
 pub(crate) use self::multiply::BASES_MAX;
 use self::multiply::Tables;
+pub(crate) use self::scale::scale;
 use super::arith::curve::{Affine, Curve, G1, G2, Sum};
 use super::memory::MemoryBound;
 use rayon::prelude::{ParallelIterator, ParallelSlice};
@@ -239,7 +241,7 @@ impl<C: MsmCurve> Bases<C> {
         self.plain.base(number)
     }
 
-    /// The bytes that `len` points will take with their images, and the bound of a multiplication.
+    /// The most bytes that up to `len` points take with their images, and a multiplication's bound.
     pub(crate) fn sizes(len: usize, instructions: Instructions) -> (u64, MemoryBound) {
         C::with_adder(instructions, Sizes(len))
     }

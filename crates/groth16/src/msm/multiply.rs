@@ -5,7 +5,7 @@ use super::super::arith::field::BaseField;
 use super::super::memory::MemoryBound;
 use super::At;
 use super::adder::{Adder, Operand, SOURCES_MAX};
-use super::buckets::{self, Layout, Sorted};
+use super::buckets::{self, Layout, Scalars, Sorted};
 use super::digits::{DIGIT_BITS_MAX, DIGIT_BITS_MIN, Integer, Lengths, full_windows};
 use super::endomorphism::{Endomorphic, Parts};
 use super::portable::add_points;
@@ -50,6 +50,12 @@ const fn imaged_parts<C: Endomorphic>(bases: usize) -> Parts {
     if bases > IMAGED_BASES_MAX { Parts::One } else { C::PARTS }
 }
 
+/// Bases without images are many, so only this many windows are sorted at a time. Each further
+/// pass over the scalars costs less time than fresh memory for all digits would.
+const WINDOWS_AT_ONCE: u32 = 4;
+/// One thread sums the buckets of a window by rows and columns. So many threads get more windows.
+const THREADS_PER_WINDOW: u32 = 4;
+
 /// Number of points whose multiples one task of a thread computes between two pauses, when tables
 /// are made. This takes some milliseconds in G1.
 const TASK_MULTIPLES: usize = 64;
@@ -85,8 +91,15 @@ impl<C: Endomorphic, A: Adder<C>> Tables<C, A> {
         plain
     }
 
-    /// What [`Self::bytes`] and [`Self::bound`] will give for `len` bases without further tables.
+    /// The most that [`Self::bytes`] and [`Self::bound`] will give for up to `len` bases without
+    /// further tables.
     pub(super) fn sizes(adder: A, len: usize) -> (u64, MemoryBound) {
+        // Fewer bases can take more, because they have images and only one pass.
+        let [all, few] = [len, len.min(IMAGED_BASES_MAX)].map(|len| Self::exact_sizes(adder, len));
+        (all.0.max(few.0), all.1.or(few.1))
+    }
+
+    fn exact_sizes(adder: A, len: usize) -> (u64, MemoryBound) {
         let (points, infinite) = (Vec::new(), Vec::new());
         let bound = MemoryBound::default();
         let tables = Self { adder, points, bases: len, infinite, layout: None, bound };
@@ -179,8 +192,25 @@ impl<C: Endomorphic, A: Adder<C>> Tables<C, A> {
         self.bound
     }
 
+    /// Whether a multiplication takes a few windows at a time.
+    fn has_passes(&self) -> bool {
+        self.layout.is_none() && self.bases > IMAGED_BASES_MAX
+    }
+
     fn bound_of_multiply(&self) -> MemoryBound {
         let (layout, _) = self.plan(&Lengths::full(self.bases));
+        if !self.has_passes() {
+            return self.bound_of_pass(&layout);
+        }
+        // Shorter scalars may have wider digits, and so more buckets in a pass.
+        let layouts = Lengths::uniforms(self.bases).map(|lengths| self.plan(&lengths).0);
+        let widest = layouts.max_by_key(|layout| layout.digit_bits).unwrap_or(layout);
+        let pass = self.bound_of_pass(&widest.of_windows(WINDOWS_AT_ONCE));
+        let more = pass.whole / u64::from(WINDOWS_AT_ONCE * THREADS_PER_WINDOW);
+        pass + MemoryBound { whole: 0, each_thread: more }
+    }
+
+    fn bound_of_pass(&self, layout: &Layout) -> MemoryBound {
         let operands = self.bases * layout.digits();
         let parts = operands / TASK_OPERANDS + 1;
         let of_part =
@@ -205,19 +235,37 @@ impl<C: Endomorphic, A: Adder<C>> Tables<C, A> {
         // scalars, which are counted here.
         let widest =
             Lengths::uniforms(self.bases).map(|lengths| each_thread(&self.plan(&lengths).0)).max();
-        let each_thread = widest.unwrap_or_else(|| each_thread(&layout));
-        buckets::sort_bound(&layout, self.bases)
-            + MemoryBound { whole: buckets as u64, each_thread }
+        let each_thread = widest.unwrap_or_else(|| each_thread(layout));
+        buckets::sort_bound(layout, self.bases) + MemoryBound { whole: buckets as u64, each_thread }
     }
 
     /// Computes Σ s_i P_i.
     pub(super) fn multiply(&self, layout: &Layout, scalars: &[Integer]) -> Sum<C::Field> {
-        let skipped = |base: usize| {
-            !self.infinite.is_empty() && self.infinite.binary_search(&(base as u32)).is_ok()
-        };
-        let sorted = buckets::sort::<C>(layout, scalars, skipped);
-        let rooms = Rooms::default();
-        let buckets = self.fill(&sorted, &rooms);
+        let (scalars, rooms) = (Scalars::new::<C>(scalars, &self.infinite), Rooms::default());
+        let mut total = Sum::INFINITY;
+        if !self.has_passes() {
+            self.pass(layout, 0, &scalars, &rooms, &mut total);
+            return total;
+        }
+        let at_once = WINDOWS_AT_ONCE.max(rayon::current_num_threads() as u32 / THREADS_PER_WINDOW);
+        for pass in (0..layout.windows.div_ceil(at_once)).rev() {
+            let lowest = pass * at_once;
+            let layout = layout.of_windows(at_once.min(layout.windows - lowest));
+            self.pass(&layout, lowest, &scalars, &rooms, &mut total);
+        }
+        total
+    }
+
+    /// Sums the windows from `lowest` on, and appends them to `total`, which has those above.
+    fn pass(
+        &self,
+        layout: &Layout,
+        lowest: u32,
+        scalars: &Scalars<'_>,
+        rooms: &Rooms<C, A>,
+        total: &mut Sum<C::Field>,
+    ) {
+        let buckets = self.fill(&buckets::sort::<C>(layout, lowest, scalars), rooms);
         let sums: Vec<Wiped<Sum<C::Field>>> = buckets
             .par_chunks(buckets_per_task(layout))
             .map(|buckets| {
@@ -227,12 +275,10 @@ impl<C: Endomorphic, A: Adder<C>> Tables<C, A> {
                 rooms.enter(sums)
             })
             .collect();
-        let mut total = Sum::INFINITY;
         for sum in sums.iter().flat_map(|sums| sums.iter()).rev() {
-            (0..layout.digit_bits).for_each(|_| total = total.double());
-            total = total.add(sum);
+            (0..layout.digit_bits).for_each(|_| *total = total.double());
+            *total = total.add(sum);
         }
-        total
     }
 
     /// Sums the members of every bucket.

@@ -215,3 +215,54 @@ fn tables_stay_within_their_bytes_and_can_be_dropped() {
     bases.make_tables(&point, Instructions::Best, plain, &|| {});
     assert_eq!(bases.bytes(), (plain, 0), "tables as large as the points save nothing");
 }
+
+proptest! {
+    #![proptest_config(Config::with_cases(8))]
+
+    #[test]
+    fn each_point_is_multiplied_by_its_own_scalar(
+        scalars in prop::collection::vec(edge_scalar(), 0..40),
+        seed in any::<u64>(),
+    ) {
+        let mut points = points::<G1>(scalars.len(), seed);
+        points.iter_mut().skip(3).step_by(11).for_each(|it| *it = PrimeCurveAffine::identity());
+        for instructions in [Instructions::Best, Instructions::Avx2, Instructions::Portable] {
+            let mut products: Vec<_> = points.iter().map(G1::coordinates).collect();
+            super::scale::<G1>(&mut products, &integers(&scalars), instructions);
+            for ((product, point), scalar) in products.iter().zip(&points).zip(&scalars) {
+                assert_eq!(G1::point(product), (point * scalar).to_affine(), "{instructions:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn many_bases_are_summed_a_few_windows_at_a_time() {
+    let distinct = points::<G1>(101, 3);
+    let len = (1 << 16) + 7;
+    let mut points: Vec<_> = distinct.iter().copied().cycle().take(len).collect();
+    points[5] = PrimeCurveAffine::identity();
+    // Every length of a scalar, with and without a carry into the next window.
+    let powers = std::iter::successors(Some(Scalar::ONE), |power| Some(power.double())).take(255);
+    let edges =
+        powers.flat_map(|it| [it, it - Scalar::ONE, -it, it - it * Scalar::TWO_INV.square()]);
+    let all: Vec<Scalar> = edges.collect();
+    let bases = Bases::<G1>::new(&points, Instructions::Best);
+    for (lengths, threads) in [(255, 1), (255, 20), (70, 2), (3, 2)] {
+        let kinds = all[..4 * lengths].iter().skip(8).copied();
+        let scalars: Vec<Scalar> = kinds.cycle().take(len).collect();
+        let mut totals = vec![Scalar::ZERO; distinct.len()];
+        let counted = scalars.iter().enumerate().filter(|(i, _)| *i != 5);
+        counted.for_each(|(i, scalar)| totals[i % distinct.len()] += scalar);
+        let pool = rayon::ThreadPoolBuilder::new().num_threads(threads).build().unwrap();
+        let sum = pool.install(|| bases.of_now().multiply(&integers(&scalars)));
+        assert!(sum.to_curve() == naive::<G1>(&distinct, &totals), "{lengths}, {threads}");
+    }
+}
+
+#[test]
+fn the_sizes_for_more_bases_are_never_smaller() {
+    let sizes =
+        [1 << 16, (1 << 16) + 1, 1 << 18].map(|it| Bases::<G2>::sizes(it, Instructions::Best));
+    assert!(sizes.is_sorted_by(|few, more| few.0 <= more.0 && more.1.covers(&sizes[0].1)));
+}

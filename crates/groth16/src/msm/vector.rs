@@ -55,7 +55,7 @@ type Coordinate<S, const K: usize> = [<S as Simd>::Lanes; K];
 pub(crate) struct Step<L, const K: usize> {
     /// The x coordinates of the first operands.
     x: [L; K],
-    /// The difference of the x coordinates.
+    /// The slope's denominator: the difference of the x coordinates, or 2y.
     difference: [L; K],
     /// First the product of the norms of all earlier differences. In G2, the last element is the
     /// norm of this difference. In G1, that norm is the difference itself.
@@ -122,7 +122,7 @@ where
         sums: &mut [Self::Point],
     ) -> Sums {
         let Some(last) = pairs.last() else { return Sums::AllFinite };
-        if self.0.with_instructions(Batch {
+        if self.0.with_instructions(Batch::<S, K, false> {
             simd: self.0,
             steps: &mut scratch.0,
             sources,
@@ -147,10 +147,25 @@ where
             };
         })
     }
+
+    fn double(
+        self,
+        scratch: &mut Self::Scratch,
+        sources: &[Self::Point],
+        pairs: &[Pair],
+        sums: &mut [Self::Point],
+    ) -> Sums {
+        let Some(last) = pairs.last() else { return Sums::AllFinite };
+        let (simd, steps) = (self.0, &mut scratch.0);
+        if simd.with_instructions(Batch::<S, K, true> { simd, steps, sources, pairs, last, sums }) {
+            return Sums::AllFinite;
+        }
+        <Self as Adder<C>>::add(self, scratch, sources, pairs, sums)
+    }
 }
 
-/// Pairs to be added.
-struct Batch<'a, S: Simd, const K: usize> {
+/// Pairs to be added. With `DOUBLES`, both operands of each pair are the same.
+struct Batch<'a, S: Simd, const K: usize, const DOUBLES: bool> {
     simd: S,
     steps: &'a mut Vec<Step<S::Lanes, K>>,
     sources: &'a [PackedPoint<S::Element, K>],
@@ -159,11 +174,11 @@ struct Batch<'a, S: Simd, const K: usize> {
     sums: &'a mut [PackedPoint<S::Element, K>],
 }
 
-impl<S: Simd, const K: usize> Work for Batch<'_, S, K> {
+impl<S: Simd, const K: usize, const DOUBLES: bool> Work for Batch<'_, S, K, DOUBLES> {
     type Made = bool;
 
-    /// Adds all pairs and returns `true`. If the points of a pair have the same x, it returns
-    /// `false`, and `sums` must not be used.
+    /// Adds all pairs and returns `true`. If a slope's denominator is zero, it returns `false`,
+    /// and `sums` must not be used.
     #[inline(always)]
     fn run(self) -> bool {
         let Self { simd, steps, sources, pairs, last, sums } = self;
@@ -182,10 +197,15 @@ impl<S: Simd, const K: usize> Work for Batch<'_, S, K> {
             }
             let lanes: [Pair; LANES] = std::array::from_fn(|i| lane(group, i));
             let x = gathered(simd, lanes.map(|pair| &sources[pair.a.index()].x));
-            let other = gathered(simd, lanes.map(|pair| &sources[pair.b.index()].x));
-            let mut difference = other;
+            let mut difference = if DOUBLES {
+                signed(simd, sources, |i| lanes[i].a)
+            } else {
+                gathered(simd, lanes.map(|pair| &sources[pair.b.index()].x))
+            };
             for k in 0..K {
-                difference[k] = simd.sub::<2>(&other[k], &x[k]);
+                let other = &difference[k];
+                difference[k] =
+                    if DOUBLES { simd.add(other, other) } else { simd.sub::<2>(other, &x[k]) };
             }
             // The first group has no product before it, so it uses its own norm. The total then
             // contains the norm squared, and norm / norm² is the reciprocal that the second pass
@@ -210,8 +230,11 @@ impl<S: Simd, const K: usize> Work for Batch<'_, S, K> {
             inverse =
                 simd.mul(&inverse, if K == 1 { &step.difference[0] } else { &step.norms[K - 1] });
             let y = signed(simd, sources, |i| lane(group, i).a);
-            let other = signed(simd, sources, |i| lane(group, i).b);
-            let (x, y) = chord(simd, step, &y, &other, &reciprocal);
+            let (x, y) = if DOUBLES {
+                tangent(simd, step, &y, &reciprocal)
+            } else {
+                chord(simd, step, &y, &signed(simd, sources, |i| lane(group, i).b), &reciprocal)
+            };
             scatter(simd, group, &x, &y, sums);
         }
         true
@@ -233,14 +256,42 @@ fn chord<S: Simd, const K: usize>(
         rise[k] = simd.sub::<2>(&other[k], &y[k]);
     }
     let slope = quotient(simd, &rise, &step.difference, reciprocal);
-    let mut x = squared(simd, &slope);
+    mirrored(simd, &slope, [&step.x, y], &step.difference)
+}
+
+/// Twice a point. `reciprocal` is the inverse of the norm of 2y.
+#[inline(always)]
+fn tangent<S: Simd, const K: usize>(
+    simd: S,
+    step: &Step<S::Lanes, K>,
+    y: &Coordinate<S, K>,
+    reciprocal: &S::Lanes,
+) -> (Coordinate<S, K>, Coordinate<S, K>) {
+    let mut rise = squared(simd, &step.x);
+    for rise in &mut rise {
+        *rise = simd.weakly_reduced(&simd.add(&simd.add(rise, rise), rise));
+    }
+    let slope = quotient(simd, &rise, &step.difference, reciprocal);
+    mirrored(simd, &slope, [&step.x, y], &[S::ZERO; K])
+}
+
+/// The third point on the line through a point, mirrored. `difference` is how much larger the x of
+/// the second point is.
+#[inline(always)]
+fn mirrored<S: Simd, const K: usize>(
+    simd: S,
+    slope: &Coordinate<S, K>,
+    [first_x, y]: [&Coordinate<S, K>; 2],
+    difference: &Coordinate<S, K>,
+) -> (Coordinate<S, K>, Coordinate<S, K>) {
+    let mut x = squared(simd, slope);
     let mut run = x;
     for k in 0..K {
         // x1 + x2 = 2 x1 + (x2 - x1), and the difference is below 3.01 p.
-        x[k] = simd.weakly_reduced(&simd.sub_twice::<6>(&x[k], &step.x[k], &step.difference[k]));
-        run[k] = simd.sub::<2>(&step.x[k], &x[k]);
+        x[k] = simd.weakly_reduced(&simd.sub_twice::<6>(&x[k], &first_x[k], &difference[k]));
+        run[k] = simd.sub::<2>(&first_x[k], &x[k]);
     }
-    let mut sum_y = times(simd, &slope, &run);
+    let mut sum_y = times(simd, slope, &run);
     for k in 0..K {
         sum_y[k] = simd.weakly_reduced(&simd.sub::<2>(&sum_y[k], &y[k]));
     }

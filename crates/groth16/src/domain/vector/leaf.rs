@@ -100,7 +100,7 @@ impl<S: Lazy> Work for PassUp<'_, S> {
 pub(super) struct LeafDown<'a, S: Lazy> {
     pub(super) simd: S,
     pub(super) blocks: &'a mut [S::Lanes; LEAF],
-    pub(super) leaf: &'a Leaf<S>,
+    pub(super) leaf: Leaf<'a, S, false>,
 }
 
 impl<S: Lazy> Work for LeafDown<'_, S> {
@@ -109,22 +109,31 @@ impl<S: Lazy> Work for LeafDown<'_, S> {
     #[inline(always)]
     fn run(self) {
         let Self { simd, blocks, leaf } = self;
-        for (apart, first) in [(4, 0), (2, 1), (1, 3)] {
-            for pair in 0..LEAF / 2 {
-                let (node, x) = place(pair, apart);
-                let root = simd.everywhere(&leaf.nodes[first + node]);
-                [blocks[x], blocks[x + apart]] =
-                    pair_down(simd, &blocks[x], &blocks[x + apart], &root);
+        for layers in 0..3 {
+            for node in 0..1 << layers {
+                node_down(simd, blocks, 4 >> layers, node, &leaf.node(simd, layers, node));
             }
         }
         simd.transpose(blocks);
-        for (apart, first) in [(4, 0), (2, 1), (1, 3)] {
-            for pair in 0..LEAF / 2 {
-                let (node, x) = place(pair, apart);
-                [blocks[x], blocks[x + apart]] =
-                    pair_down(simd, &blocks[x], &blocks[x + apart], &leaf.lanes[first + node]);
+        for layers in 0..3 {
+            for node in 0..1 << layers {
+                node_down(simd, blocks, 4 >> layers, node, &leaf.lanes(simd, layers, node));
             }
         }
+    }
+}
+
+/// Processes the pairs of one node within a leaf. Their blocks are `apart` blocks apart.
+#[inline(always)]
+fn node_down<S: Lazy>(
+    simd: S,
+    blocks: &mut [S::Lanes; LEAF],
+    apart: usize,
+    node: usize,
+    root: &S::Lanes,
+) {
+    for x in 2 * apart * node..2 * apart * node + apart {
+        [blocks[x], blocks[x + apart]] = pair_down(simd, &blocks[x], &blocks[x + apart], root);
     }
 }
 
@@ -132,7 +141,7 @@ impl<S: Lazy> Work for LeafDown<'_, S> {
 pub(super) struct LeafUp<'a, S: Lazy> {
     pub(super) simd: S,
     pub(super) blocks: &'a mut [S::Lanes; LEAF],
-    pub(super) leaf: &'a Leaf<S>,
+    pub(super) leaf: Leaf<'a, S, true>,
     pub(super) is_root: bool,
 }
 
@@ -142,16 +151,16 @@ impl<S: Lazy> Work for LeafUp<'_, S> {
     #[inline(always)]
     fn run(self) {
         let Self { simd, blocks, leaf, is_root } = self;
-        layer_up::<2, S>(simd, blocks, 1, |node| leaf.lanes[3 + node]);
-        layer_up::<4, S>(simd, blocks, 2, |node| leaf.lanes[1 + node]);
-        layer_up::<8, S>(simd, blocks, 4, |node| leaf.lanes[node]);
+        layer_up::<2, true, S>(simd, blocks, 2, &leaf);
+        layer_up::<4, true, S>(simd, blocks, 1, &leaf);
+        layer_up::<8, true, S>(simd, blocks, 0, &leaf);
         simd.transpose(blocks);
-        layer_up::<16, S>(simd, blocks, 1, |node| simd.everywhere(&leaf.nodes[3 + node]));
+        layer_up::<16, false, S>(simd, blocks, 2, &leaf);
         for x in [0, 2, 4, 6] {
             blocks[x] = simd.weakly_reduced(&blocks[x]);
         }
-        layer_up::<2, S>(simd, blocks, 2, |node| simd.everywhere(&leaf.nodes[1 + node]));
-        layer_up::<4, S>(simd, blocks, 4, |node| simd.everywhere(&leaf.nodes[node]));
+        layer_up::<2, false, S>(simd, blocks, 1, &leaf);
+        layer_up::<4, false, S>(simd, blocks, 0, &leaf);
         if is_root {
             for block in &mut blocks[..LEAF / 2] {
                 *block = simd.weakly_reduced(block);
@@ -160,24 +169,24 @@ impl<S: Lazy> Work for LeafUp<'_, S> {
     }
 }
 
+/// Processes a layer of 2^`layers` nodes. Its values are below K r.
 #[inline(always)]
-fn layer_up<const K: u64, S: Lazy>(
+fn layer_up<const K: u64, const IS_TRANSPOSED: bool, S: Lazy>(
     simd: S,
     blocks: &mut [S::Lanes; LEAF],
-    apart: usize,
-    factor: impl Fn(usize) -> S::Lanes,
+    layers: u32,
+    leaf: &Leaf<'_, S, true>,
 ) {
-    for pair in 0..LEAF / 2 {
-        let (node, x) = place(pair, apart);
-        [blocks[x], blocks[x + apart]] =
-            pair_up::<K, S>(simd, &blocks[x], &blocks[x + apart], &factor(node));
+    let apart = 4 >> layers;
+    for node in 0..1 << layers {
+        let factor = if IS_TRANSPOSED {
+            leaf.lanes(simd, layers, node)
+        } else {
+            leaf.node(simd, layers, node)
+        };
+        for x in 2 * apart * node..2 * apart * node + apart {
+            [blocks[x], blocks[x + apart]] =
+                pair_up::<K, S>(simd, &blocks[x], &blocks[x + apart], &factor);
+        }
     }
-}
-
-/// For one of the four pairs in a layer: the number of its node within the layer and the leaf, and
-/// the index of its first value.
-#[inline(always)]
-fn place(pair: usize, apart: usize) -> (usize, usize) {
-    let (node, within) = (pair / apart, pair % apart);
-    (node, 2 * apart * node + within)
 }

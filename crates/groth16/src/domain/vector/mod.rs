@@ -16,9 +16,10 @@ use rayon::prelude::*;
 use zeroize::Zeroizing;
 
 use self::leaf::{LeafDown, LeafUp, PassDown, PassUp};
-use self::tables::Tables;
+use self::tables::{Leaf, Tables};
 use super::roots::exponent;
 use super::{CYCLIC, NEGACYCLIC, Scalar, Transforms};
+use crate::arith::bn254::Prime254;
 use crate::arith::packed::Packed;
 use crate::arith::simd::{Lazy, Work};
 use crate::domain::Products;
@@ -55,10 +56,7 @@ impl<F: Scalar, S: Lazy<Element: Packed<Field = F::Prime>>> Transforms<F> for Ve
         let Products { a, b, c } = products;
         let multiplied = || {
             let (mut a, b) = rayon::join(|| self.to_odd_roots(a), || self.to_odd_roots(b));
-            let tasks = a.par_chunks_mut(TASK_LEN).zip(b.par_chunks(TASK_LEN));
-            tasks.for_each(|(a, b)| {
-                self.simd.with_instructions(Multiply { simd: self.simd, a, b });
-            });
+            self.multiply(&mut a, &b);
             drop(b);
             self.up(&mut a, NEGACYCLIC);
             a
@@ -81,16 +79,15 @@ impl<F: Scalar, S: Lazy<Element: Packed<Field = F::Prime>>> Transforms<F> for Ve
 
     fn on_odd_roots(&self, products: Products<F>) -> Zeroizing<Vec<Integer>> {
         let Products { a, b, c } = products;
-        let (mut a, (b, mut c)) = rayon::join(
-            || self.to_odd_roots(a),
-            || rayon::join(|| self.to_odd_roots(b), || self.to_odd_roots(c)),
-        );
+        // One after the other, so that each polynomial is in memory only once for most of the time.
+        let mut a = self.to_odd_roots(a);
+        self.multiply(&mut a, &self.to_odd_roots(b));
+        let mut c = self.to_odd_roots(c);
         let mut values = Zeroizing::new(vec![[0; 4]; 1 << self.log]);
-        let leaves = values.par_chunks_mut(SIZE_MIN).zip(a.par_chunks_mut(LEAF));
-        let leaves = leaves.zip(b.par_chunks(LEAF)).zip(c.par_chunks_mut(LEAF));
-        leaves.with_min_len(TASK_LEN / LEAF).for_each(|(((values, a), b), c)| {
+        let leaves = values.par_chunks_mut(SIZE_MIN).zip(a.par_chunks(LEAF));
+        let leaves = leaves.zip(c.par_chunks_mut(LEAF));
+        leaves.with_min_len(TASK_LEN / LEAF).for_each(|((values, a), c)| {
             let (simd, scales) = (self.simd, &self.tables.odd_scales);
-            simd.with_instructions(Multiply { simd, a, b });
             simd.with_instructions(Reduce { simd, blocks: c });
             let mut transposed = [[0; 4]; SIZE_MIN];
             simd.with_instructions(Scaled { simd, c, product: a, scales, out: &mut transposed });
@@ -98,6 +95,24 @@ impl<F: Scalar, S: Lazy<Element: Packed<Field = F::Prime>>> Transforms<F> for Ve
             for (place, value) in values.iter_mut().enumerate() {
                 *value = transposed[place % LEAF * LEAF + place / LEAF];
             }
+        });
+        values
+    }
+
+    fn derivative(&self, values: &[F]) -> Wiped<F> {
+        let simd = self.simd;
+        let mut blocks = self.blocks_of(values);
+        self.up(&mut blocks, CYCLIC);
+        let number = |number: usize| S::Element::pack(&F::Prime::from(number as u64));
+        blocks.par_chunks_mut(TASK_LEN).enumerate().for_each(|(task, blocks)| {
+            let first = &std::array::from_fn(|lane| number(8 * TASK_LEN * task + lane));
+            simd.with_instructions(TimesDegree { simd, blocks, first, eight: &number(8) });
+        });
+        self.down(&mut blocks, CYCLIC, 0);
+        let mut values = Wiped::blanks(F::ZERO, values.len());
+        let leaves = values.par_chunks_mut(SIZE_MIN).zip(blocks.par_chunks(LEAF));
+        leaves.with_min_len(TASK_LEN / LEAF).for_each(|(values, blocks)| {
+            simd.with_instructions(Empty { simd, blocks, values });
         });
         values
     }
@@ -111,7 +126,7 @@ impl<S: Lazy> Vectorised<S> {
         S::Element: Packed<Field = F::Prime>,
     {
         let log = size.ilog2();
-        Vectorised { tables: Tables::new::<F>(log, simd), log, simd }
+        Vectorised { tables: Tables::new::<F>(log), log, simd }
     }
 
     /// Turns values on the roots of X^n − 1 into n times the values on those of X^n + 1.
@@ -121,6 +136,11 @@ impl<S: Lazy> Vectorised<S> {
         self.up(&mut blocks, CYCLIC);
         self.down(&mut blocks, NEGACYCLIC, 0);
         blocks
+    }
+
+    fn multiply(&self, a: &mut [S::Lanes], b: &[S::Lanes]) {
+        let tasks = a.par_chunks_mut(TASK_LEN).zip(b.par_chunks(TASK_LEN));
+        tasks.for_each(|(a, b)| self.simd.with_instructions(Multiply { simd: self.simd, a, b }));
     }
 
     /// Copies values into blocks, in the order of the tree's leaves and transposed as [`LeafUp`]
@@ -145,7 +165,7 @@ impl<S: Lazy> Vectorised<S> {
     fn down(&self, blocks: &mut [S::Lanes], node: usize, depth: u32) {
         let simd = self.simd;
         if let Ok(blocks) = <&mut [S::Lanes; LEAF]>::try_from(&mut *blocks) {
-            let leaf = self.tables.leaf_down(node);
+            let leaf = Leaf { tables: &self.tables, node };
             return simd.with_instructions(LeafDown { simd, blocks, leaf });
         }
         let root = self.tables.down(node);
@@ -174,7 +194,7 @@ impl<S: Lazy> Vectorised<S> {
         let simd = self.simd;
         let is_root = node == CYCLIC && blocks.len() == self.tables.blocks() || node == NEGACYCLIC;
         if let Ok(blocks) = <&mut [S::Lanes; LEAF]>::try_from(&mut *blocks) {
-            let leaf = self.tables.leaf_up(node);
+            let leaf = Leaf { tables: &self.tables, node };
             return simd.with_instructions(LeafUp { simd, blocks, leaf, is_root });
         }
         let factor = self.tables.up(node);
@@ -214,6 +234,51 @@ impl<S: Lazy, F: Scalar> Work for Fill<'_, S, F> {
             let value = |lane: usize| values[exponent(SIZE_MIN * leaf + LEAF * lane + place, log)];
             let numbers: [[u64; 4]; 8] = std::array::from_fn(|lane| value(lane).words());
             *block = simd.lanes_of(numbers.each_ref());
+        }
+    }
+}
+
+/// Copies the transposed blocks of a leaf, which are below 35 r, to values.
+struct Empty<'a, S: Lazy, F> {
+    simd: S,
+    blocks: &'a [S::Lanes],
+    values: &'a mut [F],
+}
+
+impl<S: Lazy, F: Scalar> Work for Empty<'_, S, F> {
+    type Made = ();
+
+    #[inline(always)]
+    fn run(self) {
+        let Self { simd, blocks, values } = self;
+        for (place, block) in blocks.iter().enumerate() {
+            let numbers = simd.numbers_of(&simd.weakly_reduced(block));
+            for (lane, words) in numbers.into_iter().enumerate() {
+                values[LEAF * lane + place] = F::of_prime(F::Prime::of_words(words));
+            }
+        }
+    }
+}
+
+/// Multiplies coefficients by their degrees, of which `first` are those of the first block. The
+/// coefficients are below 2 r before and afterwards.
+struct TimesDegree<'a, S: Lazy> {
+    simd: S,
+    blocks: &'a mut [S::Lanes],
+    first: &'a [S::Element; 8],
+    eight: &'a S::Element,
+}
+
+impl<S: Lazy> Work for TimesDegree<'_, S> {
+    type Made = ();
+
+    #[inline(always)]
+    fn run(self) {
+        let Self { simd, blocks, first, eight } = self;
+        let (mut degrees, eight) = (simd.gather(first.each_ref()), simd.everywhere(eight));
+        for block in blocks {
+            *block = simd.lazy_mul(&simd.carried(block), &degrees);
+            degrees = simd.weakly_reduced(&simd.lazy_add(&degrees, &eight));
         }
     }
 }

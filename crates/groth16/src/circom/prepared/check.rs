@@ -1,0 +1,212 @@
+//! Compares every point of a prepared key with the key's ordinary points.
+//!
+//! Each prepared point is a known linear combination of the L and H points. The check multiplies
+//! the prepared points by fresh random scalars, and computes the scalars with which the ordinary
+//! points must give the same sum. It takes NTTs over scalars, and none over points.
+//!
+//! The scalars of a list are the powers of a random number. If a point is wrong, the two sums
+//! differ by a polynomial that is not zero, because all points are in the group of prime order. Its
+//! degree is below 2^32, so a wrong key passes with a probability below 2^-220.
+
+use ark_ec::AffineRepr;
+use ark_ff::{AdditiveGroup, Field, UniformRand};
+use rand_core::OsRng;
+use zkpnet_circom::{FormatError, Part, Preparation, PreparedPart, Section, ZkeyHeader};
+
+use crate::circom::check::{KeyFile, entries};
+use crate::circom::engine::{Domain, Engine, integer};
+use crate::circom::lists::{Watch, read_section, sum};
+use crate::circom::terms::{Entry, Source, Weights};
+use crate::circom::{LoadError, PointChecks};
+use crate::domain::Scalar;
+use crate::msm::{Instructions, Integer};
+
+/// The memory that [`check`] takes for each element of the domain, in bytes: four lists of scalars,
+/// the tables, a list in vectors, and flags.
+pub(in crate::circom) const BYTES_PER_ROW: u64 = 4 * 32 + 32 + 40 + 4;
+
+/// The points that [`check`] counts as progress.
+pub(in crate::circom) const fn points_to_check(
+    key: &ZkeyHeader,
+    preparation: Preparation,
+) -> usize {
+    let lists = if preparation.has_c { 2 } else { 3 };
+    2 * key.wires as usize - key.public_signals as usize - 1 + lists * key.domain as usize
+}
+
+/// Checks the prepared parts of a key, if it has any. Its other parts must have been checked.
+pub(in crate::circom) fn check<E: Engine>(
+    source: Option<&mut Source<'_>>,
+    file: &mut KeyFile<'_>,
+    watch: Watch<'_>,
+) -> Result<(), LoadError> {
+    if !file.is_prepared() {
+        return Ok(());
+    }
+    // A later version would prove with points that nobody has checked.
+    let unknown =
+        || FormatError::malformed("was prepared by a later version: use the original key");
+    let preparation = file.preparation()?.ok_or_else(unknown)?;
+    if preparation.has_c && source.is_none() {
+        return Err(LoadError::PreparedWithConstraints);
+    }
+    let ZkeyHeader { wires, public_signals, domain: size, .. } = *file.header();
+    let domain = Domain::new(size as usize, Instructions::Best).ok_or(LoadError::TooLarge)?;
+    let random = |len: u32| Weights::new(E::ScalarField::rand(&mut OsRng), len as usize + 1);
+    let mut check = Check::<E> { source, domain, wires: random(wires), watch, total: E::G1::ZERO };
+    // The constant 1 has the first power, because the other lists have no constant term either.
+    let of_wires = random_integers(&check.wires);
+    check.total += summed::<E>(file.prepared_part(PreparedPart::Wires)?, watch, &of_wires)?;
+    let private = |place| of_wires(place + public_signals as usize + 1);
+    let of_l = summed::<E>(file.part(Part::L)?, watch, &private)?;
+    drop(of_wires);
+    let h = check.quotient(file, preparation, [random(size), random(size)])?;
+    let scalars = check.domain.quotient_on_odd_roots(h);
+    let of_h = |odd_root| scalars[check.domain.place_of(odd_root)];
+    if check.total == of_l + summed::<E>(file.part(Part::H)?, watch, &of_h)? {
+        return Ok(());
+    }
+    Err(LoadError::Inconsistent { what: "its prepared points do not follow from the others" })
+}
+
+fn random_integers<F: ark_ff::PrimeField>(weights: &Weights<F>) -> impl Fn(usize) -> Integer {
+    |place| integer(weights.of(place + 1))
+}
+
+/// The sum of a list times the scalars. Checks that each point is in its group.
+fn summed<E: Engine>(
+    section: Section<'_, impl std::io::Read>,
+    watch: Watch<'_>,
+    scalar: &dyn Fn(usize) -> Integer,
+) -> Result<E::G1, LoadError> {
+    let mut total = E::G1::ZERO;
+    read_section::<E::First>(section, PointChecks::Full, |first, points| {
+        total += sum::<E::First>(points, (first..).map(scalar));
+        watch.advance(points.len())
+    })?;
+    Ok(total)
+}
+
+struct Check<'a, 'b, E: Engine> {
+    source: Option<&'a mut Source<'b>>,
+    domain: Domain<E::Value>,
+    /// The random value of each wire, after a leading 1.
+    wires: Weights<E::ScalarField>,
+    watch: Watch<'a>,
+    /// The sum over the prepared lists so far.
+    total: E::G1,
+}
+
+/// Which terms of a matrix count.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Terms {
+    All,
+    Variables,
+    /// The constants themselves, without the random value of wire 0.
+    Constants,
+}
+
+impl<E: Engine> Check<'_, '_, E> {
+    /// Adds the points of the rows and of the products to the sum. Returns the values of n² h for
+    /// which the whole sum stands.
+    fn quotient(
+        &mut self,
+        file: &mut KeyFile<'_>,
+        Preparation { constants, has_c }: Preparation,
+        [of_rows, of_products]: [Weights<E::ScalarField>; 2],
+    ) -> Result<Vec<E::Value>, LoadError> {
+        let left = constants.map(|is_folded| if is_folded { Terms::Variables } else { Terms::All });
+        let [a, b] = [self.used(file, 0, left[0])?, self.used(file, 1, left[1])?];
+        let mut h = self.list(file, PreparedPart::Rows, &of_rows, |it| a[it] || b[it])?;
+        let [a, b] = [self.used(file, 0, Terms::All)?, self.used(file, 1, Terms::All)?];
+        let c = if has_c {
+            let mut c = self.rows(file, 2, Terms::All)?;
+            let linear = c.iter_mut().enumerate().filter(|(place, _)| !(a[*place] && b[*place]));
+            linear.for_each(|(_, c)| *c = Scalar::ZERO);
+            c
+        } else {
+            self.list(file, PreparedPart::Products, &of_products, |it| a[it] && b[it])?
+        };
+        self.with_derivative(&mut h, &c, |_| <E::Value as Scalar>::ZERO - Scalar::ONE)?;
+        drop(c);
+        for (matrix, other) in [(0, Terms::All), (1, left[0])] {
+            if constants[matrix] {
+                let x = self.rows(file, matrix, Terms::Constants)?;
+                let y = self.rows(file, 1 - matrix, other)?;
+                self.with_derivative(&mut h, &x, |place| y[place])?;
+                self.with_derivative(&mut h, &y, |place| x[place])?;
+            }
+        }
+        Ok(h)
+    }
+
+    /// Adds Dx times the factors to `h`.
+    fn with_derivative(
+        &self,
+        h: &mut [E::Value],
+        x: &[E::Value],
+        factor: impl Fn(usize) -> E::Value,
+    ) -> Result<(), LoadError> {
+        let derivative = self.domain.derivative(x);
+        for (place, h) in h.iter_mut().enumerate() {
+            *h += derivative[self.domain.leaf_of(place)] * factor(place);
+        }
+        self.watch.check()
+    }
+
+    /// Adds a list to the sum, and returns its scalars by their places. A point at infinity has the
+    /// scalar 0, unless a proof needs it.
+    fn list(
+        &mut self,
+        file: &mut KeyFile<'_>,
+        part: PreparedPart,
+        weights: &Weights<E::ScalarField>,
+        is_needed: impl Fn(usize) -> bool,
+    ) -> Result<Vec<E::Value>, LoadError> {
+        let mut scalars = vec![<E::Value as Scalar>::ZERO; self.domain.size()];
+        read_section::<E::First>(file.prepared_part(part)?, PointChecks::Full, |first, points| {
+            for (row, point) in (first..).zip(points) {
+                let place = self.domain.place_of_row(row);
+                if !point.is_zero() || is_needed(place) {
+                    scalars[place] = Scalar::of_prime(weights.of(row + 1));
+                }
+            }
+            let scalar = |row| scalars[self.domain.place_of_row(row)].integer();
+            self.total += sum::<E::First>(points, (first..).map(scalar));
+            self.watch.advance(points.len())
+        })?;
+        Ok(scalars)
+    }
+
+    /// For each place, whether these terms can be other than zero.
+    fn used(
+        &mut self,
+        file: &mut KeyFile<'_>,
+        matrix: usize,
+        terms: Terms,
+    ) -> Result<Vec<bool>, LoadError> {
+        Ok(self.rows(file, matrix, terms)?.iter().map(|it| it.words() != [0; 4]).collect())
+    }
+
+    /// A matrix times the random values of the wires.
+    fn rows(
+        &mut self,
+        file: &mut KeyFile<'_>,
+        wanted: usize,
+        terms: Terms,
+    ) -> Result<Vec<E::Value>, LoadError> {
+        let mut values = vec![<E::Value as Scalar>::ZERO; self.domain.size()];
+        let (domain, wires) = (&self.domain, &self.wires);
+        entries::<E::ScalarField>(self.source.as_deref_mut(), file, self.watch, |entry| {
+            let Entry { matrix, row, wire, value } = entry;
+            let factor = match (terms, wire) {
+                _ if matrix != wanted => return,
+                (Terms::Variables, 0) | (Terms::Constants, 1..) => return,
+                (Terms::Constants, 0) => E::ScalarField::ONE,
+                _ => wires.of(wire + 1),
+            };
+            values[domain.place_of_row(row)] += Scalar::of_prime(value * factor);
+        })?;
+        Ok(values)
+    }
+}

@@ -1,0 +1,255 @@
+//! Computes the points of a prepared key from those of the ordinary one.
+//!
+//! Lists with one entry for each row are in the order of the leaves here.
+
+use std::io::{self, Read, Seek, Write};
+
+use ark_bls12_381::Bls12_381;
+use ark_bn254::Bn254;
+use ark_ec::{AffineRepr, CurveGroup};
+use ark_ff::{AdditiveGroup, Field, UniformRand};
+use rand_core::OsRng;
+use zkpnet_circom::{Curve, Part, Preparation, R1cs, Zkey};
+
+use super::transposed::Transposed;
+use crate::circom::check::{KeyFile, check_curve, check_lists, compare_sizes};
+use crate::circom::constraints::Constraints;
+use crate::circom::engine::{Domain, Engine, integer};
+use crate::circom::fixed::admitted_points;
+use crate::circom::lists::{Watch, geometric, piece_len, read_list};
+use crate::circom::points::write_zkey;
+use crate::circom::terms::Source;
+use crate::circom::{LoadError, PointChecks, TestKeys, coefficients};
+use crate::domain::{CYCLIC, NEGACYCLIC, Scalar};
+use crate::msm::Instructions;
+use crate::progress::{KeygenPhase, KeygenProgress};
+use crate::prover::Stop;
+
+/// The constants of a matrix are folded if one in this many elements of the domain has one. Folding
+/// takes two transforms, which fewer rows would not pay back.
+const CONSTANT_ONE_IN: usize = 64;
+
+/// The points with which a key makes cheaper proofs.
+pub struct PreparedPoints {
+    preparation: Preparation,
+    /// The lists in the order of the file.
+    lists: [Vec<u8>; 3],
+}
+
+impl PreparedPoints {
+    /// Writes a copy of the key from which these points were made, and appends them. The verifying
+    /// key and the proofs stay the same, and other provers can use the copy, too.
+    ///
+    /// # Errors
+    /// Fails if the key cannot be read, or if the file cannot be written.
+    pub fn write(
+        &self,
+        key: &mut Zkey<impl Read + Seek>,
+        file: impl Write + Seek,
+    ) -> io::Result<()> {
+        key.write_prepared(file, self.preparation, self.lists.each_ref().map(Vec::as_slice))
+    }
+}
+
+/// Checks a key, and computes the points that make its proofs cheaper.
+///
+/// The constraints are optional. With them, circuits whose values are large gain more. This takes
+/// as long as some hundred proofs. The work runs on the caller's rayon pool, and another thread can
+/// watch `progress`.
+///
+/// # Errors
+/// Fails if [`Prover::open`](crate::circom::Prover::open) would refuse the key, or if `stop` is
+/// set.
+pub fn prepare(
+    r1cs: Option<&R1cs>,
+    key: &mut Zkey<impl Read + Seek>,
+    test_keys: TestKeys,
+    progress: &KeygenProgress,
+    stop: &Stop,
+) -> Result<PreparedPoints, LoadError> {
+    let job = Job { r1cs, test_keys, constants: None, instructions: Instructions::Best };
+    job.run(&mut key.as_any_file(), Watch { progress, stop })
+}
+
+pub(super) struct Job<'a> {
+    pub(super) r1cs: Option<&'a R1cs>,
+    pub(super) test_keys: TestKeys,
+    /// Which constants to fold. With `None`, their number decides.
+    pub(super) constants: Option<[bool; 2]>,
+    pub(super) instructions: Instructions,
+}
+
+impl Job<'_> {
+    /// Has no type parameters, so that this crate compiles the arithmetic.
+    #[inline(never)]
+    pub(super) fn run(
+        &self,
+        key: &mut KeyFile<'_>,
+        watch: Watch<'_>,
+    ) -> Result<PreparedPoints, LoadError> {
+        match key.header().curve {
+            Curve::Bls12_381 => self.run_on::<Bls12_381>(key, watch),
+            Curve::Bn254 => self.run_on::<Bn254>(key, watch),
+        }
+    }
+
+    fn run_on<E: Engine>(
+        &self,
+        key: &mut KeyFile<'_>,
+        watch: Watch<'_>,
+    ) -> Result<PreparedPoints, LoadError> {
+        watch.progress.enter(KeygenPhase::Constraints);
+        let constraints = self.checked::<E>(key, watch.stop)?;
+        let size = key.header().domain as usize;
+        let domain = Domain::new(size, self.instructions).ok_or(LoadError::TooLarge)?;
+        let constants = [0, 1].map(|matrix| constraints.constants::<E::Value>(matrix, &domain));
+        let has_many = |constants: &Vec<E::Value>| {
+            constants.iter().filter(|it| it.words() != [0; 4]).count() * CONSTANT_ONE_IN >= size
+        };
+        let folded = self.constants.unwrap_or(constants.each_ref().map(has_many));
+        let preparation = Preparation { constants: folded, has_c: self.r1cs.is_some() };
+        let transforms = 3 + 2 * folded.iter().filter(|is_folded| **is_folded).count();
+        watch.progress.expect(transforms * Transposed::<E>::butterflies(size.ilog2()));
+        watch.progress.enter(KeygenPhase::Points);
+        let transposed = Transposed::new(size.ilog2(), self.instructions, watch);
+        let converter = Converter::<E> { constraints, domain, transposed, preparation };
+        let lists = converter.lists(key, &constants)?.map(|points| {
+            let mut bytes = Vec::with_capacity(points.len() * E::CURVE.g1_bytes());
+            points.iter().for_each(|point| write_zkey(point, &mut bytes));
+            bytes
+        });
+        watch.progress.enter(KeygenPhase::Finished);
+        Ok(PreparedPoints { preparation, lists })
+    }
+
+    /// Checks the key's ordinary parts, and returns its constraints.
+    fn checked<E: Engine>(
+        &self,
+        key: &mut KeyFile<'_>,
+        stop: &Stop,
+    ) -> Result<Constraints<E::ScalarField>, LoadError> {
+        if let Some(r1cs) = self.r1cs.map(R1cs::header) {
+            check_curve(key.header(), &r1cs)?;
+            compare_sizes(key.header(), &r1cs)?;
+        }
+        let fixed = admitted_points::<E>(key, self.test_keys)?;
+        let watch = Watch { progress: &KeygenProgress::default(), stop };
+        check_lists(self.r1cs.map(Source::Loaded).as_mut(), key, &fixed, watch)?;
+        self.r1cs.map_or_else(|| coefficients::read(key), Constraints::of)
+    }
+}
+
+struct Converter<'a, E: Engine> {
+    constraints: Constraints<E::ScalarField>,
+    domain: Domain<E::Value>,
+    transposed: Transposed<'a, E>,
+    preparation: Preparation,
+}
+
+impl<E: Engine> Converter<'_, E> {
+    /// The points of the wires, of the rows and of the products, as the file has them.
+    fn lists(
+        &self,
+        key: &mut KeyFile<'_>,
+        constants: &[Vec<E::Value>; 2],
+    ) -> Result<[Vec<E::G1Affine>; 3], LoadError> {
+        let [rows, products] = self.of_rows(key)?;
+        let mut wires = vec![E::G1::ZERO; self.constraints.public_signals() + 1];
+        read_list::<E::First>(key, Part::L, PointChecks::AlreadyDone, |_, points| {
+            wires.extend(points.iter().map(|point| point.into_group()));
+            Ok(())
+        })?;
+        // With a = a' + α and b = b' + β, the terms are those of (a', b'), (α, b) and (a', β).
+        let Preparation { constants: [folds_a, folds_b], has_c } = self.preparation;
+        if folds_a {
+            self.fold(&mut wires, 1, 0, &self.of_constants(&constants[0], &rows)?)?;
+        }
+        if folds_b {
+            let first_wire = u32::from(folds_a);
+            self.fold(&mut wires, 0, first_wire, &self.of_constants(&constants[1], &rows)?)?;
+        }
+        // With these values, only a row that is zero for every witness is zero.
+        let (one, ratio) = (E::ScalarField::ONE, E::ScalarField::rand(&mut OsRng));
+        let values: Vec<_> = geometric(one, ratio).take(wires.len()).collect();
+        let [a, b, c] = self.constraints.unchecked_rows(&self.domain, &values, [folds_a, folds_b]);
+        let is_used = |values: &[E::Value], place: usize| values[place].words() != [0; 4];
+        let rows = self.by_row(&rows, |place| is_used(&a, place) || is_used(&b, place));
+        let mut products = self.by_row(&products, |place| is_used(&c, place));
+        if has_c {
+            self.fold(&mut wires, 2, 0, &std::mem::take(&mut products))?;
+        }
+        Ok([wires.chunks(1 << 10).flat_map(E::G1::normalize_batch).collect(), rows, products])
+    }
+
+    /// The points for the values of n² h, and the points for the values of c in the term −Dc.
+    fn of_rows(&self, key: &mut KeyFile<'_>) -> Result<[Vec<E::G1Affine>; 2], LoadError> {
+        let (size, transposed) = (self.domain.size(), &self.transposed);
+        let mut rows = vec![E::G1Affine::zero(); size];
+        read_list::<E::First>(key, Part::H, PointChecks::AlreadyDone, |first, piece| {
+            (first..).zip(piece).for_each(|(root, it)| rows[self.domain.place_of(root)] = *it);
+            Ok(())
+        })?;
+        // X^n − 1 is −2 on the odd roots. Going up multiplies by n, and the scalars are n² h.
+        let n = E::ScalarField::from(size as u64);
+        let factor = integer(-(n * n * n).inverse().ok_or(LoadError::TooLarge)?.double());
+        transposed.scale(&mut rows, &|_| factor)?;
+        transposed.down(&mut rows, NEGACYCLIC)?;
+        let mut products = rows.clone();
+        transposed.up(&mut rows)?;
+        // D is going up, multiplying by k, and going down. Going down undoes `up`, except for n.
+        transposed.scale(&mut products, &|k| integer(-n * E::ScalarField::from(k as u64)))?;
+        transposed.up(&mut products)?;
+        Ok([rows, products])
+    }
+
+    /// The points for the values of x in Dκ·x + κ·Dx, by row. κ are the constants of a matrix.
+    fn of_constants(
+        &self,
+        constants: &[E::Value],
+        rows: &[E::G1Affine],
+    ) -> Result<Vec<E::G1Affine>, LoadError> {
+        let (mut first, mut second) = (rows.to_vec(), rows.to_vec());
+        let (derivative, transposed) = (self.domain.derivative(constants), &self.transposed);
+        transposed.scale(&mut first, &|leaf| derivative[leaf].integer())?;
+        transposed.scale(&mut second, &|leaf| constants[self.domain.leaf_of(leaf)].integer())?;
+        transposed.down(&mut second, CYCLIC)?;
+        transposed.scale(&mut second, &|k| [k as u64, 0, 0, 0])?;
+        transposed.up(&mut second)?;
+        for (first, second) in first.chunks_mut(1 << 10).zip(second.chunks(1 << 10)) {
+            let sums: Vec<_> = first.iter().zip(second).map(|(x, y)| *x + *y).collect();
+            first.copy_from_slice(&E::G1::normalize_batch(&sums));
+        }
+        drop(second);
+        Ok(self.by_row(&first, |_| true))
+    }
+
+    /// Puts points into the order of the rows. Those at unwanted places become infinity.
+    fn by_row(&self, points: &[E::G1Affine], wants: impl Fn(usize) -> bool) -> Vec<E::G1Affine> {
+        let places = (0..points.len()).map(|row| self.domain.place_of_row(row));
+        let point = |place| wants(place).then(|| points[self.domain.leaf_of(place)]);
+        places.map(|place| point(place).unwrap_or_else(AffineRepr::zero)).collect()
+    }
+
+    /// Adds to each wire from `first_wire` on its column of a matrix times the points of the rows.
+    fn fold(
+        &self,
+        wires: &mut [E::G1],
+        matrix: usize,
+        first_wire: u32,
+        points: &[E::G1Affine],
+    ) -> Result<(), LoadError> {
+        let rows = points.iter().enumerate().take(self.constraints.rows_len());
+        let terms = rows.filter(|(_, point)| !point.is_zero()).flat_map(|(row, point)| {
+            self.constraints.entries(matrix, row).into_iter().map(|entry| (entry, *point))
+        });
+        let mut terms = terms.filter(|((wire, _), _)| *wire >= first_wire);
+        loop {
+            let (entries, mut points): (Vec<_>, Vec<_>) = terms.by_ref().take(piece_len()).unzip();
+            if entries.is_empty() {
+                return Ok(());
+            }
+            self.transposed.scale(&mut points, &|i| integer(entries[i].1))?;
+            entries.iter().zip(points).for_each(|((wire, _), it)| wires[*wire as usize] += it);
+        }
+    }
+}

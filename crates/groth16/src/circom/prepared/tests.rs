@@ -1,0 +1,274 @@
+//! A prepared key gives the proofs of the ordinary one, and its check misses no wrong point.
+
+#![allow(clippy::unwrap_used)]
+
+use std::io::Cursor;
+use std::ops::Range;
+
+use ark_ec::AffineRepr;
+use rand_core::RngCore;
+use zkpnet_circom::{
+    Curve, Matrix, Part, Preparation, PreparedPart, R1cs, R1csFile, Term, Witness, Zkey,
+};
+
+use super::convert::Job;
+use crate::circom::lists::Watch;
+use crate::circom::points::{Element, Point, write_zkey};
+use crate::circom::tests::{key, open, own_key, r1cs, rng, small_circuit, witness};
+use crate::circom::{
+    KeyCheck, LoadError, PointChecks, Proof, ProveError, Prover, TestKeys, memory_to_prove_with,
+    prepare,
+};
+use crate::{Instructions, KeygenPhase, KeygenProgress, Stop};
+
+const FOLDS: [[bool; 2]; 4] = [[false, false], [true, false], [false, true], [true, true]];
+
+fn prepared_by(job: &Job<'_>, key: &[u8]) -> Vec<u8> {
+    let (mut file, progress) = (Cursor::new(Vec::new()), KeygenProgress::default());
+    let watch = Watch { progress: &progress, stop: &Stop::new() };
+    let points = job.run(&mut open(key).as_any_file(), watch).unwrap();
+    points.write(&mut open(key), &mut file).unwrap();
+    let status = progress.status();
+    assert_eq!((status.phase, status.done), (KeygenPhase::Finished, status.total));
+    file.into_inner()
+}
+
+fn prepared(r1cs: Option<&R1cs>, key: &[u8], constants: Option<[bool; 2]>) -> Vec<u8> {
+    let (test_keys, instructions) = (TestKeys::Refuse, Instructions::Best);
+    prepared_by(&Job { r1cs, test_keys, constants, instructions }, key)
+}
+
+fn checked(r1cs: Option<&R1cs>, key: &[u8]) -> Result<Prover, LoadError> {
+    Prover::open(r1cs, Zkey::open(Cursor::new(key))?, PointChecks::Full, TestKeys::Refuse)
+}
+
+fn unchecked(r1cs: Option<&R1cs>, key: &[u8]) -> Prover {
+    Prover::open(r1cs, open(key), PointChecks::AlreadyDone, TestKeys::Refuse).unwrap()
+}
+
+fn proof(prover: &Prover, witness: &Witness) -> Result<Proof, ProveError> {
+    prover.prove(witness, &mut rng(), &Stop::new())
+}
+
+/// A circuit with every kind of row, and a witness that has zeros, ones and large values. Each row
+/// defines a new wire.
+fn mixed<F: Element>(curve: Curve, rows: usize) -> (R1cs, Witness) {
+    let mut rng = rng();
+    let large = F::rand(&mut rng);
+    let coefficients = [F::ONE, -F::ONE, F::from(2u64), F::from(1u128 << 100), large, F::ZERO];
+    let mut values = vec![F::ONE, F::ZERO, F::ONE, F::rand(&mut rng)];
+    let mut matrices = [(); 3].map(|()| Matrix::default());
+    for _ in 0..rows {
+        let [a, b, mut c] = [(); 3].map(|()| {
+            let count = rng.next_u32() % 4;
+            let mut below = |len: usize| rng.next_u32() % len as u32;
+            let term = |_| {
+                let wire = if below(3) == 0 { 0 } else { below(values.len()) };
+                Term { wire, coefficient: below(coefficients.len()) }
+            };
+            (0..count).map(term).collect::<Vec<_>>()
+        });
+        let value = |terms: &[Term]| -> F {
+            let term = |it: &Term| values[it.wire as usize] * coefficients[it.coefficient as usize];
+            terms.iter().map(term).sum()
+        };
+        let new = value(&a) * value(&b) - value(&c);
+        c.push(Term { wire: values.len() as u32, coefficient: 0 });
+        values.push(new);
+        matrices.iter_mut().zip([a, b, c]).for_each(|(matrix, terms)| matrix.push(terms));
+    }
+    let bytes = |value: &F| {
+        let mut bytes = Vec::new();
+        value.write_le(&mut bytes);
+        bytes.try_into().unwrap()
+    };
+    let r1cs = R1cs {
+        curve,
+        wires: values.len() as u32,
+        public_outputs: 0,
+        public_inputs: 3,
+        private_inputs: 0,
+        matrices,
+        coefficients: coefficients.iter().map(bytes).collect(),
+    };
+    (r1cs, Witness::new(curve, values.iter().map(bytes).collect()).unwrap())
+}
+
+fn mixed_on(curve: Curve, rows: usize) -> (R1cs, Witness) {
+    match curve {
+        Curve::Bls12_381 => mixed::<ark_bls12_381::Fr>(curve, rows),
+        Curve::Bn254 => mixed::<ark_bn254::Fr>(curve, rows),
+    }
+}
+
+#[test]
+fn with_equal_randomness_every_preparation_gives_the_ordinary_proof() {
+    for curve in Curve::ALL {
+        // A padded domain with scalar transforms, and a full one with vectors.
+        for (r1cs, witness) in [small_circuit(curve, 0), mixed_on(curve, 17), mixed_on(curve, 60)] {
+            let key = own_key(&r1cs);
+            let ordinary = proof(&unchecked(Some(&r1cs), &key), &witness).unwrap();
+            for (constants, given) in
+                FOLDS.into_iter().flat_map(|it| [(it, Some(&r1cs)), (it, None)])
+            {
+                let case = format!("{curve}, {}, {constants:?}, {}", r1cs.wires, given.is_some());
+                let key = prepared(given, &key, Some(constants));
+                let provers = [checked(given, &key), checked(Some(&r1cs), &key)];
+                for prover in provers
+                    .map(|it| it.map_err(|error| format!("{case}: {error}")).unwrap())
+                    .iter()
+                    .chain([&unchecked(None, &key)])
+                {
+                    assert!(prover.is_prepared());
+                    assert_eq!(proof(prover, &witness), Ok(ordinary.clone()), "{case}");
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn prepared_keys_of_snarkjs_give_the_ordinary_proof_and_none_for_a_wrong_witness() {
+    for curve in Curve::ALL {
+        let (r1cs, key) = (r1cs(curve), key(curve));
+        let (good, bad) = (witness(curve, "circuit.wtns"), witness(curve, "bad.wtns"));
+        let ordinary = unchecked(Some(&r1cs), &key);
+        assert!(!ordinary.is_prepared());
+        let unsatisfied = ProveError::Unsatisfied { constraint: 406 };
+        for (given, refusal) in [(Some(&r1cs), unsatisfied), (None, ProveError::InvalidKey)] {
+            let prepared = prepared(given, &key, None);
+            let prover = checked(given, &prepared).unwrap();
+            assert_eq!(proof(&prover, &good), Ok(proof(&ordinary, &good).unwrap()), "{curve}");
+            assert_eq!(proof(&prover, &bad), Err(refusal));
+            let needed = prover.key_bytes() + prover.proof_bound().on(4);
+            let estimate = memory_to_prove_with(&mut open(&prepared), 4).unwrap();
+            assert!((needed..4 * needed).contains(&estimate), "{curve}: {needed}, {estimate}");
+        }
+    }
+}
+
+#[test]
+fn instructions_and_an_earlier_preparation_do_not_change_the_file() {
+    for curve in Curve::ALL {
+        let (r1cs, _) = mixed_on(curve, 40);
+        let key = own_key(&r1cs);
+        let expected = prepared(None, &key, None);
+        // The number of sections is in the first twelve bytes.
+        assert!(expected[12..].starts_with(&key[12..]), "other provers read these sections");
+        let earlier = prepared(Some(&r1cs), &key, Some([false; 2]));
+        for instructions in [Instructions::Avx2, Instructions::Portable] {
+            let job =
+                Job { r1cs: None, test_keys: TestKeys::Refuse, constants: None, instructions };
+            assert!(prepared_by(&job, &earlier) == expected, "{curve}, {instructions:?}");
+        }
+    }
+}
+
+/// Where a section's content is in a key.
+fn section(key: &[u8], number: u32) -> Range<usize> {
+    let mut at = 12;
+    loop {
+        let length = u64::from_le_bytes(key[at + 4..at + 12].try_into().unwrap()) as usize;
+        if key[at..at + 4] == number.to_le_bytes() {
+            return at + 12..at + 12 + length;
+        }
+        at += 12 + length;
+    }
+}
+
+#[test]
+fn every_changed_or_missing_point_is_refused() {
+    let (r1cs, _) = mixed_on(Curve::Bn254, 9);
+    let mut other = Vec::new();
+    write_zkey(&ark_bn254::G1Affine::generator(), &mut other);
+    for given in [Some(&r1cs), None] {
+        let key = prepared(given, &own_key(&r1cs), Some([true; 2]));
+        let parts = [PreparedPart::Wires, PreparedPart::Rows, PreparedPart::Products];
+        let sections = parts.map(|part| part as u32).into_iter().chain([Part::H as u32]);
+        let mut refused = 0;
+        for at in sections.flat_map(|number| section(&key, number).step_by(64)) {
+            for point in [&other[..], &[0; 64]].into_iter().filter(|it| **it != key[at..at + 64]) {
+                let mut key = key.clone();
+                key[at..at + 64].copy_from_slice(point);
+                let error = checked(given, &key).err();
+                assert!(matches!(error, Some(LoadError::Inconsistent { .. })), "{at}: {error:?}");
+                refused += 1;
+            }
+        }
+        assert!(refused > 2 * 16 + r1cs.wires);
+    }
+}
+
+#[test]
+fn a_prepared_point_outside_of_the_subgroup_is_named() {
+    let (r1cs, _) = mixed_on(Curve::Bls12_381, 9);
+    let mut key = prepared(None, &own_key(&r1cs), None);
+    let on_curve = (1u64..).filter_map(|x| ark_bls12_381::G1Affine::with_x(x.into(), true));
+    let mut outside = Vec::new();
+    write_zkey(&on_curve.take(9).find(|it| !it.is_in_subgroup()).unwrap(), &mut outside);
+    let at = section(&key, PreparedPart::Rows as u32).start + 2 * 96;
+    key[at..at + 96].copy_from_slice(&outside);
+    assert_eq!(
+        checked(None, &key).err().unwrap().to_string(),
+        "point number 2 of section 102 of the key is not in the subgroup of prime order"
+    );
+}
+
+#[test]
+fn wrong_flags_are_refused_and_a_later_format_is_only_used_as_an_ordinary_key() {
+    let (r1cs, witness) = mixed_on(Curve::Bn254, 17);
+    let key = prepared(Some(&r1cs), &own_key(&r1cs), Some([true; 2]));
+    let head = section(&key, 100).start;
+    let changed = |at: usize, bit: u8| {
+        let mut key = key.clone();
+        key[head + at] ^= bit;
+        key
+    };
+    let refusal = |key: &[u8]| checked(Some(&r1cs), key).err().unwrap().to_string();
+    for flag in [1, 2] {
+        assert!(refusal(&changed(4, flag)).ends_with("do not follow from the others"));
+    }
+    assert_eq!(refusal(&changed(4, 4)), "the key section 103 has 0 bytes instead of 2048");
+    for later in [changed(0, 3), changed(4, 8)] {
+        assert!(refusal(&later).contains("a later version"));
+        let prover = unchecked(None, &later);
+        assert!(!prover.is_prepared() && proof(&prover, &witness).is_ok());
+    }
+    assert!(matches!(checked(None, &key).err(), Some(LoadError::PreparedWithConstraints)));
+}
+
+#[test]
+fn the_check_of_files_counts_and_compares_the_prepared_points() {
+    let (r1cs, _) = mixed_on(Curve::Bn254, 17);
+    let mut file = Cursor::new(Vec::new());
+    r1cs.write(&mut file).unwrap();
+    let check = |key: &[u8]| {
+        let (progress, stop) = (KeygenProgress::default(), Stop::new());
+        let (mut file, mut key) = (R1csFile::open(file.clone()).unwrap(), open(key));
+        KeyCheck::new(Some(&mut file), &mut key, &progress, &stop)?.key(TestKeys::Refuse)?;
+        Ok(progress.status().phase)
+    };
+    for given in [Some(&r1cs), None] {
+        let mut key = prepared(given, &own_key(&r1cs), None);
+        assert_eq!(check(&key).unwrap(), KeygenPhase::Finished);
+        let wires = section(&key, PreparedPart::Wires as u32);
+        key[wires].rotate_left(64);
+        assert!(matches!(check(&key), Err(LoadError::Inconsistent { .. })));
+    }
+}
+
+#[test]
+fn preparing_refuses_what_proving_refuses_and_can_be_cancelled() {
+    let (r1cs, _) = mixed_on(Curve::Bn254, 17);
+    let (key, stop) = (own_key(&r1cs), Stop::new());
+    let run = |r1cs: &R1cs| {
+        prepare(Some(r1cs), &mut open(&key), TestKeys::Refuse, &KeygenProgress::default(), &stop)
+    };
+    let mut file = Cursor::new(Vec::new());
+    run(&r1cs).unwrap().write(&mut open(&key), &mut file).unwrap();
+    let preparation = open(file.get_ref()).preparation().unwrap();
+    assert_eq!(preparation, Some(Preparation { constants: [true; 2], has_c: true }));
+    assert!(matches!(run(&mixed_on(Curve::Bn254, 18).0), Err(LoadError::OtherCircuit { .. })));
+    stop.stop();
+    assert!(matches!(run(&r1cs), Err(LoadError::Stopped)));
+}
