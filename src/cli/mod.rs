@@ -194,7 +194,7 @@ pub enum ClientCommand {
     Groth16(offline::Groth16Args),
     /// Compute and check witnesses, as snarkjs does
     Wtns(offline::WtnsArgs),
-    /// Export verification keys and Solidity verifiers, as snarkjs does
+    /// Export verification keys and Solidity verifiers as snarkjs does, and prepare proving keys
     Zkey(offline::ZkeyArgs),
 }
 

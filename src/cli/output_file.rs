@@ -2,7 +2,7 @@
 //! a part of it.
 
 use anyhow::{Context as _, ensure};
-use std::fs::{self, OpenOptions};
+use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
@@ -29,7 +29,8 @@ pub(super) fn write_files(files: &[(&Path, &[u8])], readers: Readers) -> anyhow:
     let mut drafts = Vec::new();
     for (path, content) in files {
         check_place(path)?;
-        let draft = (!is_stream(path)).then(|| Draft::write(path, content, readers));
+        let draft = (!is_stream(path))
+            .then(|| Draft::write(path, &mut |file| file.write_all(content), readers));
         drafts.push(draft.transpose().with_context(|| failed(path))?);
     }
     for ((path, content), draft) in files.iter().zip(drafts) {
@@ -45,6 +46,24 @@ pub(super) fn write_files(files: &[(&Path, &[u8])], readers: Readers) -> anyhow:
     Ok(())
 }
 
+/// Writes the content of a file.
+type Content<'a> = &'a mut dyn FnMut(&mut File) -> io::Result<()>;
+
+/// As [`check_place`], for [`write_large_file`]. It also tries whether the folder can be written.
+pub(super) fn check_place_for_large_file(path: &Path) -> anyhow::Result<()> {
+    check_place(path)?;
+    ensure!(!is_stream(path), "cannot write {}: it is no regular file", path.display());
+    let trial = Draft::write(path, &mut |_| Ok(()), Readers::Anyone);
+    trial.map(drop).with_context(|| format!("cannot write {}", path.display()))
+}
+
+/// Writes a file whose place was checked, without having it in memory. `write` may seek.
+pub(super) fn write_large_file(path: &Path, write: Content<'_>) -> anyhow::Result<()> {
+    Draft::write(path, write, Readers::Anyone)
+        .and_then(|draft| fs::rename(&draft.temporary, &draft.target))
+        .with_context(|| format!("cannot write {}", path.display()))
+}
+
 /// Whether the path is a pipe, a device or an open descriptor. A rename would destroy it.
 fn is_stream(path: &Path) -> bool {
     ["/dev/stdout", "/dev/stderr", "/dev/fd", "/proc"].iter().any(|it| path.starts_with(it))
@@ -58,7 +77,7 @@ struct Draft {
 }
 
 impl Draft {
-    fn write(path: &Path, content: &[u8], readers: Readers) -> io::Result<Self> {
+    fn write(path: &Path, write: Content<'_>, readers: Readers) -> io::Result<Self> {
         // A symbolic link stays, and its file is replaced.
         let target = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
         let temporary = target.with_file_name(format!(".zkpnet-{}", uuid::Uuid::new_v4()));
@@ -70,7 +89,7 @@ impl Draft {
         }
         let mut file = options.open(&temporary)?;
         let draft = Self { temporary, target };
-        file.write_all(content)?;
+        write(&mut file)?;
         file.sync_all()?;
         Ok(draft)
     }

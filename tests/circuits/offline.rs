@@ -1,5 +1,6 @@
 //! The commands that prove without a service, and the files that people give to commands.
 
+mod prepared;
 mod rapidsnark;
 mod released;
 mod snarkjs;

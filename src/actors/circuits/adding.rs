@@ -18,6 +18,7 @@ use crate::proof::circom::{self, Details, GENERATOR_LIMITS, Inspection, Refusal}
 use crate::proof::groth16::circom::TestKeys;
 use crate::proof::groth16::{KeygenProgress, Stop};
 use crate::store::{FileError, Holding, Pin, Progress, Store, named};
+use crate::telemetry::memory;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -198,7 +199,7 @@ impl CircuitService {
         if replace {
             self.require_worker_for(&inspected)?;
         }
-        let lacks_only_key = known.is_some_and(|known| {
+        let lacks_only_key = known.filter(|_| !inspected.is_prepared).is_some_and(|known| {
             known.key.is_none() && known.circuit.fingerprint() == inspected.circuit.fingerprint()
         });
         // A test key needs a version of its own, which says that it needs a newer worker.
@@ -247,6 +248,13 @@ impl CircuitService {
         let stored: Vec<FileRef> = view.circuit.files().collect();
         let (inspected, pins) =
             self.inspected(&new, &uploaded, &stored, TestKeys::Refuse, job).await?;
+        if inspected.is_prepared {
+            return Err(CircuitError::Conflict(format!(
+                "a prepared key needs a new version of {}; add the circuit again with this key, and \
+                 replace it (`circuit add --replace`)",
+                id.name()
+            )));
+        }
         let circuit = Box::new(inspected.key.ok_or_else(unknown)?);
         self.replicate(*zkey).await?;
         Ok((Command::ReplaceKey { replaced, circuit }, pins))
@@ -370,11 +378,13 @@ struct Inspected {
     circuit: UserCircuit,
     details: Details,
     key: Option<Circuit>,
+    /// A prepared key can need more memory than the record of an existing version says.
+    is_prepared: bool,
 }
 
 impl Inspected {
     fn put(self, replace: bool) -> Result<Command, CircuitError> {
-        let Self { circuit, details, key } = self;
+        let Self { circuit, details, key, .. } = self;
         let encoded = encoded(&details, PutCircuit::DETAILS_BYTES_MAX)?;
         Ok(Command::PutCircuit(Box::new(PutCircuit {
             circuit: UserCircuit { details: encoded, ..circuit },
@@ -387,7 +397,7 @@ impl Inspected {
 
     /// During an upgrade, the circuits that the earlier release takes can still be added.
     fn add_under_earlier_rules(self, replace: bool) -> Result<Command, CircuitError> {
-        let Self { circuit, details, key } = self;
+        let Self { circuit, details, key, .. } = self;
         let Details { description, needs_newer_worker, .. } = details;
         let fits =
             !replace && !needs_newer_worker && description.public_signals <= EARLIER_SIGNALS_MAX;
@@ -434,7 +444,10 @@ fn inspect(
     let (sources, key) = paths(files, &circuit, new.zkey);
     let file = if sources.r1cs.is_some() { "r1cs" } else { "zkey" };
     let ptau = new.ptau.map(|ptau| files.path(&named(ptau)));
-    let Inspection { details, memory_bytes, key } =
+    if let Some((key, memory)) = key.as_deref().zip(memory()) {
+        circom::require_memory_to_check(key, memory.free_bytes)?;
+    }
+    let Inspection { details, memory_bytes, key, is_prepared } =
         circom::inspect(sources, key.as_deref(), ptau.as_deref(), test_keys, progress, stop)?;
     circuit.memory_bytes = memory_bytes;
     let key = new.zkey.zip(key).map(|(digest, (verifier, origin))| {
@@ -447,5 +460,5 @@ fn inspect(
         );
         return Err(Refusal::new(file, reason).into());
     }
-    Ok(Inspected { circuit, details, key })
+    Ok(Inspected { circuit, details, key, is_prepared })
 }

@@ -7,6 +7,7 @@
 
 mod console;
 mod groth16;
+mod prepare;
 mod rapidsnark;
 mod spelling;
 mod wtns;
@@ -179,6 +180,23 @@ enum ZkeyCommand {
     /// Write what a verifier needs
     #[command(subcommand)]
     Export(ExportCommand),
+    /// Write a copy of a proving key that makes the same proofs in less time
+    #[command(after_help = "Example:
+  zkpnet zkey prepare circuit.zkey prepared.zkey --r1cs circuit.r1cs")]
+    Prepare(PrepareArgs),
+}
+
+#[derive(Debug, clap::Args)]
+struct PrepareArgs {
+    /// The proving key
+    zkey: PathBuf,
+    /// Where to write the prepared key
+    prepared: PathBuf,
+    /// The constraints; they make proofs cheaper still, and a service then needs them, too
+    #[arg(long, value_name = "FILE")]
+    r1cs: Option<PathBuf>,
+    #[command(flatten)]
+    test_keys: TestKeyOption,
 }
 
 #[derive(Debug, clap::Subcommand)]
@@ -243,12 +261,14 @@ pub(super) fn run_wtns(args: &WtnsArgs) -> Verdict {
 }
 
 pub(super) fn run_zkey(args: &ZkeyArgs) -> Verdict {
-    let (console, ZkeyCommand::Export(command)) =
-        (Console::new(args.verbosity.verbose), &args.command);
-    verdict(match command {
-        ExportCommand::Verificationkey(args) => zkey::export_key(args, &console),
-        ExportCommand::Solidityverifier(args) => zkey::export_contract(args, &console),
-        ExportCommand::Soliditycalldata(args) => zkey::print_calldata(args),
+    let console = Console::new(args.verbosity.verbose);
+    verdict(match &args.command {
+        ZkeyCommand::Export(command) => match command {
+            ExportCommand::Verificationkey(args) => zkey::export_key(args, &console),
+            ExportCommand::Solidityverifier(args) => zkey::export_contract(args, &console),
+            ExportCommand::Soliditycalldata(args) => zkey::print_calldata(args),
+        },
+        ZkeyCommand::Prepare(args) => prepare::prepare_key(args, &console),
     })
 }
 

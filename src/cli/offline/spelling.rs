@@ -32,6 +32,12 @@ pub(in crate::cli) fn canonical(line: &[OsString]) -> Option<Vec<OsString>> {
     let (line, files) = line.split_at(line.iter().take_while(|word| *word != "--").count());
     let (options, words): (Vec<&OsString>, Vec<&OsString>) =
         line.iter().partition(|word| is_option(word));
+    // This command is our own, and has an option with a value, which must stay behind it.
+    if words.starts_with(&[&"zkey".into(), &"prepare".into()]) {
+        let (leading, line) = line.split_at(line.iter().take_while(|it| is_option(it)).count());
+        let line = line.iter().chain(leading).chain(files);
+        return Some(std::iter::once(program).chain(line).cloned().collect());
+    }
     let (command, length) = COMMANDS.iter().find_map(|(command, aliases)| {
         let mut spellings = std::iter::once(command).chain(*aliases);
         let spelling = spellings.find(|spelling| begins_with(&words, spelling))?;
@@ -100,6 +106,7 @@ mod tests {
             ),
             ("--allow-test-key verify - -- -a", "groth16 verify - --allow-test-key -- -a"),
             ("verify --allow-test-key=false", "groth16 verify --allow-test-key=false"),
+            ("-v zkey prepare --r1cs c a -- b", "zkey prepare --r1cs c a -v -- b"),
             ("ZKEY contribute a", "zkey contribute a"),
         ] {
             assert_eq!(spelled(line).as_deref(), Some(expected), "{line}");

@@ -17,10 +17,14 @@ use zkpnet_export::{evm, snarkjs};
 /// This gives the contract the name that snarkjs gives it, `Groth16Verifier`.
 const CONTRACT_NAME: &str = "Groth16";
 
+pub(super) fn open_key(path: &Path) -> anyhow::Result<Zkey<File>> {
+    let file = File::open(path).with_context(|| format!("cannot read {}", path.display()))?;
+    Zkey::open(file).map_err(|error| anyhow!("{} {error}", path.display()))
+}
+
 /// The verifying key in a `.zkey`, and whether anyone can forge proofs with it.
 pub(super) fn verifier_of(path: &Path, option: TestKeyOption) -> anyhow::Result<(Verifier, bool)> {
-    let file = File::open(path).with_context(|| format!("cannot read {}", path.display()))?;
-    let mut key = Zkey::open(file).map_err(|error| anyhow!("{} {error}", path.display()))?;
+    let mut key = open_key(path)?;
     let mut is_test_key = false;
     let verifier = option.load(|choice| {
         is_test_key = matches!(choice, TestKeys::Allow);

@@ -1,13 +1,14 @@
-//! Checks all files of a circuit before it is added, with a few bytes of memory for each wire.
+//! Checks all files of a circuit before it is added, with a few bytes of memory for each wire. A
+//! prepared key takes more.
 
 use std::path::Path;
 
 use super::description::Details;
 use super::files::{Refusal, Sources, open_key, open_ptau, open_r1cs};
-use super::keys::{THREADS_ASSUMED, check_key_secret, memory_without_key};
+use super::keys::{check_key_secret, memory_with_key, memory_without_key};
 use super::witness::WitnessMaker;
 use crate::proof::KeyOrigin;
-use crate::proof::groth16::circom::{KeyCheck, LoadError, TestKeys, Verifier, memory_to_prove};
+use crate::proof::groth16::circom::{KeyCheck, LoadError, TestKeys, Verifier};
 use crate::proof::groth16::{KeygenProgress, Stop};
 
 /// What the checked files of a circuit say.
@@ -18,6 +19,7 @@ pub(crate) struct Inspection {
     pub(crate) memory_bytes: u64,
     /// The verifying key, and how far it can be trusted. `None` without a key.
     pub(crate) key: Option<(Verifier, KeyOrigin)>,
+    pub(crate) is_prepared: bool,
 }
 
 /// Checks the files of a circuit, on the caller's rayon pool. With `ptau`, it also checks the
@@ -38,7 +40,7 @@ pub(crate) fn inspect(
     }
     let mut is_dev = is_test_key(check_key_secret(path), test_keys)?;
     let mut key = open_key(path)?;
-    let memory_bytes = memory_to_prove(key.header(), THREADS_ASSUMED);
+    let (memory_bytes, is_prepared) = (memory_with_key(&mut key)?, key.is_prepared());
     let mut r1cs = sources.r1cs.as_deref().map(open_r1cs).transpose()?;
     let header = r1cs.as_ref().map(|file| *file.header());
     let check = KeyCheck::new(r1cs.as_mut(), &mut key, progress, stop);
@@ -60,7 +62,7 @@ pub(crate) fn inspect(
     details.description.constraints = checked.constraints as u32;
     // Workers without the capability refuse test keys.
     details.needs_newer_worker |= is_dev;
-    Ok(Inspection { details, memory_bytes, key: Some((checked.verifier, origin)) })
+    Ok(Inspection { details, memory_bytes, key: Some((checked.verifier, origin)), is_prepared })
 }
 
 fn inspect_without_key(sources: Sources, stop: &Stop) -> Result<Inspection, Refusal> {
@@ -72,7 +74,7 @@ fn inspect_without_key(sources: Sources, stop: &Stop) -> Result<Inspection, Refu
     read.unwrap_or_else(|error| Err(LoadError::Constraints(error)))
         .map_err(|error| Refusal::of_key(&error))?;
     let details = WitnessMaker::inspect(sources, Some(*r1cs.header()), None)?;
-    Ok(Inspection { details, memory_bytes, key: None })
+    Ok(Inspection { details, memory_bytes, key: None, is_prepared: false })
 }
 
 /// Whether a check failed only because the key's secrets are public, and such keys are allowed.

@@ -1,14 +1,15 @@
 //! The keys of users' circuits: making one, its size in memory, and how far it can be trusted.
 
+use std::fs::File;
 use std::io::{Seek, Write};
 use std::path::Path;
 
 use rand_core::OsRng;
-use zkpnet_circom::{R1cs, R1csHeader, ZkeyHeader};
+use zkpnet_circom::{R1cs, R1csHeader, Zkey, ZkeyHeader};
 
 use super::files::{FileRefused, Refusal, open_key, open_ptau, open_r1cs, read_constraints};
 use crate::proof::groth16::circom::{
-    self, GenerateError, KeyCheck, Setup, Verifier, memory_to_prove,
+    self, GenerateError, KeyCheck, Setup, Verifier, memory_to_prove, memory_to_prove_with,
 };
 use crate::proof::groth16::{KeygenProgress, Stop};
 
@@ -32,15 +33,33 @@ pub fn make_key(
 }
 
 /// The threads for which a worker's memory is estimated.
-pub(super) const THREADS_ASSUMED: usize = 4;
+const THREADS_ASSUMED: usize = 4;
 
-/// The memory that a worker needs for a circuit with this key, and for one proof. This reads only
-/// the beginning of the key.
+/// The memory that a worker needs for a circuit with this key, and for one proof. This reads
+/// little of the key.
 ///
 /// # Errors
 /// Fails if the key cannot be read.
 pub fn memory_of_key(key: &Path) -> Result<u64, FileRefused> {
-    Ok(memory_to_prove(open_key(key)?.header(), THREADS_ASSUMED))
+    Ok(memory_with_key(&mut open_key(key)?)?)
+}
+
+pub(super) fn memory_with_key(key: &mut Zkey<File>) -> Result<u64, Refusal> {
+    memory_to_prove_with(key, THREADS_ASSUMED).map_err(|error| Refusal::of_key(&error))
+}
+
+/// Refuses a prepared key whose check would take more than `free_bytes` of memory.
+pub(crate) fn require_memory_to_check(key: &Path, free_bytes: u64) -> Result<(), Refusal> {
+    let needed = circom::memory_to_check_prepared(&open_key(key)?);
+    if needed <= free_bytes {
+        return Ok(());
+    }
+    let (needed, free) = (needed.div_ceil(1 << 20), free_bytes >> 20);
+    let reason = format!(
+        "the check of this prepared key needs {needed} MiB of memory, and the leader has {free} \
+         MiB free; give the coordinators more, or use the original key"
+    );
+    Err(Refusal::new("zkey", reason))
 }
 
 /// Like [`memory_of_key`], for a circuit that has no key yet.
@@ -101,4 +120,27 @@ pub fn verify_ceremony(constraints: &Path, ptau: &Path, key: &Path) -> Result<Se
     let check = KeyCheck::new(Some(&mut r1cs), &mut key, &progress, &stop);
     let mut check = check.map_err(|error| Refusal::of_key(&error))?;
     Ok(check.setup(&mut ptau).map_err(Refusal::of_setup)?)
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+    use circom::TestKeys;
+
+    #[test]
+    fn only_the_check_of_a_prepared_key_needs_free_memory() {
+        let original = Path::new(env!("CARGO_MANIFEST_DIR"))
+            .join("tests/fixtures/circom/bn128/age_check/circuit.zkey");
+        let (mut key, file) =
+            (open_key(&original).unwrap(), tempfile::NamedTempFile::new().unwrap());
+        let (progress, stop) = (KeygenProgress::default(), Stop::new());
+        let points = circom::prepare(None, &mut key, TestKeys::Refuse, &progress, &stop).unwrap();
+        points.write(&mut key, file.as_file()).unwrap();
+        require_memory_to_check(&original, 0).unwrap();
+        require_memory_to_check(file.path(), 1 << 20).unwrap();
+        let refusal = require_memory_to_check(file.path(), 1 << 16).unwrap_err();
+        assert!(refusal.reason.contains("needs 1 MiB of memory"), "{refusal}");
+        assert!(memory_of_key(file.path()).unwrap() > memory_of_key(&original).unwrap());
+    }
 }

@@ -20,7 +20,7 @@ pub use self::description::WitnessError;
 pub use self::files::{CircuitPaths, FileRefused, read_constraints};
 pub(crate) use self::files::{Refusal, Sources};
 pub(crate) use self::inspection::{Inspection, inspect};
-pub(crate) use self::keys::check_key_secret;
+pub(crate) use self::keys::{check_key_secret, require_memory_to_check};
 pub use self::keys::{
     make_key, memory_of_circuit, memory_of_key, verifier_of_key, verify_ceremony,
 };
