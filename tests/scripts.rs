@@ -9,6 +9,8 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, missing_docs)]
 
+#[path = "scripts/benchmark.rs"]
+mod benchmark;
 #[path = "scripts/release.rs"]
 mod release;
 
