@@ -50,7 +50,7 @@ impl<C: MsmCurve> ForAdder<C> for Scale<'_, C> {
                 _ => work.push((point, scalar)),
             }
         }
-        // Short scalars need few doublings, if no long one is in their batch to keep it small.
+        // Scalars of similar length begin doubling together, which keeps the batches full.
         work.sort_by_key(|(_, scalar)| scalar.bits() / 32);
         work.par_chunks_mut(A::BATCH).for_each(|work| multiply(adder, work));
     }

@@ -43,7 +43,7 @@ pub(in crate::circom) fn check<E: Engine>(
     if !file.is_prepared() {
         return Ok(());
     }
-    // A later version would prove with points that nobody has checked.
+    // If this passed, a later version would prove with unchecked points.
     let unknown =
         || FormatError::malformed("was prepared by a later version: use the original key");
     let preparation = file.preparation()?.ok_or_else(unknown)?;
