@@ -70,7 +70,8 @@ impl Records {
                 self.lost.insert(lost.id.digest);
             }
             BlobRecord::Complete => self.knows_all_blobs = true,
-            BlobRecord::KeyBytes(..) => {}
+            // A restored cluster makes prepared points again.
+            BlobRecord::KeyBytes(..) | BlobRecord::Preparation(_) => {}
         }
     }
 

@@ -353,6 +353,7 @@ fn blob_key(key: &BlobKey) -> Vec<u8> {
         BlobKey::KeyBytes(digest) => [&[2], &digest.0[..]].concat(),
         BlobKey::Lost(digest) => [&[3], &digest.0[..]].concat(),
         BlobKey::Complete => vec![4],
+        BlobKey::Preparation(id) => [&[5], id.as_str().as_bytes()].concat(),
     }
 }
 

@@ -363,6 +363,42 @@ fn deletion_commands() -> Vec<(&'static str, Command)> {
     ]
 }
 
+/// The preparation of a key, under version 6 of the rules. It ends with a running attempt.
+fn preparation_commands(ledger: &Ledger) -> Vec<(&'static str, Command)> {
+    use zkpnet::ledger::PreparationCommand::{Begin, Cancel, Fail, Finish, Lose, Request};
+    let key = ledger.user_circuits().find_map(|it| ledger.circuit(&it.id)).unwrap();
+    let (circuit, points) = (key.id.clone(), Digest([57; 32]));
+    let job = |attempt| zkpnet::ledger::PreparationJob {
+        circuit: circuit.clone(),
+        key: key.proving_key,
+        constraints: key.constraint_digest,
+        attempt,
+    };
+    let worker = WorkerId::new("preparer").unwrap();
+    let begin = |attempt| Begin { job: job(attempt), worker: worker.clone(), session: 58 };
+    let steps = [
+        ("cancel preparation", Cancel(circuit.clone())),
+        ("request preparation", Request { job: job(0), bytes: 59, memory_bytes: 60 }),
+        ("begin preparation", begin(1)),
+        ("finish preparation", Finish { job: job(1), points }),
+        ("lose points", Lose { circuit: circuit.clone(), points }),
+        ("begin preparation", begin(1)),
+        ("fail preparation", Fail { job: job(1), cause: "why".into(), is_final: false }),
+        ("begin preparation", begin(2)),
+    ];
+    let register = Command::RegisterWorker {
+        worker,
+        incarnation: Incarnation(1),
+        session: 58,
+        capacity: 1,
+        circuits: Vec::new(),
+        version: "1".into(),
+        at: AT,
+    };
+    let steps = steps.map(|(name, it)| (name, Command::Blob(Box::new(BlobCommand::Prepare(it)))));
+    [("register worker", register)].into_iter().chain(steps).collect()
+}
+
 #[test]
 fn the_bytes_of_commands_and_records_are_those_of_the_file() {
     let mut ledger = Ledger::default();
@@ -395,6 +431,10 @@ fn the_bytes_of_commands_and_records_are_those_of_the_file() {
     let is_of_end =
         |key: &RecordKey| matches!(key, RecordKey::DeletedTenant(_) | RecordKey::SignOuts(_));
     write_records(&ledger, is_of_end, &mut text);
+    preparation_commands(&ledger).into_iter().for_each(|it| apply(&mut ledger, it, &mut text));
+    let is_preparation =
+        |key: &RecordKey| matches!(key, RecordKey::Blob(zkpnet::ledger::BlobKey::Preparation(_)));
+    write_records(&ledger, is_preparation, &mut text);
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/formats.txt");
     if std::env::var_os("REGENERATE").is_some() {
         std::fs::write(&file, &text).unwrap();

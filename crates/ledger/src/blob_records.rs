@@ -3,7 +3,7 @@
 //!
 //! The records of circuits name their own files and keys. The records here cover the rest.
 
-use super::ids::{CircuitId, Digest, TaskId, TenantId, Term, UnixMillis};
+use super::ids::{CircuitId, Digest, TaskId, TenantId, Term, UnixMillis, WorkerId};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -118,6 +118,76 @@ pub struct LostBlob {
     pub task: Option<TaskId>,
 }
 
+/// One attempt to prepare a key.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PreparationJob {
+    pub circuit: CircuitId,
+    /// The original proving key.
+    pub key: Digest,
+    /// The key stands in for a missing `.r1cs`.
+    pub constraints: Digest,
+    /// Counts from 1.
+    pub attempt: u32,
+}
+
+impl PreparationJob {
+    #[must_use]
+    pub fn r1cs(&self) -> Option<Digest> {
+        Some(self.constraints).filter(|it| *it != self.key)
+    }
+}
+
+/// A user has asked for the preparation of a circuit's current key.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Preparation {
+    /// The latest attempt. Its number is 0 before the first one.
+    pub job: PreparationJob,
+    /// The size of the points. It counts against the tenant's quota from the request on.
+    pub bytes: u64,
+    /// The memory that a worker needs to compute them.
+    pub memory_bytes: u64,
+    pub state: PreparationState,
+    /// Why the latest failed attempt failed.
+    pub failure: Option<Box<str>>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum PreparationState {
+    Waiting,
+    /// This process computes or sends the points, or the leader checks them.
+    Running {
+        worker: WorkerId,
+        session: u64,
+    },
+    /// A leader has checked the points with this digest.
+    Ready(Digest),
+    Failed,
+}
+
+impl Preparation {
+    /// The worker and the session of the running attempt.
+    #[must_use]
+    pub const fn holder(&self) -> Option<(&WorkerId, u64)> {
+        match &self.state {
+            PreparationState::Running { worker, session } => Some((worker, *session)),
+            _ => None,
+        }
+    }
+
+    #[must_use]
+    pub const fn points(&self) -> Option<Digest> {
+        match self.state {
+            PreparationState::Ready(points) => Some(points),
+            _ => None,
+        }
+    }
+
+    #[must_use]
+    pub fn next_job(&self) -> PreparationJob {
+        PreparationJob { attempt: self.job.attempt.saturating_add(1), ..self.job.clone() }
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BlobRecord {
     Staged(StagedBlob),
@@ -127,26 +197,29 @@ pub enum BlobRecord {
     Lost(LostBlob),
     /// The ledger names every blob that is needed. Until then, no blob counts as released.
     Complete,
+    Preparation(Box<Preparation>),
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum BlobKey {
     Staged(StagedKey),
     Input(TaskId),
     KeyBytes(Digest),
     Lost(Digest),
     Complete,
+    Preparation(CircuitId),
 }
 
 impl BlobRecord {
     #[must_use]
-    pub const fn key(&self) -> BlobKey {
+    pub fn key(&self) -> BlobKey {
         match self {
             Self::Staged(staged) => BlobKey::Staged(staged.blob.key),
             Self::Input(input) => BlobKey::Input(input.task),
             Self::KeyBytes(digest, _) => BlobKey::KeyBytes(*digest),
             Self::Lost(lost) => BlobKey::Lost(lost.id.digest),
             Self::Complete => BlobKey::Complete,
+            Self::Preparation(it) => BlobKey::Preparation(it.job.circuit.clone()),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The records of blobs, with the indices that follow from them.
 
 use super::blob_records::{
-    BlobKey, BlobRecord, LostBlob, Purpose, StagedBlob, StagedKey, Staging, TaskInput,
+    BlobKey, BlobRecord, LostBlob, Preparation, Purpose, StagedBlob, StagedKey, Staging, TaskInput,
 };
 use super::ids::{CircuitId, Digest, TaskId, TenantId, UnixMillis};
 use std::collections::{BTreeMap, BTreeSet};
@@ -76,7 +76,10 @@ impl BlobTable {
                 }
                 blob
             }
-            BlobRecord::KeyBytes(..) | BlobRecord::Lost(_) | BlobRecord::Complete => return,
+            BlobRecord::KeyBytes(..)
+            | BlobRecord::Lost(_)
+            | BlobRecord::Complete
+            | BlobRecord::Preparation(_) => return,
         };
         let place = (blob.key.purpose, blob.key.tenant);
         let total = self.totals.entry(place).or_default();
@@ -174,6 +177,13 @@ impl BlobTable {
     pub(super) fn lost(&self) -> impl Iterator<Item = &LostBlob> {
         self.records.range(BlobKey::Lost(Digest::ZERO)..).map_while(|(_, record)| match record {
             BlobRecord::Lost(lost) => Some(lost),
+            _ => None,
+        })
+    }
+
+    pub(super) fn preparations(&self) -> impl Iterator<Item = &Preparation> {
+        self.records.range(BlobKey::Complete..).filter_map(|(_, record)| match record {
+            BlobRecord::Preparation(preparation) => Some(&**preparation),
             _ => None,
         })
     }

@@ -3,7 +3,7 @@
 //! `at` is the leader's clock when it proposed the command. `term`, where present, is the term in
 //! which the proposer decided. The ledger rejects the command if its log entry is of another term.
 
-use super::blob_records::{StagedKey, Staging};
+use super::blob_records::{PreparationJob, StagedKey, Staging};
 use super::ids::{
     Attempt, CircuitId, Digest, IdempotencyKey, Incarnation, KeyId, RulesVersion, TaskId, TenantId,
     TenantName, Term, UnixMillis, WorkerId,
@@ -232,7 +232,10 @@ pub enum BlobCommand {
     /// Ends the staging of blobs. One that a task or a circuit has taken over stays.
     Release(Vec<StagedKey>),
     /// Submits tasks together. Some have a staged input, which a majority of the coordinators has.
-    Submit { all: Vec<Submission>, inputs: Vec<(TaskId, Digest)> },
+    Submit {
+        all: Vec<Submission>,
+        inputs: Vec<(TaskId, Digest)>,
+    },
     /// Records blobs that were stored under earlier rules.
     Note {
         inputs: Vec<(TaskId, Staging)>,
@@ -244,9 +247,30 @@ pub enum BlobCommand {
     /// All blobs of earlier rules are noted.
     Complete,
     /// Fails the tasks that need one of these blobs, and lists the blobs as lost.
-    AcceptLoss { blobs: Vec<Digest>, at: UnixMillis },
+    AcceptLoss {
+        blobs: Vec<Digest>,
+        at: UnixMillis,
+    },
     /// The leader has a lost blob again.
     Regain(Digest),
+    Prepare(PreparationCommand),
+}
+
+/// A step in the preparation of a circuit's key. One that is outdated changes nothing.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum PreparationCommand {
+    /// Asks for the preparation, or starts a failed one again. The job's attempt does not count.
+    Request { job: PreparationJob, bytes: u64, memory_bytes: u64 },
+    /// Ends the preparation in any state, and releases its points.
+    Cancel(CircuitId),
+    /// Gives the next attempt to a worker's process.
+    Begin { job: PreparationJob, worker: WorkerId, session: u64 },
+    /// With `is_final`, no further attempt follows.
+    Fail { job: PreparationJob, cause: Box<str>, is_final: bool },
+    /// The leader has the points, and has checked them against the job's key.
+    Finish { job: PreparationJob, points: Digest },
+    /// No coordinator has the points, so they are made again.
+    Lose { circuit: CircuitId, points: Digest },
 }
 
 /// A version of a user's circuit.

@@ -107,6 +107,9 @@ impl Ledger {
         if !self.blobs.inputs().all(|input| self.task(input.task).is_some_and(Task::is_open)) {
             return Err(InvariantViolation::Identity("an input belongs to no open task"));
         }
+        if !self.preparations().all(|it| self.has_files_of(&it.job)) {
+            return Err(InvariantViolation::Identity("a preparation belongs to no current key"));
+        }
         if !self.sign_outs.keys().all(|id| self.api_keys.contains_key(id)) {
             return Err(InvariantViolation::Identity("there are sign-outs of an unknown API key"));
         }

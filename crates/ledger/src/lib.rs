@@ -34,6 +34,7 @@ mod needed;
 mod outcome;
 mod outlook;
 mod placement;
+mod preparations;
 mod query;
 mod record;
 mod restore;
@@ -58,12 +59,15 @@ pub use activity::Queue;
 pub use archive::{ArchiveStatus, OutboxContent};
 pub use blame::{Evidence, Owner, Ruling, SelfTest};
 pub use blob_records::{
-    BlobId, BlobKey, BlobKind, BlobRecord, LostBlob, Purpose, StagedBlob, StagedKey, Staging,
-    TaskInput,
+    BlobId, BlobKey, BlobKind, BlobRecord, LostBlob, Preparation, PreparationJob, PreparationState,
+    Purpose, StagedBlob, StagedKey, Staging, TaskInput,
 };
 pub use candidates::FleetMember;
 pub use claims::Recall;
-pub use command::{BlobCommand, CacheUse, Command, NewTask, ProvenResult, PutCircuit, Submission};
+pub use command::{
+    BlobCommand, CacheUse, Command, NewTask, PreparationCommand, ProvenResult, PutCircuit,
+    Submission,
+};
 pub use history::ChangeId;
 pub use ids::{
     Attempt, CircuitId, Digest, IdError, IdempotencyKey, Incarnation, KeyId, LogIndex, LogPosition,

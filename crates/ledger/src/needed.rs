@@ -1,6 +1,6 @@
 //! Which blobs the ledger needs. Fetching, deleting, health, backups and quotas all read this.
 
-use super::blob_records::{BlobId, BlobKey, BlobRecord, Purpose};
+use super::blob_records::{BlobId, BlobKey, BlobRecord, PreparationState, Purpose};
 use super::ids::{CircuitId, Digest, RulesVersion, TaskId, TenantId};
 use super::outcome::Rejection;
 use super::record::{Circuit, UserCircuit};
@@ -14,7 +14,7 @@ pub enum Need {
     /// It must not be deleted, but may be incomplete or gone.
     Kept,
     /// Every coordinator should have it, but no task depends on it: an unused upload, the input
-    /// of a failed task, or a circuit's file whose loss was accepted.
+    /// of a failed task, prepared points, or a circuit's file whose loss was accepted.
     Spare,
     /// A circuit or an open task depends on it.
     Required,
@@ -57,7 +57,11 @@ impl Ledger {
             let need = if self.blobs.is_lost(id.digest) { Need::Kept } else { need };
             Some(NeededBlob { id, bytes: Some(blob.bytes), need })
         });
-        of_circuits.chain(others)
+        let points = self.blobs.preparations().filter_map(|it| {
+            let id = BlobId::file(it.points()?);
+            Some(NeededBlob { id, bytes: Some(it.bytes), need: Need::Spare })
+        });
+        of_circuits.chain(others).chain(points)
     }
 
     /// Whether [`Self::needed_blobs`] is the whole list, so that every other blob is released.
@@ -118,8 +122,8 @@ impl Ledger {
         keys.chain(files)
     }
 
-    /// What the tenant stores: the files and keys of its circuits, its unused uploads, and the
-    /// inputs of its open tasks. This is the figure that its quota limits.
+    /// What the tenant stores: the files, keys and prepared points of its circuits, its unused
+    /// uploads, and the inputs of its open tasks. This is the figure that its quota limits.
     #[must_use]
     pub fn stored_bytes(&self, tenant: TenantId) -> u64 {
         let files = self.stored_files(Some(tenant)).into_values();
@@ -159,6 +163,13 @@ impl Ledger {
             let known = files.entry((tenant, digest, if counts_once { 0 } else { place }));
             let known: &mut u64 = known.or_default();
             *known = bytes.max(*known);
+        }
+        // Points count before they have a digest, so each circuit's have a place of their own.
+        for (place, it) in (1..).zip(self.blobs.preparations()) {
+            let owner = it.job.circuit.tenant();
+            if it.state != PreparationState::Failed && tenant.is_none_or(|it| it == owner) {
+                files.insert((owner, it.job.key, place), it.bytes);
+            }
         }
         files
     }

@@ -54,6 +54,7 @@ impl Ledger {
                 self.accept_loss(blobs, effects);
             }
             BlobCommand::Regain(digest) => self.drop_blob(BlobKey::Lost(*digest), effects),
+            BlobCommand::Prepare(step) => self.change_preparation(step, effects)?,
         }
         Ok(Reply::Done)
     }
@@ -199,8 +200,9 @@ impl Ledger {
         self.forget_unused_blobs(effects);
     }
 
-    /// Deletes the sizes and the losses of blobs that no circuit uses.
+    /// Deletes the sizes, losses and preparations of blobs that no circuit uses.
     pub(super) fn forget_unused_blobs(&mut self, effects: &mut Effects) {
+        self.forget_outdated_preparations(effects);
         let used: BTreeSet<Digest> = self.circuit_blobs().map(|blob| blob.id.digest).collect();
         let sizes = self.blobs.sized_keys().filter(|it| !used.contains(it)).map(BlobKey::KeyBytes);
         let lost =

@@ -13,6 +13,7 @@ mod keys;
 mod leases;
 mod outlook;
 mod placement;
+mod preparations;
 mod queries;
 mod restore;
 mod shares;
