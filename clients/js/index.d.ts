@@ -225,6 +225,12 @@ export interface Circuit {
   key_origin?: string;
   /** How much of the key is made, in percent. */
   key_progress?: number;
+  /** `waiting`, `preparing`, `checking`, `ready`, `failed` or `included`, for a prepared key. */
+  preparation?: string;
+  /** How much of the preparation is done, in percent. */
+  preparation_progress?: number;
+  /** Why the latest attempt at the preparation failed. */
+  preparation_error?: string;
   /** What users should know about the circuit or its key. */
   warnings?: string[];
 }

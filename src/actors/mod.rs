@@ -17,6 +17,7 @@
 //!
 //! - `Session` and `ProverPool` are the worker's side. In a cluster they are reached over gRPC.
 //! - `Circuits` adds users' circuits and checks inputs, before `Tasks` gets a submission.
+//! - A worker's `Preparer` asks `Circuits` for keys to prepare, and sends it the points.
 //! - `Files` fetches and deletes blobs by what the ledger names. No request waits for it.
 //! - `Archivist` writes to PostgreSQL. `Tasks` reads from it, too.
 //! - `Webhooks` sends messages to the servers of tenants.
@@ -42,6 +43,7 @@ mod key_audit;
 pub mod key_keeper;
 pub mod key_spread;
 mod old_paths;
+pub(crate) mod preparer;
 pub mod prover_pool;
 pub mod raft_node;
 pub mod resealer;

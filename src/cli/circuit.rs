@@ -1,6 +1,8 @@
 //! `zkpnet circuit`: the circuits of a service, and how users add their own. `zkpnet task prove`
 //! and `zkpnet proof export` use them.
 
+mod prepare;
+
 use super::circuit_files::CircuitFiles;
 use super::client::{CallError, Client, percent_encode};
 use super::context::GATEWAY;
@@ -52,6 +54,10 @@ enum CircuitCommand {
                             replace-key membership --zkey membership_1.zkey --ptau final.ptau"
     )]
     Export(ExportFilesArgs),
+    /// Have an idle worker prepare a circuit's key, so that proofs take less time
+    #[command(after_help = "This takes minutes to hours. Tasks continue meanwhile, and `zkpnet \
+                            circuit show` tells the progress.")]
+    Prepare(prepare::PrepareArgs),
     /// Remove a circuit that a user added and no open task needs
     Remove(RemoveArgs),
     /// Print a circuit's verifying key, for `proof verify`
@@ -241,6 +247,7 @@ pub(super) fn run(args: CircuitArgs) -> Result<Verdict, Failure> {
         CircuitCommand::List(service) => list_circuits(&service),
         CircuitCommand::Show(args) => show_circuit(&args),
         CircuitCommand::Export(args) => export_files(&args),
+        CircuitCommand::Prepare(args) => prepare::run(&args),
         CircuitCommand::Remove(args) => remove(&args),
         CircuitCommand::VerifyingKey(args) => verifying_key(&args),
         CircuitCommand::ReplaceKey(args) => replace_key(&args),
@@ -371,6 +378,7 @@ fn describe(circuit: &Value) -> String {
         let public = if member(&input, "public") == "true" { "public" } else { "private" };
         lines.push(format!("  input {}{length}  {public}", printable(&member(&input, "name"))));
     }
+    lines.extend(prepare::summary(circuit).map(|text| format!("  {text}")));
     lines.extend(
         list("warnings")
             .iter()

@@ -162,6 +162,7 @@ fn configure(config: &mut web::ServiceConfig) {
         .service(http::get("/api/v1/circuits/{id}/verifying-key", forward::get))
         .service(http::get("/api/v1/circuits/{id}/files/{kind}", forward::get))
         .service(http::post("/api/v1/circuits/{id}/replace-key", forward::idempotent_write))
+        .service(preparation_of_circuit())
         .service(http::get("/api/v1/usage", forward::get))
         .service(
             http::get("/api/v1/keys", forward::get).route(web::post().to(forward::single_write)),
@@ -195,6 +196,13 @@ fn configure(config: &mut web::ServiceConfig) {
         .service(http::get("/ready", readyz))
         .service(http::get("/metrics", metrics))
         .default_service(web::to(http::unknown_path));
+}
+
+fn preparation_of_circuit() -> actix_web::Resource {
+    web::resource("/api/v1/circuits/{id}/preparation")
+        .route(web::put().to(forward::idempotent_write))
+        .route(web::delete().to(forward::idempotent_write))
+        .default_service(web::to(http::unknown_path))
 }
 
 fn configure_webhooks(config: &mut web::ServiceConfig) {

@@ -79,6 +79,8 @@ pub const RULES: &[(&str, &str, Permission)] = &[
     ("GET", "/api/v1/circuits/{id}/files/{kind}", READ),
     ("POST", "/api/v1/circuits/{id}/prove", PROVE),
     ("POST", "/api/v1/circuits/{id}/replace-key", ADMIN),
+    ("PUT", "/api/v1/circuits/{id}/preparation", ADMIN),
+    ("DELETE", "/api/v1/circuits/{id}/preparation", ADMIN),
     ("GET", "/api/v1/uploads/{digest}", ADMIN),
     ("PUT", "/api/v1/uploads/{digest}", ADMIN),
     ("GET", "/api/v1/team/me", READ),

@@ -284,7 +284,7 @@ async fn serve_workers(
         token: security.token.clone(),
         tls: security.tls.clone(),
     };
-    rpc::serve(listener, options).map_err(failed)
+    rpc::serve_with(listener, options, Some(core.circuits.clone())).map_err(failed)
 }
 
 /// The addresses at which workers reach the coordinators, from the coordinators' reports to each

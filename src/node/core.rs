@@ -197,6 +197,8 @@ impl Core {
             start_senders(config, &guardian, &raft, &raft_node, &data_key, &circuits).await?;
         let loops = Loops::new(&guardian);
         start_resealer(&loops, &raft, &raft_node, &data_key);
+        let service = circuits.clone();
+        loops.spawn("preparations", move || service.look_after_preparations());
         let access =
             parts::access(config, &raft_node, &loops)?.with_login_secret(data_key.login_secret());
         let backups = backups(&raft, &store, &data_key, blobs.peers().clone());

@@ -21,6 +21,7 @@ pub use worker::run_worker;
 
 use self::core::{Core, Files};
 use crate::actors::key_keeper::KeygenExecutor;
+use crate::actors::preparer::Preparer;
 use crate::actors::prover_pool::{CurrentCircuit, ProverPool};
 use crate::actors::raft_node::RaftNodeHandle;
 use crate::actors::runtime::CpuPool;
@@ -169,9 +170,12 @@ impl Node {
         let prover_pool = ProverPool::launch(&core.guardian, pool, prover.clone()).await;
         let raft = core.raft_node.clone();
         let find = move |name: &str| raft.with_ledger(|ledger| CurrentCircuit::find(ledger, name));
-        parts::start_preloading(config, &core.guardian, prover, find).await?;
+        parts::start_preloading(config, &core.guardian, prover.clone(), find).await?;
         let session =
-            Session::launch(&core.guardian, profile, core.registry.clone(), prover_pool).await;
+            Session::launch(&core.guardian, profile.clone(), core.registry.clone(), prover_pool)
+                .await;
+        let leader = Arc::new(core.circuits.clone());
+        Preparer { profile, session: session.clone(), prover, leader }.start(&core.loops);
 
         let readiness = Readiness::starting();
         let (tasks, cluster) = (core.tasks.clone(), core.cluster.clone());

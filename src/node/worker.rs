@@ -5,7 +5,8 @@
 
 use super::process::{self, RunningNode};
 use super::{NodeError, ended, logging, parts, pool};
-use crate::actors::prover_pool::{ProverPool, ProverPoolHandle};
+use crate::actors::preparer::Preparer;
+use crate::actors::prover_pool::{Groth16Prover, ProverPool, ProverPoolHandle};
 use crate::actors::runtime::{GivenUp, Guardian, GuardianHandle, Loops};
 use crate::actors::session::{Session, SessionHandle, Spool};
 use crate::config::{Config, Loaded};
@@ -103,11 +104,14 @@ impl WorkerNode {
         let coordinator = coordinator(config, tls.clone())?;
         let (guardian, given_up) = Guardian::launch();
 
-        let prover_pool = start_prover(config, &guardian, store, &coordinator).await?;
+        let (prover, prover_pool) = start_prover(config, &guardian, store, &coordinator).await?;
         let spool = Spool::of(data_dir, &profile.worker);
         let (worker_id, capacity) = (profile.worker.to_string(), profile.capacity);
         let session =
-            Session::launch(&guardian, profile, coordinator.clone(), prover_pool.clone()).await;
+            Session::launch(&guardian, profile.clone(), coordinator.clone(), prover_pool.clone())
+                .await;
+        let (loops, leader) = (Loops::new(&guardian), Arc::new(coordinator.clone()));
+        Preparer { profile, session: session.clone(), prover, leader }.start(&loops);
         match spool.read() {
             Ok(proofs) => session.resume(proofs),
             // These tasks will be proved again. A worker that refuses to start would prove nothing.
@@ -134,7 +138,6 @@ impl WorkerNode {
         };
         let server = http::serve(&options, http::limits(&options), &metrics, routes)?;
         readiness.set_ready();
-        let loops = Loops::new(&guardian);
         process::watch_certificates(&loops, tls.into_iter().chain(options.tls));
         Ok(Self { session, spool, guardian, given_up, server, readiness, loops })
     }
@@ -180,7 +183,7 @@ async fn start_prover(
     guardian: &GuardianHandle,
     store: KeyStore,
     coordinator: &RemoteCoordinator,
-) -> Result<ProverPoolHandle, NodeError> {
+) -> Result<(Arc<Groth16Prover>, ProverPoolHandle), NodeError> {
     parts::build_proving_threads(config);
     // Makes the metric visible before the first damage.
     table::FILES_DAMAGED.counter(&[]).increment(0);
@@ -207,8 +210,8 @@ async fn start_prover(
     let pool = ProverPool::launch(guardian, threads, prover.clone()).await;
     let coordinator = coordinator.clone();
     let find = move |name: &str| coordinator.find_circuit(name);
-    parts::start_preloading(config, guardian, prover, find).await?;
-    Ok(pool)
+    parts::start_preloading(config, guardian, prover.clone(), find).await?;
+    Ok((prover, pool))
 }
 
 fn invalid(error: &dyn std::fmt::Display) -> NodeError {

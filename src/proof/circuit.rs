@@ -21,6 +21,8 @@ pub(crate) struct CircuitDef {
     pub(crate) constraints: Option<Digest32>,
     /// The `.sym`.
     pub(crate) symbols: Option<Digest32>,
+    /// The prepared points of the key, if they are a file of their own.
+    pub(crate) points: Option<Digest32>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -54,10 +56,11 @@ impl CircuitDef {
     pub(crate) fn new(name: &str, key: Digest32, files: Option<NamedFiles>) -> Option<Self> {
         let Some(NamedFiles { constraints, generator, symbols }) = files else {
             let witness = WitnessSource::Native(catalog::find(name)?.name);
-            return Some(Self { key, witness, constraints: None, symbols: None });
+            return Some(Self { key, witness, constraints: None, symbols: None, points: None });
         };
         let witness = generator.map_or(WitnessSource::Supplied, WitnessSource::Generator);
-        Some(Self { key, witness, constraints: Some(constraints).filter(|it| *it != key), symbols })
+        let constraints = Some(constraints).filter(|it| *it != key);
+        Some(Self { key, witness, constraints, symbols, points: None })
     }
 
     const fn generator(&self) -> Option<Digest32> {
@@ -69,7 +72,7 @@ impl CircuitDef {
 
     /// Its files besides the key. Circuits can share some of them.
     pub(crate) fn files(&self) -> impl Iterator<Item = Digest32> + use<> {
-        [self.constraints, self.generator(), self.symbols].into_iter().flatten()
+        [self.constraints, self.generator(), self.symbols, self.points].into_iter().flatten()
     }
 
     pub(crate) fn shares_a_file_with(&self, other: &Self) -> bool {
@@ -111,7 +114,10 @@ impl LoadedCircuit {
             [def.constraints, def.generator(), def.symbols].map(|file| file.map(&path));
         let (sources, key) = (Sources { r1cs, wasm, sym }, path(def.key));
         let (checks, limits) = (PointChecks::AlreadyDone, GENERATOR_LIMITS);
-        let prover = CircomProver::open(sources, &key, checks, TestKeys::Allow, limits)?;
+        let prover = match def.points {
+            Some(points) => CircomProver::with_points(sources, &key, &path(points))?,
+            None => CircomProver::open(sources, &key, checks, TestKeys::Allow, limits)?,
+        };
         Ok(Self::Zkey(Box::new(prover)))
     }
 

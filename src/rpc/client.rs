@@ -9,6 +9,8 @@
 use super::transfer;
 use super::wire::{self, proto};
 use super::{CONNECT_LIMIT, LEADER_KEY, MESSAGE_BYTES_MAX};
+use crate::actors::circuits::{PreparationCall, PreparationReply};
+use crate::actors::preparer::PreparationLink;
 use crate::actors::prover_pool::{CurrentCircuit, FetchError, Held, KeySource};
 use crate::actors::session::{CallError, Coordinator};
 use crate::actors::worker_registry::{
@@ -47,6 +49,8 @@ const REGISTER_LIMIT: Duration = Duration::from_secs(5);
 const HEARTBEAT_LIMIT: Duration = Duration::from_secs(3);
 /// How long a report may take. It needs a check and a quorum.
 const REPORT_LIMIT: Duration = Duration::from_secs(15);
+/// How long a call about a preparation may take. After the last piece, the leader reads all points.
+const PREPARE_LIMIT: Duration = Duration::from_secs(120);
 /// How long a coordinator may take to begin to send a key.
 const FETCH_START_LIMIT: Duration = Duration::from_secs(10);
 /// How long it may take to fetch a key, with all attempts.
@@ -412,6 +416,19 @@ impl Coordinator for RemoteCoordinator {
             let message = self.0.request(proto::DrainRequest { worker, incarnation, session });
             let call = async |mut client: WorkerClient<Channel>| client.drain(message).await;
             self.0.call(REGISTER_LIMIT, call).await.map(|_| ())
+        })
+    }
+}
+
+impl PreparationLink for RemoteCoordinator {
+    fn call(&self, call: PreparationCall) -> BoxFuture<'_, Option<PreparationReply>> {
+        // The session finds the leader. An earlier version does not know this call, which is no
+        // reason to leave the coordinator.
+        let mut client = client(&lock(&self.0.current).channel);
+        let request = self.0.request(wire::preparation::call_message(call));
+        Box::pin(async move {
+            let reply = tokio::time::timeout(PREPARE_LIMIT, client.prepare(request)).await;
+            wire::preparation::reply(reply.ok()?.ok()?.get_ref())
         })
     }
 }

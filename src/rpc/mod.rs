@@ -19,6 +19,7 @@ mod worker_text;
 pub use client::{ClientError, ClientOptions, RemoteCoordinator};
 pub(crate) use otlp::SpanExporter;
 pub use otlp::{OtlpOptions, export as export_spans};
+pub(crate) use server::serve_with;
 pub use server::{RunningRpc, ServeOptions, Topology, serve};
 
 use std::time::Duration;

@@ -8,6 +8,7 @@
 use super::transfer::{BlobServer, KeyPieces};
 use super::wire::{self, proto};
 use super::{CONNECT_LIMIT, LEADER_KEY, MESSAGE_BYTES_MAX, PING_EVERY, PING_LIMIT};
+use crate::actors::circuits::{CircuitError, CircuitService};
 use crate::actors::prover_pool::CurrentCircuit;
 use crate::actors::runtime::AskError;
 use crate::actors::worker_registry::{
@@ -78,6 +79,15 @@ pub struct RunningRpc {
 
 /// Serves workers on a bound listener. Must be called within a tokio runtime.
 pub fn serve(listener: TcpListener, options: ServeOptions) -> std::io::Result<RunningRpc> {
+    serve_with(listener, options, None)
+}
+
+/// Like [`serve`]. With `circuits`, workers also get keys to prepare.
+pub(crate) fn serve_with(
+    listener: TcpListener,
+    options: ServeOptions,
+    circuits: Option<CircuitService>,
+) -> std::io::Result<RunningRpc> {
     let addr = listener.local_addr()?;
     let (closing, is_closing) = watch::channel(false);
     let (accepted, incoming) = mpsc::channel::<Accepted>(ACCEPTED_MAX);
@@ -87,6 +97,7 @@ pub fn serve(listener: TcpListener, options: ServeOptions) -> std::io::Result<Ru
         topology: options.topology,
         authenticator: Authenticator { token: options.token, tls: options.tls },
         keys: BlobServer::new(options.keys),
+        circuits,
         closing: is_closing.clone(),
     };
     let service = WorkerServer::new(service)
@@ -147,6 +158,7 @@ struct Service {
     topology: Arc<dyn Fn() -> Topology + Send + Sync>,
     authenticator: Authenticator,
     keys: BlobServer,
+    circuits: Option<CircuitService>,
     closing: watch::Receiver<bool>,
 }
 
@@ -303,6 +315,19 @@ impl Worker for Service {
         let name = self.admit(request)?.name;
         let found = self.registry.with_ledger(|ledger| CurrentCircuit::find(ledger, &name));
         Ok(Response::new(found.map(wire::circuit_message).unwrap_or_default()))
+    }
+
+    async fn prepare(
+        &self,
+        request: Request<proto::PrepareRequest>,
+    ) -> Result<Response<proto::PrepareReply>, Status> {
+        let call = wire::preparation::call(self.admit(request)?)?;
+        let Some(circuits) = &self.circuits else { return Ok(Response::new(Default::default())) };
+        match circuits.answer_preparer(call).await {
+            Ok(reply) => Ok(Response::new(wire::preparation::reply_message(&reply))),
+            Err(CircuitError::NoLeader { .. }) => Err(not_leader((self.topology)().leader_grpc)),
+            Err(error) => Err(Status::resource_exhausted(error.to_string())),
+        }
     }
 
     async fn fetch_key(

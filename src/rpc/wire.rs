@@ -1,6 +1,8 @@
 //! The generated gRPC messages, and their translation to and from the registry's messages. Invalid
 //! fields are refused here. The error contains the field's name and never its value.
 
+pub(super) mod preparation;
+
 use super::worker_text::shown;
 use crate::actors::prover_pool::{CurrentCircuit, SelfTestProof};
 use crate::actors::worker_registry::{
@@ -113,6 +115,7 @@ pub(super) fn circuit_message(circuit: CurrentCircuit) -> proto::FilesReply {
         circuit: circuit.id.as_str().to_owned(),
         proving_key: circuit.key.0.to_vec(),
         files: circuit.files.map(|files| files_message(files, Vec::new())),
+        points: circuit.points.map(|it| it.0.to_vec()).unwrap_or_default(),
     }
 }
 
@@ -121,6 +124,7 @@ pub(super) fn circuit(reply: &proto::FilesReply) -> Option<CurrentCircuit> {
         id: CircuitId::stored(&reply.circuit).ok()?,
         key: digest(&reply.proving_key, "proving_key").ok()?,
         files: reply.files.as_ref().map(files).transpose().ok()?,
+        points: digest(&reply.points, "points").ok(),
     })
 }
 
@@ -326,6 +330,10 @@ pub(super) fn order_message(order: Order) -> proto::Order {
     use proto::order::Order as Said;
     let order = match order {
         Order::Assign(assignment) => Said::Assign(assignment_message(&assignment)),
+        Order::AssignPrepared(assignment, points) => Said::Assign(proto::Assignment {
+            points: points.0.to_vec(),
+            ..assignment_message(&assignment)
+        }),
         Order::Revoke { task, attempt } => Said::Revoke(lease_message(task, attempt)),
         Order::Reregister => Said::Reregister(proto::Reregister {}),
     };
@@ -355,6 +363,7 @@ fn assignment_message(assignment: &Assignment) -> proto::Assignment {
         proving_key: assignment.proving_key.0.to_vec(),
         input: Some(input),
         traceparent: traceparent(assignment.trace),
+        points: Vec::new(),
     }
 }
 
@@ -389,7 +398,10 @@ pub(super) fn assignment(message: proto::Assignment) -> Result<Assignment, Statu
 pub(super) fn order(message: proto::Order) -> Result<Option<Order>, Status> {
     use proto::order::Order as Said;
     Ok(match message.order {
-        Some(Said::Assign(message)) => Some(Order::Assign(Box::new(assignment(message)?))),
+        Some(Said::Assign(message)) => Some(match digest(&message.points, "points") {
+            Ok(points) => Order::AssignPrepared(Box::new(assignment(message)?), points),
+            Err(_) => Order::Assign(Box::new(assignment(message)?)),
+        }),
         Some(Said::Revoke(message)) => {
             let (task, attempt) = lease(Some(&message))?;
             Some(Order::Revoke { task, attempt })

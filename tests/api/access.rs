@@ -461,6 +461,10 @@ fn a_tenant_learns_nothing_of_anothers_circuits_and_files_and_cannot_use_them() 
     }
     let of_circuit = |circuit: &str| format!("{CIRCUITS}/{circuit}");
     is_as_unknown(&stranger, "DELETE", &of_circuit, &|_| Value::Null);
+    let preparation = |circuit: &str| format!("{CIRCUITS}/{circuit}/preparation");
+    for method in ["PUT", "DELETE"] {
+        is_as_unknown(&stranger, method, &preparation, &|_| Value::Null);
+    }
     let prove = |circuit: &str| format!("{CIRCUITS}/{circuit}/prove");
     is_as_unknown(&stranger, "POST", &prove, &|_| json!({"inputs": {}}));
     is_as_unknown(

@@ -11,6 +11,7 @@ mod failures;
 mod hosted;
 mod large_generators;
 mod offline;
+mod preparation;
 mod store;
 mod tenants;
 mod transfers;

@@ -235,6 +235,12 @@ class Circuit(TypedDict):
     """`dev` keys only suit development."""
     key_progress: NotRequired[int]
     """How much of the key is made, in percent."""
+    preparation: NotRequired[str]
+    """`waiting`, `preparing`, `checking`, `ready`, `failed` or `included`, for a prepared key."""
+    preparation_progress: NotRequired[int]
+    """How much of the preparation is done, in percent."""
+    preparation_error: NotRequired[str]
+    """Why the latest attempt at the preparation failed."""
     warnings: NotRequired[list[str]]
     """What users should know about the circuit or its key."""
 

@@ -20,7 +20,7 @@ pub struct Lab {
 pub struct Place {
     pub name: String,
     pub http: u16,
-    grpc: u16,
+    pub grpc: u16,
     pub raft: u16,
     pub data: PathBuf,
 }

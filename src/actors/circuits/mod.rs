@@ -14,6 +14,7 @@ mod checks;
 mod details_tests;
 mod downloads;
 mod errors;
+mod preparations;
 mod streamed;
 mod unused;
 mod uploads;
@@ -24,6 +25,9 @@ pub(crate) use self::checks::is_witness_checked;
 pub use self::downloads::CircuitFile;
 pub(crate) use self::downloads::Piece;
 pub use self::errors::CircuitError;
+pub(crate) use self::preparations::{
+    PreparationCall, PreparationNews, PreparationReply, PreparationView,
+};
 pub(crate) use self::streamed::{ExpectedWitness, wrong_witness};
 pub use self::unused::delete_unused_files;
 pub(crate) use self::views::key_bytes;
@@ -72,6 +76,7 @@ pub struct CircuitService {
     actor: Address<Circuits>,
     /// What the actor has loaded. Submissions read it without a message.
     loaded: watch::Receiver<Loaded>,
+    attempts: preparations::Attempts,
 }
 
 impl CircuitService {
@@ -101,7 +106,8 @@ impl CircuitService {
         loaded: watch::Receiver<Loaded>,
     ) -> Self {
         let (files, pool) = (peers.store().clone(), peers.pool().clone());
-        Self { blobs: Blobs::new(raft.clone(), peers), raft, files, pool, checks, actor, loaded }
+        let (blobs, attempts) = (Blobs::new(raft.clone(), peers), Default::default());
+        Self { blobs, raft, files, pool, checks, actor, loaded, attempts }
     }
 
     /// The same service, whose jobs count against this party's share of the threads.

@@ -10,6 +10,7 @@ use crate::ledger::{
     BlobCommand, BlobId, BlobKind, BodyKey, Digest, Ledger, Need, NeededBlob, Purpose, Staging,
     Task, TaskId, TaskState, TenantId,
 };
+use crate::proof::circom::POINTS_HEAD;
 use crate::sealing::{InputFile, OpenError};
 use crate::store::{Holding, Name, Store, digest_of, named};
 use std::collections::{BTreeMap, BTreeSet};
@@ -175,8 +176,25 @@ impl Blobs {
         }))
     }
 
+    /// Those of the files that cannot be files of circuits: inputs and prepared points.
+    pub(super) async fn inputs_and_points(
+        &self,
+        files: Vec<Digest>,
+    ) -> Result<BTreeSet<Digest>, String> {
+        let read_heads = move |store: &Store| {
+            let is_one = |digest: &Digest| {
+                let bytes = InputFile::HEAD_BYTES.max(POINTS_HEAD.len());
+                store.read(&named(*digest), 0, bytes).is_ok_and(|(head, _)| {
+                    InputFile::task_of(&head).is_some() || head.starts_with(&POINTS_HEAD)
+                })
+            };
+            files.into_iter().filter(is_one).collect()
+        };
+        self.peers.with_store(read_heads).await.map_err(|error| error.to_string())
+    }
+
     /// Those of the files that are inputs, each with the task for which it was written.
-    pub(super) async fn tasks_of_inputs(
+    async fn tasks_of_inputs(
         &self,
         files: Vec<Digest>,
     ) -> Result<BTreeMap<Digest, TaskId>, String> {

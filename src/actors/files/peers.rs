@@ -312,7 +312,7 @@ impl Peers {
     }
 
     /// The size of a file, here or on another member.
-    pub(super) async fn size_of(&self, digest: Digest) -> Option<u64> {
+    pub(crate) async fn size_of(&self, digest: Digest) -> Option<u64> {
         let here = self.with_store(move |store| store.holding(BlobId::file(digest))).await;
         if let Ok(Holding::Here(bytes)) = here {
             return Some(bytes);

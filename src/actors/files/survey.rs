@@ -89,9 +89,9 @@ impl Blobs {
             entries.retain(|entry| entry.name.digest().is_none_or(|it| ended.contains(&it)));
         } else if self.raft.with_ledger(|ledger| ledger.staged(FIRST_DAY.key).is_some()) {
             let files = entries.iter().filter_map(|entry| entry.name.digest()).collect();
-            let inputs = self.tasks_of_inputs(files).await?;
+            let released = self.inputs_and_points(files).await?;
             entries.retain(
-                |entry| !matches!(entry.name, Name::Complete(it) if !inputs.contains_key(&it)),
+                |entry| !matches!(entry.name, Name::Complete(it) if !released.contains(&it)),
             );
         }
         let delete = move || {

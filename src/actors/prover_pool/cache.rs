@@ -136,6 +136,11 @@ impl Cache {
     /// Adds a circuit, and evicts tables and circuits until all fit. The new one stays, whatever
     /// its size.
     pub(super) fn put(&mut self, def: CircuitDef, resident: Resident, evicted: &mut Evicted) {
+        if def.points.is_some() {
+            // Tasks now come with the points, so the original key would only take memory.
+            let original = CircuitDef { points: None, ..def };
+            evicted.circuits.extend(self.entries.remove(&original).map(|entry| entry.resident));
+        }
         self.uses += 1;
         let entry = Entry {
             key_bytes: resident.circuit.memory_bytes(),

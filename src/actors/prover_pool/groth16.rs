@@ -1,6 +1,8 @@
 //! The real prover: Groth16 for every circuit. It loads the circuit unless the cache has it, waits
 //! for threads and memory, and proves. Everything here blocks, and runs on the pool's threads.
 
+mod prepared;
+
 use super::admission::{Admission, Limits};
 use super::cache::{Held, Resident};
 use super::disk::{Disk, KeySource, LargeInput, unavailable};
@@ -10,8 +12,8 @@ use super::threads::Threads;
 use super::{Made, ProofMaker, Prove, circuit_label, record_phases};
 use crate::actors::key_keeper::KeygenExecutor;
 use crate::common::lock;
-use crate::ledger::{CircuitId, FailureCause, FailureKind};
-use crate::proof::circom::{CircomError, Refusal, memory_of_key};
+use crate::ledger::{CircuitId, Digest, FailureCause, FailureKind};
+use crate::proof::circom::{CircomError, Refusal, memory_of_key, memory_with_points};
 use crate::proof::circuit::{
     CircuitDef, LoadedCircuit, NamedFiles, Proof, ProofError, WitnessSource, input_bytes,
 };
@@ -40,6 +42,7 @@ pub struct Groth16Prover {
     /// The memory that one circuit may need.
     circuit_bytes_max: u64,
     tester: SelfTester,
+    points: prepared::Points,
 }
 
 impl Groth16Prover {
@@ -53,6 +56,7 @@ impl Groth16Prover {
             threads: Arc::new(Threads::new(limits.threads)),
             circuit_bytes_max: u64::MAX,
             tester: SelfTester::default(),
+            points: prepared::Points::default(),
         }
     }
 
@@ -127,6 +131,42 @@ impl Groth16Prover {
         self.resources.held().clone()
     }
 
+    fn prove(
+        &self,
+        request: &Prove,
+        def: CircuitDef,
+        started: &dyn Fn(),
+    ) -> Result<Made, FailureCause> {
+        let Prove { circuit: name, input, stop, .. } = request;
+        let ticket = self.resources.ticket();
+        let large = self.disk.large_input(input_bytes(input), &ticket)?;
+        let bytes = large.as_ref().map_or(input_bytes(input).len() as u64, |large| large.bytes);
+        let Opened { resident, bound, threads, tables_bytes_max, evicted } =
+            self.open(&ticket, (name, def), Some(bytes.saturating_mul(INPUT_COPIES)), stop)?;
+        drop(evicted);
+        let began = Instant::now();
+        let threads = wait(&threads, stop).map_err(stopped)?;
+        let waited = began.elapsed();
+        started();
+        let large = large.map(LargeInput::read).transpose()?;
+        let input = (input, large.as_ref().map(|content| content.as_slice()));
+        let prove = || resident.circuit.prove(input, &bound, stop, &|| began.elapsed());
+        let made = self.threads.run(threads, prove).map_err(no_threads)?;
+        let (proof, times) = made.map_err(|error| failure(&error))?;
+        let (made, check) = match proof {
+            Proof::Checked(proof) => {
+                let took = proof.took();
+                (Made::Checked(proof), took)
+            }
+            Proof::WithSignals(proof) => (Made::OfUserCircuit(proof), Duration::ZERO),
+        };
+        record_phases(resident.circuit.label(), waited, &times, check);
+        if let Some(bytes_max) = tables_bytes_max {
+            self.make_tables(ticket, resident, bytes_max);
+        }
+        Ok(made)
+    }
+
     /// Gets a circuit from the cache, or loads it. See [`Ticket::open`].
     fn open(
         &self,
@@ -164,14 +204,19 @@ impl Groth16Prover {
         let files: Vec<Digest32> = def.files().chain([def.key]).collect();
         let pins = self.disk.files(&files, ticket)?;
         let path = |file: Digest32| self.disk.store.path(&file);
-        let needed = memory_of_key(&path(def.key))
+        let needed = match def.points {
+            Some(points) => memory_with_points(&path(def.key), &path(points)).map_err(Into::into),
+            None => memory_of_key(&path(def.key)),
+        };
+        let needed = needed
             .map_err(|error| FailureCause::new(FailureKind::CircuitUnusable, &error.to_string()))?;
         self.reserve(ticket, needed, stop)?;
         let circuit = LoadedCircuit::of_files(def, path).map_err(|it| load_failure(&it))?;
         Ok(Resident { circuit, files: self.disk.keep(pins) })
     }
 
-    /// Reserves free memory for a load. If too little is free, idle circuits leave the memory.
+    /// Reserves free memory for a load. If too little is free, idle circuits leave the memory, and
+    /// then a preparation.
     fn reserve(&self, ticket: &Ticket, bytes: u64, stop: &Stop) -> Result<(), FailureCause> {
         let lacking = |free_bytes: u64| {
             let (needed, free) = (bytes.div_ceil(1 << 20), free_bytes >> 20);
@@ -184,9 +229,11 @@ impl Groth16Prover {
         }
         loop {
             let free_bytes = memory().map_or(u64::MAX, |memory| memory.free_bytes);
+            let free_bytes = free_bytes.saturating_sub(self.points.reserved_bytes());
             match ticket.reserve(bytes, free_bytes, stop).map_err(stopped)? {
                 Room::Reserved => return Ok(()),
                 Room::Changed(evicted) => drop(evicted),
+                Room::Lacking if self.points.yield_memory() => {}
                 Room::Lacking => return Err(lacking(free_bytes)),
             }
         }
@@ -242,36 +289,16 @@ impl ProofMaker for Groth16Prover {
     }
 
     fn make_noting_start(&self, request: &Prove, started: &dyn Fn()) -> Result<Made, FailureCause> {
-        let Prove { circuit: name, proving_key, input, stop } = request;
-        let def = CircuitDef::new(name.as_str(), named(*proving_key), NamedFiles::of(input));
-        let def = def.ok_or_else(|| unavailable("this version does not have the circuit"))?;
-        let ticket = self.resources.ticket();
-        let large = self.disk.large_input(input_bytes(input), &ticket)?;
-        let bytes = large.as_ref().map_or(input_bytes(input).len() as u64, |large| large.bytes);
-        let Opened { resident, bound, threads, tables_bytes_max, evicted } =
-            self.open(&ticket, (name, def), Some(bytes.saturating_mul(INPUT_COPIES)), stop)?;
-        drop(evicted);
-        let began = Instant::now();
-        let threads = wait(&threads, stop).map_err(stopped)?;
-        let waited = began.elapsed();
-        started();
-        let large = large.map(LargeInput::read).transpose()?;
-        let input = (input, large.as_ref().map(|content| content.as_slice()));
-        let prove = || resident.circuit.prove(input, &bound, stop, &|| began.elapsed());
-        let made = self.threads.run(threads, prove).map_err(no_threads)?;
-        let (proof, times) = made.map_err(|error| failure(&error))?;
-        let (made, check) = match proof {
-            Proof::Checked(proof) => {
-                let took = proof.took();
-                (Made::Checked(proof), took)
-            }
-            Proof::WithSignals(proof) => (Made::OfUserCircuit(proof), Duration::ZERO),
-        };
-        record_phases(resident.circuit.label(), waited, &times, check);
-        if let Some(bytes_max) = tables_bytes_max {
-            self.make_tables(ticket, resident, bytes_max);
-        }
-        Ok(made)
+        self.prove(request, definition(request)?, started)
+    }
+
+    fn make_with_points(
+        &self,
+        request: &Prove,
+        points: Digest,
+        started: &dyn Fn(),
+    ) -> Result<Made, FailureCause> {
+        self.prove_with_points(request, points, started)
     }
 
     fn held_keys(&self) -> BTreeSet<CircuitId> {
@@ -305,6 +332,12 @@ impl KeygenExecutor for Groth16Prover {
             work();
         }
     }
+}
+
+fn definition(request: &Prove) -> Result<CircuitDef, FailureCause> {
+    let Prove { circuit, proving_key, input, .. } = request;
+    let def = CircuitDef::new(circuit.as_str(), named(*proving_key), NamedFiles::of(input));
+    def.ok_or_else(|| unavailable("this version does not have the circuit"))
 }
 
 fn stopped(_: Stopped) -> FailureCause {

@@ -125,6 +125,20 @@ pub trait ProofMaker: Send + Sync + 'static {
         self.make(request)
     }
 
+    /// Like [`Self::make_noting_start`], for a key that has a file of prepared points. They only
+    /// save time, so a prover may ignore them.
+    ///
+    /// # Errors
+    /// As for [`Self::make`]. The points are never the cause.
+    fn make_with_points(
+        &self,
+        request: &Prove,
+        _points: Digest,
+        started: &dyn Fn(),
+    ) -> Result<Made, FailureCause> {
+        self.make_noting_start(request, started)
+    }
+
     /// The circuits whose key is in memory.
     fn held_keys(&self) -> BTreeSet<CircuitId>;
 
@@ -151,6 +165,7 @@ pub trait ProofMaker: Send + Sync + 'static {
 #[rtype(result = "Result<Proven, NoProof>")]
 struct MakeProof {
     request: Prove,
+    points: Option<Digest>,
     started: Arc<Notify>,
 }
 
@@ -167,17 +182,18 @@ pub struct ProverPoolHandle {
 
 impl ProverPoolHandle {
     pub async fn prove(&self, request: Prove) -> Result<Proven, NoProof> {
-        self.prove_noting_start(request, || {}).await
+        self.prove_noting_start(request, None, || {}).await
     }
 
     /// Like [`Self::prove`]. Calls `on_start` if the proof starts, before it returns.
     pub(super) async fn prove_noting_start(
         &self,
         request: Prove,
+        points: Option<Digest>,
         on_start: impl FnOnce(),
     ) -> Result<Proven, NoProof> {
         let started = Arc::new(Notify::new());
-        let message = MakeProof { request, started: Arc::clone(&started) };
+        let message = MakeProof { request, points, started: Arc::clone(&started) };
         let mut answer = pin!(self.address.ask(message, WAIT_LIMIT));
         let early = tokio::select! {
             biased;
@@ -289,7 +305,7 @@ impl Handler<Ask<Prove>> for ProverPool {
     type Result = ();
 
     fn handle(&mut self, Ask { message, reply }: Ask<Prove>, context: &mut Self::Context) {
-        let message = MakeProof { request: message, started: Arc::default() };
+        let message = MakeProof { request: message, points: None, started: Arc::default() };
         <Self as Handler<Ask<MakeProof>>>::handle(self, Ask { message, reply }, context);
     }
 }
@@ -301,13 +317,17 @@ impl Handler<Ask<MakeProof>> for ProverPool {
         let (pool, maker, running) =
             (self.pool.clone(), Arc::clone(&self.maker), self.running.clone());
         actix_rt::spawn(async move {
-            let Ask { message: MakeProof { request: message, started }, reply } = ask;
+            let Ask { message: MakeProof { request: message, points, started }, reply } = ask;
             let stop = message.stop.clone();
             let circuit = circuit_label(&message.circuit);
             let job = move || {
                 let began = Instant::now();
                 let _running = Running::enter(&running);
-                let made = maker.make_noting_start(&message, &|| started.notify_one());
+                let started = || started.notify_one();
+                let made = match points {
+                    Some(points) => maker.make_with_points(&message, points, &started),
+                    None => maker.make_noting_start(&message, &started),
+                };
                 let took = began.elapsed();
                 (maker.label(&message), made.map(|proof| Proven { proof, took }))
             };

@@ -24,6 +24,8 @@ pub(crate) struct CurrentCircuit {
     pub(crate) id: CircuitId,
     pub(crate) key: Digest,
     pub(crate) files: Option<NamedFiles>,
+    /// The prepared points of the key.
+    pub(crate) points: Option<Digest>,
 }
 
 impl CurrentCircuit {
@@ -44,7 +46,8 @@ impl CurrentCircuit {
             generator: circuit.generator.as_ref().map(|file| named(file.digest)),
             symbols: circuit.symbols.as_ref().map(|file| named(file.digest)),
         });
-        Some(Self { key: ledger.circuit(&id)?.proving_key, id, files })
+        let points = ledger.preparation(&id).and_then(|it| it.points());
+        Some(Self { key: ledger.circuit(&id)?.proving_key, id, files, points })
     }
 }
 
@@ -98,10 +101,14 @@ impl Preloader {
     async fn load(&self, name: String) -> Result<(), String> {
         let (find, prover) = (Arc::clone(&self.find), Arc::clone(&self.prover));
         let load = move || -> Result<(), String> {
-            let CurrentCircuit { id, key, files } =
+            let CurrentCircuit { id, key, files, points } =
                 find(&name).ok_or("no coordinator has named a key for it")?;
             let def = CircuitDef::new(id.as_str(), named(key), files);
             let def = def.ok_or("this version does not have the circuit")?;
+            let prepared = CircuitDef { points: points.map(named), ..def };
+            if points.is_some() && prover.load_ahead(&id, prepared).is_ok() {
+                return Ok(());
+            }
             prover.load_ahead(&id, def).map_err(|cause| cause.message().to_owned())
         };
         self.thread.run(load).await.map_err(|error| error.to_string())?

@@ -6,7 +6,7 @@
 
 use super::shares::Party;
 use crate::common::lock;
-use crate::proof::wipe_stack;
+use crate::proof::{Stop, wipe_stack};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
@@ -74,10 +74,44 @@ pub(crate) fn on_own_threads<T: Send>(
     Ok(result)
 }
 
+/// Runs long work on a rayon pool of one thread, and waits for it. On Linux, that thread has the
+/// lowest priority, so it takes little from others. If the work panics, this panics.
+pub(crate) fn on_idle_thread<T: Send>(
+    name: &'static str,
+    work: impl FnOnce() -> T + Send,
+) -> Result<T, rayon::ThreadPoolBuildError> {
+    on_own_threads(name, Party::Node, 1, || {
+        // Other systems would lower the whole process.
+        #[cfg(target_os = "linux")]
+        if let Err(error) = rustix::process::setpriority_process(None, 19) {
+            tracing::warn!(name, %error, "a thread keeps its usual priority");
+        }
+        work()
+    })
+}
+
+/// Stops work on another thread when its result is not wanted any more.
+pub(crate) struct StopOnDrop(pub(crate) Stop);
+
+impl Drop for StopOnDrop {
+    fn drop(&mut self) {
+        self.0.stop();
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::ledger::TenantId;
+
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn only_the_idle_thread_gets_the_lowest_priority() {
+        let priority = || rustix::process::getpriority_process(None).ok();
+        let before = priority();
+        let inside = on_idle_thread("test", || (rayon::current_num_threads(), priority()));
+        assert_eq!((inside.ok(), priority()), (Some((1, Some(19))), before));
+    }
 
     #[test]
     fn a_tenant_has_all_threads_unless_another_one_was_active_a_moment_ago() {

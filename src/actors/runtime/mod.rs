@@ -17,7 +17,7 @@ mod shares;
 mod wiping;
 
 pub(crate) use cache::{Cache, Usage};
-pub(crate) use cores::on_own_threads;
+pub(crate) use cores::{StopOnDrop, on_idle_thread, on_own_threads};
 pub use cpu_pool::{CpuPool, JobError};
 pub use guardian::{GivenUp, Guardian, GuardianHandle, Supervised, Thread};
 pub use loops::Loops;

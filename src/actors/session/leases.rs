@@ -7,7 +7,7 @@ use crate::actors::prover_pool::self_test::challenge;
 use crate::actors::prover_pool::{NoProof, Prove, Proven, ProverPoolHandle};
 use crate::actors::worker_registry::{Assignment, LeaseName, News, Report};
 use crate::common::lock;
-use crate::ledger::WorkerId;
+use crate::ledger::{Digest, WorkerId};
 use crate::planted::{Defect, is_planted};
 use crate::proof::Stop;
 use crate::telemetry::trace::{self, Span, SpanKind, TraceContext};
@@ -57,7 +57,7 @@ impl ProofJob {
     pub(super) async fn run(
         self,
         pool: ProverPoolHandle,
-        assignment: Assignment,
+        (assignment, points): (Assignment, Option<Digest>),
         slot: OwnedSemaphorePermit,
         revoked: Arc<Notify>,
     ) {
@@ -70,7 +70,7 @@ impl ProofJob {
         let trace = Some(span.context());
         let mut notes_start = None;
         let on_start = || notes_start = Some(self.note_start(trace));
-        let proven = prove(&pool, assignment, &revoked, on_start).await;
+        let proven = prove(&pool, assignment, points, &revoked, on_start).await;
         let self_test = match &proven {
             Err(NoProof::Failed(cause)) if cause.kind.is_verdict() => {
                 pool.self_test(challenge(task, attempt)).await
@@ -163,13 +163,14 @@ impl ProofJob {
 async fn prove(
     pool: &ProverPoolHandle,
     assignment: Assignment,
+    points: Option<Digest>,
     revoked: &Notify,
     on_start: impl FnOnce(),
 ) -> Result<Proven, NoProof> {
     let Assignment { circuit, proving_key, input, .. } = assignment;
     let stop = Stop::new();
     let request = Prove { circuit, proving_key, input, stop: stop.clone() };
-    let mut proving = pin!(pool.prove_noting_start(request, on_start));
+    let mut proving = pin!(pool.prove_noting_start(request, points, on_start));
     tokio::select! {
         biased;
         proven = &mut proving => proven,

@@ -18,7 +18,7 @@ use super::worker_registry::{
     WorkerLink, WorkerRegistryHandle, WorkerStanding,
 };
 use crate::common::Pause;
-use crate::ledger::{CircuitId, Incarnation, Rejection, WorkerId};
+use crate::ledger::{CircuitId, Digest, Incarnation, Rejection, WorkerId};
 use actix::{Actor, ActorFutureExt, AsyncContext, Context, Handler, Message, SpawnHandle};
 use futures_util::future::BoxFuture;
 use leases::{Held, ProofJob};
@@ -49,6 +49,7 @@ pub struct WorkerProfile {
 #[derive(Clone)]
 pub struct SessionHandle {
     address: Address<Session>,
+    number: u64,
     held: Held,
     slots: Arc<Semaphore>,
     state: watch::Receiver<Option<Incarnation>>,
@@ -70,6 +71,11 @@ pub struct SessionStatus {
 }
 
 impl SessionHandle {
+    /// The random number by which coordinators know this process.
+    pub(super) const fn number(&self) -> u64 {
+        self.number
+    }
+
     /// Waits until the worker is registered.
     pub async fn registered(&self) {
         // The sender lives as long as the session's factory, and so longer than any caller.
@@ -198,6 +204,7 @@ impl Session {
         address_sender.send_replace(Some(address.clone()));
         SessionHandle {
             address,
+            number,
             held,
             slots,
             state: state.subscribe(),
@@ -348,7 +355,7 @@ impl Session {
         }
     }
 
-    fn take(&self, assignment: Assignment) {
+    fn take(&self, assignment: Assignment, points: Option<Digest>) {
         let lease = (assignment.task, assignment.attempt);
         let Some(revoked) = self.held.add(lease) else { return };
         let proof_job = self.proof_job(lease);
@@ -366,7 +373,7 @@ impl Session {
                     slot = slots.acquire_owned() => slot,
                 };
                 match slot {
-                    Ok(slot) => proof_job.run(pool, assignment, slot, revoked).await,
+                    Ok(slot) => proof_job.run(pool, (assignment, points), slot, revoked).await,
                     // The drain has begun, so a lease that was not begun is returned.
                     Err(_) => proof_job.give_back().await,
                 }
@@ -394,7 +401,8 @@ impl Handler<Order> for Session {
 
     fn handle(&mut self, order: Order, context: &mut Self::Context) {
         match order {
-            Order::Assign(assignment) => self.take(*assignment),
+            Order::Assign(assignment) => self.take(*assignment, None),
+            Order::AssignPrepared(assignment, points) => self.take(*assignment, Some(points)),
             Order::Revoke { task, attempt } => {
                 // A proof in progress stops between two of its phases.
                 self.held.revoke((task, attempt));

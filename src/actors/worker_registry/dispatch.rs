@@ -85,11 +85,11 @@ async fn dispatch(
         "leased a task"
     );
     let give_back = |worker| Command::ReturnLease { task, attempt, worker, at: parts.raft.now() };
-    let assignment = assignment(parts, task, attempt, span.context()).await;
+    let order = order(parts, task, attempt, span.context()).await;
     turn.take().await;
-    let command = match assignment {
-        Ok(Some(assignment)) => {
-            match link.map(|link| link.push(Order::Assign(Box::new(assignment)))) {
+    let command = match order {
+        Ok(Some(order)) => {
+            match link.map(|link| link.push(order)) {
                 Some(Ok(())) => return,
                 Some(Err(_)) => {
                     // The registry must know this first. Otherwise the returned lease would go to
@@ -124,20 +124,22 @@ enum DispatchError {
     NotNow(String),
 }
 
-async fn assignment(
+async fn order(
     parts: &Parts,
     task: TaskId,
     attempt: Attempt,
     span: TraceContext,
-) -> Result<Option<Assignment>, DispatchError> {
+) -> Result<Option<Order>, DispatchError> {
     let find = |ledger: &Ledger| {
         let record = ledger
             .task(task)
             .filter(|t| t.lease().is_some_and(|lease| lease.attempt == attempt))?;
         let circuit = ledger.key_of(record)?;
-        Some((record.circuit.clone(), circuit.proving_key))
+        Some((record.circuit.clone(), circuit.proving_key, ledger.points_for(record)))
     };
-    let Some((circuit, proving_key)) = parts.raft.with_ledger(find) else { return Ok(None) };
+    let Some((circuit, proving_key, points)) = parts.raft.with_ledger(find) else {
+        return Ok(None);
+    };
     let not_now = |error: &dyn std::error::Error| DispatchError::NotNow(error.to_string());
     let sealed = parts.raft.body(BodyKey::Input(task)).await.map_err(|error| not_now(&error))?;
     let Some(sealed) = sealed else { return Ok(None) };
@@ -147,5 +149,10 @@ async fn assignment(
         OpenInputError::Sealed(OpenError::UnknownKey) => not_now(&error),
         _ => DispatchError::Unreadable(error.to_string()),
     })?;
-    Ok(Some(Assignment { task, attempt, circuit, proving_key, input, trace: Some(span) }))
+    let assignment =
+        Box::new(Assignment { task, attempt, circuit, proving_key, input, trace: Some(span) });
+    Ok(Some(match points {
+        Some(points) => Order::AssignPrepared(assignment, points),
+        None => Order::Assign(assignment),
+    }))
 }

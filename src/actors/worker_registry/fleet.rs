@@ -784,6 +784,8 @@ pub enum Order {
     Revoke { task: TaskId, attempt: Attempt },
     /// This coordinator does not know the worker any more. It must register again.
     Reregister,
+    /// Prove this task. The file with this digest has prepared points of its key.
+    AssignPrepared(Box<Assignment>, Digest),
 }
 
 #[derive(Debug)]

@@ -181,8 +181,12 @@ enum ZkeyCommand {
     #[command(subcommand)]
     Export(ExportCommand),
     /// Write a copy of a proving key that makes the same proofs in less time
-    #[command(after_help = "Example:
-  zkpnet zkey prepare circuit.zkey prepared.zkey --r1cs circuit.r1cs")]
+    #[command(
+        after_help = "This takes minutes: about 5 CPU minutes for 2^18 constraints, and 40 for 2^21.
+
+Example:
+  zkpnet zkey prepare circuit.zkey prepared.zkey --r1cs circuit.r1cs"
+    )]
     Prepare(PrepareArgs),
 }
 

@@ -3,7 +3,7 @@
 use super::catch_up::read_current;
 use super::formats::{Format, key_warning};
 use super::snarkjs::SnarkjsKey;
-use crate::actors::circuits::{UserCircuitView, owner_of};
+use crate::actors::circuits::{PreparationView, UserCircuitView, owner_of};
 use crate::actors::runtime::{Cache, Party};
 use crate::actors::tasks::{CircuitView, TaskError};
 use crate::http::access::Caller;
@@ -80,6 +80,27 @@ pub(in crate::http) struct CircuitDocument {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required = false, nullable = false, example = "dev")]
     pub(in crate::http) key_origin: Option<String>,
+    /// The state of the key's preparation: `waiting`, `preparing`, `checking`, `ready` or `failed`.
+    /// It is `included` for a key that was added with its points; lists leave that out.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false, example = "ready")]
+    preparation: Option<&'static str>,
+    /// How much of the preparation is done, in percent. Only the leader tells this.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    preparation_progress: Option<u8>,
+    /// Why the latest attempt at the preparation failed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    preparation_error: Option<String>,
+}
+
+impl CircuitDocument {
+    fn with_preparation(self, view: Option<PreparationView>) -> Self {
+        let Some(PreparationView { state, percent, failure }) = view else { return self };
+        let preparation = Some(state);
+        Self { preparation, preparation_progress: percent, preparation_error: failure, ..self }
+    }
 }
 
 /// An input of a user's circuit.
@@ -174,7 +195,11 @@ pub(in crate::http) async fn known(
         let mut circuits: Vec<_> =
             state.tasks.circuits().await?.into_iter().map(CircuitDocument::from).collect();
         if let Some(users) = &state.circuits {
-            circuits.extend(users.list(caller.tenant).into_iter().map(CircuitDocument::from));
+            circuits.extend(users.list(caller.tenant).into_iter().map(|view| {
+                let key = view.key.as_ref();
+                let preparation = key.and_then(|key| users.preparation(&key.id, key.proving_key));
+                CircuitDocument::from(view).with_preparation(preparation)
+            }));
         }
         Ok(circuits)
     })
@@ -213,7 +238,15 @@ pub(in crate::http) async fn one(
 ) -> Result<CircuitDocument, Problem> {
     let find = async || {
         Ok(match user_circuit(state, caller, name) {
-            Some(view) => (view.circuit.id.clone(), view.into()),
+            Some(view) => {
+                let preparation = match state.circuits.as_ref().zip(view.key.as_ref()) {
+                    Some((users, key)) => {
+                        users.preparation_or_included(&key.id, key.proving_key).await
+                    }
+                    None => None,
+                };
+                (view.circuit.id.clone(), CircuitDocument::from(view).with_preparation(preparation))
+            }
             None => {
                 let view = found(state, name).await?;
                 (view.id.clone(), view.into())
@@ -406,6 +439,9 @@ impl From<UserCircuitView> for CircuitDocument {
             proving_key: registered.map(|key| key.proving_key.to_string()),
             verifying_key: registered.map(|key| key.verifying_key.to_string()),
             key_origin: registered.map(|key| key.key_origin.to_string()),
+            preparation: None,
+            preparation_progress: None,
+            preparation_error: None,
         }
     }
 }
@@ -429,6 +465,9 @@ impl From<CircuitView> for CircuitDocument {
             proving_key: registered.map(|circuit| circuit.proving_key.to_string()),
             verifying_key: registered.map(|circuit| circuit.verifying_key.to_string()),
             key_origin: registered.map(|circuit| circuit.key_origin.to_string()),
+            preparation: None,
+            preparation_progress: None,
+            preparation_error: None,
         }
     }
 }

@@ -14,6 +14,7 @@ pub(super) mod hosted;
 pub(crate) mod iden3;
 pub(super) mod keys;
 pub(super) mod merkle;
+pub(super) mod preparation;
 pub(super) mod proofs;
 pub(super) mod prove;
 pub(super) mod replace_key;

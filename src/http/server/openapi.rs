@@ -6,8 +6,8 @@
 
 use crate::http::access::{Permission, rule};
 use crate::http::api::{
-    batch, circuits, cluster, events, files, health, hosted, iden3, keys, merkle, proofs, prove,
-    replace_key, tasks, uploads, user_circuits, verify, webhooks,
+    batch, circuits, cluster, events, files, health, hosted, iden3, keys, merkle, preparation,
+    proofs, prove, replace_key, tasks, uploads, user_circuits, verify, webhooks,
 };
 use crate::http::auth::browser::wants_page;
 use crate::http::dashboard;
@@ -48,6 +48,8 @@ use utoipa::{Modify, OpenApi};
         user_circuits::add,
         user_circuits::file,
         user_circuits::remove,
+        preparation::request,
+        preparation::cancel,
         prove::prove,
         proofs::export_proof,
         hosted::get_team,

@@ -5,8 +5,8 @@
 
 use super::openapi::{first_page, openapi};
 use crate::http::api::{
-    batch, circuits, cluster, events, files, health, hosted, iden3, keys, merkle, proofs, prove,
-    replace_key, tasks, uploads, user_circuits, verify, webhooks,
+    batch, circuits, cluster, events, files, health, hosted, iden3, keys, merkle, preparation,
+    proofs, prove, replace_key, tasks, uploads, user_circuits, verify, webhooks,
 };
 use crate::http::dashboard;
 use crate::http::problem::{Problem, ProblemCode};
@@ -41,6 +41,7 @@ pub(super) fn configure(config: &mut web::ServiceConfig) {
         .service(get("/api/v1/circuits/{id}/verifying-key", circuits::verifying_key))
         .service(get("/api/v1/circuits/{id}/files/{kind}", user_circuits::file))
         .service(post("/api/v1/circuits/{id}/replace-key", replace_key::replace_zkey))
+        .service(preparation_of_circuit())
         .service(get("/api/v1/usage", keys::usage))
         .service(
             get("/api/v1/keys", keys::list)
@@ -78,6 +79,13 @@ pub(super) fn configure(config: &mut web::ServiceConfig) {
         .service(get("/metrics", health::metrics))
         .service(get("/openapi.json", openapi))
         .default_service(web::to(unknown_path));
+}
+
+fn preparation_of_circuit() -> Resource {
+    web::resource("/api/v1/circuits/{id}/preparation")
+        .route(web::put().to(preparation::request))
+        .route(web::delete().to(preparation::cancel))
+        .default_service(web::to(only_put_or_delete))
 }
 
 fn configure_dashboard(config: &mut web::ServiceConfig) {

@@ -1,7 +1,6 @@
 //! The keys of users' circuits: making one, its size in memory, and how far it can be trusted.
 
-use std::fs::File;
-use std::io::{Seek, Write};
+use std::io::{Read, Seek, Write};
 use std::path::Path;
 
 use rand_core::OsRng;
@@ -44,13 +43,20 @@ pub fn memory_of_key(key: &Path) -> Result<u64, FileRefused> {
     Ok(memory_with_key(&mut open_key(key)?)?)
 }
 
-pub(super) fn memory_with_key(key: &mut Zkey<File>) -> Result<u64, Refusal> {
+pub(super) fn memory_with_key(key: &mut Zkey<impl Read + Seek>) -> Result<u64, Refusal> {
     memory_to_prove_with(key, THREADS_ASSUMED).map_err(|error| Refusal::of_key(&error))
 }
 
 /// Refuses a prepared key whose check would take more than `free_bytes` of memory.
 pub(crate) fn require_memory_to_check(key: &Path, free_bytes: u64) -> Result<(), Refusal> {
-    let needed = circom::memory_to_check_prepared(&open_key(key)?);
+    require_memory_for(&open_key(key)?, free_bytes)
+}
+
+pub(super) fn require_memory_for(
+    key: &Zkey<impl Read + Seek>,
+    free_bytes: u64,
+) -> Result<(), Refusal> {
+    let needed = circom::memory_to_check_prepared(key);
     if needed <= free_bytes {
         return Ok(());
     }

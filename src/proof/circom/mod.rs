@@ -10,6 +10,7 @@ mod files;
 mod inspection;
 mod keys;
 mod outline;
+mod points;
 mod prover;
 mod scan;
 mod witness;
@@ -23,6 +24,10 @@ pub(crate) use self::inspection::{Inspection, inspect};
 pub(crate) use self::keys::{check_key_secret, require_memory_to_check};
 pub use self::keys::{
     make_key, memory_of_circuit, memory_of_key, verifier_of_key, verify_ceremony,
+};
+pub(crate) use self::points::{
+    POINTS_HEAD, check_points, make_points, memory_with_points, points_cost,
+    require_memory_to_check_points,
 };
 pub use self::prover::{CircomError, CircomProof, CircomProver};
 pub(crate) use self::scan::WitnessScan;

@@ -1,15 +1,18 @@
 //! A user's circuit with its key, from inputs to a verified proof. Workers and the commands without
 //! a service both prove with it.
 
+use std::io::{Read, Seek};
 use std::path::Path;
 use std::time::Duration;
 
 use rand_core::OsRng;
 use thiserror::Error;
+use zkpnet_circom::Zkey;
 use zkpnet_witness::Limits;
 
 use super::description::{Description, WitnessError};
 use super::files::{CircuitPaths, FileRefused, Refusal, Sources, open_key};
+use super::points::open_with_points;
 use super::witness::{GENERATOR_LIMITS, Log, WitnessMaker};
 use crate::proof::groth16::circom::{PointChecks, ProveError, Prover, TestKeys, Verifier};
 use crate::proof::groth16::{MemoryBound, PhaseTimes, Stop};
@@ -67,7 +70,26 @@ impl CircomProver {
         limits: Limits,
     ) -> Result<Self, Refusal> {
         // A key of another kind is named before anything is compiled.
-        let file = open_key(key)?;
+        Self::open_file(sources, (key, open_key(key)?), checks, test_keys, limits)
+    }
+
+    /// Loads a key with a file of prepared points. A coordinator has checked both.
+    pub(crate) fn with_points(
+        sources: Sources,
+        key: &Path,
+        points: &Path,
+    ) -> Result<Self, Refusal> {
+        let (file, checks) = (open_with_points(key, points)?, PointChecks::AlreadyDone);
+        Self::open_file(sources, (key, file), checks, TestKeys::Allow, GENERATOR_LIMITS)
+    }
+
+    fn open_file(
+        sources: Sources,
+        (key, file): (&Path, Zkey<impl Read + Seek>),
+        checks: PointChecks,
+        test_keys: TestKeys,
+        limits: Limits,
+    ) -> Result<Self, Refusal> {
         let (mut maker, r1cs) = WitnessMaker::open(sources, Some(key), limits)?;
         let prover = Prover::open(r1cs.as_ref(), file, checks, test_keys);
         let prover = prover.map_err(|error| Refusal::of_key(&error))?;

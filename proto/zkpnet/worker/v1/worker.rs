@@ -97,6 +97,10 @@ pub struct Assignment {
     /// The span that the proof belongs to, in the format of W3C Trace Context. Empty if there is none.
     #[prost(string, tag = "5")]
     pub traceparent: ::prost::alloc::string::String,
+    /// SHA-256 of a file with prepared points of the key, which FetchKey returns. Empty if there is
+    /// none. If anything fails with them, the worker proves with the key alone.
+    #[prost(bytes = "vec", tag = "7")]
+    pub points: ::prost::alloc::vec::Vec<u8>,
     /// Secret: must not be logged, and must be wiped after use.
     #[prost(oneof = "assignment::Input", tags = "4, 6")]
     pub input: ::core::option::Option<assignment::Input>,
@@ -272,6 +276,72 @@ pub struct FilesReply {
     /// The files of a user's circuit, without inputs.
     #[prost(message, optional, tag = "3")]
     pub files: ::core::option::Option<UserInput>,
+    /// As in Assignment.
+    #[prost(bytes = "vec", tag = "4")]
+    pub points: ::prost::alloc::vec::Vec<u8>,
+}
+/// One attempt to prepare a key.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PreparationJob {
+    #[prost(string, tag = "1")]
+    pub circuit: ::prost::alloc::string::String,
+    /// SHA-256 of the original key.
+    #[prost(bytes = "vec", tag = "2")]
+    pub proving_key: ::prost::alloc::vec::Vec<u8>,
+    /// As in UserInput. The key stands in for a missing file.
+    #[prost(bytes = "vec", tag = "3")]
+    pub constraints: ::prost::alloc::vec::Vec<u8>,
+    #[prost(uint32, tag = "4")]
+    pub attempt: u32,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PrepareRequest {
+    #[prost(string, tag = "1")]
+    pub worker: ::prost::alloc::string::String,
+    /// As in HeartbeatRequest.
+    #[prost(fixed64, tag = "2")]
+    pub session: u64,
+    /// The memory that it has for a new job, in bytes. 0: it takes none now.
+    #[prost(uint64, tag = "3")]
+    pub memory_bytes: u64,
+    /// The job that it has, if any.
+    #[prost(message, optional, tag = "4")]
+    pub job: ::core::option::Option<PreparationJob>,
+    #[prost(oneof = "prepare_request::News", tags = "5, 6, 7")]
+    pub news: ::core::option::Option<prepare_request::News>,
+}
+/// Nested message and enum types in `PrepareRequest`.
+pub mod prepare_request {
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum News {
+        #[prost(uint32, tag = "5")]
+        Percent(u32),
+        #[prost(string, tag = "6")]
+        Failure(::prost::alloc::string::String),
+        /// The worker keeps the points, and goes on calling, until the reply no longer names the job.
+        #[prost(message, tag = "7")]
+        Piece(super::PointsPiece),
+    }
+}
+/// A piece of the sections 100 to 103 of a prepared key. An empty one only asks for `received`.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PointsPiece {
+    /// SHA-256 of all pieces.
+    #[prost(bytes = "vec", tag = "1")]
+    pub digest: ::prost::alloc::vec::Vec<u8>,
+    #[prost(uint64, tag = "2")]
+    pub offset: u64,
+    #[prost(bytes = "vec", tag = "3")]
+    pub bytes: ::prost::alloc::vec::Vec<u8>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PrepareReply {
+    /// The job that the worker should have. It drops any other.
+    #[prost(message, optional, tag = "1")]
+    pub job: ::core::option::Option<PreparationJob>,
+    /// Where the next piece must begin.
+    #[prost(uint64, tag = "2")]
+    pub received: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct FetchKeyRequest {
@@ -587,6 +657,29 @@ pub mod worker_client {
                 .insert(GrpcMethod::new("zkpnet.worker.v1.Worker", "Files"));
             self.inner.unary(req, path, codec).await
         }
+        /// Asks for a key to prepare, and reports on the one that the worker has. Coordinators of earlier
+        /// versions answer UNIMPLEMENTED, which is no reason to leave them.
+        pub async fn prepare(
+            &mut self,
+            request: impl tonic::IntoRequest<super::PrepareRequest>,
+        ) -> std::result::Result<tonic::Response<super::PrepareReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/zkpnet.worker.v1.Worker/Prepare",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("zkpnet.worker.v1.Worker", "Prepare"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Returns the file of a proving key. Any coordinator that has it can answer.
         pub async fn fetch_key(
             &mut self,
@@ -661,6 +754,12 @@ pub mod worker_server {
             &self,
             request: tonic::Request<super::FilesRequest>,
         ) -> std::result::Result<tonic::Response<super::FilesReply>, tonic::Status>;
+        /// Asks for a key to prepare, and reports on the one that the worker has. Coordinators of earlier
+        /// versions answer UNIMPLEMENTED, which is no reason to leave them.
+        async fn prepare(
+            &self,
+            request: tonic::Request<super::PrepareRequest>,
+        ) -> std::result::Result<tonic::Response<super::PrepareReply>, tonic::Status>;
         /// Server streaming response type for the FetchKey method.
         type FetchKeyStream: tonic::codegen::tokio_stream::Stream<
                 Item = std::result::Result<super::KeyPiece, tonic::Status>,
@@ -952,6 +1051,49 @@ pub mod worker_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = FilesSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/zkpnet.worker.v1.Worker/Prepare" => {
+                    #[allow(non_camel_case_types)]
+                    struct PrepareSvc<T: Worker>(pub Arc<T>);
+                    impl<T: Worker> tonic::server::UnaryService<super::PrepareRequest>
+                    for PrepareSvc<T> {
+                        type Response = super::PrepareReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::PrepareRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Worker>::prepare(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = PrepareSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -1,0 +1,214 @@
+//! Prepared points on a worker: making them beside proofs, and proving with them. Neither may make
+//! a task fail, so the original key always remains as a way out.
+
+use super::super::{Made, Prove};
+use super::{Groth16Prover, definition, stopped};
+use crate::actors::runtime::on_idle_thread;
+use crate::common::lock;
+use crate::ledger::{Digest, FailureCause, FailureKind, PreparationJob};
+use crate::proof::Stop;
+use crate::proof::circom::{make_points, points_cost};
+use crate::proof::circuit::{CircuitDef, WitnessSource};
+use crate::proof::groth16::KeygenProgress;
+use crate::store::named;
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
+
+/// Points that have failed are not tried again for this long.
+const AVOIDED_FOR: Duration = Duration::from_secs(600);
+/// How long a load waits for the memory of a preparation that it has stopped.
+const YIELD_LIMIT: Duration = Duration::from_secs(30);
+const YIELD_CHECK: Duration = Duration::from_millis(20);
+/// The failures that points can cause: they cannot be fetched or loaded, or give a false proof.
+const FAILURES_OF_POINTS: [FailureKind; 4] = [
+    FailureKind::KeyUnavailable,
+    FailureKind::FileUnavailable,
+    FailureKind::CircuitUnusable,
+    FailureKind::WitnessOrKeyWrong,
+];
+
+#[derive(Default)]
+pub(super) struct Points {
+    /// When these points failed, although the original key worked.
+    failed: Mutex<BTreeMap<Digest, Instant>>,
+    /// Held while points are made. A job that was dropped may still have its memory.
+    turn: Mutex<()>,
+    /// The memory that the running preparation may take, and how to stop it.
+    making: Mutex<Option<(u64, Stop)>>,
+}
+
+impl Points {
+    /// The memory on which no load may count.
+    pub(super) fn reserved_bytes(&self) -> u64 {
+        lock(&self.making).as_ref().map_or(0, |(bytes, _)| *bytes)
+    }
+
+    /// Stops the running preparation. Returns whether there was one, and it has ended.
+    pub(super) fn yield_memory(&self) -> bool {
+        let Some((_, stop)) = lock(&self.making).clone() else { return false };
+        stop.stop();
+        let began = Instant::now();
+        while self.reserved_bytes() > 0 && began.elapsed() < YIELD_LIMIT {
+            std::thread::sleep(YIELD_CHECK);
+        }
+        self.reserved_bytes() == 0
+    }
+
+    fn is_avoided(&self, points: Digest) -> bool {
+        let mut failed = lock(&self.failed);
+        failed.retain(|_, at| at.elapsed() < AVOIDED_FOR);
+        failed.contains_key(&points)
+    }
+}
+
+/// Ends the reservation of a preparation, even if that panics.
+struct Making<'a>(&'a Points);
+
+impl Drop for Making<'_> {
+    fn drop(&mut self) {
+        *lock(&self.0.making) = None;
+    }
+}
+
+impl Groth16Prover {
+    /// Proves with the points. If they may be why that fails, only the original key's result
+    /// counts.
+    pub(super) fn prove_with_points(
+        &self,
+        request: &Prove,
+        points: Digest,
+        started: &dyn Fn(),
+    ) -> Result<Made, FailureCause> {
+        let original = definition(request)?;
+        if self.points.is_avoided(points) {
+            return self.prove(request, original, started);
+        }
+        let prepared = CircuitDef { points: Some(named(points)), ..original };
+        let cause = match self.prove(request, prepared, started) {
+            Err(cause) if FAILURES_OF_POINTS.contains(&cause.kind) => cause,
+            result => return result,
+        };
+        let made = self.prove(request, original, started)?;
+        let (circuit, cause) = (&request.circuit, cause.message());
+        tracing::warn!(%circuit, %points, cause, "proves with the original key for a while");
+        lock(&self.points.failed).insert(points, Instant::now());
+        Ok(made)
+    }
+
+    /// Computes the points of a key. This takes none of the proofs' threads, and blocks.
+    pub(crate) fn make_points(
+        &self,
+        job: &PreparationJob,
+        progress: &KeygenProgress,
+        stop: &Stop,
+    ) -> Result<Vec<u8>, String> {
+        let _turn = lock(&self.points.turn);
+        let said = |cause: FailureCause| cause.message().to_owned();
+        let (key, constraints) = (named(job.key), job.r1cs().map(named));
+        let witness = WitnessSource::Supplied;
+        let def = CircuitDef { key, witness, constraints, symbols: None, points: None };
+        // This counts as a load, so that no proof fetches the same files meanwhile.
+        let ticket = self.resources.ticket();
+        drop(ticket.open((&job.circuit, def), None, None, stop).map_err(stopped).map_err(said)?);
+        let files: Vec<_> = def.files().chain([key]).collect();
+        let _pins = self.disk.files(&files, &ticket).map_err(said)?;
+        let path = |file| self.disk.store.path(&file);
+        let (key, r1cs) = (path(key), constraints.map(path));
+        let size = r1cs.as_ref().map(|path| path.metadata().map_or(0, |about| about.len()));
+        let cost = points_cost(&key, size).map_err(|refusal| refusal.reason)?;
+        let bytes = cost.ok_or("the key is prepared already")?.memory_bytes;
+        self.reserve(&ticket, bytes, stop).map_err(said)?;
+        *lock(&self.points.making) = Some((bytes, stop.clone()));
+        let _making = Making(&self.points);
+        drop(ticket);
+        let make = || make_points(&key, r1cs.as_deref(), progress, stop);
+        match on_idle_thread("prepare", make).map_err(|error| error.to_string())? {
+            // If the job was dropped instead, nobody reads this.
+            Err(_) if stop.is_stopped() => Err("proofs needed the worker's memory".to_owned()),
+            made => made.map_err(|refusal| refusal.reason),
+        }
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+    use crate::actors::prover_pool::ProofMaker;
+    use crate::ledger::CircuitId;
+    use crate::proof::{CircuitInput, UserInput};
+    use crate::store::{KeyStore, digest_of};
+    use std::path::Path;
+
+    fn fixture(file: &str) -> Vec<u8> {
+        let folder = "tests/fixtures/circom/bn128/age_check";
+        std::fs::read(Path::new(env!("CARGO_MANIFEST_DIR")).join(folder).join(file)).unwrap()
+    }
+
+    fn stored(prover: &Groth16Prover, mut content: &[u8]) -> Digest {
+        digest_of(&prover.disk.store.store(&mut content).unwrap())
+    }
+
+    /// A prover that has `age_check`, with or without its constraints.
+    fn prover(folder: &Path, has_r1cs: bool) -> (Groth16Prover, PreparationJob) {
+        let prover = Groth16Prover::new(KeyStore::open(folder).unwrap());
+        let key = stored(&prover, &fixture("circuit.zkey"));
+        let constraints = if has_r1cs { stored(&prover, &fixture("circuit.r1cs")) } else { key };
+        let circuit = CircuitId::users("age").unwrap();
+        (prover, PreparationJob { circuit, key, constraints, attempt: 1 })
+    }
+
+    fn request(job: &PreparationJob, witness: &str) -> Prove {
+        let (constraints, inputs) = (named(job.constraints), fixture(witness));
+        let input = UserInput { constraints, generator: None, symbols: None, inputs };
+        let (circuit, input) = (job.circuit.clone(), CircuitInput::User(input));
+        Prove { circuit, proving_key: job.key, input, stop: Stop::new() }
+    }
+
+    #[test]
+    fn points_that_are_missing_unreadable_or_false_cost_no_proof() {
+        for has_r1cs in [false, true] {
+            let folder = tempfile::tempdir().unwrap();
+            let (prover, job) = prover(folder.path(), has_r1cs);
+            let mut points = prover.make_points(&job, &Default::default(), &Stop::new()).unwrap();
+            let prove =
+                |points, witness| prover.make_with_points(&request(&job, witness), points, &|| {});
+            let sound = stored(&prover, &points);
+            prove(sound, "circuit.wtns").unwrap();
+            let kind = prove(sound, "bad.wtns").unwrap_err().kind;
+            assert_eq!(kind, prover.make(&request(&job, "bad.wtns")).unwrap_err().kind);
+            assert!(!prover.points.is_avoided(sound), "a wrong witness is not their fault");
+
+            points[32..32 + 64 * 100].rotate_left(64);
+            for wrong in [Digest([1; 32]), stored(&prover, b"no points"), stored(&prover, &points)]
+            {
+                prove(wrong, "circuit.wtns").unwrap();
+                assert!(prover.points.is_avoided(wrong));
+            }
+        }
+    }
+
+    /// Other systems do not tell their free memory.
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn a_preparation_needs_free_memory_and_yields_it_to_a_load() {
+        let folder = tempfile::tempdir().unwrap();
+        let (prover, job) = prover(folder.path(), true);
+        let stop = Stop::new();
+        *lock(&prover.points.making) = Some((u64::MAX, stop.clone()));
+        std::thread::scope(|scope| {
+            let making = Making(&prover.points);
+            let proof = scope.spawn(|| prover.make(&request(&job, "circuit.wtns")));
+            while !stop.is_stopped() && !proof.is_finished() {
+                std::thread::sleep(YIELD_CHECK);
+            }
+            drop(making);
+            proof.join().unwrap().unwrap();
+        });
+        assert!(stop.is_stopped());
+        let small = prover.with_circuits_up_to(1 << 20);
+        let cause = small.make_points(&job, &Default::default(), &Stop::new()).unwrap_err();
+        assert!(cause.contains("MiB of memory"), "{cause}");
+    }
+}

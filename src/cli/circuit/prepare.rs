@@ -1,0 +1,72 @@
+//! `zkpnet circuit prepare`: makes the service prepare a circuit's key, or go back to the original.
+
+use super::{at_leader, circuit_path, describe};
+use crate::cli::transfer::{PAUSE, Progress, repeated};
+use crate::cli::{Failure, ServiceArgs, Verdict, member, print_note, printable};
+use bytes::Bytes;
+use hyper::Method;
+use serde_json::Value;
+use std::time::Duration;
+
+#[derive(Debug, clap::Args)]
+pub(super) struct PrepareArgs {
+    /// The circuit's name
+    circuit: String,
+    /// Wait until the key is prepared; exits with 1 if that fails
+    #[arg(long)]
+    wait: bool,
+    /// Delete the prepared points, and prove with the original key again
+    #[arg(long, conflicts_with = "wait")]
+    off: bool,
+    #[command(flatten)]
+    service: ServiceArgs,
+}
+
+pub(super) fn run(args: &PrepareArgs) -> Result<Verdict, Failure> {
+    let path = circuit_path(&args.circuit);
+    let method = if args.off { Method::DELETE } else { Method::PUT };
+    let mut circuit = at_leader(&args.service, |client| {
+        Ok(client.send(method.clone(), &format!("{path}/preparation"), &[], Bytes::new())?)
+    })?;
+    let state = |circuit: &Value| member(circuit, "preparation");
+    if args.wait {
+        let client = args.service.client()?;
+        let mut progress = Progress::new("the service prepares the key", Duration::from_secs(10));
+        // A follower may not know of the request yet.
+        let mut unknown = 0;
+        while unknown < 5 && !matches!(&*state(&circuit), "ready" | "included" | "failed") {
+            progress.say(summary(&circuit).unwrap_or_default());
+            std::thread::sleep(PAUSE);
+            circuit = repeated(&mut progress, || client.get(&path, Duration::ZERO))?;
+            unknown = if state(&circuit).is_empty() { unknown + 1 } else { 0 };
+        }
+    }
+    args.service.printer().print(&circuit, describe)?;
+    let note = match &*state(&circuit) {
+        "included" if args.off => "add the circuit again with its original key (`--replace`)",
+        "" if args.wait => "the preparation was turned off, or the key was replaced",
+        "failed" => return Ok(Verdict::No),
+        _ => return Ok(Verdict::Done),
+    };
+    print_note(note);
+    Ok(Verdict::No)
+}
+
+/// The state of a circuit's preparation, if it has one.
+pub(super) fn summary(circuit: &Value) -> Option<String> {
+    let of = |name| printable(&member(circuit, name));
+    let (state, percent, cause) =
+        (of("preparation"), of("preparation_progress"), of("preparation_error"));
+    let text = match &*state {
+        "" => return None,
+        "waiting" => "waiting for an idle worker with enough memory".to_owned(),
+        "preparing" if !percent.is_empty() => format!("preparing, {percent} %"),
+        "included" => "included in the .zkey".to_owned(),
+        "failed" => return Some(format!("prepared key: failed: {cause}")),
+        _ => state,
+    };
+    Some(match cause.is_empty() {
+        true => format!("prepared key: {text}"),
+        false => format!("prepared key: {text} (an attempt failed: {cause})"),
+    })
+}

@@ -1,0 +1,69 @@
+//! The messages with which workers prepare keys.
+
+use super::proto::prepare_request::News as Said;
+use super::{digest, malformed, proto, worker};
+use crate::actors::circuits::{PreparationCall, PreparationNews, PreparationReply};
+use crate::ledger::{CircuitId, Preparation, PreparationJob};
+use crate::rpc::worker_text::shown;
+use tonic::Status;
+
+fn job(message: &proto::PreparationJob) -> Result<PreparationJob, Status> {
+    Ok(PreparationJob {
+        circuit: CircuitId::stored(&message.circuit).map_err(|_| malformed("job.circuit"))?,
+        key: digest(&message.proving_key, "job.proving_key")?,
+        constraints: digest(&message.constraints, "job.constraints")?,
+        attempt: message.attempt,
+    })
+}
+
+fn job_message(job: &PreparationJob) -> proto::PreparationJob {
+    proto::PreparationJob {
+        circuit: job.circuit.as_str().to_owned(),
+        proving_key: job.key.0.to_vec(),
+        constraints: job.constraints.0.to_vec(),
+        attempt: job.attempt,
+    }
+}
+
+pub(in crate::rpc) fn call(request: proto::PrepareRequest) -> Result<PreparationCall, Status> {
+    let news = match request.news {
+        None => None,
+        Some(Said::Percent(percent)) => Some(PreparationNews::Percent(percent.min(100) as u8)),
+        Some(Said::Failure(text)) => {
+            let text = &text[..text.floor_char_boundary(Preparation::CAUSE_BYTES_MAX)];
+            Some(PreparationNews::Failed(shown(text)))
+        }
+        Some(Said::Piece(proto::PointsPiece { digest: name, offset, bytes })) => {
+            Some(PreparationNews::Piece { digest: digest(&name, "piece.digest")?, offset, bytes })
+        }
+    };
+    Ok(PreparationCall {
+        worker: worker(&request.worker)?,
+        session: request.session,
+        memory_bytes: request.memory_bytes,
+        news: request.job.as_ref().map(job).transpose()?.zip(news),
+    })
+}
+
+pub(in crate::rpc) fn call_message(call: PreparationCall) -> proto::PrepareRequest {
+    let PreparationCall { worker, session, memory_bytes, news } = call;
+    let (job, news) = news.unzip();
+    let news = news.map(|news| match news {
+        PreparationNews::Percent(percent) => Said::Percent(percent.into()),
+        PreparationNews::Failed(cause) => Said::Failure(cause),
+        PreparationNews::Piece { digest, offset, bytes } => {
+            Said::Piece(proto::PointsPiece { digest: digest.0.to_vec(), offset, bytes })
+        }
+    });
+    let (worker, job) = (worker.as_str().to_owned(), job.as_ref().map(job_message));
+    proto::PrepareRequest { worker, session, memory_bytes, job, news }
+}
+
+pub(in crate::rpc) fn reply(message: &proto::PrepareReply) -> Option<PreparationReply> {
+    let job = message.job.as_ref().map(job).transpose().ok()?;
+    Some(PreparationReply { job, received: message.received })
+}
+
+pub(in crate::rpc) fn reply_message(reply: &PreparationReply) -> proto::PrepareReply {
+    proto::PrepareReply { job: reply.job.as_ref().map(job_message), received: reply.received }
+}
