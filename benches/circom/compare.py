@@ -3,23 +3,24 @@
     python3 benches/circom/compare.py FOLDER [--rounds 10] [--svg FILE]
     python3 benches/circom/compare.py FOLDER --rapidsnark PROVER [--zkpnet PROGRAM] [--rounds 10]
 
-FOLDER has `circuit.r1cs`, `circuit.zkey`, `circuit.wtns` and `verification_key.json`. The provers
-take turns, and each makes five proofs in its turn. Every proof is verified.
+FOLDER has `circuit.r1cs`, `circuit.zkey`, `circuit.wtns` and `verification_key.json`.
 
-The first form compares zkpnet with arkworks. Each loads its key before the clock starts.
+The first form compares zkpnet with arkworks. Each loads its key before the clock starts. They take
+turns, and each makes five proofs in its turn. Every proof is verified.
 
-The second form compares `zkpnet groth16 prove` with rapidsnark's installed program `prover`. Both
-are timed as whole processes: they start, load the key, prove, and write the files. zkpnet also
-verifies its proof in that time. So the times of the two forms cannot be compared.
+The second form runs `benches/provers/compare.py` on this circuit and on one core, with rapidsnark's
+installed program `prover` as the peer. That script times whole processes. So the times of the two
+forms cannot be compared.
 """
 
 import argparse
 import os
 import re
-import resource
+import shlex
 import shutil
 import statistics
 import subprocess
+import sys
 import tempfile
 from functools import partial
 from pathlib import Path
@@ -37,36 +38,18 @@ def build(folder, *arguments):
 
 
 def on_one_core(command):
-    """Runs a program, and returns its output and its CPU time in milliseconds."""
-    # rapidsnark starts as many threads as there are processors for it.
-    command = ["taskset", "--cpu-list", str(min(os.sched_getaffinity(0))), *command]
-    environment = {**os.environ, "RAYON_NUM_THREADS": "1"}
-    before = resource.getrusage(resource.RUSAGE_CHILDREN)
-    said = subprocess.run(command, env=environment, check=True, stdout=subprocess.PIPE, text=True).stdout
-    after = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return said, 1000 * (after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime)
+    """The command, bound to one core. rapidsnark starts a thread for each core that it may use."""
+    return ["taskset", "--cpu-list", str(min(os.sched_getaffinity(0))), *command]
 
 
 def loaded_turn(command):
     """The times that a program reports for its proofs."""
-    said, _ = on_one_core(command)
+    environment = {**os.environ, "RAYON_NUM_THREADS": "1"}
+    said = subprocess.check_output(on_one_core(command), env=environment, text=True)
     # Our example also tells other times.
     ours = re.findall(r"^prove: .* (\d+) ms of processor time$", said, re.MULTILINE)
     times = [float(time) for time in ours or said.split()]
     assert len(times) == PROOFS, said
-    return times
-
-
-def process_turn(command, folder, zkpnet):
-    """The times of whole processes that make one proof each."""
-    times = []
-    for _ in range(PROOFS):
-        with tempfile.TemporaryDirectory() as out:
-            proof, public = Path(out, "proof.json"), Path(out, "public.json")
-            _, time = on_one_core([*command, folder / "circuit.zkey", folder / "circuit.wtns", proof, public])
-            verify = [zkpnet, "groth16", "verify", folder / "verification_key.json", public, proof]
-            subprocess.run(verify, check=True, stdout=subprocess.DEVNULL)
-        times.append(time)
     return times
 
 
@@ -81,13 +64,19 @@ def with_loaded_keys(folder):
     }
 
 
-def as_whole_processes(folder, rapidsnark, zkpnet):
-    """Like `with_loaded_keys`."""
-    zkpnet = zkpnet or build(ROOT, "--bin", "zkpnet") / "zkpnet"
-    return {
-        "zkpnet, whole process": partial(process_turn, [zkpnet, "groth16", "prove"], folder, zkpnet),
-        "rapidsnark, whole process": partial(process_turn, [rapidsnark], folder, zkpnet),
-    }
+def against_rapidsnark(options):
+    """Runs the comparison of installed provers, and returns its exit code."""
+    zkpnet = options.zkpnet or build(ROOT, "--bin", "zkpnet") / "zkpnet"
+    peer = f"rapidsnark={shlex.quote(options.rapidsnark)}"
+    command = [sys.executable, HERE.parent / "provers/compare.py", "--zkpnet", zkpnet, "--peer", peer]
+    command += ["--rounds", str(options.rounds), *(["--picture", options.svg] if options.svg else [])]
+    folder = options.folder.resolve()
+    with tempfile.TemporaryDirectory() as circuits:
+        circuit = Path(circuits, folder.name)
+        circuit.mkdir()
+        (circuit / "circuit.zkey").symlink_to(folder / "circuit.zkey")
+        (circuit / "witness.wtns").symlink_to(folder / "circuit.wtns")
+        return subprocess.run(on_one_core([*command, circuits]), check=False).returncode
 
 
 def installed(program):
@@ -134,9 +123,8 @@ def main():
     options = parser.parse_args()
 
     if options.rapidsnark:
-        provers = as_whole_processes(options.folder, options.rapidsnark, options.zkpnet)
-    else:
-        provers = with_loaded_keys(options.folder)
+        sys.exit(against_rapidsnark(options))
+    provers = with_loaded_keys(options.folder)
     times = {name: [] for name in provers}
     for _ in range(options.rounds):
         for name, turn in provers.items():

@@ -1,86 +1,51 @@
-"""Compares zkpnet's CPU time and memory with those of installed provers, on real circuits.
+"""Compares zkpnet's CPU time and memory with those of installed provers. It needs Linux.
 
-    python3 benches/provers/compare.py FOLDER --peer 'rapidsnark 81eddf1=prover' [--peer …] [--rounds 9]
+    python3 benches/provers/compare.py [FOLDER] --peer 'rapidsnark 81eddf1=prover' [--peer …] [--prepare]
+    python3 benches/provers/compare.py --show RESULTS.json … [--picture FILE.svg]
 
-Each folder in FOLDER is a circuit, with `circuit.zkey`, `circuit.wasm` and `input.json`. It may
-also have `circuit.r1cs`, and `prepared.zkey` from `zkpnet zkey prepare`.
+Each folder in FOLDER is a circuit with these files:
 
-A peer is any program that takes rapidsnark's four arguments. Put its version into its name. It
-starts cold, and is given the witness. The first peer is the baseline.
+    circuit.wasm, input.json   tasks begin with the JSON inputs
+    or witness.wtns            tasks bring this witness
+    circuit.zkey               if it is missing, a key for development is made from circuit.r1cs
+    circuit.r1cs               optional
+    prepared.zkey              optional; --prepare makes it
+
+Without FOLDER, circuits are generated. `dense` has large values, like Poseidon. `bits` has 90 % bits,
+like RSA and zkEmail. The number in `bits:18` says that the domain has 2^18 elements.
+
+A peer starts cold, and is given the witness. Put its version into its name. Its command gets
+rapidsnark's four arguments, unless it places them itself: {zkey} {witness} {proof} {public}.
+The first peer is the baseline.
+
+A task runs on a coordinator and a worker. Its CPU time is that of both, and its peak is the worker's.
+The first task after a restart of both is measured once.
 
 All provers take turns in shuffled rounds, and every proof is verified. The table has the median and
-the range of the rounds' ratios. This script needs Linux.
+the range of the rounds' ratios.
 """
 
 import argparse
 import hashlib
-import random
+import os
+import platform
+import re
 import shlex
 import shutil
-import statistics
+import sys
 import tempfile
-from collections.abc import Callable
-from contextlib import ExitStack
-from functools import partial
 from pathlib import Path
 
-from contestants import Cost, run, service, whole_process
+from circuits import CARGO_KEY_MAKER, ROOT, ensure_key, ensure_prepared_key, generate, lack
+from measure import Peers, measure
+from picture import picture
+from programs import run
+from results import Results, joined, load, save
+from synthetic import SHAPES
+from table import table
 
-KEYS = {"key as imported": "circuit.zkey", "prepared key": "prepared.zkey"}
-NEEDED = ("circuit.zkey", "circuit.wasm", "input.json")
-
-Peers = dict[str, list[str]]
-Costs = dict[str, list[Cost]]
-
-
-def measure(circuit: Path, zkpnet: str, peers: Peers, rounds: int, folder: Path) -> Costs:
-    """The cost of each prover in each round."""
-    inputs, witness, original = circuit / "input.json", folder / "witness.wtns", circuit / "circuit.zkey"
-    run([zkpnet, "wtns", "calculate", circuit / "circuit.wasm", inputs, witness], folder)
-    run([zkpnet, "zkey", "export", "verificationkey", original, "key.json"], folder)
-    others = [file for file in (circuit / "circuit.wasm", circuit / "circuit.r1cs") if file.exists()]
-    turns: dict[str, Callable[[], Cost]] = {
-        name: partial(whole_process, command, original, witness, folder) for name, command in peers.items()
-    }
-
-    def verified(turn: Callable[[], Cost]) -> Cost:
-        cost = turn()
-        run([zkpnet, "groth16", "verify", "key.json", "public.json", "proof.json"], folder)
-        (folder / "proof.json").unlink()
-        return cost
-
-    with ExitStack() as services:
-        for kind, key in ((kind, circuit / name) for kind, name in KEYS.items() if (circuit / name).exists()):
-            # A restart keeps the check of the key out of the peak.
-            with service(zkpnet, folder / key.stem) as first:
-                first.ask("circuit", "add", "--name", "measured", "--allow-test-key", key, *others)
-            task = partial(services.enter_context(service(zkpnet, folder / key.stem)).task, inputs, folder)
-            verified(task)
-            turns[f"warm task from JSON, {kind}"] = task
-            cold = partial(whole_process, [zkpnet, "groth16", "prove"], key, witness, folder)
-            turns[f"`zkpnet groth16 prove`, {kind}"] = cold
-        costs: Costs = {name: [] for name in turns}
-        for number in range(rounds):
-            for name in random.Random(number).sample(list(turns), len(turns)):
-                costs[name].append(verified(turns[name]))
-    return costs
-
-
-def cell(costs: Costs, name: str, baseline: str) -> str:
-    if name not in costs:
-        return ""
-    peak = max(cost.peak_mib for cost in costs[name])
-    if name == baseline:
-        return f"{statistics.median(cost.seconds for cost in costs[name]):.2f} s, {peak:.0f} MiB"
-    ratios = [own.seconds / other.seconds for own, other in zip(costs[name], costs[baseline], strict=True)]
-    return f"{statistics.median(ratios):.2f} ({min(ratios):.2f}–{max(ratios):.2f}), {peak:.0f} MiB"
-
-
-def table(circuits: dict[str, Costs], baseline: str) -> str:
-    names = dict.fromkeys(name for costs in circuits.values() for name in costs)
-    rows = [[f"CPU time over {baseline}, and peak memory", *circuits], ["---"] * (1 + len(circuits))]
-    rows += [[name, *(cell(costs, name, baseline) for costs in circuits.values())] for name in names]
-    return "\n".join(f"| {' | '.join(row)} |" for row in rows)
+SIZES = "dense:16,bits:18,bits:20,bits:21"
+POWERS = range(6, 24)
 
 
 def installed(program: str) -> str:
@@ -98,28 +63,106 @@ def peer(text: str) -> tuple[str, list[str]]:
     return name, [installed(words[0]), *words[1:]]
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("folder", type=Path)
-    parser.add_argument("--peer", type=peer, action="append", required=True, metavar="NAME=COMMAND")
-    parser.add_argument("--zkpnet", type=installed, default="zkpnet", metavar="PROGRAM")
-    parser.add_argument("--rounds", type=int, default=9)
-    options = parser.parse_args()
-    peers: Peers = dict(options.peer)
-    circuits = sorted(path for path in options.folder.absolute().glob("*") if path.is_dir())
-    if not circuits or options.rounds < 1:
-        parser.error(f"expected at least one round, and a folder for each circuit in {options.folder}")
-    for missing in (circuit / name for circuit in circuits for name in NEEDED if not (circuit / name).exists()):
-        parser.error(f"{missing} is missing")
+def sizes(text: str) -> list[tuple[str, int]]:
+    found = []
+    for size in dict.fromkeys(text.split(",")):
+        shape, _, power = size.partition(":")
+        if shape not in SHAPES or not power.isdecimal() or int(power) not in POWERS:
+            expected = " or ".join(f"{shape}:N" for shape in SHAPES)
+            raise argparse.ArgumentTypeError(f"expected {expected} with N from {POWERS[0]} to {POWERS[-1]}, not {size}")
+        found.append((shape, int(power)))
+    return found
 
-    results = {}
+
+def output(text: str) -> Path:
+    # A wrong path must not show only after an hour of measuring.
+    if Path(text).is_dir() or not Path(text).parent.is_dir():
+        raise argparse.ArgumentTypeError(f"cannot write {text}")
+    return Path(text)
+
+
+def command_line() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    add = parser.add_argument
+    add("folder", type=Path, nargs="?", metavar="FOLDER")
+    add("--peer", type=peer, action="append", metavar="NAME=COMMAND")
+    add("--zkpnet", default="zkpnet", metavar="PROGRAM")
+    add("--rounds", type=int, default=9)
+    add("--sizes", type=sizes, metavar="SHAPE:N,…", help=f"the circuits to generate (default: {SIZES})")
+    add("--keep", type=Path, metavar="FOLDER", help="keep generated circuits and their keys here, and reuse them")
+    add("--key-maker", type=installed, metavar="PROGRAM", help="zkpnet-groth16's example `circom`, if it is built")
+    add("--prepare", action="store_true", help="make the missing prepared keys, which takes long")
+    add("--json", type=output, metavar="FILE", help="write the raw results")
+    add("--picture", type=output, metavar="FILE.svg", help="draw the medians")
+    add("--show", type=Path, nargs="+", metavar="FILE", help="show the results of --json, without measuring")
+    options = parser.parse_args()
+    if options.show:
+        if options.folder or options.peer or options.sizes or options.keep or options.prepare or options.json:
+            parser.error("--show measures nothing, and only goes with --picture")
+        return options
+    if not options.peer or options.rounds < 1:
+        parser.error("expected at least one --peer and one round")
+    if len(dict(options.peer)) < len(options.peer):
+        parser.error("each peer needs a name of its own")
+    if options.folder and (options.sizes or options.keep):
+        parser.error("--sizes and --keep are for generated circuits, without FOLDER")
+    try:
+        options.zkpnet = installed(options.zkpnet)
+    except argparse.ArgumentTypeError as error:
+        parser.error(str(error))
+    return options
+
+
+def given_circuits(folder: Path) -> list[Path]:
+    circuits = sorted(path for path in folder.absolute().glob("*") if path.is_dir())
+    if not circuits:
+        raise SystemExit(f"expected a folder for each circuit in {folder}")
     for circuit in circuits:
-        with tempfile.TemporaryDirectory() as folder:
-            results[circuit.name] = measure(circuit, options.zkpnet, peers, options.rounds, Path(folder))
-    print(table(results, next(iter(peers))), end="\n\n")
-    print(run([options.zkpnet, "--version"], options.folder).splitlines()[0])
-    for name, command in peers.items():
-        print(f"{name}: SHA-256 {hashlib.sha256(Path(command[0]).read_bytes()).hexdigest()}")
+        if missing := lack(circuit):
+            raise SystemExit(f"{circuit} needs {missing}")
+    return circuits
+
+
+def setup(zkpnet: str, peers: Peers) -> list[str]:
+    models = re.findall(r"^model name\s*: (.*)", Path("/proc/cpuinfo").read_text(), re.MULTILINE)
+    lines = [f"{models[0] if models else platform.machine()}, cores: {len(os.sched_getaffinity(0))}"]
+    version = run([zkpnet, "--version"], ROOT).splitlines()[0]
+    for name, command in {version: [zkpnet], **peers}.items():
+        with open(command[0], "rb") as program:
+            lines.append(f"{name}: SHA-256 {hashlib.file_digest(program, 'sha256').hexdigest()}")
+    return lines
+
+
+def compare(options: argparse.Namespace, scratch: Path) -> Results:
+    peers: Peers = dict(options.peer)
+    if options.folder:
+        circuits = given_circuits(options.folder)
+    else:
+        parent = (options.keep or scratch).absolute()
+        circuits = [generate(shape, power, parent) for shape, power in options.sizes or sizes(SIZES)]
+    results = Results(next(iter(peers)), setup(options.zkpnet, peers), {})
+    for circuit in circuits:
+        ensure_key(circuit, [options.key_maker] if options.key_maker else CARGO_KEY_MAKER)
+        if options.prepare:
+            ensure_prepared_key(circuit, options.zkpnet)
+        print(f"measuring {circuit.name}", file=sys.stderr)
+        results.circuits[circuit.name] = measure(circuit, options.zkpnet, peers, options.rounds)
+        # A failure on a later circuit then loses nothing.
+        if options.json:
+            save(results, options.json)
+    return results
+
+
+def main() -> None:
+    options = command_line()
+    if options.show:
+        results = joined([load(file) for file in options.show])
+    else:
+        with tempfile.TemporaryDirectory() as scratch:
+            results = compare(options, Path(scratch))
+    print(table(results), "", *results.setup, sep="\n")
+    if options.picture:
+        options.picture.write_text(picture(results), encoding="utf-8")
 
 
 if __name__ == "__main__":

@@ -1,9 +1,45 @@
 //! The comparison of provers runs, and accepts no false proof. No time is checked here.
 
-use std::fs;
+use std::fs::{self, File};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, Output};
 use zkpnet_test_support::{said_with, succeeded, zkpnet};
+
+fn program() -> String {
+    zkpnet().get_program().to_str().unwrap().to_owned()
+}
+
+/// Runs a script of `benches` in this folder.
+fn script(name: &str, folder: &Path, arguments: &[&str]) -> Output {
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("benches").join(name);
+    let mut command = Command::new("python3");
+    command.arg("-B").arg(script).args(arguments).current_dir(folder).output().unwrap()
+}
+
+fn compare(folder: &Path, peer: &str, arguments: &str) -> Output {
+    let program = program();
+    let mut words = vec!["--zkpnet", program.as_str(), "--peer", peer];
+    words.extend(arguments.split(' '));
+    script("provers/compare.py", folder, &words)
+}
+
+fn executable(path: &Path, commands: &str) {
+    fs::write(path, format!("#!/bin/sh\n{commands}\n")).unwrap();
+    fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
+}
+
+fn make_key(r1cs: &Path, key: &Path) {
+    let (progress, stop) = Default::default();
+    zkpnet::proof::circom::make_key(r1cs, File::create(key).unwrap(), &progress, &stop).unwrap();
+}
+
+/// The figures in the row with this name, if it has nothing but one for each circuit.
+fn figures(table: &str, name: &str) -> Vec<f64> {
+    let start = format!("| {name} |");
+    let row = table.lines().find_map(|row| row.strip_prefix(start.as_str())).expect(table);
+    row.split_terminator('|').map(|cell| cell.trim().parse().expect(table)).collect()
+}
 
 #[test]
 fn the_comparison_of_provers_fills_its_table_and_verifies_the_proofs_of_peers() {
@@ -14,20 +50,77 @@ fn the_comparison_of_provers_fills_its_table_and_verifies_the_proofs_of_peers() 
     for (name, copy) in [("own.wasm", "circuit.wasm"), ("circuit.zkey", "circuit.zkey")] {
         fs::copy(from.join(name), to.join(copy)).unwrap();
     }
-    fs::copy(from.join("input.json"), to.join("input.json")).unwrap();
-    succeeded(zkpnet().args(["zkey", "prepare", "circuit.zkey", "prepared.zkey"]).current_dir(&to));
-    let program = zkpnet().get_program().to_str().unwrap().to_owned();
     // The peer is zkpnet itself, followed by another shell command.
-    let compare = |then: &str| {
-        let peer = format!(r#"other 1.0=sh -c '"$0" groth16 prove "$@"; {then}' '{program}'"#);
-        let mut command = Command::new("python3");
-        command.arg("-B").arg(root.join("benches/provers/compare.py")).arg(folder.path());
-        command.args(["--zkpnet", &program, "--rounds", "2", "--peer", &peer]).output().unwrap()
+    let followed_by = |then: &str| {
+        let peer = format!(r#"other 1.0=sh -c '"$0" groth16 prove "$@"; {then}' '{}'"#, program());
+        compare(folder.path(), &peer, ". --rounds 2 --prepare")
     };
+    let refusal = said_with(1, &followed_by("true"));
+    assert!(refusal.contains("needs witness.wtns, or circuit.wasm and input.json"), "{refusal}");
+    fs::copy(from.join("input.json"), to.join("input.json")).unwrap();
 
-    let table = said_with(0, &compare("true"));
+    let table = said_with(0, &followed_by("true"));
     assert!(table.contains("| CPU time over other 1.0, and peak memory | age |"), "{table}");
     assert_eq!(table.lines().filter(|row| row.ends_with(" MiB |")).count(), 5, "{table}");
-    let refusal = said_with(1, &compare("sed -i s/20261217/20261218/ public.json"));
+    assert!(table.contains("\nother 1.0: SHA-256 "), "{table}");
+    for row in ["first task over a warm one", "memory estimate over the worker's peak"] {
+        for key in ["key as imported", "prepared key"] {
+            assert!(figures(&table, &format!("{row}, {key}"))[0] > 0.0, "{table}");
+        }
+    }
+    let refusal = said_with(1, &followed_by("sed -i s/20261217/20261218/ public.json"));
     assert!(refusal.contains("Invalid proof"), "{refusal}");
+}
+
+#[test]
+fn generated_circuits_are_measured_and_their_results_can_be_shown_again() {
+    let temporary = tempfile::tempdir().unwrap();
+    let folder = temporary.path();
+    let swapped = r#"sh -c '"$0" groth16 prove "$2" "$1" "$4" "$3"'"#;
+    let places = "{witness} {zkey} {public} {proof}";
+    let peer = format!("a <peer>={swapped} '{}' {places}", program());
+    // A test cannot start cargo. So this key maker copies a key that the test makes, if it exists.
+    executable(&folder.join("maker"), r#"cp "$1.key" "$2""#);
+    for (shape, constraints) in [("dense", 120.0), ("bits", 80.0)] {
+        let options = format!("--sizes {shape}:7 --keep kept --key-maker ./maker --rounds 1");
+        let measure = || compare(folder, &peer, &format!("{options} --json {shape}.json"));
+        let refusal = said_with(1, &measure());
+        assert!(refusal.contains("part-circuit.zkey failed"), "{refusal}");
+        let circuit = folder.join(format!("kept/{shape}-2^7"));
+        make_key(&circuit.join("circuit.r1cs"), &circuit.join("circuit.r1cs.key"));
+
+        let table = said_with(0, &measure());
+        assert!(!table.contains("witness.wtns"), "the witness was made again: {table}");
+        assert_eq!(figures(&table, "constraints"), [constraints]);
+    }
+
+    let show = |files: [&str; 2]| {
+        let words = ["--picture", "both.svg", "--show", files[0], files[1]];
+        script("provers/compare.py", folder, &words)
+    };
+    let table = said_with(0, &show(["dense.json", "bits.json"]));
+    assert!(table.contains("over a <peer>, and peak memory | dense-2^7 | bits-2^7 |"), "{table}");
+    let picture = fs::read_to_string(folder.join("both.svg")).unwrap();
+    // Each of the three provers has an entry in the legend, and a bar for each circuit.
+    assert_eq!(picture.matches("<rect").count(), 9, "{picture}");
+    assert!(picture.contains(">a &lt;peer&gt;</text>"), "{picture}");
+    let refusal = said_with(1, &show(["bits.json", "bits.json"]));
+    assert!(refusal.contains("several files have results for bits-2^7"), "{refusal}");
+}
+
+#[test]
+fn a_chain_circuit_is_satisfied_and_can_be_compared_with_rapidsnark() {
+    let temporary = tempfile::tempdir().unwrap();
+    let folder = temporary.path();
+    for curve in ["bls12-381", "bn254"] {
+        said_with(0, &script("chain_circuit.py", folder, &[curve, "5", "."]));
+        succeeded(zkpnet().args(["wtns", "check", "chain.r1cs", "chain.wtns"]).current_dir(folder));
+    }
+    make_key(&folder.join("chain.r1cs"), &folder.join("circuit.zkey"));
+    fs::rename(folder.join("chain.wtns"), folder.join("circuit.wtns")).unwrap();
+    let program = program();
+    executable(&folder.join("prover"), &format!(r#"exec '{program}' groth16 prove "$@""#));
+    let words = [".", "--rapidsnark", "./prover", "--zkpnet", program.as_str(), "--rounds", "1"];
+    let table = said_with(0, &script("circom/compare.py", folder, &words));
+    assert!(table.contains("| CPU time over rapidsnark, and peak memory |"), "{table}");
 }

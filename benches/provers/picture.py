@@ -1,0 +1,64 @@
+"""The results as an SVG picture: a group of bars for each circuit."""
+
+from html import escape
+from itertools import cycle
+from statistics import median
+
+from results import Results, command_with, task_with
+
+# The picture has no background. So its colours must suit both light and dark pages.
+INK = "#767f89"
+OUR_COLOURS = {
+    task_with("key as imported"): "#2f7fd8",
+    task_with("prepared key"): "#1a9850",
+    command_with("key as imported"): "#7fb2ea",
+    command_with("prepared key"): "#7cc795",
+}
+PEER_COLOURS = ("#d9822b", "#a572c9", "#d1605e", "#a89a32")
+WIDTH_MIN, MARGIN, LINE, BAR, GAP, PLOT_HEIGHT = 640, 16, 20, 28, 32, 200
+
+
+def text(x: float, y: float, words: str, attributes: str = "") -> str:
+    return f'<text x="{x:.0f}" y="{y:.0f}"{attributes}>{escape(words)}</text>'
+
+
+def box(x: float, y: float, width: float, height: float, colour: str) -> str:
+    return f'<rect x="{x:.0f}" y="{y:.1f}" width="{width:.0f}" height="{height:.1f}" rx="2" fill="{colour}"/>'
+
+
+def picture(results: Results) -> str:
+    baseline, spare = results.baseline, cycle(PEER_COLOURS)
+    colours = {name: OUR_COLOURS.get(name) or next(spare) for name in results.provers() if name != baseline}
+    colours = {baseline: INK, **colours}
+    groups = {
+        name: {prover: median(circuit.ratios(prover, baseline)) for prover in colours if prover in circuit.rounds}
+        for name, circuit in results.circuits.items()
+    }
+    width = max(WIDTH_MIN, 2 * MARGIN + len(groups) * (len(colours) * BAR + GAP))
+    title = f"CPU time of a proof over {baseline} (lower is better)"
+    parts = [text(MARGIN, 24, title, ' font-size="15" font-weight="600"')]
+
+    columns = (width - 2 * MARGIN) // 300
+    for place, (prover, colour) in enumerate(colours.items()):
+        x, y = MARGIN + 300 * (place % columns), 50 + LINE * (place // columns)
+        parts += [box(x, y - 11, 12, 12, colour), text(x + 18, y, prover)]
+
+    ground = y + 2 * LINE + PLOT_HEIGHT
+    scale = PLOT_HEIGHT / max(ratio for bars in groups.values() for ratio in bars.values())
+    for place, (name, bars) in enumerate(groups.items()):
+        middle = MARGIN + (width - 2 * MARGIN) * (place + 0.5) / len(groups)
+        for number, (prover, ratio) in enumerate(bars.items()):
+            left, top = middle + BAR * (number - len(bars) / 2), ground - scale * ratio
+            parts.append(box(left + 2, top, BAR - 4, ground - top, colours[prover]))
+            parts.append(text(left + BAR / 2, top - 5, f"{ratio:.2f}", ' font-size="11" text-anchor="middle"'))
+        size = f"{results.circuits[name].constraints:,} constraints"
+        parts.append(text(middle, ground + LINE, name, ' font-weight="600" text-anchor="middle"'))
+        parts.append(text(middle, ground + LINE + 16, size, ' font-size="11" text-anchor="middle"'))
+    parts.append(f'<path d="M{MARGIN} {ground}H{width - MARGIN}" stroke="{INK}"/>')
+
+    height = ground + 2 * LINE + 8
+    head = (
+        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width} {height}" width="{width}" height="{height}"'
+        f' role="img" aria-label="{escape(title)}" font-family="system-ui, sans-serif" font-size="13" fill="{INK}">'
+    )
+    return "\n".join([head, *parts, "</svg>\n"])

@@ -1,0 +1,52 @@
+"""Runs programs to their end, and measures what that costs."""
+
+import os
+import subprocess
+import tempfile
+from collections.abc import Sequence
+from pathlib import Path
+
+from results import Cost
+
+# The keys of a benchmark may come without a ceremony. Other settings would name another service.
+ENVIRONMENT = {"PATH": os.environ.get("PATH", ""), "ZKPNET_ALLOW_TEST_KEY": "1"}
+PLACEHOLDERS = ("{zkey}", "{witness}", "{proof}", "{public}")
+
+Command = Sequence[str | Path]
+
+
+def run(command: Command, folder: Path) -> str:
+    """Runs a program in this folder, and returns its output. A failure ends the benchmark."""
+    environment = {**ENVIRONMENT, "HOME": str(folder)}
+    ended = subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, check=False)
+    if ended.returncode != 0:
+        raise SystemExit(f"{' '.join(map(str, command))} failed:\n{ended.stdout}{ended.stderr}")
+    return ended.stdout
+
+
+def cost_of(command: Command, folder: Path) -> Cost:
+    """Like `run`, but returns the cost.
+
+    A child's peak begins at this script's own. So the script never reads a large file at once.
+    """
+    with tempfile.TemporaryFile("w+", errors="replace") as log:
+        process = subprocess.Popen(command, cwd=folder, env=ENVIRONMENT, stdout=log, stderr=log)
+        _, status, usage = os.wait4(process.pid, 0)
+        process.returncode = os.waitstatus_to_exitcode(status)
+        if process.returncode != 0:
+            log.seek(0)
+            raise SystemExit(f"{' '.join(map(str, command))} failed with {process.returncode}:\n{log.read()}")
+    return Cost(usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1024)
+
+
+def whole_process(prover: Sequence[str], key: Path, witness: Path, folder: Path) -> Cost:
+    """Proves to `proof.json` and `public.json` in the folder.
+
+    A command without placeholders gets rapidsnark's four arguments.
+    """
+    words = list(prover)
+    if not any(placeholder in word for placeholder in PLACEHOLDERS for word in words):
+        words += PLACEHOLDERS
+    for placeholder, file in zip(PLACEHOLDERS, (key, witness, "proof.json", "public.json"), strict=True):
+        words = [word.replace(placeholder, str(file)) for word in words]
+    return cost_of(words, folder)
