@@ -1,8 +1,8 @@
 //! The fields and groups of BN254.
 //!
-//! Elements are those of arkworks, which computes products and inverses: Montgomery form with R =
-//! 2^256, reduced, in little-endian limbs of 64 bits. Sums and differences are computed here,
-//! because arkworks reduces them with a branch that processors cannot predict.
+//! Elements are those of arkworks, which computes their products: Montgomery form with R = 2^256,
+//! reduced, in little-endian limbs of 64 bits. Sums and differences are computed here, because
+//! arkworks reduces them with a branch that processors cannot predict.
 
 use super::curve::{Affine, Curve};
 use super::field::{BaseField, Components, difference, mask, select, sum};
@@ -94,7 +94,8 @@ impl<T: MontConfig<4>> BaseField for Prime<T> {
     }
 
     fn invert(&self) -> Self {
-        self.inverse().unwrap_or(<Self as BaseField>::ZERO)
+        // R² / (x R) is 1/x in Montgomery form.
+        Self::of_words(super::inverse::quotient(&T::R2.0, &self.0.0, &T::MODULUS.0))
     }
 
     #[inline]

@@ -76,7 +76,7 @@ pub(crate) trait BaseField: Copy + PartialEq + Send + Sync + 'static {
 
 /// `a - b` modulo 2^(64 N), and whether the true difference is negative.
 #[inline]
-pub(super) fn difference<const N: usize>(a: &[u64; N], b: &[u64; N]) -> ([u64; N], bool) {
+pub(crate) fn difference<const N: usize>(a: &[u64; N], b: &[u64; N]) -> ([u64; N], bool) {
     let (mut words, mut borrow) = (*a, false);
     for (word, b) in words.iter_mut().zip(b) {
         (*word, borrow) = word.borrowing_sub(*b, borrow);
@@ -94,6 +94,18 @@ pub(super) fn sum<const N: usize>(a: &[u64; N], b: &[u64; N]) -> [u64; N] {
     words
 }
 
+/// `-1/word` modulo 2^64, for an odd word. Its lowest n bits are the result modulo 2^n.
+pub(super) const fn negated_inverse(word: u64) -> u64 {
+    // Newton's iteration: each step doubles the number of correct bits. The start value 1 has one.
+    let mut inverse = 1u64;
+    let mut step = 0;
+    while step < 6 {
+        inverse = inverse.wrapping_mul(2u64.wrapping_sub(word.wrapping_mul(inverse)));
+        step += 1;
+    }
+    inverse.wrapping_neg()
+}
+
 /// All ones for true.
 #[inline]
 pub(super) fn mask(is_set: bool) -> u64 {
@@ -102,7 +114,7 @@ pub(super) fn mask(is_set: bool) -> u64 {
 
 /// `a` if `takes_a`, otherwise `b`.
 #[inline]
-pub(super) fn select<const N: usize>(takes_a: bool, a: &[u64; N], b: &[u64; N]) -> [u64; N] {
+pub(crate) fn select<const N: usize>(takes_a: bool, a: &[u64; N], b: &[u64; N]) -> [u64; N] {
     let mask = mask(takes_a);
     std::array::from_fn(|i| a[i] & mask | b[i] & !mask)
 }

@@ -28,6 +28,7 @@ pub(crate) mod fma254;
 pub(crate) mod ifma;
 #[cfg(target_arch = "x86_64")]
 pub(crate) mod ifma254;
+mod inverse;
 pub(crate) mod memory;
 #[cfg(target_arch = "x86_64")]
 pub(crate) mod packed;

@@ -67,6 +67,30 @@ pub(crate) trait Simd: Copy + Send + Sync {
     /// Moves each element down by `BY` lanes, wrapping around. `BY` is 1, 2 or 4.
     fn rotated<const BY: i64>(self, a: &Self::Lanes) -> Self::Lanes;
 
+    /// [`Self::mul`], written to its place. A copy of the result can take a tenth as long again.
+    #[inline(always)]
+    fn set_product(self, out: &mut Self::Lanes, a: &Self::Lanes, b: &Self::Lanes) {
+        *out = self.mul(a, b);
+    }
+
+    /// Replaces `a` by `a · b`.
+    #[inline(always)]
+    fn mul_assign(self, a: &mut Self::Lanes, b: &Self::Lanes) {
+        *a = self.mul(a, b);
+    }
+
+    /// The square of a product, or of an element from memory.
+    #[inline(always)]
+    fn set_square(self, out: &mut Self::Lanes, a: &Self::Lanes) {
+        *out = self.mul(a, a);
+    }
+
+    /// [`Self::mul_add`], written to its place.
+    #[inline(always)]
+    fn set_mul_add(self, out: &mut Self::Lanes, [a, b, c, d]: [&Self::Lanes; 4]) {
+        *out = self.mul_add(a, b, c, d);
+    }
+
     /// Copies one element to every lane.
     #[inline(always)]
     fn everywhere(self, element: &Self::Element) -> Self::Lanes {
@@ -206,6 +230,15 @@ pub(crate) trait Lazy: Simd {
     /// Whether sums must be reduced at once, because the limbs have no room for larger numbers.
     const IS_TIGHT: bool;
 
+    /// A factor that is prepared for many products.
+    type Fixed;
+
+    fn fixed(self, factor: &Self::Element) -> Self::Fixed;
+    /// As [`Self::set_lazy_product`], with a prepared factor.
+    fn set_fixed_product(self, out: &mut Self::Lanes, a: &Self::Lanes, factor: &Self::Fixed);
+    /// `a · factor`, below 2 p. `a` is below 35 p and needs no carried limbs. The factor is below
+    /// 1.01 p.
+    fn set_lazy_product(self, out: &mut Self::Lanes, a: &Self::Lanes, factor: &Self::Lanes);
     /// Loads eight numbers below p.
     fn lanes_of(self, numbers: [&[u64; 4]; 8]) -> Self::Lanes;
     /// Stores eight elements below 2 p as numbers below p.

@@ -9,7 +9,7 @@ use super::fma254::Fma254;
 use super::fma254::memory::Element;
 use super::ifma254::Ifma254;
 use super::packed::Packed;
-use super::simd::Simd;
+use super::simd::{Lazy, Simd};
 use ark_bn254::Fq;
 use ark_ff::{BigInt, Field, PrimeField};
 use proptest::prelude::{any, proptest};
@@ -29,7 +29,7 @@ fn scattered<S: Simd<Element: Packed<Field = Fq>>>(simd: S, lanes: &S::Lanes) ->
 }
 
 /// Compares each operation on lanes with the same operation on elements.
-fn assert_is_arkworks<S: Simd<Element: Packed<Field = Fq>>>(
+fn assert_is_arkworks<S: Lazy<Element: Packed<Field = Fq>>>(
     simd: S,
     [a, b]: [&S::Lanes; 2],
     [x, y]: [&Eight; 2],
@@ -51,6 +51,15 @@ fn assert_is_arkworks<S: Simd<Element: Packed<Field = Fq>>>(
     is(&simd.mul_add(&difference, &other, &difference, &other), &|x, y| {
         -(Field::square(&(x - y)) + Field::square(&(x - y)))
     });
+    let mut out = *a;
+    simd.mul_assign(&mut out, b);
+    is(&out, &|x, y| x * y);
+    simd.set_square(&mut out, a);
+    is(&out, &|x, _| x * x);
+    for factor in y {
+        simd.set_fixed_product(&mut out, &difference, &simd.fixed(&S::Element::pack(factor)));
+        is(&reduced(&out), &|x, y| (x - y) * factor);
+    }
     for lane in 0..8 {
         let negated = scattered(simd, &reduced(&simd.negate_where::<2>(a, 1 << lane)));
         assert_eq!(negated, std::array::from_fn(|i| if i == lane { -x[i] } else { x[i] }));
@@ -64,7 +73,7 @@ fn assert_is_arkworks<S: Simd<Element: Packed<Field = Fq>>>(
     assert_eq!(inverses, (!has_zero).then(|| x.map(|element| element.inverse().unwrap())));
 }
 
-fn assert_elements<S: Simd<Element: Packed<Field = Fq>>>(simd: S, x: &Eight, y: &Eight) {
+fn assert_elements<S: Lazy<Element: Packed<Field = Fq>>>(simd: S, x: &Eight, y: &Eight) {
     assert_is_arkworks(simd, [&gathered(simd, x), &gathered(simd, y)], [x, y]);
 }
 
@@ -95,7 +104,7 @@ proptest! {
     }
 }
 
-fn assert_extremes_are_arkworks<S: Simd<Element: Packed<Field = Fq>>>(simd: S) {
+fn assert_extremes_are_arkworks<S: Lazy<Element: Packed<Field = Fq>>>(simd: S) {
     let one = <Fq as Field>::ONE;
     let half = Fq::new_unchecked(BigInt([0, 0, 0, 1 << 60]));
     let (zero, last) = (<Fq as BaseField>::ZERO, -one);

@@ -25,8 +25,8 @@
 
 use super::kernel::{Half, Limb, lent_upwards};
 use super::{LIMB_BITS, LIMB_MASK};
-use crate::arith::field::MODULUS;
-use crate::arith::packed::{multiple_of_p, negated_inverse};
+use crate::arith::field::{MODULUS, negated_inverse};
+use crate::arith::packed::multiple_of_p;
 use std::arch::asm;
 use std::arch::x86_64::{
     __m256d, _mm256_castsi256_pd, _mm256_or_si256, _mm256_set1_epi64x, _mm256_sub_pd,
@@ -40,10 +40,7 @@ const FAST: usize = 6;
 const NEGATED_INVERSE: u64 = negated_inverse(MODULUS[0]) & LIMB_MASK;
 
 /// `(N + 1) / 2^51` for N = k p, where k = -1/p modulo 2^51.
-pub(in crate::arith) const fn friendly<const LIMBS: usize>(
-    p: [u64; LIMBS],
-    negated_inverse: u64,
-) -> [u64; LIMBS] {
+const fn friendly<const LIMBS: usize>(p: [u64; LIMBS], negated_inverse: u64) -> [u64; LIMBS] {
     let mut limbs = [0u64; LIMBS];
     let mut carry = 1u128;
     let mut i = 0;
@@ -124,7 +121,7 @@ impl Constants {
 
 /// The negative of what exponents add to each limb, for sums of `products` products of `LIMBS`
 /// limbs and their reduction. The reduction takes the first `fast` digits modulo N.
-pub(in crate::arith) const fn without_exponents<const LIMBS: usize, const SUMS: usize>(
+const fn without_exponents<const LIMBS: usize, const SUMS: usize>(
     products: u64,
     fast: usize,
 ) -> [u64; SUMS] {
@@ -146,7 +143,7 @@ pub(in crate::arith) const fn without_exponents<const LIMBS: usize, const SUMS: 
 }
 
 /// Subtracts what the exponents of `products` products add to this limb and the next.
-const fn less<const SUMS: usize>(
+pub(in crate::arith) const fn less<const SUMS: usize>(
     mut begin: [u64; SUMS],
     limb: usize,
     products: u64,

@@ -2,12 +2,12 @@
 //! code compiled for AVX2 and FMA may call them.
 
 use super::LIMBS;
-use super::product::Constants;
+use super::constants::Constants;
 use crate::arith::fma::product::{SHIFT_HIGH, SHIFT_LOW};
 use std::arch::x86_64::{
-    __m256d, _mm256_add_pd, _mm256_castsi256_pd, _mm256_fmadd_pd, _mm256_fnmadd_pd,
-    _mm256_permute2f128_pd, _mm256_set_epi64x, _mm256_set1_pd, _mm256_setzero_pd,
-    _mm256_shuffle_pd, _mm256_sub_pd, _mm256_xor_pd,
+    __m256d, _mm256_add_pd, _mm256_fmadd_pd, _mm256_fnmadd_pd, _mm256_permute2f128_pd,
+    _mm256_set_pd, _mm256_set1_pd, _mm256_setzero_pd, _mm256_shuffle_pd, _mm256_sub_pd,
+    _mm256_xor_pd,
 };
 
 /// Four elements, limb by limb.
@@ -34,9 +34,20 @@ pub(super) fn sub(a: &Lanes, b: &Lanes) -> Lanes {
 #[inline]
 #[target_feature(enable = "avx2,fma")]
 pub(super) fn negate_where(a: &Lanes, mask: u8) -> Lanes {
-    let sign = |i: u8| i64::from(mask >> i & 1) << 63;
-    let signs = [0, 4].map(|at| {
-        _mm256_castsi256_pd(_mm256_set_epi64x(sign(at + 3), sign(at + 2), sign(at + 1), sign(at)))
+    /// The sign bits of four lanes, for each mask.
+    const SIGNS: [[f64; 4]; 16] = {
+        let (mut signs, mut place) = ([[0.0; 4]; 16], 0);
+        while place < 16 * 4 {
+            if (place / 4) >> (place % 4) & 1 == 1 {
+                signs[place / 4][place % 4] = -0.0;
+            }
+            place += 1;
+        }
+        signs
+    };
+    let signs = [mask & 15, mask >> 4].map(|mask| {
+        let [a, b, c, d] = SIGNS[usize::from(mask)];
+        _mm256_set_pd(d, c, b, a)
     });
     limb_by_limb(|half, i| _mm256_xor_pd(a[half][i], signs[half]))
 }

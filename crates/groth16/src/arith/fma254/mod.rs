@@ -20,6 +20,9 @@
 // processor has them.
 #![allow(unsafe_code)]
 
+#[macro_use]
+mod assembly;
+mod constants;
 mod kernel;
 pub(super) mod memory;
 mod product;
@@ -28,10 +31,11 @@ use super::bn254::Prime254;
 use super::field::sum;
 use super::fma::Fma;
 use super::simd::{Lazy, Simd, Work};
+use constants::Constants;
 use kernel::Lanes;
 use memory::Element;
-use product::Constants;
 use std::marker::PhantomData;
+use std::mem::MaybeUninit;
 
 /// Number of limbs.
 const LIMBS: usize = 5;
@@ -95,14 +99,47 @@ impl<F: Prime254> Simd for Fma254<F> {
 
     #[inline(always)]
     fn mul(self, a: &Lanes, b: &Lanes) -> Lanes {
+        let mut out = MaybeUninit::uninit();
+        // SAFETY: as above, and the product writes all of `out`.
+        unsafe {
+            product::product(out.as_mut_ptr(), a, b, Self::CONSTANTS);
+            out.assume_init()
+        }
+    }
+
+    #[inline(always)]
+    fn set_product(self, out: &mut Lanes, a: &Lanes, b: &Lanes) {
+        // SAFETY: as above. The pointers are references.
+        unsafe { product::product(out, a, b, Self::CONSTANTS) }
+    }
+
+    #[inline(always)]
+    fn mul_assign(self, a: &mut Lanes, b: &Lanes) {
+        let a = std::ptr::from_mut(a);
         // SAFETY: as above.
-        unsafe { product::product(a, b, Self::CONSTANTS) }
+        unsafe { product::product(a, a, b, Self::CONSTANTS) }
+    }
+
+    #[inline(always)]
+    fn set_square(self, out: &mut Lanes, a: &Lanes) {
+        // SAFETY: as above.
+        unsafe { product::square(out, a, Self::CONSTANTS) }
+    }
+
+    #[inline(always)]
+    fn set_mul_add(self, out: &mut Lanes, factors: [&Lanes; 4]) {
+        // SAFETY: as above.
+        unsafe { product::product_of_two(out, factors, Self::CONSTANTS) }
     }
 
     #[inline(always)]
     fn mul_add(self, a: &Lanes, b: &Lanes, c: &Lanes, d: &Lanes) -> Lanes {
-        // SAFETY: as above.
-        unsafe { product::product_of_two([a, c], [b, d], Self::CONSTANTS) }
+        let mut out = MaybeUninit::uninit();
+        // SAFETY: as above, and the product writes all of `out`.
+        unsafe {
+            product::product_of_two(out.as_mut_ptr(), [a, b, c, d], Self::CONSTANTS);
+            out.assume_init()
+        }
     }
 
     #[inline(always)]
@@ -146,6 +183,28 @@ impl<F: Prime254> Simd for Fma254<F> {
 impl<F: Prime254> Lazy for Fma254<F> {
     const RADIX_BITS: i32 = 255;
     const IS_TIGHT: bool = true;
+    type Fixed = product::Fixed;
+
+    #[inline(always)]
+    fn fixed(self, factor: &Element<F>) -> Self::Fixed {
+        // SAFETY: as above.
+        unsafe { product::fixed(&self.everywhere(factor), Self::CONSTANTS) }
+    }
+
+    #[inline(always)]
+    fn set_fixed_product(self, out: &mut Lanes, a: &Lanes, factor: &Self::Fixed) {
+        // SAFETY: as above.
+        unsafe { product::fixed_product(out, a, factor, Self::CONSTANTS) }
+    }
+
+    #[inline(always)]
+    fn set_lazy_product(self, out: &mut Lanes, a: &Lanes, factor: &Lanes) {
+        if Self::IS_WIDE {
+            self.set_product(out, &self.weakly_reduced(a), factor);
+        } else {
+            self.set_product(out, a, factor);
+        }
+    }
 
     #[inline(always)]
     fn lanes_of(self, numbers: [&[u64; 4]; 8]) -> Lanes {

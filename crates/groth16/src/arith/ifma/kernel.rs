@@ -8,7 +8,8 @@
 
 use super::{LIMB_BITS, LIMB_MASK};
 use crate::arith::field::MODULUS;
-use crate::arith::packed::{multiple_of_p, negated_inverse};
+use crate::arith::field::negated_inverse;
+use crate::arith::packed::multiple_of_p;
 use std::arch::x86_64::{
     __m512i, _mm512_add_epi64, _mm512_and_si512, _mm512_madd52hi_epu64, _mm512_madd52lo_epu64,
     _mm512_mask_blend_epi64, _mm512_permutexvar_epi64, _mm512_set_epi64, _mm512_set1_epi64,

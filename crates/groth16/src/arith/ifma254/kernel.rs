@@ -11,7 +11,7 @@ use std::arch::x86_64::{
 };
 
 use crate::arith::bn254::Prime254;
-use crate::arith::packed::negated_inverse;
+use crate::arith::field::negated_inverse;
 
 /// Limbs of an element.
 pub(crate) const LIMBS: usize = 5;

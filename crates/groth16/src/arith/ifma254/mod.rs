@@ -116,6 +116,22 @@ impl<F: Prime254> Simd for Ifma254<F> {
 impl<F: Prime254> Lazy for Ifma254<F> {
     const RADIX_BITS: i32 = 260;
     const IS_TIGHT: bool = false;
+    type Fixed = Lanes;
+
+    #[inline(always)]
+    fn fixed(self, factor: &Element<F>) -> Lanes {
+        self.everywhere(factor)
+    }
+
+    #[inline(always)]
+    fn set_fixed_product(self, out: &mut Lanes, a: &Lanes, factor: &Lanes) {
+        self.set_lazy_product(out, a, factor);
+    }
+
+    #[inline(always)]
+    fn set_lazy_product(self, out: &mut Lanes, a: &Lanes, factor: &Lanes) {
+        *out = self.lazy_mul(&self.carried(a), factor);
+    }
 
     #[inline(always)]
     fn lanes_of(self, numbers: [&[u64; 4]; 8]) -> Lanes {
