@@ -23,6 +23,8 @@
 //! normal builds).
 
 pub mod actors;
+#[doc(hidden)]
+pub mod allocator;
 pub mod archive;
 pub mod backup;
 pub mod cli;

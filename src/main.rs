@@ -1,10 +1,9 @@
 //! The zkpnet binary: one subcommand for each role, and the client's commands. The library
 //! implements them.
 
-mod allocator;
-
 use std::fmt::Display;
 use std::process::ExitCode;
+use zkpnet::allocator::WipingAllocator;
 use zkpnet::cli::{self, Command, DemoArgs};
 use zkpnet::config::Loaded;
 use zkpnet::node;
@@ -12,7 +11,7 @@ use zkpnet::node;
 /// A submission makes some hundred small allocations on one thread, and another thread frees them.
 /// mimalloc is fast in this case.
 #[global_allocator]
-static ALLOCATOR: allocator::WipingAllocator = allocator::WipingAllocator;
+static ALLOCATOR: WipingAllocator = WipingAllocator;
 
 fn main() -> ExitCode {
     if let Some(code) = cli::run_as_link() {

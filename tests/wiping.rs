@@ -263,3 +263,39 @@ fn no_memory_that_a_keys_making_gives_back_holds_a_toxic_value() {
     assert_eq!(found, 0, "blocks with a toxic value, one of {bytes} bytes");
     look_for(Vec::new());
 }
+
+#[test]
+#[cfg(target_os = "linux")]
+#[allow(unsafe_code)]
+fn the_programs_large_blocks_never_overlap_and_are_reused_only_as_zeros() {
+    use rand_core::RngCore as _;
+    use zkpnet::allocator;
+    let _serial = serial();
+    let (mut rng, mut blocks) = (ChaCha20Rng::seed_from_u64(3), Vec::new());
+    let (mut seen, mut reused) = (std::collections::BTreeSet::new(), 0);
+    // There are more gaps between the blocks than the allocator has places for spares.
+    for mark in (1..=u8::MAX).chain([0; 255]) {
+        if mark != 0 {
+            let size = (2 << 20) + rng.next_u32() as usize % (3 << 20);
+            let layout = Layout::from_size_align(size, 64).unwrap();
+            // SAFETY: the size is not zero, and the block is used only within it.
+            let block = unsafe {
+                std::slice::from_raw_parts_mut(
+                    allocator::WipingAllocator.alloc_zeroed(layout),
+                    size,
+                )
+            };
+            assert_eq!(block.iter().fold(0, |all, byte| all | byte), 0);
+            block.iter_mut().rev().step_by(1021).for_each(|byte| *byte = mark);
+            reused += usize::from(!seen.insert(block.as_ptr()));
+            blocks.push((block, layout, mark));
+        }
+        if (mark == 0 || rng.next_u32() % 3 > 0 && blocks.len() > 90) && !blocks.is_empty() {
+            let (block, layout, mark) = blocks.swap_remove(rng.next_u32() as usize % blocks.len());
+            assert!(block.iter().rev().step_by(1021).all(|byte| *byte == mark));
+            // SAFETY: the block came from this allocator with this layout.
+            unsafe { allocator::WipingAllocator.dealloc(block.as_mut_ptr(), layout) };
+        }
+    }
+    assert!(reused > 20, "{reused}");
+}

@@ -1,0 +1,118 @@
+//! Blocks of a huge page or more, which come straight from the system.
+//!
+//! In mimalloc, the gaps between the prover's buffers add half to its peak memory. Returning each
+//! buffer to the system costs a tenth of a proof on a virtual machine, whose host takes free pages
+//! back. So a freed block is wiped and kept as a *spare*. A request that fits no spare first unmaps
+//! as many spare bytes as it needs, so spares never raise the peak. The system counts them as
+//! available, and takes them when it runs short.
+
+// Needed to map memory, and to wipe it.
+#![allow(unsafe_code)]
+
+use rustix::mm::{self, MapFlags, ProtFlags};
+use std::alloc::Layout;
+use std::ops::Range;
+use std::ptr::{null_mut, with_exposed_provenance_mut};
+use std::sync::{Mutex, PoisonError};
+
+/// Blocks are whole huge pages, because an MSM reads its points in random order.
+const HUGE_PAGE: usize = 2 << 20;
+/// The smallest page of any system.
+const PAGE: usize = 4 << 10;
+
+/// Addresses of mapped zeros that nothing uses. No two ranges touch, and unused ones are empty.
+static SPARES: Mutex<[Range<usize>; 32]> = Mutex::new([const { 0..0 }; 32]);
+
+#[inline]
+pub(super) const fn takes(layout: Layout) -> bool {
+    layout.size() >= HUGE_PAGE && layout.align() <= HUGE_PAGE
+}
+
+/// A block of zeros, or null if the system has no memory.
+pub(super) fn zeros(size: usize) -> *mut u8 {
+    let size = size.next_multiple_of(HUGE_PAGE);
+    let mut spares = SPARES.lock().unwrap_or_else(PoisonError::into_inner);
+    let fitting = spares.iter_mut().filter(|spare| spare.len() >= size);
+    if let Some(spare) = fitting.min_by_key(|spare| spare.len()) {
+        spare.start += size;
+        return with_exposed_provenance_mut(spare.start - size);
+    }
+    drop(spares);
+    release(size);
+    map(size)
+}
+
+/// Unmaps up to so many bytes of the spares, in whole huge pages.
+pub(super) fn release(bytes: usize) {
+    let mut owed = bytes / HUGE_PAGE * HUGE_PAGE;
+    for spare in SPARES.lock().unwrap_or_else(PoisonError::into_inner).iter_mut() {
+        let taken = spare.len().min(owed);
+        // SAFETY: nothing uses a spare, and this part of it is forgotten next.
+        unsafe { unmap(spare.start..spare.start + taken) };
+        spare.start += taken;
+        owed -= taken;
+    }
+}
+
+/// # Safety
+/// The block is a result of [`zeros`] for this size, and nothing uses it any more.
+pub(super) unsafe fn wipe_and_free(pointer: *mut u8, size: usize) {
+    static ZEROS: [u8; PAGE] = [0; PAGE];
+    // Padding is uninitialised to the compiler. With this, it must assume that others have written
+    // every byte.
+    let pointer = std::hint::black_box(pointer);
+    // SAFETY: the caller gives up the block.
+    let block = unsafe { std::slice::from_raw_parts_mut(pointer, size) };
+    // The prover wipes its own buffers, and writing to an unused page would allocate it.
+    for page in block.chunks_mut(PAGE).filter(|page| **page != ZEROS[..page.len()]) {
+        page.fill(0);
+    }
+    let (start, size) = (pointer.expose_provenance(), size.next_multiple_of(HUGE_PAGE));
+    // SAFETY: the system may replace these zeros by others, until they are written to.
+    if unsafe { mm::madvise(pointer.cast(), size, mm::Advice::LinuxFree) }.is_err() {
+        // SAFETY: the caller gives up the block.
+        return unsafe { unmap(start..start + size) };
+    }
+    let (mut spares, mut freed) =
+        (SPARES.lock().unwrap_or_else(PoisonError::into_inner), start..start + size);
+    for spare in spares.iter_mut().filter(|spare| spare.start < spare.end) {
+        if spare.end == freed.start {
+            freed.start = std::mem::take(spare).start;
+        } else if spare.start == freed.end {
+            freed.end = std::mem::take(spare).end;
+        }
+    }
+    match spares.iter_mut().find(|spare| spare.start == spare.end) {
+        Some(unused) => *unused = freed,
+        // SAFETY: the caller gives up the block, and no spare has a part of it.
+        None => unsafe { unmap(freed) },
+    }
+}
+
+fn map(size: usize) -> *mut u8 {
+    let (room, access) = (size + HUGE_PAGE, ProtFlags::READ | ProtFlags::WRITE);
+    // SAFETY: the system chooses addresses that nothing uses.
+    let Ok(first) = (unsafe { mm::mmap_anonymous(null_mut(), room, access, MapFlags::PRIVATE) })
+    else {
+        return null_mut();
+    };
+    let first = first.expose_provenance();
+    let start = first.next_multiple_of(HUGE_PAGE);
+    for outside in [first..start, start + size..first + room] {
+        // SAFETY: this was just mapped, and is not part of the block.
+        unsafe { unmap(outside) };
+    }
+    let block = with_exposed_provenance_mut::<u8>(start);
+    // SAFETY: this changes no content. Without huge pages, the block works all the same.
+    let _ = unsafe { mm::madvise(block.cast(), size, mm::Advice::LinuxHugepage) };
+    block
+}
+
+/// # Safety
+/// The addresses were mapped here, and nothing uses them any more.
+unsafe fn unmap(range: Range<usize>) {
+    if !range.is_empty() {
+        // SAFETY: the caller guarantees it. A failure only wastes the pages.
+        let _ = unsafe { mm::munmap(with_exposed_provenance_mut(range.start), range.len()) };
+    }
+}

@@ -1,0 +1,65 @@
+//! The allocator of the process: mimalloc, but every block is overwritten with zeros before it is
+//! freed. On Linux, large blocks come from `mapped` instead.
+//!
+//! Witnesses pass through request bodies, parsed JSON, messages and futures, in buffers of many
+//! libraries. All of these buffers are freed here. `docs/proofs.md` lists the memory that is not.
+
+#[cfg(target_os = "linux")]
+mod mapped;
+
+use mimalloc::MiMalloc;
+use std::alloc::{GlobalAlloc, Layout};
+use std::sync::atomic::{Ordering, compiler_fence};
+
+/// Only the program `zkpnet` installs this.
+pub struct WipingAllocator;
+
+/// Returns unused memory to the system, before so many bytes are mapped without this allocator.
+pub(crate) fn make_way_for(bytes: u64) {
+    #[cfg(target_os = "linux")]
+    mapped::release(usize::try_from(bytes).unwrap_or(usize::MAX));
+    #[cfg(not(target_os = "linux"))]
+    let _ = bytes;
+}
+
+// SAFETY: every call is forwarded with the caller's own guarantees, and the layout alone decides
+// where to. A block is overwritten before it is freed, while it still belongs to the caller, and
+// only within its layout. `realloc` is the default of the trait, which uses `alloc`, a copy, and
+// `dealloc`. The `realloc` of mimalloc would not overwrite the old block.
+#[allow(unsafe_code)]
+unsafe impl GlobalAlloc for WipingAllocator {
+    #[inline]
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        #[cfg(target_os = "linux")]
+        if mapped::takes(layout) {
+            return mapped::zeros(layout.size());
+        }
+        // SAFETY: as above.
+        unsafe { MiMalloc.alloc(layout) }
+    }
+
+    #[inline]
+    unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        #[cfg(target_os = "linux")]
+        if mapped::takes(layout) {
+            return mapped::zeros(layout.size());
+        }
+        // SAFETY: as above.
+        unsafe { MiMalloc.alloc_zeroed(layout) }
+    }
+
+    #[inline]
+    unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
+        #[cfg(target_os = "linux")]
+        if mapped::takes(layout) {
+            // SAFETY: as above.
+            return unsafe { mapped::wipe_and_free(pointer, layout.size()) };
+        }
+        // SAFETY: as above.
+        unsafe { pointer.write_bytes(0, layout.size()) };
+        // Nothing reads the zeros, so without this fence the compiler could remove the write.
+        compiler_fence(Ordering::SeqCst);
+        // SAFETY: as above.
+        unsafe { MiMalloc.dealloc(pointer, layout) }
+    }
+}
