@@ -8,6 +8,7 @@
 use bellman::groth16::{Parameters, generate_random_parameters};
 use bellman::{Circuit, ConstraintSystem, SynthesisError};
 use blstrs::{Bls12, Scalar};
+use num_bigint::BigUint;
 use rand_core::OsRng;
 use rayon::ThreadPoolBuilder;
 use std::alloc::{GlobalAlloc, Layout, System};
@@ -15,10 +16,10 @@ use std::io::Cursor;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use zkpnet::proof::circuits::AnyCircuit;
-use zkpnet::proof::groth16::circom::{KeyCheck, TestKeys, generate};
+use zkpnet::proof::groth16::circom::{self, KeyCheck, PointChecks, TestKeys, generate};
 use zkpnet::proof::groth16::{Instructions, KeygenProgress, Stop};
 use zkpnet::proof::{CircuitInput, MerkleWitness, Prover, ProvingKey, catalog};
-use zkpnet_circom::{Curve, Matrix, R1cs, R1csFile, Term, Zkey};
+use zkpnet_circom::{Curve, Matrix, R1cs, R1csFile, Term, Witness, Zkey};
 
 /// The system's allocator. It also counts the bytes in use and their peak.
 struct Counting;
@@ -236,4 +237,36 @@ fn the_check_of_a_key_takes_only_a_few_bytes_more_for_each_wire() {
         assert!(large <= small + 16 * u64::from(sizes[1] - sizes[0]), "{small}, then {large}");
         assert!(large < 32 << 20, "{large}");
     }
+}
+
+/// A witness of [`squares`], whose values are nearly all large.
+fn squared_again(wires: u32) -> Witness {
+    let modulus = BigUint::from_bytes_le(Curve::Bn254.scalar_modulus());
+    let squares = std::iter::successors(Some(BigUint::from(3u8)), |it| Some(it * it % &modulus));
+    let values = squares.take(wires as usize - 1).chain([1u8.into()]).map(|value| {
+        let bytes = value.to_bytes_le();
+        std::array::from_fn(|i| bytes.get(i).copied().unwrap_or(0))
+    });
+    let mut values: Vec<_> = values.collect();
+    values.reverse();
+    Witness::new(Curve::Bn254, values).unwrap()
+}
+
+#[test]
+fn the_estimate_for_a_large_key_is_close_above_the_peak_of_its_load_and_a_proof() {
+    let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
+    // From this size on, the phases of a proof run one after the other.
+    let wires = 70_000;
+    let ([r1cs, mut key], witness) = (squares(wires), squared_again(wires));
+    let (r1cs, pool) = (R1cs::read(r1cs).unwrap(), ThreadPoolBuilder::new().num_threads(1));
+    let mut key = Zkey::open(&mut key).unwrap();
+    let estimate = circom::memory_to_prove_with(&mut key, Some(&r1cs.header()), 1).unwrap();
+    let before = USED.load(Ordering::Relaxed);
+    PEAK.store(before, Ordering::Relaxed);
+    pool.build().unwrap().install(|| {
+        let prover = circom::Prover::load(&r1cs, key, PointChecks::AlreadyDone).unwrap();
+        prover.prove(&witness.clone(), &mut OsRng, &Stop::new()).unwrap();
+    });
+    let peak = PEAK.load(Ordering::Relaxed) - before;
+    assert!((peak..peak * 13 / 10).contains(&estimate), "took {peak} bytes, of {estimate}");
 }

@@ -17,7 +17,8 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("tls", &["net"]),
     ("client", &["net", "tls"]),
     ("ledger", &["planted"]),
-    ("proof", &["planted"]),
+    ("allocator", &[]),
+    ("proof", &["planted", "allocator"]),
     ("codec", &[]),
     ("sealing", &["ledger", "proof", "codec", "tls"]),
     ("store", &["ledger", "proof", "telemetry"]),
@@ -504,7 +505,12 @@ fn every_file_says_what_it_is() {
 /// The modules that may contain `unsafe`, one for each concern.
 const UNSAFE: &[&str] = &[
     // The binary's allocator.
-    "src/allocator.rs",
+    "src/allocator/mod.rs",
+    "src/allocator/mapped.rs",
+    // Loading compiled witness generators.
+    "crates/witness/src/cache.rs",
+    // Huge pages for their memory.
+    "crates/witness/src/pages.rs",
     // Calls of blst's field functions.
     "crates/groth16/src/arith/field.rs",
     // Pairings and sums in G1, computed by blst.

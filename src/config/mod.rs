@@ -29,11 +29,11 @@ pub use sections::{
     LogConfig, ProverConfig, RaftConfig, ShutdownConfig, StorageConfig, TasksConfig,
     VerifierConfig, WorkerConfig,
 };
-pub(crate) use values::parse_duration;
 pub use values::{
     Address, ByteSize, CircuitName, Host, HttpUrl, Id, KeyRequirement, LogFormat, LogLevel,
-    Network, Peer, Secret, SecretHeaders, SslMode, SubjectGrant, WebOrigin,
+    Network, Peer, Secret, SecretHeaders, SslMode, SubjectGrant, VectorInstructions, WebOrigin,
 };
+pub(crate) use values::{Value, parse_duration};
 
 use layers::{Layers, Written};
 use std::collections::BTreeMap;

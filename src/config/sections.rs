@@ -8,7 +8,8 @@ use super::keys::Limits::{Between, Type};
 use super::keys::{KeySpec, Source, section};
 use super::values::{
     Address, ByteSize, CircuitName, DatabaseHost, Host, HttpUrl, Id, KeyRequirement, LogFormat,
-    LogLevel, Network, Peer, Secret, SecretHeaders, SslMode, SubjectGrant, WebOrigin,
+    LogLevel, Network, Peer, Secret, SecretHeaders, SslMode, SubjectGrant, VectorInstructions,
+    WebOrigin,
 };
 use std::path::PathBuf;
 use std::time::Duration;
@@ -268,9 +269,14 @@ section! {
     slots: Option<u32> = Unset, Between("1", "1024"), Roles::PROVING;
     /// Number of threads for all proofs together. If not set: one per core.
     threads: Option<u32> = Unset, Between("1", "1024"), Roles::PROVING;
-    /// Maximum memory for the proving keys of all circuits. A `.zkey` takes 1.2 times its file size
-    /// on BN254, and 1.6 times on BLS12-381. The key of a Merkle circuit takes up to 5 times. The
-    /// least recently used keys are evicted first. A single larger key is still loaded.
+    /// The fastest vector instructions to use. Those that fail a check at start are never used.
+    instructions: VectorInstructions = Same("auto"), Type, Roles::KEYS;
+    /// Maximum disk space for compiled witness generators, in `generator-cache` in
+    /// `storage.data_dir`. They shorten the first task after a restart. 0 turns this cache off.
+    generator_cache_bytes_max: ByteSize = Same("1GiB"), Between("0B", "1TiB"), Roles::PROVING;
+    /// Maximum memory for the proving keys of all circuits. A `.zkey` takes about its file size on
+    /// BN254, and 1.3 times as much on BLS12-381. The key of a Merkle circuit takes up to 5 times.
+    /// The least recently used keys are evicted first. A single larger key is still loaded.
     keys_memory_bytes_max: ByteSize = Same("2GiB"), Between("16MiB", "1TiB"), Roles::PROVING;
     /// Maximum memory for precomputed MSM tables. Only frequently used Merkle circuits get them,
     /// and no circom circuit does. It is part of `prover.keys_memory_bytes_max`. 0 turns the tables

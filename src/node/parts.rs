@@ -25,9 +25,11 @@ use crate::raft::{NodeId, RaftConfig};
 use crate::store::KeyStore;
 use crate::telemetry::{disk_space, memory, table};
 use crate::tls::{ClusterToken, TlsFiles, TlsMaterial, random_secret, write_private};
+use rand_core::{OsRng, RngCore as _};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use zkpnet_witness::CodeCache;
 
 /// The limit of open files that is requested from the system.
 const FILES_WANTED: u64 = 65_536;
@@ -198,7 +200,22 @@ pub(super) fn prover(store: KeyStore, config: &Config) -> Groth16Prover {
         .with_memory_limit(config.prover.keys_memory_bytes_max.bytes())
         .with_tables(config.prover.tables_memory_bytes_max.bytes())
         .with_circuits_up_to(circuit_memory(config))
+        .with_generator_cache(generator_cache(config))
         .with_limits(Limits { threads: proving_threads(config), memory_bytes_max })
+}
+
+/// `None` if it is turned off or cannot be used. Generators are then compiled for every load.
+fn generator_cache(config: &Config) -> Option<CodeCache> {
+    let folder = config.storage.data_dir.join("generator-cache");
+    let bytes_max = config.prover.generator_cache_bytes_max.bytes();
+    if bytes_max == 0 {
+        return None;
+    }
+    let mut random = [0; 32];
+    let filled = OsRng.try_fill_bytes(&mut random).map_err(std::io::Error::other);
+    let cache = filled.and_then(|()| CodeCache::open(&folder, bytes_max, random));
+    let folder = folder.display();
+    cache.inspect_err(|error| tracing::warn!(%folder, %error, "no generator is cached")).ok()
 }
 
 /// The memory that a user's circuit may need on this worker. `u64::MAX` if it is not known.

@@ -6,6 +6,7 @@ use super::{NodeError, parts};
 use crate::actors::runtime::Loops;
 use crate::config::Config;
 use crate::ledger::{CircuitId, Ledger, WorkerState};
+use crate::proof::groth16::Instructions;
 use crate::proof::wipe_stack;
 use crate::raft::{MemberRole, RaftService, Role};
 use crate::rpc::{OtlpOptions, SpanExporter};
@@ -96,6 +97,14 @@ pub(super) fn within_system<T>(
 pub(super) fn watch_for_hangs(loops: &Loops, raft: &RaftService) {
     loops.spawn("pulse", || Pulses::of_process().answer_for_runtime("main runtime"));
     raft.watch_for_hangs(Pulses::of_process(), HANG_AFTER);
+}
+
+/// Limits the process to the configured vector instructions, and to those that work.
+pub(super) fn choose_instructions(config: &Config) {
+    for instructions in Instructions::from(config.prover.instructions).limit_process() {
+        tracing::warn!(instructions, "these give wrong results on this machine, and are not used");
+    }
+    tracing::info!(instructions = Instructions::best_name(), "the prover's kernels are chosen");
 }
 
 /// Makes the system use small memory pages for this process. The ledger and the log grow by some

@@ -1,7 +1,9 @@
 //! One definition of a circuit, and one form of it in memory. Code that uses them does not ask
 //! whether a circuit is built in or was added by a user.
 
-use super::circom::{CircomError, CircomProver, GENERATOR_LIMITS, Refusal, Sources};
+use super::circom::{
+    CircomError, CircomProver, GENERATOR_LIMITS, Refusal, Sources, memory_of_files,
+};
 use super::groth16::circom::{PointChecks, TestKeys};
 use super::{
     CheckedProof, CircuitInput, Digest32, MemoryBound, PhaseTimes, ProveError, ProvingKey, Stop,
@@ -11,6 +13,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use zkpnet_circom::Curve;
+use zkpnet_witness::CodeCache;
 
 /// What a prover needs for a circuit. The key states the curve.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -75,6 +78,17 @@ impl CircuitDef {
         [self.constraints, self.generator(), self.symbols, self.points].into_iter().flatten()
     }
 
+    fn sources(&self, path: impl Fn(Digest32) -> PathBuf) -> Sources {
+        let [r1cs, wasm, sym] =
+            [self.constraints, self.generator(), self.symbols].map(|file| file.map(&path));
+        Sources { r1cs, wasm, sym, compiled: None }
+    }
+
+    /// The memory for loading a circuit whose key is a `.zkey`, and for one proof.
+    pub(crate) fn memory(&self, path: impl Fn(Digest32) -> PathBuf) -> Result<u64, Refusal> {
+        memory_of_files(&self.sources(&path), &path(self.key), self.points.map(&path).as_deref())
+    }
+
     pub(crate) fn shares_a_file_with(&self, other: &Self) -> bool {
         self.key == other.key || self.files().any(|file| other.files().any(|it| it == file))
     }
@@ -109,10 +123,9 @@ impl LoadedCircuit {
     pub(crate) fn of_files(
         def: &CircuitDef,
         path: impl Fn(Digest32) -> PathBuf,
+        compiled: Option<Arc<CodeCache>>,
     ) -> Result<Self, Refusal> {
-        let [r1cs, wasm, sym] =
-            [def.constraints, def.generator(), def.symbols].map(|file| file.map(&path));
-        let (sources, key) = (Sources { r1cs, wasm, sym }, path(def.key));
+        let (sources, key) = (Sources { compiled, ..def.sources(&path) }, path(def.key));
         let (checks, limits) = (PointChecks::AlreadyDone, GENERATOR_LIMITS);
         let prover = match def.points {
             Some(points) => CircomProver::with_points(sources, &key, &path(points))?,

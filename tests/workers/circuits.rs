@@ -105,7 +105,8 @@ fn a_circuit_that_needs_more_memory_than_is_allowed_is_not_loaded() {
     let cause = prover(needed - 1).make(&request("bn128")).unwrap_err();
     assert_eq!(cause.kind, FailureKind::KeyUnavailable);
     assert!(cause.message().contains("MiB of memory"), "{}", cause.message());
-    prover(needed).make(&request("bn128")).unwrap();
+    // The constraints take some kilobytes more than the key alone.
+    prover(needed + (64 << 10)).make(&request("bn128")).unwrap();
 }
 
 #[test]

@@ -15,6 +15,8 @@ const CONSTRAINTS: u32 = 2;
 const LABELS: u32 = 3;
 /// Custom gates, which Groth16 does not have.
 const GATES: [u32; 2] = [4, 5];
+/// A reader remembers up to 2^this recent coefficients.
+const RECENT_BITS: u32 = 10;
 
 /// The constraints of a circuit, with its numbers of wires.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -124,13 +126,19 @@ impl R1cs {
         let R1csHeader { curve, wires, public_outputs, public_inputs, private_inputs, .. } =
             file.header;
         let (mut matrices, mut places) = ([const { Matrix::new() }; 3], HashMap::new());
+        // Most terms repeat one of few coefficients, and so need no expensive hash.
+        let mut recent = vec![None; 1 << RECENT_BITS];
         file.terms(|constraint, matrix, wire, coefficient| {
             let (matrix, next) = (&mut matrices[matrix], places.len() as u32);
             if matrix.terms.len() == u32::MAX as usize {
                 return Err(FormatError::malformed("has more than 2^32 terms"));
             }
             matrix.end_rows(constraint);
-            let coefficient = *places.entry(*coefficient).or_insert(next);
+            let recent = &mut recent[recent_slot(coefficient)];
+            let coefficient = match *recent {
+                Some((known, place)) if known == *coefficient => place,
+                _ => recent.insert((*coefficient, *places.entry(*coefficient).or_insert(next))).1,
+            };
             matrix.terms.push(Term { wire, coefficient });
             Ok(())
         })??;
@@ -183,6 +191,14 @@ impl R1cs {
         })?;
         writer.finish().flush()
     }
+}
+
+/// Powers of two are frequent, so every bit counts.
+fn recent_slot(coefficient: &[u8; 32]) -> usize {
+    let mixed = |all: u64, word: &[u8; 8]| {
+        (all.rotate_left(29) ^ u64::from_le_bytes(*word)).wrapping_mul(0x9e37_79b9_7f4a_7c15)
+    };
+    (coefficient.as_chunks().0.iter().fold(0, mixed) >> (u64::BITS - RECENT_BITS)) as usize
 }
 
 impl Matrix {

@@ -3,8 +3,6 @@
 use std::fmt;
 use std::io::{self, Read, Seek, Write};
 
-use zeroize::Zeroize;
-
 use crate::r1cs::read_field;
 use crate::{Curve, FormatError, Sections, Writer};
 
@@ -70,9 +68,8 @@ impl Witness {
             return Err(FormatError::malformed("does not have as many values as it claims"));
         }
         let mut values = vec![[0; 32]; count as usize];
-        let read = values.iter_mut().try_for_each(|value| section.fill(value));
-        if let Err(error) = read {
-            values.zeroize();
+        if let Err(error) = section.fill(values.as_flattened_mut()) {
+            wipe(&mut values);
             return Err(error);
         }
         Self::new(curve, values)
@@ -96,8 +93,16 @@ impl Witness {
 
 impl Drop for Witness {
     fn drop(&mut self) {
-        self.values.zeroize();
+        wipe(&mut self.values);
     }
+}
+
+/// `zeroize` would write byte by byte, which takes a tenth as long as a proof.
+fn wipe(values: &mut Vec<[u8; 32]>) {
+    values.clear();
+    values.resize(values.capacity(), [0; 32]);
+    // Without this read, the compiler could remove the writes.
+    std::hint::black_box(values);
 }
 
 impl fmt::Debug for Witness {

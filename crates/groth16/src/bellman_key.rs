@@ -4,6 +4,7 @@
 //! 0`. A key without the points that the circuit needs is rejected. So is a witness that breaks a
 //! constraint, because its proof would be false. The error names the constraint.
 
+use std::ops::Deref;
 use std::time::Duration;
 
 use ark_bls12_381::Bls12_381;
@@ -15,15 +16,16 @@ use group::prime::PrimeCurveAffine;
 use rand_core::{CryptoRng, RngCore};
 use rayon::prelude::*;
 use thiserror::Error;
-use zeroize::Zeroizing;
 
 use crate::arith::curve::{Curve, G1};
 use crate::constraints::name_of;
-use crate::domain::{self, Domain, Products};
+use crate::domain::{Domain, Products};
 use crate::matrices::Matrices;
 use crate::memory::MemoryBound;
 use crate::msm::{BASES_MAX, Bases, Instructions, Integer};
-use crate::prover::{Clock, Failure, Key, PhaseTimes, Points, Query, Reduction, Stop, timed};
+use crate::prover::{
+    Clock, Failure, Key, PhaseTimes, Points, ProofBytes, Query, Reduction, Stop, timed,
+};
 use crate::wiped::Wiped;
 use crate::witness::{AssignError, Assignment};
 
@@ -106,6 +108,7 @@ struct Quotient {
 impl Reduction for Quotient {
     type Value = Scalar;
     type Witness<'a> = Assignment;
+    type Products = Products;
 
     fn sizes(&self) -> (usize, usize) {
         (self.matrices.inputs() + self.matrices.private(), self.domain.size())
@@ -115,14 +118,14 @@ impl Reduction for Quotient {
         self.matrices.products(witness.values(), self.domain.size())
     }
 
-    fn integers(witness: Self::Witness<'_>) -> Zeroizing<Vec<Integer>> {
-        let mut integers = Zeroizing::new(vec![[0; 4]; witness.values().len()]);
+    fn integers(witness: Self::Witness<'_>) -> impl Deref<Target = [[u8; 32]]> + Sync {
+        let mut integers = Wiped::blanks([0; 32], witness.values().len());
         let pairs = integers.par_iter_mut().zip(witness.values()).with_min_len(TASK_LEN);
-        pairs.for_each(|(out, value)| *out = domain::Scalar::integer(value));
+        pairs.for_each(|(out, value)| *out = value.to_bytes_le());
         integers
     }
 
-    fn scalars_for_h(&self, products: Products) -> Zeroizing<Vec<Integer>> {
+    fn scalars_for_h(&self, products: Products) -> Wiped<Integer> {
         self.domain.quotient(products)
     }
 
@@ -130,9 +133,10 @@ impl Reduction for Quotient {
         self.matrices.bytes() + self.domain.bytes()
     }
 
-    fn proof_bytes(&self) -> u64 {
-        // The values of the combinations count as much as the witness.
-        32 * self.sizes().0 as u64 + self.domain.quotient_bytes_max()
+    fn proof_bytes(&self) -> ProofBytes {
+        // The values of the combinations count as much as the witness, and so do its integers.
+        let transforms = 2 * 32 * self.sizes().0 as u64 + self.domain.quotient_bytes_max();
+        ProofBytes { transforms, scalars: 32 * self.domain.size() as u64 }
     }
 }
 

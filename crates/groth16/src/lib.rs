@@ -20,7 +20,7 @@
 //!
 //! Both curves share the sums (`msm`), the transforms (`domain`) and the arithmetic for vectors of
 //! elements (`arith`). They work on groups and fields behind traits. `arith` and `msm` say which
-//! parts belong to one curve.
+//! parts belong to one curve. `instructions` chooses among their kernels.
 
 #![warn(missing_docs)]
 
@@ -34,6 +34,7 @@ mod encoding;
 mod fixed_base;
 mod generator;
 mod groups;
+mod instructions;
 mod lagrange;
 mod matrices;
 mod memory;
@@ -55,8 +56,8 @@ mod witness;
 
 pub use self::bellman_key::{PrepareError, ProveError};
 pub use self::encoding::ProofFormatError;
+pub use self::instructions::Instructions;
 pub use self::memory::MemoryBound;
-pub use self::msm::Instructions;
 pub use self::progress::{KeygenPhase, KeygenProgress, KeygenStatus};
 pub use self::prover::{PhaseTimes, Stop};
 pub use self::verify::{VerifyError, VerifyingKeyError};

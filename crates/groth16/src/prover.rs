@@ -9,18 +9,20 @@
 //! witness are zero, one or small. Witness values, products, coefficients, blinding factors and the
 //! intermediate values of the multiplications are overwritten when they are dropped.
 
-use std::ops::Range;
+use std::ops::{Deref, Range};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use zeroize::Zeroizing;
-
-use crate::domain::{Products, Scalar};
+use crate::domain::Scalar;
 use crate::groups::{Group, Groups, Point1, Point2};
 use crate::memory::MemoryBound;
-use crate::msm::{Bases, Held, Instructions, Integer, MsmCurve};
+use crate::msm::{Bases, Held, Instructions, Integer, MsmCurve, Picked};
 use crate::wiped::Wiped;
+
+/// Up to this size of the domain, the sums of a proof run at the same time. Each phase of a larger
+/// proof has enough work for all threads, and one phase at a time takes less memory.
+const OVERLAPPING_DOMAIN_MAX: usize = 1 << 16;
 
 /// A cancellation flag, shared by all its clones. The prover checks it between phases, so the
 /// current phase still runs to its end.
@@ -74,19 +76,28 @@ pub(crate) trait Reduction: Sync {
     type Value: Scalar;
     /// A value for each wire, beginning with the constant 1 and the public inputs.
     type Witness<'a>;
+    /// The matrices times a witness.
+    type Products: Send;
 
     /// The number of wires, and the size of the domain.
     fn sizes(&self) -> (usize, usize);
     /// Multiplies the matrices by the witness, or gives the first constraint that fails.
-    fn products(&self, witness: &Self::Witness<'_>) -> Result<Products<Self::Value>, usize>;
-    /// The values of the wires as integers.
-    fn integers(witness: Self::Witness<'_>) -> Zeroizing<Vec<Integer>>;
+    fn products(&self, witness: &Self::Witness<'_>) -> Result<Self::Products, usize>;
+    /// The values of the wires as little-endian integers.
+    fn integers(witness: Self::Witness<'_>) -> impl Deref<Target = [[u8; 32]]> + Sync;
     /// The scalars for the points of the H query.
-    fn scalars_for_h(&self, products: Products<Self::Value>) -> Zeroizing<Vec<Integer>>;
+    fn scalars_for_h(&self, products: Self::Products) -> Wiped<Integer>;
     /// Memory of the constraints and of the tables of the domain, in bytes.
     fn bytes(&self) -> u64;
-    /// Upper bound of the memory that the products and the scalars for H take, in bytes.
-    fn proof_bytes(&self) -> u64;
+    fn proof_bytes(&self) -> ProofBytes;
+}
+
+/// Upper bounds of the memory that a [`Reduction`] takes for a proof.
+pub(crate) struct ProofBytes {
+    /// From the products to the scalars for H, including both.
+    pub(crate) transforms: u64,
+    /// The scalars for H.
+    pub(crate) scalars: u64,
 }
 
 /// Why no proof was made.
@@ -135,14 +146,8 @@ struct Queries<'a, G: Groups> {
 
 impl<C: MsmCurve> Query<C> {
     /// The values of the query's wires, followed by `rest`.
-    fn scalars(&self, witness: &[Integer], rest: &[Integer]) -> Zeroizing<Vec<Integer>> {
-        // Allocated at its final size, because growing would leave copies in freed memory.
-        let len = self.run.len() + self.listed.len() + rest.len();
-        let mut scalars = Zeroizing::new(Vec::with_capacity(len));
-        scalars.extend_from_slice(&witness[self.run.clone()]);
-        scalars.extend(self.listed.iter().map(|wire| witness[*wire as usize]));
-        scalars.extend_from_slice(rest);
-        scalars
+    fn scalars<'a>(&'a self, witness: &'a [[u8; 32]], rest: &'a [Integer]) -> Picked<'a> {
+        Picked { witness, run: self.run.clone(), listed: &self.listed, rest }
     }
 
     /// Bytes without the tables, and bytes of the tables.
@@ -184,20 +189,23 @@ impl<G: Groups, R: Reduction<Value = G::Value>> Key<G, R> {
             let h = timed(clock, fft, || reduction.scalars_for_h(products));
             check(stop)?;
             let scalars = self.c.scalars(&integers, &h);
-            drop(h);
-            Ok(timed(clock, msm_c, || queries.c.multiply(&scalars)))
+            Ok(timed(clock, msm_c, || queries.c.multiply_picked(&scalars)))
         };
-        let of_b = || -> Result<_, Failure> {
+        let mut of_b = || -> Result<_, Failure> {
             check(stop)?;
             let scalars = self.b.scalars(&integers, &[]);
-            Ok(timed(clock, msm_b, || queries.b.multiply(&scalars)))
+            Ok(timed(clock, msm_b, || queries.b.multiply_picked(&scalars)))
         };
-        let of_a = || -> Result<_, Failure> {
+        let mut of_a = || -> Result<_, Failure> {
             check(stop)?;
             let scalars = self.a.scalars(&integers, &[]);
-            Ok(timed(clock, msm_a, || queries.a.multiply(&scalars)))
+            Ok(timed(clock, msm_a, || queries.a.multiply_picked(&scalars)))
         };
-        let (c, (b, a)) = rayon::join(of_c, || rayon::join(of_b, of_a));
+        let (c, (b, a)) = if reduction.sizes().1 > OVERLAPPING_DOMAIN_MAX {
+            (of_c(), (of_b(), of_a()))
+        } else {
+            rayon::join(of_c, || rayon::join(of_b, of_a))
+        };
         Ok((self.assemble(&Points { a: a?, b: b?, c: c? }, t, u), times))
     }
 
@@ -291,15 +299,16 @@ impl<G: Groups, R: Reduction<Value = G::Value>> Key<G, R> {
     }
 }
 
-/// Upper bound of the memory of a proof. All sums may run at the same time.
+/// Upper bound of the memory of a proof, with its witness.
 pub(crate) fn bound(
     (wires, domain): (usize, usize),
-    of_reduction: u64,
+    ProofBytes { transforms, scalars }: ProofBytes,
     [a, b, c]: [MemoryBound; 3],
 ) -> MemoryBound {
-    // The witness, its integers, and the integers for the three sums. Those for C include H.
-    let whole = 32 * (5 * wires + domain) as u64 + of_reduction;
-    MemoryBound { whole, each_thread: 0 } + a + b + c
+    let bytes = |whole: u64| MemoryBound { whole, each_thread: 0 };
+    let of_c = bytes(transforms).or(bytes(scalars) + c);
+    let sums = if domain > OVERLAPPING_DOMAIN_MAX { of_c.or(a).or(b) } else { of_c + a + b };
+    bytes(32 * wires as u64) + sums
 }
 
 fn check(stop: &Stop) -> Result<(), Failure> {

@@ -11,10 +11,12 @@
 
 #![warn(missing_docs)]
 
+mod cache;
 mod check;
 mod field;
 mod layout;
 mod log;
+mod pages;
 mod sandbox;
 mod table;
 
@@ -25,6 +27,8 @@ use std::{io, thread};
 use wasmtime::{Config, Engine, Linker, Module, WasmFeatures};
 use zkpnet_circom::{Curve, InputError, InputTable, Inputs, Schema, Witness};
 
+pub use self::cache::CodeCache;
+use self::cache::Name;
 use self::log::Log;
 use self::sandbox::{Host, INPUT_SIZE, Sandbox};
 
@@ -188,6 +192,19 @@ impl Generator {
     /// # Errors
     /// Fails if the module is none of circom's, or exceeds a limit.
     pub fn compile(wasm: &[u8], limits: Limits) -> Result<Generator, GeneratorError> {
+        Self::compile_with(wasm, limits, None)
+    }
+
+    /// As [`Self::compile`]. The code comes from the cache if that has it, and is stored there
+    /// otherwise.
+    ///
+    /// # Errors
+    /// As [`Self::compile`]. A cache that fails is only ignored.
+    pub fn compile_with(
+        wasm: &[u8],
+        limits: Limits,
+        cache: Option<&Arc<CodeCache>>,
+    ) -> Result<Generator, GeneratorError> {
         if wasm.len() > limits.module {
             let (size, most) = (wasm.len(), limits.module);
             return Err(GeneratorError::Limit(format!(
@@ -195,7 +212,7 @@ impl Generator {
             )));
         }
         let templates = check::check(wasm)?;
-        let module = compile_within(limits.compilation, wasm)?;
+        let module = compile_within(limits.compilation, wasm, cache.cloned())?;
         let linker = sandbox::linker(&module, templates.into())
             .map(Box::new)
             .map_err(|error| failed(&error))?;
@@ -220,6 +237,13 @@ impl Generator {
     #[must_use]
     pub const fn wires(&self) -> u32 {
         self.wires
+    }
+
+    /// The memory with which each run begins, in bytes. circom's modules take no more.
+    #[must_use]
+    pub fn memory_bytes(&self) -> u64 {
+        let memory = self.module.get_export("memory");
+        memory.and_then(|it| it.memory().map(|it| it.minimum() * it.page_size())).unwrap_or(0)
     }
 
     /// The number of all input values, public and private. Every generator that compiles has one.
@@ -356,7 +380,11 @@ fn config() -> Config {
     config
 }
 
-fn compile_within(time: Duration, wasm: &[u8]) -> Result<Module, GeneratorError> {
+fn compile_within(
+    time: Duration,
+    wasm: &[u8],
+    cache: Option<Arc<CodeCache>>,
+) -> Result<Module, GeneratorError> {
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
     // Only our own field functions may use wide arithmetic: wasmtime 48 does not treat its defects
     // as vulnerabilities. So the module is validated without it, before they are put in.
@@ -369,13 +397,21 @@ fn compile_within(time: Duration, wasm: &[u8]) -> Result<Module, GeneratorError>
     let (wasm, waiting) = (wasm.to_vec(), Arc::downgrade(&caller));
     let (send, receive) = mpsc::sync_channel(1);
     let compile = move || {
-        let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
-        if waiting.upgrade().is_some() {
-            let module = Module::validate(&strict, &wasm)
-                .and_then(|()| Module::from_binary(&engine, &field::accelerate(&wasm)));
-            // The caller may have left in the meantime.
-            let _ = send.send(module);
-        }
+        let accelerated = Module::validate(&strict, &wasm).map(|()| field::accelerate(&wasm));
+        let module = accelerated.and_then(|accelerated| {
+            let entry = cache.map(|cache| (cache, Name::of(&engine, [&wasm, &accelerated])));
+            if let Some(module) = entry.as_ref().and_then(|(it, name)| it.load(&engine, *name)) {
+                return Ok(module);
+            }
+            let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
+            wasmtime::ensure!(waiting.upgrade().is_some(), "the caller has left");
+            let module = Module::from_binary(&engine, &accelerated)?;
+            // Without an entry, the next start compiles the module again.
+            drop(entry.map(|(cache, name)| cache.store(name, &module)));
+            Ok(module)
+        });
+        // The caller may have left in the meantime.
+        let _ = send.send(module);
     };
     thread::Builder::new()
         .name("compile".into())

@@ -10,10 +10,11 @@ use wasmtime::{
     Caller, Instance, Linker, Memory, MemoryAccessError, Module, ResourceLimiter, Store, Trap,
     TypedFunc, UpdateDeadline, WasmParams, WasmResults,
 };
-use zeroize::{Zeroize, Zeroizing};
+use zeroize::Zeroizing;
 use zkpnet_circom::{Curve, InputTable, Inputs, name_hash};
 
 use crate::log::Log;
+use crate::pages;
 use crate::{GeneratorError, Limits, ON_INPUTS, Place, check};
 
 /// The function that tells the number of all input values, from circom 2.0.2 on.
@@ -177,6 +178,7 @@ impl Sandbox {
         let memory = instance.get_memory(&mut store, "memory").ok_or_else(|| {
             GeneratorError::NotCircom("it exports no memory with the name `memory`".into())
         })?;
+        pages::prefer_huge(memory.data_mut(&mut store));
         Ok(Self { store, instance, memory, limits })
     }
 
@@ -356,12 +358,7 @@ fn outside(_: MemoryAccessError) -> GeneratorError {
 
 impl Drop for Sandbox {
     fn drop(&mut self) {
-        // Writing to a page that was never used would allocate it, and reading does not.
-        for page in self.memory.data_mut(&mut self.store).chunks_mut(4096) {
-            if page.iter().any(|byte| *byte != 0) {
-                page.zeroize();
-            }
-        }
+        pages::wipe(self.memory.data_mut(&mut self.store));
     }
 }
 

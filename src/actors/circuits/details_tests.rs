@@ -18,7 +18,8 @@ fn stored_details_of_every_version_are_read() {
         Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/circom/bn128/age_check");
     let [r1cs, wasm, sym] =
         ["circuit.r1cs", "own.wasm", "circuit.sym"].map(|it| Some(folder.join(it)));
-    let opened = WitnessMaker::open(Sources { r1cs, wasm, sym }, None, Default::default());
+    let opened =
+        WitnessMaker::open(Sources { r1cs, wasm, sym, compiled: None }, None, Default::default());
     let made = opened.unwrap().0.details().unwrap();
     assert!(made.layout.is_some() && !made.needs_newer_worker);
     let encoded = hex::encode(codec::encode(&made).unwrap()) + "\n";

@@ -13,7 +13,7 @@ use super::{Made, ProofMaker, Prove, circuit_label, record_phases};
 use crate::actors::key_keeper::KeygenExecutor;
 use crate::common::lock;
 use crate::ledger::{CircuitId, Digest, FailureCause, FailureKind};
-use crate::proof::circom::{CircomError, Refusal, memory_of_key, memory_with_points};
+use crate::proof::circom::{CircomError, Refusal};
 use crate::proof::circuit::{
     CircuitDef, LoadedCircuit, NamedFiles, Proof, ProofError, WitnessSource, input_bytes,
 };
@@ -25,6 +25,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
+use zkpnet_witness::CodeCache;
 
 /// The most memory that it takes to make a key: the key itself, and the tables of both generators.
 /// These take up to 80 MB, and half as much again while they grow.
@@ -41,6 +42,7 @@ pub struct Groth16Prover {
     threads: Arc<Threads>,
     /// The memory that one circuit may need.
     circuit_bytes_max: u64,
+    compiled: Option<Arc<CodeCache>>,
     tester: SelfTester,
     points: prepared::Points,
 }
@@ -55,6 +57,7 @@ impl Groth16Prover {
             resources: Resources::new(limits),
             threads: Arc::new(Threads::new(limits.threads)),
             circuit_bytes_max: u64::MAX,
+            compiled: None,
             tester: SelfTester::default(),
             points: prepared::Points::default(),
         }
@@ -79,6 +82,11 @@ impl Groth16Prover {
     #[must_use]
     pub fn with_circuits_up_to(self, memory_bytes: u64) -> Self {
         Self { circuit_bytes_max: memory_bytes, ..self }
+    }
+
+    /// Keeps compiled witness generators in this cache.
+    pub(crate) fn with_generator_cache(self, cache: Option<CodeCache>) -> Self {
+        Self { compiled: cache.map(Arc::new), ..self }
     }
 
     /// Stores the files of users' circuits in this folder, and at most `bytes_max` bytes of them.
@@ -204,14 +212,9 @@ impl Groth16Prover {
         let files: Vec<Digest32> = def.files().chain([def.key]).collect();
         let pins = self.disk.files(&files, ticket)?;
         let path = |file: Digest32| self.disk.store.path(&file);
-        let needed = match def.points {
-            Some(points) => memory_with_points(&path(def.key), &path(points)).map_err(Into::into),
-            None => memory_of_key(&path(def.key)),
-        };
-        let needed = needed
-            .map_err(|error| FailureCause::new(FailureKind::CircuitUnusable, &error.to_string()))?;
-        self.reserve(ticket, needed, stop)?;
-        let circuit = LoadedCircuit::of_files(def, path).map_err(|it| load_failure(&it))?;
+        self.reserve(ticket, def.memory(path).map_err(|it| load_failure(&it))?, stop)?;
+        let circuit = LoadedCircuit::of_files(def, path, self.compiled.clone());
+        let circuit = circuit.map_err(|it| load_failure(&it))?;
         Ok(Resident { circuit, files: self.disk.keep(pins) })
     }
 

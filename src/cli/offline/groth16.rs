@@ -70,6 +70,7 @@ fn load(
     option: TestKeyOption,
     console: &Console,
 ) -> anyhow::Result<CircomProver> {
+    super::instructions::choose()?;
     let choice = option.choice();
     if matches!(choice, TestKeys::Allow) {
         // This warns about a test key. It reads only a small part of the file.

@@ -7,6 +7,7 @@
 
 mod console;
 mod groth16;
+mod instructions;
 mod prepare;
 mod rapidsnark;
 mod spelling;

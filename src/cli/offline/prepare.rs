@@ -24,6 +24,7 @@ pub(super) fn prepare_key(args: &PrepareArgs, console: &Console) -> anyhow::Resu
         "cannot write {}: it exists, and is no proving key",
         prepared.display()
     );
+    super::instructions::choose()?;
     verifier_of(zkey, *test_keys)?;
     let read = |path: &std::path::PathBuf| {
         read_constraints(path).map_err(|refused| anyhow!("{}: {}", path.display(), refused.reason))

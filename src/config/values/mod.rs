@@ -518,6 +518,28 @@ choice!(
 );
 
 choice!(
+    /// The fastest vector instructions that the prover may use.
+    VectorInstructions, "auto, avx2 or portable", {
+        /// The fastest that the processor has.
+        Auto = "auto",
+        /// At most AVX2 and FMA.
+        Avx2 = "avx2",
+        /// None.
+        Portable = "portable",
+    }
+);
+
+impl From<VectorInstructions> for zkpnet_groth16::Instructions {
+    fn from(instructions: VectorInstructions) -> Self {
+        match instructions {
+            VectorInstructions::Auto => Self::Best,
+            VectorInstructions::Avx2 => Self::Avx2,
+            VectorInstructions::Portable => Self::Portable,
+        }
+    }
+}
+
+choice!(
     /// The TLS mode of the connection to PostgreSQL, in libpq's terms.
     SslMode, "disable, prefer, require, verify-ca or verify-full", {
         /// Never TLS.

@@ -3,10 +3,11 @@
 use std::fs::File;
 use std::io::BufReader;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use thiserror::Error;
 use zkpnet_circom::{FormatError, Ptau, R1cs, R1csFile, Zkey};
-use zkpnet_witness::GeneratorError;
+use zkpnet_witness::{CodeCache, GeneratorError};
 
 use crate::proof::groth16::circom::{LoadError, SetupError};
 
@@ -24,6 +25,8 @@ pub(crate) struct Sources {
     pub(crate) r1cs: Option<PathBuf>,
     pub(crate) wasm: Option<PathBuf>,
     pub(crate) sym: Option<PathBuf>,
+    /// Where the `.wasm` may be found compiled.
+    pub(crate) compiled: Option<Arc<CodeCache>>,
 }
 
 impl Sources {
@@ -36,7 +39,7 @@ impl Sources {
 
 impl From<CircuitPaths> for Sources {
     fn from(CircuitPaths { constraints, generator, symbols }: CircuitPaths) -> Self {
-        Self { r1cs: Some(constraints), wasm: generator, sym: symbols }
+        Self { r1cs: Some(constraints), wasm: generator, sym: symbols, compiled: None }
     }
 }
 

@@ -5,7 +5,8 @@ use std::path::Path;
 
 use super::description::Details;
 use super::files::{Refusal, Sources, open_key, open_ptau, open_r1cs};
-use super::keys::{check_key_secret, memory_with_key, memory_without_key};
+use super::keys::check_key_secret;
+use super::memory::{memory_of_files, memory_without_key};
 use super::witness::WitnessMaker;
 use crate::proof::KeyOrigin;
 use crate::proof::groth16::circom::{KeyCheck, LoadError, TestKeys, Verifier};
@@ -40,7 +41,7 @@ pub(crate) fn inspect(
     }
     let mut is_dev = is_test_key(check_key_secret(path), test_keys)?;
     let mut key = open_key(path)?;
-    let (memory_bytes, is_prepared) = (memory_with_key(&mut key)?, key.is_prepared());
+    let (memory_bytes, is_prepared) = (memory_of_files(&sources, path, None)?, key.is_prepared());
     let mut r1cs = sources.r1cs.as_deref().map(open_r1cs).transpose()?;
     let header = r1cs.as_ref().map(|file| *file.header());
     let check = KeyCheck::new(r1cs.as_mut(), &mut key, progress, stop);
@@ -68,7 +69,7 @@ pub(crate) fn inspect(
 fn inspect_without_key(sources: Sources, stop: &Stop) -> Result<Inspection, Refusal> {
     let path = sources.r1cs.as_deref().ok_or_else(|| Refusal::new("zkey", "is missing"))?;
     let mut r1cs = open_r1cs(path)?;
-    let memory_bytes = memory_without_key(r1cs.header())?;
+    let memory_bytes = memory_without_key(r1cs.header(), &sources)?;
     let read =
         r1cs.terms(|_, _, _, _| if stop.is_stopped() { Err(LoadError::Stopped) } else { Ok(()) });
     read.unwrap_or_else(|error| Err(LoadError::Constraints(error)))

@@ -1,19 +1,14 @@
-//! The keys of users' circuits: making one, its size in memory, and how far it can be trusted.
+//! The keys of users' circuits: making one, and how far it can be trusted.
 
 use std::io::{Read, Seek, Write};
 use std::path::Path;
 
 use rand_core::OsRng;
-use zkpnet_circom::{R1cs, R1csHeader, Zkey, ZkeyHeader};
+use zkpnet_circom::Zkey;
 
 use super::files::{FileRefused, Refusal, open_key, open_ptau, open_r1cs, read_constraints};
-use crate::proof::groth16::circom::{
-    self, GenerateError, KeyCheck, Setup, Verifier, memory_to_prove, memory_to_prove_with,
-};
+use crate::proof::groth16::circom::{self, GenerateError, KeyCheck, Setup, Verifier};
 use crate::proof::groth16::{KeygenProgress, Stop};
-
-/// The constraints and wires of the largest circuit that [`make_key`] takes.
-const MADE_KEY_SIZE_MAX: usize = 1 << 22;
 
 /// Makes a key for development and writes it as a `.zkey`. One machine knows the random numbers
 /// with which proofs can be forged.
@@ -29,22 +24,6 @@ pub fn make_key(
     let r1cs = read_constraints(constraints)?;
     let made = circom::generate(&r1cs, file, &mut OsRng, progress, stop);
     made.map_err(|error: GenerateError| FileRefused::new("zkey", error))
-}
-
-/// The threads for which a worker's memory is estimated.
-const THREADS_ASSUMED: usize = 4;
-
-/// The memory that a worker needs for a circuit with this key, and for one proof. This reads
-/// little of the key.
-///
-/// # Errors
-/// Fails if the key cannot be read.
-pub fn memory_of_key(key: &Path) -> Result<u64, FileRefused> {
-    Ok(memory_with_key(&mut open_key(key)?)?)
-}
-
-pub(super) fn memory_with_key(key: &mut Zkey<impl Read + Seek>) -> Result<u64, Refusal> {
-    memory_to_prove_with(key, THREADS_ASSUMED).map_err(|error| Refusal::of_key(&error))
 }
 
 /// Refuses a prepared key whose check would take more than `free_bytes` of memory.
@@ -66,40 +45,6 @@ pub(super) fn require_memory_for(
          MiB free; give the coordinators more, or use the original key"
     );
     Err(Refusal::new("zkey", reason))
-}
-
-/// Like [`memory_of_key`], for a circuit that has no key yet.
-///
-/// # Errors
-/// Fails if the circuit is too large for [`make_key`].
-pub fn memory_of_circuit(r1cs: &R1cs) -> Result<u64, FileRefused> {
-    Ok(memory_without_key(&r1cs.header())?)
-}
-
-pub(super) fn memory_without_key(r1cs: &R1csHeader) -> Result<u64, Refusal> {
-    let (public_signals, rows) = (r1cs.public_signals(), r1cs.rows());
-    let size = rows.max(r1cs.wires as usize);
-    if size > MADE_KEY_SIZE_MAX {
-        let reason = format!(
-            "is too large for a key that the service makes: {size} constraints or wires, and at \
-             most {MADE_KEY_SIZE_MAX} are allowed; send a key, too"
-        );
-        return Err(Refusal::new("r1cs", reason));
-    }
-    let point = Vec::new;
-    let header = ZkeyHeader {
-        curve: r1cs.curve,
-        wires: r1cs.wires,
-        public_signals,
-        domain: rows.next_power_of_two() as u32,
-        alpha1: point(),
-        beta1: point(),
-        beta2: point(),
-        gamma2: point(),
-        delta1: point(),
-        delta2: point(),
-    };
-    Ok(memory_to_prove(&header, THREADS_ASSUMED))
 }
 
 /// Reads the verifying key of a `.zkey`.
@@ -147,6 +92,7 @@ mod tests {
         require_memory_to_check(file.path(), 1 << 20).unwrap();
         let refusal = require_memory_to_check(file.path(), 1 << 16).unwrap_err();
         assert!(refusal.reason.contains("needs 1 MiB of memory"), "{refusal}");
-        assert!(memory_of_key(file.path()).unwrap() > memory_of_key(&original).unwrap());
+        let memory = |key| super::super::memory_of_key(key).unwrap();
+        assert!(memory(file.path()) > memory(&original));
     }
 }

@@ -9,6 +9,7 @@ mod description;
 mod files;
 mod inspection;
 mod keys;
+mod memory;
 mod outline;
 mod points;
 mod prover;
@@ -22,12 +23,11 @@ pub use self::files::{CircuitPaths, FileRefused, read_constraints};
 pub(crate) use self::files::{Refusal, Sources};
 pub(crate) use self::inspection::{Inspection, inspect};
 pub(crate) use self::keys::{check_key_secret, require_memory_to_check};
-pub use self::keys::{
-    make_key, memory_of_circuit, memory_of_key, verifier_of_key, verify_ceremony,
-};
+pub use self::keys::{make_key, verifier_of_key, verify_ceremony};
+pub(crate) use self::memory::memory_of_files;
+pub use self::memory::{memory_of_circuit, memory_of_key};
 pub(crate) use self::points::{
-    POINTS_HEAD, check_points, make_points, memory_with_points, points_cost,
-    require_memory_to_check_points,
+    POINTS_HEAD, check_points, make_points, points_cost, require_memory_to_check_points,
 };
 pub use self::prover::{CircomError, CircomProof, CircomProver};
 pub(crate) use self::scan::WitnessScan;

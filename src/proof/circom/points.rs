@@ -10,7 +10,7 @@ use std::path::Path;
 use zkpnet_circom::{FormatError, Zkey};
 
 use super::files::{Refusal, open, open_key, open_r1cs, read_r1cs};
-use super::keys::{memory_with_key, require_memory_for};
+use super::keys::require_memory_for;
 use crate::proof::groth16::circom::{KeyCheck, TestKeys, prepare};
 use crate::proof::groth16::{KeygenProgress, Stop};
 
@@ -96,11 +96,6 @@ pub(crate) fn check_points(
     let check = KeyCheck::new(r1cs.as_mut(), &mut key, &progress, stop);
     let checked = check.and_then(|mut check| check.key(TestKeys::Allow));
     checked.map(drop).map_err(|error| Refusal::of_key(&error))
-}
-
-/// As [`memory_of_key`](super::memory_of_key), for a key with its points.
-pub(crate) fn memory_with_points(key: &Path, points: &Path) -> Result<u64, Refusal> {
-    memory_with_key(&mut open_with_points(key, points)?)
 }
 
 /// Opens a key and its points as one prepared key.

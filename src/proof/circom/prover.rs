@@ -116,7 +116,8 @@ impl CircomProver {
     /// The memory that a proof takes besides.
     #[must_use]
     pub fn proof_bound(&self) -> MemoryBound {
-        self.prover.proof_bound()
+        let bound = self.prover.proof_bound();
+        MemoryBound { whole: bound.whole.max(self.maker.run_bytes()), ..bound }
     }
 
     /// Computes the witness and proves it. The proof is verified before it is returned.

@@ -3,12 +3,13 @@
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, Cursor, ErrorKind, Read as _};
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 use thiserror::Error;
 use zeroize::Zeroizing;
 use zkpnet_circom::{Curve, InputLayout, R1cs, R1csHeader, Schema, Shape, Symbols, Witness};
-use zkpnet_witness::{Generator, GeneratorError, Limits};
+use zkpnet_witness::{CodeCache, Generator, GeneratorError, Limits};
 
 use super::description::{Description, Details, Given, WitnessError};
 use super::files::{CircuitPaths, FileRefused, Refusal, Sources, open, open_key, read_r1cs};
@@ -67,7 +68,7 @@ impl WitnessMaker {
     /// Names the file that cannot be used.
     pub fn load(paths: CircuitPaths, limits: Limits) -> Result<(Self, R1cs), FileRefused> {
         let r1cs = read_r1cs(&paths.constraints)?;
-        let compile = |path: &Path| compile(path, limits);
+        let compile = |path: &Path| compile(path, limits, None);
         Ok((Self::with_header(paths.into(), Some(r1cs.header()), None, compile)?, r1cs))
     }
 
@@ -79,7 +80,8 @@ impl WitnessMaker {
         limits: Limits,
     ) -> Result<(Self, Option<R1cs>), Refusal> {
         let r1cs = sources.r1cs.as_deref().map(read_r1cs).transpose()?;
-        let compile = |path: &Path| compile(path, limits);
+        let cache = sources.compiled.clone();
+        let compile = |path: &Path| compile(path, limits, cache.as_ref());
         Ok((Self::with_header(sources, r1cs.as_ref().map(R1cs::header), key, compile)?, r1cs))
     }
 
@@ -95,7 +97,7 @@ impl WitnessMaker {
             let (file, length) = open_generator(path, limits)?;
             bytes = length;
             match length <= COMPILED_BYTES_MAX {
-                true => compile(path, limits),
+                true => compile(path, limits, None),
                 false => compile_outline(file, length, limits),
             }
         })?;
@@ -209,6 +211,12 @@ impl WitnessMaker {
         check_witness(r1cs, witness).map_err(|error| self.explain(&error, Some(r1cs)))
     }
 
+    /// The memory of one run of the generator, with its witness.
+    pub(super) fn run_bytes(&self) -> u64 {
+        let circom = self.generator.as_ref().and_then(WitnessGenerator::circom);
+        circom.map_or(0, |it| it.memory_bytes() + 32 * u64::from(it.wires()))
+    }
+
     pub(super) const fn has_constraints(&self) -> bool {
         self.sources.r1cs.is_some()
     }
@@ -287,7 +295,10 @@ impl WitnessGenerator {
         log: Log<'_>,
     ) -> Result<Witness, WitnessError> {
         match self {
-            Self::Circom(generator) => Ok(generator.witness_of(json, schema, log)?),
+            Self::Circom(generator) => {
+                crate::allocator::make_way_for(generator.memory_bytes());
+                Ok(generator.witness_of(json, schema, log)?)
+            }
             Self::BuiltIn(circuit) => Ok(circuit.witness(json)?),
         }
     }
@@ -326,7 +337,11 @@ fn compile_outline(file: File, bytes: u64, limits: Limits) -> Result<WitnessGene
     generator.map(WitnessGenerator::Circom).map_err(|error| Refusal::of_generator(&error))
 }
 
-fn compile(path: &Path, limits: Limits) -> Result<WitnessGenerator, Refusal> {
+fn compile(
+    path: &Path,
+    limits: Limits,
+    cache: Option<&Arc<CodeCache>>,
+) -> Result<WitnessGenerator, Refusal> {
     let (file, bytes) = open_generator(path, limits)?;
     let mut module = Vec::with_capacity(bytes as usize);
     // A pipe tells no size. One byte more than allowed lets the compiler refuse it.
@@ -335,7 +350,7 @@ fn compile(path: &Path, limits: Limits) -> Result<WitnessGenerator, Refusal> {
     if let Some(circuit) = BuiltIn::of_generator(&module) {
         return Ok(WitnessGenerator::BuiltIn(circuit));
     }
-    let generator = Generator::compile(&module, limits);
+    let generator = Generator::compile_with(&module, limits, cache);
     generator.map(WitnessGenerator::Circom).map_err(|error| Refusal::of_generator(&error))
 }
 
@@ -425,5 +440,5 @@ pub(crate) fn calculate_witness(
     log: Log<'_>,
 ) -> Result<Witness, CalculateError> {
     let text = Given::json(inputs).ok_or(WitnessError::NotText)?;
-    Ok(compile(wasm, limits)?.witness(&text, None, log)?)
+    Ok(compile(wasm, limits, None)?.witness(&text, None, log)?)
 }

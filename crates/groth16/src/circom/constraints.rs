@@ -6,6 +6,7 @@ use zkpnet_circom::{Matrix, R1cs, Term, Witness};
 
 use super::engine::Domain;
 use super::points::Element;
+use super::row_products::RowProducts;
 use super::{LoadError, ProveError};
 use crate::domain::Scalar;
 use crate::wiped::Wiped;
@@ -82,54 +83,73 @@ impl<F: Element> Constraints<F> {
         (ends + size_of::<Term>() * terms + coefficients) as u64
     }
 
-    /// The rows of A·w, B·w and C·w in the order of the domain, or the first constraint that the
-    /// witness w does not satisfy. `without_constants` leaves out those of A and of B.
+    /// The rows of A·w and B·w in the order of the domain, or the first constraint that the witness
+    /// w does not satisfy. `without_constants` leaves out those of A and of B. The third list is
+    /// A·w times B·w. It is empty unless `wants_c`.
     pub(super) fn rows<V: Scalar<Prime = F>>(
         &self,
         domain: &Domain<V>,
-        witness: &[F],
+        witness: &Witness,
         without_constants: [bool; 2],
+        wants_c: bool,
     ) -> Result<[Wiped<V>; 3], usize> {
-        let (rows, failed) = self.multiply(domain, witness, without_constants);
+        let (rows, failed) = self.multiply(domain, witness.values(), without_constants, wants_c);
         failed.map_or(Ok(rows), Err)
     }
 
-    /// As [`Self::rows`], for any values of the wires. The third list is A·w times B·w.
+    /// As [`Self::rows`], for any values of the wires.
     pub(super) fn unchecked_rows<V: Scalar<Prime = F>>(
         &self,
         domain: &Domain<V>,
-        values: &[F],
+        values: &[[u8; 32]],
         without_constants: [bool; 2],
     ) -> [Wiped<V>; 3] {
-        self.multiply(domain, values, without_constants).0
+        self.multiply(domain, values, without_constants, true).0
     }
 
     fn multiply<V: Scalar<Prime = F>>(
         &self,
         domain: &Domain<V>,
-        witness: &[F],
+        witness: &[[u8; 32]],
         without_constants: [bool; 2],
+        wants_c: bool,
     ) -> ([Wiped<V>; 3], Option<usize>) {
-        let mut rows = [(); 3].map(|()| Wiped::blanks(V::ZERO, domain.size()));
-        let [a, b, c] = &mut rows;
-        let places = a.par_iter_mut().zip(&mut **b).zip(&mut **c).enumerate();
-        let failed = places.with_min_len(TASK_LEN).filter_map(|(place, ((a, b), c))| {
-            let row = domain.row_at(place);
+        let products = RowProducts::<V>::new(&self.coefficients, witness);
+        let of_row = |row: usize| -> ([F; 3], bool) {
             if let Some(signal) = row.checked_sub(self.constraints) {
-                if (usize::from(without_constants[0])..=self.public_signals).contains(&signal) {
-                    *a = V::of_prime(witness[signal]);
-                }
-                return None;
+                let is_signal =
+                    (usize::from(without_constants[0])..=self.public_signals).contains(&signal);
+                return (
+                    [if is_signal { products.wire(signal) } else { F::ZERO }, F::ZERO, F::ZERO],
+                    true,
+                );
             }
-            let of =
-                |matrix: usize| product(&self.matrices[matrix], &self.coefficients, row, witness);
-            let mut factors = [of(0), of(1)];
-            let of_c = factors[0] * factors[1];
+            let of = |matrix: usize| products.of(self.matrices[matrix].row(row));
+            let mut values = [of(0), of(1), F::ZERO];
+            if self.has_c || wants_c {
+                values[2] = values[0] * values[1];
+            }
             for matrix in [0, 1].into_iter().filter(|matrix| without_constants[*matrix]) {
-                factors[matrix] -= self.constant(matrix, row);
+                values[matrix] -= self.constant(matrix, row);
             }
-            [*a, *b, *c] = [factors[0], factors[1], of_c].map(V::of_prime);
-            (self.has_c && of(2) != of_c).then_some(row)
+            (values, !self.has_c || of(2) == values[2])
+        };
+        let lens = [true, true, wants_c].map(|is_wanted| usize::from(is_wanted) * domain.size());
+        let mut rows = lens.map(|len| Wiped::blanks(V::ZERO, len));
+        let mut pieces = rows.each_mut().map(|values| values.chunks_mut(TASK_LEN));
+        let task = |first| (first, pieces.each_mut().map(|it| it.next().unwrap_or_default()));
+        let tasks: Vec<_> = (0..domain.size()).step_by(TASK_LEN).map(task).collect();
+        let failed = tasks.into_par_iter().filter_map(|(first, [a, b, c])| {
+            let failed = (0..a.len()).filter_map(|place| {
+                let row = domain.row_at(first + place);
+                let (values, holds) = of_row(row);
+                (a[place], b[place]) = (V::of_prime(values[0]), V::of_prime(values[1]));
+                if let Some(c) = c.get_mut(place) {
+                    *c = V::of_prime(values[2]);
+                }
+                (!holds).then_some(row)
+            });
+            failed.min()
         });
         let failed = failed.min();
         (rows, failed)
@@ -200,29 +220,15 @@ fn times<F: Field>(value: &F, coefficient: &F) -> F {
     }
 }
 
-/// A row of the matrix times the witness.
-fn product<F: Field>(matrix: &Matrix, coefficients: &[F], row: usize, witness: &[F]) -> F {
-    let term =
-        |term: &Term| times(&witness[term.wire as usize], &coefficients[term.coefficient as usize]);
-    matrix.row(row).iter().map(term).sum()
-}
-
-/// The values of all wires.
-pub(super) fn values<F: Element>(witness: &Witness) -> Wiped<F> {
-    let mut values = Wiped::blanks(F::ZERO, witness.values().len());
-    let pairs = values.par_iter_mut().zip(witness.values()).with_min_len(TASK_LEN);
-    // A witness has only values below the modulus of its curve.
-    pairs.for_each(|(value, bytes)| *value = F::from_le(bytes).unwrap_or(F::ZERO));
-    values
-}
-
 /// Finds the first constraint that a witness does not satisfy.
-pub(super) fn check<F: Element>(r1cs: &R1cs, witness: &Witness) -> Result<(), ProveError> {
-    let coefficients = coefficients::<F>(r1cs).ok_or(ProveError::OtherCircuit)?;
-    let witness = values::<F>(witness);
+pub(super) fn check<V: Scalar<Prime: Element>>(
+    r1cs: &R1cs,
+    witness: &Witness,
+) -> Result<(), ProveError> {
+    let coefficients = coefficients::<V::Prime>(r1cs).ok_or(ProveError::OtherCircuit)?;
+    let products = RowProducts::<V>::new(&coefficients, witness.values());
     let fails = |row: &usize| {
-        let of = |matrix| product(matrix, &coefficients, *row, &witness);
-        let [a, b, c] = r1cs.matrices.each_ref().map(of);
+        let [a, b, c] = r1cs.matrices.each_ref().map(|matrix| products.of(matrix.row(*row)));
         a * b != c
     };
     let failed = (0..r1cs.constraints()).into_par_iter().with_min_len(TASK_LEN).find_first(fails);

@@ -4,13 +4,12 @@ use ark_ec::pairing::Pairing;
 use ark_ec::{AffineRepr, CurveGroup};
 use ark_ff::{Field, PrimeField, Zero};
 use rand_core::{CryptoRng, RngCore};
-use zeroize::Zeroizing;
 use zkpnet_circom::Curve;
 
 use super::points::{Element, Point};
 use crate::arith::bn254::Prime254;
 use crate::arith::curve::Affine;
-use crate::domain::{self, Products, Scalar, exponent};
+use crate::domain::{self, Scalar, exponent};
 use crate::groups::Groups;
 use crate::msm::{Bases, Instructions, Integer, MsmCurve};
 use crate::wiped::Wiped;
@@ -93,9 +92,9 @@ impl<V: Scalar<Prime: PrimeField>> Domain<V> {
 impl<V: Scalar> Domain<V> {
     /// Bytes of the tables for each element.
     pub(super) const TABLE_BYTES: u64 = 32;
-    /// Upper bound of the memory that [`Self::on_odd_roots`] takes for each element, in bytes: a, b
-    /// and c, of which two are in vectors of 40 bytes, and one of those is still in scalars.
-    pub(super) const TRANSFORM_BYTES: u64 = 2 * 32 + 2 * 40;
+    /// Upper bound of the memory that [`Self::on_odd_roots`] or [`Self::on_own_roots`] takes for
+    /// each element, in bytes: three polynomials in vectors.
+    pub(super) const TRANSFORM_BYTES: u64 = 3 * 40;
 
     pub(super) fn size(&self) -> usize {
         self.transforms.size()
@@ -122,12 +121,11 @@ impl<V: Scalar> Domain<V> {
     }
 
     /// The values of h·(X^n − 1) at the odd roots, from the values of n²·h in the rows.
-    pub(super) fn quotient_on_odd_roots(&self, mut h: Vec<V>) -> Zeroizing<Vec<Integer>> {
-        // X^n − 1 is −2 there, and the transforms negate c.
-        let factor = (0..2 * self.log).fold(V::ONE + V::ONE, |factor, _| factor * V::half());
+    pub(super) fn quotient_on_odd_roots(&self, mut h: Vec<V>) -> Wiped<V> {
+        // X^n − 1 is −2 there, and extending multiplies by n.
+        let factor = (0..3 * self.log).fold(V::ZERO - V::ONE - V::ONE, |it, _| it * V::half());
         h.iter_mut().for_each(|value| *value *= factor);
-        let [a, b] = [(); 2].map(|()| Wiped::blanks(V::ZERO, h.len()));
-        self.on_odd_roots(Products { a, b, c: Wiped::of(h, V::ZERO) })
+        self.transforms.extended(&h)
     }
 
     /// Where [`Self::on_odd_roots`] puts the value at the odd root with this number.
@@ -137,9 +135,14 @@ impl<V: Scalar> Domain<V> {
         exponent(odd >> 1, self.log)
     }
 
-    /// The values of a·b − c at the odd roots, from the rows' values.
-    pub(super) fn on_odd_roots(&self, products: Products<V>) -> Zeroizing<Vec<Integer>> {
-        self.transforms.on_odd_roots(products)
+    /// The values of a·b − c at the odd roots, from the rows' values of a and b.
+    pub(super) fn on_odd_roots(&self, factors: [Wiped<V>; 2]) -> Wiped<Integer> {
+        self.transforms.on_odd_roots(factors)
+    }
+
+    /// The values of Da·b + a·Db in the rows, where D is [`Self::derivative`], in its order.
+    pub(super) fn on_own_roots(&self, factors: [Wiped<V>; 2]) -> Wiped<Integer> {
+        self.transforms.on_own_roots(factors)
     }
 }
 

@@ -1,24 +1,23 @@
 //! Loads the keys of snarkjs into the prover.
 
 use std::io::{Read, Seek};
+use std::ops::Deref;
 
-use ark_ec::AffineRepr;
 use ark_ff::UniformRand;
 use rand_core::CryptoRngCore;
-use zeroize::Zeroizing;
-use zkpnet_circom::{Part, Preparation, R1cs, Witness, Zkey, ZkeyHeader};
+use zkpnet_circom::{Part, R1cs, Witness, Zkey};
 
 use super::check::check_size;
 use super::coefficients;
-use super::constraints::{Constraints, values};
+use super::constraints::Constraints;
 use super::engine::{Bridge, Domain, Engine, FixedPoints, Proof};
-use super::lists::read_list;
+use super::lists::{read_finite, read_unchecked};
 use super::prepared::Prepared;
-use super::{LoadError, PointChecks, ProveError};
+use super::{LoadError, ProveError};
 use crate::domain::{Products, Scalar};
 use crate::memory::MemoryBound;
-use crate::msm::{BASES_MAX, Bases, Instructions, Integer};
-use crate::prover::{self, Clock, Failure, PhaseTimes, Points, Query, Reduction, Stop};
+use crate::msm::{Collector, Instructions, Integer};
+use crate::prover::{self, Clock, Failure, PhaseTimes, Points, ProofBytes, Query, Reduction, Stop};
 use crate::wiped::Wiped;
 
 /// The key of one circuit, ready for proofs.
@@ -35,6 +34,7 @@ pub(super) struct Snarkjs<E: Engine> {
 impl<E: Engine> Reduction for Snarkjs<E> {
     type Value = E::Value;
     type Witness<'a> = &'a Witness;
+    type Products = Products<E::Value>;
 
     fn sizes(&self) -> (usize, usize) {
         (self.constraints.wires(), self.domain.size())
@@ -42,23 +42,18 @@ impl<E: Engine> Reduction for Snarkjs<E> {
 
     fn products(&self, witness: &Self::Witness<'_>) -> Result<Products<E::Value>, usize> {
         let folded = self.prepared.as_ref().map_or([false; 2], |prepared| prepared.constants);
-        let [a, b, c] = self.constraints.rows(&self.domain, &values(witness), folded)?;
+        let [a, b, c] = self.constraints.rows(&self.domain, witness, folded, self.lens()[1] > 0)?;
         Ok(Products { a, b, c })
     }
 
-    fn integers(witness: Self::Witness<'_>) -> Zeroizing<Vec<Integer>> {
-        let mut integers = Zeroizing::new(vec![[0; 4]; witness.values().len()]);
-        for (integer, bytes) in integers.iter_mut().zip(witness.values()) {
-            let words = bytes.as_chunks::<8>().0;
-            *integer = std::array::from_fn(|i| u64::from_le_bytes(words[i]));
-        }
-        integers
+    fn integers(witness: Self::Witness<'_>) -> impl Deref<Target = [[u8; 32]]> + Sync {
+        witness.values()
     }
 
-    fn scalars_for_h(&self, products: Products<E::Value>) -> Zeroizing<Vec<Integer>> {
+    fn scalars_for_h(&self, products: Products<E::Value>) -> Wiped<Integer> {
         match &self.prepared {
             Some(prepared) => prepared.scalars(&self.domain, products),
-            None => self.domain.on_odd_roots(products),
+            None => self.domain.on_odd_roots([products.a, products.b]),
         }
     }
 
@@ -67,39 +62,36 @@ impl<E: Engine> Reduction for Snarkjs<E> {
         self.constraints.bytes() + tables + self.prepared.as_ref().map_or(0, Prepared::bytes)
     }
 
-    fn proof_bytes(&self) -> u64 {
-        let size = self.domain.size();
-        let ordinary = Domain::<E::Value>::TRANSFORM_BYTES * size as u64;
-        self.prepared.as_ref().map_or(ordinary, |prepared| prepared.proof_bytes(size))
+    fn proof_bytes(&self) -> ProofBytes {
+        proof_bytes::<E>(self.domain.size(), self.lens())
     }
 }
 
-/// Reads one point for each wire from `first` on, without those at infinity. The list of points has
-/// room for `room` others.
-fn read_wires<C: Bridge>(
-    file: &mut Zkey<impl Read + Seek>,
-    part: Part,
-    first: usize,
-    room: usize,
-) -> Result<(Vec<u32>, Vec<C::Point>), LoadError> {
-    let wires_max = (file.header().wires as usize).saturating_sub(first);
-    let (mut wires, mut points) = (Vec::new(), Vec::with_capacity(wires_max + room));
-    read_list::<C>(file, part, PointChecks::AlreadyDone, |place, piece| {
-        for (wire, point) in (first + place..).zip(piece).filter(|(_, point)| !point.is_zero()) {
-            wires.push(wire as u32);
-            points.push(*point);
-        }
-        Ok(())
-    })?;
-    wires.shrink_to_fit();
-    Ok((wires, points))
+impl<E: Engine> Snarkjs<E> {
+    /// The numbers of the scalars for the rows, and for the products of a prepared key.
+    fn lens(&self) -> [usize; 2] {
+        self.prepared.as_ref().map_or([self.domain.size(), 0], Prepared::lens)
+    }
 }
 
-fn query<C: Bridge>(
-    (listed, points): (Vec<u32>, Vec<C::Point>),
+/// The scalars of the products wait while the others are computed.
+pub(super) const fn proof_bytes<E: Engine>(
+    size: usize,
+    [rows, products]: [usize; 2],
+) -> ProofBytes {
+    let transforms = Domain::<E::Value>::TRANSFORM_BYTES * size as u64 + 32 * products as u64;
+    ProofBytes { transforms, scalars: 32 * (rows + products) as u64 }
+}
+
+/// Reads a list that has one point for each wire.
+fn read_query<C: Bridge>(
+    file: &mut Zkey<impl Read + Seek>,
+    part: Part,
     instructions: Instructions,
-) -> Query<C> {
-    Query { run: 0..0, listed, bases: C::bases(&points, instructions) }
+) -> Result<Query<C>, LoadError> {
+    let mut points = Collector::new(file.header().wires as usize, instructions);
+    let listed = read_finite(file.part(part)?, 0, &mut points)?;
+    Ok(Query { run: 0..0, listed, bases: points.finish() })
 }
 
 /// Reads the rest of the key whose fixed points these are. The constraints have the key's sizes.
@@ -117,20 +109,20 @@ pub(super) fn load<E: Engine>(
     };
     let size = file.header().domain as usize;
     let domain = Domain::<E::Value>::new(size, instructions).ok_or(LoadError::TooLarge)?;
-    let a = query::<E::First>(read_wires::<E::First>(file, Part::A, 0, 0)?, instructions);
-    let b = query::<E::Second>(read_wires::<E::Second>(file, Part::B2, 0, 0)?, instructions);
-    let (prepared, for_c) = match file.preparation()? {
+    let (a, b) =
+        (read_query(file, Part::A, instructions)?, read_query(file, Part::B2, instructions)?);
+    let (prepared, c) = match file.preparation()? {
         Some(preparation) => {
-            let (prepared, points) = Prepared::read::<E>(file, preparation, &domain)?;
-            (Some(prepared), points)
+            let (prepared, c) = Prepared::read::<E>(file, preparation, &domain, instructions)?;
+            (Some(prepared), c)
         }
-        None => (None, read_l_and_h::<E>(file, fixed.ic.len(), &domain)?),
+        None => (None, read_l_and_h::<E>(file, fixed.ic.len(), &domain, instructions)?),
     };
     Ok(prover::Key {
         reduction: Snarkjs { constraints, domain, prepared },
         a,
         b,
-        c: query::<E::First>(for_c, instructions),
+        c,
         alpha1: E::First::own(&fixed.alpha1),
         beta2: E::Second::own(&fixed.beta2),
         delta2: E::Second::own(&fixed.delta2),
@@ -138,20 +130,20 @@ pub(super) fn load<E: Engine>(
     })
 }
 
-/// The private wires that have a point in L, and their points followed by those of H.
+/// The points of the private wires, followed by those of H.
 fn read_l_and_h<E: Engine>(
     file: &mut Zkey<impl Read + Seek>,
     first_private: usize,
     domain: &Domain<E::Value>,
-) -> Result<(Vec<u32>, Vec<E::G1Affine>), LoadError> {
-    let (wires, mut points) = read_wires::<E::First>(file, Part::L, first_private, domain.size())?;
-    points.resize(wires.len() + domain.size(), E::G1Affine::zero());
-    let h = &mut points[wires.len()..];
-    read_list::<E::First>(file, Part::H, PointChecks::AlreadyDone, |first, piece| {
-        (first..).zip(piece).for_each(|(odd_root, point)| h[domain.place_of(odd_root)] = *point);
-        Ok(())
+    instructions: Instructions,
+) -> Result<Query<E::First>, LoadError> {
+    let mut points = Collector::new(file.header().wires as usize + domain.size(), instructions);
+    let listed = read_finite(file.part(Part::L)?, first_private, &mut points)?;
+    points.append_infinite(domain.size());
+    read_unchecked::<E::First>(file.part(Part::H)?, |odd_root, point| {
+        points.set(listed.len() + domain.place_of(odd_root), point);
     })?;
-    Ok((wires, points))
+    Ok(Query { run: 0..0, listed, bases: points.finish() })
 }
 
 /// Makes a proof, and measures its phases.
@@ -176,33 +168,4 @@ pub(super) fn prove<E: Engine>(
         Err(Failure::Unsatisfied(constraint)) => Err(ProveError::Unsatisfied { constraint }),
         Err(Failure::Stopped) => Err(ProveError::Stopped),
     }
-}
-
-/// Terms for each constraint, in all matrices together. A guess that is high for most circuits.
-const TERMS: u64 = 16;
-
-/// The memory that a key and one proof with it will take at most, if all wires occur in A and in B.
-pub(super) fn memory_to_prove<E: Engine>(
-    header: &ZkeyHeader,
-    preparation: Option<Preparation>,
-    threads: usize,
-) -> u64 {
-    let (wires, domain) = (header.wires as usize, header.domain as usize);
-    let for_h = if preparation.is_some_and(|it| !it.has_c) { 2 * domain } else { domain };
-    if wires + for_h > BASES_MAX {
-        return u64::MAX;
-    }
-    let (of_a, a) = Bases::<E::First>::sizes(wires, Instructions::Best);
-    let (of_b2, b2) = Bases::<E::Second>::sizes(wires, Instructions::Best);
-    let (of_c, c) = Bases::<E::First>::sizes(wires + for_h, Instructions::Best);
-    let constraints = (12 + 8 * TERMS + Domain::<E::Value>::TABLE_BYTES) * domain as u64;
-    let key = of_a + of_b2 + of_c + constraints + 3 * 4 * wires as u64;
-    // While a list is prepared, it is in memory as it was read. `of_a` is a margin.
-    let read = (wires * size_of::<E::G2Affine>()).max((wires + for_h) * size_of::<E::G1Affine>());
-    let transforms = match preparation {
-        Some(_) => Prepared::proof_bytes_for(domain, for_h) + 4 * for_h as u64,
-        None => Domain::<E::Value>::TRANSFORM_BYTES * domain as u64,
-    };
-    let proof = prover::bound((wires, domain), transforms, [a, b2, c]);
-    key + proof.on(threads).max(read as u64 + of_a)
 }

@@ -11,12 +11,16 @@ use zkpnet_circom::{FormatError, Part, Section, Zkey};
 use super::engine::Bridge;
 use super::points::{OUTSIDE_SUBGROUP, Point, are_in_subgroup, from_zkey};
 use super::{LoadError, PointChecks};
-use crate::msm::{Instructions, Integer};
+use crate::arith::curve::Affine;
+use crate::msm::{Collector, Instructions, Integer};
 use crate::progress::KeygenProgress;
 use crate::prover::Stop;
 
 /// Points that one task checks.
 const TASK_LEN: usize = 1 << 13;
+
+/// Points whose bytes stay in the second-level cache between reading and decoding.
+const CACHED_LEN: usize = 1 << 10;
 
 /// Points that are in memory at once: a task for each thread.
 pub(super) fn piece_len() -> usize {
@@ -102,14 +106,72 @@ pub(super) fn read_section<C: Bridge>(
         let points = read_piece::<C>(&mut section, piece.min(count - first), checks);
         let points = points.map_err(|error| match error {
             PointError::File(error) => error.into(),
-            PointError::Point { place, defect } => {
-                let point = format!("number {} of section {}", first + place, section.number());
-                LoadError::Point { point, defect }
-            }
+            PointError::Point { place, defect } => refusal(section.number(), first + place, defect),
         })?;
         take(first, &points)?;
     }
     Ok(())
+}
+
+/// Gives each point of a list with its place, unless it is at infinity. This checks no point, and
+/// keeps only a few in memory.
+pub(super) fn read_unchecked<C: Bridge>(
+    section: Section<'_, impl Read>,
+    mut take: impl FnMut(usize, &Affine<C::Field>),
+) -> Result<(), LoadError> {
+    let number = section.number();
+    read_encoded::<C::Point>(section, |place, bytes| {
+        let point = from_zkey(bytes, false).map_err(|defect| refusal(number, place, defect))?;
+        take(place, &C::from_ark(&point));
+        Ok(())
+    })
+}
+
+/// Appends the finite points of a list. Returns their places, counted from `first`.
+pub(super) fn read_finite<C: Bridge>(
+    section: Section<'_, impl Read>,
+    first: usize,
+    points: &mut Collector<C>,
+) -> Result<Vec<u32>, LoadError> {
+    let mut places = Vec::with_capacity(section.left() as usize / <C::Point as Point>::BYTES);
+    read_unchecked::<C>(section, |place, point| {
+        places.push((first + place) as u32);
+        points.push(point);
+    })?;
+    Ok(places)
+}
+
+/// The number of points of a list that are not at infinity.
+pub(super) fn count_finite<P: Point>(section: Section<'_, impl Read>) -> Result<usize, LoadError> {
+    let mut count = 0;
+    read_encoded::<P>(section, |_, _| {
+        count += 1;
+        Ok(())
+    })?;
+    Ok(count)
+}
+
+/// Gives the bytes of each point with its place, unless they are all zero.
+fn read_encoded<P: Point>(
+    mut section: Section<'_, impl Read>,
+    mut take: impl FnMut(usize, &[u8]) -> Result<(), LoadError>,
+) -> Result<(), LoadError> {
+    let count = section.left() as usize / P::BYTES;
+    let mut buffer = vec![0; CACHED_LEN.min(count) * P::BYTES];
+    for first in (0..count).step_by(CACHED_LEN) {
+        let piece = &mut buffer[..CACHED_LEN.min(count - first) * P::BYTES];
+        section.fill(piece)?;
+        for (place, bytes) in (first..).zip(piece.chunks_exact(P::BYTES)) {
+            if bytes.iter().fold(0, |all, byte| all | byte) != 0 {
+                take(place, bytes)?;
+            }
+        }
+    }
+    Ok(())
+}
+
+fn refusal(section: u32, place: usize, defect: &'static str) -> LoadError {
+    LoadError::Point { point: format!("number {place} of section {section}"), defect }
 }
 
 /// The sum of a piece of points times their scalars. It takes one scalar for each point.

@@ -9,7 +9,8 @@
 //! # Inside the module
 //!
 //! `engine` names what proving needs of a curve, and `bls12_381` and `bn254` give it. Everything
-//! else is written once for both curves. `key` loads a key into the crate's one prover.
+//! else is written once for both curves. `key` loads a key into the crate's one prover, and
+//! `estimate` tells its memory beforehand.
 //!
 //! The H points of a `.zkey` belong to the Lagrange polynomials on the odd 2n-th roots of unity. So
 //! the prover needs only the values of a·b − c there, and no coefficients of the quotient.
@@ -29,6 +30,7 @@ mod coefficients_tests;
 mod constraints;
 mod derived;
 mod engine;
+mod estimate;
 mod expected;
 mod fixed;
 mod generator;
@@ -38,6 +40,7 @@ mod lists;
 mod points;
 mod powers;
 mod prepared;
+mod row_products;
 mod secret;
 #[cfg(test)]
 mod secret_tests;
@@ -53,10 +56,11 @@ use ark_bls12_381::Bls12_381;
 use ark_bn254::Bn254;
 use rand_core::{CryptoRng, CryptoRngCore, RngCore};
 use thiserror::Error;
-use zkpnet_circom::{Curve, FormatError, Preparation, R1cs, Witness, Zkey, ZkeyHeader};
+use zkpnet_circom::{Curve, FormatError, R1cs, Witness, Zkey};
 
 pub use self::ceremony::{Contribution, Setup, SetupError};
 use self::check::{KeyFile, check_curve, check_lists, compare_sizes};
+pub use self::estimate::{memory_to_prove, memory_to_prove_with};
 use self::fixed::admitted_points;
 pub use self::generator::{GenerateError, generate};
 use self::key::Key;
@@ -249,7 +253,7 @@ pub fn check_witness(r1cs: &R1cs, witness: &Witness) -> Result<(), ProveError> {
         return Err(ProveError::OtherCircuit);
     }
     match r1cs.curve {
-        Curve::Bls12_381 => constraints::check::<ark_bls12_381::Fr>(r1cs, witness),
+        Curve::Bls12_381 => constraints::check::<blstrs::Scalar>(r1cs, witness),
         Curve::Bn254 => constraints::check::<ark_bn254::Fr>(r1cs, witness),
     }
 }
@@ -264,37 +268,10 @@ pub fn check_secret(file: &mut Zkey<impl Read + Seek>) -> Result<(), LoadError> 
     Verifier::from_zkey(file).map(drop)
 }
 
-/// An estimate of the memory that loading a key and making a proof with it take, in bytes. It needs
-/// only the header of the key. For most circuits it is too high, because it assumes that all wires
-/// occur in the matrices A and B. A prepared key can take more: see [`memory_to_prove_with`].
-#[must_use]
-pub fn memory_to_prove(header: &ZkeyHeader, threads: usize) -> u64 {
-    memory_for(header, None, threads)
-}
-
-/// As [`memory_to_prove`], for a key that may be prepared.
-///
-/// # Errors
-/// Fails if the prepared parts of the key are damaged.
-pub fn memory_to_prove_with(
-    key: &mut Zkey<impl Read + Seek>,
-    threads: usize,
-) -> Result<u64, LoadError> {
-    let preparation = key.preparation()?;
-    Ok(memory_for(key.header(), preparation, threads))
-}
-
 /// The memory that [`KeyCheck`] takes for the prepared points of a key, in bytes.
 #[must_use]
 pub fn memory_to_check_prepared(key: &Zkey<impl Read + Seek>) -> u64 {
     u64::from(key.is_prepared()) * u64::from(key.header().domain) * prepared::check::BYTES_PER_ROW
-}
-
-fn memory_for(header: &ZkeyHeader, preparation: Option<Preparation>, threads: usize) -> u64 {
-    match header.curve {
-        Curve::Bls12_381 => key::memory_to_prove::<Bls12_381>(header, preparation, threads),
-        Curve::Bn254 => key::memory_to_prove::<Bn254>(header, preparation, threads),
-    }
 }
 
 /// The constraints and the key of a circuit, ready for proofs.

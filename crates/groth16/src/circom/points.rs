@@ -47,6 +47,7 @@ impl<T: MontConfig<N>, const N: usize> Element for Fp<MontBackend<T, N>, N> {
         self.into_bigint().0.iter().for_each(|word| out.extend(word.to_le_bytes()));
     }
 
+    #[inline(always)]
     fn from_montgomery(bytes: &[u8]) -> Option<Self> {
         words(bytes).filter(|words| *words < T::MODULUS).map(Self::new_unchecked)
     }
@@ -67,6 +68,7 @@ impl<T: MontConfig<N>, const N: usize> Element for Fp<MontBackend<T, N>, N> {
     }
 }
 
+#[inline(always)]
 fn words<const N: usize>(bytes: &[u8]) -> Option<BigInt<N>> {
     let (words, rest) = bytes.as_chunks::<8>();
     if words.len() != N || !rest.is_empty() {
@@ -89,6 +91,7 @@ impl<P: QuadExtConfig<BaseField: Element>> Element for QuadExtField<P> {
         self.c1.write_le(out);
     }
 
+    #[inline(always)]
     fn from_montgomery(bytes: &[u8]) -> Option<Self> {
         let (c0, c1) = bytes.split_at(bytes.len() / 2);
         Some(Self::new(P::BaseField::from_montgomery(c0)?, P::BaseField::from_montgomery(c1)?))
@@ -133,8 +136,9 @@ pub(super) trait Point: AffineRepr<BaseField: Element> {
 }
 
 impl<P: SWCurveConfig<BaseField: Element>> Point for Affine<P> {
+    #[inline(always)]
     fn known(x: P::BaseField, y: P::BaseField) -> Self {
-        let infinity = [x, y] == [P::BaseField::default(); 2];
+        let infinity = x.is_zero() && y.is_zero();
         if infinity { Self::identity() } else { Self::new_unchecked(x, y) }
     }
 
@@ -169,6 +173,7 @@ const OFF_CURVE: Defect = "is not on the curve";
 pub(super) const OUTSIDE_SUBGROUP: Defect = "is not in the subgroup of prime order";
 
 /// Reads a point of a `.zkey`. With `check`, it must be on the curve. Its subgroup is not checked.
+#[inline(always)]
 pub(super) fn from_zkey<A: Point>(bytes: &[u8], check: bool) -> Result<A, Defect> {
     let (x, y) = bytes.split_at(bytes.len() / 2);
     let coordinates = A::BaseField::from_montgomery(x).zip(A::BaseField::from_montgomery(y));

@@ -34,8 +34,6 @@ mod vector;
 
 use std::ops::{Add, AddAssign, Mul, MulAssign, Sub};
 
-use zeroize::Zeroizing;
-
 use self::portable::Portable;
 pub(super) use self::roots::{Roots, exponent};
 use crate::arith::bn254::Prime254;
@@ -93,11 +91,15 @@ pub(crate) trait Transforms<F: Scalar>: Send + Sync {
     /// Size of the tables in bytes.
     fn bytes(&self) -> u64;
     /// See [`Domain::on_odd_roots`].
-    fn on_odd_roots(&self, products: Products<F>) -> Zeroizing<Vec<Integer>>;
+    fn on_odd_roots(&self, factors: [Wiped<F>; 2]) -> Wiped<Integer>;
+    /// See [`Domain::on_own_roots`].
+    fn on_own_roots(&self, factors: [Wiped<F>; 2]) -> Wiped<Integer>;
     /// See [`Domain::quotient`].
-    fn quotient(&self, products: Products<F>) -> Zeroizing<Vec<Integer>>;
+    fn quotient(&self, products: Products<F>) -> Wiped<Integer>;
     /// See [`Domain::derivative`].
     fn derivative(&self, values: &[F]) -> Wiped<F>;
+    /// See [`Domain::extended`].
+    fn extended(&self, values: &[F]) -> Wiped<F>;
 }
 
 /// A domain of n-th roots of unity, with the tables of its transforms.
@@ -144,14 +146,20 @@ impl<F: Scalar> Domain<F> {
 
     /// Returns the values of a·b − c at the odd powers of ψ as integers, in the order of the
     /// leaves: the value at position p belongs to ψ^(2e + 1), where e is the [`exponent`] of p. The
-    /// products are the values of a, b and c on the n-th roots of unity.
-    pub(crate) fn on_odd_roots(&self, products: Products<F>) -> Zeroizing<Vec<Integer>> {
-        self.transforms.on_odd_roots(products)
+    /// factors are the values of a and b on the n-th roots of unity, where c is a·b.
+    pub(crate) fn on_odd_roots(&self, factors: [Wiped<F>; 2]) -> Wiped<Integer> {
+        self.transforms.on_odd_roots(factors)
+    }
+
+    /// Returns the values of Da·b + a·Db on the n-th roots of unity as integers, in the order of
+    /// the leaves. D is [`Self::derivative`].
+    pub(crate) fn on_own_roots(&self, factors: [Wiped<F>; 2]) -> Wiped<Integer> {
+        self.transforms.on_own_roots(factors)
     }
 
     /// Returns the n − 1 coefficients of h as integers. The products are the values of a, b and
     /// `c = a·b`.
-    pub(crate) fn quotient(&self, products: Products<F>) -> Zeroizing<Vec<Integer>> {
+    pub(crate) fn quotient(&self, products: Products<F>) -> Wiped<Integer> {
         self.transforms.quotient(products)
     }
 
@@ -159,6 +167,12 @@ impl<F: Scalar> Domain<F> {
     /// n·X·p'(X) in the order of the leaves.
     pub(crate) fn derivative(&self, values: &[F]) -> Wiped<F> {
         self.transforms.derivative(values)
+    }
+
+    /// Takes the values of a polynomial on the n-th roots of unity, and returns n times those on
+    /// the odd powers of ψ, in the order of the leaves.
+    pub(crate) fn extended(&self, values: &[F]) -> Wiped<F> {
+        self.transforms.extended(values)
     }
 }
 

@@ -5,7 +5,6 @@
 //! [`PARALLEL_LEN`] values, and the passes over them, are shared among threads.
 
 use rayon::prelude::*;
-use zeroize::Zeroizing;
 
 use super::roots::{Roots, exponent};
 use super::{CYCLIC, NEGACYCLIC, Scalar, Scales, Transforms};
@@ -29,16 +28,11 @@ impl<F: Scalar> Transforms<F> for Portable<F> {
         self.roots.bytes()
     }
 
-    fn quotient(&self, products: Products<F>) -> Zeroizing<Vec<Integer>> {
+    fn quotient(&self, products: Products<F>) -> Wiped<Integer> {
         let Products { mut a, mut b, mut c } = products;
         let multiplied_modulo_plus = || {
-            let transform = |values: &mut [F]| {
-                self.order_of_leaves(values);
-                self.up(values, CYCLIC);
-                self.down(values, NEGACYCLIC);
-            };
-            rayon::join(|| transform(&mut a), || transform(&mut b));
-            a.par_iter_mut().zip(&*b).with_min_len(TASK_LEN).for_each(|(a, b)| *a *= *b);
+            rayon::join(|| self.to_odd_roots(&mut a), || self.to_odd_roots(&mut b));
+            multiply(&mut a, &b);
             self.up(&mut a, NEGACYCLIC);
         };
         let modulo_minus = || {
@@ -46,45 +40,57 @@ impl<F: Scalar> Transforms<F> for Portable<F> {
             self.up(&mut c, CYCLIC);
         };
         rayon::join(multiplied_modulo_plus, modulo_minus);
-        let mut coefficients = Zeroizing::new(vec![[0; 4]; a.len() - 1]);
+        let mut coefficients = Wiped::blanks([0; 4], a.len() - 1);
         let terms = coefficients.par_iter_mut().zip(&*a).zip(&*c).with_min_len(TASK_LEN);
         terms
             .for_each(|((h, a), c)| *h = (*c * self.scales.c - *a * self.scales.product).integer());
         coefficients
     }
 
-    fn on_odd_roots(&self, products: Products<F>) -> Zeroizing<Vec<Integer>> {
-        let Products { mut a, mut b, mut c } = products;
-        let transform = |values: &mut [F]| {
-            self.order_of_leaves(values);
-            self.up(values, CYCLIC);
-            self.down(values, NEGACYCLIC);
-        };
-        rayon::join(
-            || transform(&mut a),
-            || rayon::join(|| transform(&mut b), || transform(&mut c)),
-        );
+    fn on_odd_roots(&self, [mut a, mut b]: [Wiped<F>; 2]) -> Wiped<Integer> {
+        let mut c = a.clone();
+        multiply(&mut c, &b);
+        [&mut a, &mut b, &mut c].into_par_iter().for_each(|values| self.to_odd_roots(values));
+        multiply(&mut a, &b);
+        drop(b);
         let inverse = self.scales.c + self.scales.c;
-        let mut values = Zeroizing::new(vec![[0; 4]; a.len()]);
-        let rows = values.par_iter_mut().zip(&*a).zip(&*b).zip(&*c).with_min_len(TASK_LEN);
-        rows.for_each(|(((value, a), b), c)| {
-            *value = ((*a * *b * inverse - *c) * inverse).integer()
-        });
-        values
+        integers(&a, &c, |product, c| (product * inverse - c) * inverse)
+    }
+
+    fn on_own_roots(&self, [mut a, mut b]: [Wiped<F>; 2]) -> Wiped<Integer> {
+        rayon::join(|| self.order_of_leaves(&mut a), || self.order_of_leaves(&mut b));
+        let mut first = a.clone();
+        self.derive(&mut first);
+        multiply(&mut first, &b);
+        self.derive(&mut b);
+        multiply(&mut b, &a);
+        drop(a);
+        integers(&first, &b, |first, second| first + second)
     }
 
     fn derivative(&self, values: &[F]) -> Wiped<F> {
         let mut values = Wiped::of(values.to_vec(), F::ZERO);
         self.order_of_leaves(&mut values);
-        self.up(&mut values, CYCLIC);
-        let mut degree = F::ZERO;
-        for coefficient in values.iter_mut() {
-            *coefficient *= degree;
-            degree += F::ONE;
-        }
-        self.down(&mut values, CYCLIC);
+        self.derive(&mut values);
         values
     }
+
+    fn extended(&self, values: &[F]) -> Wiped<F> {
+        let mut values = Wiped::of(values.to_vec(), F::ZERO);
+        self.to_odd_roots(&mut values);
+        values
+    }
+}
+
+fn multiply<F: Scalar>(a: &mut [F], b: &[F]) {
+    a.par_iter_mut().zip(b).with_min_len(TASK_LEN).for_each(|(a, b)| *a *= *b);
+}
+
+fn integers<F: Scalar>(a: &[F], b: &[F], value: impl Fn(F, F) -> F + Sync) -> Wiped<Integer> {
+    let mut integers = Wiped::blanks([0; 4], a.len());
+    let places = integers.par_iter_mut().zip(a).zip(b).with_min_len(TASK_LEN);
+    places.for_each(|((integer, a), b)| *integer = value(*a, *b).integer());
+    integers
 }
 
 impl<F: Scalar> Portable<F> {
@@ -92,6 +98,24 @@ impl<F: Scalar> Portable<F> {
     pub(super) fn boxed(size: usize) -> Box<dyn Transforms<F>> {
         let log = size.ilog2();
         Box::new(Portable { log, roots: Roots::new(log), scales: Scales::new(log) })
+    }
+
+    /// Turns values on the roots of X^n − 1 into n times the values on those of X^n + 1.
+    fn to_odd_roots(&self, values: &mut [F]) {
+        self.order_of_leaves(values);
+        self.up(values, CYCLIC);
+        self.down(values, NEGACYCLIC);
+    }
+
+    /// The derivative in place, with values in the order of the leaves.
+    fn derive(&self, values: &mut [F]) {
+        self.up(values, CYCLIC);
+        let mut degree = F::ZERO;
+        for coefficient in values.iter_mut() {
+            *coefficient *= degree;
+            degree += F::ONE;
+        }
+        self.down(values, CYCLIC);
     }
 
     /// Reorders values from the order of the roots' powers to that of the leaves, or back.

@@ -172,12 +172,23 @@ fn values_at_odd_roots_are_right<F: super::Scalar>(scalar: impl Fn(u64) -> F) {
         c.iter_mut().zip(&*b).for_each(|(c, b)| *c *= *b);
         let by = |instructions| {
             let domain = Domain::<F>::for_rows(size, instructions).unwrap();
-            let products = Products { a: a.clone(), b: b.clone(), c: c.clone() };
-            domain.on_odd_roots(products).to_vec()
+            domain.on_odd_roots([a.clone(), b.clone()]).to_vec()
         };
         let portable = by(Instructions::Portable);
         for instructions in [Instructions::Avx2, Instructions::Best] {
             assert!(portable == by(instructions), "{size} odd roots, {instructions:?}");
+        }
+        for instructions in [Instructions::Portable, Instructions::Avx2, Instructions::Best] {
+            let domain = Domain::<F>::for_rows(size, instructions).unwrap();
+            let [x, y, z] = [&a, &b, &c].map(|values| domain.extended(values));
+            let inverse = (0..log).fold(F::ONE, |power, _| power * F::half());
+            let odd = (0..size).map(|it| ((x[it] * y[it] * inverse - z[it]) * inverse).integer());
+            assert!(odd.eq(portable.iter().copied()), "{size} extended, {instructions:?}");
+            let [x, y] = [&a, &b].map(|values| domain.derivative(values));
+            let own = |leaf| x[leaf] * b[exponent(leaf, log)] + a[exponent(leaf, log)] * y[leaf];
+            let found = domain.on_own_roots([a.clone(), b.clone()]);
+            let expected = (0..size).map(|leaf| own(leaf).integer());
+            assert!(expected.eq(found.iter().copied()), "{size} own roots, {instructions:?}");
         }
         for (place, value) in portable.iter().enumerate().take(if log > 6 { 0 } else { size }) {
             let odd = 2 * exponent(place, log) + 1;

@@ -10,12 +10,11 @@
 
 use super::super::memory::MemoryBound;
 use super::adder::Operand;
-use super::digits::{Cutter, Integer, Signed};
+use super::digits::Cutter;
 use super::endomorphism::{Endomorphic, Parts};
+use super::scalars::{Picked, Scalars};
 use crate::wiped::Wiped;
-use rayon::prelude::{
-    IndexedParallelIterator, IntoParallelRefMutIterator, ParallelIterator, ParallelSlice,
-};
+use rayon::prelude::{IndexedParallelIterator, ParallelIterator, ParallelSlice};
 use std::sync::atomic::{AtomicU32, Ordering};
 
 /// Minimum number of scalars in the chunk of a task. Smaller chunks are not worth a task.
@@ -114,24 +113,6 @@ struct Members {
     short: Wiped<(u32, i32)>,
 }
 
-/// The scalars of a multiplication, and the bits of their magnitudes.
-pub(super) struct Scalars<'a> {
-    values: &'a [Integer],
-    bits: Wiped<u8>,
-}
-
-impl<'a> Scalars<'a> {
-    /// Scalar i belongs to base i. Those of the bases `skipped` count as zero.
-    pub(super) fn new<C: Endomorphic>(values: &'a [Integer], skipped: &[u32]) -> Self {
-        let mut bits = Wiped::blanks(0, values.len());
-        let pairs = bits.par_iter_mut().zip(values).with_min_len(CHUNK_SCALARS_MIN);
-        pairs.for_each(|(bits, value)| *bits = Signed::new::<C>(value).bits() as u8);
-        let skipped = skipped.iter().map(|base| *base as usize).filter(|base| *base < values.len());
-        skipped.for_each(|base| bits[base] = 0);
-        Self { values, bits }
-    }
-}
-
 /// Upper bound of the memory for sorting `scalars` scalars, including the result. Each thread sorts
 /// one chunk.
 pub(super) fn sort_bound(layout: &Layout, scalars: usize) -> MemoryBound {
@@ -146,12 +127,13 @@ pub(super) fn sort_bound(layout: &Layout, scalars: usize) -> MemoryBound {
 pub(super) fn sort<C: Endomorphic>(layout: &Layout, lowest: u32, scalars: &Scalars<'_>) -> Sorted {
     let Scalars { values, bits } = scalars;
     let size = values.len().div_ceil(chunks_max(layout, values.len())).max(CHUNK_SCALARS_MIN);
-    let chunks = values.par_chunks(size).zip(bits.par_chunks(size)).enumerate();
+    let chunks = bits.par_chunks(size).enumerate();
     let mut chunks: Vec<Chunk> = chunks
-        .map(|(chunk, (values, bits))| {
+        .map(|(chunk, bits)| {
             let members = Members::cut::<C>(layout, lowest, (chunk * size) as u32, values, bits);
             let mut positions = Wiped::blanks(0, layout.buckets());
-            members.for_each(layout, |bucket, _| positions[bucket] += 1);
+            let counts = &mut *positions;
+            members.for_each(layout, |bucket, _| counts[bucket] += 1);
             Chunk { members, positions }
         })
         .collect();
@@ -200,50 +182,65 @@ fn assign_positions(layout: &Layout, chunks: &mut [Chunk]) -> Wiped<u32> {
     counts
 }
 
+/// Counts in bytes, which the compiler does many at a time.
+fn count(bits: &[u8], is_counted: impl Fn(&u8) -> bool) -> usize {
+    let of_piece = |bits: &[u8]| bits.iter().map(|bits| u8::from(is_counted(bits))).sum::<u8>();
+    bits.chunks(128).map(|bits| usize::from(of_piece(bits))).sum()
+}
+
 impl Chunk {
     fn scatter(&mut self, layout: &Layout, operands: &[AtomicU32]) {
-        let Chunk { members, positions } = self;
+        let (members, positions) = (&self.members, &mut *self.positions);
         members.for_each(layout, |bucket, operand| {
-            operands[positions[bucket] as usize].store(operand.0, Ordering::Relaxed);
-            positions[bucket] += 1;
+            let position = positions[bucket];
+            positions[bucket] = position + 1;
+            operands[position as usize].store(operand.0, Ordering::Relaxed);
         });
     }
 }
 
 impl Members {
-    /// The scalars belong to the bases from `first` on.
+    /// `bits` belong to the bases from `first` on.
     fn cut<C: Endomorphic>(
         layout: &Layout,
         lowest: u32,
         first: u32,
-        scalars: &[Integer],
+        scalars: &Picked<'_>,
         bits: &[u8],
     ) -> Self {
         // A carry can give a scalar a digit in the window above its highest bit, if that is the
         // highest of its window or the one below.
         let long_bits = layout.digit_bits.max((lowest * layout.digit_bits).saturating_sub(1));
-        let short_bits = if lowest == 0 { 1..layout.digit_bits } else { 0..0 };
-        let is_long = |bits: &u8| u32::from(*bits) >= long_bits;
-        let is_short = |bits: &u8| short_bits.contains(&u32::from(*bits));
+        let long_bits = long_bits.min(u8::MAX.into()) as u8;
+        let shorts = if lowest == 0 { layout.digit_bits as u8 - 1 } else { 0 };
+        let is_long = |bits: &u8| *bits >= long_bits;
+        let is_short = |bits: &u8| bits.wrapping_sub(1) < shorts;
         // All vectors have their final size from the start, because growing would leave copies
         // behind.
-        let len = bits.iter().filter(|bits| is_long(bits)).count();
-        let mut short = Wiped::with_capacity((0, 0), bits.iter().filter(|it| is_short(it)).count());
+        let len = count(bits, is_long);
+        let mut short = Wiped::with_capacity((0, 0), count(bits, is_short));
         let mut long = Wiped::with_capacity(0, len);
         let mut digits = Wiped::blanks(0, len * layout.digits());
         let cutter = Cutter::new(layout.digit_bits, lowest..lowest + layout.windows);
-        for (base, (scalar, bits)) in (first..).zip(scalars.iter().zip(bits)) {
+        for (base, bits) in (first..).zip(bits) {
             if is_short(bits) {
-                let scalar = Signed::new::<C>(scalar);
+                let scalar = scalars.signed::<C>(base as usize);
                 let digit = scalar.magnitude[0] as i32;
                 short.push((base, if scalar.negative { -digit } else { digit }));
             } else if is_long(bits) {
-                C::split(layout.parts, &Signed::new::<C>(scalar), |part, scalar| {
-                    cutter.cut(scalar, |window, digit| {
-                        let column = part * layout.windows + window - lowest;
-                        digits[column as usize * len + long.len()] = digit;
+                let (scalar, digits) =
+                    (scalars.signed::<C>(base as usize), &mut digits[long.len()..]);
+                let mut put = |part: u32, window: u32, digit: i32| {
+                    digits[(part * layout.windows + window - lowest) as usize * len] = digit;
+                };
+                // The frequent case is apart, so that it is inlined.
+                if layout.parts == Parts::One {
+                    cutter.cut(&scalar, |window, digit| put(0, window, digit));
+                } else {
+                    C::split(layout.parts, &scalar, |part, scalar| {
+                        cutter.cut(scalar, |window, digit| put(part, window, digit));
                     });
-                });
+                }
                 long.push(base);
             }
         }

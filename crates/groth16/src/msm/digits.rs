@@ -9,6 +9,8 @@
 
 use super::endomorphism::Parts;
 use crate::arith::curve::Curve;
+use crate::arith::field::{difference, select};
+use rayon::prelude::{ParallelIterator, ParallelSlice};
 use std::ops::Range;
 
 /// A scalar as a canonical little-endian integer below the order r.
@@ -34,10 +36,10 @@ pub(crate) struct Signed {
 impl Signed {
     #[inline]
     pub(crate) fn new<C: Curve>(scalar: &Integer) -> Signed {
-        let negated = difference(&C::ORDER, scalar);
-        let negative = exceeds(scalar, &negated);
-        let magnitude = if negative { negated } else { *scalar };
-        Signed { magnitude, negative }
+        // The sign is unpredictable, so this has no branch.
+        let (negated, _) = difference(&C::ORDER, scalar);
+        let (_, negative) = difference(&negated, scalar);
+        Signed { magnitude: select(negative, &negated, scalar), negative }
     }
 
     /// A part of a scalar: `value`, or its negative if `is_negated`.
@@ -53,36 +55,29 @@ impl Signed {
     /// Number of bits of the magnitude, from 0 (for zero) to 254.
     #[inline]
     pub(super) fn bits(&self) -> u32 {
-        let top = (0..4).rev().find(|word| self.magnitude[*word] != 0);
-        top.map_or(0, |word| 64 * word as u32 + 64 - self.magnitude[word].leading_zeros())
+        let [a, b, c, d] = self.magnitude.map(u128::from);
+        let (low, high) = (b << 64 | a, d << 64 | c);
+        if high == 0 { 128 - low.leading_zeros() } else { 256 - high.leading_zeros() }
     }
 }
 
-fn exceeds(a: &Integer, b: &Integer) -> bool {
-    (0..4).rev().find(|i| a[*i] != b[*i]).is_some_and(|i| a[i] > b[i])
-}
-
-fn difference(a: &Integer, b: &Integer) -> Integer {
-    let mut words = [0; 4];
-    let mut borrow = false;
-    for i in 0..4 {
-        let (word, below) = a[i].overflowing_sub(b[i]);
-        let (word, below_too) = word.overflowing_sub(u64::from(borrow));
-        words[i] = word;
-        borrow = below || below_too;
-    }
-    words
-}
-
-/// The number of scalars for each number of bits.
-#[derive(Clone)]
-pub(super) struct Lengths([u32; MAGNITUDE_BITS as usize + 1]);
+/// The numbers of bits that occur, each with its number of scalars. They ascend, and begin above 0.
+pub(super) struct Lengths(Vec<(u32, u32)>);
 
 impl Lengths {
-    pub(super) fn of<C: Curve>(scalars: &[Integer]) -> Lengths {
-        let mut counts = [0; MAGNITUDE_BITS as usize + 1];
-        scalars.iter().for_each(|scalar| counts[Signed::new::<C>(scalar).bits() as usize] += 1);
-        Lengths(counts)
+    /// Takes the bits of each scalar.
+    pub(super) fn of(bits: &[u8]) -> Lengths {
+        let counted = |bits: &[u8]| {
+            let mut counts = [0; 1 << u8::BITS];
+            bits.iter().for_each(|bits| counts[usize::from(*bits)] += 1);
+            counts
+        };
+        let counts = bits
+            .par_chunks(1 << 14)
+            .map(counted)
+            .reduce_with(|a, b| std::array::from_fn(|i| a[i] + b[i]));
+        let counts = (0..).zip(counts.into_iter().flatten()).skip(1);
+        Lengths(counts.filter(|(_, count)| *count > 0).collect())
     }
 
     /// `scalars` scalars of full length. With a few long scalars among many short ones, there may
@@ -98,19 +93,12 @@ impl Lengths {
     }
 
     fn uniform(scalars: usize, bits: u32) -> Lengths {
-        let mut counts = [0; MAGNITUDE_BITS as usize + 1];
-        counts[bits as usize] = scalars as u32;
-        Lengths(counts)
-    }
-
-    pub(super) fn merged(mut self, other: &Lengths) -> Lengths {
-        self.0.iter_mut().zip(other.0).for_each(|(count, more)| *count += more);
-        self
+        Lengths((scalars > 0).then_some((bits, scalars as u32)).into_iter().collect())
     }
 
     /// Number of bits of the longest scalar.
     fn longest(&self) -> u32 {
-        (0..=MAGNITUDE_BITS).rev().find(|bits| self.0[*bits as usize] > 0).unwrap_or(0)
+        self.0.last().map_or(0, |(bits, _)| *bits)
     }
 
     pub(super) fn are_all_zero(&self) -> bool {
@@ -127,9 +115,7 @@ impl Lengths {
             let of_rest = if rest == 0 { 0 } else { (rest + 1).div_ceil(digit_bits) };
             u64::from(bits / parts.bits()) * of_full + u64::from(of_rest)
         };
-        // Most lengths do not occur. They are skipped, because counting digits takes divisions.
-        let counts = (0..).zip(self.0).skip(1).filter(|(_, count)| *count > 0);
-        counts.map(|(bits, count)| u64::from(count) * digits(bits)).sum()
+        self.0.iter().map(|(bits, count)| u64::from(*count) * digits(*bits)).sum()
     }
 
     /// The cost of a multiplication, counted in batched additions. It uses `sets` sets of buckets,
@@ -204,7 +190,7 @@ impl Cutter {
 
     /// Calls `put(window, digit)` for each window, lowest first. The magnitude of a digit is at
     /// most 2^(c-1).
-    #[inline]
+    #[inline(always)]
     pub(super) fn cut(&self, scalar: &Signed, mut put: impl FnMut(u32, i32)) {
         let [a, b, c, d] = scalar.magnitude;
         let mut words = [a, b, c, d, 0, 0];
@@ -217,13 +203,14 @@ impl Cutter {
         }
         let half = 1i32 << (self.digit_bits - 1);
         let mask = (1u64 << self.digit_bits) - 1;
+        let sign = -i32::from(scalar.negative);
         for window in self.windows.clone() {
             let bit = window * self.digit_bits;
             let (word, shift) = ((bit / 64) as usize, bit % 64);
             // Two adjacent words contain the whole digit, wherever it begins.
             let wide = u128::from(words[word + 1]) << 64 | u128::from(words[word]);
             let digit = ((wide >> shift) as u64 & mask) as i32 - half;
-            put(window, if scalar.negative { -digit } else { digit });
+            put(window, (digit ^ sign) - sign);
         }
     }
 }

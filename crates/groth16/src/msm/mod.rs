@@ -11,6 +11,8 @@
 //!    (`vector`), and one at a time elsewhere ([`portable`]).
 //! 4. Each set of buckets is summed by rows and columns, again in batches ([`reduce`]).
 //!
+//! [`collector`] takes the points, and [`scalars`] reads the scalars where the prover has them.
+//!
 //! The work runs on the threads of the rayon pool in which it is called. The running time depends
 //! on how many scalars are zero, small or large. This makes boolean witnesses cheap, and it is why
 //! this code does not claim to run in constant time.
@@ -18,30 +20,32 @@
 mod adder;
 mod bn254;
 mod buckets;
+mod collector;
 mod digits;
 mod endomorphism;
 mod multiply;
 mod portable;
 mod reduce;
+mod scalars;
 mod scale;
 mod sum;
 #[cfg(target_arch = "x86_64")]
 mod vector;
 
 use self::adder::Adder;
+pub(crate) use self::collector::Collector;
 use self::digits::Lengths;
 pub(crate) use self::digits::{Integer, Signed};
 use self::endomorphism::Endomorphic;
 pub(crate) use self::multiply::BASES_MAX;
 use self::multiply::Tables;
+use self::scalars::Scalars;
+pub(crate) use self::scalars::{Picked, bytes_of, integer_of};
 pub(crate) use self::scale::scale;
 use super::arith::curve::{Affine, Curve, G1, G2, Sum};
 use super::memory::MemoryBound;
-use rayon::prelude::{ParallelIterator, ParallelSlice};
+pub(crate) use crate::instructions::Instructions;
 use std::sync::{Arc, PoisonError, RwLock};
-
-/// Number of scalars whose lengths one task counts.
-const CHUNK_SCALARS: usize = 4096;
 
 pub(crate) trait MsmCurve: Endomorphic + Sized {
     /// Runs `work` with the fastest adder that `instructions` allows and this processor supports.
@@ -104,6 +108,8 @@ pub(crate) struct Bases<C: MsmCurve> {
 trait Form<C: MsmCurve>: Send + Sync {
     /// The point with this number.
     fn base(&self, number: usize) -> Affine<C::Field>;
+    /// The numbers of the points at infinity.
+    fn infinite(&self) -> &[u32];
     /// Bytes of all points, including images and tables.
     fn bytes(&self) -> u64;
     /// Bytes of the points without images and tables.
@@ -114,12 +120,16 @@ trait Form<C: MsmCurve>: Send + Sync {
     fn bound(&self) -> MemoryBound;
     /// Cost of a multiplication in additions.
     fn cost(&self, lengths: &Lengths) -> u64;
-    fn multiply(&self, lengths: &Lengths, scalars: &[Integer]) -> Sum<C::Field>;
+    fn multiply(&self, lengths: &Lengths, scalars: &Scalars<'_>) -> Sum<C::Field>;
 }
 
 impl<C: MsmCurve, A: Adder<C>> Form<C> for Tables<C, A> {
     fn base(&self, number: usize) -> Affine<C::Field> {
         self.base(number)
+    }
+
+    fn infinite(&self) -> &[u32] {
+        self.infinite()
     }
 
     fn bytes(&self) -> u64 {
@@ -142,27 +152,13 @@ impl<C: MsmCurve, A: Adder<C>> Form<C> for Tables<C, A> {
         self.plan(lengths).1
     }
 
-    fn multiply(&self, lengths: &Lengths, scalars: &[Integer]) -> Sum<C::Field> {
+    fn multiply(&self, lengths: &Lengths, scalars: &Scalars<'_>) -> Sum<C::Field> {
         self.multiply(&self.plan(lengths).0, scalars)
     }
 }
 
 /// Gives the coordinates of the point with a number.
 type At<'a, C> = &'a (dyn Fn(usize) -> Affine<<C as Curve>::Field> + Sync);
-
-/// Prepares points without tables.
-struct Plain<'a, C: MsmCurve> {
-    len: usize,
-    point: At<'a, C>,
-}
-
-impl<C: MsmCurve> ForAdder<C> for Plain<'_, C> {
-    type Made = Box<dyn Form<C>>;
-
-    fn make<A: Adder<C> + 'static>(self, adder: A) -> Self::Made {
-        Box::new(Tables::plain(adder, self.len, self.point))
-    }
-}
 
 /// Computes the sizes of a number of points.
 struct Sizes(usize);
@@ -192,34 +188,6 @@ impl<C: MsmCurve> ForAdder<C> for WithTables<'_, C> {
     }
 }
 
-/// Which of the processor's instructions to use.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Instructions {
-    /// The fastest instructions that the processor has.
-    Best,
-    /// At most AVX2 and FMA, even if the processor has more. For comparisons.
-    Avx2,
-    /// No vector instructions, even if the processor has them. For comparisons.
-    Portable,
-}
-
-impl Instructions {
-    /// Names the vector instructions that [`Instructions::Best`] stands for on this processor.
-    #[must_use]
-    pub fn best_name() -> &'static str {
-        #[cfg(target_arch = "x86_64")]
-        {
-            if crate::arith::ifma::Ifma::detect().is_some() {
-                return "AVX-512 IFMA";
-            }
-            if crate::arith::fma::Fma::detect().is_some() {
-                return "AVX2 and FMA";
-            }
-        }
-        "no vector instructions"
-    }
-}
-
 impl<C: MsmCurve> Bases<C> {
     /// Prepares at most [`BASES_MAX`] points. Points at infinity are allowed.
     pub(crate) fn new(points: &[C::Affine], instructions: Instructions) -> Self {
@@ -232,8 +200,9 @@ impl<C: MsmCurve> Bases<C> {
         point: At<'_, C>,
         instructions: Instructions,
     ) -> Self {
-        let plain = C::with_adder(instructions, Plain { len, point });
-        Bases { plain, tables: RwLock::new(None), len }
+        let mut bases = Collector::new(len, instructions);
+        (0..len).for_each(|number| bases.push(&point(number)));
+        bases.finish()
     }
 
     /// The coordinates of the point with this number.
@@ -317,12 +286,15 @@ impl<C: MsmCurve> Held<'_, C> {
     /// # Panics
     /// If there are more scalars than points.
     pub(crate) fn multiply(&self, scalars: &[Integer]) -> C::Affine {
+        self.multiply_picked(&Picked { rest: scalars, ..Picked::default() })
+    }
+
+    /// As [`Self::multiply`], without a list of the scalars.
+    pub(crate) fn multiply_picked(&self, scalars: &Picked<'_>) -> C::Affine {
         let Bases { plain, len, .. } = self.bases;
         assert!(scalars.len() <= *len, "{} scalars for {len} points", scalars.len());
-        let lengths = scalars
-            .par_chunks(CHUNK_SCALARS)
-            .map(Lengths::of::<C>)
-            .reduce(|| Lengths::of::<C>(&[]), |a, b| a.merged(&b));
+        let scalars = &Scalars::new::<C>(scalars, plain.infinite());
+        let lengths = Lengths::of(&scalars.bits);
         if lengths.are_all_zero() {
             return C::point(&Affine::INFINITY);
         }

@@ -5,16 +5,17 @@ use super::super::arith::field::BaseField;
 use super::super::memory::MemoryBound;
 use super::At;
 use super::adder::{Adder, Operand, SOURCES_MAX};
-use super::buckets::{self, Layout, Scalars, Sorted};
-use super::digits::{DIGIT_BITS_MAX, DIGIT_BITS_MIN, Integer, Lengths, full_windows};
+use super::buckets::{self, Layout, Sorted};
+use super::digits::{DIGIT_BITS_MAX, DIGIT_BITS_MIN, Lengths, full_windows};
 use super::endomorphism::{Endomorphic, Parts};
 use super::portable::add_points;
 use super::reduce::{groups, weighted_sums};
+use super::scalars::Scalars;
 use super::sum::Room;
 use crate::wiped::Wiped;
 use rayon::prelude::{
-    IndexedParallelIterator, IntoParallelIterator, ParallelExtend, ParallelIterator, ParallelSlice,
-    ParallelSliceMut,
+    IndexedParallelIterator, IntoParallelIterator, IntoParallelRefIterator, ParallelExtend,
+    ParallelIterator, ParallelSlice, ParallelSliceMut,
 };
 use std::mem::size_of;
 use std::ops::Range;
@@ -80,15 +81,26 @@ pub(super) struct Tables<C: Endomorphic, A: Adder<C>> {
 }
 
 impl<C: Endomorphic, A: Adder<C>> Tables<C, A> {
-    /// Prepares the bases and their images, without further tables.
+    /// Appends the images to the bases, and makes no further tables.
     ///
     /// # Panics
     /// If there are more than [`BASES_MAX`] bases. No machine has enough memory for so many.
-    pub(super) fn plain(adder: A, len: usize, base: At<'_, C>) -> Self {
-        let mut plain = Self::empty(adder, len, base, None);
-        plain.append(len, base, imaged_parts::<C>(len), 1);
-        plain.bound = plain.bound_of_multiply();
-        plain
+    pub(super) fn plain(adder: A, mut points: Vec<A::Point>) -> Self {
+        let (bases, parts) = (points.len(), imaged_parts::<C>(points.len()));
+        assert!(bases <= BASES_MAX, "{bases} bases");
+        let infinite = (0..bases as u32).filter(|i| A::is_infinity(&points[*i as usize])).collect();
+        if parts != Parts::One {
+            let own =
+                std::mem::replace(&mut points, Vec::with_capacity(parts.count() as usize * bases));
+            points.extend_from_slice(&own);
+            for part in 1..parts.count() {
+                let image = |point| A::pack(&C::image_for(parts, part, &A::unpack(point)));
+                points.par_extend(own.par_iter().with_min_len(1024).map(image));
+            }
+        }
+        let bound = MemoryBound::default();
+        let plain = Self { adder, points, bases, infinite, layout: None, bound };
+        Self { bound: plain.bound_of_multiply(), ..plain }
     }
 
     /// The most that [`Self::bytes`] and [`Self::bound`] will give for up to `len` bases without
@@ -117,7 +129,7 @@ impl<C: Endomorphic, A: Adder<C>> Tables<C, A> {
         pause: &dyn Fn(),
     ) -> Option<Self> {
         let layout = table_layout(C::PARTS, len, bytes_max / size_of::<A::Point>() as u64)?;
-        let mut tables = Self::empty(adder, len, base, Some(layout));
+        let mut tables = Self::empty(adder, len, base, layout);
         tables.append(len, base, layout.parts, table_count(&layout));
         let mut shifted: Vec<Affine<C::Field>> = (0..len).map(base).collect();
         for _ in 1..table_count(&layout) {
@@ -131,15 +143,14 @@ impl<C: Endomorphic, A: Adder<C>> Tables<C, A> {
         Some(tables)
     }
 
-    fn empty(adder: A, len: usize, base: At<'_, C>, layout: Option<Layout>) -> Self {
-        assert!(len <= BASES_MAX, "{len} bases");
+    fn empty(adder: A, len: usize, base: At<'_, C>, layout: Layout) -> Self {
         let infinite = (0..len as u32).filter(|i| base(*i as usize).is_infinity());
         Tables {
             adder,
             points: Vec::new(),
             bases: len,
             infinite: infinite.collect(),
-            layout,
+            layout: Some(layout),
             bound: MemoryBound::default(),
         }
     }
@@ -163,6 +174,11 @@ impl<C: Endomorphic, A: Adder<C>> Tables<C, A> {
     /// The base with this number. The first table begins with the bases themselves.
     pub(super) fn base(&self, number: usize) -> Affine<C::Field> {
         A::unpack(&self.points[number])
+    }
+
+    /// The indices of the bases at infinity.
+    pub(super) fn infinite(&self) -> &[u32] {
+        &self.infinite
     }
 
     /// Bytes of the bases without their images.
@@ -240,18 +256,18 @@ impl<C: Endomorphic, A: Adder<C>> Tables<C, A> {
     }
 
     /// Computes Σ s_i P_i.
-    pub(super) fn multiply(&self, layout: &Layout, scalars: &[Integer]) -> Sum<C::Field> {
-        let (scalars, rooms) = (Scalars::new::<C>(scalars, &self.infinite), Rooms::default());
+    pub(super) fn multiply(&self, layout: &Layout, scalars: &Scalars<'_>) -> Sum<C::Field> {
+        let rooms = Rooms::default();
         let mut total = Sum::INFINITY;
         if !self.has_passes() {
-            self.pass(layout, 0, &scalars, &rooms, &mut total);
+            self.pass(layout, 0, scalars, &rooms, &mut total);
             return total;
         }
         let at_once = WINDOWS_AT_ONCE.max(rayon::current_num_threads() as u32 / THREADS_PER_WINDOW);
         for pass in (0..layout.windows.div_ceil(at_once)).rev() {
             let lowest = pass * at_once;
             let layout = layout.of_windows(at_once.min(layout.windows - lowest));
-            self.pass(&layout, lowest, &scalars, &rooms, &mut total);
+            self.pass(&layout, lowest, scalars, &rooms, &mut total);
         }
         total
     }

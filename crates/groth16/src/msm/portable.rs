@@ -9,9 +9,9 @@ use super::super::arith::memory::prefetch;
 use super::adder::{Adder, Operand, Pair, Sums};
 use crate::wiped::{Wiped, wipe_room};
 
-/// How many pairs ahead a point is prefetched into the first-level cache. A batch does not fit into
-/// it.
-const PREFETCH_AHEAD: usize = 4;
+/// How many pairs ahead a point is prefetched. It may come from main memory, and a batch does not
+/// fit into the first-level cache.
+const PREFETCH_AHEAD: usize = 8;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Portable;
@@ -137,8 +137,8 @@ fn add_batch<F: BaseField>(
     let mut before = &Step::BLANK;
     for (i, (pair, step)) in pairs.iter().zip(steps.iter_mut()).enumerate() {
         if let Some(pair) = pairs.get(i + PREFETCH_AHEAD) {
-            prefetch(&sources[pair.a.index()].x);
-            prefetch(&sources[pair.b.index()].x);
+            prefetch(&sources[pair.a.index()]);
+            prefetch(&sources[pair.b.index()]);
         }
         let (a, b) = (&sources[pair.a.index()], &sources[pair.b.index()]);
         step.denominator = b.x.sub(&a.x);

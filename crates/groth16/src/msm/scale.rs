@@ -4,8 +4,6 @@
 //! scalar is split into two halves that share their doublings. Scalars and points must be public:
 //! nothing here is wiped.
 
-use std::marker::PhantomData;
-
 use rayon::prelude::*;
 
 use super::adder::{Adder, Operand, Pair};
@@ -92,7 +90,6 @@ struct Rows<C: MsmCurve, A: Adder<C>> {
     pairs: Vec<Pair>,
     sums: Vec<A::Point>,
     scratch: A::Scratch,
-    curve: PhantomData<C>,
 }
 
 impl<C: MsmCurve, A: Adder<C>> Rows<C, A> {
@@ -106,8 +103,8 @@ impl<C: MsmCurve, A: Adder<C>> Rows<C, A> {
         points.extend(bases.map(A::pack));
         points.resize((1 + MULTIPLES) * len, A::INFINITY);
         let (pairs, sums) = (Vec::with_capacity(len), vec![A::INFINITY; len]);
-        let (scratch, curve) = (A::scratch(), PhantomData);
-        let mut rows = Self { adder, len, points, pairs, sums, scratch, curve };
+        let scratch = A::scratch();
+        let mut rows = Self { adder, len, points, pairs, sums, scratch };
         rows.double(1, 2);
         for row in 3..=MULTIPLES {
             let at = |row: usize, i: usize| Operand::new((row * len + i) as u32, false);

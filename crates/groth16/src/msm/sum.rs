@@ -2,16 +2,11 @@
 //!
 //! Every group is summed as a tree. Each round adds neighbours in all groups at once. The additions
 //! of a round are therefore independent, and the adder gets full batches. Rounds read one array and
-//! write another, both in order. Only the first round reads its sources in random order, so it
-//! prefetches them.
+//! write another, both in order. Only the first round reads its sources in random order.
 
 use super::super::arith::curve::Curve;
-use super::super::arith::memory::prefetch;
 use super::adder::{Adder, Operand, Pair, Sums};
 use crate::wiped::wipe_room;
-
-/// How many operands ahead a source is prefetched into the cache.
-const PREFETCH_AHEAD: usize = 24;
 
 /// Buffers that are reused for sums of groups.
 pub(super) struct Room<C: Curve, A: Adder<C>> {
@@ -57,7 +52,7 @@ impl<C: Curve, A: Adder<C>> Room<C, A> {
     pub(super) fn new() -> Self {
         Room {
             scratch: A::scratch(),
-            pairs: Vec::with_capacity(A::BATCH),
+            pairs: Vec::new(),
             current: Vec::new(),
             next: Vec::new(),
             groups: Vec::new(),
@@ -67,8 +62,8 @@ impl<C: Curve, A: Adder<C>> Room<C, A> {
     /// Bytes of a room for the given numbers of points and groups.
     pub(super) const fn bytes_max(points: usize, groups: usize) -> u64 {
         let bytes = points * size_of::<A::Point>()
+            + points.div_ceil(2) * size_of::<Pair>()
             + groups * size_of::<Group>()
-            + A::BATCH * size_of::<Pair>()
             + A::SCRATCH_BYTES;
         bytes as u64
     }
@@ -121,8 +116,9 @@ impl<C: Curve, A: Adder<C>> Room<C, A> {
         let later = halves.div_ceil(2) + self.groups.len();
         for (points, len) in [(&mut self.current, halves), (&mut self.next, later)] {
             make_room(points, len, A::INFINITY);
-            points.resize(len, A::INFINITY);
+            points.resize(len.max(points.len()), A::INFINITY);
         }
+        make_room(&mut self.pairs, halves, Pair::default());
         let mut finite = self.first_round(adder, sources, operands);
         while !self.groups.is_empty() {
             self.collect(sums);
@@ -132,32 +128,29 @@ impl<C: Curve, A: Adder<C>> Room<C, A> {
 
     /// Adds the operands in pairs. Reads from the sources and writes to `current`.
     fn first_round(&mut self, adder: A, sources: &[A::Point], operands: &[Operand]) -> Sums {
-        let mut batch = Batch {
-            adder,
-            scratch: &mut self.scratch,
-            pairs: &mut self.pairs,
-            sums: Sums::AllFinite,
-        };
         let mut position = 0u32;
+        // In a loop of their own, the cache misses of the members without a partner overlap.
+        for Group { start, len, .. } in &self.groups {
+            position += len.div_ceil(2);
+            if len % 2 == 1 {
+                let single = operands[(start + len - 1) as usize];
+                self.current[position as usize - 1] = A::fetch(sources, single);
+            }
+        }
+        position = 0;
         for group in &mut self.groups {
             let members = &operands[group.start as usize..(group.start + group.len) as usize];
-            let ahead = operands.get(group.start as usize + PREFETCH_AHEAD..).unwrap_or_default();
-            for operand in ahead.iter().take(members.len()) {
-                prefetch(&sources[operand.index()]);
-            }
-            group.start = position;
-            for pair in members.chunks(2) {
-                match *pair {
-                    [a, b] => batch.push(sources, Pair { a, b, out: position }, &mut self.current),
-                    [single] => self.current[position as usize] = A::fetch(sources, single),
-                    _ => {}
-                }
-                position += 1;
-            }
-            group.len = group.len.div_ceil(2);
+            let pairs = members.as_chunks::<2>().0;
+            let pair = |(i, [a, b]): (usize, &[Operand; 2])| Pair {
+                a: *a,
+                b: *b,
+                out: position + i as u32,
+            };
+            self.pairs.extend(pairs.iter().enumerate().map(pair));
+            (group.start, group.len) = (position, group.len.div_ceil(2));
+            position += group.len;
         }
-        batch.flush(sources, &mut self.current);
-        batch.sums
+        add_all(adder, &mut self.scratch, sources, &mut self.pairs, &mut self.current)
     }
 
     /// Copies the sums of groups that have only one point left to the results, and removes these
@@ -174,62 +167,49 @@ impl<C: Curve, A: Adder<C>> Room<C, A> {
 
     /// Adds neighbours in `current`, writes the sums to `next`, and swaps the two.
     fn later_round(&mut self, adder: A, sums: Sums) -> Sums {
-        let mut batch = Batch { adder, scratch: &mut self.scratch, pairs: &mut self.pairs, sums };
         let (current, next) = (&self.current, &mut self.next);
         let mut position = 0u32;
         for group in &mut self.groups {
-            let mut member = group.start;
-            let end = group.start + group.len;
-            group.start = position;
-            while member < end {
-                let single = member + 1 == end;
-                let (a, b) = (Operand::new(member, false), Operand::new(member + 1, false));
-                // Infinite points are rare. They are earlier sums of opposite points.
-                let infinite = |operand: Operand| {
-                    sums == Sums::SomeInfinite && A::is_infinity(&current[operand.index()])
-                };
-                if single || infinite(b) {
-                    next[position as usize] = current[a.index()];
-                } else if infinite(a) {
-                    next[position as usize] = current[b.index()];
-                } else {
-                    batch.push(current, Pair { a, b, out: position }, next);
-                }
-                position += 1;
-                member += 2;
-            }
-            group.len = group.len.div_ceil(2);
+            let Group { start, len, .. } = *group;
+            // If the last member has a partner, their sum replaces it. A branch would cost more.
+            next[(position + (len - 1) / 2) as usize] = current[(start + len - 1) as usize];
+            let member = |number: u32| Operand::new(start + number, false);
+            let pair = |i: u32| Pair { a: member(2 * i), b: member(2 * i + 1), out: position + i };
+            self.pairs.extend((0..len / 2).map(pair));
+            (group.start, group.len) = (position, len.div_ceil(2));
+            position += group.len;
         }
-        batch.flush(current, next);
-        let sums = batch.sums;
+        // Infinite points are rare. They are earlier sums of opposite points.
+        if sums == Sums::SomeInfinite {
+            self.pairs.retain(|Pair { a, b, out }| {
+                let (a, b) = (&current[a.index()], &current[b.index()]);
+                next[*out as usize] = if A::is_infinity(a) { *b } else { *a };
+                !A::is_infinity(a) && !A::is_infinity(b)
+            });
+        }
+        let new = add_all(adder, &mut self.scratch, current, &mut self.pairs, next);
         std::mem::swap(&mut self.current, &mut self.next);
-        sums
+        if new == Sums::AllFinite { sums } else { new }
     }
 }
 
-/// Pairs that are collected for the adder.
-struct Batch<'a, C: Curve, A: Adder<C>> {
+/// Adds the pairs in batches of equal size, and removes them.
+fn add_all<C: Curve, A: Adder<C>>(
     adder: A,
-    scratch: &'a mut A::Scratch,
-    pairs: &'a mut Vec<Pair>,
-    /// Whether any sum so far was infinite.
-    sums: Sums,
-}
-
-impl<C: Curve, A: Adder<C>> Batch<'_, C, A> {
-    #[inline]
-    fn push(&mut self, sources: &[A::Point], pair: Pair, sums: &mut [A::Point]) {
-        self.pairs.push(pair);
-        if self.pairs.len() == A::BATCH {
-            self.flush(sources, sums);
+    scratch: &mut A::Scratch,
+    sources: &[A::Point],
+    pairs: &mut Vec<Pair>,
+    sums: &mut [A::Point],
+) -> Sums {
+    let batches = pairs.len().div_ceil(A::BATCH).max(1);
+    // Vectors have eight lanes.
+    let size = pairs.len().div_ceil(batches).next_multiple_of(8).max(1);
+    let mut all = Sums::AllFinite;
+    for batch in pairs.chunks(size) {
+        if adder.add(scratch, sources, batch, sums) == Sums::SomeInfinite {
+            all = Sums::SomeInfinite;
         }
     }
-
-    fn flush(&mut self, sources: &[A::Point], sums: &mut [A::Point]) {
-        let infinite = self.adder.add(self.scratch, sources, self.pairs, sums);
-        if infinite == Sums::SomeInfinite {
-            self.sums = Sums::SomeInfinite;
-        }
-        self.pairs.clear();
-    }
+    pairs.clear();
+    all
 }

@@ -11,7 +11,7 @@
 
 use super::super::arith::curve::{Affine, Curve};
 use super::super::arith::field::{BaseField, Components};
-use super::super::arith::memory::prefetch;
+use super::super::arith::memory::prefetch_at;
 use super::super::arith::packed::Packed;
 use super::super::arith::simd::{Simd, Work};
 use super::adder::{Adder, Operand, Pair, Sums};
@@ -22,9 +22,8 @@ use zeroize::DefaultIsZeroes;
 /// Number of additions at a time.
 const LANES: usize = 8;
 
-/// How many groups of lanes ahead a coordinate is prefetched into the first-level cache. A batch
-/// does not fit into it.
-const GROUPS_AHEAD: usize = 1;
+/// How many groups of lanes ahead the first pass prefetches points. They may come from main memory.
+const GROUPS_AHEAD: usize = 4;
 
 /// The adder. `K` is the number of components of a coordinate: 1 in G1, 2 in G2.
 #[derive(Clone, Copy, Debug)]
@@ -33,7 +32,7 @@ pub(crate) struct Vectorised<S, const K: usize>(pub(crate) S);
 /// An affine point. Its coordinates are below 1.001 p, but y may be up to 2 p if it was negated.
 /// Infinity has a blank y, which no other point has.
 #[derive(Clone, Copy, PartialEq, Debug)]
-#[repr(C)]
+#[repr(C, align(64))]
 pub(crate) struct PackedPoint<E, const K: usize> {
     x: [E; K],
     y: [E; K],
@@ -53,13 +52,28 @@ type Coordinate<S, const K: usize> = [<S as Simd>::Lanes; K];
 /// What the first pass over a batch stores for the second.
 #[derive(Clone, Copy)]
 pub(crate) struct Step<L, const K: usize> {
-    /// The x coordinates of the first operands.
+    /// The first operands. Fetching them again would miss the TLB again.
     x: [L; K],
+    y: [L; K],
+    /// The slope's numerator: the difference of the y coordinates, or 3x².
+    rise: [L; K],
     /// The slope's denominator: the difference of the x coordinates, or 2y.
     difference: [L; K],
-    /// First the product of the norms of all earlier differences. In G2, the last element is the
-    /// norm of this difference. In G1, that norm is the difference itself.
+    /// First the product of the norms of all differences up to this one. In G2, the last element is
+    /// the norm of this difference. In G1, that norm is the difference itself.
     norms: [L; K],
+}
+
+impl<L: Copy, const K: usize> Step<L, K> {
+    fn blank(zero: L) -> Self {
+        let zero = [zero; K];
+        Self { x: zero, y: zero, rise: zero, difference: zero, norms: zero }
+    }
+
+    #[inline(always)]
+    fn norm(&self) -> &L {
+        if K == 1 { &self.difference[0] } else { &self.norms[K - 1] }
+    }
 }
 
 /// Buffer for the steps of a batch.
@@ -67,8 +81,7 @@ pub(crate) struct Steps<S: Simd, const K: usize>(Vec<Step<S::Lanes, K>>);
 
 impl<S: Simd, const K: usize> Drop for Steps<S, K> {
     fn drop(&mut self) {
-        let zero = [S::ZERO; K];
-        wipe_room(&mut self.0, Step { x: zero, difference: zero, norms: zero });
+        wipe_room(&mut self.0, Step::blank(S::ZERO));
     }
 }
 
@@ -86,7 +99,7 @@ where
         PackedPoint { x: [S::Element::BLANK; K], y: [S::Element::BLANK; K] };
     /// The inversion is not vectorised and costs as much as some hundred additions, so batches are
     /// large. The scratch buffer still fits into the second-level cache.
-    const BATCH: usize = 1024;
+    const BATCH: usize = 1024 / K;
     const SCRATCH_BYTES: usize = <Self as Adder<C>>::BATCH / LANES * size_of::<Step<S::Lanes, K>>()
         + portable::add_points_bytes::<C::Field>(<Self as Adder<C>>::BATCH);
 
@@ -182,182 +195,163 @@ impl<S: Simd, const K: usize, const DOUBLES: bool> Work for Batch<'_, S, K, DOUB
     #[inline(always)]
     fn run(self) -> bool {
         let Self { simd, steps, sources, pairs, last, sums } = self;
-
-        steps.clear();
         // The unused lanes of an incomplete group repeat the last pair, so that their difference is
         // not zero either.
-        let lane = |group: &[Pair], i: usize| *group.get(i).unwrap_or(last);
-        let mut product: Option<S::Lanes> = None;
-        for (i, group) in pairs.chunks(LANES).enumerate() {
-            for pair in
-                pairs.get((i + GROUPS_AHEAD) * LANES..).unwrap_or_default().iter().take(LANES)
-            {
-                prefetch(&sources[pair.a.index()].x);
-                prefetch(&sources[pair.b.index()].x);
-            }
-            let lanes: [Pair; LANES] = std::array::from_fn(|i| lane(group, i));
-            let x = gathered(simd, lanes.map(|pair| &sources[pair.a.index()].x));
-            let mut difference = if DOUBLES {
-                signed(simd, sources, |i| lanes[i].a)
-            } else {
-                gathered(simd, lanes.map(|pair| &sources[pair.b.index()].x))
-            };
-            for k in 0..K {
-                let other = &difference[k];
-                difference[k] =
-                    if DOUBLES { simd.add(other, other) } else { simd.sub::<2>(other, &x[k]) };
-            }
-            // The first group has no product before it, so it uses its own norm. The total then
-            // contains the norm squared, and norm / norm² is the reciprocal that the second pass
-            // needs.
-            let norm = norm(simd, &difference);
-            let before = product.unwrap_or(norm);
-            product = Some(simd.mul(&before, &norm));
-            let mut norms = [norm; K];
-            norms[0] = before;
-            steps.push(Step { x, difference, norms });
+        let (whole, rest) = pairs.as_chunks::<LANES>();
+        let padded: [Pair; LANES] = std::array::from_fn(|i| *rest.get(i).unwrap_or(last));
+        let (groups, zero) = (pairs.len().div_ceil(LANES), [S::ZERO; K]);
+        if steps.len() < groups {
+            steps.resize(groups, Step::blank(S::ZERO));
         }
-        let Some(mut inverse) = product.and_then(|product| simd.inverses(&product)) else {
-            return false;
-        };
-        for (i, (group, step)) in pairs.chunks(LANES).zip(steps.iter()).enumerate().rev() {
-            let first = i.saturating_sub(GROUPS_AHEAD) * LANES;
-            for pair in pairs[first..].iter().take(LANES) {
-                prefetch(&sources[pair.a.index()].y);
-                prefetch(&sources[pair.b.index()].y);
+        for i in 0..groups {
+            // A processor drops prefetches if many more come at once.
+            for pair in whole.get(i + GROUPS_AHEAD).into_iter().flatten() {
+                prefetch_at(sources, pair.a.index());
+                prefetch_at(sources, pair.b.index());
             }
-            let reciprocal = simd.mul(&inverse, &step.norms[0]);
-            inverse =
-                simd.mul(&inverse, if K == 1 { &step.difference[0] } else { &step.norms[K - 1] });
-            let y = signed(simd, sources, |i| lane(group, i).a);
-            let (x, y) = if DOUBLES {
-                tangent(simd, step, &y, &reciprocal)
+            let (before, from_here) = steps.split_at_mut(i);
+            let (group, step) = (whole.get(i).unwrap_or(&padded), &mut from_here[0]);
+            begin::<S, K, DOUBLES>(simd, step, before.last(), sources, group);
+        }
+        let Some(mut inverse) = simd.inverses(&steps[groups - 1].norms[0]) else { return false };
+        let (mut reciprocal, mut slope, mut room) = (S::ZERO, zero, [zero; 2]);
+        for i in (0..groups).rev() {
+            let (group, step) = (whole.get(i).unwrap_or(&padded), &steps[i]);
+            if i == 0 {
+                reciprocal = inverse;
             } else {
-                chord(simd, step, &y, &signed(simd, sources, |i| lane(group, i).b), &reciprocal)
-            };
-            scatter(simd, group, &x, &y, sums);
+                simd.set_product(&mut reciprocal, &inverse, &steps[i - 1].norms[0]);
+                simd.mul_assign(&mut inverse, step.norm());
+            }
+            set_quotient(simd, &mut slope, &step.rise, &step.difference, &reciprocal);
+            let line = [&step.x, &step.y, &slope, if DOUBLES { &zero } else { &step.difference }];
+            store_third_point(simd, line, &mut room, group, sums);
         }
         true
     }
 }
 
-/// The sum of two points: the third point on their chord, mirrored. `reciprocal` is the inverse of
-/// the norm of the slope's denominator.
+/// The first pass for a group: the slopes as fractions, and the running product of the norms of
+/// their denominators. In G2 the norm is `a ā`, which is zero only for zero. Numerators and
+/// denominators are below 4 p.
 #[inline(always)]
-fn chord<S: Simd, const K: usize>(
+fn begin<S: Simd, const K: usize, const DOUBLES: bool>(
     simd: S,
-    step: &Step<S::Lanes, K>,
-    y: &Coordinate<S, K>,
-    other: &Coordinate<S, K>,
-    reciprocal: &S::Lanes,
-) -> (Coordinate<S, K>, Coordinate<S, K>) {
-    let mut rise = *other;
+    step: &mut Step<S::Lanes, K>,
+    before: Option<&Step<S::Lanes, K>>,
+    sources: &[PackedPoint<S::Element, K>],
+    group: &[Pair; LANES],
+) {
+    let x = gathered(simd, std::array::from_fn(|i| &sources[group[i].a.index()].x));
+    let y = signed(simd, sources, |i| group[i].a);
     for k in 0..K {
-        rise[k] = simd.sub::<2>(&other[k], &y[k]);
+        (step.x[k], step.y[k]) = (x[k], y[k]);
     }
-    let slope = quotient(simd, &rise, &step.difference, reciprocal);
-    mirrored(simd, &slope, [&step.x, y], &step.difference)
+    if DOUBLES {
+        set_square(simd, &mut step.rise, &step.x);
+        for (k, rise) in step.rise.iter_mut().enumerate() {
+            *rise = simd.weakly_reduced(&simd.add(&simd.add(rise, rise), rise));
+            step.difference[k] = simd.add(&y[k], &y[k]);
+        }
+    } else {
+        let other = gathered(simd, std::array::from_fn(|i| &sources[group[i].b.index()].x));
+        for (k, other) in other.iter().enumerate() {
+            step.difference[k] = simd.sub::<2>(other, &step.x[k]);
+        }
+        for (k, other) in signed(simd, sources, |i| group[i].b).iter().enumerate() {
+            step.rise[k] = simd.sub::<2>(other, &step.y[k]);
+        }
+    }
+    let (d, (product, rest)) = (&step.difference, step.norms.split_at_mut(1));
+    let norm = match rest.first_mut() {
+        Some(norm) => {
+            simd.set_mul_add(norm, [&d[0], &d[0], &d[K - 1], &d[K - 1]]);
+            &*norm
+        }
+        None => &d[0],
+    };
+    match before {
+        Some(before) => simd.set_product(&mut product[0], &before.norms[0], norm),
+        None => product[0] = *norm,
+    }
 }
 
-/// Twice a point. `reciprocal` is the inverse of the norm of 2y.
+/// Stores the third point on the line through a point, mirrored. `difference` is how much larger
+/// the x of the second point is.
 #[inline(always)]
-fn tangent<S: Simd, const K: usize>(
+fn store_third_point<S: Simd, const K: usize>(
     simd: S,
-    step: &Step<S::Lanes, K>,
-    y: &Coordinate<S, K>,
-    reciprocal: &S::Lanes,
-) -> (Coordinate<S, K>, Coordinate<S, K>) {
-    let mut rise = squared(simd, &step.x);
-    for rise in &mut rise {
-        *rise = simd.weakly_reduced(&simd.add(&simd.add(rise, rise), rise));
-    }
-    let slope = quotient(simd, &rise, &step.difference, reciprocal);
-    mirrored(simd, &slope, [&step.x, y], &[S::ZERO; K])
-}
-
-/// The third point on the line through a point, mirrored. `difference` is how much larger the x of
-/// the second point is.
-#[inline(always)]
-fn mirrored<S: Simd, const K: usize>(
-    simd: S,
-    slope: &Coordinate<S, K>,
-    [first_x, y]: [&Coordinate<S, K>; 2],
-    difference: &Coordinate<S, K>,
-) -> (Coordinate<S, K>, Coordinate<S, K>) {
-    let mut x = squared(simd, slope);
-    let mut run = x;
+    [first_x, y, slope, difference]: [&Coordinate<S, K>; 4],
+    [product, run]: &mut [Coordinate<S, K>; 2],
+    group: &[Pair; LANES],
+    sums: &mut [PackedPoint<S::Element, K>],
+) {
+    set_square(simd, product, slope);
     for k in 0..K {
         // x1 + x2 = 2 x1 + (x2 - x1), and the difference is below 3.01 p.
-        x[k] = simd.weakly_reduced(&simd.sub_twice::<6>(&x[k], &first_x[k], &difference[k]));
-        run[k] = simd.sub::<2>(&first_x[k], &x[k]);
+        let x = simd.weakly_reduced(&simd.sub_twice::<6>(&product[k], &first_x[k], &difference[k]));
+        run[k] = simd.sub::<2>(&first_x[k], &x);
+        for (pair, x) in group.iter().zip(&simd.scattered(&x)) {
+            sums[pair.out as usize].x[k] = *x;
+        }
     }
-    let mut sum_y = times(simd, slope, &run);
+    set_product(simd, product, slope, run);
     for k in 0..K {
-        sum_y[k] = simd.weakly_reduced(&simd.sub::<2>(&sum_y[k], &y[k]));
+        let y = simd.weakly_reduced(&simd.sub::<2>(&product[k], &y[k]));
+        for (pair, y) in group.iter().zip(&simd.scattered(&y)) {
+            sums[pair.out as usize].y[k] = *y;
+        }
     }
-    (x, sum_y)
-}
-
-/// In G2 `a ā`, which is zero only for zero. In G1 `a` itself. `a` is below 4 p, and a norm in G2
-/// is below 1.001 p.
-#[inline(always)]
-fn norm<S: Simd, const K: usize>(simd: S, a: &Coordinate<S, K>) -> S::Lanes {
-    if K == 1 { a[0] } else { simd.mul_add(&a[0], &a[0], &a[K - 1], &a[K - 1]) }
 }
 
 /// `a / b`. `reciprocal` is the inverse of the norm of `b`. `a` and `b` are below 4 p, and the
 /// result is below 1.001 p.
 #[inline(always)]
-fn quotient<S: Simd, const K: usize>(
+fn set_quotient<S: Simd, const K: usize>(
     simd: S,
+    out: &mut Coordinate<S, K>,
     a: &Coordinate<S, K>,
     b: &Coordinate<S, K>,
     reciprocal: &S::Lanes,
-) -> Coordinate<S, K> {
-    let mut quotient = *a;
-    if K == 2 {
-        // (a0 + a1 u)(b0 - b1 u).
-        let negated = simd.negate_where::<4>(&a[0], u8::MAX);
-        quotient[0] = simd.mul_add(&a[0], &b[0], &a[1], &b[1]);
-        quotient[1] = simd.mul_add(&a[1], &b[0], &negated, &b[1]);
+) {
+    if K == 1 {
+        return simd.set_product(&mut out[0], &a[0], reciprocal);
     }
-    for component in &mut quotient {
-        *component = simd.mul(component, reciprocal);
+    // (a0 + a1 u)(b0 - b1 u).
+    let negated = simd.negate_where::<4>(&a[0], u8::MAX);
+    simd.set_mul_add(&mut out[0], [&a[0], &b[0], &a[1], &b[1]]);
+    simd.set_mul_add(&mut out[1], [&a[1], &b[0], &negated, &b[1]]);
+    for component in out {
+        simd.mul_assign(component, reciprocal);
     }
-    quotient
 }
 
 /// `a · b`. The factors are below 4 p, and the result is below 1.001 p.
 #[inline(always)]
-fn times<S: Simd, const K: usize>(
+fn set_product<S: Simd, const K: usize>(
     simd: S,
+    out: &mut Coordinate<S, K>,
     a: &Coordinate<S, K>,
     b: &Coordinate<S, K>,
-) -> Coordinate<S, K> {
-    let mut product = *a;
+) {
     if K == 1 {
-        product[0] = simd.mul(&a[0], &b[0]);
-    } else {
-        // (a0 + a1 u)(b0 + b1 u), u² = -1.
-        let negated = simd.negate_where::<4>(&a[1], u8::MAX);
-        product[0] = simd.mul_add(&a[0], &b[0], &negated, &b[1]);
-        product[1] = simd.mul_add(&a[0], &b[1], &a[1], &b[0]);
+        return simd.set_product(&mut out[0], &a[0], &b[0]);
     }
-    product
+    // (a0 + a1 u)(b0 + b1 u), u² = -1.
+    let negated = simd.negate_where::<4>(&a[1], u8::MAX);
+    simd.set_mul_add(&mut out[0], [&a[0], &b[0], &negated, &b[1]]);
+    simd.set_mul_add(&mut out[1], [&a[0], &b[1], &a[1], &b[0]]);
 }
 
 /// `a²`. `a` is below 2 p, and the result is below 1.001 p.
 #[inline(always)]
-fn squared<S: Simd, const K: usize>(simd: S, a: &Coordinate<S, K>) -> Coordinate<S, K> {
-    let mut square = *a;
+fn set_square<S: Simd, const K: usize>(simd: S, out: &mut Coordinate<S, K>, a: &Coordinate<S, K>) {
     if K == 1 {
-        square[0] = simd.mul(&a[0], &a[0]);
-    } else {
-        // (a0 + a1)(a0 - a1) and 2 a0 a1.
-        square[0] = simd.mul(&simd.add(&a[0], &a[1]), &simd.sub::<2>(&a[0], &a[1]));
-        square[1] = simd.mul(&simd.add(&a[0], &a[0]), &a[1]);
+        return simd.set_square(&mut out[0], &a[0]);
     }
-    square
+    // (a0 + a1)(a0 - a1) and 2 a0 a1.
+    simd.set_product(&mut out[0], &simd.add(&a[0], &a[1]), &simd.sub::<2>(&a[0], &a[1]));
+    simd.set_product(&mut out[1], &simd.add(&a[0], &a[0]), &a[1]);
 }
 
 #[inline(always)]
@@ -388,22 +382,4 @@ fn signed<S: Simd, const K: usize>(
         }
     }
     y
-}
-
-#[inline(always)]
-fn scatter<S: Simd, const K: usize>(
-    simd: S,
-    group: &[Pair],
-    x: &Coordinate<S, K>,
-    y: &Coordinate<S, K>,
-    sums: &mut [PackedPoint<S::Element, K>],
-) {
-    for k in 0..K {
-        let (x, y) = (simd.scattered(&x[k]), simd.scattered(&y[k]));
-        for (i, pair) in group.iter().enumerate() {
-            let sum = &mut sums[pair.out as usize];
-            sum.x[k] = x[i];
-            sum.y[k] = y[i];
-        }
-    }
 }

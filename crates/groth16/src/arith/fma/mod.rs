@@ -40,7 +40,7 @@ impl Fma {
     /// Returns a value if the processor has the instructions.
     pub(crate) fn detect() -> Option<Fma> {
         let has = is_x86_feature_detected!("avx2") && is_x86_feature_detected!("fma");
-        has.then_some(Fma(()))
+        (has && crate::Instructions::Avx2.are_allowed()).then_some(Fma(()))
     }
 }
 

@@ -37,7 +37,7 @@ impl Ifma {
     /// Returns a value if the processor has the instructions.
     pub(crate) fn detect() -> Option<Ifma> {
         let has = is_x86_feature_detected!("avx512f") && is_x86_feature_detected!("avx512ifma");
-        has.then_some(Ifma(()))
+        (has && crate::Instructions::Best.are_allowed()).then_some(Ifma(()))
     }
 }
 

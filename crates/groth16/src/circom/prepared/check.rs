@@ -62,7 +62,7 @@ pub(in crate::circom) fn check<E: Engine>(
     drop(of_wires);
     let h = check.quotient(file, preparation, [random(size), random(size)])?;
     let scalars = check.domain.quotient_on_odd_roots(h);
-    let of_h = |odd_root| scalars[check.domain.place_of(odd_root)];
+    let of_h = |odd_root| scalars[check.domain.place_of(odd_root)].integer();
     if check.total == of_l + summed::<E>(file.part(Part::H)?, watch, &of_h)? {
         return Ok(());
     }

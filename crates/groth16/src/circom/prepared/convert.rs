@@ -21,7 +21,7 @@ use crate::circom::points::write_zkey;
 use crate::circom::terms::Source;
 use crate::circom::{LoadError, PointChecks, TestKeys, coefficients};
 use crate::domain::{CYCLIC, NEGACYCLIC, Scalar};
-use crate::msm::Instructions;
+use crate::msm::{Instructions, bytes_of};
 use crate::progress::{KeygenPhase, KeygenProgress};
 use crate::prover::Stop;
 
@@ -170,7 +170,8 @@ impl<E: Engine> Converter<'_, E> {
         }
         // With these values, only a row that is zero for every witness is zero.
         let (one, ratio) = (E::ScalarField::ONE, E::ScalarField::rand(&mut OsRng));
-        let values: Vec<_> = geometric(one, ratio).take(wires.len()).collect();
+        let values = geometric(one, ratio).take(wires.len());
+        let values: Vec<_> = values.map(|value| bytes_of(&integer(value))).collect();
         let [a, b, c] = self.constraints.unchecked_rows(&self.domain, &values, [folds_a, folds_b]);
         let is_used = |values: &[E::Value], place: usize| values[place].words() != [0; 4];
         let rows = self.by_row(&rows, |place| is_used(&a, place) || is_used(&b, place));

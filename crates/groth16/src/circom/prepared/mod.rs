@@ -22,75 +22,61 @@ mod transposed;
 
 use std::io::{Read, Seek};
 
-use ark_ec::AffineRepr;
 use rayon::prelude::*;
-use zeroize::Zeroizing;
 use zkpnet_circom::{Preparation, PreparedPart, Zkey};
 
+use super::LoadError;
 use super::engine::{Domain, Engine};
-use super::lists::read_section;
-use super::{LoadError, PointChecks};
+use super::lists::read_finite;
 use crate::domain::{Products, Scalar};
-use crate::msm::{BASES_MAX, Integer};
+use crate::msm::{BASES_MAX, Collector, Instructions, Integer};
+use crate::prover::Query;
+use crate::wiped::Wiped;
 
 /// Rows that one task computes.
 const TASK_LEN: usize = 1 << 11;
 
-/// The rows that have points in a prepared key, by their places in the domain.
+/// The rows that have points in a prepared key.
 pub(super) struct Prepared {
     /// Whether the constants of A and of B are in the points of the wires.
     pub(super) constants: [bool; 2],
+    /// By their leaves.
     rows: Vec<u32>,
+    /// By their places in the domain.
     products: Vec<u32>,
 }
 
-/// The wires that have a point, and all finite points: those of these wires, then those for
-/// [`Prepared::scalars`].
-type Points<E> = (Vec<u32>, Vec<<E as ark_ec::pairing::Pairing>::G1Affine>);
-
 impl Prepared {
-    /// Reads the lists. This checks no point.
+    /// Reads the lists. The query has the points of the wires, and then those for
+    /// [`Self::scalars`]. This checks no point.
     pub(super) fn read<E: Engine>(
         file: &mut Zkey<impl Read + Seek>,
         Preparation { constants, has_c }: Preparation,
         domain: &Domain<E::Value>,
-    ) -> Result<(Self, Points<E>), LoadError> {
+        instructions: Instructions,
+    ) -> Result<(Self, Query<E::First>), LoadError> {
         let room = file.header().wires as usize + if has_c { 1 } else { 2 } * domain.size();
-        let mut points = Vec::with_capacity(room);
-        let mut read = |part: PreparedPart, place_of: &dyn Fn(usize) -> usize| {
-            let (section, mut places) = (file.prepared_part(part)?, Vec::new());
-            read_section::<E::First>(section, PointChecks::AlreadyDone, |first, piece| {
-                for (number, point) in (first..).zip(piece).filter(|(_, point)| !point.is_zero()) {
-                    places.push(place_of(number) as u32);
-                    points.push(*point);
-                }
-                Ok(())
-            })?;
-            places.shrink_to_fit();
-            Ok::<_, LoadError>(places)
-        };
-        let wires = read(PreparedPart::Wires, &|wire| wire)?;
-        let rows = read(PreparedPart::Rows, &|row| domain.place_of_row(row))?;
-        let products = read(PreparedPart::Products, &|row| domain.place_of_row(row))?;
+        let mut points = Collector::new(room, instructions);
+        let mut read = |part| read_finite(file.prepared_part(part)?, 0, &mut points);
+        let listed = read(PreparedPart::Wires)?;
+        let (mut rows, mut products) = (read(PreparedPart::Rows)?, read(PreparedPart::Products)?);
         if points.len() > BASES_MAX {
             return Err(LoadError::TooLarge);
         }
-        Ok((Self { constants, rows, products }, (wires, points)))
+        let place = |row: u32| domain.place_of_row(row as usize);
+        rows.iter_mut().for_each(|row| *row = domain.leaf_of(place(*row)) as u32);
+        products.iter_mut().for_each(|row| *row = place(*row) as u32);
+        let query = Query { run: 0..0, listed, bases: points.finish() };
+        Ok((Self { constants, rows, products }, query))
     }
 
     pub(super) fn bytes(&self) -> u64 {
         4 * (self.rows.len() + self.products.len()) as u64
     }
 
-    /// Upper bound of the memory that [`Self::scalars`] takes with its argument, in bytes: a, b and
-    /// their derivatives, one of them again in vectors, and the result.
-    pub(super) fn proof_bytes(&self, size: usize) -> u64 {
-        Self::proof_bytes_for(size, self.rows.len() + self.products.len())
-    }
-
-    pub(super) const fn proof_bytes_for(size: usize, scalars: usize) -> u64 {
-        // `prover::bound` counts one more copy of only `size` scalars.
-        ((4 * 32 + 40) * size + 32 * (scalars + scalars.saturating_sub(size))) as u64
+    /// The numbers of the scalars for the rows, and for the products.
+    pub(super) const fn lens(&self) -> [usize; 2] {
+        [self.rows.len(), self.products.len()]
     }
 
     /// The scalars for the points of the rows and of the products. `a` and `b` are without the
@@ -99,21 +85,18 @@ impl Prepared {
         &self,
         domain: &Domain<V>,
         Products { a, b, c }: Products<V>,
-    ) -> Zeroizing<Vec<Integer>> {
-        let mut scalars = Zeroizing::new(vec![[0; 4]; self.rows.len() + self.products.len()]);
-        let (of_rows, of_products) = scalars.split_at_mut(self.rows.len());
-        let pairs = of_products.par_iter_mut().zip(&self.products).with_min_len(TASK_LEN);
-        pairs.for_each(|(scalar, place)| *scalar = c[*place as usize].integer());
-        drop(c);
-        let (da, db) = (domain.derivative(&a), domain.derivative(&b));
-        let pairs = of_rows.par_iter_mut().zip(&self.rows).with_min_len(TASK_LEN);
-        pairs.for_each(|(scalar, place)| {
-            let (a, b) = (a[*place as usize], b[*place as usize]);
-            if a.words() != [0; 4] || b.words() != [0; 4] {
-                let leaf = domain.leaf_of(*place as usize);
-                *scalar = (da[leaf] * b + a * db[leaf]).integer();
-            }
+    ) -> Wiped<Integer> {
+        // Each list is allocated when a larger one is gone.
+        let products = self.products.par_iter().with_min_len(TASK_LEN);
+        let of_products = products.map(|place| match c[*place as usize] {
+            value if value.words() == [0; 4] => [0; 4],
+            value => value.integer(),
         });
-        scalars
+        let of_products = Wiped::of(of_products.collect(), [0; 4]);
+        drop(c);
+        let values = domain.on_own_roots([a, b]);
+        let of_rows =
+            self.rows.par_iter().with_min_len(TASK_LEN).map(|leaf| values[*leaf as usize]);
+        Wiped::of(of_rows.chain(of_products.par_iter().copied()).collect(), [0; 4])
     }
 }

@@ -141,7 +141,9 @@ fn prepared_keys_of_snarkjs_give_the_ordinary_proof_and_none_for_a_wrong_witness
             assert_eq!(proof(&prover, &good), Ok(proof(&ordinary, &good).unwrap()), "{curve}");
             assert_eq!(proof(&prover, &bad), Err(refusal));
             let needed = prover.key_bytes() + prover.proof_bound().on(4);
-            let estimate = memory_to_prove_with(&mut open(&prepared), 4).unwrap();
+            let estimate =
+                memory_to_prove_with(&mut open(&prepared), given.map(R1cs::header).as_ref(), 4)
+                    .unwrap();
             assert!((needed..4 * needed).contains(&estimate), "{curve}: {needed}, {estimate}");
         }
     }

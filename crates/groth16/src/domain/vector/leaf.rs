@@ -13,34 +13,72 @@ use crate::arith::simd::{Lazy, Work};
 /// are below 2 r, 4 r, 8 r and 16 r.
 const LAYERS_UP: u32 = 4;
 
-#[inline(always)]
-fn pair_down<S: Lazy>(simd: S, x: &S::Lanes, y: &S::Lanes, root: &S::Lanes) -> [S::Lanes; 2] {
-    let turned = simd.lazy_mul(&simd.carried(y), root);
-    let x = if S::IS_TIGHT { simd.weakly_reduced(x) } else { *x };
-    [simd.lazy_add(&x, &turned), simd.lazy_sub::<2>(&x, &turned)]
+/// The factor of a node's butterflies.
+enum Factor<'a, S: Lazy> {
+    /// Node 0 of each layer has t = 1.
+    Trivial,
+    /// Preparing a factor pays back after five blocks.
+    Fixed(&'a S::Fixed),
+    Lanes(&'a S::Lanes),
 }
 
-/// `x` and `y` are below K r.
+/// `turned` is room for t y. With `reduce`, x is first reduced below 2 r.
+#[inline(always)]
+fn pair_down<S: Lazy>(
+    simd: S,
+    [x, y, turned]: [&mut S::Lanes; 3],
+    root: &Factor<'_, S>,
+    reduce: bool,
+) {
+    match root {
+        Factor::Trivial => *turned = simd.weakly_reduced(y),
+        Factor::Fixed(root) => simd.set_fixed_product(turned, y, root),
+        Factor::Lanes(root) => simd.set_lazy_product(turned, y, root),
+    }
+    let kept = if S::IS_TIGHT || reduce { simd.weakly_reduced(x) } else { *x };
+    *x = simd.lazy_add(&kept, turned);
+    *y = simd.lazy_sub::<2>(&kept, turned);
+}
+
+/// `x` and `y` are below K r. With `reduce`, their sum is reduced below 2 r.
 #[inline(always)]
 fn pair_up<const K: u64, S: Lazy>(
     simd: S,
-    x: &S::Lanes,
-    y: &S::Lanes,
-    factor: &S::Lanes,
-) -> [S::Lanes; 2] {
+    [x, y]: [&mut S::Lanes; 2],
+    factor: &Factor<'_, S>,
+    reduce: bool,
+) {
     let sum = simd.lazy_add(x, y);
-    let sum = if S::IS_TIGHT { simd.weakly_reduced(&sum) } else { sum };
-    [sum, simd.lazy_mul(&simd.carried(&simd.lazy_sub::<K>(y, x)), factor)]
+    let difference = match factor {
+        Factor::Trivial => simd.lazy_sub::<K>(x, y),
+        _ => simd.lazy_sub::<K>(y, x),
+    };
+    *x = if S::IS_TIGHT || reduce { simd.weakly_reduced(&sum) } else { sum };
+    match factor {
+        Factor::Trivial => *y = simd.weakly_reduced(&difference),
+        Factor::Fixed(factor) => simd.set_fixed_product(y, &difference, factor),
+        Factor::Lanes(factor) => simd.set_lazy_product(y, &difference, factor),
+    }
 }
 
-/// Processes all pairs of two runs of blocks. `root` is the t of their node. With `reduce`, x is
-/// first reduced below 2 r.
+/// Processes all pairs of two runs of blocks. `root` is the t of their node, unless that is 1. With
+/// `reduce`, x is first reduced below 2 r.
 pub(super) struct PassDown<'a, S: Lazy> {
     pub(super) simd: S,
     pub(super) left: &'a mut [S::Lanes],
     pub(super) right: &'a mut [S::Lanes],
-    pub(super) root: &'a S::Element,
+    pub(super) root: Option<&'a S::Element>,
     pub(super) reduce: bool,
+}
+
+impl<S: Lazy> PassDown<'_, S> {
+    #[inline(always)]
+    fn pass_with(self, root: &Factor<'_, S>) {
+        let mut turned = S::ZERO;
+        for (x, y) in self.left.iter_mut().zip(self.right) {
+            pair_down(self.simd, [x, y, &mut turned], root, self.reduce);
+        }
+    }
 }
 
 impl<S: Lazy> Work for PassDown<'_, S> {
@@ -48,21 +86,19 @@ impl<S: Lazy> Work for PassDown<'_, S> {
 
     #[inline(always)]
     fn run(self) {
-        let Self { simd, left, right, root, reduce } = self;
-        let root = simd.everywhere(root);
-        for (left, right) in left.iter_mut().zip(right) {
-            let x = if reduce { simd.weakly_reduced(left) } else { *left };
-            [*left, *right] = pair_down(simd, &x, right, &root);
-        }
+        let Some(root) = self.root else { return self.pass_with(&Factor::Trivial) };
+        let root = self.simd.fixed(root);
+        self.pass_with(&Factor::Fixed(&root));
     }
 }
 
-/// Processes all pairs of two runs of blocks that are `2^layer` values apart.
+/// Processes all pairs of two runs of blocks that are `2^layer` values apart. `factor` is the −1/t
+/// of their node, unless t is 1.
 pub(super) struct PassUp<'a, S: Lazy> {
     pub(super) simd: S,
     pub(super) left: &'a mut [S::Lanes],
     pub(super) right: &'a mut [S::Lanes],
-    pub(super) factor: &'a S::Element,
+    pub(super) factor: Option<&'a S::Element>,
     pub(super) layer: u32,
     pub(super) is_root: bool,
 }
@@ -70,13 +106,17 @@ pub(super) struct PassUp<'a, S: Lazy> {
 impl<S: Lazy> PassUp<'_, S> {
     #[inline(always)]
     fn pass_from<const K: u64>(self, reduce: bool) {
-        let Self { simd, left, right, factor, .. } = self;
-        let factor = simd.everywhere(factor);
-        for (left, right) in left.iter_mut().zip(right) {
-            [*left, *right] = pair_up::<K, S>(simd, left, right, &factor);
-            if reduce {
-                *left = simd.weakly_reduced(left);
-            }
+        let Some(factor) = self.factor else {
+            return self.pass_with::<K>(&Factor::Trivial, reduce);
+        };
+        let factor = self.simd.fixed(factor);
+        self.pass_with::<K>(&Factor::Fixed(&factor), reduce);
+    }
+
+    #[inline(always)]
+    fn pass_with<const K: u64>(self, factor: &Factor<'_, S>, reduce: bool) {
+        for (x, y) in self.left.iter_mut().zip(self.right) {
+            pair_up::<K, S>(self.simd, [x, y], factor, reduce);
         }
     }
 }
@@ -88,6 +128,8 @@ impl<S: Lazy> Work for PassUp<'_, S> {
     fn run(self) {
         let is_root = self.is_root;
         match self.layer % LAYERS_UP {
+            // Tight limbs have no multiples of the modulus, so one copy of the code is enough.
+            _ if S::IS_TIGHT => self.pass_from::<2>(true),
             0 => self.pass_from::<2>(is_root),
             1 => self.pass_from::<4>(is_root),
             2 => self.pass_from::<8>(is_root),
@@ -109,31 +151,48 @@ impl<S: Lazy> Work for LeafDown<'_, S> {
     #[inline(always)]
     fn run(self) {
         let Self { simd, blocks, leaf } = self;
+        let turned = &mut { S::ZERO };
         for layers in 0..3 {
             for node in 0..1 << layers {
-                node_down(simd, blocks, 4 >> layers, node, &leaf.node(simd, layers, node));
+                node_down(
+                    simd,
+                    of_node(blocks, layers, node),
+                    &leaf.node(simd, layers, node),
+                    turned,
+                );
             }
         }
         simd.transpose(blocks);
         for layers in 0..3 {
             for node in 0..1 << layers {
-                node_down(simd, blocks, 4 >> layers, node, &leaf.lanes(simd, layers, node));
+                node_down(
+                    simd,
+                    of_node(blocks, layers, node),
+                    &leaf.lanes(simd, layers, node),
+                    turned,
+                );
             }
         }
     }
 }
 
-/// Processes the pairs of one node within a leaf. Their blocks are `apart` blocks apart.
+/// Both halves of the blocks of a node in a layer of 2^`layers` nodes.
+#[inline(always)]
+fn of_node<L>(blocks: &mut [L; LEAF], layers: u32, node: usize) -> (&mut [L], &mut [L]) {
+    let apart = 4 >> layers;
+    blocks[2 * apart * node..][..2 * apart].split_at_mut(apart)
+}
+
+/// Processes the pairs of one node within a leaf.
 #[inline(always)]
 fn node_down<S: Lazy>(
     simd: S,
-    blocks: &mut [S::Lanes; LEAF],
-    apart: usize,
-    node: usize,
+    (left, right): (&mut [S::Lanes], &mut [S::Lanes]),
     root: &S::Lanes,
+    turned: &mut S::Lanes,
 ) {
-    for x in 2 * apart * node..2 * apart * node + apart {
-        [blocks[x], blocks[x + apart]] = pair_down(simd, &blocks[x], &blocks[x + apart], root);
+    for (x, y) in left.iter_mut().zip(right) {
+        pair_down(simd, [x, y, turned], &Factor::Lanes(root), false);
     }
 }
 
@@ -156,8 +215,10 @@ impl<S: Lazy> Work for LeafUp<'_, S> {
         layer_up::<8, true, S>(simd, blocks, 0, &leaf);
         simd.transpose(blocks);
         layer_up::<16, false, S>(simd, blocks, 2, &leaf);
-        for x in [0, 2, 4, 6] {
-            blocks[x] = simd.weakly_reduced(&blocks[x]);
+        if !S::IS_TIGHT {
+            for x in [0, 2, 4, 6] {
+                blocks[x] = simd.weakly_reduced(&blocks[x]);
+            }
         }
         layer_up::<2, false, S>(simd, blocks, 1, &leaf);
         layer_up::<4, false, S>(simd, blocks, 0, &leaf);
@@ -177,16 +238,15 @@ fn layer_up<const K: u64, const IS_TRANSPOSED: bool, S: Lazy>(
     layers: u32,
     leaf: &Leaf<'_, S, true>,
 ) {
-    let apart = 4 >> layers;
     for node in 0..1 << layers {
         let factor = if IS_TRANSPOSED {
             leaf.lanes(simd, layers, node)
         } else {
             leaf.node(simd, layers, node)
         };
-        for x in 2 * apart * node..2 * apart * node + apart {
-            [blocks[x], blocks[x + apart]] =
-                pair_up::<K, S>(simd, &blocks[x], &blocks[x + apart], &factor);
+        let (left, right) = of_node(blocks, layers, node);
+        for (x, y) in left.iter_mut().zip(right) {
+            pair_up::<K, S>(simd, [x, y], &Factor::Lanes(&factor), false);
         }
     }
 }

@@ -9,19 +9,19 @@
 //! numbers. Transforms are linear, so the factor passes through them. The scales at the end remove
 //! it and give the result as integers.
 
+mod blocks;
 mod leaf;
 mod tables;
 
 use rayon::prelude::*;
-use zeroize::Zeroizing;
 
+use self::blocks::{Added, Empty, Fill, Multiply, Reduce, Scaled, TimesDegree};
 use self::leaf::{LeafDown, LeafUp, PassDown, PassUp};
 use self::tables::{Leaf, Tables};
-use super::roots::exponent;
 use super::{CYCLIC, NEGACYCLIC, Scalar, Transforms};
-use crate::arith::bn254::Prime254;
+use crate::arith::field::BaseField;
 use crate::arith::packed::Packed;
-use crate::arith::simd::{Lazy, Work};
+use crate::arith::simd::Lazy;
 use crate::domain::Products;
 use crate::msm::Integer;
 use crate::wiped::Wiped;
@@ -52,10 +52,15 @@ impl<F: Scalar, S: Lazy<Element: Packed<Field = F::Prime>>> Transforms<F> for Ve
         self.tables.bytes()
     }
 
-    fn quotient(&self, products: Products<F>) -> Zeroizing<Vec<Integer>> {
+    fn quotient(&self, products: Products<F>) -> Wiped<Integer> {
         let Products { a, b, c } = products;
+        let transformed = |values: Wiped<F>| {
+            let mut blocks = self.blocks_of(&{ values });
+            self.to_odd_roots(&mut blocks);
+            blocks
+        };
         let multiplied = || {
-            let (mut a, b) = rayon::join(|| self.to_odd_roots(a), || self.to_odd_roots(b));
+            let (mut a, b) = rayon::join(|| transformed(a), || transformed(b));
             self.multiply(&mut a, &b);
             drop(b);
             self.up(&mut a, NEGACYCLIC);
@@ -67,7 +72,7 @@ impl<F: Scalar, S: Lazy<Element: Packed<Field = F::Prime>>> Transforms<F> for Ve
             c
         };
         let (product, c) = rayon::join(multiplied, modulo_minus);
-        let mut coefficients = Zeroizing::new(vec![[0; 4]; (1 << self.log) - 1]);
+        let mut coefficients = Wiped::blanks([0; 4], (1 << self.log) - 1);
         let tasks = coefficients.par_chunks_mut(8 * TASK_LEN);
         let tasks = tasks.zip(c.par_chunks(TASK_LEN)).zip(product.par_chunks(TASK_LEN));
         tasks.for_each(|((out, c), product)| {
@@ -77,13 +82,14 @@ impl<F: Scalar, S: Lazy<Element: Packed<Field = F::Prime>>> Transforms<F> for Ve
         coefficients
     }
 
-    fn on_odd_roots(&self, products: Products<F>) -> Zeroizing<Vec<Integer>> {
-        let Products { a, b, c } = products;
-        // One after the other, so that each polynomial is in memory only once for most of the time.
-        let mut a = self.to_odd_roots(a);
-        self.multiply(&mut a, &self.to_odd_roots(b));
-        let mut c = self.to_odd_roots(c);
-        let mut values = Zeroizing::new(vec![[0; 4]; 1 << self.log]);
+    fn on_odd_roots(&self, factors: [Wiped<F>; 2]) -> Wiped<Integer> {
+        let [mut a, mut b] = factors.map(|values| self.blocks_of(&values));
+        let mut c = self.copy_of(&a);
+        self.multiply(&mut c, &b);
+        [&mut a, &mut b, &mut c].into_par_iter().for_each(|blocks| self.to_odd_roots(blocks));
+        self.multiply(&mut a, &b);
+        drop(b);
+        let mut values = Wiped::blanks([0; 4], 1 << self.log);
         let leaves = values.par_chunks_mut(SIZE_MIN).zip(a.par_chunks(LEAF));
         let leaves = leaves.zip(c.par_chunks_mut(LEAF));
         leaves.with_min_len(TASK_LEN / LEAF).for_each(|((values, a), c)| {
@@ -99,22 +105,33 @@ impl<F: Scalar, S: Lazy<Element: Packed<Field = F::Prime>>> Transforms<F> for Ve
         values
     }
 
-    fn derivative(&self, values: &[F]) -> Wiped<F> {
-        let simd = self.simd;
-        let mut blocks = self.blocks_of(values);
-        self.up(&mut blocks, CYCLIC);
-        let number = |number: usize| S::Element::pack(&F::Prime::from(number as u64));
-        blocks.par_chunks_mut(TASK_LEN).enumerate().for_each(|(task, blocks)| {
-            let first = &std::array::from_fn(|lane| number(8 * TASK_LEN * task + lane));
-            simd.with_instructions(TimesDegree { simd, blocks, first, eight: &number(8) });
-        });
-        self.down(&mut blocks, CYCLIC, 0);
-        let mut values = Wiped::blanks(F::ZERO, values.len());
-        let leaves = values.par_chunks_mut(SIZE_MIN).zip(blocks.par_chunks(LEAF));
-        leaves.with_min_len(TASK_LEN / LEAF).for_each(|(values, blocks)| {
-            simd.with_instructions(Empty { simd, blocks, values });
+    fn on_own_roots(&self, factors: [Wiped<F>; 2]) -> Wiped<Integer> {
+        let [a, mut b] = factors.map(|values| self.blocks_of(&values));
+        let (mut first, scale) = (self.copy_of(&a), self.tables.from_product.unpack());
+        self.derive(&mut first, scale);
+        self.multiply(&mut first, &b);
+        self.derive(&mut b, scale);
+        self.multiply(&mut b, &a);
+        drop(a);
+        let (simd, mut values) = (self.simd, Wiped::blanks([0; 4], 1 << self.log));
+        let leaves = values.par_chunks_mut(SIZE_MIN).zip(first.par_chunks(LEAF));
+        let leaves = leaves.zip(b.par_chunks(LEAF)).with_min_len(TASK_LEN / LEAF);
+        leaves.for_each(|((out, first), second)| {
+            simd.with_instructions(Added { simd, terms: [first, second], out });
         });
         values
+    }
+
+    fn derivative(&self, values: &[F]) -> Wiped<F> {
+        let mut blocks = self.blocks_of(values);
+        self.derive(&mut blocks, F::Prime::ONE);
+        self.values_of(&blocks)
+    }
+
+    fn extended(&self, values: &[F]) -> Wiped<F> {
+        let mut blocks = self.blocks_of(values);
+        self.to_odd_roots(&mut blocks);
+        self.values_of(&blocks)
     }
 }
 
@@ -130,12 +147,38 @@ impl<S: Lazy> Vectorised<S> {
     }
 
     /// Turns values on the roots of X^n − 1 into n times the values on those of X^n + 1.
-    fn to_odd_roots<F: Scalar>(&self, values: Wiped<F>) -> Blocks<S> {
-        let mut blocks = self.blocks_of(&values);
-        drop(values);
-        self.up(&mut blocks, CYCLIC);
-        self.down(&mut blocks, NEGACYCLIC, 0);
-        blocks
+    fn to_odd_roots(&self, blocks: &mut [S::Lanes]) {
+        self.up(blocks, CYCLIC);
+        self.down(blocks, NEGACYCLIC, 0);
+    }
+
+    /// Turns values below 2 r into those of the derivative times `scale`.
+    fn derive<P: BaseField + From<u64>>(&self, blocks: &mut [S::Lanes], scale: P)
+    where
+        S::Element: Packed<Field = P>,
+    {
+        let simd = self.simd;
+        self.up(blocks, CYCLIC);
+        let number = |number: usize| S::Element::pack(&P::from(number as u64).mul(&scale));
+        blocks.par_chunks_mut(TASK_LEN).enumerate().for_each(|(task, blocks)| {
+            let first = &std::array::from_fn(|lane| number(8 * TASK_LEN * task + lane));
+            simd.with_instructions(TimesDegree { simd, blocks, first, eight: &number(8) });
+        });
+        self.down(blocks, CYCLIC, 0);
+    }
+
+    fn copy_of(&self, blocks: &[S::Lanes]) -> Blocks<S> {
+        Wiped::of(blocks.par_iter().with_min_len(TASK_LEN).copied().collect(), S::ZERO)
+    }
+
+    /// The values of transposed blocks, in the order of the leaves.
+    fn values_of<F: Scalar>(&self, blocks: &[S::Lanes]) -> Wiped<F> {
+        let (simd, mut values) = (self.simd, Wiped::blanks(F::ZERO, 8 * blocks.len()));
+        let leaves = values.par_chunks_mut(SIZE_MIN).zip(blocks.par_chunks(LEAF));
+        leaves.with_min_len(TASK_LEN / LEAF).for_each(|(values, blocks)| {
+            simd.with_instructions(Empty { simd, blocks, values });
+        });
+        values
     }
 
     fn multiply(&self, a: &mut [S::Lanes], b: &[S::Lanes]) {
@@ -168,7 +211,7 @@ impl<S: Lazy> Vectorised<S> {
             let leaf = Leaf { tables: &self.tables, node };
             return simd.with_instructions(LeafDown { simd, blocks, leaf });
         }
-        let root = self.tables.down(node);
+        let root = (node != CYCLIC).then(|| self.tables.down(node));
         let reduce = depth > 0 && depth.is_multiple_of(LAYERS_DOWN);
         let (left, right) = blocks.split_at_mut(blocks.len() / 2);
         let pass = |left: &mut [S::Lanes], right: &mut [S::Lanes]| {
@@ -197,7 +240,7 @@ impl<S: Lazy> Vectorised<S> {
             let leaf = Leaf { tables: &self.tables, node };
             return simd.with_instructions(LeafUp { simd, blocks, leaf, is_root });
         }
-        let factor = self.tables.up(node);
+        let factor = (node != CYCLIC).then(|| self.tables.up(node));
         // The two values of a pair are 2^layer values apart.
         let layer = 2 + blocks.len().ilog2();
         let (left, right) = blocks.split_at_mut(blocks.len() / 2);
@@ -212,134 +255,5 @@ impl<S: Lazy> Vectorised<S> {
         rayon::join(|| self.up(left, 2 * node), || self.up(right, 2 * node + 1));
         let tasks = left.par_chunks_mut(TASK_LEN).zip(right.par_chunks_mut(TASK_LEN));
         tasks.for_each(|(left, right)| pass(left, right));
-    }
-}
-
-/// Fills the blocks of a leaf with values.
-struct Fill<'a, S: Lazy, F> {
-    simd: S,
-    blocks: &'a mut [S::Lanes],
-    leaf: usize,
-    values: &'a [F],
-    log: u32,
-}
-
-impl<S: Lazy, F: Scalar> Work for Fill<'_, S, F> {
-    type Made = ();
-
-    #[inline(always)]
-    fn run(self) {
-        let Self { simd, blocks, leaf, values, log } = self;
-        for (place, block) in blocks.iter_mut().enumerate() {
-            let value = |lane: usize| values[exponent(SIZE_MIN * leaf + LEAF * lane + place, log)];
-            let numbers: [[u64; 4]; 8] = std::array::from_fn(|lane| value(lane).words());
-            *block = simd.lanes_of(numbers.each_ref());
-        }
-    }
-}
-
-/// Copies the transposed blocks of a leaf, which are below 35 r, to values.
-struct Empty<'a, S: Lazy, F> {
-    simd: S,
-    blocks: &'a [S::Lanes],
-    values: &'a mut [F],
-}
-
-impl<S: Lazy, F: Scalar> Work for Empty<'_, S, F> {
-    type Made = ();
-
-    #[inline(always)]
-    fn run(self) {
-        let Self { simd, blocks, values } = self;
-        for (place, block) in blocks.iter().enumerate() {
-            let numbers = simd.numbers_of(&simd.weakly_reduced(block));
-            for (lane, words) in numbers.into_iter().enumerate() {
-                values[LEAF * lane + place] = F::of_prime(F::Prime::of_words(words));
-            }
-        }
-    }
-}
-
-/// Multiplies coefficients by their degrees, of which `first` are those of the first block. The
-/// coefficients are below 2 r before and afterwards.
-struct TimesDegree<'a, S: Lazy> {
-    simd: S,
-    blocks: &'a mut [S::Lanes],
-    first: &'a [S::Element; 8],
-    eight: &'a S::Element,
-}
-
-impl<S: Lazy> Work for TimesDegree<'_, S> {
-    type Made = ();
-
-    #[inline(always)]
-    fn run(self) {
-        let Self { simd, blocks, first, eight } = self;
-        let (mut degrees, eight) = (simd.gather(first.each_ref()), simd.everywhere(eight));
-        for block in blocks {
-            *block = simd.lazy_mul(&simd.carried(block), &degrees);
-            degrees = simd.weakly_reduced(&simd.lazy_add(&degrees, &eight));
-        }
-    }
-}
-
-/// Replaces each `a` by `a · b`. Both factors are below 34 r, and the result is below 2 r.
-struct Multiply<'a, S: Lazy> {
-    simd: S,
-    a: &'a mut [S::Lanes],
-    b: &'a [S::Lanes],
-}
-
-impl<S: Lazy> Work for Multiply<'_, S> {
-    type Made = ();
-
-    #[inline(always)]
-    fn run(self) {
-        let Self { simd, a, b } = self;
-        for (a, b) in a.iter_mut().zip(b) {
-            *a = simd.lazy_mul(&simd.weakly_reduced(a), &simd.carried(b));
-        }
-    }
-}
-
-/// Reduces blocks below 35 r to blocks below 2 r.
-struct Reduce<'a, S: Lazy> {
-    simd: S,
-    blocks: &'a mut [S::Lanes],
-}
-
-impl<S: Lazy> Work for Reduce<'_, S> {
-    type Made = ();
-
-    #[inline(always)]
-    fn run(self) {
-        for block in self.blocks {
-            *block = self.simd.weakly_reduced(block);
-        }
-    }
-}
-
-/// The values of c and of the product, each times its scale, added. Both are below 2 r. There may
-/// be less room than values.
-struct Scaled<'a, S: Lazy> {
-    simd: S,
-    c: &'a [S::Lanes],
-    product: &'a [S::Lanes],
-    scales: &'a [S::Element; 2],
-    out: &'a mut [Integer],
-}
-
-impl<S: Lazy> Work for Scaled<'_, S> {
-    type Made = ();
-
-    #[inline(always)]
-    fn run(self) {
-        let Self { simd, c, product, scales, out } = self;
-        let [scale_c, scale_product] = scales.each_ref().map(|scale| simd.everywhere(scale));
-        for (out, (c, product)) in out.chunks_mut(8).zip(c.iter().zip(product)) {
-            let (c, product) = (simd.carried(c), simd.carried(product));
-            let sum = simd.mul_add(&c, &scale_c, &product, &scale_product);
-            out.copy_from_slice(&simd.numbers_of(&sum)[..out.len()]);
-        }
     }
 }

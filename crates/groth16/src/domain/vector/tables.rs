@@ -15,8 +15,11 @@ pub(super) struct Tables<S: Lazy> {
     minus_one: S::Element,
     /// The factors for the coefficients of c and of the product.
     pub(super) scales: [S::Element; 2],
-    /// The factors for the values of c and of the product on the odd powers of ψ.
+    /// The factors for the values of c and of the product on the odd powers of ψ. There, c comes
+    /// from a product, too.
     pub(super) odd_scales: [S::Element; 2],
+    /// The factor that turns a product of two values into an integer.
+    pub(super) from_product: S::Element,
 }
 
 /// The factors of a node of 64 values and of the nodes below it, for one direction.
@@ -37,10 +40,7 @@ impl<S: Lazy> Tables<S> {
         // These factors cancel all that.
         let from_c = F::Prime::of_words([1, 0, 0, 0]);
         let from_product = (0..S::RADIX_BITS).fold(from_c.square(), |power, _| power.add(&power));
-        let factors = |c: F, product: F| {
-            let (c, product) = (prime(c).mul(&from_c), prime(product).mul(&from_product));
-            [c, product].map(|factor| S::Element::pack(&factor))
-        };
+        let factor = |scale: F, from: &F::Prime| S::Element::pack(&prime(scale).mul(from));
         let scales = Scales::<F>::new(log);
         let inverse = scales.c + scales.c;
         // The exponent of a node is the sum of the exponents of its lower and its upper bits.
@@ -58,8 +58,9 @@ impl<S: Lazy> Tables<S> {
         Tables {
             roots: nodes.map(|node| S::Element::pack(&prime(root(node)))).collect(),
             minus_one: S::Element::pack(&prime(F::ZERO - F::ONE)),
-            scales: factors(scales.c, F::ZERO - scales.product),
-            odd_scales: factors(F::ZERO - inverse, inverse * inverse),
+            scales: [factor(scales.c, &from_c), factor(F::ZERO - scales.product, &from_product)],
+            odd_scales: [F::ZERO - inverse, inverse * inverse].map(|it| factor(it, &from_product)),
+            from_product: factor(F::ONE, &from_product),
         }
     }
 

@@ -1,0 +1,103 @@
+//! The memory that a key and one proof with it will take, before the key is loaded.
+
+use std::io::{Read, Seek};
+
+use ark_bls12_381::Bls12_381;
+use ark_bn254::Bn254;
+use zkpnet_circom::{Curve, Part, PreparedPart, R1csHeader, Term, Zkey, ZkeyHeader};
+
+use super::LoadError;
+use super::check::KeyFile;
+use super::engine::{Domain, Engine};
+use super::key::proof_bytes;
+use super::lists::count_finite;
+use crate::msm::{BASES_MAX, Bases, Instructions};
+use crate::prover;
+
+/// Terms for each constraint, in all matrices together. A guess that is high for most circuits.
+const TERMS: u64 = 16;
+
+/// What decides the memory of a key.
+struct Counts {
+    /// The points of A and B, and those of the wires for C.
+    of_wires: [usize; 3],
+    /// The points of the rows, and those of the products of a prepared key.
+    of_rows: [usize; 2],
+    terms: u64,
+}
+
+/// An estimate of the memory that loading a key and making a proof with it take, in bytes. It needs
+/// only the header of the key. For most circuits it is too high, because it assumes that all wires
+/// occur in the matrices A and B. [`memory_to_prove_with`] is closer, and knows prepared keys.
+#[must_use]
+pub fn memory_to_prove(header: &ZkeyHeader, threads: usize) -> u64 {
+    let (of_wires, of_rows) = ([header.wires as usize; 3], [header.domain as usize, 0]);
+    let counts = Counts { of_wires, of_rows, terms: TERMS * u64::from(header.domain) };
+    counts.memory(header, threads)
+}
+
+/// As [`memory_to_prove`], from the points and terms that the key really has. This reads about a
+/// third of the key. `r1cs` is the header of the constraints, if the prover gets them.
+///
+/// # Errors
+/// Fails if the key cannot be read, or if its prepared parts are damaged.
+pub fn memory_to_prove_with(
+    key: &mut Zkey<impl Read + Seek>,
+    r1cs: Option<&R1csHeader>,
+    threads: usize,
+) -> Result<u64, LoadError> {
+    let mut counts = count(&mut key.as_any_file())?;
+    counts.terms = r1cs.map_or(counts.terms, |r1cs| r1cs.terms);
+    Ok(counts.memory(key.header(), threads))
+}
+
+/// Has no type parameters, so that this crate compiles the loops.
+#[inline(never)]
+fn count(key: &mut KeyFile<'_>) -> Result<Counts, LoadError> {
+    match key.header().curve {
+        Curve::Bls12_381 => count_on::<Bls12_381>(key),
+        Curve::Bn254 => count_on::<Bn254>(key),
+    }
+}
+
+fn count_on<E: Engine>(key: &mut KeyFile<'_>) -> Result<Counts, LoadError> {
+    let ZkeyHeader { wires, domain, .. } = *key.header();
+    let a = count_finite::<E::G1Affine>(key.part(Part::A)?)?;
+    // B has its points for the same wires in both groups, and those of G1 are smaller.
+    let b = count_finite::<E::G1Affine>(key.part(Part::B1)?)?;
+    let mut of_rows = [domain as usize, 0];
+    if key.preparation()?.is_some() {
+        for (count, part) in of_rows.iter_mut().zip([PreparedPart::Rows, PreparedPart::Products]) {
+            *count = count_finite::<E::G1Affine>(key.prepared_part(part)?)?;
+        }
+    }
+    let terms = key.part(Part::Coefficients)?.u32()?.into();
+    Ok(Counts { of_wires: [a, b, wires as usize], of_rows, terms })
+}
+
+impl Counts {
+    fn memory(&self, header: &ZkeyHeader, threads: usize) -> u64 {
+        match header.curve {
+            Curve::Bls12_381 => self.memory_on::<Bls12_381>(header, threads),
+            Curve::Bn254 => self.memory_on::<Bn254>(header, threads),
+        }
+    }
+
+    fn memory_on<E: Engine>(&self, header: &ZkeyHeader, threads: usize) -> u64 {
+        let (wires, domain) = (header.wires as usize, header.domain as usize);
+        let ([in_a, in_b, in_c], for_h) = (self.of_wires, self.of_rows[0] + self.of_rows[1]);
+        if in_c + for_h > BASES_MAX {
+            return u64::MAX;
+        }
+        let (of_a, a) = Bases::<E::First>::sizes(in_a, Instructions::Best);
+        let (of_b, b) = Bases::<E::Second>::sizes(in_b, Instructions::Best);
+        let (of_c, c) = Bases::<E::First>::sizes(in_c + for_h, Instructions::Best);
+        let matrices = 3 * 4 * domain as u64 + size_of::<Term>() as u64 * self.terms;
+        let lists = 4 * (in_a + in_b + in_c + for_h) as u64;
+        let tables = Domain::<E::Value>::TABLE_BYTES * domain as u64;
+        let proof =
+            prover::bound((wires, domain), proof_bytes::<E>(domain, self.of_rows), [a, b, c]);
+        // While the key is loaded, the matrices are in memory once more, in vectors that grow.
+        of_a + of_b + of_c + matrices + lists + tables + proof.on(threads).max(2 * matrices)
+    }
+}

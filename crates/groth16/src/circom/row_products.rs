@@ -1,0 +1,49 @@
+//! Multiplies rows of the matrices by a witness, whose values stay integers.
+
+use zkpnet_circom::Term;
+
+use crate::arith::bn254::Prime254;
+use crate::arith::field::BaseField;
+use crate::domain::Scalar;
+use crate::msm::integer_of;
+
+pub(super) struct RowProducts<'a, V: Scalar> {
+    coefficients: &'a [V::Prime],
+    witness: &'a [[u8; 32]],
+    /// R. An integer that is taken for a Montgomery form lacks this factor.
+    radix: V::Prime,
+    minus_one: V::Prime,
+}
+
+impl<'a, V: Scalar> RowProducts<'a, V> {
+    /// The values of the witness are below the modulus.
+    pub(super) fn new(coefficients: &'a [V::Prime], witness: &'a [[u8; 32]]) -> Self {
+        let radix = V::Prime::of_words([1, 0, 0, 0]).invert();
+        Self { coefficients, witness, radix, minus_one: V::Prime::ONE.neg() }
+    }
+
+    pub(super) fn wire(&self, wire: usize) -> V::Prime {
+        V::Prime::of_words(integer_of(&self.witness[wire])).mul(&self.radix)
+    }
+
+    #[inline]
+    pub(super) fn of(&self, terms: &[Term]) -> V::Prime {
+        let (mut of_bits, mut of_others) = (V::Prime::ZERO, V::Prime::ZERO);
+        for term in terms {
+            let value = integer_of(&self.witness[term.wire as usize]);
+            let coefficient = &self.coefficients[term.coefficient as usize];
+            if value[0] >> 1 | value[1] | value[2] | value[3] == 0 {
+                // Bits are unpredictable, so they take no branch.
+                let words = coefficient.words().map(|word| word & value[0].wrapping_neg());
+                of_bits = of_bits.add(&V::Prime::of_words(words));
+            } else if *coefficient == V::Prime::ONE {
+                of_others = of_others.add(&V::Prime::of_words(value));
+            } else if *coefficient == self.minus_one {
+                of_others = of_others.sub(&V::Prime::of_words(value));
+            } else {
+                of_others = of_others.add(&V::Prime::of_words(value).mul(coefficient));
+            }
+        }
+        if of_others.is_zero() { of_bits } else { of_bits.add(&of_others.mul(&self.radix)) }
+    }
+}

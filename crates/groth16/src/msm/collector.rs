@@ -1,0 +1,90 @@
+//! Takes the points of a multiplication one by one, so that a key is in memory only once.
+
+use std::sync::RwLock;
+
+use super::adder::Adder;
+use super::multiply::Tables;
+use super::{Bases, ForAdder, Form, Instructions, MsmCurve};
+use crate::arith::curve::Affine;
+
+/// Points that become [`Bases`].
+pub(crate) struct Collector<C: MsmCurve> {
+    points: Box<dyn Points<C>>,
+    len: usize,
+}
+
+/// Points in the form that one of the adders needs.
+trait Points<C: MsmCurve> {
+    fn push(&mut self, point: &Affine<C::Field>);
+    fn resize(&mut self, len: usize);
+    fn set(&mut self, number: usize, point: &Affine<C::Field>);
+    fn finish(self: Box<Self>) -> Box<dyn Form<C>>;
+}
+
+struct Packed<C: MsmCurve, A: Adder<C>>(A, Vec<A::Point>);
+
+impl<C: MsmCurve, A: Adder<C>> Packed<C, A> {
+    fn packed(point: &Affine<C::Field>) -> A::Point {
+        if point.is_infinity() { A::INFINITY } else { A::pack(point) }
+    }
+}
+
+impl<C: MsmCurve, A: Adder<C> + 'static> Points<C> for Packed<C, A> {
+    fn push(&mut self, point: &Affine<C::Field>) {
+        self.1.push(Self::packed(point));
+    }
+
+    fn resize(&mut self, len: usize) {
+        self.1.resize(len, A::INFINITY);
+    }
+
+    fn set(&mut self, number: usize, point: &Affine<C::Field>) {
+        self.1[number] = Self::packed(point);
+    }
+
+    fn finish(self: Box<Self>) -> Box<dyn Form<C>> {
+        Box::new(Tables::plain(self.0, self.1))
+    }
+}
+
+struct Capacity(usize);
+
+impl<C: MsmCurve> ForAdder<C> for Capacity {
+    type Made = Box<dyn Points<C>>;
+
+    fn make<A: Adder<C> + 'static>(self, adder: A) -> Self::Made {
+        Box::new(Packed::<C, A>(adder, Vec::with_capacity(self.0)))
+    }
+}
+
+impl<C: MsmCurve> Collector<C> {
+    /// Reserves addresses for `len_max` points. The system backs only those that are used.
+    pub(crate) fn new(len_max: usize, instructions: Instructions) -> Self {
+        Self { points: C::with_adder(instructions, Capacity(len_max)), len: 0 }
+    }
+
+    pub(crate) const fn len(&self) -> usize {
+        self.len
+    }
+
+    pub(crate) fn push(&mut self, point: &Affine<C::Field>) {
+        self.points.push(point);
+        self.len += 1;
+    }
+
+    /// Appends points at infinity, which [`Self::set`] can replace in any order.
+    pub(crate) fn append_infinite(&mut self, count: usize) {
+        self.len += count;
+        self.points.resize(self.len);
+    }
+
+    pub(crate) fn set(&mut self, number: usize, point: &Affine<C::Field>) {
+        self.points.set(number, point);
+    }
+
+    /// # Panics
+    /// If there are more than [`BASES_MAX`](super::BASES_MAX) points.
+    pub(crate) fn finish(self) -> Bases<C> {
+        Bases { plain: self.points.finish(), tables: RwLock::new(None), len: self.len }
+    }
+}

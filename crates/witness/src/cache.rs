@@ -1,0 +1,174 @@
+//! Compiled generators on the local disk, so that a restart compiles nothing.
+//!
+//! An entry is native code, which runs outside of any sandbox if it is forged. So each entry has a
+//! keyed hash, whose secret only this user can read. Entries from another folder or machine fail
+//! that check, as do damaged ones, and the module is compiled again.
+
+// Needed to load native code.
+#![allow(unsafe_code)]
+
+use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::hash::{Hash as _, Hasher};
+use std::io::{self, Read as _, Write as _};
+#[cfg(unix)]
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _};
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
+
+use wasmtime::{Engine, Module};
+
+const SECRET: &str = "secret";
+
+/// A private folder of compiled witness generators. The least recently used are deleted first.
+pub struct CodeCache {
+    folder: PathBuf,
+    bytes_max: u64,
+    secret: [u8; 32],
+}
+
+/// Names what was compiled, and how.
+#[derive(Clone, Copy)]
+pub(crate) struct Name(blake3::Hash);
+
+impl Name {
+    /// The engine stands for wasmtime's version, its settings and the processor's features.
+    pub(crate) fn of(engine: &Engine, [original, accelerated]: [&[u8]; 2]) -> Self {
+        let mut hasher = Blake3(blake3::Hasher::new());
+        let engine = engine.precompile_compatibility_hash();
+        (env!("CARGO_PKG_VERSION"), engine, original, accelerated).hash(&mut hasher);
+        Self(hasher.0.finalize())
+    }
+}
+
+struct Blake3(blake3::Hasher);
+
+impl Hasher for Blake3 {
+    fn write(&mut self, bytes: &[u8]) {
+        self.0.update(bytes);
+    }
+
+    fn finish(&self) -> u64 {
+        u64::from_le_bytes(self.0.finalize().as_bytes().as_chunks().0[0])
+    }
+}
+
+impl CodeCache {
+    /// Opens or creates the folder, which gets at most `bytes_max` bytes. `random` must be secret
+    /// random bytes. They become the folder's secret, unless it has one that only this user can
+    /// read and write.
+    ///
+    /// # Errors
+    /// Fails if the folder cannot be written.
+    #[cfg(unix)]
+    pub fn open(folder: &Path, bytes_max: u64, random: [u8; 32]) -> io::Result<Self> {
+        DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
+        let mut cache = Self { folder: folder.to_owned(), bytes_max, secret: random };
+        // The owner of a new file is the user that counts.
+        let draft = cache.draft(blake3::hash(&random), [&random, &[]])?;
+        let own = own_secret(&folder.join(SECRET), fs::metadata(&draft)?.uid());
+        match own {
+            Some(secret) => {
+                cache.secret = secret;
+                fs::remove_file(draft)?;
+            }
+            None => fs::rename(draft, folder.join(SECRET))?,
+        }
+        cache.make_room(0)?;
+        Ok(cache)
+    }
+
+    /// # Errors
+    /// Always fails, because the files could not be kept private.
+    #[cfg(not(unix))]
+    pub fn open(_: &Path, _: u64, _: [u8; 32]) -> io::Result<Self> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
+    /// `None` if there is no authentic entry.
+    pub(crate) fn load(&self, engine: &Engine, name: Name) -> Option<Module> {
+        let file = File::open(self.path(name)).ok()?;
+        let bytes = file.metadata().ok()?.len().min(self.bytes_max);
+        let mut entry = Vec::with_capacity(usize::try_from(bytes).ok()?);
+        (&file).take(bytes).read_to_end(&mut entry).ok()?;
+        let (tag, code) = entry.split_first_chunk::<32>()?;
+        // This comparison takes constant time.
+        if self.tag(name, code) != *tag {
+            return None;
+        }
+        // Without this, the entry is only deleted earlier.
+        let _ = file.set_modified(SystemTime::now());
+        // SAFETY: the tag shows that `store` wrote these bytes, which are a result of
+        // `Module::serialize`. They were checked in memory, where nothing can change them.
+        unsafe { Module::deserialize(engine, code) }.ok()
+    }
+
+    /// Nothing is synced, because a torn entry fails its check.
+    pub(crate) fn store(&self, name: Name, module: &Module) -> io::Result<()> {
+        let code = module.serialize().map_err(|error| io::Error::other(error.to_string()))?;
+        let (tag, bytes) = (self.tag(name, &code), 32 + code.len() as u64);
+        if bytes > self.bytes_max {
+            return Ok(());
+        }
+        self.make_room(bytes)?;
+        fs::rename(self.draft(name.0, [tag.as_bytes(), &code])?, self.path(name))
+    }
+
+    fn path(&self, name: Name) -> PathBuf {
+        self.folder.join(name.0.to_hex().as_str())
+    }
+
+    /// The name is included, so that one entry cannot stand in for another.
+    fn tag(&self, name: Name, code: &[u8]) -> blake3::Hash {
+        blake3::Hasher::new_keyed(&self.secret).update(name.0.as_bytes()).update(code).finalize()
+    }
+
+    /// Writes a new private file. A failure leaves none.
+    fn draft(&self, name: blake3::Hash, parts: [&[u8]; 2]) -> io::Result<PathBuf> {
+        let path = self.folder.join(format!("{name}.draft"));
+        // A process that was killed may have left one.
+        let _ = fs::remove_file(&path);
+        let mut options = OpenOptions::new();
+        #[cfg(unix)]
+        options.mode(0o600);
+        let mut file = options.write(true).create_new(true).open(&path)?;
+        let written = parts.iter().try_for_each(|part| file.write_all(part));
+        written.inspect_err(|_| drop(fs::remove_file(&path))).map(|()| path)
+    }
+
+    /// Deletes the oldest files, until there is room for this many bytes.
+    fn make_room(&self, wanted: u64) -> io::Result<()> {
+        let entries = fs::read_dir(&self.folder)?.flatten().filter(|it| it.file_name() != SECRET);
+        let mut files: Vec<_> = entries
+            .filter_map(|entry| {
+                let facts = entry.metadata().ok()?;
+                Some((facts.modified().ok()?, facts.len(), entry.path()))
+            })
+            .collect();
+        files.sort();
+        let mut used = wanted;
+        for (_, bytes, path) in files.iter().rev() {
+            used = used.saturating_add(*bytes);
+            if used > self.bytes_max {
+                // Another process may have deleted it.
+                let _ = fs::remove_file(path);
+            }
+        }
+        Ok(())
+    }
+}
+
+impl std::fmt::Debug for CodeCache {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "CodeCache({})", self.folder.display())
+    }
+}
+
+/// `None` if the file is missing or damaged, or if others could know its content.
+#[cfg(unix)]
+fn own_secret(path: &Path, user: u32) -> Option<[u8; 32]> {
+    let (mut file, mut secret) = (File::open(path).ok()?, [0; 32]);
+    let facts = file.metadata().ok()?;
+    file.read_exact(&mut secret).ok()?;
+    // A crash can leave zeros in a file that was not synced.
+    (facts.uid() == user && facts.mode() & 0o077 == 0 && secret != [0; 32]).then_some(secret)
+}

@@ -1,0 +1,87 @@
+//! The cache of compiled generators loads only what it has stored itself.
+
+#![allow(clippy::unwrap_used)]
+
+use std::fs::{self, File, Permissions};
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use zkpnet_circom::Witness;
+use zkpnet_witness::{CodeCache, Generator, Limits};
+
+const CIRCUITS: [&str; 2] = ["bn128/age_check", "bls12381/age_check"];
+
+/// Starts with the cache in this folder, and checks a witness of the circuit.
+fn run(folder: &Path, bytes_max: u64, random: u8, circuit: &str) {
+    let files =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/fixtures/circom").join(circuit);
+    let cache = Arc::new(CodeCache::open(folder, bytes_max, [random; 32]).unwrap());
+    let wasm = fs::read(files.join("own.wasm")).unwrap();
+    let generator = Generator::compile_with(&wasm, Limits::default(), Some(&cache)).unwrap();
+    let inputs = fs::read_to_string(files.join("input.json")).unwrap();
+    let expected = Witness::read(File::open(files.join("circuit.wtns")).unwrap()).unwrap();
+    assert_eq!(generator.witness_of(&inputs, None, None).unwrap(), expected);
+}
+
+fn entries(folder: &Path) -> Vec<PathBuf> {
+    let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    paths.filter(|path| !path.ends_with("secret")).collect()
+}
+
+/// Whether a start compiles the first circuit, and so replaces its entry.
+fn compiles(folder: &Path, entry: &Path, random: u8) -> bool {
+    // While the file is open, no other one gets its number.
+    let before = File::open(entry).unwrap();
+    run(folder, u64::MAX, random, CIRCUITS[0]);
+    fs::metadata(entry).unwrap().ino() != before.metadata().unwrap().ino()
+}
+
+/// A cache with the first circuit, and its entry.
+fn filled(random: u8) -> (tempfile::TempDir, PathBuf) {
+    let folder = tempfile::tempdir().unwrap();
+    run(folder.path(), u64::MAX, random, CIRCUITS[0]);
+    let [entry] = entries(folder.path()).try_into().unwrap();
+    (folder, entry)
+}
+
+#[test]
+fn a_restart_loads_the_compiled_generator_from_private_files() {
+    let (folder, entry) = filled(1);
+    assert!(!compiles(folder.path(), &entry, 2));
+    for file in [entry, folder.path().join("secret")] {
+        assert_eq!(fs::metadata(file).unwrap().mode() & 0o777, 0o600);
+    }
+}
+
+#[test]
+fn a_damaged_foreign_or_misplaced_entry_is_compiled_again() {
+    let ((folder, entry), (_other, foreign)) = (filled(1), filled(2));
+    run(folder.path(), u64::MAX, 3, CIRCUITS[1]);
+    let misplaced = entries(folder.path()).into_iter().find(|it| *it != entry).unwrap();
+    let mut flipped = fs::read(&entry).unwrap();
+    *flipped.last_mut().unwrap() ^= 1;
+    for bytes in [flipped, Vec::new(), fs::read(foreign).unwrap(), fs::read(misplaced).unwrap()] {
+        fs::write(&entry, bytes).unwrap();
+        assert!(compiles(folder.path(), &entry, 4));
+        assert!(!compiles(folder.path(), &entry, 5));
+    }
+}
+
+#[test]
+fn a_secret_that_others_can_read_is_replaced() {
+    let (folder, entry) = filled(1);
+    fs::set_permissions(folder.path().join("secret"), Permissions::from_mode(0o640)).unwrap();
+    assert!(compiles(folder.path(), &entry, 2));
+    assert_eq!(fs::read(folder.path().join("secret")).unwrap(), [2; 32]);
+}
+
+#[test]
+fn the_cache_stays_within_its_size() {
+    let (folder, entry) = filled(1);
+    let bytes = fs::metadata(&entry).unwrap().len();
+    run(folder.path(), bytes * 3 / 2, 2, CIRCUITS[1]);
+    assert!(!entry.exists() && entries(folder.path()).len() == 1);
+    run(folder.path(), 100, 3, CIRCUITS[0]);
+    assert_eq!(entries(folder.path()), [] as [PathBuf; 0]);
+}

@@ -1,0 +1,132 @@
+//! The memory that a worker needs for a circuit and one proof. The scheduler places tasks by this
+//! estimate, and the worker compares it with its free memory before a load.
+
+use std::io::{Read, Seek};
+use std::path::Path;
+
+use wasmparser::{Parser, Payload};
+use zkpnet_circom::{R1cs, R1csHeader, Zkey, ZkeyHeader};
+
+use super::files::{FileRefused, Refusal, Sources, open, open_key, open_r1cs};
+use super::points::open_with_points;
+use super::witness::GENERATOR_LIMITS;
+use crate::proof::groth16::circom::{memory_to_prove, memory_to_prove_with};
+
+/// The constraints and wires of the largest circuit that gets a key from the service.
+const MADE_KEY_SIZE_MAX: usize = 1 << 22;
+/// The threads for which a worker's memory is estimated.
+const THREADS_ASSUMED: usize = 4;
+/// What a worker takes without any circuit. A small circuit fits into any worker that runs, so it
+/// is charged only a share.
+const PROCESS_BYTES: u64 = 32 << 20;
+const PROCESS_SHARE_ONE_IN: u64 = 8;
+/// Compiled code for each byte of a generator.
+const CODE_PER_BYTE: u64 = 3;
+/// A generator's memory is declared within this many bytes of its file.
+const HEAD_BYTES: u64 = 4 << 20;
+/// What a proof takes at least for each element of the domain. It is free while the generator runs.
+const PROOF_BYTES_PER_ROW: u64 = 120;
+
+/// The memory that a worker needs for this key and one proof. The circuit's other files add to it.
+///
+/// # Errors
+/// Fails if the key cannot be read.
+pub fn memory_of_key(key: &Path) -> Result<u64, FileRefused> {
+    Ok(memory_of_files(&Sources::default(), key, None)?)
+}
+
+/// The memory for a circuit with all its files. `points` is a file of prepared points.
+pub(crate) fn memory_of_files(
+    sources: &Sources,
+    key: &Path,
+    points: Option<&Path>,
+) -> Result<u64, Refusal> {
+    match points {
+        Some(points) => memory_with_key(sources, &mut open_with_points(key, points)?),
+        None => memory_with_key(sources, &mut open_key(key)?),
+    }
+}
+
+fn memory_with_key(sources: &Sources, key: &mut Zkey<impl Read + Seek>) -> Result<u64, Refusal> {
+    let r1cs = sources.r1cs.as_deref().map(open_r1cs).transpose()?;
+    let of_key = memory_to_prove_with(key, r1cs.as_ref().map(|it| it.header()), THREADS_ASSUMED);
+    with_rest(of_key.map_err(|error| Refusal::of_key(&error))?, key.header(), sources)
+}
+
+/// Like [`memory_of_key`], for a circuit that has no key yet.
+///
+/// # Errors
+/// Fails if the circuit is too large for [`make_key`](super::make_key).
+pub fn memory_of_circuit(r1cs: &R1cs) -> Result<u64, FileRefused> {
+    Ok(memory_without_key(&r1cs.header(), &Sources::default())?)
+}
+
+pub(super) fn memory_without_key(r1cs: &R1csHeader, sources: &Sources) -> Result<u64, Refusal> {
+    let (public_signals, rows) = (r1cs.public_signals(), r1cs.rows());
+    let size = rows.max(r1cs.wires as usize);
+    if size > MADE_KEY_SIZE_MAX {
+        let reason = format!(
+            "is too large for a key that the service makes: {size} constraints or wires, and at \
+             most {MADE_KEY_SIZE_MAX} are allowed; send a key, too"
+        );
+        return Err(Refusal::new("r1cs", reason));
+    }
+    let point = Vec::new;
+    let header = ZkeyHeader {
+        curve: r1cs.curve,
+        wires: r1cs.wires,
+        public_signals,
+        domain: rows.next_power_of_two() as u32,
+        alpha1: point(),
+        beta1: point(),
+        beta2: point(),
+        gamma2: point(),
+        delta1: point(),
+        delta2: point(),
+    };
+    with_rest(memory_to_prove(&header, THREADS_ASSUMED), &header, sources)
+}
+
+fn with_rest(of_key: u64, header: &ZkeyHeader, sources: &Sources) -> Result<u64, Refusal> {
+    let (code, run) = sources.wasm.as_deref().map_or(Ok((0, 0)), of_generator)?;
+    let beyond_proof = run.saturating_sub(PROOF_BYTES_PER_ROW * u64::from(header.domain));
+    // A task either runs the generator, or brings a witness as large as the one that it becomes.
+    let of_task = beyond_proof.max(32 * u64::from(header.wires));
+    let of_process = PROCESS_BYTES.min(of_key / PROCESS_SHARE_ONE_IN);
+    Ok(of_key.saturating_add(code + of_task + of_process))
+}
+
+/// The memory of a generator's code, and that of one run. circom's modules never grow theirs. Those
+/// that cannot be read here are refused when they are compiled.
+fn of_generator(path: &Path) -> Result<(u64, u64), Refusal> {
+    let (file, mut head) = (open("wasm", path)?, Vec::new());
+    let read = (&file).take(HEAD_BYTES).read_to_end(&mut head).and_then(|_| file.metadata());
+    let bytes = read.map_err(|error| Refusal::of_system("wasm", error))?.len();
+    let pages = Parser::new(0).parse_all(&head).map_while(Result::ok).find_map(|it| match it {
+        Payload::MemorySection(memories) => Some(memories.into_iter().next()?.ok()?.initial),
+        _ => None,
+    });
+    let run = pages.unwrap_or(0).saturating_mul(64 << 10).min(GENERATOR_LIMITS.memory as u64);
+    Ok((CODE_PER_BYTE * bytes, run))
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_generator_counts_with_the_memory_that_it_declares() {
+        let key = Path::new(env!("CARGO_MANIFEST_DIR"))
+            .join("tests/fixtures/circom/bn128/age_check/circuit.zkey");
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let sources = Sources { wasm: Some(file.path().into()), ..Sources::default() };
+        let more_with = |module: &[u8]| {
+            std::fs::write(&file, module).unwrap();
+            (memory_of_files(&sources, &key, None).unwrap() - memory_of_key(&key).unwrap()) >> 20
+        };
+        // One memory of 8,192 pages. The key's own proof reuses a little of it.
+        assert_eq!(more_with(b"\0asm\x01\0\0\0\x05\x04\x01\0\x80\x40"), 511);
+        assert_eq!(more_with(b"no module"), 0);
+    }
+}
