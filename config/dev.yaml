@@ -193,9 +193,14 @@ prover:
   # slots:
   # Number of threads for all proofs together. If not set: one per core.
   # threads:
-  # Maximum memory for the proving keys of all circuits. A `.zkey` takes 1.2 times its file size on
-  # BN254, and 1.6 times on BLS12-381. The key of a Merkle circuit takes up to 5 times. The least
-  # recently used keys are evicted first. A single larger key is still loaded.
+  # The fastest vector instructions to use. Those that fail a check at start are never used.
+  instructions: auto
+  # Maximum disk space for compiled witness generators, in `generator-cache` in `storage.data_dir`.
+  # They shorten the first task after a restart. 0 turns this cache off.
+  generator_cache_bytes_max: 1GiB
+  # Maximum memory for the proving keys of all circuits. A `.zkey` takes about its file size on
+  # BN254, and 1.3 times as much on BLS12-381. The key of a Merkle circuit takes up to 5 times. The
+  # least recently used keys are evicted first. A single larger key is still loaded.
   keys_memory_bytes_max: 2GiB
   # Maximum memory for precomputed MSM tables. Only frequently used Merkle circuits get them, and no
   # circom circuit does. It is part of `prover.keys_memory_bytes_max`. 0 turns the tables off.
