@@ -325,6 +325,17 @@ impl Peers {
         None
     }
 
+    /// Whether every member says that it lacks a file.
+    pub(crate) async fn all_lack(&self, digest: Digest) -> bool {
+        for member in self.others().into_iter().chain([self.raft.node()]) {
+            let stock = self.stock(member, &[BlobId::file(digest)]).await;
+            if !stock.is_ok_and(|it| !it.missing.is_empty() || !it.damaged.is_empty()) {
+                return false;
+            }
+        }
+        true
+    }
+
     /// Which of the blobs a member lacks. The member may be this one. No content is read.
     pub(crate) async fn stock(&self, member: NodeId, blobs: &[BlobId]) -> Result<Stock, String> {
         let is_own = member == self.raft.node();

@@ -115,23 +115,27 @@ impl CircuitService {
             }
             files.receive(BlobId::file(digest), TenantId::DEFAULT, (offset, total), &piece)
         };
-        let cause = match self.pool.acting_for(owner_of(&job.circuit)).run(write).await? {
-            Ok(Progress::Partial(received)) | Err(FileError::Gap { received, .. }) => {
-                return Ok(received);
-            }
-            Ok(Progress::Complete(_)) => {
-                self.with_attempt(job, |attempt| attempt.is_received = attempt.points.is_some());
-                return Ok(total);
-            }
-            Err(FileError::Size(_) | FileError::OtherContent { .. }) => {
-                "the worker's points do not have the right size or digest"
-            }
-            Err(error) => {
-                tracing::warn!(%error, "prepared points cannot be stored");
-                "the leader's disk is full, or has failed"
-            }
-        };
-        self.fail_attempt(job, cause, false).await;
+        let (cause, is_final) =
+            match self.pool.acting_for(owner_of(&job.circuit)).run(write).await? {
+                Ok(Progress::Partial(received)) | Err(FileError::Gap { received, .. }) => {
+                    return Ok(received);
+                }
+                Ok(Progress::Complete(_)) => {
+                    self.with_attempt(job, |attempt| {
+                        attempt.is_received = attempt.points.is_some()
+                    });
+                    return Ok(total);
+                }
+                Err(FileError::Size(_) | FileError::OtherContent { .. }) => {
+                    ("the worker's points do not have the right size or digest", false)
+                }
+                Err(error) => {
+                    tracing::warn!(%error, "prepared points cannot be stored");
+                    // Another attempt would compute the same bytes for hours.
+                    ("the leader's disk is full, or has failed", true)
+                }
+            };
+        self.fail_attempt(job, cause, is_final).await;
         Ok(0)
     }
 }

@@ -39,12 +39,14 @@ pub(super) struct Attempt {
     points: Option<Pin>,
     /// Whether all bytes of the points are here.
     is_received: bool,
+    /// When the worker was last known to run.
+    seen: Instant,
 }
 
 impl Attempt {
     fn new(job: &PreparationJob) -> Self {
         let (job, since) = (job.clone(), Instant::now());
-        Self { job, since, percent: 0, points: None, is_received: false }
+        Self { job, since, percent: 0, points: None, is_received: false, seen: since }
     }
 }
 

@@ -12,14 +12,20 @@ use crate::proof::circom::{Refusal, check_points, require_memory_to_check_points
 use crate::store::Pin;
 use crate::telemetry::memory;
 use std::collections::BTreeMap;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
 const ROUND_PAUSE: Duration = Duration::from_millis(500);
 /// How long an attempt may take under one leader. The largest key takes hours on an idle core.
 const ATTEMPT_LIMIT: Duration = Duration::from_secs(24 * 3600);
-/// Points count as lost when no member has had them in so many rounds in a row.
-const MISSES_MAX: u32 = 6;
+/// A lost worker may come back with its work. It is awaited for this share of the time that it had.
+const GRACE_ONE_IN: u32 = 10;
+/// Points count as lost when all members have lacked them for this long.
+const LACKED_MAX: Duration = Duration::from_secs(3);
+/// They also do when only members that do not answer can have them, for this long.
+const UNREACHED_MAX: Duration = Duration::from_secs(600);
+/// The pause before a check that could not begin is tried again. Each try reads the key.
+const CHECK_PAUSE: Duration = Duration::from_secs(15);
 
 impl CircuitService {
     /// Runs until it is dropped. A check takes minutes, and a member may not answer, so neither
@@ -51,10 +57,16 @@ impl CircuitService {
             for preparation in &all {
                 let Some((worker, session)) = preparation.holder() else { continue };
                 let is_there = self.raft.with_ledger(|ledger| ledger.is_running(worker, session));
-                let read = |it: &mut Attempt| (it.since.elapsed(), it.is_received);
+                let read = |it: &mut Attempt| {
+                    if is_there || it.is_received {
+                        it.seen = Instant::now();
+                    }
+                    let is_gone = it.seen.elapsed() > (it.seen - it.since) / GRACE_ONE_IN;
+                    (it.since.elapsed(), is_gone && !is_there && !it.is_received)
+                };
                 let cause = match self.with_attempt(&preparation.job, read) {
                     (age, _) if age > ATTEMPT_LIMIT => "the worker did not finish within a day",
-                    (_, false) if !is_there => "the worker was lost or restarted",
+                    (_, true) => "the worker was lost or restarted",
                     _ => continue,
                 };
                 self.fail_attempt(&preparation.job, cause, false).await;
@@ -63,7 +75,7 @@ impl CircuitService {
     }
 
     async fn notice_losses(&self) {
-        let mut misses = BTreeMap::<Digest, u32>::new();
+        let mut misses = BTreeMap::<Digest, Instant>::new();
         loop {
             let earlier = std::mem::take(&mut misses);
             for preparation in self.next_round().await {
@@ -71,11 +83,13 @@ impl CircuitService {
                 if self.blobs.peers().size_of(points).await.is_some() {
                     continue;
                 }
-                let count = earlier.get(&points).map_or(1, |count| count.saturating_add(1));
-                misses.insert(points, count);
+                let since = earlier.get(&points).copied().unwrap_or_else(Instant::now);
+                misses.insert(points, since);
+                let is_lost = since.elapsed() > UNREACHED_MAX
+                    || since.elapsed() > LACKED_MAX && self.blobs.peers().all_lack(points).await;
                 let circuit = preparation.job.circuit;
                 let lose = PreparationCommand::Lose { circuit: circuit.clone(), points };
-                if count >= MISSES_MAX && self.take_step(lose).await {
+                if is_lost && self.take_step(lose).await {
                     tracing::warn!(%circuit, "no coordinator has the prepared points; prepares again");
                 }
             }
@@ -107,13 +121,13 @@ impl CircuitService {
         }
     }
 
-    /// The outer error says that the check could not begin.
+    /// The outer error says that the check could not begin, and so does a reason that is returned.
     async fn check_attempt(
         &self,
         job: &PreparationJob,
         points: &Pin,
         thread: &CpuPool,
-    ) -> Result<Result<(), Refusal>, CircuitError> {
+    ) -> Result<Result<Option<String>, Refusal>, CircuitError> {
         let party = owner_of(&job.circuit);
         let peers = self.blobs.peers().acting_for(party);
         let key = peers.open(BlobId::file(job.key)).await?;
@@ -125,11 +139,15 @@ impl CircuitService {
         let stop = guard.0.clone();
         let check = move || {
             let (key, r1cs) = (key.path(), r1cs.as_ref().map(Pin::path));
-            let free_bytes = memory().map_or(u64::MAX, |memory| memory.free_bytes);
-            require_memory_to_check_points(&key, &points, free_bytes)?;
+            let [size, free] = memory().map_or([u64::MAX; 2], |it| [it.size_bytes, it.free_bytes]);
+            require_memory_to_check_points(&key, &points, size)?;
+            // Other work may have the memory only for a while.
+            if let Err(refusal) = require_memory_to_check_points(&key, &points, free) {
+                return Ok(Some(refusal.reason));
+            }
             let work = || check_points(&key, r1cs.as_deref(), &points, &stop);
             // Nobody waits for this, so it leaves the other cores to requests.
-            on_own_threads("points-check", party, 1, work).unwrap_or_else(|_| work())
+            on_own_threads("points-check", party, 1, work).unwrap_or_else(|_| work()).map(|()| None)
         };
         match thread.run(check).await {
             Err(JobError::Panicked(_)) => Ok(Err(Refusal::new("zkey", "their check has failed"))),
@@ -141,10 +159,10 @@ impl CircuitService {
         &self,
         job: &PreparationJob,
         points: Digest,
-        checked: Result<Result<(), Refusal>, CircuitError>,
+        checked: Result<Result<Option<String>, Refusal>, CircuitError>,
     ) {
         match checked {
-            Ok(Ok(())) => {
+            Ok(Ok(None)) => {
                 if self.take_step(PreparationCommand::Finish { job: job.clone(), points }).await {
                     tracing::info!(circuit = %job.circuit, %points, "a key is prepared");
                 }
@@ -159,7 +177,13 @@ impl CircuitService {
                 self.fail_attempt(job, &cause, false).await;
             }
             // The next round tries again, until the attempt's time is over.
-            Err(error) => tracing::debug!(%error, "prepared points are not checked now"),
+            Ok(Ok(Some(reason))) => postpone(job, &reason).await,
+            Err(error) => postpone(job, &error.to_string()).await,
         }
     }
+}
+
+async fn postpone(job: &PreparationJob, reason: &str) {
+    tracing::warn!(circuit = %job.circuit, reason, "prepared points cannot be checked now");
+    sleep(CHECK_PAUSE).await;
 }

@@ -15,8 +15,12 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-/// Points that have failed are not tried again for this long.
+/// Points that have failed are not tried again for this long. Each try can evict other circuits,
+/// so the pause doubles with each failure in a row.
 const AVOIDED_FOR: Duration = Duration::from_secs(600);
+const DOUBLINGS_MAX: u32 = 7;
+/// The number of files of points whose past is remembered.
+const KNOWN_MAX: usize = 1024;
 /// How long a load waits for the memory of a preparation that it has stopped.
 const YIELD_LIMIT: Duration = Duration::from_secs(30);
 const YIELD_CHECK: Duration = Duration::from_millis(20);
@@ -28,10 +32,18 @@ const FAILURES_OF_POINTS: [FailureKind; 4] = [
     FailureKind::WitnessOrKeyWrong,
 ];
 
+/// How points have done on this worker.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Past {
+    /// They have given a verified proof.
+    Proven,
+    /// When they failed, and how often before that.
+    Failed(Instant, u32),
+}
+
 #[derive(Default)]
 pub(super) struct Points {
-    /// When these points failed, although the original key worked.
-    failed: Mutex<BTreeMap<Digest, Instant>>,
+    known: Mutex<BTreeMap<Digest, Past>>,
     /// Held while points are made. A job that was dropped may still have its memory.
     turn: Mutex<()>,
     /// The memory that the running preparation may take, and how to stop it.
@@ -55,10 +67,22 @@ impl Points {
         self.reserved_bytes() == 0
     }
 
+    fn past(&self, points: Digest) -> Option<Past> {
+        lock(&self.known).get(&points).copied()
+    }
+
+    fn note(&self, points: Digest, past: Option<Past>) {
+        let mut known = lock(&self.known);
+        known.remove(&points);
+        if known.len() == KNOWN_MAX {
+            known.pop_first();
+        }
+        known.extend(past.map(|past| (points, past)));
+    }
+
     fn is_avoided(&self, points: Digest) -> bool {
-        let mut failed = lock(&self.failed);
-        failed.retain(|_, at| at.elapsed() < AVOIDED_FOR);
-        failed.contains_key(&points)
+        let Some(Past::Failed(at, before)) = self.past(points) else { return false };
+        at.elapsed() < AVOIDED_FOR * (1 << before.min(DOUBLINGS_MAX))
     }
 }
 
@@ -85,15 +109,33 @@ impl Groth16Prover {
             return self.prove(request, original, started);
         }
         let prepared = CircuitDef { points: Some(named(points)), ..original };
+        let past = self.points.past(points);
         let cause = match self.prove(request, prepared, started) {
-            Err(cause) if FAILURES_OF_POINTS.contains(&cause.kind) => cause,
-            result => return result,
+            Ok(made) => {
+                self.points.note(points, Some(Past::Proven));
+                return Ok(made);
+            }
+            Err(cause) => cause,
         };
-        let made = self.prove(request, original, started)?;
-        let (circuit, cause) = (&request.circuit, cause.message());
-        tracing::warn!(%circuit, %points, cause, "proves with the original key for a while");
-        lock(&self.points.failed).insert(points, Instant::now());
-        Ok(made)
+        // Otherwise each wrong witness would load the original key.
+        let is_of_witness =
+            cause.kind == FailureKind::WitnessOrKeyWrong && past == Some(Past::Proven);
+        if is_of_witness || !FAILURES_OF_POINTS.contains(&cause.kind) {
+            return Err(cause);
+        }
+        let before =
+            if let Some(Past::Failed(_, before)) = past { before.saturating_add(1) } else { 0 };
+        // Tasks that begin meanwhile must not evict the original key again.
+        self.points.note(points, Some(Past::Failed(Instant::now(), before)));
+        let made = self.prove(request, original, started);
+        let (circuit, message) = (&request.circuit, cause.message());
+        match &made {
+            Err(again) if again.kind == cause.kind => self.points.note(points, past),
+            _ => {
+                tracing::warn!(%circuit, %points, cause = message, "proves with the original key for a while")
+            }
+        }
+        made
     }
 
     /// Computes the points of a key. This takes none of the proofs' threads, and blocks.
@@ -175,10 +217,14 @@ mod tests {
             let prove =
                 |points, witness| prover.make_with_points(&request(&job, witness), points, &|| {});
             let sound = stored(&prover, &points);
-            prove(sound, "circuit.wtns").unwrap();
             let kind = prove(sound, "bad.wtns").unwrap_err().kind;
             assert_eq!(kind, prover.make(&request(&job, "bad.wtns")).unwrap_err().kind);
             assert!(!prover.points.is_avoided(sound), "a wrong witness is not their fault");
+            prove(sound, "circuit.wtns").unwrap();
+            let proofs = std::cell::Cell::new(0);
+            let count = || proofs.set(proofs.get() + 1);
+            let failure = prover.make_with_points(&request(&job, "bad.wtns"), sound, &count);
+            assert_eq!((failure.unwrap_err().kind, proofs.get()), (kind, 1), "no second key");
 
             points[32..32 + 64 * 100].rotate_left(64);
             for wrong in [Digest([1; 32]), stored(&prover, b"no points"), stored(&prover, &points)]
