@@ -255,8 +255,8 @@ fn squared_again(wires: u32) -> Witness {
 #[test]
 fn the_estimate_for_a_large_key_is_close_above_the_peak_of_its_load_and_a_proof() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
-    // From this size on, the phases of a proof run one after the other.
-    let wires = 70_000;
+    // In a domain of 2^17, the phases of a proof run one after the other.
+    let wires = 131_000;
     let ([r1cs, mut key], witness) = (squares(wires), squared_again(wires));
     let (r1cs, pool) = (R1cs::read(r1cs).unwrap(), ThreadPoolBuilder::new().num_threads(1));
     let mut key = Zkey::open(&mut key).unwrap();

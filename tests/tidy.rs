@@ -11,13 +11,13 @@ use std::path::{Path, PathBuf};
 /// which all come before it.
 const LAYERS: &[(&str, &[&str])] = &[
     ("planted", &[]),
-    ("telemetry", &[]),
+    ("allocator", &[]),
+    ("telemetry", &["allocator"]),
     ("strangers", &[]),
     ("net", &[]),
     ("tls", &["net"]),
     ("client", &["net", "tls"]),
     ("ledger", &["planted"]),
-    ("allocator", &[]),
     ("proof", &["planted", "allocator"]),
     ("codec", &[]),
     ("sealing", &["ledger", "proof", "codec", "tls"]),
@@ -93,6 +93,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     (
         "node",
         &[
+            "allocator",
             "telemetry",
             "net",
             "ledger",

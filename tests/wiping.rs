@@ -298,4 +298,12 @@ fn the_programs_large_blocks_never_overlap_and_are_reused_only_as_zeros() {
         }
     }
     assert!(reused > 20, "{reused}");
+    let resident = || {
+        let sizes = std::fs::read_to_string("/proc/self/statm").unwrap();
+        sizes.split(' ').nth(1).unwrap().parse::<u64>().unwrap()
+    };
+    allocator::release_unneeded();
+    let with_spares = resident();
+    allocator::release_unneeded();
+    assert!(resident() < with_spares, "the spares of {with_spares} pages have stayed");
 }

@@ -3,8 +3,11 @@
 //! In mimalloc, the gaps between the prover's buffers add half to its peak memory. Returning each
 //! buffer to the system costs a tenth of a proof on a virtual machine, whose host takes free pages
 //! back. So a freed block is wiped and kept as a *spare*. A request that fits no spare first unmaps
-//! as many spare bytes as it needs, so spares never raise the peak. The system counts them as
-//! available, and takes them when it runs short.
+//! as many spare bytes as it needs, so large blocks and spares together stay within the peak of the
+//! large blocks.
+//!
+//! Spares are not marked with `MADV_FREE`. The system would count them as available even after they
+//! are in use again.
 
 // Needed to map memory, and to wipe it.
 #![allow(unsafe_code)]
@@ -13,6 +16,7 @@ use rustix::mm::{self, MapFlags, ProtFlags};
 use std::alloc::Layout;
 use std::ops::Range;
 use std::ptr::{null_mut, with_exposed_provenance_mut};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 
 /// Blocks are whole huge pages, because an MSM reads its points in random order.
@@ -22,6 +26,8 @@ const PAGE: usize = 4 << 10;
 
 /// Addresses of mapped zeros that nothing uses. No two ranges touch, and unused ones are empty.
 static SPARES: Mutex<[Range<usize>; 32]> = Mutex::new([const { 0..0 }; 32]);
+/// The fewest spare bytes that there were since [`release_unneeded`].
+static FEWEST: AtomicUsize = AtomicUsize::new(0);
 
 #[inline]
 pub(super) const fn takes(layout: Layout) -> bool {
@@ -34,8 +40,10 @@ pub(super) fn zeros(size: usize) -> *mut u8 {
     let mut spares = SPARES.lock().unwrap_or_else(PoisonError::into_inner);
     let fitting = spares.iter_mut().filter(|spare| spare.len() >= size);
     if let Some(spare) = fitting.min_by_key(|spare| spare.len()) {
+        let start = spare.start;
         spare.start += size;
-        return with_exposed_provenance_mut(spare.start - size);
+        FEWEST.fetch_min(bytes_of(&*spares), Ordering::Relaxed);
+        return with_exposed_provenance_mut(start);
     }
     drop(spares);
     release(size);
@@ -45,13 +53,26 @@ pub(super) fn zeros(size: usize) -> *mut u8 {
 /// Unmaps up to so many bytes of the spares, in whole huge pages.
 pub(super) fn release(bytes: usize) {
     let mut owed = bytes / HUGE_PAGE * HUGE_PAGE;
-    for spare in SPARES.lock().unwrap_or_else(PoisonError::into_inner).iter_mut() {
+    let mut spares = SPARES.lock().unwrap_or_else(PoisonError::into_inner);
+    for spare in spares.iter_mut() {
         let taken = spare.len().min(owed);
         // SAFETY: nothing uses a spare, and this part of it is forgotten next.
         unsafe { unmap(spare.start..spare.start + taken) };
         spare.start += taken;
         owed -= taken;
     }
+    FEWEST.fetch_min(bytes_of(&*spares), Ordering::Relaxed);
+}
+
+/// Unmaps as many bytes as were spare all the time since the last call.
+pub(super) fn release_unneeded() {
+    release(FEWEST.load(Ordering::Relaxed));
+    let spares = SPARES.lock().unwrap_or_else(PoisonError::into_inner);
+    FEWEST.store(bytes_of(&*spares), Ordering::Relaxed);
+}
+
+fn bytes_of(spares: &[Range<usize>]) -> usize {
+    spares.iter().map(Range::len).sum()
 }
 
 /// # Safety
@@ -68,11 +89,6 @@ pub(super) unsafe fn wipe_and_free(pointer: *mut u8, size: usize) {
         page.fill(0);
     }
     let (start, size) = (pointer.expose_provenance(), size.next_multiple_of(HUGE_PAGE));
-    // SAFETY: the system may replace these zeros by others, until they are written to.
-    if unsafe { mm::madvise(pointer.cast(), size, mm::Advice::LinuxFree) }.is_err() {
-        // SAFETY: the caller gives up the block.
-        return unsafe { unmap(start..start + size) };
-    }
     let (mut spares, mut freed) =
         (SPARES.lock().unwrap_or_else(PoisonError::into_inner), start..start + size);
     for spare in spares.iter_mut().filter(|spare| spare.start < spare.end) {

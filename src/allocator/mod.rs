@@ -14,12 +14,19 @@ use std::sync::atomic::{Ordering, compiler_fence};
 /// Only the program `zkpnet` installs this.
 pub struct WipingAllocator;
 
-/// Returns unused memory to the system, before so many bytes are mapped without this allocator.
+/// Returns unused memory to the system, up to so many bytes. Call it before memory is mapped
+/// without this allocator, and before free memory is measured.
 pub(crate) fn make_way_for(bytes: u64) {
     #[cfg(target_os = "linux")]
     mapped::release(usize::try_from(bytes).unwrap_or(usize::MAX));
     #[cfg(not(target_os = "linux"))]
     let _ = bytes;
+}
+
+/// Returns the memory to the system that was not needed since the last call.
+pub fn release_unneeded() {
+    #[cfg(target_os = "linux")]
+    mapped::release_unneeded();
 }
 
 // SAFETY: every call is forwarded with the caller's own guarantees, and the layout alone decides

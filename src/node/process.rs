@@ -29,6 +29,8 @@ const THREADS_LIMIT: Duration = Duration::from_secs(2);
 /// A node hangs when one of its parts makes no progress for this long. A client's proposal has
 /// timed out by then.
 const HANG_AFTER: Duration = Duration::from_secs(10);
+/// Freed buffers wait at least this long for the next proof.
+const SPARE_MEMORY_TIME: Duration = Duration::from_secs(60);
 
 pub(super) trait RunningNode {
     /// Waits until the node cannot continue, and returns the reason.
@@ -85,6 +87,12 @@ pub(super) fn within_system<T>(
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     let runtime =
         runtime.enable_all().on_thread_park(wipe_stack).build().context("cannot start tokio")?;
+    runtime.spawn(async {
+        loop {
+            tokio::time::sleep(SPARE_MEMORY_TIME).await;
+            drop(tokio::task::spawn_blocking(crate::allocator::release_unneeded).await);
+        }
+    });
     let runtime = Arc::new(runtime);
     let result = actix_rt::System::with_tokio_rt(|| Arc::clone(&runtime)).block_on(future);
     if let Some(runtime) = Arc::into_inner(runtime) {

@@ -230,6 +230,8 @@ pub struct Memory {
 /// Returns the memory that this process can use, or `None` on systems other than Linux. Blocks.
 #[must_use]
 pub fn memory() -> Option<Memory> {
+    // The system counts the allocator's spare blocks as used.
+    crate::allocator::make_way_for(u64::MAX);
     Memory::below(Path::new("/"))
 }
 

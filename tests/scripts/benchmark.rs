@@ -90,7 +90,7 @@ fn generated_circuits_are_measured_and_their_results_can_be_shown_again() {
         make_key(&circuit.join("circuit.r1cs"), &circuit.join("circuit.r1cs.key"));
 
         let table = said_with(0, &measure());
-        assert!(!table.contains("witness.wtns"), "the witness was made again: {table}");
+        assert_eq!(table.matches("making ").count(), 1, "only the key is new: {table}");
         assert_eq!(figures(&table, "constraints"), [constraints]);
     }
 

@@ -284,7 +284,8 @@ impl<G: Groups, R: Reduction<Value = G::Value>> Key<G, R> {
 
     fn bound_with(&self, queries: &Queries<'_, G>) -> MemoryBound {
         let sums = [queries.a.bound(), queries.b.bound(), queries.c.bound()];
-        bound(self.reduction.sizes(), self.reduction.proof_bytes(), sums)
+        let phases = phases(self.reduction.sizes(), self.reduction.proof_bytes(), sums);
+        phases.into_iter().fold(MemoryBound::default(), MemoryBound::or)
     }
 
     /// Memory that the key takes, in bytes, including its tables.
@@ -299,16 +300,20 @@ impl<G: Groups, R: Reduction<Value = G::Value>> Key<G, R> {
     }
 }
 
-/// Upper bound of the memory of a proof, with its witness.
-pub(crate) fn bound(
+/// The memory of each phase of a proof, with its witness. No two of them run at the same time.
+pub(crate) fn phases(
     (wires, domain): (usize, usize),
     ProofBytes { transforms, scalars }: ProofBytes,
     [a, b, c]: [MemoryBound; 3],
-) -> MemoryBound {
+) -> [MemoryBound; 4] {
     let bytes = |whole: u64| MemoryBound { whole, each_thread: 0 };
-    let of_c = bytes(transforms).or(bytes(scalars) + c);
-    let sums = if domain > OVERLAPPING_DOMAIN_MAX { of_c.or(a).or(b) } else { of_c + a + b };
-    bytes(32 * wires as u64) + sums
+    let (none, c) = (bytes(0), bytes(scalars) + c);
+    let phases = if domain > OVERLAPPING_DOMAIN_MAX {
+        [bytes(transforms), c, b, a]
+    } else {
+        [bytes(transforms).or(c) + b + a, none, none, none]
+    };
+    phases.map(|phase| bytes(32 * wires as u64) + phase)
 }
 
 fn check(stop: &Stop) -> Result<(), Failure> {

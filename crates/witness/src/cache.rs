@@ -58,15 +58,19 @@ impl CodeCache {
     /// read and write.
     ///
     /// # Errors
-    /// Fails if the folder cannot be written.
+    /// Fails if the folder cannot be written, or if others can write it.
     #[cfg(unix)]
     pub fn open(folder: &Path, bytes_max: u64, random: [u8; 32]) -> io::Result<Self> {
         DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
         let mut cache = Self { folder: folder.to_owned(), bytes_max, secret: random };
         // The owner of a new file is the user that counts.
         let draft = cache.draft(blake3::hash(&random), [&random, &[]])?;
-        let own = own_secret(&folder.join(SECRET), fs::metadata(&draft)?.uid());
-        match own {
+        let (user, facts) = (fs::metadata(&draft)?.uid(), fs::symlink_metadata(folder)?);
+        if !facts.is_dir() || facts.uid() != user || facts.mode() & 0o022 != 0 {
+            fs::remove_file(draft)?;
+            return Err(io::Error::other("it is a link, or others can write it"));
+        }
+        match own_secret(&folder.join(SECRET), user) {
             Some(secret) => {
                 cache.secret = secret;
                 fs::remove_file(draft)?;
@@ -86,7 +90,7 @@ impl CodeCache {
 
     /// `None` if there is no authentic entry.
     pub(crate) fn load(&self, engine: &Engine, name: Name) -> Option<Module> {
-        let file = File::open(self.path(name)).ok()?;
+        let file = regular_file(&self.path(name))?;
         let bytes = file.metadata().ok()?.len().min(self.bytes_max);
         let mut entry = Vec::with_capacity(usize::try_from(bytes).ok()?);
         (&file).take(bytes).read_to_end(&mut entry).ok()?;
@@ -135,9 +139,12 @@ impl CodeCache {
         written.inspect_err(|_| drop(fs::remove_file(&path))).map(|()| path)
     }
 
-    /// Deletes the oldest files, until there is room for this many bytes.
+    /// Deletes the oldest entries and drafts, until there is room for this many bytes.
     fn make_room(&self, wanted: u64) -> io::Result<()> {
-        let entries = fs::read_dir(&self.folder)?.flatten().filter(|it| it.file_name() != SECRET);
+        let is_own = |path: PathBuf| {
+            path.file_stem().is_some_and(|it| blake3::Hash::from_hex(it.as_encoded_bytes()).is_ok())
+        };
+        let entries = fs::read_dir(&self.folder)?.flatten().filter(|it| is_own(it.path()));
         let mut files: Vec<_> = entries
             .filter_map(|entry| {
                 let facts = entry.metadata().ok()?;
@@ -166,9 +173,15 @@ impl std::fmt::Debug for CodeCache {
 /// `None` if the file is missing or damaged, or if others could know its content.
 #[cfg(unix)]
 fn own_secret(path: &Path, user: u32) -> Option<[u8; 32]> {
-    let (mut file, mut secret) = (File::open(path).ok()?, [0; 32]);
+    let (mut file, mut secret) = (regular_file(path)?, [0; 32]);
     let facts = file.metadata().ok()?;
     file.read_exact(&mut secret).ok()?;
     // A crash can leave zeros in a file that was not synced.
-    (facts.uid() == user && facts.mode() & 0o077 == 0 && secret != [0; 32]).then_some(secret)
+    let is_whole = facts.len() == 32 && secret != [0; 32];
+    (is_whole && facts.uid() == user && facts.mode() & 0o077 == 0).then_some(secret)
+}
+
+/// A link could lead to a file with known content, and opening a pipe would block.
+fn regular_file(path: &Path) -> Option<File> {
+    fs::symlink_metadata(path).ok()?.is_file().then(|| File::open(path).ok())?
 }

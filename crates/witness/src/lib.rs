@@ -239,7 +239,7 @@ impl Generator {
         self.wires
     }
 
-    /// The memory with which each run begins, in bytes. circom's modules take no more.
+    /// The memory with which each run begins, in bytes. It may grow up to its limit.
     #[must_use]
     pub fn memory_bytes(&self) -> u64 {
         let memory = self.module.get_export("memory");
@@ -403,9 +403,10 @@ fn compile_within(
             if let Some(module) = entry.as_ref().and_then(|(it, name)| it.load(&engine, *name)) {
                 return Ok(module);
             }
-            let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
+            let turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
             wasmtime::ensure!(waiting.upgrade().is_some(), "the caller has left");
             let module = Module::from_binary(&engine, &accelerated)?;
+            drop(turn);
             // Without an entry, the next start compiles the module again.
             drop(entry.map(|(cache, name)| cache.store(name, &module)));
             Ok(module)

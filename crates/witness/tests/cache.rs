@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used)]
 
 use std::fs::{self, File, Permissions};
-use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -40,6 +40,7 @@ fn compiles(folder: &Path, entry: &Path, random: u8) -> bool {
 /// A cache with the first circuit, and its entry.
 fn filled(random: u8) -> (tempfile::TempDir, PathBuf) {
     let folder = tempfile::tempdir().unwrap();
+    fs::set_permissions(folder.path(), Permissions::from_mode(0o700)).unwrap();
     run(folder.path(), u64::MAX, random, CIRCUITS[0]);
     let [entry] = entries(folder.path()).try_into().unwrap();
     (folder, entry)
@@ -84,4 +85,18 @@ fn the_cache_stays_within_its_size() {
     assert!(!entry.exists() && entries(folder.path()).len() == 1);
     run(folder.path(), 100, 3, CIRCUITS[0]);
     assert_eq!(entries(folder.path()), [] as [PathBuf; 0]);
+}
+
+#[test]
+fn a_folder_that_others_can_write_is_refused_and_a_linked_secret_is_replaced() {
+    let ((folder, entry), other) = (filled(1), tempfile::tempdir().unwrap());
+    let (secret, moved) = (folder.path().join("secret"), other.path().join("moved"));
+    fs::rename(&secret, &moved).unwrap();
+    symlink(&moved, &secret).unwrap();
+    assert!(compiles(folder.path(), &entry, 2));
+    symlink(folder.path(), other.path().join("link")).unwrap();
+    assert!(CodeCache::open(&other.path().join("link"), 0, [3; 32]).is_err());
+    fs::set_permissions(folder.path(), Permissions::from_mode(0o770)).unwrap();
+    assert!(CodeCache::open(folder.path(), 0, [3; 32]).is_err());
+    assert_eq!(entries(folder.path()), [entry]);
 }

@@ -24,6 +24,7 @@ fn sample(spec: &KeySpec) -> &'static str {
         "log.level" => "trace",
         "tasks.max_attempts" => "7",
         "log.format" => "json",
+        "prover.instructions" => "avx2",
         "prover.preload" => "merkle-poseidon-8,merkle-poseidon-32",
         // `tls_enabled: true` would need further keys.
         "raft.bootstrap" => "false",

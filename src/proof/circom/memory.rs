@@ -18,8 +18,8 @@ const MADE_KEY_SIZE_MAX: usize = 1 << 22;
 const THREADS_ASSUMED: usize = 4;
 /// What a worker takes without any circuit. A small circuit fits into any worker that runs, so it
 /// is charged only a share.
-const PROCESS_BYTES: u64 = 32 << 20;
-const PROCESS_SHARE_ONE_IN: u64 = 8;
+const PROCESS_BYTES: u64 = 56 << 20;
+const PROCESS_SHARE_ONE_IN: u64 = 3;
 /// Compiled code for each byte of a generator.
 const CODE_PER_BYTE: u64 = 3;
 /// A generator's memory is declared within this many bytes of its file.
@@ -96,8 +96,8 @@ fn with_rest(of_key: u64, header: &ZkeyHeader, sources: &Sources) -> Result<u64,
     Ok(of_key.saturating_add(code + of_task + of_process))
 }
 
-/// The memory of a generator's code, and that of one run. circom's modules never grow theirs. Those
-/// that cannot be read here are refused when they are compiled.
+/// The memory of a generator's code, and that of one run. circom declares room for all signals, so
+/// growth is not counted. A module that cannot be read here is refused when it is compiled.
 fn of_generator(path: &Path) -> Result<(u64, u64), Refusal> {
     let (file, mut head) = (open("wasm", path)?, Vec::new());
     let read = (&file).take(HEAD_BYTES).read_to_end(&mut head).and_then(|_| file.metadata());

@@ -16,6 +16,8 @@ use crate::prover;
 
 /// Terms for each constraint, in all matrices together. A guess that is high for most circuits.
 const TERMS: u64 = 16;
+/// Distinct coefficients. Counting them would mean reading all.
+const COEFFICIENTS: u64 = 1 << 16;
 
 /// What decides the memory of a key.
 struct Counts {
@@ -37,7 +39,9 @@ pub fn memory_to_prove(header: &ZkeyHeader, threads: usize) -> u64 {
 }
 
 /// As [`memory_to_prove`], from the points and terms that the key really has. This reads about a
-/// third of the key. `r1cs` is the header of the constraints, if the prover gets them.
+/// quarter of the key, and assumes that few coefficients differ.
+///
+/// `r1cs` is the header of the constraints, if the prover gets them.
 ///
 /// # Errors
 /// Fails if the key cannot be read, or if its prepared parts are damaged.
@@ -93,11 +97,19 @@ impl Counts {
         let (of_b, b) = Bases::<E::Second>::sizes(in_b, Instructions::Best);
         let (of_c, c) = Bases::<E::First>::sizes(in_c + for_h, Instructions::Best);
         let matrices = 3 * 4 * domain as u64 + size_of::<Term>() as u64 * self.terms;
+        let coefficients = 32 * self.terms.min(COEFFICIENTS);
         let lists = 4 * (in_a + in_b + in_c + for_h) as u64;
         let tables = Domain::<E::Value>::TABLE_BYTES * domain as u64;
-        let proof =
-            prover::bound((wires, domain), proof_bytes::<E>(domain, self.of_rows), [a, b, c]);
+        let phases =
+            prover::phases((wires, domain), proof_bytes::<E>(domain, self.of_rows), [a, b, c]);
+        let proof = phases.map(|phase| phase.on(threads)).into_iter();
         // While the key is loaded, the matrices are in memory once more, in vectors that grow.
-        of_a + of_b + of_c + matrices + lists + tables + proof.on(threads).max(2 * matrices)
+        of_a + of_b
+            + of_c
+            + matrices
+            + coefficients
+            + lists
+            + tables
+            + proof.fold(2 * matrices, u64::max)
     }
 }

@@ -14,12 +14,15 @@ use crate::wiped::Wiped;
 
 /// Enough for several vectors in a batch.
 const POINTS: usize = 48;
-/// Enough for every kind of layer of an NTT.
-const ROWS: usize = 256;
+/// Enough for four layers above the leaves of an NTT, whose bounds differ.
+const ROWS: usize = 1024;
 
+/// Without a thread for the check, the kernels are trusted.
 pub(super) fn passes(instructions: Instructions) -> bool {
-    instructions == Instructions::Portable
-        || passes_on::<Bn254>(instructions) && passes_on::<Bls12_381>(instructions)
+    let check = || passes_on::<Bn254>(instructions) && passes_on::<Bls12_381>(instructions);
+    // Outside of a pool, the check would start the global one before the program has configured it.
+    let pool = || rayon::ThreadPoolBuilder::new().num_threads(1).build();
+    instructions == Instructions::Portable || pool().map_or(true, |pool| pool.install(check))
 }
 
 fn passes_on<G: Groups>(instructions: Instructions) -> bool {
@@ -51,7 +54,8 @@ fn transforms_agree<F: Scalar>(instructions: Instructions) -> bool {
     };
     let transformed = |instructions| {
         let domain = Domain::<F>::for_rows(ROWS, instructions)?;
-        Some(domain.on_odd_roots([values(F::psi(3)), values(F::psi(4))]).to_vec())
+        let factors = [values(F::psi(3)), values(F::psi(4))];
+        Some([domain.on_odd_roots(factors.clone()).to_vec(), domain.on_own_roots(factors).to_vec()])
     };
     transformed(instructions) == transformed(Instructions::Portable)
 }

@@ -103,20 +103,23 @@ impl<C: Endomorphic, A: Adder<C>> Tables<C, A> {
         Self { bound: plain.bound_of_multiply(), ..plain }
     }
 
-    /// The most that [`Self::bytes`] and [`Self::bound`] will give for up to `len` bases without
-    /// further tables.
+    /// The most that [`Self::bytes`] will give for up to `len` bases without further tables, and
+    /// the memory of a multiplication. For many bases, that is for scalars of full length:
+    /// [`Self::bound`] adds the worst of all lengths, which no scalars need at once.
     pub(super) fn sizes(adder: A, len: usize) -> (u64, MemoryBound) {
-        // Fewer bases can take more, because they have images and only one pass.
-        let [all, few] = [len, len.min(IMAGED_BASES_MAX)].map(|len| Self::exact_sizes(adder, len));
-        (all.0.max(few.0), all.1.or(few.1))
-    }
-
-    fn exact_sizes(adder: A, len: usize) -> (u64, MemoryBound) {
+        // Fewer bases can take more, because they have images.
+        let [all, few] = [len, len.min(IMAGED_BASES_MAX)]
+            .map(|len| len * imaged_parts::<C>(len).count() as usize * size_of::<A::Point>());
         let (points, infinite) = (Vec::new(), Vec::new());
         let bound = MemoryBound::default();
         let tables = Self { adder, points, bases: len, infinite, layout: None, bound };
-        let points = len * imaged_parts::<C>(len).count() as usize;
-        ((points * size_of::<A::Point>()) as u64, tables.bound_of_multiply())
+        let bound = if tables.has_passes() {
+            let layout = tables.plan(&Lengths::full(len)).0.of_windows(WINDOWS_AT_ONCE);
+            tables.bound_of_pass(&layout, [layout].into_iter())
+        } else {
+            tables.bound_of_multiply()
+        };
+        (all.max(few) as u64, bound)
     }
 
     /// Makes as many tables as fit into `bytes_max`. Returns `None` if they would save next to
@@ -215,18 +218,19 @@ impl<C: Endomorphic, A: Adder<C>> Tables<C, A> {
 
     fn bound_of_multiply(&self) -> MemoryBound {
         let (layout, _) = self.plan(&Lengths::full(self.bases));
+        let layouts = || Lengths::uniforms(self.bases).map(|lengths| self.plan(&lengths).0);
         if !self.has_passes() {
-            return self.bound_of_pass(&layout);
+            return self.bound_of_pass(&layout, layouts());
         }
         // Shorter scalars may have wider digits, and so more buckets in a pass.
-        let layouts = Lengths::uniforms(self.bases).map(|lengths| self.plan(&lengths).0);
-        let widest = layouts.max_by_key(|layout| layout.digit_bits).unwrap_or(layout);
-        let pass = self.bound_of_pass(&widest.of_windows(WINDOWS_AT_ONCE));
+        let widest = layouts().max_by_key(|layout| layout.digit_bits).unwrap_or(layout);
+        let pass = self.bound_of_pass(&widest.of_windows(WINDOWS_AT_ONCE), layouts());
         let more = pass.whole / u64::from(WINDOWS_AT_ONCE * THREADS_PER_WINDOW);
         pass + MemoryBound { whole: 0, each_thread: more }
     }
 
-    fn bound_of_pass(&self, layout: &Layout) -> MemoryBound {
+    /// A thread may have to sum the buckets of any of the `others`.
+    fn bound_of_pass(&self, layout: &Layout, others: impl Iterator<Item = Layout>) -> MemoryBound {
         let operands = self.bases * layout.digits();
         let parts = operands / TASK_OPERANDS + 1;
         let of_part =
@@ -249,8 +253,7 @@ impl<C: Endomorphic, A: Adder<C>> Tables<C, A> {
         // Shorter scalars may have wider digits and therefore larger sets of buckets. A task takes
         // whole sets. The buckets of all sets then take fewer bytes than the digits of long
         // scalars, which are counted here.
-        let widest =
-            Lengths::uniforms(self.bases).map(|lengths| each_thread(&self.plan(&lengths).0)).max();
+        let widest = others.map(|layout| each_thread(&layout)).max();
         let each_thread = widest.unwrap_or_else(|| each_thread(layout));
         buckets::sort_bound(layout, self.bases) + MemoryBound { whole: buckets as u64, each_thread }
     }

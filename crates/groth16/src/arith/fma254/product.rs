@@ -75,8 +75,7 @@ fn finish(out: &mut MaybeUninit<Lanes>, sums: [[__m256i; LIMBS]; 2]) {
 // The compiler ignores `inline(never)` if the caller is compiled for other instructions. So each
 // function with assembly has a wrapper that is compiled for the same ones.
 
-/// Writes `a · b / 2^255`. The limbs of one factor may be below 2^51, and those of the other at
-/// most 2^51.
+/// Writes `a · b / 2^255`. The limbs of both factors are at most 2^51.
 ///
 /// # Safety
 /// `out` must be valid for writes, and `a` for reads. They may be the same.
