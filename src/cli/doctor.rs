@@ -585,7 +585,9 @@ fn check_workers(workers: &[Value], report: &mut Report) {
     }
     for worker in paused {
         let (cause, advice) = match worker["paused"]["reason"] == "given_back" {
-            true => ("it returns its tasks", "its log says why; check the space on its disk"),
+            true => {
+                ("it returns its tasks", "its log says why; check its free disk space and memory")
+            }
             false => (
                 "its attempts fail",
                 "`zkpnet worker list` shows the cause, and docs/troubleshooting.md explains it",

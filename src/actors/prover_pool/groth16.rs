@@ -13,7 +13,7 @@ use super::{Made, ProofMaker, Prove, circuit_label, record_phases};
 use crate::actors::key_keeper::KeygenExecutor;
 use crate::common::lock;
 use crate::ledger::{CircuitId, Digest, FailureCause, FailureKind};
-use crate::proof::circom::{CircomError, Refusal};
+use crate::proof::circom::{CircomError, Refusal, memory_beyond_process};
 use crate::proof::circuit::{
     CircuitDef, LoadedCircuit, NamedFiles, Proof, ProofError, WitnessSource, input_bytes,
 };
@@ -221,15 +221,16 @@ impl Groth16Prover {
     /// Reserves free memory for a load. If too little is free, idle circuits leave the memory, and
     /// then a preparation.
     fn reserve(&self, ticket: &Ticket, bytes: u64, stop: &Stop) -> Result<(), FailureCause> {
-        let lacking = |free_bytes: u64| {
+        let lacking = |bytes: u64, free_bytes: u64| {
             let (needed, free) = (bytes.div_ceil(1 << 20), free_bytes >> 20);
             unavailable(format!(
                 "the circuit needs {needed} MiB of memory, and this worker has {free} MiB for it"
             ))
         };
         if bytes > self.circuit_bytes_max {
-            return Err(lacking(self.circuit_bytes_max));
+            return Err(lacking(bytes, self.circuit_bytes_max));
         }
+        let bytes = memory_beyond_process(bytes);
         loop {
             let free_bytes = memory().map_or(u64::MAX, |memory| memory.free_bytes);
             let free_bytes = free_bytes.saturating_sub(self.points.reserved_bytes());
@@ -237,7 +238,7 @@ impl Groth16Prover {
                 Room::Reserved => return Ok(()),
                 Room::Changed(evicted) => drop(evicted),
                 Room::Lacking if self.points.yield_memory() => {}
-                Room::Lacking => return Err(lacking(free_bytes)),
+                Room::Lacking => return Err(lacking(bytes, free_bytes)),
             }
         }
     }

@@ -87,13 +87,18 @@ pub(super) fn memory_without_key(r1cs: &R1csHeader, sources: &Sources) -> Result
     with_rest(memory_to_prove(&header, THREADS_ASSUMED), &header, sources)
 }
 
+/// The part of an estimate that a running worker does not have yet.
+pub(crate) fn memory_beyond_process(estimate: u64) -> u64 {
+    estimate - PROCESS_BYTES.min(estimate / (PROCESS_SHARE_ONE_IN + 1))
+}
+
 fn with_rest(of_key: u64, header: &ZkeyHeader, sources: &Sources) -> Result<u64, Refusal> {
     let (code, run) = sources.wasm.as_deref().map_or(Ok((0, 0)), of_generator)?;
     let beyond_proof = run.saturating_sub(PROOF_BYTES_PER_ROW * u64::from(header.domain));
     // A task either runs the generator, or brings a witness as large as the one that it becomes.
     let of_task = beyond_proof.max(32 * u64::from(header.wires));
-    let of_process = PROCESS_BYTES.min(of_key / PROCESS_SHARE_ONE_IN);
-    Ok(of_key.saturating_add(code + of_task + of_process))
+    let bytes = of_key.saturating_add(code + of_task);
+    Ok(bytes.saturating_add(PROCESS_BYTES.min(bytes / PROCESS_SHARE_ONE_IN)))
 }
 
 /// The memory of a generator's code, and that of one run. circom declares room for all signals, so
@@ -123,10 +128,20 @@ mod tests {
         let sources = Sources { wasm: Some(file.path().into()), ..Sources::default() };
         let more_with = |module: &[u8]| {
             std::fs::write(&file, module).unwrap();
-            (memory_of_files(&sources, &key, None).unwrap() - memory_of_key(&key).unwrap()) >> 20
+            let [with, without] =
+                [memory_of_files(&sources, &key, None).unwrap(), memory_of_key(&key).unwrap()];
+            (memory_beyond_process(with) - memory_beyond_process(without)) >> 20
         };
         // One memory of 8,192 pages. The key's own proof reuses a little of it.
         assert_eq!(more_with(b"\0asm\x01\0\0\0\x05\x04\x01\0\x80\x40"), 511);
         assert_eq!(more_with(b"no module"), 0);
+    }
+
+    #[test]
+    fn a_worker_whose_limit_is_the_estimate_has_room_beside_its_own_process() {
+        // An idle worker takes 30 MiB.
+        for estimate in [191 << 20, 8 << 30] {
+            assert!(memory_beyond_process(estimate) + (40 << 20) < estimate);
+        }
     }
 }

@@ -24,7 +24,7 @@ pub(crate) use self::files::{Refusal, Sources};
 pub(crate) use self::inspection::{Inspection, inspect};
 pub(crate) use self::keys::{check_key_secret, require_memory_to_check};
 pub use self::keys::{make_key, verifier_of_key, verify_ceremony};
-pub(crate) use self::memory::memory_of_files;
+pub(crate) use self::memory::{memory_beyond_process, memory_of_files};
 pub use self::memory::{memory_of_circuit, memory_of_key};
 pub(crate) use self::points::{
     POINTS_HEAD, check_points, make_points, points_cost, require_memory_to_check_points,

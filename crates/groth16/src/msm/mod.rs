@@ -210,7 +210,7 @@ impl<C: MsmCurve> Bases<C> {
         self.plain.base(number)
     }
 
-    /// The most bytes that up to `len` points take with their images, and a multiplication's memory.
+    /// The most bytes that up to `len` points take with their images, and those of a sum.
     pub(crate) fn sizes(len: usize, instructions: Instructions) -> (u64, MemoryBound) {
         C::with_adder(instructions, Sizes(len))
     }

@@ -126,7 +126,7 @@ fn paused(Condition { view, pauses, .. }: &Condition) -> Option<Finding> {
         _ => format!("{paused} of {active} workers are"),
     };
     let cause = match (pauses.has_returned, pauses.has_failed) {
-        (true, false) => "returning tasks, as with a full disk",
+        (true, false) => "returning tasks, as with a full disk or too little memory",
         (true, true) => "failing or returning tasks",
         (false, _) => "failed attempts",
     };
