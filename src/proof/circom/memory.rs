@@ -16,10 +16,10 @@ use crate::proof::groth16::circom::{memory_to_prove, memory_to_prove_with};
 const MADE_KEY_SIZE_MAX: usize = 1 << 22;
 /// The threads for which a worker's memory is estimated.
 const THREADS_ASSUMED: usize = 4;
-/// What a worker takes without any circuit. A small circuit fits into any worker that runs, so it
-/// is charged only a share.
-const PROCESS_BYTES: u64 = 56 << 20;
-const PROCESS_SHARE_ONE_IN: u64 = 3;
+/// What a worker takes for itself: its code, its threads, and the gaps between blocks. A small
+/// circuit fits into any worker that runs, so it is charged only a share.
+const PROCESS_BYTES: u64 = 72 << 20;
+const PROCESS_SHARE_ONE_IN: u64 = 2;
 /// Compiled code for each byte of a generator.
 const CODE_PER_BYTE: u64 = 3;
 /// A generator's memory is declared within this many bytes of its file.
