@@ -20,6 +20,8 @@ const THREADS_ASSUMED: usize = 4;
 /// circuit fits into any worker that runs, so it is charged only a share.
 const PROCESS_BYTES: u64 = 72 << 20;
 const PROCESS_SHARE_ONE_IN: u64 = 2;
+/// For what the estimate leaves out, such as the rounding of large blocks.
+const MARGIN_ONE_IN: u64 = 20;
 /// Compiled code for each byte of a generator.
 const CODE_PER_BYTE: u64 = 3;
 /// A generator's memory is declared within this many bytes of its file.
@@ -98,6 +100,7 @@ fn with_rest(of_key: u64, header: &ZkeyHeader, sources: &Sources) -> Result<u64,
     // A task either runs the generator, or brings a witness as large as the one that it becomes.
     let of_task = beyond_proof.max(32 * u64::from(header.wires));
     let bytes = of_key.saturating_add(code + of_task);
+    let bytes = bytes.saturating_add(bytes / MARGIN_ONE_IN);
     Ok(bytes.saturating_add(PROCESS_BYTES.min(bytes / PROCESS_SHARE_ONE_IN)))
 }
 
@@ -132,8 +135,8 @@ mod tests {
                 [memory_of_files(&sources, &key, None).unwrap(), memory_of_key(&key).unwrap()];
             (memory_beyond_process(with) - memory_beyond_process(without)) >> 20
         };
-        // One memory of 8,192 pages. The key's own proof reuses a little of it.
-        assert_eq!(more_with(b"\0asm\x01\0\0\0\x05\x04\x01\0\x80\x40"), 511);
+        // One memory of 512 MiB, with the margin.
+        assert_eq!(more_with(b"\0asm\x01\0\0\0\x05\x04\x01\0\x80\x40"), 537);
         assert_eq!(more_with(b"no module"), 0);
     }
 
