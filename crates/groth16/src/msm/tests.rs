@@ -261,8 +261,10 @@ fn many_bases_are_summed_a_few_windows_at_a_time() {
 }
 
 #[test]
-fn the_sizes_for_more_bases_are_never_smaller() {
+fn more_bases_never_take_less_memory_although_fewer_have_images() {
     let sizes =
         [1 << 16, (1 << 16) + 1, 1 << 18].map(|it| Bases::<G2>::sizes(it, Instructions::Best));
-    assert!(sizes.is_sorted_by(|few, more| few.0 <= more.0 && more.1.covers(&sizes[0].1)));
+    assert!(sizes.is_sorted_by_key(|(points, _)| *points));
+    // Only sums that are both made in passes are comparable.
+    assert!(sizes[2].1.covers(&sizes[1].1));
 }
