@@ -31,6 +31,8 @@ pub struct Limits {
 
 pub(super) struct Admission {
     limits: Limits,
+    /// The memory that the machine has for proofs, whatever the limits say.
+    room_bytes: u64,
     granted: BTreeMap<TicketId, Grant>,
     /// The first one is next.
     waiting: VecDeque<Waiting>,
@@ -55,7 +57,12 @@ impl Admission {
     pub(super) fn new(limits: Limits) -> Self {
         let limits = Limits { threads: limits.threads.max(1), ..limits };
         let (granted, waiting, background) = Default::default();
-        Self { limits, granted, waiting, background }
+        Self { limits, room_bytes: u64::MAX, granted, waiting, background }
+    }
+
+    /// Tells how much memory is left beside the process and its keys. With none, proofs run alone.
+    pub(super) fn set_room(&mut self, bytes: u64) {
+        self.room_bytes = bytes.max(1);
     }
 
     /// Queues a proof. `reply` gets its number of threads when it is its turn.
@@ -107,7 +114,7 @@ impl Admission {
     /// `None` if no proof waits, or if the next one must wait on.
     fn grant_for_next(&self) -> Option<Grant> {
         let Waiting { bound, had_to_wait, .. } = self.waiting.front()?;
-        let bytes_max = self.limits.memory_bytes_max;
+        let bytes_max = self.limits.memory_bytes_max.min(self.room_bytes);
         let used = self.granted.values().map(|grant| grant.bytes).fold(0, u64::saturating_add);
         let (free_bytes, free_threads) = (bytes_max.saturating_sub(used), self.free_threads());
         let least = bound.on(1).min(bytes_max);
@@ -199,6 +206,17 @@ mod tests {
         assert_eq!(proofs.each_ref().map(got), [Some(4), None, None]);
         all.release(1);
         assert_eq!(proofs.each_ref().map(got), [None, Some(4), None]);
+    }
+
+    #[test]
+    fn proofs_that_fit_the_limit_but_not_the_machine_run_one_after_the_other() {
+        for room in [0, 30] {
+            let mut all = admission(4, 100);
+            all.set_room(room);
+            let proofs = [1, 2, 3].map(|ticket| ask(&mut all, ticket, 20));
+            all.release(1);
+            assert_eq!(proofs.each_ref().map(got), [Some(4), Some(4), None], "{room}");
+        }
     }
 
     #[test]

@@ -254,7 +254,7 @@ impl Cache {
         candidates.min_by_key(|(_, entry)| entry.used).map(|(def, _)| *def)
     }
 
-    fn bytes(&self) -> u64 {
+    pub(super) fn bytes(&self) -> u64 {
         self.entries.values().map(|entry| entry.key_bytes + entry.tables_bytes).sum()
     }
 

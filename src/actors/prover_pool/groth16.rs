@@ -63,10 +63,14 @@ impl Groth16Prover {
         }
     }
 
-    /// Sets the limits for all proofs together.
+    /// Sets the limits for all proofs together. The memory of the machine limits them, too.
     #[must_use]
     pub fn with_limits(self, limits: Limits) -> Self {
-        self.resources.configure(|state| state.admission = Admission::new(limits));
+        let size = memory().map_or(u64::MAX, |memory| memory.size_bytes);
+        self.resources.configure(|state| {
+            state.admission = Admission::new(limits);
+            state.machine_bytes = memory_beyond_process(size);
+        });
         Self { threads: Arc::new(Threads::new(limits.threads)), ..self }
     }
 

@@ -88,6 +88,8 @@ pub(super) struct State {
     mailbox: UnboundedReceiver<(TicketId, Request)>,
     pub(super) cache: Cache,
     pub(super) admission: Admission,
+    /// The memory that the machine or container has for keys and proofs.
+    pub(super) machine_bytes: u64,
     loads: BTreeMap<TicketId, Load>,
     /// Requests that wait for the end of a load.
     deferred: Vec<(TicketId, Request)>,
@@ -136,6 +138,7 @@ impl State {
         if let Some(input_bytes) = open.input_bytes {
             tables_bytes_max = self.cache.count_proof(ticket, &def, &mut evicted);
             let whole = bound.whole.saturating_add(input_bytes);
+            self.admission.set_room(self.machine_bytes.saturating_sub(self.cache.bytes()));
             self.admission.ask(ticket, MemoryBound { whole, ..bound }, admitted);
         }
         let _ =
@@ -195,8 +198,14 @@ impl Resources {
         let ((sender, mailbox), (published, held)) =
             (unbounded_channel(), watch::channel(Held::default()));
         let (cache, admission) = (Cache::new(published), Admission::new(limits));
-        let state =
-            State { mailbox, cache, admission, loads: BTreeMap::new(), deferred: Vec::new() };
+        let state = State {
+            mailbox,
+            cache,
+            admission,
+            machine_bytes: u64::MAX,
+            loads: BTreeMap::new(),
+            deferred: Vec::new(),
+        };
         let unowned = Mutex::new(Some(state));
         Self(Arc::new(Shared { mailbox: sender, unowned, held, tickets: AtomicU64::new(0) }))
     }
