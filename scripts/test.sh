@@ -124,6 +124,15 @@ if ! node -e 'process.exit(process.features.require_module ? 0 : 1)' 2> /dev/nul
     fi
     PATH="$node/bin:$PATH"
 fi
+# The server with the API of S3. Debian has none.
+if ! command -v weed > /dev/null; then
+    seaweedfs="${XDG_CACHE_HOME:-$HOME/.cache}/zkpnet/seaweedfs-4.18"
+    if [ ! -x "$seaweedfs/bin/weed" ]; then
+        command -v micromamba > /dev/null || { echo "missing: SeaweedFS (weed), or micromamba" >&2; exit 1; }
+        micromamba create -y -q -p "$seaweedfs" -c conda-forge seaweedfs=4.18
+    fi
+    PATH="$PATH:$seaweedfs/bin"
+fi
 export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-${XDG_CACHE_HOME:-$HOME/.cache}/zkpnet/target}"
 mkdir -p "$CARGO_TARGET_DIR"
 logs="$CARGO_TARGET_DIR/test-logs"

@@ -21,7 +21,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("proof", &["planted", "allocator"]),
     ("codec", &[]),
     ("sealing", &["ledger", "proof", "codec", "tls"]),
-    ("store", &["ledger", "proof", "telemetry"]),
+    ("store", &["client", "config", "ledger", "proof", "telemetry", "tls"]),
     ("config", &[]),
     ("raft", &["planted", "telemetry", "strangers", "net", "ledger", "codec", "tls"]),
     ("archive", &["net", "tls", "ledger"]),
@@ -32,6 +32,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "planted",
             "telemetry",
             "client",
+            "config",
             "ledger",
             "proof",
             "codec",
@@ -366,7 +367,7 @@ fn libraries_that_have_one_home_are_named_nowhere_else() {
 /// Other ways to connect wait for a dead address, or look names up on tokio's blocking pool.
 #[test]
 fn connections_are_opened_and_names_are_looked_up_in_one_module() {
-    let words = ["TcpStream::connect(", "HttpConnector", "lookup_host", "to_socket_addrs"];
+    let words = ["TcpStream::connect(", "HttpConnector::new", "lookup_host", "to_socket_addrs"];
     for file in rust_files(&source()).into_iter().filter(|file| !is_test_file(file)) {
         let code = code_of(&file);
         let named = words.iter().find(|word| code.contains(**word));

@@ -37,9 +37,13 @@ pub(super) async fn audit_next(
         (key.id.clone(), key.proving_key, key.verifying_key);
     // The file of a replaced key may be gone.
     let is_current = raft.with_ledger(|ledger| ledger.circuit(&circuit) == Some(&key));
-    if is_current && circuit.is_users() && peers.obtain(BlobId::file(proving_key)).await.is_err() {
-        return Audit::Missing(proving_key);
-    }
+    let _pin = match is_current && circuit.is_users() {
+        true => match peers.obtain(BlobId::file(proving_key)).await {
+            Ok(pin) => Some(pin),
+            Err(_) => return Audit::Missing(proving_key),
+        },
+        false => None,
+    };
     match peers.with_store(move |files| weakness(&key, files)).await {
         Ok(Some(reason)) => {
             if raft.with_ledger(Ledger::rules) < RulesVersion(5) {

@@ -9,10 +9,11 @@
 
 use super::container::KeysIncluded;
 use super::inventory::Inventory;
-use super::write::{OnLoss, Sources, lacking, write};
+use super::write::{Listed, OnLoss, Sources, lacking, write};
 use crate::ledger::{BlobId, CircuitId, Ledger};
 use crate::raft::{ImageError, LedgerImage, RaftService};
 use crate::sealing::DataKey;
+use crate::store::bucket::Prefix;
 use crate::store::{Holding, KeyStore, Store, UsedBlob};
 use futures_util::future::BoxFuture;
 use std::io::{self, Write};
@@ -42,6 +43,16 @@ const FAILED_FETCHES_MAX: usize = 5;
 /// Puts a sound copy of a blob into this node's store, from another member.
 type Fetch = Arc<dyn Fn(BlobId) -> BoxFuture<'static, Result<(), String>> + Send + Sync>;
 
+/// The cluster's part of the bucket, if some blobs may be only there.
+type FindBucket = Arc<dyn Fn() -> Option<Prefix> + Send + Sync>;
+
+/// What a backup is written from.
+struct Prepared {
+    image: LedgerImage,
+    inventory: Inventory,
+    bucket: Option<Listed>,
+}
+
 /// Why no backup can be taken now.
 #[derive(Debug, thiserror::Error)]
 pub enum BackupRefusal {
@@ -69,6 +80,7 @@ pub struct BackupService {
     /// Opens the inputs of tasks that were submitted under earlier rules.
     data_key: Option<DataKey>,
     fetch: Option<Fetch>,
+    bucket: FindBucket,
     room: Arc<Semaphore>,
     latest: Latest,
 }
@@ -137,6 +149,7 @@ impl BackupService {
             data_key_print,
             data_key: None,
             fetch: None,
+            bucket: Arc::new(|| None),
             room: Arc::new(Semaphore::new(1)),
             latest: Latest::default(),
         }
@@ -149,6 +162,13 @@ impl BackupService {
         fetch: impl Fn(BlobId) -> BoxFuture<'static, Result<(), String>> + Send + Sync + 'static,
     ) -> Self {
         Self { data_key: Some(data_key), fetch: Some(Arc::new(fetch)), ..self }
+    }
+
+    pub(crate) fn with_bucket(
+        self,
+        find: impl Fn() -> Option<Prefix> + Send + Sync + 'static,
+    ) -> Self {
+        Self { bucket: Arc::new(find), ..self }
     }
 
     /// When the latest backup of this node was delivered completely, in seconds since 1970. 0
@@ -174,10 +194,10 @@ impl BackupService {
         let permit = self.room.clone().try_acquire_owned().map_err(|_| BackupRefusal::Busy)?;
         // This comes first, so that no blob of the image is deleted here.
         let held = self.store.files().hold();
-        let (image, inventory) = self.prepare(keys, on_loss).await?;
+        let prepared = self.prepare(keys, on_loss).await?;
         let (sender, pieces) = mpsc::channel(PIECES_WAITING);
         let service = self.clone();
-        let work = Work { service, image, inventory, on_loss, sender, _guards: (held, permit) };
+        let work = Work { service, prepared, on_loss, sender, _guards: (held, permit) };
         // The thread runs detached. If the receiver disconnects, the thread notices when it sends
         // the next piece.
         drop(self.raft.run_blocking(move || work.run()));
@@ -190,7 +210,7 @@ impl BackupService {
         &self,
         keys: KeysIncluded,
         on_loss: OnLoss,
-    ) -> Result<(LedgerImage, Inventory), BackupRefusal> {
+    ) -> Result<Prepared, BackupRefusal> {
         let mut images = 0;
         loop {
             images += 1;
@@ -198,14 +218,20 @@ impl BackupService {
             let look = move || -> Result<_, ImageError> {
                 let inventory = Inventory::of(&image, service.data_key.as_ref(), keys)?;
                 let lacks = lacks(service.store.files(), &inventory);
-                Ok((image, inventory, lacks))
+                Ok((image, inventory, lacks, (service.bucket)().map(Listed::of).transpose()))
             };
             let looked = self.raft.run_blocking(look).await;
             let stopped = ImageError::Read(crate::raft::ReadError::Stopped);
-            let (image, inventory, lacks) = looked.unwrap_or(Err(stopped))?;
+            let (image, inventory, mut lacks, listed) = looked.unwrap_or(Err(stopped))?;
+            let (outage, bucket) = (listed.as_ref().err().cloned(), listed.ok().flatten());
+            lacks.retain(|blob| !bucket.as_ref().is_some_and(|it| it.has(blob.id)));
             let (mut gone, mut reason) = (Vec::new(), String::new());
             for blob in lacks {
                 if let Err(why) = self.fetch(blob.id).await {
+                    // The disks may have everything. What they lack is not lost in an outage.
+                    if let Some(outage) = outage {
+                        return Err(BackupRefusal::Incomplete(outage));
+                    }
                     reason = why;
                     gone.push(blob);
                 }
@@ -222,7 +248,7 @@ impl BackupService {
             if !gone.is_empty() && on_loss == OnLoss::Fail {
                 return Err(BackupRefusal::Incomplete(lacking(&gone, &reason)));
             }
-            return Ok((image, inventory));
+            return Ok(Prepared { image, inventory, bucket });
         }
     }
 
@@ -256,8 +282,7 @@ fn is_released(ledger: &Ledger, blob: &UsedBlob) -> bool {
 
 struct Work {
     service: BackupService,
-    image: LedgerImage,
-    inventory: Inventory,
+    prepared: Prepared,
     on_loss: OnLoss,
     sender: mpsc::Sender<Piece>,
     /// They keep the blobs, and keep other backups out.
@@ -266,7 +291,8 @@ struct Work {
 
 impl Work {
     fn run(self) {
-        let applied = self.image.applied().index;
+        let Prepared { image, inventory, bucket } = &self.prepared;
+        let applied = image.applied().index;
         let receiver = self.sender.clone();
         let mut out =
             Pieces { sender: self.sender, piece: Vec::with_capacity(PIECE_BYTES), bytes: 0 };
@@ -280,8 +306,9 @@ impl Work {
             })
         };
         let sources = Sources {
-            image: &self.image,
-            inventory: &self.inventory,
+            image,
+            inventory,
+            bucket: bucket.as_ref(),
             store: Some(&service.store),
             fetch: &fetch,
             on_loss: self.on_loss,

@@ -3,10 +3,11 @@
 use super::check::check_data_key;
 use super::container::{BackupError, KeysIncluded, Manifest, io_error};
 use super::inventory::Inventory;
-use super::write::{OnLoss, Sources, write};
+use super::write::{Listed, OnLoss, Sources, write};
 use crate::ledger::LogIndex;
 use crate::raft::salvage;
 use crate::store::KeyStore;
+use crate::store::bucket::{Bucket, Note};
 use std::fs::{self, File};
 use std::io::{self, BufWriter};
 use std::path::{Path, PathBuf};
@@ -35,24 +36,30 @@ pub fn take_from_stopped(
     part: &Path,
     work: &Path,
 ) -> Result<(Manifest, Option<LogIndex>), BackupError> {
-    take_from_stopped_with(node, (part, work), None, OnLoss::Fail)
+    take_from_stopped_with(node, (part, work), (None, None), OnLoss::Fail)
 }
 
 /// Like [`take_from_stopped`]. Under earlier rules, only the data key in `key_file` tells which
-/// inputs are required.
+/// inputs are required. A node that keeps its files in a bucket needs that `bucket`.
 pub(crate) fn take_from_stopped_with(
     node: &StoppedNode,
     (part, work): (&Path, &Path),
-    key_file: Option<&Path>,
+    (key_file, bucket): (Option<&Path>, Option<&Bucket>),
     on_loss: OnLoss,
 ) -> Result<(Manifest, Option<LogIndex>), BackupError> {
     let print = stored_print(&node.raft_dir.join("data-key.id"))?;
     let data_key = key_file.map(|file| check_data_key(file, &print)).transpose()?;
+    let is_noted = Note::in_folder(&node.raft_dir).check(bucket.map(Bucket::url));
+    let advice = |reason| format!("{reason}. A backup takes these settings from --config");
+    let is_noted = is_noted.map_err(advice).map_err(BackupError::Incomplete)?;
     fs::create_dir(work).map_err(io_error("creating", work))?;
     let salvaged = salvage(&node.raft_dir, work)?;
     let store = node.keys_dir.as_ref().map(open_keys).transpose()?;
     let inventory = Inventory::of(&salvaged.image, data_key.as_ref(), node.keys)?;
+    let prefix = bucket.filter(|_| is_noted).map(|it| it.prefix_of(&salvaged.image.cluster()));
+    let bucket = prefix.map(Listed::of).transpose().map_err(BackupError::Incomplete)?;
     let sources = Sources {
+        bucket: bucket.as_ref(),
         image: &salvaged.image,
         inventory: &inventory,
         store: store.as_ref(),

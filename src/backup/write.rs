@@ -1,5 +1,5 @@
 //! Writes a backup: the ledger, its blobs, and the manifest. Each blob is checked against its
-//! digest before it is copied.
+//! digest.
 
 use super::container::{
     BackupError, KeyEntry, Manifest, PartDigest, PartKind, PartWriter, io_error, write_head,
@@ -8,6 +8,7 @@ use super::container::{
 use super::inventory::Inventory;
 use crate::ledger::{BlobId, BlobKind, CircuitId, Digest};
 use crate::raft::LedgerImage;
+use crate::store::bucket::{BucketError, Prefix};
 use crate::store::{KeyStore, Name, UsedBlob, named};
 use std::collections::BTreeSet;
 use std::io::{self, Write};
@@ -24,12 +25,54 @@ pub(crate) enum OnLoss {
     Accept,
 }
 
+/// A cluster's bucket, and the blobs that it has.
+pub(super) struct Listed {
+    prefix: Prefix,
+    digests: BTreeSet<Digest>,
+}
+
+impl Listed {
+    /// Blocks. The error says that the bucket is unavailable, which is no loss.
+    pub(super) fn of(prefix: Prefix) -> Result<Self, String> {
+        let list = async {
+            prefix.require_marker().await?;
+            prefix.list().await
+        };
+        let objects = prefix.bucket().block_on(list).map_err(|error| unavailable(&error))?;
+        Ok(Self { prefix, digests: objects.into_keys().collect() })
+    }
+
+    pub(super) fn has(&self, id: BlobId) -> bool {
+        id.kind == BlobKind::File && self.digests.contains(&id.digest)
+    }
+}
+
+fn unavailable(error: &BucketError) -> String {
+    format!("the bucket is unavailable: {error}")
+}
+
+impl From<BucketError> for BackupError {
+    fn from(error: BucketError) -> Self {
+        Self::Incomplete(unavailable(&error))
+    }
+}
+
+/// Where a blob is read from.
+#[derive(Clone, Copy)]
+enum Source<'a> {
+    Disk(&'a KeyStore),
+    Bucket(&'a Prefix),
+}
+
 /// The sources of a backup.
 pub(super) struct Sources<'a> {
     pub(super) image: &'a LedgerImage,
     pub(super) inventory: &'a Inventory,
     /// `None` if the node's folder of keys is lost.
     pub(super) store: Option<&'a KeyStore>,
+    /// It has what the folder lacks. Its blobs do not pass through the folder, which may be too
+    /// small for them.
+    pub(super) bucket: Option<&'a Listed>,
     /// Puts a sound copy of a blob into the store, or says why it cannot. Blocks.
     pub(super) fetch: &'a dyn Fn(BlobId) -> Result<(), String>,
     pub(super) on_loss: OnLoss,
@@ -37,13 +80,22 @@ pub(super) struct Sources<'a> {
 }
 
 impl Sources<'_> {
-    /// The store, once it has a sound copy of the blob.
-    fn with_sound(&self, id: BlobId) -> Result<&KeyStore, String> {
-        let store = self.store.ok_or("there is no folder of keys")?;
-        if !store.files().has_sound(id) {
-            (self.fetch)(id)?;
+    /// A sound copy on the disk or in the bucket. Without `checks_first`, an object is checked only
+    /// while it is copied, so that it is read once.
+    fn at_hand(&self, id: BlobId, checks_first: bool) -> Result<Option<Source<'_>>, BackupError> {
+        if let Some(store) = self.store.filter(|store| store.files().has_sound(id)) {
+            return Ok(Some(Source::Disk(store)));
         }
-        Ok(store)
+        let Some(Listed { prefix, .. }) = self.bucket.filter(|it| it.has(id)) else {
+            return Ok(None);
+        };
+        let is_sound = !checks_first || prefix.read_whole::<BackupError>(id.digest, |_| Ok(()))?;
+        Ok(is_sound.then_some(Source::Bucket(prefix)))
+    }
+
+    fn fetched(&self, id: BlobId) -> Result<Source<'_>, String> {
+        let store = self.store.ok_or("there is no folder of keys")?;
+        (self.fetch)(id).map(|()| Source::Disk(store))
     }
 }
 
@@ -74,9 +126,10 @@ pub(super) fn write(
             (None, BlobKind::File) => PartKind::File,
             (None, BlobKind::BellmanKey) => PartKind::Key,
         };
-        match sources.with_sound(blob.id) {
-            Ok(store) => {
-                parts.push(copy(out, store, kind, blob.id.digest).map_err(failed())?);
+        let at_hand = sources.at_hand(blob.id, sources.on_loss == OnLoss::Accept)?;
+        match at_hand.map_or_else(|| sources.fetched(blob.id), Ok) {
+            Ok(source) => {
+                parts.push(copy((out, path), source, kind, blob.id.digest)?);
                 included.extend(blob.task.is_none().then_some((&blob.circuit, blob.id.digest)));
             }
             Err(_) if sources.on_loss == OnLoss::Accept => lost.push(named(blob.id.digest)),
@@ -85,8 +138,10 @@ pub(super) fn write(
             }
         }
     }
-    if let Some(store) = sources.store {
-        write_spare(out, store, sources.inventory, &mut parts).map_err(failed())?;
+    for digest in spare(sources).map_err(failed())? {
+        if let Some(source) = sources.at_hand(BlobId::file(digest), true)? {
+            parts.push(copy((out, path), source, PartKind::Input, digest)?);
+        }
     }
     let entry = |(circuit, digest): &(CircuitId, Digest)| KeyEntry {
         circuit: circuit.clone(),
@@ -101,34 +156,42 @@ pub(super) fn write(
     Ok(manifest)
 }
 
-/// Writes the blobs that no task depends on, as far as this node has sound copies.
-fn write_spare(
-    out: &mut dyn Write,
-    store: &KeyStore,
-    inventory: &Inventory,
-    parts: &mut Vec<PartDigest>,
-) -> io::Result<()> {
-    let mut spare = inventory.spare.clone();
-    if inventory.has_unknown_inputs {
+/// The blobs that no task depends on. They are written as far as there are sound copies.
+fn spare(sources: &Sources<'_>) -> io::Result<BTreeSet<Digest>> {
+    let (inventory, mut spare) = (sources.inventory, sources.inventory.spare.clone());
+    if let Some(store) = sources.store.filter(|_| inventory.has_unknown_inputs) {
         // Any file that nothing names may be such an input.
         for entry in store.files().list().map_err(io::Error::other)?.entries {
             let Name::Complete(digest) = entry.name else { continue };
             spare.extend((!inventory.named.contains(&digest)).then_some(digest));
         }
     }
-    for digest in spare.into_iter().filter(|it| store.files().has_sound(BlobId::file(*it))) {
-        parts.push(copy(out, store, PartKind::Input, digest)?);
-    }
-    Ok(())
+    Ok(spare)
 }
 
 fn copy(
-    out: &mut dyn Write,
-    store: &KeyStore,
+    (out, path): (&mut dyn Write, &Path),
+    source: Source<'_>,
     kind: PartKind,
     digest: Digest,
-) -> io::Result<PartDigest> {
-    let mut part = PartWriter::begin(out, kind)?;
+) -> Result<PartDigest, BackupError> {
+    let failed = || io_error("writing", path);
+    let mut part = PartWriter::begin(out, kind).map_err(failed())?;
+    match source {
+        Source::Disk(store) => copy_file(&mut part, store, digest).map_err(failed())?,
+        Source::Bucket(prefix) => {
+            if !prefix.read_whole(digest, |piece| part.write_all(piece).map_err(failed()))? {
+                return Err(BackupError::Incomplete(format!(
+                    "the file {digest} in the bucket is damaged or gone. --accept-loss takes a \
+                     member's copy of it, or lists the loss"
+                )));
+            }
+        }
+    }
+    part.end().map_err(failed())
+}
+
+fn copy_file(part: &mut dyn Write, store: &KeyStore, digest: Digest) -> io::Result<()> {
     let mut offset = 0;
     loop {
         let read = store.read_piece(&named(digest), offset, BLOB_PIECE_BYTES);
@@ -138,7 +201,7 @@ fn copy(
         offset += piece.len() as u64;
         // A file that shrinks in the meantime also ends the loop. A check of the backup finds that.
         if piece.is_empty() || offset >= total {
-            return part.end();
+            return Ok(());
         }
     }
 }

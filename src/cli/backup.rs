@@ -17,6 +17,7 @@ use crate::config::{Role, load};
 use crate::ledger::LogIndex;
 use crate::raft::{Founder, NodeId};
 use crate::store::UsedBlob;
+use crate::store::bucket::Bucket;
 use anyhow::{Context as _, anyhow, bail};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -84,7 +85,7 @@ struct TakeArgs {
     #[arg(long, default_value = "1h", value_name = "DURATION", value_parser = duration)]
     time_limit: Duration,
     /// Read the raft.data_dir of a stopped coordinator instead, such as the last one after the
-    /// majority was lost
+    /// majority was lost; --config names its bucket, if it has one
     #[arg(long, value_name = "DIR")]
     from_data_dir: Option<PathBuf>,
     /// With --from-data-dir: the coordinator's storage.keys_dir [default: keys beside the folder]
@@ -252,12 +253,21 @@ fn from_stopped(
     }
     let node = StoppedNode { raft_dir: directory.to_owned(), keys_dir, keys };
     let on_loss = if args.accept_loss { OnLoss::Accept } else { OnLoss::Fail };
-    let key_file = args.key_file.as_deref();
-    let taken = backup::take_from_stopped_with(&node, (part, work.as_path()), key_file, on_loss);
+    let bucket = bucket_of(args)?;
+    let extras = (args.key_file.as_deref(), bucket.as_ref());
+    let taken = backup::take_from_stopped_with(&node, (part, work.as_path()), extras, on_loss);
     let removed = fs::remove_dir_all(&work);
     let (manifest, committed) = taken?;
     removed.with_context(|| format!("cannot remove {}", work.display()))?;
     Ok((committed.is_none_or(|index| index.0 < manifest.applied_index)).then_some(committed))
+}
+
+/// The bucket of a stopped coordinator.
+fn bucket_of(args: &TakeArgs) -> anyhow::Result<Option<Bucket>> {
+    let Some(file) = args.access.config.clone() else { return Ok(None) };
+    let loaded = load(&LoadArgs { config: Some(file) }.request(Role::Coordinator, &[]));
+    let config = loaded.map_err(|errors| anyhow!("{errors}"))?.config;
+    Bucket::open(&config.bucket).map_err(anyhow::Error::msg)
 }
 
 pub(super) fn restore(args: &RestoreArgs) -> Result<Verdict, Failure> {

@@ -42,7 +42,11 @@ pub(super) fn run(args: &FilesArgs) -> Result<Verdict, Failure> {
     let has_all = |one: &Value| {
         one["reachable"] == true && count(&one["missing"]) + count(&one["damaged"]) == 0
     };
-    Ok(if items(&answer["members"]).iter().all(has_all) { Verdict::Done } else { Verdict::No })
+    let bucket = &answer["bucket"];
+    let is_whole = items(&answer["members"]).iter().all(has_all)
+        && bucket["error"].is_null()
+        && count(&bucket["missing"]) == 0;
+    Ok(if is_whole { Verdict::Done } else { Verdict::No })
 }
 
 pub(super) fn items(array: &Value) -> &[Value] {
@@ -91,6 +95,10 @@ fn describe(answer: &Value) -> String {
     let rows: Vec<Vec<String>> = members.iter().map(row).collect();
     let mut text = table(&["ID", "NAME", "MISSING", "DAMAGED", "PROBLEM"], &rows);
     text += &format!("\n\nrequired files: {}", member(answer, "required"));
+    if let Some(bucket) = answer.get("bucket") {
+        text += &format!("\nbucket: {}", describe_bucket(bucket));
+        text += &section("missing or damaged in the bucket", &bucket["missing"]);
+    }
     for one in members {
         for state in ["missing", "damaged"] {
             text += &section(&format!("{state} on {}", member(one, "name")), &one[state]);
@@ -98,6 +106,15 @@ fn describe(answer: &Value) -> String {
     }
     text += &section("on NO reachable member", &answer["nowhere"]);
     text + &section("accepted as lost", &answer["lost"])
+}
+
+pub(super) fn describe_bucket(bucket: &Value) -> String {
+    let state = match (bucket["unused"].as_str(), bucket["error"].as_str()) {
+        (Some(reason), _) => format!("is not in use: {reason}"),
+        (None, Some(error)) => format!("is unavailable: {error}"),
+        (None, None) => "is in use".to_owned(),
+    };
+    printable(&format!("{} {state}", member(bucket, "url")))
 }
 
 /// Lists the files whose loss was accepted, and the tasks that have failed for it.

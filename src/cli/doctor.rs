@@ -2,7 +2,7 @@
 //! what to do.
 
 use super::client::{CallError, is_exposed, url_of};
-use super::cluster_files::{FILES, items, name, names};
+use super::cluster_files::{FILES, describe_bucket, items, name, names};
 use super::context::{Access, GATEWAY, Place};
 use super::examination::{
     Examination, HEALTH_LIMIT, complaints, examine, findings_in, is_of_members,
@@ -15,6 +15,7 @@ use super::{Client, Failure, ServiceArgs, Verdict, in_words, member, printable};
 use crate::config::{Config, Loaded, Role};
 use crate::http::Finding as HealthFinding;
 use crate::net::accepts;
+use crate::store::bucket::{Bucket, Note};
 use crate::telemetry::disk_space;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -191,7 +192,29 @@ fn check_machine(loaded: &Loaded, report: &mut Report) -> bool {
         check_folder(role, config, report);
     }
     check_neighbours(role, config, report);
+    if role == Role::Coordinator {
+        check_bucket(config, report);
+    }
     is_running
+}
+
+const BUCKET_ADVICE: &str = "check the server and the settings in `bucket`; see docs/buckets.md";
+
+fn check_bucket(config: &Config, report: &mut Report) {
+    let noted = Note::in_folder(&config.raft.data_dir).check(config.bucket.url.as_ref());
+    // Only the service's user may read the folder.
+    if let Some(error) = noted.err().filter(|_| fs::read_dir(&config.raft.data_dir).is_ok()) {
+        report.add(Status::Problem, "bucket", error, "the node does not start like this");
+    }
+    // `check_secrets` has reported settings that cannot be used.
+    let Ok(Some(bucket)) = Bucket::open(&config.bucket) else { return };
+    match bucket.try_out() {
+        Ok(()) => report.ok("bucket", format!("this machine can use {}", bucket.url())),
+        Err((step, error)) => {
+            let found = format!("cannot {step} {}: {error}", bucket.url());
+            report.add(Status::Problem, "bucket", found, BUCKET_ADVICE);
+        }
+    }
 }
 
 fn check_ports(role: Role, config: &Config, is_running: bool, report: &mut Report) {
@@ -439,6 +462,20 @@ fn check_entrance(server: &str, members: &[Value], report: &mut Report) {
 
 /// Names the files that members lack.
 fn check_files(census: &Value, report: &mut Report) {
+    if let Some(bucket) = census.get("bucket") {
+        let (status, advice) = match (bucket["unused"].is_null(), bucket["error"].is_null()) {
+            (false, _) => {
+                (Status::Warning, "give all coordinators the same bucket settings, or none")
+            }
+            (true, false) => (Status::Problem, BUCKET_ADVICE),
+            (true, true) => (Status::Ok, ""),
+        };
+        report.add(status, "bucket", describe_bucket(bucket), advice);
+        for file in names(&bucket["missing"]) {
+            let advice = "the leader uploads a member's copy; if that lasts, read its log";
+            report.add(Status::Problem, "files", format!("not in the bucket: {file}"), advice);
+        }
+    }
     let nowhere = names(&census["nowhere"]);
     for one in items(&census["members"]) {
         for state in ["missing", "damaged"] {
@@ -477,6 +514,7 @@ fn remedy(complaint: &str) -> &'static str {
             "required files",
             "`zkpnet cluster files` names them, and says whether a member has a copy",
         ),
+        ("bucket is unavailable", "`zkpnet cluster files` shows the reason"),
         ("could not be counted", "try again; `zkpnet cluster files` shows the reason"),
         ("no leader", "start the coordinators that are down: a majority of them must run"),
         ("states differ", "one has wrong data: see \"The node's data\" in docs/troubleshooting.md"),

@@ -173,6 +173,13 @@ pub(super) fn complaints(answer: &Value) -> Vec<String> {
             }
         }
     }
+    if let Some(bucket) = answer.get("bucket") {
+        match number(bucket, "missing") {
+            _ if bucket["counted"] != true => found.push("the bucket is unavailable".to_owned()),
+            0 => {}
+            count => found.push(format!("the bucket lacks {count} of the required files")),
+        }
+    }
     if leader.is_none() {
         found.push("there is no leader".to_owned());
     }

@@ -310,6 +310,8 @@ pub(super) fn check_secrets(config: &Config) -> anyhow::Result<Vec<(&'static str
     let files = [&worker.cert_file, &worker.key_file, &worker.ca_file];
     check("worker.cert_file", worker.tls_enabled, files)?;
     config.gateway.ca_file.as_deref().map(read_authorities).transpose()?;
+    config.bucket.ca_file.as_deref().map(read_authorities).transpose()?;
+    crate::store::bucket::Bucket::open(&config.bucket).map_err(anyhow::Error::msg)?;
     config.cluster.token_file.as_deref().map(ClusterToken::read).transpose()?;
     config.storage.key_file.as_deref().map(DataKey::load).transpose()?;
     Ok(certificates)

@@ -25,13 +25,14 @@ pub use quoting::REDACTED;
 pub use render::{commented_defaults, reference_markdown, render_effective};
 pub use rules::{check_files, is_mistake};
 pub use sections::{
-    AuthConfig, Config, CoordinatorConfig, DatabaseConfig, GatewayConfig, GrpcConfig, HttpConfig,
-    LogConfig, ProverConfig, RaftConfig, ShutdownConfig, StorageConfig, TasksConfig,
+    AuthConfig, BucketConfig, Config, CoordinatorConfig, DatabaseConfig, GatewayConfig, GrpcConfig,
+    HttpConfig, LogConfig, ProverConfig, RaftConfig, ShutdownConfig, StorageConfig, TasksConfig,
     VerifierConfig, WorkerConfig,
 };
 pub use values::{
-    Address, ByteSize, CircuitName, Host, HttpUrl, Id, KeyRequirement, LogFormat, LogLevel,
-    Network, Peer, Secret, SecretHeaders, SslMode, SubjectGrant, VectorInstructions, WebOrigin,
+    Address, BucketUrl, ByteSize, CircuitName, Host, HttpUrl, Id, KeyRequirement, LogFormat,
+    LogLevel, Network, Peer, Secret, SecretHeaders, SslMode, SubjectGrant, VectorInstructions,
+    WebOrigin,
 };
 pub(crate) use values::{Value, parse_duration};
 
@@ -286,6 +287,8 @@ impl Roles {
     pub(crate) const CLUSTER: Roles = Roles(Self::COORDINATOR);
     /// Worker processes, without `demo` and `dev`.
     pub(crate) const REMOTE_WORKER: Roles = Roles(Self::WORKER);
+    /// Coordinators and worker processes.
+    pub(crate) const BUCKET: Roles = Roles(Self::COORDINATOR | Self::WORKER);
     pub(crate) const DOOR: Roles = Roles(Self::GATEWAY);
 
     pub(crate) fn contains(self, role: Role) -> bool {

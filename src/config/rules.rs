@@ -28,6 +28,7 @@ pub(crate) fn check(config: &Config, layers: &mut Layers) {
     ports(config, layers);
     required_lists(config, layers);
     database(config, layers);
+    bucket(config, layers);
     collector(config, layers);
     exposure(config, layers);
     identity_provider(config, layers);
@@ -321,6 +322,23 @@ fn database(config: &Config, layers: &mut Layers) {
 }
 
 /// Warns about credentials for the collector that others on the network can read.
+fn bucket(config: &Config, layers: &mut Layers) {
+    let bucket = &config.bucket;
+    conflict(
+        layers,
+        &["bucket.access_key_id", "bucket.secret_access_key"],
+        bucket.url.is_some()
+            && bucket.access_key_id.is_some() != bucket.secret_access_key.is_some(),
+        "an access key needs both its id and its secret",
+    );
+    let is_meant = bucket.endpoint.is_some() || bucket.access_key_id.is_some();
+    if is_meant && bucket.url.is_none() && applies(layers, &["bucket.url"]) {
+        let path =
+            if bucket.endpoint.is_some() { "bucket.endpoint" } else { "bucket.access_key_id" };
+        advise(layers, path, "without `bucket.url` no bucket is used");
+    }
+}
+
 fn collector(config: &Config, layers: &mut Layers) {
     let tracing = &config.tracing;
     let is_exposed = tracing.otlp_endpoint.as_ref().is_some_and(HttpUrl::is_exposed);

@@ -7,9 +7,9 @@ use super::keys::BuiltIn::{Derived, PerRole, Same, Unset};
 use super::keys::Limits::{Between, Type};
 use super::keys::{KeySpec, Source, section};
 use super::values::{
-    Address, ByteSize, CircuitName, DatabaseHost, Host, HttpUrl, Id, KeyRequirement, LogFormat,
-    LogLevel, Network, Peer, Secret, SecretHeaders, SslMode, SubjectGrant, VectorInstructions,
-    WebOrigin,
+    Address, BucketUrl, ByteSize, CircuitName, DatabaseHost, Host, HttpUrl, Id, KeyRequirement,
+    LogFormat, LogLevel, Network, Peer, Secret, SecretHeaders, SslMode, SubjectGrant,
+    VectorInstructions, WebOrigin,
 };
 use std::path::PathBuf;
 use std::time::Duration;
@@ -202,6 +202,34 @@ section! {
     /// How often a coordinator checks its proving keys, circuit files and large inputs against
     /// their digests. It reads at most 16 MiB per second, and fetches damaged files again.
     scrub_interval: Duration = Same("6h"), Between("1s", "365d"), Roles::LEDGER;
+}
+
+section! {
+    /// Object storage with the API of S3, for proving keys, circuit files and large inputs. Without
+    /// `bucket.url`, every coordinator keeps them all on its disk.
+    BucketConfig = "bucket"
+    /// The bucket, with an optional prefix: `s3://BUCKET/PREFIX`. The cluster adds its id to the
+    /// prefix. The bucket is used once every coordinator has the same URL.
+    url: Option<BucketUrl> = Unset, Type, Roles::CLUSTER;
+    /// URL of the server. Workers download from it, too. If not set: Amazon S3.
+    endpoint: Option<HttpUrl> = Unset, Type, Roles::CLUSTER;
+    /// The bucket's region. If not set: us-east-1.
+    region: Option<Id> = Unset, Type, Roles::CLUSTER;
+    /// Id of the access key. If not set, the variables that begin with `AWS_` are read, and then
+    /// the role of the pod or the instance is used.
+    access_key_id: Option<String> = Unset, Type, Roles::CLUSTER;
+    /// The secret of that access key.
+    secret_access_key: Option<Secret> = Unset, Type, Roles::CLUSTER;
+    /// CA certificates for the server's HTTPS, PEM. If not set: the CAs that browsers trust.
+    ca_file: Option<PathBuf> = Unset, Type, Roles::BUCKET;
+    /// Maximum disk space for this coordinator's copies of the bucket's files. The least recently
+    /// used are deleted first. Files in use may exceed it.
+    cache_bytes_max: ByteSize = Same("20GiB"), Between("0B", "64TiB"), Roles::CLUSTER;
+    /// How long a file stays in the bucket after the cluster has released it. It should be longer
+    /// than a backup takes.
+    delete_after: Duration = Same("1h"), Between("1s", "365d"), Roles::CLUSTER;
+    /// Move the files from the bucket back to the disks. The bucket is then only read.
+    leave: bool = Same("false"), Type, Roles::CLUSTER;
 }
 
 section! {
@@ -465,6 +493,8 @@ config! {
     raft: RaftConfig,
     /// Files.
     storage: StorageConfig,
+    /// Object storage.
+    bucket: BucketConfig,
     /// The origin of keys.
     keys: KeysConfig,
     /// Limits, retries and retention of tasks.

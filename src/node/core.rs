@@ -8,7 +8,7 @@ use crate::actors::archivist::{Archivist, ArchivistHandle};
 use crate::actors::circuits::CircuitService;
 use crate::actors::cluster_service::ClusterService;
 use crate::actors::disk_room::enough_room;
-use crate::actors::files::{self, Blobs, Peers};
+use crate::actors::files::{self, Blobs, BucketLink, BucketParts, Peers};
 use crate::actors::key_keeper::{KeyKeeper, KeyKeeperHandle, KeyMaker, KeygenExecutor};
 use crate::actors::raft_node::{RaftNode, RaftNodeHandle};
 use crate::actors::resealer;
@@ -25,6 +25,7 @@ use crate::ledger::Policy;
 use crate::raft::{EventStream, RaftService};
 use crate::sealing::DataKey;
 use crate::store::KeyStore;
+use crate::store::bucket::Note;
 use crate::telemetry::Source;
 use std::path::Path;
 use std::sync::Arc;
@@ -50,6 +51,7 @@ const KEY_QUEUE: usize = Policy::TENANTS_MAX;
 pub(super) struct Files {
     pub(super) data_key: DataKey,
     pub(super) store: KeyStore,
+    bucket: Option<BucketParts>,
 }
 
 impl Files {
@@ -64,7 +66,8 @@ impl Files {
         let store = KeyStore::open(&config.storage.keys_dir)?;
         let least = config.storage.free_bytes_min.bytes();
         store.files().keep_free(least, enough_room(least) - least);
-        Ok(Self { data_key, store })
+        let bucket = BucketParts::open(&config.bucket, Note::in_folder(&config.raft.data_dir));
+        Ok(Self { data_key, store, bucket: bucket.map_err(NodeError::Config)? })
     }
 }
 
@@ -109,13 +112,14 @@ async fn start_file_services(
     config: &Config,
     guardian: &GuardianHandle,
     (raft, raft_node): (&RaftService, &RaftNodeHandle),
-    Files { data_key, store }: &Files,
+    Files { data_key, store, bucket }: Files,
 ) -> (Blobs, Address<files::Files>, CircuitService) {
     let pool = CpuPool::fair("files", FILE_THREADS, FILE_QUEUE);
-    let peers = Peers::new(raft.clone(), store.clone(), pool);
+    let bucket = BucketLink::new(raft, store.files(), bucket);
+    let peers = Peers::new(raft.clone(), store, pool).with_bucket(bucket);
     raft.answer_key_requests(Arc::new(peers.clone()));
     let blobs = Blobs::new(raft_node.clone(), peers.clone())
-        .configured(data_key.clone(), config.tasks.tenant_input_bytes_max.bytes());
+        .configured(data_key, config.tasks.tenant_input_bytes_max.bytes());
     let actor = files::Files::launch(guardian, blobs.clone(), config.storage.scrub_interval).await;
     let checks = CpuPool::fair("inputs", INPUT_THREADS, INPUT_QUEUE);
     let circuits = CircuitService::launch(guardian, raft_node.clone(), peers, checks).await;
@@ -156,9 +160,12 @@ async fn start_senders(
     Ok((archivist, webhooks.map_err(failed)?))
 }
 
-/// Backups fetch what this node lacks from the other members.
+/// Backups read what this node lacks from the bucket, or fetch it from the other members.
 fn backups(raft: &RaftService, store: &KeyStore, key: &DataKey, peers: Peers) -> BackupService {
     let service = BackupService::new(raft.clone(), store.clone(), key.key_fingerprints());
+    let link = peers.bucket().cloned();
+    let service =
+        service.with_bucket(move || link.as_ref().filter(|it| it.is_relied_on())?.prefix().ok());
     service.in_cluster(key.clone(), move |id| {
         let peers = peers.clone();
         Box::pin(async move { peers.open(id).await.map(drop).map_err(|error| error.to_string()) })
@@ -192,7 +199,7 @@ impl Core {
         let scheduler =
             Scheduler::launch(&guardian, raft_node.clone(), registry.clone(), policy).await;
         let (blobs, files, circuits) =
-            start_file_services(config, &guardian, (&raft, &raft_node), &files).await;
+            start_file_services(config, &guardian, (&raft, &raft_node), files).await;
         let (archivist, webhooks) =
             start_senders(config, &guardian, &raft, &raft_node, &data_key, &circuits).await?;
         let loops = Loops::new(&guardian);

@@ -14,6 +14,7 @@ use crate::http::{self, Phase, Problem, ProblemCode, Readiness, RunningServer};
 use crate::proof::catalog;
 use crate::rpc::{ClientOptions, RemoteCoordinator};
 use crate::sealing::InputFile;
+use crate::store::bucket::Downloader;
 use crate::store::{KeyStore, Store};
 use crate::telemetry::table;
 use crate::tls::{ClusterToken, TlsFiles, TlsMaterial};
@@ -241,7 +242,9 @@ fn coordinator(config: &Config, tls: Option<TlsMaterial>) -> Result<RemoteCoordi
         token: token.map_err(|error| invalid(&error))?,
         tls,
     };
-    RemoteCoordinator::new(options).map_err(|error| invalid(&error))
+    let coordinator = RemoteCoordinator::new(options).map_err(|error| invalid(&error))?;
+    coordinator.download_with(Downloader::new(&config.bucket).map_err(NodeError::Config)?);
+    Ok(coordinator)
 }
 
 fn configure(config: &mut web::ServiceConfig) {

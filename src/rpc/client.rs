@@ -18,10 +18,11 @@ use crate::actors::worker_registry::{
 };
 use crate::client::Addresses;
 use crate::common::lock;
-use crate::ledger::{BlobId, Digest, Incarnation, TenantId};
+use crate::ledger::{BlobId, BlobKind, Digest, Incarnation, TenantId};
 use crate::net;
 use crate::proof::Digest32;
-use crate::store::{Store, digest_of};
+use crate::store::bucket::{DownloadError, Downloader};
+use crate::store::{FileError, Store, digest_of};
 use crate::tls::{ClusterToken, TlsMaterial};
 use futures_util::future::BoxFuture;
 use hyper_util::rt::TokioIo;
@@ -92,6 +93,8 @@ struct Shared {
     registered_with: watch::Sender<Option<String>>,
     /// See [`RemoteCoordinator::report_keys_of`].
     held: OnceLock<watch::Receiver<Held>>,
+    /// See [`RemoteCoordinator::download_with`].
+    downloader: OnceLock<Downloader>,
     runtime: tokio::runtime::Handle,
 }
 
@@ -122,6 +125,7 @@ impl RemoteCoordinator {
             registrations: AtomicU64::new(0),
             registered_with: watch::Sender::new(None),
             held: OnceLock::new(),
+            downloader: OnceLock::new(),
             runtime: tokio::runtime::Handle::current(),
         })))
     }
@@ -136,6 +140,11 @@ impl RemoteCoordinator {
     /// which version of a circuit is loaded.
     pub(crate) fn report_keys_of(&self, held: watch::Receiver<Held>) {
         self.0.held.get_or_init(|| held);
+    }
+
+    /// Lets coordinators send this worker to their bucket for files.
+    pub(crate) fn download_with(&self, downloader: Downloader) {
+        self.0.downloader.get_or_init(|| downloader);
     }
 
     /// Asks the current coordinator for a circuit by its name. Blocks.
@@ -174,17 +183,16 @@ impl RemoteCoordinator {
         })
     }
 
-    /// Begins to fetch a blob from this offset.
+    /// Begins to fetch a blob.
     async fn pieces(
         &self,
         address: &str,
-        digest: Digest,
-        offset: u64,
+        request: proto::FetchKeyRequest,
     ) -> Result<Streaming<proto::KeyPiece>, FetchError> {
         let failed = |reason: &str| FetchError::Unreachable(reason.to_owned());
         let connection = connect(address, self.0.tls.as_ref());
         let connection = connection.ok_or_else(|| failed("not an address"))?;
-        let request = self.0.request(proto::FetchKeyRequest { digest: digest.0.to_vec(), offset });
+        let request = self.0.request(request);
         // A coordinator that hangs must not use up the time in which another one could send the
         // key.
         let mut client = client(&connection.channel);
@@ -193,18 +201,42 @@ impl RemoteCoordinator {
         Ok(pieces.map_err(|status| transfer::failure(&status))?.into_inner())
     }
 
-    /// Fetches a blob from one coordinator, or the rest of it.
+    /// Fetches a blob from one coordinator, or the rest of it. If the coordinator names a URL that
+    /// does not work, it is asked for the bytes.
     async fn fetch_into(&self, address: &str, id: BlobId, store: &Store) -> Result<(), FetchError> {
         let received = || store.received(id.digest, TenantId::DEFAULT);
-        let fetch_from = async |offset: u64| -> Result<(), FetchError> {
-            transfer::collect_into(self.pieces(address, id.digest, offset).await?, id, store).await
+        let fetch = async |accepts_url, url_had_other_content| -> Result<_, FetchError> {
+            let (digest, offset) = (id.digest.0.to_vec(), received());
+            let request =
+                proto::FetchKeyRequest { digest, offset, accepts_url, url_had_other_content };
+            transfer::collect_into(self.pieces(address, request).await?, id, store).await
         };
-        let offset = received();
-        match fetch_from(offset).await {
-            // The store has discarded the blob. The wrong bytes may have come from another sender.
-            Err(FetchError::Source(_)) if offset > 0 && received() == 0 => fetch_from(0).await,
-            fetched => fetched,
-        }
+        let fetch = async |accepts_url, was_wrong| {
+            let offset = received();
+            match fetch(accepts_url, was_wrong).await {
+                // The store has discarded the blob. The wrong bytes may be another sender's.
+                Err(FetchError::Source(_)) if offset > 0 && received() == 0 => {
+                    fetch(accepts_url, false).await
+                }
+                fetched => fetched,
+            }
+        };
+        let downloader = self.0.downloader.get();
+        let downloader = downloader.filter(|it| id.kind == BlobKind::File && !it.is_paused());
+        let Some(url) = fetch(downloader.is_some(), false).await? else { return Ok(()) };
+        let unasked = || FetchError::Source("it sent a URL instead of the file".to_owned());
+        let Err(error) = downloader.ok_or_else(unasked)?.download(&url, id, store).await else {
+            return Ok(());
+        };
+        let was_wrong = match error {
+            DownloadError::Store(error @ (FileError::NoRoom { .. } | FileError::Io { .. })) => {
+                return Err(error.into());
+            }
+            DownloadError::Store(FileError::OtherContent { .. } | FileError::Size(_)) => true,
+            _ => false,
+        };
+        tracing::warn!(file = %id.digest, %error, "the bucket did not send a file; asks a coordinator");
+        fetch(false, was_wrong).await?.map_or(Ok(()), |_| Err(unasked()))
     }
 
     /// Tries the coordinators in turn, unless this worker's disk is at fault.
@@ -437,7 +469,9 @@ impl KeySource for RemoteCoordinator {
     fn fetch(&self, digest: &Digest32) -> Result<Vec<u8>, String> {
         let digest = digest_of(digest);
         let from = async |address: &str| -> Result<Vec<u8>, FetchError> {
-            transfer::collect(self.pieces(address, digest, 0).await?).await
+            let request =
+                proto::FetchKeyRequest { digest: digest.0.to_vec(), ..Default::default() };
+            transfer::collect(self.pieces(address, request).await?).await
         };
         let fetch =
             async { tokio::time::timeout(FETCH_LIMIT, self.fetch_from_any(digest, from)).await };

@@ -82,7 +82,8 @@ pub fn serve(listener: TcpListener, options: ServeOptions) -> std::io::Result<Ru
     serve_with(listener, options, None)
 }
 
-/// Like [`serve`]. With `circuits`, workers also get keys to prepare.
+/// Like [`serve`]. With `circuits`, workers also get keys to prepare. They are sent to its
+/// bucket for files, if it has one.
 pub(crate) fn serve_with(
     listener: TcpListener,
     options: ServeOptions,
@@ -96,7 +97,7 @@ pub(crate) fn serve_with(
         registry: options.registry,
         topology: options.topology,
         authenticator: Authenticator { token: options.token, tls: options.tls },
-        keys: BlobServer::new(options.keys),
+        keys: BlobServer::new(options.keys, circuits.as_ref().and_then(CircuitService::bucket)),
         circuits,
         closing: is_closing.clone(),
     };
@@ -336,7 +337,7 @@ impl Worker for Service {
     ) -> Result<Response<Self::FetchKeyStream>, Status> {
         let request = self.admit(request)?;
         let digest = wire::digest(&request.digest, "digest")?;
-        Ok(Response::new(self.keys.pieces(digest, request.offset).await?))
+        Ok(Response::new(self.keys.answer(digest, &request).await?))
     }
 }
 

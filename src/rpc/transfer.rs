@@ -1,8 +1,9 @@
 //! Transfers blobs: a coordinator sends a file or a key's bundle in pieces, and a worker collects
-//! them. The worker's store checks the digest.
+//! them. With a bucket, the coordinator sends a URL instead. The worker's store checks the digest.
 
 use super::KEY_PIECE_BYTES;
-use super::wire::proto::KeyPiece;
+use super::wire::proto::{FetchKeyRequest, KeyPiece};
+use crate::actors::files::BucketLink;
 use crate::actors::prover_pool::FetchError;
 use crate::ledger::{BlobId, BlobKind, Digest, TenantId};
 use crate::proof::KeyError;
@@ -23,18 +24,39 @@ pub(super) type KeyPieces = BoxStream<'static, Result<KeyPiece, Status>>;
 
 pub(super) struct BlobServer {
     store: KeyStore,
+    bucket: Option<BucketLink>,
     room: Arc<Semaphore>,
 }
 
 impl BlobServer {
-    pub(super) fn new(store: KeyStore) -> Self {
-        Self { store, room: Arc::new(Semaphore::new(SENT_AT_ONCE)) }
+    pub(super) fn new(store: KeyStore, bucket: Option<BucketLink>) -> Self {
+        Self { store, bucket, room: Arc::new(Semaphore::new(SENT_AT_ONCE)) }
     }
 
-    pub(super) async fn pieces(&self, digest: Digest, offset: u64) -> Result<KeyPieces, Status> {
+    pub(super) async fn answer(
+        &self,
+        digest: Digest,
+        request: &FetchKeyRequest,
+    ) -> Result<KeyPieces, Status> {
+        if let Some(bucket) = &self.bucket {
+            if request.url_had_other_content {
+                bucket.suspect(digest);
+            }
+            if request.accepts_url
+                && let Some(url) = bucket.url_of(digest).await
+            {
+                let piece = KeyPiece { url, ..KeyPiece::default() };
+                return Ok(futures_util::stream::iter([Ok(piece)]).boxed());
+            }
+        }
+        self.pieces(digest, request.offset).await
+    }
+
+    async fn pieces(&self, digest: Digest, offset: u64) -> Result<KeyPieces, Status> {
         let busy = |_| Status::resource_exhausted("too many files are being fetched");
         let place = Arc::clone(&self.room).try_acquire_owned().map_err(busy)?;
-        let sending = Sending { store: self.store.clone(), digest, offset, hash: None, place };
+        let (store, bucket) = (self.store.clone(), self.bucket.clone());
+        let sending = Sending { store, bucket, digest, offset, hash: None, place };
         // The first piece is read now, so that a missing blob fails the call itself.
         let (first, rest) = sending.next().await?;
         let rest = futures_util::stream::try_unfold(rest, |sending: Option<Sending>| async move {
@@ -51,6 +73,8 @@ impl BlobServer {
 /// coordinator fetches a sound one.
 struct Sending {
     store: KeyStore,
+    /// It has the pieces that this node's disk lacks.
+    bucket: Option<BucketLink>,
     digest: Digest,
     offset: u64,
     /// The hash of what was sent, for a file that is sent from its beginning.
@@ -60,61 +84,78 @@ struct Sending {
 
 impl Sending {
     /// The next piece, and the rest if there is one.
-    async fn next(self) -> Result<(KeyPiece, Option<Self>), Status> {
-        let read = tokio::task::spawn_blocking(move || self.read()).await;
-        read.map_err(|_| Status::internal("reading the key failed"))?.map_err(|error| match error {
-            KeyError::NotFound { .. } => Status::not_found("it is missing or damaged there"),
-            error => {
+    async fn next(mut self) -> Result<(KeyPiece, Option<Self>), Status> {
+        let read = tokio::task::spawn_blocking(move || (self.read(), self)).await;
+        let (read, mut sending) = read.map_err(|_| Status::internal("reading the key failed"))?;
+        let (bytes, bytes_total) = match read {
+            Ok(piece) => piece,
+            Err(KeyError::NotFound { .. }) => sending.read_bucket().await?,
+            Err(error) => {
                 tracing::error!(%error, "a key that a worker asks for cannot be read");
-                Status::internal("it cannot be read there")
+                return Err(Status::internal("it cannot be read there"));
             }
-        })
+        };
+        let offset = sending.offset;
+        sending.offset = offset.saturating_add(bytes.len() as u64);
+        let is_last = bytes.is_empty() || sending.offset >= bytes_total;
+        let piece = KeyPiece { bytes, bytes_total, offset, url: String::new() };
+        if !is_last {
+            return Ok((piece, Some(sending)));
+        }
+        let Self { store, digest, hash, place, .. } = sending;
+        if hash.is_some_and(|hash| Digest(hash.finalize().into()) != digest) {
+            // Reading the file again takes long, and the worker should ask the next coordinator.
+            tokio::task::spawn_blocking(move || {
+                drop((store.files().open(BlobId::file(digest)), place))
+            });
+        }
+        Ok((piece, None))
     }
 
-    fn read(mut self) -> Result<(KeyPiece, Option<Self>), KeyError> {
-        let (store, digest, offset) = (self.store.files().clone(), self.digest, self.offset);
-        if offset == 0 {
+    fn read(&mut self) -> Result<(Vec<u8>, u64), KeyError> {
+        let (store, digest) = (self.store.files(), self.digest);
+        if self.offset == 0 {
             match store.holding(BlobId::file(digest)) {
                 Holding::Here(_) => self.hash = Some(Sha256::new()),
                 // A key in bellman's format is small, so it is checked at once.
                 _ => drop(store.open(BlobId { digest, kind: BlobKind::BellmanKey })),
             }
         }
-        let (bytes, bytes_total) =
-            self.store.read_piece(&named(digest), offset, KEY_PIECE_BYTES)?;
+        let piece = self.store.read_piece(&named(digest), self.offset, KEY_PIECE_BYTES)?;
         if let Some(hash) = &mut self.hash {
-            hash.update(&bytes);
+            hash.update(&piece.0);
         }
-        self.offset = offset.saturating_add(bytes.len() as u64);
-        let is_last = bytes.is_empty() || self.offset >= bytes_total;
-        let piece = KeyPiece { bytes, bytes_total, offset };
-        if !is_last {
-            return Ok((piece, Some(self)));
-        }
-        if self.hash.is_some_and(|hash| Digest(hash.finalize().into()) != digest) {
-            // Reading the file again takes long, and the worker should ask the next coordinator.
-            let place = self.place;
-            tokio::task::spawn_blocking(move || drop((store.open(BlobId::file(digest)), place)));
-        }
-        Ok((piece, None))
+        Ok(piece)
+    }
+
+    async fn read_bucket(&mut self) -> Result<(Vec<u8>, u64), Status> {
+        self.hash = None;
+        let missing = || Status::not_found("it is missing or damaged there");
+        let bucket = self.bucket.as_ref().ok_or_else(missing)?;
+        let read = bucket.read(self.digest, self.offset, KEY_PIECE_BYTES).await;
+        read.map_err(|_| Status::unavailable("the cluster's bucket is unavailable"))?
+            .ok_or_else(missing)
     }
 }
 
 /// Writes a blob to the store. A coordinator of an earlier version always begins at the first byte,
-/// so bytes that are here already are skipped.
+/// so bytes that are here already are skipped. Returns the URL if the coordinator sends one.
 pub(super) async fn collect_into(
     mut pieces: Streaming<KeyPiece>,
     id: BlobId,
     store: &Store,
-) -> Result<(), FetchError> {
+) -> Result<Option<String>, FetchError> {
     let mut position = None;
-    while let Some(KeyPiece { bytes, bytes_total, offset }) = next(&mut pieces).await? {
+    while let Some(KeyPiece { bytes, bytes_total, offset, url }) = next(&mut pieces).await? {
+        if !url.is_empty() {
+            return Ok(Some(url));
+        }
         let begin: u64 = position.unwrap_or(offset);
         let end = begin.saturating_add(bytes.len() as u64);
         position = Some(end);
         // Another attempt of the same task may be fetching the same input.
         if let Holding::Here(_) = store.holding(id) {
-            return Ok(());
+            return Ok(None);
         }
         let received = store.received(id.digest, TenantId::DEFAULT);
         if (end..bytes_total).contains(&received) {
@@ -126,7 +167,7 @@ pub(super) async fn collect_into(
         if let Progress::Complete(_) =
             store.receive(id, TenantId::DEFAULT, (from, bytes_total), rest)?
         {
-            return Ok(());
+            return Ok(None);
         }
     }
     Err(FetchError::Source("the file is incomplete".to_owned()))

@@ -2,7 +2,8 @@
 //! is named by its digest, so its sender need not be trusted.
 //!
 //! The store moves bytes and decides nothing. On a coordinator the ledger says which blobs are
-//! needed (`crate::actors::files`). On a worker the store is a cache.
+//! needed (`crate::actors::files`). On a worker the store is a cache. With a [`bucket`], a
+//! coordinator's disk is one, too.
 //!
 //! | name | content |
 //! |---|---|
@@ -11,10 +12,12 @@
 //! | `UUID.part` | a blob that this node is making |
 //! | `DIGEST.damaged` | a blob that no longer has its digest |
 //!
-//! All functions do blocking file I/O, so callers need a thread of their own for them.
+//! All functions of [`Store`] do blocking file I/O, so callers need a thread of their own for them.
 
+pub(crate) mod bucket;
 mod bundle;
 mod checked;
+mod copies;
 mod incoming;
 mod keys;
 mod lacking;
@@ -136,6 +139,7 @@ struct State {
     reconsidered: BTreeSet<Digest>,
     /// See [`Store::hold`].
     held: Weak<()>,
+    copies: copies::Copies,
 }
 
 /// Keeps a blob from being deleted, until it is dropped.
@@ -159,6 +163,7 @@ impl Pin {
 impl Drop for Pin {
     fn drop(&mut self) {
         let mut state = lock(&self.store.shared.state);
+        state.note_use(self.digest());
         match state.pins.get_mut(&self.digest) {
             Some(count) if *count > 1 => *count -= 1,
             _ => drop(state.pins.remove(&self.digest)),

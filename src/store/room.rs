@@ -56,7 +56,7 @@ impl Store {
     }
 
     /// Deletes what can be spared until the disk takes so many more bytes: incomplete files that
-    /// are not being sent, and in a cache every file that is not pinned.
+    /// are not being sent, blobs that the bucket has, and in a cache every file that is not pinned.
     pub(crate) fn make_room(&self, bytes: u64) -> Result<(), FileError> {
         let cache_bytes_max = *lock(&self.shared.cache_bytes_max);
         self.spare(bytes, cache_bytes_max)
@@ -70,7 +70,9 @@ impl Store {
         let mut entries = self.entries()?;
         entries.retain(|entry| {
             let is_incomplete = matches!(entry.name, Name::Part(..) | Name::Draft);
-            cache_bytes_max.is_some() || is_incomplete && self.is_idle(entry)
+            cache_bytes_max.is_some()
+                || is_incomplete && self.is_idle(entry)
+                || self.copy(entry).is_some()
         });
         let about = |entry: &Entry| entry.path.metadata().ok();
         entries.sort_by_cached_key(|entry| about(entry).and_then(|it| it.modified().ok()));

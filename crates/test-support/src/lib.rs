@@ -1,4 +1,4 @@
-//! What the test suites share: waiting, ports, processes, clusters, an HTTP client and PostgreSQL.
+//! What the test suites share: waiting, ports, processes, clusters, an HTTP client and servers.
 //!
 //! This crate knows the service only as a program and by its API. So it is compiled once for all
 //! suites, and a change of the service does not compile it again.
@@ -9,6 +9,7 @@ pub mod http;
 pub mod lab;
 pub mod postgres;
 pub mod process;
+pub mod s3;
 
 pub use http::{Answer, Client};
 pub use process::{DevNode, Process, said, said_with, succeeded, without_settings, zkpnet};

@@ -3,6 +3,7 @@
 use super::built_ins::exported_by;
 use super::views::has_r1cs;
 use super::{CircuitError, CircuitService};
+use crate::actors::files::BucketLink;
 use crate::ledger::{BlobId, CircuitId, Digest};
 use crate::proof::circuits::built_in::{BuiltIn, CircuitFiles};
 use crate::store::{DOWNLOAD_BYTES_MAX, named};
@@ -72,6 +73,11 @@ impl Exported {
 }
 
 impl CircuitService {
+    /// The bucket from which workers can download the files.
+    pub(crate) fn bucket(&self) -> Option<BucketLink> {
+        self.blobs.peers().bucket().cloned()
+    }
+
     /// Reads a piece of a circuit's file. Also returns the size of the whole file.
     ///
     /// # Errors

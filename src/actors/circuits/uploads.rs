@@ -162,7 +162,9 @@ impl CircuitService {
                 true => match self.blobs.peers().open(BlobId::file(digest)).await {
                     // The file is here, so this node has failed to read it.
                     Err(error) if self.files.has(&named(digest)) => return Err(error.into()),
-                    Err(SpreadError::Job(error)) => return Err(error.into()),
+                    Err(error @ (SpreadError::Job(_) | SpreadError::Bucket)) => {
+                        return Err(error.into());
+                    }
                     opened => opened.ok(),
                 },
                 false => None,

@@ -1,5 +1,5 @@
-//! How a blob enters the cluster: it is staged in the ledger, and then copied to a majority. Only
-//! then may a task or a circuit name it.
+//! How a blob enters the cluster: it is staged in the ledger, and then copied to a majority or
+//! to the bucket. Only then may a task or a circuit name it.
 
 use super::peers::{Peers, SpreadError};
 use crate::actors::raft_node::RaftNodeHandle;

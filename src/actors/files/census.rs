@@ -2,9 +2,10 @@
 //! the removal of members and the acceptance of losses read it.
 
 use super::blobs::Blobs;
+use super::bucket::{BucketLink, Home};
 use super::peers::Stock;
 use crate::actors::raft_node::Consistency;
-use crate::ledger::{BlobId, Digest, Need};
+use crate::ledger::{BlobId, BlobKind, Digest, Need};
 use crate::raft::NodeId;
 use crate::store::UsedBlob;
 use futures_util::future::join_all;
@@ -25,6 +26,20 @@ pub(crate) struct Census {
     pub(crate) members: Vec<MemberFiles>,
     /// The blobs whose loss was accepted.
     pub(crate) lost: Vec<UsedBlob>,
+    /// `None` if this node has no bucket in its settings.
+    pub(crate) bucket: Option<BucketFiles>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct BucketFiles {
+    /// The cluster's prefix.
+    pub(crate) url: String,
+    /// Why the cluster keeps its files on the disks, if it does.
+    pub(crate) unused: Option<String>,
+    /// Why its files could not be counted.
+    pub(crate) error: Option<String>,
+    /// The required blobs that it lacks or has damaged.
+    pub(crate) missing: Vec<UsedBlob>,
 }
 
 #[derive(Debug)]
@@ -87,7 +102,48 @@ impl Blobs {
         &self,
         members: Vec<(NodeId, String, bool)>,
     ) -> Result<Census, String> {
-        let mut required = self.required().await?;
+        let required = self.required().await?;
+        let of_bucket = async {
+            let Some(link) = self.peers.bucket() else { return Ok(None) };
+            self.census_of_bucket(link, &required).await.map(Some)
+        };
+        let (census, bucket) =
+            tokio::join!(self.census_of_members(members, required.clone()), of_bucket);
+        Ok(Census { bucket: bucket?, ..census? })
+    }
+
+    async fn census_of_bucket(
+        &self,
+        link: &BucketLink,
+        required: &BTreeSet<BlobId>,
+    ) -> Result<BucketFiles, String> {
+        let url = link.prefix().map_err(|error| error.to_string())?.url();
+        let mut files = BucketFiles { url, ..BucketFiles::default() };
+        match link.home() {
+            Home::Bucket => {
+                let kept = required.iter().filter(|id| id.kind == BlobKind::File);
+                let lacking = link.lacking(kept.map(|id| id.digest).collect());
+                match tokio::time::timeout(STOCK_LIMIT, lacking).await {
+                    Ok(Ok(lacking)) => {
+                        files.missing = self.users(&lacking).await?.into_values().collect()
+                    }
+                    Ok(Err(error)) => files.error = Some(error.to_string()),
+                    Err(_) => files.error = Some("it did not list its files in time".to_owned()),
+                }
+            }
+            Home::Disks(reason) => files.unused = Some(reason),
+            Home::Unknown => {
+                files.error = Some("too few members have reported their settings".to_owned())
+            }
+        }
+        Ok(files)
+    }
+
+    async fn census_of_members(
+        &self,
+        members: Vec<(NodeId, String, bool)>,
+        mut required: BTreeSet<BlobId>,
+    ) -> Result<Census, String> {
         // Until a member has answered, it counts as lacking everything.
         let unasked = |is_reachable: bool| match is_reachable {
             true => Ok(Stock { missing: required.iter().copied().collect(), damaged: Vec::new() }),
@@ -124,7 +180,7 @@ impl Blobs {
             MemberFiles { node, name, error, missing: used(missing), damaged: used(damaged) }
         });
         let lost = self.raft.with_ledger(UsedBlob::lost);
-        Ok(Census { required: required.len(), members: members.collect(), lost })
+        Ok(Census { required: required.len(), members: members.collect(), lost, bucket: None })
     }
 
     /// The required blobs of a current ledger.

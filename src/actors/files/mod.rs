@@ -2,11 +2,15 @@
 //!
 //! It compares the disk with the ledger about once a second. It fetches what is missing or damaged
 //! from other members, and deletes what the ledger has released. A slow scrub finds damage.
+//! With a bucket, it compares that with the ledger, and the disk is a cache.
 //!
 //! Requests do not pass through the actor. They use [`Blobs`], which stages a blob and copies it,
 //! and [`Peers`], which moves the bytes. `docs/decisions/0037` has the reasons.
 
 mod blobs;
+mod bucket;
+mod bucket_repair;
+mod bucket_rounds;
 mod census;
 mod earlier;
 mod loss;
@@ -17,7 +21,8 @@ mod turns;
 
 pub use self::blobs::Blobs;
 pub(crate) use self::blobs::{BlobError, StagedInput, staging};
-pub(crate) use self::census::{Census, MemberFiles};
+pub(crate) use self::bucket::{BucketLink, BucketParts};
+pub(crate) use self::census::{BucketFiles, Census, MemberFiles};
 pub(crate) use self::earlier::is_needed;
 pub(crate) use self::loss::AcceptedLoss;
 pub use self::peers::{Peers, SpreadError};
@@ -180,6 +185,9 @@ impl Actor for Files {
             table::FILES.gauge(&[state]).increment(0);
         }
         context.spawn(wrap_future(self.blobs.clone().scrub(self.scrub_interval)));
+        if let Some(link) = self.blobs.peers().bucket() {
+            context.spawn(wrap_future(self.blobs.clone().look_after_bucket(link.clone())));
+        }
         self.survey(context);
     }
 }

@@ -1,6 +1,7 @@
-//! Moves blobs between this coordinator's store and those of the other members. The receiver always
-//! pulls, and checks what it gets against the digest.
+//! Moves blobs between this coordinator's store and those of the other members, or the bucket. A
+//! member always pulls, and checks what it gets against the digest.
 
+use super::bucket::{BucketLink, Home};
 use super::turns::Turns;
 use crate::actors::runtime::{CpuPool, JobError, Party};
 use crate::ledger::{BlobId, BlobKind, CircuitId, Digest, RulesVersion, TenantId};
@@ -9,7 +10,8 @@ use crate::raft::{
     KeyReply, KeyRequest, KeyRequestHandler, MemberRole, NodeId, PeerReply, PeerRequest,
     RaftService,
 };
-use crate::store::{FileError, Holding, KeyStore, Pin, Progress, Store, named};
+use crate::store::bucket::BucketError;
+use crate::store::{FileError, Holding, KeyStore, PIECE_BYTES_MAX, Pin, Progress, Store, named};
 use crate::telemetry::table;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
@@ -31,6 +33,7 @@ const ROOM_LIMIT: Duration = Duration::from_secs(2);
 const STOCK_BLOBS_MAX: usize = 2_048;
 /// How many blobs a member of an earlier release is asked for at once.
 const PROBES_AT_ONCE: usize = 8;
+const NO_SUCH_FILE: &str = "it does not have the file";
 const OTHER_REPLY: &str = "it answered another kind of request";
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -58,13 +61,35 @@ pub enum SpreadError {
     /// *Unavailable*: the threads for files did not take the work. The blob may be sound.
     #[error(transparent)]
     Job(#[from] JobError),
+    /// *Unavailable*. Tenants see this text, so the cause is only in the log.
+    #[error("the cluster's bucket is unavailable")]
+    Bucket,
+    /// *Unavailable*: the upload continues.
+    #[error("the file is still being copied to the cluster's bucket")]
+    Uploading,
 }
 
 impl SpreadError {
     fn into_cause(self) -> String {
         match self {
             Self::NoMajority { last, .. } | Self::Nowhere { last, .. } => last,
-            Self::Job(error) => error.to_string(),
+            other => other.to_string(),
+        }
+    }
+}
+
+/// Where a blob is fetched from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Source {
+    Member(NodeId),
+    Bucket,
+}
+
+impl std::fmt::Display for Source {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Member(member) => write!(f, "{}", member.0),
+            Self::Bucket => f.write_str("bucket"),
         }
     }
 }
@@ -87,13 +112,33 @@ pub struct Peers {
     pool: CpuPool,
     /// One transfer for each blob. A large one does not delay the others.
     fetching: Turns<Digest>,
+    bucket: Option<BucketLink>,
 }
 
 impl Peers {
     /// Files are read and checked on `pool`.
     #[must_use]
     pub fn new(raft: RaftService, store: KeyStore, pool: CpuPool) -> Self {
-        Self { raft, store: store.files().clone(), pool, fetching: Turns::default() }
+        Self { raft, store: store.files().clone(), pool, fetching: Turns::default(), bucket: None }
+    }
+
+    pub(crate) fn with_bucket(self, bucket: Option<BucketLink>) -> Self {
+        Self { bucket, ..self }
+    }
+
+    pub(crate) const fn bucket(&self) -> Option<&BucketLink> {
+        self.bucket.as_ref()
+    }
+
+    /// The bucket, if blobs of this kind are kept there. Keys in bellman's format are small and
+    /// never deleted, so every disk has them.
+    fn home_of(&self, id: BlobId) -> Option<&BucketLink> {
+        self.bucket().filter(|it| id.kind == BlobKind::File && it.home() == Home::Bucket)
+    }
+
+    /// The size of a blob, if the bucket had it when this node last looked.
+    pub(super) fn size_in_bucket(&self, digest: Digest) -> Option<u64> {
+        self.bucket().filter(|it| it.is_relied_on())?.knowledge().size_of(digest)
     }
 
     /// The same, with jobs that count against this party's share of the threads.
@@ -128,8 +173,17 @@ impl Peers {
     }
 
     /// Makes the other voters fetch a blob that this node holds. Returns when a majority has
-    /// fsynced it, including this node. After a timeout, the next call continues the transfers.
+    /// fsynced it, including this node, or when the bucket has it. After a timeout, the next call
+    /// continues the transfers.
     pub(crate) async fn replicate(&self, id: BlobId) -> Result<(), SpreadError> {
+        if let Some(link) = self.home_of(id) {
+            let kept = tokio::time::timeout(HOLD_LIMIT, self.keep_in_bucket(link, id)).await;
+            kept.map_err(|_| SpreadError::Uploading)??;
+            // The cluster may have begun to leave the bucket meanwhile.
+            if self.home_of(id).is_some() {
+                return Ok(());
+            }
+        }
         let hold = match (id.kind, CircuitId::new("key")) {
             // No receiver reads the circuit's name.
             (BlobKind::BellmanKey, Ok(circuit)) => KeyRequest::Hold { circuit, digest: id.digest },
@@ -145,8 +199,27 @@ impl Peers {
         self.majority(holds).await
     }
 
+    pub(super) async fn keep_in_bucket(
+        &self,
+        link: &BucketLink,
+        id: BlobId,
+    ) -> Result<(), SpreadError> {
+        match link.keep(id.digest).await {
+            Ok(()) => Ok(()),
+            Err(BucketError::Local(_)) => {
+                // This replaces a damaged copy, if a member has a sound one.
+                let _pin = self.open(id).await?;
+                link.keep(id.digest).await.map_err(|_| SpreadError::Bucket)
+            }
+            Err(_) => Err(SpreadError::Bucket),
+        }
+    }
+
     /// Fails if too many voters say that they have no room for a blob. This node is not asked.
     pub(crate) async fn check_room(&self, id: BlobId, bytes: u64) -> Result<(), String> {
+        if self.home_of(id).is_some() {
+            return Ok(());
+        }
         let has_room = |voter| async move {
             let stock = KeyRequest::Stock { blobs: vec![id] };
             match self.call(voter, stock, ROOM_LIMIT).await {
@@ -191,12 +264,12 @@ impl Peers {
 
     /// Pins a blob whose digest is right. One that is missing or damaged here is fetched.
     pub(crate) async fn open(&self, id: BlobId) -> Result<Pin, SpreadError> {
-        self.provide(id, Some(Store::open), self.others()).await
+        self.provide(id, Some(Store::open), self.sources(id)).await
     }
 
     /// Like [`Self::open`], but a copy that is here is not read.
     pub(crate) async fn obtain(&self, id: BlobId) -> Result<Pin, SpreadError> {
-        self.provide(id, None, self.others()).await
+        self.provide(id, None, self.sources(id)).await
     }
 
     /// Like [`Self::open`], for requests that a client can repeat at will. They take turns, and a
@@ -209,7 +282,7 @@ impl Peers {
         self.provide(
             id,
             Some(Store::open_unless_recent),
-            if fetches { self.others() } else { Vec::new() },
+            if fetches { self.sources(id) } else { Vec::new() },
         )
         .await
     }
@@ -225,11 +298,22 @@ impl Peers {
         others
     }
 
+    /// The bucket comes first while it works, because that spares the other members.
+    fn sources(&self, id: BlobId) -> Vec<Source> {
+        let mut sources: Vec<Source> = self.others().into_iter().map(Source::Member).collect();
+        if let Some(link) =
+            self.bucket().filter(|it| id.kind == BlobKind::File && it.is_relied_on())
+        {
+            sources.insert(if link.is_down() { sources.len() } else { 0 }, Source::Bucket);
+        }
+        sources
+    }
+
     async fn provide(
         &self,
         id: BlobId,
         check: Option<Check>,
-        sources: Vec<NodeId>,
+        sources: Vec<Source>,
     ) -> Result<Pin, SpreadError> {
         let nowhere = |last: String| SpreadError::Nowhere { digest: id.digest, last };
         let pin = self.store.pin(id.digest);
@@ -255,47 +339,75 @@ impl Peers {
         if let Holding::Here(_) = holding {
             return Ok(pin);
         }
-        let mut last = "there is no other member".to_owned();
-        for member in sources {
-            match self.fetch_from(member, id).await {
+        let mut failure = nowhere("there is no other member".to_owned());
+        for source in sources {
+            match self.fetch_from(source, id).await {
                 Ok(()) if holding == Holding::Damaged => {
-                    tracing::info!(file = %id.digest, from = member.0, "repaired a damaged file");
+                    tracing::info!(file = %id.digest, from = %source, "repaired a damaged file");
                     table::FILES_REPAIRED.counter(&[]).increment(1);
                     return Ok(pin);
                 }
                 Ok(()) => return Ok(pin),
-                Err(reason) => last = reason,
+                // The bucket may have the blob, whatever the members say.
+                Err(_) if failure == SpreadError::Bucket => {}
+                Err(error) => failure = error,
             }
         }
         let reconsider = move |store: &Store| store.reconsider(id);
         match holding == Holding::Damaged && self.with_store(reconsider).await == Ok(true) {
             true => Ok(pin),
-            false => Err(nowhere(last)),
+            false => Err(failure),
         }
     }
 
     /// Continues the blob where an earlier transfer stopped.
-    async fn fetch_from(&self, member: NodeId, id: BlobId) -> Result<(), String> {
+    async fn fetch_from(&self, source: Source, id: BlobId) -> Result<(), SpreadError> {
+        let nowhere = |last: String| SpreadError::Nowhere { digest: id.digest, last };
         let mut offset = self.store.received(id.digest, TenantId::DEFAULT);
         loop {
-            let (bytes, total) = self.read_from(member, id.digest, offset).await?;
+            let (bytes, total) = match source {
+                Source::Member(member) => {
+                    self.read_from(member, id.digest, offset).await.map_err(nowhere)?
+                }
+                Source::Bucket => self.read_bucket(id.digest, offset, PIECE_BYTES_MAX).await?,
+            };
             if bytes.is_empty() && offset < total {
-                return Err("the file is incomplete".to_owned());
+                return Err(nowhere("the file is incomplete".to_owned()));
             }
             // A damaged copy may have been longer than this one. The store then begins again.
             let place = (offset.min(total), total);
             let write = move |store: &Store| store.receive(id, TenantId::DEFAULT, place, &bytes);
             let written = self.for_size(total).with_store(write).await;
-            offset = match written.map_err(|error| error.to_string())? {
+            offset = match written.map_err(|error| nowhere(error.to_string()))? {
                 Ok(Progress::Complete(_)) => break,
                 Ok(Progress::Partial(received)) => received,
-                Err(error) => return Err(error.to_string()),
+                Err(error) => {
+                    let is_wrong =
+                        matches!(error, FileError::OtherContent { .. } | FileError::Size(_));
+                    if let Some(link) =
+                        self.bucket().filter(|_| is_wrong && source == Source::Bucket)
+                    {
+                        link.suspect(id.digest);
+                    }
+                    return Err(nowhere(error.to_string()));
+                }
             };
         }
         if id.kind == BlobKind::BellmanKey {
-            tracing::info!(key = %id.digest, from = member.0, "fetched a proving key");
+            tracing::info!(key = %id.digest, from = %source, "fetched a proving key");
         }
         Ok(())
+    }
+
+    async fn read_bucket(
+        &self,
+        digest: Digest,
+        offset: u64,
+        bytes_max: usize,
+    ) -> Result<(Vec<u8>, u64), SpreadError> {
+        let missing = || SpreadError::Nowhere { digest, last: NO_SUCH_FILE.to_owned() };
+        let read = self.bucket().ok_or_else(missing)?.read(digest, offset, bytes_max).await;
+        read.map_err(|_| SpreadError::Bucket)?.ok_or_else(missing)
     }
 
     /// Asks a member for a piece. Also returns the size of the whole.
@@ -311,8 +423,11 @@ impl Peers {
         }
     }
 
-    /// The size of a file, here or on another member.
+    /// The size of a file, here, in the bucket or on another member.
     pub(crate) async fn size_of(&self, digest: Digest) -> Option<u64> {
+        if let Some(bytes) = self.size_in_bucket(digest) {
+            return Some(bytes);
+        }
         let here = self.with_store(move |store| store.holding(BlobId::file(digest))).await;
         if let Ok(Holding::Here(bytes)) = here {
             return Some(bytes);
@@ -374,19 +489,38 @@ impl Peers {
         Ok(Stock { missing: answers.into_iter().flatten().collect(), damaged: Vec::new() })
     }
 
+    /// A blob that this node can read from the cluster's bucket counts as present.
     async fn own_stock(&self, blobs: Vec<BlobId>) -> Result<KeyReply, String> {
         let count = move |store: &Store| {
-            let (mut missing, mut damaged) = (Vec::new(), Vec::new());
+            let mut stock = Stock::default();
             for id in blobs.into_iter().take(STOCK_BLOBS_MAX) {
                 match store.holding(id) {
                     Holding::Here(_) => {}
-                    Holding::Missing => missing.push(id),
-                    Holding::Damaged => damaged.push(id),
+                    Holding::Missing => stock.missing.push(id),
+                    Holding::Damaged => stock.damaged.push(id),
                 }
             }
-            KeyReply::Stock { missing, damaged, room_bytes: store.upload_room_bytes() }
+            (stock, store.upload_room_bytes())
         };
-        self.with_store(count).await.map_err(|error| error.to_string())
+        let counted = self.with_store(count).await.map_err(|error| error.to_string())?;
+        let (Stock { mut missing, mut damaged }, room_bytes) = counted;
+        if let Some(link) = self.bucket().filter(|it| it.is_relied_on()) {
+            // An error keeps anyone from taking these blobs for lost.
+            if let Home::Disks(_) = link.home() {
+                return Err("it is still copying files from the bucket".to_owned());
+            }
+            let files = missing.iter().chain(&damaged).filter(|id| id.kind == BlobKind::File);
+            let files: Vec<Digest> = files.map(|id| id.digest).collect();
+            if !files.is_empty() {
+                let lacking = link.lacking(files).await;
+                let lacking =
+                    lacking.map_err(|error| format!("its bucket is unavailable: {error}"))?;
+                for ids in [&mut missing, &mut damaged] {
+                    ids.retain(|id| id.kind != BlobKind::File || lacking.contains(&id.digest));
+                }
+            }
+        }
+        Ok(KeyReply::Stock { missing, damaged, room_bytes })
     }
 
     async fn call(
@@ -413,14 +547,22 @@ impl Peers {
                     store.keys().read_piece(&named(digest), offset, PIECE_BYTES)
                 };
                 let read = self.with_store(read).await.map_err(|error| error.to_string())?;
-                let (bytes, bytes_total) = read.map_err(|error| match error {
-                    KeyError::NotFound { .. } => "it does not have the file".to_owned(),
-                    error => error.to_string(),
-                })?;
+                let reads_bucket = self.bucket().is_some_and(|it| it.is_shared_with(from));
+                let (bytes, bytes_total) = match read {
+                    Ok(piece) => piece,
+                    Err(KeyError::NotFound { .. }) if reads_bucket => {
+                        return Err(NO_SUCH_FILE.to_owned());
+                    }
+                    Err(KeyError::NotFound { .. }) => {
+                        let read = self.read_bucket(digest, offset, PIECE_BYTES).await;
+                        read.map_err(SpreadError::into_cause)?
+                    }
+                    Err(error) => return Err(error.to_string()),
+                };
                 return Ok(KeyReply::Piece { bytes, bytes_total });
             }
         };
-        let held = self.provide(id, Some(Store::open), vec![from]).await;
+        let held = self.provide(id, Some(Store::open), vec![Source::Member(from)]).await;
         held.map(|_| KeyReply::Held).map_err(SpreadError::into_cause)
     }
 }

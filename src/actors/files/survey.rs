@@ -1,6 +1,7 @@
 //! One comparison of this node's disk with the ledger: what is missing, and what is left over.
 
 use super::blobs::Blobs;
+use super::bucket::Home;
 use super::earlier::FIRST_DAY;
 use crate::actors::raft_node::{Consistency, leading_term};
 use crate::ledger::{BlobCommand, BlobId, BlobKind, Digest, Ledger, Need, NeededBlob};
@@ -60,9 +61,11 @@ impl Blobs {
     async fn lacks(&self, entries: &[Entry], needed: &Needed) -> Result<Vec<Lack>, String> {
         let complete = entries.iter().filter(|entry| matches!(entry.name, Name::Complete(_)));
         let here: BTreeSet<Digest> = complete.filter_map(|entry| entry.name.digest()).collect();
+        let is_cache = self.peers.bucket().is_some_and(|it| !matches!(it.home(), Home::Disks(_)));
         let is_unseen = |blob: &&NeededBlob| {
             blob.need > Need::Kept
-                && (blob.id.kind == BlobKind::BellmanKey || !here.contains(&blob.id.digest))
+                && (blob.id.kind == BlobKind::BellmanKey
+                    || !is_cache && !here.contains(&blob.id.digest))
         };
         let unseen: Vec<NeededBlob> = needed.values().filter(is_unseen).copied().collect();
         let look = move |store: &Store| {
@@ -121,6 +124,10 @@ impl Blobs {
             self.propose(BlobCommand::Release(abandoned)).await.map_err(|it| it.to_string())?;
         }
         for id in lost {
+            if self.peers.size_in_bucket(id.digest).is_some() {
+                // The store decides below.
+                let _ = self.peers.obtain(id).await;
+            }
             let is_here = self.peers.with_store(move |store| store.open(id).is_ok()).await;
             if is_here == Ok(true) {
                 self.peers.replicate(id).await.map_err(|error| error.to_string())?;

@@ -20,6 +20,8 @@ fn sample(spec: &KeySpec) -> &'static str {
         "auth.jwt_subjects" => "system:serviceaccount:shop:web=shop/prove,1047=shop/read",
         "database.ssl_mode" => "verify-full",
         "tracing.otlp_headers" => "x-api-key=abc",
+        "bucket.url" => "s3://keys/zkpnet/prod",
+        "bucket.leave" => "true",
         "keys.require" => "ceremony",
         "log.level" => "trace",
         "tasks.max_attempts" => "7",

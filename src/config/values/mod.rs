@@ -6,10 +6,12 @@
 //! characters that were written. Error messages quote the invalid text, unless it may hold a
 //! secret.
 
+mod bucket;
 mod headers;
 mod network;
 mod subject;
 
+pub use bucket::BucketUrl;
 pub use headers::SecretHeaders;
 pub(crate) use network::DatabaseHost;
 pub use network::{Address, Host, HttpUrl, Network, Peer, WebOrigin};

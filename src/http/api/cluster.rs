@@ -38,6 +38,11 @@ pub(super) struct ClusterAnswer {
     ledger_rules: u32,
     /// All members, ordered by id.
     members: Vec<MemberDocument>,
+    /// What the bucket lacks of the required files. Only with `files=true`, and if the cluster
+    /// keeps its files in a bucket.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    bucket: Option<FileCounts>,
     /// Whether the replicas are equal: `agree`, `differ` (some replica is wrong) or `unknown`
     /// (fewer than two could be compared).
     state_hashes: &'static str,
@@ -92,10 +97,10 @@ pub(super) struct MemberDocument {
     files: Option<FileCounts>,
 }
 
-/// How many of the files that circuits and open tasks require a member lacks.
+/// How many of the files that circuits and open tasks require a member or the bucket lacks.
 #[derive(Serialize, ToSchema)]
 pub(super) struct FileCounts {
-    /// Whether the member's files could be counted. If not, both numbers are 0.
+    /// Whether its files could be counted. If not, both numbers are 0.
     counted: bool,
     /// How many it does not have.
     missing: usize,
@@ -162,6 +167,7 @@ impl ClusterAnswer {
             term: view.term,
             ledger_rules: view.rules.0,
             members: view.members.into_iter().map(MemberDocument::from).collect(),
+            bucket: None,
             state_hashes,
             compared_at_index,
             request_id,
@@ -200,6 +206,12 @@ pub(in crate::http) async fn get(
         for member in &mut answer.members {
             member.files = Some(FileCounts::of(member.id, census.as_ref().ok()));
         }
+        let bucket = census.ok().and_then(|it| it.bucket).filter(|it| it.unused.is_none());
+        answer.bucket = bucket.map(|it| FileCounts {
+            counted: it.error.is_none(),
+            missing: it.missing.len(),
+            damaged: 0,
+        });
     }
     Ok(HttpResponse::Ok().json(answer))
 }

@@ -1,7 +1,7 @@
 //! `GET /api/v1/cluster/files`: which members lack which files. `POST …/files/accept-loss`: gives
 //! up the files that no member has. Both are for operators, because they name every tenant's tasks.
 
-use crate::actors::files::{AcceptedLoss, MemberFiles};
+use crate::actors::files::{AcceptedLoss, BucketFiles, MemberFiles};
 use crate::http::problem::{Problem, ProblemCode};
 use crate::http::request::{Query, RequestId};
 use crate::http::state::AppState;
@@ -58,7 +58,7 @@ pub(super) struct MemberFilesDocument {
     reachable: bool,
     /// Why it has not. Null if it has.
     error: Option<String>,
-    /// The required files that it does not have.
+    /// The required files that it does not have. A file in the cluster's bucket counts as present.
     missing: FileList,
     /// The required files whose copy it has found damaged.
     damaged: FileList,
@@ -77,6 +77,26 @@ impl From<MemberFiles> for MemberFilesDocument {
     }
 }
 
+/// What the cluster's bucket lacks.
+#[derive(Serialize, ToSchema)]
+#[schema(as = BucketFiles)]
+pub(super) struct BucketDocument {
+    /// The cluster's prefix in the bucket.
+    url: String,
+    /// Why the cluster keeps its files on the disks. Null if it keeps them in the bucket.
+    unused: Option<String>,
+    /// Why the bucket's files could not be counted. Null if they could.
+    error: Option<String>,
+    /// The required files that it does not have, or that are damaged there.
+    missing: FileList,
+}
+
+impl From<BucketFiles> for BucketDocument {
+    fn from(BucketFiles { url, unused, error, missing }: BucketFiles) -> Self {
+        Self { url, unused, error, missing: FileList::of(&missing) }
+    }
+}
+
 /// The files of the cluster.
 #[derive(Serialize, ToSchema)]
 pub(super) struct FilesAnswer {
@@ -86,6 +106,10 @@ pub(super) struct FilesAnswer {
     required: usize,
     /// All members, ordered by id.
     members: Vec<MemberFilesDocument>,
+    /// Absent if the answering node has no `bucket.url`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    bucket: Option<BucketDocument>,
     /// The required files that no reachable member has.
     nowhere: FileList,
     /// The files whose loss an operator has accepted.
@@ -121,6 +145,7 @@ pub(in crate::http) async fn census(
         nowhere: FileList::of(&census.nowhere()),
         lost: FileList::of(&census.lost),
         members: census.members.into_iter().map(MemberFilesDocument::from).collect(),
+        bucket: census.bucket.map(BucketDocument::from),
         request_id: id.0,
     }))
 }

@@ -125,6 +125,8 @@ pub struct PeerFacts {
     pub last_log: Option<openraft::LogId<NodeId>>,
     /// The fingerprint of the data key with which it seals inputs.
     pub sealing_key: Option<String>,
+    /// Where it wants the cluster's files: the URL of a bucket, or `disks`.
+    pub files_home: Option<String>,
     /// What it knows about the workers, if it is the leader.
     #[serde(flatten)]
     pub fleet: FleetFacts,

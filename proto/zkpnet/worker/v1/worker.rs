@@ -351,6 +351,12 @@ pub struct FetchKeyRequest {
     /// The first byte that the worker lacks. Coordinators of earlier versions send all bytes.
     #[prost(uint64, tag = "2")]
     pub offset: u64,
+    /// Whether the worker can download the file from a URL instead.
+    #[prost(bool, tag = "30")]
+    pub accepts_url: bool,
+    /// Whether the content at such a URL did not have the digest.
+    #[prost(bool, tag = "31")]
+    pub url_had_other_content: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct KeyPiece {
@@ -364,6 +370,10 @@ pub struct KeyPiece {
     /// The position of these bytes. Coordinators of earlier versions always send 0.
     #[prost(uint64, tag = "3")]
     pub offset: u64,
+    /// A signed URL of the whole file, for an hour. Such a piece is the only one, and has no bytes. If
+    /// the download fails, the worker asks again without `accepts_url`.
+    #[prost(string, tag = "30")]
+    pub url: ::prost::alloc::string::String,
 }
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]

@@ -80,13 +80,16 @@ impl CircuitService {
             let earlier = std::mem::take(&mut misses);
             for preparation in self.next_round().await {
                 let Some(points) = preparation.points() else { continue };
-                if self.blobs.peers().size_of(points).await.is_some() {
+                let peers = self.blobs.peers();
+                let may_be_in_bucket =
+                    peers.bucket().is_some_and(|it| it.is_relied_on() && it.is_down());
+                if may_be_in_bucket || peers.size_of(points).await.is_some() {
                     continue;
                 }
                 let since = earlier.get(&points).copied().unwrap_or_else(Instant::now);
                 misses.insert(points, since);
                 let is_lost = since.elapsed() > UNREACHED_MAX
-                    || since.elapsed() > LACKED_MAX && self.blobs.peers().all_lack(points).await;
+                    || since.elapsed() > LACKED_MAX && peers.all_lack(points).await;
                 let circuit = preparation.job.circuit;
                 let lose = PreparationCommand::Lose { circuit: circuit.clone(), points };
                 if is_lost && self.take_step(lose).await {

@@ -1,0 +1,100 @@
+//! What one coordinator has learned about the bucket. It is all in memory, and may be a little old.
+
+use crate::ledger::Digest;
+use crate::store::bucket::{BucketError, Object};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+/// How many objects may wait for a check.
+const SUSPECTS_MAX: usize = 256;
+/// Failures are logged at most this often.
+const LOG_PAUSE: Duration = Duration::from_secs(30);
+
+#[derive(Debug, Default)]
+pub(in crate::actors::files) struct Knowledge {
+    /// Whether this node's [`crate::store::bucket::Note`] exists.
+    pub(in crate::actors::files) is_noted: bool,
+    /// Whether the prefix had this cluster's marker when it was last read.
+    pub(in crate::actors::files) is_marked: bool,
+    /// Whether the bucket was listed since this process started.
+    pub(in crate::actors::files) is_listed: bool,
+    pub(super) is_down: bool,
+    logged_at: Option<Instant>,
+    objects: BTreeMap<Digest, Object>,
+    /// The objects that did not have their digest, as they were then.
+    damaged: BTreeMap<Digest, Object>,
+    suspects: BTreeSet<Digest>,
+}
+
+impl Knowledge {
+    pub(super) fn new(is_noted: bool) -> Self {
+        Self { is_noted, ..Self::default() }
+    }
+
+    pub(super) fn note_outcome(&mut self, error: Option<&BucketError>) {
+        let error = error.filter(|error| !matches!(error, BucketError::Local(_)));
+        self.is_down = error.is_some();
+        if let Some(error) =
+            error.filter(|_| self.logged_at.is_none_or(|at| at.elapsed() > LOG_PAUSE))
+        {
+            self.logged_at = Some(Instant::now());
+            tracing::warn!(%error, "the bucket is unavailable");
+        }
+    }
+
+    pub(super) fn note_listing(&mut self, objects: BTreeMap<Digest, Object>) {
+        // Another member may have repaired it.
+        self.damaged.retain(|digest, damaged| objects.get(digest) == Some(damaged));
+        (self.objects, self.is_listed) = (objects, true);
+    }
+
+    pub(super) fn note_seen(&mut self, digest: Digest, object: Object) {
+        self.objects.insert(digest, object);
+    }
+
+    pub(super) fn note_uploaded(&mut self, digest: Digest, bytes: u64) {
+        self.damaged.remove(&digest);
+        self.note_seen(digest, Object { bytes, tag: String::new() });
+    }
+
+    pub(in crate::actors::files) fn note_deleted(&mut self, digests: &[Digest]) {
+        digests.iter().for_each(|digest| drop(self.objects.remove(digest)));
+    }
+
+    pub(in crate::actors::files) fn note_damaged(&mut self, digest: Digest, object: Object) {
+        self.damaged.insert(digest, object);
+    }
+
+    pub(in crate::actors::files) fn is_damaged(&self, digest: Digest) -> bool {
+        self.damaged.contains_key(&digest)
+    }
+
+    pub(super) fn suspect(&mut self, digest: Digest) {
+        if self.suspects.len() < SUSPECTS_MAX && !self.is_damaged(digest) {
+            self.suspects.insert(digest);
+        }
+    }
+
+    pub(in crate::actors::files) fn next_suspect(&mut self) -> Option<Digest> {
+        self.suspects.pop_first()
+    }
+
+    /// The size of a blob, if the bucket has it and it is not known to be damaged.
+    pub(in crate::actors::files) fn size_of(&self, digest: Digest) -> Option<u64> {
+        self.objects.get(&digest).filter(|_| !self.is_damaged(digest)).map(|object| object.bytes)
+    }
+
+    pub(super) fn lacking(&self, digests: impl IntoIterator<Item = Digest>) -> BTreeSet<Digest> {
+        digests.into_iter().filter(|digest| self.size_of(*digest).is_none()).collect()
+    }
+
+    pub(in crate::actors::files) fn listed(&self) -> Vec<Digest> {
+        self.objects.keys().copied().collect()
+    }
+
+    /// The blobs of which nothing says that their object is damaged, with their sizes.
+    pub(in crate::actors::files) fn trusted(&self) -> BTreeMap<Digest, u64> {
+        let trusted = self.objects.keys().filter(|digest| !self.suspects.contains(digest));
+        trusted.filter_map(|digest| Some((*digest, self.size_of(*digest)?))).collect()
+    }
+}

@@ -1,0 +1,226 @@
+//! A coordinator's link to the cluster's bucket: whether the cluster uses it, and what it holds.
+//!
+//! The bucket replaces the majority of disks only while the members agree on it. Otherwise it is
+//! one more source to read from, and every member fetches all blobs. So moving there and back needs
+//! no step of its own. `docs/decisions/0039` has the reasons.
+
+mod home;
+mod knowledge;
+
+pub(crate) use self::home::Home;
+
+use self::knowledge::Knowledge;
+use super::turns::{Turn, Turns};
+use crate::common::lock;
+use crate::config::BucketConfig;
+use crate::ledger::{BlobId, Digest};
+use crate::raft::{NodeId, RaftService};
+use crate::store::bucket::{Bucket, BucketError, Note, Prefix};
+use crate::store::{Holding, Pin, Store};
+use crate::telemetry::table;
+use futures_util::{StreamExt as _, TryStreamExt as _};
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+
+/// Up to so many blobs are looked up one by one. For more, a listing is quicker.
+const LOOKUPS_MAX: usize = 64;
+const LOOKUPS_AT_ONCE: usize = 16;
+
+/// The bucket of a coordinator's configuration.
+pub(crate) struct BucketParts {
+    pub(super) bucket: Bucket,
+    pub(super) note: Note,
+    is_noted: bool,
+    leaves: bool,
+    pub(super) cache_bytes_max: u64,
+    pub(super) delete_after: Duration,
+}
+
+impl BucketParts {
+    /// `None` without a bucket. Fails if the cluster keeps files in one that is not configured.
+    pub(crate) fn open(config: &BucketConfig, note: Note) -> Result<Option<Self>, String> {
+        let is_noted = note.check(config.url.as_ref())?;
+        Ok(Bucket::open(config)?.map(|bucket| Self {
+            bucket,
+            note,
+            is_noted,
+            leaves: config.leave,
+            cache_bytes_max: config.cache_bytes_max.bytes(),
+            delete_after: config.delete_after,
+        }))
+    }
+}
+
+/// Clones share their state.
+#[derive(Clone)]
+pub(crate) struct BucketLink {
+    raft: RaftService,
+    store: Store,
+    pub(super) parts: Arc<BucketParts>,
+    knowledge: Arc<Mutex<Knowledge>>,
+    /// A blob is not uploaded twice at once, nor while it is being deleted.
+    writing: Turns<Digest>,
+}
+
+impl BucketLink {
+    /// Also tells the other members where this one wants its files, with a bucket or without.
+    pub(crate) fn new(
+        raft: &RaftService,
+        store: &Store,
+        parts: Option<BucketParts>,
+    ) -> Option<Self> {
+        let wish = home::wish(parts.as_ref());
+        raft.add_facts(move |facts| facts.files_home = Some(wish.clone()));
+        let parts = parts?;
+        Some(Self {
+            raft: raft.clone(),
+            store: store.clone(),
+            knowledge: Arc::new(Mutex::new(Knowledge::new(parts.is_noted))),
+            parts: Arc::new(parts),
+            writing: Turns::default(),
+        })
+    }
+
+    pub(super) fn knowledge(&self) -> MutexGuard<'_, Knowledge> {
+        lock(&self.knowledge)
+    }
+
+    pub(crate) fn home(&self) -> Home {
+        home::of(&self.raft, &self.parts)
+    }
+
+    /// Whether a member has said that it uses the same bucket.
+    pub(super) fn is_shared_with(&self, member: NodeId) -> bool {
+        let reports = self.raft.peer_reports();
+        let wish = reports.get(&member).and_then(|(report, _)| report.facts.files_home.as_ref());
+        wish == Some(&self.parts.bucket.url().to_string())
+    }
+
+    /// Whether some blobs may be only in the bucket.
+    pub(crate) fn is_relied_on(&self) -> bool {
+        let is_noted = self.knowledge().is_noted;
+        is_noted || self.home() == Home::Bucket
+    }
+
+    /// Whether the latest request has failed.
+    pub(crate) fn is_down(&self) -> bool {
+        self.knowledge().is_down
+    }
+
+    pub(crate) fn prefix(&self) -> Result<Prefix, BucketError> {
+        let no_cluster = || BucketError::Failed("this node belongs to no cluster yet".to_owned());
+        Ok(self.parts.bucket.prefix_of(&self.raft.cluster_id().ok_or_else(no_cluster)?))
+    }
+
+    /// Runs requests, and records whether the bucket works.
+    pub(super) async fn call<T, F: Future<Output = Result<T, BucketError>>>(
+        &self,
+        work: impl FnOnce(Prefix) -> F,
+    ) -> Result<T, BucketError> {
+        let result = work(self.prefix()?).await;
+        self.knowledge().note_outcome(result.as_ref().err());
+        table::BUCKET_UP.gauge(&[]).set(f64::from(!self.is_down()));
+        result
+    }
+
+    /// Reads a piece of a blob. Also returns the size of the whole. `None` if it is missing or
+    /// damaged.
+    pub(crate) async fn read(
+        &self,
+        digest: Digest,
+        offset: u64,
+        bytes_max: usize,
+    ) -> Result<Option<(Vec<u8>, u64)>, BucketError> {
+        if !self.is_relied_on() || self.knowledge().is_damaged(digest) {
+            return Ok(None);
+        }
+        self.call(|prefix| async move { prefix.read(digest, offset, bytes_max).await }).await
+    }
+
+    /// A URL from which a worker should download a blob. `None` if a coordinator should send it.
+    pub(crate) async fn url_of(&self, digest: Digest) -> Option<String> {
+        if self.is_down() || self.home() != Home::Bucket || self.knowledge().is_damaged(digest) {
+            return None;
+        }
+        self.prefix().ok()?.signed_url(digest).await.ok()
+    }
+
+    /// Has the object checked, because someone has read other content than its digest says.
+    pub(crate) fn suspect(&self, digest: Digest) {
+        self.knowledge().suspect(digest);
+    }
+
+    pub(super) async fn take_turn(&self, digest: Digest) -> Turn {
+        self.writing.take(digest).await
+    }
+
+    /// Uploads a blob from this node's disk, unless the bucket has it. An upload that has begun
+    /// continues if the result is dropped, so a repeated request finds it done.
+    pub(super) async fn keep(&self, digest: Digest) -> Result<(), BucketError> {
+        let pin = Arc::new(self.store.pin(digest));
+        let (turn, link) = (self.take_turn(digest).await, self.clone());
+        let work = async move {
+            let _turn = turn;
+            link.call(|prefix| link.upload(prefix, pin)).await
+        };
+        self.parts.bucket.detach(work).await
+    }
+
+    async fn upload(&self, prefix: Prefix, pin: Arc<Pin>) -> Result<(), BucketError> {
+        let (digest, is_marked) = (pin.digest(), self.knowledge().is_marked);
+        if !is_marked {
+            if prefix.stamp().await?.is_none() {
+                prefix.mark("").await?;
+            }
+            self.knowledge().is_marked = true;
+        }
+        let own = match self.store.holding(BlobId::file(digest)) {
+            Holding::Here(bytes) => Some(bytes),
+            Holding::Missing | Holding::Damaged => None,
+        };
+        // This request is also what makes an outage show quickly.
+        let found = prefix.examine(digest).await?;
+        let is_damaged = self.knowledge().is_damaged(digest);
+        match found.filter(|it| !is_damaged && own.is_none_or(|bytes| bytes == it.bytes)) {
+            Some(object) => self.knowledge().note_seen(digest, object),
+            None => {
+                prefix.upload(pin).await?;
+                self.knowledge().note_uploaded(digest, own.unwrap_or(0));
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) async fn list(&self) -> Result<(), BucketError> {
+        let listing = self.call(|prefix| async move { prefix.list().await }).await?;
+        self.knowledge().note_listing(listing);
+        Ok(())
+    }
+
+    /// Those of the blobs of which the bucket has no sound copy. No content is read.
+    pub(super) async fn lacking(
+        &self,
+        digests: Vec<Digest>,
+    ) -> Result<BTreeSet<Digest>, BucketError> {
+        self.call(|prefix| async move { prefix.require_marker().await }).await?;
+        let unseen = self.knowledge().lacking(digests);
+        if unseen.len() > LOOKUPS_MAX {
+            self.list().await?;
+        } else {
+            let lookups: Vec<_> = unseen.iter().map(|digest| self.look_up(*digest)).collect();
+            let lookups = futures_util::stream::iter(lookups).buffer_unordered(LOOKUPS_AT_ONCE);
+            lookups.try_collect::<()>().await?;
+        }
+        Ok(self.knowledge().lacking(unseen))
+    }
+
+    pub(super) async fn look_up(&self, digest: Digest) -> Result<(), BucketError> {
+        if let Some(object) =
+            self.call(|prefix| async move { prefix.examine(digest).await }).await?
+        {
+            self.knowledge().note_seen(digest, object);
+        }
+        Ok(())
+    }
+}

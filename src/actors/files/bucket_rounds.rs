@@ -1,0 +1,192 @@
+//! The comparison of the bucket with the ledger. Every member lists the bucket and trims its cache.
+//! Only the leader deletes there.
+
+use super::blobs::Blobs;
+use super::bucket::{BucketLink, Home};
+use crate::actors::raft_node::{Consistency, leading_term};
+use crate::ledger::{BlobKind, Digest, Need, Term};
+use crate::store::{Holding, Store};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+/// The bounds of the pause between two rounds. A listing costs money.
+const PAUSE_MIN: Duration = Duration::from_millis(250);
+const PAUSE_MAX: Duration = Duration::from_secs(60);
+/// So many rounds fit into the time for which a released blob stays.
+const ROUNDS_PER_GRACE: u32 = 4;
+/// The pause while the bucket is down or not in use, and the step in which a longer one passes.
+const PAUSE_SHORT: Duration = Duration::from_secs(1);
+/// How many blobs are deleted after one look at the ledger.
+const DELETED_AT_ONCE: usize = 256;
+
+/// What a leader knows during one term.
+struct Reign {
+    term: Term,
+    /// What it writes into the marker.
+    stamp: String,
+    has_stamped: bool,
+    /// Since when it has seen each object without a need for it.
+    released: BTreeMap<Digest, Instant>,
+}
+
+impl Reign {
+    fn begin(term: Term) -> Self {
+        let stamp = uuid::Uuid::new_v4().to_string();
+        Self { term, stamp, has_stamped: false, released: BTreeMap::new() }
+    }
+}
+
+pub(super) fn round_pause(link: &BucketLink) -> Duration {
+    (link.parts.delete_after / ROUNDS_PER_GRACE).clamp(PAUSE_MIN, PAUSE_MAX)
+}
+
+impl Blobs {
+    /// Runs until it is dropped.
+    pub(super) async fn make_rounds(&self, link: &BucketLink) {
+        let (mut reign, mut hindrance) = (None::<Reign>, None);
+        let situation = || (link.home(), leading_term(&self.raft.leadership()));
+        loop {
+            let (home, term) = situation();
+            reign = term.map(|term| {
+                let same = reign.take().filter(|it| it.term == term && home == Home::Bucket);
+                same.unwrap_or_else(|| Reign::begin(term))
+            });
+            let failure = match &home {
+                Home::Bucket => self.round(link, reign.as_mut()).await.err(),
+                Home::Disks(_) => self.leave(link).await.err(),
+                Home::Unknown => None,
+            };
+            if let Some(error) =
+                failure.as_ref().filter(|_| failure != hindrance && !link.is_down())
+            {
+                tracing::info!(error, "the bucket is not compared with the ledger now");
+            }
+            hindrance = failure;
+            let (ended, pause) = (Instant::now(), round_pause(link));
+            loop {
+                tokio::time::sleep(pause.min(PAUSE_SHORT)).await;
+                let is_calm = home == Home::Bucket && hindrance.is_none() && !link.is_down();
+                if !is_calm || ended.elapsed() >= pause || situation() != (Home::Bucket, term) {
+                    break;
+                }
+            }
+        }
+    }
+
+    async fn round(&self, link: &BucketLink, reign: Option<&mut Reign>) -> Result<(), String> {
+        let is_noted = link.knowledge().is_noted;
+        if !is_noted {
+            let parts = link.parts.clone();
+            let written = self.peers.pool().run(move || parts.note.write(parts.bucket.url())).await;
+            written.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
+            link.knowledge().is_noted = true;
+            tracing::info!(bucket = %link.parts.bucket.url(), "the cluster keeps its files in the bucket");
+        }
+        let stamp = link.call(|prefix| async move { prefix.stamp().await }).await;
+        link.knowledge().is_marked = matches!(stamp, Ok(Some(_)));
+        let stamp = stamp.map_err(|error| error.to_string())?;
+        let mut reign = reign;
+        match reign.as_deref_mut() {
+            Some(reign) if stamp.as_ref() != Some(&reign.stamp) => {
+                Self::restamp(link, reign).await?
+            }
+            None if stamp.is_none() => return Err("the leader has not marked it".to_owned()),
+            _ => {}
+        }
+        link.list().await.map_err(|error| error.to_string())?;
+        let (copies, bytes_max) = (link.knowledge().trusted(), link.parts.cache_bytes_max);
+        let idle = round_pause(link);
+        let trim = self.peers.with_store(move |store| store.trim_copies(copies, bytes_max, idle));
+        trim.await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
+        match reign {
+            Some(reign) => self.delete_released_objects(link, reign).await,
+            None => Ok(()),
+        }
+    }
+
+    /// A running copy of the cluster has the same id and another ledger. Both leaders then keep
+    /// finding each other's stamp, so neither sees a grace period end.
+    async fn restamp(link: &BucketLink, reign: &mut Reign) -> Result<(), String> {
+        if reign.has_stamped {
+            tracing::warn!(
+                "something else has changed the bucket's marker, so nothing is deleted there; does \
+                 a copy of this cluster run?"
+            );
+        }
+        reign.released.clear();
+        let stamp = reign.stamp.clone();
+        let marked = link.call(|prefix| async move { prefix.mark(&stamp).await }).await;
+        marked.map_err(|error| error.to_string())?;
+        (reign.has_stamped, link.knowledge().is_marked) = (true, true);
+        Ok(())
+    }
+
+    async fn delete_released_objects(
+        &self,
+        link: &BucketLink,
+        reign: &mut Reign,
+    ) -> Result<(), String> {
+        let listed = link.knowledge().listed();
+        let needed = self.needed_now().await?;
+        let earlier = std::mem::take(&mut reign.released);
+        let since = |digest| (digest, earlier.get(&digest).copied().unwrap_or_else(Instant::now));
+        reign.released = listed.into_iter().filter(|it| !needed.contains(it)).map(since).collect();
+        let due =
+            reign.released.iter().filter(|(_, since)| since.elapsed() >= link.parts.delete_after);
+        let due: Vec<Digest> = due.map(|(digest, _)| *digest).collect();
+        for some in due.chunks(DELETED_AT_ONCE) {
+            // A blob is staged before it is uploaded. So one that comes back is either needed by
+            // now, or its upload waits for the turn.
+            let mut turns = Vec::new();
+            for digest in some {
+                turns.push(link.take_turn(*digest).await);
+            }
+            let needed = self.needed_now().await?;
+            if leading_term(&self.raft.leadership()) != Some(reign.term) {
+                return Ok(());
+            }
+            let gone: Vec<Digest> =
+                some.iter().copied().filter(|it| !needed.contains(it)).collect();
+            link.knowledge().note_deleted(&gone);
+            let deleted = link.call(|prefix| async move { prefix.delete(&gone).await }).await;
+            deleted.map_err(|error| error.to_string())?;
+        }
+        Ok(())
+    }
+
+    /// What a current ledger needs.
+    async fn needed_now(&self) -> Result<BTreeSet<Digest>, String> {
+        let current = self.raft.query(|_| (), Consistency::Linearizable).await;
+        current.map_err(|error| error.to_string())?;
+        Ok(self.needed().await?.into_keys().collect())
+    }
+
+    /// Deletes the note once this node has every needed blob that the bucket has. The survey
+    /// fetches them.
+    async fn leave(&self, link: &BucketLink) -> Result<(), String> {
+        self.peers.store().forget_copies();
+        if !link.knowledge().is_noted {
+            return Ok(());
+        }
+        self.needed_now().await?;
+        let mut wanted: Vec<_> = self.needed().await?.into_values().collect();
+        let lacked = self.peers.with_store(move |store: &Store| {
+            wanted.retain(|blob| blob.need > Need::Kept && blob.id.kind == BlobKind::File);
+            wanted.retain(|blob| !matches!(store.holding(blob.id), Holding::Here(_)));
+            wanted.iter().map(|blob| blob.id.digest).collect::<Vec<_>>()
+        });
+        let lacked = lacked.await.map_err(|error| error.to_string())?;
+        if !lacked.is_empty() {
+            let count = lacked.len();
+            if link.lacking(lacked).await.map_err(|error| error.to_string())?.len() < count {
+                return Ok(());
+            }
+        }
+        let parts = link.parts.clone();
+        let deleted = self.peers.pool().run(move || parts.note.delete()).await;
+        deleted.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
+        link.knowledge().is_noted = false;
+        tracing::info!("this node has all files of the bucket on its disk");
+        Ok(())
+    }
+}

@@ -1,0 +1,121 @@
+//! A worker's way to the bucket: a URL that a coordinator has signed. So a worker needs no
+//! credentials, and can read only the blobs that it is sent to.
+
+use super::http::{self, HEAD_LIMIT};
+use crate::client::HttpClient;
+use crate::common::lock;
+use crate::config::BucketConfig;
+use crate::ledger::{BlobId, TenantId};
+use crate::store::{FileError, Holding, Progress, Store};
+use crate::telemetry::table;
+use bytes::Bytes;
+use http_body_util::BodyExt as _;
+use hyper::body::{Body as _, Incoming};
+use hyper::header::RANGE;
+use hyper::{Request, StatusCode};
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
+
+/// So many bytes are written to the store at once.
+const PIECE_BYTES: usize = 1 << 20;
+/// How long a piece may take.
+const PIECE_LIMIT: Duration = Duration::from_secs(10);
+/// How long a bucket that has failed is left alone. Each try could delay a task by seconds.
+const PAUSE: Duration = Duration::from_secs(60);
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum DownloadError {
+    #[error("the bucket does not have it")]
+    Missing,
+    /// The text never has the URL.
+    #[error("{0}")]
+    Failed(String),
+    #[error(transparent)]
+    Store(#[from] FileError),
+}
+
+pub(crate) struct Downloader {
+    client: HttpClient,
+    failed_at: Mutex<Option<Instant>>,
+}
+
+impl Downloader {
+    pub(crate) fn new(config: &BucketConfig) -> Result<Self, String> {
+        Ok(Self { client: http::client(config)?, failed_at: Mutex::default() })
+    }
+
+    pub(crate) fn is_paused(&self) -> bool {
+        lock(&self.failed_at).is_some_and(|at| at.elapsed() < PAUSE)
+    }
+
+    /// Writes a blob to the store, or the rest of it. The store checks the digest. This blocks
+    /// while it writes.
+    pub(crate) async fn download(
+        &self,
+        url: &str,
+        id: BlobId,
+        store: &Store,
+    ) -> Result<(), DownloadError> {
+        loop {
+            let offset = store.received(id.digest, TenantId::DEFAULT);
+            match self.download_from(url, id, offset, store).await {
+                // Each turn adds a piece, so the loop ends.
+                Err(DownloadError::Failed(_))
+                    if store.received(id.digest, TenantId::DEFAULT) > offset => {}
+                Err(error @ DownloadError::Failed(_)) => {
+                    *lock(&self.failed_at) = Some(Instant::now());
+                    return Err(error);
+                }
+                ended => return ended,
+            }
+        }
+    }
+
+    async fn download_from(
+        &self,
+        url: &str,
+        id: BlobId,
+        mut offset: u64,
+        store: &Store,
+    ) -> Result<(), DownloadError> {
+        let failed = |reason: &dyn ToString| DownloadError::Failed(reason.to_string());
+        let request =
+            Request::get(url).header(RANGE, format!("bytes={offset}-")).body(Bytes::new());
+        let request = request.map_err(|_| failed(&"the URL is not valid"))?;
+        let answer = self.client.begin(request, HEAD_LIMIT).await.map_err(|it| failed(&it))?;
+        match answer.status() {
+            StatusCode::PARTIAL_CONTENT => {}
+            StatusCode::OK if offset == 0 => {}
+            StatusCode::NOT_FOUND | StatusCode::RANGE_NOT_SATISFIABLE => {
+                return Err(DownloadError::Missing);
+            }
+            status => return Err(failed(&format!("it responds with {status}"))),
+        }
+        let mut body = answer.into_body();
+        let rest = body.size_hint().exact().ok_or_else(|| failed(&"it names no length"))?;
+        let total = offset.saturating_add(rest);
+        loop {
+            let piece = tokio::time::timeout(PIECE_LIMIT, next_piece(&mut body)).await;
+            let piece = piece.ok().flatten().ok_or_else(|| failed(&"the rest does not come"))?;
+            table::BUCKET_READ_BYTES.counter(&[]).increment(piece.len() as u64);
+            // Another attempt of the same task may be fetching the same input.
+            if let Holding::Here(_) = store.holding(id) {
+                return Ok(());
+            }
+            match store.receive(id, TenantId::DEFAULT, (offset, total), &piece)? {
+                Progress::Complete(_) => return Ok(()),
+                Progress::Partial(received) => offset = received,
+            }
+        }
+    }
+}
+
+/// `None` if the body has ended or is cut off.
+async fn next_piece(body: &mut Incoming) -> Option<Vec<u8>> {
+    let mut piece = Vec::new();
+    while piece.len() < PIECE_BYTES {
+        let Some(frame) = body.frame().await else { break };
+        piece.extend_from_slice(&frame.ok()?.into_data().unwrap_or_default());
+    }
+    (!piece.is_empty()).then_some(piece)
+}

@@ -1,0 +1,77 @@
+//! Lets `object_store` send its requests with the HTTP client of all other parts.
+
+use crate::client::{ExchangeError, HttpClient, HttpOptions, Trust};
+use crate::config::BucketConfig;
+use crate::store::PIECE_BYTES_MAX;
+use crate::tls::read_authorities;
+use http_body_util::BodyExt as _;
+use hyper::Request;
+use object_store::ClientOptions;
+use object_store::client::{
+    self, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
+};
+use std::time::Duration;
+
+const OPTIONS: HttpOptions = HttpOptions {
+    connect_timeout: Duration::from_secs(3),
+    idle_connections_max: 32,
+    answer_bytes_max: 2 * PIECE_BYTES_MAX,
+    uses_proxy: true,
+};
+/// How long a server may take to begin its response, after the request has had time to arrive.
+pub(super) const HEAD_LIMIT: Duration = Duration::from_secs(10);
+/// The slowest transfer that does not count as a failure.
+const BYTES_PER_SECOND_MIN: u64 = 200 << 10;
+
+pub(super) fn client(config: &BucketConfig) -> Result<HttpClient, String> {
+    let own = config.ca_file.as_deref().map(read_authorities).transpose();
+    let own = own.map_err(|error| format!("`bucket.ca_file`: {error}"))?;
+    HttpClient::trusting(own.map_or(Trust::Browsers, Trust::Authorities), &OPTIONS)
+        .map_err(|error| format!("cannot set up TLS: {error}"))
+}
+
+#[derive(Clone)]
+pub(super) struct Connector(pub(super) HttpClient);
+
+impl std::fmt::Debug for Connector {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Connector")
+    }
+}
+
+impl HttpConnector for Connector {
+    fn connect(&self, _: &ClientOptions) -> object_store::Result<client::HttpClient> {
+        Ok(client::HttpClient::new(self.clone()))
+    }
+}
+
+#[async_trait::async_trait]
+impl HttpService for Connector {
+    async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        let (parts, body) = request.into_parts();
+        let body = body.collect().await?.to_bytes();
+        // A server may take minutes to join the parts of a large upload. The caller limits that.
+        let limit = match parts.method == hyper::Method::POST {
+            true => super::upload::COMPLETE_LIMIT,
+            false => HEAD_LIMIT + time_for(body.len()),
+        };
+        let head = self.0.begin(Request::from_parts(parts, body), limit).await.map_err(failure)?;
+        let whole = self.0.read(head, limit + time_for(PIECE_BYTES_MAX)).await.map_err(failure)?;
+        Ok(whole.map(Into::into))
+    }
+}
+
+const fn time_for(bytes: usize) -> Duration {
+    Duration::from_secs(bytes as u64 / BYTES_PER_SECOND_MIN)
+}
+
+/// The kind tells `object_store` whether it may repeat the request.
+fn failure(error: ExchangeError) -> HttpError {
+    let kind = match error {
+        ExchangeError::NotSent(_) => HttpErrorKind::Connect,
+        ExchangeError::Unknown(_) => HttpErrorKind::Request,
+        ExchangeError::Late(_) => HttpErrorKind::Timeout,
+        ExchangeError::Malformed(_) => HttpErrorKind::Decode,
+    };
+    HttpError::new(kind, error)
+}

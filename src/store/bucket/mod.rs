@@ -1,0 +1,156 @@
+//! The store's other back end: a bucket with the API of S3. Like the disk, it moves bytes and
+//! decides nothing. `crate::actors::files` decides, and `docs/decisions/0039` has the reasons.
+//!
+//! | object below `bucket.url` | content |
+//! |---|---|
+//! | `CLUSTER/zkpnet.json` | the marker, which says whose prefix this is |
+//! | `CLUSTER/files/DIGEST` | a blob |
+//!
+//! Requests run on the bucket's own threads, because signing one hashes its whole body.
+
+mod download;
+mod error;
+mod http;
+mod note;
+mod prefix;
+mod upload;
+
+pub(crate) use self::download::{DownloadError, Downloader};
+pub(crate) use self::error::BucketError;
+pub(crate) use self::note::Note;
+pub(crate) use self::prefix::{Object, Prefix};
+
+use crate::config::{BucketConfig, BucketUrl};
+use object_store::aws::{AmazonS3, AmazonS3Builder};
+use object_store::path::Path;
+use object_store::{BackoffConfig, ObjectStore as _, ObjectStoreExt as _, RetryConfig};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::runtime::{Handle, Runtime};
+use tokio::sync::Semaphore;
+
+/// How long a request without much content may take, with its retries. An outage shows after this.
+const QUICK_LIMIT: Duration = Duration::from_secs(6);
+/// The same for a request with a piece of a blob.
+const PIECE_LIMIT: Duration = Duration::from_secs(60);
+/// How many parts of all uploads are in memory.
+const PARTS_MAX: usize = 16;
+const THREADS: usize = 2;
+
+/// Clones share their connections and threads.
+#[derive(Clone)]
+pub(crate) struct Bucket {
+    s3: AmazonS3,
+    url: BucketUrl,
+    threads: Arc<Threads>,
+    parts: Arc<Semaphore>,
+}
+
+struct Threads {
+    handle: Handle,
+    /// `None` only during the drop.
+    runtime: Option<Runtime>,
+}
+
+impl Drop for Threads {
+    fn drop(&mut self) {
+        // A plain drop waits for the threads, and panics inside another runtime.
+        if let Some(runtime) = self.runtime.take() {
+            runtime.shutdown_background();
+        }
+    }
+}
+
+impl Bucket {
+    /// The configured bucket. This sends no request, because the server may be down now.
+    pub(crate) fn open(config: &BucketConfig) -> Result<Option<Self>, String> {
+        let Some(url) = config.url.clone() else { return Ok(None) };
+        let mut builder = match (&config.access_key_id, &config.secret_access_key) {
+            (Some(id), Some(secret)) => AmazonS3Builder::new()
+                .with_access_key_id(id)
+                .with_secret_access_key(secret.expose()),
+            _ => AmazonS3Builder::from_env(),
+        };
+        if let Some(endpoint) = &config.endpoint {
+            builder = builder.with_endpoint(endpoint.as_str());
+        }
+        if let Some(region) = &config.region {
+            builder = builder.with_region(region.as_str());
+        }
+        let backoff = BackoffConfig { max_backoff: Duration::from_secs(1), ..Default::default() };
+        let builder = builder
+            .with_bucket_name(url.bucket())
+            .with_http_connector(http::Connector(http::client(config)?))
+            .with_retry(RetryConfig { backoff, max_retries: 3, retry_timeout: QUICK_LIMIT })
+            // Some servers have no request that deletes several objects.
+            .with_disable_bulk_delete(true);
+        let s3 = builder.build().map_err(|error| format!("`bucket`: {error}"))?;
+        let runtime = tokio::runtime::Builder::new_multi_thread()
+            .worker_threads(THREADS)
+            .max_blocking_threads(PARTS_MAX)
+            .thread_name("bucket")
+            .enable_all()
+            .build()
+            .map_err(|error| format!("cannot start the threads for the bucket: {error}"))?;
+        let threads =
+            Arc::new(Threads { handle: runtime.handle().clone(), runtime: Some(runtime) });
+        Ok(Some(Self { s3, url, threads, parts: Arc::new(Semaphore::new(PARTS_MAX)) }))
+    }
+
+    pub(crate) const fn url(&self) -> &BucketUrl {
+        &self.url
+    }
+
+    /// Waits for work of this bucket, on a thread that may block.
+    pub(crate) fn block_on<T>(&self, work: impl Future<Output = T>) -> T {
+        self.threads.handle.block_on(work)
+    }
+
+    /// Runs work on the bucket's threads. It continues if the result is dropped.
+    pub(crate) async fn detach<T: Send + 'static>(
+        &self,
+        work: impl Future<Output = Result<T, BucketError>> + Send + 'static,
+    ) -> Result<T, BucketError> {
+        self.threads.handle.spawn(work).await?
+    }
+
+    async fn request<T: Send + 'static, F>(
+        &self,
+        limit: Duration,
+        send: impl FnOnce(AmazonS3) -> F,
+    ) -> Result<T, BucketError>
+    where
+        F: Future<Output = object_store::Result<T>> + Send + 'static,
+    {
+        let request = send(self.s3.clone());
+        self.detach(async move {
+            let answer = tokio::time::timeout(limit, request).await;
+            Ok(answer
+                .map_err(|_| BucketError::Failed(format!("no response within {limit:?}")))??)
+        })
+        .await
+    }
+
+    fn path(&self, below: &str) -> Path {
+        Path::from(format!("{}/{below}", self.url.prefix()))
+    }
+
+    /// Tries each kind of request that a coordinator needs, outside of every cluster's prefix.
+    /// Blocks. The error names the first one that fails.
+    pub(crate) fn try_out(&self) -> Result<(), (&'static str, BucketError)> {
+        let folder = self.path(&format!("doctor-{}", uuid::Uuid::new_v4()));
+        let [a, b, c] = [(); 3].map(|()| folder.clone().join("probe"));
+        let write = |s3: AmazonS3| async move { s3.put(&a, "zkpnet".into()).await.map(drop) };
+        let read = |s3: AmazonS3| async move { s3.get(&b).await?.bytes().await.map(drop) };
+        let list =
+            |s3: AmazonS3| async move { s3.list_with_delimiter(Some(&folder)).await.map(drop) };
+        let delete = |s3: AmazonS3| async move { s3.delete(&c).await };
+        self.block_on(async {
+            self.request(QUICK_LIMIT, write).await.map_err(|error| ("write to", error))?;
+            let read = self.request(QUICK_LIMIT, read).await.map_err(|error| ("read from", error));
+            let listed = self.request(QUICK_LIMIT, list).await.map_err(|error| ("list", error));
+            let deleted = self.request(QUICK_LIMIT, delete).await;
+            read.and(listed).and(deleted.map_err(|error| ("delete in", error)))
+        })
+    }
+}

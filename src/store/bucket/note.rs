@@ -1,0 +1,53 @@
+//! A coordinator's note that some blobs may be only in the bucket. While the note exists, the
+//! coordinator does not start without that bucket: it would take those blobs for lost.
+//!
+//! The note is beside the ledger, because it is about one cluster. A restore begins without it.
+
+use crate::config::BucketUrl;
+use crate::store::{FileError, failed, install};
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+
+#[derive(Clone, Debug)]
+pub(crate) struct Note(PathBuf);
+
+impl Note {
+    pub(crate) fn in_folder(raft_dir: &Path) -> Self {
+        Self(raft_dir.join("bucket.url"))
+    }
+
+    /// Whether the note exists.
+    ///
+    /// # Errors
+    /// If it names another bucket than the configured one. The text says what to do.
+    pub(crate) fn check(&self, configured: Option<&BucketUrl>) -> Result<bool, String> {
+        let path = self.0.display();
+        let noted = match fs::read_to_string(&self.0) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
+            read => read.map_err(|error| format!("cannot read {path}: {error}"))?,
+        };
+        let noted = noted.trim();
+        if configured.is_some_and(|url| url.to_string() == noted) {
+            return Ok(true);
+        }
+        Err(format!(
+            "this cluster keeps files in {noted}, so `bucket.url` must name it. To move the files \
+             to the disks, also set `bucket.leave`. If that bucket is gone for good, delete {path}"
+        ))
+    }
+
+    pub(crate) fn write(&self, url: &BucketUrl) -> Result<(), FileError> {
+        let draft = self.0.with_extension("part");
+        let mut file = File::create(&draft).map_err(failed("create", &draft))?;
+        writeln!(file, "{url}").map_err(failed("write", &draft))?;
+        install(&file, &draft, &self.0)
+    }
+
+    pub(crate) fn delete(&self) -> Result<(), FileError> {
+        match fs::remove_file(&self.0) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            removed => removed.map_err(failed("delete", &self.0)),
+        }
+    }
+}

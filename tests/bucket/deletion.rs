@@ -1,0 +1,72 @@
+//! What the leader deletes in the bucket, and when.
+
+use crate::site::{LARGE, Site, digest, with};
+use serde_json::{Value, json};
+use zkpnet_test_support::poll_until;
+
+#[test]
+fn released_files_stay_for_the_grace_period_and_nothing_else_is_ever_deleted() {
+    let for_long = |usual| with(usual, "ZKPNET_BUCKET__DELETE_AFTER", "1h");
+    let mut site = Site::start(1, |_, usual| for_long(usual));
+    site.add_circuit();
+    let of_circuit = site.in_bucket();
+    let _worker = site.worker("worker-1", &[]);
+    site.proved(&site.submit(LARGE));
+    // A listing has 1,000 names on a page.
+    let files = site.object("");
+    for number in 0..1_100_u32 {
+        site.s3.write(&format!("{files}{}", digest(&number.to_le_bytes())), b"left over");
+    }
+    let stranger = digest(b"of someone else");
+    let foreign = [
+        format!("{files}notes.txt"),
+        format!("{files}old/{stranger}"),
+        format!("another-cluster/files/{stranger}"),
+    ];
+    foreign.iter().for_each(|path| site.s3.write(path, b"foreign"));
+
+    // A new leader lists the bucket at once.
+    site.restart(0, &for_long(site.s3.settings()));
+    site.until_in_bucket();
+    site.proved(&site.submit(0));
+    assert_eq!(site.in_bucket().len(), of_circuit.len() + 1 + 1_100 + 2);
+
+    site.restart(0, &site.s3.settings());
+    let left = of_circuit.into_iter().chain(["notes.txt", "old"].map(str::to_owned)).collect();
+    poll_until("the released files to be deleted", || (site.in_bucket() == left).then_some(()));
+    foreign.iter().for_each(|path| assert_eq!(site.s3.read(path), "foreign"));
+}
+
+#[test]
+fn a_prefix_that_another_cluster_has_marked_or_a_copy_keeps_marking_is_left_alone() {
+    let site = Site::start(1, |_, usual| with(usual, "ZKPNET_BUCKET__DELETE_AFTER", "4s"));
+    let (cluster, stranger) = (site.cluster_id(), digest(b"of the copy"));
+    let path = format!("{cluster}/zkpnet.json");
+    let marker: Value = serde_json::from_str(&site.s3.read(&path)).unwrap();
+    assert_eq!((&marker["format"], &marker["cluster"]), (&json!(1), &json!(cluster)));
+    let mark = |cluster: &str| {
+        let marker = json!({"format": 1, "cluster": cluster, "stamp": "of the copy"});
+        site.s3.write(&path, marker.to_string().as_bytes());
+    };
+
+    site.s3.write(&site.object(&stranger), b"of the copy");
+    // The rounds are a second apart, so these last twice the grace period.
+    poll_until("eight rounds", || {
+        mark(&cluster);
+        (site.log(0).matches("does a copy of this cluster run?").count() >= 8).then_some(())
+    });
+    assert!(site.in_bucket().contains(&stranger));
+
+    poll_until("the leader to read the marker", || {
+        mark("another");
+        site.log(0).contains("names another cluster").then_some(())
+    });
+    assert_eq!(site.upload(b"a file").status, 503);
+    assert!(site.census()["bucket"]["error"].as_str().unwrap().contains("names another cluster"));
+    assert_eq!(site.in_bucket(), [stranger.clone()].into());
+
+    site.s3.delete(&path);
+    poll_until("the prefix to be this cluster's again", || {
+        (!site.in_bucket().contains(&stranger)).then_some(())
+    });
+}

@@ -1,0 +1,59 @@
+//! What users do, on a cluster with a bucket.
+
+use crate::acceptance::{self, CANARY, Service};
+use crate::site::{LARGE, Site, key_digest, on_disk, read_from_bucket};
+use std::process::Command;
+use zkpnet_test_support::s3::SECRET;
+use zkpnet_test_support::{poll_until, said_with};
+
+#[test]
+fn the_main_job_passes_and_only_the_leader_and_the_bucket_get_the_files() {
+    let site = Site::start(3, |_, usual| usual);
+    let (_gateway, gateway) = site.lab.gateway(&site.places, &[]);
+    let (worker, pages) = site.worker("worker-1", &[]);
+    poll_until("the gateway", || gateway.get("/readyz").ok().filter(|it| it.status == 200));
+    let token = std::fs::read_to_string(site.lab.path("token")).unwrap();
+    let url = format!("http://{}", gateway.address());
+    acceptance::main_job(&Service { url, api_key: Some(token.trim().to_owned()), ca_file: None });
+
+    assert!(site.in_bucket().contains(&key_digest()));
+    // The large witness alone has 10 MB.
+    assert!(read_from_bucket(&pages) > 10_000_000);
+    assert!(!worker.said().contains("asks a coordinator"), "{}", worker.said());
+    let mut search = Command::new("grep");
+    search.args(["--recursive", "--files-with-matches", CANARY]).arg(site.s3.folder());
+    said_with(1, &search.output().unwrap());
+    for log in (0..3).map(|number| site.log(number)).chain([worker.said()]) {
+        assert!(![SECRET, CANARY, "X-Amz-"].iter().any(|secret| log.contains(secret)), "{log}");
+    }
+    site.until_healthy();
+    let said = site.command(&["doctor"]).output().unwrap().stdout;
+    let prefix = format!("s3://keys/teams/zk/{} is in use", site.cluster_id());
+    assert!(String::from_utf8_lossy(&said).contains(&prefix));
+}
+
+#[test]
+fn what_the_leader_has_acknowledged_survives_the_loss_of_its_disk() {
+    let mut site = Site::start(3, |_, usual| usual);
+    site.add_circuit();
+    let task = site.submit(LARGE);
+    let leader = site.leader().name.clone();
+    let leader = site.places.iter().position(|place| place.name == leader).unwrap();
+    site.coordinators[leader] = None;
+    let lost = site.places.remove(leader);
+    let input = site
+        .in_bucket()
+        .into_iter()
+        .filter(|file| site.places.iter().all(|it| !on_disk(it).contains(file)));
+    assert!(input.count() > 0, "the followers have all files");
+    std::fs::remove_dir_all(lost.data).unwrap();
+
+    let _worker = site.worker("worker-1", &[]);
+    site.proved(&task);
+    // The new leader needs the generator to check the input.
+    site.proved(&site.submit(LARGE));
+    poll_until("its removal", || {
+        site.operate(&["remove", &lost.name, "--yes"]).status.success().then_some(())
+    });
+    site.until_healthy();
+}

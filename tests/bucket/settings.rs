@@ -1,0 +1,63 @@
+//! Wrong settings, and a server with a certificate of its own.
+
+use crate::site::{Site, read_from_bucket, with};
+use std::process::Command;
+use zkpnet_test_support::s3::S3Server;
+use zkpnet_test_support::{free_port, poll_until, said, succeeded, zkpnet};
+
+#[test]
+fn doctor_names_the_wrong_setting_and_nothing_shows_the_secret() {
+    let mut site = Site::prepare(1, |_| S3Server::start());
+    let doctor = |settings: &[(&str, String)]| {
+        let mut doctor = zkpnet();
+        doctor.args(["doctor", "--role", "coordinator"]).envs(settings.iter().cloned());
+        doctor.env("ZKPNET_STORAGE__DATA_DIR", site.lab.path("data"));
+        doctor.env("ZKPNET_RAFT__ADVERTISE_ADDRESS", "127.0.0.1:7000");
+        said(&doctor.env("ZKPNET_HTTP__PORT", free_port().to_string()).output().unwrap())
+    };
+    let sound = doctor(&site.s3.settings());
+    assert!(sound.contains("this machine can use s3://keys/teams/zk"), "{sound}");
+    let wrong_secret = with(site.s3.settings(), "ZKPNET_BUCKET__SECRET_ACCESS_KEY", "hunter2");
+    let closed = format!("http://127.0.0.1:{}", free_port());
+    for (settings, cause) in [
+        (wrong_secret.clone(), "SignatureDoesNotMatch; check the credentials"),
+        (with(site.s3.settings(), "ZKPNET_BUCKET__ENDPOINT", &closed), "Connection refused"),
+        (with(site.s3.settings(), "ZKPNET_BUCKET__URL", "keys"), "expected `s3://BUCKET`"),
+        (with(site.s3.settings(), "ZKPNET_BUCKET__SECRET_ACCESS_KEY", ""), "its id and its secret"),
+    ] {
+        let said = doctor(&settings);
+        assert!(said.contains(cause) && !said.contains("hunter2"), "{said}");
+    }
+
+    site.found(&wrong_secret);
+    poll_until("the cause in the log", || {
+        site.log(0).contains("SignatureDoesNotMatch").then_some(())
+    });
+    assert_eq!(site.upload(b"a file").status, 503);
+    assert!(!site.log(0).contains("hunter2"));
+}
+
+#[test]
+fn a_worker_that_cannot_use_the_bucket_gets_its_files_through_a_coordinator() {
+    let mut site = Site::prepare(1, |lab| {
+        let [cert, key] = ["s3.pem", "s3.key"].map(|name| lab.path(name));
+        let mut openssl = Command::new("openssl");
+        openssl.args(["req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=s3"]);
+        openssl.args(["-addext", "subjectAltName=IP:127.0.0.1"]);
+        succeeded(openssl.arg("-out").arg(&cert).arg("-keyout").arg(&key));
+        S3Server::start_on("127.0.0.1", Vec::new(), Some([cert, key]))
+    });
+    let trust = ("ZKPNET_BUCKET__CA_FILE", site.lab.path("s3.pem").display().to_string());
+    site.found(&with(site.no_cache(), trust.0, &trust.1));
+    site.until_in_bucket();
+    site.add_circuit();
+    for (name, settings) in [("wary", Vec::new()), ("trusting", vec![trust])] {
+        let task = site.submit(3_000_000);
+        site.until_disks_are_empty();
+        let (worker, pages) = site.worker(name, &settings);
+        site.proved(&task);
+        assert_eq!(read_from_bucket(&pages) > 3_000_000, name == "trusting");
+        assert_eq!(worker.said().contains("certificate"), name == "wary", "{}", worker.said());
+        worker.stop();
+    }
+}
