@@ -7,9 +7,12 @@ use std::sync::OnceLock;
 /// that no commit makes them compile this crate again.
 const COMMIT: Option<&str> = option_env!("ZKPNET_COMMIT");
 
+/// Only on x86-64 does blst choose its instructions by the build machine.
+const IS_PORTABLE: bool = cfg!(any(feature = "portable", not(target_arch = "x86_64")));
+
 pub(super) fn long() -> &'static str {
     static TEXT: OnceLock<String> = OnceLock::new();
-    TEXT.get_or_init(|| describe(COMMIT, cfg!(feature = "portable"), Instructions::best_name()))
+    TEXT.get_or_init(|| describe(COMMIT, IS_PORTABLE, Instructions::best_name()))
 }
 
 fn describe(commit: Option<&str>, is_portable: bool, instructions: &str) -> String {
