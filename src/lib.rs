@@ -8,6 +8,7 @@
 //! The modules in reading order. A module may import only from the lines above its own
 //! (`tests/tidy.rs` checks the details):
 //!
+//! - `programs`
 //! - `ledger`, `proof`, `codec`, `tls`, `config`
 //! - `sealing`, `store`, `raft`, `archive`
 //! - `backup`, `actors`
@@ -36,6 +37,7 @@ pub mod gateway;
 pub mod http;
 mod net;
 pub mod node;
+mod programs;
 pub mod proof;
 pub mod raft;
 pub mod rpc;

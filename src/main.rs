@@ -14,7 +14,7 @@ use zkpnet::node;
 static ALLOCATOR: WipingAllocator = WipingAllocator;
 
 fn main() -> ExitCode {
-    if let Some(code) = cli::run_as_link() {
+    if let Some(code) = node::run_as_supervisor().or_else(cli::run_as_link) {
         return code;
     }
     match cli::parse().command {

@@ -18,7 +18,8 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("tls", &["net"]),
     ("client", &["net", "tls"]),
     ("ledger", &["planted"]),
-    ("proof", &["planted", "allocator"]),
+    ("programs", &[]),
+    ("proof", &["planted", "allocator", "programs"]),
     ("codec", &[]),
     ("sealing", &["ledger", "proof", "codec", "tls"]),
     ("store", &["client", "config", "ledger", "proof", "telemetry", "tls"]),
@@ -34,6 +35,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "client",
             "config",
             "ledger",
+            "programs",
             "proof",
             "codec",
             "tls",
@@ -98,6 +100,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "telemetry",
             "net",
             "ledger",
+            "programs",
             "proof",
             "codec",
             "tls",
@@ -509,6 +512,8 @@ const UNSAFE: &[&str] = &[
     // The binary's allocator.
     "src/allocator/mod.rs",
     "src/allocator/mapped.rs",
+    // Keeping inherited descriptors from the operator's programs.
+    "src/programs/confine.rs",
     // Loading compiled witness generators.
     "crates/witness/src/cache.rs",
     // Huge pages for their memory.

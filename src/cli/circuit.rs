@@ -78,7 +78,7 @@ struct AddArgs {
     /// of the file
     #[arg(long)]
     name: Option<String>,
-    /// The witness generator; without it, tasks need finished witnesses
+    /// The witness generator; without it, tasks need finished witnesses or a witness program
     #[arg(long, value_name = "FILE")]
     wasm: Option<PathBuf>,
     /// The names of the signals (`circom --sym`); without them, public signals are numbered
@@ -389,7 +389,12 @@ fn describe(circuit: &Value) -> String {
 
 fn show_circuit(args: &KeyArgs) -> Result<Verdict, Failure> {
     let circuit = args.service.client()?.get(&circuit_path(&args.circuit), Duration::ZERO)?;
-    args.service.printer().print(&circuit, describe)?;
+    args.service.printer().print(&circuit, |circuit| {
+        match member(circuit, "constraint_digest") {
+            digest if digest.is_empty() => describe(circuit),
+            digest => format!("{}\n  digest {}", describe(circuit), printable(&digest)),
+        }
+    })?;
     Ok(Verdict::Done)
 }
 

@@ -9,7 +9,7 @@
 use super::keys::{KeySpec, Raw, RawFault, Source, parse};
 use super::quoting::{quote, shown_file};
 use super::sections::{RETIRED_KEYS, RetiredKey, SECTIONS, key, keys};
-use super::values::{Address, Host, Id, Peer, Value};
+use super::values::{Address, CircuitPrograms, Host, Id, Peer, Value};
 use super::yaml::{Content, FILE_BYTES_MAX, Node, Position};
 use super::{ConfigError, Notice, Origin, Role};
 use std::collections::{BTreeMap, BTreeSet};
@@ -98,6 +98,11 @@ impl Layers {
             }
             RawFault::Node(faults) => faults,
         };
+        // Only peers and programs have keys of their own.
+        let inner_keys: &[&str] = match spec.path {
+            "worker.programs" => &CircuitPrograms::KEYS,
+            _ => &["id", "address"],
+        };
         for fault in faults {
             let key = format!("{}{}", spec.path, fault.below);
             let origin = match origin {
@@ -105,9 +110,8 @@ impl Layers {
                 other => other.clone(),
             };
             self.errors.push(match fault.unknown {
-                // Only peers have keys of their own.
                 Some(name) => ConfigError::UnknownKey {
-                    nearest: nearest(&name, ["id", "address"]).map(|near| format!("{key}.{near}")),
+                    nearest: nearest(&name, inner_keys).map(|near| format!("{key}.{near}")),
                     key: format!("{key}.{}", shown_key(&name)),
                     origin,
                 },

@@ -12,6 +12,7 @@
 
 mod keys;
 mod layers;
+mod programs;
 mod quoting;
 mod render;
 mod rules;
@@ -30,9 +31,9 @@ pub use sections::{
     VerifierConfig, WorkerConfig,
 };
 pub use values::{
-    Address, BucketUrl, ByteSize, CircuitName, Host, HttpUrl, Id, KeyRequirement, LogFormat,
-    LogLevel, Network, Peer, Secret, SecretHeaders, SslMode, SubjectGrant, VectorInstructions,
-    WebOrigin,
+    Address, BucketUrl, ByteSize, CircuitName, CircuitPrograms, Host, HttpUrl, Id, KeyRequirement,
+    LogFormat, LogLevel, Network, Peer, Secret, SecretHeaders, SslMode, SubjectGrant,
+    VectorInstructions, WebOrigin,
 };
 pub(crate) use values::{Value, parse_duration};
 

@@ -86,6 +86,7 @@ fn membership(config: &Config, layers: &mut Layers) {
     );
     duplicates("gateway.coordinators", "address", config.gateway.coordinators.iter(), layers);
     duplicates("prover.preload", "circuit", config.prover.preload.iter(), layers);
+    duplicates("worker.programs", "binding of", super::programs::bindings(config), layers);
     conflict(
         layers,
         &["raft.bootstrap", "raft.join"],
@@ -403,7 +404,7 @@ pub fn check_files(loaded: &Loaded) -> Result<(), ConfigErrors> {
             reason: format!("cannot read {}: {error}", shown_file(file)),
         })
     });
-    let errors: Vec<ConfigError> = errors.collect();
+    let errors: Vec<ConfigError> = errors.chain(super::programs::unusable(loaded)).collect();
     if errors.is_empty() { Ok(()) } else { Err(ConfigErrors(errors)) }
 }
 

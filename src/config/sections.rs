@@ -7,9 +7,9 @@ use super::keys::BuiltIn::{Derived, PerRole, Same, Unset};
 use super::keys::Limits::{Between, Type};
 use super::keys::{KeySpec, Source, section};
 use super::values::{
-    Address, BucketUrl, ByteSize, CircuitName, DatabaseHost, Host, HttpUrl, Id, KeyRequirement,
-    LogFormat, LogLevel, Network, Peer, Secret, SecretHeaders, SslMode, SubjectGrant,
-    VectorInstructions, WebOrigin,
+    Address, BucketUrl, ByteSize, CircuitName, CircuitPrograms, DatabaseHost, Host, HttpUrl, Id,
+    KeyRequirement, LogFormat, LogLevel, Network, Peer, Secret, SecretHeaders, SslMode,
+    SubjectGrant, VectorInstructions, WebOrigin,
 };
 use std::path::PathBuf;
 use std::time::Duration;
@@ -347,6 +347,10 @@ section! {
     /// `storage.data_dir`. The least recently used files are deleted first. Files that the worker
     /// needs now always stay.
     circuit_files_bytes_max: ByteSize = Same("20GiB"), Between("0B", "64TiB"), Roles::REMOTE_WORKER;
+    /// Witness programs and provers on this machine, each for one circuit of one tenant. An entry
+    /// has `digest`, and `witness` or `prover` or both. It can have `tenant`, `environment`,
+    /// `time_max` and `memory_bytes_max`. `docs/programs.md` explains them.
+    programs: Vec<CircuitPrograms> = Unset, Type, Roles::PROVING;
     /// Use mutual TLS with the coordinators.
     tls_enabled: bool = Same("false"), Type, Roles::REMOTE_WORKER;
     /// Certificate chain of this worker, PEM.

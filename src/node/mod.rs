@@ -10,12 +10,14 @@ mod gateway;
 mod logging;
 mod parts;
 mod process;
+mod programs;
 mod signals;
 mod worker;
 
 pub use coordinator::run_coordinator;
 pub use demo::{run_demo, run_dev};
 pub use gateway::run_gateway;
+pub use programs::run_as_supervisor;
 pub use signals::ignore_reload_signals;
 pub use worker::run_worker;
 
@@ -159,7 +161,10 @@ impl Node {
         let options = parts::dev_http_options(config)?;
         let (raft, events) = start_raft(config).await?;
         parts::build_proving_threads(config);
-        let prover = Arc::new(parts::prover(files.store.clone(), config));
+        let ledger = raft.clone();
+        let find = move |name: &str| ledger.with_ledger(|it| CurrentCircuit::find(it, name));
+        let prover = parts::prover(files.store.clone(), config);
+        let prover = Arc::new(prover.with_programs(programs::installed(config, find.clone())?));
         // This process makes keys as well as proofs. Both share the same memory limits.
         let workshop: Arc<dyn KeygenExecutor> = prover.clone();
         let core = Core::start(config, files, raft, events, Some(workshop)).await?;
@@ -168,8 +173,6 @@ impl Node {
         let profile = parts::profile(config)?;
         let pool = pool("prover", slots, profile.capacity as usize)?;
         let prover_pool = ProverPool::launch(&core.guardian, pool, prover.clone()).await;
-        let raft = core.raft_node.clone();
-        let find = move |name: &str| raft.with_ledger(|ledger| CurrentCircuit::find(ledger, name));
         parts::start_preloading(config, &core.guardian, prover.clone(), find).await?;
         let session =
             Session::launch(&core.guardian, profile.clone(), core.registry.clone(), prover_pool)

@@ -238,7 +238,8 @@ pub(super) fn profile(config: &Config) -> Result<WorkerProfile, NodeError> {
         .iter()
         .map(|spec| spec.name)
         .chain([CircuitId::USERS, CircuitId::USERS_AS_SHIPPED]);
-    let circuits = circuits.filter_map(|name| CircuitId::new(name).ok()).collect();
+    let circuits = circuits.filter_map(|name| CircuitId::new(name).ok());
+    let circuits = circuits.chain(super::programs::capabilities(config)).collect();
     let capacity = config.worker.capacity.unwrap_or(usual);
     Ok(WorkerProfile { worker, capacity, memory_bytes: circuit_memory(config), circuits })
 }

@@ -200,7 +200,9 @@ async fn start_prover(
         tracing::warn!(%error, "the inputs of earlier tasks cannot be deleted");
     }
     coordinator.report_keys_of(prover.held());
-    let prover = Arc::new(prover);
+    let coordinator = coordinator.clone();
+    let find = move |name: &str| coordinator.find_circuit(name);
+    let prover = Arc::new(prover.with_programs(super::programs::installed(config, find.clone())?));
     let threads = pool("prover", parts::slots(config), parts::profile(config)?.capacity as usize)?;
     // These need no coordinator, so the worker has them when it registers.
     for spec in config.prover.preload.iter().filter_map(|name| catalog::find(name.as_str())) {
@@ -210,8 +212,6 @@ async fn start_prover(
         }
     }
     let pool = ProverPool::launch(guardian, threads, prover.clone()).await;
-    let coordinator = coordinator.clone();
-    let find = move |name: &str| coordinator.find_circuit(name);
     parts::start_preloading(config, guardian, prover.clone(), find).await?;
     Ok((prover, pool))
 }

@@ -2,9 +2,9 @@
 //! whether a circuit is built in or was added by a user.
 
 use super::circom::{
-    CircomError, CircomProver, GENERATOR_LIMITS, Refusal, Sources, memory_of_files,
+    CircomError, CircomProver, ExternalProver, ProgramError, Programs, Refusal, Sources,
+    memory_beside_program, memory_of_files,
 };
-use super::groth16::circom::{PointChecks, TestKeys};
 use super::{
     CheckedProof, CircuitInput, Digest32, MemoryBound, PhaseTimes, ProveError, ProvingKey, Stop,
     catalog,
@@ -26,6 +26,14 @@ pub(crate) struct CircuitDef {
     pub(crate) symbols: Option<Digest32>,
     /// The prepared points of the key, if they are a file of their own.
     pub(crate) points: Option<Digest32>,
+    pub(crate) external: External,
+}
+
+/// The steps that programs of the operator take over. What only such a step needs is not loaded.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct External {
+    pub(crate) witness: bool,
+    pub(crate) prover: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -57,13 +65,21 @@ impl NamedFiles {
 impl CircuitDef {
     /// `None` for a circuit without files that this version does not have.
     pub(crate) fn new(name: &str, key: Digest32, files: Option<NamedFiles>) -> Option<Self> {
+        let (points, external) = Default::default();
         let Some(NamedFiles { constraints, generator, symbols }) = files else {
             let witness = WitnessSource::Native(catalog::find(name)?.name);
-            return Some(Self { key, witness, constraints: None, symbols: None, points: None });
+            return Some(Self { key, witness, constraints: None, symbols: None, points, external });
         };
         let witness = generator.map_or(WitnessSource::Supplied, WitnessSource::Generator);
         let constraints = Some(constraints).filter(|it| *it != key);
-        Some(Self { key, witness, constraints, symbols, points: None })
+        Some(Self { key, witness, constraints, symbols, points, external })
+    }
+
+    /// The same circuit, for proofs with these programs. A prover program reads no prepared points.
+    pub(crate) fn with(self, programs: Programs<'_>) -> Self {
+        let (witness, prover) = (programs.witness.is_some(), programs.prover.is_some());
+        let points = self.points.filter(|_| !prover);
+        Self { points, external: External { witness, prover }, ..self }
     }
 
     const fn generator(&self) -> Option<Digest32> {
@@ -86,7 +102,12 @@ impl CircuitDef {
 
     /// The memory for loading a circuit whose key is a `.zkey`, and for one proof.
     pub(crate) fn memory(&self, path: impl Fn(Digest32) -> PathBuf) -> Result<u64, Refusal> {
-        memory_of_files(&self.sources(&path), &path(self.key), self.points.map(&path).as_deref())
+        let (mut sources, key) = (self.sources(&path), path(self.key));
+        sources.wasm.take_if(|_| self.external.witness);
+        match self.external.prover {
+            true => memory_beside_program(&sources, &key),
+            false => memory_of_files(&sources, &key, self.points.map(&path).as_deref()),
+        }
     }
 
     pub(crate) fn shares_a_file_with(&self, other: &Self) -> bool {
@@ -94,10 +115,12 @@ impl CircuitDef {
     }
 }
 
-/// A circuit with its key in memory. The variants are the two formats of keys.
+/// A circuit that is ready for proofs. The first variants are the two formats of keys.
 pub(crate) enum LoadedCircuit {
     Bellman(Arc<ProvingKey>),
     Zkey(Box<CircomProver>),
+    /// The `.zkey` stays in its file, for a prover program.
+    External(Box<ExternalProver>),
 }
 
 /// A proof that this process has verified.
@@ -115,6 +138,8 @@ pub(crate) enum ProofError {
     Bellman(#[from] ProveError),
     #[error(transparent)]
     Zkey(#[from] CircomError),
+    #[error(transparent)]
+    Program(#[from] ProgramError),
 }
 
 impl LoadedCircuit {
@@ -126,23 +151,26 @@ impl LoadedCircuit {
         compiled: Option<Arc<CodeCache>>,
     ) -> Result<Self, Refusal> {
         let (sources, key) = (Sources { compiled, ..def.sources(&path) }, path(def.key));
-        let (checks, limits) = (PointChecks::AlreadyDone, GENERATOR_LIMITS);
-        let prover = match def.points {
-            Some(points) => CircomProver::with_points(sources, &key, &path(points))?,
-            None => CircomProver::open(sources, &key, checks, TestKeys::Allow, limits)?,
-        };
-        Ok(Self::Zkey(Box::new(prover)))
+        let (sources, points) = ((sources, def.external.witness), def.points.map(path));
+        Ok(match def.external.prover {
+            true => Self::External(Box::new(ExternalProver::open(sources, &key)?)),
+            false => {
+                Self::Zkey(Box::new(CircomProver::of_checked(sources, &key, points.as_deref())?))
+            }
+        })
     }
 
     /// The circuit as a metric's label. Users' circuits share one for each curve, because their
     /// number has no small bound.
     pub(crate) fn label(&self) -> &'static str {
-        match self {
-            Self::Bellman(key) => key.circuit().name,
-            Self::Zkey(prover) => match prover.description().curve {
-                Curve::Bls12_381 => "user-circuit-bls12-381",
-                Curve::Bn254 => "user-circuit-bn254",
-            },
+        let maker = match self {
+            Self::Bellman(key) => return key.circuit().name,
+            Self::Zkey(prover) => prover.maker(),
+            Self::External(prover) => prover.maker(),
+        };
+        match maker.description().curve {
+            Curve::Bls12_381 => "user-circuit-bls12-381",
+            Curve::Bn254 => "user-circuit-bn254",
         }
     }
 
@@ -151,15 +179,17 @@ impl LoadedCircuit {
         match self {
             Self::Bellman(key) => key.memory_bytes(),
             Self::Zkey(prover) => prover.memory_bytes(),
+            Self::External(prover) => prover.memory_bytes(),
         }
     }
 
-    /// The memory that a proof takes besides.
+    /// The memory that a proof takes besides, without its programs.
     pub(crate) fn proof_bound(&self) -> MemoryBound {
         match self {
             // The key was prepared when it was loaded.
             Self::Bellman(key) => key.prover().map(|it| it.proof_bound()).unwrap_or_default(),
             Self::Zkey(prover) => prover.proof_bound(),
+            Self::External(prover) => prover.proof_bound(),
         }
     }
 
@@ -168,7 +198,7 @@ impl LoadedCircuit {
     fn key_with_tables(&self) -> Option<&ProvingKey> {
         match self {
             Self::Bellman(key) => Some(key),
-            Self::Zkey(_) => None,
+            Self::Zkey(_) | Self::External(_) => None,
         }
     }
 
@@ -195,26 +225,37 @@ impl LoadedCircuit {
     }
 
     /// Proves, and verifies the proof. `large` is the content of the file that the input refers to.
-    /// `within` is an earlier result of [`Self::proof_bound`].
+    /// `within` is an earlier result of [`Self::proof_bound`]. `programs` are those for which the
+    /// circuit was loaded.
     pub(crate) fn prove(
         &self,
         (input, large): (&CircuitInput, Option<&[u8]>),
+        programs: Programs<'_>,
         within: &MemoryBound,
         stop: &Stop,
         clock: &(dyn Fn() -> Duration + Sync),
     ) -> Result<(Proof, PhaseTimes), ProofError> {
-        match self {
+        let (inputs, began) = (large.unwrap_or_else(|| input_bytes(input)), clock());
+        let witness_of = |maker| {
+            let witness = programs.witness::<ProofError>(maker, inputs, stop)?;
+            Ok::<_, ProofError>((witness, clock().saturating_sub(began)))
+        };
+        let (made, synthesis) = match self {
             Self::Bellman(key) => {
                 let made = key.prove_until(input, within, stop, clock)?;
-                Ok((Proof::Checked(made.proof), made.times))
+                return Ok((Proof::Checked(made.proof), made.times));
             }
             Self::Zkey(prover) => {
-                let inputs = large.unwrap_or_else(|| input_bytes(input));
-                let made = prover.prove_within(inputs, None, within, stop, clock)?;
-                let proof = [made.proof.as_slice(), made.signals.as_flattened()].concat();
-                Ok((Proof::WithSignals(proof), made.times))
+                let (witness, took) = witness_of(prover.maker())?;
+                (prover.prove_witness(&witness, within, stop, clock)?, took)
             }
-        }
+            Self::External(prover) => {
+                let (witness, took) = witness_of(prover.maker())?;
+                (prover.prove::<ProofError>(programs.prover, witness, stop)?, took)
+            }
+        };
+        let proof = [made.proof.as_slice(), made.signals.as_flattened()].concat();
+        Ok((Proof::WithSignals(proof), PhaseTimes { synthesis, ..made.times }))
     }
 }
 

@@ -12,6 +12,7 @@ mod hosted;
 mod large_generators;
 mod offline;
 mod preparation;
+mod programs;
 mod prover_settings;
 mod store;
 mod tenants;

@@ -1,6 +1,7 @@
 //! What the tasks of a tenant do now, and how the latest ones ended, for overviews.
 
 use super::ids::{CircuitId, TaskId, TenantId, UnixMillis};
+use super::index::ready_of;
 use super::query::WaitingFor;
 use super::state::Ledger;
 use super::task::Task;
@@ -51,11 +52,11 @@ impl Ledger {
     /// largest live worker, if it is known.
     #[must_use]
     pub fn queues_of(&self, tenant: TenantId, memory_max: Option<u64>) -> Vec<Queue> {
-        let queues = self.index.ready.iter().filter_map(|(circuit, ready)| {
-            let tasks = ready.get(&tenant)?;
+        let sets = self.index.ready.values().flat_map(|ready| ready_of(ready, tenant));
+        let queues = sets.filter_map(|tasks| {
             let first = self.tasks.get(&tasks.first()?.task)?;
             Some(Queue {
-                circuit: circuit.clone(),
+                circuit: first.circuit.clone(),
                 tasks: tasks.len() as u64,
                 since: first.created_at,
                 waiting_for: self.waiting_for(first, self.meta.now, memory_max)?,
@@ -67,7 +68,7 @@ impl Ledger {
     /// The tenant's task that workers get last.
     #[must_use]
     pub fn last_in_queue(&self, tenant: TenantId) -> Option<&Task> {
-        let ready = self.index.ready.values().filter_map(|ready| ready.get(&tenant)?.last());
-        self.task(ready.max()?.task)
+        let sets = self.index.ready.values().flat_map(|ready| ready_of(ready, tenant));
+        self.task(sets.filter_map(|tasks| tasks.last()).max()?.task)
     }
 }

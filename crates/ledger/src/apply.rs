@@ -16,6 +16,7 @@ use super::task::{
     AttemptEnd, AttemptRecord, FailureCause, FailureReason, Lease, Task, TaskState, TaskStatus,
     Timings,
 };
+use super::versions::Needs;
 use zkpnet_planted::{self as planted, Defect, is_planted};
 
 /// How many returned attempts a task's record keeps. The limit stops the record from growing when a
@@ -299,8 +300,8 @@ impl Ledger {
             return Err(Rejection::CircuitUnknown);
         }
         self.check_running(task.tenant)?;
-        let circuit = task.circuit.clone();
-        self.check_worker_can_take(worker_id, incarnation, &circuit)?;
+        let (circuit, needs) = (task.circuit.clone(), self.needs_of_task(task));
+        self.check_worker_can_take(worker_id, incarnation, &circuit, needs)?;
         self.meta.counters.leases_granted += 1;
         self.change_task(id, effects, |task| {
             task.latest_attempt = attempt;
@@ -344,8 +345,9 @@ impl Ledger {
         id: &WorkerId,
         incarnation: Incarnation,
         circuit: &CircuitId,
+        needs: Needs,
     ) -> Result<(), Rejection> {
-        let (leases, needs) = (self.index.leases_of(id), self.needs_of(circuit));
+        let leases = self.index.leases_of(id);
         let worker = self.live_worker(id, incarnation)?;
         if worker.state != WorkerState::Active {
             return Err(Rejection::WorkerUnavailable(id.clone()));

@@ -125,7 +125,9 @@ impl Ledger {
         let unconfirmed = since_verdict.filter(|record| record.worker != *worker).count();
         let candidates = self.candidates(fleet);
         let can_be_confirmed = unconfirmed < UNCONFIRMED_MAX
-            && candidates.suited(&task.circuit).any(|other| other.member.worker != *worker);
+            && candidates
+                .suited(&task.circuit, Some(task))
+                .any(|other| other.member.worker != *worker);
         let is_credible =
             evidence.self_test == SelfTest::Passed && evidence.owner() != Owner::Worker;
         match (can_be_confirmed, first) {

@@ -1,7 +1,7 @@
 //! The workers that can get a task in one round of placement, and the best of them for each
 //! circuit.
 
-use super::ids::{CircuitId, Incarnation, WorkerId};
+use super::ids::{CircuitId, Digest, Incarnation, WorkerId};
 use super::record::{Worker, WorkerState};
 use super::state::Ledger;
 use super::task::{AttemptEnd, AttemptRecord, Task};
@@ -86,7 +86,8 @@ pub(super) struct Candidates<'a> {
     room: usize,
     /// The slots of all candidates.
     slots: u64,
-    suited: BTreeMap<&'a CircuitId, Suited>,
+    /// By circuit and witness program.
+    suited: BTreeMap<(&'a CircuitId, Option<Digest>), Suited>,
     ledger: &'a Ledger,
     /// Pending tasks that are not placed yet, of all circuits that have a key.
     pub(super) waiting: u64,
@@ -134,18 +135,27 @@ impl<'a> Candidates<'a> {
         self.all.get(self.all.binary_search_by(|it| it.member.worker.cmp(worker)).ok()?)
     }
 
-    /// The places of the candidates that a task of this circuit may wait for.
-    pub(super) fn claimable(&self, circuit: &CircuitId) -> impl Iterator<Item = usize> {
-        let needed = self.ledger.needs_of(circuit);
+    /// What a worker needs for the task, or else for a usual task of the circuit.
+    fn needs(&self, circuit: &CircuitId, task: Option<&Task>) -> Needs {
+        task.map_or_else(|| self.ledger.needs_of(circuit), |task| self.ledger.needs_of_task(task))
+    }
+
+    /// The places of the candidates that this task may wait for.
+    pub(super) fn claimable(&self, task: &Task) -> impl Iterator<Item = usize> {
+        let (circuit, needed) = (&task.circuit, self.ledger.needs_of_task(task));
         let is_claimable = move |it: &Candidate| {
             !it.is_reserved && !it.member.is_on_trial && it.can_prove(circuit, needed)
         };
         self.all.iter().enumerate().filter_map(move |(place, it)| is_claimable(it).then_some(place))
     }
 
-    /// All candidates that can prove the circuit.
-    pub(super) fn suited(&self, circuit: &CircuitId) -> impl Iterator<Item = &Candidate<'a>> {
-        let needed = self.ledger.needs_of(circuit);
+    /// All candidates that can prove the circuit, and its task if there is one.
+    pub(super) fn suited(
+        &self,
+        circuit: &CircuitId,
+        task: Option<&Task>,
+    ) -> impl Iterator<Item = &Candidate<'a>> {
+        let needed = self.needs(circuit, task);
         self.all.iter().filter(move |candidate| candidate.can_prove(circuit, needed))
     }
 
@@ -167,17 +177,18 @@ impl<'a> Candidates<'a> {
         if !self.have_room() {
             return None;
         }
-        let mut suited = match self.suited.remove(circuit) {
+        let group = (circuit, task.and_then(Task::program));
+        let mut suited = match self.suited.remove(&group) {
             Some(suited) => suited,
-            None => self.sort(circuit),
+            None => self.sort(circuit, task),
         };
         let best = self.first_in(&mut suited, circuit, task);
-        self.suited.insert(circuit, suited);
+        self.suited.insert(group, suited);
         best
     }
 
-    fn sort(&self, circuit: &CircuitId) -> Suited {
-        let needed = self.ledger.needs_of(circuit);
+    fn sort(&self, circuit: &CircuitId, task: Option<&Task>) -> Suited {
+        let needed = self.needs(circuit, task);
         let cost = |place: &usize| {
             let candidate = self.all.get(*place).filter(|it| it.can_prove(circuit, needed))?;
             Some(Reverse(candidate.cost(circuit, *place)))
@@ -191,6 +202,7 @@ impl<'a> Candidates<'a> {
         candidate: &Candidate,
         suited: &mut Suited,
         circuit: &CircuitId,
+        task: Option<&Task>,
     ) -> bool {
         let is_more = |slots: u64| self.waiting.max(1) > slots.saturating_sub(candidate.slots());
         // If the tasks suffice for the slots of all workers, those of the circuit need no counting.
@@ -198,7 +210,7 @@ impl<'a> Candidates<'a> {
             || is_more(
                 *suited
                     .slots
-                    .get_or_insert_with(|| self.suited(circuit).map(Candidate::slots).sum()),
+                    .get_or_insert_with(|| self.suited(circuit, task).map(Candidate::slots).sum()),
             )
     }
 
@@ -215,7 +227,8 @@ impl<'a> Candidates<'a> {
             let Some(Reverse(cost)) = suited.queue.pop() else { break None };
             let Some(candidate) = self.all.get(cost.3) else { break None };
             let may_take = candidate.has_room()
-                && (candidate.has_free_slot() || self.are_others_busy(candidate, suited, circuit));
+                && (candidate.has_free_slot()
+                    || self.are_others_busy(candidate, suited, circuit, task));
             if !may_take {
                 // It does not become possible in this round, because fewer and fewer tasks wait.
                 continue;
@@ -240,7 +253,7 @@ impl<'a> Candidates<'a> {
     /// How often the task has failed on the suited worker that failed it the least often.
     fn fewest_failures(&self, circuit: &CircuitId, task: &Task) -> usize {
         let mut fewest = usize::MAX;
-        for candidate in self.suited(circuit) {
+        for candidate in self.suited(circuit, Some(task)) {
             fewest = fewest.min(failures(self.ledger, task, &candidate.member.worker));
             // Most workers have never had the task, so few are examined.
             if fewest == 0 {

@@ -96,7 +96,7 @@ impl Ledger {
             let load_ms = if is_loaded { 0 } else { self.shares.expected_ms(&task.circuit) };
             Some(((wait_ms + load_ms, recalls.len(), place), wait_ms, recalls, candidate))
         };
-        let compared = candidates.claimable(&task.circuit).take(COMPARED_MAX).chain(best);
+        let compared = candidates.claimable(task).take(COMPARED_MAX).chain(best);
         let ((_, _, place), wait_ms, recalls, candidate) =
             compared.filter_map(offer).min_by_key(|(rank, ..)| *rank)?;
         // A reserved slot is idle until its lease is committed. Only a long wait is worth that.

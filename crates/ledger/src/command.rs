@@ -303,7 +303,8 @@ pub struct NewTask {
     #[serde(with = "serde_bytes")]
     pub sealed_input: Vec<u8>,
     /// For a user's circuit, the files for which the inputs were checked: the digest of the
-    /// constraints, or since version 5 of the rules [`UserCircuit::fingerprint`].
+    /// constraints, or since version 5 of the rules [`UserCircuit::fingerprint`]. A task that needs
+    /// a witness program has [`WitnessProgram::GENERATOR`](super::WitnessProgram::GENERATOR) in it.
     /// Otherwise the keyed hash of the whole request. Only version 1 of the rules uses this hash,
     /// to recognise equal requests.
     pub fingerprint: Digest,

@@ -1,6 +1,6 @@
 //! The order in which pending tasks get workers. Placement and its forecast both read it from here.
 
-use super::ids::{CircuitId, TenantId, UnixMillis};
+use super::ids::{CircuitId, Digest, TenantId, UnixMillis};
 use super::index::QueueKey;
 use super::state::Ledger;
 use super::task::{Task, TaskState};
@@ -17,8 +17,8 @@ pub(super) struct FairQueue<'a> {
     turns: BinaryHeap<Reverse<(u64, QueueKey, TenantId)>>,
     /// The tenants that enter `turns` before the next task is taken. They may change until then.
     unsorted: Vec<TenantId>,
-    /// Circuits that are skipped for one tenant, or for all.
-    skipped: BTreeSet<(&'a CircuitId, Option<TenantId>)>,
+    /// Circuits that are skipped for one tenant, or for all, each with a witness program or none.
+    skipped: BTreeSet<(&'a CircuitId, Option<Digest>, Option<TenantId>)>,
     now: UnixMillis,
     clock_ms: u64,
 }
@@ -81,7 +81,7 @@ impl<'a> FairQueue<'a> {
         }
         for (circuit, ready) in &ledger.index.ready {
             if ledger.circuits.contains_key(circuit) {
-                for (tenant, tasks) in ready {
+                for ((tenant, _), tasks) in ready {
                     fair.tenant(*tenant).add(tasks.iter().copied());
                 }
             }
@@ -122,9 +122,9 @@ impl<'a> FairQueue<'a> {
         })
     }
 
-    /// Skips all other tasks of this circuit, or only those of one tenant.
-    pub(super) fn skip(&mut self, circuit: &'a CircuitId, tenant: Option<TenantId>) {
-        self.skipped.insert((circuit, tenant));
+    /// Skips all other tasks that need the same of a worker, or only those of one tenant.
+    pub(super) fn skip(&mut self, task: &'a Task, tenant: Option<TenantId>) {
+        self.skipped.insert((&task.circuit, task.program(), tenant));
     }
 
     /// Counts the task as leased. It must be the latest one that was taken, unless the queue is
@@ -151,8 +151,9 @@ impl<'a> FairQueue<'a> {
             let task = self.ledger.task(key.task)?;
             // Tasks whose back-off has just ended are in one queue for all circuits. Each other
             // queue has a single circuit, and ends when that circuit is skipped.
-            let is_skipped =
-                [None, Some(id)].iter().any(|of| self.skipped.contains(&(&task.circuit, *of)));
+            let is_skipped = [None, Some(id)]
+                .iter()
+                .any(|of| self.skipped.contains(&(&task.circuit, task.program(), *of)));
             let has_just_ended = |not_before| not_before > self.ledger.meta.now;
             if !is_skipped
                 || matches!(task.state, TaskState::Pending { not_before } if has_just_ended(not_before))

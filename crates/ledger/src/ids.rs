@@ -317,6 +317,8 @@ impl RulesVersion {
     pub const NEWEST: Self = Self(6);
     /// The first rules that record blobs.
     pub const BLOBS: Self = Self(6);
+    /// The first rules that know tasks which need a witness program.
+    pub const PROGRAMS: Self = Self(6);
 }
 
 impl Default for RulesVersion {

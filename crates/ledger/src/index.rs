@@ -200,8 +200,18 @@ pub struct Usage {
     pub input_bytes: u64,
 }
 
-/// The ready tasks of a circuit, by tenant, each in the order of the queue.
-pub(super) type Ready = BTreeMap<TenantId, BTreeSet<QueueKey>>;
+/// The ready tasks of a circuit, each set in the order of the queue. A set has the tasks of one
+/// tenant that need the same witness program, or none. A missing program so delays no other task.
+pub(super) type Ready = BTreeMap<(TenantId, Option<Digest>), BTreeSet<QueueKey>>;
+
+/// The sets of one tenant.
+pub(super) fn ready_of(
+    ready: &Ready,
+    tenant: TenantId,
+) -> impl Iterator<Item = &BTreeSet<QueueKey>> {
+    let own = ready.range((tenant, None)..).take_while(move |((of, _), _)| *of == tenant);
+    own.map(|(_, tasks)| tasks)
+}
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Indices {
@@ -313,7 +323,7 @@ impl Indices {
             TaskState::Pending { not_before } => {
                 self.delayed.remove(&(*not_before, task.id));
                 if let Some(ready) = self.ready.get_mut(&task.circuit) {
-                    remove_from_set(ready, &task.tenant, &QueueKey::of(task));
+                    remove_from_set(ready, &(task.tenant, task.program()), &QueueKey::of(task));
                     if ready.is_empty() {
                         self.ready.remove(&task.circuit);
                     }
@@ -370,7 +380,7 @@ impl Indices {
     /// Adds a pending task whose back-off has ended.
     pub(super) fn insert_ready(&mut self, task: &Task) {
         let ready = self.ready.entry(task.circuit.clone()).or_default();
-        ready.entry(task.tenant).or_default().insert(QueueKey::of(task));
+        ready.entry((task.tenant, task.program())).or_default().insert(QueueKey::of(task));
     }
 
     /// How many tasks of the circuit are ready.

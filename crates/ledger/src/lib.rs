@@ -35,6 +35,7 @@ mod outcome;
 mod outlook;
 mod placement;
 mod preparations;
+mod programs;
 mod query;
 mod record;
 mod restore;
@@ -81,6 +82,7 @@ pub use needed::{Need, NeededBlob};
 pub use outcome::{BodyKey, BodyOp, Event, LimitedResource, Outcome, Rejection, Reply};
 pub use outlook::Outlook;
 pub use placement::{Placement, Plan};
+pub use programs::WitnessProgram;
 pub use query::{TaskFilter, TaskPage, WaitingFor};
 pub use record::{
     ApiKey, ArchivePolicy, ArchiveState, Circuit, CircuitVersion, Counters, DeletedTenant, FileRef,

@@ -71,7 +71,7 @@ impl Ledger {
                     Some(Claim::Reserve(place, recalls)) => {
                         claims_left -= 1;
                         candidates.reserve(place);
-                        queue.skip(&task.circuit, Some(task.tenant));
+                        queue.skip(task, Some(task.tenant));
                         plan.recalls.extend(recalls);
                         continue;
                     }
@@ -86,7 +86,7 @@ impl Ledger {
                 // its circuit may still find a worker.
                 let is_full = passed_over.len() == PASSED_OVER_MAX || !candidates.have_room();
                 if task.attempts.is_empty() || is_full {
-                    queue.skip(&task.circuit, None);
+                    queue.skip(task, None);
                 } else {
                     passed_over.push_back(task);
                 }
@@ -140,9 +140,10 @@ impl Ledger {
         let mut queue = FairQueue::new(self, now);
         // The tenant's quota does not change the order of its tasks.
         queue.ignore_quota(task.tenant)?;
-        for circuit in self.index.ready.keys().filter(|circuit| **circuit != task.circuit) {
-            if self.missing_worker(circuit, memory_max).is_some() {
-                queue.skip(circuit, None);
+        for (other, _) in self.waiting_groups() {
+            let is_alike = other.circuit == task.circuit && other.program() == task.program();
+            if !is_alike && self.missing_worker_for(other, memory_max).is_some() {
+                queue.skip(other, None);
             }
         }
         let mut ahead = Vec::new();

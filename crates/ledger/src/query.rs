@@ -2,11 +2,12 @@
 
 use super::history::ChangeId;
 use super::ids::{CircuitId, LogIndex, TaskId, TenantId, UnixMillis, WorkerId};
-use super::index::QueueKey;
+use super::index::{QueueKey, ready_of};
 use super::labels::Labels;
 use super::record::{Circuit, Counters, Policy, Worker, WorkerState};
 use super::state::Ledger;
 use super::task::{Lease, Task, TaskState, TaskStatus};
+use super::versions::Needs;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Bound, Range};
 
@@ -57,6 +58,8 @@ pub enum WaitingFor {
     Quota {
         running_max: u64,
     },
+    /// The task needs a witness program that no active worker has.
+    WorkerWithProgram(CircuitId),
 }
 
 /// How many tasks are examined for one page. A filter for a rare status must not block the ledger
@@ -203,7 +206,7 @@ impl Ledger {
             let running_max = self.running_max(task.tenant);
             let is_used_up = self.usage(task.tenant).running >= running_max;
             let quota = is_used_up.then_some(WaitingFor::Quota { running_max });
-            let missing = self.missing_worker(&task.circuit, memory_max);
+            let missing = self.missing_worker_for(task, memory_max);
             missing.or(quota).unwrap_or(WaitingFor::FreeWorker)
         })
     }
@@ -216,10 +219,27 @@ impl Ledger {
         circuit: &CircuitId,
         memory_max: Option<u64>,
     ) -> Option<WaitingFor> {
-        let needs = self.needs_of(circuit);
+        self.lack(circuit, self.needs_of(circuit), memory_max)
+    }
+
+    /// As [`Self::missing_worker`], for one task.
+    #[must_use]
+    pub fn missing_worker_for(&self, task: &Task, memory_max: Option<u64>) -> Option<WaitingFor> {
+        self.lack(&task.circuit, self.needs_of_task(task), memory_max)
+    }
+
+    fn lack(
+        &self,
+        circuit: &CircuitId,
+        needs: Needs,
+        memory_max: Option<u64>,
+    ) -> Option<WaitingFor> {
         let can_prove = |w: &Worker| w.state == WorkerState::Active && needs.suit(w, circuit);
         if !self.workers.values().any(can_prove) {
-            return Some(WaitingFor::WorkerForCircuit(circuit.clone()));
+            return Some(match needs.program {
+                Some(_) => WaitingFor::WorkerWithProgram(circuit.clone()),
+                None => WaitingFor::WorkerForCircuit(circuit.clone()),
+            });
         }
         let needed_bytes = needs.memory_bytes;
         let largest_bytes = memory_max.filter(|largest| *largest < needed_bytes)?;
@@ -232,12 +252,13 @@ impl Ledger {
     #[must_use]
     pub fn queue_position(&self, task: &Task) -> Option<u64> {
         let key = QueueKey::of(task);
-        if !self.index.ready.get(&task.circuit)?.get(&task.tenant)?.contains(&key) {
+        if !self.index.ready.get(&task.circuit)?.get(&(task.tenant, task.program()))?.contains(&key)
+        {
             return None;
         }
         let mut before = 0;
         // Other tenants have queues of their own.
-        for ready in self.index.ready.values().filter_map(|ready| ready.get(&task.tenant)) {
+        for ready in self.index.ready.values().flat_map(|ready| ready_of(ready, task.tenant)) {
             for _ in ready.range(..key) {
                 before += 1;
                 if before > POSITION_MAX {
@@ -322,6 +343,18 @@ impl Ledger {
         });
         let empty = self.circuits.keys().filter(|id| !self.index.ready.contains_key(*id));
         waiting.chain(empty.map(|id| (id, 0, None)))
+    }
+
+    /// The waiting tasks, in groups that need the same of a worker: a task of each group, and the
+    /// group's size.
+    pub fn waiting_groups(&self) -> impl Iterator<Item = (&Task, u64)> {
+        self.index.ready.values().flat_map(|ready| {
+            let mut groups = BTreeMap::new();
+            for ((_, program), tasks) in ready {
+                groups.entry(program).or_insert((tasks.first(), 0)).1 += tasks.len() as u64;
+            }
+            groups.into_values().filter_map(|(key, count)| Some((self.task(key?.task)?, count)))
+        })
     }
 
     /// How many tasks are in back-off.

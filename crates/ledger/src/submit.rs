@@ -75,6 +75,7 @@ impl Ledger {
         let is_same = |circuit: &UserCircuit| {
             circuit.constraints.digest == new.fingerprint
                 || self.rules >= RulesVersion(5) && circuit.fingerprint() == new.fingerprint
+                || self.program_for(new).is_some()
         };
         let is_changed =
             new.circuit.is_users() && !self.user_circuit(&new.circuit).is_some_and(is_same);
@@ -250,7 +251,10 @@ impl Ledger {
             public_inputs: new.public_inputs.clone(),
             // A hash of the input would outlive the input. Anyone who has the data key could use it
             // to confirm a guess.
-            fingerprint: if self.rules < RulesVersion(2) { new.fingerprint } else { Digest::ZERO },
+            fingerprint: match self.rules < RulesVersion(2) {
+                true => new.fingerprint,
+                false => self.program_for(new).unwrap_or(Digest::ZERO),
+            },
             idempotency_keys: new.idempotency_key.iter().map(key_use).collect(),
             summary: new.summary.clone(),
             priority: new.priority,

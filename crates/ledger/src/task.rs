@@ -177,7 +177,8 @@ pub struct Task {
     /// The statement to prove, as canonical field elements. Until a user's circuit has a proof,
     /// its outputs may be missing. They are the first of the public inputs.
     pub public_inputs: Vec<Digest>,
-    /// The keyed hash of the whole request. It is [`Digest::ZERO`] since version 2 of the rules.
+    /// The keyed hash of the whole request. It is [`Digest::ZERO`] since version 2 of the rules,
+    /// except for [`Self::program`].
     pub fingerprint: Digest,
     /// The idempotency keys that refer to this task, in the order of their requests.
     pub idempotency_keys: Vec<KeyUse>,

@@ -7,6 +7,7 @@
 use super::command::PutCircuit;
 use super::ids::{CircuitId, Digest, RulesVersion};
 use super::outcome::{Decision, Effects, Event, LimitedResource, Rejection, Reply};
+use super::programs::WitnessProgram;
 use super::record::{
     Circuit, CircuitVersion, FormerVersion, OutboxItem, Policy, RecordKey, UserCircuit, Worker,
 };
@@ -355,13 +356,20 @@ impl Ledger {
     #[must_use]
     pub fn needs_of(&self, id: &CircuitId) -> Needs {
         let memory_bytes = self.user_circuits.get(id).map_or(0, |circuit| circuit.memory_bytes);
-        let mut needs = Needs { memory_bytes, newer_worker: self.blobs.has_streamed_input(id) };
+        let newer_worker = self.blobs.has_streamed_input(id);
+        let mut needs = Needs { memory_bytes, newer_worker, program: None };
         for version in self.versions_in_use(id) {
             let former = version.former.as_ref().map_or(0, |former| former.circuit.memory_bytes);
             needs.memory_bytes = needs.memory_bytes.max(former);
             needs.newer_worker |= version.needs_newer_worker;
         }
         needs
+    }
+
+    /// What a worker needs for this task.
+    #[must_use]
+    pub fn needs_of_task(&self, task: &Task) -> Needs {
+        Needs { program: self.witness_program(task), ..self.needs_of(&task.circuit) }
     }
 }
 
@@ -373,13 +381,16 @@ pub struct Needs {
     pub memory_bytes: u64,
     /// Whether it must have the capability [`CircuitId::USERS_AS_SHIPPED`].
     pub newer_worker: bool,
+    pub program: Option<WitnessProgram>,
 }
 
 impl Needs {
     /// Whether the worker's program can prove the circuit. Its memory is not compared.
     #[must_use]
     pub fn suit(self, worker: &Worker, circuit: &CircuitId) -> bool {
-        worker.can_prove(circuit) && (!self.newer_worker || worker.is_newer())
+        worker.can_prove(circuit)
+            && (!self.newer_worker || worker.is_newer())
+            && self.program.is_none_or(|program| program.is_on(worker))
     }
 }
 

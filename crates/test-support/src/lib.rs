@@ -9,6 +9,7 @@ pub mod http;
 pub mod lab;
 pub mod postgres;
 pub mod process;
+pub mod programs;
 pub mod s3;
 
 pub use http::{Answer, Client};

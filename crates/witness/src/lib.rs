@@ -275,7 +275,15 @@ impl Generator {
         schema: Option<&Schema>,
         log: Option<&mut (dyn FnMut(&str) + Send)>,
     ) -> Result<Witness, GeneratorError> {
-        let inputs = match &self.table {
+        self.compute(&self.inputs_of(json, schema)?, log)
+    }
+
+    /// Reads a client's JSON as [`Self::witness_of`] does, and computes nothing.
+    ///
+    /// # Errors
+    /// Fails if the inputs do not fit, or if the module does not work.
+    pub fn inputs_of(&self, json: &str, schema: Option<&Schema>) -> Result<Inputs, GeneratorError> {
+        Ok(match &self.table {
             Some(table) => table.read(json, schema, self.curve)?,
             None => {
                 let mut hashes = InputTable::hashes_in(json)?;
@@ -283,8 +291,7 @@ impl Generator {
                 let table = self.run(None, |sandbox| table::ask(sandbox, hashes, self.values))?;
                 table.read(json, schema, self.curve)?
             }
-        };
-        self.compute(&inputs, log)
+        })
     }
 
     /// Computes the witness. It is not checked against the constraints.

@@ -8,7 +8,9 @@ use crate::ledger::{
     BlobId, Circuit, CircuitId, Digest, FileRef, Ledger, RulesVersion, Task, UserCircuit,
 };
 use crate::proof::UserInput;
-use crate::proof::circom::{COMPILED_BYTES_MAX, Details, Refusal, WitnessError, WitnessMaker};
+use crate::proof::circom::{
+    COMPILED_BYTES_MAX, Details, InputNames, Refusal, WitnessError, WitnessMaker, is_witness,
+};
 use crate::store::{Store, named};
 use std::sync::Arc;
 use std::time::Duration;
@@ -44,6 +46,8 @@ pub(super) struct Checker {
     /// `None` for a large circuit, so only the form of its inputs is checked.
     maker: Option<WitnessMaker>,
     r1cs: Option<R1cs>,
+    /// The inputs of a circuit without a generator. A worker's witness program gets them.
+    names: Option<InputNames>,
 }
 
 impl CircuitService {
@@ -68,7 +72,8 @@ impl CircuitService {
         inputs: Arc<Zeroizing<Vec<u8>>>,
     ) -> Result<(UserInput, Vec<Digest>), CircuitError> {
         let checker = self.checker(party, id).await?;
-        let has_older_workers = self.raft.with_ledger(has_older_workers);
+        let (has_older_workers, rules) =
+            self.raft.with_ledger(|ledger| (has_older_workers(ledger), ledger.rules()));
         let check = move || {
             let refused = |error: WitnessError| match error.is_of_system() {
                 true => CircuitError::System(error.to_string()),
@@ -79,7 +84,7 @@ impl CircuitService {
             };
             let rewritten = checker.rewritten(&inputs, has_older_workers).map_err(refused)?;
             let inputs = rewritten.as_ref().map_or(inputs.as_slice(), |text| text.as_bytes());
-            let public_inputs = checker.check(inputs).map_err(refused)?;
+            let public_inputs = checker.check(inputs, rules).map_err(refused)?;
             let circuit = &checker.circuit;
             let digest = |file: &FileRef| named(file.digest);
             let input = UserInput {
@@ -124,8 +129,9 @@ impl CircuitService {
     pub(super) async fn load(&self, view: UserCircuitView) -> Result<Checker, CircuitError> {
         let UserCircuitView { circuit, key, .. } = view;
         let details = details(&circuit).ok_or_else(|| CircuitError::Unknown(circuit.id.clone()))?;
+        let names = self.input_names(&circuit, key.as_ref(), &details).await?;
         if !is_small(&circuit, key.as_ref(), &details) {
-            return Ok(Checker::new(circuit, details, None, None));
+            return Ok(Checker::new(circuit, details, None, None, names));
         }
         let mut pins = Vec::new();
         for file in circuit.files() {
@@ -133,7 +139,27 @@ impl CircuitService {
         }
         tracing::info!(circuit = %circuit.id, "loads a circuit to check its inputs");
         let (files, key) = (self.files.clone(), key.map(|key| key.proving_key));
-        self.checks.run(move || Checker::load(&files, circuit, key, details)).await?
+        self.checks.run(move || Checker::load(&files, circuit, key, details, names)).await?
+    }
+
+    /// The names with which a circuit without a generator takes JSON. `None` if it takes none.
+    async fn input_names(
+        &self,
+        circuit: &UserCircuit,
+        key: Option<&Circuit>,
+        details: &Details,
+    ) -> Result<Option<InputNames>, CircuitError> {
+        let (None, Some(sym)) = (circuit.generator, circuit.symbols) else { return Ok(None) };
+        if has_r1cs(circuit, key) {
+            return Ok(details.description.schema.clone().map(InputNames::Listed));
+        }
+        let pin = self.blobs.peers().open(BlobId::file(sym.digest)).await?;
+        let description = details.description.clone();
+        match self.checks.run(move || InputNames::of_main(&pin.path(), &description)).await? {
+            Err(refusal) if refusal.is_of_system() => Err(refusal.into()),
+            // Finished witnesses work without these names.
+            read => Ok(read.ok()),
+        }
     }
 }
 
@@ -155,6 +181,9 @@ pub(crate) fn is_witness_checked(ledger: &Ledger, task: &Task) -> bool {
     if !task.circuit.is_users() {
         return true;
     }
+    if task.program().is_some() {
+        return false;
+    }
     ledger.circuit_of(task).is_some_and(|circuit| {
         let key = ledger.key_of(task);
         has_r1cs(circuit, key) && details(circuit).is_some_and(|it| is_small(circuit, key, &it))
@@ -167,6 +196,7 @@ impl Checker {
         details: Details,
         maker: Option<WitnessMaker>,
         r1cs: Option<R1cs>,
+        names: Option<InputNames>,
     ) -> Self {
         let wasm = circuit.generator.filter(|_| maker.is_some()).map_or(0, |wasm| wasm.bytes);
         let constraints = r1cs.as_ref().map_or(0, |r1cs| {
@@ -175,10 +205,11 @@ impl Checker {
             rows + size_of_val(r1cs.coefficients.as_slice())
         });
         // The details are here in three forms.
-        let own = (constraints + 3 * circuit.details.len()) as u64;
+        let own = constraints + 3 * circuit.details.len();
+        let own = (own + names.as_ref().map_or(0, InputNames::bytes)) as u64;
         let usage =
             Usage::new(owner_of(&circuit.id), CHECKER_BYTES + COMPILED_PER_BYTE * wasm + own);
-        Self { circuit, usage, details, maker, r1cs }
+        Self { circuit, usage, details, maker, r1cs, names }
     }
 
     fn load(
@@ -186,6 +217,7 @@ impl Checker {
         circuit: UserCircuit,
         key: Option<Digest>,
         details: Details,
+        names: Option<InputNames>,
     ) -> Result<Self, CircuitError> {
         let (sources, key) = paths(files, &circuit, key);
         let refused = |refusal: Refusal| match refusal.file {
@@ -198,7 +230,7 @@ impl Checker {
         };
         let (maker, r1cs) =
             WitnessMaker::open(sources, key.as_deref(), CHECK_LIMITS).map_err(refused)?;
-        Ok(Self::new(circuit, details, Some(maker), r1cs))
+        Ok(Self::new(circuit, details, Some(maker), r1cs, names))
     }
 
     /// The form in which the inputs are stored, if that is not the one in which they came.
@@ -215,7 +247,12 @@ impl Checker {
         Ok(self.details.for_any_worker(inputs)?.or(reduced))
     }
 
-    fn check(&self, inputs: &[u8]) -> Result<Vec<Digest>, WitnessError> {
+    fn check(&self, inputs: &[u8], rules: RulesVersion) -> Result<Vec<Digest>, WitnessError> {
+        let for_program = rules >= RulesVersion::PROGRAMS && !is_witness(inputs);
+        if let Some(names) = self.names.as_ref().filter(|_| for_program) {
+            let known = names.public_inputs(inputs, &self.details.description)?;
+            return Ok(known.iter().map(big_endian).collect());
+        }
         let Some(maker) = &self.maker else {
             let known = self.details.public_inputs(inputs, self.circuit.generator.is_some())?;
             return Ok(known.iter().map(big_endian).collect());

@@ -2,10 +2,12 @@
 //! for threads and memory, and proves. Everything here blocks, and runs on the pool's threads.
 
 mod prepared;
+mod programs;
 
 use super::admission::{Admission, Limits};
 use super::cache::{Held, Resident};
 use super::disk::{Disk, KeySource, LargeInput, unavailable};
+use super::installed::Installed;
 use super::resources::{Opened, Resources, Room, Stopped, Ticket, wait};
 use super::self_test::{SelfTestProof, SelfTester};
 use super::threads::Threads;
@@ -13,7 +15,7 @@ use super::{Made, ProofMaker, Prove, circuit_label, record_phases};
 use crate::actors::key_keeper::KeygenExecutor;
 use crate::common::lock;
 use crate::ledger::{CircuitId, Digest, FailureCause, FailureKind};
-use crate::proof::circom::{CircomError, Refusal, memory_beyond_process};
+use crate::proof::circom::{CircomError, Programs, Refusal, WitnessError, memory_beyond_process};
 use crate::proof::circuit::{
     CircuitDef, LoadedCircuit, NamedFiles, Proof, ProofError, WitnessSource, input_bytes,
 };
@@ -45,6 +47,7 @@ pub struct Groth16Prover {
     compiled: Option<Arc<CodeCache>>,
     tester: SelfTester,
     points: prepared::Points,
+    installed: Installed,
 }
 
 impl Groth16Prover {
@@ -60,6 +63,7 @@ impl Groth16Prover {
             compiled: None,
             tester: SelfTester::default(),
             points: prepared::Points::default(),
+            installed: Installed::default(),
         }
     }
 
@@ -91,6 +95,11 @@ impl Groth16Prover {
     /// Keeps compiled witness generators in this cache.
     pub(crate) fn with_generator_cache(self, cache: Option<CodeCache>) -> Self {
         Self { compiled: cache.map(Arc::new), ..self }
+    }
+
+    /// Runs the operator's programs for the circuits that they are bound to.
+    pub(crate) fn with_programs(self, installed: Installed) -> Self {
+        Self { installed, ..self }
     }
 
     /// Stores the files of users' circuits in this folder, and at most `bytes_max` bytes of them.
@@ -135,7 +144,8 @@ impl Groth16Prover {
 
     /// Loads a circuit before a task needs it.
     pub(super) fn load_ahead(&self, name: &CircuitId, def: CircuitDef) -> Result<(), FailureCause> {
-        self.open(&self.resources.ticket(), (name, def), None, &Stop::new()).map(drop)
+        let def = def.with(self.installed.programs_for(name, &def));
+        self.open(&self.resources.ticket(), (name, def), &|| None, &Stop::new()).map(drop)
     }
 
     /// The circuits in memory, with their keys.
@@ -146,15 +156,20 @@ impl Groth16Prover {
     fn prove(
         &self,
         request: &Prove,
-        def: CircuitDef,
+        (def, programs): (CircuitDef, Programs<'_>),
         started: &dyn Fn(),
     ) -> Result<Made, FailureCause> {
         let Prove { circuit: name, input, stop, .. } = request;
-        let ticket = self.resources.ticket();
+        let (ticket, def) = (self.resources.ticket(), def.with(programs));
         let large = self.disk.large_input(input_bytes(input), &ticket)?;
         let bytes = large.as_ref().map_or(input_bytes(input).len() as u64, |large| large.bytes);
+        let key_bytes = || self.disk.store.path(&def.key).metadata().map_or(0, |about| about.len());
+        let own_bytes = || {
+            let of_programs = programs.memory_bytes(key_bytes);
+            Some(bytes.saturating_mul(INPUT_COPIES).saturating_add(of_programs))
+        };
         let Opened { resident, bound, threads, tables_bytes_max, evicted } =
-            self.open(&ticket, (name, def), Some(bytes.saturating_mul(INPUT_COPIES)), stop)?;
+            self.open(&ticket, (name, def), &own_bytes, stop)?;
         drop(evicted);
         let began = Instant::now();
         let threads = wait(&threads, stop).map_err(stopped)?;
@@ -162,7 +177,7 @@ impl Groth16Prover {
         started();
         let large = large.map(LargeInput::read).transpose()?;
         let input = (input, large.as_ref().map(|content| content.as_slice()));
-        let prove = || resident.circuit.prove(input, &bound, stop, &|| began.elapsed());
+        let prove = || resident.circuit.prove(input, programs, &bound, stop, &|| began.elapsed());
         let made = self.threads.run(threads, prove).map_err(no_threads)?;
         let (proof, times) = made.map_err(|error| failure(&error))?;
         let (made, check) = match proof {
@@ -172,24 +187,28 @@ impl Groth16Prover {
             }
             Proof::WithSignals(proof) => (Made::OfUserCircuit(proof), Duration::ZERO),
         };
-        record_phases(resident.circuit.label(), waited, &times, check);
+        // A prover program does not tell its phases.
+        if programs.prover.is_none() {
+            record_phases(resident.circuit.label(), waited, &times, check);
+        }
         if let Some(bytes_max) = tables_bytes_max {
             self.make_tables(ticket, resident, bytes_max);
         }
         Ok(made)
     }
 
-    /// Gets a circuit from the cache, or loads it. See [`Ticket::open`].
+    /// Gets a circuit from the cache, or loads it. See [`Ticket::open`]. `input_bytes` may depend
+    /// on files that the load fetches.
     fn open(
         &self,
         ticket: &Ticket,
         circuit: (&CircuitId, CircuitDef),
-        input_bytes: Option<u64>,
+        input_bytes: &dyn Fn() -> Option<u64>,
         stop: &Stop,
     ) -> Result<Opened, FailureCause> {
         let mut loaded = None;
         loop {
-            match ticket.open(circuit, loaded, input_bytes, stop).map_err(stopped)? {
+            match ticket.open(circuit, loaded, input_bytes(), stop).map_err(stopped)? {
                 Some(opened) => return Ok(opened),
                 None => loaded = Some(self.load(ticket, &circuit.1, stop)?),
             }
@@ -297,7 +316,7 @@ impl ProofMaker for Groth16Prover {
     }
 
     fn make_noting_start(&self, request: &Prove, started: &dyn Fn()) -> Result<Made, FailureCause> {
-        self.prove(request, definition(request)?, started)
+        self.prove_any(request, None, started)
     }
 
     fn make_with_points(
@@ -306,7 +325,7 @@ impl ProofMaker for Groth16Prover {
         points: Digest,
         started: &dyn Fn(),
     ) -> Result<Made, FailureCause> {
-        self.prove_with_points(request, points, started)
+        self.prove_any(request, Some(points), started)
     }
 
     fn held_keys(&self) -> BTreeSet<CircuitId> {
@@ -368,6 +387,8 @@ fn failure(error: &ProofError) -> FailureCause {
             ProveError::Prover(_) => FailureKind::ProverError,
         },
         ProofError::Zkey(error) => match error {
+            // The task needs a witness program, and the worker cannot tell that it has it.
+            CircomError::Witness(WitnessError::NoGenerator) => FailureKind::KeyUnavailable,
             CircomError::Witness(error) if error.is_of_system() => FailureKind::ProverError,
             CircomError::Witness(error) if error.is_of_inputs() => FailureKind::WitnessUnsatisfied,
             CircomError::Witness(_) => FailureKind::GeneratorFailed,
@@ -375,6 +396,7 @@ fn failure(error: &ProofError) -> FailureCause {
             CircomError::FalseProof => FailureKind::WitnessOrKeyWrong,
             CircomError::Stopped => FailureKind::ProverError,
         },
+        ProofError::Program(error) => programs::failure_kind(error),
     };
     FailureCause::new(kind, &error.to_string())
 }

@@ -8,6 +8,7 @@ mod admission;
 mod cache;
 mod disk;
 mod groth16;
+mod installed;
 mod preload;
 mod resources;
 pub(super) mod self_test;
@@ -17,6 +18,7 @@ pub use admission::Limits;
 pub(crate) use cache::Held;
 pub use disk::{FetchError, KeySource};
 pub use groth16::Groth16Prover;
+pub(crate) use installed::{Binding, Installed};
 pub(crate) use preload::{CurrentCircuit, Preloader};
 #[doc(hidden)]
 pub use resources::Resources;

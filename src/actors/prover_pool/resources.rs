@@ -52,7 +52,7 @@ struct Open {
     def: CircuitDef,
     /// The circuit, if the ticket was told to load it.
     loaded: Option<Resident>,
-    /// The memory for the input. `None` if no proof follows.
+    /// The memory for the input and for programs. `None` if no proof follows.
     input_bytes: Option<u64>,
     /// `None` tells the ticket to load the circuit.
     reply: Sender<Option<Opened>>,

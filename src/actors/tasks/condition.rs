@@ -3,7 +3,7 @@
 
 use super::{HealthView, TaskError, TasksHandle};
 use crate::ledger::{
-    CircuitId, Ledger, Outlook, Task, TaskStatus, UnixMillis, WaitingFor, Worker, WorkerState,
+    Ledger, Outlook, Task, TaskStatus, UnixMillis, WaitingFor, Worker, WorkerState,
 };
 use crate::raft::{FleetFacts, PausedWorker, RaftService};
 
@@ -164,9 +164,9 @@ impl Reported {
         are_all_paused || self.pause_of(worker).is_some()
     }
 
-    /// Whether there are workers for the circuit, and all of them are paused.
-    fn stalls(&self, ledger: &Ledger, circuit: &CircuitId) -> bool {
-        let needs = ledger.needs_of(circuit);
+    /// Whether there are workers for the task, and all of them are paused.
+    fn stalls(&self, ledger: &Ledger, task: &Task) -> bool {
+        let (circuit, needs) = (&task.circuit, ledger.needs_of_task(task));
         let mut suited = active(ledger).filter(|worker| needs.suit(worker, circuit)).peekable();
         suited.peek().is_some() && suited.all(|worker| self.is_paused(worker))
     }
@@ -187,7 +187,7 @@ impl Reported {
             }
         }
         pauses.stalls_tasks = pauses.workers > 0
-            && ledger.queues().any(|(circuit, tasks, _)| tasks > 0 && self.stalls(ledger, circuit));
+            && ledger.waiting_groups().any(|(task, _)| self.stalls(ledger, task));
         pauses
     }
 
@@ -201,13 +201,13 @@ impl Reported {
         if outlook.waiting_for != Some(WaitingFor::FreeWorker) {
             return None;
         }
-        let needs = ledger.needs_of(&task.circuit);
+        let needs = ledger.needs_of_task(task);
         let suited = active(ledger).filter(|worker| needs.suit(worker, &task.circuit));
         let until = suited.filter_map(|worker| Some(self.pause_of(worker)?.until)).min();
         let obstacle = if self.leader_hangs() {
             Some(Obstacle::HangingLeader)
         } else {
-            self.stalls(ledger, &task.circuit).then_some(Obstacle::PausedWorkers { until })
+            self.stalls(ledger, task).then_some(Obstacle::PausedWorkers { until })
         };
         // A task that waits beside a free slot may need the memory of a paused worker.
         let is_doubtful = until.is_some() && outlook.starts_in_ms == Some(0);

@@ -468,10 +468,9 @@ fn count_workers(ledger: &Ledger) -> (WorkersView, CapacityView) {
 
 /// The workers that circuits with waiting tasks lack, and how many tasks wait for each.
 fn unserved(ledger: &Ledger, memory_max: Option<u64>) -> Vec<(WaitingFor, u64)> {
-    let waiting = ledger.queues().filter(|(_, tasks, _)| *tasks > 0);
-    let missing = waiting.filter_map(|(circuit, tasks, _)| {
-        Some((ledger.missing_worker(circuit, memory_max)?, tasks))
-    });
+    let missing = ledger
+        .waiting_groups()
+        .filter_map(|(task, tasks)| Some((ledger.missing_worker_for(task, memory_max)?, tasks)));
     missing.collect()
 }
 

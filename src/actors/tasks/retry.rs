@@ -97,8 +97,9 @@ impl TasksHandle {
             return Err(TaskError::NotRetryable(reason.to_owned()));
         }
         let mut input = input.clone();
-        // Earlier rules tie a blob to one task, so the new task needs a blob of its own.
-        if !self.parts.raft.with_ledger(Ledger::knows_all_blobs)
+        // Earlier rules tie a blob to one task, so the new task needs a blob of its own. And
+        // only the content of an input shows that it needs a witness program.
+        if (!self.parts.raft.with_ledger(Ledger::knows_all_blobs) || task.program().is_some())
             && let Some(file) = InputFile::referred_to(&input.inputs)
         {
             let read = self.parts.input_files.read_input(file).await.map_err(|error| {

@@ -20,13 +20,15 @@ use crate::actors::runtime::{CpuPool, JobError, Party, Share};
 use crate::common::{lock, millis};
 use crate::ledger::{
     BlobCommand, CacheUse, CircuitId, Command, Digest, IdempotencyKey, NewTask, Reply,
-    RulesVersion, Submission, TaskId, TenantId, UserCircuit,
+    RulesVersion, Submission, TaskId, TenantId, UserCircuit, WitnessProgram,
 };
+use crate::proof::circom::is_witness;
 use crate::proof::{
     Bytes32, CircuitInput, CircuitSpec, Digest32, MerkleError, MerkleTree, MerkleWitness, UserInput,
 };
 use crate::raft::ProposeError;
 use crate::sealing::{DataKey, InputFile};
+use crate::store::named;
 use crate::telemetry::table;
 use crate::telemetry::trace::{self, Span, SpanKind, TraceContext};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
@@ -239,7 +241,10 @@ impl TasksHandle {
             return answer(Err(refusal));
         }
         let (id, circuit) = (first.id, first.circuit.clone());
-        let lease = self.parts.scheduler.lease_for_submission(raft, id, &circuit);
+        // The worker that is free for the circuit may lack the task's witness program.
+        let is_usual =
+            !circuit.is_users() || raft.with_ledger(|it| it.program_for(first)).is_none();
+        let lease = is_usual.then(|| self.parts.scheduler.lease_for_submission(raft, id, &circuit));
         let inputs: Vec<_> = staged.inputs.iter().map(|(task, it)| (*task, it.digest())).collect();
         let take = move |decided| {
             let accepted = accepted(id, decided);
@@ -257,7 +262,7 @@ impl TasksHandle {
                 false => command(all),
             };
             let mut commands: Vec<(Command, TakeDecision)> = vec![(command, Box::new(take))];
-            commands.extend(lease);
+            commands.extend(lease.flatten());
             raft.propose_together(commands);
         };
         if has_blobs { self.parts.input_files.with_rules_fixed(propose) } else { propose(false) }
@@ -368,7 +373,12 @@ impl Reduced {
         input: &UserInput,
         public_inputs: Vec<Digest>,
     ) -> Self {
-        let fingerprint = fingerprint_of_files(input);
+        // A streamed witness has no inputs yet. A reference is never that of JSON (see `retry`).
+        let is_json = !input.inputs.is_empty()
+            && !is_witness(&input.inputs)
+            && InputFile::referred_to(&input.inputs).is_none();
+        let program = is_json.then(|| named(WitnessProgram::GENERATOR));
+        let fingerprint = fingerprint_with(input, input.generator.or(program));
         Self { circuit, public_inputs, sealed_input: Vec::new(), fingerprint }
     }
 }
@@ -541,8 +551,12 @@ fn seal(
 
 /// Stands for the version of a circuit for which these inputs were checked.
 pub(super) fn fingerprint_of_files(input: &UserInput) -> Digest {
+    fingerprint_with(input, input.generator)
+}
+
+fn fingerprint_with(input: &UserInput, generator: Option<Digest32>) -> Digest {
     let digest = |file: Digest32| Digest(*file.as_bytes());
-    let (generator, symbols) = (input.generator.map(digest), input.symbols.map(digest));
+    let (generator, symbols) = (generator.map(digest), input.symbols.map(digest));
     UserCircuit::fingerprint_of(digest(input.constraints), generator, symbols)
 }
 

@@ -27,6 +27,10 @@ fn sample(spec: &KeySpec) -> &'static str {
         "tasks.max_attempts" => "7",
         "log.format" => "json",
         "prover.instructions" => "avx2",
+        "worker.programs" => {
+            "tenant=shop;digest=0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef;\
+             prover=/opt/my%20prover prove;environment=DEVICES=0%2C1;time_max=5m"
+        }
         "prover.preload" => "merkle-poseidon-8,merkle-poseidon-32",
         // `tls_enabled: true` would need further keys.
         "raft.bootstrap" => "false",

@@ -9,12 +9,14 @@
 mod bucket;
 mod headers;
 mod network;
+mod programs;
 mod subject;
 
 pub use bucket::BucketUrl;
 pub use headers::SecretHeaders;
 pub(crate) use network::DatabaseHost;
 pub use network::{Address, Host, HttpUrl, Network, Peer, WebOrigin};
+pub use programs::CircuitPrograms;
 pub use subject::SubjectGrant;
 
 use super::quoting::{REDACTED, has_credentials, quote};

@@ -45,7 +45,12 @@ fn hide_other_tenants(viewer: &Viewer, view: &mut HealthView, own: &[Queue]) {
 
 /// Whether waiting does not end without an operator.
 pub(super) fn needs_help(reason: &WaitingFor) -> bool {
-    matches!(reason, WaitingFor::WorkerForCircuit(_) | WaitingFor::WorkerWithMemory { .. })
+    matches!(
+        reason,
+        WaitingFor::WorkerForCircuit(_)
+            | WaitingFor::WorkerWithMemory { .. }
+            | WaitingFor::WorkerWithProgram(_)
+    )
 }
 
 /// Paused workers count as active, too.

@@ -15,6 +15,11 @@ use crate::proof::circuits::built_in::{BuiltInError, CircuitFiles};
 /// With which bytes a finished witness begins. Everything else is JSON.
 const WITNESS_MAGIC: &[u8] = b"wtns";
 
+/// Whether a client's inputs are a finished witness.
+pub(crate) fn is_witness(inputs: &[u8]) -> bool {
+    inputs.starts_with(WITNESS_MAGIC)
+}
+
 /// What the service says about a circuit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Description {
@@ -49,7 +54,7 @@ pub(super) enum Given {
 
 impl Given {
     pub(super) fn read(inputs: &[u8]) -> Result<Self, WitnessError> {
-        if inputs.starts_with(WITNESS_MAGIC) {
+        if is_witness(inputs) {
             return Witness::read(Cursor::new(inputs))
                 .map(Self::Witness)
                 .map_err(WitnessError::File);
@@ -59,7 +64,7 @@ impl Given {
 
     /// The text, if the inputs are JSON.
     pub(super) fn json(inputs: &[u8]) -> Option<Zeroizing<String>> {
-        (!inputs.starts_with(WITNESS_MAGIC)).then(|| decode_text(inputs).ok())?
+        (!is_witness(inputs)).then(|| decode_text(inputs).ok())?
     }
 }
 

@@ -89,6 +89,13 @@ pub(super) fn memory_without_key(r1cs: &R1csHeader, sources: &Sources) -> Result
     with_rest(memory_to_prove(&header, THREADS_ASSUMED), &header, sources)
 }
 
+/// The memory for loading a circuit whose key only a prover program reads. The program's own memory
+/// counts when it runs.
+pub(crate) fn memory_beside_program(sources: &Sources, key: &Path) -> Result<u64, Refusal> {
+    let key = open_key(key)?;
+    with_rest(32 * u64::from(key.header().wires), key.header(), sources)
+}
+
 /// The part of an estimate that a running worker does not have yet.
 pub(crate) fn memory_beyond_process(estimate: u64) -> u64 {
     estimate - PROCESS_BYTES.min(estimate / (PROCESS_SHARE_ONE_IN + 1))

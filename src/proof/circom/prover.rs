@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use rand_core::OsRng;
 use thiserror::Error;
-use zkpnet_circom::Zkey;
+use zkpnet_circom::{Witness, Zkey};
 use zkpnet_witness::Limits;
 
 use super::description::{Description, WitnessError};
@@ -69,28 +69,36 @@ impl CircomProver {
         test_keys: TestKeys,
         limits: Limits,
     ) -> Result<Self, Refusal> {
+        let maker = || WitnessMaker::without_constraints(sources, key, limits);
         // A key of another kind is named before anything is compiled.
-        Self::open_file(sources, (key, open_key(key)?), checks, test_keys, limits)
+        Self::open_file(open_key(key)?, maker, checks, test_keys)
     }
 
-    /// Loads a key with a file of prepared points. A coordinator has checked both.
-    pub(crate) fn with_points(
-        sources: Sources,
+    /// Loads a key, and its file of prepared points if it has one. A coordinator has checked both,
+    /// and has decided whether a test key may be used.
+    pub(crate) fn of_checked(
+        (sources, has_witness_program): (Sources, bool),
         key: &Path,
-        points: &Path,
+        points: Option<&Path>,
     ) -> Result<Self, Refusal> {
-        let (file, checks) = (open_with_points(key, points)?, PointChecks::AlreadyDone);
-        Self::open_file(sources, (key, file), checks, TestKeys::Allow, GENERATOR_LIMITS)
+        let maker = || WitnessMaker::of_worker(sources, key, has_witness_program);
+        let (checks, test_keys) = (PointChecks::AlreadyDone, TestKeys::Allow);
+        match points {
+            Some(points) => {
+                Self::open_file(open_with_points(key, points)?, maker, checks, test_keys)
+            }
+            None => Self::open_file(open_key(key)?, maker, checks, test_keys),
+        }
     }
 
     fn open_file(
-        sources: Sources,
-        (key, file): (&Path, Zkey<impl Read + Seek>),
+        file: Zkey<impl Read + Seek>,
+        maker: impl FnOnce() -> Result<WitnessMaker, Refusal>,
         checks: PointChecks,
         test_keys: TestKeys,
-        limits: Limits,
     ) -> Result<Self, Refusal> {
-        let (mut maker, r1cs) = WitnessMaker::open(sources, Some(key), limits)?;
+        let mut maker = maker()?;
+        let r1cs = maker.read_constraints()?;
         let prover = Prover::open(r1cs.as_ref(), file, checks, test_keys);
         let prover = prover.map_err(|error| Refusal::of_key(&error))?;
         maker.set_constraints(prover.constraints());
@@ -141,22 +149,26 @@ impl CircomProver {
         stop: &Stop,
         clock: &(dyn Fn() -> Duration + Sync),
     ) -> Result<CircomProof, CircomError> {
-        self.prove_within(inputs, log, &MemoryBound::ANY, stop, clock)
+        let began = clock();
+        let witness = self.maker.witness_logged(inputs, log)?;
+        let synthesis = clock().saturating_sub(began);
+        let made = self.prove_witness(&witness, &MemoryBound::ANY, stop, clock)?;
+        Ok(CircomProof { times: PhaseTimes { synthesis, ..made.times }, ..made })
     }
 
-    /// As [`Self::prove_logged`], within an earlier result of [`Self::proof_bound`].
-    pub(crate) fn prove_within(
+    pub(crate) const fn maker(&self) -> &WitnessMaker {
+        &self.maker
+    }
+
+    /// Proves within an earlier result of [`Self::proof_bound`].
+    pub(crate) fn prove_witness(
         &self,
-        inputs: &[u8],
-        log: Log<'_>,
+        witness: &Witness,
         within: &MemoryBound,
         stop: &Stop,
         clock: &(dyn Fn() -> Duration + Sync),
     ) -> Result<CircomProof, CircomError> {
-        let began = clock();
-        let witness = self.maker.witness_logged(inputs, log)?;
-        let synthesis = clock().saturating_sub(began);
-        let made = self.prover.prove_within(&witness, &mut OsRng, within, stop, clock);
+        let made = self.prover.prove_within(witness, &mut OsRng, within, stop, clock);
         let (proof, times) = made.map_err(|error| match error {
             ProveError::Stopped => CircomError::Stopped,
             ProveError::InvalidKey if self.maker.has_constraints() => CircomError::InvalidKey,
@@ -166,7 +178,6 @@ impl CircomProver {
             }
         })?;
         let signals = witness.values()[1..=self.verifier().public_signals()].to_vec();
-        let times = PhaseTimes { synthesis, ..times };
         Ok(CircomProof { proof: proof.as_bytes().to_vec(), signals, times })
     }
 }

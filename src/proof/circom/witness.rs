@@ -8,11 +8,16 @@ use std::time::Duration;
 
 use thiserror::Error;
 use zeroize::Zeroizing;
-use zkpnet_circom::{Curve, InputLayout, R1cs, R1csHeader, Schema, Shape, Symbols, Witness};
+use zkpnet_circom::{
+    Curve, InputLayout, Inputs, R1cs, R1csHeader, Schema, Shape, Symbols, Witness,
+};
 use zkpnet_witness::{CodeCache, Generator, GeneratorError, Limits};
 
 use super::description::{Description, Details, Given, WitnessError};
-use super::files::{CircuitPaths, FileRefused, Refusal, Sources, open, open_key, read_r1cs};
+use super::files::{
+    CircuitPaths, FileRefused, Refusal, Sources, open, open_key, open_r1cs, read_r1cs,
+};
+use super::input_names::{Expected, InputNames, read_wires};
 use super::outline::outline;
 use crate::proof::circuits::built_in::BuiltIn;
 use crate::proof::groth16::circom::{ProveError, check_witness};
@@ -58,6 +63,15 @@ pub struct WitnessMaker {
     generator: Option<WitnessGenerator>,
     sources: Sources,
     sizes: Sizes,
+    /// Set if a program computes the witnesses. The generator may then be only an outline.
+    for_program: Option<ProgramInputs>,
+}
+
+/// What is needed to check the inputs for a witness program, and to find them in its witness.
+struct ProgramInputs {
+    /// `None` if the generator reads the inputs.
+    names: Option<InputNames>,
+    wires: Vec<u32>,
 }
 
 impl WitnessMaker {
@@ -83,6 +97,93 @@ impl WitnessMaker {
         let cache = sources.compiled.clone();
         let compile = |path: &Path| compile(path, limits, cache.as_ref());
         Ok((Self::with_header(sources, r1cs.as_ref().map(R1cs::header), key, compile)?, r1cs))
+    }
+
+    /// As [`Self::open`], and leaves the constraints in their file.
+    pub(super) fn without_constraints(
+        sources: Sources,
+        key: &Path,
+        limits: Limits,
+    ) -> Result<Self, Refusal> {
+        let (header, cache) = (header_of(&sources)?, sources.compiled.clone());
+        Self::with_header(sources, header, Some(key), |it| compile(it, limits, cache.as_ref()))
+    }
+
+    /// As [`Self::without_constraints`]. With a witness program, the generator only has to describe
+    /// the inputs.
+    pub(super) fn of_worker(
+        sources: Sources,
+        key: &Path,
+        has_witness_program: bool,
+    ) -> Result<Self, Refusal> {
+        if !has_witness_program {
+            return Self::without_constraints(sources, key, GENERATOR_LIMITS);
+        }
+        let (header, cache) = (header_of(&sources)?, sources.compiled.clone());
+        let compile = |path: &Path| match open_generator(path, GENERATOR_LIMITS)? {
+            (_, ..=COMPILED_BYTES_MAX) => compile(path, GENERATOR_LIMITS, cache.as_ref()),
+            (file, length) => compile_outline(file, length, GENERATOR_LIMITS),
+        };
+        let mut maker = Self::with_header(sources, header, Some(key), compile)?;
+        // A built-in generator takes forms of inputs that no program knows.
+        if !matches!(maker.generator, Some(WitnessGenerator::BuiltIn(_))) {
+            maker.details = maker.details()?;
+            maker.for_program = Some(maker.program_inputs()?);
+        }
+        Ok(maker)
+    }
+
+    fn program_inputs(&self) -> Result<ProgramInputs, Refusal> {
+        let (Some(sym), Some(schema)) = (&self.sources.sym, &self.description().schema) else {
+            return Ok(ProgramInputs { names: None, wires: Vec::new() });
+        };
+        let names = match &self.generator {
+            None if !self.has_constraints() => Some(InputNames::of_main(sym, self.description())?),
+            Some(_) if schema.inputs.iter().any(|input| input.is_rest()) => None,
+            _ => Some(InputNames::Listed(schema.clone())),
+        };
+        Ok(ProgramInputs { names, wires: read_wires(sym)? })
+    }
+
+    /// Checks the inputs for a witness program. Also returns what its witness must contain. `None`
+    /// if no program is to run.
+    pub(super) fn inputs_for_program(
+        &self,
+        inputs: &[u8],
+    ) -> Result<Option<(Inputs, Expected)>, WitnessError> {
+        let (Some(known), Some(text)) = (&self.for_program, Given::json(inputs)) else {
+            return Ok(None);
+        };
+        let description = self.description();
+        if let Some(names) = &known.names {
+            let (first, inputs) = names.read(&text, description.curve)?;
+            let expected =
+                Expected::on_wires(&inputs, known.wires.get(first..).unwrap_or_default());
+            return Ok(Some((inputs, expected)));
+        }
+        let generator = self.generator.as_ref().and_then(WitnessGenerator::circom);
+        let generator = generator.ok_or(WitnessError::NoGenerator)?;
+        let public = self.details.public_inputs(inputs, true)?;
+        let expected = Expected::public(&public, description.public_signals);
+        Ok(Some((generator.inputs_of(&text, description.schema.as_ref())?, expected)))
+    }
+
+    pub(super) fn read_constraints(&self) -> Result<Option<R1cs>, Refusal> {
+        self.sources.r1cs.as_deref().map(read_r1cs).transpose()
+    }
+
+    pub(super) const fn wires(&self) -> u32 {
+        self.sizes.wires
+    }
+
+    /// Whether a witness has the circuit's curve and size.
+    pub(super) fn fits(&self, witness: &Witness) -> bool {
+        self.details.signals(witness).is_ok()
+    }
+
+    /// Whether a file tells which signals are inputs.
+    pub(super) const fn knows_its_inputs(&self) -> bool {
+        self.has_constraints() || self.generator.is_some()
     }
 
     /// Checks that the files belong together, and returns what the ledger stores about them. The
@@ -136,7 +237,7 @@ impl WitnessMaker {
             _ => None,
         };
         let details = Details { wires: Some(sizes.wires), layout, ..description.into() };
-        Ok(Self { details, generator, sources, sizes })
+        Ok(Self { details, generator, sources, sizes, for_program: None })
     }
 
     #[must_use]
@@ -302,6 +403,10 @@ impl WitnessGenerator {
             Self::BuiltIn(circuit) => Ok(circuit.witness(json)?),
         }
     }
+}
+
+fn header_of(sources: &Sources) -> Result<Option<R1csHeader>, Refusal> {
+    Ok(sources.r1cs.as_deref().map(open_r1cs).transpose()?.map(|file| *file.header()))
 }
 
 /// Refuses a generator by its size.

@@ -14,6 +14,7 @@ mod leases;
 mod outlook;
 mod placement;
 mod preparations;
+mod programs;
 mod queries;
 mod restore;
 mod shares;

@@ -2,12 +2,12 @@
 //! a task fail, so the original key always remains as a way out.
 
 use super::super::{Made, Prove};
-use super::{Groth16Prover, definition, stopped};
+use super::{Groth16Prover, stopped};
 use crate::actors::runtime::on_idle_thread;
 use crate::common::lock;
 use crate::ledger::{Digest, FailureCause, FailureKind, PreparationJob};
 use crate::proof::Stop;
-use crate::proof::circom::{make_points, points_cost};
+use crate::proof::circom::{Programs, make_points, points_cost};
 use crate::proof::circuit::{CircuitDef, WitnessSource};
 use crate::proof::groth16::KeygenProgress;
 use crate::store::named;
@@ -101,14 +101,14 @@ impl Groth16Prover {
     pub(super) fn prove_with_points(
         &self,
         request: &Prove,
+        original: (CircuitDef, Programs<'_>),
         points: Digest,
         started: &dyn Fn(),
     ) -> Result<Made, FailureCause> {
-        let original = definition(request)?;
         if self.points.is_avoided(points) {
             return self.prove(request, original, started);
         }
-        let prepared = CircuitDef { points: Some(named(points)), ..original };
+        let prepared = (CircuitDef { points: Some(named(points)), ..original.0 }, original.1);
         let past = self.points.past(points);
         let cause = match self.prove(request, prepared, started) {
             Ok(made) => {
@@ -148,8 +148,8 @@ impl Groth16Prover {
         let _turn = lock(&self.points.turn);
         let said = |cause: FailureCause| cause.message().to_owned();
         let (key, constraints) = (named(job.key), job.r1cs().map(named));
-        let witness = WitnessSource::Supplied;
-        let def = CircuitDef { key, witness, constraints, symbols: None, points: None };
+        let (witness, external) = (WitnessSource::Supplied, Default::default());
+        let def = CircuitDef { key, witness, constraints, symbols: None, points: None, external };
         // This counts as a load, so that no proof fetches the same files meanwhile.
         let ticket = self.resources.ticket();
         drop(ticket.open((&job.circuit, def), None, None, stop).map_err(stopped).map_err(said)?);

@@ -99,6 +99,9 @@ fn unserved(view: &HealthView) -> Vec<Finding> {
                     format!("{wait}, and no active worker proves {circuit}"),
                 )
             }
+            WaitingFor::WorkerWithProgram(circuit) if circuit.tenant() == TenantId::DEFAULT => {
+                Finding::fault("no_worker", format!("{wait} for {}", waiting_for_text(missing)))
+            }
             WaitingFor::WorkerWithMemory { circuit, .. } => {
                 let detail = match circuit.tenant() == TenantId::DEFAULT {
                     true => format!("{wait} for {}", waiting_for_text(missing)),

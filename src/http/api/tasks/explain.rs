@@ -65,8 +65,8 @@ pub(in crate::http) struct ExplainAnswer {
 #[derive(Serialize, ToSchema)]
 #[schema(as = TaskWaitingFor)]
 pub(in crate::http) struct WaitingDocument {
-    /// For programs: `circuit_key`, `worker`, `worker_memory`, `backoff`, `quota`, `tasks_ahead`,
-    /// `free_worker`, `worker_paused` or `leader`.
+    /// For programs: `circuit_key`, `worker`, `worker_memory`, `worker_program`, `backoff`,
+    /// `quota`, `tasks_ahead`, `free_worker`, `worker_paused` or `leader`.
     #[schema(example = "tasks_ahead")]
     reason: &'static str,
     /// For people.
@@ -79,6 +79,7 @@ impl WaitingDocument {
             WaitingFor::CircuitKey(_) => "circuit_key",
             WaitingFor::WorkerForCircuit(_) => "worker",
             WaitingFor::WorkerWithMemory { .. } => "worker_memory",
+            WaitingFor::WorkerWithProgram(_) => "worker_program",
             WaitingFor::Backoff { .. } => "backoff",
             WaitingFor::Quota { .. } => "quota",
             WaitingFor::FreeWorker if tasks_ahead == Some(0) => "free_worker",

@@ -642,6 +642,10 @@ pub(in crate::http) fn waiting_for_text(reason: &WaitingFor) -> String {
             circuit.name(),
             largest_bytes >> 20
         ),
+        WaitingFor::WorkerWithProgram(circuit) => format!(
+            "a worker with a witness program for circuit {}, which has no .wasm",
+            circuit.name()
+        ),
         WaitingFor::Backoff { until } => {
             format!("the next attempt, not before {}", rfc3339(*until))
         }

@@ -1,0 +1,66 @@
+//! Tasks that only some workers can prove: those with inputs in JSON, for a circuit without a
+//! witness generator. An operator installs a witness program for such a circuit on a worker.
+//!
+//! A worker names each of its programs among its capabilities. The stored types have no field for
+//! a task's need, so its fingerprint carries it. Other tasks of users' circuits store none.
+
+use super::command::NewTask;
+use super::ids::{CircuitId, Digest, RulesVersion, TenantName};
+use super::record::{UserCircuit, Worker};
+use super::state::Ledger;
+use super::task::Task;
+
+/// The capability of a worker that has the witness program for a tenant's circuit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct WitnessProgram([u8; CircuitId::LENGTH_MAX]);
+
+impl WitnessProgram {
+    /// Stands for the generator in the fingerprint of a submission that needs a program. No file
+    /// has this digest.
+    pub const GENERATOR: Digest = Digest([0xff; 32]);
+
+    /// `constraints` is the digest of the circuit's constraints. The name has room for at least 15
+    /// of its digits. The worker compares all of them before it runs the program.
+    #[must_use]
+    pub fn new(tenant: &TenantName, constraints: Digest) -> Self {
+        let name = format!("witness.{tenant}.{constraints}");
+        Self(std::array::from_fn(|place| name.as_bytes().get(place).copied().unwrap_or(b'0')))
+    }
+
+    /// The name with which a worker registers.
+    #[must_use]
+    pub fn capability(&self) -> Option<CircuitId> {
+        CircuitId::new(str::from_utf8(&self.0).ok()?).ok()
+    }
+
+    pub(super) fn is_on(&self, worker: &Worker) -> bool {
+        worker.circuits.iter().any(|known| known.as_str().as_bytes() == self.0)
+    }
+}
+
+impl Task {
+    /// The digest of the circuit's constraints, if the task needs a witness program for them.
+    #[must_use]
+    pub fn program(&self) -> Option<Digest> {
+        Some(self.fingerprint).filter(|it| *it != Digest::ZERO && self.circuit.is_users())
+    }
+}
+
+impl Ledger {
+    /// What [`Task::program`] will say about the task of this submission.
+    #[must_use]
+    pub fn program_for(&self, new: &NewTask) -> Option<Digest> {
+        let circuit = self.user_circuit(&new.circuit).filter(|it| it.generator.is_none())?;
+        let (constraints, symbols) = (circuit.constraints.digest, circuit.symbols?.digest);
+        let generator = Some(WitnessProgram::GENERATOR);
+        let is_it =
+            new.fingerprint == UserCircuit::fingerprint_of(constraints, generator, Some(symbols));
+        (is_it && self.rules >= RulesVersion::PROGRAMS).then_some(constraints)
+    }
+
+    /// `None` for a deleted tenant, whose tasks no worker gets.
+    pub(super) fn witness_program(&self, task: &Task) -> Option<WitnessProgram> {
+        let constraints = task.program()?;
+        Some(WitnessProgram::new(&self.tenant(task.circuit.tenant())?.name, constraints))
+    }
+}

@@ -1,0 +1,82 @@
+//! Tasks that need a witness program.
+
+use super::circuits::{file, id, user_circuit, user_key};
+use super::*;
+
+fn without_generator() -> UserCircuit {
+    UserCircuit { generator: None, symbols: Some(file(4)), ..user_circuit() }
+}
+
+fn world(rules: RulesVersion) -> World {
+    let mut world = World { ledger: Ledger::default(), now: START, log: 0, ids: 0 };
+    world.done(Command::RaiseRules { to: rules });
+    let (circuit, key) = (Box::new(without_generator()), Some(Box::new(user_key())));
+    world.done(Command::AddCircuit { circuit, key });
+    world
+}
+
+fn register(world: &mut World, name: &str, program: Option<(&str, FileRef)>) -> WorkerId {
+    let capability = program.and_then(|(tenant, constraints)| {
+        WitnessProgram::new(&TenantName::new(tenant).unwrap(), constraints.digest).capability()
+    });
+    let worker = WorkerId::new(name).unwrap();
+    let mut command = world.registration(worker.clone(), 1, 11, 1);
+    if let Command::RegisterWorker { circuits, .. } = &mut command {
+        *circuits =
+            [CircuitId::new(CircuitId::USERS).ok(), capability].into_iter().flatten().collect();
+    }
+    world.done(command);
+    worker
+}
+
+fn submit(world: &mut World, generator: Option<Digest>) -> Result<TaskId, Rejection> {
+    let fingerprint = UserCircuit::fingerprint_of(file(1).digest, generator, Some(file(4).digest));
+    let reply = world.try_submit(|new| (new.circuit, new.fingerprint) = (id(), fingerprint))?;
+    let Reply::Submitted { task } = reply else { panic!("{reply:?}") };
+    Ok(task)
+}
+
+fn placed(world: &World) -> Vec<(TaskId, WorkerId)> {
+    let placements = world.ledger.place(&world.fleet(), world.now, usize::MAX);
+    placements.into_iter().map(|it| (it.task, it.worker)).collect()
+}
+
+#[test]
+fn a_task_goes_only_to_a_worker_with_its_program_and_delays_no_other_task() {
+    let mut world = world(RulesVersion::NEWEST);
+    let plain = register(&mut world, "a-plain", None);
+    let unsuited = [
+        plain.clone(),
+        register(&mut world, "b-other-tenant", Some(("shop", file(1)))),
+        register(&mut world, "c-other-circuit", Some(("default", file(2)))),
+    ];
+    let task = submit(&mut world, Some(WitnessProgram::GENERATOR)).unwrap();
+    let with_witness = submit(&mut world, None).unwrap();
+    assert_eq!(placed(&world), [(with_witness, plain.clone())]);
+    for worker in unsuited {
+        let grant = world.grant_command(task, worker.clone(), 1);
+        assert_eq!(world.apply(grant).reply, Err(Rejection::WorkerUnsuited(worker)));
+    }
+    let outlook = |task| world.ledger.outlook(world.task(task), world.now, None, 3);
+    assert_eq!(outlook(task).waiting_for, Some(WaitingFor::WorkerWithProgram(id())));
+    assert_eq!(outlook(with_witness).tasks_ahead, Some(0));
+    assert_eq!(Ledger::restore(world.ledger.records()).unwrap(), world.ledger);
+
+    let equipped = register(&mut world, "d-equipped", Some(("default", file(1))));
+    assert_eq!(placed(&world), [(task, equipped), (with_witness, plain)]);
+}
+
+#[test]
+fn earlier_rules_take_no_such_task() {
+    let mut world = world(RulesVersion(5));
+    let refused = submit(&mut world, Some(WitnessProgram::GENERATOR));
+    assert_eq!(refused, Err(Rejection::CircuitUnknown));
+    submit(&mut world, None).unwrap();
+}
+
+#[test]
+fn the_longest_name_of_a_tenant_leaves_room_for_a_digest() {
+    let tenant = TenantName::new(&"t".repeat(TenantName::LENGTH_MAX)).unwrap();
+    let name = WitnessProgram::new(&tenant, Digest([0xab; 32])).capability().unwrap();
+    assert!(name.as_str().ends_with("t.abababababababa") && !name.is_users());
+}

@@ -1,0 +1,51 @@
+//! Proofs with the operator's programs, and whose fault it is if one fails.
+
+use super::super::{Made, Prove};
+use super::{Groth16Prover, definition};
+use crate::ledger::{Digest, FailureCause, FailureKind};
+use crate::proof::circom::{Fault, ProgramError, Programs, Step};
+
+/// The kind of a prover program's failure that a wrong witness or a stale key may have caused. It
+/// never leaves this module.
+const DOUBTFUL: FailureKind = FailureKind::InvalidProof;
+
+pub(super) const fn failure_kind(error: &ProgramError) -> FailureKind {
+    match (&error.fault, error.step) {
+        (Fault::WrongInputs(_), _) => FailureKind::WitnessUnsatisfied,
+        // The task waits for a worker whose program runs, and loses no attempt.
+        (Fault::NotRun(_), _) => FailureKind::KeyUnavailable,
+        (Fault::Failed(_), Step::Prover) => DOUBTFUL,
+        (Fault::Failed(_) | Fault::Limit(_) | Fault::Stopped, _) => FailureKind::ProverError,
+    }
+}
+
+impl Groth16Prover {
+    /// Proves with the circuit's programs, and with its prepared points, as far as it has them.
+    pub(super) fn prove_any(
+        &self,
+        request: &Prove,
+        points: Option<Digest>,
+        started: &dyn Fn(),
+    ) -> Result<Made, FailureCause> {
+        let def = definition(request)?;
+        let programs = self.installed.programs_for(&request.circuit, &def);
+        let built_in = (def, Programs { prover: None, ..programs });
+        let prove_here = || match points {
+            Some(points) => self.prove_with_points(request, built_in, points, started),
+            None => self.prove(request, built_in, started),
+        };
+        if programs.prover.is_none() {
+            return prove_here();
+        }
+        match self.prove(request, (def, programs), started) {
+            // Given a wrong witness, some provers fail and others write a false proof. Only our own
+            // prover tells that from a defect. Otherwise wrong inputs would pause the worker.
+            Err(cause) if cause.kind == DOUBTFUL => match prove_here() {
+                Err(verdict) if verdict.kind.is_verdict() => Err(verdict),
+                // The proof is dropped, so that a broken program shows, and its worker is paused.
+                _ => Err(FailureCause::new(FailureKind::ProverError, cause.message())),
+            },
+            made => made,
+        }
+    }
+}

@@ -1,0 +1,74 @@
+//! The programs that the operator has installed, and the circuits that they are bound to.
+
+use super::CurrentCircuit;
+use crate::common::lock;
+use crate::ledger::{CircuitId, TenantId, TenantName};
+use crate::programs::Program;
+use crate::proof::Digest32;
+use crate::proof::circom::Programs;
+use crate::proof::circuit::CircuitDef;
+use crate::proof::circuits::built_in::BuiltIn;
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+
+/// The programs for one circuit of one tenant.
+pub(crate) struct Binding {
+    pub(crate) tenant: TenantName,
+    /// The digest of the circuit's `.r1cs`, or of its `.zkey` if it has none.
+    pub(crate) digest: Digest32,
+    pub(crate) witness: Option<Program>,
+    pub(crate) prover: Option<Program>,
+}
+
+/// Looks a circuit up by `TENANT/NAME:TAG`. May block.
+type Find = dyn Fn(&str) -> Option<CurrentCircuit> + Send + Sync;
+
+#[derive(Default)]
+pub(crate) struct Installed {
+    bindings: Vec<Binding>,
+    find: Option<Box<Find>>,
+    /// A task names its tenant by number. A number keeps its name, and is never used again.
+    names: Mutex<BTreeMap<TenantId, TenantName>>,
+}
+
+impl Installed {
+    pub(crate) fn new(
+        bindings: Vec<Binding>,
+        find: impl Fn(&str) -> Option<CurrentCircuit> + Send + Sync + 'static,
+    ) -> Self {
+        let find = (!bindings.is_empty()).then(|| Box::new(find) as Box<Find>);
+        Self { bindings, find, names: Mutex::default() }
+    }
+
+    /// The programs for a circuit. This may ask a coordinator, and blocks. If none answers, the
+    /// circuit has no programs this time.
+    pub(super) fn programs_for(&self, circuit: &CircuitId, def: &CircuitDef) -> Programs<'_> {
+        let (digest, mut programs) = (def.constraints.unwrap_or(def.key), Programs::default());
+        // All tenants share the built-in circuits, although the operators' tenant owns them.
+        let is_shared = !circuit.is_users()
+            || BuiltIn::find(circuit.as_str().trim_end_matches(":latest")).is_some();
+        let fitting = self.bindings.iter().filter(|it| it.digest == digest && !is_shared);
+        for binding in fitting.filter(|binding| self.owns(&binding.tenant, circuit)) {
+            programs.witness = programs.witness.or(binding.witness.as_ref());
+            programs.prover = programs.prover.or(binding.prover.as_ref());
+        }
+        programs
+    }
+
+    fn owns(&self, tenant: &TenantName, circuit: &CircuitId) -> bool {
+        let is_default = tenant.as_str() == "default";
+        if is_default || circuit.tenant() == TenantId::DEFAULT {
+            return is_default && circuit.tenant() == TenantId::DEFAULT;
+        }
+        if let Some(name) = lock(&self.names).get(&circuit.tenant()) {
+            return name == tenant;
+        }
+        let found =
+            self.find.as_ref().and_then(|find| find(&format!("{tenant}/{}", circuit.name())));
+        let owns = found.is_some_and(|found| found.id == *circuit);
+        if owns {
+            lock(&self.names).insert(circuit.tenant(), tenant.clone());
+        }
+        owns
+    }
+}

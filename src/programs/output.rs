@@ -1,0 +1,58 @@
+//! Reads what a program prints. It may contain inputs, so it is only searched for known messages.
+
+use super::Complaint;
+use std::io::Read;
+use zeroize::Zeroizing;
+
+/// A circuit's `log()` calls print far less.
+pub(super) const OUTPUT_BYTES_MAX: u64 = 64 << 20;
+const CHUNK_BYTES: u64 = 16 << 10;
+/// At least the length of the longest message.
+const OVERLAP_BYTES: usize = 64;
+
+const MESSAGES: [(&str, Complaint); 8] = [
+    // circom's C++ generators. The early ones have only the message of C's `assert`.
+    ("Failed assert in template", Complaint::Assertion),
+    ("Assertion `Fr_isTrue(", Complaint::Assertion),
+    ("Not all inputs have been set", Complaint::Names),
+    ("Signal not found", Complaint::Names),
+    ("Signals not found", Complaint::Names),
+    ("No more signals to be assigned", Complaint::Names),
+    // snarkjs, and `zkpnet wtns calculate`.
+    ("Assert Failed", Complaint::Assertion),
+    ("an assertion failed", Complaint::Assertion),
+];
+
+/// Reads to the end, and returns the first complaint. Calls `on_flood` if there is too much.
+pub(super) fn scan(mut output: impl Read, on_flood: impl FnOnce()) -> Option<Complaint> {
+    let (mut text, mut total, mut found) = (Zeroizing::new(Vec::new()), 0, None);
+    while let Ok(read @ 1..) = (&mut output).take(CHUNK_BYTES).read_to_end(&mut text) {
+        total += read as u64;
+        if total > OUTPUT_BYTES_MAX {
+            on_flood();
+            // With a closed pipe, the program would die before the supervisor knows why.
+            let _ = std::io::copy(&mut output, &mut std::io::sink());
+            return None;
+        }
+        let chunk = String::from_utf8_lossy(&text);
+        found = found.or_else(|| Some(MESSAGES.iter().find(|(it, _)| chunk.contains(it))?.1));
+        let searched = text.len().saturating_sub(OVERLAP_BYTES);
+        text.drain(..searched);
+    }
+    found
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_message_is_found_across_the_end_of_a_chunk() {
+        for (message, complaint) in MESSAGES {
+            assert!(message.len() <= OVERLAP_BYTES);
+            let output = [&[0xff; CHUNK_BYTES as usize - 5][..], message.as_bytes()].concat();
+            assert_eq!(scan(output.as_slice(), || {}), Some(complaint));
+        }
+        assert_eq!(scan(&b"assertion failed: index < len"[..], || {}), None);
+    }
+}

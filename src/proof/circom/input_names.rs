@@ -1,0 +1,189 @@
+//! Checks a client's JSON against the names in a `.sym` file, for a witness program. Also finds the
+//! wires on which the program's witness must have these inputs.
+
+use std::collections::BTreeSet;
+use std::io::{self, BufRead as _, BufReader, Read as _};
+use std::path::Path;
+
+use zeroize::Zeroizing;
+use zkpnet_circom::{
+    Curve, InputError, InputTable, Inputs, Schema, Shape, Signal, Symbols, Witness, name_hash,
+};
+
+use super::description::{Description, Given, WitnessError};
+use super::files::{Refusal, open};
+
+/// The signals whose wires are kept. No request has more values.
+const WIRES_MAX: usize = 1 << 24;
+/// More than the longest line of a valid file, also in UTF-16.
+const LINE_BYTES_MAX: u64 = 64 << 10;
+/// Stands for a signal that circom's optimiser has removed. Wire 0 is the constant 1.
+const NO_WIRE: u32 = 0;
+
+/// The inputs of a circuit.
+pub(crate) enum InputNames {
+    /// An `.r1cs` or a generator has told which signals are inputs.
+    Listed(Schema),
+    /// All signals of the main component, in their order. A key and a `.sym` do not tell where the
+    /// outputs end, nor where the inputs end. The names that a client gives decide that.
+    OfMain(Vec<Signal>),
+}
+
+impl InputNames {
+    /// Reads the names of a circuit that has neither an `.r1cs` nor a generator.
+    pub(crate) fn of_main(sym: &Path, description: &Description) -> Result<Self, Refusal> {
+        let (mut signals, outputs) = (0, description.public_signals);
+        let bytes = scan_main(sym, |_| signals = u32::saturating_add(signals, 1))?;
+        let shape = Shape {
+            curve: description.curve,
+            wires: u32::MAX,
+            outputs,
+            public_inputs: 0,
+            private_inputs: signals.saturating_sub(outputs),
+        };
+        let read = Symbols::read_with(BufReader::new(open("sym", sym)?.take(bytes)), &shape);
+        let Schema { outputs, inputs } = read.map_err(|it| Refusal::of_format("sym", &it))?.schema;
+        Ok(Self::OfMain([outputs, inputs].concat()))
+    }
+
+    /// About the memory that the names take.
+    pub(crate) fn bytes(&self) -> usize {
+        let (Self::Listed(Schema { inputs: signals, .. }) | Self::OfMain(signals)) = self;
+        signals.iter().map(|signal| 2 * size_of::<Signal>() + signal.name.len()).sum()
+    }
+
+    /// Reads the inputs. Also returns how many values of outputs come before them.
+    pub(super) fn read(&self, json: &str, curve: Curve) -> Result<(usize, Inputs), InputError> {
+        let schema = match self {
+            Self::Listed(schema) => schema,
+            Self::OfMain(signals) => &schema_for(signals, json)?,
+        };
+        let outputs = schema.outputs.iter().map(Signal::size).sum();
+        Ok((outputs, Inputs::parse(json, schema, curve)?))
+    }
+
+    /// The public inputs, which bind a proof to its task.
+    pub(crate) fn public_inputs(
+        &self,
+        inputs: &[u8],
+        description: &Description,
+    ) -> Result<Vec<[u8; 32]>, WitnessError> {
+        let text = Given::json(inputs).ok_or(WitnessError::NotText)?;
+        let (outputs, inputs) = self.read(&text, description.curve)?;
+        let count = (description.public_signals as usize).saturating_sub(outputs);
+        Ok(inputs.signals().flat_map(|(_, values)| values).take(count).copied().collect())
+    }
+}
+
+/// Takes for inputs all signals from the first to the last one that the JSON names. circom puts the
+/// public inputs last among the public signals, and the private inputs first among the others. So
+/// the inputs always reach that border.
+fn schema_for(signals: &[Signal], json: &str) -> Result<Schema, InputError> {
+    let given: BTreeSet<u64> = InputTable::hashes_in(json)?.into_iter().collect();
+    let is_given = |signal: &Signal| {
+        let bus = signal.name.split(['.', '[']).next().unwrap_or_default();
+        [&signal.name, bus].iter().any(|name| given.contains(&name_hash(name.as_bytes())))
+    };
+    let border = signals.partition_point(|signal| signal.public);
+    let first = signals.iter().position(is_given).map_or(border, |first| first.min(border));
+    let end = signals.iter().rposition(is_given).map_or(border, |last| border.max(last + 1));
+    Ok(Schema { outputs: signals[..first].to_vec(), inputs: signals[first..end].to_vec() })
+}
+
+/// The wire of each signal of the main component.
+pub(super) fn read_wires(sym: &Path) -> Result<Vec<u32>, Refusal> {
+    let mut wires = Vec::new();
+    scan_main(sym, |wire| wires.extend((wires.len() < WIRES_MAX).then_some(wire)))?;
+    Ok(wires)
+}
+
+/// Calls `each` with the wire of each signal of the main component. These are the first lines of
+/// the file. Returns their length in bytes.
+fn scan_main(sym: &Path, mut each: impl FnMut(u32)) -> Result<u64, Refusal> {
+    let unreadable = |error: io::Error| Refusal::of_system("sym", error);
+    let mut file = BufReader::new(open("sym", sym)?);
+    let (mut line, mut bytes, mut label, mut main) = (Vec::new(), 0, 0_u64, None);
+    loop {
+        line.clear();
+        let read = (&mut file).take(LINE_BYTES_MAX).read_until(b'\n', &mut line);
+        let mut length = read.map_err(unreadable)? as u64;
+        // In little-endian UTF-16, a line's end has a second byte.
+        if (bytes + length) % 2 == 1 && file.fill_buf().map_err(unreadable)?.starts_with(&[0]) {
+            file.consume(1);
+            length += 1;
+        }
+        // What remains is the same in UTF-8 and UTF-16, with or without a byte order mark.
+        line.retain(u8::is_ascii_graphic);
+        if length == 0 || !line.is_empty() {
+            label += 1;
+            let mut fields = str::from_utf8(&line).unwrap_or_default().split(',');
+            let [own, wire, component] = [(); 3].map(|()| fields.next()?.parse::<u64>().ok());
+            if own != Some(label) || component != *main.get_or_insert(component) {
+                return Ok(bytes);
+            }
+            each(wire.and_then(|wire| u32::try_from(wire).ok()).unwrap_or(NO_WIRE));
+        }
+        bytes += length;
+    }
+}
+
+/// The values that a witness must have on some of its wires.
+pub(super) struct Expected(Zeroizing<Vec<(u32, [u8; 32])>>);
+
+impl Expected {
+    /// `wires` begins with that of the first input.
+    pub(super) fn on_wires(inputs: &Inputs, wires: &[u32]) -> Self {
+        let values = inputs.signals().flat_map(|(_, values)| values.iter().copied());
+        let kept = wires.iter().copied().zip(values).filter(|(wire, _)| *wire != NO_WIRE);
+        Self(Zeroizing::new(kept.collect()))
+    }
+
+    /// Only the public inputs, which are the last public signals.
+    pub(super) fn public(inputs: &[[u8; 32]], public_signals: u32) -> Self {
+        let wires = (1..=public_signals).rev();
+        Self(Zeroizing::new(wires.zip(inputs.iter().rev().copied()).collect()))
+    }
+
+    pub(super) fn is_in(&self, witness: &Witness) -> bool {
+        self.0.iter().all(|(wire, value)| witness.values().get(*wire as usize) == Some(value))
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    const SYM: &str = "1,1,2,main.out\n2,2,2,main.a\n3,3,2,main.b[0]\n4,4,2,main.b[1]\n\n\
+                       5,-1,2,main.p.x\n6,5,2,main.p.y\n7,6,2,main.sum\n8,7,0,main.part.in\n";
+
+    fn public_inputs(sym: &[u8], json: &str) -> Result<Vec<u8>, String> {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, sym).unwrap();
+        assert_eq!(read_wires(file.path()).unwrap(), [1, 2, 3, 4, NO_WIRE, 5, 6]);
+        let description = Description::new(Curve::Bn254, 0, 4, None);
+        let names = InputNames::of_main(file.path(), &description).unwrap();
+        let values = names.public_inputs(json.as_bytes(), &description);
+        Ok(values.map_err(|error| error.to_string())?.iter().map(|value| value[0]).collect())
+    }
+
+    #[test]
+    fn the_public_signals_that_a_client_names_are_its_public_inputs() {
+        let wide = |bytes: fn(u16) -> [u8; 2]| -> Vec<u8> {
+            [0xfeff].into_iter().chain(SYM.encode_utf16()).flat_map(bytes).collect()
+        };
+        for sym in [SYM.as_bytes(), &wide(u16::to_le_bytes), &wide(u16::to_be_bytes)] {
+            let read = |json| public_inputs(sym, json);
+            assert_eq!(read(r#"{"p": {"x": 4, "y": 5}, "b": [2, 3], "a": 1}"#), Ok(vec![1, 2, 3]));
+            assert_eq!(read(r#"{"p": [4, 5], "b": [2, 3]}"#), Ok(vec![2, 3]));
+            for (json, reason) in [
+                (r#"{"a": 1, "p": [4, 5]}"#, "the input `b` is missing"),
+                (r#"{"a": 1}"#, "the input `b` is missing"),
+                (r#"{"b": [2], "p": [4, 5]}"#, "`b` has 1 value, 2 are expected"),
+                (r#"{"b": [2, 3], "part.in": 1}"#, "the circuit has no input `part.in`"),
+            ] {
+                assert!(read(json).unwrap_err().starts_with(reason), "{json}");
+            }
+        }
+    }
+}

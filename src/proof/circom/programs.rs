@@ -1,0 +1,269 @@
+//! The two steps of a proof that an operator's program can take over: computing the witness, and
+//! proving it. Nothing that a program returns is trusted.
+
+use std::fmt::{self, Write as _};
+use std::io::{self, Cursor};
+use std::path::{Path, PathBuf};
+
+use num_bigint::BigUint;
+use thiserror::Error;
+use zeroize::Zeroizing;
+use zkpnet_circom::{Inputs, Witness};
+use zkpnet_export::snarkjs;
+
+use super::description::WitnessError;
+use super::files::{Refusal, Sources, open_key};
+use super::prover::{CircomError, CircomProof};
+use super::witness::WitnessMaker;
+use crate::programs::{Argument, Complaint, Ending, Limit, Program, Run};
+use crate::proof::groth16::circom::{Proof, TestKeys, Verifier};
+use crate::proof::groth16::{MemoryBound, Stop};
+
+/// The default memory of a witness program. A `.wasm` may use as much.
+const WITNESS_MEMORY_BYTES: u64 = 2 << 30;
+/// The default memory of a prover program: a part for the process, and a part for each byte of the
+/// `.zkey`.
+const PROVER_MEMORY_BYTES: u64 = 1 << 30;
+const PROVER_MEMORY_PER_KEY_BYTE: u64 = 4;
+/// More than a `.wtns` has besides its values.
+const WITNESS_HEAD_BYTES: u64 = 4096;
+/// More than the largest `proof.json`.
+const PROOF_BYTES_MAX: u64 = 64 << 10;
+/// A witness is in memory as values and as a file, and once more while it is converted.
+const WITNESS_COPIES: u64 = 3;
+/// The exit code with which any program can say that the inputs are wrong: `EX_DATAERR`.
+const WRONG_INPUTS: i32 = 65;
+/// `SIGFPE`. circom's C++ generators get it when the inputs lead to an integer division by zero.
+const DIVISION_BY_ZERO: i32 = 8;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Step {
+    Witness,
+    Prover,
+}
+
+impl fmt::Display for Step {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Witness => "witness program",
+            Self::Prover => "prover program",
+        })
+    }
+}
+
+/// Why a program has given no result. The message has nothing that the program wrote.
+#[derive(Debug, Error)]
+#[error("the {step} {fault}")]
+pub(crate) struct ProgramError {
+    pub(crate) step: Step,
+    pub(crate) fault: Fault,
+}
+
+#[derive(Debug, Error)]
+pub(crate) enum Fault {
+    #[error("found that the inputs do not satisfy the circuit: {0}")]
+    WrongInputs(&'static str),
+    #[error("cannot be run: {0}")]
+    NotRun(String),
+    #[error("was stopped")]
+    Stopped,
+    #[error("{0}")]
+    Limit(Limit),
+    /// It has crashed, or its result is wrong.
+    #[error("{0}")]
+    Failed(String),
+}
+
+impl From<Ending> for Fault {
+    fn from(ending: Ending) -> Self {
+        match ending {
+            Ending::Exited(code) => Self::Failed(format!("exited with code {code}")),
+            Ending::Killed(signal) => Self::Failed(format!("was ended by signal {signal}")),
+            Ending::Exceeded(limit) => Self::Limit(limit),
+            Ending::Stopped => Self::Stopped,
+            Ending::NotRun(reason) => Self::NotRun(reason),
+        }
+    }
+}
+
+/// The programs for one circuit.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Programs<'a> {
+    pub(crate) witness: Option<&'a Program>,
+    pub(crate) prover: Option<&'a Program>,
+}
+
+impl Programs<'_> {
+    /// The most memory that the programs take. They run one after the other.
+    pub(crate) fn memory_bytes(self, key_bytes: impl FnOnce() -> u64) -> u64 {
+        let of_prover = self.prover.map(|program| prover_memory(program, key_bytes()));
+        self.witness.map(witness_memory).max(of_prover).unwrap_or(0)
+    }
+
+    /// The witness for a client's inputs: the one that it sent, or that of the program, or that of
+    /// the circuit's generator.
+    pub(crate) fn witness<E: From<CircomError> + From<ProgramError>>(
+        self,
+        maker: &WitnessMaker,
+        inputs: &[u8],
+        stop: &Stop,
+    ) -> Result<Witness, E> {
+        let checked = maker.inputs_for_program(inputs).map_err(CircomError::from)?;
+        let Some((program, (inputs, expected))) = self.witness.zip(checked) else {
+            return Ok(maker.witness(inputs).map_err(CircomError::from)?);
+        };
+        let witness = compute_witness(program, maker, &inputs, stop).and_then(|witness| {
+            let other = || Fault::Failed("wrote a witness for other inputs".to_owned());
+            expected.is_in(&witness).then_some(witness).ok_or_else(other)
+        });
+        Ok(witness.map_err(|fault| ProgramError { step: Step::Witness, fault })?)
+    }
+}
+
+fn witness_memory(program: &Program) -> u64 {
+    program.memory_bytes_max.unwrap_or(WITNESS_MEMORY_BYTES)
+}
+
+fn prover_memory(program: &Program, key_bytes: u64) -> u64 {
+    program.memory_bytes_max.unwrap_or(PROVER_MEMORY_BYTES + PROVER_MEMORY_PER_KEY_BYTE * key_bytes)
+}
+
+fn compute_witness(
+    program: &Program,
+    maker: &WitnessMaker,
+    inputs: &Inputs,
+    stop: &Stop,
+) -> Result<Witness, Fault> {
+    let json = encode(inputs);
+    let write = |file: &mut std::fs::File| io::Write::write_all(file, json.as_bytes());
+    let bytes_max = 32 * u64::from(maker.wires()) + WITNESS_HEAD_BYTES;
+    let run = Run {
+        arguments: vec![
+            ("input.json", Argument::Input(Box::new(write))),
+            ("witness.wtns", Argument::Result { bytes_max }),
+        ],
+        memory_bytes_max: witness_memory(program),
+        threads: rayon::current_num_threads(),
+    };
+    let file = program.run(run, &|| stop.is_stopped()).map_err(|failure| {
+        Fault::WrongInputs(match (failure.ending, failure.complaint) {
+            (Ending::Exited(_) | Ending::Killed(_), Some(Complaint::Assertion)) => {
+                "an assertion failed"
+            }
+            // If all names were checked, such a complaint shows a program for another circuit.
+            (Ending::Exited(_) | Ending::Killed(_), Some(Complaint::Names))
+                if !maker.knows_its_inputs() =>
+            {
+                "an input is missing, or a given signal is no input"
+            }
+            (Ending::Exited(WRONG_INPUTS), _) => "it refused them",
+            (Ending::Killed(DIVISION_BY_ZERO), _) => "they lead to a division by zero",
+            (ending, _) => return ending.into(),
+        })
+    })?;
+    let witness = Witness::read(Cursor::new(file.as_slice()));
+    let witness = witness.map_err(|_| Fault::Failed("wrote no valid .wtns file".to_owned()))?;
+    match maker.fits(&witness) {
+        true => Ok(witness),
+        false => Err(Fault::Failed("wrote a witness for another circuit".to_owned())),
+    }
+}
+
+/// Writes the inputs as flat arrays of decimal strings. circom's C++ generators round bare numbers,
+/// and refuse negative ones in strings.
+fn encode(inputs: &Inputs) -> Zeroizing<String> {
+    let mut json = Zeroizing::new(String::from("{"));
+    // Writing to a `String` cannot fail.
+    for (place, (name, values)) in inputs.signals().enumerate() {
+        let comma = if place == 0 { "" } else { "," };
+        let (open, close) = if values.len() == 1 { ("", "") } else { ("[", "]") };
+        let _ = write!(json, "{comma}{}:{open}", serde_json::Value::from(name));
+        for (place, value) in values.iter().enumerate() {
+            let comma = if place == 0 { "" } else { "," };
+            let _ = write!(json, "{comma}\"{}\"", BigUint::from_bytes_le(value));
+        }
+        json.push_str(close);
+    }
+    json.push('}');
+    json
+}
+
+/// A user's circuit whose proofs a program makes.
+pub(crate) struct ExternalProver {
+    maker: WitnessMaker,
+    verifier: Verifier,
+    key: PathBuf,
+    key_bytes: u64,
+}
+
+impl ExternalProver {
+    /// Reads only the verifying key from the `.zkey`, which a coordinator has checked.
+    pub(crate) fn open(
+        (sources, has_witness_program): (Sources, bool),
+        key: &Path,
+    ) -> Result<Self, Refusal> {
+        let verifier = Verifier::from_zkey_with(&mut open_key(key)?, TestKeys::Allow);
+        let verifier = verifier.map_err(|error| Refusal::of_key(&error))?;
+        let maker = WitnessMaker::of_worker(sources, key, has_witness_program)?;
+        let unreadable = |error| Refusal::of_system("zkey", error);
+        let key_bytes = key.metadata().map_err(unreadable)?.len();
+        Ok(Self { maker, verifier, key: std::path::absolute(key).map_err(unreadable)?, key_bytes })
+    }
+
+    pub(crate) const fn maker(&self) -> &WitnessMaker {
+        &self.maker
+    }
+
+    /// About the memory that the circuit takes. It is never 0, so that the cache stays bounded.
+    pub(crate) fn memory_bytes(&self) -> u64 {
+        self.verifier.as_bytes().len() as u64 + self.maker.run_bytes().max(1 << 20)
+    }
+
+    /// The memory that a proof takes besides, without the program's own.
+    pub(crate) fn proof_bound(&self) -> MemoryBound {
+        let witness = WITNESS_COPIES * 32 * u64::from(self.maker.wires());
+        MemoryBound { whole: witness.max(self.maker.run_bytes()), each_thread: 0 }
+    }
+
+    /// Runs the program, and verifies its proof with the public signals of the witness. Those that
+    /// the program writes are not read.
+    pub(crate) fn prove<E: From<CircomError> + From<ProgramError>>(
+        &self,
+        program: Option<&Program>,
+        witness: Witness,
+        stop: &Stop,
+    ) -> Result<CircomProof, E> {
+        let signals = witness.values().get(1..=self.verifier.public_signals());
+        let signals = signals.filter(|_| self.maker.fits(&witness)).map(<[_]>::to_vec);
+        let signals = signals.ok_or(CircomError::Witness(WitnessError::OtherCircuit))?;
+        let program = program.ok_or_else(|| Fault::NotRun("there is none".to_owned()));
+        let proof = program.and_then(|program| self.run(program, witness, stop)).and_then(
+            |proof| match self.verifier.verify(&proof, &signals) {
+                Ok(true) => Ok(proof.as_bytes().to_vec()),
+                _ => Err(Fault::Failed("wrote a proof that does not verify".to_owned())),
+            },
+        );
+        let proof = proof.map_err(|fault| ProgramError { step: Step::Prover, fault })?;
+        Ok(CircomProof { proof, signals, times: Default::default() })
+    }
+
+    fn run(&self, program: &Program, witness: Witness, stop: &Stop) -> Result<Proof, Fault> {
+        let write = move |file: &mut std::fs::File| witness.write(file);
+        let run = Run {
+            arguments: vec![
+                ("circuit.zkey", Argument::File(&self.key)),
+                ("witness.wtns", Argument::Input(Box::new(write))),
+                ("proof.json", Argument::Result { bytes_max: PROOF_BYTES_MAX }),
+                ("public.json", Argument::Ignored),
+            ],
+            memory_bytes_max: prover_memory(program, self.key_bytes),
+            threads: rayon::current_num_threads(),
+        };
+        let file = program.run(run, &|| stop.is_stopped()).map_err(|failure| failure.ending)?;
+        // Some versions of rapidsnark write their whole buffer, with the zeros after the text.
+        let text = file.split(|byte| *byte == 0).next().unwrap_or_default();
+        let points = snarkjs::read_proof_on(text, self.verifier.curve()).ok();
+        let proof = points.and_then(|points| Proof::from_points(&points).ok());
+        proof.ok_or_else(|| Fault::Failed("wrote no valid proof.json".to_owned()))
+    }
+}

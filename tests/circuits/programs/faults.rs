@@ -1,0 +1,300 @@
+//! Programs that crash, hang, lie or take too much, and what a program can see.
+
+use super::*;
+
+/// Starts two processes that never end. One leaves its parent, its group and its session.
+const FORK: &str = "(setsid sleep 1000 & echo $! >> $LAB/pids); sleep 1000 & echo $! >> $LAB/pids
+    echo $$ >> $LAB/pids; pwd > $LAB/folder; touch $LAB/forked";
+
+/// A coordinator with `age_check` and no generator, and a worker whose programs the test writes.
+struct Site {
+    client: Client,
+    worker: Option<Process>,
+    coordinator: Process,
+    places: Vec<Place>,
+    lab: Lab,
+}
+
+impl Site {
+    /// `limits` are further keys of the entry in `worker.programs`.
+    fn start(limits: &str) -> Self {
+        let lab = Lab::new();
+        let places = lab.places(1, "coordinator");
+        let settings = [
+            // A worker that a busy machine delays must not be lost.
+            ("ZKPNET_TASKS__LEASE_DURATION", "60s".to_owned()),
+            ("ZKPNET_TASKS__MAX_ATTEMPTS", "1".to_owned()),
+            ("ZKPNET_LOG__LEVEL", "debug".to_owned()),
+        ];
+        let coordinator = lab.coordinator_with(&places[0], &Entrance::Founds(&places), &settings);
+        lab.ready(&places[0]);
+        let client = places[0].client();
+        let mut add =
+            add_files(&client, "age", &["circuit.r1cs", "circuit.sym", "circuit.zkey"].map(age));
+        succeeded(add.arg("--token-file").arg(lab.path("token")));
+        let mut site = Self { client, worker: None, coordinator, places, lab };
+        site.repair();
+        site.start_worker(limits);
+        site
+    }
+
+    fn start_worker(&mut self, limits: &str) {
+        let [lab, witness, prover] = ["", "witness", "prover"].map(|name| self.lab.path(name));
+        let entry = format!(
+            "digest={};witness={};prover={};environment=LAB={} AGE={} PROGRAM={} PASSED;{limits}",
+            digest(&age("circuit.r1cs")),
+            witness.display(),
+            prover.display(),
+            lab.display(),
+            age("").display(),
+            executable().display(),
+        );
+        let settings = [
+            ("ZKPNET_WORKER__PROGRAMS", entry),
+            ("ZKPNET_LOG__LEVEL", "debug".to_owned()),
+            ("ZKPNET_SHUTDOWN__GRACE", "1s".to_owned()),
+            ("PASSED", "on".to_owned()),
+        ];
+        // The worker inherits a descriptor, as from a careless service manager.
+        let mut worker = Command::new("sh");
+        worker.args(["-c", r#"exec "$0" "$@" 7< /etc/passwd"#]).arg(executable());
+        self.worker = Some(self.lab.worker_of(worker, "worker", &self.places, &settings).0);
+    }
+
+    fn write(&self, step: &str, commands: &str) {
+        write_script(&self.lab.path(step), commands);
+    }
+
+    fn repair(&self) {
+        self.write("witness", r#"cat $AGE/circuit.wtns > "$2""#);
+        self.write("prover", r#"cat $AGE/proof.json > "$3""#);
+    }
+
+    fn prove(&self, inputs: &Path) -> Value {
+        ended(&self.client, &submit(&self.client, "age", inputs))
+    }
+
+    /// Checks that a task fails with this program, and that the worker is to blame.
+    fn fails(&self, step: &str, commands: &str, reason: &str) {
+        self.write(step, commands);
+        let task = self.prove(&age("input.json"));
+        let attempt = &task["attempt_history"][0];
+        assert_eq!(attempt["cause"], "prover_error", "{commands}: {task}");
+        let message = attempt["message"].as_str().unwrap();
+        assert!(message.starts_with(&format!("the {step} program {reason}")), "{commands}: {task}");
+        assert!(!task.to_string().contains(SECRET), "{task}");
+        // A proof in between keeps the worker from being paused.
+        self.repair();
+        assert_signals(&self.prove(&age("input.json")), "bn128");
+    }
+
+    fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.lab.path(name)).unwrap()
+    }
+
+    /// Submits a task whose program forks and hangs. Returns when it does.
+    fn hang(&self) -> String {
+        self.write("witness", &format!("{FORK}; wait"));
+        let task = submit(&self.client, "age", &age("input.json"));
+        poll_until("the program to fork", || fs::remove_file(self.lab.path("forked")).ok());
+        task
+    }
+
+    fn until_nothing_is_left(&self) {
+        let pids = self.read("pids");
+        let processes = pids.lines().map(|pid| Path::new("/proc").join(pid));
+        for path in processes.chain([self.read("folder").trim().into()]) {
+            poll_until(&format!("{} to go", path.display()), || (!path.exists()).then_some(()));
+        }
+    }
+}
+
+#[test]
+fn a_program_that_crashes_or_lies_is_the_workers_fault_and_its_output_is_in_no_log() {
+    let site = Site::start("");
+    let (spill, genuine) =
+        (r#"cat "$1"; cat "$1" >&2"#, fs::read_to_string(age("input.json")).unwrap());
+    site.fails("witness", &format!("{spill}; exit 3"), "exited with code 3");
+    site.fails("witness", &format!("{spill}; kill -SEGV $$"), "was ended by signal 11");
+    site.fails("witness", "kill -KILL 0", "was ended by signal 9");
+    site.fails("witness", "echo Signal not found; kill -ABRT $$", "was ended by signal 6");
+    site.fails("witness", "true", "wrote no valid .wtns file");
+    site.fails("witness", r#"cat "$1" > "$2""#, "wrote no valid .wtns file");
+    site.fails("witness", r#"rm "$2"; mkfifo "$2""#, "wrote no valid .wtns file");
+    site.fails("witness", r#"head -c 1000000 /dev/zero > "$2""#, "wrote a file of more than");
+    let other_curve = r#"cat $AGE/../../bls12381/age_check/circuit.wtns > "$2""#;
+    site.fails("witness", other_curve, "wrote a witness for another circuit");
+    site.fails("prover", &format!("{spill}; exit 1"), "exited with code 1");
+    site.fails("prover", r#"echo {} > "$3""#, "wrote no valid proof.json");
+
+    // These witnesses and proofs are valid, but for another public or private input.
+    for (own, other) in [(r#""years": 18"#, r#""years": 17"#), ("2004", "2003")] {
+        fs::write(site.lab.path("other.json"), genuine.replace(own, other)).unwrap();
+        let witness = r#"$PROGRAM wtns calculate $AGE/own.wasm $LAB/other.json "$2""#;
+        site.fails("witness", witness, "wrote a witness for other inputs");
+        let proof = r#"$PROGRAM groth16 fullprove $LAB/other.json $AGE/own.wasm "$1" "$3" "$4""#;
+        site.fails("prover", proof, "wrote a proof that does not verify");
+    }
+    for log in [site.coordinator.said(), site.worker.as_ref().unwrap().said()] {
+        assert!(!log.contains(SECRET), "an input is in a log");
+    }
+}
+
+#[test]
+fn wrong_inputs_fail_their_task_at_once_and_pause_no_worker() {
+    let site = Site::start("");
+    for (commands, reason) in [
+        ("echo Failed assert in template/function A line 1; kill -ABRT $$", "an assertion failed"),
+        ("exit 65", "it refused them"),
+        ("kill -FPE $$", "a division by zero"),
+    ] {
+        site.write("witness", commands);
+        for _ in 0..2 {
+            let task = site.prove(&age("input.json"));
+            assert_eq!(task["error_code"], "witness_unsatisfied", "{task}");
+            assert!(task["error"].as_str().unwrap().contains(reason), "{task}");
+        }
+    }
+    // A witness graph checks no assertion, and rapidsnark then writes a false proof.
+    site.write("witness", r#"cat $AGE/bad.wtns > "$2""#);
+    let wrong = Witness::read(File::open(age("bad.wtns")).unwrap()).unwrap();
+    let value = |wire: usize| {
+        let digits: Vec<u8> = wrong.values()[wire].iter().rev().copied().collect();
+        format!("0x{}", hex::encode(digits))
+    };
+    let inputs = json!({"today": value(2), "years": value(3), "birth": ([4, 5, 6].map(value)), "salt": value(7)});
+    fs::write(site.lab.path("wrong.json"), inputs.to_string()).unwrap();
+    site.write("prover", r#"echo {} > "$3""#);
+    let task = site.prove(&site.lab.path("wrong.json"));
+    assert_eq!(task["error_code"], "witness_unsatisfied", "{task}");
+    assert!(task["error"].as_str().unwrap().contains("constraint 406"), "{task}");
+    assert!(!site.coordinator.said().contains("is paused"));
+}
+
+#[test]
+fn memory_and_output_are_limited() {
+    let site = Site::start("memory_bytes_max=32MiB");
+    site.fails("witness", "yes", "printed more than 64 MiB");
+    let too_much = "used more than its memory_bytes_max of 32 MiB";
+    // `tail` keeps a line in memory until it ends.
+    let eat = "(head -c 100000000 /dev/zero; sleep 1000) | tail";
+    site.fails("witness", eat, too_much);
+    site.fails("prover", &format!("(setsid sh -c '{eat}' &); sleep 1000"), too_much);
+    site.fails("witness", r#"exec cat /dev/zero > "$2""#, too_much);
+    let files = "for name in a b; do head -c 20000000 /dev/zero > $name; done; sleep 1000";
+    site.fails("witness", files, too_much);
+}
+
+#[test]
+fn a_program_that_hangs_is_ended_and_its_task_can_be_retried() {
+    let mut site = Site::start("time_max=200ms");
+    site.write("witness", "sleep 1000");
+    // The task's input is too long for the log.
+    let padded =
+        fs::read_to_string(age("input.json")).unwrap().replace(',', &(" ".repeat(20_000) + ","));
+    let body = format!(r#"{{"inputs": {padded}}}"#);
+    let task = site.client.send("POST", "/api/v1/circuits/age/prove", &[], body.as_bytes());
+    let task = ended(&site.client, task.unwrap().body["task_id"].as_str().unwrap());
+    let message = &task["attempt_history"][0]["message"];
+    assert_eq!(message, "the witness program ran for longer than its time_max of 200ms", "{task}");
+
+    site.worker.take().unwrap().stop();
+    let path = format!("/api/v1/tasks/{}", task["task_id"].as_str().unwrap());
+    let again = site.client.post(&format!("{path}/retry"), &[], &json!({})).unwrap().body;
+    let again = again["task_id"].as_str().unwrap();
+    let waits = site.client.get(&format!("/api/v1/tasks/{again}/explain")).unwrap().body;
+    assert_eq!(waits["waiting_for"]["reason"], "worker_program", "{waits}");
+    site.repair();
+    site.start_worker("");
+    proved(&site.client, again);
+}
+
+#[test]
+fn no_process_outlives_its_run_its_task_or_its_worker() {
+    let mut site = Site::start("");
+    site.write("witness", &format!(r#"{FORK}; rm $LAB/forked; cat $AGE/circuit.wtns > "$2""#));
+    assert_signals(&site.prove(&age("input.json")), "bn128");
+    site.until_nothing_is_left();
+
+    let cancel = |site: &Site, task: &str| {
+        site.client.post(&format!("/api/v1/tasks/{task}/cancel"), &[], &json!({})).unwrap();
+    };
+    cancel(&site, &site.hang());
+    site.until_nothing_is_left();
+
+    let task = site.hang();
+    site.worker.take().unwrap().stop();
+    site.until_nothing_is_left();
+    cancel(&site, &task);
+
+    site.start_worker("");
+    site.hang();
+    site.worker.take().unwrap().kill();
+    site.until_nothing_is_left();
+}
+
+#[test]
+fn a_task_loses_no_attempt_while_its_program_is_missing() {
+    let site = Site::start("");
+    assert_signals(&site.prove(&age("input.json")), "bn128");
+    fs::remove_file(site.lab.path("prover")).unwrap();
+    let task = submit(&site.client, "age", &age("input.json"));
+    poll_until("the worker to return the task", || {
+        site.worker.as_ref()?.said().contains("the prover program cannot be run").then_some(())
+    });
+    write_script(&site.lab.path("new"), r#"cat $AGE/proof.json > "$3""#);
+    fs::rename(site.lab.path("new"), site.lab.path("prover")).unwrap();
+    proved(&site.client, &task);
+}
+
+#[test]
+fn a_program_gets_plain_inputs_in_memory_and_nothing_else_of_the_worker() {
+    let site = Site::start("");
+    let commands = r#"cat "$1" > $LAB/input; readlink -m "$1" "$2" > $LAB/files
+        tr '\0' '\n' < /proc/$$/environ > $LAB/environment
+        ls -l /proc/self/fd/ > $LAB/descriptors
+        echo $(ulimit -Hc) $(stat -f -c %T .) $(stat -c %a .) > $LAB/facts
+        cat $AGE/circuit.wtns > "$2""#;
+    site.write("witness", commands);
+    let typed = format!(
+        r#"{{"years": "0x12", "salt": {SECRET}, "birth": [[2004.0], "0b10", 29], "today": 20261217}}"#
+    );
+    fs::write(site.lab.path("typed.json"), typed).unwrap();
+    assert_signals(&site.prove(&site.lab.path("typed.json")), "bn128");
+
+    let plain = r#"{"today":"20261217","years":"18","birth":["2004","2","29"],"salt":"SALT"}"#;
+    assert_eq!(site.read("input"), plain.replace("SALT", SECRET));
+    let files = site.read("files");
+    assert!(files.lines().all(|file| file.starts_with("/memfd:")), "{files}");
+    let environment = site.read("environment");
+    let mut names: Vec<_> = environment.lines().filter_map(|it| it.split('=').next()).collect();
+    names.sort_unstable();
+    let own = ["OMP_NUM_THREADS", "PASSED", "PATH", "PROGRAM", "RAYON_NUM_THREADS", "TMPDIR"];
+    assert_eq!(names, [&["AGE", "LAB"][..], &own].concat());
+    assert!(environment.contains("PASSED=on\n"), "{environment}");
+    // The fourth is the listing's own.
+    let descriptors = site.read("descriptors");
+    assert_eq!(descriptors.matches(" -> ").count(), 4, "{descriptors}");
+    assert_eq!(site.read("facts"), "0 tmpfs 700\n");
+}
+
+#[test]
+fn programs_that_do_not_fit_into_the_memory_together_run_one_after_the_other() {
+    let folder = tempfile::tempdir().unwrap();
+    let (program, busy) = (folder.path().join("witness"), folder.path().join("busy"));
+    let (busy, witness) = (busy.display(), age("circuit.wtns"));
+    let commands = format!("mkdir {busy} || exit 65; sleep 0.3; rmdir {busy}");
+    write_script(&program, &format!(r#"{commands}; cat {} > "$2""#, witness.display()));
+    let digest = digest(&age("circuit.zkey"));
+    let entry = format!("digest={digest};witness={};memory_bytes_max=600MiB", program.display());
+    let settings = [
+        ("ZKPNET_WORKER__PROGRAMS", &*entry),
+        ("ZKPNET_PROVER__THREADS", "8"),
+        ("ZKPNET_PROVER__PROOFS_MEMORY_BYTES_MAX", "1GiB"),
+    ];
+    let node = DevNode::start(&folder.path().join("data"), &settings);
+    succeeded(&mut add_files(&node.client, "age", &[age("circuit.zkey"), age("circuit.sym")]));
+    for task in [(); 5].map(|()| submit(&node.client, "age", &age("input.json"))) {
+        proved(&node.client, &task);
+    }
+}
