@@ -213,6 +213,21 @@ groups:
         annotations:
           summary: 'Required files are {{ $labels.state }} on {{ $labels.instance }}: {{ $value }}. `zkpnet cluster files` names them.'
 
+      - alert: ZkpnetBucketDown
+        expr: zkpnet_bucket_up == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} cannot use the bucket. `zkpnet cluster files` names the cause.'
+
+      - alert: ZkpnetBucketLacksFiles
+        # A cluster that moves to a bucket needs some time to upload all files.
+        expr: max(zkpnet_bucket_lacking_files) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: 'Required files are not in the bucket: {{ $value }}. `zkpnet cluster files` names them.'
+
       - alert: ZkpnetFileDamaged
         expr: increase(zkpnet_files_damaged_total[1h]) > 0
         labels: {severity: warning}

@@ -3,7 +3,7 @@
 //! Earlier releases accepted some of these keys, such as one whose only contributions are beacons.
 //! The leader reads the beginning and the list of contributions of each key once.
 
-use super::files::Peers;
+use super::files::{BucketLink, Peers};
 use super::raft_node::RaftNodeHandle;
 use crate::ledger::{BlobId, Circuit, Command, Digest, Ledger, RulesVersion};
 use crate::proof::circom::{Refusal, check_key_secret};
@@ -37,13 +37,13 @@ pub(super) async fn audit_next(
         (key.id.clone(), key.proving_key, key.verifying_key);
     // The file of a replaced key may be gone.
     let is_current = raft.with_ledger(|ledger| ledger.circuit(&circuit) == Some(&key));
-    let _pin = match is_current && circuit.is_users() {
-        true => match peers.obtain(BlobId::file(proving_key)).await {
-            Ok(pin) => Some(pin),
-            Err(_) => return Audit::Missing(proving_key),
-        },
-        false => None,
-    };
+    // Keys reach a bucket long after the first leader of this release has read them. Downloading
+    // them all would take gigabytes after every election.
+    let fetches =
+        is_current && circuit.is_users() && !peers.bucket().is_some_and(BucketLink::is_relied_on);
+    if fetches && peers.obtain(BlobId::file(proving_key)).await.is_err() {
+        return Audit::Missing(proving_key);
+    }
     match peers.with_store(move |files| weakness(&key, files)).await {
         Ok(Some(reason)) => {
             if raft.with_ledger(Ledger::rules) < RulesVersion(5) {

@@ -11,7 +11,7 @@
 //! continue with the new key.
 
 use super::circuits::{self, owner_of};
-use super::files::{Blobs, Peers};
+use super::files::{Blobs, Peers, SpreadError};
 use super::key_audit::{Audit, audit_next};
 use super::raft_node::{
     Committed, Completeness, LeadershipChanged, RaftNodeHandle, Subscriber, leading_term,
@@ -628,6 +628,16 @@ impl Handler<Ask<ReplaceKey>> for KeyKeeper {
 }
 
 impl Parts {
+    /// Fetches an uploaded key that may be only in the bucket. `None` if it is not there.
+    async fn upload_from_bucket(&self, key: Option<Digest>) -> Result<Option<Pin>, SpreadError> {
+        let peers = self.blobs.peers();
+        let Some(digest) = key.filter(|_| peers.bucket().is_some()) else { return Ok(None) };
+        match peers.obtain(BlobId::file(digest)).await {
+            Err(error @ SpreadError::Bucket) => Err(error),
+            obtained => Ok(obtained.ok()),
+        }
+    }
+
     async fn replace(&self, request: ReplaceKey) -> Result<Circuit, ReplaceKeyError> {
         let ReplaceKey { circuit: id, replaces, key } = request;
         if leading_term(&self.raft.leadership()).is_none() {
@@ -652,6 +662,7 @@ impl Parts {
                           all are upgraded";
             return Err(ReplaceKeyError::Refused(reason.into()));
         }
+        let _pin = self.upload_from_bucket(key).await.map_err(|error| unavailable(&error))?;
         let provided = self.watched(&id, move |store, workshop, progress| match key {
             Some(digest) => {
                 let digest = Digest32::new(digest.0);

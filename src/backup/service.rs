@@ -9,8 +9,8 @@
 
 use super::container::KeysIncluded;
 use super::inventory::Inventory;
-use super::write::{Listed, OnLoss, Sources, lacking, write};
-use crate::ledger::{BlobId, CircuitId, Ledger};
+use super::write::{Listed, OnDamage, OnLoss, Sources, lacking, write};
+use crate::ledger::{BlobId, CircuitId, Digest, Ledger};
 use crate::raft::{ImageError, LedgerImage, RaftService};
 use crate::sealing::DataKey;
 use crate::store::bucket::Prefix;
@@ -80,7 +80,7 @@ pub struct BackupService {
     /// Opens the inputs of tasks that were submitted under earlier rules.
     data_key: Option<DataKey>,
     fetch: Option<Fetch>,
-    bucket: FindBucket,
+    bucket: Option<(FindBucket, OnDamage)>,
     room: Arc<Semaphore>,
     latest: Latest,
 }
@@ -149,7 +149,7 @@ impl BackupService {
             data_key_print,
             data_key: None,
             fetch: None,
-            bucket: Arc::new(|| None),
+            bucket: None,
             room: Arc::new(Semaphore::new(1)),
             latest: Latest::default(),
         }
@@ -167,8 +167,15 @@ impl BackupService {
     pub(crate) fn with_bucket(
         self,
         find: impl Fn() -> Option<Prefix> + Send + Sync + 'static,
+        on_damage: impl Fn(Digest) + Send + Sync + 'static,
     ) -> Self {
-        Self { bucket: Arc::new(find), ..self }
+        Self { bucket: Some((Arc::new(find), Arc::new(on_damage))), ..self }
+    }
+
+    /// Blocks.
+    fn list_bucket(&self) -> Result<Option<Listed>, String> {
+        let Some((find, on_damage)) = &self.bucket else { return Ok(None) };
+        find().map(|prefix| Listed::of(prefix, Arc::clone(on_damage))).transpose()
     }
 
     /// When the latest backup of this node was delivered completely, in seconds since 1970. 0
@@ -218,7 +225,7 @@ impl BackupService {
             let look = move || -> Result<_, ImageError> {
                 let inventory = Inventory::of(&image, service.data_key.as_ref(), keys)?;
                 let lacks = lacks(service.store.files(), &inventory);
-                Ok((image, inventory, lacks, (service.bucket)().map(Listed::of).transpose()))
+                Ok((image, inventory, lacks, service.list_bucket()))
             };
             let looked = self.raft.run_blocking(look).await;
             let stopped = ImageError::Read(crate::raft::ReadError::Stopped);

@@ -11,6 +11,7 @@ use crate::store::bucket::{Bucket, Note};
 use std::fs::{self, File};
 use std::io::{self, BufWriter};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 /// Length of a data key's fingerprint in hexadecimal digits.
 const PRINT_DIGITS: usize = 64;
@@ -57,7 +58,10 @@ pub(crate) fn take_from_stopped_with(
     let store = node.keys_dir.as_ref().map(open_keys).transpose()?;
     let inventory = Inventory::of(&salvaged.image, data_key.as_ref(), node.keys)?;
     let prefix = bucket.filter(|_| is_noted).map(|it| it.prefix_of(&salvaged.image.cluster()));
-    let bucket = prefix.map(Listed::of).transpose().map_err(BackupError::Incomplete)?;
+    let bucket = prefix
+        .map(|it| Listed::of(it, Arc::new(drop)))
+        .transpose()
+        .map_err(BackupError::Incomplete)?;
     let sources = Sources {
         bucket: bucket.as_ref(),
         image: &salvaged.image,

@@ -13,6 +13,7 @@ use crate::store::{KeyStore, Name, UsedBlob, named};
 use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::path::Path;
+use std::sync::Arc;
 
 /// Maximum number of bytes of a blob in memory.
 const BLOB_PIECE_BYTES: usize = 4 << 20;
@@ -29,17 +30,34 @@ pub(crate) enum OnLoss {
 pub(super) struct Listed {
     prefix: Prefix,
     digests: BTreeSet<Digest>,
+    on_damage: OnDamage,
 }
+
+/// Is told of an object that does not have its digest.
+pub(super) type OnDamage = Arc<dyn Fn(Digest) + Send + Sync>;
 
 impl Listed {
     /// Blocks. The error says that the bucket is unavailable, which is no loss.
-    pub(super) fn of(prefix: Prefix) -> Result<Self, String> {
+    pub(super) fn of(prefix: Prefix, on_damage: OnDamage) -> Result<Self, String> {
         let list = async {
             prefix.require_marker().await?;
             prefix.list().await
         };
         let objects = prefix.bucket().block_on(list).map_err(|error| unavailable(&error))?;
-        Ok(Self { prefix, digests: objects.into_keys().collect() })
+        Ok(Self { prefix, digests: objects.into_keys().collect(), on_damage })
+    }
+
+    /// See [`Prefix::read_whole`].
+    fn read(
+        &self,
+        digest: Digest,
+        take: impl FnMut(&[u8]) -> Result<(), BackupError>,
+    ) -> Result<bool, BackupError> {
+        let is_sound = self.prefix.read_whole(digest, take)?;
+        if !is_sound {
+            (self.on_damage)(digest);
+        }
+        Ok(is_sound)
     }
 
     pub(super) fn has(&self, id: BlobId) -> bool {
@@ -61,7 +79,7 @@ impl From<BucketError> for BackupError {
 #[derive(Clone, Copy)]
 enum Source<'a> {
     Disk(&'a KeyStore),
-    Bucket(&'a Prefix),
+    Bucket(&'a Listed),
 }
 
 /// The sources of a backup.
@@ -86,11 +104,11 @@ impl Sources<'_> {
         if let Some(store) = self.store.filter(|store| store.files().has_sound(id)) {
             return Ok(Some(Source::Disk(store)));
         }
-        let Some(Listed { prefix, .. }) = self.bucket.filter(|it| it.has(id)) else {
+        let Some(bucket) = self.bucket.filter(|it| it.has(id)) else {
             return Ok(None);
         };
-        let is_sound = !checks_first || prefix.read_whole::<BackupError>(id.digest, |_| Ok(()))?;
-        Ok(is_sound.then_some(Source::Bucket(prefix)))
+        let is_sound = !checks_first || bucket.read(id.digest, |_| Ok(()))?;
+        Ok(is_sound.then_some(Source::Bucket(bucket)))
     }
 
     fn fetched(&self, id: BlobId) -> Result<Source<'_>, String> {
@@ -179,11 +197,11 @@ fn copy(
     let mut part = PartWriter::begin(out, kind).map_err(failed())?;
     match source {
         Source::Disk(store) => copy_file(&mut part, store, digest).map_err(failed())?,
-        Source::Bucket(prefix) => {
-            if !prefix.read_whole(digest, |piece| part.write_all(piece).map_err(failed()))? {
+        Source::Bucket(bucket) => {
+            if !bucket.read(digest, |piece| part.write_all(piece).map_err(failed()))? {
                 return Err(BackupError::Incomplete(format!(
-                    "the file {digest} in the bucket is damaged or gone. --accept-loss takes a \
-                     member's copy of it, or lists the loss"
+                    "the file {digest} in the bucket is damaged or gone. Try again after the \
+                     cluster has repaired it, or pass --accept-loss"
                 )));
             }
         }

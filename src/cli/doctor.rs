@@ -533,6 +533,7 @@ fn report_health(finding: &HealthFinding, report: &mut Report) {
         "leader_hangs" | "member_hangs" => "read its log; if this lasts, restart it",
         "leader_unreachable" => "check the leader's HTTP port; if its process hangs, restart it",
         "workers_paused" => "`zkpnet worker list` shows which, and each worker's log says why",
+        "bucket" => BUCKET_ADVICE,
         "no_worker" => "start a worker that proves the circuit",
         "worker_memory" => "start a worker with more memory",
         "queue_full" | "inputs_full" => "add workers, cancel tasks, or raise this setting",

@@ -163,9 +163,13 @@ async fn start_senders(
 /// Backups read what this node lacks from the bucket, or fetch it from the other members.
 fn backups(raft: &RaftService, store: &KeyStore, key: &DataKey, peers: Peers) -> BackupService {
     let service = BackupService::new(raft.clone(), store.clone(), key.key_fingerprints());
-    let link = peers.bucket().cloned();
-    let service =
-        service.with_bucket(move || link.as_ref().filter(|it| it.is_relied_on())?.prefix().ok());
+    let service = match peers.bucket().map(|link| (link.clone(), link.clone())) {
+        Some((link, told)) => service.with_bucket(
+            move || link.prefix().ok().filter(|_| link.is_relied_on()),
+            move |digest| told.suspect(digest),
+        ),
+        None => service,
+    };
     service.in_cluster(key.clone(), move |id| {
         let peers = peers.clone();
         Box::pin(async move { peers.open(id).await.map(drop).map_err(|error| error.to_string()) })

@@ -1,6 +1,6 @@
 //! Objects that someone deletes or changes.
 
-use crate::site::{LARGE, Site, key_digest, with};
+use crate::site::{LARGE, Site, age_check, key_digest, with};
 use zkpnet_test_support::{poll_until, said_with};
 
 #[test]
@@ -9,10 +9,7 @@ fn a_damaged_or_deleted_object_is_replaced_by_a_coordinators_copy() {
     site.add_circuit();
     let key = site.object(&key_digest());
     let sound = site.s3.tag(&key);
-    site.s3.write(
-        &key,
-        &vec![7; std::fs::read(crate::site::age_check("circuit.zkey")).unwrap().len()],
-    );
+    site.s3.write(&key, &vec![7; std::fs::read(age_check("circuit.zkey")).unwrap().len()]);
     let (worker, _) = site.worker("worker-1", &[]);
     site.proved(&site.submit(LARGE));
     assert!(worker.said().contains("asks a coordinator"), "{}", worker.said());
@@ -53,4 +50,27 @@ fn the_loss_of_the_only_copy_is_reported_and_adding_the_circuit_again_repairs_it
     site.add_circuit();
     site.proved(&task);
     site.until_healthy();
+}
+
+#[test]
+fn damage_that_a_new_leader_has_not_seen_is_repaired_by_sending_the_file_again() {
+    let mut site = Site::without_cache();
+    site.add_circuit();
+    let key = site.object(&key_digest());
+    let sound = site.s3.tag(&key);
+    site.until_disks_are_empty();
+    site.s3.write(&key, &vec![7; std::fs::read(age_check("circuit.zkey")).unwrap().len()]);
+    site.restart(0, &site.no_cache());
+    site.add_circuit();
+    assert_eq!(site.s3.tag(&key), sound);
+}
+
+#[test]
+fn a_backup_that_finds_damage_fails_and_the_cluster_learns_of_it() {
+    let site = Site::without_cache();
+    site.add_circuit();
+    site.until_disks_are_empty();
+    site.s3.write(&site.object(&key_digest()), b"damaged");
+    assert!(!site.lab.backup(site.leader(), &site.lab.path("backup")).status.success());
+    poll_until("the loss to show", || (site.census()["nowhere"]["count"] == 1).then_some(()));
 }

@@ -65,7 +65,7 @@ fn a_prefix_that_another_cluster_has_marked_or_a_copy_keeps_marking_is_left_alon
     assert!(site.census()["bucket"]["error"].as_str().unwrap().contains("names another cluster"));
     assert_eq!(site.in_bucket(), [stranger.clone()].into());
 
-    site.s3.delete(&path);
+    site.s3.write(&path, b"");
     poll_until("the prefix to be this cluster's again", || {
         (!site.in_bucket().contains(&stranger)).then_some(())
     });

@@ -105,3 +105,21 @@ fn a_download_that_is_cut_off_uses_no_attempt() {
     site.s3.start_again();
     site.proved(&task);
 }
+
+#[test]
+fn a_server_that_has_lost_its_data_counts_as_down_until_an_operator_says_otherwise() {
+    let site = Site::start(1, |_, usual| usual);
+    site.add_circuit();
+    let (files, marker) = (site.in_bucket(), format!("{}/zkpnet.json", site.cluster_id()));
+    site.s3.delete(&marker);
+    let has_finding = || site.leader().client().get("/health").unwrap().text.contains("\"bucket\"");
+    poll_until("the finding", || has_finding().then_some(()));
+    files.iter().for_each(|file| site.s3.delete(&site.object(file)));
+    is_refused_for_the_outage(&site.send(LARGE));
+    assert!(site.census()["bucket"]["error"].as_str().unwrap().contains("there is no marker"));
+    assert_eq!(site.in_bucket(), [].into());
+
+    site.s3.write(&marker, b"");
+    poll_until("the cache to be uploaded", || (site.in_bucket() == files).then_some(()));
+    poll_until("the finding to end", || (!has_finding()).then_some(()));
+}

@@ -16,9 +16,9 @@ fn names<'a>(pages: impl IntoIterator<Item = &'a str>) -> BTreeSet<String> {
     pages.into_iter().flat_map(|page| parse(page).into_keys()).collect()
 }
 
-/// The test cluster has no certificates, so it lacks the metrics of TLS.
-fn is_without_tls(metric: &&Metric) -> bool {
-    metric.only_with != Some("TLS")
+/// The test cluster has no certificates and no bucket, so it lacks their metrics.
+fn is_expected(metric: &&Metric) -> bool {
+    !matches!(metric.only_with, Some("TLS" | "a bucket"))
 }
 
 #[test]
@@ -33,7 +33,7 @@ fn each_role_shows_the_metrics_that_the_table_says_and_no_others() {
         let listed = |metric: &&Metric| metric.on.contains(&role);
         let expected: BTreeSet<String> = table::all()
             .filter(listed)
-            .filter(is_without_tls)
+            .filter(is_expected)
             .map(|metric| metric.name.to_owned())
             .collect();
         assert_eq!(
@@ -136,7 +136,7 @@ fn no_label_holds_an_id_or_a_clients_path() {
 fn every_metric_of_an_alert_is_shown() {
     let mut known = names(Pages::get().all());
     known.extend(
-        table::all().filter(|metric| !is_without_tls(metric)).map(|metric| metric.name.to_owned()),
+        table::all().filter(|metric| !is_expected(metric)).map(|metric| metric.name.to_owned()),
     );
     let asked = metrics_in(&files::code("docker/prometheus/alerts.yml"));
     assert!(!asked.is_empty() && asked.is_subset(&known), "{:?}", asked.difference(&known));

@@ -177,6 +177,33 @@ tests:
             exp_annotations:
               summary: 'Required files are damaged on coordinator-2:8090: 1. `zkpnet cluster files` names them.'
 
+  # The bucket is down for a quarter of an hour, and lacks two files for good.
+  - interval: 1m
+    input_series:
+      - series: 'zkpnet_bucket_up{job="zkpnet-coordinator",instance="coordinator-1:8090"}'
+        values: '0x15 1x60'
+      - series: 'zkpnet_bucket_lacking_files{job="zkpnet-coordinator",instance="coordinator-1:8090"}'
+        values: '2x75'
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: ZkpnetBucketDown
+        exp_alerts:
+          - exp_labels: {severity: warning, job: zkpnet-coordinator, instance: coordinator-1:8090}
+            exp_annotations:
+              summary: 'coordinator-1:8090 cannot use the bucket. `zkpnet cluster files` names the cause.'
+      - eval_time: 20m
+        alertname: ZkpnetBucketDown
+        exp_alerts: []
+      - eval_time: 50m
+        alertname: ZkpnetBucketLacksFiles
+        exp_alerts: []
+      - eval_time: 70m
+        alertname: ZkpnetBucketLacksFiles
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: 'Required files are not in the bucket: 2. `zkpnet cluster files` names them.'
+
   # A file is found damaged once.
   - interval: 1m
     input_series:

@@ -16,8 +16,9 @@ const PAUSE_MAX: Duration = Duration::from_secs(60);
 const ROUNDS_PER_GRACE: u32 = 4;
 /// The pause while the bucket is down or not in use, and the step in which a longer one passes.
 const PAUSE_SHORT: Duration = Duration::from_secs(1);
-/// How many blobs are deleted after one look at the ledger.
-const DELETED_AT_ONCE: usize = 256;
+/// How many blobs are deleted after one look at the ledger. They take so little time that a
+/// deposed leader is done before its successor could evict a blob that was sent again.
+const DELETED_AT_ONCE: usize = 128;
 
 /// What a leader knows during one term.
 struct Reign {
@@ -73,19 +74,9 @@ impl Blobs {
         }
     }
 
-    async fn round(&self, link: &BucketLink, reign: Option<&mut Reign>) -> Result<(), String> {
-        let is_noted = link.knowledge().is_noted;
-        if !is_noted {
-            let parts = link.parts.clone();
-            let written = self.peers.pool().run(move || parts.note.write(parts.bucket.url())).await;
-            written.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
-            link.knowledge().is_noted = true;
-            tracing::info!(bucket = %link.parts.bucket.url(), "the cluster keeps its files in the bucket");
-        }
-        let stamp = link.call(|prefix| async move { prefix.stamp().await }).await;
-        link.knowledge().is_marked = matches!(stamp, Ok(Some(_)));
+    async fn round(&self, link: &BucketLink, mut reign: Option<&mut Reign>) -> Result<(), String> {
+        let stamp = link.call(|prefix| async move { link.stamp(&prefix).await }).await;
         let stamp = stamp.map_err(|error| error.to_string())?;
-        let mut reign = reign;
         match reign.as_deref_mut() {
             Some(reign) if stamp.as_ref() != Some(&reign.stamp) => {
                 Self::restamp(link, reign).await?
@@ -93,15 +84,31 @@ impl Blobs {
             None if stamp.is_none() => return Err("the leader has not marked it".to_owned()),
             _ => {}
         }
+        self.write_note(link).await?;
         link.list().await.map_err(|error| error.to_string())?;
-        let (copies, bytes_max) = (link.knowledge().trusted(), link.parts.cache_bytes_max);
-        let idle = round_pause(link);
+        let copies = {
+            let knowledge = link.knowledge();
+            if knowledge.is_alone { knowledge.trusted() } else { BTreeMap::new() }
+        };
+        let (bytes_max, idle) = (link.parts.cache_bytes_max, round_pause(link));
         let trim = self.peers.with_store(move |store| store.trim_copies(copies, bytes_max, idle));
         trim.await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
         match reign {
             Some(reign) => self.delete_released_objects(link, reign).await,
             None => Ok(()),
         }
+    }
+
+    async fn write_note(&self, link: &BucketLink) -> Result<(), String> {
+        if link.knowledge().is_noted {
+            return Ok(());
+        }
+        let parts = link.parts.clone();
+        let written = self.peers.pool().run(move || parts.note.write(parts.bucket.url())).await;
+        written.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
+        link.knowledge().is_noted = true;
+        tracing::info!(bucket = %link.parts.bucket.url(), "the cluster keeps its files in the bucket");
+        Ok(())
     }
 
     /// A running copy of the cluster has the same id and another ledger. Both leaders then keep
@@ -148,8 +155,11 @@ impl Blobs {
             let gone: Vec<Digest> =
                 some.iter().copied().filter(|it| !needed.contains(it)).collect();
             link.knowledge().note_deleted(&gone);
-            let deleted = link.call(|prefix| async move { prefix.delete(&gone).await }).await;
-            deleted.map_err(|error| error.to_string())?;
+            // A bucket that refuses deletions still works, so this does not count as an outage.
+            if let Err(error) = link.prefix().map_err(|it| it.to_string())?.delete(&gone).await {
+                tracing::warn!(%error, "released files cannot be deleted in the bucket");
+                break;
+            }
         }
         Ok(())
     }

@@ -130,6 +130,11 @@ impl Peers {
         self.bucket.as_ref()
     }
 
+    /// Whether blobs may be out of reach, because the bucket fails.
+    pub(crate) fn is_bucket_down(&self) -> bool {
+        self.bucket().is_some_and(|it| it.is_down() && it.is_relied_on())
+    }
+
     /// The bucket, if blobs of this kind are kept there. Keys in bellman's format are small and
     /// never deleted, so every disk has them.
     fn home_of(&self, id: BlobId) -> Option<&BucketLink> {
@@ -364,6 +369,7 @@ impl Peers {
     async fn fetch_from(&self, source: Source, id: BlobId) -> Result<(), SpreadError> {
         let nowhere = |last: String| SpreadError::Nowhere { digest: id.digest, last };
         let mut offset = self.store.received(id.digest, TenantId::DEFAULT);
+        let is_whole = offset == 0;
         loop {
             let (bytes, total) = match source {
                 Source::Member(member) => {
@@ -392,6 +398,9 @@ impl Peers {
                     return Err(nowhere(error.to_string()));
                 }
             };
+        }
+        if let Some(link) = self.bucket().filter(|_| source == Source::Bucket && is_whole) {
+            link.knowledge().note_sound(id.digest);
         }
         if id.kind == BlobKind::BellmanKey {
             tracing::info!(key = %id.digest, from = %source, "fetched a proving key");
@@ -505,8 +514,8 @@ impl Peers {
         let counted = self.with_store(count).await.map_err(|error| error.to_string())?;
         let (Stock { mut missing, mut damaged }, room_bytes) = counted;
         if let Some(link) = self.bucket().filter(|it| it.is_relied_on()) {
-            // An error keeps anyone from taking these blobs for lost.
-            if let Home::Disks(_) = link.home() {
+            // An error keeps the cluster from being healthy, and these blobs from counting as lost.
+            if link.parts.leaves {
                 return Err("it is still copying files from the bucket".to_owned());
             }
             let files = missing.iter().chain(&damaged).filter(|id| id.kind == BlobKind::File);

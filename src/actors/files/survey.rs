@@ -41,6 +41,9 @@ impl Blobs {
         };
         let listing = self.peers.with_store(list).await.map_err(|error| error.to_string())?;
         let (listing, is_alone) = listing.map_err(|error| error.to_string())?;
+        if let Some(link) = self.peers.bucket() {
+            link.knowledge().is_alone = is_alone;
+        }
         let (needed, hindrance) = self.needed_as_far_as_known().await;
         let survey = Survey {
             required: needed.values().filter(|blob| blob.need == Need::Required).count(),

@@ -27,6 +27,8 @@ pub(crate) struct Condition {
     pub(crate) leader: Option<String>,
     /// What the operator has to do, if the cluster knows this node by an earlier address.
     pub(crate) advice_to_move: Option<String>,
+    /// Whether this node's requests to the cluster's bucket fail.
+    pub(crate) is_bucket_down: bool,
 }
 
 /// A reason for which the leader refuses submissions. The quotas of tenants are not among them.
@@ -95,6 +97,7 @@ impl TasksHandle {
             hanging,
             leader,
             advice_to_move,
+            is_bucket_down: self.parts.input_files.peers().is_bucket_down(),
         })
     }
 

@@ -13,6 +13,7 @@ mod error;
 mod http;
 mod note;
 mod prefix;
+mod trial;
 mod upload;
 
 pub(crate) use self::download::{DownloadError, Downloader};
@@ -21,9 +22,9 @@ pub(crate) use self::note::Note;
 pub(crate) use self::prefix::{Object, Prefix};
 
 use crate::config::{BucketConfig, BucketUrl};
-use object_store::aws::{AmazonS3, AmazonS3Builder};
+use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey};
 use object_store::path::Path;
-use object_store::{BackoffConfig, ObjectStore as _, ObjectStoreExt as _, RetryConfig};
+use object_store::{BackoffConfig, RetryConfig};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::runtime::{Handle, Runtime};
@@ -72,7 +73,8 @@ impl Bucket {
             _ => AmazonS3Builder::from_env(),
         };
         if let Some(endpoint) = &config.endpoint {
-            builder = builder.with_endpoint(endpoint.as_str());
+            // This key also replaces the variables for an endpoint.
+            builder = builder.with_config(AmazonS3ConfigKey::S3Endpoint, endpoint.as_str());
         }
         if let Some(region) = &config.region {
             builder = builder.with_region(region.as_str());
@@ -133,24 +135,5 @@ impl Bucket {
 
     fn path(&self, below: &str) -> Path {
         Path::from(format!("{}/{below}", self.url.prefix()))
-    }
-
-    /// Tries each kind of request that a coordinator needs, outside of every cluster's prefix.
-    /// Blocks. The error names the first one that fails.
-    pub(crate) fn try_out(&self) -> Result<(), (&'static str, BucketError)> {
-        let folder = self.path(&format!("doctor-{}", uuid::Uuid::new_v4()));
-        let [a, b, c] = [(); 3].map(|()| folder.clone().join("probe"));
-        let write = |s3: AmazonS3| async move { s3.put(&a, "zkpnet".into()).await.map(drop) };
-        let read = |s3: AmazonS3| async move { s3.get(&b).await?.bytes().await.map(drop) };
-        let list =
-            |s3: AmazonS3| async move { s3.list_with_delimiter(Some(&folder)).await.map(drop) };
-        let delete = |s3: AmazonS3| async move { s3.delete(&c).await };
-        self.block_on(async {
-            self.request(QUICK_LIMIT, write).await.map_err(|error| ("write to", error))?;
-            let read = self.request(QUICK_LIMIT, read).await.map_err(|error| ("read from", error));
-            let listed = self.request(QUICK_LIMIT, list).await.map_err(|error| ("list", error));
-            let deleted = self.request(QUICK_LIMIT, delete).await;
-            read.and(listed).and(deleted.map_err(|error| ("delete in", error)))
-        })
     }
 }

@@ -82,6 +82,7 @@ impl Prefix {
     }
 
     /// The marker's stamp. `None` if there is no marker. Another cluster's marker is an error.
+    /// An empty one is an operator's permission to take the prefix.
     pub(crate) async fn stamp(&self) -> Result<Option<String>, BucketError> {
         let path = self.path(MARKER);
         let read = self
@@ -89,10 +90,11 @@ impl Prefix {
             .request(QUICK_LIMIT, |s3| async move { s3.get(&path).await?.bytes().await });
         let Some(content) = found(read.await)? else { return Ok(None) };
         let fault = match serde_json::from_slice::<Marker>(&content) {
+            _ if content.is_empty() => return Ok(Some(String::new())),
             Ok(marker) if marker.format > FORMAT => "is that of a later release",
             Ok(marker) if marker.cluster == self.cluster => return Ok(Some(marker.stamp)),
-            Ok(_) => "names another cluster: delete it if it was copied there",
-            Err(_) => "cannot be read: delete it if this cluster owns the prefix",
+            Ok(_) => "names another cluster: empty it if it was copied there",
+            Err(_) => "cannot be read: empty it if this cluster owns the prefix",
         };
         Err(BucketError::Failed(format!("the marker {}/{MARKER} {fault}", self.url())))
     }
@@ -100,8 +102,15 @@ impl Prefix {
     /// Fails unless the marker is there. A wrong server or a proxy also responds with 404, so only
     /// the marker shows that a blob is really missing.
     pub(crate) async fn require_marker(&self) -> Result<(), BucketError> {
-        let missing = || BucketError::Failed(format!("there is no marker {}/{MARKER}", self.url()));
-        self.stamp().await?.map(drop).ok_or_else(missing)
+        self.stamp().await?.map(drop).ok_or_else(|| self.unmarked())
+    }
+
+    pub(crate) fn unmarked(&self) -> BucketError {
+        BucketError::Failed(format!(
+            "there is no marker {}/{MARKER}: check bucket.endpoint and the server's data; if the \
+             prefix is lost for good, put an empty object there",
+            self.url()
+        ))
     }
 
     pub(crate) async fn mark(&self, stamp: &str) -> Result<(), BucketError> {
@@ -211,7 +220,7 @@ impl Prefix {
             Ok(_) | Err(object_store::Error::NotFound { .. }) => Ok(()),
             Err(error) => Err(error),
         };
-        self.bucket.request(PIECE_LIMIT, |s3| s3.delete_stream(paths).map(gone).try_collect()).await
+        self.bucket.request(QUICK_LIMIT, |s3| s3.delete_stream(paths).map(gone).try_collect()).await
     }
 
     /// A URL with which anyone can read one blob for a while. It must not be logged.

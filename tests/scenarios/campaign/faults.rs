@@ -2,7 +2,7 @@
 
 use super::repair::{Repair, Step};
 use crate::support::shim::Setting;
-use crate::support::{Cluster, blobs};
+use crate::support::{Cluster, blobs, bucket};
 use rand_chacha::ChaCha8Rng;
 use rand_core::RngCore as _;
 use std::ops::Range;
@@ -18,6 +18,7 @@ enum Target {
     Coordinators,
     Worker,
     Gateway,
+    Bucket,
 }
 
 /// What a fault does to its targets.
@@ -63,6 +64,10 @@ enum Harm {
     /// SIGKILL, as the kernel sends it when the memory runs out. The process is started at once,
     /// and killed again by the repair.
     KillTwice,
+    /// SIGKILL for the S3 server.
+    KillBucket,
+    /// No packet passes between the host and the S3 server.
+    CutOffBucket,
 }
 
 const DELETE: Harm = Harm::Blobs(blobs::Harm::Delete);
@@ -144,6 +149,14 @@ const OF_OTHERS: &[Kind] = &[
     kind("gateway asked to stop", 2, Target::Gateway, Harm::Stop, 0..100),
 ];
 
+/// Further faults in that lane, for a cluster with a bucket.
+const OF_BUCKET: &[Kind] = &[
+    kind("S3 server killed", 10, Target::Bucket, Harm::KillBucket, 0..1500),
+    kind("S3 server cut off from coordinators", 8, Target::Bucket, Harm::CutOff, 200..2500),
+    kind("packets to the S3 server lost", 4, Target::Bucket, Harm::LosePackets, 500..2000),
+    kind("worker cut off from the S3 server", 6, Target::Worker, Harm::CutOffBucket, 200..4000),
+];
+
 /// Which processes a sequence of faults affects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Lane {
@@ -164,12 +177,13 @@ pub(super) struct Fault {
 impl Fault {
     /// Draws a fault. Its targets depend on the current leader.
     pub(super) fn draw(lane: Lane, mut rng: ChaCha8Rng, cluster: &Cluster) -> Self {
-        let kinds = match lane {
-            Lane::Coordinators => OF_COORDINATORS,
-            Lane::Others => OF_OTHERS,
+        let kinds: Vec<&Kind> = match lane {
+            Lane::Coordinators => OF_COORDINATORS.iter().collect(),
+            Lane::Others if cluster.bucket.is_some() => OF_OTHERS.iter().chain(OF_BUCKET).collect(),
+            Lane::Others => OF_OTHERS.iter().collect(),
         };
         let mut place = rng.next_u64() % kinds.iter().map(|kind| kind.weight).sum::<u64>();
-        let kind = kinds.iter().find(|kind| {
+        let kind = kinds.into_iter().find(|kind| {
             let is_it = place < kind.weight;
             place = place.saturating_sub(kind.weight);
             is_it
@@ -179,6 +193,7 @@ impl Fault {
         let choice = rng.next_u64() as usize;
         let hosts = match kind.target {
             Target::Worker => vec![format!("worker-{}", 1 + choice % 2)],
+            Target::Bucket => vec![bucket::HOST.to_owned()],
             Target::Gateway => vec!["gateway".to_owned()],
             Target::Coordinators => cluster.coordinators.clone(),
             Target::Leader => vec![leader(cluster, choice)],
@@ -236,6 +251,8 @@ impl Fault {
             }
             Harm::MissUpload => cluster.kill(&one),
             Harm::FillDisk => cluster.disks[&one].fill(),
+            Harm::KillBucket => cluster.bucket().kill(),
+            Harm::CutOffBucket => cluster.lab.cut(&one, bucket::HOST),
             Harm::KillTwice => {
                 cluster.kill(&one);
                 cluster.start_host(&one);
@@ -282,6 +299,8 @@ impl Fault {
                 steps = vec![Step::AddCircuit { wires }, Step::Start, Step::Copy];
             }
             Harm::FillDisk => cluster.disks[&one].empty(),
+            Harm::KillBucket => cluster.bucket().start_again(),
+            Harm::CutOffBucket => cluster.lab.heal(&one, bucket::HOST),
             Harm::KillTwice => {
                 cluster.kill(&one);
                 cluster.start_host(&one);

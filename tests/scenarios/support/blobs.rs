@@ -3,7 +3,8 @@
 
 use super::cluster::Cluster;
 use super::statements::Kind;
-use super::{LIMIT, checks, poll_maybe, poll_until};
+use super::{LIMIT, bucket, checks, poll_maybe, poll_until};
+use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt as _;
@@ -41,9 +42,11 @@ pub(crate) fn of(cluster: &Cluster, host: &str) -> Names {
     names
 }
 
-/// The complete blobs of all coordinators except `host`.
+/// The complete blobs of all coordinators except `host`, as far as every disk must have them.
 pub(crate) fn of_others(cluster: &Cluster, host: &str) -> Names {
-    cluster.others(host).iter().flat_map(|other| of(cluster, other)).collect()
+    let is_cached = |name: &PathBuf| cluster.bucket.is_some() && name.extension().is_none();
+    let names = cluster.others(host).into_iter().flat_map(|other| of(cluster, &other));
+    names.filter(|name| !is_cached(name)).collect()
 }
 
 fn digest(name: &Path) -> &str {
@@ -92,11 +95,18 @@ pub(crate) fn until_complete(cluster: &Cluster, host: &str) {
 
 /// The digests of all circuits' constraints and keys.
 fn of_circuits(cluster: &Cluster) -> BTreeSet<String> {
+    of_some_circuits(cluster, |_| true)
+}
+
+fn of_some_circuits(cluster: &Cluster, is_meant: fn(&Value) -> bool) -> BTreeSet<String> {
     let circuits = poll_until("the list of circuits", || {
         let answer = cluster.client(&cluster.leader(), LIMIT).get("/api/v1/circuits").ok()?;
         answer.body["circuits"].as_array().cloned()
     });
-    let digests = circuits.iter().flat_map(|it| [&it["constraint_digest"], &it["proving_key"]]);
+    let digests = circuits
+        .iter()
+        .filter(|it| is_meant(it))
+        .flat_map(|it| [&it["constraint_digest"], &it["proving_key"]]);
     digests.filter_map(|digest| Some(digest.as_str()?.to_owned())).collect()
 }
 
@@ -118,8 +128,13 @@ pub(crate) fn until_no_input_is_left(cluster: &Cluster) {
     assert!(is_tidy.is_some(), "all tasks have ended, and these files are left: {left:#?}");
 }
 
-/// Waits until every running coordinator has sound copies of all circuits' files, and says so.
+/// Waits until every running coordinator has sound copies of all circuits' files, and says so. A
+/// bucket must have those of users' circuits instead, and nothing else.
 pub(super) fn until_circuits_are_everywhere(cluster: &Cluster) {
+    if let Some(server) = &cluster.bucket {
+        let is_users = |circuit: &Value| circuit["name"].as_str().unwrap().contains(':');
+        bucket::until_it_has_only(cluster, server, &of_some_circuits(cluster, is_users));
+    }
     let of_circuits = of_circuits(cluster);
     for host in cluster.running_coordinators() {
         let mut names = of_others(cluster, &host);

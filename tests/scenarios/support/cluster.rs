@@ -10,13 +10,14 @@ use super::load::Book;
 use super::process::Process;
 use super::shim::{self, Loss, Machine, Setting};
 use super::statements::Kind;
-use super::{poll_for, poll_until};
+use super::{bucket, poll_for, poll_until};
 use rand_core::RngCore;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+use zkpnet_test_support::s3::S3Server;
 
 /// One cluster at a time. Several would compete for the processor, and then lose their leaders.
 pub(crate) static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
@@ -35,6 +36,8 @@ pub(crate) struct Plan {
     pub(crate) has_machines: bool,
     /// Whether the cluster archives to a PostgreSQL.
     pub(crate) is_archived: bool,
+    /// Whether the cluster keeps its files in a bucket, and its workers prove with programs.
+    pub(crate) has_extras: bool,
     /// The size of a separate disk for PostgreSQL.
     pub(crate) database_disk_mebibytes: Option<u32>,
 }
@@ -48,6 +51,8 @@ impl Default for Plan {
             coordinator_variables: Vec::new(),
             has_machines: false,
             is_archived: std::env::var_os("ZKPNET_SCENARIO_ARCHIVE")
+                .is_some_and(|value| value == "1"),
+            has_extras: std::env::var_os("ZKPNET_SCENARIO_EXTRAS")
                 .is_some_and(|value| value == "1"),
             database_disk_mebibytes: None,
         }
@@ -83,6 +88,7 @@ pub(crate) struct Cluster {
     processes: BTreeMap<String, Process>,
     /// Must end before its network and its folder are removed.
     pub(crate) database: Option<Database>,
+    pub(crate) bucket: Option<S3Server>,
     variables: Vec<(&'static str, String)>,
     pub(crate) lab: Lab,
     pub(crate) coordinators: Vec<String>,
@@ -128,6 +134,7 @@ impl Cluster {
         let mut cluster = Self {
             processes: BTreeMap::new(),
             database: None,
+            bucket: None,
             variables: Vec::new(),
             lab: Lab::new(),
             founders: coordinators.clone(),
@@ -144,9 +151,10 @@ impl Cluster {
             let folder = cluster.folder().join("postgres");
             let database = Database::start(&mut cluster.lab, &folder, plan.database_disk_mebibytes);
             cluster.database = Some(database);
-            cluster.variables = Database::variables();
         }
-        // After the archive's variables, so that a scenario can override them.
+        cluster.bucket = plan.has_extras.then(|| bucket::start(&mut cluster.lab));
+        cluster.variables = cluster.variables_of_later();
+        // After the servers' variables, so that a scenario can override them.
         cluster.variables.extend(plan.coordinator_variables.clone());
         if plan.has_machines {
             shim::build(cluster.folder());
@@ -215,10 +223,11 @@ impl Cluster {
         self.start_host(host);
     }
 
-    /// Variables for a coordinator that is added later: those for the archive, but none of the
-    /// plan's.
+    /// Variables for a coordinator that is added later: those for the archive and the bucket, but
+    /// none of the plan's.
     fn variables_of_later(&self) -> Vec<(&'static str, String)> {
-        if self.database.is_some() { Database::variables() } else { Vec::new() }
+        let of_database = self.database.iter().flat_map(|_| Database::variables());
+        of_database.chain(self.bucket.iter().flat_map(bucket::variables)).collect()
     }
 
     /// Adds and starts a coordinator that waits until an operator adds it.
@@ -256,6 +265,10 @@ impl Cluster {
 
     pub(crate) fn database(&mut self) -> &mut Database {
         self.database.as_mut().expect("a plan with an archive")
+    }
+
+    pub(crate) fn bucket(&mut self) -> &mut S3Server {
+        self.bucket.as_mut().expect("a plan with extras")
     }
 
     /// The disk and the clock of a coordinator. Needs a plan with `has_machines`.

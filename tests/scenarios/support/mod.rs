@@ -3,6 +3,7 @@
 
 mod archived;
 pub(crate) mod blobs;
+pub(crate) mod bucket;
 pub(crate) mod checks;
 pub(crate) mod circuits;
 pub(crate) mod client;

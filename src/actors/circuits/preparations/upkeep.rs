@@ -81,9 +81,7 @@ impl CircuitService {
             for preparation in self.next_round().await {
                 let Some(points) = preparation.points() else { continue };
                 let peers = self.blobs.peers();
-                let may_be_in_bucket =
-                    peers.bucket().is_some_and(|it| it.is_relied_on() && it.is_down());
-                if may_be_in_bucket || peers.size_of(points).await.is_some() {
+                if peers.is_bucket_down() || peers.size_of(points).await.is_some() {
                     continue;
                 }
                 let since = earlier.get(&points).copied().unwrap_or_else(Instant::now);

@@ -18,12 +18,16 @@ pub(in crate::actors::files) struct Knowledge {
     pub(in crate::actors::files) is_marked: bool,
     /// Whether the bucket was listed since this process started.
     pub(in crate::actors::files) is_listed: bool,
+    /// Whether no other coordinator uses this node's folder. Another one may lack the bucket.
+    pub(in crate::actors::files) is_alone: bool,
     pub(super) is_down: bool,
     logged_at: Option<Instant>,
     objects: BTreeMap<Digest, Object>,
     /// The objects that did not have their digest, as they were then.
     damaged: BTreeMap<Digest, Object>,
     suspects: BTreeSet<Digest>,
+    /// The objects that this process has written, or read whole.
+    sound: BTreeSet<Digest>,
 }
 
 impl Knowledge {
@@ -34,6 +38,8 @@ impl Knowledge {
     pub(super) fn note_outcome(&mut self, error: Option<&BucketError>) {
         let error = error.filter(|error| !matches!(error, BucketError::Local(_)));
         self.is_down = error.is_some();
+        // The server may come back without its data.
+        self.is_marked &= !self.is_down;
         if let Some(error) =
             error.filter(|_| self.logged_at.is_none_or(|at| at.elapsed() > LOG_PAUSE))
         {
@@ -45,6 +51,7 @@ impl Knowledge {
     pub(super) fn note_listing(&mut self, objects: BTreeMap<Digest, Object>) {
         // Another member may have repaired it.
         self.damaged.retain(|digest, damaged| objects.get(digest) == Some(damaged));
+        self.sound.retain(|digest| objects.contains_key(digest));
         (self.objects, self.is_listed) = (objects, true);
     }
 
@@ -54,14 +61,27 @@ impl Knowledge {
 
     pub(super) fn note_uploaded(&mut self, digest: Digest, bytes: u64) {
         self.damaged.remove(&digest);
+        self.note_sound(digest);
         self.note_seen(digest, Object { bytes, tag: String::new() });
     }
 
+    pub(in crate::actors::files) fn note_sound(&mut self, digest: Digest) {
+        self.sound.insert(digest);
+    }
+
+    pub(super) fn is_sound(&self, digest: Digest) -> bool {
+        self.sound.contains(&digest)
+    }
+
     pub(in crate::actors::files) fn note_deleted(&mut self, digests: &[Digest]) {
-        digests.iter().for_each(|digest| drop(self.objects.remove(digest)));
+        for digest in digests {
+            self.objects.remove(digest);
+            self.sound.remove(digest);
+        }
     }
 
     pub(in crate::actors::files) fn note_damaged(&mut self, digest: Digest, object: Object) {
+        self.sound.remove(&digest);
         self.damaged.insert(digest, object);
     }
 
@@ -70,6 +90,7 @@ impl Knowledge {
     }
 
     pub(super) fn suspect(&mut self, digest: Digest) {
+        self.sound.remove(&digest);
         if self.suspects.len() < SUSPECTS_MAX && !self.is_damaged(digest) {
             self.suspects.insert(digest);
         }

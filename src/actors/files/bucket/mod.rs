@@ -32,7 +32,7 @@ pub(crate) struct BucketParts {
     pub(super) bucket: Bucket,
     pub(super) note: Note,
     is_noted: bool,
-    leaves: bool,
+    pub(super) leaves: bool,
     pub(super) cache_bytes_max: u64,
     pub(super) delete_after: Duration,
 }
@@ -155,8 +155,8 @@ impl BucketLink {
         self.writing.take(digest).await
     }
 
-    /// Uploads a blob from this node's disk, unless the bucket has it. An upload that has begun
-    /// continues if the result is dropped, so a repeated request finds it done.
+    /// Uploads a blob from this node's disk, unless the bucket has a sound copy. An upload that has
+    /// begun continues if the result is dropped, so a repeated request finds it done.
     pub(super) async fn keep(&self, digest: Digest) -> Result<(), BucketError> {
         let pin = Arc::new(self.store.pin(digest));
         let (turn, link) = (self.take_turn(digest).await, self.clone());
@@ -167,13 +167,19 @@ impl BucketLink {
         self.parts.bucket.detach(work).await
     }
 
+    /// Reads the marker's stamp. `None` if the prefix is new, and may be marked. A marker that was
+    /// there and is gone shows a wrong server, or one that has started without its data.
+    pub(super) async fn stamp(&self, prefix: &Prefix) -> Result<Option<String>, BucketError> {
+        let stamp = prefix.stamp().await?;
+        let mut knowledge = self.knowledge();
+        knowledge.is_marked = stamp.is_some();
+        if stamp.is_none() && knowledge.is_noted { Err(prefix.unmarked()) } else { Ok(stamp) }
+    }
+
     async fn upload(&self, prefix: Prefix, pin: Arc<Pin>) -> Result<(), BucketError> {
         let (digest, is_marked) = (pin.digest(), self.knowledge().is_marked);
-        if !is_marked {
-            if prefix.stamp().await?.is_none() {
-                prefix.mark("").await?;
-            }
-            self.knowledge().is_marked = true;
+        if !is_marked && self.stamp(&prefix).await?.is_none() {
+            prefix.mark("").await?;
         }
         let own = match self.store.holding(BlobId::file(digest)) {
             Holding::Here(bytes) => Some(bytes),
@@ -181,8 +187,9 @@ impl BucketLink {
         };
         // This request is also what makes an outage show quickly.
         let found = prefix.examine(digest).await?;
-        let is_damaged = self.knowledge().is_damaged(digest);
-        match found.filter(|it| !is_damaged && own.is_none_or(|bytes| bytes == it.bytes)) {
+        // Any other object is replaced, so sending a file again repairs it.
+        let is_sound = self.knowledge().is_sound(digest);
+        match found.filter(|it| is_sound && own.is_none_or(|bytes| bytes == it.bytes)) {
             Some(object) => self.knowledge().note_seen(digest, object),
             None => {
                 prefix.upload(pin).await?;

@@ -12,7 +12,7 @@ pub(crate) struct Finding {
     /// For programs: `raft_stopped`, `no_leader`, `leader_hangs`, `member_hangs`, `node_silent`,
     /// `members_missing`, `scheduler_disabled`, `no_worker`, `worker_memory`, `workers_paused`,
     /// `queue_full`, `inputs_full`, `results_full`, `archive_behind`, `storage_low`, `disk_low`,
-    /// `misplaced` or `archive`. Later versions may add others.
+    /// `misplaced`, `bucket` or `archive`. Later versions may add others.
     #[schema(example = "queue_full")]
     pub(crate) code: String,
     /// For people.

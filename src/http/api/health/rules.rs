@@ -36,6 +36,7 @@ pub(in crate::http) fn judge(condition: &Condition) -> (HealthStatus, Vec<Findin
     let misplaced = |advice: &String| Finding::warning("misplaced", advice).of(&view.raft.node_id);
     findings.extend(condition.advice_to_move.as_ref().map(misplaced));
     findings.extend(of_members(condition));
+    findings.extend(of_bucket(condition));
     findings.extend(of_archive(view));
     let status = match (is_severe, findings.is_empty()) {
         (true, _) => HealthStatus::Unhealthy,
@@ -165,6 +166,12 @@ fn of_members(Condition { view, low_disks, hanging, leader, .. }: &Condition) ->
         findings.push(Finding { affects_clients: leads(member), ..finding });
     }
     findings
+}
+
+/// The cause is left out, because it names the server.
+fn of_bucket(Condition { view, is_bucket_down, .. }: &Condition) -> Option<Finding> {
+    let finding = Finding::warning("bucket", "the bucket is unavailable").of(&view.raft.node_id);
+    is_bucket_down.then_some(Finding { affects_clients: view.raft.is_leader, ..finding })
 }
 
 fn of_archive(HealthView { archive, raft, .. }: &HealthView) -> Vec<Finding> {

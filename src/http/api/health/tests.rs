@@ -53,6 +53,7 @@ pub(in crate::http) fn untroubled() -> Condition {
         hanging: Vec::new(),
         leader: Some("coordinator-1".into()),
         advice_to_move: None,
+        is_bucket_down: false,
     }
 }
 
