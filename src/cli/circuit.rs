@@ -259,7 +259,8 @@ fn add(args: &AddArgs) -> Result<Verdict, Failure> {
     let files = CircuitFiles(named).with(&args.paths).map_err(Failure::Usage)?;
     if let Some(generator) = files.forgotten_generator() {
         print_note(&format!(
-            "without a .wasm, tasks need finished witnesses; to send inputs, add --wasm {} --replace",
+            "without a .wasm, tasks need finished witnesses or a worker's witness program; \
+             otherwise add --wasm {} --replace",
             generator.display()
         ));
     }
