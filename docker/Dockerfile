@@ -37,7 +37,7 @@ CMD ["dev", "--http-host", "0.0.0.0", "--open"]
 FROM ${RUST_IMAGE} AS build
 # `dist` is the release profile with link-time optimisation. `portable` produces machine code for
 # every x86-64 processor, not just for that of the build machine. The process selects faster code
-# for newer processors when it starts.
+# for newer processors when it starts. Code for aarch64 is portable without the feature.
 ARG PROFILE=dist
 ARG FEATURES=portable
 WORKDIR /build

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Makes the files of a release, for x86-64 Linux, in target/release-files:
+# Makes the files of a release in target/release-files. On x86-64 Linux, these are:
 #
 #   zkpnet-VERSION-linux.tar.gz       the programs zkpnet and zkpnet-bench, example configurations, the manual
 #   zkpnet_VERSION_amd64.deb          the same as a Debian package, with systemd units
@@ -8,10 +8,17 @@
 #   zkpnet-VERSION.tgz                the JavaScript client
 #   SHA256SUMS
 #
+# On aarch64 Linux, they are the files for that architecture. Both sets fit into one folder.
+#
+#   zkpnet-VERSION-linux-arm64.tar.gz
+#   zkpnet_VERSION_arm64.deb
+#   zkp-coordinator-VERSION-arm64.tar.gz
+#   SHA256SUMS-arm64
+#
 #   scripts/release.sh                                    all of them; needs root, Docker, debootstrap,
 #                                                         python3-venv and npm
 #   scripts/release.sh --tag TAG                          the same, after the checks that gate a release;
-#                                                         also needs valgrind and the advisory database
+#                                                         on x86-64, also needs valgrind and the advisory database
 #   scripts/release.sh --clients FOLDER                   only the clients
 #   scripts/release.sh --deb PROGRAM FOLDER [OPTION…]     only the package, of a program that is built
 #                                                         already, with options of dpkg-deb; it takes
@@ -28,7 +35,12 @@ cache=${XDG_CACHE_HOME:-$HOME/.cache}/zkpnet
 
 fail() { echo "release: $*" >&2; exit 1; }
 usage() { fail "usage: $0 [--tag TAG | --clients FOLDER | --deb PROGRAM FOLDER [OPTION…]]"; }
-[ "$(uname -sm)" = "Linux x86_64" ] || fail "releases are made on x86-64 Linux"
+# The names for x86-64 have no suffix, because users' scripts download them.
+case "$(uname -sm)" in
+    "Linux x86_64") machine=x86_64 architecture=amd64 conda=linux-64 suffix="" ;;
+    "Linux aarch64") machine=aarch64 architecture=arm64 conda=linux-aarch64 suffix=-arm64 ;;
+    *) fail "releases are made on x86-64 or aarch64 Linux" ;;
+esac
 
 temporary=$(mktemp -d)
 trap 'rm -rf --one-file-system "$temporary"' EXIT
@@ -46,6 +58,11 @@ gates() {
     local version
     version=$(sed -n '/^\[workspace.package\]/,/^$/s/^version = "\(.*\)"/\1/p' Cargo.toml)
     [ "$1" = "v$version" ] || fail "the tag is $1, but the version in Cargo.toml needs the tag v$version"
+    if [ "$machine" = aarch64 ]; then
+        # The other gates run on x86-64. These crates have code that depends on the processor.
+        cargo test --locked -p zkpnet-groth16 -p zkpnet-witness
+        return
+    fi
     scripts/deny.sh --release
     scripts/sanitize.sh
     scripts/contracts.sh
@@ -54,13 +71,15 @@ gates() {
 
 # build: makes zkpnet, and zkpnet-bench beside it. Sets `program`.
 build() {
-    local tools=$cache/glibc-2.28 compiler=x86_64-conda-linux-gnu-gcc
+    local tools=$cache/glibc-2.28 compiler=$machine-conda-linux-gnu-gcc patchelf=""
     # A folder of its own: cargo does not notice another linker.
     export CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-$PWD/target}/portable
     if command -v micromamba > /dev/null; then
-        [ -x "$tools/bin/patchelf" ] ||
-            micromamba create -y -q -p "$tools" -c conda-forge gcc_linux-64 sysroot_linux-64=2.28 patchelf
-        export CC="$tools/bin/$compiler" CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_LINKER="$tools/bin/$compiler"
+        [ -x "$tools/bin/$compiler" ] ||
+            micromamba create -y -q -p "$tools" -c conda-forge "gcc_$conda" "sysroot_$conda=2.28"
+        patchelf=$(command -v patchelf || echo "$tools/bin/patchelf")
+        [ -x "$patchelf" ] || micromamba install -y -q -p "$tools" -c conda-forge patchelf
+        export CC="$tools/bin/$compiler" "CARGO_TARGET_${machine^^}_UNKNOWN_LINUX_GNU_LINKER=$tools/bin/$compiler"
     fi
     # `portable`: for every x86-64 processor, and not only for that of this machine.
     ZKPNET_COMMIT=$(git log -1 --format="%h %cs" 2> /dev/null || true) \
@@ -68,7 +87,7 @@ build() {
     program=$temporary/zkpnet
     cp "$CARGO_TARGET_DIR"/dist/{zkpnet,zkpnet-bench} "$temporary/"
     # This compiler makes programs search its own folder for libraries.
-    if [ -x "$tools/bin/patchelf" ]; then "$tools/bin/patchelf" --remove-rpath "$program" "$program-bench"; fi
+    if [ -n "$patchelf" ]; then "$patchelf" --remove-rpath "$program" "$program-bench"; fi
 }
 
 # examples FOLDER: copies the configurations for processes on machines of their own.
@@ -136,7 +155,7 @@ deb() {
     cat > "$root/DEBIAN/control" << EOF
 Package: zkpnet
 Version: $version
-Architecture: amd64
+Architecture: $architecture
 Maintainer: The zkpnet developers
 Installed-Size: $(du -sk "$root/usr" | cut -f 1)
 Depends: ${glibc:+libc6 (>= $glibc), libgcc-s1 | libgcc1, }passwd
@@ -184,7 +203,7 @@ fi
 EOF
     chmod 0755 "$root"/DEBIAN/{postinst,prerm,postrm}
     chmod -R u=rwX,go=rX "$root/usr"
-    dpkg-deb --root-owner-group "$@" --build "$root" "$folder/zkpnet_${version}_amd64.deb"
+    dpkg-deb --root-owner-group "$@" --build "$root" "$folder/zkpnet_${version}_$architecture.deb"
 }
 
 case ${1:-} in
@@ -209,16 +228,17 @@ build
 version=$(version_of "$program")
 rm -rf "$out"
 mkdir -p "$out"
-clients "$out"
+# The clients are the same for every architecture.
+if [ "$machine" = x86_64 ]; then clients "$out"; fi
 
 folder=zkpnet-$version
 manual "$temporary/$folder"
 examples "$temporary/$folder/config"
 cp "$program" "$program-bench" "$temporary/$folder/"
-tar -C "$temporary" --owner 0 --group 0 -czf "$out/$folder-linux.tar.gz" "$folder"
+tar -C "$temporary" --owner 0 --group 0 -czf "$out/$folder-linux$suffix.tar.gz" "$folder"
 deb "$program" "$out" -Zxz
 docker/ci/images.sh --binary "$program" "$version"
-docker save "zkp-coordinator:$version" | gzip > "$out/zkp-coordinator-$version.tar.gz"
+docker save "zkp-coordinator:$version" | gzip > "$out/zkp-coordinator-$version$suffix.tar.gz"
 
 echo "release: the main job with the package in a clean Debian, and a proof with the image"
 docker run --rm --network none -v "$out:/release:ro" -v "$PWD/scripts/main-job.sh:/main-job.sh:ro" \
@@ -227,5 +247,5 @@ docker run --rm --network none -v "$out:/release:ro" -v "$PWD/scripts/main-job.s
 docker run --rm --network none "zkp-coordinator:$version" demo
 docker run --rm --network none "zkp-coordinator:$version" bench --version
 
-(cd "$out" && sha256sum -- * > SHA256SUMS)
+(cd "$out" && sha256sum -- * > "SHA256SUMS$suffix")
 echo "release: zkpnet $version, which needs glibc $(glibc_of "$program"), is in $out"

@@ -12,8 +12,12 @@ jobs:
   test:
     uses: ./.github/workflows/test.yml
 
+  # Each architecture is built on its own processor, where the package and the image can be tried.
   build:
-    runs-on: ubuntu-24.04
+    strategy:
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
     timeout-minutes: 240
     steps:
       - uses: actions/checkout@v5
@@ -22,7 +26,7 @@ jobs:
       - run: scripts/on-github.sh scripts/release.sh --tag "$GITHUB_REF_NAME"
       - uses: actions/upload-artifact@v4
         with:
-          name: release-files
+          name: release-files-${{ matrix.runner }}
           path: target/release-files
           if-no-files-found: error
 
@@ -39,7 +43,8 @@ jobs:
           persist-credentials: false
       - uses: actions/download-artifact@v5
         with:
-          name: release-files
+          pattern: release-files-*
+          merge-multiple: true
           path: target/release-files
       - run: scripts/publish.sh "$GITHUB_REF_NAME"
         env:

@@ -6,6 +6,7 @@ use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
 use std::process::Command;
+use tempfile::TempDir;
 use zkpnet_test_support::{said_with, succeeded, without_settings, zkpnet};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -40,8 +41,18 @@ fn write_script(path: &Path, text: &str) {
 /// Runs a script in a copy of the scripts, where the gates that take minutes only print their names
 /// and cargo only its arguments. Each of them fails if that line matches the pattern `failing`.
 fn with_failing(failing: &str, line: &str, code: i32) -> String {
-    let folder = tempfile::tempdir().unwrap();
-    let folder = folder.path();
+    on_machine("x86_64", failing, line, code)
+}
+
+/// As [`with_failing`], where `uname` names this machine.
+fn on_machine(machine: &str, failing: &str, line: &str, code: i32) -> String {
+    let folder = copy_with_stand_ins(machine, failing);
+    run_in(folder.path(), line, code)
+}
+
+fn copy_with_stand_ins(machine: &str, failing: &str) -> TempDir {
+    let copy = tempfile::tempdir().unwrap();
+    let folder = copy.path();
     succeeded(
         Command::new("cp").current_dir(root()).args(["-r", "scripts", "Cargo.toml"]).arg(folder),
     );
@@ -51,12 +62,19 @@ fn with_failing(failing: &str, line: &str, code: i32) -> String {
     for name in ["sanitize", "contracts", "from-git"] {
         write_script(&folder.join(format!("scripts/{name}.sh")), &stand_in);
     }
-    for name in ["cargo", "micromamba"] {
+    for name in ["cargo", "micromamba", "gh"] {
         write_script(&folder.join("bin").join(name), &stand_in);
     }
+    write_script(&folder.join("bin/uname"), &format!("echo Linux {machine}"));
+    copy
+}
+
+fn run_in(folder: &Path, line: &str, code: i32) -> String {
     let path = format!("{}/bin:{}", folder.display(), std::env::var("PATH").unwrap());
     let mut script = Command::new("bash");
     script.current_dir(folder).env("PATH", path).env("XDG_CACHE_HOME", folder);
+    script.env("GH_TOKEN", "none").env("GITHUB_REPOSITORY", "owner/name");
+    script.env_remove("CARGO_TARGET_DIR");
     said_with(code, &script.args(line.split(' ')).output().unwrap())
 }
 
@@ -83,6 +101,90 @@ fn nothing_is_built_for_a_tag_unless_every_gate_has_passed() {
 }
 
 #[test]
+fn on_aarch64_the_provers_tests_gate_the_build_and_other_processors_are_refused() {
+    let release = format!("scripts/release.sh --tag v{VERSION}");
+    let said = on_machine("aarch64", "*test*zkpnet-groth16*", &release, 1);
+    assert!(said.contains("ran cargo test") && !said.contains("ran cargo build"), "{said}");
+    // The sanitizers check the kernels for x86-64, and fail elsewhere.
+    let said = on_machine("aarch64", "*build* | sanitize*", &release, 1);
+    assert!(
+        said.contains("sysroot_linux-aarch64=2.28") && said.contains("ran cargo build"),
+        "{said}"
+    );
+    let said = on_machine("riscv64", "none", &release, 1);
+    assert!(said.contains("x86-64 or aarch64") && !said.contains("ran "), "{said}");
+}
+
+/// Runs the whole of `release.sh` with stand-ins for the programs, the clients' tools and Docker.
+/// The folder `target/release-files` of the result has the files.
+fn released_on(machine: &str) -> TempDir {
+    let copy = copy_with_stand_ins(machine, "none");
+    let folder = copy.path();
+    let sources = ["config", "clients", "CHANGELOG.md", "LICENSE-MIT", "LICENSE-APACHE"];
+    succeeded(Command::new("cp").current_dir(root()).arg("-r").args(sources).arg(folder));
+    let program = format!("echo zkpnet {VERSION}; [ \"$1\" != man ] || touch \"$3/zkpnet.1\"");
+    let stand_ins = [
+        ("target/portable/dist/zkpnet", &*program),
+        ("target/portable/dist/zkpnet-bench", ""),
+        ("scripts/book.sh", r#"mkdir -p "$2/docs"; touch "$2/docs/book.css" "$2/docs/book.toml""#),
+        ("docker/ci/images.sh", ""),
+        ("bin/docker", "uname"),
+        ("bin/patchelf", ""),
+        ("bin/objcopy", r#"cp "$2" "$3""#),
+        ("bin/python", ""),
+        ("bin/npm", r#"for last; do :; done; touch "$last/client.tgz""#),
+    ];
+    for (name, text) in stand_ins {
+        fs::create_dir_all(folder.join(name).parent().unwrap()).unwrap();
+        write_script(&folder.join(name), text);
+    }
+    write_script(&folder.join("release"), "ZKPNET_PYTHON=python exec scripts/release.sh");
+    run_in(folder, "release", 0);
+    copy
+}
+
+#[test]
+fn the_files_of_both_architectures_are_published_together_with_one_list_of_checksums() {
+    let [x86, arm] = ["x86_64", "aarch64"].map(released_on);
+    let out = x86.path().join("target/release-files");
+    let publish = format!("scripts/publish.sh v{VERSION}");
+    assert!(!run_in(x86.path(), &publish, 1).contains("ran gh"), "aarch64 is missing");
+    for file in fs::read_dir(arm.path().join("target/release-files")).unwrap().flatten() {
+        // This fails if both architectures have a file of this name.
+        fs::hard_link(file.path(), out.join(file.file_name())).unwrap();
+    }
+    let mut expected = [
+        "SHA256SUMS",
+        "client.tgz",
+        "zkp-coordinator-V-arm64.tar.gz",
+        "zkp-coordinator-V.tar.gz",
+        "zkpnet-V-linux-arm64.tar.gz",
+        "zkpnet-V-linux.tar.gz",
+        "zkpnet_V_amd64.deb",
+        "zkpnet_V_arm64.deb",
+    ]
+    .map(|name| name.replace('V', VERSION));
+    expected.sort();
+    for _attempt in 0..2 {
+        let said = run_in(x86.path(), &publish, 0);
+        let mut sent: Vec<_> =
+            said.split_whitespace().filter_map(|it| it.strip_prefix("./")).collect();
+        sent.sort_unstable();
+        assert_eq!(sent, expected);
+        let sums =
+            succeeded(Command::new("sha256sum").current_dir(&out).args(["-c", "SHA256SUMS"]));
+        assert_eq!(sums.lines().count(), expected.len() - 1, "{sums}");
+    }
+    for architecture in ["amd64", "arm64"] {
+        let package = out.join(format!("zkpnet_{VERSION}_{architecture}.deb"));
+        let field = succeeded(Command::new("dpkg-deb").arg("-f").arg(package).arg("Architecture"));
+        assert_eq!(field.trim(), architecture);
+    }
+    fs::write(out.join(format!("zkpnet_{VERSION}_arm64.deb")), "damaged").unwrap();
+    assert!(!run_in(x86.path(), &publish, 1).contains("ran gh"), "a file is damaged");
+}
+
+#[test]
 fn the_workflows_only_call_our_scripts_and_publish_last() {
     let release = read(".github/workflows/release.yml");
     let both = read(".github/workflows/test.yml") + &release;
@@ -100,6 +202,7 @@ fn the_workflows_only_call_our_scripts_and_publish_last() {
         let mode = fs::metadata(root().join(script)).unwrap().permissions().mode();
         assert_ne!(mode & 0o100, 0, "{script} is not executable");
     }
+    assert!(release.contains("runner: [ubuntu-24.04, ubuntu-24.04-arm]\n"));
     assert!(release.contains("  publish:\n    needs: [test, build]\n"));
 }
 
@@ -116,7 +219,8 @@ fn the_package_is_made_from_relative_paths_has_the_manual_and_says_what_a_purge_
     assert!(said.contains("/zkpnet is no program"), "{said}");
     symlink(zkpnet().get_program(), folder.path().join("zkpnet")).unwrap();
     said_with(0, &run(&release, "--deb zkpnet out -Znone"));
-    let unpack = format!("--raw-extract out/zkpnet_{VERSION}_amd64.deb files");
+    let architecture = if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" };
+    let unpack = format!("--raw-extract out/zkpnet_{VERSION}_{architecture}.deb files");
     said_with(0, &run(Path::new("dpkg-deb"), &unpack));
 
     let docs = folder.path().join("files/usr/share/doc/zkpnet/docs");
