@@ -6,7 +6,7 @@
 #   ./scripts/test.sh --long    also repetitions and what rarely changes: longer simulations, more
 #                               rounds of killing and fuzzing, all scenarios once more with an
 #                               archive, AddressSanitizer, the Solidity compiler, an installation
-#                               from git, and the evidence against little_raft
+#                               from git, aarch64 in an emulator, and the evidence against little_raft
 #
 # Some tests need instructions, or a program that no registry has prebuilt. Without that they are
 # reported as skipped:
@@ -14,6 +14,7 @@
 #   with_circom     need `circom` on the PATH
 #   with_release    need ZKPNET_RELEASED, the path of the last release's `zkpnet`
 #   with_solar      need --long, which builds the Solidity compiler, or its path in ZKPNET_SOLAR
+#   with_aarch64    need --long, which builds the service for aarch64
 #   with_avx2       need a processor with AVX2 and FMA
 #   with_ifma       need a processor with AVX-512 IFMA
 #
@@ -94,6 +95,7 @@ else
     exit 2
 fi
 if [ -n "$long${ZKPNET_SOLAR:-}" ]; then possible+=(with_solar); else impossible+=(with_solar); fi
+if [ -n "$long" ]; then possible+=(with_aarch64); else impossible+=(with_aarch64); fi
 kernels=" $(./scripts/kernels.sh | xargs) "
 for name in with_avx2 with_ifma; do
     if [[ "$kernels" == *" $name "* ]]; then possible+=("$name"); else impossible+=("$name"); fi
@@ -169,6 +171,12 @@ if [[ " ${possible[*]} " == *" with_solar "* ]]; then
     export ZKPNET_SOLAR
 fi
 
+if [ -n "$long" ]; then
+    step "the service for aarch64"
+    ZKPNET_AARCH64="$(./scripts/aarch64.sh --program)"
+    export ZKPNET_AARCH64
+fi
+
 # tests/clients runs our Python client, and programs of others.
 python="$CARGO_TARGET_DIR/python"
 if ! cmp --silent tests/clients/requirements.txt "$python/installed"; then
@@ -237,6 +245,7 @@ if [ -n "$long" ]; then
     archived scenarios-archived --skip database_ --skip history --skip lab
     suite little-raft cargo test --locked --manifest-path evidence/little-raft/Cargo.toml
     suite sanitize ./scripts/sanitize.sh
+    suite aarch64 ./scripts/aarch64.sh --crates
     suite from-git ./scripts/from-git.sh
 else
     # A new leader, a restart and a repeated key, each with an archive that has most of the tasks.
@@ -255,6 +264,7 @@ declare -A needs=(
     [with_circom]="circom on the PATH"
     [with_release]="a program in ZKPNET_RELEASED"
     [with_solar]="--long, or a program in ZKPNET_SOLAR"
+    [with_aarch64]="--long, which also runs the crates' tests on aarch64"
     [with_avx2]="a processor with AVX2 and FMA"
     [with_ifma]="a processor with AVX-512 IFMA"
 )
