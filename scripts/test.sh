@@ -5,8 +5,9 @@
 #   ./scripts/test.sh           everything, bounded
 #   ./scripts/test.sh --long    also repetitions and what rarely changes: longer simulations, more
 #                               rounds of killing and fuzzing, all scenarios once more with an
-#                               archive, AddressSanitizer, the Solidity compiler, an installation
-#                               from git, aarch64 in an emulator, and the evidence against little_raft
+#                               archive, more of them with a bucket and programs, AddressSanitizer,
+#                               the Solidity compiler, an installation from git, aarch64 in an
+#                               emulator, and the evidence against little_raft
 #
 # Some tests need instructions, or a program that no registry has prebuilt. Without that they are
 # reported as skipped:
@@ -226,8 +227,10 @@ targets() { cargo metadata --format-version 1 --no-deps --locked | jq -r "$1" | 
 suite doc cargo test "${build[@]}" --no-fail-fast --doc
 suites="$(targets '.packages[].targets[] | select(.kind == ["test"]).name')"
 for name in $suites; do
-    if [[ "$patient compose scenarios " != *" $name "* ]]; then run "$name"; fi
+    if [[ "$patient bucket compose scenarios " != *" $name "* ]]; then run "$name"; fi
 done
+# Its clusters take turns. The further threads start the next tests' S3 servers meanwhile.
+RUST_TEST_THREADS=6 run bucket
 wait "$computing"
 wait "$images" || { cat "$logs/images"; echo "the images were not made: the tests of the containers will fail"; }
 run compose
@@ -241,7 +244,14 @@ fi
 archived() {
     suite "$1" env ZKPNET_SCENARIO_ARCHIVE=1 cargo test "${build[@]}" --no-fail-fast --test scenarios -- "${@:2}"
 }
+# With a bucket, and with programs on the workers.
+with_extras() {
+    suite scenarios-extras env ZKPNET_SCENARIO_EXTRAS=1 cargo test "${build[@]}" --no-fail-fast --test scenarios -- "$@"
+}
 if [ -n "$long" ]; then
+    # The others look for every file on every disk.
+    with_extras campaign:: _killed:: _cut_off:: _frozen:: leader_ power_lost:: rolling_restart:: member_replaced:: \
+        --skip database_
     archived scenarios-archived --skip database_ --skip history --skip lab
     suite little-raft cargo test --locked --manifest-path evidence/little-raft/Cargo.toml
     suite sanitize ./scripts/sanitize.sh
@@ -251,6 +261,7 @@ else
     # A new leader, a restart and a repeated key, each with an archive that has most of the tasks.
     # The scenarios `database_*` always have one.
     archived scenarios-archived leader_killed:: all_killed:: key_repeated::
+    with_extras campaign::
 fi
 
 step "planted defects, each of which a test must find"

@@ -1,6 +1,7 @@
 //! Objects that someone deletes or changes.
 
-use crate::site::{LARGE, Site, age_check, key_digest, with};
+use crate::acceptance::age_check;
+use crate::site::{LARGE, Site, key_digest, with};
 use zkpnet_test_support::{poll_until, said_with};
 
 #[test]

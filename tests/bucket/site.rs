@@ -1,10 +1,9 @@
 //! A cluster with an S3 server, and what users and operators do with it.
 
-use crate::acceptance::CANARY;
+use crate::acceptance::{CANARY, age_check};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use zkpnet_test_support::lab::{Entrance, Lab, Place};
@@ -25,10 +24,6 @@ pub(crate) struct Site {
     pub(crate) s3: S3Server,
     pub(crate) lab: Lab,
     _turn: MutexGuard<'static, ()>,
-}
-
-pub(crate) fn age_check(file: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/circom/bn128/age_check").join(file)
 }
 
 pub(crate) fn digest(content: &[u8]) -> String {
@@ -59,9 +54,10 @@ pub(crate) fn read_from_bucket(worker: &Client) -> u64 {
 impl Site {
     /// No coordinator runs yet.
     pub(crate) fn prepare(count: usize, start_server: impl FnOnce(&Lab) -> S3Server) -> Self {
-        let turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
         let lab = Lab::new();
         let (places, s3) = (lab.places(count, "coordinator"), start_server(&lab));
+        // A server mostly waits while it starts, so that needs no turn.
+        let turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
         Self { coordinators: places.iter().map(|_| None).collect(), places, s3, lab, _turn: turn }
     }
 
@@ -202,12 +198,16 @@ impl Site {
         let token =
             format!("Bearer {}", std::fs::read_to_string(self.lab.path("token")).unwrap().trim());
         let mut answer = client.send("GET", &path, &[("authorization", &token)], b"").unwrap();
-        while let (200, Some(received)) = (answer.status, answer.body["received"].as_u64()) {
+        // The last piece is sent even if the leader has the file, so that the bucket gets it.
+        while let Some(received) = answer.body["received"].as_u64() {
             let first = (received as usize).min(file.len() - 1);
             let end = file.len().min(first + (4 << 20));
             let range = format!("bytes {first}-{}/{}", end - 1, file.len());
             let headers = [("authorization", token.as_str()), ("content-range", &range)];
             answer = client.send("PUT", &path, &headers, &file[first..end]).unwrap();
+            if answer.status != 200 {
+                break;
+            }
         }
         answer
     }

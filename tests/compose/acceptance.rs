@@ -2,7 +2,7 @@
 //! large witness, refuse wrong inputs, and report it all as events.
 //!
 //! The job uses only the program and curl, as a user does. curl repeats a witness only after 503,
-//! so it shows faults that the program's retries would hide. The suite `monitoring` includes this
+//! so it shows faults that the program's retries would hide. Other suites include this
 //! file, too.
 
 use serde_json::{Value, json};
@@ -184,7 +184,7 @@ fn task_id(answer: &str) -> String {
     task["task_id"].as_str().unwrap_or_else(|| panic!("{answer}")).to_owned()
 }
 
-fn age_check(file: &str) -> PathBuf {
+pub(crate) fn age_check(file: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/circom/bn128/age_check").join(file)
 }
 
@@ -201,7 +201,7 @@ fn value(bytes: &[u8]) -> [u8; 32] {
 
 /// A circuit whose output is the square of wire 2. No constraint uses the other wires, so its key
 /// and its proofs take little time.
-fn wide_circuit() -> Vec<u8> {
+pub(crate) fn wide_circuit() -> Vec<u8> {
     let matrices = [2, 2, 1].map(|wire| {
         let mut matrix = Matrix::default();
         matrix.push([Term { wire, coefficient: 0 }]);

@@ -9,12 +9,15 @@
 //! all files of circuits, and no input is left on a disk. The clients' answers are linearizable
 //! (`history/`). `campaign/` mixes all kinds of faults. With
 //! `ZKPNET_SCENARIO_ARCHIVE=1` every cluster has a PostgreSQL, which must then contain the same.
+//! With `ZKPNET_SCENARIO_EXTRAS=1` it has a bucket, and its workers prove with programs.
 //!
-//! Needs root, `ip`, `tc`, `iptables` and `gcc`. Scenarios run one at a time, because their
+//! Needs root, `ip`, `tc`, `iptables`, `gcc` and `weed`. Scenarios run one at a time, because their
 //! timeouts run in real time.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, missing_docs)]
 
+#[path = "../compose/acceptance.rs"]
+mod acceptance;
 mod history;
 mod support;
 
@@ -45,6 +48,7 @@ mod leader_cut_off;
 mod leader_killed;
 mod leader_lost;
 mod leader_restarted;
+mod main_job_hindered;
 mod majority_killed;
 mod member_replaced;
 mod narrow_link;

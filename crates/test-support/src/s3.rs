@@ -1,11 +1,15 @@
 //! SeaweedFS as a server with the API of S3. It checks signatures, and has one bucket.
 //!
+//! The S3 server is one process, and its storage another. Tests kill only the first, because the
+//! storage takes no writes for 15 seconds after its start.
+//!
 //! The tests read and change objects through its file API, so they share no code with the service.
 
-use crate::{Client, Process, free_port, poll_until, succeeded};
+use crate::{Client, Process, free_port, poll_every, poll_until, succeeded};
 use serde_json::json;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::Duration;
 
 pub const BUCKET: &str = "keys";
 /// The prefix in the settings.
@@ -13,12 +17,13 @@ pub const PREFIX: &str = "teams/zk";
 pub const ACCESS_KEY: &str = "test-access-key";
 pub const SECRET: &str = "test-secret-0123456789";
 
-/// The servers within the process. Each has a port for HTTP and one for gRPC.
+/// The S3 server, and the servers of its storage. Each has a port for HTTP and one for gRPC.
 const PARTS: [&str; 4] = ["s3", "filer", "volume", "master"];
 
 /// It is killed when dropped.
 pub struct S3Server {
     process: Option<Process>,
+    storage: Option<Process>,
     host: String,
     /// The words before the command line, such as those that enter a network namespace.
     launcher: Vec<String>,
@@ -42,46 +47,58 @@ impl S3Server {
         std::fs::write(folder.path().join("users.json"), users).unwrap();
         let ports = PARTS.map(|_| [free_port(), free_port()]);
         let https = tls.map(|files| (free_port(), files));
+        let host = host.to_owned();
         let mut server =
-            Self { process: None, host: host.to_owned(), launcher, ports, https, folder };
+            Self { process: None, storage: None, host, launcher, ports, https, folder };
+        let mut storage = server.weed("server");
+        storage.args(["-dir=.", "-filer", "-volume.max=100", "-volume.minFreeSpace=64MiB"]);
+        storage
+            .args(["-master.peers=none", "-master.telemetry=false"])
+            .arg(format!("-ip={}", server.host));
+        for (part, [http, grpc]) in PARTS.iter().zip(ports).skip(1) {
+            storage.args([format!("-{part}.port={http}"), format!("-{part}.port.grpc={grpc}")]);
+        }
+        server.storage = Some(Process::start(&mut storage, &server.folder().join("storage.log")));
         server.start_again();
+        // The pause of the storage begins after its first write.
+        poll_until("the storage to take objects", || server.takes_an_object().then_some(()));
         server
+    }
+
+    fn weed(&self, subcommand: &str) -> Command {
+        // setpriv ends the process with a test that is killed.
+        let mut command = Command::new("setpriv");
+        command.args(["--pdeathsig", "KILL"]).args(&self.launcher).args(["weed", subcommand]);
+        command.env_clear().env("PATH", std::env::var_os("PATH").unwrap());
+        command.env("TMPDIR", self.folder()).current_dir(self.folder());
+        command
     }
 
     /// Returns when the server takes objects.
     pub fn start_again(&mut self) {
         assert!(self.process.is_none(), "it runs already");
-        // setpriv ends the server with a test that is killed.
-        let mut command = Command::new("setpriv");
-        command.args(["--pdeathsig", "KILL"]).args(&self.launcher).args(["weed", "server", "-s3"]);
-        command.args(["-dir=.", "-s3.config=users.json", "-s3.port.iceberg=0", "-volume.max=100"]);
-        command.args([
-            "-master.peers=none",
-            "-master.telemetry=false",
-            "-volume.minFreeSpace=64MiB",
-        ]);
-        command.arg(format!("-ip={}", self.host)).current_dir(self.folder.path());
-        for (part, [http, grpc]) in PARTS.iter().zip(self.ports) {
-            command.args([format!("-{part}.port={http}"), format!("-{part}.port.grpc={grpc}")]);
-        }
+        let ([[http, grpc], [filer, filer_grpc], ..], host) = (self.ports, &self.host);
+        let mut command = self.weed("s3");
+        command.args(["-config=users.json", "-port.iceberg=0"]).arg(format!("-ip.bind={host}"));
+        command.args([format!("-port={http}"), format!("-port.grpc={grpc}")]);
+        command.arg(format!("-filer={host}:{filer}.{filer_grpc}"));
         if let Some((port, [cert, key])) = &self.https {
-            command.arg(format!("-s3.port.https={port}"));
-            command.arg("-s3.cert.file").arg(cert).arg("-s3.key.file").arg(key);
+            command.arg(format!("-port.https={port}"));
+            command.arg("-cert.file").arg(cert).arg("-key.file").arg(key);
         }
-        command
-            .env_clear()
-            .env("PATH", std::env::var_os("PATH").unwrap())
-            .env("TMPDIR", self.folder());
-        let mut process = Process::start(&mut command, &self.folder().join("log"));
-        poll_until("the S3 server to take an object", || {
+        let mut process = Process::start(&mut command, &self.folder().join("s3.log"));
+        poll_every(Duration::from_millis(200), "the S3 server to take an object", || {
             assert_eq!(process.ended(), None, "it needs `weed` on the PATH: {}", process.said());
-            std::thread::sleep(std::time::Duration::from_millis(200));
-            // This fails if the bucket exists.
-            let _ = self.curl("").args(["-X", "PUT"]).output();
-            let put = self.curl("/probe").args(["-X", "PUT", "--data-binary", "probe"]).output();
-            put.unwrap().status.success().then_some(())
+            self.takes_an_object().then_some(())
         });
         self.process = Some(process);
+    }
+
+    fn takes_an_object(&self) -> bool {
+        // This fails if the bucket exists.
+        let _ = self.curl("").args(["-X", "PUT"]).output();
+        let put = self.curl("/probe").args(["-X", "PUT", "--data-binary", "probe"]).output();
+        put.unwrap().status.success()
     }
 
     /// Sends SIGKILL.
@@ -168,8 +185,8 @@ impl S3Server {
 
 impl Drop for S3Server {
     fn drop(&mut self) {
-        self.kill();
-        // The server has a Unix socket for most ports, always in /tmp.
+        (self.process, self.storage) = (None, None);
+        // The servers have a Unix socket for most ports, always in /tmp.
         for (part, [http, grpc]) in PARTS.iter().zip(self.ports) {
             for name in [format!("{part}-{http}"), format!("{part}-grpc-{grpc}")] {
                 let _ = std::fs::remove_file(format!("/tmp/seaweedfs-{name}.sock"));

@@ -53,6 +53,10 @@ pub(crate) fn conclude(cluster: &mut Cluster) {
     let harm: Vec<String> =
         [&outcome.lost, &outcome.doubled, &outcome.wrong].into_iter().flatten().cloned().collect();
     assert!(harm.is_empty(), "{}", harm[..harm.len().min(HARM_SHOWN_MAX)].join("\n"));
+    if let Some(programs) = &cluster.programs {
+        println!("{} proofs were begun by programs", programs.runs()[1]);
+        assert!(programs.runs()[1] > 0, "no program was run");
+    }
     blobs::until_no_input_is_left(cluster);
     blobs::until_circuits_are_everywhere(cluster);
     states_are_equal(cluster, &hosts);

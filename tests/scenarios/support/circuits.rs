@@ -27,7 +27,7 @@ pub(crate) const LARGE: Circuit<'static> = Circuit { name: "large", wires: 2_100
 pub(crate) const WIDE: Circuit<'static> = Circuit { name: "wide", wires: 4_200 };
 
 impl Circuit<'_> {
-    fn r1cs(self) -> Vec<u8> {
+    pub(super) fn r1cs(self) -> Vec<u8> {
         let [mut a, mut b, mut c]: [Matrix; 3] = Default::default();
         let term = |wire| [Term { wire, coefficient: 0 }];
         a.push(term(2));

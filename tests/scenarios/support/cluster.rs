@@ -10,13 +10,14 @@ use super::load::Book;
 use super::process::Process;
 use super::shim::{self, Loss, Machine, Setting};
 use super::statements::Kind;
-use super::{bucket, poll_for, poll_until};
+use super::{bucket, poll_for, poll_until, programs};
 use rand_core::RngCore;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+use zkpnet_test_support::programs::Programs;
 use zkpnet_test_support::s3::S3Server;
 
 /// One cluster at a time. Several would compete for the processor, and then lose their leaders.
@@ -89,6 +90,8 @@ pub(crate) struct Cluster {
     /// Must end before its network and its folder are removed.
     pub(crate) database: Option<Database>,
     pub(crate) bucket: Option<S3Server>,
+    /// Those of all workers.
+    pub(crate) programs: Option<Programs>,
     variables: Vec<(&'static str, String)>,
     pub(crate) lab: Lab,
     pub(crate) coordinators: Vec<String>,
@@ -135,6 +138,7 @@ impl Cluster {
             processes: BTreeMap::new(),
             database: None,
             bucket: None,
+            programs: None,
             variables: Vec::new(),
             lab: Lab::new(),
             founders: coordinators.clone(),
@@ -153,6 +157,8 @@ impl Cluster {
             cluster.database = Some(database);
         }
         cluster.bucket = plan.has_extras.then(|| bucket::start(&mut cluster.lab));
+        cluster.programs =
+            plan.has_extras.then(|| programs::install(&cluster.folder().join("programs")));
         cluster.variables = cluster.variables_of_later();
         // After the servers' variables, so that a scenario can override them.
         cluster.variables.extend(plan.coordinator_variables.clone());
@@ -286,7 +292,12 @@ impl Cluster {
     }
 
     pub(crate) fn configs(&self) -> Configs<'_> {
-        Configs { folder: self.folder(), founders: &self.founders, lease: self.lease }
+        Configs {
+            folder: self.folder(),
+            founders: &self.founders,
+            lease: self.lease,
+            programs: self.programs.as_ref().map(Programs::yaml),
+        }
     }
 
     fn log(&self, host: &str) -> PathBuf {

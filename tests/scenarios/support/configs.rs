@@ -13,6 +13,8 @@ pub(crate) struct Configs<'a> {
     pub(crate) folder: &'a Path,
     pub(crate) founders: &'a [String],
     pub(crate) lease: &'a str,
+    /// The value of `worker.programs`.
+    pub(crate) programs: Option<String>,
 }
 
 impl Configs<'_> {
@@ -96,6 +98,7 @@ shutdown:
             "worker:
   id: \"{host}\"
   coordinator_address: [{}]
+  programs: {}
 cluster:
   insecure: true
 storage:
@@ -107,6 +110,7 @@ shutdown:
   grace: 10s
 ",
             coordinators.join(", "),
+            self.programs.as_deref().unwrap_or("[]"),
             data.display(),
         );
         self.write(host, &text)

@@ -17,6 +17,7 @@ mod lab_tests;
 pub(crate) mod load;
 mod operator;
 pub(crate) mod process;
+mod programs;
 pub(crate) mod shim;
 #[cfg(test)]
 mod shim_tests;
