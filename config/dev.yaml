@@ -231,6 +231,10 @@ worker:
   # Maximum number of tasks that the worker holds, including those being proved. If not set: twice
   # `prover.slots`, so that the next task is ready when a proof is done.
   # capacity:
+  # Witness programs and provers on this machine, each for one circuit of one tenant. An entry has
+  # `digest`, and `witness` or `prover` or both. It can have `tenant`, `environment`, `time_max` and
+  # `memory_bytes_max`. `docs/programs.md` explains them.
+  # programs:
 
 # PostgreSQL, which stores finished tasks and the audit trail. Without `database.host` no database
 # is used, and the ledger keeps them.
