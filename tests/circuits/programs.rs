@@ -119,6 +119,23 @@ fn a_prepared_circuit_keeps_its_programs() {
     assert_eq!(programs.runs(), [1, 1]);
 }
 
+#[test]
+fn a_large_generator_only_describes_the_inputs_for_a_witness_program() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut programs = Programs::new(&folder.path().join("programs"), &executable());
+    programs.bind("default", &age("circuit.zkey"), Some(&age("own.wasm")));
+    let node = node_with(folder.path(), &programs);
+    // A custom section of 8 MiB without a name. Of such a module, only the outline is compiled.
+    let mut module = [fs::read(age("own.wasm")).unwrap(), vec![0, 0x80, 0x80, 0x80, 4]].concat();
+    module.resize(module.len() + (8 << 20), 0);
+    let wasm = folder.path().join("large.wasm");
+    fs::write(&wasm, module).unwrap();
+    succeeded(&mut add_files(&node.client, "age", &[age("circuit.zkey"), wasm]));
+    let task = submit(&node.client, "age", &age("input.json"));
+    assert_signals(&proved(&node.client, &task), "bn128");
+    assert_eq!(programs.runs(), [1, 1]);
+}
+
 /// A client of a new tenant that has `age_check` without its generator.
 struct Tenant {
     client: Client,
