@@ -54,11 +54,11 @@ fn a_failure_names_its_cause_and_leaves_the_files_as_they_are() {
     let folder = Folder::with_circuit("bn128");
     folder.write("proof.json", "older");
     folder.copy(&fixtures().join("bad/truncated.zkey"), "short.zkey");
-    // With AVX-512 IFMA, the one wrong bit of `point_off_curve.zkey` still gives a valid proof. So
-    // this damages the same point further.
+    // The fixture has a wrong x in a point at infinity. The kernels for AVX-512 IFMA know that
+    // point by its y alone, and make a valid proof. So this damages its y, too.
     let mut damaged = std::fs::read(fixtures().join("bad/point_off_curve.zkey")).unwrap();
-    damaged[67_900] ^= 0xff;
-    std::fs::write(folder.path("damaged.zkey"), damaged).unwrap();
+    damaged[67_928] ^= 0xff;
+    folder.write("damaged.zkey", damaged);
     let files = || std::fs::read_dir(folder.path("")).unwrap().count();
     let before = files();
     for (line, cause) in [
