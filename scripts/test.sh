@@ -64,7 +64,11 @@ docker-compose                      docker-compose
 debootstrap                         debootstrap
 chromium                            chromium
 '
-if [ -n "$long" ]; then tools+='valgrind valgrind'; fi
+if [ -n "$long" ]; then tools+=$'valgrind valgrind\n'; fi
+# A test builds circom's C++ generator.
+if command -v circom > /dev/null; then
+    tools+=$'make make\n/usr/include/gmpxx.h libgmp-dev\n/usr/include/nlohmann/json.hpp nlohmann-json3-dev'
+fi
 
 # Prints the missing tools with their packages.
 missing() {

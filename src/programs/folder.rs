@@ -109,7 +109,17 @@ fn bytes_below(folder: &Path, depth: usize) -> u64 {
 /// Checks that runs can have a folder. Deletes those that were left by a worker that was killed
 /// together with its supervisors.
 pub(crate) fn prepare() -> io::Result<()> {
-    let user = Folder::new().map(|_| rustix::process::geteuid().as_raw())?;
+    drop(Folder::new()?);
+    // After a quick restart, the folders of the killed worker are still too young.
+    std::thread::Builder::new().name("programs".to_owned()).spawn(|| {
+        std::thread::sleep(ABANDONED_AFTER + Duration::from_secs(1));
+        let _ = delete_abandoned();
+    })?;
+    delete_abandoned()
+}
+
+fn delete_abandoned() -> io::Result<()> {
+    let user = rustix::process::geteuid().as_raw();
     for entry in fs::read_dir(PARENT)?.flatten() {
         let is_old = |about: &fs::Metadata| {
             about.modified().is_ok_and(|at| at.elapsed().is_ok_and(|age| age > ABANDONED_AFTER))

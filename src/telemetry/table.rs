@@ -428,7 +428,7 @@ metrics! {
         FILES_REPAIRED: COUNTER, "zkpnet_files_repaired_total", COORDINATOR;
             "Damaged files that were replaced by another coordinator's copy."
         BUCKET_UP: GAUGE, "zkpnet_bucket_up", COORDINATOR, only with "a bucket";
-            "1 if this node's latest request to the bucket has succeeded, else 0."
+            "0 while this node's requests to the bucket fail, else 1."
         BUCKET_LACKING: GAUGE, "zkpnet_bucket_lacking_files", COORDINATOR, only with "a bucket";
             "Files of circuits and open tasks that the bucket lacks. The leader counts them."
         BUCKET_READ_BYTES: COUNTER, "zkpnet_bucket_read_bytes_total", WITH_DATA,

@@ -190,6 +190,18 @@ fn a_task_waits_for_a_worker_that_has_the_program_of_its_own_tenant() {
     let client = places[0].client();
     let [shop, other] = ["shop", "other"].map(|name| Tenant::new(&lab, &client, name));
     let plain = lab.worker_with("a-plain", &places, &[]).0;
+    let mut early = command(&client, &["task", "prove", "age"]);
+    early.arg(age("input.json")).env("ZKPNET_API_KEY", &shop.key);
+    assert!(said_with(1, &early.output().unwrap()).contains("no witness generator"));
+    // A worker that has had the programs is turned off.
+    let mut of_both = Programs::new(&lab.path("of-both"), &executable());
+    for tenant in ["shop", "other"] {
+        of_both.bind(tenant, &age("circuit.r1cs"), Some(&age("own.wasm")));
+    }
+    let file = [("ZKPNET_CONFIG", of_both.write_configuration().display().to_string())];
+    let (mut off, pages) = lab.worker_with("c-off", &places, &file);
+    off.until_ready(&pages);
+    off.stop();
     let waiting = [&shop, &other].map(|tenant| tenant.submit("input.json"));
     // A finished witness does not wait behind them.
     assert_eq!(shop.prover_of(&shop.submit("circuit.wtns")), "a-plain");

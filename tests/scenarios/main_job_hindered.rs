@@ -2,7 +2,7 @@
 //! fails.
 
 use crate::acceptance::{Service, main_job};
-use crate::support::{Cluster, Plan, bucket, checks, poll_until};
+use crate::support::{Cluster, LIMIT, Plan, bucket, checks, poll_until};
 
 /// Does the main job, and checks that programs made its witness and its proofs. `meanwhile` runs
 /// beside it.
@@ -10,7 +10,7 @@ fn does_main_job(cluster: &mut Cluster, meanwhile: impl FnOnce(&mut Cluster)) {
     let runs = |cluster: &Cluster| cluster.programs.as_ref().unwrap().runs();
     let (before, url) = (runs(cluster), format!("http://{}", cluster.api("gateway")));
     poll_until("the gateway to know a leader", || {
-        let answer = cluster.client("gateway", crate::support::LIMIT).get("/api/v1/tasks");
+        let answer = cluster.client("gateway", LIMIT).get("/api/v1/tasks");
         answer.ok().filter(|answer| answer.status == 200)
     });
     std::thread::scope(|scope| {
@@ -28,7 +28,10 @@ fn does_main_job(cluster: &mut Cluster, meanwhile: impl FnOnce(&mut Cluster)) {
 fn users_do_the_main_job_while_the_bucket_a_worker_and_the_leader_fail() {
     let plan = Plan { has_extras: true, workers: 2, lease: "3s", ..Plan::default() };
     let mut cluster = Cluster::launch(&plan, |_| {});
-    cluster.wait_healthy();
+    poll_until("the bucket to be in use", || {
+        let answer = cluster.client(&cluster.leader(), LIMIT).get("/api/v1/cluster?files=true");
+        answer.ok().filter(|answer| answer.body["bucket"]["counted"] == true)
+    });
 
     println!("the S3 server is down when the job begins");
     cluster.bucket().kill();

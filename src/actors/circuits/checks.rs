@@ -6,6 +6,7 @@ use super::{CircuitError, CircuitService, UserCircuitView, big_endian, owner_of,
 use crate::actors::runtime::{Party, Usage};
 use crate::ledger::{
     BlobId, Circuit, CircuitId, Digest, FileRef, Ledger, RulesVersion, Task, UserCircuit,
+    WitnessProgram,
 };
 use crate::proof::UserInput;
 use crate::proof::circom::{
@@ -72,8 +73,8 @@ impl CircuitService {
         inputs: Arc<Zeroizing<Vec<u8>>>,
     ) -> Result<(UserInput, Vec<Digest>), CircuitError> {
         let checker = self.checker(party, id).await?;
-        let (has_older_workers, rules) =
-            self.raft.with_ledger(|ledger| (has_older_workers(ledger), ledger.rules()));
+        let ask = |ledger: &Ledger| (has_older_workers(ledger), checker.has_program(ledger));
+        let (has_older_workers, has_program) = self.raft.with_ledger(ask);
         let check = move || {
             let refused = |error: WitnessError| match error.is_of_system() {
                 true => CircuitError::System(error.to_string()),
@@ -84,7 +85,7 @@ impl CircuitService {
             };
             let rewritten = checker.rewritten(&inputs, has_older_workers).map_err(refused)?;
             let inputs = rewritten.as_ref().map_or(inputs.as_slice(), |text| text.as_bytes());
-            let public_inputs = checker.check(inputs, rules).map_err(refused)?;
+            let public_inputs = checker.check(inputs, has_program).map_err(refused)?;
             let circuit = &checker.circuit;
             let digest = |file: &FileRef| named(file.digest);
             let input = UserInput {
@@ -247,8 +248,19 @@ impl Checker {
         Ok(self.details.for_any_worker(inputs)?.or(reduced))
     }
 
-    fn check(&self, inputs: &[u8], rules: RulesVersion) -> Result<Vec<Digest>, WitnessError> {
-        let for_program = rules >= RulesVersion::PROGRAMS && !is_witness(inputs);
+    /// Whether JSON goes to a witness program. A lost worker counts until the ledger forgets it, so
+    /// tasks can wait for a fleet that is turned off. Without any, a missing `.wasm` is a mistake.
+    fn has_program(&self, ledger: &Ledger) -> bool {
+        let takes_json = self.names.is_some() && ledger.rules() >= RulesVersion::PROGRAMS;
+        let tenant = ledger.tenant(self.circuit.id.tenant()).filter(|_| takes_json);
+        let program =
+            tenant.map(|it| WitnessProgram::new(&it.name, self.circuit.constraints.digest));
+        let capability = program.and_then(|program| program.capability());
+        capability.is_some_and(|it| ledger.workers().any(|worker| worker.circuits.contains(&it)))
+    }
+
+    fn check(&self, inputs: &[u8], has_program: bool) -> Result<Vec<Digest>, WitnessError> {
+        let for_program = has_program && !is_witness(inputs);
         if let Some(names) = self.names.as_ref().filter(|_| for_program) {
             let known = names.public_inputs(inputs, &self.details.description)?;
             return Ok(known.iter().map(big_endian).collect());

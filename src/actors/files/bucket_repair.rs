@@ -19,6 +19,7 @@ impl Blobs {
     /// rounds.
     pub(super) async fn look_after_bucket(self, link: BucketLink) {
         table::BUCKET_READ_BYTES.counter(&[]).increment(0);
+        link.note_outcome(None);
         let repairs = async {
             loop {
                 tokio::time::sleep(round_pause(&link).min(PAUSE_MAX)).await;

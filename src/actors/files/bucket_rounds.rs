@@ -176,6 +176,8 @@ impl Blobs {
     async fn leave(&self, link: &BucketLink) -> Result<(), String> {
         self.peers.store().forget_copies();
         if !link.knowledge().is_noted {
+            // No further request will end an outage.
+            link.note_outcome(None);
             return Ok(());
         }
         self.needed_now().await?;

@@ -94,6 +94,10 @@ impl CircuitPrograms {
 
 fn tenant(name: String) -> Result<String, Reason> {
     let allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
+    // A coordinator would take such a name for a tenant's number, if no tenant has it.
+    if name.parse::<u64>().is_ok() {
+        return Err("a tenant whose name is a number cannot have programs".to_owned());
+    }
     match (1..=TENANT_CHARS_MAX).contains(&name.len()) && name.bytes().all(allowed) {
         true => Ok(name),
         false => Err(format!("expected the name of a tenant, found {}", quote(&name))),

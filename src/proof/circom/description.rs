@@ -193,7 +193,10 @@ pub enum WitnessError {
     File(FormatError),
     #[error("the inputs are neither JSON nor a witness")]
     NotText,
-    #[error("this circuit has no witness generator: send a finished witness")]
+    #[error(
+        "this circuit has no witness generator: send a finished witness, or give it a .sym and a \
+         worker with its witness program"
+    )]
     NoGenerator,
     #[error("the witness is for another circuit")]
     OtherCircuit,

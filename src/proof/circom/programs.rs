@@ -63,6 +63,10 @@ pub(crate) struct ProgramError {
 pub(crate) enum Fault {
     #[error("found that the inputs do not satisfy the circuit: {0}")]
     WrongInputs(&'static str),
+    /// It disagrees with the circuit's `.sym` or `.wasm`. A tenant chooses those, so this must not
+    /// pause the worker.
+    #[error("{0}")]
+    Names(&'static str),
     #[error("cannot be run: {0}")]
     NotRun(String),
     #[error("was stopped")]
@@ -113,7 +117,12 @@ impl Programs<'_> {
             return Ok(maker.witness(inputs).map_err(CircomError::from)?);
         };
         let witness = compute_witness(program, maker, &inputs, stop).and_then(|witness| {
-            let other = || Fault::Failed("wrote a witness for other inputs".to_owned());
+            let other = || match maker.knows_its_inputs() {
+                true => Fault::Failed("wrote a witness for other inputs".to_owned()),
+                false => {
+                    Fault::Names("wrote a witness for other inputs: a given signal may be no input")
+                }
+            };
             expected.is_in(&witness).then_some(witness).ok_or_else(other)
         });
         Ok(witness.map_err(|fault| ProgramError { step: Step::Witness, fault })?)
@@ -150,11 +159,13 @@ fn compute_witness(
             (Ending::Exited(_) | Ending::Killed(_), Some(Complaint::Assertion)) => {
                 "an assertion failed"
             }
-            // If all names were checked, such a complaint shows a program for another circuit.
             (Ending::Exited(_) | Ending::Killed(_), Some(Complaint::Names))
                 if !maker.knows_its_inputs() =>
             {
                 "an input is missing, or a given signal is no input"
+            }
+            (Ending::Exited(_) | Ending::Killed(_), Some(Complaint::Names)) => {
+                return Fault::Names("expects other inputs than the circuit's files name");
             }
             (Ending::Exited(WRONG_INPUTS), _) => "it refused them",
             (Ending::Killed(DIVISION_BY_ZERO), _) => "they lead to a division by zero",

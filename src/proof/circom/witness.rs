@@ -128,7 +128,11 @@ impl WitnessMaker {
         // A built-in generator takes forms of inputs that no program knows.
         if !matches!(maker.generator, Some(WitnessGenerator::BuiltIn(_))) {
             maker.details = maker.details()?;
-            maker.for_program = Some(maker.program_inputs()?);
+            maker.for_program = match maker.program_inputs() {
+                Err(refusal) if refusal.is_of_system() => return Err(refusal),
+                // Finished witnesses work without these names.
+                read => read.ok(),
+            };
         }
         Ok(maker)
     }

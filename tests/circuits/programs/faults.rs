@@ -58,7 +58,9 @@ impl Site {
         // The worker inherits a descriptor, as from a careless service manager.
         let mut worker = Command::new("sh");
         worker.args(["-c", r#"exec "$0" "$@" 7< /etc/passwd"#]).arg(executable());
-        self.worker = Some(self.lab.worker_of(worker, "worker", &self.places, &settings).0);
+        let (mut worker, pages) = self.lab.worker_of(worker, "worker", &self.places, &settings);
+        worker.until_ready(&pages);
+        self.worker = Some(worker);
     }
 
     fn write(&self, step: &str, commands: &str) {
@@ -117,7 +119,6 @@ fn a_program_that_crashes_or_lies_is_the_workers_fault_and_its_output_is_in_no_l
     site.fails("witness", &format!("{spill}; exit 3"), "exited with code 3");
     site.fails("witness", &format!("{spill}; kill -SEGV $$"), "was ended by signal 11");
     site.fails("witness", "kill -KILL 0", "was ended by signal 9");
-    site.fails("witness", "echo Signal not found; kill -ABRT $$", "was ended by signal 6");
     site.fails("witness", "true", "wrote no valid .wtns file");
     site.fails("witness", r#"cat "$1" > "$2""#, "wrote no valid .wtns file");
     site.fails("witness", r#"rm "$2"; mkfifo "$2""#, "wrote no valid .wtns file");
@@ -154,6 +155,11 @@ fn wrong_inputs_fail_their_task_at_once_and_pause_no_worker() {
             assert_eq!(task["error_code"], "witness_unsatisfied", "{task}");
             assert!(task["error"].as_str().unwrap().contains(reason), "{task}");
         }
+    }
+    // A stale `.sym` has other names than the program.
+    site.write("witness", "echo Signal not found; kill -ABRT $$");
+    for _ in 0..4 {
+        assert_eq!(site.prove(&age("input.json"))["error_code"], "generator_failed");
     }
     // A witness graph checks no assertion, and rapidsnark then writes a false proof.
     site.write("witness", r#"cat $AGE/bad.wtns > "$2""#);

@@ -119,9 +119,13 @@ impl BucketLink {
         work: impl FnOnce(Prefix) -> F,
     ) -> Result<T, BucketError> {
         let result = work(self.prefix()?).await;
-        self.knowledge().note_outcome(result.as_ref().err());
-        table::BUCKET_UP.gauge(&[]).set(f64::from(!self.is_down()));
+        self.note_outcome(result.as_ref().err());
         result
+    }
+
+    pub(super) fn note_outcome(&self, error: Option<&BucketError>) {
+        self.knowledge().note_outcome(error);
+        table::BUCKET_UP.gauge(&[]).set(f64::from(!self.is_down()));
     }
 
     /// Reads a piece of a blob. Also returns the size of the whole. `None` if it is missing or

@@ -12,6 +12,7 @@ const DOUBTFUL: FailureKind = FailureKind::InvalidProof;
 pub(super) const fn failure_kind(error: &ProgramError) -> FailureKind {
     match (&error.fault, error.step) {
         (Fault::WrongInputs(_), _) => FailureKind::WitnessUnsatisfied,
+        (Fault::Names(_), _) => FailureKind::GeneratorFailed,
         // The task waits for a worker whose program runs, and loses no attempt.
         (Fault::NotRun(_), _) => FailureKind::KeyUnavailable,
         (Fault::Failed(_), Step::Prover) => DOUBTFUL,
