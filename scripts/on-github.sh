@@ -22,14 +22,7 @@ sudo apt-get install -y -qq debian-archive-keyring debootstrap patchelf python3-
 
 tools=$RUNNER_TEMP/tools
 mkdir -p "$tools/bin"
-if [ "$(uname -m)" = aarch64 ]; then
-    # The ARM runners have no conda.
-    archive=$tools/micromamba.tar.bz2
-    curl --fail --silent --show-error --location --retry 3 --output "$archive" \
-        https://conda.anaconda.org/conda-forge/linux-aarch64/micromamba-2.9.0-0.tar.bz2
-    sha256sum --check --quiet <<< "e705ffeed90ce0659eb546e4b1e1028c9eaf0bc9cc854867b19ac5ce0ba5852f  $archive"
-    tar -xjf "$archive" -C "$tools" bin/micromamba
-else
+if ! command -v micromamba > /dev/null; then
     "$CONDA/bin/conda" create --yes --quiet --prefix "$tools/conda" --override-channels --channel conda-forge micromamba
     ln -s "$tools/conda/bin/micromamba" "$tools/bin/"
 fi

@@ -23,6 +23,11 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      # These runners have no conda, from which the script would install it.
+      - if: runner.arch == 'ARM64'
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       - run: scripts/on-github.sh scripts/release.sh --tag "$GITHUB_REF_NAME"
       - uses: actions/upload-artifact@v4
         with:
