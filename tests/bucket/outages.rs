@@ -74,6 +74,8 @@ fn a_multipart_upload_that_is_cut_off_is_not_acknowledged_and_can_be_repeated() 
         upload.join().unwrap()
     });
     is_refused_for_the_outage(&refused);
+    // The leader has the whole file, which is not enough.
+    is_refused_for_the_outage(&site.upload(&file));
 
     site.s3.kill();
     site.s3.start_again();

@@ -198,16 +198,12 @@ impl Site {
         let token =
             format!("Bearer {}", std::fs::read_to_string(self.lab.path("token")).unwrap().trim());
         let mut answer = client.send("GET", &path, &[("authorization", &token)], b"").unwrap();
-        // The last piece is sent even if the leader has the file, so that the bucket gets it.
-        while let Some(received) = answer.body["received"].as_u64() {
+        while let (200, Some(received)) = (answer.status, answer.body["received"].as_u64()) {
             let first = (received as usize).min(file.len() - 1);
             let end = file.len().min(first + (4 << 20));
             let range = format!("bytes {first}-{}/{}", end - 1, file.len());
             let headers = [("authorization", token.as_str()), ("content-range", &range)];
             answer = client.send("PUT", &path, &headers, &file[first..end]).unwrap();
-            if answer.status != 200 {
-                break;
-            }
         }
         answer
     }

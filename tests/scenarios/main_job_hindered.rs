@@ -27,7 +27,12 @@ fn does_main_job(cluster: &mut Cluster, meanwhile: impl FnOnce(&mut Cluster)) {
 #[test]
 fn users_do_the_main_job_while_the_bucket_a_worker_and_the_leader_fail() {
     let plan = Plan { has_extras: true, workers: 2, lease: "3s", ..Plan::default() };
-    let mut cluster = Cluster::launch(&plan, |_| {});
+    let mut cluster = Cluster::launch(&plan, |cluster| {
+        // The commands upload pieces that need the default limit.
+        for host in [&cluster.coordinators[..], &["gateway".to_owned()]].concat() {
+            cluster.process(&host).set_variable("ZKPNET_HTTP__BODY_LIMIT_BYTES", "10MiB");
+        }
+    });
     poll_until("the bucket to be in use", || {
         let answer = cluster.client(&cluster.leader(), LIMIT).get("/api/v1/cluster?files=true");
         answer.ok().filter(|answer| answer.body["bucket"]["counted"] == true)

@@ -23,6 +23,8 @@ impl CircuitService {
         self.require_leader().await?;
         let digest = digest_of(digest);
         Ok(match self.uploaded(tenant, digest).await? {
+            // The client then sends the last piece again, which copies the file.
+            Some(bytes) if self.blobs.peers().awaits_bucket(digest) => Progress::Partial(bytes),
             Some(bytes) => Progress::Complete(bytes),
             None => Progress::Partial(self.files.received(digest, tenant)),
         })

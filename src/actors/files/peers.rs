@@ -141,6 +141,11 @@ impl Peers {
         self.bucket().filter(|it| id.kind == BlobKind::File && it.home() == Home::Bucket)
     }
 
+    /// Whether a file belongs into the bucket, and this node has not seen it there.
+    pub(crate) fn awaits_bucket(&self, digest: Digest) -> bool {
+        self.home_of(BlobId::file(digest)).is_some() && self.size_in_bucket(digest).is_none()
+    }
+
     /// The size of a blob, if the bucket had it when this node last looked.
     pub(super) fn size_in_bucket(&self, digest: Digest) -> Option<u64> {
         self.bucket().filter(|it| it.is_relied_on())?.knowledge().size_of(digest)
