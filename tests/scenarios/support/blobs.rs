@@ -132,7 +132,9 @@ pub(crate) fn until_no_input_is_left(cluster: &Cluster) {
 /// bucket must have those of users' circuits instead, and nothing else.
 pub(super) fn until_circuits_are_everywhere(cluster: &Cluster) {
     if let Some(server) = &cluster.bucket {
-        let is_users = |circuit: &Value| circuit["circuit"].as_str().unwrap().contains(':');
+        // A built-in circuit is listed before its first task stores its files.
+        let is_users =
+            |it: &Value| it["circuit"].as_str().unwrap().contains(':') && it["has_key"] == true;
         bucket::until_it_has_only(cluster, server, &of_some_circuits(cluster, is_users));
     }
     let of_circuits = of_circuits(cluster);
