@@ -253,9 +253,9 @@ with_extras() {
     suite scenarios-extras env ZKPNET_SCENARIO_EXTRAS=1 cargo test "${build[@]}" --no-fail-fast --test scenarios -- "$@"
 }
 if [ -n "$long" ]; then
-    # The others look for every file on every disk.
-    with_extras campaign:: _killed:: _cut_off:: _frozen:: leader_ power_lost:: rolling_restart:: member_replaced:: \
-        --skip database_
+    # The faults of processes and links. Most other scenarios look for every file on every disk.
+    with_extras campaign:: _killed:: _cut_off:: _frozen:: _restarted:: leader_lost:: power_lost:: \
+        rolling_restart:: member_replaced:: --skip database_
     archived scenarios-archived --skip database_ --skip history --skip lab
     suite little-raft cargo test --locked --manifest-path evidence/little-raft/Cargo.toml
     suite sanitize ./scripts/sanitize.sh

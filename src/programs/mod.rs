@@ -60,7 +60,7 @@ pub(crate) enum Argument<'a> {
     Input(Content<'a>),
     /// The file in memory that the run returns.
     Result { bytes_max: u64 },
-    /// A file in memory that the program writes, and nobody reads.
+    /// A file in memory that the program writes. It is never read.
     Ignored,
 }
 

@@ -29,7 +29,9 @@ impl From<object_store::Error> for BucketError {
         let text = without_body(&cause.to_string());
         let is_refused = ["401 Unauthorized", "403 Forbidden"].iter().any(|it| text.contains(it));
         Self::Failed(match is_refused {
-            true => format!("{text}; check the credentials, their permissions and bucket.region"),
+            true => format!(
+                "{text}; check the credentials, their permissions, bucket.region and the clock"
+            ),
             false => text,
         })
     }
