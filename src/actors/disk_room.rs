@@ -112,24 +112,24 @@ impl DiskRoom {
 
 /// Transfers the leadership to a voter with enough disk space when this node leads and its own disk
 /// is nearly full. A full disk stops a node. For a follower that costs nothing, for the leader it
-/// costs an election. This runs until it is aborted.
+/// costs an election. A leader also hands over if it alone cannot use the bucket. This runs until
+/// it is aborted.
 pub async fn hand_over_when_low(raft: RaftService, every: Duration) {
     loop {
         tokio::time::sleep(every).await;
+        let Some(own) = raft.status().is_leading().then(|| raft.report().facts) else { continue };
         // If no majority has room, no task is accepted, and another leader would not change that.
-        let is_low = raft.status().is_leading()
-            && raft.report().facts.disk_is_low
-            && raft.voters_with_low_disks().is_empty();
-        let Some(successor) = is_low.then(|| voter_with_room(&raft)).flatten() else { continue };
+        let is_low = own.disk_is_low && raft.voters_with_low_disks().is_empty();
+        let reason = match (is_low, own.bucket_stays_down) {
+            (true, _) => "this node's disk is nearly full",
+            (false, true) => "this node cannot use the bucket",
+            (false, false) => continue,
+        };
+        let Some(successor) = voter_with_room(&raft, !is_low) else { continue };
         match raft.transfer_leadership(Some(successor)).await {
-            Ok(leader) => {
-                tracing::warn!(%leader, "this node's disk is nearly full: another member leads")
-            }
+            Ok(leader) => tracing::warn!(%leader, "{reason}: another member leads"),
             Err(error) => {
-                tracing::warn!(
-                    %error,
-                    "this node's disk is nearly full, and no other member can lead yet"
-                );
+                tracing::warn!(%error, "{reason}, and no other member can lead yet");
                 tokio::time::sleep(every * RETRY_AFTER).await;
             }
         }
@@ -142,7 +142,7 @@ const RETRY_AFTER: u32 = 10;
 /// The most advanced other voter that is reachable and has room. If this node has a database for
 /// the archive, the voter must have one, too. Otherwise it would return the leadership to a node
 /// with a database, and so on without end.
-fn voter_with_room(raft: &RaftService) -> Option<NodeId> {
+fn voter_with_room(raft: &RaftService, needs_bucket: bool) -> Option<NodeId> {
     let has_archive = raft.report().facts.has_archive;
     let reports = raft.peer_reports();
     let voters = raft.members().into_iter().filter(|member| member.standing == MemberRole::Voter);
@@ -150,6 +150,7 @@ fn voter_with_room(raft: &RaftService) -> Option<NodeId> {
         let (report, age) = reports.get(&member.id)?;
         let is_good = *age <= RaftService::REPORT_AGE_MAX
             && !report.facts.disk_is_low
+            && (!report.facts.bucket_is_down || !needs_bucket)
             && !raft.has_hung_recently(member.id)
             && (report.facts.has_archive || !has_archive);
         is_good.then_some((report.applied, member.id))

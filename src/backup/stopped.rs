@@ -51,7 +51,7 @@ pub(crate) fn take_from_stopped_with(
     let print = stored_print(&node.raft_dir.join("data-key.id"))?;
     let data_key = key_file.map(|file| check_data_key(file, &print)).transpose()?;
     let is_noted = Note::in_folder(&node.raft_dir).check(bucket.map(Bucket::url));
-    let advice = |reason| format!("{reason}. A backup takes these settings from --config");
+    let advice = |reason| format!("name the coordinator's settings with --config: {reason}");
     let is_noted = is_noted.map_err(advice).map_err(BackupError::Incomplete)?;
     fs::create_dir(work).map_err(io_error("creating", work))?;
     let salvaged = salvage(&node.raft_dir, work)?;

@@ -624,9 +624,10 @@ fn check_workers(workers: &[Value], report: &mut Report) {
     }
     for worker in paused {
         let (cause, advice) = match worker["paused"]["reason"] == "given_back" {
-            true => {
-                ("it returns its tasks", "its log says why; check its free disk space and memory")
-            }
+            true => (
+                "it returns its tasks",
+                "its log says why; check its disk, its memory and `zkpnet cluster files`",
+            ),
             false => (
                 "its attempts fail",
                 "`zkpnet worker list` shows the cause, and docs/troubleshooting.md explains it",

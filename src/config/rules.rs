@@ -332,6 +332,14 @@ fn bucket(config: &Config, layers: &mut Layers) {
             && bucket.access_key_id.is_some() != bucket.secret_access_key.is_some(),
         "an access key needs both its id and its secret",
     );
+    let path = bucket.endpoint.as_ref().map(|url| url.as_str().trim_end_matches('/'));
+    let last = path.and_then(|url| url.split_once("://")?.1.rsplit_once('/')).map(|(_, last)| last);
+    conflict(
+        layers,
+        &["bucket.endpoint", "bucket.url"],
+        bucket.url.as_ref().is_some_and(|url| last == Some(url.bucket())),
+        "the endpoint is the server's address without the bucket's name",
+    );
     let is_meant = bucket.endpoint.is_some() || bucket.access_key_id.is_some();
     if is_meant && bucket.url.is_none() && applies(layers, &["bucket.url"]) {
         let path =

@@ -22,6 +22,10 @@ fn doctor_names_the_wrong_setting_and_nothing_shows_the_secret() {
     for (settings, cause) in [
         (wrong_secret.clone(), "SignatureDoesNotMatch; check the credentials"),
         (with(site.s3.settings(), "ZKPNET_BUCKET__ENDPOINT", &closed), "Connection refused"),
+        (
+            with(site.s3.settings(), "ZKPNET_BUCKET__ENDPOINT", &format!("{closed}/keys/")),
+            "without the bucket's name",
+        ),
         (with(site.s3.settings(), "ZKPNET_BUCKET__URL", "keys"), "expected `s3://BUCKET`"),
         (with(site.s3.settings(), "ZKPNET_BUCKET__SECRET_ACCESS_KEY", ""), "its id and its secret"),
     ] {
@@ -60,4 +64,18 @@ fn a_worker_that_cannot_use_the_bucket_gets_its_files_through_a_coordinator() {
         assert_eq!(worker.said().contains("certificate"), name == "wary", "{}", worker.said());
         worker.stop();
     }
+}
+
+#[test]
+fn a_leader_that_alone_cannot_use_the_bucket_hands_over() {
+    let mut site = Site::start(3, |_, usual| usual);
+    site.restart(0, &with(site.s3.settings(), "ZKPNET_BUCKET__SECRET_ACCESS_KEY", "wrong"));
+    poll_until("it to lead and to hand over", || {
+        let has_handed_over = site.log(0).contains("cannot use the bucket: another member leads");
+        if !has_handed_over && site.leader().name != site.places[0].name {
+            site.operate(&["transfer-leader", &site.places[0].name]);
+        }
+        has_handed_over.then_some(())
+    });
+    poll_until("an upload", || (site.upload(b"a file").status == 201).then_some(()));
 }

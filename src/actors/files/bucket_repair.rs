@@ -3,7 +3,6 @@
 
 use super::blobs::Blobs;
 use super::bucket::{BucketLink, Home};
-use super::bucket_rounds::round_pause;
 use crate::actors::raft_node::leading_term;
 use crate::ledger::{BlobId, BlobKind, Digest, Need};
 use crate::store::bucket::BucketError;
@@ -22,7 +21,7 @@ impl Blobs {
         link.note_outcome(None);
         let repairs = async {
             loop {
-                tokio::time::sleep(round_pause(&link).min(PAUSE_MAX)).await;
+                tokio::time::sleep(link.parts.round_pause().min(PAUSE_MAX)).await;
                 // The next pass tries again, and the link logs an outage.
                 let _ = check_suspects(&link).await;
                 self.repair(&link).await;

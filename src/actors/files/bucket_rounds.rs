@@ -9,11 +9,6 @@ use crate::store::{Holding, Store};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-/// The bounds of the pause between two rounds. A listing costs money.
-const PAUSE_MIN: Duration = Duration::from_millis(250);
-const PAUSE_MAX: Duration = Duration::from_secs(60);
-/// So many rounds fit into the time for which a released blob stays.
-const ROUNDS_PER_GRACE: u32 = 4;
 /// The pause while the bucket is down or not in use, and the step in which a longer one passes.
 const PAUSE_SHORT: Duration = Duration::from_secs(1);
 /// How many blobs are deleted after one look at the ledger. They take so little time that a
@@ -35,10 +30,6 @@ impl Reign {
         let stamp = uuid::Uuid::new_v4().to_string();
         Self { term, stamp, has_stamped: false, released: BTreeMap::new() }
     }
-}
-
-pub(super) fn round_pause(link: &BucketLink) -> Duration {
-    (link.parts.delete_after / ROUNDS_PER_GRACE).clamp(PAUSE_MIN, PAUSE_MAX)
 }
 
 impl Blobs {
@@ -63,7 +54,7 @@ impl Blobs {
                 tracing::info!(error, "the bucket is not compared with the ledger now");
             }
             hindrance = failure;
-            let (ended, pause) = (Instant::now(), round_pause(link));
+            let (ended, pause) = (Instant::now(), link.parts.round_pause());
             loop {
                 tokio::time::sleep(pause.min(PAUSE_SHORT)).await;
                 let is_calm = home == Home::Bucket && hindrance.is_none() && !link.is_down();
@@ -90,7 +81,7 @@ impl Blobs {
             let knowledge = link.knowledge();
             if knowledge.is_alone { knowledge.trusted() } else { BTreeMap::new() }
         };
-        let (bytes_max, idle) = (link.parts.cache_bytes_max, round_pause(link));
+        let (bytes_max, idle) = (link.parts.cache_bytes_max, link.parts.round_pause());
         let trim = self.peers.with_store(move |store| store.trim_copies(copies, bytes_max, idle));
         trim.await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
         match reign {

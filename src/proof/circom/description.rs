@@ -195,7 +195,7 @@ pub enum WitnessError {
     NotText,
     #[error(
         "this circuit has no witness generator: send a finished witness, or give it a .sym and a \
-         worker with its witness program"
+         worker with a witness program for the digest that `zkpnet circuit show` prints"
     )]
     NoGenerator,
     #[error("the witness is for another circuit")]

@@ -127,6 +127,10 @@ pub struct PeerFacts {
     pub sealing_key: Option<String>,
     /// Where it wants the cluster's files: the URL of a bucket, or `disks`.
     pub files_home: Option<String>,
+    /// Whether its requests to the bucket fail.
+    pub bucket_is_down: bool,
+    /// Whether they have failed for so long that every other member has tried the bucket since.
+    pub bucket_stays_down: bool,
     /// What it knows about the workers, if it is the leader.
     #[serde(flatten)]
     pub fleet: FleetFacts,

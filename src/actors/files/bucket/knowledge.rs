@@ -20,7 +20,8 @@ pub(in crate::actors::files) struct Knowledge {
     pub(in crate::actors::files) is_listed: bool,
     /// Whether no other coordinator uses this node's folder. Another one may lack the bucket.
     pub(in crate::actors::files) is_alone: bool,
-    pub(super) is_down: bool,
+    /// Since when all requests have failed.
+    pub(super) down_since: Option<Instant>,
     logged_at: Option<Instant>,
     objects: BTreeMap<Digest, Object>,
     /// The objects that did not have their digest, as they were then.
@@ -37,9 +38,13 @@ impl Knowledge {
 
     pub(super) fn note_outcome(&mut self, error: Option<&BucketError>) {
         let error = error.filter(|error| !matches!(error, BucketError::Local(_)));
-        self.is_down = error.is_some();
+        let earlier = self.down_since;
+        self.down_since = error.map(|_| earlier.unwrap_or_else(Instant::now));
         // The server may come back without its data.
-        self.is_marked &= !self.is_down;
+        self.is_marked &= error.is_none();
+        if error.is_none() && earlier.is_some_and(|since| self.logged_at >= Some(since)) {
+            tracing::info!("the bucket's outage has ended");
+        }
         if let Some(error) =
             error.filter(|_| self.logged_at.is_none_or(|at| at.elapsed() > LOG_PAUSE))
         {

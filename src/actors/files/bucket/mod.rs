@@ -26,6 +26,13 @@ use std::time::Duration;
 /// Up to so many blobs are looked up one by one. For more, a listing is quicker.
 const LOOKUPS_MAX: usize = 64;
 const LOOKUPS_AT_ONCE: usize = 16;
+/// The bounds of the pause between two rounds. A listing costs money.
+const PAUSE_MIN: Duration = Duration::from_millis(250);
+const PAUSE_MAX: Duration = Duration::from_secs(60);
+/// So many rounds fit into the time for which a released blob stays.
+const ROUNDS_PER_GRACE: u32 = 4;
+/// In an outage, a member's round has failed within this time, and the leader knows of it.
+const ROUND_FAILS_WITHIN: Duration = Duration::from_secs(10);
 
 /// The bucket of a coordinator's configuration.
 pub(crate) struct BucketParts {
@@ -38,6 +45,11 @@ pub(crate) struct BucketParts {
 }
 
 impl BucketParts {
+    /// The pause between two comparisons of the bucket with the ledger.
+    pub(super) fn round_pause(&self) -> Duration {
+        (self.delete_after / ROUNDS_PER_GRACE).clamp(PAUSE_MIN, PAUSE_MAX)
+    }
+
     /// `None` without a bucket. Fails if the cluster keeps files in one that is not configured.
     pub(crate) fn open(config: &BucketConfig, note: Note) -> Result<Option<Self>, String> {
         let is_noted = note.check(config.url.as_ref())?;
@@ -73,10 +85,17 @@ impl BucketLink {
         let wish = home::wish(parts.as_ref());
         raft.add_facts(move |facts| facts.files_home = Some(wish.clone()));
         let parts = parts?;
+        let knowledge = Arc::new(Mutex::new(Knowledge::new(parts.is_noted)));
+        let (known, long) = (Arc::clone(&knowledge), parts.round_pause() + ROUND_FAILS_WITHIN);
+        raft.add_facts(move |facts| {
+            let since = lock(&known).down_since;
+            facts.bucket_is_down = since.is_some();
+            facts.bucket_stays_down = since.is_some_and(|since| since.elapsed() > long);
+        });
         Some(Self {
             raft: raft.clone(),
             store: store.clone(),
-            knowledge: Arc::new(Mutex::new(Knowledge::new(parts.is_noted))),
+            knowledge,
             parts: Arc::new(parts),
             writing: Turns::default(),
         })
@@ -105,7 +124,7 @@ impl BucketLink {
 
     /// Whether the latest request has failed.
     pub(crate) fn is_down(&self) -> bool {
-        self.knowledge().is_down
+        self.knowledge().down_since.is_some()
     }
 
     pub(crate) fn prefix(&self) -> Result<Prefix, BucketError> {

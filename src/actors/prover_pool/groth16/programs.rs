@@ -4,6 +4,7 @@ use super::super::{Made, Prove};
 use super::{Groth16Prover, definition};
 use crate::ledger::{Digest, FailureCause, FailureKind};
 use crate::proof::circom::{Fault, ProgramError, Programs, Step};
+use crate::proof::circuit::CircuitDef;
 
 /// The kind of a prover program's failure that a wrong witness or a stale key may have caused. It
 /// never leaves this module.
@@ -30,6 +31,21 @@ impl Groth16Prover {
     ) -> Result<Made, FailureCause> {
         let def = definition(request)?;
         let programs = self.installed.programs_for(&request.circuit, &def);
+        let has_programs = programs.witness.is_some() || programs.prover.is_some();
+        self.prove_with(request, (def, programs), points, started).inspect_err(|cause| {
+            if has_programs && cause.kind == FailureKind::ProverError {
+                tracing::warn!(circuit = %request.circuit, reason = cause.message(), "an attempt failed");
+            }
+        })
+    }
+
+    fn prove_with(
+        &self,
+        request: &Prove,
+        (def, programs): (CircuitDef, Programs<'_>),
+        points: Option<Digest>,
+        started: &dyn Fn(),
+    ) -> Result<Made, FailureCause> {
         let built_in = (def, Programs { prover: None, ..programs });
         let prove_here = || match points {
             Some(points) => self.prove_with_points(request, built_in, points, started),

@@ -130,7 +130,9 @@ fn paused(Condition { view, pauses, .. }: &Condition) -> Option<Finding> {
         _ => format!("{paused} of {active} workers are"),
     };
     let cause = match (pauses.has_returned, pauses.has_failed) {
-        (true, false) => "returning tasks, as with a full disk or too little memory",
+        (true, false) => {
+            "returning tasks, as with a full disk, too little memory or a file that it cannot fetch"
+        }
         (true, true) => "failing or returning tasks",
         (false, _) => "failed attempts",
     };
