@@ -137,7 +137,9 @@ impl Job<'_> {
     /// The program as a client of the service, with a time limit.
     fn zkpnet(&self, arguments: &[&str]) -> Command {
         let mut command = self.command("timeout");
-        command.arg(LIMIT.as_secs().to_string()).arg(zkpnet().get_program()).args(arguments);
+        // An emulated coordinator takes minutes to make a key.
+        let limit = LIMIT * if std::env::var_os("ZKPNET_AARCH64").is_some() { 5 } else { 1 };
+        command.arg(limit.as_secs().to_string()).arg(zkpnet().get_program()).args(arguments);
         command.env("ZKPNET_SERVER", &self.service.url);
         command.envs(self.service.api_key.iter().map(|key| ("ZKPNET_API_KEY", key)));
         command.envs(self.service.ca_file.iter().map(|file| ("ZKPNET_CA_FILE", file)));
