@@ -70,6 +70,8 @@ fn cluster(lab: &Lab) -> Vec<(Place, Process)> {
     let mut members: Vec<_> = places.iter().map(start).collect();
     places.iter().for_each(|place| lab.ready(place));
     submit_to_leader(&places, 1);
+    // A follower that is frozen before it has the membership can tell no member of its hang.
+    places.iter().for_each(|place| lab.has_three_voters(place));
     let leader = poll_until("a leader", || places.iter().position(is_leader));
     members.swap(0, leader);
     members
