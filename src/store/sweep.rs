@@ -124,6 +124,11 @@ impl Store {
 }
 
 impl Sweep {
+    /// Whether a blob was pinned at any time since the sweep began.
+    pub(crate) fn has_seen_pinned(&self, digest: Digest) -> bool {
+        lock(&self.pinned).contains(&named(digest))
+    }
+
     /// Returns whether the file was deleted.
     pub(crate) fn delete(&self, entry: &Entry) -> Result<bool, FileError> {
         // Deleting a large file takes long. An open file keeps its blocks until it is closed, which
@@ -138,7 +143,7 @@ impl Sweep {
                 // In a cache it is never the last copy, and its replacement may need the room.
                 Name::Damaged(_) if is_cache => false,
                 Name::Complete(_) if state.held.strong_count() > 0 => true,
-                name => name.digest().is_some_and(|it| lock(&self.pinned).contains(&named(it))),
+                name => name.digest().is_some_and(|it| self.has_seen_pinned(it)),
             };
         if is_in_use {
             return Ok(false);

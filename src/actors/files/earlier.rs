@@ -12,7 +12,7 @@ use crate::ledger::{
 };
 use crate::proof::circom::POINTS_HEAD;
 use crate::sealing::{InputFile, OpenError};
-use crate::store::{Holding, Name, Store, digest_of, named};
+use crate::store::{Holding, Listing, Name, Store, digest_of, named};
 use std::collections::{BTreeMap, BTreeSet};
 use zeroize::Zeroizing;
 
@@ -156,7 +156,10 @@ impl Blobs {
         let mut found = found.await.map_err(|error| error.to_string())??;
         let files: Vec<Digest> = found.iter().map(|blob| blob.key.digest).collect();
         let ended = self.inputs_of_ended_tasks(files).await?;
-        found.retain(|blob| !ended.contains(&blob.key.digest));
+        // A submission may have ended since the ledger was read. Its input must not stay for a day.
+        let needed = self.needed().await?;
+        let is_known = |digest| ended.contains(&digest) || needed.contains_key(&digest);
+        found.retain(|blob| !is_known(blob.key.digest));
         for others in found.chunks(NOTES_MAX) {
             note(Vec::new(), Vec::new(), others.to_vec()).await?;
         }
@@ -228,9 +231,15 @@ fn bytes_here(store: &Store, digest: Digest) -> u64 {
 /// to add a circuit with them, or the ledger may be the wrong one for this folder.
 fn unnamed(store: &Store, is_named: impl Fn(&Digest) -> bool) -> Result<Vec<Staging>, String> {
     let mut found = Vec::new();
-    for entry in store.list().map_err(|error| error.to_string())?.entries {
+    let Listing { sweep, entries } = store.list().map_err(|error| error.to_string())?;
+    for entry in entries {
         let Name::Complete(file) = entry.name else { continue };
-        if is_named(&file) {
+        // A pinned input is being submitted, and may get its name before it is staged.
+        let is_input = || {
+            let head = store.read(&named(file), 0, InputFile::HEAD_BYTES);
+            head.is_ok_and(|(head, _)| InputFile::task_of(&head).is_some())
+        };
+        if is_named(&file) || sweep.has_seen_pinned(file) && is_input() {
             continue;
         }
         let (purpose, tenant, digest) = match store.read_claim(file) {
