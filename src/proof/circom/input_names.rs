@@ -75,9 +75,9 @@ impl InputNames {
     }
 }
 
-/// Takes for inputs all signals from the first to the last one that the JSON names. circom puts the
-/// public inputs last among the public signals, and the private inputs first among the others. So
-/// the inputs always reach that border.
+/// The inputs are all signals from the first to the last one that the JSON names. They always reach
+/// the border between public and private signals. That is because circom puts the public inputs
+/// just before it, and the private inputs just after it.
 fn schema_for(signals: &[Signal], json: &str) -> Result<Schema, InputError> {
     let given: BTreeSet<u64> = InputTable::hashes_in(json)?.into_iter().collect();
     let is_given = |signal: &Signal| {
