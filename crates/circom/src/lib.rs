@@ -5,6 +5,7 @@
 
 #![warn(missing_docs)]
 
+mod contribution;
 mod curve;
 mod foreign;
 mod inputs;
@@ -14,6 +15,7 @@ mod numbers;
 mod points;
 mod prepared;
 mod ptau;
+mod ptau_record;
 mod r1cs;
 mod sections;
 mod summary;
@@ -23,6 +25,7 @@ mod text;
 mod witness;
 mod zkey;
 
+pub use self::contribution::Beacon;
 pub use self::curve::{Curve, UnknownCurve};
 pub use self::foreign::foreign_kind;
 pub use self::inputs::{InputError, Inputs, plain_inputs};
@@ -30,11 +33,12 @@ pub use self::json::name_hash;
 pub use self::layout::InputLayout;
 pub use self::points::{Coordinate, G1Point, G2Point, KeyPoints, ProofPoints};
 pub use self::prepared::{Preparation, PreparedPart};
-pub use self::ptau::{Powers, PowersContribution, Ptau};
+pub use self::ptau::{POWER_MAX, Powers, PowersList, Ptau, PtauWriter};
+pub use self::ptau_record::PowersContribution;
 pub use self::r1cs::{Matrix, R1cs, R1csFile, R1csHeader, Term};
 pub use self::sections::{AnyFile, FormatError, Section, Sections, Writer};
 pub use self::symbols::{Schema, Shape, Signal, Symbols};
 pub use self::table::{InputSlot, InputTable};
 pub use self::text::{TextError, decode_text};
 pub use self::witness::Witness;
-pub use self::zkey::{Beacon, ContributionRecord, Part, SetupRecord, Zkey, ZkeyHeader, ZkeyWriter};
+pub use self::zkey::{ContributionRecord, Part, SetupRecord, Zkey, ZkeyHeader, ZkeyWriter};

@@ -3,17 +3,17 @@
 //! They have multiples of the generators by powers of a secret tau. It stays unknown if at least
 //! one participant destroyed their random numbers. Points are as in a `.zkey`.
 
-use std::io::{Read, Seek};
+use std::io::{self, Read, Seek, Write};
 
-use crate::zkey::{CONTRIBUTIONS_MAX, PARAMETERS_MAX};
-use crate::{AnyFile, Curve, FormatError, Section, Sections};
+use crate::contribution::{CONTRIBUTIONS_MAX, count_one_more, no_room};
+use crate::{AnyFile, Curve, FormatError, PowersContribution, Section, Sections, Writer};
 
 const MAGIC: [u8; 4] = *b"ptau";
 const VERSION: u32 = 1;
 const HEADER: u32 = 1;
 const CONTRIBUTIONS: u32 = 7;
-/// The state of a hash and the next challenge, in a contribution.
-const HASHES_BYTES: usize = 216 + 64;
+/// The largest power for which snarkjs makes files.
+pub const POWER_MAX: u32 = 28;
 
 /// A list of points in the file. All are in G1, except those of `Tau2` and `Beta2`.
 ///
@@ -39,24 +39,71 @@ pub enum Powers {
     LagrangeBeta = 15,
 }
 
-/// A contribution to the first phase, as the file records it. Nothing of it has been checked.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct PowersContribution {
-    /// tau, alpha and beta in G1 after the contribution.
-    pub secrets1: [Vec<u8>; 3],
-    /// tau in G2 after the contribution.
-    pub tau2: Vec<u8>,
-    /// For tau, alpha and beta: a random point of G1, and the same times the contributor's factor.
-    pub ratios: [[Vec<u8>; 2]; 3],
-    /// Whether the factors were derived from a public value.
-    pub is_beacon: bool,
+/// Every list of the file: those of [`Powers`], and the one that only a setup needs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum PowersList {
+    /// See [`Powers::Tau1`].
+    Tau1 = 2,
+    /// See [`Powers::Tau2`].
+    Tau2 = 3,
+    /// See [`Powers::Alpha1`].
+    Alpha1 = 4,
+    /// See [`Powers::Beta1`].
+    Beta1 = 5,
+    /// See [`Powers::Beta2`].
+    Beta2 = 6,
+    /// See [`Powers::Lagrange`].
+    Lagrange = 12,
+    /// Lagrange polynomials at tau, in G2.
+    Lagrange2 = 13,
+    /// See [`Powers::LagrangeAlpha`].
+    LagrangeAlpha = 14,
+    /// See [`Powers::LagrangeBeta`].
+    LagrangeBeta = 15,
+}
+
+impl PowersList {
+    /// The lists that contributions change, in the order of the file.
+    pub const CONTRIBUTED: [Self; 5] =
+        [Self::Tau1, Self::Tau2, Self::Alpha1, Self::Beta1, Self::Beta2];
+    /// Lists of powers, each with the list of its Lagrange polynomials.
+    pub const PREPARED: [(Self, Self); 4] = [
+        (Self::Tau1, Self::Lagrange),
+        (Self::Tau2, Self::Lagrange2),
+        (Self::Alpha1, Self::LagrangeAlpha),
+        (Self::Beta1, Self::LagrangeBeta),
+    ];
+
+    /// Whether the points are in G2.
+    #[must_use]
+    pub const fn is_in_g2(self) -> bool {
+        matches!(self, Self::Tau2 | Self::Beta2 | Self::Lagrange2)
+    }
+
+    /// The number of points in a file of this power, which is at most [`POWER_MAX`].
+    #[must_use]
+    pub const fn points(self, power: u32) -> usize {
+        match self {
+            Self::Beta2 => 1,
+            Self::Tau2 | Self::Alpha1 | Self::Beta1 => 1 << power,
+            Self::Tau1 | Self::Lagrange2 | Self::LagrangeAlpha | Self::LagrangeBeta => {
+                (2 << power) - 1
+            }
+            // List H of a key needs the domain of twice the size.
+            Self::Lagrange => (4 << power) - 1,
+        }
+    }
+
+    const fn point_bytes(self, curve: Curve) -> u64 {
+        (if self.is_in_g2() { curve.g2_bytes() } else { curve.g1_bytes() }) as u64
+    }
 }
 
 /// An open file with powers of tau, whose lists can be read one after the other.
 pub struct Ptau<R> {
     curve: Curve,
     power: u32,
+    ceremony_power: u32,
     sections: Sections<R>,
 }
 
@@ -75,15 +122,15 @@ impl<R: Read + Seek> Ptau<R> {
         let curve = curve.filter(|curve| curve.base_modulus() == modulus).ok_or_else(|| {
             FormatError::malformed("is for another curve than bn254 or bls12-381")
         })?;
-        // The second number is the power before the file was shortened.
-        let (power, _) = (header.u32()?, header.u32()?);
+        let (power, ceremony_power) = (header.u32()?, header.u32()?);
         header.end()?;
-        Ok(Ptau { curve, power, sections })
+        Ok(Ptau { curve, power, ceremony_power, sections })
     }
 
     /// The same file, without its type. See [`Zkey::as_any_file`](crate::Zkey::as_any_file).
     pub fn as_any_file(&mut self) -> Ptau<&mut dyn AnyFile> {
-        Ptau { curve: self.curve, power: self.power, sections: self.sections.as_any_file() }
+        let Self { curve, power, ceremony_power, .. } = *self;
+        Ptau { curve, power, ceremony_power, sections: self.sections.as_any_file() }
     }
 
     /// The curve of the points.
@@ -96,6 +143,29 @@ impl<R: Read + Seek> Ptau<R> {
     #[must_use]
     pub const fn power(&self) -> u32 {
         self.power
+    }
+
+    /// The power with which the contributions were made. It is larger if the file was truncated.
+    #[must_use]
+    pub const fn ceremony_power(&self) -> u32 {
+        self.ceremony_power
+    }
+
+    /// Checks that these lists have the lengths that the header demands.
+    ///
+    /// # Errors
+    /// Fails if one does not, or if the header has impossible powers.
+    pub fn check_lengths(&self, lists: &[PowersList]) -> Result<(), FormatError> {
+        let Self { curve, power, ceremony_power, .. } = *self;
+        if !(1..=ceremony_power).contains(&power) || ceremony_power > POWER_MAX {
+            let reason =
+                format!("claims to have the power {power}, of a ceremony with {ceremony_power}");
+            return Err(FormatError::malformed(reason));
+        }
+        lists.iter().try_for_each(|list| {
+            let bytes = list.points(power) as u64 * list.point_bytes(curve);
+            self.sections.check_length(*list as u32, bytes)
+        })
     }
 
     /// Whether the file has Lagrange polynomials.
@@ -116,6 +186,18 @@ impl<R: Read + Seek> Ptau<R> {
         self.sections.section_from(list as u32, first.saturating_mul(bytes as u64))
     }
 
+    /// As [`Self::points_from`], for any list.
+    ///
+    /// # Errors
+    /// Fails if the file has no such list, or if it ends before that point.
+    pub fn list_from(
+        &mut self,
+        list: PowersList,
+        first: u64,
+    ) -> Result<Section<'_, R>, FormatError> {
+        self.sections.section_from(list as u32, first.saturating_mul(list.point_bytes(self.curve)))
+    }
+
     /// Reads the record of contributions, the oldest first. It is empty if the file has none.
     ///
     /// # Errors
@@ -132,10 +214,30 @@ impl<R: Read + Seek> Ptau<R> {
         // Grows with the bytes that are read, because the count may be false.
         let mut contributions = Vec::new();
         for _ in 0..count {
-            contributions.push(read_contribution(&mut section, self.curve)?);
+            contributions.push(PowersContribution::read(&mut section, self.curve)?);
         }
         section.end()?;
         Ok(contributions)
+    }
+
+    /// The bytes of the record for [`PtauWriter::record`], with one more contribution if there is
+    /// one. The earlier ones stay as they are.
+    ///
+    /// # Errors
+    /// Fails if the record is missing, damaged or full.
+    pub fn record_with(
+        &mut self,
+        next: Option<&PowersContribution>,
+    ) -> Result<Vec<u8>, FormatError> {
+        self.contributions()?;
+        let mut section = self.sections.section(CONTRIBUTIONS)?;
+        let mut record = section.take(section.left() as usize)?;
+        if let Some(next) = next {
+            count_one_more(&mut record)
+                .and_then(|()| next.write(&mut record))
+                .ok_or_else(no_room)?;
+        }
+        Ok(record)
     }
 
     /// The bytes after the first `count` powers of tau in G1, as many as a point has. If the file
@@ -152,24 +254,50 @@ impl<R: Read + Seek> Ptau<R> {
     }
 }
 
-fn read_contribution<R: Read>(
-    section: &mut Section<'_, R>,
-    curve: Curve,
-) -> Result<PowersContribution, FormatError> {
-    let mut take = |length: usize| {
-        let mut bytes = vec![0; length];
-        section.fill(&mut bytes).map(|()| bytes)
-    };
-    let (g1, g2) = (curve.g1_bytes(), curve.g2_bytes());
-    let [tau1, tau2, alpha1, beta1, _beta2] =
-        [take(g1)?, take(g2)?, take(g1)?, take(g1)?, take(g2)?];
-    let ratios = [[take(g1)?, take(g1)?], [take(g1)?, take(g1)?], [take(g1)?, take(g1)?]];
-    // The proofs that the contributor knew the three factors.
-    take(3 * g2 + HASHES_BYTES)?;
-    let (kind, length) = (section.u32()?, section.u32()? as usize);
-    if kind > 1 || length > PARAMETERS_MAX {
-        return Err(FormatError::malformed("has a contribution with unknown parameters"));
+/// Writes powers of tau: the contributed lists, the record, and then the Lagrange polynomials if
+/// the file is prepared. snarkjs' circuit hash depends on this order.
+pub struct PtauWriter<W>(Writer<W>);
+
+impl<W: Write + Seek> PtauWriter<W> {
+    /// The record of a file without contributions.
+    pub const EMPTY_RECORD: &[u8] = &[0; 4];
+
+    /// Writes the header. `powers` are [`Ptau::power`] and [`Ptau::ceremony_power`].
+    ///
+    /// # Errors
+    /// Fails if the file cannot be written.
+    pub fn new(file: W, curve: Curve, powers: [u32; 2], is_prepared: bool) -> io::Result<Self> {
+        let mut writer = Writer::new(file, MAGIC, VERSION, if is_prepared { 11 } else { 7 })?;
+        writer.section(HEADER, |file| {
+            file.write_all(&(curve.base_modulus().len() as u32).to_le_bytes())?;
+            file.write_all(curve.base_modulus())?;
+            file.write_all(powers.map(u32::to_le_bytes).as_flattened())
+        })?;
+        Ok(Self(writer))
     }
-    section.fill(&mut [0; PARAMETERS_MAX][..length])?;
-    Ok(PowersContribution { secrets1: [tau1, alpha1, beta1], tau2, ratios, is_beacon: kind == 1 })
+
+    /// Writes a list. `write` may seek, but must stop at the end of the list.
+    ///
+    /// # Errors
+    /// Fails if `write` fails, or if the file cannot be written.
+    pub fn list<T, E: From<io::Error>>(
+        &mut self,
+        list: PowersList,
+        write: impl FnOnce(&mut W) -> Result<T, E>,
+    ) -> Result<T, E> {
+        self.0.try_section(list as u32, write)
+    }
+
+    /// Writes the record of contributions.
+    ///
+    /// # Errors
+    /// Fails if the file cannot be written.
+    pub fn record(&mut self, record: &[u8]) -> io::Result<()> {
+        self.0.section(CONTRIBUTIONS, |file| file.write_all(record))
+    }
+
+    /// The file, to read again what was written. It must be left at its end.
+    pub const fn file(&mut self) -> &mut W {
+        self.0.file()
+    }
 }

@@ -245,11 +245,18 @@ impl R1csHeader {
     pub const fn rows(&self) -> usize {
         self.constraints as usize + self.public_signals() as usize + 1
     }
+
+    /// The size of the domain that snarkjs gives these rows.
+    #[must_use]
+    pub fn domain(&self) -> usize {
+        self.rows().next_power_of_two().max(2)
+    }
 }
 
 /// An open `.r1cs`, whose terms can be read without keeping them in memory.
 pub struct R1csFile<R> {
     header: R1csHeader,
+    labels: u64,
     sections: Sections<R>,
 }
 
@@ -293,17 +300,22 @@ impl<R: Read + Seek> R1csFile<R> {
             constraints,
             terms,
         };
-        Ok(Self { header, sections })
+        Ok(Self { header, labels: signals, sections })
     }
 
     /// The same file, without its type. See [`Zkey::as_any_file`](crate::Zkey::as_any_file).
     pub fn as_any_file(&mut self) -> R1csFile<&mut dyn AnyFile> {
-        R1csFile { header: self.header, sections: self.sections.as_any_file() }
+        R1csFile { header: self.header, labels: self.labels, sections: self.sections.as_any_file() }
     }
 
     /// The sizes of the circuit.
     pub const fn header(&self) -> &R1csHeader {
         &self.header
+    }
+
+    /// The number of signals in the source, including those that the compiler removed.
+    pub const fn labels(&self) -> u64 {
+        self.labels
     }
 
     /// Reads all terms in the order of the constraints. `take` gets the constraint, the matrix (0

@@ -8,6 +8,9 @@ use crate::foreign::{is_not, read_head};
 /// How many sections a file may have. A `.zkey` has ten.
 const SECTIONS_MAX: u32 = 64;
 
+const ENDS_EARLY: &str = "ends too early";
+const PAST_END: &str = "goes past the end of the file";
+
 /// Why a file cannot be used. The message names no value of a witness.
 #[derive(Debug, thiserror::Error)]
 pub enum FormatError {
@@ -24,12 +27,18 @@ impl FormatError {
     pub fn malformed(reason: impl Into<String>) -> Self {
         Self::Malformed(reason.into())
     }
+
+    /// Whether the file is shorter than its table of sections says.
+    #[must_use]
+    pub fn is_cut_short(&self) -> bool {
+        matches!(self, Self::Malformed(reason) if reason == ENDS_EARLY || reason.ends_with(PAST_END))
+    }
 }
 
 impl From<io::Error> for FormatError {
     fn from(error: io::Error) -> Self {
         match error.kind() {
-            io::ErrorKind::UnexpectedEof => Self::malformed("ends too early"),
+            io::ErrorKind::UnexpectedEof => Self::malformed(ENDS_EARLY),
             _ => Self::Io(error),
         }
     }
@@ -80,7 +89,7 @@ impl<R: Read + Seek> Sections<R> {
             let length = u64::from_le_bytes(read_array(&mut file)?);
             offset += 12;
             if length > end.saturating_sub(offset) {
-                let reason = format!("section {number} goes past the end of the file");
+                let reason = format!("section {number} {PAST_END}");
                 return Err(FormatError::malformed(reason));
             }
             if table.iter().any(|(known, ..)| *known == number) {
@@ -169,6 +178,12 @@ impl<R: Read> Section<'_, R> {
         if is_whole { Ok(()) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
     }
 
+    /// Reads the next `length` bytes.
+    pub(crate) fn take(&mut self, length: usize) -> Result<Vec<u8>, FormatError> {
+        let mut bytes = vec![0; length];
+        self.fill(&mut bytes).map(|()| bytes)
+    }
+
     /// How many bytes of the section are left. This is never more than the file has.
     #[must_use]
     pub const fn left(&self) -> u64 {
@@ -254,14 +269,29 @@ impl<W: Write + Seek> Writer<W> {
         number: u32,
         write: impl FnOnce(&mut W) -> io::Result<()>,
     ) -> io::Result<()> {
+        self.try_section(number, write)
+    }
+
+    /// As [`Self::section`], for content that can fail in its own ways. `write` may seek, but must
+    /// stop at the end of the section.
+    pub(crate) fn try_section<T, E: From<io::Error>>(
+        &mut self,
+        number: u32,
+        write: impl FnOnce(&mut W) -> Result<T, E>,
+    ) -> Result<T, E> {
         self.0.write_all(&number.to_le_bytes())?;
         self.0.write_all(&[0; 8])?;
         let begin = self.0.stream_position()?;
-        write(&mut self.0)?;
+        let made = write(&mut self.0)?;
         let end = self.0.stream_position()?;
         self.0.seek(SeekFrom::Start(begin - 8))?;
         self.0.write_all(&(end - begin).to_le_bytes())?;
-        self.0.seek(SeekFrom::Start(end)).map(drop)
+        self.0.seek(SeekFrom::Start(end))?;
+        Ok(made)
+    }
+
+    pub(crate) const fn file(&mut self) -> &mut W {
+        &mut self.0
     }
 
     /// Returns the file, which may still have to be flushed.
@@ -308,7 +338,8 @@ mod tests {
         let file = file();
         for length in 0..file.len() {
             let cut = Cursor::new(&file[..length]);
-            assert!(Sections::open(cut, *b"test", &[1]).is_err(), "{length}");
+            let error = Sections::open(cut, *b"test", &[1]).err().unwrap();
+            assert_eq!(error.is_cut_short(), length >= 4, "{length}: {error}");
         }
     }
 }

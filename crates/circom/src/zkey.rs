@@ -6,8 +6,11 @@
 
 use std::io::{self, Read, Seek, Write};
 
+use crate::contribution::{
+    CONTRIBUTIONS_MAX, PARAMETERS_MAX, count_one_more, no_room, read_parameters, write_parameters,
+};
 use crate::r1cs::read_field;
-use crate::{AnyFile, Curve, FormatError, Section, Sections, Writer};
+use crate::{AnyFile, Beacon, Curve, FormatError, Section, Sections, Writer};
 
 pub(crate) const MAGIC: [u8; 4] = *b"zkey";
 pub(crate) const VERSION: u32 = 1;
@@ -17,8 +20,6 @@ const CONTRIBUTIONS: u32 = 10;
 const GROTH16: u32 = 1;
 const PLONK: u32 = 2;
 const FFLONK: u32 = 10;
-/// Checking a contribution takes milliseconds.
-pub(crate) const CONTRIBUTIONS_MAX: u32 = 1 << 14;
 
 /// A list of the key that has one entry for each wire, constraint or row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -93,15 +94,6 @@ pub struct ContributionRecord {
     pub beacon: Option<Beacon>,
 }
 
-/// A public random value from which a secret was derived, so that no contributor could choose it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Beacon {
-    /// The value.
-    pub value: Vec<u8>,
-    /// The value is hashed `2^iterations_log` times.
-    pub iterations_log: u8,
-}
-
 impl Curve {
     /// The bytes of a point of G1 in a `.zkey`.
     #[must_use]
@@ -144,10 +136,7 @@ impl<R: Read + Seek> Zkey<R> {
             return malformed("has the base field of another curve than its scalar field".into());
         }
         let [wires, public_signals, domain] = [section.u32()?, section.u32()?, section.u32()?];
-        let mut point = |length: usize| {
-            let mut bytes = vec![0; length];
-            section.fill(&mut bytes).map(|()| bytes)
-        };
+        let mut point = |length: usize| section.take(length);
         let (g1, g2) = (curve.g1_bytes(), curve.g2_bytes());
         let [alpha1, beta1] = [point(g1)?, point(g1)?];
         let [beta2, gamma2] = [point(g2)?, point(g2)?];
@@ -213,6 +202,23 @@ impl<R: Read + Seek> Zkey<R> {
         section.end()?;
         Ok(SetupRecord { circuit_hash, contributions })
     }
+
+    /// The bytes of the record with one more contribution, for [`ZkeyWriter::finish_with`]. The
+    /// earlier ones stay as they are.
+    ///
+    /// # Errors
+    /// Fails if the record is damaged or full.
+    pub fn record_with(&mut self, next: &ContributionRecord) -> Result<Vec<u8>, FormatError> {
+        self.setup_record()?;
+        let mut section = self.sections.section(CONTRIBUTIONS)?;
+        let mut record = section.take(section.left() as usize)?;
+        count_one_more(&mut record[64..]).ok_or_else(no_room)?;
+        let ContributionRecord { delta1, base1, product1, product2, challenge, name, beacon } =
+            next;
+        record.extend([&delta1[..], base1, product1, product2, challenge].concat());
+        write_parameters(name.as_deref(), beacon.as_ref(), &mut record).ok_or_else(no_room)?;
+        Ok(record)
+    }
 }
 
 fn check_protocol(protocol: u32) -> Result<(), FormatError> {
@@ -223,7 +229,7 @@ fn check_protocol(protocol: u32) -> Result<(), FormatError> {
         _ => return Err(FormatError::malformed("is no key for Groth16")),
     };
     Err(FormatError::malformed(format!(
-        "is a {name} key, and zkpnet proves only Groth16: make a key with `snarkjs groth16 setup`"
+        "is a {name} key, and zkpnet proves only Groth16: make a key with `zkpnet groth16 setup`"
     )))
 }
 
@@ -231,60 +237,20 @@ fn read_contribution<R: Read>(
     section: &mut Section<'_, R>,
     curve: Curve,
 ) -> Result<ContributionRecord, FormatError> {
-    let mut point = |length: usize| {
-        let mut bytes = vec![0; length];
-        section.fill(&mut bytes).map(|()| bytes)
-    };
     let (g1, g2) = (curve.g1_bytes(), curve.g2_bytes());
-    let [delta1, base1, product1] = [point(g1)?, point(g1)?, point(g1)?];
-    let product2 = point(g2)?;
+    let [delta1, base1, product1] = [section.take(g1)?, section.take(g1)?, section.take(g1)?];
+    let product2 = section.take(g2)?;
     let (challenge, kind) = (section.bytes()?, section.u32()?);
     let length = section.u32()? as usize;
     let malformed = || FormatError::malformed("has a contribution with unknown parameters");
     if length > PARAMETERS_MAX {
         return Err(malformed());
     }
-    let mut bytes = vec![0; length];
-    section.fill(&mut bytes)?;
-    let (name, beacon) = read_parameters(&bytes).ok_or_else(malformed)?;
+    let (name, beacon) = read_parameters(&section.take(length)?).ok_or_else(malformed)?;
     if kind != u32::from(beacon.is_some()) {
         return Err(malformed());
     }
     Ok(ContributionRecord { delta1, base1, product1, product2, challenge, name, beacon })
-}
-
-/// A name, the logarithm of a number of iterations and the value of a beacon.
-pub(crate) const PARAMETERS_MAX: usize = (2 + 255) + 2 + (2 + 255);
-
-/// The parameters of a contribution: each has a number, and they are in ascending order. Returns
-/// `None` if that is not so.
-fn read_parameters(mut bytes: &[u8]) -> Option<(Option<String>, Option<Beacon>)> {
-    /// Takes a length and that many bytes.
-    fn text<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
-        let length = usize::from(*bytes.split_off_first()?);
-        bytes.split_off(..length)
-    }
-    let (mut last, mut name, mut iterations_log, mut value) = (0, None, None, None);
-    while let Some(number) = bytes.split_off_first() {
-        if *number <= last {
-            return None;
-        }
-        last = *number;
-        match number {
-            1 => name = Some(String::from_utf8_lossy(text(&mut bytes)?).into_owned()),
-            2 => iterations_log = Some(*bytes.split_off_first()?),
-            3 => value = Some(text(&mut bytes)?.to_vec()),
-            _ => return None,
-        }
-    }
-    if let Some(name) = &mut name {
-        name.retain(|character| !character.is_control());
-    }
-    let beacon = match (value, iterations_log) {
-        (None, None) => None,
-        (value, iterations_log) => Some(Beacon { value: value?, iterations_log: iterations_log? }),
-    };
-    Some((name, beacon))
 }
 
 fn check_lengths<R: Read + Seek>(
@@ -315,7 +281,7 @@ fn check_lengths<R: Read + Seek>(
     Ok(())
 }
 
-/// Writes a key part by part. The parts must be written in the order of their numbers.
+/// Writes a key part by part. Each part must be written once.
 pub struct ZkeyWriter<W>(Writer<W>);
 
 impl<W: Write + Seek> ZkeyWriter<W> {
@@ -360,13 +326,40 @@ impl<W: Write + Seek> ZkeyWriter<W> {
         self.0.section(part as u32, write)
     }
 
+    /// As [`Self::part`], for content that can fail in its own ways.
+    ///
+    /// # Errors
+    /// Fails if `write` fails, or if the file cannot be written.
+    pub fn try_part<E: From<io::Error>>(
+        &mut self,
+        part: Part,
+        write: impl FnOnce(&mut W) -> Result<(), E>,
+    ) -> Result<(), E> {
+        self.0.try_section(part as u32, write)
+    }
+
     /// Writes an empty list of contributions, and returns the file.
     ///
     /// # Errors
     /// Fails if the file cannot be written.
-    pub fn finish(mut self) -> io::Result<W> {
-        // The hash of the constraints, and the number of contributions.
-        self.0.section(CONTRIBUTIONS, |file| file.write_all(&[0; 64 + 4]))?;
+    pub fn finish(self) -> io::Result<W> {
+        self.finish_setup([0; 64])
+    }
+
+    /// As [`Self::finish`], with the hash that a ceremony begins with.
+    ///
+    /// # Errors
+    /// Fails if the file cannot be written.
+    pub fn finish_setup(self, circuit_hash: [u8; 64]) -> io::Result<W> {
+        self.finish_with(&[&circuit_hash[..], &0u32.to_le_bytes()].concat())
+    }
+
+    /// Writes a record from [`Zkey::record_with`], and returns the file.
+    ///
+    /// # Errors
+    /// Fails if the file cannot be written.
+    pub fn finish_with(mut self, record: &[u8]) -> io::Result<W> {
+        self.0.section(CONTRIBUTIONS, |file| file.write_all(record))?;
         let mut file = self.0.finish();
         file.flush()?;
         Ok(file)

@@ -25,6 +25,17 @@ pub fn wipe_stack() {
     std::hint::black_box(&mut below);
 }
 
+/// As [`wipe_stack`], for this thread and for all threads of its pool, after work whose calls went
+/// much deeper.
+pub(crate) fn wipe_deep_stacks() {
+    #[inline(never)]
+    fn wipe_deep_stack() {
+        std::hint::black_box(&mut [0_u8; 16 * STACK_BYTES]);
+    }
+    wipe_deep_stack();
+    rayon::broadcast(|_| wipe_deep_stack());
+}
+
 /// A vector of secret values with a fixed capacity.
 pub struct Wiped<T: Copy = Scalar> {
     values: Vec<T>,

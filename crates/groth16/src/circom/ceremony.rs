@@ -10,7 +10,6 @@
 
 use ark_ec::{AffineRepr, CurveGroup};
 use blake2::{Blake2b512, Digest};
-use sha2::{Digest as _, Sha256};
 use thiserror::Error;
 use zkpnet_circom::{Beacon, ContributionRecord, Curve, FormatError, SetupRecord};
 
@@ -18,14 +17,17 @@ use super::check::KeyFile;
 use super::derived::Derived;
 use super::engine::{Engine, FixedPoints, same_ratio};
 use super::fixed::{check_generators, fixed_points};
-use super::points::{Element, in_group, to_be};
+use super::lists::Watch;
+use super::points::{Point, all_to_be, in_group, to_be};
 use super::powers::{Powers, PowersFile};
 use super::secret::check_record;
 use super::{LoadError, TestKeys};
+use crate::progress::KeygenProgress;
+use crate::prover::Stop;
 
 /// How often the values of all beacons of a key may be hashed together. This takes seconds. Usual
 /// beacons need 2^10 hashes.
-const BEACON_HASHES_MAX: u64 = 1 << 26;
+pub(super) const BEACON_HASHES_MAX: u64 = 1 << 26;
 
 /// What the record of a verified setup says.
 ///
@@ -73,7 +75,10 @@ pub enum SetupError {
         defect: &'static str,
     },
     /// The powers of tau are for another curve than the constraints.
-    #[error("the .ptau file is for {powers}, and the constraints are for {constraints}")]
+    #[error(
+        "the .ptau file is for {powers}, and the constraints are for {constraints}: use a .ptau \
+         file for {constraints}"
+    )]
     Curve {
         /// The curve of the powers of tau.
         powers: Curve,
@@ -93,14 +98,14 @@ pub enum SetupError {
     },
     /// The powers of tau have no Lagrange polynomials.
     #[error(
-        "the .ptau file is not prepared for the second phase: run `snarkjs powersoftau prepare \
+        "the .ptau file is not prepared for the second phase: run `zkpnet powersoftau prepare \
          phase2`"
     )]
     NotPrepared,
     /// Tau is 1.
     #[error(
         "nobody has contributed to the .ptau file, so anyone can forge proofs: make a new key from \
-         a file with a contribution (`snarkjs powersoftau contribute`)"
+         a file with a contribution (`zkpnet powersoftau contribute`)"
     )]
     NoPowers,
     /// The points are not powers of one tau.
@@ -144,19 +149,19 @@ pub enum SetupError {
     /// All contributions to the first phase are beacons.
     #[error(
         "the only contributions to the .ptau file are beacons, so anyone could forge proofs: make \
-         a new key from a file with a contribution (`snarkjs powersoftau contribute`)"
+         a new key from a file with a contribution (`zkpnet powersoftau contribute`)"
     )]
     OnlyBeacons,
     /// Tau, alpha or beta is a small number, a root of unity, or a product of public factors.
     #[error(
         "a secret of the .ptau file follows from public data, so anyone could forge proofs: make a \
-         new key from a file with a contribution (`snarkjs powersoftau contribute`)"
+         new key from a file with a contribution (`zkpnet powersoftau contribute`)"
     )]
     PublicPowers,
     /// The last contribution to the first phase has other secrets than the file.
     #[error(
         "the contributions that the .ptau file records do not lead to its powers, so its secrets \
-         may be public: check it with `snarkjs powersoftau verify`"
+         may be public: check it with `zkpnet powersoftau verify`"
     )]
     ForeignRecord,
     /// Only the constraints show what a key should be.
@@ -191,20 +196,23 @@ pub(super) struct Claimed<E: Engine> {
 pub(super) fn claimed<E: Engine>(
     file: &mut KeyFile<'_>,
     ptau: &mut PowersFile<'_>,
+    test_keys: TestKeys,
 ) -> Result<Claimed<E>, SetupError> {
     if ptau.curve() != E::CURVE {
         return Err(SetupError::Curve { powers: ptau.curve(), constraints: E::CURVE });
     }
     // The record comes later, so that a changed contribution is named.
-    let fixed = fixed_points::<E>(file, TestKeys::Refuse)?;
+    let fixed = fixed_points::<E>(file, test_keys)?;
     check_generators(&fixed)?;
     let record = file.setup_record().map_err(SetupError::key_file)?;
     let (delta1, contributions) = check_contributions::<E>(&record)?;
     if delta1 != fixed.delta1 {
         return Err(SetupError::Delta);
     }
-    check_record(&fixed, file)?;
-    let powers = Powers::<E>::read(ptau, file.header().domain as usize)?;
+    if test_keys == TestKeys::Refuse {
+        check_record(&fixed, file)?;
+    }
+    let powers = Powers::<E>::read(ptau, file.header().domain as usize, test_keys)?;
     let others = [
         ("alpha", fixed.alpha1 != powers.alpha1),
         ("beta", fixed.beta1 != powers.beta1),
@@ -226,10 +234,7 @@ fn check_contributions<E: Engine>(
     for (place, record) in record.contributions.iter().enumerate() {
         let key = PublicKey::<E>::verified(record, delta, &history, &mut hashes_left)
             .map_err(|defect| SetupError::Contribution { number: place + 1, defect })?;
-        let mut bytes = to_be(&key.delta1);
-        bytes.extend(key.in_challenge());
-        bytes.extend(to_be(&key.product2));
-        bytes.extend(record.challenge);
+        let bytes = key.hashed(&record.challenge);
         history.update(&bytes);
         contributions.push(Contribution {
             name: record.name.clone(),
@@ -241,12 +246,17 @@ fn check_contributions<E: Engine>(
     Ok((delta, contributions))
 }
 
+/// The challenge for a contributor's two points of G1, after the contributions in `history`.
+pub(super) fn challenge_of<A: Point>(history: &Blake2b512, ratio: [A; 2]) -> [u8; 64] {
+    history.clone().chain_update(all_to_be(&ratio)).finalize().into()
+}
+
 /// The points of a [`ContributionRecord`]. None is at infinity.
-struct PublicKey<E: Engine> {
-    delta1: E::G1Affine,
-    base1: E::G1Affine,
-    product1: E::G1Affine,
-    product2: E::G2Affine,
+pub(super) struct PublicKey<E: Engine> {
+    pub(super) delta1: E::G1Affine,
+    pub(super) base1: E::G1Affine,
+    pub(super) product1: E::G1Affine,
+    pub(super) product2: E::G2Affine,
 }
 
 impl<E: Engine> PublicKey<E> {
@@ -265,7 +275,7 @@ impl<E: Engine> PublicKey<E> {
         Ok(key)
     }
 
-    fn read(record: &ContributionRecord) -> Option<Self> {
+    pub(super) fn read(record: &ContributionRecord) -> Option<Self> {
         Some(Self {
             delta1: in_group(&record.delta1)?,
             base1: in_group(&record.base1)?,
@@ -274,9 +284,10 @@ impl<E: Engine> PublicKey<E> {
         })
     }
 
-    /// The bytes that the challenge covers, besides the history.
-    fn in_challenge(&self) -> Vec<u8> {
-        [to_be(&self.base1), to_be(&self.product1)].concat()
+    /// What the hash of the contribution covers, and what the history takes of it.
+    pub(super) fn hashed(&self, challenge: &[u8; 64]) -> Vec<u8> {
+        let in_g1 = [self.delta1, self.base1, self.product1];
+        [all_to_be(&in_g1), to_be(&self.product2), challenge.to_vec()].concat()
     }
 
     /// Checks that the contributor knew a secret, and multiplied delta by it.
@@ -286,9 +297,7 @@ impl<E: Engine> PublicKey<E> {
         history: &Blake2b512,
         challenge: &[u8; 64],
     ) -> Result<(), &'static str> {
-        let expected: [u8; 64] =
-            history.clone().chain_update(self.in_challenge()).finalize().into();
-        if expected != *challenge {
+        if challenge_of(history, [self.base1, self.product1]) != *challenge {
             return Err("does not follow from the record before it: something was changed or \
                         removed");
         }
@@ -309,10 +318,9 @@ impl<E: Engine> PublicKey<E> {
         let hashes = 1u64.checked_shl(beacon.iterations_log.into());
         let left = hashes.and_then(|hashes| hashes_left.checked_sub(hashes));
         *hashes_left = left.ok_or("has a beacon that takes more than 2^26 hashes to check")?;
-        let mut hash: [u8; 32] = Sha256::digest(&beacon.value).into();
-        (1..hashes.unwrap_or_default()).for_each(|_| hash = Sha256::digest(hash).into());
-        let mut derived = Derived::of(&hash);
-        let secret = E::ScalarField::derive(&mut || derived.word());
+        let unwatched = Watch { progress: &KeygenProgress::default(), stop: &Stop::new() };
+        let mut derived = Derived::of_beacon(beacon, unwatched).map_err(|_| "was not checked")?;
+        let secret: E::ScalarField = derived.scalar();
         let base1: E::G1Affine = derived.point();
         if self.base1 == base1 && self.product1 == (base1 * secret).into_affine() {
             Ok(())

@@ -14,7 +14,7 @@ use super::{Setup, SetupError, verify_setup};
 
 const CONTRIBUTIONS: u32 = 10;
 
-fn file(curve: Curve, name: &str) -> Vec<u8> {
+pub(super) fn file(curve: Curve, name: &str) -> Vec<u8> {
     let folder = match curve {
         Curve::Bls12_381 => "bls12381",
         Curve::Bn254 => "bn128",
@@ -23,11 +23,11 @@ fn file(curve: Curve, name: &str) -> Vec<u8> {
     fs::read(fixtures.join(folder).join(name)).unwrap()
 }
 
-fn r1cs(curve: Curve) -> R1cs {
+pub(super) fn r1cs(curve: Curve) -> R1cs {
     R1cs::read(Cursor::new(file(curve, "circuit.r1cs"))).unwrap()
 }
 
-fn verify(r1cs: &R1cs, powers: &[u8], key: &[u8]) -> Result<Setup, SetupError> {
+pub(super) fn verify(r1cs: &R1cs, powers: &[u8], key: &[u8]) -> Result<Setup, SetupError> {
     let powers = Ptau::open(Cursor::new(powers)).map_err(SetupError::PowersFile)?;
     verify_setup(r1cs, powers, Zkey::open(Cursor::new(key)).map_err(SetupError::key_file)?)
 }
@@ -233,7 +233,7 @@ fn other_powers_of_tau_are_refused() {
     }
     let foreign = file(Curve::Bn254, "powers.ptau");
     let foreign = refused_powers(Curve::Bls12_381, |powers| *powers = foreign);
-    assert_eq!(foreign, "the .ptau file is for bn254, and the constraints are for bls12-381");
+    assert!(foreign.contains("is for bn254, and the constraints are for bls12-381: use a .ptau"));
 }
 
 #[test]
@@ -288,7 +288,7 @@ fn powers_of_tau_that_are_too_few_or_not_prepared_are_refused() {
             powers.truncate(start - 12);
             powers[8] -= 4;
         });
-        assert!(unprepared.contains("run `snarkjs powersoftau prepare phase2`"), "{unprepared}");
+        assert!(unprepared.contains("run `zkpnet powersoftau prepare phase2`"), "{unprepared}");
     }
 }
 

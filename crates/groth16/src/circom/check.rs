@@ -2,22 +2,19 @@
 //!
 //! The files are read piece by piece. The memory is one byte for each wire, and a few pieces.
 //! Matrices and lists are compared by sums with random factors. Different ones have the same sum
-//! with a probability of about 2^-128 at most.
+//! with a probability of 2^-126 at most.
 //!
 //! Whether the points belong to the circuit can only be checked with the powers of tau from which
 //! the key was made (`ceremony`). If they do not, proofs are false, and are withheld.
 
-use std::iter::repeat_with;
-
 use ark_ec::{AffineRepr, CurveGroup};
 use ark_ff::AdditiveGroup;
-use rand_chacha::ChaCha20Rng;
-use rand_core::{OsRng, RngCore, SeedableRng};
+use rand_core::OsRng;
 use zkpnet_circom::{AnyFile, Part, R1csHeader, Zkey, ZkeyHeader};
 
 use super::engine::{Bridge, Engine, FixedPoints, same_ratio};
 use super::fixed::check_ratios;
-use super::lists::{Watch, read_list, sum};
+use super::lists::{ShortFactors, Watch, read_list, sum};
 use super::points::Element;
 use super::secret::has_no_powers;
 use super::terms::{Entry, Source, Weights};
@@ -40,7 +37,7 @@ pub(super) fn check_curve(key: &ZkeyHeader, r1cs: &R1csHeader) -> Result<(), Loa
 /// Checks that the sizes of a key are those of the constraints.
 pub(super) fn compare_sizes(key: &ZkeyHeader, r1cs: &R1csHeader) -> Result<(), LoadError> {
     // A single row fits a domain of one element, and snarkjs gives it two.
-    let (domain, usual) = (key.domain as usize, r1cs.rows().next_power_of_two().max(2));
+    let (domain, usual) = (key.domain as usize, r1cs.domain());
     let fits = (r1cs.rows()..=usual).contains(&domain);
     let counts = [
         ("wires", key.wires as usize, r1cs.wires as usize),
@@ -123,11 +120,10 @@ pub(super) fn check_lists<E: Engine>(
     let constraints =
         check_matrices::<E::ScalarField>(source.as_deref_mut(), file, &mut marks, watch)?;
     watch.progress.enter(KeygenPhase::Points);
-    let mut seed = [0; 32];
-    OsRng.fill_bytes(&mut seed);
+    let factors = Some(ShortFactors::random());
     check_list::<E::First>(file, Part::A, (&mut marks, HAS_A), None, watch)?;
-    let b1 = check_list::<E::First>(file, Part::B1, (&mut marks, HAS_B1), Some(seed), watch)?;
-    let b2 = check_list::<E::Second>(file, Part::B2, (&mut marks, HAS_B2), Some(seed), watch)?;
+    let b1 = check_list::<E::First>(file, Part::B1, (&mut marks, HAS_B1), factors, watch)?;
+    let b2 = check_list::<E::Second>(file, Part::B2, (&mut marks, HAS_B2), factors, watch)?;
     check_list::<E::First>(file, Part::L, (&mut marks[fixed.ic.len()..], HAS_L), None, watch)?;
     let mut has_gap = false;
     read_list::<E::First>(file, Part::H, PointChecks::Full, |_, points| {
@@ -174,22 +170,22 @@ fn check_matrices<F: Element>(
     Ok(source.header().constraints as usize)
 }
 
-/// Checks each point of a list, and marks the wires of the finite ones. With a seed, returns the
-/// sum of the points times the factors of 128 bits that follow from it.
+/// Checks each point of a list, and marks the wires of the finite ones. Returns the sum of the
+/// points times the factors, if there are any.
 fn check_list<C: Bridge>(
     file: &mut KeyFile<'_>,
     part: Part,
     (marks, mark): (&mut [u8], u8),
-    seed: Option<[u8; 32]>,
+    factors: Option<ShortFactors>,
     watch: Watch<'_>,
 ) -> Result<C::Point, LoadError> {
     let mut total = <C::Point as AffineRepr>::Group::ZERO;
-    let mut rng = seed.map(ChaCha20Rng::from_seed);
+    let mut factors = factors.map(ShortFactors::iter);
     read_list::<C>(file, part, PointChecks::Full, |first, points| {
         let finite = marks[first..].iter_mut().zip(points).filter(|(_, point)| !point.is_zero());
         finite.for_each(|(marks, _)| *marks |= mark);
-        if let Some(rng) = &mut rng {
-            total += sum::<C>(points, repeat_with(|| [rng.next_u64(), rng.next_u64(), 0, 0]));
+        if let Some(factors) = &mut factors {
+            total += sum::<C>(points, factors);
         }
         watch.advance(points.len())
     })?;

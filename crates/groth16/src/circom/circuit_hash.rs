@@ -1,17 +1,19 @@
 //! The hash with which the record of a setup begins. snarkjs makes it of all points that the key
 //! has before the first contribution.
 
-use ark_ec::{AffineRepr, CurveGroup};
+use ark_ec::AffineRepr;
 use ark_ff::{BigInteger, Field, PrimeField};
 use blake2::{Blake2b512, Digest};
-use zkpnet_circom::{Part, Powers as List, ZkeyHeader};
+use zkpnet_circom::{Part, PowersList as List};
 
+use super::batched::Batched;
 use super::check::KeyFile;
 use super::engine::{Bridge, Engine};
 use super::lists::{Watch, read_list};
-use super::points::{Element, Point, to_be};
+use super::points::{Element, Point, all_to_be};
 use super::powers::{Powers, PowersFile, point, points};
 use super::{LoadError, PointChecks, SetupError};
+use crate::msm::Instructions;
 
 /// Points that are converted at once.
 const PIECE: usize = 1 << 14;
@@ -22,7 +24,7 @@ pub(super) struct CircuitHash(Blake2b512);
 impl CircuitHash {
     /// Hashes what comes before list L. `ic` has the points of the public signals.
     pub(super) fn begin<E: Engine>(
-        key: &ZkeyHeader,
+        [wires, domain]: [usize; 2],
         ic: &[E::G1Affine],
         ptau: &mut PowersFile<'_>,
         powers: &Powers<E>,
@@ -37,14 +39,14 @@ impl CircuitHash {
         hash.add(&[one2]);
         hash.count(ic.len());
         hash.add(ic);
-        hash_quotient::<E>(&mut hash, key.domain as usize, ptau, watch)?;
-        hash.count(key.wires as usize - ic.len());
+        hash_quotient::<E>(&mut hash, domain, ptau, watch)?;
+        hash.count(wires - ic.len());
         Ok(hash)
     }
 
     /// Hashes points. After [`Self::begin`], these are list L before its division by delta.
     pub(super) fn add<A: Point>(&mut self, points: &[A]) {
-        points.iter().for_each(|point| self.0.update(to_be(point)));
+        points.chunks(1 << 10).for_each(|points| self.0.update(all_to_be(points)));
     }
 
     /// Hashes what comes after list L.
@@ -56,10 +58,16 @@ impl CircuitHash {
         self.list::<E::First>(file, Part::A, watch)?;
         self.list::<E::First>(file, Part::B1, watch)?;
         self.list::<E::Second>(file, Part::B2, watch)?;
-        Ok(self.0.finalize().into())
+        Ok(self.end())
     }
 
-    fn count(&mut self, count: usize) {
+    /// The hash, after the last list.
+    pub(super) fn end(self) -> [u8; 64] {
+        self.0.finalize().into()
+    }
+
+    /// Hashes the length of the list that follows.
+    pub(super) fn count(&mut self, count: usize) {
         self.0.update((count as u32).to_be_bytes());
     }
 
@@ -93,13 +101,13 @@ fn hash_quotient<E: Engine>(
         watch.check()?;
         let end = (first + PIECE).min(n - 1);
         let mut read = |at| points::<E::First>(ptau, List::Tau1, at, PointChecks::AlreadyDone);
-        let (low, high) = (read(first..end)?, read(n + first..n + end)?);
-        let differences = low.iter().zip(&high).map(|(low, high)| *high - *low);
-        hash.add(&E::G1::normalize_batch(&differences.collect::<Vec<_>>()));
+        let (mut low, mut high) = (read(first..end)?, read(n + first..n + end)?);
+        Batched::<E::First>::new(Instructions::Best, watch).butterflies(&mut high, &mut low);
+        hash.add(&low);
     }
     if n - 1 > PIECE {
         let next = ptau.after_powers(2 * n as u64 - 1).map_err(SetupError::PowersFile)?;
-        hash.add(&[difference(&next, &point::<E>(ptau, List::Tau1, n - 1)?)]);
+        hash.add(&[difference(&next, &point::<E::First>(ptau, List::Tau1, n - 1)?)]);
     }
     Ok(())
 }
@@ -191,7 +199,8 @@ impl<F: PrimeField> Unreduced<F> {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::circom::points::write_zkey;
+    use crate::circom::points::{to_be, write_zkey};
+    use ark_ec::CurveGroup;
     use ark_ff::UniformRand;
 
     /// What snarkjs 0.7.6 computes for a point and the bytes after the powers of tau in a file with

@@ -61,6 +61,22 @@ fn times_radix<F: Element>(value: &[u8; 32]) -> Result<F, LoadError> {
     F::from_montgomery(value).ok_or_else(|| malformed("has a coefficient above the modulus"))
 }
 
+/// Appends entries as a key lists them.
+pub(super) struct Encoder<F> {
+    radix: F,
+}
+
+impl<F: Element> Encoder<F> {
+    pub(super) fn new() -> Self {
+        Self { radix: F::from(2u64).pow([256]) }
+    }
+
+    pub(super) fn push(&self, Entry { matrix, row, wire, value }: Entry<F>, out: &mut Vec<u8>) {
+        out.extend([matrix, row, wire].map(|number| (number as u32).to_le_bytes()).as_flattened());
+        (value * self.radix).write_montgomery(out);
+    }
+}
+
 /// 1/R.
 fn inverse_radix<F: Element>() -> Result<F, LoadError> {
     F::from(2u64).pow([256]).inverse().ok_or_else(|| malformed("is for an unknown field"))

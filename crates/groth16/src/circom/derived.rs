@@ -2,13 +2,49 @@
 
 use rand_chacha::ChaCha20Rng;
 use rand_core::{RngCore, SeedableRng};
+use sha2::{Digest, Sha256};
+use zkpnet_circom::Beacon;
 
+use super::LoadError;
+use super::lists::Watch;
 use super::points::{Element, Point};
+
+/// Hashes of a beacon that count as one point of progress.
+const HASHES_PER_POINT: u64 = 1 << 6;
 
 /// A stream of such values.
 pub(super) struct Derived(ChaCha20Rng);
 
+impl Drop for Derived {
+    /// A contributor's secrets follow from the state.
+    fn drop(&mut self) {
+        self.0 = ChaCha20Rng::from_seed([0; 32]);
+        std::hint::black_box(&mut self.0);
+    }
+}
+
 impl Derived {
+    /// What [`Self::of_beacon`] counts as progress.
+    pub(super) fn points_of(beacon: &Beacon) -> usize {
+        ((1 << beacon.iterations_log.min(63)) / HASHES_PER_POINT) as usize
+    }
+
+    /// Hashes the beacon's value, at most 2^63 times.
+    pub(super) fn of_beacon(beacon: &Beacon, watch: Watch<'_>) -> Result<Self, LoadError> {
+        let mut hash: [u8; 32] = Sha256::digest(&beacon.value).into();
+        for number in 2..=1u64 << beacon.iterations_log.min(63) {
+            hash = Sha256::digest(hash).into();
+            if number % HASHES_PER_POINT == 0 {
+                watch.advance(1)?;
+            }
+        }
+        Ok(Self::of(&hash))
+    }
+
+    pub(super) fn scalar<F: Element>(&mut self) -> F {
+        F::derive(&mut || self.word())
+    }
+
     /// Takes the first 32 bytes.
     pub(super) fn of<const N: usize>(hash: &[u8; N]) -> Self {
         let mut seed = [0; 32];
@@ -18,13 +54,13 @@ impl Derived {
         Self(ChaCha20Rng::from_seed(seed))
     }
 
-    pub(super) fn word(&mut self) -> u64 {
+    fn word(&mut self) -> u64 {
         u64::from(self.0.next_u32()) << 32 | u64::from(self.0.next_u32())
     }
 
     pub(super) fn point<A: Point>(&mut self) -> A {
         loop {
-            let x = A::BaseField::derive(&mut || self.word());
+            let x = self.scalar();
             let greater = self.0.next_u32() & 1 == 1;
             if let Some(point) = A::with_x(x, greater) {
                 return point.times_cofactor();

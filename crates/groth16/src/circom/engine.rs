@@ -11,7 +11,7 @@ use crate::arith::bn254::Prime254;
 use crate::arith::curve::Affine;
 use crate::domain::{self, Scalar, exponent};
 use crate::groups::Groups;
-use crate::msm::{Bases, Instructions, Integer, MsmCurve};
+use crate::msm::{Instructions, Integer, MsmCurve};
 use crate::wiped::Wiped;
 
 /// A curve on which this crate proves.
@@ -173,9 +173,9 @@ pub(super) trait Bridge: MsmCurve {
         Self::point(&Self::from_ark(point))
     }
 
-    /// Prepares points for sums of their multiples.
-    fn bases(points: &[Self::Point], instructions: Instructions) -> Bases<Self> {
-        Bases::from_coordinates(points.len(), &|i| Self::from_ark(&points[i]), instructions)
+    /// The reverse of [`Self::from_ark`].
+    fn ark(point: &Affine<Self::Field>) -> Self::Point {
+        Self::to_ark(&Self::point(point))
     }
 }
 

@@ -13,9 +13,11 @@ use rayon::prelude::*;
 use thiserror::Error;
 use zkpnet_circom::{Curve, Part, R1cs, ZkeyHeader, ZkeyWriter};
 
+use super::coefficients::Encoder;
 use super::constraints::Constraints;
 use super::engine::{Engine, Multiples, psi};
 use super::points::{Element, Point, write_zkey};
+use super::terms::Entry;
 use crate::fixed_base::BATCH;
 use crate::progress::{KeygenPhase, KeygenProgress};
 use crate::prover::Stop;
@@ -266,15 +268,12 @@ fn write_coefficients<F: Element>(
     let count = count + (0..rows).map(|row| constraints.entries(1, row).len()).sum::<usize>();
     let count = u32::try_from(count).map_err(|_| io::Error::other("too many coefficients"))?;
     file.write_all(&count.to_le_bytes())?;
-    let radix = F::from(2u64).pow([256]);
-    let mut bytes = Vec::new();
+    let (encoder, mut bytes) = (Encoder::new(), Vec::new());
     for row in 0..rows {
         bytes.clear();
         for matrix in [0, 1] {
             for (wire, value) in constraints.entries(matrix, row) {
-                let place = [matrix as u32, row as u32, wire];
-                place.iter().for_each(|number| bytes.extend(number.to_le_bytes()));
-                (value * radix).write_montgomery(&mut bytes);
+                encoder.push(Entry { matrix, row, wire: wire as usize, value }, &mut bytes);
             }
         }
         file.write_all(&bytes)?;

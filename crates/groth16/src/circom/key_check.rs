@@ -83,14 +83,18 @@ impl<'a> KeyCheck<'a> {
     #[inline(never)]
     fn compare(&mut self, ptau: &mut PowersFile<'_>) -> Result<(), SetupError> {
         match self.file.header().curve {
-            Curve::Bls12_381 => self.claimed::<Bls12_381>(ptau).map(drop),
-            Curve::Bn254 => self.claimed::<Bn254>(ptau).map(drop),
+            Curve::Bls12_381 => self.claimed::<Bls12_381>(ptau, TestKeys::Refuse).map(drop),
+            Curve::Bn254 => self.claimed::<Bn254>(ptau, TestKeys::Refuse).map(drop),
         }
     }
 
-    fn claimed<E: Engine>(&mut self, ptau: &mut PowersFile<'_>) -> Result<Claimed<E>, SetupError> {
+    fn claimed<E: Engine>(
+        &mut self,
+        ptau: &mut PowersFile<'_>,
+        test_keys: TestKeys,
+    ) -> Result<Claimed<E>, SetupError> {
         self.source.as_ref().ok_or(SetupError::NoConstraints)?;
-        let claimed = claimed::<E>(&mut self.file, ptau)?;
+        let claimed = claimed::<E>(&mut self.file, ptau, test_keys)?;
         let (of_lists, key) = (points_to_check(&mut self.file)?, self.file.header());
         let of_key = of_lists + expected::points_to_check(key);
         self.watch.progress.expect(of_key + Powers::<E>::points_to_check(key.domain as usize));
@@ -135,20 +139,41 @@ impl<'a> KeyCheck<'a> {
     /// # Errors
     /// As [`verify_setup`], and if there are no constraints.
     pub fn setup(&mut self, ptau: &mut Ptau<impl Read + Seek>) -> Result<Setup, SetupError> {
-        self.verify(&mut ptau.as_any_file())
+        self.setup_with(ptau, TestKeys::Refuse)
+    }
+
+    /// As [`Self::setup`], except for what `test_keys` admits. A key before its first contribution
+    /// is a test key.
+    ///
+    /// # Errors
+    /// As [`Self::setup`].
+    pub fn setup_with(
+        &mut self,
+        ptau: &mut Ptau<impl Read + Seek>,
+        test_keys: TestKeys,
+    ) -> Result<Setup, SetupError> {
+        self.verify(&mut ptau.as_any_file(), test_keys)
     }
 
     /// See [`Self::compare`].
     #[inline(never)]
-    fn verify(&mut self, ptau: &mut PowersFile<'_>) -> Result<Setup, SetupError> {
+    fn verify(
+        &mut self,
+        ptau: &mut PowersFile<'_>,
+        test_keys: TestKeys,
+    ) -> Result<Setup, SetupError> {
         match self.file.header().curve {
-            Curve::Bls12_381 => self.verify_on::<Bls12_381>(ptau),
-            Curve::Bn254 => self.verify_on::<Bn254>(ptau),
+            Curve::Bls12_381 => self.verify_on::<Bls12_381>(ptau, test_keys),
+            Curve::Bn254 => self.verify_on::<Bn254>(ptau, test_keys),
         }
     }
 
-    fn verify_on<E: Engine>(&mut self, ptau: &mut PowersFile<'_>) -> Result<Setup, SetupError> {
-        let Claimed { fixed, powers, setup } = self.claimed::<E>(ptau)?;
+    fn verify_on<E: Engine>(
+        &mut self,
+        ptau: &mut PowersFile<'_>,
+        test_keys: TestKeys,
+    ) -> Result<Setup, SetupError> {
+        let Claimed { fixed, powers, setup } = self.claimed::<E>(ptau, test_keys)?;
         self.lists(&fixed)?;
         self.watch.progress.enter(KeygenPhase::Points);
         let source = self.source.as_mut().ok_or(SetupError::NoConstraints)?;
@@ -156,7 +181,9 @@ impl<'a> KeyCheck<'a> {
         // No key of snarkjs has a domain of one element.
         let tau =
             powers.tau1.filter(|_| hash == setup.circuit_hash).ok_or(SetupError::CircuitHash)?;
-        check_powers_record::<E>([tau, powers.alpha1, powers.beta1], ptau)?;
+        if test_keys == TestKeys::Refuse {
+            check_powers_record::<E>([tau, powers.alpha1, powers.beta1], ptau)?;
+        }
         self.watch.progress.enter(KeygenPhase::Finished);
         Ok(setup)
     }
@@ -175,7 +202,7 @@ fn points_to_check(file: &mut KeyFile<'_>) -> Result<usize, LoadError> {
 /// `ptau` must be the prepared file with which the key was made. This function checks that it has
 /// powers of one tau, and that no secret of either phase follows from public data. It does not
 /// check who contributed to `ptau`. For that, compare the file's own hash with the published one,
-/// or run `snarkjs powersoftau verify`.
+/// or use [`Step::verify_powers`](super::steps::Step::verify_powers).
 ///
 /// # Errors
 /// Fails if a check fails, or if a file is damaged. The work is bounded by the sizes of the files.

@@ -1,23 +1,28 @@
 //! Reads lists of points piece by piece, and sums their multiples.
 
 use std::io::{Read, Seek};
-use std::iter::successors;
+use std::iter::{repeat_with, successors};
 
-use ark_ec::AffineRepr;
+use ark_ec::{AffineRepr, CurveConfig};
 use ark_ff::Field;
+use rand_chacha::ChaCha20Rng;
+use rand_core::{OsRng, RngCore, SeedableRng};
 use rayon::prelude::*;
 use zkpnet_circom::{FormatError, Part, Section, Zkey};
 
 use super::engine::Bridge;
-use super::points::{OUTSIDE_SUBGROUP, Point, are_in_subgroup, from_zkey};
+use super::points::{OUTSIDE_SUBGROUP, Point, from_zkey};
 use super::{LoadError, PointChecks};
 use crate::arith::curve::Affine;
-use crate::msm::{Collector, Instructions, Integer};
+use crate::msm::{Collector, Instructions, Integer, random_sums};
 use crate::progress::KeygenProgress;
 use crate::prover::Stop;
 
 /// Points that one task checks.
 const TASK_LEN: usize = 1 << 13;
+
+/// For fewer points, checking the subgroup of each one is faster than checking sums.
+const CHECKED_TOGETHER_MIN: usize = 256;
 
 /// Points whose bytes stay in the second-level cache between reading and decoding.
 const CACHED_LEN: usize = 1 << 10;
@@ -52,37 +57,68 @@ pub(super) enum PointError {
     Point { place: usize, defect: &'static str },
 }
 
+/// Where the points of a list must be.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Required {
+    Anywhere,
+    /// This finds damage, and is cheap.
+    OnCurve,
+    InSubgroup,
+}
+
+impl From<PointChecks> for Required {
+    fn from(checks: PointChecks) -> Self {
+        if checks == PointChecks::Full { Self::InSubgroup } else { Self::Anywhere }
+    }
+}
+
 /// Reads the next `count` points of a section. The place in an error counts from the first of them.
 pub(super) fn read_piece<C: Bridge>(
     section: &mut Section<'_, impl Read>,
     count: usize,
-    checks: PointChecks,
+    required: Required,
 ) -> Result<Vec<C::Point>, PointError> {
-    let (full, size) = (checks == PointChecks::Full, <C::Point as Point>::BYTES);
-    let is_in_subgroup: fn(&C::Point) -> bool = |point| C::is_in_subgroup(&C::own(point));
-    let mut bytes = vec![0; count * size];
+    let mut bytes = vec![0; count * <C::Point as Point>::BYTES];
     section.fill(&mut bytes).map_err(PointError::File)?;
-    let mut points = vec![<C::Point as AffineRepr>::zero(); count];
+    decode::<C>(&bytes, required)
+}
+
+/// The points of these bytes. The place in an error is that of the first bad point.
+pub(super) fn decode<C: Bridge>(
+    bytes: &[u8],
+    required: Required,
+) -> Result<Vec<C::Point>, PointError> {
+    let size = <C::Point as Point>::BYTES;
+    let mut points = vec![<C::Point as AffineRepr>::zero(); bytes.len() / size];
     let tasks = points.par_chunks_mut(TASK_LEN).zip(bytes.par_chunks(TASK_LEN * size));
-    let defect = tasks.enumerate().find_map_first(|(task, (points, bytes))| {
-        let mut found = None;
+    let mut found = tasks.enumerate().find_map_first(|(task, (points, bytes))| {
         for (place, bytes) in bytes.chunks(size).enumerate() {
-            match from_zkey(bytes, full) {
+            match from_zkey(bytes, required != Required::Anywhere) {
                 Ok(point) => points[place] = point,
-                Err(defect) => {
-                    found = Some((place, defect));
-                    break;
-                }
+                Err(defect) => return Some((task * TASK_LEN + place, defect)),
             }
         }
-        let valid = &points[..found.map_or(points.len(), |(place, _)| place)];
-        if full && !are_in_subgroup(valid, is_in_subgroup) {
-            let place = valid.iter().position(|point| !is_in_subgroup(point));
-            found = place.map(|place| (place, OUTSIDE_SUBGROUP)).or(found);
-        }
-        found.map(|(place, defect)| PointError::Point { place: task * TASK_LEN + place, defect })
+        None
     });
-    defect.map_or(Ok(points), Err)
+    let valid = &points[..found.map_or(points.len(), |(place, _)| place)];
+    if required == Required::InSubgroup && !are_in_subgroup::<C>(valid) {
+        let place = valid.par_iter().position_first(|point| !C::is_in_subgroup(&C::own(point)));
+        found = place.map(|place| (place, OUTSIDE_SUBGROUP)).or(found);
+    }
+    found.map_or(Ok(points), |(place, defect)| Err(PointError::Point { place, defect }))
+}
+
+/// Whether all these points of the curve are in the subgroup of prime order.
+pub(super) fn are_in_subgroup<C: Bridge>(points: &[C::Point]) -> bool {
+    if <C::Point as AffineRepr>::Config::cofactor_is_one() {
+        return true;
+    }
+    let point = |place: usize| C::from_ark(&points[place]);
+    let few = match points.len() {
+        len @ ..CHECKED_TOGETHER_MIN => (0..len).map(point).collect(),
+        len => random_sums::<C>(len, &point, <C::Point as AffineRepr>::Config::COFACTOR),
+    };
+    few.par_iter().all(|point| point.is_infinity() || C::is_in_subgroup(&C::point(point)))
 }
 
 /// Reads a list of a key. `take` gets each piece, and the place of its first point.
@@ -97,18 +133,27 @@ pub(super) fn read_list<C: Bridge>(
 
 /// As [`read_list`], for any section of a key.
 pub(super) fn read_section<C: Bridge>(
-    mut section: Section<'_, impl Read>,
+    section: Section<'_, impl Read>,
     checks: PointChecks,
     mut take: impl FnMut(usize, &[C::Point]) -> Result<(), LoadError>,
 ) -> Result<(), LoadError> {
+    change_section::<C, _>(section, checks, |first, points| take(first, points))
+}
+
+/// As [`read_section`], for work that changes the points, or fails in its own ways.
+pub(super) fn change_section<C: Bridge, X: From<LoadError>>(
+    mut section: Section<'_, impl Read>,
+    checks: PointChecks,
+    mut take: impl FnMut(usize, &mut [C::Point]) -> Result<(), X>,
+) -> Result<(), X> {
     let (count, piece) = (section.left() as usize / <C::Point as Point>::BYTES, piece_len());
     for first in (0..count).step_by(piece) {
-        let points = read_piece::<C>(&mut section, piece.min(count - first), checks);
-        let points = points.map_err(|error| match error {
+        let points = read_piece::<C>(&mut section, piece.min(count - first), checks.into());
+        let mut points = points.map_err(|error| match error {
             PointError::File(error) => error.into(),
             PointError::Point { place, defect } => refusal(section.number(), first + place, defect),
         })?;
-        take(first, &points)?;
+        take(first, &mut points)?;
     }
     Ok(())
 }
@@ -179,16 +224,37 @@ pub(super) fn sum<C: Bridge>(
     points: &[C::Point],
     scalars: impl Iterator<Item = Integer>,
 ) -> C::Point {
-    let finite = points.iter().zip(scalars).filter(|(point, _)| !point.is_zero());
-    let (points, scalars): (Vec<C::Point>, Vec<Integer>) =
-        finite.map(|(point, scalar)| (*point, scalar)).unzip();
-    if points.is_empty() {
+    let (mut bases, mut used) = (Collector::<C>::new(points.len(), Instructions::Best), Vec::new());
+    for (point, scalar) in points.iter().zip(scalars).filter(|(point, _)| !point.is_zero()) {
+        bases.push(&C::from_ark(point));
+        used.push(scalar);
+    }
+    if used.is_empty() {
         return AffineRepr::zero();
     }
-    C::to_ark(&C::bases(&points, Instructions::Best).of_now().multiply(&scalars))
+    let is_short = used.iter().all(|[_, second, high @ ..]| *high == [0; 2] && second >> 62 == 0);
+    let bases = if is_short { bases.finish_for_short_scalars() } else { bases.finish() };
+    C::to_ark(&bases.of_now().multiply(&used))
 }
 
 /// `first · ratio^i` for all i from 0 on.
 pub(super) fn geometric<F: Field>(first: F, ratio: F) -> impl Iterator<Item = F> {
     successors(Some(first), move |value| Some(*value * ratio))
+}
+
+/// Random factors of 126 bits, which a seed repeats. An MSM needs half the additions for them.
+#[derive(Clone, Copy)]
+pub(super) struct ShortFactors([u8; 32]);
+
+impl ShortFactors {
+    pub(super) fn random() -> Self {
+        let mut seed = [0; 32];
+        OsRng.fill_bytes(&mut seed);
+        Self(seed)
+    }
+
+    pub(super) fn iter(self) -> impl Iterator<Item = Integer> {
+        let mut rng = ChaCha20Rng::from_seed(self.0);
+        repeat_with(move || [rng.next_u64(), rng.next_u64() >> 2, 0, 0])
+    }
 }

@@ -4,7 +4,7 @@
 //! the constraints (`.r1cs`), and turns witnesses (`.wtns`) into proofs. [`generate`] makes a key
 //! for development. [`verify_setup`] checks the ceremony in which a key was made. [`KeyCheck`]
 //! makes all checks with little memory, and without a prover. [`prepare`] adds points to a key that
-//! make its proofs cheaper.
+//! make its proofs cheaper. [`steps`] runs a ceremony.
 //!
 //! # Inside the module
 //!
@@ -15,6 +15,7 @@
 //! The H points of a `.zkey` belong to the Lagrange polynomials on the odd 2n-th roots of unity. So
 //! the prover needs only the values of a·b − c there, and no coefficients of the quotient.
 
+mod batched;
 mod bls12_381;
 mod bn254;
 mod ceremony;
@@ -27,6 +28,7 @@ mod circuit_hash;
 mod coefficients;
 #[cfg(test)]
 mod coefficients_tests;
+mod columns;
 mod constraints;
 mod derived;
 mod engine;
@@ -44,6 +46,7 @@ mod row_products;
 mod secret;
 #[cfg(test)]
 mod secret_tests;
+pub mod steps;
 mod terms;
 #[cfg(test)]
 mod tests;
@@ -150,7 +153,7 @@ pub enum LoadError {
     },
     /// Delta is the generator or gamma.
     #[error(
-        "the key has no phase-2 contribution, so anyone could forge proofs for it: run `snarkjs \
+        "the key has no phase-2 contribution, so anyone could forge proofs for it: run `zkpnet \
          zkey contribute`"
     )]
     NoContribution,
@@ -172,19 +175,19 @@ pub enum LoadError {
     /// All contributions to the second phase are beacons.
     #[error(
         "the only phase-2 contributions to the key are beacons, whose secrets are public, so \
-         anyone could forge proofs for it: run `snarkjs zkey contribute`"
+         anyone could forge proofs for it: run `zkpnet zkey contribute`"
     )]
     OnlyBeacons,
     /// Delta is a small number, a small multiple of another secret, or a product of public factors.
     #[error(
         "the key's secret delta follows from public data, so anyone could forge proofs for it: run \
-         `snarkjs zkey contribute`"
+         `zkpnet zkey contribute`"
     )]
     PublicDelta,
     /// Alpha or beta is a small number, or a small multiple of the other or of gamma.
     #[error(
         "the key has no secret phase-1 contribution, so anyone could forge proofs for it: make a \
-         new key from a .ptau file with a contribution (`snarkjs powersoftau contribute`)"
+         new key from a .ptau file with a contribution (`zkpnet powersoftau contribute`)"
     )]
     PublicPowers,
     /// The last contribution has another delta than the key, so the record vouches for nothing.

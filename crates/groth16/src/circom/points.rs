@@ -1,12 +1,11 @@
 //! Numbers and points in the forms in which files, proofs and verifying keys have them.
 
 use ark_ec::short_weierstrass::{Affine, Projective, SWCurveConfig};
-use ark_ec::{AffineRepr, CurveConfig, CurveGroup, VariableBaseMSM};
+use ark_ec::{AffineRepr, CurveGroup};
 use ark_ff::{
     AdditiveGroup, BigInt, BitIteratorBE, Field, Fp, MontBackend, MontConfig, PrimeField,
     QuadExtConfig, QuadExtField, Zero,
 };
-use rand_core::{OsRng, RngCore};
 use zkpnet_circom::{Coordinate, Curve, G1Point, G2Point};
 
 use super::LoadError;
@@ -187,62 +186,51 @@ pub(super) fn in_group<A: Point>(bytes: &[u8]) -> Option<A> {
     from_zkey(bytes, true).ok().filter(|point: &A| !point.is_zero() && point.is_in_subgroup())
 }
 
-/// Rounds of the check of many points. Each makes five sums, and a point outside of the subgroup
-/// escapes a sum with a probability of at most 1/3: together 2^-126.
-const ROUNDS: usize = 16;
-/// 3^5, for five sums with factors of −1, 0 and 1.
-const BUCKETS: usize = 243;
-/// Fewer points are checked one by one.
-const CHECKED_TOGETHER_MIN: usize = 512;
-
-/// Whether all points of the curve are in the subgroup of prime order.
-///
-/// The cofactors are odd. So if a point is outside, its multiples by −1, 0 and 1 differ by points
-/// that are outside as well, and at most one of them lets a sum be inside. Adding a point to a
-/// bucket chooses five factors at once.
-pub(super) fn are_in_subgroup<A: Point>(points: &[A], single: fn(&A) -> bool) -> bool {
-    if A::Config::cofactor_is_one() {
-        return true;
-    }
-    if points.len() < CHECKED_TOGETHER_MIN {
-        return points.iter().all(single);
-    }
-    let mut random = vec![0u8; points.len()];
-    (0..ROUNDS).all(|_| {
-        OsRng.fill_bytes(&mut random);
-        let mut buckets = [A::Group::ZERO_BUCKET; BUCKETS];
-        for (point, random) in points.iter().zip(&mut random) {
-            while usize::from(*random) >= BUCKETS {
-                OsRng.fill_bytes(std::slice::from_mut(random));
-            }
-            buckets[usize::from(*random)] += point;
-        }
-        [1, 3, 9, 27, 81].into_iter().all(|digit| {
-            let mut sum = A::Group::ZERO_BUCKET;
-            for (place, bucket) in buckets.iter().enumerate() {
-                match place / digit % 3 {
-                    1 => sum += bucket,
-                    2 => sum -= bucket,
-                    _ => {}
-                }
-            }
-            single(&Into::<A::Group>::into(sum).into_affine())
-        })
-    })
-}
-
 /// Appends a point as a `.zkey` has it.
 pub(super) fn write_zkey<A: Point>(point: &A, out: &mut Vec<u8>) {
     point.coordinates().iter().for_each(|coordinate| coordinate.write_montgomery(out));
 }
 
+/// The points as a `.zkey` has them.
+pub(super) fn to_zkey<A: Point>(points: &[A]) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(points.len() * A::BYTES);
+    points.iter().for_each(|point| write_zkey(point, &mut bytes));
+    bytes
+}
+
+fn write_be(number: &impl Element, out: &mut Vec<u8>) {
+    let start = out.len();
+    number.write_le(out);
+    out[start..].reverse();
+}
+
 /// The big-endian coordinates, one after the other.
 pub(super) fn to_be<A: Point>(point: &A) -> Vec<u8> {
-    let mut bytes = Vec::with_capacity(A::BYTES);
-    for coordinate in point.coordinates() {
+    all_to_be(std::slice::from_ref(point))
+}
+
+/// As [`to_be`], one point after the other. snarkjs hashes points in this form.
+pub(super) fn all_to_be<A: Point>(points: &[A]) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(points.len() * A::BYTES);
+    for point in points {
+        let [x, y] = point.coordinates();
+        if point.is_zero() {
+            bytes.resize(bytes.len() + A::BYTES, 0);
+        } else {
+            write_be(&x, &mut bytes);
+            write_be(&y, &mut bytes);
+        }
+    }
+    bytes
+}
+
+/// Finite points as snarkjs compresses them: x, with the top bit set for the greater y.
+pub(super) fn all_compressed<A: Point>(points: &[A]) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(points.len() * A::BYTES / 2);
+    for [x, y] in points.iter().map(Point::coordinates) {
         let start = bytes.len();
-        coordinate.write_le(&mut bytes);
-        bytes[start..].reverse();
+        write_be(&x, &mut bytes);
+        bytes[start] |= u8::from(y > -y) << 7;
     }
     bytes
 }

@@ -9,12 +9,13 @@ use std::ops::Range;
 
 use ark_ec::{AffineRepr, CurveGroup};
 use ark_ff::{AdditiveGroup, Field, PrimeField, batch_inversion};
-use zkpnet_circom::{AnyFile, Powers as List, Ptau};
+use zkpnet_circom::{AnyFile, PowersList as List, Ptau};
 
 use super::engine::{Bridge, Engine, integer, psi, same_ratio};
-use super::lists::{PointError, Watch, geometric, piece_len, read_piece, sum};
+use super::lists::{PointError, Required, Watch, geometric, piece_len, read_piece, sum};
 use super::secret::{check_powers, has_known_power};
-use super::{PointChecks, SetupError};
+use super::{PointChecks, SetupError, TestKeys};
+use crate::msm::Integer;
 
 /// A file with powers of tau, whatever its type.
 pub(super) type PowersFile<'a> = Ptau<&'a mut dyn AnyFile>;
@@ -36,18 +37,23 @@ pub(super) struct Powers<E: Engine> {
     pub(super) beta2: E::G2Affine,
     /// A domain of one element has no power of tau.
     pub(super) tau1: Option<E::G1Affine>,
-    tau2: E::G2Affine,
+    pub(super) tau2: E::G2Affine,
     /// The size n of the circuit's domain.
     domain: usize,
+    test_keys: TestKeys,
 }
 
-fn contradicts<T>(section: List) -> Result<T, SetupError> {
+pub(super) fn contradicts<T>(section: List) -> Result<T, SetupError> {
     Err(SetupError::Powers { section: section as u32 })
 }
 
 impl<E: Engine> Powers<E> {
     /// Checks that the file suits a domain of this size, and reads the first points of its lists.
-    pub(super) fn read(file: &mut PowersFile<'_>, domain: usize) -> Result<Self, SetupError> {
+    pub(super) fn read(
+        file: &mut PowersFile<'_>,
+        domain: usize,
+        test_keys: TestKeys,
+    ) -> Result<Self, SetupError> {
         let needed = domain.ilog2();
         if file.power() < needed {
             return Err(SetupError::TooFewPowers { power: file.power(), needed });
@@ -55,16 +61,27 @@ impl<E: Engine> Powers<E> {
         if !file.is_prepared() {
             return Err(SetupError::NotPrepared);
         }
+        Self::first_points(file, domain, test_keys)
+    }
+
+    /// Reads the first points of the lists, and compares them.
+    pub(super) fn first_points(
+        file: &mut PowersFile<'_>,
+        domain: usize,
+        test_keys: TestKeys,
+    ) -> Result<Self, SetupError> {
         let tau2 = points::<E::Second>(file, List::Tau2, 0..2, PointChecks::Full)?;
         let beta2 = points::<E::Second>(file, List::Beta2, 0..1, PointChecks::Full)?[0];
         let (one1, one2) = (E::G1Affine::generator(), E::G2Affine::generator());
-        if tau2[1] == one2 {
+        if test_keys == TestKeys::Refuse && tau2[1] == one2 {
             return Err(SetupError::NoPowers);
         }
         let mut in_g1 = |list, count| points::<E::First>(file, list, 0..count, PointChecks::Full);
         let tau = in_g1(List::Tau1, domain.min(2))?;
         let [alpha1, beta1] = [in_g1(List::Alpha1, 1)?[0], in_g1(List::Beta1, 1)?[0]];
-        check_powers(&tau, alpha1, beta1)?;
+        if test_keys == TestKeys::Refuse {
+            check_powers(&tau, alpha1, beta1)?;
+        }
         if tau[0] != one1 {
             return contradicts(List::Tau1);
         }
@@ -74,7 +91,15 @@ impl<E: Engine> Powers<E> {
         if !same_ratio::<E>([one1, beta1], [one2, beta2]) {
             return contradicts(List::Beta2);
         }
-        Ok(Self { alpha1, beta1, beta2, tau1: tau.get(1).copied(), tau2: tau2[1], domain })
+        Ok(Self {
+            alpha1,
+            beta1,
+            beta2,
+            tau1: tau.get(1).copied(),
+            tau2: tau2[1],
+            domain,
+            test_keys,
+        })
     }
 
     /// The points that [`Self::check`] counts as progress.
@@ -101,14 +126,12 @@ impl<E: Engine> Powers<E> {
         let high = self.weighted(file, List::Tau1, n..2 * n - 1, geometric(one, x), watch)?;
         let wholes = [(low[0] + high * power(n), 2 * n - 1), (low[1], n), (low[2], n)];
         for (((list, prepared), (whole, len)), low) in PAIRS.into_iter().zip(wholes).zip(low) {
-            // A sum of Lagrange polynomials has the factors as its values on the domain. Those of
-            // Σ (xX)^i are (x^n − 1) / (xω^j − 1). The polynomials on smaller domains come before.
-            let (root, above) = (psi::<E::ScalarField>(n.ilog2()).square(), power(n) - one);
-            let values = quotients(geometric(x, root).map(|product| (above, product - one)));
+            // The polynomials on smaller domains come before.
+            let values = on_domain(x, n, n);
             let polynomials = self.weighted(file, prepared, n - 1..2 * n - 1, values, watch)?;
             // Each point must be tau times the one before.
-            let before = (whole - point::<E>(file, list, len - 1)? * power(len - 1)) * x;
-            let after = whole - point::<E>(file, list, 0)?;
+            let before = (whole - point::<E::First>(file, list, len - 1)? * power(len - 1)) * x;
+            let after = whole - point::<E::First>(file, list, 0)?;
             let in_g2 = [E::G2Affine::generator(), self.tau2];
             if !same_ratio::<E>([before.into_affine(), after.into_affine()], in_g2) {
                 return contradicts(list);
@@ -117,7 +140,20 @@ impl<E: Engine> Powers<E> {
                 return contradicts(prepared);
             }
         }
-        Ok(high - low[0] + point::<E>(file, List::Tau1, n - 1)? * power(n - 1))
+        Ok(high - low[0] + point::<E::First>(file, List::Tau1, n - 1)? * power(n - 1))
+    }
+
+    /// Checks that none of these powers of tau, from number `first` on, gives tau away.
+    pub(super) fn check_unknown(
+        &self,
+        first: usize,
+        powers: &[E::G1Affine],
+    ) -> Result<(), SetupError> {
+        let powers = &powers[usize::from(first == 0)..];
+        if self.test_keys == TestKeys::Refuse && has_known_power(powers, self.alpha1, self.beta1) {
+            return Err(SetupError::PublicPowers);
+        }
+        Ok(())
     }
 
     /// Checks each point in a part of a list. Returns the sum of the points times the factors.
@@ -129,21 +165,50 @@ impl<E: Engine> Powers<E> {
         factors: impl Iterator<Item = E::ScalarField>,
         watch: Watch<'_>,
     ) -> Result<E::G1, SetupError> {
-        let (mut total, mut factors) = (E::G1::ZERO, factors.map(integer));
-        // In tests, small files have several pieces.
-        let piece = if cfg!(test) { 7 } else { piece_len() };
-        for first in places.clone().step_by(piece) {
-            let end = places.end.min(first + piece);
-            let points = points::<E::First>(file, list, first..end, PointChecks::Full)?;
-            let powers = &points[usize::from(first == 0)..];
-            if list == List::Tau1 && has_known_power(powers, self.alpha1, self.beta1) {
-                return Err(SetupError::PublicPowers);
+        let (part, factors) = ((list, places), &mut factors.map(integer));
+        weighted::<E::First>(file, part, PointChecks::Full, factors, |first, points| {
+            if list == List::Tau1 {
+                self.check_unknown(first, points)?;
             }
-            total += sum::<E::First>(&points, &mut factors);
-            watch.advance(points.len())?;
-        }
-        Ok(total)
+            Ok(watch.advance(points.len())?)
+        })
     }
+}
+
+/// The sum of a part of a list times the factors. `further` gets each piece, and the place of its
+/// first point.
+pub(super) fn weighted<C: Bridge>(
+    file: &mut PowersFile<'_>,
+    (list, places): (List, Range<usize>),
+    checks: PointChecks,
+    mut factors: &mut dyn Iterator<Item = Integer>,
+    mut further: impl FnMut(usize, &[C::Point]) -> Result<(), SetupError>,
+) -> Result<SumOf<C>, SetupError> {
+    let mut total = SumOf::<C>::ZERO;
+    for_pieces::<C, SetupError>(file, list, places, checks, |first, points| {
+        total += sum::<C>(points, &mut factors);
+        further(first, points)
+    })?;
+    Ok(total)
+}
+
+/// The scalars of a group.
+pub(super) type ScalarOf<C> = <<C as Bridge>::Point as AffineRepr>::ScalarField;
+/// The sums of a group's points.
+pub(super) type SumOf<C> = <<C as Bridge>::Point as AffineRepr>::Group;
+
+/// The values of Σ (xX)^i, for i below `len`, on the domain of n elements. With these factors, the
+/// Lagrange polynomials have the same sum as `len` powers of tau with the powers of x.
+pub(super) fn on_domain<F: PrimeField>(x: F, n: usize, len: usize) -> impl Iterator<Item = F> {
+    // At ω^j, the sum is ((xω^j)^len − 1) / (xω^j − 1).
+    let (root, len) = (root_of_unity::<F>(n.ilog2()), [len as u64]);
+    let powers = geometric(x.pow(len), root.pow(len)).zip(geometric(x, root));
+    quotients(powers.map(|(power, product)| (power - F::ONE, product - F::ONE)))
+}
+
+/// The root of unity of order 2^log that snarkjs uses.
+pub(super) fn root_of_unity<F: PrimeField>(log: u32) -> F {
+    log.checked_sub(1).map_or(F::ONE, psi)
 }
 
 /// The values of h·(X^n − 1) at the odd 2n-th roots of unity, for the h of [`Powers::check`].
@@ -164,36 +229,52 @@ fn quotients<F: Field>(mut pairs: impl Iterator<Item = (F, F)>) -> impl Iterator
     repeat_with(piece).flatten()
 }
 
-/// Reads a point of G1 that has been checked.
-pub(super) fn point<E: Engine>(
+/// Reads a point that has been checked.
+pub(super) fn point<C: Bridge>(
     file: &mut PowersFile<'_>,
     list: List,
     place: usize,
-) -> Result<E::G1Affine, SetupError> {
-    Ok(points::<E::First>(file, list, place..place + 1, PointChecks::AlreadyDone)?[0])
+) -> Result<C::Point, SetupError> {
+    Ok(points::<C>(file, list, place..place + 1, PointChecks::AlreadyDone)?[0])
 }
 
-/// Reads a piece of a list. No point is at infinity.
-pub(super) fn points<C: Bridge>(
+/// Reads a part of a list with [`points`]. `take` gets each piece, and its first place.
+pub(super) fn for_pieces<C: Bridge, X: From<SetupError>>(
     file: &mut PowersFile<'_>,
     list: List,
     places: Range<usize>,
     checks: PointChecks,
+    mut take: impl FnMut(usize, &mut [C::Point]) -> Result<(), X>,
+) -> Result<(), X> {
+    // In tests, small files have several pieces.
+    let piece = if cfg!(test) { 7 } else { piece_len() >> u32::from(list.is_in_g2()) };
+    places.clone().step_by(piece).try_for_each(|first| {
+        take(first, &mut points::<C>(file, list, first..places.end.min(first + piece), checks)?)
+    })
+}
+
+/// Reads a piece of a list. Only Lagrange polynomials can be at infinity, as most are if tau is 1.
+pub(super) fn points<C: Bridge>(
+    file: &mut PowersFile<'_>,
+    list: List,
+    places: Range<usize>,
+    required: impl Into<Required>,
 ) -> Result<Vec<C::Point>, SetupError> {
-    let first = places.start;
     let refused = |place: usize, defect| SetupError::PowersPoint {
         section: list as u32,
-        place: first + place,
+        place: places.start + place,
         defect,
     };
-    let mut section = file.points_from(list, first as u64).map_err(SetupError::PowersFile)?;
-    let points =
-        read_piece::<C>(&mut section, places.len(), checks).map_err(|error| match error {
-            PointError::File(error) => SetupError::PowersFile(error),
-            PointError::Point { place, defect } => refused(place, defect),
-        })?;
+    let mut section = file.list_from(list, places.start as u64).map_err(SetupError::PowersFile)?;
+    let points = read_piece::<C>(&mut section, places.len(), required.into());
+    let points = points.map_err(|error| match error {
+        PointError::File(error) => SetupError::PowersFile(error),
+        PointError::Point { place, defect } => refused(place, defect),
+    })?;
     match points.iter().position(AffineRepr::is_zero) {
-        None => Ok(points),
-        Some(place) => Err(refused(place, "is the point at infinity")),
+        Some(place) if List::CONTRIBUTED.contains(&list) => {
+            Err(refused(place, "is the point at infinity"))
+        }
+        _ => Ok(points),
     }
 }

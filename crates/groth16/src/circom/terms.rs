@@ -6,6 +6,7 @@ use zkpnet_circom::{AnyFile, R1cs, R1csFile, R1csHeader};
 use super::LoadError;
 use super::lists::{Watch, geometric};
 use super::points::Element;
+use crate::msm::bytes_of;
 
 /// A coefficient, and its place in the matrices.
 #[derive(Clone, Copy)]
@@ -39,31 +40,42 @@ impl Source<'_> {
         watch: Watch<'_>,
         mut take: impl FnMut(Entry<F>) -> Result<(), X>,
     ) -> Result<(), X> {
-        let header = self.header();
-        let mut term = |row: u32, matrix: usize, wire: u32, value: &[u8; 32]| -> Result<(), X> {
-            watch.check()?;
-            if !is_wanted(wire as usize) {
-                return Ok(());
-            }
+        self.encoded(is_wanted, watch, |Entry { matrix, row, wire, value }| {
             let value = F::from_le(value).ok_or(LoadError::Coefficient)?;
-            take(Entry { matrix, row: row as usize, wire: wire as usize, value })
+            take(Entry { matrix, row, wire, value })
+        })
+    }
+
+    /// As [`Self::entries`], with little-endian values. Those of loaded constraints may exceed the
+    /// modulus.
+    pub(super) fn encoded<X: From<LoadError>>(
+        &mut self,
+        is_wanted: impl Fn(usize) -> bool,
+        watch: Watch<'_>,
+        mut take: impl FnMut(Entry<&[u8; 32]>) -> Result<(), X>,
+    ) -> Result<(), X> {
+        let header = self.header();
+        let mut term = |row: usize, matrix: usize, wire: u32, value: &[u8; 32]| -> Result<(), X> {
+            watch.check()?;
+            let wire = wire as usize;
+            if is_wanted(wire) { take(Entry { matrix, row, wire, value }) } else { Ok(()) }
         };
+        let constraints = header.constraints as usize;
         match self {
-            Self::File(file) => file.terms(term).map_err(LoadError::Constraints)??,
+            Self::File(file) => file
+                .terms(|row, matrix, wire, value| term(row as usize, matrix, wire, value))
+                .map_err(LoadError::Constraints)??,
             Self::Loaded(r1cs) => {
-                for (row, matrix) in
-                    (0..header.constraints).flat_map(|it| [0, 1, 2].map(|m| (it, m)))
-                {
-                    for it in r1cs.matrices[matrix].row(row as usize) {
+                for (row, matrix) in (0..constraints).flat_map(|it| [0, 1, 2].map(|m| (it, m))) {
+                    for it in r1cs.matrices[matrix].row(row) {
                         term(row, matrix, it.wire, &r1cs.coefficients[it.coefficient as usize])?;
                     }
                 }
             }
         }
-        let mut public = (0..=header.public_signals() as usize).filter(|wire| is_wanted(*wire));
-        public.try_for_each(|wire| {
-            take(Entry { matrix: 0, row: header.constraints as usize + wire, wire, value: F::ONE })
-        })
+        let one = bytes_of(&[1, 0, 0, 0]);
+        (0..=header.public_signals())
+            .try_for_each(|wire| term(constraints + wire as usize, 0, wire, &one))
     }
 }
 

@@ -16,7 +16,8 @@ use rand_core::SeedableRng;
 use serde_json::Value;
 use zkpnet_circom::{G1Point, G2Point, KeyPoints, Matrix, Part, ProofPoints, Term};
 
-use super::points::{Point, are_in_subgroup, from_g2, to_g2};
+use super::lists::are_in_subgroup;
+use super::points::{Point, from_g2, to_g2};
 use super::*;
 use crate::KeygenProgress;
 
@@ -520,11 +521,11 @@ fn a_proof_has_one_encoding() {
 fn one_point_outside_of_the_subgroup_is_found_among_many() {
     use ark_bls12_381::{Fq, G1Affine};
     let mut points = vec![G1Affine::generator(); 600];
-    assert!(are_in_subgroup(&points, Point::is_in_subgroup));
+    assert!(are_in_subgroup::<crate::arith::curve::G1>(&points));
     // This point has order 3. No other escapes a sum more easily.
     points[599] = G1Affine::new_unchecked(Fq::from(0), Fq::from(2));
     assert_eq!(points[599] + points[599], -points[599].into_group());
-    assert!(!are_in_subgroup(&points, Point::is_in_subgroup));
+    assert!(!are_in_subgroup::<crate::arith::curve::G1>(&points));
 }
 
 #[test]
@@ -536,6 +537,11 @@ fn points_outside_of_the_subgroup_are_no_proof() {
             G2Affine::get_point_from_x_unchecked(Fq2::new(Fq::from(x), Fq::from(1)), false)?;
         (!point.is_in_correct_subgroup_assuming_on_curve()).then_some(point)
     });
+    let mut points = vec![G2Affine::generator(); 600];
+    assert!(are_in_subgroup::<crate::arith::bn254::G2>(&points));
+    // These two would cancel each other in a plain sum.
+    (points[7], points[599]) = (outside.unwrap(), -outside.unwrap());
+    assert!(!are_in_subgroup::<crate::arith::bn254::G2>(&points));
     let mut proof = snarkjs_proof(Curve::Bn254);
     proof.b = super::points::to_g2(&outside.unwrap());
     assert_eq!(Proof::from_points(&proof), Err(ProofError::Point { point: "b" }));

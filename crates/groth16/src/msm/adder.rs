@@ -91,6 +91,16 @@ pub(crate) trait Adder<C: Curve>: Copy + Send + Sync {
         self.add(scratch, sources, pairs, sums)
     }
 
+    /// As [`Self::pack`], also for the point at infinity.
+    fn pack_any(point: &Affine<C::Field>) -> Self::Point {
+        if point.is_infinity() { Self::INFINITY } else { Self::pack(point) }
+    }
+
+    /// As [`Self::unpack`], also for the point at infinity.
+    fn unpack_any(point: &Self::Point) -> Affine<C::Field> {
+        if Self::is_infinity(point) { Affine::INFINITY } else { Self::unpack(point) }
+    }
+
     /// The point that an operand stands for.
     #[inline]
     fn fetch(sources: &[Self::Point], operand: Operand) -> Self::Point {

@@ -18,20 +18,14 @@ trait Points<C: MsmCurve> {
     fn push(&mut self, point: &Affine<C::Field>);
     fn resize(&mut self, len: usize);
     fn set(&mut self, number: usize, point: &Affine<C::Field>);
-    fn finish(self: Box<Self>) -> Box<dyn Form<C>>;
+    fn finish(self: Box<Self>, wants_images: bool) -> Box<dyn Form<C>>;
 }
 
 struct Packed<C: MsmCurve, A: Adder<C>>(A, Vec<A::Point>);
 
-impl<C: MsmCurve, A: Adder<C>> Packed<C, A> {
-    fn packed(point: &Affine<C::Field>) -> A::Point {
-        if point.is_infinity() { A::INFINITY } else { A::pack(point) }
-    }
-}
-
 impl<C: MsmCurve, A: Adder<C> + 'static> Points<C> for Packed<C, A> {
     fn push(&mut self, point: &Affine<C::Field>) {
-        self.1.push(Self::packed(point));
+        self.1.push(A::pack_any(point));
     }
 
     fn resize(&mut self, len: usize) {
@@ -39,11 +33,11 @@ impl<C: MsmCurve, A: Adder<C> + 'static> Points<C> for Packed<C, A> {
     }
 
     fn set(&mut self, number: usize, point: &Affine<C::Field>) {
-        self.1[number] = Self::packed(point);
+        self.1[number] = A::pack_any(point);
     }
 
-    fn finish(self: Box<Self>) -> Box<dyn Form<C>> {
-        Box::new(Tables::plain(self.0, self.1))
+    fn finish(self: Box<Self>, wants_images: bool) -> Box<dyn Form<C>> {
+        Box::new(Tables::plain(self.0, self.1, wants_images))
     }
 }
 
@@ -85,6 +79,15 @@ impl<C: MsmCurve> Collector<C> {
     /// # Panics
     /// If there are more than [`BASES_MAX`](super::BASES_MAX) points.
     pub(crate) fn finish(self) -> Bases<C> {
-        Bases { plain: self.points.finish(), tables: RwLock::new(None), len: self.len }
+        self.bases(true)
+    }
+
+    /// As [`Self::finish`], without the images that only scalars of full length gain from.
+    pub(crate) fn finish_for_short_scalars(self) -> Bases<C> {
+        self.bases(false)
+    }
+
+    fn bases(self, wants_images: bool) -> Bases<C> {
+        Bases { plain: self.points.finish(wants_images), tables: RwLock::new(None), len: self.len }
     }
 }

@@ -13,13 +13,18 @@
 //!
 //! [`collector`] takes the points, and [`scalars`] reads the scalars where the prover has them.
 //!
+//! The same adders serve the work on keys: [`mod@scale`], [`mod@butterflies`], [`mod@accumulate`]
+//! and [`subgroup`].
+//!
 //! The work runs on the threads of the rayon pool in which it is called. The running time depends
 //! on how many scalars are zero, small or large. This makes boolean witnesses cheap, and it is why
 //! this code does not claim to run in constant time.
 
+mod accumulate;
 mod adder;
 mod bn254;
 mod buckets;
+mod butterflies;
 mod collector;
 mod digits;
 mod endomorphism;
@@ -28,11 +33,14 @@ mod portable;
 mod reduce;
 mod scalars;
 mod scale;
+mod subgroup;
 mod sum;
 #[cfg(target_arch = "x86_64")]
 mod vector;
 
+pub(crate) use self::accumulate::{Term, accumulate};
 use self::adder::Adder;
+pub(crate) use self::butterflies::butterflies;
 pub(crate) use self::collector::Collector;
 use self::digits::Lengths;
 pub(crate) use self::digits::{Integer, Signed};
@@ -42,6 +50,7 @@ use self::multiply::Tables;
 use self::scalars::Scalars;
 pub(crate) use self::scalars::{Picked, bytes_of, integer_of};
 pub(crate) use self::scale::scale;
+pub(crate) use self::subgroup::random_sums;
 use super::arith::curve::{Affine, Curve, G1, G2, Sum};
 use super::memory::MemoryBound;
 pub(crate) use crate::instructions::Instructions;

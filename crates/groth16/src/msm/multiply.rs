@@ -11,7 +11,7 @@ use super::endomorphism::{Endomorphic, Parts};
 use super::portable::add_points;
 use super::reduce::{groups, weighted_sums};
 use super::scalars::Scalars;
-use super::sum::Room;
+use super::sum::{Room, Rooms};
 use crate::wiped::Wiped;
 use rayon::prelude::{
     IndexedParallelIterator, IntoParallelIterator, IntoParallelRefIterator, ParallelExtend,
@@ -19,7 +19,6 @@ use rayon::prelude::{
 };
 use std::mem::size_of;
 use std::ops::Range;
-use std::sync::{Mutex, PoisonError};
 
 /// Number of operands that one task sums. There are enough for full batches in every round, and few
 /// enough for the second-level cache.
@@ -71,6 +70,8 @@ pub(super) struct Tables<C: Endomorphic, A: Adder<C>> {
     adder: A,
     points: Vec<A::Point>,
     bases: usize,
+    /// The parts for which the first table has images, if there is no other.
+    imaged: Parts,
     /// The indices of bases at infinity, ascending. Their scalars count as zero.
     infinite: Vec<u32>,
     /// The layout for which the tables were made. `None` if there is only one table, which works
@@ -81,12 +82,13 @@ pub(super) struct Tables<C: Endomorphic, A: Adder<C>> {
 }
 
 impl<C: Endomorphic, A: Adder<C>> Tables<C, A> {
-    /// Appends the images to the bases, and makes no further tables.
+    /// Appends the images to the bases, and makes no further tables. Short scalars need no images.
     ///
     /// # Panics
     /// If there are more than [`BASES_MAX`] bases. No machine has enough memory for so many.
-    pub(super) fn plain(adder: A, mut points: Vec<A::Point>) -> Self {
-        let (bases, parts) = (points.len(), imaged_parts::<C>(points.len()));
+    pub(super) fn plain(adder: A, mut points: Vec<A::Point>, wants_images: bool) -> Self {
+        let bases = points.len();
+        let parts = if wants_images { imaged_parts::<C>(bases) } else { Parts::One };
         assert!(bases <= BASES_MAX, "{bases} bases");
         let infinite = (0..bases as u32).filter(|i| A::is_infinity(&points[*i as usize])).collect();
         if parts != Parts::One {
@@ -99,7 +101,7 @@ impl<C: Endomorphic, A: Adder<C>> Tables<C, A> {
             }
         }
         let bound = MemoryBound::default();
-        let plain = Self { adder, points, bases, infinite, layout: None, bound };
+        let plain = Self { adder, points, bases, imaged: parts, infinite, layout: None, bound };
         Self { bound: plain.bound_of_multiply(), ..plain }
     }
 
@@ -112,7 +114,8 @@ impl<C: Endomorphic, A: Adder<C>> Tables<C, A> {
             .map(|len| len * imaged_parts::<C>(len).count() as usize * size_of::<A::Point>());
         let (points, infinite) = (Vec::new(), Vec::new());
         let bound = MemoryBound::default();
-        let tables = Self { adder, points, bases: len, infinite, layout: None, bound };
+        let imaged = imaged_parts::<C>(len);
+        let tables = Self { adder, points, bases: len, imaged, infinite, layout: None, bound };
         let bound = if tables.has_passes() {
             let layout = tables.plan(&Lengths::full(len)).0.of_windows(WINDOWS_AT_ONCE);
             tables.bound_of_pass(&layout, [layout].into_iter())
@@ -152,6 +155,7 @@ impl<C: Endomorphic, A: Adder<C>> Tables<C, A> {
             adder,
             points: Vec::new(),
             bases: len,
+            imaged: imaged_parts::<C>(len),
             infinite: infinite.collect(),
             layout: Some(layout),
             bound: MemoryBound::default(),
@@ -197,10 +201,9 @@ impl<C: Endomorphic, A: Adder<C>> Tables<C, A> {
     /// The layout for scalars with these lengths, and its cost in additions.
     pub(super) fn plan(&self, lengths: &Lengths) -> (Layout, u64) {
         let layout = self.layout.unwrap_or_else(|| {
-            let imaged = imaged_parts::<C>(self.bases);
-            let (parts, digit_bits) = lengths.cheapest(imaged);
+            let (parts, digit_bits) = lengths.cheapest(self.imaged);
             let windows = lengths.windows(parts, digit_bits);
-            let (bases, images) = (self.bases as u32, imaged.count());
+            let (bases, images) = (self.bases as u32, self.imaged.count());
             Layout { digit_bits, parts, windows, sets: windows, bases, images }
         });
         (layout, lengths.cost(layout.parts, layout.digit_bits, layout.sets))
@@ -363,26 +366,6 @@ fn shift<F: BaseField>(points: &mut [Affine<F>], layout: &Layout) {
             (point, point, i)
         });
         add_points(pairs, |i, sum| points[i as usize] = sum);
-    }
-}
-
-/// A pool of unused [`Room`]s. Tasks reuse them, because a new one costs page faults.
-struct Rooms<C: Endomorphic, A: Adder<C>>(Mutex<Vec<Room<C, A>>>);
-
-impl<C: Endomorphic, A: Adder<C>> Default for Rooms<C, A> {
-    fn default() -> Self {
-        Rooms(Mutex::new(Vec::new()))
-    }
-}
-
-impl<C: Endomorphic, A: Adder<C>> Rooms<C, A> {
-    fn enter<T>(&self, work: impl FnOnce(&mut Room<C, A>) -> T) -> T {
-        let free = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let room = free().pop();
-        let mut room = room.unwrap_or_else(Room::new);
-        let result = work(&mut room);
-        free().push(room);
-        result
     }
 }
 

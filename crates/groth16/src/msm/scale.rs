@@ -1,8 +1,10 @@
 //! Multiplies each point of a list by its own scalar. An NTT over points spends its time here.
 //!
 //! All points of a batch double and add in step, so the adder's inversions serve all of them. A
-//! scalar is split into two halves that share their doublings. Scalars and points must be public:
-//! nothing here is wiped.
+//! scalar is split into two halves that share their doublings.
+//!
+//! Digits and intermediate points are wiped, because a contribution to a ceremony has secret
+//! scalars. The time and the memory accesses depend on the digits.
 
 use rayon::prelude::*;
 
@@ -11,6 +13,7 @@ use super::digits::{Cutter, Integer, Signed, window_count};
 use super::endomorphism::Parts;
 use super::{ForAdder, Instructions, MsmCurve};
 use crate::arith::curve::Affine;
+use crate::wiped::{Wiped, wipe_room};
 
 /// Wider digits save fewer additions than their tables cost.
 const DIGIT_BITS: u32 = 4;
@@ -39,34 +42,37 @@ impl<C: MsmCurve> ForAdder<C> for Scale<'_, C> {
     fn make<A: Adder<C> + 'static>(self, adder: A) {
         let mut work = Vec::new();
         for (point, scalar) in self.points.iter_mut().zip(self.scalars) {
-            let scalar = Signed::new::<C>(scalar);
-            match scalar.bits() {
+            let signed = Signed::new::<C>(scalar);
+            match signed.bits() {
                 _ if point.is_infinity() => {}
                 0 => *point = Affine::INFINITY,
-                1 if scalar.negative => *point = point.neg(),
+                1 if signed.negative => *point = point.neg(),
                 1 => {}
-                _ => work.push((point, scalar)),
+                bits => work.push((point, scalar, bits / 32)),
             }
         }
         // Scalars of similar length begin doubling together, which keeps the batches full.
-        work.sort_by_key(|(_, scalar)| scalar.bits() / 32);
+        work.sort_by_key(|(.., length)| *length);
         work.par_chunks_mut(A::BATCH).for_each(|work| multiply(adder, work));
     }
 }
 
-fn multiply<C: MsmCurve, A: Adder<C>>(adder: A, work: &mut [(&mut Affine<C::Field>, Signed)]) {
+/// A point, its scalar, and the rough length of that.
+type Product<'a, F> = (&'a mut Affine<F>, &'a Integer, u32);
+
+fn multiply<C: MsmCurve, A: Adder<C>>(adder: A, work: &mut [Product<'_, C::Field>]) {
     let (len, cutter) = (work.len(), Cutter::new(DIGIT_BITS, 0..WINDOWS as u32));
-    let mut digits = vec![0i8; WINDOWS * 2 * len];
+    let mut digits = Wiped::blanks(0i8, WINDOWS * 2 * len);
     let mut has_second_half = false;
-    for (i, (_, scalar)) in work.iter().enumerate() {
-        C::split(Parts::Two, scalar, |half, scalar| {
+    for (i, (_, scalar, _)) in work.iter().enumerate() {
+        C::split(Parts::Two, &Signed::new::<C>(scalar), |half, scalar| {
             has_second_half |= half == 1;
             cutter.cut(scalar, |window, digit| {
                 digits[(2 * window + half) as usize * len + i] = digit as i8;
             });
         });
     }
-    let mut rows = Rows::<C, A>::with_multiples(adder, work.iter().map(|(point, _)| &**point));
+    let mut rows = Rows::<C, A>::with_multiples(adder, work.iter().map(|(point, ..)| &**point));
     if has_second_half {
         rows.append_images();
     }
@@ -76,8 +82,8 @@ fn multiply<C: MsmCurve, A: Adder<C>>(adder: A, work: &mut [(&mut Affine<C::Fiel
             rows.add_digits(half * MULTIPLES, digits);
         }
     }
-    for ((point, _), sum) in work.iter_mut().zip(&rows.points) {
-        **point = if A::is_infinity(sum) { Affine::INFINITY } else { A::unpack(sum) };
+    for ((point, ..), sum) in work.iter_mut().zip(&rows.points) {
+        **point = A::unpack_any(sum);
     }
 }
 
@@ -90,6 +96,14 @@ struct Rows<C: MsmCurve, A: Adder<C>> {
     pairs: Vec<Pair>,
     sums: Vec<A::Point>,
     scratch: A::Scratch,
+}
+
+impl<C: MsmCurve, A: Adder<C>> Drop for Rows<C, A> {
+    /// The pairs show the last digits. The points are the factors and the products.
+    fn drop(&mut self) {
+        wipe_room(&mut self.pairs, Pair::default());
+        wipe_room(&mut self.sums, A::INFINITY);
+    }
 }
 
 impl<C: MsmCurve, A: Adder<C>> Rows<C, A> {

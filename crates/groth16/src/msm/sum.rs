@@ -7,6 +7,7 @@
 use super::super::arith::curve::Curve;
 use super::adder::{Adder, Operand, Pair, Sums};
 use crate::wiped::wipe_room;
+use std::sync::{Mutex, PoisonError};
 
 /// Buffers that are reused for sums of groups.
 pub(super) struct Room<C: Curve, A: Adder<C>> {
@@ -190,6 +191,26 @@ impl<C: Curve, A: Adder<C>> Room<C, A> {
         let new = add_all(adder, &mut self.scratch, current, &mut self.pairs, next);
         std::mem::swap(&mut self.current, &mut self.next);
         if new == Sums::AllFinite { sums } else { new }
+    }
+}
+
+/// A pool of unused [`Room`]s. Tasks reuse them, because a new one costs page faults.
+pub(super) struct Rooms<C: Curve, A: Adder<C>>(Mutex<Vec<Room<C, A>>>);
+
+impl<C: Curve, A: Adder<C>> Default for Rooms<C, A> {
+    fn default() -> Self {
+        Rooms(Mutex::new(Vec::new()))
+    }
+}
+
+impl<C: Curve, A: Adder<C>> Rooms<C, A> {
+    pub(super) fn enter<T>(&self, work: impl FnOnce(&mut Room<C, A>) -> T) -> T {
+        let free = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let room = free().pop();
+        let mut room = room.unwrap_or_else(Room::new);
+        let result = work(&mut room);
+        free().push(room);
+        result
     }
 }
 

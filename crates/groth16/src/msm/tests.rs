@@ -3,14 +3,14 @@
 
 #![allow(clippy::unwrap_used)]
 
-use super::{Bases, Instructions, Integer, MsmCurve};
+use super::{Bases, Instructions, Integer, MsmCurve, Term};
 use crate::arith::curve::{BlstCurve, Curve as _, G1, G2};
 use blstrs::{G1Projective, Scalar};
 use ff::{Field, PrimeField};
 use group::prime::PrimeCurveAffine;
 use group::{Curve as _, Group};
 use proptest::prelude::{Just, Strategy, any, prop, prop_oneof, proptest};
-use proptest::test_runner::Config;
+use proptest::test_runner::{Config, RngSeed};
 use rand_chacha::ChaCha8Rng;
 use rand_core::SeedableRng;
 
@@ -231,6 +231,51 @@ proptest! {
             super::scale::<G1>(&mut products, &integers(&scalars), instructions);
             for ((product, point), scalar) in products.iter().zip(&points).zip(&scalars) {
                 assert_eq!(G1::point(product), (point * scalar).to_affine(), "{instructions:?}");
+            }
+        }
+    }
+}
+
+proptest! {
+    #![proptest_config(Config { rng_seed: RngSeed::Fixed(33), ..Config::with_cases(16) })]
+
+    /// Runs of powers of two make ladders, and repeated or opposite points collide in the sums.
+    #[test]
+    fn terms_are_added_to_their_sums(
+        runs in prop::collection::vec((0..12u32, edge_scalar(), 1..40u32, any::<bool>()), 0..30),
+        choices in prop::collection::vec(any::<u8>(), 12),
+    ) {
+        let points = colliding::<G1>(&choices);
+        let mut expected: Vec<G1Projective> = points.iter().map(Into::into).collect();
+        let mut terms = Vec::new();
+        for (point, mut scalar, len, is_doubled) in runs {
+            for sum in (point..point + if is_doubled { len } else { len % 3 }).map(|it| it % 12) {
+                terms.push(Term { point, sum, scalar: integers(&[scalar])[0] });
+                expected[sum as usize] += points[point as usize] * scalar;
+                scalar = -scalar.double();
+            }
+        }
+        for instructions in [Instructions::Best, Instructions::Avx2, Instructions::Portable] {
+            let mut sums: Vec<_> = points.iter().map(G1::coordinates).collect();
+            super::accumulate::<G1>(&mut sums, &|i| G1::coordinates(&points[i]), &terms, instructions);
+            let sums: Vec<_> = sums.iter().map(|sum| G1::point(sum).to_curve()).collect();
+            assert_eq!(sums, expected, "{instructions:?}");
+        }
+    }
+
+    #[test]
+    fn butterflies_take_equal_opposite_and_infinite_points(
+        choices in prop::collection::vec(any::<u8>(), 0..60),
+    ) {
+        let points = colliding::<G2>(&choices);
+        let pairs = points.as_chunks::<2>().0;
+        for instructions in [Instructions::Best, Instructions::Avx2, Instructions::Portable] {
+            let (mut xs, mut ys): (Vec<_>, Vec<_>) =
+                pairs.iter().map(|[x, y]| (G2::coordinates(x), G2::coordinates(y))).unzip();
+            super::butterflies::<G2>(&mut xs, &mut ys, instructions);
+            for ([x, y], (sum, difference)) in pairs.iter().zip(xs.iter().zip(&ys)) {
+                assert_eq!(G2::point(sum).to_curve(), x.to_curve() + y, "{instructions:?}");
+                assert_eq!(G2::point(difference).to_curve(), x.to_curve() - y, "{instructions:?}");
             }
         }
     }

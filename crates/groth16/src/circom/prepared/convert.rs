@@ -12,16 +12,17 @@ use rand_core::OsRng;
 use zkpnet_circom::{Curve, Part, Preparation, R1cs, Zkey};
 
 use super::transposed::Transposed;
+use crate::arith::curve::{Affine, Curve as Group};
 use crate::circom::check::{KeyFile, check_curve, check_lists, compare_sizes};
 use crate::circom::constraints::Constraints;
-use crate::circom::engine::{Domain, Engine, integer};
+use crate::circom::engine::{Bridge, Domain, Engine, integer};
 use crate::circom::fixed::admitted_points;
 use crate::circom::lists::{Watch, geometric, piece_len, read_list};
-use crate::circom::points::write_zkey;
+use crate::circom::points::to_zkey;
 use crate::circom::terms::Source;
 use crate::circom::{LoadError, PointChecks, TestKeys, coefficients};
 use crate::domain::{CYCLIC, NEGACYCLIC, Scalar};
-use crate::msm::{Instructions, bytes_of};
+use crate::msm::{Instructions, Term, bytes_of};
 use crate::progress::{KeygenPhase, KeygenProgress};
 use crate::prover::Stop;
 
@@ -113,11 +114,7 @@ impl Job<'_> {
         watch.progress.enter(KeygenPhase::Points);
         let transposed = Transposed::new(size.ilog2(), self.instructions, watch);
         let converter = Converter::<E> { constraints, domain, transposed, preparation };
-        let lists = converter.lists(key, &constants)?.map(|points| {
-            let mut bytes = Vec::with_capacity(points.len() * E::CURVE.g1_bytes());
-            points.iter().for_each(|point| write_zkey(point, &mut bytes));
-            bytes
-        });
+        let lists = converter.lists(key, &constants)?.map(|points| to_zkey(&points));
         watch.progress.enter(KeygenPhase::Finished);
         Ok(PreparedPoints { preparation, lists })
     }
@@ -154,9 +151,9 @@ impl<E: Engine> Converter<'_, E> {
         constants: &[Vec<E::Value>; 2],
     ) -> Result<[Vec<E::G1Affine>; 3], LoadError> {
         let [rows, products] = self.of_rows(key)?;
-        let mut wires = vec![E::G1::ZERO; self.constraints.public_signals() + 1];
+        let mut wires = vec![Affine::INFINITY; self.constraints.public_signals() + 1];
         read_list::<E::First>(key, Part::L, PointChecks::AlreadyDone, |_, points| {
-            wires.extend(points.iter().map(|point| point.into_group()));
+            wires.extend(points.iter().map(E::First::from_ark));
             Ok(())
         })?;
         // With a = a' + α and b = b' + β, the terms are those of (a', b'), (α, b) and (a', β).
@@ -179,7 +176,7 @@ impl<E: Engine> Converter<'_, E> {
         if has_c {
             self.fold(&mut wires, 2, 0, &std::mem::take(&mut products))?;
         }
-        Ok([wires.chunks(1 << 10).flat_map(E::G1::normalize_batch).collect(), rows, products])
+        Ok([wires.iter().map(E::First::ark).collect(), rows, products])
     }
 
     /// The points for the values of n² h, and the points for the values of c in the term −Dc.
@@ -193,12 +190,14 @@ impl<E: Engine> Converter<'_, E> {
         // X^n − 1 is −2 on the odd roots. Going up multiplies by n, and the scalars are n² h.
         let n = E::ScalarField::from(size as u64);
         let factor = integer(-(n * n * n).inverse().ok_or(LoadError::TooLarge)?.double());
-        transposed.scale(&mut rows, &|_| factor)?;
+        transposed.batched.scale(&mut rows, &|_| factor)?;
         transposed.down(&mut rows, NEGACYCLIC)?;
         let mut products = rows.clone();
         transposed.up(&mut rows)?;
         // D is going up, multiplying by k, and going down. Going down undoes `up`, except for n.
-        transposed.scale(&mut products, &|k| integer(-n * E::ScalarField::from(k as u64)))?;
+        transposed
+            .batched
+            .scale(&mut products, &|k| integer(-n * E::ScalarField::from(k as u64)))?;
         transposed.up(&mut products)?;
         Ok([rows, products])
     }
@@ -211,10 +210,12 @@ impl<E: Engine> Converter<'_, E> {
     ) -> Result<Vec<E::G1Affine>, LoadError> {
         let (mut first, mut second) = (rows.to_vec(), rows.to_vec());
         let (derivative, transposed) = (self.domain.derivative(constants), &self.transposed);
-        transposed.scale(&mut first, &|leaf| derivative[leaf].integer())?;
-        transposed.scale(&mut second, &|leaf| constants[self.domain.leaf_of(leaf)].integer())?;
+        transposed.batched.scale(&mut first, &|leaf| derivative[leaf].integer())?;
+        transposed
+            .batched
+            .scale(&mut second, &|leaf| constants[self.domain.leaf_of(leaf)].integer())?;
         transposed.down(&mut second, CYCLIC)?;
-        transposed.scale(&mut second, &|k| [k as u64, 0, 0, 0])?;
+        transposed.batched.scale(&mut second, &|k| [k as u64, 0, 0, 0])?;
         transposed.up(&mut second)?;
         for (first, second) in first.chunks_mut(1 << 10).zip(second.chunks(1 << 10)) {
             let sums: Vec<_> = first.iter().zip(second).map(|(x, y)| *x + *y).collect();
@@ -234,23 +235,20 @@ impl<E: Engine> Converter<'_, E> {
     /// Adds to each wire from `first_wire` on its column of a matrix times the points of the rows.
     fn fold(
         &self,
-        wires: &mut [E::G1],
+        wires: &mut [Affine<<E::First as Group>::Field>],
         matrix: usize,
         first_wire: u32,
         points: &[E::G1Affine],
     ) -> Result<(), LoadError> {
-        let rows = points.iter().enumerate().take(self.constraints.rows_len());
-        let terms = rows.filter(|(_, point)| !point.is_zero()).flat_map(|(row, point)| {
-            self.constraints.entries(matrix, row).into_iter().map(|entry| (entry, *point))
+        let terms = (0..points.len().min(self.constraints.rows_len())).flat_map(|row| {
+            let term = move |(sum, value)| Term { point: row as u32, sum, scalar: integer(value) };
+            self.constraints.entries(matrix, row).into_iter().map(term)
         });
-        let mut terms = terms.filter(|((wire, _), _)| *wire >= first_wire);
-        loop {
-            let (entries, mut points): (Vec<_>, Vec<_>) = terms.by_ref().take(piece_len()).unzip();
-            if entries.is_empty() {
-                return Ok(());
-            }
-            self.transposed.scale(&mut points, &|i| integer(entries[i].1))?;
-            entries.iter().zip(points).for_each(|((wire, _), it)| wires[*wire as usize] += it);
+        let mut terms = terms.filter(|term| term.sum >= first_wire).peekable();
+        while terms.peek().is_some() {
+            let piece: Vec<_> = terms.by_ref().take(4 * piece_len()).collect();
+            self.transposed.batched.accumulate(wires, points, &piece)?;
         }
+        Ok(())
     }
 }

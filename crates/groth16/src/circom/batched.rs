@@ -1,0 +1,104 @@
+//! Arithmetic on whole lists of points, for prepared keys and for the steps of a ceremony.
+
+use std::marker::PhantomData;
+
+use ark_ec::AffineRepr;
+use ark_ff::Field;
+use rayon::prelude::*;
+
+use super::LoadError;
+use super::engine::Bridge;
+use super::lists::{Watch, piece_len};
+use crate::arith::curve::Affine;
+use crate::msm::{self, Instructions, Integer, Term};
+use crate::wiped::Wiped;
+
+/// The scalar for the point with a number.
+pub(super) type Scalars<'a> = &'a (dyn Fn(usize) -> Integer + Sync);
+
+/// What the work on one point counts as progress. It takes about three times as long in G2.
+pub(super) fn weight<C: Bridge>() -> usize {
+    if <C::Point as AffineRepr>::BaseField::extension_degree() == 1 { 1 } else { WEIGHT_IN_G2 }
+}
+pub(super) const WEIGHT_IN_G2: usize = 3;
+
+/// Works on points of the group `C`, which must be in the subgroup of prime order.
+pub(super) struct Batched<'a, C> {
+    instructions: Instructions,
+    watch: Watch<'a>,
+    group: PhantomData<C>,
+}
+
+impl<'a, C: Bridge> Batched<'a, C> {
+    pub(super) const fn new(instructions: Instructions, watch: Watch<'a>) -> Self {
+        Self { instructions, watch, group: PhantomData }
+    }
+
+    /// Multiplies each point by the scalar for its number. The scalars may be secret.
+    pub(super) fn scale(
+        &self,
+        points: &mut [C::Point],
+        scalar: Scalars<'_>,
+    ) -> Result<(), LoadError> {
+        let piece = piece_len();
+        for (first, points) in (0..).step_by(piece).zip(points.chunks_mut(piece)) {
+            self.watch.check()?;
+            let mut scalars = Wiped::blanks([0; 4], points.len());
+            let numbered = scalars.par_iter_mut().enumerate().with_min_len(1 << 10);
+            numbered.for_each(|(i, place)| *place = scalar(first + i));
+            let mut own = Self::own(points);
+            msm::scale::<C>(&mut own, &scalars, self.instructions);
+            Self::put_back(points, &own);
+        }
+        Ok(())
+    }
+
+    /// Replaces each pair (x, y) by (x + y, x − y).
+    pub(super) fn butterflies(&self, xs: &mut [C::Point], ys: &mut [C::Point]) {
+        let (mut sums, mut differences) = (Self::own(xs), Self::own(ys));
+        msm::butterflies::<C>(&mut sums, &mut differences, self.instructions);
+        Self::put_back(xs, &sums);
+        Self::put_back(ys, &differences);
+    }
+
+    /// Adds each term to its sum.
+    pub(super) fn accumulate(
+        &self,
+        sums: &mut [Affine<C::Field>],
+        points: &[C::Point],
+        terms: &[Term],
+    ) -> Result<(), LoadError> {
+        msm::accumulate::<C>(sums, &|i| C::from_ark(&points[i]), terms, self.instructions);
+        self.watch.check()
+    }
+
+    /// Gives `work` all pairs of a layer of an NTT, piece by piece, with the number of the first
+    /// pair. The two points of a pair are `half` apart. Each pair counts as progress.
+    pub(super) fn layer(
+        &self,
+        points: &mut [C::Point],
+        half: usize,
+        work: impl Fn(usize, &mut [C::Point], &mut [C::Point]) -> Result<(), LoadError>,
+    ) -> Result<(), LoadError> {
+        let (pairs, piece) = (points.len() / 2, piece_len());
+        for first in (0..pairs).step_by(piece) {
+            let places = (first..pairs.min(first + piece)).map(|pair| pair + pair / half * half);
+            let (mut xs, mut ys): (Vec<_>, Vec<_>) =
+                places.clone().map(|place| (points[place], points[place + half])).unzip();
+            work(first, &mut xs, &mut ys)?;
+            for (place, pair) in places.zip(xs.iter().zip(&ys)) {
+                (points[place], points[place + half]) = (*pair.0, *pair.1);
+            }
+            self.watch.advance(weight::<C>() * xs.len())?;
+        }
+        Ok(())
+    }
+
+    fn own(points: &[C::Point]) -> Vec<Affine<C::Field>> {
+        points.iter().map(C::from_ark).collect()
+    }
+
+    fn put_back(points: &mut [C::Point], own: &[Affine<C::Field>]) {
+        points.iter_mut().zip(own).for_each(|(point, own)| *point = C::ark(own));
+    }
+}

@@ -1,0 +1,83 @@
+//! The beginning of the first phase: a file in which every secret is 1, and its hash.
+
+use ark_ec::AffineRepr;
+use ark_ff::FftField;
+use blake2::{Blake2b512, Digest};
+use zkpnet_circom::{POWER_MAX, PowersList as List, PtauWriter};
+
+use super::{Output, StepError};
+use crate::circom::engine::Engine;
+use crate::circom::lists::Watch;
+use crate::circom::points::{all_to_be, to_zkey};
+
+/// Copies of a generator that are written or hashed at once.
+const PIECE: usize = 1 << 12;
+/// Hashed points that count as one point of progress.
+const HASHED_PER_POINT: usize = 32;
+
+/// Checks that the curve has the domains of a prepared file with this power.
+pub(super) fn check_power<E: Engine>(power: u32) -> Result<(), StepError> {
+    let max = POWER_MAX.min(E::ScalarField::TWO_ADICITY - 1);
+    if (1..=max).contains(&power) { Ok(()) } else { Err(StepError::Power { curve: E::CURVE, max }) }
+}
+
+pub(super) fn new_powers<E: Engine>(
+    power: u32,
+    file: &mut dyn Output,
+    watch: Watch<'_>,
+) -> Result<[u8; 64], StepError> {
+    check_power::<E>(power)?;
+    watch.progress.expect(2 * points_to_hash(power));
+    let pieces = [
+        to_zkey(&[E::G1Affine::generator()]).repeat(PIECE),
+        to_zkey(&[E::G2Affine::generator()]).repeat(PIECE),
+    ];
+    let mut writer = PtauWriter::new(file, E::CURVE, [power; 2], false)?;
+    for list in List::CONTRIBUTED {
+        writer
+            .list(list, |file| repeat(&pieces, list, power, watch, |it| Ok(file.write_all(it)?)))?;
+    }
+    writer.record(PtauWriter::<&mut dyn Output>::EMPTY_RECORD)?;
+    writer.file().flush()?;
+    first_challenge::<E>(power, watch)
+}
+
+/// What [`first_challenge`] counts as progress.
+pub(super) fn points_to_hash(power: u32) -> usize {
+    List::CONTRIBUTED.iter().map(|list| list.points(power).div_ceil(HASHED_PER_POINT)).sum()
+}
+
+/// The hash that the first contribution responds to.
+pub(super) fn first_challenge<E: Engine>(
+    power: u32,
+    watch: Watch<'_>,
+) -> Result<[u8; 64], StepError> {
+    let pieces = [
+        all_to_be(&[E::G1Affine::generator()]).repeat(PIECE),
+        all_to_be(&[E::G2Affine::generator()]).repeat(PIECE),
+    ];
+    let mut hash = Blake2b512::new_with_prefix(Blake2b512::digest([]));
+    for list in List::CONTRIBUTED {
+        repeat(&pieces, list, power, watch, |bytes| {
+            hash.update(bytes);
+            Ok(())
+        })?;
+    }
+    Ok(hash.finalize().into())
+}
+
+/// Gives the bytes of a list of generators. `pieces` has [`PIECE`] of them for each group.
+fn repeat(
+    pieces: &[Vec<u8>; 2],
+    list: List,
+    power: u32,
+    watch: Watch<'_>,
+    mut take: impl FnMut(&[u8]) -> Result<(), StepError>,
+) -> Result<(), StepError> {
+    let (piece, len) = (&pieces[usize::from(list.is_in_g2())], list.points(power));
+    for count in (0..len).step_by(PIECE).map(|first| PIECE.min(len - first)) {
+        take(&piece[..piece.len() / PIECE * count])?;
+        watch.advance(count.div_ceil(HASHED_PER_POINT))?;
+    }
+    Ok(())
+}

@@ -1,0 +1,140 @@
+//! A change to any point or any hash of a ceremony is refused.
+//!
+//! Points are changed to other points of their group, so only the relations between them show the
+//! change. Each list and each field of a record gets its own cases. `ZKPNET_LONG` makes them many.
+
+#![allow(clippy::unwrap_used)]
+
+use std::ops::Range;
+
+use ark_bls12_381::Bls12_381;
+use ark_bn254::Bn254;
+use ark_ec::CurveGroup;
+use proptest::prelude::any;
+use proptest::sample::Index;
+use proptest::test_runner::{Config, RngSeed, TestRunner};
+use zkpnet_circom::{Part, PowersList as List};
+
+use super::tests::{
+    RANDOM, beacon, by, key_with_contribution, new_key, new_powers, prepared, verified,
+    with_contribution,
+};
+use crate::circom::ceremony_tests::{file, r1cs, verify};
+use crate::circom::engine::Engine;
+use crate::circom::points::{Point, from_zkey, to_zkey};
+use crate::circom::tests::section;
+
+#[derive(Clone, Copy, Debug)]
+enum Kind {
+    G1,
+    G2,
+    Hash,
+}
+
+/// A list of points or a hash, and its place in the file.
+type Field = (Kind, Range<usize>);
+
+/// The parameters of the contribution of [`by`].
+const BEACON_BYTES: usize = 2 + "beacon".len() + 2 + 2 + 3;
+
+/// Fields that follow each other. Moves `at` to their end.
+fn fields<E: Engine>(at: &mut usize, kinds: &[Kind]) -> Vec<Field> {
+    let field = |kind: &Kind| {
+        let start = *at;
+        *at += [E::G1Affine::BYTES, E::G2Affine::BYTES, 64][*kind as usize];
+        (*kind, start..*at)
+    };
+    kinds.iter().map(field).collect()
+}
+
+fn change_point<A: Point>(list: &mut [u8], place: Index, how: u8) {
+    let start = place.index(list.len() / A::BYTES) * A::BYTES;
+    let bytes = &mut list[start..start + A::BYTES];
+    let point: A = from_zkey(bytes, true).unwrap();
+    let changed = match how % 4 {
+        0 if !point.is_zero() => A::Group::default(),
+        1 if !point.is_zero() => -point.into_group(),
+        _ => point + A::generator().mul_bigint([u64::from(how) + 1]),
+    };
+    bytes.copy_from_slice(&to_zkey(&[changed.into_affine()]));
+}
+
+fn check_changes<E: Engine>(file: &[u8], fields: Vec<Field>, is_noticed: impl Fn(&[u8]) -> bool) {
+    assert!(!is_noticed(file));
+    let cases = if std::env::var_os("ZKPNET_LONG").is_some() { 40 } else { 1 };
+    for (seed, (kind, bytes)) in (0..).zip(fields) {
+        let (rng_seed, failure_persistence) = (RngSeed::Fixed(seed), None);
+        let config = Config { rng_seed, failure_persistence, ..Config::with_cases(cases) };
+        let property = |(place, how): (Index, u8)| {
+            let mut changed = file.to_vec();
+            let field = &mut changed[bytes.clone()];
+            match kind {
+                Kind::G1 => change_point::<E::G1Affine>(field, place, how),
+                Kind::G2 => change_point::<E::G2Affine>(field, place, how),
+                Kind::Hash => *place.get_mut(field) ^= 1 << (how % 8),
+            }
+            assert!(is_noticed(&changed), "{}: {kind:?} in {bytes:?}", E::CURVE);
+            Ok(())
+        };
+        TestRunner::new(config).run(&any::<(Index, u8)>(), property).unwrap();
+    }
+}
+
+fn changes_to_powers<E: Engine>() {
+    use Kind::{G1, G2, Hash};
+    let (_, first) = with_contribution(&new_powers(E::CURVE, 2), RANDOM).unwrap();
+    let ptau = prepared(&with_contribution(&first, by(&beacon(10))).unwrap().1).unwrap();
+    let lists = List::CONTRIBUTED.into_iter().chain(List::PREPARED.map(|(_, list)| list));
+    let list = |list: List| (if list.is_in_g2() { G2 } else { G1 }, section(&ptau, list as u32));
+    let (mut all, mut states): (Vec<_>, _) = (lists.map(list).collect(), Vec::new());
+    let mut at = section(&ptau, 7).start + 4;
+    for parameters in [0, BEACON_BYTES] {
+        all.extend(fields::<E>(&mut at, &[G1, G2, G1, G1, G2, G1, G1, G1, G1, G1, G1, G2, G2, G2]));
+        // The state of the response's hash lies between its block and its counters.
+        states.push((Hash, at + 128..at + 192));
+        at += 216;
+        all.extend(fields::<E>(&mut at, &[Hash]));
+        at += 8 + parameters;
+    }
+    assert_eq!(at, section(&ptau, 7).end);
+    all.extend(states.pop());
+    check_changes::<E>(&ptau, all, |changed| verified(changed).is_err());
+    // The points that an earlier response covered are gone. Its contributor misses their hash.
+    let seen = verified(&ptau).unwrap()[0].contribution.hash;
+    check_changes::<E>(&ptau, states, |changed| {
+        verified(changed).unwrap()[0].contribution.hash != seen
+    });
+}
+
+fn changes_to_keys<E: Engine>() {
+    use Kind::{G1, G2, Hash};
+    let (r1cs, ptau) = (r1cs(E::CURVE), file(E::CURVE, "powers.ptau"));
+    let (_, first) = key_with_contribution(&new_key(E::CURVE, &ptau).unwrap().1, RANDOM).unwrap();
+    let (_, key) = key_with_contribution(&first, by(&beacon(10))).unwrap();
+    let parts = [Part::Ic, Part::A, Part::B1, Part::B2, Part::L, Part::H];
+    let list = |part| (if part == Part::B2 { G2 } else { G1 }, section(&key, part as u32));
+    let mut all = parts.map(list).to_vec();
+    let mut at = section(&key, 2).end - 3 * (E::G1Affine::BYTES + E::G2Affine::BYTES);
+    all.extend(fields::<E>(&mut at, &[G1, G1, G2, G2, G1, G2]));
+    at = section(&key, 10).start;
+    all.extend(fields::<E>(&mut at, &[Hash]));
+    at += 4;
+    for parameters in [0, BEACON_BYTES] {
+        all.extend(fields::<E>(&mut at, &[G1, G1, G1, G2, Hash]));
+        at += 8 + parameters;
+    }
+    assert_eq!(at, key.len());
+    check_changes::<E>(&key, all, |changed| verify(&r1cs, &ptau, changed).is_err());
+}
+
+#[test]
+fn a_change_to_the_first_phase_is_refused() {
+    changes_to_powers::<Bn254>();
+    changes_to_powers::<Bls12_381>();
+}
+
+#[test]
+fn a_change_to_the_second_phase_is_refused() {
+    changes_to_keys::<Bn254>();
+    changes_to_keys::<Bls12_381>();
+}

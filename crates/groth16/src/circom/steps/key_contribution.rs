@@ -1,0 +1,122 @@
+//! A contribution to the second phase: delta is multiplied by a secret, and the lists L and H are
+//! divided by it. `ceremony` checks the record that this writes.
+
+use ark_ff::Field;
+use blake2::{Blake2b512, Digest};
+use zkpnet_circom::{Beacon, ContributionRecord, Part, SetupRecord, ZkeyHeader, ZkeyWriter};
+
+use super::secrets::{draw, times};
+use super::{Contributor, KeyContribution, Output, StepError};
+use crate::circom::batched::Batched;
+use crate::circom::ceremony::{BEACON_HASHES_MAX, PublicKey, challenge_of};
+use crate::circom::check::KeyFile;
+use crate::circom::derived::Derived;
+use crate::circom::engine::{Engine, integer};
+use crate::circom::fixed::{check_generators, fixed_points};
+use crate::circom::lists::{Watch, change_section};
+use crate::circom::points::to_zkey;
+use crate::circom::{LoadError, PointChecks, SetupError, TestKeys};
+use crate::msm::Instructions;
+
+/// Bytes of an unchanged part that are copied at once.
+const COPIED_BYTES: usize = 1 << 18;
+
+#[inline(never)]
+pub(super) fn contribute<E: Engine>(
+    old: &mut KeyFile<'_>,
+    new: &mut dyn Output,
+    by: Contributor<'_>,
+    watch: Watch<'_>,
+) -> Result<KeyContribution, StepError> {
+    let fixed = fixed_points::<E>(old, TestKeys::Allow)?;
+    check_generators(&fixed)?;
+    let earlier = old.setup_record().map_err(SetupError::key_file)?;
+    let history = history::<E>(&earlier, fixed.delta1)?;
+    check_beacons(&earlier, by.secret.beacon())?;
+    let ZkeyHeader { wires, public_signals, domain, .. } = *old.header();
+    let divided = (wires - public_signals - 1) as usize + domain as usize;
+    watch.progress.expect(by.secret.points() + divided);
+
+    let mut derived = by.secret.derived(watch)?;
+    let secret: E::ScalarField = draw(&mut derived);
+    let base1 = derived.point();
+    let product1 = times::<E::First>(base1, &secret, watch)?;
+    let challenge = challenge_of(&history, [base1, product1]);
+    let product2 = times::<E::Second>(Derived::of(&challenge).point(), &secret, watch)?;
+    let delta1 = times::<E::First>(fixed.delta1, &secret, watch)?;
+    let delta2 = times::<E::Second>(fixed.delta2, &secret, watch)?;
+    let record = ContributionRecord {
+        delta1: to_zkey(&[delta1]),
+        base1: to_zkey(&[base1]),
+        product1: to_zkey(&[product1]),
+        product2: to_zkey(&[product2]),
+        challenge,
+        name: by.name.map(str::to_owned),
+        beacon: by.secret.beacon().cloned(),
+    };
+    let whole_record = old.record_with(&record).map_err(SetupError::key_file)?;
+
+    let header =
+        ZkeyHeader { delta1: record.delta1, delta2: to_zkey(&[delta2]), ..old.header().clone() };
+    let mut writer = ZkeyWriter::new(new, &header)?;
+    for part in [Part::Ic, Part::Coefficients, Part::A, Part::B1, Part::B2] {
+        writer.try_part(part, |file| copy(old, part, *file, watch))?;
+    }
+    let inverse = integer(secret.inverse().unwrap_or_default());
+    let batched = Batched::<E::First>::new(Instructions::Best, watch);
+    for part in [Part::L, Part::H] {
+        let section = old.part(part).map_err(LoadError::File)?;
+        writer.try_part(part, |file| {
+            // A point outside of its group would give away a part of the secret.
+            change_section::<E::First, StepError>(section, PointChecks::Full, |_, points| {
+                batched.scale(points, &|_| inverse)?;
+                file.write_all(&to_zkey(points))?;
+                Ok(watch.advance(points.len())?)
+            })
+        })?;
+    }
+    writer.finish_with(&whole_record)?;
+    let hashed = PublicKey::<E> { delta1, base1, product1, product2 }.hashed(&challenge);
+    Ok(KeyContribution {
+        circuit_hash: earlier.circuit_hash,
+        hash: Blake2b512::digest(hashed).into(),
+    })
+}
+
+/// The hash of the record so far, whose last contribution must have the key's delta.
+fn history<E: Engine>(record: &SetupRecord, delta1: E::G1Affine) -> Result<Blake2b512, SetupError> {
+    let (mut history, mut last) = (Blake2b512::new_with_prefix(record.circuit_hash), delta1);
+    for (number, record) in (1..).zip(&record.contributions) {
+        let defect = "has a point that is not in its group";
+        let key =
+            PublicKey::<E>::read(record).ok_or(SetupError::Contribution { number, defect })?;
+        history.update(key.hashed(&record.challenge));
+        last = key.delta1;
+    }
+    if last == delta1 { Ok(history) } else { Err(SetupError::Delta) }
+}
+
+/// Refuses a beacon with which the check of the key would fail.
+fn check_beacons(record: &SetupRecord, new: Option<&Beacon>) -> Result<(), StepError> {
+    let beacons = record.contributions.iter().filter_map(|it| it.beacon.as_ref()).chain(new);
+    let hashes =
+        beacons.map(|beacon| 1 << beacon.iterations_log.min(63)).fold(0, u64::saturating_add);
+    if new.is_none() || hashes <= BEACON_HASHES_MAX { Ok(()) } else { Err(StepError::SlowBeacon) }
+}
+
+fn copy(
+    old: &mut KeyFile<'_>,
+    part: Part,
+    file: &mut dyn Output,
+    watch: Watch<'_>,
+) -> Result<(), StepError> {
+    let (mut section, mut buffer) =
+        (old.part(part).map_err(LoadError::File)?, vec![0; COPIED_BYTES]);
+    while section.left() > 0 {
+        let piece = &mut buffer[..section.left().min(COPIED_BYTES as u64) as usize];
+        section.fill(piece).map_err(LoadError::File)?;
+        file.write_all(piece)?;
+        watch.check()?;
+    }
+    Ok(())
+}

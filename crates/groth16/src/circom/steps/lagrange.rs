@@ -1,0 +1,220 @@
+//! Prepares powers of tau for the second phase. The Lagrange polynomials on a domain of n elements
+//! are the inverse NTT of the first n powers.
+//!
+//! The NTT works in place in the new file, so its memory does not depend on n. A butterfly turns
+//! (x, y) into (x + y, t (x − y)), where t is a power of 1/ω. The factor 1/n costs next to nothing:
+//! every value but the first leaves the first node of some layer, whose t include that factor.
+
+use std::io::{self, SeekFrom};
+use std::marker::PhantomData;
+use std::ops::Range;
+
+use ark_ec::AffineRepr;
+use ark_ff::Field;
+use zkpnet_circom::{PowersList as List, PtauWriter};
+
+use super::challenge::check_power;
+use super::{Output, StepError};
+use crate::circom::batched::{Batched, WEIGHT_IN_G2, weight};
+use crate::circom::engine::{Bridge, Engine, integer};
+use crate::circom::lists::{Required, Watch, decode, piece_len};
+use crate::circom::points::{Point, to_zkey};
+use crate::circom::powers::{PowersFile, ScalarOf, for_pieces, root_of_unity};
+use crate::circom::terms::Weights;
+use crate::circom::{LoadError, PointChecks};
+use crate::domain::exponent;
+use crate::msm::Instructions;
+
+/// The permutation after the NTT moves squares of 2^this by 2^this points. In tests, small files
+/// have several.
+const TILE_BITS: u32 = if cfg!(test) { 1 } else { 7 };
+
+pub(super) fn prepare<E: Engine>(
+    old: &mut PowersFile<'_>,
+    new: &mut dyn Output,
+    watch: Watch<'_>,
+) -> Result<(), StepError> {
+    old.check_lengths(&List::CONTRIBUTED).map_err(StepError::powers_file)?;
+    let power = old.power();
+    check_power::<E>(power)?;
+    let record = old.record_with(None).map_err(StepError::powers_file)?;
+    let butterflies = |(list, _): (List, List)| {
+        let all: usize = logs(list, power).map(|log| ((log as usize) << log) / 2).sum();
+        all * if list.is_in_g2() { WEIGHT_IN_G2 } else { 1 }
+    };
+    watch.progress.expect(List::PREPARED.into_iter().map(butterflies).sum());
+    let mut writer = PtauWriter::new(new, E::CURVE, [power, old.ceremony_power()], true)?;
+    for list in List::CONTRIBUTED {
+        let copy = if list.is_in_g2() { copy::<E::Second> } else { copy::<E::First> };
+        writer.list(list, |file| {
+            copy(old, list, list.points(power), PointChecks::Full, *file, watch)
+        })?;
+    }
+    writer.record(&record)?;
+    for (list, prepared) in List::PREPARED {
+        let append = if list.is_in_g2() { append::<E::Second> } else { append::<E::First> };
+        let each = |file: &mut &mut dyn Output| {
+            logs(list, power).try_for_each(|log| append(old, list, log, *file, watch))
+        };
+        writer.list(prepared, each)?;
+    }
+    Ok(writer.file().flush()?)
+}
+
+/// The logarithms of the domains that a list of powers is prepared for.
+const fn logs(list: List, power: u32) -> Range<u32> {
+    0..list.points(power).next_power_of_two().ilog2() + 1
+}
+
+/// Appends the first `len` points of a list.
+fn copy<C: Bridge>(
+    old: &mut PowersFile<'_>,
+    list: List,
+    len: usize,
+    checks: PointChecks,
+    file: &mut dyn Output,
+    watch: Watch<'_>,
+) -> Result<(), StepError> {
+    for_pieces::<C, _>(old, list, 0..len, checks, |_, points| {
+        file.write_all(&to_zkey(points))?;
+        Ok(watch.check()?)
+    })
+}
+
+/// Appends the Lagrange polynomials on the domain of 2^log elements.
+fn append<C: Bridge>(
+    old: &mut PowersFile<'_>,
+    list: List,
+    log: u32,
+    file: &mut dyn Output,
+    watch: Watch<'_>,
+) -> Result<(), StepError> {
+    let (n, start) = (1 << log, file.stream_position()?);
+    let len = list.points(old.power()).min(n);
+    copy::<C>(old, list, len, PointChecks::AlreadyDone, file, watch)?;
+    // The largest domain needs one more power than there is. No proof depends on it.
+    file.write_all(&to_zkey(&vec![C::Point::zero(); n - len]))?;
+    let end = file.stream_position()?;
+    let mut stored = Stored::<C> { file, start, group: PhantomData };
+    Transform::new(log, watch).ok_or(LoadError::TooLarge)?.run(&mut stored)?;
+    stored.reverse_bits(log, watch)?;
+    file.seek(SeekFrom::Start(end))?;
+    Ok(())
+}
+
+/// An inverse NTT whose results are in the order of the reversed bits.
+struct Transform<'a, C: Bridge> {
+    n: usize,
+    /// The powers of 1/ω.
+    twiddles: Weights<ScalarOf<C>>,
+    /// 1/n.
+    factor: ScalarOf<C>,
+    batched: Batched<'a, C>,
+    watch: Watch<'a>,
+}
+
+impl<'a, C: Bridge> Transform<'a, C> {
+    fn new(log: u32, watch: Watch<'a>) -> Option<Self> {
+        let n = 1 << log;
+        let twiddles = Weights::new(root_of_unity::<ScalarOf<C>>(log).inverse()?, n / 2);
+        let factor = ScalarOf::<C>::from(n as u64).inverse()?;
+        Some(Self { n, twiddles, factor, batched: Batched::new(Instructions::Best, watch), watch })
+    }
+
+    fn run(&self, stored: &mut Stored<'_, C>) -> Result<(), StepError> {
+        // The pairs of a layer that are in memory at once.
+        let piece = if cfg!(test) { 4 } else { piece_len().next_power_of_two() };
+        let halves = (0..self.n.ilog2()).rev().map(|log| 1 << log);
+        for half in halves.clone().filter(|half| *half > piece) {
+            for pair in (0..self.n / 2).step_by(piece) {
+                let (x, y) = (pair + pair / half * half, pair + pair / half * half + half);
+                let (mut xs, mut ys) = (stored.read(x, piece)?, stored.read(y, piece)?);
+                self.butterflies(half, pair, &mut xs, &mut ys)?;
+                stored.write(x, &xs)?;
+                stored.write(y, &ys)?;
+                self.watch.advance(weight::<C>() * piece)?;
+            }
+        }
+        for first in (0..self.n).step_by(2 * piece) {
+            let mut points = stored.read(first, self.n.min(2 * piece))?;
+            for half in halves.clone().filter(|half| *half <= piece) {
+                let work =
+                    |pair, xs: &mut _, ys: &mut _| self.butterflies(half, first / 2 + pair, xs, ys);
+                self.batched.layer(&mut points, half, work)?;
+            }
+            if first == 0 {
+                self.batched.scale(&mut points[..1], &|_| integer(self.factor))?;
+            }
+            stored.write(first, &points)?;
+        }
+        Ok(())
+    }
+
+    /// The butterflies from number `first` on, in the layer whose pairs are `half` apart.
+    fn butterflies(
+        &self,
+        half: usize,
+        first: usize,
+        xs: &mut [C::Point],
+        ys: &mut [C::Point],
+    ) -> Result<(), LoadError> {
+        self.batched.butterflies(xs, ys);
+        let (twiddles, factor, step) = (&self.twiddles, self.factor, self.n / 2 / half);
+        self.batched.scale(ys, &|i| {
+            let t = twiddles.of((first + i) % half * step);
+            integer(if first + i < half { t * factor } else { t })
+        })
+    }
+}
+
+/// Points in the new file.
+struct Stored<'a, C> {
+    file: &'a mut dyn Output,
+    start: u64,
+    group: PhantomData<C>,
+}
+
+impl<C: Bridge> Stored<'_, C> {
+    fn seek(&mut self, place: usize) -> io::Result<u64> {
+        self.file.seek(SeekFrom::Start(self.start + (place * C::Point::BYTES) as u64))
+    }
+
+    fn read(&mut self, first: usize, len: usize) -> io::Result<Vec<C::Point>> {
+        let mut bytes = vec![0; len * C::Point::BYTES];
+        self.seek(first)?;
+        self.file.read_exact(&mut bytes)?;
+        // These points wait on the disk for minutes to days, and all others come to depend on them.
+        decode::<C>(&bytes, Required::OnCurve)
+            .map_err(|_| io::Error::other("it was changed meanwhile"))
+    }
+
+    fn write(&mut self, first: usize, points: &[C::Point]) -> io::Result<()> {
+        self.seek(first)?;
+        self.file.write_all(&to_zkey(points))
+    }
+
+    /// Moves each of 2^log points to the place with the reversed bits. A tile has the places with
+    /// the same middle bits.
+    fn reverse_bits(&mut self, log: u32, watch: Watch<'_>) -> Result<(), StepError> {
+        let bits = TILE_BITS.min(log / 2);
+        let runs = |tile: usize| (0..1 << bits).map(move |run| run << (log - bits) | tile << bits);
+        for tile in 0..1 << (log - 2 * bits) {
+            let other = exponent(tile, log - 2 * bits);
+            if other < tile {
+                continue;
+            }
+            let mut read = |tile| runs(tile).map(|first| self.read(first, 1 << bits)).collect();
+            let both: [io::Result<Vec<_>>; 2] = [read(tile), read(other)];
+            for (points, to) in both.into_iter().zip([other, tile]) {
+                let points = points?.concat();
+                let moved: Vec<_> =
+                    (0..points.len()).map(|i| points[exponent(i, 2 * bits)]).collect();
+                for (first, run) in runs(to).zip(moved.chunks(1 << bits)) {
+                    self.write(first, run)?;
+                }
+            }
+            watch.check()?;
+        }
+        Ok(())
+    }
+}

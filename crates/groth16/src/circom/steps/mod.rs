@@ -1,0 +1,192 @@
+//! The steps of a ceremony, with the files and the hashes of snarkjs.
+//!
+//! The first phase makes powers of tau for all circuits up to a size: [`Step::new_powers`], then
+//! [`Step::contribute_to_powers`] for each participant, and [`Step::prepare_powers`]. The second
+//! phase makes the key of one circuit: [`Step::new_key`], and [`Step::contribute_to_key`].
+//! [`Step::verify_powers`] checks the first phase, and [`KeyCheck`](super::KeyCheck) the second.
+//!
+//! Files are read and written piece by piece. A step that fails leaves an incomplete file, which
+//! the caller must remove.
+
+mod challenge;
+#[cfg(test)]
+mod changed_tests;
+mod error;
+mod key_contribution;
+mod lagrange;
+mod new_key;
+mod powers_check;
+mod powers_contribution;
+mod powers_record;
+mod resumable;
+mod secrets;
+#[cfg(test)]
+mod tests;
+
+use std::io::{Read, Seek, Write};
+
+use ark_bls12_381::Bls12_381;
+use ark_bn254::Bn254;
+use zkpnet_circom::{AnyFile, Beacon, Curve, Ptau, R1csFile, Zkey};
+
+pub use self::error::StepError;
+use super::lists::Watch;
+use super::terms::Source;
+use super::{Contribution, TestKeys};
+use crate::progress::{KeygenPhase, KeygenProgress};
+use crate::prover::Stop;
+use crate::wiped::wipe_deep_stacks;
+
+/// An empty file that a step writes. Some steps read again what they wrote.
+pub trait Output: Read + Write + Seek {}
+impl<T: Read + Write + Seek> Output for T {}
+
+/// Who contributes, and where the secret comes from.
+#[derive(Clone, Copy)]
+pub struct Contributor<'a> {
+    /// The name for the record. It is cut off after 64 characters.
+    pub name: Option<&'a str>,
+    /// Where the secret comes from.
+    pub secret: Secret<'a>,
+}
+
+/// Where the secret of a contribution comes from.
+#[derive(Clone, Copy)]
+pub enum Secret<'a> {
+    /// The operating system's randomness, hashed together with these bytes.
+    Random(&'a [u8]),
+    /// A public value.
+    Beacon(&'a Beacon),
+}
+
+/// A contribution to the first phase.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Response {
+    /// The hash is that of the response, which snarkjs shows to the contributor.
+    pub contribution: Contribution,
+    /// The hash that the next contribution responds to.
+    pub next_challenge: [u8; 64],
+}
+
+/// A contribution to the second phase.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct KeyContribution {
+    /// The hash of the key before the first contribution.
+    pub circuit_hash: [u8; 64],
+    /// The hash that the check of the key shows for this contribution.
+    pub hash: [u8; 64],
+}
+
+/// Runs one step on the caller's rayon pool.
+pub struct Step<'a>(Watch<'a>);
+
+/// Calls a function of a step for the curve, and marks the progress.
+macro_rules! on_curve {
+    ($step:expr, $curve:expr, $module:ident::$function:ident($($argument:expr),*)) => {{
+        $step.0.progress.enter(KeygenPhase::Points);
+        let made = match $curve {
+            Curve::Bls12_381 => $module::$function::<Bls12_381>($($argument,)* $step.0),
+            Curve::Bn254 => $module::$function::<Bn254>($($argument,)* $step.0),
+        };
+        made.inspect(|_| $step.0.progress.enter(KeygenPhase::Finished))
+    }};
+}
+
+// No function has type parameters, so that this crate compiles the arithmetic.
+impl<'a> Step<'a> {
+    /// Another thread can watch `progress`, and set `stop`.
+    #[must_use]
+    pub const fn new(progress: &'a KeygenProgress, stop: &'a Stop) -> Self {
+        Self(Watch { progress, stop })
+    }
+
+    /// Writes powers of tau without a contribution, for domains of up to 2^`power` elements.
+    /// Returns the first challenge.
+    ///
+    /// # Errors
+    /// Fails if the curve has no such domains, or if the file cannot be written.
+    pub fn new_powers(
+        self,
+        curve: Curve,
+        power: u32,
+        new: &mut dyn Output,
+    ) -> Result<[u8; 64], StepError> {
+        on_curve!(self, curve, challenge::new_powers(power, new))
+    }
+
+    /// Multiplies tau, alpha and beta by new secrets, which are wiped afterwards. The new file is
+    /// not prepared. This checks the group of each point, but not the earlier contributions.
+    ///
+    /// # Errors
+    /// Fails if the old file is damaged or truncated, or if the new one cannot be written.
+    pub fn contribute_to_powers(
+        self,
+        mut old: Ptau<&mut dyn AnyFile>,
+        new: &mut dyn Output,
+        by: Contributor<'_>,
+    ) -> Result<Response, StepError> {
+        let made = on_curve!(self, old.curve(), powers_contribution::contribute(&mut old, new, by));
+        wipe_deep_stacks();
+        made
+    }
+
+    /// Copies powers of tau, and appends the Lagrange polynomials that the second phase needs.
+    ///
+    /// # Errors
+    /// Fails if the old file is damaged, or if the new one cannot be written.
+    pub fn prepare_powers(
+        self,
+        mut old: Ptau<&mut dyn AnyFile>,
+        new: &mut dyn Output,
+    ) -> Result<(), StepError> {
+        on_curve!(self, old.curve(), lagrange::prepare(&mut old, new))
+    }
+
+    /// Checks every contribution and every point. Returns the contributions, the oldest first.
+    ///
+    /// # Errors
+    /// Fails if a check fails, or if a secret is public and `test_keys` refuses that.
+    pub fn verify_powers(
+        self,
+        mut file: Ptau<&mut dyn AnyFile>,
+        test_keys: TestKeys,
+    ) -> Result<Vec<Response>, StepError> {
+        on_curve!(self, file.curve(), powers_check::verify(&mut file, test_keys))
+    }
+
+    /// Writes the key of a circuit before the first contribution. Returns the circuit hash. This
+    /// notices damage in the powers of tau, but does not verify them.
+    ///
+    /// # Errors
+    /// Fails if the powers do not suit the circuit, if a file is damaged or cannot be written, or
+    /// if a secret is public and `test_keys` refuses that.
+    pub fn new_key(
+        self,
+        r1cs: R1csFile<&mut dyn AnyFile>,
+        mut powers: Ptau<&mut dyn AnyFile>,
+        test_keys: TestKeys,
+        new: &mut dyn Output,
+    ) -> Result<[u8; 64], StepError> {
+        let (curve, source) = (r1cs.header().curve, &mut Source::File(r1cs));
+        on_curve!(self, curve, new_key::write(source, &mut powers, test_keys, new))
+    }
+
+    /// Multiplies delta by a new secret, which is wiped afterwards. The new key is not prepared.
+    /// This checks the points that it changes, but not the earlier contributions.
+    ///
+    /// # Errors
+    /// Fails if the old key is damaged, or if the new one cannot be written.
+    pub fn contribute_to_key(
+        self,
+        mut old: Zkey<&mut dyn AnyFile>,
+        new: &mut dyn Output,
+        by: Contributor<'_>,
+    ) -> Result<KeyContribution, StepError> {
+        let curve = old.header().curve;
+        let made = on_curve!(self, curve, key_contribution::contribute(&mut old, new, by));
+        wipe_deep_stacks();
+        made
+    }
+}

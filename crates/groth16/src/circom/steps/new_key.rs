@@ -1,0 +1,176 @@
+//! The beginning of the second phase: the key of a circuit while gamma and delta are 1.
+//!
+//! The parts are written in snarkjs' order, which is also that of the circuit hash.
+
+use std::io::{SeekFrom, Write};
+
+use ark_ec::AffineRepr;
+use zkpnet_circom::{Part, PowersList as List, ZkeyHeader, ZkeyWriter};
+
+use super::powers_check::check_lengths;
+use super::{Output, StepError};
+use crate::circom::batched::WEIGHT_IN_G2;
+use crate::circom::check::check_size;
+use crate::circom::circuit_hash::CircuitHash;
+use crate::circom::coefficients::Encoder;
+use crate::circom::columns::{COMBINED, Columns, Factors, OF_A, OF_B1, OF_B2, Window};
+use crate::circom::engine::{Bridge, Engine};
+use crate::circom::lists::{Required, Watch, piece_len};
+use crate::circom::points::{Element, to_zkey};
+use crate::circom::powers::{Powers, PowersFile, points};
+use crate::circom::secret::check_powers_record;
+use crate::circom::terms::{Entry, Source};
+use crate::circom::{LoadError, SetupError, TestKeys};
+
+/// Bytes of coefficients that are written at once.
+const BUFFER_BYTES: usize = 1 << 18;
+
+type KeyWriter<'a> = ZkeyWriter<&'a mut dyn Output>;
+
+pub(super) fn write<E: Engine>(
+    source: &mut Source<'_>,
+    ptau: &mut PowersFile<'_>,
+    test_keys: TestKeys,
+    file: &mut dyn Output,
+    watch: Watch<'_>,
+) -> Result<[u8; 64], StepError> {
+    let (header, powers) = admitted::<E>(source, ptau, test_keys)?;
+    let (wires, domain) = (header.wires as usize, header.domain as usize);
+    watch.progress.expect((3 + WEIGHT_IN_G2) * wires);
+    let mut writer = ZkeyWriter::new(file, &header)?;
+    writer.try_part(Part::Coefficients, |file| {
+        coefficients::<E::ScalarField>(source, *file, watch)
+    })?;
+    // The check of the key finds points outside of their groups. Here that would take most of the
+    // time.
+    let mut columns = Columns { source, ptau, domain, required: Required::OnCurve, watch };
+    let mut windows = columns.windows(COMBINED).into_iter();
+    let mut first = columns.window::<E::First>(COMBINED, windows.next().unwrap_or_default())?;
+    let ic = first.take_first(header.public_signals as usize + 1);
+    writer.part(Part::Ic, |file| file.write_all(&to_zkey(&ic)))?;
+    writer.try_part(Part::H, |file| quotient::<E>(columns.ptau, domain, *file, watch))?;
+    let mut hash = CircuitHash::begin([wires, domain], &ic, columns.ptau, &powers, watch)?;
+    writer.try_part(Part::L, |file| {
+        append(first, &mut hash, *file)?;
+        windows
+            .try_for_each(|it| append(columns.window::<E::First>(COMBINED, it)?, &mut hash, *file))
+    })?;
+    let mut lists = Lists { columns, writer, hash };
+    lists.write::<E::First>(Part::A, OF_A)?;
+    lists.write::<E::First>(Part::B1, OF_B1)?;
+    lists.write::<E::Second>(Part::B2, OF_B2)?;
+    let hash = lists.hash.end();
+    lists.writer.finish_setup(hash)?;
+    Ok(hash)
+}
+
+/// Checks that the powers suit the circuit. This takes the same short time for all sizes.
+fn admitted<E: Engine>(
+    source: &Source<'_>,
+    ptau: &mut PowersFile<'_>,
+    test_keys: TestKeys,
+) -> Result<(ZkeyHeader, Powers<E>), StepError> {
+    if ptau.curve() != E::CURVE {
+        return Err(SetupError::Curve { powers: ptau.curve(), constraints: E::CURVE }.into());
+    }
+    let r1cs = source.header();
+    let domain = r1cs.domain();
+    if ptau.power() < domain.ilog2() {
+        return Err(StepError::TooSmall { power: ptau.power(), needed: domain.ilog2() });
+    }
+    check_lengths(ptau)?;
+    let powers = Powers::<E>::read(ptau, domain, test_keys)?;
+    if let (TestKeys::Refuse, Some(tau1)) = (test_keys, powers.tau1) {
+        check_powers_record::<E>([tau1, powers.alpha1, powers.beta1], ptau)?;
+    }
+    let one2 = to_zkey(&[E::G2Affine::generator()]);
+    let header = ZkeyHeader {
+        curve: E::CURVE,
+        wires: r1cs.wires,
+        public_signals: r1cs.public_signals(),
+        domain: domain as u32,
+        alpha1: to_zkey(&[powers.alpha1]),
+        beta1: to_zkey(&[powers.beta1]),
+        beta2: to_zkey(&[powers.beta2]),
+        gamma2: one2.clone(),
+        delta1: to_zkey(&[E::G1Affine::generator()]),
+        delta2: one2,
+    };
+    check_size::<E>(&header)?;
+    Ok((header, powers))
+}
+
+/// Writes the entries of the matrices A and B, after their number.
+fn coefficients<F: Element>(
+    source: &mut Source<'_>,
+    file: &mut dyn Output,
+    watch: Watch<'_>,
+) -> Result<(), StepError> {
+    let (start, encoder) = (file.stream_position()?, Encoder::<F>::new());
+    let (mut count, mut bytes) = (0u32, vec![0; 4]);
+    let each = |Entry { matrix, row, wire, value }: Entry<&[u8; 32]>| {
+        if matrix < 2 {
+            count = count.checked_add(1).ok_or(LoadError::TooLarge)?;
+            let value = F::from_le(value).ok_or(LoadError::Coefficient)?;
+            encoder.push(Entry { matrix, row, wire, value }, &mut bytes);
+        }
+        if bytes.len() >= BUFFER_BYTES {
+            file.write_all(bytes.drain(..).as_slice())?;
+        }
+        Ok::<(), StepError>(())
+    };
+    source.encoded(|_| true, watch, each)?;
+    file.write_all(&bytes)?;
+    file.seek(SeekFrom::Start(start))?;
+    file.write_all(&count.to_le_bytes())?;
+    file.seek(SeekFrom::End(0))?;
+    Ok(())
+}
+
+/// Writes list H: the odd Lagrange polynomials on the domain of twice the size.
+fn quotient<E: Engine>(
+    ptau: &mut PowersFile<'_>,
+    domain: usize,
+    file: &mut dyn Output,
+    watch: Watch<'_>,
+) -> Result<(), StepError> {
+    let (start, end) = (2 * domain - 1, 4 * domain - 1);
+    for first in (start..end).step_by(piece_len()) {
+        let places = first..end.min(first + piece_len());
+        let all = points::<E::First>(ptau, List::Lagrange, places, Required::OnCurve)?;
+        file.write_all(&to_zkey(&all.into_iter().skip(1).step_by(2).collect::<Vec<_>>()))?;
+        watch.check()?;
+    }
+    Ok(())
+}
+
+/// Writes and hashes the points of a window.
+fn append<C: Bridge>(
+    window: Window<C>,
+    hash: &mut CircuitHash,
+    file: &mut dyn Output,
+) -> Result<(), StepError> {
+    for points in window.pieces() {
+        hash.add(&points);
+        file.write_all(&to_zkey(&points))?;
+    }
+    Ok(())
+}
+
+/// Writes the lists that have a point for every wire.
+struct Lists<'a, 'b, 'c, 'd> {
+    columns: Columns<'a, 'b, 'c>,
+    writer: KeyWriter<'d>,
+    hash: CircuitHash,
+}
+
+impl Lists<'_, '_, '_, '_> {
+    fn write<C: Bridge>(&mut self, part: Part, factors: Factors) -> Result<(), StepError> {
+        let Self { columns, writer, hash } = self;
+        hash.count(columns.source.header().wires as usize);
+        writer.try_part(part, |file| {
+            let mut windows = columns.windows(factors).into_iter();
+            windows.try_for_each(|wires| append(columns.window::<C>(factors, wires)?, hash, *file))
+        })
+    }
+}

@@ -1,0 +1,179 @@
+//! Checks the first phase, as `snarkjs powersoftau verify` does.
+//!
+//! The record must lead from the generators to the first points of the lists. The other points are
+//! compared by sums with random factors: the powers in G1 with each other, the powers in G2 with
+//! those, and all further lists with their counterparts in G2. A false list passes with a
+//! probability of 2^-126 at most.
+
+use std::ops::Range;
+
+use ark_ec::{AffineRepr, CurveGroup};
+use ark_ff::{AdditiveGroup, FftField, Field, UniformRand};
+use blake2::{Blake2b512, Digest};
+use rand_core::OsRng;
+use zkpnet_circom::PowersList as List;
+
+use super::challenge::{first_challenge, points_to_hash};
+use super::powers_contribution::weighted_points;
+use super::powers_record::{self, Reached};
+use super::{Response, StepError};
+use crate::circom::batched::{WEIGHT_IN_G2, weight};
+use crate::circom::engine::{Bridge, Engine, integer, same_ratio};
+use crate::circom::lists::{ShortFactors, Watch, geometric};
+use crate::circom::points::all_to_be;
+use crate::circom::powers::{
+    Powers, PowersFile, contradicts, for_pieces, on_domain, point, weighted,
+};
+use crate::circom::secret::check_powers_record;
+use crate::circom::{PointChecks, SetupError, TestKeys};
+
+pub(super) fn verify<E: Engine>(
+    file: &mut PowersFile<'_>,
+    test_keys: TestKeys,
+    watch: Watch<'_>,
+) -> Result<Vec<Response>, StepError> {
+    check_lengths(file)?;
+    let (power, ceremony_power) = (file.power(), file.ceremony_power());
+    let powers = Powers::<E>::first_points(file, 1 << power, test_keys)?;
+    let Powers { alpha1, beta1, beta2, tau2, .. } = powers;
+    let tau1 = powers.tau1.ok_or(SetupError::NoPowers)?;
+    let records = file.contributions().map_err(StepError::powers_file)?;
+    if test_keys == TestKeys::Refuse {
+        check_powers_record::<E>([tau1, alpha1, beta1], file)?;
+    }
+    let sums = if file.is_prepared() { 23 + 3 * WEIGHT_IN_G2 } else { 5 + WEIGHT_IN_G2 };
+    let of_lists = points_to_hash(ceremony_power) + weighted_points(power) + (sums << power);
+    watch.progress.expect(powers_record::points_to_verify(&records).saturating_add(of_lists));
+    let challenge = first_challenge::<E>(ceremony_power, watch)?;
+    let (reached, responses) = powers_record::verify::<E>(&records, challenge, watch)?;
+    let number = responses.len();
+    if reached != (Reached { in_g1: [tau1, alpha1, beta1], tau2, beta2 }) {
+        let defect = "is missing, or the powers were changed";
+        return Err(StepError::Contribution { number: number + 1, defect });
+    }
+    let last = responses.last();
+    let mut check = Check { file, powers, factors: ShortFactors::random(), watch };
+    let hash = check.points(last.map_or([0; 64], |it| it.contribution.hash))?;
+    check.powers()?;
+    if check.file.is_prepared() {
+        check.lagrange()?;
+    }
+    // A truncated file lacks points that the hash covers.
+    if power == ceremony_power && last.is_some_and(|last| last.next_challenge != hash) {
+        let defect = "has hashes that do not match the points of the file";
+        return Err(StepError::Contribution { number, defect });
+    }
+    Ok(responses)
+}
+
+/// Checks the lengths of all lists that the file should have.
+pub(super) fn check_lengths(file: &PowersFile<'_>) -> Result<(), StepError> {
+    file.check_lengths(&List::CONTRIBUTED).map_err(StepError::powers_file)?;
+    if file.is_prepared() {
+        let lists = List::PREPARED.map(|(_, prepared)| prepared);
+        file.check_lengths(&lists).map_err(StepError::PartlyPrepared)?;
+    }
+    Ok(())
+}
+
+struct Check<'a, 'b, E: Engine> {
+    file: &'a mut PowersFile<'b>,
+    /// The first points, which agree with the record.
+    powers: Powers<E>,
+    factors: ShortFactors,
+    watch: Watch<'a>,
+}
+
+impl<E: Engine> Check<'_, '_, E> {
+    /// Checks that each power is in its group. Returns the challenge that follows the response.
+    fn points(&mut self, response: [u8; 64]) -> Result<[u8; 64], SetupError> {
+        let Self { file, powers, watch, .. } = self;
+        let mut hash = Blake2b512::new_with_prefix(response);
+        for list in List::CONTRIBUTED {
+            let (places, full) = (0..list.points(file.power()), PointChecks::Full);
+            if list.is_in_g2() {
+                for_pieces::<E::Second, SetupError>(file, list, places, full, |_, points| {
+                    hash.update(all_to_be(points));
+                    Ok(watch.advance(WEIGHT_IN_G2 * points.len())?)
+                })?;
+                continue;
+            }
+            for_pieces::<E::First, SetupError>(file, list, places, full, |first, points| {
+                hash.update(all_to_be(points));
+                if list == List::Tau1 {
+                    powers.check_unknown(first, points)?;
+                }
+                Ok(watch.advance(points.len())?)
+            })?;
+        }
+        Ok(hash.finalize().into())
+    }
+
+    fn powers(&mut self) -> Result<(), SetupError> {
+        let (n, checked) = (1 << self.file.power(), PointChecks::AlreadyDone);
+        let low = self.sum::<E::First>(List::Tau1, 0..n, checked)?;
+        let shifted = self.sum::<E::First>(List::Tau1, 1..n + 1, checked)?;
+        let (one1, one2) = (E::G1Affine::generator(), E::G2Affine::generator());
+        if !same_ratio::<E>([low, shifted], [one2, self.powers.tau2]) {
+            return contradicts(List::Tau1);
+        }
+        let in_g2 = [one2, self.sum::<E::Second>(List::Tau2, 0..n, checked)?];
+        if !same_ratio::<E>([one1, low], in_g2) {
+            return contradicts(List::Tau2);
+        }
+        // Each of these parts is its first point times the low powers.
+        for (list, first) in [(List::Tau1, n - 1), (List::Alpha1, 0), (List::Beta1, 0)] {
+            let sum = self.sum::<E::First>(list, first..first + n, checked)?;
+            if !same_ratio::<E>([point::<E::First>(self.file, list, first)?, sum], in_g2) {
+                return contradicts(list);
+            }
+        }
+        Ok(())
+    }
+
+    fn lagrange(&mut self) -> Result<(), SetupError> {
+        let (power, watch) = (self.file.power(), self.watch);
+        let (x, len) = (E::ScalarField::rand(&mut OsRng), List::Tau1.points(power));
+        let (mut whole, mut of_powers) =
+            (E::G1::ZERO, geometric(E::ScalarField::ONE, x).map(integer));
+        // Factors of full length take twice as long.
+        let count = |_, points: &[E::G1Affine]| Ok(watch.advance(2 * points.len())?);
+        // BN254 has no domain of 2^29 elements, and this program uses no key that needs one.
+        for n in (0..=E::ScalarField::TWO_ADICITY.min(power + 1)).map(|log| 1 << log) {
+            let (part, checked) = ((List::Tau1, n / 2..len.min(n)), PointChecks::AlreadyDone);
+            whole += weighted::<E::First>(self.file, part, checked, &mut of_powers, count)?;
+            let (part, values) = ((List::Lagrange, n - 1..2 * n - 1), on_domain(x, n, len.min(n)));
+            let values = &mut values.map(integer);
+            if weighted::<E::First>(self.file, part, PointChecks::Full, values, count)? != whole {
+                return contradicts(List::Lagrange);
+            }
+        }
+        let places = 0..List::Lagrange2.points(power);
+        let in_g2 = self.sum::<E::Second>(List::Lagrange2, places.clone(), PointChecks::Full)?;
+        for (list, factor, checks, blamed) in [
+            (List::Lagrange, E::G1Affine::generator(), PointChecks::AlreadyDone, List::Lagrange2),
+            (List::LagrangeAlpha, self.powers.alpha1, PointChecks::Full, List::LagrangeAlpha),
+            (List::LagrangeBeta, self.powers.beta1, PointChecks::Full, List::LagrangeBeta),
+        ] {
+            let sum = self.sum::<E::First>(list, places.clone(), checks)?;
+            if !same_ratio::<E>([factor, sum], [E::G2Affine::generator(), in_g2]) {
+                return contradicts(blamed);
+            }
+        }
+        Ok(())
+    }
+
+    /// The sum of a part of a list. Every part begins with the same factors.
+    fn sum<C: Bridge>(
+        &mut self,
+        list: List,
+        places: Range<usize>,
+        checks: PointChecks,
+    ) -> Result<C::Point, SetupError> {
+        let count =
+            |_, points: &[C::Point]| Ok(self.watch.advance(weight::<C>() * points.len())?);
+        let sum =
+            weighted::<C>(self.file, (list, places), checks, &mut self.factors.iter(), count)?;
+        Ok(sum.into_affine())
+    }
+}

@@ -1,0 +1,149 @@
+//! A contribution to the first phase: the n-th point of each list is multiplied by the n-th power
+//! of the contributor's tau, and by their alpha or beta.
+//!
+//! The hash of the response covers the new points, compressed, and then the proofs. The next
+//! challenge covers that hash and the new points again, so the new file is read once more.
+
+use std::io::{Seek, SeekFrom};
+
+use ark_ec::AffineRepr;
+use ark_ff::Field;
+use blake2::{Blake2b512, Digest};
+use zkpnet_circom::{PowersContribution, PowersList as List, Ptau, PtauWriter};
+
+use super::challenge::{first_challenge, points_to_hash};
+use super::powers_record::Proofs;
+use super::resumable::Resumable;
+use super::{Contributor, Output, Response, StepError};
+use crate::circom::batched::{Batched, WEIGHT_IN_G2, weight};
+use crate::circom::engine::{Bridge, Engine, integer};
+use crate::circom::lists::{Watch, geometric};
+use crate::circom::points::{Point, all_compressed, all_to_be, to_zkey};
+use crate::circom::powers::{PowersFile, ScalarOf, for_pieces};
+use crate::circom::{Contribution, PointChecks};
+use crate::msm::Instructions;
+use crate::wiped::Wiped;
+
+/// snarkjs hashes the points in portions of this size. The stored state of the hash shows where the
+/// last one began.
+const PORTION_BYTES: usize = 1 << 20;
+
+#[inline(never)]
+pub(super) fn contribute<E: Engine>(
+    old: &mut PowersFile<'_>,
+    new: &mut dyn Output,
+    by: Contributor<'_>,
+    watch: Watch<'_>,
+) -> Result<Response, StepError> {
+    old.check_lengths(&List::CONTRIBUTED).map_err(StepError::powers_file)?;
+    let (power, from) = (old.power(), old.ceremony_power());
+    if power != from {
+        return Err(StepError::Truncated { from, to: power });
+    }
+    let last = old.contributions().map_err(StepError::powers_file)?.pop();
+    let of_challenge = if last.is_some() { 0 } else { points_to_hash(power) };
+    watch.progress.expect(by.secret.points() + of_challenge + weighted_points(power));
+    let mut derived = by.secret.derived(watch)?;
+    let challenge =
+        last.map_or_else(|| first_challenge::<E>(power, watch), |it| Ok(it.next_challenge))?;
+    let (factors, proofs) = Proofs::<E>::draw(&mut derived, &challenge, watch)?;
+    let mut lists = Lists { old, hash: Resumable::new(), tau: &factors[0], watch };
+    lists.hash.update(&challenge);
+    let mut writer = PtauWriter::new(new, E::CURVE, [power; 2], false)?;
+    let (one, mut record) = (&E::ScalarField::ONE, PowersContribution::default());
+    record.secrets1[0] = lists.multiply::<E::First>(&mut writer, List::Tau1, one)?;
+    record.tau2 = lists.multiply::<E::Second>(&mut writer, List::Tau2, one)?;
+    record.secrets1[1] = lists.multiply::<E::First>(&mut writer, List::Alpha1, &factors[1])?;
+    record.secrets1[2] = lists.multiply::<E::First>(&mut writer, List::Beta1, &factors[2])?;
+    record.beta2 = lists.multiply::<E::Second>(&mut writer, List::Beta2, &factors[2])?;
+    proofs.write(&mut record);
+    record.partial_hash = lists.hash.stored();
+    let hash = proofs.response(lists.hash);
+    let (name, beacon) = (by.name.map(str::to_owned), by.secret.beacon().cloned());
+    (record.name, record.beacon) = (name.clone(), beacon.clone());
+    // The file can be opened once it has a record. The real one is longer, and replaces this.
+    let end = writer.file().stream_position()?;
+    writer.record(&[])?;
+    record.next_challenge = next_challenge::<E>(writer.file(), &hash, watch)?;
+    writer.file().seek(SeekFrom::Start(end))?;
+    writer.record(&old.record_with(Some(&record)).map_err(StepError::powers_file)?)?;
+    writer.file().flush()?;
+    let contribution = Contribution { name, hash, beacon };
+    Ok(Response { contribution, next_challenge: record.next_challenge })
+}
+
+/// The points that contributions change, as progress counts them.
+pub(super) fn weighted_points(power: u32) -> usize {
+    let weight = |list: List| if list.is_in_g2() { WEIGHT_IN_G2 } else { 1 };
+    List::CONTRIBUTED.into_iter().map(|list| weight(list) * list.points(power)).sum()
+}
+
+struct Lists<'a, 'b, F> {
+    old: &'a mut PowersFile<'b>,
+    /// The hash of the response so far.
+    hash: Resumable,
+    tau: &'a F,
+    watch: Watch<'a>,
+}
+
+impl<F: ark_ff::PrimeField> Lists<'_, '_, F> {
+    /// Writes a list times the factor and the powers of tau. Returns the point for the record.
+    fn multiply<C: Bridge<Point: AffineRepr<ScalarField = F>>>(
+        &mut self,
+        writer: &mut PtauWriter<&mut dyn Output>,
+        list: List,
+        factor: &F,
+    ) -> Result<Vec<u8>, StepError> {
+        let Self { old, hash, tau, watch } = self;
+        let (batched, len) =
+            (Batched::<C>::new(Instructions::Best, *watch), list.points(old.power()));
+        let portion = PORTION_BYTES / C::Point::BYTES * (C::Point::BYTES / 2);
+        let recorded = usize::from(matches!(list, List::Tau1 | List::Tau2));
+        let (mut for_record, mut unhashed) = (Vec::new(), Vec::new());
+        let mut factors = geometric(*factor, **tau);
+        writer.list(list, |file| {
+            // A point outside of its group would give away a part of the secret.
+            for_pieces::<C, StepError>(old, list, 0..len, PointChecks::Full, |first, points| {
+                let mut scalars = Wiped::with_capacity(ScalarOf::<C>::ZERO, points.len());
+                factors.by_ref().take(points.len()).for_each(|factor| scalars.push(factor));
+                batched.scale(points, &|i| integer(scalars[i]))?;
+                if first == 0 {
+                    for_record = to_zkey(&points[recorded..=recorded]);
+                }
+                file.write_all(&to_zkey(points))?;
+                unhashed.extend(all_compressed(points));
+                let whole = unhashed.len() / portion * portion;
+                unhashed.drain(..whole).as_slice().chunks(portion).for_each(|it| hash.update(it));
+                Ok(watch.advance(weight::<C>() * points.len())?)
+            })
+        })?;
+        hash.update(&unhashed);
+        Ok(for_record)
+    }
+}
+
+fn next_challenge<E: Engine>(
+    file: &mut dyn Output,
+    response: &[u8; 64],
+    watch: Watch<'_>,
+) -> Result<[u8; 64], StepError> {
+    fn add<C: Bridge>(
+        hash: &mut Blake2b512,
+        file: &mut PowersFile<'_>,
+        list: List,
+        watch: Watch<'_>,
+    ) -> Result<(), StepError> {
+        let places = 0..list.points(file.power());
+        for_pieces::<C, _>(file, list, places, PointChecks::AlreadyDone, |_, points| {
+            hash.update(all_to_be(points));
+            Ok(watch.check()?)
+        })
+    }
+    let mut written = Ptau::open(file).map_err(StepError::powers_file)?;
+    let (file, mut hash) = (&mut written.as_any_file(), Blake2b512::new_with_prefix(response));
+    for list in List::CONTRIBUTED {
+        let add = if list.is_in_g2() { add::<E::Second> } else { add::<E::First> };
+        add(&mut hash, file, list, watch)?;
+    }
+    Ok(hash.finalize().into())
+}

@@ -1,0 +1,152 @@
+//! The proofs with which a contributor to the first phase shows that they knew their factors of
+//! tau, alpha and beta. Arrays of three are in this order.
+
+use ark_ec::AffineRepr;
+use ark_ff::AdditiveGroup;
+use blake2::{Blake2b512, Digest};
+use zkpnet_circom::PowersContribution;
+
+use super::resumable::Resumable;
+use super::secrets::{draw, times};
+use super::{Response, StepError};
+use crate::circom::derived::Derived;
+use crate::circom::engine::{Engine, same_ratio};
+use crate::circom::lists::Watch;
+use crate::circom::points::{all_to_be, in_group, to_zkey};
+use crate::circom::{Contribution, LoadError};
+use crate::wiped::Wiped;
+
+/// The secrets after some contributions, times the generators.
+#[derive(PartialEq, Eq)]
+pub(super) struct Reached<E: Engine> {
+    pub(super) in_g1: [E::G1Affine; 3],
+    pub(super) tau2: E::G2Affine,
+    pub(super) beta2: E::G2Affine,
+}
+
+impl<E: Engine> Reached<E> {
+    fn ones() -> Self {
+        let one2 = E::G2Affine::generator();
+        Self { in_g1: [E::G1Affine::generator(); 3], tau2: one2, beta2: one2 }
+    }
+
+    fn read(record: &PowersContribution) -> Option<Self> {
+        let [tau, alpha, beta] = record.secrets1.each_ref().map(|point| in_group(point));
+        let (tau2, beta2) = (in_group(&record.tau2)?, in_group(&record.beta2)?);
+        Some(Self { in_g1: [tau?, alpha?, beta?], tau2, beta2 })
+    }
+}
+
+/// The points of the proofs. None is at infinity.
+#[derive(PartialEq, Eq)]
+pub(super) struct Proofs<E: Engine> {
+    ratios: [[E::G1Affine; 2]; 3],
+    products2: [E::G2Affine; 3],
+}
+
+impl<E: Engine> Proofs<E> {
+    /// Draws three factors, and proves them in response to the challenge.
+    pub(super) fn draw(
+        derived: &mut Derived,
+        challenge: &[u8; 64],
+        watch: Watch<'_>,
+    ) -> Result<(Wiped<E::ScalarField>, Self), LoadError> {
+        let mut factors = Wiped::with_capacity(E::ScalarField::ZERO, 3);
+        (0..3).for_each(|_| factors.push(draw(derived)));
+        let mut proofs =
+            Self { ratios: [[E::G1Affine::zero(); 2]; 3], products2: [E::G2Affine::zero(); 3] };
+        for (place, factor) in factors.iter().enumerate() {
+            let base1 = derived.point();
+            proofs.ratios[place] = [base1, times::<E::First>(base1, factor, watch)?];
+            let base2 = proofs.base2(place, challenge);
+            proofs.products2[place] = times::<E::Second>(base2, factor, watch)?;
+        }
+        Ok((factors, proofs))
+    }
+
+    fn read(record: &PowersContribution) -> Option<Self> {
+        let ratio = |[base, product]: &[Vec<u8>; 2]| Some([in_group(base)?, in_group(product)?]);
+        let [tau, alpha, beta] = record.ratios.each_ref().map(ratio);
+        let [tau2, alpha2, beta2] = record.products2.each_ref().map(|point| in_group(point));
+        Some(Self { ratios: [tau?, alpha?, beta?], products2: [tau2?, alpha2?, beta2?] })
+    }
+
+    /// Writes the proofs into a record.
+    pub(super) fn write(&self, record: &mut PowersContribution) {
+        record.ratios = self.ratios.map(|ratio| ratio.map(|point| to_zkey(&[point])));
+        record.products2 = self.products2.map(|point| to_zkey(&[point]));
+    }
+
+    /// The logarithm of this point is unknown, so multiplying it by the factor needs the factor.
+    fn base2(&self, place: usize, challenge: &[u8; 64]) -> E::G2Affine {
+        let hash = Blake2b512::new_with_prefix([place as u8]).chain_update(challenge);
+        Derived::of::<64>(&hash.chain_update(all_to_be(&self.ratios[place])).finalize().into())
+            .point()
+    }
+
+    /// Completes the hash of a response.
+    pub(super) fn response(&self, mut partial: Resumable) -> [u8; 64] {
+        partial.update(&all_to_be(self.ratios.as_flattened()));
+        partial.update(&all_to_be(&self.products2));
+        partial.finish()
+    }
+
+    /// Checks that the contributor knew the factors, and multiplied the secrets by them.
+    fn check(
+        &self,
+        challenge: &[u8; 64],
+        [before, after]: [&Reached<E>; 2],
+    ) -> Result<(), &'static str> {
+        const NOT_MULTIPLIED: &str = "did not multiply the secrets by its factors";
+        for (place, ratio) in self.ratios.into_iter().enumerate() {
+            let in_g2 = [self.base2(place, challenge), self.products2[place]];
+            if !same_ratio::<E>(ratio, in_g2) {
+                return Err("has no proof for the challenge before it: something was changed or \
+                            removed");
+            }
+            if !same_ratio::<E>([before.in_g1[place], after.in_g1[place]], in_g2) {
+                return Err(NOT_MULTIPLIED);
+            }
+        }
+        let follows = same_ratio::<E>(self.ratios[0], [before.tau2, after.tau2])
+            && same_ratio::<E>(self.ratios[2], [before.beta2, after.beta2]);
+        if follows { Ok(()) } else { Err(NOT_MULTIPLIED) }
+    }
+}
+
+/// What [`verify`] counts as progress.
+pub(super) fn points_to_verify(records: &[PowersContribution]) -> usize {
+    let beacons = records.iter().filter_map(|record| record.beacon.as_ref());
+    beacons.map(Derived::points_of).fold(0, usize::saturating_add)
+}
+
+/// Checks all contributions. Returns the secrets that they lead to.
+pub(super) fn verify<E: Engine>(
+    records: &[PowersContribution],
+    mut challenge: [u8; 64],
+    watch: Watch<'_>,
+) -> Result<(Reached<E>, Vec<Response>), StepError> {
+    let (mut reached, mut responses) = (Reached::ones(), Vec::new());
+    for (number, record) in (1..).zip(records) {
+        watch.check()?;
+        let refused = |defect| StepError::Contribution { number, defect };
+        let points = Proofs::<E>::read(record).zip(Reached::read(record));
+        let (proofs, after) = points.ok_or(refused("has a point that is not in its group"))?;
+        proofs.check(&challenge, [&reached, &after]).map_err(refused)?;
+        let is_whole = record.is_beacon == record.beacon.is_some()
+            && record.beacon.as_ref().is_none_or(|beacon| beacon.iterations_log < 64);
+        let partial = Resumable::resume(&record.partial_hash).filter(|_| is_whole);
+        let hash = proofs.response(partial.ok_or(refused("has a damaged record"))?);
+        if let Some(beacon) = &record.beacon {
+            let derived = &mut Derived::of_beacon(beacon, watch)?;
+            if Proofs::draw(derived, &challenge, watch)?.1 != proofs {
+                return Err(refused("does not have the secrets that follow from its beacon"));
+            }
+        }
+        (reached, challenge) = (after, record.next_challenge);
+        let (name, beacon) = (record.name.clone(), record.beacon.clone());
+        let contribution = Contribution { name, hash, beacon };
+        responses.push(Response { contribution, next_challenge: challenge });
+    }
+    Ok((reached, responses))
+}

@@ -1,0 +1,89 @@
+//! Reduces the question whether many points are in the subgroup of prime order to a few points.
+//!
+//! The cofactors are odd. So if a point is outside, its multiples by −1, 0 and 1 differ by points
+//! that are outside as well, and at most one of them lets a sum be inside. Adding a point to a
+//! bucket chooses its factors for five sums at once.
+
+use rand_chacha::ChaCha20Rng;
+use rand_core::{OsRng, RngCore, SeedableRng};
+use rayon::prelude::*;
+
+use super::adder::{Adder, Operand};
+use super::sum::{Room, Rooms};
+use super::{At, ForAdder, Instructions, MsmCurve};
+use crate::arith::curve::{Affine, Sum};
+
+/// Each round makes five sums, and a point outside of the subgroup escapes a sum with a probability
+/// of at most 1/3: together 2^-126.
+const ROUNDS: usize = 16;
+/// The place values of a bucket's number, whose digits are the factors.
+const DIGITS: [usize; 5] = [1, 3, 9, 27, 81];
+const BUCKETS: usize = 243;
+
+/// Random sums of points of the curve. If all sums are in the subgroup, so are the points.
+pub(crate) fn random_sums<C: MsmCurve>(
+    len: usize,
+    point: At<'_, C>,
+    cofactor: &[u64],
+) -> Vec<Affine<C::Field>> {
+    let sums = C::with_adder(Instructions::Best, RandomSums::<C> { len, point });
+    let remainder = |divisor: u128| {
+        cofactor.iter().rev().fold(0, |rest, word| (rest << 64 | u128::from(*word)) % divisor)
+    };
+    if (2..BUCKETS as u128).any(|divisor| remainder(divisor) == 0) {
+        return sums;
+    }
+    // No multiple by less than 243 brings a point into the subgroup. So one sum with the factors
+    // from −121 to 121 does as much as the five of a round.
+    let with_digit = |high: Sum<C::Field>, low| high.double().add(&high).add(&Sum::of(low));
+    let rounds = sums.chunks(DIGITS.len());
+    rounds.map(|sums| sums.iter().rev().fold(Sum::INFINITY, with_digit).to_affine()).collect()
+}
+
+struct RandomSums<'a, C: MsmCurve> {
+    len: usize,
+    point: At<'a, C>,
+}
+
+impl<C: MsmCurve> ForAdder<C> for RandomSums<'_, C> {
+    type Made = Vec<Affine<C::Field>>;
+
+    fn make<A: Adder<C> + 'static>(self, adder: A) -> Self::Made {
+        let finite = (0..self.len).map(self.point).filter(|point| !point.is_infinity());
+        let points: Vec<A::Point> = finite.map(|point| A::pack(&point)).collect();
+        let rooms = Rooms::<C, A>::default();
+        let rounds = (0..ROUNDS).into_par_iter();
+        let sums = rounds.flat_map_iter(|_| rooms.enter(|room| round(adder, room, &points)));
+        sums.map(|sum| A::unpack_any(&sum)).collect()
+    }
+}
+
+fn round<C: MsmCurve, A: Adder<C>>(
+    adder: A,
+    room: &mut Room<C, A>,
+    points: &[A::Point],
+) -> [A::Point; DIGITS.len()] {
+    let mut seed = [0; 32];
+    OsRng.fill_bytes(&mut seed);
+    let mut rng = ChaCha20Rng::from_seed(seed);
+    let bytes = std::iter::repeat_with(|| rng.next_u64().to_le_bytes()).flatten();
+    let chosen = bytes.map(usize::from).filter(|bucket| *bucket < BUCKETS);
+    let mut members = [(); BUCKETS].map(|()| Vec::with_capacity(points.len() * 3 / 2 / BUCKETS));
+    for (point, bucket) in (0..points.len() as u32).zip(chosen) {
+        members[bucket].push(Operand::new(point, false));
+    }
+    let mut sum = |sources: &[A::Point], groups: &[Vec<Operand>], sums: &mut [A::Point]| {
+        let counts: Vec<u32> = groups.iter().map(|group| group.len() as u32).collect();
+        room.sum_groups(adder, sources, &groups.concat(), &counts, sums);
+    };
+    let mut buckets = vec![A::INFINITY; BUCKETS];
+    sum(points, &members, &mut buckets);
+    let groups = DIGITS.map(|digit| {
+        let factors = (0..BUCKETS).map(|bucket| (bucket, bucket / digit % 3));
+        let used = factors.filter(|(bucket, it)| *it != 0 && !A::is_infinity(&buckets[*bucket]));
+        used.map(|(bucket, factor)| Operand::new(bucket as u32, factor == 2)).collect()
+    });
+    let mut sums = [A::INFINITY; DIGITS.len()];
+    sum(&buckets, &groups, &mut sums);
+    sums
+}
