@@ -13,6 +13,7 @@
 # reported as skipped:
 #
 #   with_circom     need `circom` on the PATH
+#   with_snarkjs    need `snarkjs` on the PATH
 #   with_release    need ZKPNET_RELEASED, the path of the last release's `zkpnet`
 #   with_solar      need --long, which builds the Solidity compiler, or its path in ZKPNET_SOLAR
 #   with_aarch64    need --long, which builds the service for aarch64
@@ -84,11 +85,9 @@ missing() {
 # The parts of the names of the ignored tests that can run here, and of those that cannot.
 possible=()
 impossible=()
-if command -v circom > /dev/null; then
-    possible+=(with_circom)
-else
-    impossible+=(with_circom)
-fi
+for program in circom snarkjs; do
+    if command -v "$program" > /dev/null; then possible+=("with_$program"); else impossible+=("with_$program"); fi
+done
 if [ -z "${ZKPNET_RELEASED:-}" ]; then
     impossible+=(with_release)
 elif released="$(command -v "$ZKPNET_RELEASED")" && [ -x "$released" ]; then
@@ -277,6 +276,7 @@ count() { cat "${@:2}" | awk -v what="$1" '/^test result:/ { for (i = 1; i < NF;
 step "summary"
 declare -A needs=(
     [with_circom]="circom on the PATH"
+    [with_snarkjs]="snarkjs on the PATH"
     [with_release]="a program in ZKPNET_RELEASED"
     [with_solar]="--long, or a program in ZKPNET_SOLAR"
     [with_aarch64]="--long, which also runs the crates' tests on aarch64"

@@ -46,13 +46,12 @@ enum CircuitCommand {
     List(ServiceArgs),
     /// Show a circuit: its curve, inputs and key
     Show(KeyArgs),
-    /// Write a circuit's files, to make a key for it in a ceremony of snarkjs
-    #[command(
-        after_help = "Example:\n  zkpnet circuit export membership\n  snarkjs groth16 setup \
-                            membership.r1cs final.ptau membership_0.zkey\n  snarkjs zkey \
-                            contribute membership_0.zkey membership_1.zkey\n  zkpnet circuit \
-                            replace-key membership --zkey membership_1.zkey --ptau final.ptau"
-    )]
+    /// Write a circuit's files, to make a key for it in a ceremony
+    #[command(after_help = "Example:
+  zkpnet circuit export membership
+  zkpnet groth16 setup membership.r1cs final.ptau membership_0.zkey
+  zkpnet zkey contribute membership_0.zkey membership_1.zkey
+  zkpnet circuit replace-key membership --zkey membership_1.zkey --ptau final.ptau")]
     Export(ExportFilesArgs),
     /// Have an idle worker prepare a circuit's key, so that proofs take less time
     #[command(after_help = "This takes minutes to hours. Tasks continue meanwhile, and `zkpnet \

@@ -159,7 +159,8 @@ pub enum ClientCommand {
     Circuit(circuit::CircuitArgs),
     /// Compute the root of a Merkle tree
     Merkle(merkle::MerkleArgs),
-    /// Check the ceremony of a circuit's key
+    /// Check the ceremony of a circuit's key, as `zkey verify` does
+    #[command(hide = true)]
     Key(circuit::SetupArgs),
     /// Create, list, rotate and revoke API keys
     Keys(keys::KeysArgs),
@@ -190,12 +191,16 @@ pub enum ClientCommand {
     Complete(tree::CompleteArgs),
     /// Print or write man pages
     Man(tree::ManArgs),
-    /// Make and check proofs on this machine, as snarkjs does
+    /// Make keys, and make and check proofs on this machine, as snarkjs does
     Groth16(offline::Groth16Args),
     /// Compute and check witnesses, as snarkjs does
     Wtns(offline::WtnsArgs),
-    /// Export verification keys and Solidity verifiers as snarkjs does, and prepare proving keys
+    /// Contribute to proving keys, verify, prepare and export them
     Zkey(offline::ZkeyArgs),
+    /// Run and verify the first phase of a ceremony, as snarkjs does
+    Powersoftau(offline::PowersArgs),
+    /// Show the sizes of a circuit, as snarkjs does
+    R1cs(offline::R1csArgs),
 }
 
 /// Environment variable with the authorities that client commands trust.
@@ -269,6 +274,8 @@ pub fn run(command: ClientCommand) -> ExitCode {
         ClientCommand::Groth16(args) => Ok(offline::run_groth16(&args)),
         ClientCommand::Wtns(args) => Ok(offline::run_wtns(&args)),
         ClientCommand::Zkey(args) => Ok(offline::run_zkey(&args)),
+        ClientCommand::Powersoftau(args) => Ok(offline::run_powers(&args)),
+        ClientCommand::R1cs(args) => Ok(offline::run_r1cs(&args)),
     })
 }
 

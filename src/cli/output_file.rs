@@ -3,7 +3,7 @@
 
 use anyhow::{Context as _, ensure};
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, Write as _};
+use std::io::{self, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 
 /// Who may read a new file.
@@ -29,13 +29,12 @@ pub(super) fn write_files(files: &[(&Path, &[u8])], readers: Readers) -> anyhow:
     let mut drafts = Vec::new();
     for (path, content) in files {
         check_place(path)?;
-        let draft = (!is_stream(path))
-            .then(|| Draft::write(path, &mut |file| file.write_all(content), readers));
+        let draft = (!is_stream(path)).then(|| Draft::write(path, content, readers));
         drafts.push(draft.transpose().with_context(|| failed(path))?);
     }
     for ((path, content), draft) in files.iter().zip(drafts) {
         let written = match draft {
-            Some(draft) => fs::rename(&draft.temporary, &draft.target),
+            Some(draft) => draft.rename(),
             None => OpenOptions::new()
                 .append(true)
                 .open(path)
@@ -46,22 +45,38 @@ pub(super) fn write_files(files: &[(&Path, &[u8])], readers: Readers) -> anyhow:
     Ok(())
 }
 
-/// Writes the content of a file.
-type Content<'a> = &'a mut dyn FnMut(&mut File) -> io::Result<()>;
-
 /// As [`check_place`], for [`write_large_file`]. It also tries whether the folder can be written.
-pub(super) fn check_place_for_large_file(path: &Path) -> anyhow::Result<()> {
+///
+/// A file that exists must be empty, or begin with `magic` as a `kind` does. So arguments in the
+/// wrong order destroy nothing.
+pub(super) fn check_place_for_large_file(
+    path: &Path,
+    magic: &[u8; 4],
+    kind: &str,
+) -> anyhow::Result<()> {
     check_place(path)?;
     ensure!(!is_stream(path), "cannot write {}: it is no regular file", path.display());
-    let trial = Draft::write(path, &mut |_| Ok(()), Readers::Anyone);
+    let mut head = Vec::new();
+    let _ = File::open(path).and_then(|file| file.take(4).read_to_end(&mut head));
+    ensure!(
+        magic.starts_with(&head),
+        "cannot write {}: it exists, and is no {kind}",
+        path.display()
+    );
+    let trial = Draft::write(path, &[], Readers::Anyone);
     trial.map(drop).with_context(|| format!("cannot write {}", path.display()))
 }
 
-/// Writes a file whose place was checked, without having it in memory. `write` may seek.
-pub(super) fn write_large_file(path: &Path, write: Content<'_>) -> anyhow::Result<()> {
-    Draft::write(path, write, Readers::Anyone)
-        .and_then(|draft| fs::rename(&draft.temporary, &draft.target))
-        .with_context(|| format!("cannot write {}", path.display()))
+/// Writes a file whose place was checked, without having it in memory. `write` may seek and read.
+pub(super) fn write_large_file<T>(
+    path: &Path,
+    write: impl FnOnce(&mut File) -> anyhow::Result<T>,
+) -> anyhow::Result<T> {
+    let failed = || format!("cannot write {}", path.display());
+    let mut draft = Draft::new(path, Readers::Anyone).with_context(failed)?;
+    let made = write(&mut draft.file)?;
+    draft.complete().and_then(|()| draft.rename()).with_context(failed)?;
+    Ok(made)
 }
 
 /// Whether the path is a pipe, a device or an open descriptor. A rename would destroy it.
@@ -72,26 +87,79 @@ fn is_stream(path: &Path) -> bool {
 
 /// A file beside its target. Dropping it removes the file, unless it was renamed.
 struct Draft {
+    file: File,
+    /// A file without a name disappears however the process ends.
+    is_named: bool,
     temporary: PathBuf,
     target: PathBuf,
 }
 
 impl Draft {
-    fn write(path: &Path, write: Content<'_>, readers: Readers) -> io::Result<Self> {
+    fn new(path: &Path, readers: Readers) -> io::Result<Self> {
         // A symbolic link stays, and its file is replaced.
         let target = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
         let temporary = target.with_file_name(format!(".zkpnet-{}", uuid::Uuid::new_v4()));
         let mut options = OpenOptions::new();
-        options.write(true).create_new(true);
+        options.read(true).write(true);
         if readers == Readers::Owner {
             #[cfg(unix)]
             std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
         }
-        let mut file = options.open(&temporary)?;
-        let draft = Self { temporary, target };
-        write(&mut file)?;
-        file.sync_all()?;
-        Ok(draft)
+        let (file, is_named) = match unnamed::open(&target.with_file_name("."), options.clone()) {
+            Some(file) => (file, false),
+            None => (options.create_new(true).open(&temporary)?, true),
+        };
+        Ok(Self { file, is_named, temporary, target })
+    }
+
+    fn write(path: &Path, content: &[u8], readers: Readers) -> io::Result<Self> {
+        let mut draft = Self::new(path, readers)?;
+        draft.file.write_all(content)?;
+        draft.complete().map(|()| draft)
+    }
+
+    fn complete(&self) -> io::Result<()> {
+        self.file.sync_all()?;
+        if self.is_named { Ok(()) } else { unnamed::link(&self.file, &self.temporary) }
+    }
+
+    fn rename(&self) -> io::Result<()> {
+        fs::rename(&self.temporary, &self.target)
+    }
+}
+
+#[cfg(target_os = "linux")]
+mod unnamed {
+    use super::{File, OpenOptions, Path, io};
+    use rustix::fs::{AtFlags, CWD, OFlags, linkat};
+    use std::os::fd::AsRawFd as _;
+    use std::os::unix::fs::OpenOptionsExt as _;
+
+    /// `None` if the file system has no such files, or if [`link`] would not find it.
+    pub(super) fn open(folder: &Path, mut options: OpenOptions) -> Option<File> {
+        let file = options.custom_flags(OFlags::TMPFILE.bits().cast_signed()).open(folder).ok()?;
+        Path::new(&descriptor(&file)).exists().then_some(file)
+    }
+
+    pub(super) fn link(file: &File, path: &Path) -> io::Result<()> {
+        Ok(linkat(CWD, descriptor(file), CWD, path, AtFlags::SYMLINK_FOLLOW)?)
+    }
+
+    fn descriptor(file: &File) -> String {
+        format!("/proc/self/fd/{}", file.as_raw_fd())
+    }
+}
+
+#[cfg(not(target_os = "linux"))]
+mod unnamed {
+    use super::{File, OpenOptions, Path, io};
+
+    pub(super) fn open(_: &Path, _: OpenOptions) -> Option<File> {
+        None
+    }
+
+    pub(super) fn link(_: &File, _: &Path) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
     }
 }
 

@@ -30,16 +30,25 @@ impl TestKeyOption {
     /// Loads a verifying key. Warns if it is a test key that the user has allowed.
     pub(super) fn load(
         self,
-        mut load: impl FnMut(TestKeys) -> Result<Verifier, LoadError>,
+        load: impl FnMut(TestKeys) -> Result<Verifier, LoadError>,
     ) -> anyhow::Result<Verifier> {
-        match (load(TestKeys::Refuse), self.choice()) {
-            (Err(error), TestKeys::Refuse) if error.is_forgeable() => Err(refusal(&error)),
-            (Err(error), TestKeys::Allow) if error.is_forgeable() => {
-                let verifier = load(TestKeys::Allow)?;
+        self.admit(load, LoadError::is_forgeable)
+    }
+
+    /// As [`Self::load`], for any work that can refuse test keys.
+    pub(super) fn admit<T, E: Display + Into<anyhow::Error>>(
+        self,
+        mut work: impl FnMut(TestKeys) -> Result<T, E>,
+        is_forgeable: fn(&E) -> bool,
+    ) -> anyhow::Result<T> {
+        match (work(TestKeys::Refuse), self.choice()) {
+            (Err(error), TestKeys::Refuse) if is_forgeable(&error) => Err(refusal(&error)),
+            (Err(error), TestKeys::Allow) if is_forgeable(&error) => {
+                let made = work(TestKeys::Allow).map_err(Into::into)?;
                 print_warning(&format!("this key is for tests only: {error}"));
-                Ok(verifier)
+                Ok(made)
             }
-            (loaded, _) => Ok(loaded?),
+            (made, _) => made.map_err(Into::into),
         }
     }
 }

@@ -16,9 +16,9 @@ use std::path::{Path, PathBuf};
 
 /// The commands in `zkpnet --help`.
 const GROUPS: [(&str, &[&str]); 5] = [
-    ("Prove without a service", &["groth16", "wtns", "zkey"]),
+    ("Make keys and proofs without a service", &["groth16", "wtns", "zkey", "powersoftau", "r1cs"]),
     ("Run the service", &["demo", "dev", "coordinator", "worker", "gateway", "install"]),
-    ("Make proofs", &["circuit", "task", "proof", "merkle", "key", "webhook"]),
+    ("Make proofs", &["circuit", "task", "proof", "merkle", "webhook"]),
     (
         "Operate the service",
         &["doctor", "cluster", "keys", "tenant", "config", "tls", "raft", "healthcheck", "bench"],

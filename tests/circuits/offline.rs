@@ -1,5 +1,7 @@
 //! The commands that prove without a service, and the files that people give to commands.
 
+mod ceremony;
+mod ceremony_mistakes;
 mod prepared;
 mod rapidsnark;
 mod released;

@@ -124,3 +124,19 @@ fn a_chain_circuit_is_satisfied_and_can_be_compared_with_rapidsnark() {
     let table = said_with(0, &script("circom/compare.py", folder, &words));
     assert!(table.contains("| CPU time over rapidsnark, and peak memory |"), "{table}");
 }
+
+#[test]
+fn the_comparison_of_ceremonies_has_a_row_for_each_step_and_compares_the_files() {
+    let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/ceremony");
+    // The peer is zkpnet itself, followed by another shell command.
+    let followed_by = |then: &str| {
+        let peer = format!(r#"other 1.0=sh -c '"$0" "$@" && {then}' '{}'"#, program());
+        let words = ["bn128.r1cs", "bn128.ptau", "--power", "2", "--rounds", "1", "--peer", &peer];
+        script("provers/ceremony.py", &fixtures, &[&words[..], &["--zkpnet", &program()]].concat())
+    };
+    let table = said_with(0, &followed_by("true"));
+    assert_eq!(table.matches("| phase 1, 2^2: ").count(), 4, "{table}");
+    assert_eq!(table.matches("| phase 2, 2^4: ").count(), 3, "{table}");
+    let refusal = said_with(1, &followed_by("echo >> peer-3.ptau"));
+    assert!(refusal.contains("the programs wrote different files"), "{refusal}");
+}

@@ -3,15 +3,24 @@
 //! As with snarkjs, verdicts and `log()` go to standard output. A failed write is ignored: the exit
 //! code has the verdict, and a closed pipe must not turn "invalid" into success.
 
+use super::progress::with_progress;
 use crate::cli::print_line;
 use crate::cli::waiting::Waiting;
 use crate::proof::circom::Log;
+use crate::proof::groth16::{KeygenProgress, Stop};
 use std::io::{self, Write as _};
 use std::time::{Duration, Instant};
 
 /// Prints a line in the form of snarkjs' log, in which scripts look for words such as `OK!`.
 pub(super) fn say(level: &str, text: &str) {
     let _ = print_line(&format!("{:7} zkpnet: {text}", format!("[{level}]")));
+}
+
+/// Prints a hash in snarkjs' form, so that participants can compare the output of both programs.
+pub(super) fn say_hash(title: &str, hash: &[u8; 64]) {
+    let line = |bytes: &[u8]| bytes.chunks(4).map(hex::encode).collect::<Vec<_>>().join(" ");
+    let lines: Vec<String> = hash.chunks(16).map(line).collect();
+    say("INFO", &format!("{title}:\n\t\t{}", lines.join("\n\t\t")));
 }
 
 /// Tells the user which step a command is at.
@@ -30,6 +39,18 @@ impl Console {
         let is_shown = waiting.is_shown();
         let result = work(Some(&mut |line: &str| log(line, is_shown)));
         drop(waiting);
+        self.took(name, began.elapsed());
+        result
+    }
+
+    /// Runs a step that can take hours, and tells meanwhile how far it is.
+    pub(super) fn long_step<T>(
+        &self,
+        name: &str,
+        work: impl FnOnce(&KeygenProgress, &Stop) -> T,
+    ) -> T {
+        let began = Instant::now();
+        let result = with_progress(name, |progress| work(progress, &Stop::new()));
         self.took(name, began.elapsed());
         result
     }

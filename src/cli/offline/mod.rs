@@ -1,14 +1,17 @@
-//! The commands of snarkjs and rapidsnark. They prove and verify on this machine, without a
-//! service, and with the code that workers use.
+//! The commands of snarkjs and rapidsnark. They make keys, prove and verify on this machine,
+//! without a service, and with the code that workers use.
 //!
-//! This file has their arguments. `spelling` translates snarkjs' aliases and options to them.
-//! Arguments, default names and exit codes are those of snarkjs: 0 done, 1 invalid or failed, 99
-//! wrong usage.
+//! This file has their arguments, except for those of a `ceremony`. `spelling` translates snarkjs'
+//! aliases and options to them. Arguments, default names and exit codes are those of snarkjs: 0
+//! done, 1 invalid or failed, 99 wrong usage.
 
+mod ceremony;
 mod console;
+mod files;
 mod groth16;
 mod instructions;
 mod prepare;
+mod progress;
 mod rapidsnark;
 mod spelling;
 mod wtns;
@@ -67,6 +70,8 @@ enum Groth16Command {
     Prove(ProveArgs),
     /// Check a proof; exits with 0 if it is valid and with 1 if not
     Verify(VerifyArgs),
+    /// Make a circuit's proving key from powers of tau; it needs a `zkey contribute` next
+    Setup(ceremony::SetupArgs),
 }
 
 #[derive(Debug, clap::Args)]
@@ -178,6 +183,12 @@ pub struct ZkeyArgs {
 
 #[derive(Debug, clap::Subcommand)]
 enum ZkeyCommand {
+    /// Add a secret contribution to a proving key, and print its hash
+    Contribute(ceremony::ContributeArgs),
+    /// Add a contribution that follows from a public random value
+    Beacon(ceremony::BeaconArgs),
+    /// Check a key's ceremony, and list its contributions; exits with 0 if valid and with 1 if not
+    Verify(ceremony::VerifyKeyArgs),
     /// Write what a verifier needs
     #[command(subcommand)]
     Export(ExportCommand),
@@ -248,12 +259,42 @@ struct CalldataArgs {
     proof: PathBuf,
 }
 
+/// Arguments of `zkpnet powersoftau`.
+#[derive(Debug, clap::Args)]
+#[command(after_help = EXIT_CODES)]
+pub struct PowersArgs {
+    #[command(subcommand)]
+    command: ceremony::PowersCommand,
+    #[command(flatten)]
+    verbosity: Verbosity,
+}
+
+/// Arguments of `zkpnet r1cs`.
+#[derive(Debug, clap::Args)]
+#[command(after_help = EXIT_CODES)]
+pub struct R1csArgs {
+    #[command(subcommand)]
+    command: ceremony::R1csCommand,
+    #[command(flatten)]
+    verbosity: Verbosity,
+}
+
+pub(super) fn run_powers(args: &PowersArgs) -> Verdict {
+    verdict(ceremony::powers::run(&args.command, &Console::new(args.verbosity.verbose)))
+}
+
+pub(super) fn run_r1cs(args: &R1csArgs) -> Verdict {
+    let ceremony::R1csCommand::Info(args) = &args.command;
+    verdict(ceremony::keys::info(args))
+}
+
 pub(super) fn run_groth16(args: &Groth16Args) -> Verdict {
     let console = Console::new(args.verbosity.verbose);
     verdict(match &args.command {
         Groth16Command::Fullprove(args) => groth16::full_prove(args, &console),
         Groth16Command::Prove(args) => groth16::prove(args, &console),
         Groth16Command::Verify(args) => groth16::verify(args, &console),
+        Groth16Command::Setup(args) => ceremony::keys::setup(args, &console),
     })
 }
 
@@ -268,6 +309,9 @@ pub(super) fn run_wtns(args: &WtnsArgs) -> Verdict {
 pub(super) fn run_zkey(args: &ZkeyArgs) -> Verdict {
     let console = Console::new(args.verbosity.verbose);
     verdict(match &args.command {
+        ZkeyCommand::Contribute(args) => ceremony::keys::contribute(args, &console),
+        ZkeyCommand::Beacon(args) => ceremony::keys::beacon(args, &console),
+        ZkeyCommand::Verify(args) => ceremony::keys::verify(args, &console),
         ZkeyCommand::Export(command) => match command {
             ExportCommand::Verificationkey(args) => zkey::export_key(args, &console),
             ExportCommand::Solidityverifier(args) => zkey::export_contract(args, &console),

@@ -7,15 +7,28 @@ use std::ffi::OsString;
 
 /// Each command with its aliases. `proof` is one of `groth16 prove` too, but it is our own command.
 /// The last lines are incomplete commands, for which clap prints the help.
-const COMMANDS: [(&str, &[&str]); 12] = [
+const COMMANDS: [(&str, &[&str]); 25] = [
     ("groth16 fullprove", &["g16f", "g16i"]),
     ("groth16 prove", &["g16p", "zpw", "zksnark proof"]),
     ("groth16 verify", &["g16v", "verify"]),
+    ("groth16 setup", &["g16s", "zkn", "zkey new"]),
     ("wtns calculate", &["wc", "calculatewitness"]),
     ("wtns check", &["wchk"]),
     ("zkey export verificationkey", &["zkev"]),
     ("zkey export solidityverifier", &["zkesv", "generateverifier"]),
     ("zkey export soliditycalldata", &["zkesc", "generatecall"]),
+    ("zkey contribute", &["zkc"]),
+    ("zkey beacon", &["zkb"]),
+    ("zkey verify", &["zkey verify r1cs", "zkv", "zkvr"]),
+    ("powersoftau new", &["ptn"]),
+    ("powersoftau contribute", &["ptc"]),
+    ("powersoftau beacon", &["ptb"]),
+    ("powersoftau prepare phase2", &["pt2"]),
+    ("powersoftau verify", &["ptv"]),
+    ("r1cs info", &["ri"]),
+    ("powersoftau prepare", &[]),
+    ("powersoftau", &[]),
+    ("r1cs", &[]),
     ("zkey export", &[]),
     ("groth16", &[]),
     ("wtns", &[]),
@@ -25,6 +38,7 @@ const COMMANDS: [(&str, &[&str]); 12] = [
 /// The command line in its canonical spelling. `None` if it is not a command of snarkjs.
 pub(in crate::cli) fn canonical(line: &[OsString]) -> Option<Vec<OsString>> {
     let (program, line) = line.split_first()?;
+    let line = &with_joined_values(line);
     // This is the beginning of `--context verify task list`.
     if line.iter().take_while(|word| is_option(word)).any(|word| known_option(word).is_none()) {
         return None;
@@ -39,7 +53,7 @@ pub(in crate::cli) fn canonical(line: &[OsString]) -> Option<Vec<OsString>> {
         return Some(std::iter::once(program).chain(line).cloned().collect());
     }
     let (command, length) = COMMANDS.iter().find_map(|(command, aliases)| {
-        let mut spellings = std::iter::once(command).chain(*aliases);
+        let mut spellings = aliases.iter().chain([command]);
         let spelling = spellings.find(|spelling| begins_with(&words, spelling))?;
         Some((command, spelling.split(' ').count()))
     })?;
@@ -48,9 +62,7 @@ pub(in crate::cli) fn canonical(line: &[OsString]) -> Option<Vec<OsString>> {
     canonical.extend(words.into_iter().skip(length).cloned());
     for option in options {
         match known_option(option) {
-            Some(Some(name)) if canonical.iter().all(|word| word != name) => {
-                canonical.push(name.into());
-            }
+            Some(Some(name)) if !canonical.contains(&name) => canonical.push(name),
             Some(_) => {}
             // clap refuses it. snarkjs would ignore it, and so hide a typing error.
             None => canonical.push(option.clone()),
@@ -69,19 +81,46 @@ fn is_option(word: &OsString) -> bool {
     word.len() > 1 && word.as_encoded_bytes().starts_with(b"-")
 }
 
-/// The canonical name of an option. It has none if snarkjs accepts the option and ignores it.
-fn known_option(word: &OsString) -> Option<Option<&'static str>> {
+/// The canonical form of an option. It has none if snarkjs accepts the option and ignores it.
+fn known_option(word: &OsString) -> Option<Option<OsString>> {
     let option = word.to_str()?.trim_start_matches('-');
     // `--allow-test-key=false` must not allow anything.
     if option == "allow-test-key" {
-        return Some(Some("--allow-test-key"));
+        return Some(Some("--allow-test-key".into()));
     }
-    match option.split('=').next()? {
-        "v" | "verbose" => Some(Some("--verbose")),
-        "h" | "help" => Some(Some("--help")),
+    let (name, value) = option.split_once('=').unwrap_or((option, ""));
+    match name {
+        "v" | "verbose" => Some(Some("--verbose".into())),
+        "h" | "help" => Some(Some("--help".into())),
         "protocol" => Some(None),
+        _ => Some(Some(format!("{}={value}", with_value(name)?).into())),
+    }
+}
+
+/// The canonical name of an option that has a value.
+fn with_value(name: &str) -> Option<&'static str> {
+    match name {
+        "n" | "name" => Some("--name"),
+        "e" | "entropy" => Some("--entropy"),
         _ => None,
     }
+}
+
+/// Turns `--name Ann` into snarkjs' `--name=Ann`, so that options can be moved.
+fn with_joined_values(line: &[OsString]) -> Vec<OsString> {
+    let (mut joined, mut words) = (Vec::new(), line.iter().peekable());
+    while let Some(word) = words.next_if(|word| *word != "--") {
+        let mut word = word.clone();
+        let name = word.to_str().filter(|_| is_option(&word)).map(|it| it.trim_start_matches('-'));
+        if name.and_then(with_value).is_some()
+            && let Some(value) = words.next_if(|value| !is_option(value))
+        {
+            word.extend(["=".as_ref(), value.as_os_str()]);
+        }
+        joined.push(word);
+    }
+    joined.extend(words.cloned());
+    joined
 }
 
 #[cfg(test)]
@@ -108,6 +147,11 @@ mod tests {
             ("verify --allow-test-key=false", "groth16 verify --allow-test-key=false"),
             ("-v zkey prepare --r1cs c a -- b", "zkey prepare --r1cs c a -v -- b"),
             ("ZKEY contribute a", "zkey contribute a"),
+            ("-e=x=y zkc a -n Ann b -v", "zkey contribute a b --entropy=x=y --name=Ann --verbose"),
+            ("ptc a b --name -- -n c", "powersoftau contribute a b --name= -- -n c"),
+            ("zkey verify r1cs a b c", "zkey verify a b c"),
+            ("zkey new", "groth16 setup"),
+            ("pt2 a b", "powersoftau prepare phase2 a b"),
         ] {
             assert_eq!(spelled(line).as_deref(), Some(expected), "{line}");
         }

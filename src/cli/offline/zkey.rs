@@ -1,26 +1,21 @@
 //! `zkpnet zkey export`: writes verification keys, contracts, and the arguments of their calls.
 
 use super::console::Console;
+use super::files::open_key;
 use super::{CalldataArgs, ContractArgs, KeyArgs};
 use crate::cli::output_file::{Readers, write_files};
 use crate::cli::test_keys::TestKeyOption;
 use crate::cli::typed_file::read_json;
 use crate::cli::{Verdict, print_line, print_warning, snarkjs_files};
 use crate::proof::groth16::circom::{TestKeys, Verifier};
-use anyhow::{Context as _, anyhow};
-use std::fs::File;
+use anyhow::Context as _;
 use std::path::Path;
 use std::time::Instant;
-use zkpnet_circom::{Curve, Zkey};
+use zkpnet_circom::Curve;
 use zkpnet_export::{evm, snarkjs};
 
 /// This gives the contract the name that snarkjs gives it, `Groth16Verifier`.
 const CONTRACT_NAME: &str = "Groth16";
-
-pub(super) fn open_key(path: &Path) -> anyhow::Result<Zkey<File>> {
-    let file = File::open(path).with_context(|| format!("cannot read {}", path.display()))?;
-    Zkey::open(file).map_err(|error| anyhow!("{} {error}", path.display()))
-}
 
 /// The verifying key in a `.zkey`, and whether anyone can forge proofs with it.
 pub(super) fn verifier_of(path: &Path, option: TestKeyOption) -> anyhow::Result<(Verifier, bool)> {

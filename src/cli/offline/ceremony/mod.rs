@@ -1,0 +1,145 @@
+//! The commands of a ceremony: `powersoftau`, `groth16 setup`, `zkey contribute`, `zkey beacon`,
+//! `zkey verify` and `r1cs info`. This file has their arguments, and `keys` and `powers` run them.
+
+mod contributor;
+pub(super) mod keys;
+pub(super) mod powers;
+
+use crate::cli::test_keys::TestKeyOption;
+use std::path::PathBuf;
+use zkpnet_circom::Curve;
+
+#[derive(Debug, clap::Subcommand)]
+pub(super) enum PowersCommand {
+    /// Begin the first phase of a ceremony, which all circuits up to a size can share
+    #[command(after_help = "Example:\n  zkpnet powersoftau new bls12-381 12 pot_0.ptau")]
+    New(NewArgs),
+    /// Add a secret contribution, and print its hash
+    Contribute(ContributeArgs),
+    /// Add a contribution that follows from a public random value
+    Beacon(BeaconArgs),
+    /// End the first phase
+    #[command(subcommand)]
+    Prepare(PrepareCommand),
+    /// Check every contribution and every point; exits with 0 if they are valid and with 1 if not
+    Verify(VerifyPowersArgs),
+}
+
+#[derive(Debug, clap::Subcommand)]
+pub(super) enum PrepareCommand {
+    /// Write a copy from which `groth16 setup` can make keys
+    Phase2(Files),
+}
+
+#[derive(Debug, clap::Subcommand)]
+pub(super) enum R1csCommand {
+    /// Print the curve and the sizes of a circuit, and the power that its .ptau file needs
+    Info(InfoArgs),
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct NewArgs {
+    /// bn128 (also bn254) or bls12-381
+    #[arg(value_parser = curve)]
+    curve: Curve,
+    /// The file serves circuits with fewer than 2^POWER constraints; `r1cs info` tells it
+    #[arg(value_parser = clap::value_parser!(u32).range(1..=i64::from(zkpnet_circom::POWER_MAX)))]
+    power: u32,
+    /// Where to write the file [default: powersOfTau<POWER>_0000.ptau]
+    ptau: Option<PathBuf>,
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct Files {
+    /// The file so far
+    old: PathBuf,
+    /// Where to write the new file
+    new: PathBuf,
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct ContributeArgs {
+    #[command(flatten)]
+    files: Files,
+    /// Your name, for the record
+    #[arg(long, short)]
+    name: Option<String>,
+    /// Text to mix with the operating system's randomness, which is always used
+    #[arg(long, short, value_name = "TEXT")]
+    entropy: Option<std::ffi::OsString>,
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct BeaconArgs {
+    #[command(flatten)]
+    files: Files,
+    /// The public value in hexadecimal, such as the hash of a block that was announced in advance
+    #[arg(value_parser = beacon_value)]
+    hash: Box<[u8]>,
+    /// The value is hashed 2^EXPONENT times; 10 is usual
+    #[arg(value_parser = clap::value_parser!(u8).range(10..=63))]
+    exponent: u8,
+    /// A name for the record
+    #[arg(long, short)]
+    name: Option<String>,
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct VerifyPowersArgs {
+    /// The powers of tau
+    ptau: PathBuf,
+    #[command(flatten)]
+    test_keys: TestKeyOption,
+}
+
+#[derive(Debug, clap::Args)]
+struct Circuit {
+    /// The constraints
+    #[arg(default_value = "circuit.r1cs")]
+    r1cs: PathBuf,
+    /// The prepared powers of tau
+    #[arg(default_value = "powersoftau.ptau")]
+    ptau: PathBuf,
+    #[command(flatten)]
+    test_keys: TestKeyOption,
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct SetupArgs {
+    #[command(flatten)]
+    circuit: Circuit,
+    /// Where to write the proving key
+    #[arg(default_value = "circuit_0000.zkey")]
+    zkey: PathBuf,
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct VerifyKeyArgs {
+    #[command(flatten)]
+    circuit: Circuit,
+    /// The proving key
+    #[arg(default_value = "circuit_final.zkey")]
+    zkey: PathBuf,
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct InfoArgs {
+    /// The constraints
+    #[arg(default_value = "circuit.r1cs")]
+    r1cs: PathBuf,
+}
+
+/// snarkjs ignores case and punctuation in these names.
+fn curve(name: &str) -> Result<Curve, &'static str> {
+    match name.to_lowercase().replace(|it: char| !it.is_alphanumeric(), "").as_str() {
+        "bn128" | "bn254" | "altbn128" => Ok(Curve::Bn254),
+        "bls12381" => Ok(Curve::Bls12_381),
+        _ => Err("the curves are bn128 (also bn254) and bls12-381"),
+    }
+}
+
+fn beacon_value(text: &str) -> Result<Box<[u8]>, &'static str> {
+    let value = hex::decode(text.strip_prefix("0x").unwrap_or(text)).ok();
+    let value = value.filter(|value| (1..=255).contains(&value.len()));
+    value.map(Vec::into).ok_or("it must have an even number of hexadecimal digits, from 2 to 510")
+}

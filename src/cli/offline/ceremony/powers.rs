@@ -1,0 +1,94 @@
+//! `zkpnet powersoftau`: the first phase of a ceremony.
+
+use super::contributor::say_beacon;
+use super::{Files, NewArgs, PowersCommand, PrepareCommand, VerifyPowersArgs};
+use crate::cli::offline::console::{Console, say, say_hash};
+use crate::cli::offline::files::{check_place_for_powers, open_powers, write_step};
+use crate::cli::offline::instructions;
+use crate::cli::{Verdict, printable};
+use crate::proof::groth16::circom::steps::{Contributor, Step, StepError};
+use anyhow::Context as _;
+
+pub(in crate::cli::offline) fn run(
+    command: &PowersCommand,
+    console: &Console,
+) -> anyhow::Result<Verdict> {
+    instructions::choose()?;
+    match command {
+        PowersCommand::New(args) => new(args, console),
+        PowersCommand::Contribute(args) => args.with(|files, by| contribute(files, by, console)),
+        PowersCommand::Beacon(args) => args.with(|files, by| contribute(files, by, console)),
+        PowersCommand::Prepare(PrepareCommand::Phase2(files)) => prepare(files, console),
+        PowersCommand::Verify(args) => verify(args, console),
+    }?;
+    Ok(Verdict::Done)
+}
+
+fn new(NewArgs { curve, power, ptau }: &NewArgs, console: &Console) -> anyhow::Result<()> {
+    let path = ptau.clone().unwrap_or_else(|| format!("powersOfTau{power}_0000.ptau").into());
+    check_place_for_powers(&path)?;
+    let challenge = write_step("writing the powers", &path, console, |step, file| {
+        step.new_powers(*curve, *power, file)
+    })?;
+    say_hash("First Contribution Hash", &challenge);
+    Ok(())
+}
+
+fn contribute(
+    Files { old, new }: &Files,
+    by: Contributor<'_>,
+    console: &Console,
+) -> anyhow::Result<()> {
+    let mut powers = open_powers(old)?;
+    check_place_for_powers(new)?;
+    let response = write_step("contributing", new, console, |step, file| {
+        step.contribute_to_powers(powers.as_any_file(), file, by)
+    })?;
+    // snarkjs' words, which scripts look for.
+    say_hash("Contribution Response Hash imported", &response.contribution.hash);
+    say_hash("Next Challenge Hash", &response.next_challenge);
+    if powers.is_prepared() {
+        say("WARN", "The new file is not prepared: run `zkpnet powersoftau prepare phase2` again.");
+    }
+    Ok(())
+}
+
+fn prepare(Files { old, new }: &Files, console: &Console) -> anyhow::Result<()> {
+    let mut powers = open_powers(old)?;
+    check_place_for_powers(new)?;
+    write_step("preparing the second phase", new, console, |step, file| {
+        step.prepare_powers(powers.as_any_file(), file)
+    })
+}
+
+fn verify(
+    VerifyPowersArgs { ptau, test_keys }: &VerifyPowersArgs,
+    console: &Console,
+) -> anyhow::Result<()> {
+    let mut powers = open_powers(ptau)?;
+    let check = |choice| {
+        console.long_step("verifying the powers", |progress, stop| {
+            Step::new(progress, stop).verify_powers(powers.as_any_file(), choice)
+        })
+    };
+    let responses = test_keys.admit(check, StepError::is_forgeable);
+    let responses = responses.with_context(|| format!("{} is not valid", ptau.display()))?;
+    for (place, response) in responses.iter().enumerate().rev() {
+        let name = printable(response.contribution.name.as_deref().unwrap_or_default());
+        say("INFO", &format!("Contribution #{}: {name}", place + 1));
+        say_hash("Next Challenge", &response.next_challenge);
+        say_hash("Response Hash", &response.contribution.hash);
+        say_beacon(&response.contribution);
+    }
+    if powers.power() < powers.ceremony_power() {
+        say(
+            "INFO",
+            "The file was truncated, so the last contribution's hashes cannot be compared with it.",
+        );
+    }
+    if !powers.is_prepared() {
+        say("WARN", "A setup needs a prepared file: run `zkpnet powersoftau prepare phase2`.");
+    }
+    say("INFO", "Powers of Tau Ok!");
+    Ok(())
+}

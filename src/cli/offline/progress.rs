@@ -1,0 +1,71 @@
+//! Tells on standard error how far a long step is, and how long it will still take.
+
+use crate::cli::waiting::Waiting;
+use crate::proof::groth16::{KeygenProgress, KeygenStatus};
+use std::io::{self, Write as _};
+use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::time::{Duration, Instant};
+
+const EVERY: Duration = Duration::from_millis(400);
+/// Without a terminal, the first line comes after this time. The pauses then grow with the time
+/// so far, so that a step of days writes a few dozen lines.
+const FIRST_LINE: Duration = Duration::from_secs(5);
+
+pub(super) fn with_progress<T>(name: &str, work: impl FnOnce(&KeygenProgress) -> T) -> T {
+    let (progress, waiting) = (&KeygenProgress::default(), &Waiting::new(name));
+    let (end, ended) = channel::<()>();
+    let watch = move || {
+        let (began, mut next_line) = (Instant::now(), FIRST_LINE);
+        // Checks that come before the counted work must not distort the estimate.
+        let mut counting_since = began;
+        while ended.recv_timeout(EVERY) == Err(RecvTimeoutError::Timeout) {
+            let KeygenStatus { done, total, .. } = progress.status();
+            if done == 0 {
+                counting_since = Instant::now();
+            }
+            let text = describe(name, done, total, counting_since.elapsed());
+            if waiting.is_shown() {
+                waiting.say(text);
+            } else if began.elapsed() >= next_line {
+                next_line = began.elapsed() + FIRST_LINE.max(began.elapsed() / 4);
+                let _ = writeln!(io::stderr().lock(), "{text}");
+            }
+        }
+    };
+    std::thread::scope(|scope| {
+        // Without a thread, the step works as well.
+        let _watcher = std::thread::Builder::new().spawn_scoped(scope, watch);
+        let _end = end;
+        work(progress)
+    })
+}
+
+fn describe(name: &str, done: u64, total: u64, so_far: Duration) -> String {
+    if done == 0 {
+        return format!("{name}: 0 %");
+    }
+    let (done, total) = (u128::from(done), u128::from(total.max(done)));
+    let left = match (so_far.as_millis() * (total - done) / done).div_ceil(1000).max(1) {
+        seconds @ ..100 => format!("{seconds} s"),
+        seconds @ ..6000 => format!("{} min", (seconds + 30) / 60),
+        seconds => format!("{} h {} min", seconds / 3600, seconds / 60 % 60),
+    };
+    format!("{name}: {} % (about {left} left)", 100 * done / total)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_time_left_follows_from_the_pace_so_far() {
+        let after =
+            |seconds, done, total| describe("step", done, total, Duration::from_secs(seconds));
+        assert_eq!(after(9, 0, 0), "step: 0 %");
+        assert_eq!(after(10, 25, 100), "step: 25 % (about 30 s left)");
+        assert_eq!(after(60, 10, 100), "step: 10 % (about 9 min left)");
+        assert_eq!(after(100, 1, 100), "step: 1 % (about 2 h 45 min left)");
+        assert_eq!(after(100, 101, 100), "step: 100 % (about 1 s left)");
+        assert!(after(1 << 40, 1, u64::MAX).starts_with("step: 0 % (about "));
+    }
+}

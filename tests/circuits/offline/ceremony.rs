@@ -1,0 +1,170 @@
+//! Whole ceremonies: beside snarkjs, in turns with it, and as the manual describes them.
+
+use super::{Folder, json_in};
+use crate::{CURVES, DevNode, age_check, command, prove, task};
+use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use zkpnet_test_support::{Client, said_with, succeeded, without_settings, zkpnet};
+
+pub(super) fn fixture(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/ceremony").join(name)
+}
+
+#[derive(Clone, Copy)]
+enum Tool {
+    Zkpnet,
+    Snarkjs,
+}
+
+impl Tool {
+    /// Runs a command that must succeed. Returns its output.
+    fn run(self, folder: &Folder, line: &str) -> String {
+        let mut command = match self {
+            Self::Zkpnet => zkpnet(),
+            Self::Snarkjs => Command::new("snarkjs"),
+        };
+        succeeded(command.args(line.split(' ')).current_dir(folder.path("")))
+    }
+}
+
+/// The hashes in the output of either tool.
+fn hashes_in(output: &str) -> Vec<String> {
+    let lines = output.lines().filter_map(|line| line.strip_prefix("\t\t"));
+    let lines: Vec<String> =
+        lines.map(|line| line.replace(' ', "").chars().take(32).collect()).collect();
+    lines.chunks(4).map(<[String]>::concat).collect()
+}
+
+/// Runs the steps that snarkjs ran for the fixture.
+fn repeats_the_recorded_steps(run: impl Fn(&Folder, &str) -> String) {
+    let steps = json_in(&fixture("steps.json"));
+    for (curve, _) in CURVES {
+        let folder = Folder::with_circuit(curve);
+        folder.copy(&fixture(&format!("{curve}.r1cs")), "small.r1cs");
+        for step in steps[curve].as_array().unwrap() {
+            let text = |field: &str| step[field].as_str().unwrap();
+            let printed = hashes_in(&run(&folder, text("command")));
+            let written = std::fs::read(folder.path(text("file"))).unwrap();
+            assert_eq!(hex::encode(Sha256::digest(written)), text("sha256"), "{curve}: {step}");
+            let expected: Vec<String> = serde_json::from_value(step["hashes"].clone()).unwrap();
+            assert!(printed.ends_with(&expected), "{curve}: {step} printed {printed:?}");
+        }
+    }
+}
+
+#[test]
+fn deterministic_steps_write_the_files_and_print_the_hashes_of_snarkjs() {
+    // Only beacons make a contribution deterministic.
+    repeats_the_recorded_steps(|folder, line| {
+        succeeded(folder.command(line).env("ZKPNET_ALLOW_TEST_KEY", "1"))
+    });
+}
+
+#[test]
+#[ignore = "needs snarkjs on the PATH"]
+fn the_recorded_steps_are_repeated_with_snarkjs() {
+    repeats_the_recorded_steps(|folder, line| Tool::Snarkjs.run(folder, line));
+}
+
+fn node_that_requires_a_ceremony(data: &Path) -> DevNode {
+    DevNode::start(data, &[("ZKPNET_KEYS__REQUIRE", "ceremony")])
+}
+
+/// Proves a task, and verifies the proof with the folder's `verification_key.json`.
+fn proves_for_the_exported_key(client: &Client, folder: &Folder, name: &str, tool: Tool) {
+    assert_eq!(
+        client.get(&format!("/api/v1/circuits/{name}")).unwrap().body["key_origin"],
+        "ceremony"
+    );
+    let proved = task(&prove(client, name, &folder.path("input.json")));
+    folder.write("proof.json", proved["snarkjs"]["proof"].to_string());
+    folder.write("public.json", proved["snarkjs"]["publicSignals"].to_string());
+    let said = tool.run(folder, "groth16 verify verification_key.json public.json proof.json");
+    assert!(said.contains("OK!"), "{said}");
+}
+
+/// Three contributions to one phase, from `0.KIND` to `3.KIND`. Returns their hashes.
+fn contribute_in_turns(
+    folder: &Folder,
+    tools: [Tool; 2],
+    command: &str,
+    kind: &str,
+) -> Vec<String> {
+    let contribute = |(turn, tool): (usize, Tool)| {
+        let line =
+            format!("{command} contribute {turn}.{kind} {}.{kind} -n=p{turn} -e=a", turn + 1);
+        hashes_in(&tool.run(folder, &line))
+    };
+    tools.into_iter().cycle().take(3).enumerate().flat_map(contribute).collect()
+}
+
+#[test]
+#[ignore = "needs snarkjs on the PATH"]
+fn a_ceremony_in_turns_verifies_in_both_tools_and_its_key_proves_with_snarkjs() {
+    let data = tempfile::tempdir().unwrap();
+    let node = node_that_requires_a_ceremony(data.path());
+    let orders = [[Tool::Zkpnet, Tool::Snarkjs], [Tool::Snarkjs, Tool::Zkpnet]];
+    for ((curve, _), (number, tools)) in
+        CURVES.iter().flat_map(|it| (0..).zip(orders).map(move |order| (it, order)))
+    {
+        let folder = Folder::with_circuit(curve);
+        let both_show = |line: &str, verdict: &str, hashes: &[String]| {
+            for said in tools.map(|tool| tool.run(&folder, line)) {
+                let shown = hashes_in(&said);
+                assert!(said.contains(verdict) && hashes.len() == 6, "{said}");
+                assert!(hashes.iter().all(|hash| shown.contains(hash)), "{hashes:?}: {said}");
+            }
+        };
+        tools[1].run(&folder, &format!("powersoftau new {curve} 9 0.ptau"));
+        let hashes = contribute_in_turns(&folder, tools, "powersoftau", "ptau");
+        tools[1].run(&folder, "powersoftau prepare phase2 3.ptau pot.ptau");
+        both_show("powersoftau verify pot.ptau", "Powers of Tau Ok!", &hashes);
+        tools[1].run(&folder, "groth16 setup circuit.r1cs pot.ptau 0.zkey");
+        let hashes = contribute_in_turns(&folder, tools, "zkey", "zkey");
+        both_show("zkey verify circuit.r1cs pot.ptau 3.zkey", "ZKey Ok!", &hashes);
+
+        let name = format!("{curve}-{number}");
+        let mut add = command(&node.client, &["circuit", "add", "--name", &name]);
+        let files = ["circuit.r1cs", "circuit.wasm", "3.zkey", "pot.ptau"];
+        succeeded(add.args(files.map(|file| folder.path(file))));
+        folder.ends(0, "zkey export verificationkey 3.zkey verification_key.json");
+        proves_for_the_exported_key(&node.client, &folder, &name, Tool::Snarkjs);
+    }
+}
+
+/// The commands of the manual's page under this heading, up to the next one.
+fn commands_of(heading: &str) -> String {
+    let page = include_str!("../../../docs/keys-and-trust.md");
+    let section = page.split("\n## ").find(|section| section.starts_with(heading)).unwrap();
+    section.split("```sh\n").skip(1).map(|block| block.split_once("```").unwrap().0).collect()
+}
+
+#[test]
+fn the_commands_of_the_manual_lead_to_the_origin_ceremony() {
+    let (folder, data) = (Folder::with_circuit("bls12381"), tempfile::tempdir().unwrap());
+    let node = node_that_requires_a_ceremony(data.path());
+    folder.copy(&age_check("bls12381", "circuit.r1cs"), "age.r1cs");
+    folder.copy(&age_check("bls12381", "own.wasm"), "age.wasm");
+    let run = |heading: &str| {
+        let script = format!("zkpnet() {{ \"$PROGRAM\" \"$@\"; }}\n{}", commands_of(heading));
+        let mut shell = Command::new("sh");
+        without_settings(&mut shell);
+        shell.args(["-euc", &script]).current_dir(folder.path(""));
+        shell.env("PROGRAM", zkpnet().get_program()).env("BLOCK_HASH", "0x00c0ffee");
+        succeeded(shell.env("ZKPNET_SERVER", format!("http://{}", node.client.address())))
+    };
+    let said = run("Run a ceremony for your circuit");
+    assert!(said.contains("Powers of Tau Ok!") && said.contains("contribution #2 Ben"), "{said}");
+    proves_for_the_exported_key(&node.client, &folder, "age", Tool::Zkpnet);
+    said_with(1, &prove(&node.client, "age", &folder.path("bad_input.json")));
+
+    let inputs: Value = json!({"min": 18, "max": 150, "message": 1, "value": 34, "blinding": 5});
+    folder.write("input.json", inputs.to_string());
+    let refusal = said_with(1, &prove(&node.client, "range", &folder.path("input.json")));
+    assert!(refusal.contains("409"), "{refusal}");
+    run("Run a ceremony for a built-in circuit");
+    folder.ends(0, "zkey export verificationkey range.zkey verification_key.json");
+    proves_for_the_exported_key(&node.client, &folder, "range", Tool::Zkpnet);
+}
