@@ -57,7 +57,10 @@ pub(super) fn check_place_for_large_file(
     check_place(path)?;
     ensure!(!is_stream(path), "cannot write {}: it is no regular file", path.display());
     let mut head = Vec::new();
-    let _ = File::open(path).and_then(|file| file.take(4).read_to_end(&mut head));
+    if path.exists() {
+        let read = File::open(path).and_then(|file| file.take(4).read_to_end(&mut head));
+        read.with_context(|| format!("cannot tell whether {} is a {kind}", path.display()))?;
+    }
     ensure!(
         magic.starts_with(&head),
         "cannot write {}: it exists, and is no {kind}",

@@ -32,12 +32,13 @@ impl TestKeyOption {
         self,
         load: impl FnMut(TestKeys) -> Result<Verifier, LoadError>,
     ) -> anyhow::Result<Verifier> {
-        self.admit(load, LoadError::is_forgeable)
+        self.admit("this key", load, LoadError::is_forgeable)
     }
 
-    /// As [`Self::load`], for any work that can refuse test keys.
+    /// As [`Self::load`], for any work that can refuse test keys. The warning is about `what`.
     pub(super) fn admit<T, E: Display + Into<anyhow::Error>>(
         self,
+        what: &str,
         mut work: impl FnMut(TestKeys) -> Result<T, E>,
         is_forgeable: fn(&E) -> bool,
     ) -> anyhow::Result<T> {
@@ -45,7 +46,7 @@ impl TestKeyOption {
             (Err(error), TestKeys::Refuse) if is_forgeable(&error) => Err(refusal(&error)),
             (Err(error), TestKeys::Allow) if is_forgeable(&error) => {
                 let made = work(TestKeys::Allow).map_err(Into::into)?;
-                print_warning(&format!("this key is for tests only: {error}"));
+                print_warning(&format!("{what} is for tests only: {error}"));
                 Ok(made)
             }
             (made, _) => made.map_err(Into::into),

@@ -137,6 +137,6 @@ fn the_comparison_of_ceremonies_has_a_row_for_each_step_and_compares_the_files()
     let table = said_with(0, &followed_by("true"));
     assert_eq!(table.matches("| phase 1, 2^2: ").count(), 4, "{table}");
     assert_eq!(table.matches("| phase 2, 2^4: ").count(), 3, "{table}");
-    let refusal = said_with(1, &followed_by("echo >> peer-3.ptau"));
+    let refusal = said_with(1, &followed_by("echo ptau >> peer-3.ptau"));
     assert!(refusal.contains("the programs wrote different files"), "{refusal}");
 }

@@ -25,7 +25,7 @@ const COMMANDS: [(&str, &[&str]); 25] = [
     ("powersoftau beacon", &["ptb"]),
     ("powersoftau prepare phase2", &["pt2"]),
     ("powersoftau verify", &["ptv"]),
-    ("r1cs info", &["ri"]),
+    ("r1cs info", &["ri", "info"]),
     ("powersoftau prepare", &[]),
     ("powersoftau", &[]),
     ("r1cs", &[]),
@@ -112,8 +112,11 @@ fn with_joined_values(line: &[OsString]) -> Vec<OsString> {
     while let Some(word) = words.next_if(|word| *word != "--") {
         let mut word = word.clone();
         let name = word.to_str().filter(|_| is_option(&word)).map(|it| it.trim_start_matches('-'));
+        // Entropy may begin with a dash. As an unknown option, it would be quoted in an error.
+        let is_value =
+            |word: &&OsString| *word != "--" && !(is_option(word) && known_option(word).is_some());
         if name.and_then(with_value).is_some()
-            && let Some(value) = words.next_if(|value| !is_option(value))
+            && let Some(value) = words.next_if(is_value)
         {
             word.extend(["=".as_ref(), value.as_os_str()]);
         }
@@ -149,6 +152,8 @@ mod tests {
             ("ZKEY contribute a", "zkey contribute a"),
             ("-e=x=y zkc a -n Ann b -v", "zkey contribute a b --entropy=x=y --name=Ann --verbose"),
             ("ptc a b --name -- -n c", "powersoftau contribute a b --name= -- -n c"),
+            ("ptc a b -e -x7 -n -v", "powersoftau contribute a b --entropy=-x7 --name= --verbose"),
+            ("info a", "r1cs info a"),
             ("zkey verify r1cs a b c", "zkey verify a b c"),
             ("zkey new", "groth16 setup"),
             ("pt2 a b", "powersoftau prepare phase2 a b"),

@@ -145,7 +145,7 @@ fn decode_circuit(tenant: TenantId, body: Json) -> Result<(NewCircuit, AddOption
 /// Get a file of a circuit
 ///
 /// The constraints of any circuit can be downloaded, so that a group can make a key for it in a
-/// ceremony of snarkjs. An answer has at most 256 KiB. For the rest, ask again with `offset`.
+/// ceremony. An answer has at most 256 KiB. For the rest, ask again with `offset`.
 /// `ETag` has the SHA-256 digest of the whole file.
 #[utoipa::path(
     get, path = "/api/v1/circuits/{id}/files/{kind}", tag = "circuits",

@@ -152,7 +152,8 @@ fn the_commands_of_the_manual_lead_to_the_origin_ceremony() {
         let mut shell = Command::new("sh");
         without_settings(&mut shell);
         shell.args(["-euc", &script]).current_dir(folder.path(""));
-        shell.env("PROGRAM", zkpnet().get_program()).env("BLOCK_HASH", "0x00c0ffee");
+        shell.env("PROGRAM", zkpnet().get_program());
+        shell.envs([("FIRST_BLOCK", "0x00c0ffee"), ("SECOND_BLOCK", "0x00decade")]);
         succeeded(shell.env("ZKPNET_SERVER", format!("http://{}", node.client.address())))
     };
     let said = run("Run a ceremony for your circuit");
@@ -167,4 +168,8 @@ fn the_commands_of_the_manual_lead_to_the_origin_ceremony() {
     run("Run a ceremony for a built-in circuit");
     folder.ends(0, "zkey export verificationkey range.zkey verification_key.json");
     proves_for_the_exported_key(&node.client, &folder, "range", Tool::Zkpnet);
+    let leaf = json!({"leaf_halves": [0, 4660], "index": 0, "depth": 0, "path": [0, 0, 0, 0]});
+    folder.write("input.json", leaf.to_string());
+    folder.ends(0, "zkey export verificationkey tree.zkey verification_key.json");
+    proves_for_the_exported_key(&node.client, &folder, "tree", Tool::Zkpnet);
 }

@@ -3,9 +3,8 @@
 use super::Folder;
 use super::ceremony::fixture;
 use std::collections::BTreeMap;
-use std::io::{BufRead as _, BufReader};
-use std::process::Stdio;
-use zkpnet_test_support::{said_with, succeeded};
+use std::io::{Seek as _, SeekFrom, Write as _};
+use zkpnet_test_support::{Process, poll_until, said_with, succeeded};
 
 /// With a small circuit and its powers of tau, under snarkjs' default names.
 fn with_powers() -> Folder {
@@ -62,6 +61,28 @@ fn powers_that_do_not_suit_are_refused_with_the_remedy_and_change_no_file() {
 }
 
 #[test]
+fn a_file_of_100_gb_is_refused_for_its_headers() {
+    let folder = with_powers();
+    folder.copy(&fixture("bls12381.r1cs"), "other.r1cs");
+    // The points are holes, which take no space and would take minutes to read.
+    let mut head = std::fs::read(fixture("bn128.ptau")).unwrap()[..60].to_vec();
+    head[8] = 7;
+    head.extend([28_u32; 2].map(u32::to_le_bytes).concat());
+    let mut file = std::fs::File::create(folder.path("large.ptau")).unwrap();
+    file.write_all(&head).unwrap();
+    let n = 1_i64 << 28;
+    for (id, size) in (2_u32..).zip([(2 * n - 1) * 64, n * 128, n * 64, n * 64, 128, 4]) {
+        file.write_all(&[&id.to_le_bytes()[..], &size.to_le_bytes()].concat()).unwrap();
+        let end = file.seek(SeekFrom::Current(size)).unwrap();
+        file.set_len(end).unwrap();
+    }
+    folder.says(1, "g16s circuit.r1cs large.ptau", "run `zkpnet powersoftau prepare phase2`");
+    folder.says(1, "g16s other.r1cs large.ptau", "use a .ptau file for bls12");
+    file.set_len(n.unsigned_abs() * 300).unwrap();
+    folder.says(1, "g16s circuit.r1cs large.ptau", "download or copy it again");
+}
+
+#[test]
 fn default_names_and_aliases_lead_to_a_verified_key_and_entropy_is_kept_nowhere() {
     let folder = with_powers();
     folder.says(0, "ri", "# of Constraints: 6\n");
@@ -90,12 +111,11 @@ fn a_killed_step_has_shown_its_progress_and_leaves_all_files_as_they_were() {
     let before = files_in(&folder);
     // This beacon takes years.
     let mut step = folder.command("powersoftau beacon old.ptau new.ptau 01 55");
-    let mut step = step.stderr(Stdio::piped()).spawn().unwrap();
-    let line = BufReader::new(step.stderr.take().unwrap()).lines().next();
-    step.kill().unwrap();
-    assert!(!step.wait().unwrap().success());
-    let line = line.unwrap().unwrap();
-    assert!(line.starts_with("contributing: 0 % (about ") && line.ends_with("left)"), "{line}");
+    let logs = Folder::new();
+    let step = Process::start(&mut step, &logs.path("log"));
+    let said = poll_until("the time left", || Some(step.said()).filter(|it| it.contains("left)")));
+    step.kill();
+    assert!(said.contains("contributing: 0 % (about "), "{said}");
     assert!(files_in(&folder) == before);
 }
 

@@ -78,7 +78,7 @@ fn a_failure_names_its_cause_and_leaves_the_files_as_they_are() {
         folder.says(1, line, cause);
         assert_eq!((files(), folder.text("proof.json").as_str()), (before, "older"), "{line}");
     }
-    for line in ["groth16", "groth16 setup", "g16v a b c d", "zkey export", "wc --verbos"] {
+    for line in ["groth16", "g16s a b c d", "g16v a b c d", "zkey export", "wc --verbos"] {
         folder.says(99, line, "Usage:");
     }
     folder.says(0, "G16F -h", "[default: circuit_final.zkey]");

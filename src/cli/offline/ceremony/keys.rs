@@ -46,7 +46,7 @@ pub(in crate::cli::offline) fn setup(
     };
     let is_forgeable =
         |error: &anyhow::Error| error.downcast_ref().is_some_and(StepError::is_forgeable);
-    say_hash("Circuit hash", &test_keys.admit(write, is_forgeable)?);
+    say_hash("Circuit hash", &test_keys.admit("this key", write, is_forgeable)?);
     say("INFO", "Anyone can forge proofs for this key until you run `zkpnet zkey contribute`.");
     Ok(Verdict::Done)
 }
@@ -101,8 +101,8 @@ pub(in crate::cli::offline) fn verify(
                 .setup_with(&mut powers, choice)
         })
     };
-    let setup = test_keys.admit(check, SetupError::is_forgeable);
-    let setup = setup.with_context(|| format!("{} is not valid", zkey.display()))?;
+    let setup = test_keys.admit("this key", check, SetupError::is_forgeable);
+    let setup = setup.with_context(|| format!("{} was not verified", zkey.display()))?;
     say_hash("Circuit Hash", &setup.circuit_hash);
     for (place, contribution) in setup.contributions.iter().enumerate().rev() {
         let name = printable(contribution.name.as_deref().unwrap_or_default());

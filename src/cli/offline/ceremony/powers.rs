@@ -71,8 +71,8 @@ fn verify(
             Step::new(progress, stop).verify_powers(powers.as_any_file(), choice)
         })
     };
-    let responses = test_keys.admit(check, StepError::is_forgeable);
-    let responses = responses.with_context(|| format!("{} is not valid", ptau.display()))?;
+    let responses = test_keys.admit("this .ptau file", check, StepError::is_forgeable);
+    let responses = responses.with_context(|| format!("{} was not verified", ptau.display()))?;
     for (place, response) in responses.iter().enumerate().rev() {
         let name = printable(response.contribution.name.as_deref().unwrap_or_default());
         say("INFO", &format!("Contribution #{}: {name}", place + 1));
