@@ -9,16 +9,16 @@ use zkpnet_circom::{Part, PowersList as List};
 use super::batched::Batched;
 use super::check::KeyFile;
 use super::engine::{Bridge, Engine};
-use super::lists::{Watch, read_list};
+use super::lists::{Required, Watch, read_list};
 use super::points::{Element, Point, all_to_be};
-use super::powers::{Powers, PowersFile, point, points};
+use super::powers::{Powers, PowersFile, points};
 use super::{LoadError, PointChecks, SetupError};
 use crate::msm::Instructions;
 
 /// Points that are converted at once.
 const PIECE: usize = 1 << 14;
 
-/// The hash of a key as it was before the first contribution. All points have been checked.
+/// The hash of a key as it was before the first contribution.
 pub(super) struct CircuitHash(Blake2b512);
 
 impl CircuitHash {
@@ -100,14 +100,15 @@ fn hash_quotient<E: Engine>(
     for first in (0..n - 1).step_by(PIECE) {
         watch.check()?;
         let end = (first + PIECE).min(n - 1);
-        let mut read = |at| points::<E::First>(ptau, List::Tau1, at, PointChecks::AlreadyDone);
+        let mut read = |at| points::<E::First>(ptau, List::Tau1, at, Required::OnCurve);
         let (mut low, mut high) = (read(first..end)?, read(n + first..n + end)?);
         Batched::<E::First>::new(Instructions::Best, watch).butterflies(&mut high, &mut low);
         hash.add(&low);
     }
     if n - 1 > PIECE {
         let next = ptau.after_powers(2 * n as u64 - 1).map_err(SetupError::PowersFile)?;
-        hash.add(&[difference(&next, &point::<E::First>(ptau, List::Tau1, n - 1)?)]);
+        let last = points::<E::First>(ptau, List::Tau1, n - 1..n, Required::OnCurve)?[0];
+        hash.add(&[difference(&next, &last)]);
     }
     Ok(())
 }

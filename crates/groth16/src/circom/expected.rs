@@ -3,7 +3,7 @@
 //! The points of the wires are computed again, because the circuit hash covers them. Lists that
 //! were divided by delta are compared by sums with random factors.
 
-use ark_ec::{AffineRepr, CurveGroup};
+use ark_ec::AffineRepr;
 use ark_ff::{AdditiveGroup, UniformRand};
 use rand_core::OsRng;
 use zkpnet_circom::{Part, ZkeyHeader};
@@ -11,7 +11,7 @@ use zkpnet_circom::{Part, ZkeyHeader};
 use super::check::KeyFile;
 use super::circuit_hash::CircuitHash;
 use super::columns::{COMBINED, Columns, Factors, OF_A, OF_B1};
-use super::engine::{Engine, FixedPoints, integer, same_ratio};
+use super::engine::{Engine, FixedPoints, integer};
 use super::lists::{Required, ShortFactors, Watch, read_list, sum};
 use super::points::to_zkey;
 use super::powers::{Powers, PowersFile, on_odd_roots};
@@ -36,7 +36,7 @@ pub(super) fn check<E: Engine>(
     let differs = |list| Err(SetupError::OtherConstraints { list });
     let [wires, domain] = [file.header().wires as usize, file.header().domain as usize];
     let x = E::ScalarField::rand(&mut OsRng);
-    let quotient = powers.check(ptau, x, watch)?;
+    let quotients = powers.check(ptau, x, watch)?;
     let mut hash = CircuitHash::begin([wires, domain], &fixed.ic, ptau, powers, watch)?;
     let mut columns = Columns { source, ptau, domain, required: Required::Anywhere, watch };
     for (part, factors, list) in [(Part::A, OF_A, "A"), (Part::B1, OF_B1, "B1")] {
@@ -57,16 +57,12 @@ pub(super) fn check<E: Engine>(
         }
     }
     // Before the first contribution, delta was 1.
-    let was = |in_key: E::G1, before: E::G1| {
-        let in_g2 = [E::G2Affine::generator(), fixed.delta2];
-        same_ratio::<E>([in_key.into_affine(), before.into_affine()], in_g2)
-    };
-    if !was(list_sum::<E>(file, Part::L, factors.iter(), watch)?, l) {
+    let in_key = list_sum::<E>(file, Part::L, factors.iter(), watch)?;
+    if E::pairing(in_key, fixed.delta2) != E::pairing(l, E::G2Affine::generator()) {
         return differs("L");
     }
-    // Proofs use list H only for multiples of X^n − 1, so only these are compared.
-    let values = on_odd_roots(x, domain).map(integer);
-    if !was(list_sum::<E>(file, Part::H, values, watch)?, quotient) {
+    let in_key = list_sum::<E>(file, Part::H, on_odd_roots(x, domain).map(integer), watch)?;
+    if !quotients.contains(&E::pairing(in_key, fixed.delta2)) {
         return differs("H");
     }
     Ok(hash.finish::<E>(file, watch)?)

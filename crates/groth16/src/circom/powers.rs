@@ -7,6 +7,7 @@
 use std::iter::repeat_with;
 use std::ops::Range;
 
+use ark_ec::pairing::PairingOutput;
 use ark_ec::{AffineRepr, CurveGroup};
 use ark_ff::{AdditiveGroup, Field, PrimeField, batch_inversion};
 use zkpnet_circom::{AnyFile, PowersList as List, Ptau};
@@ -109,14 +110,17 @@ impl<E: Engine> Powers<E> {
 
     /// Checks that all points for the domain are multiples by powers of one tau.
     ///
-    /// Returns h·(X^n − 1) at tau, for the polynomial h whose n − 1 coefficients are the powers of
-    /// `x`.
+    /// Returns what list H may sum to with the factors of [`on_odd_roots`], paired with delta. That
+    /// is h·(X^n − 1) at tau, for the polynomial h whose n coefficients are the powers of `x`.
+    ///
+    /// No honest proof needs the last coefficient, and snarkjs has three points for it. Any other
+    /// point there would be a back door, because the contributors divide it by delta.
     pub(super) fn check(
         &self,
         file: &mut PowersFile<'_>,
         x: E::ScalarField,
         watch: Watch<'_>,
-    ) -> Result<E::G1, SetupError> {
+    ) -> Result<[PairingOutput<E>; 3], SetupError> {
         let (n, one) = (self.domain, E::ScalarField::ONE);
         let power = |exponent: usize| x.pow([exponent as u64]);
         let mut low = [E::G1::ZERO; 3];
@@ -127,7 +131,7 @@ impl<E: Engine> Powers<E> {
         let wholes = [(low[0] + high * power(n), 2 * n - 1), (low[1], n), (low[2], n)];
         for (((list, prepared), (whole, len)), low) in PAIRS.into_iter().zip(wholes).zip(low) {
             // The polynomials on smaller domains come before.
-            let values = on_domain(x, n, n);
+            let values = on_domain(x, n);
             let polynomials = self.weighted(file, prepared, n - 1..2 * n - 1, values, watch)?;
             // Each point must be tau times the one before.
             let before = (whole - point::<E::First>(file, list, len - 1)? * power(len - 1)) * x;
@@ -140,7 +144,18 @@ impl<E: Engine> Powers<E> {
                 return contradicts(prepared);
             }
         }
-        Ok(high - low[0] + point::<E::First>(file, List::Tau1, n - 1)? * power(n - 1))
+        let mut last =
+            |place| point::<E::First>(file, List::Tau1, place).map(|it| it * power(n - 1));
+        let one2 = E::G2Affine::generator();
+        let without_top = E::pairing(high - low[0], one2);
+        Ok([
+            // τ^(2n − 1) − τ^(n − 1), if the ceremony had further powers.
+            without_top + E::pairing(last(2 * n - 2)?, self.tau2),
+            // −τ^(n − 1), if it had not.
+            without_top,
+            // 0, after a contribution in bellman's format.
+            without_top + E::pairing(last(n - 1)?, one2),
+        ])
     }
 
     /// Checks that none of these powers of tau, from number `first` on, gives tau away.
@@ -197,13 +212,12 @@ pub(super) type ScalarOf<C> = <<C as Bridge>::Point as AffineRepr>::ScalarField;
 /// The sums of a group's points.
 pub(super) type SumOf<C> = <<C as Bridge>::Point as AffineRepr>::Group;
 
-/// The values of Σ (xX)^i, for i below `len`, on the domain of n elements. With these factors, the
-/// Lagrange polynomials have the same sum as `len` powers of tau with the powers of x.
-pub(super) fn on_domain<F: PrimeField>(x: F, n: usize, len: usize) -> impl Iterator<Item = F> {
-    // At ω^j, the sum is ((xω^j)^len − 1) / (xω^j − 1).
-    let (root, len) = (root_of_unity::<F>(n.ilog2()), [len as u64]);
-    let powers = geometric(x.pow(len), root.pow(len)).zip(geometric(x, root));
-    quotients(powers.map(|(power, product)| (power - F::ONE, product - F::ONE)))
+/// The values of Σ (xX)^i, for i below n, on the domain of n elements. With these factors, the
+/// Lagrange polynomials have the same sum as n powers of tau with the powers of x.
+pub(super) fn on_domain<F: PrimeField>(x: F, n: usize) -> impl Iterator<Item = F> {
+    // At ω^j, the sum is (x^n − 1) / (xω^j − 1).
+    let above = x.pow([n as u64]) - F::ONE;
+    quotients(geometric(x, root_of_unity(n.ilog2())).map(move |it| (above, it - F::ONE)))
 }
 
 /// The root of unity of order 2^log that snarkjs uses.
@@ -213,10 +227,9 @@ pub(super) fn root_of_unity<F: PrimeField>(log: u32) -> F {
 
 /// The values of h·(X^n − 1) at the odd 2n-th roots of unity, for the h of [`Powers::check`].
 pub(super) fn on_odd_roots<F: PrimeField>(x: F, n: usize) -> impl Iterator<Item = F> {
-    // At such a root z, z^n is −1. So h is −(x^(n − 1) + z) / (z (xz − 1)), and X^n − 1 is −2.
-    let (psi, power) = (psi::<F>(n.ilog2()), x.pow([n as u64 - 1]));
-    let roots = geometric(psi, psi.square());
-    quotients(roots.map(move |z| ((power + z).double(), z * (x * z - F::ONE))))
+    // At such a root z, z^n is −1. So h is −(x^n + 1) / (xz − 1), and X^n − 1 is −2.
+    let (psi, above) = (psi::<F>(n.ilog2()), (x.pow([n as u64]) + F::ONE).double());
+    quotients(geometric(x * psi, psi.square()).map(move |it| (above, it - F::ONE)))
 }
 
 /// Divides the first of each pair by the second. There is no last pair.

@@ -78,6 +78,7 @@ fn add(
     })?;
     say_hash("Circuit Hash", &made.circuit_hash);
     say_hash("Contribution Hash", &made.hash);
+    say("INFO", "Check the new key with `zkpnet zkey verify` before you pass it on.");
     if key.is_prepared() {
         say("WARN", "The new key is not prepared: run `zkpnet zkey prepare` again.");
     }

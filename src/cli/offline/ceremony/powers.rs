@@ -47,6 +47,7 @@ fn contribute(
     // snarkjs' words, which scripts look for.
     say_hash("Contribution Response Hash imported", &response.contribution.hash);
     say_hash("Next Challenge Hash", &response.next_challenge);
+    say("INFO", "Check the new file with `zkpnet powersoftau verify` before you pass it on.");
     if powers.is_prepared() {
         say("WARN", "The new file is not prepared: run `zkpnet powersoftau prepare phase2` again.");
     }

@@ -9,7 +9,8 @@ use std::ops::Range;
 
 use ark_bls12_381::Bls12_381;
 use ark_bn254::Bn254;
-use ark_ec::CurveGroup;
+use ark_ec::{AffineRepr, CurveGroup};
+use ark_ff::Field as _;
 use proptest::prelude::any;
 use proptest::sample::Index;
 use proptest::test_runner::{Config, RngSeed, TestRunner};
@@ -21,7 +22,9 @@ use super::tests::{
 };
 use crate::circom::ceremony_tests::{file, r1cs, verify};
 use crate::circom::engine::Engine;
+use crate::circom::lists::geometric;
 use crate::circom::points::{Point, from_zkey, to_zkey};
+use crate::circom::powers::root_of_unity;
 use crate::circom::tests::section;
 
 #[derive(Clone, Copy, Debug)]
@@ -137,4 +140,45 @@ fn a_change_to_the_first_phase_is_refused() {
 fn a_change_to_the_second_phase_is_refused() {
     changes_to_keys::<Bn254>();
     changes_to_keys::<Bls12_381>();
+}
+
+/// Adds the generator's multiples by `first · ratio^j` to the points j of a list.
+fn add_wave<E: Engine>(list: &mut [u8], first: E::ScalarField, ratio: E::ScalarField) {
+    for (bytes, factor) in list.chunks_mut(E::G1Affine::BYTES).zip(geometric(first, ratio)) {
+        let point: E::G1Affine = from_zkey(bytes, true).unwrap();
+        bytes.copy_from_slice(&to_zkey(&[
+            (point + E::G1Affine::generator() * factor).into_affine()
+        ]));
+    }
+}
+
+/// Each wave changes what one coefficient of a polynomial stands for. Proofs stay valid if it is
+/// the highest one. But the contributors would divide that point by delta for a forger.
+fn waves_in_the_quotient<E: Engine>() {
+    const DOMAIN: u64 = 16;
+    let (r1cs, root) = (r1cs(E::CURVE), root_of_unity::<E::ScalarField>(DOMAIN.ilog2() + 1));
+    let ptau = with_contribution(&new_powers(E::CURVE, DOMAIN.ilog2()), RANDOM).unwrap().1;
+    let (ptau, mut refusals) = (prepared(&ptau).unwrap(), Vec::new());
+    let (_, first) = new_key(E::CURVE, &ptau).unwrap();
+    for turns in [None, Some(0), Some(1), Some(2), Some(DOMAIN - 1)] {
+        let (mut key, mut powers) = (first.clone(), ptau.clone());
+        if let Some(step) = turns.map(|turns| root.pow([turns])) {
+            let (list, end) = (section(&key, Part::H as u32), section(&ptau, 12).end);
+            let largest_domain = end - 2 * list.len()..end;
+            add_wave::<E>(&mut key[list], step, step.square());
+            add_wave::<E>(&mut powers[largest_domain], E::ScalarField::ONE, step);
+        }
+        let (_, key) = key_with_contribution(&key, RANDOM).unwrap();
+        let of_key = verify(&r1cs, &ptau, &key).map_err(|it| it.to_string().contains("list H"));
+        let of_powers = verified(&powers).map_err(|it| it.to_string().contains("section 12"));
+        refusals.push([of_key.err(), of_powers.err()]);
+    }
+    assert_eq!(refusals[0], [None; 2], "{}", E::CURVE);
+    assert_eq!(refusals[1..], [[Some(true); 2]; 4], "{}", E::CURVE);
+}
+
+#[test]
+fn a_point_that_is_hidden_where_proofs_do_not_look_is_refused() {
+    waves_in_the_quotient::<Bn254>();
+    waves_in_the_quotient::<Bls12_381>();
 }

@@ -92,7 +92,7 @@ fn append<C: Bridge>(
     let (n, start) = (1 << log, file.stream_position()?);
     let len = list.points(old.power()).min(n);
     copy::<C>(old, list, len, PointChecks::AlreadyDone, file, watch)?;
-    // The largest domain needs one more power than there is. No proof depends on it.
+    // The largest domain needs one more power than there is. Honest proofs do not use it.
     file.write_all(&to_zkey(&vec![C::Point::zero(); n - len]))?;
     let end = file.stream_position()?;
     let mut stored = Stored::<C> { file, start, group: PhantomData };

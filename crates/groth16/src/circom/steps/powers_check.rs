@@ -142,9 +142,12 @@ impl<E: Engine> Check<'_, '_, E> {
         for n in (0..=E::ScalarField::TWO_ADICITY.min(power + 1)).map(|log| 1 << log) {
             let (part, checked) = ((List::Tau1, n / 2..len.min(n)), PointChecks::AlreadyDone);
             whole += weighted::<E::First>(self.file, part, checked, &mut of_powers, count)?;
-            let (part, values) = ((List::Lagrange, n - 1..2 * n - 1), on_domain(x, n, len.min(n)));
-            let values = &mut values.map(integer);
-            if weighted::<E::First>(self.file, part, PointChecks::Full, values, count)? != whole {
+            let part = (List::Lagrange, n - 1..2 * n - 1);
+            let values = &mut on_domain(x, n).map(integer);
+            let found = weighted::<E::First>(self.file, part, PointChecks::Full, values, count)?;
+            // The largest domain needs one more power than the file has. Its polynomials count that
+            // as zero, or have it from the larger file that this one was cut from.
+            if found != whole && (n <= len || !self.is_next_power(found - whole, x)?) {
                 return contradicts(List::Lagrange);
             }
         }
@@ -161,6 +164,14 @@ impl<E: Engine> Check<'_, '_, E> {
             }
         }
         Ok(())
+    }
+
+    /// Whether a point is the power of tau that follows the file's last one, times that power of x.
+    fn is_next_power(&mut self, found: E::G1, x: E::ScalarField) -> Result<bool, SetupError> {
+        let len = List::Tau1.points(self.file.power());
+        let last = point::<E::First>(self.file, List::Tau1, len - 1)? * x.pow([len as u64]);
+        let in_g2 = [E::G2Affine::generator(), self.powers.tau2];
+        Ok(same_ratio::<E>([last.into_affine(), found.into_affine()], in_g2))
     }
 
     /// The sum of a part of a list. Every part begins with the same factors.

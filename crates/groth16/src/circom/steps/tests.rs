@@ -186,7 +186,7 @@ fn unusable_beacons_powers_and_files_are_refused_with_the_remedy() {
 }
 
 #[test]
-fn a_setup_notices_a_damaged_polynomial() {
+fn a_setup_notices_a_damaged_point() {
     for list in List::PREPARED.map(|(_, prepared)| prepared) {
         let mut ptau = file(Curve::Bn254, "powers.ptau");
         let bytes = if list.is_in_g2() { 128 } else { 64 };
@@ -195,6 +195,11 @@ fn a_setup_notices_a_damaged_polynomial() {
         let expected = format!("15 of section {} of the .ptau file is not on the", list as u32);
         assert!(refusal(new_key(Curve::Bn254, &ptau)).contains(&expected), "{list:?}");
     }
+    // Only the circuit hash covers this point.
+    let mut ptau = file(Curve::Bn254, "powers.ptau");
+    let power = section(&ptau, List::Tau1 as u32).start + 5 * 64;
+    ptau[power] ^= 1;
+    assert!(refusal(new_key(Curve::Bn254, &ptau)).contains("5 of section 2 of the .ptau file"));
 }
 
 #[test]
