@@ -15,8 +15,30 @@ pub(super) enum Readers {
     Owner,
 }
 
-/// Fails if a file cannot be at this path. A command checks this before it works for minutes.
+/// Fails if a small file cannot be at this path. A command checks this before it works for minutes.
 pub(super) fn check_place(path: &Path) -> anyhow::Result<()> {
+    check_folder(path)?;
+    // Nobody can make the result of a ceremony again.
+    let head = if is_stream(path) { Vec::new() } else { head_of(path).unwrap_or_default() };
+    ensure!(
+        head != b"zkey" && head != b"ptau",
+        "cannot write {}: it exists, and is a .{} file",
+        path.display(),
+        head.escape_ascii()
+    );
+    Ok(())
+}
+
+/// The first four bytes of a file, which tell its format.
+fn head_of(path: &Path) -> io::Result<Vec<u8>> {
+    let mut head = Vec::new();
+    if path.exists() {
+        File::open(path)?.take(4).read_to_end(&mut head)?;
+    }
+    Ok(head)
+}
+
+fn check_folder(path: &Path) -> anyhow::Result<()> {
     let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
     ensure!(folder.is_none_or(Path::is_dir), "cannot write {}: no such folder", path.display());
     ensure!(!path.is_dir(), "cannot write {}: it is a folder", path.display());
@@ -54,13 +76,12 @@ pub(super) fn check_place_for_large_file(
     magic: &[u8; 4],
     kind: &str,
 ) -> anyhow::Result<()> {
-    check_place(path)?;
-    ensure!(!is_stream(path), "cannot write {}: it is no regular file", path.display());
-    let mut head = Vec::new();
-    if path.exists() {
-        let read = File::open(path).and_then(|file| file.take(4).read_to_end(&mut head));
-        read.with_context(|| format!("cannot tell whether {} is a {kind}", path.display()))?;
-    }
+    check_folder(path)?;
+    let is_file = !is_stream(path) && path != Path::new("-");
+    ensure!(is_file, "cannot write {}: it is no regular file", path.display());
+    let head = head_of(path);
+    let head =
+        head.with_context(|| format!("cannot tell whether {} is a {kind}", path.display()))?;
     ensure!(
         magic.starts_with(&head),
         "cannot write {}: it exists, and is no {kind}",

@@ -147,6 +147,7 @@ fn the_commands_of_the_manual_lead_to_the_origin_ceremony() {
     let node = node_that_requires_a_ceremony(data.path());
     folder.copy(&age_check("bls12381", "circuit.r1cs"), "age.r1cs");
     folder.copy(&age_check("bls12381", "own.wasm"), "age.wasm");
+    folder.copy(&age_check("bls12381", "circuit.sym"), "age.sym");
     let run = |heading: &str| {
         let script = format!("zkpnet() {{ \"$PROGRAM\" \"$@\"; }}\n{}", commands_of(heading));
         let mut shell = Command::new("sh");

@@ -25,6 +25,7 @@ fn powers_that_do_not_suit_are_refused_with_the_remedy_and_change_no_file() {
     for name in ["bls12381.ptau", "bn128-beacon.ptau"] {
         folder.copy(&fixture(name), name);
     }
+    folder.copy(&fixture("bn128-bellman.zkey"), "key.zkey");
     folder.ends(0, "powersoftau new bn128 3");
     folder.ends(0, "powersoftau new BN-254 4 new.ptau");
     let whole = std::fs::read(folder.path("powersoftau.ptau")).unwrap();
@@ -44,6 +45,9 @@ fn powers_that_do_not_suit_are_refused_with_the_remedy_and_change_no_file() {
     for (line, expected) in [
         ("g16s circuit.r1cs powersoftau.ptau new.ptau", "it exists, and is no proving key"),
         ("ptn bn128 4 circuit.r1cs", "it exists, and is no .ptau file"),
+        ("zkev key.zkey key.zkey", "it exists, and is a .zkey file"),
+        ("zkesv key.zkey new.ptau", "it exists, and is a .ptau file"),
+        ("zkc key.zkey -", "it is no regular file"),
         ("ptc new.ptau none/out.ptau", "no such folder"),
         ("ptc powersoftau.ptau out.ptau", "was truncated"),
         ("pt2 cut.ptau out.ptau", "download or copy it again"),

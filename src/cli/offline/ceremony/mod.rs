@@ -76,7 +76,7 @@ pub(super) struct BeaconArgs {
     /// The public value in hexadecimal, such as the hash of a block that was announced in advance
     #[arg(value_parser = beacon_value)]
     hash: Box<[u8]>,
-    /// The value is hashed 2^EXPONENT times; 10 is usual
+    /// The value is hashed 2^EXPONENT times; 10 is the least, and is usual
     #[arg(value_parser = clap::value_parser!(u8).range(10..=63))]
     exponent: u8,
     /// A name for the record
