@@ -18,7 +18,7 @@ pub(super) enum Readers {
 /// Fails if a small file cannot be at this path. A command checks this before it works for minutes.
 pub(super) fn check_place(path: &Path) -> anyhow::Result<()> {
     check_folder(path)?;
-    // Nobody can make the result of a ceremony again.
+    // The files of a ceremony cannot be made again, because its secrets are gone.
     let head = if is_stream(path) { Vec::new() } else { head_of(path).unwrap_or_default() };
     ensure!(
         head != b"zkey" && head != b"ptau",
