@@ -64,6 +64,7 @@ impl Browser {
         for domain in ["Page", "Runtime", "Log", "Network"] {
             browser.call(&format!("{domain}.enable"), json!({}));
         }
+        browser.call("Page.setLifecycleEventsEnabled", json!({"enabled": true}));
         browser.resize(1280, 900);
         browser
     }
@@ -108,9 +109,11 @@ impl Browser {
 
     /// Opens an address, and waits until the page is loaded.
     pub(crate) fn open(&mut self, url: &str) {
-        let is_loaded = |event: &Value| event["method"] == "Page.loadEventFired";
-        self.events.retain(|event| !is_loaded(event));
-        self.call("Page.navigate", json!({"url": url}));
+        let loader = self.call("Page.navigate", json!({"url": url}))["loaderId"].clone();
+        // The previous page can report its own load after this call.
+        let is_loaded = |event: &Value| {
+            event["params"]["name"] == "load" && event["params"]["loaderId"] == loader
+        };
         while !self.events.iter().any(is_loaded) {
             let event = self.next();
             self.events.push(event);
@@ -128,7 +131,9 @@ impl Browser {
     /// The texts of all elements that a selector finds. Empty while another page is loaded.
     pub(crate) fn texts(&mut self, selector: &str) -> Vec<String> {
         let list = format!("document.querySelectorAll({})", json!(selector));
-        let expression = format!("[...{list}].map((it) => it.textContent.trim())");
+        let texts = format!("[...{list}].map((it) => it.textContent.trim())");
+        // A page shows its first elements before it has the others, and before its script runs.
+        let expression = format!("document.readyState === 'complete' ? {texts} : []");
         let params = json!({"expression": expression, "returnByValue": true});
         let answer = self.try_call("Runtime.evaluate", params);
         serde_json::from_value(answer["result"]["result"]["value"].clone()).unwrap_or_default()
