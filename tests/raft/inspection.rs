@@ -1,6 +1,6 @@
 //! What the files of a node that does not run show about it.
 
-use crate::support::{Cluster, assert_input, register, submit};
+use crate::support::{Cluster, assert_input, poll_until, register, submit};
 use std::collections::BTreeMap;
 use std::path::Path;
 use zkpnet::ledger::TaskStatus;
@@ -22,17 +22,18 @@ fn content(folder: &Path) -> BTreeMap<std::path::PathBuf, Vec<u8>> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_files_of_a_stopped_node_tell_what_it_knew_and_stay_as_they_are() {
-    let mut cluster = Cluster::start(3, |config| {
-        config.snapshot_after_entries = 15;
-        config.log_entries_kept = 3;
-    })
-    .await;
+    let mut cluster = Cluster::start(3, |config| config.log_entries_kept = 3).await;
     cluster.commit(register()).await;
-    for number in 0..40 {
+    for number in 0..39 {
         cluster.commit(submit(number, 100)).await;
     }
     cluster.assert_equal_ledgers().await;
     let id = cluster.others(cluster.leader().await)[0];
+    // A snapshot that the node begins by itself could end after its status is read.
+    cluster.node(id).trigger_snapshot().await.unwrap();
+    poll_until("the log is purged", || cluster.node(id).status().purged).await;
+    cluster.commit(submit(39, 100)).await;
+    cluster.assert_equal_ledgers().await;
     let folder = cluster.folder(id).to_owned();
     let in_use = inspect(&folder).unwrap_err();
     assert!(matches!(in_use, StoreError::InUse { .. }), "{in_use}");
