@@ -23,7 +23,7 @@ stale-read                     | scenarios | leader_cut_off::  | not linearizabl
 lost-result                    | scenarios | result_kept::     | waited in vain for .*the task to end|\"attempts\":2
 forgotten-key                  | scenarios | key_repeated::    | is another task
 unchecked-proof                | actors    | came_out_false    | a false proof got through
-acknowledge-before-replication | scenarios | copies_hindered:: | failed for a missing file|was acknowledged and did not end
+acknowledge-before-replication | scenarios | copies_hindered:: | acknowledged while the followers. disks were full
 '
 
 # Failed scenarios keep files for debugging. These are deleted with this folder.

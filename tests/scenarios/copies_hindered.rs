@@ -26,6 +26,7 @@ fn no_task_is_acknowledged_while_only_the_leader_has_its_input() {
         let number = cluster.book.new_number_of(kind);
         cluster.book.try_submit("alone", &client, &format!("one-copy-{number}"), number)
     });
+    assert_eq!(taken, [None, None], "acknowledged while the followers' disks were full");
     // The log still works.
     cluster.submit_one("in-the-log", Kind::Small);
 
@@ -35,5 +36,4 @@ fn no_task_is_acknowledged_while_only_the_leader_has_its_input() {
     cluster.start_host("worker-1");
     // This repeats the refused submissions.
     checks::conclude(&mut cluster);
-    assert_eq!(taken, [None, None], "the followers' disks were not full");
 }
