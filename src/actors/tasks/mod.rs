@@ -782,7 +782,8 @@ pub enum TaskError {
     NoKeyYet(CircuitId),
     /// *Refused*: the origin of the circuit's key does not suffice.
     #[error(
-        "the key of circuit {} is not of the origin that this service demands (keys.require)",
+        "the key of circuit {} is not of the origin that this service demands (keys.require): \
+         add the key of a ceremony, together with its .r1cs and .ptau",
         .0.name()
     )]
     KeyNotAccepted(CircuitId),
