@@ -14,8 +14,8 @@ use zkpnet_circom::{AnyFile, Part, R1csHeader, Zkey, ZkeyHeader};
 
 use super::engine::{Bridge, Engine, FixedPoints, same_ratio};
 use super::fixed::check_ratios;
-use super::lists::{ShortFactors, Watch, read_list, sum};
-use super::points::Element;
+use super::lists::{Required, ShortFactors, Watch, checked_sum, read_list, refusal};
+use super::points::{Element, OUTSIDE_SUBGROUP};
 use super::secret::has_no_powers;
 use super::terms::{Entry, Source, Weights};
 use super::{LoadError, PointChecks, coefficients};
@@ -181,11 +181,13 @@ fn check_list<C: Bridge>(
 ) -> Result<C::Point, LoadError> {
     let mut total = <C::Point as AffineRepr>::Group::ZERO;
     let mut factors = factors.map(ShortFactors::iter);
-    read_list::<C>(file, part, PointChecks::Full, |first, points| {
+    let required = if factors.is_some() { Required::OnCurve } else { Required::InSubgroup };
+    read_list::<C>(file, part, required, |first, points| {
         let finite = marks[first..].iter_mut().zip(points).filter(|(_, point)| !point.is_zero());
         finite.for_each(|(marks, _)| *marks |= mark);
         if let Some(factors) = &mut factors {
-            total += sum::<C>(points, factors);
+            let outside = |place| refusal(part as u32, first + place, OUTSIDE_SUBGROUP);
+            total += checked_sum::<C>(points, factors).map_err(outside)?;
         }
         watch.advance(points.len())
     })?;

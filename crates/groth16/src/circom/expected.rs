@@ -11,7 +11,7 @@ use zkpnet_circom::{Part, ZkeyHeader};
 use super::check::KeyFile;
 use super::circuit_hash::CircuitHash;
 use super::columns::{COMBINED, Columns, Factors, OF_A, OF_B1};
-use super::engine::{Engine, FixedPoints, integer};
+use super::engine::{Engine, FixedPoints, integer, same_ratio};
 use super::lists::{Required, ShortFactors, Watch, read_list, sum};
 use super::points::to_zkey;
 use super::powers::{Powers, PowersFile, on_odd_roots};
@@ -58,7 +58,7 @@ pub(super) fn check<E: Engine>(
     }
     // Before the first contribution, delta was 1.
     let in_key = list_sum::<E>(file, Part::L, factors.iter(), watch)?;
-    if E::pairing(in_key, fixed.delta2) != E::pairing(l, E::G2Affine::generator()) {
+    if !same_ratio::<E>([in_key.into(), l.into()], [E::G2Affine::generator(), fixed.delta2]) {
         return differs("L");
     }
     let in_key = list_sum::<E>(file, Part::H, on_odd_roots(x, domain).map(integer), watch)?;

@@ -1,7 +1,7 @@
 //! Reads lists of points piece by piece, and sums their multiples.
 
 use std::io::{Read, Seek};
-use std::iter::{repeat_with, successors};
+use std::iter::successors;
 
 use ark_ec::{AffineRepr, CurveConfig};
 use ark_ff::Field;
@@ -14,7 +14,7 @@ use super::engine::Bridge;
 use super::points::{OUTSIDE_SUBGROUP, Point, from_zkey};
 use super::{LoadError, PointChecks};
 use crate::arith::curve::Affine;
-use crate::msm::{Collector, Instructions, Integer, random_sums};
+use crate::msm::{Collector, Instructions, Integer, RANDOM_BITS, random_sums, window_sums};
 use crate::progress::KeygenProgress;
 use crate::prover::Stop;
 
@@ -102,8 +102,7 @@ pub(super) fn decode<C: Bridge>(
     });
     let valid = &points[..found.map_or(points.len(), |(place, _)| place)];
     if required == Required::InSubgroup && !are_in_subgroup::<C>(valid) {
-        let place = valid.par_iter().position_first(|point| !C::is_in_subgroup(&C::own(point)));
-        found = place.map(|place| (place, OUTSIDE_SUBGROUP)).or(found);
+        found = first_outside::<C>(valid).map(|place| (place, OUTSIDE_SUBGROUP)).or(found);
     }
     found.map_or(Ok(points), |(place, defect)| Err(PointError::Point { place, defect }))
 }
@@ -118,14 +117,22 @@ pub(super) fn are_in_subgroup<C: Bridge>(points: &[C::Point]) -> bool {
         len @ ..CHECKED_TOGETHER_MIN => (0..len).map(point).collect(),
         len => random_sums::<C>(len, &point, <C::Point as AffineRepr>::Config::COFACTOR),
     };
-    few.par_iter().all(|point| point.is_infinity() || C::is_in_subgroup(&C::point(point)))
+    is_each_in_subgroup::<C>(&few)
+}
+
+fn is_each_in_subgroup<C: Bridge>(points: &[Affine<C::Field>]) -> bool {
+    points.par_iter().all(|point| point.is_infinity() || C::is_in_subgroup(&C::point(point)))
+}
+
+fn first_outside<C: Bridge>(points: &[C::Point]) -> Option<usize> {
+    points.par_iter().position_first(|point| !C::is_in_subgroup(&C::own(point)))
 }
 
 /// Reads a list of a key. `take` gets each piece, and the place of its first point.
 pub(super) fn read_list<C: Bridge>(
     file: &mut Zkey<impl Read + Seek>,
     part: Part,
-    checks: PointChecks,
+    checks: impl Into<Required>,
     take: impl FnMut(usize, &[C::Point]) -> Result<(), LoadError>,
 ) -> Result<(), LoadError> {
     read_section::<C>(file.part(part)?, checks, take)
@@ -134,7 +141,7 @@ pub(super) fn read_list<C: Bridge>(
 /// As [`read_list`], for any section of a key.
 pub(super) fn read_section<C: Bridge>(
     section: Section<'_, impl Read>,
-    checks: PointChecks,
+    checks: impl Into<Required>,
     mut take: impl FnMut(usize, &[C::Point]) -> Result<(), LoadError>,
 ) -> Result<(), LoadError> {
     change_section::<C, _>(section, checks, |first, points| take(first, points))
@@ -143,12 +150,13 @@ pub(super) fn read_section<C: Bridge>(
 /// As [`read_section`], for work that changes the points, or fails in its own ways.
 pub(super) fn change_section<C: Bridge, X: From<LoadError>>(
     mut section: Section<'_, impl Read>,
-    checks: PointChecks,
+    checks: impl Into<Required>,
     mut take: impl FnMut(usize, &mut [C::Point]) -> Result<(), X>,
 ) -> Result<(), X> {
+    let required = checks.into();
     let (count, piece) = (section.left() as usize / <C::Point as Point>::BYTES, piece_len());
     for first in (0..count).step_by(piece) {
-        let points = read_piece::<C>(&mut section, piece.min(count - first), checks.into());
+        let points = read_piece::<C>(&mut section, piece.min(count - first), required);
         let mut points = points.map_err(|error| match error {
             PointError::File(error) => error.into(),
             PointError::Point { place, defect } => refusal(section.number(), first + place, defect),
@@ -215,7 +223,7 @@ fn read_encoded<P: Point>(
     Ok(())
 }
 
-fn refusal(section: u32, place: usize, defect: &'static str) -> LoadError {
+pub(super) fn refusal(section: u32, place: usize, defect: &'static str) -> LoadError {
     LoadError::Point { point: format!("number {place} of section {section}"), defect }
 }
 
@@ -237,6 +245,24 @@ pub(super) fn sum<C: Bridge>(
     C::to_ark(&bases.of_now().multiply(&used))
 }
 
+/// As [`sum`], for points of the curve whose subgroup is not known. The error is the place of the
+/// first point outside of it.
+pub(super) fn checked_sum<C: Bridge>(
+    points: &[C::Point],
+    factors: &mut ShortStream,
+) -> Result<C::Point, usize> {
+    let factors: Vec<_> = factors.take(points.len()).collect();
+    let point = |place: usize| C::from_ark(&points[place]);
+    let is_worth_it = points.len() >= CHECKED_TOGETHER_MIN
+        && !<C::Point as AffineRepr>::Config::cofactor_is_one();
+    let cofactor = <C::Point as AffineRepr>::Config::COFACTOR;
+    let total = match is_worth_it.then(|| window_sums::<C>(&point, &factors, cofactor)).flatten() {
+        Some(sums) => is_each_in_subgroup::<C>(&sums.windows).then(|| C::ark(&sums.total)),
+        None => are_in_subgroup::<C>(points).then(|| sum::<C>(points, factors.into_iter())),
+    };
+    total.ok_or_else(|| first_outside::<C>(points).unwrap_or_default())
+}
+
 /// `first · ratio^i` for all i from 0 on.
 pub(super) fn geometric<F: Field>(first: F, ratio: F) -> impl Iterator<Item = F> {
     successors(Some(first), move |value| Some(*value * ratio))
@@ -253,8 +279,18 @@ impl ShortFactors {
         Self(seed)
     }
 
-    pub(super) fn iter(self) -> impl Iterator<Item = Integer> {
-        let mut rng = ChaCha20Rng::from_seed(self.0);
-        repeat_with(move || [rng.next_u64(), rng.next_u64() >> 2, 0, 0])
+    pub(super) fn iter(self) -> ShortStream {
+        ShortStream(ChaCha20Rng::from_seed(self.0))
+    }
+}
+
+/// The factors of [`ShortFactors`]. There is no last one.
+pub(super) struct ShortStream(ChaCha20Rng);
+
+impl Iterator for ShortStream {
+    type Item = Integer;
+
+    fn next(&mut self) -> Option<Integer> {
+        Some([self.0.next_u64(), self.0.next_u64() >> (u128::BITS - RANDOM_BITS), 0, 0])
     }
 }

@@ -47,6 +47,8 @@ mod secret;
 #[cfg(test)]
 mod secret_tests;
 pub mod steps;
+#[cfg(test)]
+mod subgroup_tests;
 mod terms;
 #[cfg(test)]
 mod tests;

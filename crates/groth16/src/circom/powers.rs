@@ -31,6 +31,10 @@ const PAIRS: [(List, List); 3] = [
 /// Divisions that share one inversion.
 const QUOTIENTS: usize = 256;
 
+/// The points of one MSM with factors of full length. It takes about 30 MiB, and a fifth fewer
+/// additions for each point than one with a quarter of the points.
+const WEIGHTED_LEN: usize = 1 << 16;
+
 /// The secrets of the first phase, times the generators.
 pub(super) struct Powers<E: Engine> {
     pub(super) alpha1: E::G1Affine,
@@ -200,7 +204,7 @@ pub(super) fn weighted<C: Bridge>(
     mut further: impl FnMut(usize, &[C::Point]) -> Result<(), SetupError>,
 ) -> Result<SumOf<C>, SetupError> {
     let mut total = SumOf::<C>::ZERO;
-    for_pieces::<C, SetupError>(file, list, places, checks, |first, points| {
+    for_pieces_of::<C, SetupError>(WEIGHTED_LEN, file, (list, places), checks, |first, points| {
         total += sum::<C>(points, &mut factors);
         further(first, points)
     })?;
@@ -256,11 +260,22 @@ pub(super) fn for_pieces<C: Bridge, X: From<SetupError>>(
     file: &mut PowersFile<'_>,
     list: List,
     places: Range<usize>,
-    checks: PointChecks,
+    checks: impl Into<Required> + Copy,
+    take: impl FnMut(usize, &mut [C::Point]) -> Result<(), X>,
+) -> Result<(), X> {
+    for_pieces_of::<C, X>(piece_len(), file, (list, places), checks, take)
+}
+
+/// As [`for_pieces`], with pieces of `len` points in G1, and half as many in G2.
+pub(super) fn for_pieces_of<C: Bridge, X: From<SetupError>>(
+    len: usize,
+    file: &mut PowersFile<'_>,
+    (list, places): (List, Range<usize>),
+    checks: impl Into<Required> + Copy,
     mut take: impl FnMut(usize, &mut [C::Point]) -> Result<(), X>,
 ) -> Result<(), X> {
     // In tests, small files have several pieces.
-    let piece = if cfg!(test) { 7 } else { piece_len() >> u32::from(list.is_in_g2()) };
+    let piece = if cfg!(test) { 7 } else { len >> u32::from(list.is_in_g2()) };
     places.clone().step_by(piece).try_for_each(|first| {
         take(first, &mut points::<C>(file, list, first..places.end.min(first + piece), checks)?)
     })

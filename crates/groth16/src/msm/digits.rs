@@ -92,7 +92,7 @@ impl Lengths {
         (1..=MAGNITUDE_BITS).map(move |bits| Lengths::uniform(scalars, bits))
     }
 
-    fn uniform(scalars: usize, bits: u32) -> Lengths {
+    pub(super) fn uniform(scalars: usize, bits: u32) -> Lengths {
         Lengths((scalars > 0).then_some((bits, scalars as u32)).into_iter().collect())
     }
 

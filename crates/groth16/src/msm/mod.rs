@@ -50,7 +50,7 @@ use self::multiply::Tables;
 use self::scalars::Scalars;
 pub(crate) use self::scalars::{Picked, bytes_of, integer_of};
 pub(crate) use self::scale::scale;
-pub(crate) use self::subgroup::random_sums;
+pub(crate) use self::subgroup::{RANDOM_BITS, random_sums, window_sums};
 use super::arith::curve::{Affine, Curve, G1, G2, Sum};
 use super::memory::MemoryBound;
 pub(crate) use crate::instructions::Instructions;
@@ -162,7 +162,7 @@ impl<C: MsmCurve, A: Adder<C>> Form<C> for Tables<C, A> {
     }
 
     fn multiply(&self, lengths: &Lengths, scalars: &Scalars<'_>) -> Sum<C::Field> {
-        self.multiply(&self.plan(lengths).0, scalars)
+        self.multiply(&self.plan(lengths).0, scalars, &mut |_| ())
     }
 }
 

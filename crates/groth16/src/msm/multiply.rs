@@ -200,13 +200,17 @@ impl<C: Endomorphic, A: Adder<C>> Tables<C, A> {
 
     /// The layout for scalars with these lengths, and its cost in additions.
     pub(super) fn plan(&self, lengths: &Lengths) -> (Layout, u64) {
-        let layout = self.layout.unwrap_or_else(|| {
-            let (parts, digit_bits) = lengths.cheapest(self.imaged);
-            let windows = lengths.windows(parts, digit_bits);
-            let (bases, images) = (self.bases as u32, self.imaged.count());
-            Layout { digit_bits, parts, windows, sets: windows, bases, images }
-        });
+        let plain = || self.plain_layout(lengths, lengths.cheapest(self.imaged));
+        let layout = self.layout.unwrap_or_else(plain);
         (layout, lengths.cost(layout.parts, layout.digit_bits, layout.sets))
+    }
+
+    /// The layout that gives each window its own set of buckets.
+    pub(super) fn plain_layout(&self, lengths: &Lengths, split: (Parts, u32)) -> Layout {
+        let (parts, digit_bits) = split;
+        let windows = lengths.windows(parts, digit_bits);
+        let (bases, images) = (self.bases as u32, self.imaged.count());
+        Layout { digit_bits, parts, windows, sets: windows, bases, images }
     }
 
     /// Upper bound of the memory that [`Self::multiply`] takes.
@@ -261,31 +265,41 @@ impl<C: Endomorphic, A: Adder<C>> Tables<C, A> {
         buckets::sort_bound(layout, self.bases) + MemoryBound { whole: buckets as u64, each_thread }
     }
 
-    /// Computes Σ s_i P_i.
-    pub(super) fn multiply(&self, layout: &Layout, scalars: &Scalars<'_>) -> Sum<C::Field> {
+    /// Computes Σ s_i P_i. `see` gets the sum of each set of buckets.
+    pub(super) fn multiply(
+        &self,
+        layout: &Layout,
+        scalars: &Scalars<'_>,
+        see: &mut dyn FnMut(&Sum<C::Field>),
+    ) -> Sum<C::Field> {
         let rooms = Rooms::default();
         let mut total = Sum::INFINITY;
+        let mut append = |sum: &Sum<C::Field>| {
+            see(sum);
+            (0..layout.digit_bits).for_each(|_| total = total.double());
+            total = total.add(sum);
+        };
         if !self.has_passes() {
-            self.pass(layout, 0, scalars, &rooms, &mut total);
+            self.pass(layout, 0, scalars, &rooms, &mut append);
             return total;
         }
         let at_once = WINDOWS_AT_ONCE.max(rayon::current_num_threads() as u32 / THREADS_PER_WINDOW);
         for pass in (0..layout.windows.div_ceil(at_once)).rev() {
             let lowest = pass * at_once;
             let layout = layout.of_windows(at_once.min(layout.windows - lowest));
-            self.pass(&layout, lowest, scalars, &rooms, &mut total);
+            self.pass(&layout, lowest, scalars, &rooms, &mut append);
         }
         total
     }
 
-    /// Sums the windows from `lowest` on, and appends them to `total`, which has those above.
+    /// Sums the windows from `lowest` on, and gives their sums to `append`, the highest first.
     fn pass(
         &self,
         layout: &Layout,
         lowest: u32,
         scalars: &Scalars<'_>,
         rooms: &Rooms<C, A>,
-        total: &mut Sum<C::Field>,
+        append: &mut dyn FnMut(&Sum<C::Field>),
     ) {
         let buckets = self.fill(&buckets::sort::<C>(layout, lowest, scalars), rooms);
         let sums: Vec<Wiped<Sum<C::Field>>> = buckets
@@ -297,10 +311,7 @@ impl<C: Endomorphic, A: Adder<C>> Tables<C, A> {
                 rooms.enter(sums)
             })
             .collect();
-        for sum in sums.iter().flat_map(|sums| sums.iter()).rev() {
-            (0..layout.digit_bits).for_each(|_| *total = total.double());
-            *total = total.add(sum);
-        }
+        sums.iter().flat_map(|sums| sums.iter()).rev().for_each(append);
     }
 
     /// Sums the members of every bucket.

@@ -21,7 +21,7 @@ mod powers_record;
 mod resumable;
 mod secrets;
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;
 
 use std::io::{Read, Seek, Write};
 

@@ -19,13 +19,16 @@ use super::powers_record::{self, Reached};
 use super::{Response, StepError};
 use crate::circom::batched::{WEIGHT_IN_G2, weight};
 use crate::circom::engine::{Bridge, Engine, integer, same_ratio};
-use crate::circom::lists::{ShortFactors, Watch, geometric};
-use crate::circom::points::all_to_be;
+use crate::circom::lists::{Required, ShortFactors, Watch, checked_sum, geometric, piece_len, sum};
+use crate::circom::points::{OUTSIDE_SUBGROUP, all_to_be};
 use crate::circom::powers::{
-    Powers, PowersFile, contradicts, for_pieces, on_domain, point, weighted,
+    Powers, PowersFile, SumOf, contradicts, for_pieces, for_pieces_of, on_domain, point, weighted,
 };
 use crate::circom::secret::check_powers_record;
 use crate::circom::{PointChecks, SetupError, TestKeys};
+
+/// The points of one MSM. Twice as many would save a tenth of the additions, for 12 MiB.
+const SUMMED_LEN_MIN: usize = 1 << 15;
 
 pub(super) fn verify<E: Engine>(
     file: &mut PowersFile<'_>,
@@ -85,14 +88,16 @@ struct Check<'a, 'b, E: Engine> {
 }
 
 impl<E: Engine> Check<'_, '_, E> {
-    /// Checks that each power is in its group. Returns the challenge that follows the response.
+    /// Checks the group of each power in G1. Returns the challenge that follows the response.
     fn points(&mut self, response: [u8; 64]) -> Result<[u8; 64], SetupError> {
         let Self { file, powers, watch, .. } = self;
         let mut hash = Blake2b512::new_with_prefix(response);
         for list in List::CONTRIBUTED {
             let (places, full) = (0..list.points(file.power()), PointChecks::Full);
             if list.is_in_g2() {
-                for_pieces::<E::Second, SetupError>(file, list, places, full, |_, points| {
+                // The sum of the powers in G2 checks them at next to no cost.
+                let later = Required::Anywhere;
+                for_pieces::<E::Second, SetupError>(file, list, places, later, |_, points| {
                     hash.update(all_to_be(points));
                     Ok(watch.advance(WEIGHT_IN_G2 * points.len())?)
                 })?;
@@ -117,7 +122,7 @@ impl<E: Engine> Check<'_, '_, E> {
         if !same_ratio::<E>([low, shifted], [one2, self.powers.tau2]) {
             return contradicts(List::Tau1);
         }
-        let in_g2 = [one2, self.sum::<E::Second>(List::Tau2, 0..n, checked)?];
+        let in_g2 = [one2, self.sum::<E::Second>(List::Tau2, 0..n, PointChecks::Full)?];
         if !same_ratio::<E>([one1, low], in_g2) {
             return contradicts(List::Tau2);
         }
@@ -181,10 +186,21 @@ impl<E: Engine> Check<'_, '_, E> {
         places: Range<usize>,
         checks: PointChecks,
     ) -> Result<C::Point, SetupError> {
-        let count =
-            |_, points: &[C::Point]| Ok(self.watch.advance(weight::<C>() * points.len())?);
-        let sum =
-            weighted::<C>(self.file, (list, places), checks, &mut self.factors.iter(), count)?;
-        Ok(sum.into_affine())
+        let Self { file, factors, watch, .. } = self;
+        let (mut total, factors) = (SumOf::<C>::ZERO, &mut factors.iter());
+        let is_new = checks == PointChecks::Full;
+        let required = if is_new { Required::OnCurve } else { Required::Anywhere };
+        let (len, section) = (piece_len().max(SUMMED_LEN_MIN), list as u32);
+        for_pieces_of::<C, SetupError>(len, file, (list, places), required, |first, points| {
+            let defect = OUTSIDE_SUBGROUP;
+            let outside = |place| SetupError::PowersPoint { section, place: first + place, defect };
+            total += if is_new {
+                checked_sum::<C>(points, factors).map_err(outside)?
+            } else {
+                sum::<C>(points, &mut *factors)
+            };
+            Ok(watch.advance(weight::<C>() * points.len())?)
+        })?;
+        Ok(total.into_affine())
     }
 }

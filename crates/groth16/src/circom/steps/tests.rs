@@ -54,7 +54,7 @@ pub(super) fn prepared(old: &[u8]) -> Result<Vec<u8>, StepError> {
     Ok(run(|step, file| step.prepare_powers(powers(old)?.as_any_file(), file))?.1)
 }
 
-pub(super) fn verified(bytes: &[u8]) -> Result<Vec<Response>, StepError> {
+pub(in crate::circom) fn verified(bytes: &[u8]) -> Result<Vec<Response>, StepError> {
     Ok(run(|step, _| step.verify_powers(powers(bytes)?.as_any_file(), TestKeys::Refuse))?.0)
 }
 

@@ -1,0 +1,97 @@
+//! Points outside of the subgroup are found by the sums that compare the lists.
+
+#![allow(clippy::unwrap_used)]
+
+use ark_bn254::{Fq, Fq2, Fr, G2Affine, g2};
+use ark_ec::{AffineRepr, CurveConfig, CurveGroup, PrimeGroup};
+use ark_ff::{PrimeField, Zero};
+use zkpnet_circom::{Curve, Part, PowersList as List};
+
+use super::ceremony_tests::{file, r1cs, verify};
+use super::engine::Bridge;
+use super::lists::{ShortFactors, checked_sum};
+use super::points::{OUTSIDE_SUBGROUP, Point, from_zkey, to_zkey};
+use super::steps::tests::verified;
+use super::tests::section;
+use crate::arith::bn254::G2;
+use crate::msm::window_sums;
+
+/// The smallest prime that divides the cofactor of G2 on BN254.
+const ORDER: u64 = 10069;
+
+/// A point of that order. No other escapes a sum more easily.
+fn of_small_order() -> G2Affine {
+    let (mut quotient, mut rest) = (g2::Config::COFACTOR.to_vec(), 0);
+    for word in quotient.iter_mut().rev() {
+        let wide = rest << 64 | u128::from(*word);
+        (*word, rest) = ((wide / u128::from(ORDER)) as u64, wide % u128::from(ORDER));
+    }
+    let with_x =
+        |x: u64| G2Affine::get_point_from_x_unchecked(Fq2::new(x.into(), Fq::from(1)), false);
+    let multiple = |point: G2Affine| point.mul_bigint(Fr::MODULUS).mul_bigint(&quotient);
+    let point = (1..).filter_map(with_x).map(multiple).find(|point| !point.is_zero()).unwrap();
+    assert!(rest == 0 && point.mul_bigint([ORDER]).is_zero());
+    point.into_affine()
+}
+
+#[test]
+fn a_checked_sum_is_right_and_names_the_first_point_outside() {
+    // Short lists are checked point by point.
+    for len in [9, 700] {
+        let multiples = (0..len).map(|place| place % 7);
+        let point = |multiple: u64| G2Affine::generator().mul_bigint([multiple]).into_affine();
+        let mut points: Vec<_> = multiples.clone().map(point).collect();
+        let factors = ShortFactors::random();
+        let scalars = factors.iter().map(|words| Fr::from(ark_ff::BigInt(words)));
+        let total: Fr = multiples.zip(scalars).map(|(it, scalar)| Fr::from(it) * scalar).sum();
+        let expected = (G2Affine::generator() * total).into_affine();
+        assert_eq!(checked_sum::<G2>(&points, &mut factors.iter()), Ok(expected));
+        // These two would cancel each other in a plain sum.
+        let (last, torsion) = (points.len() - 1, of_small_order());
+        (points[5], points[last]) = ((points[5] + torsion).into(), (points[last] - torsion).into());
+        assert_eq!(checked_sum::<G2>(&points, &mut factors.iter()), Err(5));
+        let nothing = vec![G2Affine::zero(); points.len()];
+        assert_eq!(checked_sum::<G2>(&nothing, &mut factors.iter()), Ok(G2Affine::zero()));
+    }
+}
+
+#[test]
+fn a_window_shows_a_point_that_the_total_hides() {
+    // The second list is long enough for windows that would be too wide.
+    for len in [300, 200_000] {
+        let (mut points, mut scalars) = (vec![G2Affine::generator(); len], vec![[0; 4]; len]);
+        (points[0], scalars[0][0]) = (of_small_order(), ORDER);
+        let point = |place: usize| G2::from_ark(&points[place]);
+        let sums = window_sums::<G2>(&point, &scalars, g2::Config::COFACTOR).unwrap();
+        assert!(sums.total.is_infinity() && sums.windows.iter().any(|sum| !sum.is_infinity()));
+    }
+}
+
+#[test]
+fn a_cofactor_with_small_divisors_gets_sums_of_its_own() {
+    use ark_bls12_381::{Fq, G1Affine};
+    let mut points = vec![G1Affine::generator(); 600];
+    // This point has order 3.
+    points[599] = G1Affine::new_unchecked(Fq::from(0), Fq::from(2));
+    let mut factors = ShortFactors::random().iter();
+    assert_eq!(checked_sum::<crate::arith::curve::G1>(&points, &mut factors), Err(599));
+}
+
+#[test]
+fn every_list_in_g2_is_checked() {
+    let (ptau, key) = (file(Curve::Bn254, "powers.ptau"), file(Curve::Bn254, "circuit.zkey"));
+    let changed = |file: &[u8], number: u32| {
+        let (mut file, start) = (file.to_vec(), section(file, number).start + 3 * G2Affine::BYTES);
+        let bytes = &mut file[start..start + G2Affine::BYTES];
+        let point = from_zkey::<G2Affine>(bytes, true).unwrap() + of_small_order();
+        bytes.copy_from_slice(&to_zkey(&[point.into_affine()]));
+        file
+    };
+    let of_powers = |list| (list, verified(&changed(&ptau, list)).unwrap_err().to_string());
+    let of_key = verify(&r1cs(Curve::Bn254), &ptau, &changed(&key, Part::B2 as u32)).unwrap_err();
+    let refusals = [List::Tau2 as u32, List::Lagrange2 as u32].map(of_powers);
+    for (number, error) in refusals.into_iter().chain([(Part::B2 as u32, of_key.to_string())]) {
+        let place = format!("number 3 of section {number}");
+        assert!(error.contains(&place) && error.ends_with(OUTSIDE_SUBGROUP), "{error}");
+    }
+}
