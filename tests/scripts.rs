@@ -11,6 +11,8 @@
 
 #[path = "scripts/benchmark.rs"]
 mod benchmark;
+#[path = "scripts/kept_tree.rs"]
+mod kept_tree;
 #[path = "scripts/release.rs"]
 mod release;
 
