@@ -111,7 +111,10 @@ fn not_done(answer: &Answer) -> Reply {
         (503, Some("no_leader" | "unavailable" | "overloaded" | "storage_low")) | (429, _) => {
             Reply::Refused
         }
-        (500..=599, _) => Reply::Unknown,
+        // A node that was frozen finds that the time for a request's head is over.
+        (408, None) => Reply::Refused,
+        // It can also have been frozen before the body.
+        (408 | 500..=599, _) => Reply::Unknown,
         _ => panic!("an answer that no client of a scenario provokes: {answer:?}"),
     }
 }
