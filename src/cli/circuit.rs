@@ -6,16 +6,16 @@ mod prepare;
 use super::circuit_files::CircuitFiles;
 use super::client::{CallError, Client, percent_encode};
 use super::context::GATEWAY;
-use super::leader::{MemberService, PAGE, change, naming_coordinator};
+use super::leader::{MemberService, at_leader_or_gateway, change, naming_coordinator};
 use super::terminal::Consent;
 use super::transfer::{
-    PATIENCE, PAUSE, Progress, WITH_PROGRESS, download, is_still_checking, repeated, upload,
+    PATIENCE, PAUSE, Progress, WITH_PROGRESS, download, is_still_checking, repeated,
+    repeated_while_leading, upload,
 };
 use super::waiting::Waiting;
 use super::{
     Failure, Format, ServiceArgs, Verdict, member, print_line, print_note, printable, table,
 };
-use crate::client::ClusterPage;
 use crate::proof::circom::{GENERATOR_LIMITS, check_generator_size, verify_ceremony};
 use anyhow::{Context as _, anyhow};
 use bytes::Bytes;
@@ -272,33 +272,11 @@ fn add(args: &AddArgs) -> Result<Verdict, Failure> {
     at_leader(&args.service, |client| add_files(args, &files, client))
 }
 
-/// Sends a change. A follower refuses it at once, and then its leader gets it.
 fn at_leader<T>(
     service: &ServiceArgs,
     send: impl Fn(&Client) -> Result<T, Failure>,
 ) -> Result<T, Failure> {
-    let place = service.access.place(GATEWAY)?;
-    let client = place.client(&place.server)?;
-    let result = send(&client);
-    let is_refused = matches!(&result, Err(Failure::Call(error)) if has_code(error, "no_leader"));
-    let Some(leader) = is_refused.then(|| leader_of_follower(&client)).flatten() else {
-        return result;
-    };
-    let scheme = place.server.split_once("://").map_or("http", |(scheme, _)| scheme);
-    send(&place.client(&format!("{scheme}://{leader}"))?)
-}
-
-/// `None` for a gateway, whose clients may not reach the coordinators.
-fn leader_of_follower(client: &Client) -> Option<String> {
-    if client.get("/health", Duration::ZERO).ok()?.get("coordinators").is_some() {
-        return None;
-    }
-    let page: ClusterPage = serde_json::from_value(client.get(PAGE, Duration::ZERO).ok()?).ok()?;
-    page.leader_address().map(str::to_owned)
-}
-
-fn has_code(error: &CallError, wanted: &str) -> bool {
-    matches!(error, CallError::Problem { code, .. } if code == wanted)
+    at_leader_or_gateway(&service.access.place(GATEWAY)?, send)
 }
 
 fn add_files(args: &AddArgs, files: &CircuitFiles, client: &Client) -> Result<Verdict, Failure> {
@@ -315,7 +293,8 @@ fn add_files(args: &AddArgs, files: &CircuitFiles, client: &Client) -> Result<Ve
     }
     let mut progress = Progress::new("the service checks the files", Duration::ZERO);
     let path = format!("/api/v1/circuits{WITH_PROGRESS}");
-    let mut circuit = repeated(&mut progress, || client.post(&path, &[], &body))?;
+    let add = || client.post(&path, &[], &body);
+    let mut circuit = repeated_while_leading(client, &mut progress, add)?;
     drop(progress);
     if member(&circuit, "has_key") == "false" {
         print_note(
@@ -521,12 +500,7 @@ fn replace_key(args: &ReplaceKeyArgs) -> Result<Verdict, Failure> {
     }
     for (field, file) in [("key", &args.zkey), ("key", &args.bellman), ("ptau", &args.ptau)] {
         let Some(file) = file else { continue };
-        // Only the leader takes uploads, and only it answers this question.
-        let question = format!("/api/v1/uploads/{}", "0".repeat(64));
-        let leader = args
-            .service
-            .at_leader(|client| client.get(&question, Duration::ZERO).map(|_| client))?;
-        body[field] = upload(&leader, file)?.into();
+        body[field] = at_leader_or_gateway(&args.service.place()?, |it| upload(it, file))?.into();
     }
     if member(&present, "circuit_type") == "merkle_proof" {
         body["circuit"] = json!(args.circuit);
@@ -534,7 +508,7 @@ fn replace_key(args: &ReplaceKeyArgs) -> Result<Verdict, Failure> {
     }
     let answer = match wait_for_replacement(&args.service, &format!("{path}/replace-key"), &body) {
         // A service of an earlier release has only the path that gateways do not forward.
-        Err(Failure::Call(error)) if has_code(&error, "unknown_path") => {
+        Err(Failure::Call(error)) if error.has_code("unknown_path") => {
             body["circuit"] = json!(args.circuit);
             wait_for_replacement(&args.service, "/api/v1/cluster/replace-key", &body)?
         }

@@ -83,6 +83,10 @@ impl CallError {
             && !self.is_limit()
     }
 
+    pub(super) fn has_code(&self, wanted: &str) -> bool {
+        matches!(self, Self::Problem { code, .. } if code == wanted)
+    }
+
     const fn is_limit(&self) -> bool {
         matches!(self, Self::Problem { status: 429, .. })
     }

@@ -160,6 +160,39 @@ fn coordinator_behind(health: &Value) -> Option<String> {
     addresses.into_iter().find(|address| !address.is_empty())
 }
 
+/// Sends a change that gateways forward. A coordinator is followed to the leader. A gateway is not,
+/// because its clients may not reach the coordinators.
+pub(super) fn at_leader_or_gateway<T>(
+    place: &Place,
+    send: impl Fn(&Client) -> Result<T, Failure>,
+) -> Result<T, Failure> {
+    let ask = |server: &str| {
+        let client = place.client(server)?;
+        match send(&client) {
+            Err(Failure::Call(error))
+                if error.has_code("no_leader") && coordinators_health(&client).is_some() =>
+            {
+                Ok(Err(error))
+            }
+            result => result.map(Ok),
+        }
+    };
+    let leader_by = |server: &str| Ok(leader_of_follower(&place.client(server)?));
+    follow_leader(&place.server, ask, leader_by, ASK_AGAIN_AFTER)
+}
+
+/// `None` for a gateway, for the leader itself, and during an election.
+pub(super) fn leader_of_follower(client: &Client) -> Option<String> {
+    coordinators_health(client).filter(|health| health["raft"]["is_leader"] != true)?;
+    leaders_address(client.get_within(PAGE, ANSWER_LIMIT).ok()?)
+}
+
+/// `None` for a gateway.
+fn coordinators_health(client: &Client) -> Option<Value> {
+    let health = client.get_within("/health", ANSWER_LIMIT).ok()?;
+    health.get("coordinators").is_none().then_some(health)
+}
+
 /// Asks `server`, then the leader that it names, until one of them gives another answer than
 /// `no_leader`.
 fn follow_leader<T>(

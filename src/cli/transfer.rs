@@ -1,6 +1,7 @@
 //! Sends large files to the service in pieces, waits for their check, and fetches them.
 
 use super::client::{CallError, Client};
+use super::leader::leader_of_follower;
 use super::waiting::Waiting;
 use super::{Failure, mebibytes, member, print_note, printable};
 use crate::store::DOWNLOAD_BYTES_MAX;
@@ -64,7 +65,7 @@ impl Progress {
 }
 
 pub(super) fn is_still_checking(error: &CallError) -> bool {
-    matches!(error, CallError::Problem { code, .. } if code == "still_checking")
+    error.has_code("still_checking")
 }
 
 /// Whether the same request may succeed soon. A full disk needs an operator.
@@ -76,8 +77,30 @@ fn is_passing(error: &CallError) -> bool {
     }
 }
 
+/// As [`is_passing`], for a request that only the leader takes. A former leader keeps refusing.
+fn is_passing_at(leader: &Client, error: &CallError) -> bool {
+    is_passing(error) && !(error.has_code("no_leader") && leader_of_follower(leader).is_some())
+}
+
 /// Repeats a request while the service is busy with it. A running check has no time limit.
 pub(super) fn repeated<T>(
+    progress: &mut Progress,
+    call: impl Fn() -> Result<T, CallError>,
+) -> Result<T, CallError> {
+    repeated_if(&is_passing, progress, call)
+}
+
+/// As [`repeated`], but fails with `no_leader` once this coordinator knows of another leader.
+pub(super) fn repeated_while_leading<T>(
+    leader: &Client,
+    progress: &mut Progress,
+    call: impl Fn() -> Result<T, CallError>,
+) -> Result<T, CallError> {
+    repeated_if(&|error| is_passing_at(leader, error), progress, call)
+}
+
+fn repeated_if<T>(
+    is_passing: &dyn Fn(&CallError) -> bool,
     progress: &mut Progress,
     call: impl Fn() -> Result<T, CallError>,
 ) -> Result<T, CallError> {
@@ -131,7 +154,7 @@ pub(super) fn upload(client: &Client, path: &Path) -> Result<String, Failure> {
                 continue;
             }
             Err(error) if is_gap(&error) && gaps < GAPS_MAX => gaps += 1,
-            Err(error) if is_passing(&error) && advanced.elapsed() < PATIENCE => {
+            Err(error) if is_passing_at(client, &error) && advanced.elapsed() < PATIENCE => {
                 progress.pause_after(&error);
             }
             Err(mut error) => {
@@ -141,7 +164,7 @@ pub(super) fn upload(client: &Client, path: &Path) -> Result<String, Failure> {
                 return Err(error.into());
             }
         }
-        state = repeated(&mut progress, || client.get(&url, Duration::ZERO))?;
+        state = repeated_while_leading(client, &mut progress, || client.get(&url, Duration::ZERO))?;
     }
     Ok(digest)
 }

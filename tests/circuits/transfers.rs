@@ -1,8 +1,9 @@
-//! What the command line says if a file cannot be stored, or arrives damaged.
+//! What the command line does if a file cannot be stored, arrives damaged, or the leader changes.
 
 use super::adding::upload;
 use super::as_shipped::add_files;
 use super::*;
+use std::cell::Cell;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpListener;
 use zkpnet_test_support::said;
@@ -39,6 +40,45 @@ fn a_lack_of_room_ends_an_upload_at_once_with_its_reason() {
         let said = said(&output);
         assert!(!output.status.success() && said.contains("circuit.zkey: no room"), "{said}");
     }
+}
+
+/// A coordinator that loses its leadership to `leader` at the first request with this method.
+fn deposed_at(method: &'static str, leader: &Client) -> Client {
+    let members = json!([{"name": "next", "http_address": leader.address()}]);
+    let (leader, is_deposed) = (leader.clone(), Cell::new(false));
+    scripted(move |request| {
+        is_deposed.set(is_deposed.get() || request.starts_with(method));
+        let (status, body) = match request.split(' ').nth(1).unwrap() {
+            "/health" => (200, json!({"raft": {"is_leader": !is_deposed.get()}})),
+            "/api/v1/cluster" => (200, json!({"leader": "next", "members": members})),
+            _ if is_deposed.get() => (503, json!({"code": "no_leader", "detail": "no leader"})),
+            "/api/v1/circuits/age" => (200, leader.get("/api/v1/circuits/age").unwrap().body),
+            _ => (200, json!({"received": 0, "complete": request.starts_with("PUT")})),
+        };
+        (status, String::new(), body.to_string())
+    })
+}
+
+#[test]
+fn a_command_follows_the_leadership_that_moves_while_it_sends_files() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = DevNode::start(folder.path(), &[]);
+    let ends_well = |command: &mut Command| {
+        let mut process = Process::start(command, &folder.path().join("command.log"));
+        assert!(process.wait(LIMIT).success(), "{}", process.said());
+    };
+    let origin = |name: &str| {
+        node.client.get(&format!("/api/v1/circuits/{name}")).unwrap().body["key_origin"].clone()
+    };
+    let zkey = age_check("bn128", "circuit.zkey");
+    for (method, name) in [("PUT", "at-upload"), ("POST", "at-check")] {
+        ends_well(&mut add(&deposed_at(method, &node.client), name, "bn128", Some(&zkey)));
+        assert_eq!(origin(name), "imported");
+    }
+    succeeded(&mut add(&node.client, "age", "bls12381", None));
+    let mut replace = command(&deposed_at("PUT", &node.client), &["circuit", "replace-key", "age"]);
+    ends_well(replace.arg("--zkey").arg(age_check("bls12381", "circuit.zkey")));
+    assert_eq!(origin("age"), "imported");
 }
 
 #[test]
