@@ -14,7 +14,10 @@ use super::engine::Bridge;
 use super::points::{OUTSIDE_SUBGROUP, Point, from_zkey};
 use super::{LoadError, PointChecks};
 use crate::arith::curve::Affine;
-use crate::msm::{Collector, Instructions, Integer, RANDOM_BITS, random_sums, window_sums};
+use crate::msm::{
+    Collector, Factors, Instructions, Integer, RANDOM_BITS, pieces, random_sums,
+    windows_check_subgroup,
+};
 use crate::progress::KeygenProgress;
 use crate::prover::Stop;
 
@@ -120,7 +123,13 @@ pub(super) fn are_in_subgroup<C: Bridge>(points: &[C::Point]) -> bool {
     is_each_in_subgroup::<C>(&few)
 }
 
-fn is_each_in_subgroup<C: Bridge>(points: &[Affine<C::Field>]) -> bool {
+/// Whether the group has a cofactor, and the windows of an MSM show a point outside of it.
+pub(super) fn are_checked_by_windows<C: Bridge>() -> bool {
+    !<C::Point as AffineRepr>::Config::cofactor_is_one()
+        && windows_check_subgroup(<C::Point as AffineRepr>::Config::COFACTOR)
+}
+
+pub(super) fn is_each_in_subgroup<C: Bridge>(points: &[Affine<C::Field>]) -> bool {
     points.par_iter().all(|point| point.is_infinity() || C::is_in_subgroup(&C::point(point)))
 }
 
@@ -252,13 +261,13 @@ pub(super) fn checked_sum<C: Bridge>(
     factors: &mut ShortStream,
 ) -> Result<C::Point, usize> {
     let factors: Vec<_> = factors.take(points.len()).collect();
-    let point = |place: usize| C::from_ark(&points[place]);
-    let is_worth_it = points.len() >= CHECKED_TOGETHER_MIN
-        && !<C::Point as AffineRepr>::Config::cofactor_is_one();
-    let cofactor = <C::Point as AffineRepr>::Config::COFACTOR;
-    let total = match is_worth_it.then(|| window_sums::<C>(&point, &factors, cofactor)).flatten() {
-        Some(sums) => is_each_in_subgroup::<C>(&sums.windows).then(|| C::ark(&sums.total)),
-        None => are_in_subgroup::<C>(points).then(|| sum::<C>(points, factors.into_iter())),
+    let total = if points.len() >= CHECKED_TOGETHER_MIN && are_checked_by_windows::<C>() {
+        let mut piece = pieces::<C>(points.len());
+        points.iter().for_each(|point| piece.push(&C::from_ark(point)));
+        let sums = piece.multiply(&Factors::new(factors));
+        is_each_in_subgroup::<C>(&sums.windows).then(|| C::ark(&sums.total))
+    } else {
+        are_in_subgroup::<C>(points).then(|| sum::<C>(points, factors.into_iter()))
     };
     total.ok_or_else(|| first_outside::<C>(points).unwrap_or_default())
 }

@@ -14,7 +14,7 @@ use super::points::{OUTSIDE_SUBGROUP, Point, from_zkey, to_zkey};
 use super::steps::tests::verified;
 use super::tests::section;
 use crate::arith::bn254::G2;
-use crate::msm::window_sums;
+use crate::msm::{Factors, pieces};
 
 /// The smallest prime that divides the cofactor of G2 on BN254.
 const ORDER: u64 = 10069;
@@ -61,9 +61,26 @@ fn a_window_shows_a_point_that_the_total_hides() {
     for len in [300, 200_000] {
         let (mut points, mut scalars) = (vec![G2Affine::generator(); len], vec![[0; 4]; len]);
         (points[0], scalars[0][0]) = (of_small_order(), ORDER);
-        let point = |place: usize| G2::from_ark(&points[place]);
-        let sums = window_sums::<G2>(&point, &scalars, g2::Config::COFACTOR).unwrap();
+        let mut piece = pieces::<G2>(len);
+        points.iter().for_each(|point| piece.push(&G2::from_ark(point)));
+        let sums = piece.multiply(&Factors::new(scalars));
         assert!(sums.total.is_infinity() && sums.windows.iter().any(|sum| !sum.is_infinity()));
+    }
+}
+
+#[test]
+fn pieces_share_their_factors_also_if_they_are_short_or_have_gaps() {
+    let scalars: Vec<_> = ShortFactors::random().iter().take(300).collect();
+    let (factors, mut piece) = (Factors::new(scalars.clone()), pieces::<G2>(scalars.len()));
+    // The first multiple of the generator, and the length. Zero gives points at infinity.
+    for (first, len) in [(0, 300), (1, 300), (2, 300), (0, 300), (1, 299), (0, 1), (3, 300)] {
+        let mut total = Fr::zero();
+        for (multiple, scalar) in (0..len).map(|place| first + place % 5).zip(&scalars) {
+            piece.push(&G2::from_ark(&G2Affine::generator().mul_bigint([multiple]).into_affine()));
+            total += Fr::from(multiple) * Fr::from(ark_ff::BigInt(*scalar));
+        }
+        let found = G2::ark(&piece.multiply(&factors).total);
+        assert_eq!(found, (G2Affine::generator() * total).into_affine(), "{first}, {len}");
     }
 }
 

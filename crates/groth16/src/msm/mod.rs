@@ -13,8 +13,8 @@
 //!
 //! [`collector`] takes the points, and [`scalars`] reads the scalars where the prover has them.
 //!
-//! The same adders serve the work on keys: [`mod@scale`], [`mod@butterflies`], [`mod@accumulate`]
-//! and [`subgroup`].
+//! The same adders serve the work on keys: [`mod@scale`], [`mod@butterflies`], [`mod@accumulate`],
+//! [`subgroup`] and [`windows`].
 //!
 //! The work runs on the threads of the rayon pool in which it is called. The running time depends
 //! on how many scalars are zero, small or large. This makes boolean witnesses cheap, and it is why
@@ -37,6 +37,7 @@ mod subgroup;
 mod sum;
 #[cfg(target_arch = "x86_64")]
 mod vector;
+mod windows;
 
 pub(crate) use self::accumulate::{Term, accumulate};
 use self::adder::Adder;
@@ -50,7 +51,8 @@ use self::multiply::Tables;
 use self::scalars::Scalars;
 pub(crate) use self::scalars::{Picked, bytes_of, integer_of};
 pub(crate) use self::scale::scale;
-pub(crate) use self::subgroup::{RANDOM_BITS, random_sums, window_sums};
+pub(crate) use self::subgroup::random_sums;
+pub(crate) use self::windows::{Factors, RANDOM_BITS, pieces, windows_check_subgroup};
 use super::arith::curve::{Affine, Curve, G1, G2, Sum};
 use super::memory::MemoryBound;
 pub(crate) use crate::instructions::Instructions;
@@ -162,7 +164,7 @@ impl<C: MsmCurve, A: Adder<C>> Form<C> for Tables<C, A> {
     }
 
     fn multiply(&self, lengths: &Lengths, scalars: &Scalars<'_>) -> Sum<C::Field> {
-        self.multiply(&self.plan(lengths).0, scalars, &mut |_| ())
+        self.multiply(&self.plan(lengths).0, scalars)
     }
 }
 

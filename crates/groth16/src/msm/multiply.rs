@@ -183,6 +183,11 @@ impl<C: Endomorphic, A: Adder<C>> Tables<C, A> {
         A::unpack(&self.points[number])
     }
 
+    /// Returns the memory of the points, for other bases.
+    pub(super) fn into_points(self) -> Vec<A::Point> {
+        self.points
+    }
+
     /// The indices of the bases at infinity.
     pub(super) fn infinite(&self) -> &[u32] {
         &self.infinite
@@ -265,43 +270,38 @@ impl<C: Endomorphic, A: Adder<C>> Tables<C, A> {
         buckets::sort_bound(layout, self.bases) + MemoryBound { whole: buckets as u64, each_thread }
     }
 
-    /// Computes Σ s_i P_i. `see` gets the sum of each set of buckets.
-    pub(super) fn multiply(
-        &self,
-        layout: &Layout,
-        scalars: &Scalars<'_>,
-        see: &mut dyn FnMut(&Sum<C::Field>),
-    ) -> Sum<C::Field> {
+    /// Computes Σ s_i P_i.
+    pub(super) fn multiply(&self, layout: &Layout, scalars: &Scalars<'_>) -> Sum<C::Field> {
         let rooms = Rooms::default();
         let mut total = Sum::INFINITY;
         let mut append = |sum: &Sum<C::Field>| {
-            see(sum);
             (0..layout.digit_bits).for_each(|_| total = total.double());
             total = total.add(sum);
         };
+        // Sums the windows from `lowest` on.
+        let mut pass = |layout: &Layout, lowest: u32| {
+            let buckets = self.fill(&buckets::sort::<C>(layout, lowest, scalars), &rooms);
+            self.reduce(layout, &buckets, &rooms, &mut append);
+        };
         if !self.has_passes() {
-            self.pass(layout, 0, scalars, &rooms, &mut append);
+            pass(layout, 0);
             return total;
         }
         let at_once = WINDOWS_AT_ONCE.max(rayon::current_num_threads() as u32 / THREADS_PER_WINDOW);
-        for pass in (0..layout.windows.div_ceil(at_once)).rev() {
-            let lowest = pass * at_once;
-            let layout = layout.of_windows(at_once.min(layout.windows - lowest));
-            self.pass(&layout, lowest, scalars, &rooms, &mut append);
+        for lowest in (0..layout.windows).step_by(at_once as usize).rev() {
+            pass(&layout.of_windows(at_once.min(layout.windows - lowest)), lowest);
         }
         total
     }
 
-    /// Sums the windows from `lowest` on, and gives their sums to `append`, the highest first.
-    fn pass(
+    /// Gives the weighted sum of each set of buckets to `append`, the highest first.
+    pub(super) fn reduce(
         &self,
         layout: &Layout,
-        lowest: u32,
-        scalars: &Scalars<'_>,
+        buckets: &[A::Point],
         rooms: &Rooms<C, A>,
         append: &mut dyn FnMut(&Sum<C::Field>),
     ) {
-        let buckets = self.fill(&buckets::sort::<C>(layout, lowest, scalars), rooms);
         let sums: Vec<Wiped<Sum<C::Field>>> = buckets
             .par_chunks(buckets_per_task(layout))
             .map(|buckets| {
@@ -315,7 +315,7 @@ impl<C: Endomorphic, A: Adder<C>> Tables<C, A> {
     }
 
     /// Sums the members of every bucket.
-    fn fill(&self, sorted: &Sorted, rooms: &Rooms<C, A>) -> Wiped<A::Point> {
+    pub(super) fn fill(&self, sorted: &Sorted, rooms: &Rooms<C, A>) -> Wiped<A::Point> {
         let parts = parts(&sorted.counts);
         let mut buckets = Wiped::blanks(A::INFINITY, sorted.counts.len());
         let mut pieces = Wiped::blanks(A::INFINITY, parts.iter().filter(|part| part.piece).count());

@@ -3,19 +3,12 @@
 //! The cofactors are odd. So if a point is outside, its multiples by −1, 0 and 1 differ by points
 //! that are outside as well, and at most one of them lets a sum be inside. Adding a point to a
 //! bucket chooses its factors for five sums at once.
-//!
-//! If a cofactor has only large divisors, an MSM with random scalars makes such sums anyway: one
-//! for each window. That holds for G2 of BN254.
 
 use rand_chacha::ChaCha20Rng;
 use rand_core::{OsRng, RngCore, SeedableRng};
 use rayon::prelude::*;
 
 use super::adder::{Adder, Operand};
-use super::digits::{Integer, Lengths};
-use super::endomorphism::Parts;
-use super::multiply::Tables;
-use super::scalars::{Picked, Scalars};
 use super::sum::{Room, Rooms};
 use super::{At, ForAdder, Instructions, MsmCurve};
 use crate::arith::curve::{Affine, Sum};
@@ -26,12 +19,6 @@ const ROUNDS: usize = 16;
 /// The place values of a bucket's number, whose digits are the factors.
 const DIGITS: [usize; 5] = [1, 3, 9, 27, 81];
 const BUCKETS: usize = 243;
-
-/// The length of the random scalars of [`window_sums`].
-pub(crate) const RANDOM_BITS: u32 = 126;
-/// Two digits of this width differ by 2^13 at most. The smallest divisor of the cofactor of BN254's
-/// G2 is 10069.
-const WINDOW_BITS_MAX: u32 = 13;
 
 /// Random sums of points of the curve. If all sums are in the subgroup, so are the points.
 pub(crate) fn random_sums<C: MsmCurve>(
@@ -51,56 +38,10 @@ pub(crate) fn random_sums<C: MsmCurve>(
 }
 
 /// Whether a number from 2 to `max` divides this one.
-fn has_divisor(words: &[u64], max: u32) -> bool {
+pub(super) fn has_divisor(words: &[u64], max: u32) -> bool {
     let append = |rest: u128, word: &u64, by: u128| (rest << 64 | u128::from(*word)) % by;
     let remainder = |divisor| words.iter().rev().fold(0, |rest, word| append(rest, word, divisor));
     (3..=u128::from(max)).step_by(2).chain([2]).any(|divisor| remainder(divisor) == 0)
-}
-
-/// An MSM, and the sums of its windows.
-pub(crate) struct WindowSums<C: MsmCurve> {
-    pub(crate) total: Affine<C::Field>,
-    /// If all of these are in the subgroup, so are the points.
-    pub(crate) windows: Vec<Affine<C::Field>>,
-}
-
-/// Multiplies points of the curve with fresh random scalars of [`RANDOM_BITS`]. Returns `None` if
-/// the cofactor has a small divisor.
-///
-/// For a point outside of the subgroup, at most one digit lets the sum of a window be inside. So
-/// at most one scalar hides the point from all windows.
-pub(crate) fn window_sums<C: MsmCurve>(
-    point: At<'_, C>,
-    scalars: &[Integer],
-    cofactor: &[u64],
-) -> Option<WindowSums<C>> {
-    let suits = !has_divisor(cofactor, 1 << WINDOW_BITS_MAX);
-    suits.then(|| C::with_adder(Instructions::Best, ByWindows::<C> { point, scalars }))
-}
-
-struct ByWindows<'a, C: MsmCurve> {
-    point: At<'a, C>,
-    scalars: &'a [Integer],
-}
-
-impl<C: MsmCurve> ForAdder<C> for ByWindows<'_, C> {
-    type Made = WindowSums<C>;
-
-    fn make<A: Adder<C> + 'static>(self, adder: A) -> Self::Made {
-        let points = (0..self.scalars.len()).map(|place| A::pack_any(&(self.point)(place)));
-        // The endomorphism is correct only in the subgroup, so the scalars stay whole.
-        let tables = Tables::<C, A>::plain(adder, points.collect(), false);
-        let lengths = Lengths::uniform(self.scalars.len() - tables.infinite().len(), RANDOM_BITS);
-        if lengths.are_all_zero() {
-            return WindowSums { total: Affine::INFINITY, windows: Vec::new() };
-        }
-        let bits = lengths.cheapest(Parts::One).1.min(WINDOW_BITS_MAX);
-        let (layout, mut windows) = (tables.plain_layout(&lengths, (Parts::One, bits)), Vec::new());
-        let values = Picked { rest: self.scalars, ..Picked::default() };
-        let scalars = Scalars::new::<C>(&values, tables.infinite());
-        let total = tables.multiply(&layout, &scalars, &mut |sum| windows.push(sum.to_affine()));
-        WindowSums { total: total.to_affine(), windows }
-    }
 }
 
 struct RandomSums<'a, C: MsmCurve> {

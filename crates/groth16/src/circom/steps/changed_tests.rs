@@ -142,6 +142,26 @@ fn a_change_to_the_second_phase_is_refused() {
     changes_to_keys::<Bls12_381>();
 }
 
+/// Points at the same place of two pieces have the same short factor.
+#[test]
+fn changes_that_cancel_each_other_are_refused() {
+    type A = ark_bn254::G1Affine;
+    let ptau = with_contribution(&new_powers(Bn254::CURVE, 4), RANDOM).unwrap().1;
+    let ptau = prepared(&ptau).unwrap();
+    // No hash covers this list.
+    let start = section(&ptau, List::LagrangeAlpha as u32).start;
+    for distance in 1..=16 {
+        let mut changed = ptau.clone();
+        for (place, change) in [(1, A::generator()), (1 + distance, -A::generator())] {
+            let bytes = &mut changed[start + place * A::BYTES..][..A::BYTES];
+            let point = from_zkey::<A>(bytes, true).unwrap() + change;
+            bytes.copy_from_slice(&to_zkey(&[point.into_affine()]));
+        }
+        let error = verified(&changed).unwrap_err().to_string();
+        assert!(error.contains("section 14"), "{distance}: {error}");
+    }
+}
+
 /// Adds the generator's multiples by `first · ratio^j` to the points j of a list.
 fn add_wave<E: Engine>(list: &mut [u8], first: E::ScalarField, ratio: E::ScalarField) {
     for (bytes, factor) in list.chunks_mut(E::G1Affine::BYTES).zip(geometric(first, ratio)) {

@@ -14,6 +14,7 @@ mod changed_tests;
 mod error;
 mod key_contribution;
 mod lagrange;
+mod list_sums;
 mod new_key;
 mod powers_check;
 mod powers_contribution;

@@ -3,7 +3,7 @@
 //! The record must lead from the generators to the first points of the lists. The other points are
 //! compared by sums with random factors: the powers in G1 with each other, the powers in G2 with
 //! those, and all further lists with their counterparts in G2. A false list passes with a
-//! probability of 2^-126 at most.
+//! probability of about 2^-126.
 
 use std::ops::Range;
 
@@ -14,21 +14,19 @@ use rand_core::OsRng;
 use zkpnet_circom::PowersList as List;
 
 use super::challenge::{first_challenge, points_to_hash};
+use super::list_sums::ListSums;
 use super::powers_contribution::weighted_points;
 use super::powers_record::{self, Reached};
 use super::{Response, StepError};
-use crate::circom::batched::{WEIGHT_IN_G2, weight};
+use crate::circom::batched::WEIGHT_IN_G2;
 use crate::circom::engine::{Bridge, Engine, integer, same_ratio};
-use crate::circom::lists::{Required, ShortFactors, Watch, checked_sum, geometric, piece_len, sum};
-use crate::circom::points::{OUTSIDE_SUBGROUP, all_to_be};
+use crate::circom::lists::{Required, Watch, geometric};
+use crate::circom::points::all_to_be;
 use crate::circom::powers::{
-    Powers, PowersFile, SumOf, contradicts, for_pieces, for_pieces_of, on_domain, point, weighted,
+    Powers, PowersFile, contradicts, for_pieces, on_domain, point, weighted,
 };
 use crate::circom::secret::check_powers_record;
 use crate::circom::{PointChecks, SetupError, TestKeys};
-
-/// The points of one MSM. Twice as many would save a tenth of the additions, for 12 MiB.
-const SUMMED_LEN_MIN: usize = 1 << 15;
 
 pub(super) fn verify<E: Engine>(
     file: &mut PowersFile<'_>,
@@ -55,7 +53,7 @@ pub(super) fn verify<E: Engine>(
         return Err(StepError::Contribution { number: number + 1, defect });
     }
     let last = responses.last();
-    let mut check = Check { file, powers, factors: ShortFactors::random(), watch };
+    let mut check = Check { file, powers, sums: ListSums::random::<E>(power), watch };
     let hash = check.points(last.map_or([0; 64], |it| it.contribution.hash))?;
     check.powers()?;
     if check.file.is_prepared() {
@@ -83,7 +81,7 @@ struct Check<'a, 'b, E: Engine> {
     file: &'a mut PowersFile<'b>,
     /// The first points, which agree with the record.
     powers: Powers<E>,
-    factors: ShortFactors,
+    sums: ListSums,
     watch: Watch<'a>,
 }
 
@@ -179,28 +177,12 @@ impl<E: Engine> Check<'_, '_, E> {
         Ok(same_ratio::<E>([last.into_affine(), found.into_affine()], in_g2))
     }
 
-    /// The sum of a part of a list. Every part begins with the same factors.
     fn sum<C: Bridge>(
         &mut self,
         list: List,
         places: Range<usize>,
         checks: PointChecks,
     ) -> Result<C::Point, SetupError> {
-        let Self { file, factors, watch, .. } = self;
-        let (mut total, factors) = (SumOf::<C>::ZERO, &mut factors.iter());
-        let is_new = checks == PointChecks::Full;
-        let required = if is_new { Required::OnCurve } else { Required::Anywhere };
-        let (len, section) = (piece_len().max(SUMMED_LEN_MIN), list as u32);
-        for_pieces_of::<C, SetupError>(len, file, (list, places), required, |first, points| {
-            let defect = OUTSIDE_SUBGROUP;
-            let outside = |place| SetupError::PowersPoint { section, place: first + place, defect };
-            total += if is_new {
-                checked_sum::<C>(points, factors).map_err(outside)?
-            } else {
-                sum::<C>(points, &mut *factors)
-            };
-            Ok(watch.advance(weight::<C>() * points.len())?)
-        })?;
-        Ok(total.into_affine())
+        self.sums.sum::<C>(self.file, (list, places), checks, self.watch)
     }
 }

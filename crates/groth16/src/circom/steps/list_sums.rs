@@ -1,0 +1,75 @@
+//! Sums parts of the lists of a `.ptau` file with random factors, piece by piece.
+//!
+//! Every piece has the same short factors. A piece with a false point has the right sum with a
+//! probability of 2^-126 at most. The pieces' sums are the coefficients of a polynomial, which is
+//! evaluated at a random scalar. So the errors of two pieces do not cancel each other.
+
+use std::ops::Range;
+
+use ark_ec::{AffineRepr, CurveConfig, CurveGroup, PrimeGroup};
+use ark_ff::{AdditiveGroup, UniformRand};
+use rand_core::OsRng;
+use zkpnet_circom::PowersList as List;
+
+use crate::circom::batched::weight;
+use crate::circom::engine::{Bridge, Engine, integer};
+use crate::circom::lists::{
+    Required, ShortFactors, Watch, are_checked_by_windows, is_each_in_subgroup, piece_len,
+};
+use crate::circom::powers::{PowersFile, SumOf, contradicts, for_pieces_of, points};
+use crate::circom::{PointChecks, SetupError};
+use crate::msm::{Factors, Integer, pieces};
+
+/// The points of one MSM. Twice as many would save a tenth of the additions, for 12 MiB.
+const SUMMED_LEN_MIN: usize = 1 << 15;
+
+pub(super) struct ListSums {
+    factors: Factors,
+    step: Integer,
+}
+
+impl ListSums {
+    /// Draws the factors for a file of this power.
+    pub(super) fn random<E: Engine>(power: u32) -> Self {
+        // In tests, small files have several pieces.
+        let len = if cfg!(test) { 12 } else { piece_len().max(SUMMED_LEN_MIN) };
+        let factors = ShortFactors::random().iter().take(len.min(1 << power));
+        let step = integer(E::ScalarField::rand(&mut OsRng));
+        Self { factors: Factors::new(factors.collect()), step }
+    }
+
+    /// The sum of a part of a list. Parts of the same length have the same factors.
+    pub(super) fn sum<C: Bridge>(
+        &self,
+        file: &mut PowersFile<'_>,
+        (list, places): (List, Range<usize>),
+        checks: PointChecks,
+        watch: Watch<'_>,
+    ) -> Result<C::Point, SetupError> {
+        let by_windows = checks == PointChecks::Full && are_checked_by_windows::<C>();
+        let required = if by_windows { Required::OnCurve } else { checks.into() };
+        let len = self.factors.len();
+        // A check of the subgroup has a fixed cost, which more points share.
+        let has_cofactor = !<C::Point as AffineRepr>::Config::cofactor_is_one();
+        let is_costly = required == Required::InSubgroup && has_cofactor;
+        let read_len = if is_costly { len.max(piece_len()) } else { piece_len() };
+        let (mut total, mut pieces) = (SumOf::<C>::ZERO, pieces::<C>(len));
+        for first in places.clone().step_by(len) {
+            let piece = first..places.end.min(first + len);
+            let part = (list, piece.clone());
+            for_pieces_of::<C, SetupError>(read_len, file, part, required, |_, points| {
+                points.iter().for_each(|point| pieces.push(&C::from_ark(point)));
+                Ok(())
+            })?;
+            let sums = pieces.multiply(&self.factors);
+            if by_windows && !is_each_in_subgroup::<C>(&sums.windows) {
+                // This names the point, unless the file has changed meanwhile.
+                points::<C>(file, list, piece, PointChecks::Full)?;
+                return contradicts(list);
+            }
+            total = total.mul_bigint(self.step) + C::ark(&sums.total);
+            watch.advance(weight::<C>() * piece.len())?;
+        }
+        Ok(total.into_affine())
+    }
+}

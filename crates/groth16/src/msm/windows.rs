@@ -1,0 +1,120 @@
+//! Multiplies pieces of a list with random scalars, and keeps the sum of each window.
+//!
+//! All pieces get the same scalars. So their digits are sorted once, and the buffers are reused.
+//!
+//! If a cofactor has only large divisors, the windows also check the subgroup. For a point outside
+//! of it, at most one digit lets the sum of a window be inside. So at most one scalar hides the
+//! point from all windows. That holds for G2 of BN254.
+
+use std::cell::OnceCell;
+
+use super::adder::Adder;
+use super::buckets::{self, Layout, Sorted};
+use super::digits::{Integer, Lengths};
+use super::endomorphism::Parts;
+use super::multiply::Tables;
+use super::scalars::{Picked, Scalars};
+use super::subgroup::has_divisor;
+use super::sum::Rooms;
+use super::{ForAdder, Instructions, MsmCurve};
+use crate::arith::curve::{Affine, Sum};
+
+/// The length of the scalars in [`Factors`].
+pub(crate) const RANDOM_BITS: u32 = 126;
+/// Two digits of this width differ by 2^13 at most. The smallest divisor of the cofactor of BN254's
+/// G2 is 10069.
+const WINDOW_BITS_MAX: u32 = 13;
+
+/// Whether points of a curve with this cofactor are in the subgroup if their windows are.
+pub(crate) fn windows_check_subgroup(cofactor: &[u64]) -> bool {
+    !has_divisor(cofactor, 1 << WINDOW_BITS_MAX)
+}
+
+/// Random scalars of [`RANDOM_BITS`], one for each point of a piece.
+pub(crate) struct Factors {
+    scalars: Vec<Integer>,
+    /// The digits for a whole piece without points at infinity. They are the same in every group.
+    sorted: OnceCell<Sorted>,
+}
+
+impl Factors {
+    pub(crate) fn new(scalars: Vec<Integer>) -> Self {
+        Self { scalars, sorted: OnceCell::new() }
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.scalars.len()
+    }
+
+    fn sort<C: MsmCurve>(&self, layout: &Layout, infinite: &[u32]) -> Sorted {
+        let values = Picked { rest: &self.scalars[..layout.bases as usize], ..Picked::default() };
+        buckets::sort::<C>(layout, 0, &Scalars::new::<C>(&values, infinite))
+    }
+}
+
+/// An MSM, and the sums of its windows.
+pub(crate) struct WindowSums<C: MsmCurve> {
+    pub(crate) total: Affine<C::Field>,
+    pub(crate) windows: Vec<Affine<C::Field>>,
+}
+
+/// Takes the points of one piece after the other. They must be on the curve.
+pub(crate) trait Pieces<C: MsmCurve> {
+    fn push(&mut self, point: &Affine<C::Field>);
+
+    /// Multiplies the points that came since the last call.
+    ///
+    /// # Panics
+    /// If there are more points than factors.
+    fn multiply(&mut self, factors: &Factors) -> WindowSums<C>;
+}
+
+/// Makes room for pieces of `len` points.
+pub(crate) fn pieces<C: MsmCurve>(len: usize) -> Box<dyn Pieces<C>> {
+    C::with_adder(Instructions::Best, WithRoomFor(len))
+}
+
+struct WithRoomFor(usize);
+
+impl<C: MsmCurve> ForAdder<C> for WithRoomFor {
+    type Made = Box<dyn Pieces<C>>;
+
+    fn make<A: Adder<C> + 'static>(self, adder: A) -> Self::Made {
+        Box::new(Packed { adder, points: Vec::with_capacity(self.0), rooms: Rooms::default() })
+    }
+}
+
+struct Packed<C: MsmCurve, A: Adder<C>> {
+    adder: A,
+    points: Vec<A::Point>,
+    rooms: Rooms<C, A>,
+}
+
+impl<C: MsmCurve, A: Adder<C>> Pieces<C> for Packed<C, A> {
+    fn push(&mut self, point: &Affine<C::Field>) {
+        self.points.push(A::pack_any(point));
+    }
+
+    fn multiply(&mut self, factors: &Factors) -> WindowSums<C> {
+        let len = self.points.len();
+        // The endomorphism is correct only in the subgroup, so the scalars stay whole.
+        let tables = Tables::<C, A>::plain(self.adder, std::mem::take(&mut self.points), false);
+        let (infinite, mut sums) = (tables.infinite(), Vec::new());
+        let lengths = Lengths::uniform(len - infinite.len(), RANDOM_BITS);
+        let bits = lengths.cheapest(Parts::One).1.min(WINDOW_BITS_MAX);
+        if !lengths.are_all_zero() {
+            let layout = tables.plain_layout(&lengths, (Parts::One, bits));
+            let (sort, once) = (|| factors.sort::<C>(&layout, infinite), OnceCell::new());
+            let is_whole = len == factors.len() && infinite.is_empty();
+            let sorted = if is_whole { &factors.sorted } else { &once }.get_or_init(sort);
+            let buckets = tables.fill(sorted, &self.rooms);
+            tables.reduce(&layout, &buckets, &self.rooms, &mut |sum| sums.push(*sum));
+        }
+        self.points = tables.into_points();
+        self.points.clear();
+        let shifted = |total: Sum<C::Field>| (0..bits).fold(total, |total, _| total.double());
+        let total = sums.iter().fold(Sum::INFINITY, |total, sum| shifted(total).add(sum));
+        let windows = sums.iter().map(|sum| sum.to_affine()).collect();
+        WindowSums { total: total.to_affine(), windows }
+    }
+}
