@@ -78,20 +78,21 @@ impl<E: Engine> Powers<E> {
         let tau2 = points::<E::Second>(file, List::Tau2, 0..2, PointChecks::Full)?;
         let beta2 = points::<E::Second>(file, List::Beta2, 0..1, PointChecks::Full)?[0];
         let (one1, one2) = (E::G1Affine::generator(), E::G2Affine::generator());
-        if test_keys == TestKeys::Refuse && tau2[1] == one2 {
-            return Err(SetupError::NoPowers);
-        }
         let mut in_g1 = |list, count| points::<E::First>(file, list, 0..count, PointChecks::Full);
         let tau = in_g1(List::Tau1, domain.min(2))?;
         let [alpha1, beta1] = [in_g1(List::Alpha1, 1)?[0], in_g1(List::Beta1, 1)?[0]];
-        if test_keys == TestKeys::Refuse {
-            check_powers(&tau, alpha1, beta1)?;
-        }
+        // These come first, because such damage can look like a public secret.
         if tau[0] != one1 {
             return contradicts(List::Tau1);
         }
         if tau2[0] != one2 {
             return contradicts(List::Tau2);
+        }
+        if test_keys == TestKeys::Refuse && tau2[1] == one2 {
+            return Err(SetupError::NoPowers);
+        }
+        if test_keys == TestKeys::Refuse {
+            check_powers(&tau, alpha1, beta1)?;
         }
         if !same_ratio::<E>([one1, beta1], [one2, beta2]) {
             return contradicts(List::Beta2);

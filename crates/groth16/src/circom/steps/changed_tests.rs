@@ -142,6 +142,23 @@ fn a_change_to_the_second_phase_is_refused() {
     changes_to_keys::<Bls12_381>();
 }
 
+#[test]
+fn damage_to_the_first_points_is_not_taken_for_a_public_secret() {
+    let ptau = with_contribution(&new_powers(Bn254::CURVE, 2), RANDOM).unwrap().1;
+    let (g1, g2) = (ark_bn254::G1Affine::BYTES, ark_bn254::G2Affine::BYTES);
+    for (list, size, place, expected) in [
+        (List::Tau1, g1, 0, "section 2"),
+        (List::Tau2, g2, 0, "section 3"),
+        (List::Tau1, g1, 1, "the powers were changed"),
+        (List::Alpha1, g1, 0, "the powers were changed"),
+    ] {
+        let (mut changed, start) = (ptau.clone(), section(&ptau, list as u32).start);
+        changed[start + place * size..][..2 * size].rotate_left(size);
+        let error = verified(&changed).unwrap_err();
+        assert!(!error.is_forgeable() && error.to_string().contains(expected), "{error}");
+    }
+}
+
 /// Points at the same place of two pieces have the same short factor.
 #[test]
 fn changes_that_cancel_each_other_are_refused() {

@@ -39,9 +39,15 @@ pub(super) fn verify<E: Engine>(
     let Powers { alpha1, beta1, beta2, tau2, .. } = powers;
     let tau1 = powers.tau1.ok_or(SetupError::NoPowers)?;
     let records = file.contributions().map_err(StepError::powers_file)?;
-    if test_keys == TestKeys::Refuse {
-        check_powers_record::<E>([tau1, alpha1, beta1], file)?;
-    }
+    let secrecy = match test_keys {
+        TestKeys::Refuse => check_powers_record::<E>([tau1, alpha1, beta1], file),
+        TestKeys::Allow => Ok(()),
+    };
+    // That error only advises this verification, which tells what is wrong with the record.
+    let later = match secrecy {
+        Err(error @ SetupError::ForeignRecord) => Err(error),
+        other => Ok(other?),
+    };
     let sums = if file.is_prepared() { 23 + 3 * WEIGHT_IN_G2 } else { 5 + WEIGHT_IN_G2 };
     let of_lists = points_to_hash(ceremony_power) + weighted_points(power) + (sums << power);
     watch.progress.expect(powers_record::points_to_verify(&records).saturating_add(of_lists));
@@ -52,6 +58,7 @@ pub(super) fn verify<E: Engine>(
         let defect = "is missing, or the powers were changed";
         return Err(StepError::Contribution { number: number + 1, defect });
     }
+    later?;
     let last = responses.last();
     let mut check = Check { file, powers, sums: ListSums::random::<E>(power), watch };
     let hash = check.points(last.map_or([0; 64], |it| it.contribution.hash))?;
