@@ -95,6 +95,23 @@ async fn a_draining_worker_finishes_what_it_holds_and_is_given_nothing_new() {
     rig.stop().await;
 }
 
+#[actix_rt::test]
+async fn an_idle_worker_is_known_to_drain_when_its_drain_ends() {
+    let folder = tempfile::tempdir().unwrap();
+    let rig = Rig::single(folder.path(), Worker::None, LONG_LEASE).await;
+    let port = open_one(&rig, shared_keys(), Guards::default()).await;
+    let coordinator = reach(&port.addr(), Guards::default());
+    let remote = Remote::start("worker-1", coordinator, Gate::closed().prover()).await;
+    remote.session.registered().await;
+    remote.session.drain(LIMIT).await;
+    // No polling: the process would exit now.
+    let worker = WorkerId::new("worker-1").unwrap();
+    let state = rig.raft.with_ledger(|ledger| ledger.worker(&worker).unwrap().state);
+    assert_eq!(state, WorkerState::Draining);
+    port.stop(Duration::ZERO).await;
+    rig.stop().await;
+}
+
 /// The coordinator stops while the proof is being made. The worker finishes the proof, is stopped,
 /// and starts again when the coordinator is back. The proof must count.
 #[actix_rt::test]

@@ -27,6 +27,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::{Semaphore, watch};
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, timeout, timeout_at};
 
 /// The pause before a retry. An election takes a few seconds, and the worker should find the new
 /// leader soon after it.
@@ -82,19 +84,28 @@ impl SessionHandle {
         let _ = self.state.clone().wait_for(Option::is_some).await;
     }
 
-    /// Accepts no more orders, and waits for at most `grace` until the current ones are proved and
-    /// acknowledged. What is left then is returned.
+    /// Accepts no more orders. Waits for at most `grace` until the coordinator knows that, and the
+    /// current ones are proved and acknowledged. What is left then is returned.
     pub async fn drain(&self, grace: Duration) {
+        let began = Instant::now();
         // This is set here, so that an actor that is just being rebuilt sees it, too. The answer
         // means that all earlier orders are in the list of held leases, and will be waited for.
         self.is_draining.store(true, Ordering::SeqCst);
-        if let Err(error) = self.address.ask(StartDrain, GIVE_BACK_LIMIT).await {
-            tracing::debug!(%error, "the drain is announced by the rebuilt session");
+        match self.address.ask(StartDrain, GIVE_BACK_LIMIT).await {
+            // An idle worker would exit before its announcement arrives, and count as active until
+            // its lease ends.
+            Ok(Some(announcement)) => {
+                if timeout_at(began + grace.min(ANNOUNCE_LIMIT), announcement).await.is_err() {
+                    tracing::warn!("no coordinator has confirmed that this worker drains");
+                }
+            }
+            Ok(None) => {}
+            Err(error) => tracing::debug!(%error, "the drain is announced by the rebuilt session"),
         }
         // This comes after the announcement, because a worker that returns its tasks without a
         // reason is treated as faulty.
         self.slots.close();
-        if tokio::time::timeout(grace, self.held.emptied()).await.is_err() {
+        if timeout(grace.saturating_sub(began.elapsed()), self.held.emptied()).await.is_err() {
             tracing::warn!(left = self.held.count(), "returns what could not be finished in time");
             let _ = self.address.ask(GiveBackAll, GIVE_BACK_LIMIT).await;
         }
@@ -126,6 +137,9 @@ impl SessionHandle {
     }
 }
 
+/// How long a drain waits for the coordinator's confirmation. Without a coordinator, a stop takes
+/// this much longer.
+const ANNOUNCE_LIMIT: Duration = Duration::from_secs(3);
 /// How long it may take to return all leases. Each takes one proposal.
 const GIVE_BACK_LIMIT: Duration = Duration::from_secs(3);
 /// The most leases that the worker holds, as a multiple of its capacity. They include results that
@@ -133,7 +147,7 @@ const GIVE_BACK_LIMIT: Duration = Duration::from_secs(3);
 const HELD_PER_CAPACITY: usize = 4;
 
 #[derive(Message)]
-#[rtype(result = "()")]
+#[rtype(result = "Option<JoinHandle<()>>")]
 struct StartDrain;
 
 #[derive(Message)]
@@ -324,15 +338,15 @@ impl Session {
     }
 
     /// If this worker is draining, announces that until the coordinator accepts or refuses it. A
-    /// later registration repeats the announcement.
-    fn announce_drain(&self) {
-        let Some(incarnation) = *self.state.borrow() else { return };
+    /// later registration repeats the announcement. Returns the task that announces, if any.
+    fn announce_drain(&self) -> Option<JoinHandle<()>> {
+        let incarnation = (*self.state.borrow())?;
         if !self.is_draining.load(Ordering::SeqCst) {
-            return;
+            return None;
         }
         let (coordinator, worker) = (Arc::clone(&self.coordinator), self.profile.worker.clone());
         let session = Some(self.number);
-        actix_rt::spawn(async move {
+        Some(actix_rt::spawn(async move {
             let mut pause = RETRY_PAUSE;
             loop {
                 let drain = Drain { worker: worker.clone(), session, incarnation };
@@ -342,7 +356,7 @@ impl Session {
                 }
                 tokio::time::sleep(pause.next_length()).await;
             }
-        });
+        }))
     }
 
     fn proof_job(&self, lease: LeaseName) -> ProofJob {
@@ -416,8 +430,7 @@ impl Handler<Ask<StartDrain>> for Session {
     type Result = ();
 
     fn handle(&mut self, ask: Ask<StartDrain>, _: &mut Self::Context) {
-        self.announce_drain();
-        ask.reply.send(());
+        ask.reply.send(self.announce_drain());
     }
 }
 
