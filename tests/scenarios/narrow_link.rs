@@ -1,7 +1,7 @@
 //! A follower comes back behind a link of 1 Mbit/s. It lacks more than fits through the link
 //! between two heartbeats.
 
-use crate::support::{Cluster, Load, Plan, checks, poll_for, poll_until};
+use crate::support::{Cluster, Load, Plan, checks, poll_for, poll_past};
 use std::time::{Duration, Instant};
 
 const KILOBITS: u32 = 1_000;
@@ -15,7 +15,7 @@ fn a_follower_behind_a_narrow_link_catches_up() {
     // With this many clients, each entry takes longer than a heartbeat to send.
     let load =
         Load::start_for_the_log(&cluster.book, &[cluster.api(&leader)], 40, Duration::ZERO, 100);
-    poll_until("submissions", || (cluster.book.acknowledgements() > 600).then_some(()));
+    poll_past("submissions", 600, || Some(cluster.book.acknowledgements() as u64));
     load.stop();
     let target = cluster.view(&leader).unwrap().applied;
     cluster.lab.narrow(&follower, KILOBITS);

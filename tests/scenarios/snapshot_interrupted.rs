@@ -3,7 +3,7 @@
 //! machine loses power, too.
 
 use crate::support::shim::Setting;
-use crate::support::{Cluster, Load, Plan, checks, poll_until, rounds};
+use crate::support::{Cluster, Load, Plan, checks, poll_past, poll_until, rounds};
 use rand_core::SeedableRng as _;
 use std::time::Duration;
 
@@ -22,8 +22,9 @@ fn a_follower_that_dies_anywhere_in_a_snapshot_starts_again() {
     cluster.kill(&away);
     let load =
         Load::start_for_the_log(&cluster.book, &[cluster.api(&leader)], 8, Duration::ZERO, 200);
-    poll_until("the log to be cut off after what the follower has", || {
-        (cluster.view(&leader)?.applied > had + ENTRIES_KEPT + 300).then_some(())
+    let enough = had + ENTRIES_KEPT + 300;
+    poll_past("the log to be cut off after what the follower has", enough, || {
+        Some(cluster.view(&leader)?.applied)
     });
     load.stop();
     let machine = cluster.machine(&away);

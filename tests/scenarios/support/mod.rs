@@ -39,6 +39,14 @@ pub(crate) fn poll_until<T>(what: &str, probe: impl FnMut() -> Option<T>) -> T {
     poll_for(LIMIT, what, probe)
 }
 
+/// Polls until a count exceeds `enough`. Each hundred gets [`LIMIT`], because one limit for a large
+/// count would measure the machine's speed.
+pub(crate) fn poll_past(what: &str, enough: u64, mut count: impl FnMut() -> Option<u64>) {
+    for step in (0..enough).step_by(100).chain([enough]) {
+        poll_until(what, || count().filter(|count| *count > step));
+    }
+}
+
 /// Repeats `check` for the whole of `span`.
 pub(crate) fn hold_for(span: Duration, mut check: impl FnMut()) {
     let end = Instant::now() + span;
