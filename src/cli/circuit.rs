@@ -3,7 +3,7 @@
 
 mod prepare;
 
-use super::circuit_files::CircuitFiles;
+use super::circuit_files::{CircuitFiles, check_powers};
 use super::client::{CallError, Client, percent_encode};
 use super::context::GATEWAY;
 use super::leader::{MemberService, at_leader_or_gateway, change, naming_coordinator};
@@ -67,7 +67,7 @@ enum CircuitCommand {
 
 #[derive(Debug, clap::Args)]
 struct AddArgs {
-    /// circom's output folder, or files: .r1cs, .wasm, .sym and .zkey
+    /// circom's output folder, or files: .r1cs, .wasm, .sym, .zkey and .ptau
     #[arg(value_name = "PATH")]
     paths: Vec<PathBuf>,
     /// The constraints; with them, a wrong witness is told from a wrong key
@@ -268,6 +268,9 @@ fn add(args: &AddArgs) -> Result<Verdict, Failure> {
         let bytes = path.metadata().map_or(0, |about| about.len());
         check_generator_size(bytes, GENERATOR_LIMITS)
             .map_err(|refusal| Failure::Usage(anyhow!("{} {}", path.display(), refusal.reason)))?;
+    }
+    if let [.., Some(key), Some(ptau)] = &files.0 {
+        check_powers(ptau, key)?;
     }
     at_leader(&args.service, |client| add_files(args, &files, client))
 }
@@ -476,6 +479,9 @@ fn replace_key(args: &ReplaceKeyArgs) -> Result<Verdict, Failure> {
              `zkpnet circuit export {0}`, and add them under another name",
             args.circuit
         )));
+    }
+    if let (Some(key), Some(ptau)) = (&args.zkey, &args.ptau) {
+        check_powers(ptau, key)?;
     }
     let replaces = member(&present, "verifying_key");
     let mut body = json!({});

@@ -1,6 +1,8 @@
 //! Finds the files of a circuit among the paths that `zkpnet circuit add` is given.
 
-use anyhow::{Context as _, bail};
+use super::Failure;
+use crate::proof::circom::compare_ceremony_headers;
+use anyhow::{Context as _, anyhow, bail};
 use std::path::{Path, PathBuf};
 
 /// The kinds of files, as the API and their extensions name them.
@@ -65,6 +67,17 @@ impl CircuitFiles {
         let beside = [format!("{name}_js/{name}.wasm"), format!("{name}.wasm")];
         beside.into_iter().map(|file| r1cs.with_file_name(file)).find(|file| file.is_file())
     }
+}
+
+/// Refuses powers of tau that do not suit the key, before gigabytes are uploaded in vain.
+pub(super) fn check_powers(ptau: &Path, key: &Path) -> Result<(), Failure> {
+    if ptau.metadata().is_ok_and(|about| about.is_file() && about.len() == 0) {
+        return Err(Failure::Usage(anyhow!("{} is empty", ptau.display())));
+    }
+    compare_ceremony_headers(ptau, key).map_err(|refusal| match refusal.is_of_system() {
+        true => Failure::Usage(anyhow!("cannot read {}: {}", ptau.display(), refusal.reason)),
+        false => Failure::Refused(anyhow!("{}: {}", ptau.display(), refusal.reason)),
+    })
 }
 
 fn kind_of(file: &Path) -> Option<usize> {

@@ -231,6 +231,8 @@ enum Failure {
     Usage(anyhow::Error),
     /// The request to the service failed or was refused.
     Call(CallError),
+    /// The service would refuse the request, so it was not sent.
+    Refused(anyhow::Error),
     /// Standard output cannot be written.
     Output(std::io::Error),
 }
@@ -329,6 +331,7 @@ fn report(failure: &Failure) -> u8 {
     let (text, code) = match failure {
         Failure::Usage(error) => (in_words(error), 2),
         Failure::Call(error) => (error.to_string(), if error.is_no() { 1 } else { 3 }),
+        Failure::Refused(error) => (in_words(error), 1),
         Failure::Output(error) => (format!("cannot write the output: {error}"), 2),
     };
     print_error(&text);
@@ -336,6 +339,10 @@ fn report(failure: &Failure) -> u8 {
         Failure::Call(CallError::Problem { status: 401, .. }) => print_note(
             "set ZKPNET_API_KEY to your API key; an operator can use --token-file instead, with \
              the file of cluster.token_file, or admin.token in the coordinator's data folder",
+        ),
+        Failure::Call(error) if error.has_code("no_leader") => print_note(
+            "a follower responds like this, too; `zkpnet cluster status` shows the leader, if there \
+             is one",
         ),
         Failure::Call(CallError::NoAnswer { .. }) => print_note(
             "--server names another address; `zkpnet dev` and gateways use port 8080, coordinators \

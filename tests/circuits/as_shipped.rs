@@ -174,8 +174,15 @@ fn a_ceremony_shows_its_beacon_and_needs_powers_of_its_own_curve() {
 
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);
-    let said = refusal(&node.client, &[zkey, r1cs, file("bls12381.ptau")]);
-    assert!(said.contains("the .ptau file is for bls12-381"), "{said}");
+    // The command would not upload these powers.
+    let mut body = json!({"name": "refused"});
+    for (field, path) in [("zkey", zkey), ("r1cs", r1cs), ("ptau", file("bls12381.ptau"))] {
+        body[field] = crate::adding::upload(&node.client, &std::fs::read(path).unwrap()).into();
+    }
+    let answer = node.client.post("/api/v1/circuits", &[], &body).unwrap();
+    assert_eq!(answer.status, 400, "{}", answer.text);
+    assert!(answer.text.contains("the .ptau file is for bls12-381"), "{}", answer.text);
+    assert_eq!(node.client.get("/api/v1/circuits/refused").unwrap().status, 404);
 }
 
 /// No coordinator computes the witness of so large a circuit, and no `.sym` names its inputs.

@@ -82,6 +82,14 @@ fn a_command_follows_the_leadership_that_moves_while_it_sends_files() {
 }
 
 #[test]
+fn a_task_that_a_follower_refuses_is_told_where_the_leader_is_found() {
+    let problem = json!({"code": "no_leader", "detail": "no leader"});
+    let follower = scripted(move |_| (503, String::new(), problem.to_string()));
+    let said = said_with(3, &prove(&follower, "age", &age_check("bn128", "input.json")));
+    assert!(said.contains("`zkpnet cluster status` shows the leader"), "{said}");
+}
+
+#[test]
 fn a_failure_of_the_disk_is_named_and_not_blamed_on_the_file() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);

@@ -86,6 +86,9 @@ impl Refusal {
     pub(super) fn of_format(file: &'static str, error: &FormatError) -> Self {
         match error {
             FormatError::Io(_) => Self::of_system(file, error),
+            _ if error.is_cut_short() => {
+                Self::new(file, format!("{error}: download or copy it again"))
+            }
             FormatError::Malformed(_) => Self::new(file, error),
         }
     }

@@ -60,6 +60,24 @@ pub(crate) fn check_key_secret(key: &Path) -> Result<(), Refusal> {
     circom::check_secret(&mut open_key(key)?).map_err(|error| Refusal::of_key(&error))
 }
 
+/// Compares the headers of a key and its powers of tau, which takes no time for any size. A key that
+/// is damaged or forgeable passes, because its powers are never read.
+pub(crate) fn compare_ceremony_headers(ptau: &Path, key: &Path) -> Result<(), Refusal> {
+    let Ok(key) = check_key_secret(key).and_then(|()| open_key(key)) else { return Ok(()) };
+    let (ptau, key) = (open_ptau(ptau)?, key.header());
+    let (power, needed) = (ptau.power(), key.domain.ilog2());
+    let error = if ptau.curve() != key.curve {
+        circom::SetupError::Curve { powers: ptau.curve(), constraints: key.curve }
+    } else if power < needed {
+        circom::SetupError::TooFewPowers { power, needed }
+    } else if !ptau.is_prepared() {
+        circom::SetupError::NotPrepared
+    } else {
+        return Ok(());
+    };
+    Err(Refusal::new("ptau", error))
+}
+
 /// Checks that a key was made from these constraints and powers of tau by the contributions that it
 /// records. This takes seconds, and minutes for large circuits.
 ///

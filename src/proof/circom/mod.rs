@@ -25,7 +25,7 @@ pub use self::files::{CircuitPaths, FileRefused, read_constraints};
 pub(crate) use self::files::{Refusal, Sources};
 pub(crate) use self::input_names::InputNames;
 pub(crate) use self::inspection::{Inspection, inspect};
-pub(crate) use self::keys::{check_key_secret, require_memory_to_check};
+pub(crate) use self::keys::{check_key_secret, compare_ceremony_headers, require_memory_to_check};
 pub use self::keys::{make_key, verifier_of_key, verify_ceremony};
 pub(crate) use self::memory::{memory_beside_program, memory_beyond_process, memory_of_files};
 pub use self::memory::{memory_of_circuit, memory_of_key};

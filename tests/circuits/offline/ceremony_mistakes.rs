@@ -4,7 +4,8 @@ use super::Folder;
 use super::ceremony::fixture;
 use std::collections::BTreeMap;
 use std::io::{Seek as _, SeekFrom, Write as _};
-use zkpnet_test_support::{Process, poll_until, said_with, succeeded};
+use zkpnet_test_support::programs::digest;
+use zkpnet_test_support::{DevNode, Process, poll_until, said_with, succeeded};
 
 /// With a small circuit and its powers of tau, under snarkjs' default names.
 fn with_powers() -> Folder {
@@ -62,6 +63,38 @@ fn powers_that_do_not_suit_are_refused_with_the_remedy_and_change_no_file() {
         folder.ends(99, line);
     }
     assert!(files_in(&folder) == before);
+}
+
+#[test]
+fn powers_that_do_not_suit_the_key_are_refused_before_any_upload() {
+    let (folder, data) = (with_powers(), tempfile::tempdir().unwrap());
+    folder.copy(&fixture("bls12381.ptau"), "other.ptau");
+    folder.copy(&fixture("bn128-bellman.zkey"), "key.zkey");
+    folder.ends(0, "powersoftau new bn128 3 small.ptau");
+    folder.ends(0, "powersoftau new bn128 4 new.ptau");
+    let whole = std::fs::read(folder.path("powersoftau.ptau")).unwrap();
+    folder.write("cut.ptau", &whole[..whole.len() - 1]);
+    folder.write("empty.ptau", "");
+    let node = DevNode::start(data.path(), &[]);
+    let server = format!("--server http://{}", node.client.address());
+    let add = "circuit add circuit.r1cs key.zkey";
+    for command in [add, "circuit replace-key range --zkey key.zkey --ptau"] {
+        for (code, ptau, remedy) in [
+            (1, "small.ptau", "needs 2^4: use the file with which the key was made"),
+            (1, "new.ptau", "run `zkpnet powersoftau prepare phase2`"),
+            (1, "cut.ptau", "download or copy it again"),
+            (1, "other.ptau", "use a .ptau file for bn254"),
+            (2, "missing.ptau", "cannot read missing.ptau"),
+            (2, "empty.ptau", "empty.ptau"),
+        ] {
+            folder.says(code, &format!("{command} {ptau} {server}"), remedy);
+        }
+    }
+    let upload = format!("/api/v1/uploads/{}", digest(&folder.path("key.zkey")));
+    let is_uploaded = || node.client.get(&upload).unwrap().body["complete"].as_bool().unwrap();
+    assert!(!is_uploaded());
+    folder.says(0, &format!("{add} powersoftau.ptau {server}"), "key ceremony");
+    assert!(is_uploaded());
 }
 
 #[test]
