@@ -60,7 +60,7 @@ pub(crate) fn check_key_secret(key: &Path) -> Result<(), Refusal> {
     circom::check_secret(&mut open_key(key)?).map_err(|error| Refusal::of_key(&error))
 }
 
-/// Compares the headers of a key and its powers of tau, which takes no time for any size. A key that
+/// Compares the headers of a key and its powers of tau, which is quick for any size. A key that
 /// is damaged or forgeable passes, because its powers are never read.
 pub(crate) fn compare_ceremony_headers(ptau: &Path, key: &Path) -> Result<(), Refusal> {
     let Ok(key) = check_key_secret(key).and_then(|()| open_key(key)) else { return Ok(()) };
