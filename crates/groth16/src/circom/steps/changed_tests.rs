@@ -16,6 +16,7 @@ use proptest::sample::Index;
 use proptest::test_runner::{Config, RngSeed, TestRunner};
 use zkpnet_circom::{Part, PowersList as List};
 
+use super::list_sums::ListSums;
 use super::tests::{
     RANDOM, beacon, by, key_with_contribution, new_key, new_powers, prepared, verified,
     with_contribution,
@@ -157,6 +158,71 @@ fn damage_to_the_first_points_is_not_taken_for_a_public_secret() {
         let error = verified(&changed).unwrap_err();
         assert!(!error.is_forgeable() && error.to_string().contains(expected), "{error}");
     }
+}
+
+/// Doubles these points of a list.
+fn double<A: Point>(ptau: &mut [u8], list: List, places: impl IntoIterator<Item = usize>) {
+    let start = section(ptau, list as u32).start;
+    for place in places {
+        let bytes = &mut ptau[start + place * A::BYTES..][..A::BYTES];
+        let point: A = from_zkey(bytes, true).unwrap();
+        bytes.copy_from_slice(&to_zkey(&[(point + point).into_affine()]));
+    }
+}
+
+/// A dishonest contributor writes hashes that match. So the refusal must come from the sums.
+fn assert_contradicts(ptau: &[u8], list: List, case: impl std::fmt::Debug) {
+    let error = verified(ptau).unwrap_err().to_string();
+    let expected = format!("section {} of the .ptau file does not follow", list as u32);
+    assert!(error.contains(&expected), "{list:?}, {case:?}: {error}");
+}
+
+#[test]
+fn each_false_power_is_found_without_the_hashes() {
+    // One piece, and four.
+    for power in [2, 4] {
+        let ptau = with_contribution(&new_powers(Bn254::CURVE, power), RANDOM).unwrap().1;
+        // The record has the points before these.
+        for (list, first) in [(List::Tau1, 2), (List::Tau2, 2), (List::Alpha1, 1), (List::Beta1, 1)]
+        {
+            for place in first..list.points(power) {
+                let mut changed = ptau.clone();
+                match list {
+                    List::Tau2 => double::<ark_bn254::G2Affine>(&mut changed, list, [place]),
+                    _ => double::<ark_bn254::G1Affine>(&mut changed, list, [place]),
+                }
+                assert_contradicts(&changed, list, (power, place));
+            }
+        }
+    }
+}
+
+fn false_powers_in_all_lists<E: Engine>() {
+    const N: usize = 16;
+    assert_eq!(ListSums::piece_len(N.ilog2()), 4);
+    let ptau = with_contribution(&new_powers(E::CURVE, N.ilog2()), RANDOM).unwrap().1;
+    let same_place_of_each_piece = (2..N).step_by(4).collect();
+    let whole_piece = (8..12).collect();
+    let other_stride = (4..N).chain(8..N).chain(12..N).collect();
+    for places in [vec![5], vec![N - 1], same_place_of_each_piece, whole_piece, other_stride] {
+        let mut changed = ptau.clone();
+        for &place in &places {
+            double::<E::G2Affine>(&mut changed, List::Tau2, [place]);
+            for list in [List::Tau1, List::Alpha1, List::Beta1] {
+                double::<E::G1Affine>(&mut changed, list, [place]);
+            }
+            // The high powers remain the low ones times the last of those.
+            let all = (N..2 * N - 1).filter(|_| place == N - 1);
+            double::<E::G1Affine>(&mut changed, List::Tau1, all.chain([N - 1 + place]));
+        }
+        assert_contradicts(&changed, List::Tau1, (E::CURVE, places));
+    }
+}
+
+#[test]
+fn lists_that_agree_on_false_powers_are_refused() {
+    false_powers_in_all_lists::<Bn254>();
+    false_powers_in_all_lists::<Bls12_381>();
 }
 
 /// Points at the same place of two pieces have the same short factor.

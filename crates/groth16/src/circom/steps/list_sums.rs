@@ -16,12 +16,14 @@ use crate::circom::engine::{Bridge, Engine, integer};
 use crate::circom::lists::{
     Required, ShortFactors, Watch, are_checked_by_windows, is_each_in_subgroup, piece_len,
 };
-use crate::circom::powers::{PowersFile, SumOf, contradicts, for_pieces_of, points};
+use crate::circom::powers::{PowersFile, contradicts, for_pieces_of, points};
 use crate::circom::{PointChecks, SetupError};
 use crate::msm::{Factors, Integer, pieces};
 
 /// The points of one MSM. Twice as many would save a tenth of the additions, for 12 MiB.
-const SUMMED_LEN_MIN: usize = 1 << 15;
+const SUMMED_LEN: usize = 1 << 15;
+/// The points that are read at once. They are few, because the MSM keeps its own copy.
+const READ_LEN: usize = 1 << 11;
 
 pub(super) struct ListSums {
     factors: Factors,
@@ -31,29 +33,42 @@ pub(super) struct ListSums {
 impl ListSums {
     /// Draws the factors for a file of this power.
     pub(super) fn random<E: Engine>(power: u32) -> Self {
-        // In tests, small files have several pieces.
-        let len = if cfg!(test) { 12 } else { piece_len().max(SUMMED_LEN_MIN) };
-        let factors = ShortFactors::random().iter().take(len.min(1 << power));
+        let factors = ShortFactors::random().iter().take(Self::piece_len(power));
         let step = integer(E::ScalarField::rand(&mut OsRng));
         Self { factors: Factors::new(factors.collect()), step }
     }
 
-    /// The sum of a part of a list. Parts of the same length have the same factors.
-    pub(super) fn sum<C: Bridge>(
+    /// The points of a piece in a file of this power. They divide 2^`power`.
+    pub(super) fn piece_len(power: u32) -> usize {
+        // One piece is summed twice. In a small file, that costs what a longer piece would save.
+        let wanted = SUMMED_LEN.min((1 << power) / 4);
+        // In tests, small files have several pieces.
+        let len = if cfg!(test) { 4 } else { piece_len().max(wanted) };
+        1 << len.ilog2().min(power)
+    }
+
+    /// Joins the sums of pieces. Parts of the same length then have the same factors.
+    pub(super) fn join<A: AffineRepr>(&self, sums: &[A]) -> A {
+        let append = |total: A::Group, sum: &A| total.mul_bigint(self.step) + sum;
+        sums.iter().fold(A::Group::ZERO, append).into_affine()
+    }
+
+    /// The sum of each piece in a part of a list.
+    pub(super) fn of_pieces<C: Bridge>(
         &self,
         file: &mut PowersFile<'_>,
         (list, places): (List, Range<usize>),
         checks: PointChecks,
         watch: Watch<'_>,
-    ) -> Result<C::Point, SetupError> {
+    ) -> Result<Vec<C::Point>, SetupError> {
         let by_windows = checks == PointChecks::Full && are_checked_by_windows::<C>();
         let required = if by_windows { Required::OnCurve } else { checks.into() };
         let len = self.factors.len();
         // A check of the subgroup has a fixed cost, which more points share.
         let has_cofactor = !<C::Point as AffineRepr>::Config::cofactor_is_one();
         let is_costly = required == Required::InSubgroup && has_cofactor;
-        let read_len = if is_costly { len.max(piece_len()) } else { piece_len() };
-        let (mut total, mut pieces) = (SumOf::<C>::ZERO, pieces::<C>(len));
+        let read_len = if is_costly { len.max(piece_len()) } else { READ_LEN };
+        let (mut totals, mut pieces) = (Vec::new(), pieces::<C>(len));
         for first in places.clone().step_by(len) {
             let piece = first..places.end.min(first + len);
             let part = (list, piece.clone());
@@ -67,9 +82,9 @@ impl ListSums {
                 points::<C>(file, list, piece, PointChecks::Full)?;
                 return contradicts(list);
             }
-            total = total.mul_bigint(self.step) + C::ark(&sums.total);
+            totals.push(C::ark(&sums.total));
             watch.advance(weight::<C>() * piece.len())?;
         }
-        Ok(total.into_affine())
+        Ok(totals)
     }
 }

@@ -48,8 +48,9 @@ pub(super) fn verify<E: Engine>(
         Err(error @ SetupError::ForeignRecord) => Err(error),
         other => Ok(other?),
     };
-    let sums = if file.is_prepared() { 23 + 3 * WEIGHT_IN_G2 } else { 5 + WEIGHT_IN_G2 };
-    let of_lists = points_to_hash(ceremony_power) + weighted_points(power) + (sums << power);
+    let sums = if file.is_prepared() { 22 + 3 * WEIGHT_IN_G2 } else { 4 + WEIGHT_IN_G2 };
+    let summed = (sums << power) + ListSums::piece_len(power);
+    let of_lists = points_to_hash(ceremony_power) + weighted_points(power) + summed;
     watch.progress.expect(powers_record::points_to_verify(&records).saturating_add(of_lists));
     let challenge = first_challenge::<E>(ceremony_power, watch)?;
     let (reached, responses) = powers_record::verify::<E>(&records, challenge, watch)?;
@@ -119,18 +120,38 @@ impl<E: Engine> Check<'_, '_, E> {
         Ok(hash.finalize().into())
     }
 
-    fn powers(&mut self) -> Result<(), SetupError> {
-        let (n, checked) = (1 << self.file.power(), PointChecks::AlreadyDone);
-        let low = self.sum::<E::First>(List::Tau1, 0..n, checked)?;
-        let shifted = self.sum::<E::First>(List::Tau1, 1..n + 1, checked)?;
+    /// Checks the first n powers of tau in both groups. Returns the sum of those in G2.
+    fn low_powers(&mut self, n: usize) -> Result<E::G2Affine, SetupError> {
+        let (len, checked) = (ListSums::piece_len(self.file.power()), PointChecks::AlreadyDone);
         let (one1, one2) = (E::G1Affine::generator(), E::G2Affine::generator());
-        if !same_ratio::<E>([low, shifted], [one2, self.powers.tau2]) {
+        let pieces =
+            self.sums.of_pieces::<E::First>(self.file, (List::Tau1, 0..n), checked, self.watch)?;
+        // Up to tau^len, each point is tau times the one before.
+        let shifted = self.sum::<E::First>(List::Tau1, 1..len + 1, checked)?;
+        if !same_ratio::<E>([pieces[0], shifted], [one2, self.powers.tau2]) {
             return contradicts(List::Tau1);
         }
-        let in_g2 = [one2, self.sum::<E::Second>(List::Tau2, 0..n, PointChecks::Full)?];
-        if !same_ratio::<E>([one1, low], in_g2) {
+        let in_g2 = self.sum::<E::Second>(List::Tau2, 0..n, PointChecks::Full)?;
+        // Each further piece is tau^len times the one before, which needs no second MSM.
+        if len < n {
+            let stride = [one2, point::<E::Second>(self.file, List::Tau2, len)?];
+            if !same_ratio::<E>([one1, point::<E::First>(self.file, List::Tau1, len)?], stride) {
+                return contradicts(List::Tau2);
+            }
+            let (earlier, later) = (&pieces[..pieces.len() - 1], &pieces[1..]);
+            if !same_ratio::<E>([self.sums.join(earlier), self.sums.join(later)], stride) {
+                return contradicts(List::Tau1);
+            }
+        }
+        if !same_ratio::<E>([one1, self.sums.join(&pieces)], [one2, in_g2]) {
             return contradicts(List::Tau2);
         }
+        Ok(in_g2)
+    }
+
+    fn powers(&mut self) -> Result<(), SetupError> {
+        let (n, checked) = (1 << self.file.power(), PointChecks::AlreadyDone);
+        let in_g2 = [E::G2Affine::generator(), self.low_powers(n)?];
         // Each of these parts is its first point times the low powers.
         for (list, first) in [(List::Tau1, n - 1), (List::Alpha1, 0), (List::Beta1, 0)] {
             let sum = self.sum::<E::First>(list, first..first + n, checked)?;
@@ -190,6 +211,7 @@ impl<E: Engine> Check<'_, '_, E> {
         places: Range<usize>,
         checks: PointChecks,
     ) -> Result<C::Point, SetupError> {
-        self.sums.sum::<C>(self.file, (list, places), checks, self.watch)
+        let pieces = self.sums.of_pieces::<C>(self.file, (list, places), checks, self.watch)?;
+        Ok(self.sums.join(&pieces))
     }
 }
