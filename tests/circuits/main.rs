@@ -216,9 +216,13 @@ fn a_service_that_demands_a_ceremony_accepts_tasks_only_for_checked_keys() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[("ZKPNET_KEYS__REQUIRE", "ceremony")]);
     let client = &node.client;
-    succeeded(&mut add(client, "imported", "bn128", Some(&age_check("bn128", "circuit.zkey"))));
+    let mut import = add(client, "imported", "bn128", Some(&age_check("bn128", "circuit.zkey")));
+    let said = said_with(0, &import.output().unwrap());
+    assert!(said.contains("warning: tasks are refused until"), "{said}");
     let said = said_with(1, &prove(client, "imported", &age_check("bn128", "input.json")));
     assert!(said.contains("keys.require"), "{said}");
+    // A replacement keeps no file, so advice that names only some would lose the generator.
+    assert!(said.contains("all of its files again with `zkpnet circuit add --replace`"), "{said}");
 
     let ceremony = |file: &str| {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("crates/groth16/fixtures/ceremony");
@@ -231,7 +235,24 @@ fn a_service_that_demands_a_ceremony_accepts_tasks_only_for_checked_keys() {
     };
     said_with(1, &add("other.ptau"));
     let said = said_with(0, &add("powers.ptau"));
-    assert!(said.contains("key ceremony"), "{said}");
+    assert!(said.contains("key ceremony") && !said.contains("warning"), "{said}");
+    let listed = client.get("/api/v1/circuits").unwrap().body;
+    for (name, is_refused) in [("imported", true), ("merkle-poseidon-4", true), ("checked", false)]
+    {
+        let alone = client.get(&format!("/api/v1/circuits/{name}")).unwrap().body;
+        let in_list = listed["circuits"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .find(|it| it["circuit"] == alone["circuit"]);
+        for circuit in [&alone, in_list.unwrap()] {
+            assert_eq!(
+                circuit["warnings"].to_string().contains("keys.require"),
+                is_refused,
+                "{circuit}"
+            );
+        }
+    }
     let proved = task(&prove(client, "checked", &ceremony("circuit.wtns")));
     assert_eq!(proved["status"], "completed");
 }

@@ -167,7 +167,8 @@ impl CircuitService {
         self.propose(command, request.id()).await.map_err(|error| match error {
             CircuitError::Conflict(_) if replaces_key => CircuitError::Conflict(
                 "this key is or was that of a circuit, or the circuit's key was replaced meanwhile; \
-                 to use an earlier key, remove the circuit and add it again"
+                 to use an earlier key, remove the circuit and add it again; to add a .ptau to the \
+                 current key, add all files again with `zkpnet circuit add --replace`"
                     .to_owned(),
             ),
             error => error,

@@ -341,15 +341,21 @@ impl TasksHandle {
         Ok(())
     }
 
-    fn accepts_key_of(&self, circuit: &CircuitId) -> bool {
+    /// Whether `keys.require` allows tasks for a key of this origin. `None` stands for no key.
+    pub(crate) fn accepts_origin(&self, origin: Option<&str>) -> bool {
         let accepted: &[KeyOrigin] = match self.parts.key_origin_min {
             KeyOrigin::Dev => return true,
             KeyOrigin::Imported => &[KeyOrigin::Imported, KeyOrigin::Ceremony],
             KeyOrigin::Ceremony => &[KeyOrigin::Ceremony],
         };
-        let is_accepted =
-            |key: &Circuit| accepted.iter().any(|origin| origin.as_str() == &*key.key_origin);
-        self.parts.raft.with_ledger(|ledger| ledger.circuit(circuit).is_some_and(is_accepted))
+        accepted.iter().any(|it| Some(it.as_str()) == origin)
+    }
+
+    fn accepts_key_of(&self, circuit: &CircuitId) -> bool {
+        let is_accepted = |key: &Circuit| self.accepts_origin(Some(&key.key_origin));
+        // Without a requirement, a submission need not lock the ledger for this.
+        self.accepts_origin(None)
+            || self.parts.raft.with_ledger(|it| it.circuit(circuit).is_some_and(is_accepted))
     }
 
     /// Reads this node's copy of the ledger.
@@ -783,7 +789,8 @@ pub enum TaskError {
     /// *Refused*: the origin of the circuit's key does not suffice.
     #[error(
         "the key of circuit {} is not of the origin that this service demands (keys.require): \
-         add the key of a ceremony, together with its .r1cs and .ptau",
+         add all of its files again with `zkpnet circuit add --replace`, including the .r1cs and a \
+         ceremony's .zkey and .ptau; for a built-in circuit, see docs/keys-and-trust.md",
         .0.name()
     )]
     KeyNotAccepted(CircuitId),

@@ -101,6 +101,16 @@ impl CircuitDocument {
         let preparation = Some(state);
         Self { preparation, preparation_progress: percent, preparation_error: failure, ..self }
     }
+
+    /// Warns of `keys.require`, which would otherwise show only with the first task.
+    pub(super) fn with_key_requirement(mut self, state: &AppState) -> Self {
+        if !state.tasks.accepts_origin(self.key_origin.as_deref()) {
+            let warning = "tasks are refused until the key has the origin that keys.require \
+                           demands; the origin `ceremony` needs the .zkey, .r1cs and .ptau";
+            self.warnings.push(warning.to_owned());
+        }
+        self
+    }
 }
 
 /// An input of a user's circuit.
@@ -201,7 +211,7 @@ pub(in crate::http) async fn known(
                 CircuitDocument::from(view).with_preparation(preparation)
             }));
         }
-        Ok(circuits)
+        Ok(circuits.into_iter().map(|circuit| circuit.with_key_requirement(state)).collect())
     })
     .await
 }
@@ -256,7 +266,7 @@ pub(in crate::http) async fn one(
     let (id, mut circuit): (CircuitId, CircuitDocument) = read_current(state, find).await?;
     let keys = state.keys.as_ref().filter(|_| !circuit.has_key);
     circuit.key_progress = keys.and_then(|keys| keys.progress(id.as_str()));
-    Ok(circuit)
+    Ok(circuit.with_key_requirement(state))
 }
 
 /// Get a circuit's verifying key

@@ -1,7 +1,7 @@
 //! Circuits that users add: adding and removing them, and downloading their files.
 
 use super::catch_up::read_current;
-use super::circuits::CircuitAnswer;
+use super::circuits::{CircuitAnswer, CircuitDocument};
 use super::tasks::read::requested_wait;
 use crate::actors::circuits::{
     AddOptions, CircuitError, CircuitFile, CircuitService, NewCircuit, Piece, Step,
@@ -112,7 +112,8 @@ pub(in crate::http) async fn add(
     let (new, options) = read_json(&request, payload, &limits, decode).await?;
     let wait = wait_for_check(&request, &limits);
     let circuit = checked(service(&state)?.add_within(new, options, wait).await?)?;
-    Ok(HttpResponse::Created().json(CircuitAnswer::of(circuit.into(), id)))
+    let circuit = CircuitDocument::from(circuit).with_key_requirement(&state);
+    Ok(HttpResponse::Created().json(CircuitAnswer::of(circuit, id)))
 }
 
 fn decode_circuit(tenant: TenantId, body: Json) -> Result<(NewCircuit, AddOptions), FieldError> {

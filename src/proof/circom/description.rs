@@ -194,8 +194,9 @@ pub enum WitnessError {
     #[error("the inputs are neither JSON nor a witness")]
     NotText,
     #[error(
-        "this circuit has no witness generator: send a finished witness, or give it a .sym and a \
-         worker with a witness program for the digest that `zkpnet circuit show` prints"
+        "this circuit has no witness generator: send a finished witness, replace the circuit with \
+         one that has its .wasm, or give it a .sym and a worker with a witness program for the \
+         digest that `zkpnet circuit show` prints"
     )]
     NoGenerator,
     #[error("the witness is for another circuit")]
