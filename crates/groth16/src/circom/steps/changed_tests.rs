@@ -180,7 +180,7 @@ fn assert_contradicts(ptau: &[u8], list: List, case: impl std::fmt::Debug) {
 #[test]
 fn each_false_power_is_found_without_the_hashes() {
     // One piece, and four.
-    for power in [2, 4] {
+    for power in [2, 5] {
         let ptau = with_contribution(&new_powers(Bn254::CURVE, power), RANDOM).unwrap().1;
         // The record has the points before these.
         for (list, first) in [(List::Tau1, 2), (List::Tau2, 2), (List::Alpha1, 1), (List::Beta1, 1)]
@@ -198,13 +198,13 @@ fn each_false_power_is_found_without_the_hashes() {
 }
 
 fn false_powers_in_all_lists<E: Engine>() {
-    const N: usize = 16;
-    assert_eq!(ListSums::piece_len(N.ilog2()), 4);
+    const N: usize = 32;
+    assert_eq!(ListSums::piece_len(N.ilog2()), 8);
     let ptau = with_contribution(&new_powers(E::CURVE, N.ilog2()), RANDOM).unwrap().1;
-    let same_place_of_each_piece = (2..N).step_by(4).collect();
-    let whole_piece = (8..12).collect();
-    let other_stride = (4..N).chain(8..N).chain(12..N).collect();
-    for places in [vec![5], vec![N - 1], same_place_of_each_piece, whole_piece, other_stride] {
+    let same_place_of_each_piece = (2..N).step_by(8).collect();
+    let whole_piece = (16..24).collect();
+    let other_stride = (8..N).chain(16..N).chain(24..N).collect();
+    for places in [vec![9], vec![N - 1], same_place_of_each_piece, whole_piece, other_stride] {
         let mut changed = ptau.clone();
         for &place in &places {
             double::<E::G2Affine>(&mut changed, List::Tau2, [place]);

@@ -42,8 +42,8 @@ impl ListSums {
     pub(super) fn piece_len(power: u32) -> usize {
         // One piece is summed twice. In a small file, that costs what a longer piece would save.
         let wanted = SUMMED_LEN.min((1 << power) / 4);
-        // In tests, small files have several pieces.
-        let len = if cfg!(test) { 4 } else { piece_len().max(wanted) };
+        // In tests, small files have several pieces, and each piece takes several reads.
+        let len = if cfg!(test) { 8 } else { piece_len().max(wanted) };
         1 << len.ilog2().min(power)
     }
 
