@@ -125,7 +125,7 @@ impl Store {
 
 impl Sweep {
     /// Whether a blob was pinned at any time since the sweep began.
-    pub(crate) fn has_seen_pinned(&self, digest: Digest) -> bool {
+    fn has_seen_pinned(&self, digest: Digest) -> bool {
         lock(&self.pinned).contains(&named(digest))
     }
 

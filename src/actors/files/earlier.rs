@@ -14,6 +14,7 @@ use crate::proof::circom::POINTS_HEAD;
 use crate::sealing::{InputFile, OpenError};
 use crate::store::{Holding, Listing, Name, Store, digest_of, named};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use zeroize::Zeroizing;
 
 /// How many blobs one command notes.
@@ -24,6 +25,22 @@ const FAILED_KEPT_MS: u64 = 24 * 3_600_000;
 /// This names no file. It is staged for a day from when the ledger begins to record blobs.
 /// Meanwhile no member deletes the files of circuits, of which the leader may not have known.
 pub(super) const FIRST_DAY: Staging = staging(Purpose::Found, TenantId::DEFAULT, Digest::ZERO, 0);
+
+/// The files that the store had when this process started. Only these can belong to another ledger.
+/// If they are not known, any file counts as one of them.
+#[derive(Clone, Default)]
+pub(super) struct Inheritance(Option<Arc<BTreeSet<Digest>>>);
+
+impl Inheritance {
+    fn of(store: &Store) -> Self {
+        let digests = |it: Listing| it.entries.iter().filter_map(|it| it.name.digest()).collect();
+        Self(store.list().ok().map(digests).map(Arc::new))
+    }
+
+    fn has(&self, file: Digest) -> bool {
+        self.0.as_ref().is_none_or(|files| files.contains(&file))
+    }
+}
 
 impl Blobs {
     /// The blobs that this node's copy of the ledger needs, each with its strongest need. This
@@ -128,8 +145,16 @@ impl Blobs {
         self.peers.pool().run(read).await.map_err(|error| error.to_string())?
     }
 
+    /// Lists the store. Call it before this process accepts any file.
+    pub(super) async fn inheritance(&self) -> Inheritance {
+        if self.raft.with_ledger(Ledger::knows_all_blobs) {
+            return Inheritance::default();
+        }
+        self.peers.with_store(Inheritance::of).await.unwrap_or_default()
+    }
+
     /// Notes in the ledger every blob that earlier rules did not record. Only the leader can.
-    pub(super) async fn note_earlier(&self) -> Result<(), String> {
+    pub(super) async fn note_earlier(&self, inherited: Inheritance) -> Result<(), String> {
         let note = async |inputs, keys, others| {
             let note = BlobCommand::Note { inputs, keys, others, at: self.raft.now() };
             self.propose(note).await.map_err(|error| error.to_string())
@@ -151,8 +176,9 @@ impl Blobs {
         for keys in keys.chunks(NOTES_MAX) {
             note(Vec::new(), keys.to_vec(), Vec::new()).await?;
         }
-        let found =
-            self.peers.with_store(move |store| unnamed(store, |it| needed.contains_key(it)));
+        let found = self
+            .peers
+            .with_store(move |store| unnamed(store, &inherited, |it| needed.contains_key(it)));
         let mut found = found.await.map_err(|error| error.to_string())??;
         let files: Vec<Digest> = found.iter().map(|blob| blob.key.digest).collect();
         let ended = self.inputs_of_ended_tasks(files).await?;
@@ -185,13 +211,7 @@ impl Blobs {
         files: Vec<Digest>,
     ) -> Result<BTreeSet<Digest>, String> {
         let read_heads = move |store: &Store| {
-            let is_one = |digest: &Digest| {
-                let bytes = InputFile::HEAD_BYTES.max(POINTS_HEAD.len());
-                store.read(&named(*digest), 0, bytes).is_ok_and(|(head, _)| {
-                    InputFile::task_of(&head).is_some() || head.starts_with(&POINTS_HEAD)
-                })
-            };
-            files.into_iter().filter(is_one).collect()
+            files.into_iter().filter(|it| is_input_or_points(store, *it)).collect()
         };
         self.peers.with_store(read_heads).await.map_err(|error| error.to_string())
     }
@@ -227,19 +247,27 @@ fn bytes_here(store: &Store, digest: Digest) -> u64 {
     }
 }
 
+fn is_input_or_points(store: &Store, file: Digest) -> bool {
+    let head = store.read(&named(file), 0, InputFile::HEAD_BYTES.max(POINTS_HEAD.len()));
+    head.is_ok_and(|(head, _)| {
+        InputFile::task_of(&head).is_some() || head.starts_with(&POINTS_HEAD)
+    })
+}
+
 /// The complete files that the ledger does not name. They are kept for a day: a client may be about
 /// to add a circuit with them, or the ledger may be the wrong one for this folder.
-fn unnamed(store: &Store, is_named: impl Fn(&Digest) -> bool) -> Result<Vec<Staging>, String> {
+///
+/// Neither holds for inputs and points that came while this process ran. They were released, or
+/// a pin protects them until the ledger names them.
+fn unnamed(
+    store: &Store,
+    inherited: &Inheritance,
+    is_named: impl Fn(&Digest) -> bool,
+) -> Result<Vec<Staging>, String> {
     let mut found = Vec::new();
-    let Listing { sweep, entries } = store.list().map_err(|error| error.to_string())?;
-    for entry in entries {
+    for entry in store.list().map_err(|error| error.to_string())?.entries {
         let Name::Complete(file) = entry.name else { continue };
-        // A pinned input is being submitted, and may get its name before it is staged.
-        let is_input = || {
-            let head = store.read(&named(file), 0, InputFile::HEAD_BYTES);
-            head.is_ok_and(|(head, _)| InputFile::task_of(&head).is_some())
-        };
-        if is_named(&file) || sweep.has_seen_pinned(file) && is_input() {
+        if is_named(&file) || !inherited.has(file) && is_input_or_points(store, file) {
             continue;
         }
         let (purpose, tenant, digest) = match store.read_claim(file) {
@@ -251,4 +279,29 @@ fn unnamed(store: &Store, is_named: impl Fn(&Digest) -> bool) -> Result<Vec<Stag
         found.extend((bytes > 0).then(|| staging(purpose, tenant, digest, bytes)));
     }
     Ok(found)
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn inputs_and_points_are_kept_for_a_day_only_if_they_may_belong_to_another_ledger() {
+        let folder = tempfile::tempdir().unwrap();
+        let store = Store::at(folder.path());
+        let put_each_kind = |filler: u8| {
+            [b"zkpnet input 1\r\n".as_slice(), &POINTS_HEAD, b"r1cs"].map(|head| {
+                digest_of(&store.store(&mut [head, &[filler; 64]].concat().as_slice()).unwrap())
+            })
+        };
+        let old = put_each_kind(1);
+        let inherited = Inheritance::of(&store);
+        let [input, points, upload] = put_each_kind(2);
+        let kept = |inherited: &Inheritance| -> BTreeSet<Digest> {
+            unnamed(&store, inherited, |_| false).unwrap().iter().map(|it| it.key.digest).collect()
+        };
+        assert_eq!(kept(&inherited), old.into_iter().chain([upload]).collect());
+        assert!(kept(&Inheritance::default()).is_superset(&[input, points].into()));
+    }
 }

@@ -28,6 +28,7 @@ pub(crate) use self::loss::AcceptedLoss;
 pub use self::peers::{Peers, SpreadError};
 pub(crate) use self::turns::{Turn, Turns};
 
+use self::earlier::Inheritance;
 use self::survey::{Lack, Survey};
 use super::runtime::{Address, GuardianHandle, Supervised};
 use crate::ledger::{Digest, Need};
@@ -56,6 +57,7 @@ pub(crate) struct Files {
     blobs: Blobs,
     scrub_interval: Duration,
     presence: Arc<Presence>,
+    inherited: Inheritance,
     is_alone: bool,
     /// What the latest survey found lacking, and has not arrived since.
     lacks: BTreeMap<Digest, Lack>,
@@ -81,10 +83,12 @@ impl Files {
     ) -> Address<Self> {
         table::FILES_DAMAGED.counter(&[]).increment(0);
         table::FILES_REPAIRED.counter(&[]).increment(0);
+        let inherited = blobs.inheritance().await;
         let factory = move || Self {
             blobs: blobs.clone(),
             scrub_interval,
             presence: Arc::new(blobs.peers().store().be_present()),
+            inherited: inherited.clone(),
             is_alone: true,
             lacks: BTreeMap::new(),
             queue: Vec::new(),
@@ -98,7 +102,8 @@ impl Files {
     fn survey(&mut self, context: &mut Context<Self>) {
         let (blobs, presence, began) =
             (self.blobs.clone(), Arc::clone(&self.presence), Instant::now());
-        let work = async move { (blobs.survey(presence).await, blobs.lead().await) };
+        let inherited = self.inherited.clone();
+        let work = async move { (blobs.survey(presence).await, blobs.lead(inherited).await) };
         context.spawn(wrap_future(work).map(move |(survey, led), files: &mut Self, context| {
             let hindrance = survey.and_then(|survey| files.take(survey, context)).and(led).err();
             if let Some(error) = hindrance.as_ref().filter(|_| hindrance != files.hindrance) {

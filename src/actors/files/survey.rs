@@ -2,7 +2,7 @@
 
 use super::blobs::Blobs;
 use super::bucket::Home;
-use super::earlier::FIRST_DAY;
+use super::earlier::{FIRST_DAY, Inheritance};
 use crate::actors::raft_node::{Consistency, leading_term};
 use crate::ledger::{BlobCommand, BlobId, BlobKind, Digest, Ledger, Need, NeededBlob};
 use crate::store::{Entry, Holding, Listing, Name, Presence, Store};
@@ -112,11 +112,11 @@ impl Blobs {
 
     /// Does what only the leader can: it notes the blobs of earlier rules, releases the inputs of
     /// submissions that ended with an earlier leader, and reports lost blobs that are back.
-    pub(super) async fn lead(&self) -> Result<(), String> {
+    pub(super) async fn lead(&self, inherited: Inheritance) -> Result<(), String> {
         let term = leading_term(&self.raft.leadership());
         let Some(term) = term.filter(|_| self.are_recorded()) else { return Ok(()) };
         if !self.raft.with_ledger(Ledger::knows_all_blobs) {
-            self.note_earlier().await?;
+            self.note_earlier(inherited).await?;
         }
         self.accept_losses_of_restore().await?;
         let (abandoned, lost) = self.raft.with_ledger(|ledger| {

@@ -8,6 +8,7 @@ use crate::ledger::{
     BlobId, Digest, Ledger, Preparation, PreparationCommand, PreparationJob, PreparationState,
     TenantId, WorkerId, WorkerState,
 };
+use crate::proof::circom::POINTS_HEAD;
 use crate::store::{FileError, Progress};
 use std::collections::BTreeMap;
 
@@ -104,6 +105,13 @@ impl CircuitService {
         });
         if is_received {
             return Ok(total);
+        }
+        // A file with another head would be kept like an upload (`files/earlier.rs`).
+        let head = usize::try_from(offset).ok().and_then(|offset| POINTS_HEAD.get(offset..));
+        if head.unwrap_or_default().iter().zip(&piece).any(|(right, sent)| right != sent) {
+            let cause = "the worker's points are wrong: they begin with other sections";
+            self.fail_attempt(job, cause, false).await;
+            return Ok(0);
         }
         let files = self.files.clone();
         let write = move || {
