@@ -429,7 +429,6 @@ mod tests {
         let (guardian, _given_up) = Guardian::launch();
         let waiters = Waiters::default();
         let actors_waiters = waiters.clone();
-        let address = guardian.supervise(move || Tasks { waiters: actors_waiters.clone() }).await;
         let end = |number| {
             let task = TaskId(uuid::Uuid::from_u128(number));
             let events = Arc::from([Event::TaskCompleted(task)]);
@@ -438,6 +437,10 @@ mod tests {
         };
         let ((trapped, trapped_end), (task, its_end)) = (end(1), end(2));
         let [first, second] = [trapped, task].map(|it| waiters.enter(TenantId(1), it).unwrap());
+        // The first actor wakes all, too. It starts on its own thread, at some time after this call.
+        let started = second.woken();
+        let address = guardian.supervise(move || Tasks { waiters: actors_waiters.clone() }).await;
+        started.await;
 
         let (caught, is_caught) = mpsc::channel();
         let (release, released) = mpsc::channel();
