@@ -6,6 +6,7 @@ use crate::support::{Client, DevNode, poll_every, poll_until};
 use rand_core::{OsRng, RngCore as _};
 use serde_json::json;
 use std::fs::{self, File};
+use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::time::Duration;
 
@@ -18,6 +19,28 @@ struct Leaf {
 /// The first eight bytes, as a number.
 fn head_of(bytes: &[u8]) -> u64 {
     u64::from_ne_bytes(*bytes.first_chunk().unwrap())
+}
+
+/// The addresses in a line of `maps` whose pages are in memory or swapped out. The allocator
+/// reserves gigabytes that it never touches.
+fn used_pages(pid: u32, line: &str) -> Vec<Range<u64>> {
+    let page = rustix::param::page_size() as u64;
+    let (from, to) = line.split_once(' ').unwrap().0.split_once('-').unwrap();
+    let [from, to] = [from, to].map(|address| u64::from_str_radix(address, 16).unwrap() / page);
+    let mut entries = vec![0; usize::try_from(to - from).unwrap() * 8];
+    File::open(format!("/proc/{pid}/pagemap"))
+        .unwrap()
+        .read_exact_at(&mut entries, from * 8)
+        .unwrap();
+    let used = (from..).zip(entries.chunks(8)).filter(|(_, entry)| head_of(entry) >> 62 != 0);
+    let mut runs: Vec<Range<u64>> = Vec::new();
+    for start in used.map(|(number, _)| number * page) {
+        match runs.last_mut().filter(|run| run.end == start) {
+            Some(run) => run.end += page,
+            None => runs.push(start..start + page),
+        }
+    }
+    runs
 }
 
 impl Leaf {
@@ -42,12 +65,12 @@ impl Leaf {
         let maps = fs::read_to_string(format!("/proc/{pid}/maps")).unwrap();
         let heads: Vec<u64> = self.forms.iter().map(|(_, form)| head_of(form)).collect();
         let mut found = Vec::new();
-        for line in maps.lines().filter(|line| line.contains(" rw")) {
-            let (range, rest) = line.split_once(' ').unwrap();
-            let (from, to) = range.split_once('-').unwrap();
-            let [from, to] = [from, to].map(|address| u64::from_str_radix(address, 16).unwrap());
+        let writable = maps.lines().filter(|line| line.contains(" rw"));
+        let runs =
+            writable.flat_map(|line| used_pages(pid, line).into_iter().map(move |it| (it, line)));
+        for (Range { start: from, end }, line) in runs {
             // Some of this memory may no longer be readable, or never was.
-            let mut bytes = vec![0; usize::try_from(to - from).unwrap()];
+            let mut bytes = vec![0; usize::try_from(end - from).unwrap()];
             let pieces = bytes.chunks_mut(1 << 20).zip((from..).step_by(1 << 20));
             pieces.for_each(|(piece, at)| drop(memory.read_exact_at(piece, at)));
             for (place, window) in bytes.windows(16).enumerate() {
@@ -60,7 +83,7 @@ impl Leaf {
                 else {
                     continue;
                 };
-                let region = rest.split_whitespace().nth(4).unwrap_or("memory");
+                let region = line.split_whitespace().nth(5).unwrap_or("memory");
                 let around = bytes[place.saturating_sub(48)..(place + 48).min(bytes.len())].iter();
                 let around: String = around
                     .map(|byte| if byte.is_ascii_graphic() { char::from(*byte) } else { '.' })
@@ -121,4 +144,12 @@ fn gateway_and_coordinator_keep_nothing_of_a_witness_when_their_connections_are_
     leaf.is_gone_from("the gateway", gateway.id());
     drop((client, gateway, worker));
     leaf.is_gone_from("the coordinator", coordinator.id());
+}
+
+#[test]
+fn the_search_finds_a_leaf_that_is_there() {
+    let found = Leaf::new().found_in(std::process::id());
+    for form in ["text", "bytes", "reversed"] {
+        assert!(found.iter().any(|place| place.starts_with(form)), "{form}: {found:?}");
+    }
 }

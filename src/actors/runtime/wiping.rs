@@ -4,7 +4,6 @@
 //! a submission's time. So there is at most one wipe in each `WIPE_INTERVAL`, and always one after
 //! the last message.
 
-use crate::proof::wipe_stack;
 use std::cell::Cell;
 use std::time::{Duration, Instant};
 
@@ -16,6 +15,16 @@ thread_local! {
     static WIPED_AT: Cell<Option<Instant>> = const { Cell::new(None) };
     /// Whether a timer of this thread runs.
     static IS_TIMED: Cell<bool> = const { Cell::new(false) };
+}
+
+/// How much of the stack is wiped. Handlers and futures move whole messages through many frames,
+/// so they reach deeper than the jobs for which `proof::wipe_stack` is made: 41 KiB in a dev build.
+const STACK_BYTES: usize = 64 << 10;
+
+#[inline(never)]
+fn wipe_stack() {
+    // The compiler must assume that this reads the array, so it cannot remove the writes.
+    std::hint::black_box(&mut [0_u8; STACK_BYTES]);
 }
 
 /// Wipes this thread's stack within the interval. This is for threads whose runtime has no hook.

@@ -437,7 +437,7 @@ mod tests {
         };
         let ((trapped, trapped_end), (task, its_end)) = (end(1), end(2));
         let [first, second] = [trapped, task].map(|it| waiters.enter(TenantId(1), it).unwrap());
-        // The first actor wakes all, too. It starts on its own thread, at some time after this call.
+        // The first actor wakes all, too. It starts on its own thread, after a while.
         let started = second.woken();
         let address = guardian.supervise(move || Tasks { waiters: actors_waiters.clone() }).await;
         started.await;
