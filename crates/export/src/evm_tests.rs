@@ -5,70 +5,69 @@
 
 #![allow(clippy::unwrap_used, clippy::panic)]
 
-use std::{env, fs, path::PathBuf, process::Command};
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::process::{Child, Command, Stdio};
+use std::{env, fs, path::PathBuf};
 
 use ark_ec::{AffineRepr, CurveGroup, PrimeGroup, pairing::Pairing};
 use ark_ff::{BigInteger, Field, PrimeField};
 use num_bigint::BigUint;
-use revm::context::{Context, ContextTr, TxEnv, result::ExecutionResult};
-use revm::database::{CacheDB, EmptyDB};
-use revm::primitives::{Address, Bytes, TxKind, hardfork::SpecId, keccak256};
-use revm::state::{AccountInfo, Bytecode};
-use revm::{ExecuteCommitEvm, ExecuteEvm, MainBuilder, MainnetEvm};
+use sha3::{Digest as _, Keccak256};
 use zkpnet_circom::{Curve, G1Point, G2Point, KeyPoints, ProofPoints};
 
 use super::*;
 use crate::fixtures::{self, Example, infinity};
 
-/// A chain with one contract.
-struct Chain {
-    evm: MainnetEvm<revm::handler::MainnetContext<CacheDB<EmptyDB>>>,
-    contract: Address,
-}
+/// A chain with one contract, in a process of `tests/evm`.
+struct Chain(Child);
 
 impl Chain {
     /// Deploys the contract, or returns `None` if its constructor reverts.
-    fn new(code: Vec<u8>, rules: SpecId) -> Option<Self> {
-        let mut evm = Context::new(CacheDB::default(), rules).build_mainnet();
-        let transaction =
-            TxEnv::builder().kind(TxKind::Create).data(code.into()).gas_limit(15_000_000);
-        let result = evm.transact_commit(transaction.build().unwrap()).unwrap();
-        let contract = result.created_address()?;
-        assert!(result.is_success());
-        Some(Chain { evm, contract })
+    fn new(code: Vec<u8>, rules: &str) -> Option<Self> {
+        let mut evm = Command::new(env::var_os("ZKPNET_EVM").unwrap_or_else(|| "evm".into()));
+        let evm = evm.arg(rules).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
+        let mut chain = Chain(evm.unwrap_or_else(|error| panic!("ZKPNET_EVM: {error}")));
+        chain.send("create", &code).0.map(|_| chain)
+    }
+
+    /// Returns the output, unless the transaction reverted, and its gas.
+    fn send(&mut self, action: &str, data: &[u8]) -> (Option<Vec<u8>>, u64) {
+        writeln!(self.0.stdin.as_mut().unwrap(), "{action} {}", hex::encode(data)).unwrap();
+        let mut line = String::new();
+        BufReader::new(self.0.stdout.as_mut().unwrap()).read_line(&mut line).unwrap();
+        let (gas, output) = line.trim_end_matches('\n').split_once(' ').unwrap();
+        ((output != "reverted").then(|| hex::decode(output).unwrap()), gas.parse().unwrap())
     }
 
     /// Gives the general contract a key of any size. Its constructor takes up to 3,900 bytes if
     /// `solar` compiled it: the arguments and its own variables are in the same memory.
     fn replace_key(&mut self, key: Vec<u8>) {
-        let code = Bytecode::new_raw([vec![0], key].concat().into());
-        let holder = self.contract.create(1);
-        self.evm.ctx.db_mut().insert_account_info(holder, AccountInfo::from_bytecode(code));
+        self.send("replace", &[vec![0], key].concat());
     }
 
-    /// The answer of a call, if it did not revert, and the gas of the whole transaction.
-    fn call(&mut self, data: Vec<u8>) -> (Option<Bytes>, u64) {
-        let transaction = TxEnv::builder()
-            .kind(TxKind::Call(self.contract))
-            .data(data.into())
-            .nonce(1)
-            .gas_limit(15_000_000);
-        let result = self.evm.transact(transaction.build().unwrap()).unwrap().result;
-        let gas = result.tx_gas_used();
-        match result {
-            ExecutionResult::Success { output, .. } => (Some(output.into_data()), gas),
-            _ => (None, gas),
-        }
+    fn call(&mut self, data: Vec<u8>) -> (Option<Vec<u8>>, u64) {
+        self.send("call", &data)
     }
 
     /// Whether the contract answers `true`. Everything else must be `false` or a revert.
     fn accepts(&mut self, data: Vec<u8>) -> bool {
         self.call(data).0.is_some_and(|answer| {
             let number = BigUint::from_bytes_be(&answer);
-            assert!(answer.len() == 32 && number <= 1u8.into(), "{answer}");
+            assert!(answer.len() == 32 && number <= 1u8.into(), "{answer:?}");
             number == 1u8.into()
         })
     }
+}
+
+impl Drop for Chain {
+    fn drop(&mut self) {
+        // This closes its input, at which it ends.
+        let _ = self.0.wait();
+    }
+}
+
+fn keccak256(bytes: impl AsRef<[u8]>) -> Vec<u8> {
+    Keccak256::digest(bytes).to_vec()
 }
 
 fn path(name: &str, extension: &str) -> PathBuf {
@@ -91,7 +90,7 @@ fn general(key: &KeyPoints) -> Vec<u8> {
 fn contracts(curve: Curve) -> [Chain; 2] {
     let key = fixtures::example(curve).key;
     [general(&key), compiled(&format!("age-check-{curve}"))]
-        .map(|code| Chain::new(code, SpecId::PRAGUE).unwrap())
+        .map(|code| Chain::new(code, "Prague").unwrap())
 }
 
 fn plus(number: &[u8], modulus: &[u8], width: usize) -> Vec<u8> {
@@ -158,6 +157,7 @@ fn the_call_has_the_selector_of_its_function() {
 }
 
 #[test]
+#[ignore = "needs ZKPNET_EVM"]
 fn the_contracts_accept_a_proof_of_snarkjs() {
     for curve in Curve::ALL {
         let Example { proof, signals, .. } = fixtures::example(curve);
@@ -168,6 +168,7 @@ fn the_contracts_accept_a_proof_of_snarkjs() {
 }
 
 #[test]
+#[ignore = "needs ZKPNET_EVM"]
 fn the_contracts_refuse_other_signals() {
     for curve in Curve::ALL {
         let Example { proof, signals, .. } = fixtures::example(curve);
@@ -194,6 +195,7 @@ fn the_contracts_refuse_other_signals() {
 }
 
 #[test]
+#[ignore = "needs ZKPNET_EVM"]
 fn the_contracts_refuse_other_proofs() {
     for curve in Curve::ALL {
         let Example { proof, signals, key } = fixtures::example(curve);
@@ -230,6 +232,7 @@ fn the_contracts_refuse_other_proofs() {
 }
 
 #[test]
+#[ignore = "needs ZKPNET_EVM"]
 fn the_contracts_refuse_other_lengths() {
     for curve in Curve::ALL {
         let Example { proof, signals, .. } = fixtures::example(curve);
@@ -254,6 +257,7 @@ fn the_contracts_refuse_other_lengths() {
 }
 
 #[test]
+#[ignore = "needs ZKPNET_EVM"]
 fn a_contract_on_bn254_answers_callers_of_snarkjs() {
     let Example { proof, signals, .. } = fixtures::example(Curve::Bn254);
     let [_, mut chain] = contracts(Curve::Bn254);
@@ -271,21 +275,23 @@ fn a_contract_on_bn254_answers_callers_of_snarkjs() {
 
 /// There, a call of a precompile succeeds and returns nothing.
 #[test]
+#[ignore = "needs ZKPNET_EVM"]
 fn a_chain_without_the_precompiles_accepts_no_proof() {
     let Example { proof, signals, key } = fixtures::example(Curve::Bls12_381);
-    let mut chain = Chain::new(general(&key), SpecId::CANCUN).unwrap();
+    let mut chain = Chain::new(general(&key), "Cancun").unwrap();
     let (answer, _) = chain.call(calldata(&proof, &signals));
     assert_eq!(answer.unwrap(), vec![0; 32]);
 }
 
 #[test]
+#[ignore = "needs ZKPNET_EVM"]
 fn the_constructor_refuses_a_key_of_a_wrong_length() {
     for curve in Curve::ALL {
         let key = super::key(&fixtures::example(curve).key);
         for (length, accepted) in [(key.len(), true), (key.len() - 32, false), (64, false)] {
             let mut code = compiled(general_name(curve));
             code.extend([word(32), word(length), key[..length].to_vec()].concat());
-            assert_eq!(Chain::new(code, SpecId::PRAGUE).is_some(), accepted);
+            assert_eq!(Chain::new(code, "Prague").is_some(), accepted);
         }
     }
 }
@@ -333,6 +339,7 @@ fn simulated<E: Pairing>(curve: Curve, signals: usize) -> Example {
 
 /// Also checks the figures in the documentation.
 #[test]
+#[ignore = "needs ZKPNET_EVM"]
 fn one_contract_serves_any_number_of_signals() {
     let docs = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/proofs-elsewhere.md");
     let docs = fs::read_to_string(docs).unwrap();
