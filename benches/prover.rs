@@ -4,8 +4,9 @@
 //! Verification and key generation are measured beside bellman's in the same run. On a shared
 //! machine only their ratio is meaningful.
 //!
-//! `cargo bench --bench prover` measures depths 4, 12, 20 and 32; `ZKPNET_BENCH_DEPTHS=8,16`
-//! selects others. Keys are generated first, so the first output takes a moment.
+//! `cargo bench --features criterion --bench prover` measures depths 4, 12, 20 and 32;
+//! `ZKPNET_BENCH_DEPTHS=8,16` selects others. Keys are generated first, so the first output takes a
+//! moment.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, missing_docs)]
 

@@ -15,8 +15,7 @@ case "${1:-}/$#" in
 esac
 target=aarch64-unknown-linux-gnu
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/zkpnet
-export CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-$cache/target}
-folder=$(realpath -m "$CARGO_TARGET_DIR/aarch64")
+folder=$(realpath -m "${CARGO_TARGET_DIR:-target}/aarch64")
 libraries=/usr/aarch64-linux-gnu
 # A common server core. qemu's default one emulates pointer authentication, which makes blst several
 # times slower.
@@ -114,8 +113,7 @@ case ${1:-} in
     *)
         build_service
         test_crates
-        # The tests themselves and the client run natively, in the build of scripts/test.sh.
-        ZKPNET_AARCH64=$folder/zkpnet cargo test --workspace --locked --features planted-bugs \
-            --test compose -- --ignored with_aarch64
+        # The tests themselves and the client run natively, in the usual build.
+        ZKPNET_AARCH64=$folder/zkpnet cargo test --locked --test compose -- --ignored with_aarch64
         ;;
 esac

@@ -8,8 +8,7 @@
 # an earlier run, and FIRST begins with a later fault of it. Needs root, ip, tc, iptables and gcc.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-${XDG_CACHE_HOME:-$HOME/.cache}/zkpnet/target}"
 export ZKPNET_CAMPAIGN_FAULTS="${1:-1000}"
 if [ -n "${2:-}" ]; then export ZKPNET_TEST_SEED="$2"; fi
 if [ -n "${3:-}" ]; then export ZKPNET_CAMPAIGN_FIRST="$3"; fi
-exec cargo test --locked --test scenarios campaign:: -- --nocapture
+exec cargo test --locked --test scenarios campaign:: -- --ignored --nocapture

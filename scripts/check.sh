@@ -1,13 +1,11 @@
 #!/usr/bin/env bash
 # Checks format, lints and the structure of the source tree. Run it on every save. scripts/test.sh
-# runs it first.
+# runs it, too.
 #
 #   ./scripts/check.sh
-#
-# It builds in the same folder as scripts/test.sh, so both share their cache.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-${XDG_CACHE_HOME:-$HOME/.cache}/zkpnet/target}"
+target="${CARGO_TARGET_DIR:-target}"
 
 step() { printf '\n== %s\n' "$*"; }
 
@@ -21,14 +19,21 @@ cargo fmt --check --manifest-path benches/peers/Cargo.toml
 
 step "structure"
 # These tests use only the standard library, so they need not wait for a build of the service.
-mkdir -p "$CARGO_TARGET_DIR"
-CARGO_MANIFEST_DIR="$PWD" rustc --edition 2024 --test tests/tidy.rs -o "$CARGO_TARGET_DIR/tidy"
-"$CARGO_TARGET_DIR/tidy" --quiet
+mkdir -p "$target"
+CARGO_MANIFEST_DIR="$PWD" rustc --edition 2024 --test tests/tidy.rs -o "$target/tidy"
+"$target/tidy" --quiet
+
+step "one build"
+# A crate whose features differ between `cargo run` and `cargo test` is compiled twice, with all that
+# depends on it. crates/test-support/Cargo.toml can turn a feature on for both.
+features() { cargo tree --locked --edges "$1,no-proc-macro" --prefix none --format '{p} {f}' | sed 's/ (\*)$//' | sort -u; }
+if comm -23 <(features normal) <(features normal,dev) | grep .; then
+    echo "the tests turn on further features of these crates" >&2
+    exit 1
+fi
 
 step "lints and types of Python, JavaScript and shell"
 ./scripts/lint.sh
 
 step "lints"
-cargo clippy --workspace --locked --all-targets --quiet -- -D warnings
-# The suites that plain `cargo test` leaves out (Cargo.toml).
-cargo clippy --workspace --locked --test '*' --quiet -- -D warnings
+cargo clippy --locked --all-targets --features criterion --quiet -- -D warnings

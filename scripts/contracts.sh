@@ -31,5 +31,4 @@ solar="$(realpath "$(command -v "$solar")")"
 if [ "${1:-}" = --compiler ]; then echo "$solar"; exit; fi
 
 cd "$(dirname "$0")/.."
-export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-$cache/target}"
-ZKPNET_SOLAR="$solar" cargo test --locked -p zkpnet-export --lib -- --ignored with_solar
+ZKPNET_SOLAR="$solar" cargo test --locked --lib -- --ignored with_solar

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Installs the current commit as the README says, with `cargo install --git`, and does the main job
-# with that program. It is a release build from nothing, so it takes minutes.
+# with that program, which must ignore planted defects. It is a release build from nothing, so it
+# takes minutes.
 # `scripts/test.sh --long` and `scripts/release.sh --tag` call this script.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -11,7 +12,7 @@ trap 'rm -rf "$temporary"' EXIT
 # A repository with only this commit's files, because cargo cannot fetch from a shallow clone.
 mkdir "$temporary/repository"
 git archive HEAD | tar -x --no-same-owner -C "$temporary/repository"
-cp -r tests/fixtures/circom/bn128/age_check scripts/main-job.sh "$temporary/"
+cp -r tests/fixtures/circom/bn128/age_check scripts/{main-job,unplanted}.sh "$temporary/"
 cd "$temporary"
 git -C repository init --quiet
 git -C repository add --all --force
@@ -29,4 +30,5 @@ CARGO_HOME=$PWD/cargo CARGO_TARGET_DIR=$PWD/target \
 rm -rf repository cargo target
 
 ./main-job.sh "$PWD/installed/bin/zkpnet" age_check
+./unplanted.sh installed/bin/zkpnet
 env -i installed/bin/zkpnet demo

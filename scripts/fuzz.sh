@@ -2,11 +2,10 @@
 # Searches for files that break a decoder, or that cost it far more memory or time than others
 # (crates/fuzz). libFuzzer changes the files of the tests, and keeps those that reach new code.
 #
-#   ./scripts/fuzz.sh [SECONDS [TARGET ...]]    every target for 12 seconds, or these. 0 only builds
+#   ./scripts/fuzz.sh [SECONDS [TARGET ...]]    every target for 4 seconds, or these. 0 only builds
 #
-# It builds in the same folder as scripts/test.sh. What it keeps is in the folder `fuzz` there, and
-# the next run continues with it. So a file that breaks a decoder fails every run until the defect
-# is corrected.
+# What it keeps is in target/fuzz, and the next run continues with it. So a file that breaks a
+# decoder fails every run until the defect is corrected.
 set -euo pipefail
 
 # cargo calls this script for each crate of the workspace, with the compiler and its arguments. Only
@@ -18,7 +17,6 @@ if [[ "${1:-}" == *rustc ]]; then
 fi
 
 cd "$(dirname "$0")/.."
-export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-${XDG_CACHE_HOME:-$HOME/.cache}/zkpnet/target}"
 
 # The files with which each target begins.
 declare -A seeds=(
@@ -30,12 +28,12 @@ declare -A seeds=(
     [inputs]="tests/fixtures/circom/bn128/*/input.json crates/fuzz/seeds/buses.json"
     [wasm]="crates/fuzz/seeds/witness.wasm"
 )
-time="${1:-12}"
+time="${1:-4}"
 targets=("${@:2}")
 if [ ${#targets[@]} = 0 ]; then targets=("${!seeds[@]}"); fi
 
 # `cargo test` selects the same features as the build of the tests, so both share most libraries.
-program="$(RUSTC_WORKSPACE_WRAPPER="$PWD/scripts/fuzz.sh" cargo test --workspace --locked --quiet \
+program="$(RUSTC_WORKSPACE_WRAPPER="$PWD/scripts/fuzz.sh" cargo test --locked --quiet \
     --features zkpnet-fuzz/libfuzzer --bin zkpnet-fuzz --no-run \
     --message-format json-render-diagnostics | jq -r '.executable // empty')"
 if [ "$time" = 0 ]; then exit; fi
@@ -43,7 +41,7 @@ if [ "$time" = 0 ]; then exit; fi
 failed=0
 for target in "${targets[@]}"; do
     files=(${seeds[$target]})
-    kept="$CARGO_TARGET_DIR/fuzz/$target"
+    kept="${CARGO_TARGET_DIR:-target}/fuzz/$target"
     mkdir -p "$kept"
     if ZKPNET_FUZZ="$target" "$program" -seed_inputs="$(IFS=,; echo "${files[*]}")" \
         -max_total_time="$time" -timeout=20 -rss_limit_mb=1024 -artifact_prefix="$kept/" "$kept" \

@@ -1,16 +1,14 @@
 #!/usr/bin/env bash
-# Shows that the tests can fail. Builds zkpnet with planted defects (crates/planted) and enables one
-# at a time. The test for this defect must then fail, and for the expected reason. The last line
-# counts the defects in the format of a test runner.
+# Shows that the tests can fail. Enables one planted defect (crates/planted) at a time. The test for
+# this defect must then fail, and for the expected reason. The last line counts the defects in the
+# format of a test runner.
 #
 #   ./scripts/planted.sh [--control] [NAME ...]    every defect, or these
 #
-# With --control, the same tests must first pass in the same build without a defect. scripts/test.sh
-# does not use it, because it has run all tests before. That build differs only in the branches that
-# check for a defect.
+# With --control, the same tests must first pass without a defect. scripts/test.sh uses it only with
+# --long, because it has run all tests before, in the same build.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-${XDG_CACHE_HOME:-$HOME/.cache}/zkpnet/target}"
 control=""
 if [ "${1:-}" = --control ]; then control=yes; shift; fi
 
@@ -34,10 +32,10 @@ log="$TMPDIR/log"
 
 # Indents the log, so that its lines are not counted as results of this run.
 show() { tail -40 "$log" | sed 's/^/    /'; }
-run() { cargo test --workspace --locked --quiet --features planted-bugs --test "$1" -- ${2:+"$2"} --nocapture > "$log" 2>&1; }
+run() { cargo test --locked --quiet --test "$1" -- "$2" --include-ignored --nocapture > "$log" 2>&1; }
 
 # Build first: a failed build must not count as a found defect.
-cargo test --workspace --locked --quiet --features planted-bugs --test sim --test scenarios --test actors --no-run
+cargo test --locked --quiet --test sim --test scenarios --test actors --no-run
 
 found=0
 missed=0

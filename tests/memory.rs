@@ -20,6 +20,7 @@ use zkpnet::proof::groth16::circom::{self, KeyCheck, PointChecks, TestKeys, gene
 use zkpnet::proof::groth16::{Instructions, KeygenProgress, Stop};
 use zkpnet::proof::{CircuitInput, MerkleWitness, Prover, ProvingKey, catalog};
 use zkpnet_circom::{Curve, Matrix, R1cs, R1csFile, Term, Witness, Zkey};
+use zkpnet_test_support::usual_or_long;
 
 /// The system's allocator. It also counts the bytes in use and their peak.
 struct Counting;
@@ -148,7 +149,8 @@ static ALONE: Mutex<()> = Mutex::new(());
 #[test]
 fn a_proof_takes_no_more_memory_than_is_set_aside_for_it_and_not_much_less() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
-    for name in ["merkle-poseidon-4", "merkle-poseidon-12", "merkle-poseidon-20"] {
+    let names = ["merkle-poseidon-4", "merkle-poseidon-12", "merkle-poseidon-20"];
+    for name in &names[..usual_or_long(1, 3)] {
         let spec = catalog::find(name).unwrap();
         let mut bytes = Vec::new();
         ProvingKey::generate(spec, &mut OsRng).unwrap().write(&mut bytes).unwrap();
@@ -211,6 +213,7 @@ fn squares(wires: u32) -> [Cursor<Vec<u8>>; 2] {
 }
 
 #[test]
+#[ignore = "is slow; scripts/test.sh runs it"]
 fn the_check_of_a_key_takes_only_a_few_bytes_more_for_each_wire() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     // With one thread, the peak does not depend on timing, and a piece has 2^14 points.
@@ -253,6 +256,7 @@ fn squared_again(wires: u32) -> Witness {
 }
 
 #[test]
+#[ignore = "is slow; scripts/test.sh runs it"]
 fn the_estimate_for_a_large_key_is_close_above_the_peak_of_its_load_and_a_proof() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     // In a domain of 2^17, the phases of a proof run one after the other.

@@ -10,7 +10,7 @@ permissions:
 
 jobs:
   test:
-    uses: ./.github/workflows/test.yml
+    uses: ./.github/workflows/long.yml
 
   # Each architecture is built on its own processor, where the package and the image can be tried.
   build:

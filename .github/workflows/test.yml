@@ -4,8 +4,6 @@ on:
   push:
     branches: [main]
   pull_request:
-  # release.yml calls this workflow.
-  workflow_call:
 
 permissions:
   contents: read
@@ -13,7 +11,7 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v5
         with:

@@ -98,6 +98,7 @@ fn archived(task: &Task) -> Task {
 }
 
 #[actix_rt::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_task_that_the_ledger_forgot_is_answered_from_the_archive_as_it_ended() {
     let (server, folder) = (server(), tempfile::tempdir().unwrap());
     let rig = rig(folder.path(), Some(archive(&server, 100))).await;
@@ -132,6 +133,7 @@ async fn tenant_with_archived_task(rig: &Rig, name: &str) -> (TenantId, TaskId) 
 }
 
 #[actix_rt::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_tenant_sees_no_task_of_an_earlier_cluster_in_which_another_had_its_number() {
     let (server, folders) = (server(), [(); 2].map(|()| tempfile::tempdir().unwrap()));
     let [earlier, later] = &folders;
@@ -153,6 +155,7 @@ async fn a_tenant_sees_no_task_of_an_earlier_cluster_in_which_another_had_its_nu
 }
 
 #[actix_rt::test]
+#[ignore = "needs PostgreSQL"]
 async fn while_postgresql_is_away_tasks_end_and_afterwards_they_are_archived() {
     let (mut server, folder) = (server(), tempfile::tempdir().unwrap());
     let rig = rig(folder.path(), Some(archive(&server, 100))).await;
@@ -205,6 +208,7 @@ async fn while_postgresql_is_away_tasks_end_and_afterwards_they_are_archived() {
 }
 
 #[actix_rt::test]
+#[ignore = "needs PostgreSQL"]
 async fn an_archive_that_is_too_far_behind_stops_submissions_and_nothing_else() {
     let (mut server, folder) = (server(), tempfile::tempdir().unwrap());
     server.stop(Stop::Fast);
@@ -234,6 +238,7 @@ async fn an_archive_that_is_too_far_behind_stops_submissions_and_nothing_else() 
 }
 
 #[actix_rt::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_database_that_was_put_back_gets_again_what_the_ledger_still_has() {
     let (server, folder) = (server(), tempfile::tempdir().unwrap());
     let policy = Policy { retention_count: 100, retention_min_ms: 0, ..quick_policy() };
@@ -250,6 +255,7 @@ async fn a_database_that_was_put_back_gets_again_what_the_ledger_still_has() {
 }
 
 #[actix_rt::test]
+#[ignore = "needs PostgreSQL"]
 async fn what_the_ledger_forgot_and_a_database_lost_is_unknown_and_everything_else_goes_on() {
     let (server, folder) = (server(), tempfile::tempdir().unwrap());
     let policy = Policy { retention_count: 0, retention_min_ms: 0, ..quick_policy() };
@@ -293,6 +299,7 @@ async fn what_the_ledger_forgot_and_a_database_lost_is_unknown_and_everything_el
 }
 
 #[actix_rt::test]
+#[ignore = "needs PostgreSQL"]
 async fn with_another_database_in_the_place_of_the_first_lists_show_what_the_ledger_has() {
     let (server, folder) = (server(), tempfile::tempdir().unwrap());
     let policy = Policy { retention_count: 100, retention_min_ms: 0, ..quick_policy() };
@@ -327,6 +334,7 @@ async fn with_another_database_in_the_place_of_the_first_lists_show_what_the_led
 }
 
 #[actix_rt::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_server_that_is_too_slow_for_a_whole_batch_gets_smaller_ones() {
     let (server, folder) = (server(), tempfile::tempdir().unwrap());
     let settings = ArchiveSettings {
@@ -359,6 +367,7 @@ async fn a_server_that_is_too_slow_for_a_whole_batch_gets_smaller_ones() {
 }
 
 #[actix_rt::test]
+#[ignore = "needs PostgreSQL"]
 async fn to_withdraw_a_withdrawn_task_is_as_harmless_in_the_archive_as_in_the_ledger() {
     let (server, folder) = (server(), tempfile::tempdir().unwrap());
     let policy = Policy { retention_count: 0, retention_min_ms: 0, ..quick_policy() };
@@ -372,6 +381,7 @@ async fn to_withdraw_a_withdrawn_task_is_as_harmless_in_the_archive_as_in_the_le
 }
 
 #[actix_rt::test]
+#[ignore = "needs PostgreSQL"]
 async fn what_had_finished_before_there_was_an_archive_is_archived() {
     let (server, folder) = (server(), tempfile::tempdir().unwrap());
     let policy = Policy { retention_count: 1_000, retention_min_ms: 0, ..quick_policy() };

@@ -23,6 +23,7 @@ async fn told(rig: &Rig, what: &str, error: impl Fn(ArchiveView) -> Option<Strin
 }
 
 #[actix_rt::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_role_that_may_not_delete_archives_at_full_pace_and_the_health_tells() {
     let (server, folder) = (server(), tempfile::tempdir().unwrap());
     ArchiveStore::open(server.settings(DATABASE)).unwrap().migrate().await.unwrap();
@@ -74,6 +75,7 @@ async fn a_role_that_may_not_delete_archives_at_full_pace_and_the_health_tells()
 }
 
 #[actix_rt::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_ledger_that_refuses_the_archivist_is_told() {
     let (server, folder) = (server(), tempfile::tempdir().unwrap());
     // The ledger refuses such a policy.
@@ -127,6 +129,7 @@ fn put_bodies(store: &Path, bodies: &[(Vec<u8>, Vec<u8>)]) {
 }
 
 #[actix_rt::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_proof_that_the_store_lacks_is_told_with_its_task_until_it_is_there() {
     let (mut server, folder) = (server(), tempfile::tempdir().unwrap());
     server.stop(Stop::Fast);

@@ -518,6 +518,7 @@ async fn run(server: &Postgres, number: u32, history: &[Op]) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn ledger_and_archive_together_answer_like_a_ledger_that_forgets_nothing() {
     let server = Postgres::start_with(PostgresOptions { fsync: false, ..Default::default() });
     let config = Config {

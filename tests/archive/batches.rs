@@ -13,6 +13,7 @@ fn position_of(database: &Database) -> u64 {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_batch_that_is_repeated_changes_nothing() {
     let (database, store) = Database::migrated().await;
     let claim = store.claim("cluster", Term(1), "coordinator-1").await.unwrap();
@@ -25,6 +26,7 @@ async fn a_batch_that_is_repeated_changes_nothing() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_batch_that_does_not_follow_the_claim_is_refused_unsent() {
     let (database, store) = Database::migrated().await;
     let claim = store.claim("cluster", Term(1), "coordinator-1").await.unwrap();
@@ -45,6 +47,7 @@ async fn a_batch_that_does_not_follow_the_claim_is_refused_unsent() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn an_open_task_is_refused() {
     let (database, store) = Database::migrated().await;
     let claim = store.claim("cluster", Term(1), "coordinator-1").await.unwrap();
@@ -56,6 +59,7 @@ async fn an_open_task_is_refused() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_task_archived_again_is_one_row_in_its_latest_state() {
     let (database, store) = Database::migrated().await;
     let claim = store.claim("cluster", Term(1), "coordinator-1").await.unwrap();
@@ -79,6 +83,7 @@ async fn a_task_archived_again_is_one_row_in_its_latest_state() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_position_may_be_missing_and_the_cursor_moves_past_it() {
     let (database, store) = Database::migrated().await;
     let claim = store.claim("cluster", Term(1), "coordinator-1").await.unwrap();
@@ -90,6 +95,7 @@ async fn a_position_may_be_missing_and_the_cursor_moves_past_it() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn what_an_earlier_cluster_completed_stays_whatever_a_restored_one_makes_of_it() {
     let (database, store) = Database::migrated().await;
     let old = store.claim("old", Term(1), "coordinator-1").await.unwrap();
@@ -113,6 +119,7 @@ async fn what_an_earlier_cluster_completed_stays_whatever_a_restored_one_makes_o
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_batch_is_written_whole_or_not_at_all() {
     let (database, store) = Database::migrated().await;
     database.sql("ALTER TABLE attempts ADD CONSTRAINT no_seven CHECK (attempt <> 7)");
@@ -127,6 +134,7 @@ async fn a_batch_is_written_whole_or_not_at_all() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_batch_is_a_handful_of_statements_however_large_it_is() {
     let (database, store) = Database::migrated().await;
     let claim = store.claim("cluster", Term(1), "coordinator-1").await.unwrap();

@@ -6,6 +6,7 @@ use zkpnet::archive::{ArchiveError, ArchiveStore};
 use zkpnet::ledger::Term;
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_later_claim_fences_the_earlier_one_out() {
     let (database, store) = Database::migrated().await;
     let old = store.claim("cluster", Term(1), "coordinator-1").await.unwrap();
@@ -18,6 +19,7 @@ async fn a_later_claim_fences_the_earlier_one_out() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn the_leader_of_an_older_term_cannot_claim() {
     let (_database, store) = Database::migrated().await;
     let leader = store.claim("cluster", Term(7), "coordinator-2").await.unwrap();
@@ -29,6 +31,7 @@ async fn the_leader_of_an_older_term_cannot_claim() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn claiming_again_in_the_same_term_goes_on_where_the_last_batch_ended() {
     let (_database, store) = Database::migrated().await;
     let first = store.claim("cluster", Term(3), "coordinator-1").await.unwrap();
@@ -43,6 +46,7 @@ async fn claiming_again_in_the_same_term_goes_on_where_the_last_batch_ended() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn another_cluster_begins_a_later_epoch_at_its_own_beginning() {
     let (database, store) = Database::migrated().await;
     let first = store.claim("first", Term(9), "coordinator-1").await.unwrap();
@@ -62,6 +66,7 @@ async fn another_cluster_begins_a_later_epoch_at_its_own_beginning() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn claims_use_up_no_epochs() {
     let (_database, store) = Database::migrated().await;
     let first = store.claim("first", Term(1), "coordinator-1").await.unwrap();
@@ -95,6 +100,7 @@ async fn archive_all(store: ArchiveStore, name: &'static str, last: u64, term: T
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+#[ignore = "needs PostgreSQL"]
 async fn claimers_that_race_write_every_position_once() {
     let (database, store) = Database::migrated().await;
     // Each move of the cursor adds a row. These rows show whether a batch was written twice or
@@ -130,6 +136,7 @@ async fn claimers_that_race_write_every_position_once() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+#[ignore = "needs PostgreSQL"]
 async fn clusters_that_claim_for_the_first_time_at_once_get_one_epoch_each() {
     let (database, store) = Database::migrated().await;
     let store = Arc::new(store);

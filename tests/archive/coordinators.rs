@@ -25,6 +25,7 @@ const ROWS: &str =
     "SELECT node, is_leader, term, left_at IS NOT NULL FROM coordinators ORDER BY node";
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn members_are_recorded_and_those_that_left_are_marked() {
     let (database, store) = Database::migrated().await;
     store.record_coordinators("cluster", &members(&[1, 2, 3], 1, 4)).await.unwrap();
@@ -38,6 +39,7 @@ async fn members_are_recorded_and_those_that_left_are_marked() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_deposed_leader_does_not_overwrite_what_a_newer_one_recorded() {
     let (database, store) = Database::migrated().await;
     store.record_coordinators("cluster", &members(&[1, 2, 3], 2, 5)).await.unwrap();

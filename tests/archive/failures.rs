@@ -23,6 +23,7 @@ fn refusal<T: std::fmt::Debug>(result: Result<T, ArchiveError>) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs PostgreSQL"]
 async fn a_stopped_server_is_unavailable_and_the_same_store_goes_on_when_it_is_back() {
     let mut server = Postgres::start_new();
     server.create_database("archive");
@@ -50,6 +51,7 @@ async fn a_stopped_server_is_unavailable_and_the_same_store_goes_on_when_it_is_b
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_store_is_opened_though_nobody_is_there() {
     let database = Database::new();
     let mut settings = database.settings();
@@ -61,6 +63,7 @@ async fn a_store_is_opened_though_nobody_is_there() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_server_that_says_nothing_is_given_up_in_time() {
     let database = Database::new();
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -74,6 +77,7 @@ async fn a_server_that_says_nothing_is_given_up_in_time() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn wrong_credentials_and_a_missing_database_are_refused() {
     let database = Database::new();
     let mut settings = database.settings();
@@ -89,6 +93,7 @@ async fn wrong_credentials_and_a_missing_database_are_refused() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn settings_and_stores_do_not_show_the_password() {
     let database = Database::new();
     let said = format!("{:?} {:?}", database.settings(), database.store());
@@ -96,6 +101,7 @@ async fn settings_and_stores_do_not_show_the_password() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_database_without_the_schema_or_without_rights_is_refused() {
     let database = Database::new();
     assert!(refusal(database.store().counts().await).contains("42P01"));
@@ -114,6 +120,7 @@ async fn a_database_without_the_schema_or_without_rights_is_refused() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_refused_row_is_not_told() {
     let (database, store) = Database::migrated().await;
     database.sql("ALTER TABLE tasks ADD CONSTRAINT picky CHECK (summary <> 'the summary')");
@@ -128,6 +135,7 @@ async fn a_refused_row_is_not_told() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs PostgreSQL"]
 async fn a_server_that_takes_no_writes_is_unavailable_for_them_and_still_read() {
     let server = Postgres::start_with(PostgresOptions { fsync: false, ..Default::default() });
     server.create_database("archive");
@@ -151,6 +159,7 @@ async fn a_server_that_takes_no_writes_is_unavailable_for_them_and_still_read() 
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_statement_that_takes_too_long_is_given_up_and_may_be_tried_again() {
     let (database, store) = Database::migrated().await;
     let mut settings = database.settings();
@@ -167,6 +176,7 @@ async fn a_statement_that_takes_too_long_is_given_up_and_may_be_tried_again() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs PostgreSQL"]
 async fn questions_that_use_every_connection_for_them_keep_no_batch_waiting_and_close_none() {
     let database = Database::new();
     let settings = ArchiveSettings {
@@ -203,6 +213,7 @@ async fn questions_that_use_every_connection_for_them_keep_no_batch_waiting_and_
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_leader_that_was_cut_off_within_a_batch_does_not_hold_the_cursor_for_ever() {
     let (database, store) = Database::migrated().await;
     let claim = store.claim("cluster", Term(1), "coordinator-1").await.unwrap();
@@ -232,6 +243,7 @@ async fn a_leader_that_was_cut_off_within_a_batch_does_not_hold_the_cursor_for_e
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn commits_are_on_the_disk_though_the_server_is_set_otherwise() {
     let database = Database::new();
     database.sql(&format!("ALTER DATABASE {} SET synchronous_commit = off", database.name));
@@ -267,6 +279,7 @@ impl Drop for SmallDisk {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs PostgreSQL and root"]
 async fn a_full_disk_is_unavailable_and_archiving_goes_on_when_there_is_room() {
     let folder = tempfile::tempdir().unwrap();
     let disk = SmallDisk::mount(folder.path(), 40);

@@ -15,6 +15,7 @@ fn rounds() -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs PostgreSQL"]
 async fn a_server_killed_within_a_batch_keeps_whole_batches_and_every_one_that_it_answered() {
     let mut server = Postgres::start_new();
     server.create_database("archive");

@@ -114,6 +114,7 @@ fn expected(
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn every_list_and_every_page_of_it_is_that_of_a_model() {
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let config = |cases| Config { cases, failure_persistence: None, ..Config::default() };
@@ -156,6 +157,7 @@ fn every_list_and_every_page_of_it_is_that_of_a_model() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_list_of_an_empty_archive_is_empty() {
     let (_database, store) = Database::migrated().await;
     assert_eq!(store.list(TenantId::DEFAULT, &TaskFilter::default(), None, 10).await.unwrap(), []);

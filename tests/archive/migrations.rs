@@ -14,6 +14,7 @@ fn refusal(result: Result<(), ArchiveError>) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+#[ignore = "needs PostgreSQL"]
 async fn coordinators_that_start_together_make_the_schema_once() {
     for _ in 0..3 {
         let database = Database::new();
@@ -34,6 +35,7 @@ async fn coordinators_that_start_together_make_the_schema_once() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn the_history_is_what_earlier_releases_wrote_and_read() {
     let (database, _) = Database::migrated().await;
     assert_eq!(
@@ -47,6 +49,7 @@ async fn the_history_is_what_earlier_releases_wrote_and_read() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn migrating_again_keeps_what_is_archived() {
     let (database, store) = Database::migrated().await;
     let claim = store.claim("cluster", Term(1), "coordinator-1").await.unwrap();
@@ -57,6 +60,7 @@ async fn migrating_again_keeps_what_is_archived() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs PostgreSQL"]
 async fn who_finds_somebody_migrating_waits_for_it() {
     let database = Database::new();
     let holder = client(&database).await;
@@ -76,6 +80,7 @@ async fn who_finds_somebody_migrating_waits_for_it() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn who_only_looks_at_the_schema_does_not_wait_as_long_as_a_migration_may() {
     let (database, _) = Database::migrated().await;
     let settings =
@@ -92,6 +97,7 @@ async fn who_only_looks_at_the_schema_does_not_wait_as_long_as_a_migration_may()
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn the_schema_of_a_newer_release_is_refused() {
     let (database, store) = Database::migrated().await;
     database.sql(
@@ -103,6 +109,7 @@ async fn the_schema_of_a_newer_release_is_refused() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_migration_that_is_not_ours_is_refused() {
     let (database, store) = Database::migrated().await;
     database.sql("UPDATE refinery_schema_history SET checksum = '1'");
@@ -110,6 +117,7 @@ async fn a_migration_that_is_not_ours_is_refused() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_database_that_others_use_is_refused_and_left_alone() {
     let database = Database::new();
     database.sql("CREATE TABLE tasks (of_somebody_else text)");
@@ -121,6 +129,7 @@ async fn a_database_that_others_use_is_refused_and_left_alone() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_database_that_cannot_hold_every_text_is_refused() {
     let database = Database::new();
     let name = format!("{}_latin", database.name);
@@ -133,6 +142,7 @@ async fn a_database_that_cannot_hold_every_text_is_refused() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_role_that_may_not_make_tables_is_refused() {
     let database = Database::new();
     let role = format!("guest_{}", database.name);

@@ -77,6 +77,7 @@ fn mark(server: &Postgres, marker: &str) {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn no_read_looks_at_rows_that_it_does_not_show() {
     let server = server_that_explains();
     let store = seeded(&server).await;
@@ -116,6 +117,7 @@ async fn no_read_looks_at_rows_that_it_does_not_show() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn retention_finds_what_is_old_by_an_index() {
     let server = server_that_explains();
     let store = seeded(&server).await;

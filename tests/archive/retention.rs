@@ -34,6 +34,7 @@ fn counted(count: u64) -> RetentionRule {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn each_status_has_its_own_rule_and_the_latest_are_kept() {
     let (database, store) = Database::migrated().await;
     let claim = store.claim("cluster", Term(1), "coordinator-1").await.unwrap();
@@ -59,6 +60,7 @@ async fn each_status_has_its_own_rule_and_the_latest_are_kept() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn both_limits_of_a_rule_hold() {
     let (_database, store) = Database::migrated().await;
     let claim = store.claim("cluster", Term(1), "coordinator-1").await.unwrap();
@@ -70,6 +72,7 @@ async fn both_limits_of_a_rule_hold() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn one_call_removes_a_thousand_at_most_and_the_next_goes_on() {
     let (_database, store) = Database::migrated().await;
     let claim = store.claim("cluster", Term(1), "coordinator-1").await.unwrap();
@@ -81,6 +84,7 @@ async fn one_call_removes_a_thousand_at_most_and_the_next_goes_on() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_clock_that_is_ahead_removes_nothing_before_its_time() {
     let (_database, store) = Database::migrated().await;
     let claim = store.claim("cluster", Term(1), "coordinator-1").await.unwrap();
@@ -109,6 +113,7 @@ async fn a_clock_that_is_ahead_removes_nothing_before_its_time() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_call_removes_no_more_than_it_may_and_says_when_that_was_too_much() {
     let (database, _) = Database::migrated().await;
     let settings =
@@ -130,6 +135,7 @@ async fn a_call_removes_no_more_than_it_may_and_says_when_that_was_too_much() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+#[ignore = "needs PostgreSQL"]
 async fn coordinators_that_enforce_at_once_remove_no_more_than_one_would() {
     let (database, store) = Database::migrated().await;
     let claim = store.claim("cluster", Term(1), "coordinator-1").await.unwrap();
@@ -149,6 +155,7 @@ async fn coordinators_that_enforce_at_once_remove_no_more_than_one_would() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn without_rules_everything_is_kept() {
     let (_database, store) = Database::migrated().await;
     let claim = store.claim("cluster", Term(1), "coordinator-1").await.unwrap();

@@ -22,6 +22,7 @@ fn labels_of(task: &Task) -> Labels {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn every_task_comes_back_as_it_was_but_for_fingerprint_and_keys() {
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let (_database, store) = runtime.block_on(Database::migrated());
@@ -56,6 +57,7 @@ fn every_task_comes_back_as_it_was_but_for_fingerprint_and_keys() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn lists_show_the_same_tasks_without_proofs() {
     let (_database, store) = Database::migrated().await;
     let claim = store.claim("cluster", Term(1), "coordinator-1").await.unwrap();
@@ -72,6 +74,7 @@ async fn lists_show_the_same_tasks_without_proofs() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn another_tenant_finds_nothing() {
     let (_database, store) = Database::migrated().await;
     let claim = store.claim("cluster", Term(1), "coordinator-1").await.unwrap();
@@ -82,6 +85,7 @@ async fn another_tenant_finds_nothing() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn times_are_shown_to_people_to_the_millisecond() {
     let (database, store) = Database::migrated().await;
     let claim = store.claim("cluster", Term(1), "coordinator-1").await.unwrap();
@@ -96,6 +100,7 @@ async fn times_are_shown_to_people_to_the_millisecond() {
 proptest! {
     #![proptest_config(Config { cases: 12, failure_persistence: None, ..Config::default() })]
     #[test]
+    #[ignore = "needs PostgreSQL"]
     fn workers_and_circuits_are_stored_as_they_were_last(
         workers in proptest::collection::vec(worker(), 0..12),
         circuits in proptest::collection::vec(circuit(), 0..12),
@@ -167,6 +172,7 @@ proptest! {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn nothing_secret_has_a_column() {
     let (database, _store) = Database::migrated().await;
     let columns = database.sql(

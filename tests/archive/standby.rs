@@ -59,6 +59,7 @@ fn pair() -> (Postgres, Postgres) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs PostgreSQL"]
 async fn a_stand_by_that_was_promoted_has_whole_batches_and_every_one_that_was_answered() {
     let (mut primary, mut standby) = pair();
     let address = Address::of(&primary).await;
@@ -98,6 +99,7 @@ async fn a_stand_by_that_was_promoted_has_whole_batches_and_every_one_that_was_a
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs PostgreSQL"]
 async fn a_batch_that_the_stand_by_has_not_stored_is_not_answered_and_a_claim_finds_what_became_of_it()
  {
     let (primary, mut standby) = pair();

@@ -121,6 +121,7 @@ impl Bench {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_certificate_is_checked_as_far_as_the_mode_says() {
     let authority = Authority::new();
     let (own, other) = (authority.pem.as_str(), Authority::new().pem);
@@ -139,6 +140,7 @@ async fn a_certificate_is_checked_as_far_as_the_mode_says() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn only_the_full_check_asks_for_the_name() {
     let authority = Authority::new();
     let bench = Bench::new(Some(authority.issue("database.example")));
@@ -147,6 +149,7 @@ async fn only_the_full_check_asks_for_the_name() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_self_signed_certificate_is_trusted_by_name_of_itself_while_it_is_valid() {
     let valid = self_signed(ADDRESS, OffsetDateTime::now_utc() + Duration::days(1));
     let bench = Bench::new(Some(valid.clone()));
@@ -160,6 +163,7 @@ async fn a_self_signed_certificate_is_trusted_by_name_of_itself_while_it_is_vali
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_server_without_tls_is_good_enough_for_prefer_alone() {
     let bench = Bench::new(None);
     let authority = Authority::new().pem;
@@ -169,6 +173,7 @@ async fn a_server_without_tls_is_good_enough_for_prefer_alone() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn require_checks_the_authority_if_it_has_one_as_psql_does() {
     let (own, other) = (Authority::new(), Authority::new().pem);
     let bench = Bench::new(Some(own.issue("database.example")));
@@ -197,6 +202,7 @@ fn of_version_1() -> (String, String) {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_certificate_of_version_1_is_accepted_where_any_is_and_elsewhere_has_a_remedy() {
     for version in ["TLSv1.2", "TLSv1.3"] {
         let settings = vec![("ssl_max_protocol_version".to_owned(), version.to_owned())];
@@ -212,6 +218,7 @@ async fn a_certificate_of_version_1_is_accepted_where_any_is_and_elsewhere_has_a
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_node_archives_through_a_unix_socket_whatever_the_mode() {
     let bench = Bench::new(None);
     bench.server.create_database("archive");

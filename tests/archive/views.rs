@@ -7,6 +7,7 @@ use zkpnet::ledger::{
 };
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn totals_are_right_whoever_changes_the_tasks() {
     let (database, store) = Database::migrated().await;
     let claim = store.claim("cluster", Term(1), "coordinator-1").await.unwrap();
@@ -44,6 +45,7 @@ fn attempt(number: u32, worker: &str, granted: u64, end: u64, how: AttemptEnd) -
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn workers_are_judged_by_what_became_of_their_leases() {
     let (database, store) = Database::migrated().await;
     let claim = store.claim("cluster", Term(1), "coordinator-1").await.unwrap();
@@ -61,6 +63,7 @@ async fn workers_are_judged_by_what_became_of_their_leases() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn stale_tasks_are_those_that_stood_still() {
     let (database, store) = Database::migrated().await;
     let claim = store.claim("cluster", Term(1), "coordinator-1").await.unwrap();

@@ -12,6 +12,7 @@ fn restore(site: &mut Site, backup: &Path, folder: &str) {
 }
 
 #[test]
+#[ignore = "needs SeaweedFS"]
 fn a_backup_has_the_buckets_files_and_a_restore_takes_a_new_prefix() {
     let mut site = Site::without_cache();
     site.add_circuit();
@@ -36,6 +37,7 @@ fn a_backup_has_the_buckets_files_and_a_restore_takes_a_new_prefix() {
 }
 
 #[test]
+#[ignore = "needs SeaweedFS"]
 fn the_backup_of_a_stopped_coordinator_needs_its_bucket_and_the_restore_needs_none() {
     let mut site = Site::without_cache();
     site.add_circuit();

@@ -5,6 +5,7 @@ use crate::site::{LARGE, Site, key_digest, with};
 use zkpnet_test_support::{poll_until, said_with};
 
 #[test]
+#[ignore = "needs SeaweedFS"]
 fn a_damaged_or_deleted_object_is_replaced_by_a_coordinators_copy() {
     let site = Site::start(1, |_, usual| usual);
     site.add_circuit();
@@ -24,6 +25,7 @@ fn a_damaged_or_deleted_object_is_replaced_by_a_coordinators_copy() {
 }
 
 #[test]
+#[ignore = "needs SeaweedFS"]
 fn a_damaged_copy_on_the_disk_never_becomes_an_object() {
     let site = Site::start(1, |_, usual| usual);
     site.add_circuit();
@@ -35,6 +37,7 @@ fn a_damaged_copy_on_the_disk_never_becomes_an_object() {
 }
 
 #[test]
+#[ignore = "needs SeaweedFS"]
 fn the_loss_of_the_only_copy_is_reported_and_adding_the_circuit_again_repairs_it() {
     let site =
         Site::start(1, |site, _| with(site.no_cache(), "ZKPNET_TASKS__RETRY_BACKOFF_MAX", "1s"));
@@ -54,6 +57,7 @@ fn the_loss_of_the_only_copy_is_reported_and_adding_the_circuit_again_repairs_it
 }
 
 #[test]
+#[ignore = "needs SeaweedFS"]
 fn damage_that_a_new_leader_has_not_seen_is_repaired_by_sending_the_file_again() {
     let mut site = Site::without_cache();
     site.add_circuit();
@@ -67,6 +71,7 @@ fn damage_that_a_new_leader_has_not_seen_is_repaired_by_sending_the_file_again()
 }
 
 #[test]
+#[ignore = "needs SeaweedFS"]
 fn a_backup_that_finds_damage_fails_and_the_cluster_learns_of_it() {
     let site = Site::without_cache();
     site.add_circuit();

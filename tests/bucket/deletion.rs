@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use zkpnet_test_support::poll_until;
 
 #[test]
+#[ignore = "needs SeaweedFS"]
 fn released_files_stay_for_the_grace_period_and_nothing_else_is_ever_deleted() {
     let for_long = |usual| with(usual, "ZKPNET_BUCKET__DELETE_AFTER", "1h");
     let mut site = Site::start(1, |_, usual| for_long(usual));
@@ -38,6 +39,7 @@ fn released_files_stay_for_the_grace_period_and_nothing_else_is_ever_deleted() {
 }
 
 #[test]
+#[ignore = "needs SeaweedFS"]
 fn a_prefix_that_another_cluster_has_marked_or_a_copy_keeps_marking_is_left_alone() {
     let site = Site::start(1, |_, usual| with(usual, "ZKPNET_BUCKET__DELETE_AFTER", "4s"));
     let (cluster, stranger) = (site.cluster_id(), digest(b"of the copy"));

@@ -7,6 +7,7 @@ use zkpnet_test_support::s3::SECRET;
 use zkpnet_test_support::{poll_until, said_with};
 
 #[test]
+#[ignore = "needs SeaweedFS"]
 fn the_main_job_passes_and_only_the_leader_and_the_bucket_get_the_files() {
     let site = Site::start(3, |_, usual| usual);
     let (_gateway, gateway) = site.lab.gateway(&site.places, &[]);
@@ -33,6 +34,7 @@ fn the_main_job_passes_and_only_the_leader_and_the_bucket_get_the_files() {
 }
 
 #[test]
+#[ignore = "needs SeaweedFS"]
 fn what_the_leader_has_acknowledged_survives_the_loss_of_its_disk() {
     let mut site = Site::start(3, |_, usual| usual);
     site.add_circuit();

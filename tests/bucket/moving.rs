@@ -16,6 +16,7 @@ fn roll(site: &mut Site, settings: &Settings, tasks: &mut Vec<String>) {
 }
 
 #[test]
+#[ignore = "needs SeaweedFS"]
 fn a_cluster_with_waiting_tasks_moves_there_and_back() {
     let mut site = Site::prepare(3, |_| S3Server::start());
     site.found(&Vec::new());
@@ -41,6 +42,7 @@ fn a_cluster_with_waiting_tasks_moves_there_and_back() {
 }
 
 #[test]
+#[ignore = "needs SeaweedFS"]
 fn a_member_without_the_bucket_gets_every_file_from_the_others() {
     let mut site = Site::without_cache();
     site.add_circuit();

@@ -12,6 +12,7 @@ fn is_refused_for_the_outage(answer: &Answer) {
 }
 
 #[test]
+#[ignore = "needs SeaweedFS"]
 fn an_outage_refuses_new_files_and_nothing_counts_as_lost() {
     let mut site = Site::without_cache();
     site.add_circuit();
@@ -62,6 +63,7 @@ fn behind_a_relay() -> (Site, Relay) {
 }
 
 #[test]
+#[ignore = "needs SeaweedFS"]
 fn a_multipart_upload_that_is_cut_off_is_not_acknowledged_and_can_be_repeated() {
     let (mut site, relay) = behind_a_relay();
     let file: Vec<u8> = (0..11 << 20).flat_map(u32::to_le_bytes).collect();
@@ -90,6 +92,7 @@ fn a_multipart_upload_that_is_cut_off_is_not_acknowledged_and_can_be_repeated() 
 }
 
 #[test]
+#[ignore = "needs SeaweedFS"]
 fn a_download_that_is_cut_off_uses_no_attempt() {
     let (mut site, relay) = behind_a_relay();
     site.add_circuit();
@@ -109,6 +112,7 @@ fn a_download_that_is_cut_off_uses_no_attempt() {
 }
 
 #[test]
+#[ignore = "needs SeaweedFS"]
 fn a_server_that_has_lost_its_data_counts_as_down_until_an_operator_says_otherwise() {
     let site = Site::start(1, |_, usual| usual);
     site.add_circuit();

@@ -6,6 +6,7 @@ use zkpnet_test_support::s3::S3Server;
 use zkpnet_test_support::{free_port, poll_until, said, succeeded, zkpnet};
 
 #[test]
+#[ignore = "needs SeaweedFS"]
 fn doctor_names_the_wrong_setting_and_nothing_shows_the_secret() {
     let mut site = Site::prepare(1, |_| S3Server::start());
     let doctor = |settings: &[(&str, String)]| {
@@ -42,6 +43,7 @@ fn doctor_names_the_wrong_setting_and_nothing_shows_the_secret() {
 }
 
 #[test]
+#[ignore = "needs SeaweedFS"]
 fn a_worker_that_cannot_use_the_bucket_gets_its_files_through_a_coordinator() {
     let mut site = Site::prepare(1, |lab| {
         let [cert, key] = ["s3.pem", "s3.key"].map(|name| lab.path(name));
@@ -67,6 +69,7 @@ fn a_worker_that_cannot_use_the_bucket_gets_its_files_through_a_coordinator() {
 }
 
 #[test]
+#[ignore = "needs SeaweedFS"]
 fn a_leader_that_alone_cannot_use_the_bucket_hands_over() {
     let mut site = Site::start(3, |_, usual| usual);
     site.restart(0, &with(site.s3.settings(), "ZKPNET_BUCKET__SECRET_ACCESS_KEY", "wrong"));

@@ -55,6 +55,7 @@ fn write_padded(path: &Path, bytes: u64) {
 }
 
 #[test]
+#[ignore = "is slow; scripts/test.sh runs it"]
 fn a_generator_of_256_mib_is_proved_with_and_never_loaded_by_the_coordinator() {
     let lab = Lab::new();
     let places = lab.places(1, "coordinator");

@@ -10,6 +10,7 @@ mod cases;
 mod failures;
 mod hosted;
 mod large_generators;
+mod main_job;
 mod offline;
 mod preparation;
 mod programs;
@@ -560,6 +561,7 @@ fn circuit_with_slow_key(lab: &Lab) -> [PathBuf; 2] {
 }
 
 #[test]
+#[ignore = "is slow; scripts/test.sh runs it"]
 fn another_coordinator_makes_the_key_if_the_leader_is_killed_while_it_does() {
     let lab = Lab::new();
     let places = lab.places(3, "coordinator");

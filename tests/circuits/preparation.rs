@@ -8,7 +8,9 @@ use sha2::{Digest as _, Sha256};
 use std::path::{Path, PathBuf};
 use tonic::transport::Channel;
 use zkpnet_test_support::lab::{Entrance, Lab, Place};
-use zkpnet_test_support::{Client, DevNode, metric, poll_until, said_with, succeeded, zkpnet};
+use zkpnet_test_support::{
+    Client, DevNode, LIMIT, metric, poll_for, poll_until, said_with, succeeded, zkpnet,
+};
 
 #[allow(dead_code, unreachable_pub, clippy::all)]
 mod proto {
@@ -46,7 +48,8 @@ fn add_age(client: &Client, curve: &str) -> std::process::Command {
 }
 
 fn until_state(client: &Client, state: &str) -> Value {
-    poll_until(&format!("the preparation to be {state}"), || {
+    // A worker prepares with the lowest priority, so this may wait for all other tests.
+    poll_for(4 * LIMIT, &format!("the preparation to be {state}"), || {
         let circuit = client.get("/api/v1/circuits/age").ok()?.body;
         (circuit["preparation"] == state).then_some(circuit)
     })
@@ -68,7 +71,7 @@ fn request_in(lab: &Lab, client: &Client) {
 fn a_single_node_prepares_a_key_proves_with_it_and_goes_back() {
     for (curve, _) in CURVES {
         let (folder, files) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-        let node = DevNode::start(folder.path(), &[("ZKPNET_PROVER__PRELOAD", "")]);
+        let node = DevNode::start(folder.path(), &[]);
         let client = &node.client;
         let points = points(curve, &files.path().join("prepared.zkey"));
         let stored = || client.get("/api/v1/usage").unwrap().body["stored_bytes"].as_u64().unwrap();
@@ -248,7 +251,8 @@ fn wrong_points_of_a_worker_are_refused_until_the_attempts_are_used_up() {
     hand.call(None);
     assert_eq!(hand.job, None);
     poll_until("the wrong points to go", || {
-        (!file_of(&swapped, &places[0].data).exists()).then_some(())
+        let is_gone = |points: &&Vec<u8>| !file_of(points, &places[0].data).exists();
+        [&swapped, &renumbered].iter().all(is_gone).then_some(())
     });
 
     request_in(&lab, &client);

@@ -113,7 +113,7 @@ fn a_failed_task_is_submitted_again_with_the_blob_that_it_had() {
     assert_eq!(node.client.get(&format!("{path}?wait=50s")).unwrap().body["status"], "failed");
     let before = names(folder.path());
     node.kill();
-    let node = DevNode::start(folder.path(), &[("ZKPNET_PROVER__PRELOAD", "")]);
+    let node = DevNode::start(folder.path(), &[]);
     let again = id(&node.client.post(&format!("{path}/retry"), &[], &json!({})).unwrap());
     assert_eq!(names(folder.path()), before);
     proved(&node.client, &again);

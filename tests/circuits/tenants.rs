@@ -108,7 +108,7 @@ fn a_deleted_tenant_leaves_nothing_and_its_number_is_never_used_again() {
         let has_it = |text: String| text.lines().any(|line| line == sample);
         places.iter().all(|it| has_it(it.client().get("/metrics").unwrap().text)).then_some(())
     };
-    poll_until("the circuit's four files and the Merkle key", || all_need(5));
+    poll_until("the circuit's four files", || all_need(4));
 
     assert_eq!(old.send("DELETE", "tenants/shop", &Value::Null).status, 403);
     let refusal = operator.run(1, &["tenant", "delete", "shop"]);
@@ -126,7 +126,7 @@ fn a_deleted_tenant_leaves_nothing_and_its_number_is_never_used_again() {
     for client in places.iter().map(Place::client).chain([gateway.clone()]) {
         poll_until("the key to end", || (old.at(&client).get("tasks").status == 401).then_some(()));
     }
-    poll_until("the files to be released", || all_need(1));
+    poll_until("the files to be released", || all_need(0));
     let deleted = operator.run(0, &["tenant", "list", "--deleted"]);
     assert!(deleted.contains("shop") && deleted.contains("true"), "{deleted}");
 

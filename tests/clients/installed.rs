@@ -48,6 +48,7 @@ fn main_job(for_pip: &str, for_npm: &str) {
 }
 
 #[test]
+#[ignore = "needs Python and Node.js"]
 fn the_clients_do_the_main_job_from_their_packages() {
     let folder = tempfile::tempdir().unwrap();
     let mut release = command(root().join("scripts/release.sh"), folder.path());
@@ -58,6 +59,7 @@ fn the_clients_do_the_main_job_from_their_packages() {
 
 /// The repository is a new one. The checkout may be a shallow clone, from which pip cannot install.
 #[test]
+#[ignore = "needs Python and Node.js"]
 fn the_clients_do_the_main_job_from_a_git_url() {
     let folder = tempfile::tempdir().unwrap();
     let files = ["clients", "package.json", "README.md", ".gitignore", ".gitattributes"];
@@ -70,6 +72,7 @@ fn the_clients_do_the_main_job_from_a_git_url() {
 }
 
 #[test]
+#[ignore = "needs Python and Node.js"]
 fn the_script_that_tries_a_release_passes_with_this_program_and_fails_with_another() {
     let script = || Command::new(root().join("scripts/main-job.sh"));
     let printed = succeeded(script().arg(zkpnet().get_program()).arg(circuit()));

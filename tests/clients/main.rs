@@ -57,6 +57,7 @@ fn add_age_check(node: &DevNode, key: &str) -> PathBuf {
 }
 
 #[test]
+#[ignore = "needs Python and Node.js"]
 fn the_api_answers_as_its_description_says() {
     let (folder, reports) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let (node, keys) = node(folder.path());
@@ -86,12 +87,14 @@ fn the_api_answers_as_its_description_says() {
 }
 
 #[test]
+#[ignore = "needs Python and Node.js"]
 fn kubernetes_would_accept_the_manifests() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("config/kubernetes");
     succeeded(Command::new(python()).arg(file("kubernetes_manifests.py")).arg(folder));
 }
 
 #[test]
+#[ignore = "needs Python and Node.js"]
 fn sindris_own_client_proves_with_another_address_and_another_key() {
     let folder = tempfile::tempdir().unwrap();
     let (node, [_, _, (_, key)]) = node(folder.path());

@@ -38,6 +38,7 @@ fn program(name: impl AsRef<OsStr>, folder: &Path) -> Command {
 }
 
 #[test]
+#[ignore = "needs Python and Node.js"]
 fn our_clients_have_the_types_of_the_description() {
     let folder = tempfile::tempdir().unwrap();
     install(folder.path());
@@ -56,6 +57,7 @@ fn our_clients_have_the_types_of_the_description() {
 
 /// npm reads only the manifest at the root of a repository.
 #[test]
+#[ignore = "needs Python and Node.js"]
 fn a_git_url_gives_the_same_javascript_package() {
     let read = |path: &str| fs::read_to_string(root().join(path)).unwrap();
     let [outer, inner] = ["package.json", "clients/js/package.json"].map(read);
@@ -68,6 +70,7 @@ fn a_git_url_gives_the_same_javascript_package() {
 }
 
 #[test]
+#[ignore = "needs Python and Node.js"]
 fn our_clients_take_what_new_users_give_them() {
     let (data, folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let (node, [_, _, (_, key)]) = node(data.path());
@@ -97,6 +100,7 @@ fn our_clients_take_what_new_users_give_them() {
 }
 
 #[test]
+#[ignore = "needs Python and Node.js"]
 fn our_clients_prove_each_task_once_although_answers_are_lost() {
     let (data, folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let (node, [_, _, (_, key)]) = node(data.path());

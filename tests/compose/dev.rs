@@ -4,6 +4,7 @@ use crate::acceptance::{CANARY, Service, main_job};
 use crate::support::DevNode;
 
 #[test]
+#[ignore = "needs curl"]
 fn a_development_node_does_the_main_job_twice() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);

@@ -13,6 +13,7 @@ fn within(arguments: &[&str]) -> String {
 }
 
 #[test]
+#[ignore = "needs Docker and root"]
 fn the_image_says_how_it_is_run_checked_and_stopped() {
     let config = inspect(&images())["Config"].take();
     assert_eq!(config["User"], "zkp");
@@ -23,6 +24,7 @@ fn the_image_says_how_it_is_run_checked_and_stopped() {
 }
 
 #[test]
+#[ignore = "needs Docker and root"]
 fn a_container_runs_without_rights_and_can_write_where_data_goes() {
     let script = "id -u; touch raft/x secrets/x && echo written; \
         touch /app/configs/x 2>/dev/null || echo refused";
@@ -30,6 +32,7 @@ fn a_container_runs_without_rights_and_can_write_where_data_goes() {
 }
 
 #[test]
+#[ignore = "needs Docker and root"]
 fn every_configuration_file_of_the_tree_is_in_the_image() {
     let listed = within(&["sh", "-c", "cd /app/configs && find . -type f | sort"]);
     let mut find = Command::new("sh");
@@ -38,6 +41,7 @@ fn every_configuration_file_of_the_tree_is_in_the_image() {
 }
 
 #[test]
+#[ignore = "needs Docker and root"]
 fn arguments_are_those_of_zkpnet() {
     assert_eq!(within(&["-V"]), format!("zkpnet {}", env!("CARGO_PKG_VERSION")));
     let told =
@@ -55,6 +59,7 @@ impl Drop for Container {
 }
 
 #[test]
+#[ignore = "needs Docker and root"]
 fn the_health_check_of_the_image_finds_each_role_at_its_port() {
     let image = images();
     let alone = [

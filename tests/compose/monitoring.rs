@@ -10,6 +10,7 @@ use crate::upkeep::{PORTS, proved, submit};
 const FILE: &str = "compose.cluster.yml";
 
 #[test]
+#[ignore = "needs Docker and root"]
 fn by_its_profiles_the_cluster_is_watched_and_has_a_load_balancer() {
     let project = Project::new(&[&PORTS[..], &[8000, 8001, 8404, 9091]].concat());
     project.compose(FILE, &["--profile", "prometheus", "--profile", "haproxy", "up", "-d"]);

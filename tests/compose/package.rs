@@ -37,6 +37,7 @@ pub(crate) fn make(folder: &Path) {
 }
 
 #[test]
+#[ignore = "needs Docker and root"]
 fn the_package_proves_in_a_clean_debian_and_leaves_the_tasks_when_it_is_removed() {
     let bench = Path::new(zkpnet().get_program()).with_file_name("zkpnet-bench");
     assert!(bench.is_file(), "the package needs it: cargo build -p zkpnet-bench");

@@ -25,6 +25,7 @@ fn published(file: &str, variable: &str) -> (Vec<u16>, Vec<u16>) {
 }
 
 #[test]
+#[ignore = "needs Docker and root"]
 fn the_variable_that_offers_the_api_publishes_nothing_for_operators() {
     let (api, operators) = published("compose.cluster.yml", "ZKP_BIND");
     assert_eq!(

@@ -40,6 +40,7 @@ fn submit_until_decided(leaves: &[&str]) -> Answer {
 }
 
 #[test]
+#[ignore = "needs Docker and root"]
 fn one_coordinator_starts_alone_and_three_outlive_their_leader_and_prove_tasks() {
     // The coordinator without a container also listens on 7000 and 9090.
     let project = Project::new(&[&PORTS[..], &[7000, 9090]].concat());

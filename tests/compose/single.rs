@@ -7,6 +7,7 @@ use crate::shell::{json, line, poll_until};
 const FILE: &str = "compose.yml";
 
 #[test]
+#[ignore = "needs Docker and root"]
 fn one_container_proves_and_keeps_what_it_has_proved() {
     let project = Project::new(&[8080, 8090]);
     project.compose(FILE, &["up", "-d"]);

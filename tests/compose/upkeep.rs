@@ -70,6 +70,7 @@ fn lose_and_replace_a_volume(project: &Project) {
 }
 
 #[test]
+#[ignore = "needs Docker and root"]
 fn one_command_leads_to_a_proof_and_nothing_that_was_acknowledged_is_lost() {
     let project = Project::new(&PORTS);
     project.compose(FILE, &["up", "-d"]);

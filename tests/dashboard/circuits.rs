@@ -37,6 +37,7 @@ fn expected_signals() -> Vec<String> {
 }
 
 #[test]
+#[ignore = "needs Chromium"]
 fn files_of_several_choices_make_a_circuit_that_takes_the_documented_inputs() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);
@@ -89,6 +90,7 @@ fn files_of_several_choices_make_a_circuit_that_takes_the_documented_inputs() {
 }
 
 #[test]
+#[ignore = "needs Chromium"]
 fn a_key_alone_is_a_circuit_that_can_be_replaced_and_removed() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);
@@ -133,6 +135,7 @@ fn a_key_alone_is_a_circuit_that_can_be_replaced_and_removed() {
 }
 
 #[test]
+#[ignore = "needs Chromium"]
 fn membership_takes_all_members_or_the_path_of_one() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(&folder.path().join("data"), &[]);

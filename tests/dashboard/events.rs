@@ -22,6 +22,7 @@ fn until(browser: &mut Browser, condition: &str) {
 }
 
 #[test]
+#[ignore = "needs Chromium"]
 fn an_event_source_works_with_the_login_of_its_own_origin_and_outlasts_an_outage() {
     let (lab, port) = (Lab::new(), free_port().to_string());
     let settings = [

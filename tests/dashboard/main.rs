@@ -37,6 +37,7 @@ fn submit(client: &Client, order: u32) -> String {
 }
 
 #[test]
+#[ignore = "needs Chromium"]
 fn the_pages_show_what_the_api_says_and_load_nothing_from_elsewhere() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);
@@ -91,6 +92,7 @@ fn the_pages_show_what_the_api_says_and_load_nothing_from_elsewhere() {
 }
 
 #[test]
+#[ignore = "needs Chromium"]
 fn people_cancel_open_tasks_alone_and_can_correct_a_search() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);
@@ -132,6 +134,7 @@ fn locked(folder: &Path) -> (DevNode, String) {
 }
 
 #[test]
+#[ignore = "needs Chromium"]
 fn a_person_logs_in_with_an_api_key_and_is_out_when_it_is_revoked() {
     let folder = tempfile::tempdir().unwrap();
     let (node, operator) = locked(folder.path());
@@ -165,6 +168,7 @@ fn a_person_logs_in_with_an_api_key_and_is_out_when_it_is_revoked() {
 }
 
 #[test]
+#[ignore = "needs Chromium"]
 fn the_gateways_page_shows_a_failover() {
     let lab = Lab::new();
     let places = lab.places(3, "data");

@@ -43,6 +43,7 @@ fn page(client: &Client, key: Option<&str>, path: &str) -> String {
 }
 
 #[test]
+#[ignore = "needs Chromium"]
 fn each_circuit_has_its_own_times_with_axes_and_ranges_and_no_script_is_needed() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);
@@ -87,6 +88,7 @@ fn each_circuit_has_its_own_times_with_axes_and_ranges_and_no_script_is_needed()
 }
 
 #[test]
+#[ignore = "needs Chromium"]
 fn users_circuits_come_first_in_lists_filters_and_empty_pages() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);
@@ -107,6 +109,7 @@ fn users_circuits_come_first_in_lists_filters_and_empty_pages() {
 }
 
 #[test]
+#[ignore = "needs Chromium"]
 fn the_headline_shows_the_problems_of_health() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[("ZKPNET_STORAGE__FREE_BYTES_MIN", "1TiB")]);
@@ -120,6 +123,7 @@ fn the_headline_shows_the_problems_of_health() {
 }
 
 #[test]
+#[ignore = "needs Chromium"]
 fn the_overview_says_when_retention_has_deleted_tasks_of_its_range() {
     let folder = tempfile::tempdir().unwrap();
     let settings = [("ZKPNET_TASKS__RETENTION_COUNT", "1"), ("ZKPNET_TASKS__RETENTION_MIN", "0ms")];
@@ -137,6 +141,7 @@ fn the_overview_says_when_retention_has_deleted_tasks_of_its_range() {
 }
 
 #[test]
+#[ignore = "needs Chromium"]
 fn a_tenant_sees_only_its_own_circuits_and_times() {
     let folder = tempfile::tempdir().unwrap();
     let (node, operator) = locked(folder.path());

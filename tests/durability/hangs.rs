@@ -152,7 +152,7 @@ fn overload_causes_no_election_and_a_stopped_process_finds_no_hang_afterwards() 
     // Both last longer than the ten seconds after which a part hangs.
     let (stop, overload) = (Duration::from_secs(11), Duration::from_secs(13));
     let (lab, folder) = (Lab::new(), tempfile::tempdir().unwrap());
-    let stopped = DevNode::start(folder.path(), &[("ZKPNET_PROVER__PRELOAD", "")]);
+    let stopped = DevNode::start(folder.path(), &[]);
     let members = cluster(&lab);
     let leader = &members[0].0;
     let term = value(leader, "zkpnet_raft_term ");

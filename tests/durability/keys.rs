@@ -72,6 +72,7 @@ fn is_accepted(client: &Client, key: &str) -> bool {
 }
 
 #[test]
+#[ignore = "waits for a minute; scripts/test.sh runs it"]
 fn every_member_and_the_gateway_know_at_once_that_a_key_was_made_or_revoked() {
     let lab = Lab::new();
     let places = lab.places(3, "data");

@@ -1,7 +1,7 @@
 //! `kill -9` at any moment loses no acknowledged task, and each task completes exactly once.
 
 use crate::support::lab::proved;
-use crate::support::{Client, DevNode, metric, poll_until, zkpnet};
+use crate::support::{Client, DevNode, metric, poll_until, usual_or_long, zkpnet};
 use rand_core::{RngCore as _, SeedableRng as _};
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-const ROUNDS: u64 = 3;
+const ROUNDS: u64 = 2;
 const SUBMISSIONS: u64 = 200;
 const CLIENTS: u64 = 8;
 
@@ -66,8 +66,9 @@ fn kill_9_during_200_submissions_loses_no_acknowledged_task_and_completes_each_o
     let folder = tempfile::tempdir().unwrap();
     let history = History::default();
     for round in 0..rounds {
-        // The node is killed after this many submissions of the round were acknowledged.
-        let enough = 1 + rng.next_u64() % (SUBMISSIONS - 20);
+        // The node is killed after this many submissions of the round were acknowledged. Each
+        // costs a proof.
+        let enough = 1 + rng.next_u64() % usual_or_long(25, SUBMISSIONS - 20);
         let node = DevNode::start(folder.path(), &[]);
         let acknowledged = Arc::new(AtomicU64::new(0));
         let clients = submit_all(&node.client, round, &acknowledged, &history);

@@ -4,10 +4,10 @@
 //! In most tests the script runs a fake program that only records when it ended, which shows the
 //! order. One test uses the real program.
 
+use crate::support::programs::write_program;
 use crate::support::{Client, poll_until, without_settings, zkpnet};
 use std::fs;
 use std::net::TcpListener;
-use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
@@ -69,8 +69,7 @@ impl Script {
     fn start_acted() -> Self {
         Self::start(|folder| {
             let actor = folder.join("zkpnet");
-            fs::write(&actor, ACTOR).unwrap();
-            fs::set_permissions(&actor, fs::Permissions::from_mode(0o755)).unwrap();
+            write_program(&actor, ACTOR);
             actor
         })
     }
@@ -175,8 +174,9 @@ fn is_running(pid: u32) -> bool {
 /// A port base whose ports are all free now.
 fn free_base() -> u16 {
     let is_free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
-    let start = 20_000 + (std::process::id() % 1_000) as u16 * 10;
-    let mut bases = (start..start + 3_000).step_by(10);
+    // All ports are below those of `free_port`, and below those that the documents name.
+    let start = 3_100 + (std::process::id() % 100) as u16 * 10;
+    let mut bases = (start..start + 1_000).step_by(10);
     let found = bases.find(|base| {
         let offsets = [70, 71, 80, 90, 91, 92, 1090, 1091, 1092];
         let raft = [base - 1000, base - 999, base - 998];

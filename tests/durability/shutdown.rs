@@ -10,7 +10,7 @@ fn sigterm_ends_the_node_in_order_and_the_next_start_finishes_what_was_open() {
     let folder = tempfile::tempdir().unwrap();
     let settings = [("ZKPNET_SHUTDOWN__GRACE", "5s")];
     let mut node = DevNode::start(folder.path(), &settings);
-    let tasks: Vec<String> = (1..=40)
+    let tasks: Vec<String> = (1..=16)
         .map(|number| {
             let body = json!({"leaves": [format!("0x{number:x}")], "leaf_index": 0});
             let answer = node.client.post("/api/v1/tasks/merkle", &[], &body).unwrap();

@@ -66,10 +66,10 @@ async fn silent(address: &str) -> TcpStream {
 }
 
 #[test]
+#[ignore = "waits for a minute; scripts/test.sh runs it"]
 fn clients_that_read_nothing_cost_little_and_are_closed() {
     let folder = tempfile::tempdir().unwrap();
-    // Making and loading a key would count as growth.
-    let node = DevNode::start(folder.path(), &[("ZKPNET_PROVER__PRELOAD", "")]);
+    let node = DevNode::start(folder.path(), &[]);
     let process = Proc(node.id());
     let metrics = || node.client.get("/metrics").unwrap().body.as_str().unwrap().to_owned();
     metrics();

@@ -22,6 +22,7 @@ fn test_files() -> Vec<String> {
 }
 
 #[test]
+#[ignore = "needs promtool"]
 fn every_rule_does_on_synthetic_series_what_its_tests_say() {
     let mut command = Command::new("promtool");
     command.current_dir(path(TESTS)).args(["test", "rules"]).args(test_files());
@@ -30,6 +31,7 @@ fn every_rule_does_on_synthetic_series_what_its_tests_say() {
 }
 
 #[test]
+#[ignore = "needs promtool"]
 fn prometheus_takes_the_configuration_and_the_rules() {
     let mut command = Command::new("promtool");
     let folder = path("docker/prometheus");

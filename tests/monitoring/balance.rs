@@ -152,6 +152,7 @@ fn until_answered_by(client: &Client, names: &[&str]) {
 }
 
 #[test]
+#[ignore = "needs HAProxy"]
 fn haproxy_takes_its_configuration_as_it_is() {
     let mut command = Command::new("haproxy");
     let checked =
@@ -166,6 +167,7 @@ fn haproxy_takes_its_configuration_as_it_is() {
 }
 
 #[test]
+#[ignore = "needs HAProxy"]
 fn haproxy_gives_a_gateway_that_is_not_ready_nothing_and_no_request_fails() {
     let (first, second) = (Backend::start("first"), Backend::start("second"));
     let haproxy = haproxy("ready", &[&first, &second], &[]);
@@ -177,6 +179,7 @@ fn haproxy_gives_a_gateway_that_is_not_ready_nothing_and_no_request_fails() {
 }
 
 #[test]
+#[ignore = "needs HAProxy"]
 fn haproxy_passes_over_a_gateway_that_is_gone_and_no_request_fails() {
     let (first, second) = (Backend::start("first"), Backend::start("second"));
     let haproxy = haproxy("gone", &[&first, &second], &[]);
@@ -195,6 +198,7 @@ fn until_written_to(client: &Client, name: &str) {
 }
 
 #[test]
+#[ignore = "needs HAProxy"]
 fn haproxy_spreads_reads_over_ready_coordinators_and_brings_writes_and_operators_to_the_leader() {
     let gateway = Backend::start("gateway");
     let [one, two, three] = ["one", "two", "three"].map(Backend::start_coordinator);
@@ -238,6 +242,7 @@ fn haproxy_spreads_reads_over_ready_coordinators_and_brings_writes_and_operators
 }
 
 #[test]
+#[ignore = "needs HAProxy"]
 fn haproxy_keeps_what_is_for_operators_from_the_public() {
     let gateway = Backend::start("gateway");
     let one = Backend::start_coordinator("one");
@@ -314,6 +319,7 @@ fn nginx_of(text: &str, name: &str, servers: &[String]) -> Nginx {
 }
 
 #[test]
+#[ignore = "needs nginx"]
 fn nginx_passes_over_a_server_that_is_gone_and_no_request_fails() {
     let (first, second) = (Backend::start("first"), Backend::start("second"));
     let nginx = nginx("nginx-gone", &[&first, &second]);
@@ -324,6 +330,7 @@ fn nginx_passes_over_a_server_that_is_gone_and_no_request_fails() {
 }
 
 #[test]
+#[ignore = "needs nginx"]
 fn nginx_passes_on_a_503_and_still_uses_the_server() {
     let (first, second) = (Backend::start("first"), Backend::start("second"));
     let nginx = nginx("nginx-unready", &[&first, &second]);
@@ -337,6 +344,7 @@ fn nginx_passes_on_a_503_and_still_uses_the_server() {
 }
 
 #[test]
+#[ignore = "needs nginx"]
 fn nginx_writes_no_request_and_no_response_to_its_disk() {
     let server = Backend::start("server");
     let nginx = nginx("nginx-disk", &[&server]);

@@ -22,6 +22,7 @@ fn is_expected(metric: &&Metric) -> bool {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn each_role_shows_the_metrics_that_the_table_says_and_no_others() {
     let pages = Pages::get();
     let shown = [
@@ -46,6 +47,7 @@ fn each_role_shows_the_metrics_that_the_table_says_and_no_others() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn every_metric_has_the_form_the_labels_and_the_help_of_the_table() {
     let listed: BTreeMap<&str, &Metric> =
         table::all().map(|metric| (metric.name, metric)).collect();
@@ -63,6 +65,7 @@ fn every_metric_has_the_form_the_labels_and_the_help_of_the_table() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn the_page_of_metrics_lists_what_is_shown() {
     let page = files::text("docs/metrics.md");
     let rows = page.lines().filter_map(|line| line.strip_prefix("| `")?.split_once('`'));
@@ -72,6 +75,7 @@ fn the_page_of_metrics_lists_what_is_shown() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_proof_leaves_its_traces_everywhere() {
     let pages = Pages::get();
     let value = |page: &str, series: &str| -> Option<f64> {
@@ -121,6 +125,7 @@ fn a_proof_leaves_its_traces_everywhere() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn no_label_holds_an_id_or_a_clients_path() {
     for page in Pages::get().all() {
         for line in page.lines().filter(|line| !line.starts_with('#')) {
@@ -133,6 +138,7 @@ fn no_label_holds_an_id_or_a_clients_path() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn every_metric_of_an_alert_is_shown() {
     let mut known = names(Pages::get().all());
     known.extend(
@@ -143,6 +149,7 @@ fn every_metric_of_an_alert_is_shown() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn every_metric_of_the_dashboard_is_shown() {
     let known = names(Pages::get().all());
     let dashboard: Value =
@@ -169,6 +176,7 @@ fn every_metric_of_the_dashboard_is_shown() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and promtool"]
 fn prometheus_finds_nothing_to_mend_in_what_is_shown() {
     for page in Pages::get().all() {
         let mut check = Command::new("promtool")

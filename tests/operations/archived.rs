@@ -5,8 +5,8 @@
 //! ledger's records, and their total size in a backup. It only prints how much memory the process
 //! uses, because that also depends on the allocator and on the store's cache.
 //!
-//! `ZKPNET_TEST_TASKS=10000 cargo test --test operations archived -- --nocapture` processes 100,000
-//! tasks instead of 1,000.
+//! `ZKPNET_TEST_TASKS=10000 cargo test --test operations archived -- --ignored --nocapture`
+//! processes 100,000 tasks instead of 1,000.
 
 use crate::support::lab::{Entrance, Lab, Place, inspected};
 use crate::support::postgres::{Postgres, PostgresOptions};
@@ -78,6 +78,7 @@ fn backup_bytes(lab: &Lab, place: &Place, name: &str) -> u64 {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn the_leader_keeps_no_more_after_ten_times_as_many_archived_tasks() {
     let server = Postgres::start_with(PostgresOptions { fsync: false, ..Default::default() });
     server.create_database(DATABASE);

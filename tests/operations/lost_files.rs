@@ -18,18 +18,13 @@ fn element(value: u8) -> [u8; 32] {
     std::array::from_fn(|at| if at == 0 { value } else { 0 })
 }
 
-/// No task needs that key, and making it takes time.
-fn no_merkle_key() -> [(&'static str, String); 1] {
-    [("ZKPNET_PROVER__PRELOAD", String::new())]
-}
-
 fn start(lab: &Lab, place: &Place, entrance: &Entrance<'_>) -> Process {
     // The tests ask the first leader throughout, so a busy machine must not cause an election.
     let patient = [
         ("ZKPNET_RAFT__ELECTION_TIMEOUT_MIN", "3s".to_owned()),
         ("ZKPNET_RAFT__ELECTION_TIMEOUT_MAX", "5s".to_owned()),
     ];
-    lab.coordinator_with(place, entrance, &[&patient[..], &no_merkle_key()[..]].concat())
+    lab.coordinator_with(place, entrance, &patient)
 }
 
 fn folder(place: &Place) -> PathBuf {
@@ -206,7 +201,7 @@ fn a_follower_that_was_down_gives_a_complete_backup_and_verify_refuses_an_incomp
     let new = [lab.place("coordinator-1", "new")];
     assert!(!said_with(0, &lab.restore(&file, &new[0])).contains("missing or damaged"));
     let _restored = start(lab, &new[0], &Entrance::Has);
-    let _worker = lab.worker_with("worker-1", &new, &no_merkle_key());
+    let _worker = lab.worker(&new);
     for one in &queued {
         proved(&new[0].client(), &one.task);
     }
@@ -244,7 +239,7 @@ fn an_input_that_is_gone_fails_the_backup_until_its_loss_is_accepted() {
     assert_names(&said_with(0, &lab.restore(&file, &new[0])), &gone);
     let _restored = start(lab, &new[0], &Entrance::Has);
     fails_for_its_file(&new[0], &gone.task, &[]);
-    let _worker = lab.worker_with("worker-1", &new, &no_merkle_key());
+    let _worker = lab.worker(&new);
     proved(&new[0].client(), &kept.task);
     // An accepted loss fails no later backup.
     assert_names(&said_with(0, &lab.backup(&new[0], &lab.path("later.zkpbak"))), &gone);

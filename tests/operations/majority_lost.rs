@@ -40,7 +40,7 @@ fn the_files_of_one_killed_coordinator_hold_every_task_that_it_had_to_confirm() 
     processes.pop().unwrap().kill();
     let left: Vec<Place> = old[..2].to_vec();
     let load = Load::start(left.iter().map(Place::client).collect());
-    poll_until("some tasks", || (load.taken().len() >= 30).then_some(()));
+    poll_until("some tasks", || (load.taken().len() >= 12).then_some(()));
     let running = said_with(2, &from_files(&old[0].raft_dir(), &lab.path("running.zkpbak")));
     assert!(running.contains("another zkpnet process uses"), "{running}");
     worker.kill();

@@ -55,11 +55,6 @@ fn old_folder(lab: &Lab) -> Place {
     place
 }
 
-/// No task needs that key, and making it takes time.
-fn no_merkle_key() -> (&'static str, String) {
-    ("ZKPNET_PROVER__PRELOAD", String::new())
-}
-
 /// A coordinator on the fixture's state.
 struct Node<'a> {
     lab: &'a Lab,
@@ -74,7 +69,6 @@ impl<'a> Node<'a> {
         let own = [
             ("ZKPNET_AUTH__REQUIRED", "true".to_owned()),
             ("ZKPNET_TASKS__LEASE_DURATION", "30s".to_owned()),
-            no_merkle_key(),
         ];
         let process = lab.coordinator_with(place, &Entrance::Has, &[&own, settings].concat());
         lab.ready(place);
@@ -143,8 +137,7 @@ impl<'a> Node<'a> {
     }
 
     fn proves_the_queued_tasks(&self) {
-        let _worker =
-            self.lab.worker_with("worker-2", std::slice::from_ref(self.place), &[no_merkle_key()]);
+        let _worker = self.lab.worker_with("worker-2", std::slice::from_ref(self.place), &[]);
         for task in each("queued") {
             let ended = poll_until("a queued task to end", || {
                 let found = self.task(&task, "?wait=10s");
@@ -218,6 +211,7 @@ fn a_backup_of_50c829e_is_whole_and_is_restored() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn tasks_that_50c829e_archived_are_read_and_new_ones_join_them() {
     let server = Postgres::start_with(PostgresOptions { fsync: false, ..Default::default() });
     server.create_database(DATABASE);

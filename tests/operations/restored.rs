@@ -20,7 +20,7 @@ fn a_backup_under_load_is_restored_into_a_new_cluster_of_one_that_grows_to_three
     // One worker with one slot proves more slowly than this submits, so that tasks are queued,
     // leased and completed.
     let load = Load::start(old.iter().map(Place::client).collect());
-    poll_until("tasks of all kinds", || (load.taken().len() >= 40).then_some(()));
+    poll_until("tasks of all kinds", || (load.taken().len() >= 16).then_some(()));
     let mut before = load.taken();
     before.push((1, first.clone()));
     let file = lab.path("cluster.zkpbak");

@@ -249,6 +249,7 @@ fn read(file: &str) -> String {
 }
 
 #[test]
+#[ignore = "needs Python and Node.js"]
 fn nothing_that_a_release_had_has_disappeared() {
     let (mut today, folder) = (Surface::today(), root().join("tests/fixtures/surface"));
     if std::env::var_os("REGENERATE").is_some() {

@@ -137,6 +137,7 @@ fn begin(lab: &Lab, places: &[Place]) -> Vec<Option<Process>> {
 }
 
 #[test]
+#[ignore = "needs port 7000"]
 fn a_cluster_that_0_1_0_began_is_restarted_one_by_one_and_no_submission_is_lost() {
     let lab = Lab::new();
     let mut places = lab.places(3, "data");

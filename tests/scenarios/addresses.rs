@@ -110,6 +110,7 @@ impl Host {
 }
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn members_reach_each_other_at_the_last_address_of_their_names() {
     let host = Host::with_dead_addresses();
     let _coordinators = host.coordinators(2, NAME, &[]);
@@ -118,6 +119,7 @@ fn members_reach_each_other_at_the_last_address_of_their_names() {
 }
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn every_other_connection_reaches_the_last_address_of_its_name() {
     let host = Host::with_dead_addresses();
     let servers = ["PostgreSQL", "the collector", "the webhook"].map(|name| {
@@ -159,6 +161,7 @@ fn every_other_connection_reaches_the_last_address_of_its_name() {
 }
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_name_server_that_hangs_takes_one_thread_and_delays_no_shutdown() {
     let host = Host::new();
     host.shell("iptables -w -A INPUT -p udp --dport 53 -j DROP");
@@ -187,6 +190,7 @@ fn a_name_server_that_hangs_takes_one_thread_and_delays_no_shutdown() {
 }
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_cluster_on_ipv6_alone_needs_no_settings_for_its_listeners() {
     let host = Host::new();
     host.shell("ip -4 address flush dev eth0 && ip address add fd00::11/128 dev lo nodad");
@@ -221,6 +225,7 @@ fn a_cluster_on_ipv6_alone_needs_no_settings_for_its_listeners() {
 }
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn commands_find_a_process_that_listens_only_on_the_loopback_of_ipv6() {
     let host = Host::new();
     let patience = [("GATEWAY__FAILOVER_WAIT", "0ms")];
@@ -232,6 +237,7 @@ fn commands_find_a_process_that_listens_only_on_the_loopback_of_ipv6() {
 }
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn ipv4_keeps_working_and_a_host_that_is_set_is_not_widened() {
     let host = Host::new();
     let _set = host.start("set", "gateway --http-host 0.0.0.0 --http-port 8081", &[]);

@@ -4,6 +4,7 @@ use crate::support::{Cluster, Load, Plan, checks, poll_until, rounds};
 use std::time::Duration;
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_cluster_that_was_killed_as_a_whole_comes_back_with_all_that_it_acknowledged() {
     let mut cluster = Cluster::start(&Plan::default());
     let load = Load::start(&cluster.book, &cluster.apis(), 3, Duration::from_millis(50), 5);

@@ -5,6 +5,7 @@ use crate::support::{Cluster, Kind, Plan, blobs, checks, poll_until};
 use zkpnet_test_support::succeeded;
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn the_backup_of_any_member_has_all_that_was_acknowledged() {
     let mut cluster = Cluster::start(&Plan { is_archived: false, ..Plan::default() });
     cluster.kill("worker-1");

@@ -15,6 +15,7 @@ fn harm_all(cluster: &Cluster, host: &str, harm: Harm) -> u64 {
 }
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn coordinators_repair_blobs_that_no_request_reads() {
     let coordinator_variables = vec![(SCRUB.0, SCRUB.1.to_owned())];
     let mut cluster = Cluster::start(&Plan { coordinator_variables, ..Plan::default() });
@@ -34,6 +35,7 @@ fn coordinators_repair_blobs_that_no_request_reads() {
 }
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_leader_whose_blobs_are_all_damaged_accepts_correct_inputs_and_gets_them_proved() {
     let mut cluster = Cluster::start(&Plan::default());
     cluster.lose_disk("worker-1");
@@ -55,6 +57,7 @@ fn a_leader_whose_blobs_are_all_damaged_accepts_correct_inputs_and_gets_them_pro
 }
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_worker_fetches_deleted_and_damaged_files_again_and_no_task_loses_an_attempt() {
     let mut cluster = Cluster::start(&Plan::default());
     for harm in [Harm::Damage, Harm::Delete] {

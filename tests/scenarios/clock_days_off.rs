@@ -24,6 +24,7 @@ fn submit_some(cluster: &Cluster, host: &str, count: u64) {
 }
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_leader_whose_clock_is_days_off_forgets_neither_results_nor_keys() {
     let mut cluster = Cluster::start(&Plan { has_machines: true, ..Plan::default() });
     for days in DAYS {

@@ -5,6 +5,7 @@ use crate::support::disk::SmallDisk;
 use crate::support::{Cluster, Kind, LIMIT, Plan, blobs, checks};
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn no_task_is_acknowledged_while_only_the_leader_has_its_input() {
     let coordinator_variables = vec![("ZKPNET_STORAGE__FREE_BYTES_MIN", "0".to_owned())];
     let plan = Plan { coordinator_variables, ..Plan::default() };

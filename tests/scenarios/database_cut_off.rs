@@ -6,6 +6,7 @@ use crate::support::{Cluster, Load, Plan, checks, poll_until};
 use std::time::Duration;
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_leader_that_is_cut_off_from_postgresql_goes_on_and_catches_up() {
     let mut cluster = Cluster::start(&Plan::archived());
     let load = Load::start(&cluster.book, &cluster.apis(), 3, Duration::from_millis(120), 5);

@@ -5,6 +5,7 @@ use crate::support::{Cluster, Load, Plan, checks, poll_until, rounds};
 use std::time::Duration;
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_synchronous_stand_by_that_takes_over_has_everything_that_the_ledger_has_forgotten() {
     let mut cluster = Cluster::start(&Plan::archived());
     let load = Load::start(&cluster.book, &cluster.apis(), 3, Duration::from_millis(120), 5);
@@ -29,6 +30,7 @@ fn a_synchronous_stand_by_that_takes_over_has_everything_that_the_ledger_has_for
 }
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn what_an_asynchronous_stand_by_lacks_it_gets_from_the_ledger_as_far_as_that_still_has_it() {
     // With this retention the ledger still has every task.
     let variables = vec![("ZKPNET_TASKS__RETENTION_COUNT", "100000".to_owned())];

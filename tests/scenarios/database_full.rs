@@ -6,6 +6,7 @@ use crate::support::{Cluster, Load, Plan, checks, poll_until};
 use std::time::Duration;
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_postgresql_whose_disk_is_full_loses_nothing_and_gets_the_rest_later() {
     let mut cluster =
         Cluster::start(&Plan { database_disk_mebibytes: Some(160), ..Plan::archived() });

@@ -5,6 +5,7 @@ use crate::support::{Cluster, Load, Plan, checks, poll_until, rounds};
 use std::time::Duration;
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_postgresql_that_is_killed_in_mid_batch_has_everything_once() {
     let mut cluster = Cluster::start(&Plan::archived());
     let load = Load::start(&cluster.book, &cluster.apis(), 4, Duration::from_millis(60), 5);

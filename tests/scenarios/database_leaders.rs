@@ -4,10 +4,11 @@ use crate::support::{Cluster, Load, Plan, checks, poll_until, rounds};
 use std::time::Duration;
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn leaders_that_follow_each_other_archive_everything_once_and_a_thawed_one_writes_nothing() {
     let mut cluster = Cluster::start(&Plan::archived());
     let load = Load::start(&cluster.book, &cluster.apis(), 4, Duration::from_millis(60), 5);
-    for round in 0..rounds(3, 10) {
+    for round in 0..rounds(3_u32, 10) {
         let before = cluster.database().tasks();
         poll_until("rows", || (cluster.database().tasks() > before + 5).then_some(()));
         let old = cluster.leader_among(&cluster.coordinators);

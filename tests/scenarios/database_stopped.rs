@@ -6,6 +6,7 @@ use crate::support::{Cluster, Load, Plan, checks, hold_for, poll_until, rounds};
 use std::time::Duration;
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn without_postgresql_tasks_are_taken_proved_and_told_of_and_then_archived() {
     let mut cluster = Cluster::start(&Plan::archived());
     let load = Load::start(&cluster.book, &cluster.apis(), 3, Duration::from_millis(120), 5);

@@ -6,6 +6,7 @@ use std::time::Duration;
 use std::time::Instant;
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_leader_whose_disk_is_full_loses_nothing_and_the_others_go_on() {
     // With the default minimum of free space, disks this small would accept no task, and would
     // never fill up.

@@ -31,6 +31,7 @@ fn until_none_is_taken(cluster: &Cluster) -> usize {
 }
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn with_too_little_room_no_task_is_taken_and_those_that_are_there_end() {
     let mut cluster = with_small_disks();
     let load = Load::start(&cluster.book, &cluster.apis(), 3, Duration::from_millis(80), 5);
@@ -70,6 +71,7 @@ fn with_too_little_room_no_task_is_taken_and_those_that_are_there_end() {
 }
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_leader_with_room_refuses_tasks_while_both_followers_have_none() {
     let mut cluster = with_small_disks();
     let load = Load::start(&cluster.book, &cluster.apis(), 3, Duration::from_millis(80), 5);

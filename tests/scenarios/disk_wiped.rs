@@ -7,6 +7,7 @@ use crate::support::{Cluster, Load, Plan, checks, poll_until};
 use std::time::Duration;
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_coordinator_whose_disk_was_wiped_is_refused_and_told_the_remedy() {
     let mut cluster = Cluster::start(&Plan::default());
     let leader = cluster.leader_among(&cluster.coordinators);

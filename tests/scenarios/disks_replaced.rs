@@ -6,6 +6,7 @@ use crate::support::{Cluster, Plan, blobs, checks, poll_until};
 const KILOBITS: u32 = 20_000;
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_member_that_is_called_healthy_has_every_blob_so_all_disks_can_be_replaced() {
     let mut cluster = Cluster::start(&Plan::default());
     // The worker must not keep a copy either.

@@ -21,6 +21,7 @@ fn some_more(cluster: &Cluster, count: usize) {
 }
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_copy_that_runs_beside_a_leader_is_refused_and_takes_nothing() {
     let mut cluster = Cluster::start(&Plan::default());
     let leader = cluster.leader_among(&cluster.coordinators);
@@ -45,6 +46,7 @@ fn a_copy_that_runs_beside_a_leader_is_refused_and_takes_nothing() {
 }
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn an_older_state_that_is_put_back_is_refused_and_takes_nothing() {
     let mut cluster = Cluster::start(&Plan::default());
     let leader = cluster.leader_among(&cluster.coordinators);

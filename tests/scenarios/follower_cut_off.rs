@@ -5,6 +5,7 @@ use crate::support::{Cluster, Load, Plan, checks, hold_for};
 use std::time::Duration;
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_follower_that_was_cut_off_comes_back_without_an_election() {
     let mut cluster = Cluster::start(&Plan::default());
     let leader = cluster.leader_among(&cluster.coordinators);

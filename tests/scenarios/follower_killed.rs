@@ -4,6 +4,7 @@ use crate::support::{Cluster, Load, Plan, checks, hold_for};
 use std::time::Duration;
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_killed_follower_costs_no_leader_and_catches_up_when_it_is_back() {
     let mut cluster = Cluster::start(&Plan::default());
     let leader = cluster.leader();

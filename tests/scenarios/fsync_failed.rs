@@ -7,6 +7,7 @@ use rand_core::SeedableRng as _;
 use std::time::Duration;
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_blob_whose_fsync_failed_is_fetched_again() {
     let mut rng = rand_chacha::ChaCha8Rng::seed_from_u64(28);
     let mut cluster = Cluster::start(&Plan { has_machines: true, ..Plan::default() });
@@ -40,6 +41,7 @@ fn a_blob_whose_fsync_failed_is_fetched_again() {
 }
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn entries_of_a_failed_fsync_do_not_count_as_stored_after_a_restart() {
     let mut rng = rand_chacha::ChaCha8Rng::seed_from_u64(26);
     let mut cluster = Cluster::start(&Plan { has_machines: true, ..Plan::for_many_tasks() });

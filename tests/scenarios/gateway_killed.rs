@@ -4,6 +4,7 @@ use crate::support::{Cluster, Load, Plan, checks, poll_until};
 use std::time::Duration;
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_gateway_that_is_killed_loses_nothing_and_serves_again_after_its_start() {
     let mut cluster = Cluster::start(&Plan::default());
     let load =

@@ -5,6 +5,7 @@ use crate::support::{Cluster, Load, Plan, checks, poll_for, poll_until};
 use std::time::{Duration, Instant};
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_leader_that_is_cut_off_acknowledges_nothing_and_tells_no_old_news() {
     let mut cluster = Cluster::start(&Plan::default());
     let load = Load::start(&cluster.book, &cluster.apis(), 3, Duration::from_millis(80), 5);

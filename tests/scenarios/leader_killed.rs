@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 const LONGEST: Duration = Duration::from_secs(10);
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_killed_leader_is_replaced_and_nothing_acknowledged_is_lost() {
     let mut cluster = Cluster::start(&Plan::default());
     let addresses: Vec<String> =

@@ -1,8 +1,8 @@
 //! The leader is killed or frozen while clients submit through the gateway. Measures how long no
 //! submission is acknowledged.
 //!
-//! `ZKPNET_TEST_ROUNDS=30 cargo test --test scenarios leader_lost -- --nocapture` measures 30
-//! rounds of each.
+//! `ZKPNET_TEST_ROUNDS=30 cargo test --test scenarios leader_lost -- --ignored --nocapture`
+//! measures 30 rounds of each.
 
 use crate::support::{Cluster, Load, Plan, checks, poll_until};
 use std::time::{Duration, Instant};
@@ -20,6 +20,7 @@ enum Fault {
 }
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_killed_leader_and_a_frozen_one_are_replaced_within_a_second_or_two() {
     let rounds = std::env::var("ZKPNET_TEST_ROUNDS").map_or(3, |rounds| rounds.parse().unwrap());
     let mut cluster = Cluster::start(&Plan::default());

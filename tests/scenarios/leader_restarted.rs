@@ -4,6 +4,7 @@ use crate::support::{Cluster, Load, Plan, checks, poll_until, rounds};
 use std::time::Duration;
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_leader_that_is_back_at_once_tells_nobody_old_news() {
     let mut cluster = Cluster::start(&Plan::for_many_tasks());
     let load = Load::start(&cluster.book, &cluster.apis(), 5, Duration::from_millis(10), 20);

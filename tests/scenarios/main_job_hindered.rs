@@ -25,6 +25,7 @@ fn does_main_job(cluster: &mut Cluster, meanwhile: impl FnOnce(&mut Cluster)) {
 }
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn users_do_the_main_job_while_the_bucket_a_worker_and_the_leader_fail() {
     let plan = Plan { has_extras: true, workers: 2, lease: "3s", ..Plan::default() };
     let mut cluster = Cluster::launch(&plan, |cluster| {

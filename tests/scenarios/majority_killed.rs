@@ -4,6 +4,7 @@ use crate::support::{Cluster, Plan, checks, poll_until};
 use std::time::Duration;
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_coordinator_that_is_left_alone_says_that_it_has_no_leader_and_wants_no_requests() {
     let mut cluster = Cluster::start(&Plan::default());
     let leader = cluster.leader();

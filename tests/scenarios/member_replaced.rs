@@ -5,6 +5,7 @@ use serde_json::json;
 use std::time::Duration;
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_dead_coordinator_is_removed_and_a_new_one_becomes_a_voter_under_load() {
     let mut cluster = Cluster::start(&Plan::default());
     let leader = cluster.leader_among(&cluster.coordinators);
@@ -53,6 +54,7 @@ fn a_dead_coordinator_is_removed_and_a_new_one_becomes_a_voter_under_load() {
 }
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_coordinator_that_waits_is_added_by_its_name_and_not_by_another() {
     let mut cluster = Cluster::start(&Plan::default());
     cluster.wait_coordinator("coordinator-4");

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 const KILOBITS: u32 = 1_000;
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_follower_behind_a_narrow_link_catches_up() {
     let mut cluster = Cluster::start(&Plan::for_many_tasks());
     let leader = cluster.leader_among(&cluster.coordinators);

@@ -7,6 +7,7 @@ use rand_core::{RngCore as _, SeedableRng as _};
 use std::time::Duration;
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_loss_of_power_takes_nothing_that_was_acknowledged() {
     let seed = std::env::var("ZKPNET_TEST_SEED").ok().map(|text| text.parse().unwrap());
     let seed = seed.unwrap_or_else(|| rand_core::OsRng.next_u64());

@@ -5,6 +5,7 @@ use crate::support::{Cluster, Kind, Plan, checks, poll_until};
 use std::time::Duration;
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_proof_that_is_finished_while_nobody_leads_is_kept_and_counts() {
     // The lease is much longer than the failover. So a second attempt would mean that the first
     // proof was lost.

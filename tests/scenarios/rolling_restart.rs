@@ -4,6 +4,7 @@ use crate::support::{Cluster, Load, Plan, checks, poll_until};
 use std::time::{Duration, Instant};
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_rolling_restart_ends_every_process_in_order_and_costs_nobody_a_task() {
     let mut cluster = Cluster::start(&Plan { workers: 2, ..Plan::default() });
     let load =

@@ -5,6 +5,7 @@ use crate::support::{Cluster, Load, Plan, checks, hold_for, poll_until};
 use std::time::Duration;
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_leader_with_a_slow_disk_goes_on_leading_and_acknowledging() {
     let mut cluster = Cluster::start(&Plan { has_machines: true, ..Plan::default() });
     let leader = cluster.leader_among(&cluster.coordinators);

@@ -11,6 +11,7 @@ use std::time::Duration;
 const ENTRIES_KEPT: u64 = 2_000;
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_follower_that_dies_anywhere_in_a_snapshot_starts_again() {
     let mut rng = rand_chacha::ChaCha8Rng::seed_from_u64(2);
     let mut plan = Plan { has_machines: true, ..Plan::for_many_tasks() };

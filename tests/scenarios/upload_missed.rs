@@ -5,6 +5,7 @@ use crate::support::{Cluster, Kind, LIMIT, Plan, blobs, checks, poll_until};
 use zkpnet::ledger::RulesVersion;
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_member_that_missed_the_uploads_gets_them_from_the_last_copy() {
     let mut cluster = Cluster::launch(&Plan::default(), |_| {});
     let leader = cluster.leader_among(&cluster.coordinators);

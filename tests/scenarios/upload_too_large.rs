@@ -24,6 +24,7 @@ fn is_refused_and_tasks_go_on(cluster: &Cluster) {
 }
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn an_upload_that_cannot_fit_is_refused_at_its_first_piece_and_takes_no_room() {
     let coordinator_variables = vec![("ZKPNET_STORAGE__FREE_BYTES_MIN", "32MiB".to_owned())];
     let plan = Plan { coordinator_variables, ..Plan::default() };

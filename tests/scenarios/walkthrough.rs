@@ -81,6 +81,7 @@ fn submit_and_check(cluster: &Cluster) {
 }
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn the_quick_start_does_what_its_documents_say() {
     let mut cluster = Cluster::start(&Plan { workers: 2, ..Plan::default() });
 

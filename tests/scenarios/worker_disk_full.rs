@@ -10,6 +10,7 @@ fn give_worker_a_small_disk(cluster: &mut Cluster) {
 }
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_worker_whose_disk_is_full_evicts_files_and_proves_on() {
     let mut cluster = Cluster::launch(&Plan::default(), give_worker_a_small_disk);
     cluster.add_circuits();
@@ -32,6 +33,7 @@ fn a_worker_whose_disk_is_full_evicts_files_and_proves_on() {
 }
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_worker_without_room_for_an_input_returns_the_task_and_uses_up_no_attempt() {
     let mut cluster = Cluster::start_prepared(&Plan::default(), give_worker_a_small_disk);
     cluster.kill("worker-1");

@@ -4,6 +4,7 @@ use crate::support::{Cluster, Load, Plan, checks, poll_until};
 use std::time::Duration;
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_worker_that_wakes_after_its_lease_harms_nothing_and_works_on() {
     let mut cluster = Cluster::start(&Plan { workers: 2, lease: "2s", ..Plan::default() });
     let load = Load::start(&cluster.book, &cluster.apis(), 1, Duration::from_millis(100), 1);

@@ -4,6 +4,7 @@ use crate::support::{Cluster, Load, Plan, checks};
 use std::time::Duration;
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn the_task_of_a_worker_that_dies_at_work_is_proved_by_another() {
     let mut cluster = Cluster::start(&Plan { workers: 2, lease: "3s", ..Plan::default() });
     let load = Load::start(&cluster.book, &cluster.apis(), 1, Duration::from_millis(100), 1);

@@ -7,6 +7,7 @@
 use crate::support::{Cluster, LIMIT, Plan, blobs, checks, poll_until};
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_worker_that_is_killed_at_every_task_loses_none_and_leaves_no_input_behind() {
     let mut cluster = Cluster::start(&Plan { workers: 2, lease: "2s", ..Plan::default() });
     cluster.kill("worker-1");

@@ -1,9 +1,9 @@
 //! The comparison of provers runs, and accepts no false proof. No time is checked here.
 
 use std::fs::{self, File};
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::{Command, Output};
+use zkpnet_test_support::programs::write_script;
 use zkpnet_test_support::{said_with, succeeded, zkpnet};
 
 fn program() -> String {
@@ -24,11 +24,6 @@ fn compare(folder: &Path, peer: &str, arguments: &str) -> Output {
     script("provers/compare.py", folder, &words)
 }
 
-fn executable(path: &Path, commands: &str) {
-    fs::write(path, format!("#!/bin/sh\n{commands}\n")).unwrap();
-    fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
-}
-
 fn make_key(r1cs: &Path, key: &Path) {
     let (progress, stop) = Default::default();
     zkpnet::proof::circom::make_key(r1cs, File::create(key).unwrap(), &progress, &stop).unwrap();
@@ -42,6 +37,7 @@ fn figures(table: &str, name: &str) -> Vec<f64> {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn the_comparison_of_provers_fills_its_table_and_verifies_the_proofs_of_peers() {
     let (root, folder) = (Path::new(env!("CARGO_MANIFEST_DIR")), tempfile::tempdir().unwrap());
     let (from, to) =
@@ -73,6 +69,7 @@ fn the_comparison_of_provers_fills_its_table_and_verifies_the_proofs_of_peers() 
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn generated_circuits_are_measured_and_their_results_can_be_shown_again() {
     let temporary = tempfile::tempdir().unwrap();
     let folder = temporary.path();
@@ -80,7 +77,7 @@ fn generated_circuits_are_measured_and_their_results_can_be_shown_again() {
     let places = "{witness} {zkey} {public} {proof}";
     let peer = format!("a <peer>={swapped} '{}' {places}", program());
     // A test cannot start cargo. So this key maker copies a key that the test makes, if it exists.
-    executable(&folder.join("maker"), r#"cp "$1.key" "$2""#);
+    write_script(&folder.join("maker"), r#"cp "$1.key" "$2""#);
     for (shape, constraints) in [("dense", 120.0), ("bits", 80.0)] {
         let options = format!("--sizes {shape}:7 --keep kept --key-maker ./maker --rounds 1");
         let measure = || compare(folder, &peer, &format!("{options} --json {shape}.json"));
@@ -109,6 +106,7 @@ fn generated_circuits_are_measured_and_their_results_can_be_shown_again() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_chain_circuit_is_satisfied_and_can_be_compared_with_rapidsnark() {
     let temporary = tempfile::tempdir().unwrap();
     let folder = temporary.path();
@@ -119,13 +117,14 @@ fn a_chain_circuit_is_satisfied_and_can_be_compared_with_rapidsnark() {
     make_key(&folder.join("chain.r1cs"), &folder.join("circuit.zkey"));
     fs::rename(folder.join("chain.wtns"), folder.join("circuit.wtns")).unwrap();
     let program = program();
-    executable(&folder.join("prover"), &format!(r#"exec '{program}' groth16 prove "$@""#));
+    write_script(&folder.join("prover"), &format!(r#"exec '{program}' groth16 prove "$@""#));
     let words = [".", "--rapidsnark", "./prover", "--zkpnet", program.as_str(), "--rounds", "1"];
     let table = said_with(0, &script("circom/compare.py", folder, &words));
     assert!(table.contains("| CPU time over rapidsnark, and peak memory |"), "{table}");
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn the_comparison_of_ceremonies_has_a_row_for_each_step_and_compares_the_files() {
     let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/ceremony");
     // The peer is zkpnet itself, followed by another shell command.

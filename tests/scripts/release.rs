@@ -7,6 +7,7 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
 use std::process::Command;
 use tempfile::TempDir;
+use zkpnet_test_support::programs::write_script;
 use zkpnet_test_support::{said_with, succeeded, without_settings, zkpnet};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -29,13 +30,6 @@ fn every_file_with_the_version_has_the_same() {
     ];
     files.retain(|(file, text)| !read(file).contains(text));
     assert!(files.is_empty(), "these files lack these texts: {files:#?}");
-}
-
-/// Writes a shell script. Another process makes the file: a program cannot start while a child of
-/// another thread has inherited it, open for writing.
-fn write_script(path: &Path, text: &str) {
-    let write = r#"printf '#!/bin/sh\n%s\n' "$1" > "$0" && chmod +x "$0""#;
-    succeeded(Command::new("sh").args(["-c", write]).arg(path).arg(text));
 }
 
 /// Runs a script in a copy of the scripts, where the gates that take minutes only print their names
@@ -144,6 +138,7 @@ fn released_on(machine: &str) -> TempDir {
 }
 
 #[test]
+#[ignore = "needs dpkg-deb"]
 fn the_files_of_both_architectures_are_published_together_with_one_list_of_checksums() {
     let [x86, arm] = ["x86_64", "aarch64"].map(released_on);
     let out = x86.path().join("target/release-files");
@@ -187,26 +182,30 @@ fn the_files_of_both_architectures_are_published_together_with_one_list_of_check
 #[test]
 fn the_workflows_only_call_our_scripts_and_publish_last() {
     let release = read(".github/workflows/release.yml");
-    let both = read(".github/workflows/test.yml") + &release;
+    let long = read(".github/workflows/long.yml");
+    let all = read(".github/workflows/test.yml") + &long + &release;
     let commands: Vec<&str> =
-        both.lines().filter_map(|line| Some(line.split_once(" run: ")?.1)).collect();
+        all.lines().filter_map(|line| Some(line.split_once(" run: ")?.1)).collect();
     assert_eq!(
         commands,
         [
             "scripts/on-github.sh scripts/test.sh",
+            "scripts/on-github.sh scripts/test.sh --long",
             "scripts/on-github.sh scripts/release.sh --tag \"$GITHUB_REF_NAME\"",
             "scripts/publish.sh \"$GITHUB_REF_NAME\"",
         ]
     );
-    for script in both.split_whitespace().filter(|word| word.starts_with("scripts/")) {
+    for script in all.split_whitespace().filter(|word| word.starts_with("scripts/")) {
         let mode = fs::metadata(root().join(script)).unwrap().permissions().mode();
         assert_ne!(mode & 0o100, 0, "{script} is not executable");
     }
+    assert!(long.contains("  schedule:\n") && release.contains("workflows/long.yml\n"));
     assert!(release.contains("runner: [ubuntu-24.04, ubuntu-24.04-arm]\n"));
     assert!(release.contains("  publish:\n    needs: [test, build]\n"));
 }
 
 #[test]
+#[ignore = "needs dpkg-deb"]
 fn the_package_is_made_from_relative_paths_has_the_manual_and_says_what_a_purge_leaves() {
     let folder = tempfile::tempdir().unwrap();
     let run = |program: &Path, line: &str| {
@@ -236,4 +235,13 @@ fn the_package_is_made_from_relative_paths_has_the_manual_and_says_what_a_purge_
         assert!(said.contains(left), "{left} is not in:\n{said}");
     }
     assert_eq!(said_with(0, &run(&postrm, "upgrade")), "");
+}
+
+/// `scripts/from-git.sh` gives this check an installed program, which must pass it.
+#[test]
+fn only_a_build_with_debug_assertions_has_planted_defects() {
+    let mut check = Command::new(root().join("scripts/unplanted.sh"));
+    let output = check.arg(zkpnet().get_program()).output().unwrap();
+    let said = said_with(i32::from(cfg!(debug_assertions)), &output);
+    assert!(said.contains("planted defects"), "{said}");
 }

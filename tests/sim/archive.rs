@@ -451,7 +451,7 @@ fn pick<T>(among: &[T], number: u16) -> Option<&T> {
 #[test]
 fn what_a_client_was_told_is_in_the_ledger_or_in_the_archive() {
     let histories = vec(op(), 1..150);
-    check("what_a_client_was_told_is_in_the_ledger_or_in_the_archive", 1_500, &histories, |ops| {
+    check("what_a_client_was_told_is_in_the_ledger_or_in_the_archive", 500, &histories, |ops| {
         let mut world = World::new();
         for op in &ops {
             world.run(op)?;

@@ -7,6 +7,7 @@ use proptest::test_runner::{
     Config, FileFailurePersistence, RngSeed, TestCaseError, TestError, TestRunner,
 };
 use std::hash::{BuildHasher, RandomState};
+use zkpnet_test_support::usual_or_long;
 
 /// Limits the time for shrinking a long history.
 const SHRINK_ITERATIONS_MAX: u32 = 30_000;
@@ -17,7 +18,8 @@ pub(crate) fn check<S: Strategy>(
     strategy: &S,
     property: impl Fn(S::Value) -> Result<(), TestCaseError>,
 ) {
-    let seed = number_from("ZKPNET_SIM_SEED").unwrap_or_else(|| RandomState::new().hash_one(name));
+    let seed = usual_or_long(1, RandomState::new().hash_one(name));
+    let seed = number_from("ZKPNET_SIM_SEED").unwrap_or(seed);
     let cases = number_from("ZKPNET_SIM_CASES")
         .map_or(cases, |cases| u32::try_from(cases).unwrap_or(u32::MAX));
     let regressions: &'static str = format!("tests/sim/regressions/{name}.txt").leak();

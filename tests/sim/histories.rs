@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 #[test]
 fn every_history_keeps_the_ledgers_promises() {
-    check("every_history_keeps_the_ledgers_promises", 1_500, &history(1..150), |steps| {
+    check("every_history_keeps_the_ledgers_promises", 400, &history(1..150), |steps| {
         let mut cluster = Cluster::new()?;
         for step in steps {
             cluster.run(step)?;

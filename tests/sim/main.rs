@@ -22,7 +22,7 @@
 //! ZKPNET_SIM_CASES=100000 cargo test --test sim
 //! ```
 //!
-//! Without it all tests together take about twenty seconds in the dev profile.
+//! The seed is fixed, except with `ZKPNET_LONG=1`, which draws a new one.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 

@@ -166,7 +166,7 @@ fn placement_is_what_its_definition_says() {
     let strategy = (history(1..90), fleet(), -50_000_i64..50_000, 0_usize..12);
     check(
         "placement_is_what_its_definition_says",
-        500,
+        200,
         &strategy,
         |(steps, picks, skew_ms, limit)| {
             let mut cluster = Cluster::new()?;

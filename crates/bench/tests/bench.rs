@@ -207,6 +207,7 @@ fn a_circuit_that_is_no_merkle_circuit_needs_inputs() {
 }
 
 #[test]
+#[ignore = "is slow; scripts/test.sh runs it"]
 fn a_bench_of_the_service_divides_its_rate_by_the_provers_own() {
     let service = Service::start();
     let arguments = ["service", "--server", &service.url, "--circuit", "merkle-poseidon-4"];
@@ -230,6 +231,7 @@ fn a_bench_of_a_service_that_is_not_there_ends_before_its_first_round() {
 }
 
 #[test]
+#[ignore = "is slow; scripts/test.sh runs it"]
 fn a_bench_of_turns_has_both_tenants_served_and_reports_each_load() {
     let service = Service::with(&[("auth.required", "true")]);
     let fixtures = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/fixtures/circom");

@@ -1,9 +1,9 @@
 //! Deliberate defects that the tests must detect. They prove that the tests can fail.
 //!
-//! They exist only in builds with the feature `planted-bugs`. Such a build behaves normally until
-//! the variable `PLANTED_BUG` names a defect. Without the feature, [`is_planted`] is a constant
-//! `false`, so the compiler removes the branch. `scripts/planted.sh` makes such a build and lists
-//! the test that must fail for each defect.
+//! They exist only in builds with debug assertions, so tests need no build of their own. Such a
+//! build behaves normally until the variable `PLANTED_BUG` names a defect. In a release build,
+//! [`is_planted`] is a constant `false`, so the compiler removes the branch. `scripts/planted.sh`
+//! lists the test that must fail for each defect.
 
 /// A defect that a service like this one could have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,7 +27,7 @@ pub enum Defect {
 }
 
 /// Whether this process must behave with the defect.
-#[cfg(feature = "planted-bugs")]
+#[cfg(debug_assertions)]
 #[must_use]
 pub fn is_planted(defect: Defect) -> bool {
     static CHOSEN: std::sync::OnceLock<Option<Defect>> = std::sync::OnceLock::new();
@@ -48,7 +48,7 @@ pub fn is_planted(defect: Defect) -> bool {
 }
 
 /// Always `false`, because this build has no planted defects.
-#[cfg(not(feature = "planted-bugs"))]
+#[cfg(not(debug_assertions))]
 #[must_use]
 pub const fn is_planted(_: Defect) -> bool {
     false

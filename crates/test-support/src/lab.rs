@@ -1,7 +1,8 @@
 //! Clusters of processes on free ports of this machine, and the commands of an operator.
 
 use crate::{
-    Client, LIMIT, Process, free_port, poll_until, said, succeeded, without_settings, zkpnet,
+    Client, LIMIT, NO_PRELOAD, Process, free_port, poll_until, said, succeeded, without_settings,
+    zkpnet,
 };
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
@@ -123,7 +124,8 @@ impl Lab {
         settings: &[(&str, String)],
     ) -> Process {
         without_settings(&mut command);
-        command.arg("coordinator").envs(self.settings(place)).envs(settings.iter().cloned());
+        command.arg("coordinator").envs([NO_PRELOAD]).envs(self.settings(place));
+        command.envs(settings.iter().cloned());
         match entrance {
             Entrance::Founds(peers) => {
                 let peer = |peer: &Place| format!("{}={}", peer.name, local(peer.raft));
@@ -171,6 +173,7 @@ impl Lab {
             ),
             ("ZKPNET_CLUSTER__TOKEN_FILE", self.path("token").display().to_string()),
             ("ZKPNET_PROVER__SLOTS", "1".to_owned()),
+            (NO_PRELOAD.0, NO_PRELOAD.1.to_owned()),
         ];
         self.serve(program, "worker", port, &[&own, settings].concat())
     }

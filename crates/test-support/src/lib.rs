@@ -15,12 +15,22 @@ pub mod s3;
 pub use http::{Answer, Client};
 pub use process::{DevNode, Process, said, said_with, succeeded, without_settings, zkpnet};
 
-use std::net::{Ipv4Addr, TcpListener};
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::net::{Ipv4Addr, TcpListener, UdpSocket};
+use std::ops::Range;
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 /// The longest wait of any test, unless it sets its own limit. A test that reaches it has failed.
 pub const LIMIT: Duration = Duration::from_secs(180);
+
+/// The second value in `scripts/test.sh --long`, and otherwise the first.
+pub fn usual_or_long<T>(usual: T, long: T) -> T {
+    if std::env::var_os("ZKPNET_LONG").is_some() { long } else { usual }
+}
+
+/// Making and loading the Merkle key takes a second of CPU time. With this setting, only the nodes
+/// that get a Merkle task do that.
+const NO_PRELOAD: (&str, &str) = ("ZKPNET_PROVER__PRELOAD", "");
 
 /// Polls until `probe` finds something, for [`LIMIT`] at most.
 pub fn poll_until<T>(what: &str, probe: impl FnMut() -> Option<T>) -> T {
@@ -58,21 +68,34 @@ fn poll<T>(limit: Duration, pause: Duration, mut probe: impl FnMut() -> Option<T
 /// Ports that the system does not assign by itself. Linux assigns ports from 32768 on to
 /// connections, and to listeners that name no port. So another process could take such a port
 /// before the server binds it.
-const PORTS: std::ops::Range<u32> = 10_000..32_000;
+const PORTS: Range<u16> = 10_000..32_000;
 
-/// A port for a server that must be given a port. Nothing listens on it, and this process returns
-/// it only once.
+/// How many ports a process reserves at once.
+const BLOCK: usize = 50;
+
+/// A port for a server that must be given a port. Nothing listens on it, and no other test gets it
+/// while this process lives.
 pub fn free_port() -> u16 {
-    static NEXT: AtomicU32 = AtomicU32::new(0);
+    static RESERVED: Mutex<Range<u16>> = Mutex::new(0..0);
+    let mut reserved = RESERVED.lock().unwrap();
     loop {
-        // Tests in other processes start at another port.
-        let next = NEXT.fetch_add(1, Ordering::Relaxed);
-        let step = std::process::id().wrapping_mul(101).wrapping_add(next);
-        let port = u16::try_from(PORTS.start + step % (PORTS.end - PORTS.start)).unwrap();
-        if TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).is_ok() {
-            return port;
+        let is_free = |port: &u16| TcpListener::bind((Ipv4Addr::UNSPECIFIED, *port)).is_ok();
+        match reserved.find(is_free) {
+            Some(port) => return port,
+            None => *reserved = reserve_block(),
         }
     }
+}
+
+/// The UDP port at a block's beginning is its lock, which the system releases with the process.
+fn reserve_block() -> Range<u16> {
+    // The connections of an earlier process may linger, so each one begins elsewhere.
+    let blocks = PORTS.step_by(BLOCK);
+    let (count, skipped) = (blocks.len(), std::process::id() as usize % blocks.len());
+    let lock = |first| Some((first, UdpSocket::bind((Ipv4Addr::LOCALHOST, first)).ok()?));
+    let (first, lock) = blocks.cycle().skip(skipped).take(count).find_map(lock).expect("no ports");
+    std::mem::forget(lock);
+    first..first + BLOCK as u16
 }
 
 /// The value of the first metric on a `/metrics` page whose line starts with `series`.

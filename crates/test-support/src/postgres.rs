@@ -6,9 +6,9 @@
 //! PostgreSQL refuses to run as root. If the test runs as root, the server runs as `postgres`, or
 //! as `nobody` if there is no `postgres`.
 
-use crate::{poll_for, succeeded};
+use crate::{free_port, poll_for, succeeded};
 use std::fs;
-use std::net::{IpAddr, Ipv4Addr, TcpListener};
+use std::net::{IpAddr, Ipv4Addr};
 use std::os::unix::fs::{PermissionsExt as _, chown};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -27,7 +27,7 @@ const STANDBY: &str = "standby";
 pub struct PostgresOptions {
     /// The address on which it listens.
     pub listen: IpAddr,
-    /// Its port. `None` means a free port, which is searched for in the test's own network.
+    /// Its port. `None` means a free port.
     pub port: Option<u16>,
     /// Whether a commit waits for the disk.
     pub fsync: bool,
@@ -208,8 +208,7 @@ impl Postgres {
         let deadline = Instant::now() + LIMIT;
         loop {
             if self.options.port.is_none() && self.port == 0 {
-                let free = TcpListener::bind((self.options.listen, 0)).unwrap();
-                self.port = free.local_addr().unwrap().port();
+                self.port = free_port();
             }
             self.running = Some(self.spawn());
             while !self.is_ready() {

@@ -1,6 +1,6 @@
 //! Runs the program under test, and other programs.
 
-use crate::{Client, LIMIT, poll_for, poll_until};
+use crate::{Client, LIMIT, NO_PRELOAD, poll_for, poll_until};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
@@ -125,7 +125,8 @@ impl DevNode {
         let log = tempfile::NamedTempFile::new().unwrap().into_temp_path();
         let mut command = zkpnet();
         command.arg("dev").env("ZKPNET_HTTP__PORT", "0").env("ZKPNET_STORAGE__DATA_DIR", folder);
-        let mut process = Process::start(command.envs(settings.iter().copied()), &log);
+        command.envs([NO_PRELOAD]).envs(settings.iter().copied());
+        let mut process = Process::start(&mut command, &log);
         let address = poll_until("the node to say its address", || {
             assert_eq!(process.ended(), None, "it did not start, and said:\n{}", process.said());
             let said = process.said();

@@ -3,7 +3,6 @@
 use crate::succeeded;
 use serde_json::{Value, json};
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -73,6 +72,19 @@ pub fn digest(file: &Path) -> String {
 
 /// Writes an executable shell script.
 pub fn write_script(path: &Path, commands: &str) {
-    fs::write(path, format!("#!/bin/sh\n{commands}\n")).unwrap();
-    fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
+    write_program(
+        path,
+        &format!(
+            "#!/bin/sh
+{commands}
+"
+        ),
+    );
+}
+
+/// Writes an executable file. Another process makes it: a program cannot start while a child of
+/// another thread has inherited it, open for writing.
+pub fn write_program(path: &Path, text: &str) {
+    let write = r#"printf %s "$1" > "$0" && chmod 755 "$0""#;
+    succeeded(Command::new("sh").args(["-c", write]).arg(path).arg(text));
 }

@@ -201,7 +201,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig::with_cases(1000))]
+        #![proptest_config(ProptestConfig::with_cases(zkpnet_test_support::usual_or_long(150, 1000)))]
 
         /// The fuzzer in `crates/fuzz` does not include this decoder, because it would have to
         /// compile the whole prover.

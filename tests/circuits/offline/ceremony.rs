@@ -37,14 +37,17 @@ fn hashes_in(output: &str) -> Vec<String> {
     lines.chunks(4).map(<[String]>::concat).collect()
 }
 
-/// Runs the steps that snarkjs ran for the fixture.
-fn repeats_the_recorded_steps(run: impl Fn(&Folder, &str) -> String) {
+/// Runs the steps that snarkjs ran for the fixture, as far as `is_chosen` accepts their commands.
+fn repeats_the_recorded_steps(is_chosen: fn(&str) -> bool, run: impl Fn(&Folder, &str) -> String) {
     let steps = json_in(&fixture("steps.json"));
     for (curve, _) in CURVES {
         let folder = Folder::with_circuit(curve);
         folder.copy(&fixture(&format!("{curve}.r1cs")), "small.r1cs");
         for step in steps[curve].as_array().unwrap() {
             let text = |field: &str| step[field].as_str().unwrap();
+            if !is_chosen(text("command")) {
+                continue;
+            }
             let printed = hashes_in(&run(&folder, text("command")));
             let written = std::fs::read(folder.path(text("file"))).unwrap();
             assert_eq!(hex::encode(Sha256::digest(written)), text("sha256"), "{curve}: {step}");
@@ -54,18 +57,26 @@ fn repeats_the_recorded_steps(run: impl Fn(&Folder, &str) -> String) {
     }
 }
 
+/// Only beacons make a contribution deterministic.
+fn with_beacons(folder: &Folder, line: &str) -> String {
+    succeeded(folder.command(line).env("ZKPNET_ALLOW_TEST_KEY", "1"))
+}
+
 #[test]
 fn deterministic_steps_write_the_files_and_print_the_hashes_of_snarkjs() {
-    // Only beacons make a contribution deterministic.
-    repeats_the_recorded_steps(|folder, line| {
-        succeeded(folder.command(line).env("ZKPNET_ALLOW_TEST_KEY", "1"))
-    });
+    repeats_the_recorded_steps(|line| !line.contains("large"), with_beacons);
+}
+
+#[test]
+#[ignore = "is slow; scripts/test.sh runs it"]
+fn deterministic_steps_on_large_files_agree_with_those_of_snarkjs() {
+    repeats_the_recorded_steps(|line| line.contains("large"), with_beacons);
 }
 
 #[test]
 #[ignore = "needs snarkjs on the PATH"]
 fn the_recorded_steps_are_repeated_with_snarkjs() {
-    repeats_the_recorded_steps(|folder, line| Tool::Snarkjs.run(folder, line));
+    repeats_the_recorded_steps(|_| true, |folder, line| Tool::Snarkjs.run(folder, line));
 }
 
 fn node_that_requires_a_ceremony(data: &Path) -> DevNode {
@@ -142,6 +153,7 @@ fn commands_of(heading: &str) -> String {
 }
 
 #[test]
+#[ignore = "is slow; scripts/test.sh runs it"]
 fn the_commands_of_the_manual_lead_to_the_origin_ceremony() {
     let (folder, data) = (Folder::with_circuit("bls12381"), tempfile::tempdir().unwrap());
     let node = node_that_requires_a_ceremony(data.path());

@@ -16,6 +16,7 @@ const CIRCUIT: &str = "tests/fixtures/circom/bn128/age_check";
 const HEALTHY: &str = "zkpnet cluster wait --healthy --stable-for 1s --timeout 2m";
 
 #[test]
+#[ignore = "needs Docker and root"]
 fn the_manual_leads_from_bare_hosts_to_an_encrypted_cluster_that_survives_reboots_and_a_restore() {
     let site = Site::start();
     capture::start(&site);

@@ -103,6 +103,7 @@ fn log_in(proxy: &Client, key: &str) {
 }
 
 #[test]
+#[ignore = "needs HAProxy, nginx and curl"]
 fn the_main_job_and_the_login_work_through_nginx_and_both_entrances_of_haproxy() {
     let mut nodes = Nodes::start(Lab::new(), 3, with_keys);
     nodes.start_worker();
@@ -117,6 +118,7 @@ fn the_main_job_and_the_login_work_through_nginx_and_both_entrances_of_haproxy()
 }
 
 #[test]
+#[ignore = "needs HAProxy, nginx and curl"]
 fn a_wait_ends_when_its_client_leaves_a_proxy_and_a_large_body_gets_the_nodes_refusal() {
     let nodes = Nodes::start(Lab::new(), 1, |_| vec![("ZKPNET_HTTP__WAIT_MAX", "10m".to_owned())]);
     let nginx = nodes.nginx(&files::text("docker/nginx.conf"), "nginx-wait");
@@ -173,6 +175,7 @@ fn with_https(folder: &Path) -> [String; 2] {
 }
 
 #[test]
+#[ignore = "needs HAProxy, nginx and curl"]
 fn with_the_manuals_changes_the_proxies_use_https_on_both_sides_and_check_the_nodes() {
     let lab = Lab::new();
     let [tls, other] = ["tls", "other"].map(|name| lab.path(name));

@@ -154,6 +154,7 @@ fn start_cluster() -> Cluster {
 }
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn whatever_breaks_nothing_is_lost_or_doubled_and_no_proof_is_wrong() {
     let number = |name| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
     let seed = number("ZKPNET_TEST_SEED").unwrap_or_else(|| rand_core::OsRng.next_u64());

@@ -15,6 +15,7 @@ fn reaches(lab: &Lab, from: &str, to: &str) -> bool {
 }
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_cut_between_two_hosts_is_silent_and_leaves_the_others_and_the_test_alone() {
     let mut lab = Lab::new();
     ["a", "b", "c"].iter().for_each(|host| lab.add_host(host));

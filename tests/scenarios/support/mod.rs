@@ -26,7 +26,7 @@ mod statements;
 pub(crate) use cluster::{Cluster, Plan};
 pub(crate) use load::Load;
 pub(crate) use statements::Kind;
-pub(crate) use zkpnet_test_support::{poll_for, poll_maybe};
+pub(crate) use zkpnet_test_support::{poll_for, poll_maybe, usual_or_long as rounds};
 
 use std::time::{Duration, Instant};
 
@@ -54,10 +54,4 @@ pub(crate) fn hold_for(span: Duration, mut check: impl FnMut()) {
         check();
         std::thread::sleep(Duration::from_millis(100));
     }
-}
-
-/// How many rounds the scenarios run that vary a moment: `long` with `ZKPNET_LONG=1`, otherwise
-/// `usual`.
-pub(crate) fn rounds(usual: usize, long: usize) -> usize {
-    if std::env::var_os("ZKPNET_LONG").is_some_and(|value| value == "1") { long } else { usual }
 }

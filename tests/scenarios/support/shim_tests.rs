@@ -24,6 +24,7 @@ fn write(folder: &Path, place: usize, byte: u8, options: &str) -> bool {
 }
 
 #[test]
+#[ignore = "needs root, for network namespaces"]
 fn what_was_synced_stays_and_what_a_failed_sync_gave_up_goes() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();

@@ -337,7 +337,7 @@ fn all_functions_compute_what_circom_defines() {
 
 #[test]
 #[ignore = "needs a module that circom made, whose path is in CIRCOM_MODULE"]
-fn the_functions_of_a_module_compute_the_same_before_and_after() {
+fn with_module_its_functions_compute_the_same_before_and_after() {
     let wasm = std::fs::read(std::env::var("CIRCOM_MODULE").unwrap()).unwrap();
     let curve = crate::Generator::compile(&wasm, crate::Limits::default()).unwrap().curve();
     let faster = accelerate(&wasm);

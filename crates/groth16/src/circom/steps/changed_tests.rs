@@ -63,9 +63,13 @@ fn change_point<A: Point>(list: &mut [u8], place: Index, how: u8) {
     bytes.copy_from_slice(&to_zkey(&[changed.into_affine()]));
 }
 
+fn is_long() -> bool {
+    std::env::var_os("ZKPNET_LONG").is_some()
+}
+
 fn check_changes<E: Engine>(file: &[u8], fields: Vec<Field>, is_noticed: impl Fn(&[u8]) -> bool) {
     assert!(!is_noticed(file));
-    let cases = if std::env::var_os("ZKPNET_LONG").is_some() { 40 } else { 1 };
+    let cases = if is_long() { 40 } else { 1 };
     for (seed, (kind, bytes)) in (0..).zip(fields) {
         let (rng_seed, failure_persistence) = (RngSeed::Fixed(seed), None);
         let config = Config { rng_seed, failure_persistence, ..Config::with_cases(cases) };
@@ -185,7 +189,10 @@ fn each_false_power_is_found_without_the_hashes() {
         // The record has the points before these.
         for (list, first) in [(List::Tau1, 2), (List::Tau2, 2), (List::Alpha1, 1), (List::Beta1, 1)]
         {
-            for place in first..list.points(power) {
+            // The places around the ends of pieces and lists.
+            let is_chosen =
+                |place: &usize| is_long() || *place < 8 || matches!(place % 16, 0 | 14 | 15);
+            for place in (first..list.points(power)).filter(is_chosen) {
                 let mut changed = ptau.clone();
                 match list {
                     List::Tau2 => double::<ark_bn254::G2Affine>(&mut changed, list, [place]),

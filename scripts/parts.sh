@@ -1,0 +1,140 @@
+#!/usr/bin/env bash
+# Installs the real parts that the system tests use. scripts/test.sh runs it beside the build.
+#
+#   scripts/parts.sh                  installs what is missing, and starts the Docker engine
+#   scripts/parts.sh --check          only names what it cannot install here, and then fails
+#   scripts/parts.sh --environment    prints the variables with which the tests find the parts
+#
+# Debian's packages go to the system. The rest goes to ${XDG_CACHE_HOME:-~/.cache}/zkpnet.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+
+cache="${XDG_CACHE_HOME:-$HOME/.cache}/zkpnet"
+node="$cache/node-22" seaweedfs="$cache/seaweedfs-4.18" python="$cache/python"
+PATH="$node/bin:$PATH:$seaweedfs/bin"
+
+# A command or the pattern of a path, and the Debian package that has it.
+tools='
+cc                                  gcc
+c++                                 g++
+ip                                  iproute2
+iptables                            iptables
+setpriv                             util-linux
+curl                                curl
+openssl                             openssl
+jq                                  jq
+/usr/lib/postgresql/*/bin/initdb    postgresql
+promtool                            prometheus
+haproxy                             haproxy
+nginx                               nginx-light
+watch                               procps
+strings                             binutils
+git                                 git
+systemd-analyze                     systemd
+python3                             python3
+/usr/lib/python3*/ensurepip         python3-venv
+tsc                                 node-typescript
+npm                                 npm
+shellcheck                          shellcheck
+docker                              docker.io
+docker-compose                      docker-compose
+debootstrap                         debootstrap
+chromium                            chromium
+'
+has() { command -v "$1" > /dev/null; }
+if [ -n "${ZKPNET_LONG:-}" ]; then tools+=$'valgrind valgrind\n'; fi
+# A test builds circom's C++ generator.
+if has circom; then
+    tools+=$'make make\n/usr/include/gmpxx.h libgmp-dev\n/usr/include/nlohmann/json.hpp nlohmann-json3-dev'
+fi
+
+missing_packages() {
+    local tool package
+    while read -r tool package; do
+        case "$tool" in
+            "") ;;
+            */*) compgen -G "$tool" > /dev/null || echo "$package" ;;
+            *) has "$tool" || echo "$package" ;;
+        esac
+    done <<< "$tools"
+}
+
+# tests/clients loads an ES module with `require`, which Node.js can do since 20.19.
+has_node() { node -e 'process.exit(process.features.require_module ? 0 : 1)' 2> /dev/null; }
+
+obstacles() {
+    [ "$(id -u)" = 0 ] || echo "root, for packages, containers and network namespaces"
+    has cargo || echo "cargo: see https://rustup.rs"
+    cargo fmt --version > /dev/null 2>&1 || echo "rustfmt: rustup component add rustfmt"
+    cargo clippy --version > /dev/null 2>&1 || echo "clippy: rustup component add clippy"
+    has cc || echo "a C compiler, with which the build begins"
+    local packages
+    packages="$(missing_packages | xargs)"
+    [ -z "$packages" ] || has apt-get || echo "apt-get, or the programs of these Debian packages: $packages"
+    if ! has micromamba; then
+        has weed || echo "SeaweedFS (weed), or micromamba to install it"
+        has_node || echo "Node.js 20.19 or newer, or micromamba to install it"
+        has actionlint || echo "actionlint, or micromamba to install it"
+    fi
+}
+
+install_packages() {
+    local packages server
+    mapfile -t packages < <(missing_packages)
+    [ ${#packages[@]} -gt 0 ] || return 0
+    echo "installing ${packages[*]}"
+    apt-get update -qq
+    # Docker's client is only a recommendation of its engine's package in newer Debians.
+    local lean=(--no-install-recommends)
+    if [[ " ${packages[*]} " == *" docker.io "* ]]; then lean=(); fi
+    DEBIAN_FRONTEND=noninteractive apt-get install -y -qq "${lean[@]}" "${packages[@]}" > /dev/null
+    # Debian starts the servers that it installs. The tests start their own, and need the ports.
+    for server in postgresql prometheus haproxy nginx; do
+        if [ -d /run/systemd/system ] && [[ "${packages[*]}" == *"$server"* ]]; then
+            systemctl disable --now --quiet "$server" 2> /dev/null || true
+        fi
+    done
+    [ -z "$(missing_packages)" ] || { echo "still missing: $(missing_packages | xargs)" >&2; exit 1; }
+}
+
+# tests/clients runs our Python client, and programs of others.
+install_python() {
+    if cmp --silent tests/clients/requirements.txt "$python/installed"; then return; fi
+    rm -rf "$python"
+    python3 -m venv "$python"
+    "$python/bin/pip" install --quiet --disable-pip-version-check -r tests/clients/requirements.txt
+    cp tests/clients/requirements.txt "$python/installed"
+}
+
+start_docker() {
+    if docker info > /dev/null 2>&1; then return; fi
+    setsid dockerd > "$cache/dockerd.log" 2>&1 < /dev/null &
+    for _ in {1..60}; do
+        if docker info > /dev/null 2>&1; then return; fi
+        sleep 0.5
+    done
+    echo "the Docker engine does not start: see $cache/dockerd.log" >&2
+    exit 1
+}
+
+case "$*" in
+    --check)
+        lacking="$(obstacles)"
+        [ -n "$lacking" ] || exit 0
+        printf 'The system tests need what this script cannot install:\n  %s\n' "${lacking//$'\n'/$'\n'  }" >&2
+        echo "The other tests need only Rust and a C compiler: cargo test" >&2
+        exit 1
+        ;;
+    --environment) printf 'export PATH=%q ZKPNET_PYTHON=%q\n' "$PATH" "$python/bin/python" ;;
+    "")
+        mkdir -p "$cache"
+        install_packages
+        has_node || micromamba create -y -q -p "$node" -c conda-forge nodejs=22
+        # The server with the API of S3. Debian has none.
+        has weed || micromamba create -y -q -p "$seaweedfs" -c conda-forge seaweedfs=4.18
+        install_python
+        start_docker
+        docker/ci/images.sh
+        ;;
+    *) echo "usage: $0 [--check | --environment]" >&2; exit 2 ;;
+esac
