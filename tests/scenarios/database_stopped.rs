@@ -13,7 +13,7 @@ fn without_postgresql_tasks_are_taken_proved_and_told_of_and_then_archived() {
     cluster.database().stop(Stop::Fast);
     is_missed(&cluster);
     // One minute with `ZKPNET_LONG=1`.
-    hold_for(Duration::from_secs(rounds(10, 60) as u64), || {
+    hold_for(Duration::from_secs(rounds(10, 60)), || {
         let archive = archive_of(&cluster, &cluster.leader());
         assert!(archive.is_none_or(|archive| archive["kind"] == "postgres"));
     });

@@ -30,7 +30,7 @@ fn a_follower_that_dies_anywhere_in_a_snapshot_starts_again() {
     load.stop();
     let machine = cluster.machine(&away);
     // The calls at which it dies differ from run to run. A long run covers every call.
-    let step = i64::try_from(rounds(4, 1)).unwrap();
+    let step: i64 = rounds(4, 1);
     let (mut calls, mut deaths) = (1 + i64::from(std::process::id()) % step, 0);
     loop {
         let target = cluster.view(&cluster.leader()).unwrap().applied;
