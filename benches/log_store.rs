@@ -4,6 +4,7 @@
 //!
 //! Every entry is fsynced to `raft.redb`, so the absolute numbers depend on the disk under
 //! `$TMPDIR`. The ratio of batched to unbatched rows shows the gain from the batcher.
+//! Run `cargo bench --features criterion --bench log_store`.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, missing_docs)]
 
 mod support;

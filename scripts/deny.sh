@@ -22,8 +22,13 @@ if ! cargo deny --version > /dev/null 2>&1; then
     fi
 fi
 
-cargo deny --log-level error check licenses bans sources
-if cargo deny --log-level error check advisories; then exit; fi
+check() {
+    cargo deny --log-level error check "$@" &&
+        cargo deny --log-level error --manifest-path tests/evm/Cargo.toml check --config deny.toml "$@"
+}
+
+check licenses bans sources
+if check advisories; then exit; fi
 # The advisory database lives in a git repository that not every machine can reach.
 if cargo deny fetch > /dev/null 2>&1; then exit 1; fi
 echo "the advisory database cannot be fetched from here: advisories were NOT checked"

@@ -63,7 +63,11 @@ missing_packages() {
 has_node() { node -e 'process.exit(process.features.require_module ? 0 : 1)' 2> /dev/null; }
 
 obstacles() {
-    [ "$(id -u)" = 0 ] || echo "root, for packages, containers and network namespaces"
+    if [ "$(id -u)" != 0 ]; then
+        echo "root, for packages, containers and network namespaces"
+    elif ! unshare --net true 2> /dev/null; then
+        echo "the right to make network namespaces, which root lacks in an unprivileged container"
+    fi
     has cargo || echo "cargo: see https://rustup.rs"
     cargo fmt --version > /dev/null 2>&1 || echo "rustfmt: rustup component add rustfmt"
     cargo clippy --version > /dev/null 2>&1 || echo "clippy: rustup component add clippy"

@@ -187,5 +187,12 @@ count() { cat "${@:2}" | awk -v what="$1" '/^test result:/ { for (i = 1; i < NF;
 step "summary"
 system=$(($(count passed "$logs"/system-*.log) + $(count failed "$logs"/system-*.log)))
 echo "cargo test ran $(count passed "$logs/default.log") tests, and this script $system of those that it ignored"
+# A program that could not even list its tests, or that no lane has, must not count as skipped.
+wanted=0
+while read -r name _; do
+    listed="$(ignored "$name" 1 --list)"
+    wanted=$((wanted + $(grep -c ': test$' <<< "$listed" || true)))
+done < "$logs/programs"
+[ "$system" = "$wanted" ] || { echo "FAILED  $wanted ignored tests can run here"; touch "$logs/count.failed"; }
 echo "$(count passed "$logs"/*.log) passed, $(count failed "$logs"/*.log) failed, $(($(count ignored "$logs/default.log") - system)) skipped"
-! compgen -G "$logs/*.failed"
+! compgen -G "$logs/*.failed" > /dev/null

@@ -12,6 +12,8 @@ use std::time::Duration;
 const ROUNDS: u64 = 2;
 const SUBMISSIONS: u64 = 200;
 const CLIENTS: u64 = 8;
+/// A further kill in a row costs a task an attempt (`docs/decisions/0017-workers-that-fail.md`).
+const RESTARTS_FREE: usize = 3;
 
 /// Every request by its idempotency key, with the task's id if the request was acknowledged.
 type History = Arc<Mutex<BTreeMap<String, Option<String>>>>;
@@ -63,9 +65,15 @@ fn kill_9_during_200_submissions_loses_no_acknowledged_task_and_completes_each_o
     let rounds = number("ZKPNET_TEST_ROUNDS").unwrap_or(ROUNDS);
     println!("replay the moments of killing with ZKPNET_TEST_SEED={seed}");
     let mut rng = rand_chacha::ChaCha8Rng::seed_from_u64(seed);
+    for rounds in (0..rounds).collect::<Vec<_>>().chunks(RESTARTS_FREE) {
+        kill_in_each(rounds, &mut rng);
+    }
+}
+
+fn kill_in_each(rounds: &[u64], rng: &mut rand_chacha::ChaCha8Rng) {
     let folder = tempfile::tempdir().unwrap();
     let history = History::default();
-    for round in 0..rounds {
+    for &round in rounds {
         // The node is killed after this many submissions of the round were acknowledged. Each
         // costs a proof.
         let enough = 1 + rng.next_u64() % usual_or_long(25, SUBMISSIONS - 20);

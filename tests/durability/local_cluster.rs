@@ -161,7 +161,7 @@ impl Drop for Script {
 }
 
 fn signal(name: &str, to: &str) {
-    let _ = Command::new("kill").args(["-s", name, "--", to]).stderr(Stdio::null()).status();
+    let _ = crate::support::process::kill(name, to).stderr(Stdio::null()).status();
 }
 
 /// Whether the process runs. A zombie does not.

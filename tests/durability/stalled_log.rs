@@ -29,7 +29,7 @@ impl Stalled {
     }
 
     fn terminate(&self) {
-        succeeded(Command::new("kill").args(["-s", "TERM", &self.child.id().to_string()]));
+        succeeded(&mut crate::support::process::kill("TERM", &self.child.id().to_string()));
     }
 
     fn exit_code(&mut self) -> Option<i32> {

@@ -237,6 +237,7 @@ fn g2(curve: Curve, point: &G2Point) -> Vec<u8> {
 fn word(number: usize) -> Vec<u8> {
     padded(&number.to_be_bytes(), 32)
 }
+
 #[cfg(test)]
 #[path = "evm_tests.rs"]
 mod tests;

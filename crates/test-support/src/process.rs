@@ -30,6 +30,14 @@ pub fn without_settings(command: &mut Command) {
     }
 }
 
+/// Sends a signal to a process, or to a group with a negative id. The shell does it, because small
+/// systems have no program `kill`.
+pub fn kill(signal: &str, id: &str) -> Command {
+    let mut shell = Command::new("sh");
+    shell.args(["-c", r#"kill -s "$0" -- "$1""#, signal, id]);
+    shell
+}
+
 /// A process that writes to a log. It is killed when dropped. If a test fails, the end of the log
 /// is shown.
 pub struct Process {
@@ -52,7 +60,7 @@ impl Process {
 
     /// Sends a signal by its name.
     pub fn signal(&self, name: &str) {
-        succeeded(Command::new("kill").args(["-s", name, &self.id().to_string()]));
+        succeeded(&mut kill(name, &self.id().to_string()));
     }
 
     /// SIGKILL: the process can neither flush nor log anything.

@@ -26,8 +26,8 @@ const FAILED_KEPT_MS: u64 = 24 * 3_600_000;
 /// Meanwhile no member deletes the files of circuits, of which the leader may not have known.
 pub(super) const FIRST_DAY: Staging = staging(Purpose::Found, TenantId::DEFAULT, Digest::ZERO, 0);
 
-/// The files that the store had when this process started. Only these can belong to another ledger.
-/// If they are not known, any file counts as one of them.
+/// The files that the store had when this process started. They may belong to another ledger,
+/// unlike those that it has received. If they are not known, any file counts as one of them.
 #[derive(Clone, Default)]
 pub(super) struct Inheritance(Option<Arc<BTreeSet<Digest>>>);
 
