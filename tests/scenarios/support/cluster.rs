@@ -146,7 +146,7 @@ impl Cluster {
             lease: plan.lease,
             disks: BTreeMap::new(),
             folder: Some(folder),
-            book: Book::new(),
+            book: Book::new(plan.is_archived),
             _turn: turn,
         };
         std::fs::create_dir(cluster.folder().join("logs")).unwrap();

@@ -42,11 +42,14 @@ pub(crate) struct Book {
     recent: Arc<Mutex<Vec<(String, u64, String)>>>,
     acknowledged: Arc<Mutex<Vec<(Instant, Instant)>>>,
     numbers: Arc<AtomicU64>,
+    /// Whether the ledger keeps only a few cancelled tasks, and forgets their keys with them.
+    forgets_cancelled: bool,
 }
 
 impl Book {
-    pub(crate) fn new() -> Self {
+    pub(crate) fn new(forgets_cancelled: bool) -> Self {
         Self {
+            forgets_cancelled,
             recorder: Recorder::new(),
             submissions: Arc::default(),
             recent: Arc::default(),
@@ -286,7 +289,12 @@ impl Worker {
     /// Repeats a recently acknowledged submission, perhaps that of another client. The answer must
     /// be the same task.
     fn repeat(&mut self) {
-        let Some((key, number, _)) = self.book.some_recent(self.rng.next_u64()) else { return };
+        let key = match self.book.forgets_cancelled {
+            true => self.left.back().map(|(key, _)| key.clone()),
+            false => self.book.some_recent(self.rng.next_u64()).map(|(key, ..)| key),
+        };
+        let Some(key) = key else { return };
+        let number = self.book.submissions.lock().unwrap()[&key].number;
         let server = &self.servers[self.rng.next_u64() as usize % self.servers.len()];
         let invoked = Instant::now();
         let reply = server.submit(&key, number);
