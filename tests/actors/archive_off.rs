@@ -40,6 +40,7 @@ async fn a_leader_without_a_database_keeps_what_is_to_be_archived_until_an_opera
 }
 
 #[actix_rt::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_leader_without_a_database_hands_over_to_a_member_that_has_one() {
     let (server, folder, network) =
         (server(), tempfile::tempdir().unwrap(), InProcessNetwork::default());

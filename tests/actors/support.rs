@@ -168,6 +168,8 @@ impl Rig {
         };
         let (raft, events) =
             RaftService::start(config, network.transport(NodeId(number))).await.unwrap();
+        // The actors' threads last as long as the process, and each has a few descriptors.
+        rlimit::increase_nofile_limit(u64::MAX).unwrap();
         let (guardian, given_up) = Guardian::launch();
         let data_key = DataKey::from_bytes(&options.data_key);
         let node = RaftNode::launch(&guardian, raft.clone(), events).await;
