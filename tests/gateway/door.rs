@@ -42,6 +42,8 @@ impl Door {
     }
 
     pub(crate) fn start(options: GatewayOptions) -> Self {
+        // The gateways and fakes of all tests last as long as the process.
+        rlimit::increase_nofile_limit(u64::MAX).unwrap();
         let readiness = Readiness::starting();
         let (sender, addr) = std::sync::mpsc::channel();
         let switch = readiness.clone();

@@ -193,6 +193,7 @@ fn prometheus_finds_nothing_to_mend_in_what_is_shown() {
 }
 
 #[test]
+#[ignore = "needs promtool"]
 fn grafana_is_given_the_source_that_the_dashboard_names() {
     let sources = files::code("docker/grafana/provisioning/datasources/prometheus.yml");
     let dashboard: Value =
