@@ -127,41 +127,33 @@ start_all() {
   start_gateway
 }
 
-# stop_one NAME: sends SIGTERM, then SIGKILL if the process still runs after 30 seconds.
-stop_one() {
-  local name=$1 pid_file=$data/run/$1.pid pid tries=0
-  [ -f "$pid_file" ] || return 0
-  pid=$(cat "$pid_file")
-  kill "$pid" 2>/dev/null || true
-  while kill -0 "$pid" 2>/dev/null; do
-    tries=$((tries + 1))
-    if [ $tries -gt 300 ]; then
-      echo "$name does not end: killed" >&2
-      kill -9 "$pid" 2>/dev/null || true
-    fi
-    sleep 0.1
-  done
-  rm -f "$pid_file"
-}
-
-# stop_together KIND: stops all processes of this kind at the same time. It waits for its own jobs
-# by number. A bare `wait` would also wait for processes that this shell launched earlier, such as
-# coordinators that are not to stop yet.
+# stop_together PID_FILE…: sends SIGTERM to all, then SIGKILL to those that still run after 30
+# seconds. It polls, because in a trap bash's `wait` may return at once for the trap's own signal.
 stop_together() {
-  local kind=$1 pid_file jobs=()
-  for pid_file in "$data/run/$kind"-*.pid; do
-    [ -e "$pid_file" ] || continue
-    stop_one "$(basename "$pid_file" .pid)" &
-    jobs+=($!)
+  local pid_file pid tries=0
+  for pid_file; do
+    pid=$(cat "$pid_file" 2>/dev/null) || continue
+    kill "$pid" 2>/dev/null || true
   done
-  [ ${#jobs[@]} -eq 0 ] || wait "${jobs[@]}" || true
+  for pid_file; do
+    pid=$(cat "$pid_file" 2>/dev/null) || continue
+    while kill -0 "$pid" 2>/dev/null; do
+      tries=$((tries + 1))
+      if [ $tries -gt 300 ]; then
+        echo "$(basename "$pid_file" .pid) does not end: killed" >&2
+        kill -9 "$pid" 2>/dev/null || true
+      fi
+      sleep 0.1
+    done
+    rm -f "$pid_file"
+  done
 }
 
 # stop_all: stops the gateway, then the workers, which return their tasks, then the coordinators.
 stop_all() {
-  stop_one gateway
-  stop_together worker
-  stop_together coordinator
+  stop_together "$data/run/gateway.pid"
+  stop_together "$data"/run/worker-*.pid
+  stop_together "$data"/run/coordinator-*.pid
 }
 
 # wait_until_ready: returns when the gateway accepts tasks, or prints the end of a log and exits. It
