@@ -14,7 +14,7 @@ long=""
 case "$*" in
     --long)
         long=yes
-        export ZKPNET_SIM_CASES="${ZKPNET_SIM_CASES:-5000}" ZKPNET_TEST_ROUNDS="${ZKPNET_TEST_ROUNDS:-20}" ZKPNET_LONG=1
+        export ZKPNET_TEST_ROUNDS="${ZKPNET_TEST_ROUNDS:-20}" ZKPNET_LONG=1
         ;;
     "") ;;
     *) echo "usage: $0 [--long]" >&2; exit 2 ;;

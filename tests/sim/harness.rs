@@ -1,6 +1,4 @@
-//! Runs a property over seeded cases. Every run uses a new seed, so that repeated runs search
-//! further, unless `ZKPNET_SIM_SEED` sets it. A failure prints its seed, so that the run can be
-//! repeated.
+//! Runs a property over seeded cases. A failure prints its seed, so that the run can be repeated.
 
 use proptest::prelude::*;
 use proptest::test_runner::{
@@ -20,6 +18,8 @@ pub(crate) fn check<S: Strategy>(
 ) {
     let seed = usual_or_long(1, RandomState::new().hash_one(name));
     let seed = number_from("ZKPNET_SIM_SEED").unwrap_or(seed);
+    // A factor, because the cost of a case differs widely between properties.
+    let cases = cases * usual_or_long(1, 12);
     let cases = number_from("ZKPNET_SIM_CASES")
         .map_or(cases, |cases| u32::try_from(cases).unwrap_or(u32::MAX));
     let regressions: &'static str = format!("tests/sim/regressions/{name}.txt").leak();

@@ -22,7 +22,8 @@
 //! ZKPNET_SIM_CASES=100000 cargo test --test sim
 //! ```
 //!
-//! The seed is fixed, except with `ZKPNET_LONG=1`, which draws a new one.
+//! The seed is fixed, except with `ZKPNET_LONG=1`, which draws a new one and runs twelve times as
+//! many cases.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
