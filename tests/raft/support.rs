@@ -194,11 +194,13 @@ impl Cluster {
     pub(crate) async fn commit(&self, command: Command) {
         let deadline = Instant::now() + PATIENCE;
         loop {
-            for raft in self.running().filter(|raft| raft.status().role == Role::Leader) {
-                if let Ok(committed) = raft.propose(command.clone()).await {
-                    committed.reply.unwrap();
-                    return;
-                }
+            // A leader of an earlier term would hold the proposal until its time limit.
+            let leaders = self.running().filter(|raft| raft.status().role == Role::Leader);
+            if let Some(raft) = leaders.max_by_key(|raft| raft.status().term)
+                && let Ok(committed) = raft.propose(command.clone()).await
+            {
+                committed.reply.unwrap();
+                return;
             }
             assert!(Instant::now() < deadline, "nobody committed {command:?}");
             tokio::time::sleep(Duration::from_millis(10)).await;
