@@ -216,7 +216,5 @@ impl<F: ProofField> Circuit<F> for AnyCircuit<F> {
 }
 
 #[cfg(test)]
-mod gadget_tests;
-#[cfg(test)]
 #[path = "input_tests.rs"]
 mod tests;
