@@ -51,9 +51,10 @@ COPY crates/fuzz/Cargo.toml crates/fuzz/
 COPY crates/groth16/Cargo.toml crates/groth16/
 COPY crates/ledger/Cargo.toml crates/ledger/
 COPY crates/planted/Cargo.toml crates/planted/
+COPY crates/poseidon/Cargo.toml crates/poseidon/
 COPY crates/test-support/Cargo.toml crates/test-support/
 COPY crates/witness/Cargo.toml crates/witness/
-RUN mkdir src benches && for crate in bench circom export fuzz groth16 ledger planted test-support witness; do mkdir "crates/$crate/src" \
+RUN mkdir src benches && for crate in bench circom export fuzz groth16 ledger planted poseidon test-support witness; do mkdir "crates/$crate/src" \
  && touch "crates/$crate/src/lib.rs"; done && touch src/lib.rs \
  && echo 'fn main() {}' | tee src/main.rs > crates/bench/src/main.rs \
  && sed -n '/^\[\[bench\]\]/{n;s/^name = "\(.*\)"/\1/p}' Cargo.toml | while read -r bench; do touch "benches/$bench.rs"; done \

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs the tests of the arithmetic that contains `unsafe` code with AddressSanitizer, which detects
-# accesses outside of allocated memory. This compiles the whole crate again, which takes some
+# accesses outside of allocated memory. This compiles the prover again, which takes some
 # minutes. `./scripts/test.sh --long` and `./scripts/release.sh --tag` call this script.
 #
 # AddressSanitizer does not check assembly. Valgrind does, but it does not support AVX-512, so it
@@ -21,8 +21,8 @@ if [[ "$kernels" != *" with_ifma "* ]]; then
     echo "the tests with_ifma are skipped: they need a processor with AVX-512 IFMA"
 fi
 RUSTC_BOOTSTRAP=1 RUSTFLAGS="-Zsanitizer=address" cargo test --locked --release --target "$host" \
-    -p zkpnet -p zkpnet-groth16 --lib -- --include-ignored "${ifma[@]}" \
-    arith:: msm:: domain:: fixed_base:: miller:: scalars:: proof::poseidon
+    -p zkpnet-poseidon -p zkpnet-groth16 --lib -- --include-ignored "${ifma[@]}" \
+    arith:: msm:: domain:: fixed_base:: miller:: scalars:: hashed_together
 
 triple="${host^^}"
 export "CARGO_TARGET_${triple//-/_}_RUNNER=valgrind --quiet --error-exitcode=9"

@@ -54,19 +54,25 @@ unsafe impl Sync for Values {}
 /// need for themselves are smaller.
 const LARGE: usize = 1024;
 
+/// Compares slices, which is fast even without optimisation.
+fn is_zero(block: &[u8]) -> bool {
+    block.split_first().is_none_or(|(first, rest)| *first == 0 && block.starts_with(rest))
+}
+
 /// Whether a block is full of data. Blocks that contain only old pointers and lengths are mostly
 /// zeros.
 fn is_full(block: &[u8]) -> bool {
-    block.iter().filter(|byte| **byte != 0).count() > block.len() / 8
+    !is_zero(block) && block.iter().filter(|byte| **byte != 0).count() > block.len() / 8
 }
 
 fn holds_a_value(block: &[u8], wanted: &Wanted) -> bool {
     // No value begins at an odd offset.
     let mut pairs = block.as_chunks::<2>().0.iter().enumerate();
-    pairs.any(|(pair, bytes)| {
-        let may_begin = wanted.begins[usize::from(u16::from_le_bytes(*bytes))];
-        may_begin && wanted.values.iter().any(|value| block[2 * pair..].starts_with(value))
-    })
+    !is_zero(block)
+        && pairs.any(|(pair, bytes)| {
+            let may_begin = wanted.begins[usize::from(u16::from_le_bytes(*bytes))];
+            may_begin && wanted.values.iter().any(|value| block[2 * pair..].starts_with(value))
+        })
 }
 
 // SAFETY: every call is passed to the system's allocator. The owner has given up the inspected
@@ -341,7 +347,7 @@ fn the_programs_large_blocks_never_overlap_and_are_reused_only_as_zeros() {
                     size,
                 )
             };
-            assert_eq!(block.iter().fold(0, |all, byte| all | byte), 0);
+            assert!(is_zero(block));
             block.iter_mut().rev().step_by(1021).for_each(|byte| *byte = mark);
             reused += usize::from(!seen.insert(block.as_ptr()));
             blocks.push((block, layout, mark));

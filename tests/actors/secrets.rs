@@ -13,6 +13,7 @@ use zkpnet::actors::worker_registry::{Assignment, Order};
 use zkpnet::ledger::{AttemptEnd, BodyKey, TaskStatus};
 use zkpnet::proof::{Bytes32, CircuitInput, Stop};
 use zkpnet::sealing::DataKey;
+use zkpnet_test_support::occurs_in;
 
 /// The last 16 bytes of the secret: as they are, reversed, and in hexadecimal.
 fn forms(number: u64) -> Vec<Vec<u8>> {
@@ -24,7 +25,7 @@ fn forms(number: u64) -> Vec<Vec<u8>> {
 }
 
 fn holds(bytes: &[u8], number: u64) -> bool {
-    forms(number).iter().any(|form| bytes.windows(form.len()).any(|window| window == form))
+    forms(number).iter().any(|form| occurs_in(form, bytes))
 }
 
 /// Every file below the folder, with its content.
@@ -59,10 +60,7 @@ async fn no_file_holds_an_input_in_the_clear() {
         assert!(files.iter().any(|(path, _)| path.ends_with(name)), "{name} was not looked at");
     }
     let known = task.0.as_bytes();
-    assert!(
-        files.iter().any(|(_, bytes)| bytes.windows(16).any(|window| window == known)),
-        "the wrong files"
-    );
+    assert!(files.iter().any(|(_, bytes)| occurs_in(known, bytes)), "the wrong files");
     for (path, bytes) in files {
         assert!(!holds(&bytes, SECRET), "{path} holds the leaf");
     }

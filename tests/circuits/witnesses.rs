@@ -11,7 +11,7 @@ use zkpnet::sealing::InputFile;
 use zkpnet_circom::{Curve, Matrix, R1cs, Term, Witness};
 use zkpnet_test_support::http::{Answer, Seen};
 use zkpnet_test_support::lab::{Entrance, Lab, proved};
-use zkpnet_test_support::{Client, DevNode, LIMIT, poll_until, said_with, succeeded};
+use zkpnet_test_support::{Client, DevNode, LIMIT, occurs_in, poll_until, said_with, succeeded};
 
 /// Their witness has four chunks, and their `.r1cs` is within [`BODY_LIMIT`].
 const WIRES: usize = 13_000;
@@ -129,9 +129,7 @@ fn a_streamed_witness_is_stored_once_and_encrypted_and_is_proved_through_a_gatew
     for place in &places {
         poll_until("two files", || (stored(&place.data) == 2).then_some(()));
         for (path, content) in files(&place.data) {
-            // The search in text is fast in unoptimised builds, too.
-            let has_canary = String::from_utf8_lossy(&content).contains("canary of a secret");
-            assert!(!has_canary, "{}", path.display());
+            assert!(!occurs_in(b"canary of a secret", &content), "{}", path.display());
         }
     }
 

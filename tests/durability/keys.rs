@@ -2,7 +2,9 @@
 //! secrets must not appear.
 
 use crate::support::lab::{Entrance, Lab, Place};
-use crate::support::{Answer, Client, DevNode, Process, poll_every, poll_until, said, zkpnet};
+use crate::support::{
+    Answer, Client, DevNode, Process, occurs_in, poll_every, poll_until, said, zkpnet,
+};
 use crate::webhooks::Receiver;
 use rand_core::{OsRng, RngCore as _};
 use serde_json::{Value, json};
@@ -125,7 +127,7 @@ fn holds(bytes: &[u8], secret: &str) -> bool {
     let (upper, plain) = (text.to_uppercase(), hex::decode(text).unwrap());
     let reversed: Vec<u8> = plain.iter().rev().copied().collect();
     let forms = [text.as_bytes(), upper.as_bytes(), &plain, &reversed];
-    forms.iter().any(|form| bytes.windows(form.len()).any(|window| window == *form))
+    forms.iter().any(|form| occurs_in(form, bytes))
 }
 
 /// Every file below the folder.

@@ -125,7 +125,7 @@ fn finish(client: &Client, history: &History) {
 fn a_node_that_is_killed_while_it_copies_its_journal_has_every_acknowledged_batch() {
     let folder = tempfile::tempdir().unwrap();
     // A batch takes more than 40 KiB in the log. The journal is copied after every 2 MiB.
-    for enough in [60, 150] {
+    for enough in usual_or_long(vec![60], vec![60, 150]) {
         let node = DevNode::start(folder.path(), &[]);
         let client = node.client.clone();
         let (sender, taken) = std::sync::mpsc::channel();

@@ -2,7 +2,7 @@
 //! `docs/proofs.md` describes the exception for workers.
 
 use crate::support::lab::{Entrance, Lab};
-use crate::support::{Client, DevNode, poll_every, poll_until};
+use crate::support::{Client, DevNode, places_of, poll_every, poll_until};
 use rand_core::{OsRng, RngCore as _};
 use serde_json::json;
 use std::fs::{self, File};
@@ -63,7 +63,6 @@ impl Leaf {
     fn found_in(&self, pid: u32) -> Vec<String> {
         let memory = File::open(format!("/proc/{pid}/mem")).unwrap();
         let maps = fs::read_to_string(format!("/proc/{pid}/maps")).unwrap();
-        let heads: Vec<u64> = self.forms.iter().map(|(_, form)| head_of(form)).collect();
         let mut found = Vec::new();
         let writable = maps.lines().filter(|line| line.contains(" rw"));
         let runs =
@@ -73,16 +72,10 @@ impl Leaf {
             let mut bytes = vec![0; usize::try_from(end - from).unwrap()];
             let pieces = bytes.chunks_mut(1 << 20).zip((from..).step_by(1 << 20));
             pieces.for_each(|(piece, at)| drop(memory.read_exact_at(piece, at)));
-            for (place, window) in bytes.windows(16).enumerate() {
-                // A process has hundreds of megabytes, so a comparison of one number first rules
-                // out most places.
-                if !heads.contains(&head_of(window)) {
-                    continue;
-                }
-                let Some((name, _)) = self.forms.iter().find(|(_, form)| form.starts_with(window))
-                else {
-                    continue;
-                };
+            let places = self.forms.iter().flat_map(|(name, form)| {
+                places_of(&form[..16], &bytes).into_iter().map(move |place| (name, place))
+            });
+            for (name, place) in places {
                 let region = line.split_whitespace().nth(5).unwrap_or("memory");
                 let around = bytes[place.saturating_sub(48)..(place + 48).min(bytes.len())].iter();
                 let around: String = around

@@ -7,7 +7,7 @@ mod https;
 use self::https::HttpsServer;
 use crate::support::http::Seen;
 use crate::support::lab::{Entrance, Lab, submit_to_leader};
-use crate::support::{Answer, Client, DevNode, poll_until};
+use crate::support::{Answer, Client, DevNode, occurs_in, poll_until};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hmac::{Hmac, KeyInit as _, Mac as _};
@@ -132,7 +132,7 @@ fn a_message_is_sent_again_until_the_receiver_accepts_it() {
     assert_eq!(receiver.received(4)[3].header("webhook-id"), noted["message_id"].as_str());
     let stored = std::fs::read(folder.path().join("raft/raft.redb")).unwrap();
     let key = STANDARD.decode(secret.strip_prefix("whsec_").unwrap()).unwrap();
-    assert!(!stored.windows(key.len()).any(|window| window == key), "the secret is in the log");
+    assert!(!occurs_in(&key, &stored), "the secret is in the log");
 }
 
 #[test]

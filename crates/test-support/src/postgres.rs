@@ -415,10 +415,7 @@ fn account() -> Option<(u32, u32)> {
 
 fn signal(name: &str, process: u32) {
     // A child may have ended already.
-    let _ = Command::new("kill")
-        .args(["-s", name, &process.to_string()])
-        .stderr(Stdio::null())
-        .status();
+    let _ = crate::process::kill(name, &process.to_string()).stderr(Stdio::null()).status();
 }
 
 fn children_of(parent: u32) -> Vec<u32> {

@@ -216,5 +216,7 @@ impl<F: ProofField> Circuit<F> for AnyCircuit<F> {
 }
 
 #[cfg(test)]
+mod gadget_tests;
+#[cfg(test)]
 #[path = "input_tests.rs"]
 mod tests;

@@ -2,6 +2,7 @@
 //! correct object.
 
 use super::{Call, Operation, Phase, Reply, check};
+use crate::support::rounds;
 use rand_core::{RngCore as _, SeedableRng as _};
 use std::time::Duration;
 
@@ -166,8 +167,8 @@ fn what_one_machine_answers_is_always_found_right() {
 
 #[test]
 fn a_look_at_the_past_after_all_else_is_found_in_every_history_that_ended() {
-    let mut judged = 0;
-    for seed in 0..500 {
+    let (seeds, mut judged) = (rounds(100, 500), 0);
+    for seed in 0..seeds {
         let mut history = history_of_one_machine(seed);
         let ended = history.iter().any(|operation| {
             matches!(&operation.reply, Reply::Seen(_, Phase::Completed(_) | Phase::Cancelled))
@@ -178,5 +179,5 @@ fn a_look_at_the_past_after_all_else_is_found_in_every_history_that_ended() {
             assert!(check(&history).is_err(), "seed {seed}");
         }
     }
-    assert!(judged > 100, "only {judged} histories ended");
+    assert!(judged > seeds / 5, "only {judged} histories ended");
 }

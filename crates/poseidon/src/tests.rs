@@ -1,12 +1,8 @@
-//! Compares Poseidon with the published vector, and its constraints with the normal function.
+//! Compares Poseidon with the published vector, and its fast forms with the definition.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
-use super::gadget::{self, Num};
 use super::*;
-use crate::proof::Bytes32;
-use crate::proof::circuits::recording::Recording;
-use bellman::ConstraintSystem;
 use blstrs::Scalar;
 use ff::Field;
 use rand_chacha::ChaCha20Rng;
@@ -22,7 +18,8 @@ const PUBLISHED: [&str; 3] = [
 fn published_vector_holds<F: ProofField>() {
     let mut state = [F::ZERO, F::ONE, F::from(2)];
     permute(&mut state);
-    assert_eq!(state.map(|element| Bytes32::from_scalar(&element).to_string()), PUBLISHED);
+    let big_endian = state.map(|element| element.to_repr().into_iter().rev().collect::<Vec<_>>());
+    assert_eq!(big_endian.map(|bytes| format!("0x{}", hex::encode(bytes))), PUBLISHED);
 }
 
 #[test]
@@ -99,38 +96,4 @@ fn the_round_constants_are_all_different() {
     let distinct: std::collections::HashSet<[u8; 32]> =
         constants.as_flattened().iter().map(Scalar::to_bytes_be).collect();
     assert_eq!(distinct.len(), CONSTANTS);
-}
-
-#[test]
-fn the_gadget_computes_what_the_clear_form_does_in_240_constraints() {
-    let mut rng = ChaCha20Rng::seed_from_u64(1);
-    for tag in [0, 1, 2, u64::MAX] {
-        let (left, right) = (Scalar::random(&mut rng), Scalar::random(&mut rng));
-        let mut cs = Recording::<Scalar>::default();
-        let inputs = [left, right].map(|value| {
-            let variable = cs.alloc(|| "input", || Ok(value)).unwrap();
-            Num::variable(variable, Some(value))
-        });
-        let output = gadget::hash_pair(&mut cs, tag, &inputs[0], &inputs[1]).unwrap();
-        assert_eq!(output.value(), Some(hash_pair(tag, left, right)));
-        assert_eq!(cs.constraints(), gadget::CONSTRAINTS);
-        assert_eq!(gadget::CONSTRAINTS, 240);
-        assert!(cs.is_satisfied());
-        // The linear combination itself must evaluate to the output, and not only the value that is
-        // stored beside it.
-        let lc = output.add_to(Recording::<Scalar>::one(), bellman::LinearCombination::zero());
-        assert_eq!(Some(cs.evaluate(&lc)), output.value());
-    }
-}
-
-#[test]
-fn no_assigned_variable_of_the_gadget_can_be_changed() {
-    let mut rng = ChaCha20Rng::seed_from_u64(2);
-    let mut cs = Recording::<Scalar>::default();
-    let inputs = [(); 2].map(|()| {
-        let value = Scalar::random(&mut rng);
-        Num::variable(cs.alloc(|| "input", || Ok(value)).unwrap(), Some(value))
-    });
-    gadget::hash_pair(&mut cs, 2, &inputs[0], &inputs[1]).unwrap();
-    assert_eq!(cs.unbound_by_changes(&mut rng), Vec::<usize>::new());
 }

@@ -12,11 +12,11 @@
 //! constant for element 0.
 
 use super::{FULL_ROUNDS, PARTIAL_ROUNDS, ProofField, WIDTH};
-use crate::proof::groth16::scalars::{ScalarSimd, ScalarWork, with_vectors};
 use blstrs::Scalar;
 use ff::Field;
 use std::any::Any;
 use std::sync::OnceLock;
+use zkpnet_groth16::scalars::{ScalarSimd, ScalarWork, with_vectors};
 
 /// The number of pairs that are hashed at once.
 const LANES: usize = 8;

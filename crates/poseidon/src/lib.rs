@@ -9,17 +9,16 @@
 //! The code is generic over the field. It must run with the scalars of `blstrs`, which makes the
 //! proofs, and with those of `bls12_381`, which is used to check `blstrs`. Trees consist of
 //! `blstrs` scalars and use [`hash_pairs`], which hashes eight pairs at a time if the processor
-//! can.
+//! can. That code is too slow without optimisation, so it is not in the service's crate.
 
 pub mod gadget;
 mod vector;
 
-use super::Bytes32;
-use super::wiped::Wiped;
 use blstrs::Scalar;
 use ff::{PrimeField, PrimeFieldBits};
 use std::collections::HashSet;
 use std::sync::OnceLock;
+use zkpnet_groth16::wiped::Wiped;
 
 /// The number of elements of the state.
 pub const WIDTH: usize = 3;
@@ -120,7 +119,7 @@ pub fn hash_pair<F: ProofField>(tag: u64, left: F, right: F) -> F {
 
 /// Applies [`hash_pair`] to every pair, several at a time if the processor can. That is faster for
 /// four pairs or more.
-pub(super) fn hash_pairs(tag: u64, pairs: &[[Scalar; 2]]) -> Wiped {
+pub fn hash_pairs(tag: u64, pairs: &[[Scalar; 2]]) -> Wiped {
     let mut hashes = Wiped::zeros(pairs.len());
     if vector::hash_pairs(tag, pairs, &mut hashes) {
         return hashes;
@@ -311,19 +310,20 @@ impl Grain {
         }
     }
 
-    /// The next number of `FIELD_BITS` bits, most significant first.
-    fn number(&mut self) -> Bytes32 {
+    /// The next number of `FIELD_BITS` bits, in little-endian bytes. Its most significant bit is
+    /// drawn first.
+    fn number(&mut self) -> [u8; 32] {
         let mut bytes = [0u8; 32];
         for place in (0..FIELD_BITS).rev() {
-            bytes[31 - place / 8] |= u8::from(self.bit()) << (place % 8);
+            bytes[place / 8] |= u8::from(self.bit()) << (place % 8);
         }
-        Bytes32::new(bytes)
+        bytes
     }
 
     /// A uniform field element. Numbers at or above the modulus are skipped.
     fn element<F: PrimeField<Repr = [u8; 32]>>(&mut self) -> F {
         loop {
-            if let Ok(element) = self.number().to_scalar() {
+            if let Some(element) = F::from_repr(self.number()).into_option() {
                 return element;
             }
         }
@@ -331,9 +331,8 @@ impl Grain {
 
     /// A number reduced modulo r. The script draws the numbers for the matrix in this way.
     fn reduced<F: PrimeField<Repr = [u8; 32]>>(&mut self) -> F {
-        let (high, low) = self.number().halves();
-        let two_to_128 = F::from_u128(1 << 127).double();
-        F::from_u128(high) * two_to_128 + F::from_u128(low)
+        let append = |number: F, byte: &u8| number * F::from(256) + F::from(u64::from(*byte));
+        self.number().iter().rfold(F::ZERO, append)
     }
 }
 
