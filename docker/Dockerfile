@@ -45,6 +45,7 @@ WORKDIR /build
 # rebuilt when a manifest or the lock file changes, but not when the source does.
 COPY Cargo.toml Cargo.lock ./
 COPY crates/bench/Cargo.toml crates/bench/
+COPY crates/cipher/Cargo.toml crates/cipher/
 COPY crates/circom/Cargo.toml crates/circom/
 COPY crates/export/Cargo.toml crates/export/
 COPY crates/fuzz/Cargo.toml crates/fuzz/
@@ -54,7 +55,7 @@ COPY crates/planted/Cargo.toml crates/planted/
 COPY crates/poseidon/Cargo.toml crates/poseidon/
 COPY crates/test-support/Cargo.toml crates/test-support/
 COPY crates/witness/Cargo.toml crates/witness/
-RUN mkdir src benches && for crate in bench circom export fuzz groth16 ledger planted poseidon test-support witness; do mkdir "crates/$crate/src" \
+RUN mkdir src benches && for crate in bench cipher circom export fuzz groth16 ledger planted poseidon test-support witness; do mkdir "crates/$crate/src" \
  && touch "crates/$crate/src/lib.rs"; done && touch src/lib.rs \
  && echo 'fn main() {}' | tee src/main.rs > crates/bench/src/main.rs \
  && sed -n '/^\[\[bench\]\]/{n;s/^name = "\(.*\)"/\1/p}' Cargo.toml | while read -r bench; do touch "benches/$bench.rs"; done \

@@ -7,14 +7,13 @@
 //! number and says whether it is the last, so a file that is cut or reordered does not open.
 //! Format 2 has no padding: it holds witnesses, whose length is the same for a whole circuit.
 
-use super::{DataKey, KEY_BYTES, NONCE_BYTES, OpenError, SealError};
+use super::{DataKey, OpenError, SealError};
 use crate::ledger::TaskId;
 use crate::proof::Digest32;
-use chacha20poly1305::aead::{AeadInPlace as _, KeyInit as _};
-use chacha20poly1305::{Tag, XChaCha20Poly1305, XNonce};
 use rand_core::{OsRng, RngCore as _};
 use std::io::{self, Read, Write};
 use zeroize::Zeroizing;
+use zkpnet_cipher::{Cipher, KEY_BYTES, NONCE_BYTES, Nonce, TAG_BYTES};
 
 /// A large input of a task, in a file of its own.
 pub struct InputFile {
@@ -30,7 +29,6 @@ const FILE_MARK: [u8; 16] = *b"zkpnet input 1\r\n";
 const CHUNKED_MARK: [u8; 16] = *b"zkpnet input 2\r\n";
 /// The input's bytes in each chunk but the last.
 const CHUNK_BYTES: usize = 128 << 10;
-const TAG_BYTES: usize = 16;
 /// The beginning of a reference to such a file. Neither JSON nor a witness begins like this.
 const REFERENCE_MARK: &[u8] = b"input in file ";
 /// In format 1, inputs are padded to a multiple of this many bytes.
@@ -142,11 +140,11 @@ impl InputFile {
         if input.is_empty() || input.len().div_ceil(CHUNK_BYTES) != count {
             return None;
         }
-        let (cipher, mut tag) = (cipher(&self.key), [0; TAG_BYTES]);
+        let (cipher, mut tag) = (Cipher::new(&self.key), [0; TAG_BYTES]);
         for (number, chunk) in input.chunks_mut(CHUNK_BYTES).enumerate() {
             file.read_exact(chunk).and_then(|()| file.read_exact(&mut tag)).ok()?;
             let nonce = nonce(number as u64, number + 1 == count);
-            cipher.decrypt_in_place_detached(&nonce, head, chunk, &Tag::from(tag)).ok()?;
+            cipher.decrypt_in_place(&nonce, head, chunk, &tag).ok()?;
         }
         Some(input)
     }
@@ -160,15 +158,11 @@ fn new_key() -> FileKey {
     key
 }
 
-fn cipher(key: &[u8; KEY_BYTES]) -> XChaCha20Poly1305 {
-    XChaCha20Poly1305::new(key.into())
-}
-
-fn nonce(number: u64, is_last: bool) -> XNonce {
+fn nonce(number: u64, is_last: bool) -> Nonce {
     let mut nonce = [0; NONCE_BYTES];
     nonce[NONCE_BYTES - 9..NONCE_BYTES - 1].copy_from_slice(&number.to_be_bytes());
     nonce[NONCE_BYTES - 1] = u8::from(is_last);
-    nonce.into()
+    nonce
 }
 
 /// Writes a file of format 2, chunk by chunk.
@@ -208,7 +202,7 @@ impl<W: Write> InputWriter<W> {
         self.bytes_left -= chunk.len() as u64;
         let nonce = nonce(self.chunks, self.bytes_left == 0);
         self.chunks += 1;
-        let tag = cipher(&self.key).encrypt_in_place_detached(&nonce, &self.head, chunk);
+        let tag = Cipher::new(&self.key).encrypt_in_place(&nonce, &self.head, chunk);
         let tag = tag.map_err(|_| io::Error::other(SealError))?;
         self.file.write_all(chunk)?;
         self.file.write_all(&tag)

@@ -21,15 +21,12 @@ use crate::codec;
 use crate::ledger::{Digest, TaskId, TenantId};
 use crate::proof::CircuitInput;
 use crate::tls::write_private;
-use chacha20poly1305::aead::{Aead, KeyInit, Payload};
-use chacha20poly1305::{XChaCha20Poly1305, XNonce};
 use rand_core::{OsRng, RngCore};
 use std::fmt;
 use std::path::{Path, PathBuf};
 use zeroize::Zeroizing;
+use zkpnet_cipher::{Cipher, KEY_BYTES, NONCE_BYTES};
 
-const KEY_BYTES: usize = 32;
-const NONCE_BYTES: usize = 24;
 /// The prefix of a sealed input with a key number. A nonce of version 0.1.0 has the same prefix
 /// once in 2^32 times, so both formats are tried.
 const NUMBERED: [u8; 4] = *b"zkp2";
@@ -48,7 +45,7 @@ pub struct DataKey {
 
 #[derive(Clone)]
 struct OneKey {
-    cipher: XChaCha20Poly1305,
+    cipher: Cipher,
     fingerprints: Zeroizing<[u8; KEY_BYTES]>,
     number: [u8; NUMBER_BYTES],
 }
@@ -62,7 +59,7 @@ impl OneKey {
             .update(bytes)
             .finalize_xof()
             .fill(&mut number);
-        Self { cipher: XChaCha20Poly1305::new(bytes.into()), fingerprints, number }
+        Self { cipher: Cipher::new(bytes), fingerprints, number }
     }
 
     fn fingerprint(&self, tenant: TenantId, request: &[u8]) -> Digest {
@@ -77,18 +74,16 @@ impl OneKey {
 
     /// `sealed` is a nonce followed by the ciphertext.
     fn decrypt(&self, task: TaskId, sealed: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
-        let (nonce, ciphertext) = sealed.split_at_checked(NONCE_BYTES)?;
-        let payload = Payload { msg: ciphertext, aad: task.0.as_bytes() };
-        self.cipher.decrypt(XNonce::from_slice(nonce), payload).ok().map(Zeroizing::new)
+        let (nonce, ciphertext) = sealed.split_first_chunk()?;
+        self.cipher.decrypt(nonce, task.0.as_bytes(), ciphertext).ok().map(Zeroizing::new)
     }
 
     /// `filled` is the input's length, the input, and zeros as padding.
     fn encrypt(&self, task: TaskId, filled: &[u8]) -> Result<Vec<u8>, SealError> {
         let mut nonce = [0; NONCE_BYTES];
         OsRng.fill_bytes(&mut nonce);
-        let payload = Payload { msg: filled, aad: task.0.as_bytes() };
         let ciphertext =
-            self.cipher.encrypt(XNonce::from_slice(&nonce), payload).map_err(|_| SealError)?;
+            self.cipher.encrypt(&nonce, task.0.as_bytes(), filled).map_err(|_| SealError)?;
         Ok([&NUMBERED[..], &self.number, &nonce, &ciphertext].concat())
     }
 }
@@ -370,6 +365,8 @@ fn number_of(sealed: &[u8]) -> Option<(&[u8; NUMBER_BYTES], &[u8])> {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
+    use chacha20poly1305::aead::{Aead, KeyInit, Payload};
+    use chacha20poly1305::{XChaCha20Poly1305, XNonce};
 
     fn task(n: u128) -> TaskId {
         TaskId(uuid::Uuid::from_u128(n))

@@ -1,0 +1,53 @@
+//! XChaCha20-Poly1305, behind functions that are not generic.
+//!
+//! The library's generic code is compiled with its caller's settings. The service is not optimised
+//! in a development build, but this crate is.
+
+use chacha20poly1305::aead::{Aead as _, AeadInPlace as _, KeyInit as _, Payload};
+use chacha20poly1305::{Error, XChaCha20Poly1305};
+
+pub const KEY_BYTES: usize = 32;
+pub const NONCE_BYTES: usize = 24;
+pub const TAG_BYTES: usize = 16;
+
+pub type Nonce = [u8; NONCE_BYTES];
+pub type Tag = [u8; TAG_BYTES];
+
+/// A key, which is wiped when it is dropped. `aad` is always the associated data.
+#[derive(Clone)]
+pub struct Cipher(XChaCha20Poly1305);
+
+impl Cipher {
+    #[must_use]
+    pub fn new(key: &[u8; KEY_BYTES]) -> Self {
+        Self(XChaCha20Poly1305::new(key.into()))
+    }
+
+    /// Returns the ciphertext, followed by its tag.
+    pub fn encrypt(&self, nonce: &Nonce, aad: &[u8], msg: &[u8]) -> Result<Vec<u8>, Error> {
+        self.0.encrypt(nonce.into(), Payload { msg, aad })
+    }
+
+    pub fn decrypt(&self, nonce: &Nonce, aad: &[u8], msg: &[u8]) -> Result<Vec<u8>, Error> {
+        self.0.decrypt(nonce.into(), Payload { msg, aad })
+    }
+
+    pub fn encrypt_in_place(
+        &self,
+        nonce: &Nonce,
+        aad: &[u8],
+        msg: &mut [u8],
+    ) -> Result<Tag, Error> {
+        self.0.encrypt_in_place_detached(nonce.into(), aad, msg).map(Tag::from)
+    }
+
+    pub fn decrypt_in_place(
+        &self,
+        nonce: &Nonce,
+        aad: &[u8],
+        msg: &mut [u8],
+        tag: &Tag,
+    ) -> Result<(), Error> {
+        self.0.decrypt_in_place_detached(nonce.into(), aad, msg, tag.into())
+    }
+}
