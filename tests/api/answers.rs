@@ -199,7 +199,8 @@ fn the_root_points_to_the_description() {
 
 #[test]
 fn the_largest_tree_is_taken_while_small_ones_do_not_wait_behind_it_and_one_leaf_more_is_refused() {
-    let service = Service::shared();
+    // On the shared node, another test's large tree could wait so long that it is refused.
+    let service = Service::fresh();
     let leaves: Vec<String> = (0..100_001).map(|number| format!("0x{number:x}")).collect();
     let refused = service.submit(&[], &json!({"leaves": leaves, "leaf_index": 0}));
     assert_eq!(refused.status, 400, "{}", refused.text);

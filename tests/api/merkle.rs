@@ -31,7 +31,7 @@ fn a_root_is_answered_and_with_an_index_the_path_that_a_task_accepts() {
 fn a_large_tree_has_the_same_root_as_its_task() {
     let leaves: Vec<String> = (0..1000).map(|leaf| format!("{leaf:#x}")).collect();
     let answer = root(&json!({"leaves": leaves})).json();
-    assert_eq!(answer["depth"], 10);
+    assert_eq!(answer["depth"], 10, "{answer}");
     let task = Service::shared().submit(&[], &json!({"leaves": leaves, "leaf_index": 999})).json();
     let task =
         Service::shared().get(&format!("/api/v1/tasks/{}", task["task_id"].as_str().unwrap()));
