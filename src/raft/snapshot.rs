@@ -431,20 +431,24 @@ impl SnapshotDirectory {
 
     /// Copies a received file, from its beginning, to a part in this directory, and waits until it
     /// is on disk. The received file has no name that could be renamed.
-    pub(super) fn copy(&self, mut received: &fs::File) -> Result<PathBuf, StoreError> {
+    pub(super) fn copy(&self, received: &fs::File) -> Result<PathBuf, StoreError> {
         let part = self.part();
-        received.seek(SeekFrom::Start(0)).map_err(file_error(&part, "reading"))?;
-        let mut file = fs::File::create(&part).map_err(file_error(&part, "creating"))?;
+        // The leader retries, so failed copies would keep a full disk full.
+        self.copy_to(received, &part).inspect_err(|_| drop(fs::remove_file(&part)))?;
+        Ok(part)
+    }
+
+    fn copy_to(&self, mut received: &fs::File, part: &Path) -> Result<(), StoreError> {
+        received.seek(SeekFrom::Start(0)).map_err(file_error(part, "reading"))?;
+        let mut file = fs::File::create(part).map_err(file_error(part, "creating"))?;
         let limit = self.bytes_max.saturating_add(1);
         let copied = std::io::copy(&mut received.take(limit), &mut file)
-            .map_err(file_error(&part, "writing"))?;
+            .map_err(file_error(part, "writing"))?;
         if copied > self.bytes_max {
-            let _ = fs::remove_file(&part);
             let detail = format!("it has more than {} bytes", self.bytes_max);
-            return Err(StoreError::Snapshot { file: part, detail });
+            return Err(StoreError::Snapshot { file: part.to_owned(), detail });
         }
-        file.sync_all().map_err(file_error(&part, "syncing"))?;
-        Ok(part)
+        file.sync_all().map_err(file_error(part, "syncing"))
     }
 
     /// Publishes a finished part durably, and removes the snapshots that it replaces. If a newer

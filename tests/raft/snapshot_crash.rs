@@ -4,7 +4,6 @@
 
 use crate::restarts::crash_copy;
 use crate::support::{Cluster, config, poll_until, register, submit};
-use std::io::Read as _;
 use std::path::PathBuf;
 use std::time::Duration;
 use zkpnet::raft::{InProcessNetwork, RaftConfig, RaftService};
@@ -16,8 +15,9 @@ fn keep_little(config: &mut RaftConfig) {
     config.snapshot_time_limit = Duration::from_secs(2);
 }
 
-/// Makes the snapshot larger than what a pipe holds.
-const INPUT_BYTES: usize = 5_000;
+/// Makes every snapshot larger than the 64 KiB that a pipe holds. The leader may still be sending
+/// its first one, which has a dozen inputs.
+const INPUT_BYTES: usize = 12_000;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_ends_while_it_installs_a_snapshot_starts_again() {
@@ -62,6 +62,9 @@ async fn a_node_that_ends_while_it_installs_a_snapshot_starts_again() {
     raft.shutdown().await.unwrap();
 
     // A pipe cannot be fsynced, so this snapshot is refused, and the next one is installed.
-    tokio::task::spawn_blocking(move || std::io::copy(&mut reader.by_ref(), &mut std::io::sink()));
+    let read =
+        tokio::task::spawn_blocking(move || std::io::copy(&mut reader, &mut std::io::sink()));
     cluster.assert_equal_ledgers().await;
+    assert!(read.await.unwrap().unwrap() > 64 << 10, "the pipe did not stop the installation");
+    assert!(!pipe.exists(), "a copy that failed still takes disk space");
 }
