@@ -23,15 +23,6 @@ mkdir -p "$target"
 CARGO_MANIFEST_DIR="$PWD" rustc --edition 2024 --test tests/tidy.rs -o "$target/tidy"
 "$target/tidy" --quiet
 
-step "one build"
-# A crate whose features differ between `cargo run` and `cargo test` is compiled twice, with all that
-# depends on it. crates/test-support/Cargo.toml can turn a feature on for both.
-features() { cargo tree --locked --edges "$1,no-proc-macro" --prefix none --format '{p} {f}' | sed 's/ (\*)$//' | sort -u; }
-if comm -23 <(features normal) <(features normal,dev) | grep .; then
-    echo "the tests turn on further features of these crates" >&2
-    exit 1
-fi
-
 step "lints and types of Python, JavaScript and shell"
 ./scripts/lint.sh
 

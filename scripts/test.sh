@@ -88,10 +88,21 @@ build_evm() {
             cargo build --locked --quiet --manifest-path tests/evm/Cargo.toml --target-dir "$target"
 }
 
+compiled() { cargo "$@" --locked --quiet --message-format json | jq -r '.filenames[]?' | sort -u; }
+
+# A crate whose features or profile differ between `cargo run` and `cargo test` is compiled twice,
+# with all that depends on it. crates/test-support/Cargo.toml can turn a feature on for both.
+one_build() {
+    local run tests
+    run="$(compiled build --bin zkpnet)" && tests="$(compiled test --no-run)" &&
+        ! comm -23 <(echo "$run") <(echo "$tests") | sed 's/^/only for cargo run: /' | grep .
+}
+
 # These wait for nothing in real time. With the lowest priority, they get the CPU time that the
 # tests leave.
 computing_lane() {
     renice -n 19 "$BASHPID" > /dev/null
+    suite one-build one_build
     suite check scripts/check.sh
     suite book scripts/book.sh
     suite deny scripts/deny.sh
