@@ -110,7 +110,7 @@ computing_lane() {
     suite evm build_evm
     suite fuzz scripts/fuzz.sh ${long:+120}
     until [ -e "$logs/default.ended" ]; do sleep 1; done
-    for name in zkpnet_export zkpnet_groth16 zkpnet_witness memory scripts; do
+    for name in zkpnet_export zkpnet_groth16 zkpnet_witness memory; do
         suite "system-$name" ignored "$name" 1
     done
 }
@@ -131,7 +131,7 @@ scenarios_lane() {
 }
 
 others_lane() {
-    local elsewhere=" zkpnet_export zkpnet_groth16 zkpnet_witness memory scripts scenarios durability " name
+    local elsewhere=" zkpnet_export zkpnet_groth16 zkpnet_witness memory scenarios durability " name
     while read -r name _; do
         if [[ "$elsewhere" == *" $name "* ]] || [[ "$(ignored "$name" 1 --list)" != *': test'* ]]; then continue; fi
         # An S3 server waits for 15 seconds after its start.

@@ -13,7 +13,7 @@ use serde_json::json;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use zkpnet_test_support::lab::{proved, submit_until_taken};
-use zkpnet_test_support::{Client, DevNode, said, succeeded, zkpnet};
+use zkpnet_test_support::{Client, DevNode, said, succeeded, usual_or_long, zkpnet};
 
 fn python() -> PathBuf {
     let python = std::env::var_os("ZKPNET_PYTHON");
@@ -62,7 +62,8 @@ fn the_api_answers_as_its_description_says() {
     let (folder, reports) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let (node, keys) = node(folder.path());
     let mut failed = Vec::new();
-    for ((role, key), seconds) in keys.iter().zip(["20", "30", "40"]) {
+    // The last role may do all that the others may.
+    for ((role, key), seconds) in keys.iter().zip(["20", "30", "40"]).skip(usual_or_long(2, 0)) {
         let mut command = Command::new(python().with_file_name("schemathesis"));
         command.current_dir(reports.path()).env("NO_PROXY", "*");
         command.arg("--config-file").arg(file("schemathesis.toml"));

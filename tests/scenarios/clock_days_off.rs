@@ -26,7 +26,7 @@ fn submit_some(cluster: &Cluster, host: &str, count: u64) {
 #[test]
 #[ignore = "needs root, for network namespaces"]
 fn a_leader_whose_clock_is_days_off_forgets_neither_results_nor_keys() {
-    let mut cluster = Cluster::start(&Plan { has_machines: true, ..Plan::default() });
+    let mut cluster = Cluster::start(&Plan { has_machines: true, ..Plan::light() });
     for days in DAYS {
         let leader = cluster.leader_among(&cluster.coordinators);
         submit_some(&cluster, &leader, 6);

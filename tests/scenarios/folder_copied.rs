@@ -23,7 +23,7 @@ fn some_more(cluster: &Cluster, count: usize) {
 #[test]
 #[ignore = "needs root, for network namespaces"]
 fn a_copy_that_runs_beside_a_leader_is_refused_and_takes_nothing() {
-    let mut cluster = Cluster::start(&Plan::default());
+    let mut cluster = Cluster::start(&Plan::light());
     let leader = cluster.leader_among(&cluster.coordinators);
     let load = Load::start(&cluster.book, &cluster.apis(), 3, Duration::from_millis(50), 10);
     some_more(&cluster, 10);
@@ -48,7 +48,7 @@ fn a_copy_that_runs_beside_a_leader_is_refused_and_takes_nothing() {
 #[test]
 #[ignore = "needs root, for network namespaces"]
 fn an_older_state_that_is_put_back_is_refused_and_takes_nothing() {
-    let mut cluster = Cluster::start(&Plan::default());
+    let mut cluster = Cluster::start(&Plan::light());
     let leader = cluster.leader_among(&cluster.coordinators);
     let load = Load::start(&cluster.book, &cluster.apis(), 3, Duration::from_millis(50), 10);
     some_more(&cluster, 10);

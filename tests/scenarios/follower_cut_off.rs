@@ -7,7 +7,7 @@ use std::time::Duration;
 #[test]
 #[ignore = "needs root, for network namespaces"]
 fn a_follower_that_was_cut_off_comes_back_without_an_election() {
-    let mut cluster = Cluster::start(&Plan::default());
+    let mut cluster = Cluster::start(&Plan::light());
     let leader = cluster.leader_among(&cluster.coordinators);
     let term = cluster.view(&leader).unwrap().term;
     let others = cluster.others(&leader);

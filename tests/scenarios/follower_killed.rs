@@ -6,7 +6,7 @@ use std::time::Duration;
 #[test]
 #[ignore = "needs root, for network namespaces"]
 fn a_killed_follower_costs_no_leader_and_catches_up_when_it_is_back() {
-    let mut cluster = Cluster::start(&Plan::default());
+    let mut cluster = Cluster::start(&Plan::light());
     let leader = cluster.leader();
     let term = cluster.view(&leader).unwrap().term;
     let follower = cluster.others(&leader).remove(0);

@@ -6,7 +6,7 @@ use std::time::Duration;
 #[test]
 #[ignore = "needs root, for network namespaces"]
 fn a_gateway_that_is_killed_loses_nothing_and_serves_again_after_its_start() {
-    let mut cluster = Cluster::start(&Plan::default());
+    let mut cluster = Cluster::start(&Plan::light());
     let load =
         Load::start(&cluster.book, &[cluster.api("gateway")], 3, Duration::from_millis(60), 5);
     for _ in 0..3 {

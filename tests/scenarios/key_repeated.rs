@@ -22,7 +22,7 @@ fn repeat_all(cluster: &Cluster, host: &str) {
 #[test]
 #[ignore = "needs root, for network namespaces"]
 fn an_idempotency_key_means_the_same_task_after_a_failover_and_after_a_restart_of_all() {
-    let mut cluster = Cluster::start(&Plan::default());
+    let mut cluster = Cluster::start(&Plan::light());
     let first = cluster.leader();
     let client = cluster.client(&first, Duration::from_secs(10));
     for number in 1..=SUBMISSIONS {

@@ -10,12 +10,12 @@ const LONGEST: Duration = Duration::from_secs(10);
 #[test]
 #[ignore = "needs root, for network namespaces"]
 fn a_killed_leader_is_replaced_and_nothing_acknowledged_is_lost() {
-    let mut cluster = Cluster::start(&Plan::default());
+    let mut cluster = Cluster::start(&Plan::light());
     let addresses: Vec<String> =
         cluster.coordinators.iter().map(|host| cluster.api(host)).collect();
     let load = Load::start(&cluster.book, &addresses, 3, Duration::from_millis(60), 6);
     let mut gaps = Vec::new();
-    for round in 0..rounds(5, 20) {
+    for round in 0..rounds(3, 20) {
         let leader = cluster.leader_among(&cluster.coordinators);
         let before = cluster.book.acknowledgements();
         poll_until("submissions under this leader", || {

@@ -23,7 +23,7 @@ enum Fault {
 #[ignore = "needs root, for network namespaces"]
 fn a_killed_leader_and_a_frozen_one_are_replaced_within_a_second_or_two() {
     let rounds = std::env::var("ZKPNET_TEST_ROUNDS").map_or(3, |rounds| rounds.parse().unwrap());
-    let mut cluster = Cluster::start(&Plan::default());
+    let mut cluster = Cluster::start(&Plan::light());
     let load =
         Load::start(&cluster.book, &[cluster.api("gateway")], 3, Duration::from_millis(60), 6);
     let mut medians = Vec::new();

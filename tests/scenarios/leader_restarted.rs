@@ -8,7 +8,7 @@ use std::time::Duration;
 fn a_leader_that_is_back_at_once_tells_nobody_old_news() {
     let mut cluster = Cluster::start(&Plan::for_many_tasks());
     let load = Load::start(&cluster.book, &cluster.apis(), 5, Duration::from_millis(10), 20);
-    for round in 0..rounds(12, 150) {
+    for round in 0..rounds(5, 150) {
         let leader = cluster.leader();
         let before = cluster.book.acknowledgements();
         poll_until("submissions", || (cluster.book.acknowledgements() > before + 5).then_some(()));

@@ -6,7 +6,7 @@ use std::time::Duration;
 #[test]
 #[ignore = "needs root, for network namespaces"]
 fn a_coordinator_that_is_left_alone_says_that_it_has_no_leader_and_wants_no_requests() {
-    let mut cluster = Cluster::start(&Plan::default());
+    let mut cluster = Cluster::start(&Plan::light());
     let leader = cluster.leader();
     let others = cluster.others(&leader);
     let (lone, other) = (&others[0], &others[1]);

@@ -7,7 +7,7 @@ use std::time::Duration;
 #[test]
 #[ignore = "needs root, for network namespaces"]
 fn a_leader_with_a_slow_disk_goes_on_leading_and_acknowledging() {
-    let mut cluster = Cluster::start(&Plan { has_machines: true, ..Plan::default() });
+    let mut cluster = Cluster::start(&Plan { has_machines: true, ..Plan::light() });
     let leader = cluster.leader_among(&cluster.coordinators);
     let term = cluster.view(&leader).unwrap().term;
     let load = Load::start(&cluster.book, &cluster.apis(), 3, Duration::from_millis(100), 5);

@@ -21,8 +21,9 @@ fn a_follower_that_dies_anywhere_in_a_snapshot_starts_again() {
     let away = cluster.others(&leader).remove(0);
     let had = cluster.view(&away).unwrap().applied;
     cluster.kill(&away);
+    // The commands of many clients would share entries, so the log would need more tasks.
     let load =
-        Load::start_for_the_log(&cluster.book, &[cluster.api(&leader)], 8, Duration::ZERO, 200);
+        Load::start_for_the_log(&cluster.book, &[cluster.api(&leader)], 3, Duration::ZERO, 200);
     let enough = had + ENTRIES_KEPT + 300;
     poll_past("the log to be cut off after what the follower has", enough, || {
         Some(cluster.view(&leader)?.applied)
@@ -30,7 +31,7 @@ fn a_follower_that_dies_anywhere_in_a_snapshot_starts_again() {
     load.stop();
     let machine = cluster.machine(&away);
     // The calls at which it dies differ from run to run. A long run covers every call.
-    let step: i64 = rounds(4, 1);
+    let step: i64 = rounds(8, 1);
     let (mut calls, mut deaths) = (1 + i64::from(std::process::id()) % step, 0);
     loop {
         let target = cluster.view(&cluster.leader()).unwrap().applied;

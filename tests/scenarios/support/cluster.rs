@@ -10,7 +10,7 @@ use super::load::Book;
 use super::process::Process;
 use super::shim::{self, Loss, Machine, Setting};
 use super::statements::Kind;
-use super::{bucket, poll_for, poll_until, programs};
+use super::{bucket, poll_for, poll_until, programs, rounds};
 use rand_core::RngCore;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -39,6 +39,8 @@ pub(crate) struct Plan {
     pub(crate) is_archived: bool,
     /// Whether the cluster keeps its files in a bucket, and its workers prove with programs.
     pub(crate) has_extras: bool,
+    /// Whether some tasks are of the Merkle circuit.
+    pub(crate) has_merkle: bool,
     /// The size of a separate disk for PostgreSQL.
     pub(crate) database_disk_mebibytes: Option<u32>,
 }
@@ -55,6 +57,7 @@ impl Default for Plan {
                 .is_some_and(|value| value == "1"),
             has_extras: std::env::var_os("ZKPNET_SCENARIO_EXTRAS")
                 .is_some_and(|value| value == "1"),
+            has_merkle: true,
             database_disk_mebibytes: None,
         }
     }
@@ -68,8 +71,14 @@ impl Plan {
         Self { coordinator_variables: vec![kept], ..Self::default() }
     }
 
+    /// For faults that touch neither files nor running proofs. Only a long run has Merkle tasks,
+    /// because making and checking their key takes a sixth of a short scenario's CPU time.
+    pub(crate) fn light() -> Self {
+        Self { has_merkle: rounds(false, true), ..Self::default() }
+    }
+
     pub(crate) fn archived() -> Self {
-        Self { is_archived: true, ..Self::default() }
+        Self { is_archived: true, ..Self::light() }
     }
 }
 
@@ -116,7 +125,7 @@ impl Cluster {
     pub(crate) fn start_prepared(plan: &Plan, prepare: impl FnOnce(&mut Self)) -> Self {
         let cluster = Self::launch(plan, prepare);
         cluster.add_circuits();
-        for kind in Kind::ALL {
+        for kind in Kind::ALL.into_iter().filter(|kind| cluster.book.has(*kind)) {
             cluster.prove_one_of("first", kind);
         }
         cluster
@@ -146,7 +155,7 @@ impl Cluster {
             lease: plan.lease,
             disks: BTreeMap::new(),
             folder: Some(folder),
-            book: Book::new(plan.is_archived),
+            book: Book::new(plan),
             _turn: turn,
         };
         std::fs::create_dir(cluster.folder().join("logs")).unwrap();
@@ -201,8 +210,11 @@ impl Cluster {
         let variables = variables.iter().map(|(name, value)| {
             ((*name).to_owned(), value.replace("{host}", host).replace("{folder}", &folder))
         });
-        self.processes
-            .insert(host.to_owned(), Process::new(role, config, &log, variables.collect()));
+        let mut process = Process::new(role, config, &log, variables.collect());
+        if role != "gateway" && !self.book.has(Kind::Merkle) {
+            process.set_variable("ZKPNET_PROVER__PRELOAD", "");
+        }
+        self.processes.insert(host.to_owned(), process);
     }
 
     /// Adds and starts a coordinator that asks the others for admission.

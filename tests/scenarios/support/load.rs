@@ -1,8 +1,8 @@
 //! Clients that submit, look at and cancel tasks while something breaks, and record the answers.
 
 use super::client::Client;
-use super::poll_until;
 use super::statements::Kind;
+use super::{Plan, poll_until};
 use crate::history::{Call, Phase, Recorder, Reply};
 use rand_core::{RngCore as _, SeedableRng as _};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -44,12 +44,14 @@ pub(crate) struct Book {
     numbers: Arc<AtomicU64>,
     /// Whether the ledger keeps only a few cancelled tasks, and forgets their keys with them.
     forgets_cancelled: bool,
+    has_merkle: bool,
 }
 
 impl Book {
-    pub(crate) fn new(forgets_cancelled: bool) -> Self {
+    pub(crate) fn new(plan: &Plan) -> Self {
         Self {
-            forgets_cancelled,
+            forgets_cancelled: plan.is_archived,
+            has_merkle: plan.has_merkle,
             recorder: Recorder::new(),
             submissions: Arc::default(),
             recent: Arc::default(),
@@ -58,8 +60,13 @@ impl Book {
         }
     }
 
+    /// Whether the clients submit tasks of this kind.
+    pub(super) fn has(&self, kind: Kind) -> bool {
+        self.has_merkle || kind != Kind::Merkle
+    }
+
     pub(crate) fn new_number(&self) -> u64 {
-        self.numbers.fetch_add(1, Ordering::SeqCst)
+        self.new_number_where(|kind| self.has(kind))
     }
 
     /// The next number of a task of this kind.
@@ -68,7 +75,8 @@ impl Book {
     }
 
     fn new_number_where(&self, fits: impl Fn(Kind) -> bool) -> u64 {
-        std::iter::repeat_with(|| self.new_number()).find(|number| fits(Kind::of(*number))).unwrap()
+        let mut numbers = std::iter::repeat_with(|| self.numbers.fetch_add(1, Ordering::SeqCst));
+        numbers.find(|number| fits(Kind::of(*number))).unwrap()
     }
 
     /// All submissions by key, acknowledged or not.
@@ -233,7 +241,7 @@ struct Worker {
 impl Worker {
     fn work(&mut self, pause: Duration, proved: u64) {
         while !self.stop.load(Ordering::SeqCst) {
-            let fits = |kind: Kind| self.has_large_inputs || kind.is_in_log();
+            let fits = |kind| self.book.has(kind) && (self.has_large_inputs || kind.is_in_log());
             let number = self.book.new_number_where(fits);
             let key = format!("request-{number}");
             let Some(task) = self.submit(&key, number) else { return };
