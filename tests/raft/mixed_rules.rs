@@ -1,19 +1,21 @@
 //! A cluster of two builds. One of them does not know the newest rules of the ledger.
 
 use crate::support::{Cluster, poll_until, register, submit, task_id};
-use zkpnet::ledger::{Command, RulesVersion, TenantId, UnixMillis};
+use std::time::Duration;
+use zkpnet::ledger::{Command, KeyId, Rejection, RulesVersion, TenantId, UnixMillis};
 use zkpnet::raft::{NodeId, RaftConfig};
 
 const OLDER: NodeId = NodeId(3);
+/// Above version 2, which a leader assumes of a member that it has not heard from.
+const OLDER_RULES: RulesVersion = RulesVersion(5);
 
 fn older_build_on_one(config: &mut RaftConfig) {
     if config.node == OLDER {
-        config.rules_max = RulesVersion::FIRST;
+        config.rules_max = OLDER_RULES;
     }
 }
 
-/// Commands that the two versions decide differently: many tasks end, time jumps, and retention
-/// applies to them.
+/// Many tasks end, time jumps, and all members come to the same state.
 async fn work(cluster: &Cluster, from: u64) {
     for number in from..from + 10 {
         cluster.commit(submit(number, 10)).await;
@@ -26,40 +28,40 @@ async fn work(cluster: &Cluster, from: u64) {
     assert!(hashes.iter().all(|hash| hash.is_some() && *hash == hashes[0]), "{hashes:?}");
 }
 
-fn rules_in_force(cluster: &Cluster) -> Vec<RulesVersion> {
-    cluster.running().map(|raft| raft.with_ledger(|ledger| ledger.rules())).collect()
+async fn assert_rules_settle_at(cluster: &Cluster, expected: RulesVersion) {
+    let in_force = || cluster.running().map(|raft| raft.with_ledger(|ledger| ledger.rules()));
+    poll_until("the rules are raised", || in_force().all(|rules| rules >= expected).then_some(()))
+        .await;
+    // The leader checks several times a second whether it can raise them further.
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    in_force().for_each(|rules| assert_eq!(rules, expected));
+}
+
+/// The older rules do not know this command, and the newer ones do not know its key.
+async fn sign_out(cluster: &Cluster) -> Rejection {
+    cluster.decide(Command::SignOut { key: KeyId(1), ends_at: UnixMillis(1) }).await.unwrap_err()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_older_rules_are_in_force_until_every_member_knows_the_newer_ones() {
     let mut cluster = Cluster::start(3, older_build_on_one).await;
+    // The leader is elected before it has heard from the older build.
+    cluster.stop_node(OLDER).await;
     cluster.commit(register()).await;
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    cluster.start_node(OLDER).await;
+    assert_rules_settle_at(&cluster, OLDER_RULES).await;
     work(&cluster, 1).await;
-    // The leader knows which rules each member supports, and checks that several times a second.
-    let leader = cluster.leader().await;
-    poll_until("the leader has heard all", || {
-        (cluster.node(leader).peer_reports().len() == 2).then_some(())
-    })
-    .await;
-    tokio::time::sleep(std::time::Duration::from_secs(1)).await;
-    assert_eq!(rules_in_force(&cluster), [RulesVersion::FIRST; 3]);
-    assert_eq!(cluster.node(NodeId(1)).with_ledger(|ledger| ledger.counters().tasks_forgotten), 10);
+
     // The stopped member may return with its old build, so the older rules stay in force.
     cluster.stop_node(OLDER).await;
     work(&cluster, 20).await;
-    assert_eq!(rules_in_force(&cluster), [RulesVersion::FIRST; 2]);
+    assert_rules_settle_at(&cluster, OLDER_RULES).await;
+    assert!(matches!(sign_out(&cluster).await, Rejection::Malformed(_)));
+
     cluster.adjust(|_| {});
     cluster.start_node(OLDER).await;
-    poll_until("all decide by the newest rules", || {
-        rules_in_force(&cluster).iter().all(|rules| *rules == RulesVersion::NEWEST).then_some(())
-    })
-    .await;
-    let forgotten = cluster.node(NodeId(1)).with_ledger(|ledger| ledger.counters().tasks_forgotten);
+    assert_rules_settle_at(&cluster, RulesVersion::NEWEST).await;
     work(&cluster, 40).await;
-    let now_forgotten =
-        cluster.node(NodeId(1)).with_ledger(|ledger| ledger.counters().tasks_forgotten);
-    assert_eq!(
-        now_forgotten, forgotten,
-        "by the newer rules a jump of the clock has nothing forgotten"
-    );
+    assert_eq!(sign_out(&cluster).await, Rejection::UnknownKey);
 }

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
 use zkpnet::ledger::{
-    BodyKey, CacheUse, Circuit, CircuitId, Command, Digest, NewTask, Priority, Record,
-    RulesVersion, TaskId, TenantId, UnixMillis,
+    BodyKey, CacheUse, Circuit, CircuitId, Command, Digest, NewTask, Priority, Record, Rejection,
+    Reply, RulesVersion, TaskId, TenantId, UnixMillis,
 };
 use zkpnet::raft::{EventStream, InProcessNetwork, Member, NodeId, RaftConfig, RaftService, Role};
 
@@ -189,9 +189,14 @@ impl Cluster {
         self.leader_among(&running).await
     }
 
+    /// Commits a command that the ledger accepts.
+    pub(crate) async fn commit(&self, command: Command) {
+        self.decide(command).await.unwrap();
+    }
+
     /// Proposes the command until a leader commits it. Repeating is harmless, because each command
     /// has a task of its own.
-    pub(crate) async fn commit(&self, command: Command) {
+    pub(crate) async fn decide(&self, command: Command) -> Result<Reply, Rejection> {
         let deadline = Instant::now() + PATIENCE;
         loop {
             // A leader of an earlier term would hold the proposal until its time limit.
@@ -199,8 +204,7 @@ impl Cluster {
             if let Some(raft) = leaders.max_by_key(|raft| raft.status().term)
                 && let Ok(committed) = raft.propose(command.clone()).await
             {
-                committed.reply.unwrap();
-                return;
+                return committed.reply;
             }
             assert!(Instant::now() < deadline, "nobody committed {command:?}");
             tokio::time::sleep(Duration::from_millis(10)).await;
