@@ -44,6 +44,8 @@ unless with_avx2 "a processor with AVX2 and FMA" grep with_avx2 <(scripts/kernel
 unless with_ifma "a processor with AVX-512 IFMA" grep with_ifma <(scripts/kernels.sh)
 unless with_module "the path of a circuit's .wasm in CIRCOM_MODULE" test -n "${CIRCOM_MODULE:-}"
 unless writes_the_fixture "a new format, and are started by hand" false
+variations="$(grep -v '^#' scripts/variations.txt)"
+while read -r name _; do unless "$name" "--long" test -n "$long"; done <<< "$variations"
 
 target="$(realpath -m "${CARGO_TARGET_DIR:-target}")"
 logs="$target/test-logs"
@@ -205,5 +207,9 @@ while read -r name _; do
     wanted=$((wanted + $(grep -c ': test$' <<< "$listed" || true)))
 done < "$logs/programs"
 [ "$system" = "$wanted" ] || { echo "FAILED  $wanted ignored tests can run here"; touch "$logs/count.failed"; }
+while read -r name kept; do
+    grep -qP "test $kept\S* [.]{3} (?!ignored)" "$logs"/*.log ||
+        { echo "FAILED  no test $kept has run, which stands in for $name"; touch "$logs/count.failed"; }
+done <<< "$variations"
 echo "$(count passed "$logs"/*.log) passed, $(count failed "$logs"/*.log) failed, $(($(count ignored "$logs/default.log") - system)) skipped"
 ! compgen -G "$logs/*.failed" > /dev/null
