@@ -19,6 +19,8 @@ mod restored;
 mod rolling;
 mod rules;
 mod rust_paths;
+#[path = "../fixtures/surface/rust.rs"]
+mod rust_surface;
 mod shares;
 mod surface;
 mod upgraded;
