@@ -34,6 +34,15 @@ STOPSIGNAL SIGTERM
 ENTRYPOINT ["zkpnet-entrypoint"]
 CMD ["dev", "--http-host", "0.0.0.0", "--open"]
 
+FROM ${RUST_IMAGE} AS manifests
+WORKDIR /build
+COPY . .
+RUN find . -type f ! -name 'Cargo.*' ! -name lib.rs ! -name main.rs -delete \
+ && find . -type d -empty -delete \
+ && find . -name lib.rs -exec truncate -s 0 {} + \
+ && find . -name main.rs | while read -r main; do echo 'fn main() {}' > "$main"; done \
+ && sed -n '/^\[\[bench\]\]/{n;s/^name = "\(.*\)"/\1/p}' Cargo.toml | while read -r bench; do touch "benches/$bench.rs"; done
+
 FROM ${RUST_IMAGE} AS build
 # `dist` is the release profile with link-time optimisation. `portable` produces machine code for
 # every x86-64 processor, not just for that of the build machine. The process selects faster code
@@ -41,31 +50,15 @@ FROM ${RUST_IMAGE} AS build
 ARG PROFILE=dist
 ARG FEATURES=portable
 WORKDIR /build
-# The dependencies have their own layer, compiled for an empty crate with the same manifest. It is
+# The dependencies have their own layer, compiled for empty crates with the same manifests. It is
 # rebuilt when a manifest or the lock file changes, but not when the source does.
-COPY Cargo.toml Cargo.lock ./
-COPY crates/bench/Cargo.toml crates/bench/
-COPY crates/cipher/Cargo.toml crates/cipher/
-COPY crates/circom/Cargo.toml crates/circom/
-COPY crates/export/Cargo.toml crates/export/
-COPY crates/fuzz/Cargo.toml crates/fuzz/
-COPY crates/groth16/Cargo.toml crates/groth16/
-COPY crates/ledger/Cargo.toml crates/ledger/
-COPY crates/planted/Cargo.toml crates/planted/
-COPY crates/poseidon/Cargo.toml crates/poseidon/
-COPY crates/test-support/Cargo.toml crates/test-support/
-COPY crates/witness/Cargo.toml crates/witness/
-RUN mkdir src benches && for crate in bench cipher circom export fuzz groth16 ledger planted poseidon test-support witness; do mkdir "crates/$crate/src" \
- && touch "crates/$crate/src/lib.rs"; done && touch src/lib.rs \
- && echo 'fn main() {}' | tee src/main.rs > crates/bench/src/main.rs \
- && sed -n '/^\[\[bench\]\]/{n;s/^name = "\(.*\)"/\1/p}' Cargo.toml | while read -r bench; do touch "benches/$bench.rs"; done \
- && cargo build --locked --profile "$PROFILE" --features "$FEATURES" -p zkpnet -p zkpnet-bench \
- && rm -r src crates
+COPY --from=manifests /build .
+RUN cargo build --locked --profile "$PROFILE" --features "$FEATURES" -p zkpnet -p zkpnet-bench
 # Everything that .dockerignore allows: the source, and the files that it includes.
 COPY . .
-# The files have the times of the checkout, which may be older than the build of the empty crate.
+# The files have the times of the checkout, which may be older than the build of the empty crates.
 # `touch` makes cargo compile them.
-RUN touch src/main.rs src/lib.rs crates/*/src/lib.rs crates/bench/src/main.rs \
+RUN find src crates benches -name '*.rs' -exec touch {} + \
  && cargo build --locked --profile "$PROFILE" --features "$FEATURES" -p zkpnet -p zkpnet-bench \
  && built="target/$(test "$PROFILE" = dev && echo debug || echo "$PROFILE")" \
  && mkdir /out \

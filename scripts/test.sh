@@ -93,7 +93,7 @@ build_evm() {
 compiled() { cargo "$@" --locked --quiet --message-format json | jq -r '.filenames[]?' | sort -u; }
 
 # A crate whose features or profile differ between `cargo run` and `cargo test` is compiled twice,
-# with all that depends on it. crates/test-support/Cargo.toml can turn a feature on for both.
+# with all that depends on it. tests/support/Cargo.toml can turn a feature on for both.
 one_build() {
     local run tests
     run="$(compiled build --bin zkpnet)" && tests="$(compiled test --no-run)" &&

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Fails if a program obeys PLANTED_BUG (crates/planted), as a build with debug assertions does.
+# Fails if a program obeys PLANTED_BUG (src/planted), as a build with debug assertions does.
 # With the defect `forgotten-key`, a restarted node makes a second task for a repeated request.
 #
 #   scripts/unplanted.sh PROGRAM

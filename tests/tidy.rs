@@ -214,7 +214,7 @@ fn imports_run_one_way() {
 }
 
 /// Folders whose modules import each other in one direction only, and the path of each folder.
-const ONE_WAY: &[(&str, &str)] = &[("src", "crate::"), ("crates/ledger/src", "crate::")];
+const ONE_WAY: &[(&str, &str)] = &[("src", "crate::"), ("src/ledger", "crate::")];
 
 /// A folder counts as one module here. A module may import from the one that contains it.
 #[test]
@@ -400,11 +400,11 @@ fn no_comment_is_wider_than_100_columns() {
 const FUNCTION_LINES_MAX: usize = 70;
 
 /// Functions that may be longer. The ledger's has one arm for each command.
-const LONG_FUNCTIONS: &[&str] = &["crates/ledger/src/apply.rs: decide"];
+const LONG_FUNCTIONS: &[&str] = &["src/ledger/apply.rs: decide"];
 
 #[test]
 fn no_function_is_longer_than_70_lines() {
-    let files = [rust_files(&source()), rust_files(&root().join("crates/ledger/src"))].concat();
+    let files = [rust_files(&source()), rust_files(&root().join("src/ledger"))].concat();
     let mut long = Vec::new();
     for file in files.iter().filter(|file| !is_test_file(file)) {
         let text = fs::read_to_string(file).unwrap();
@@ -510,8 +510,8 @@ fn every_file_says_what_it_is() {
 /// The modules that may contain `unsafe`, one for each concern.
 const UNSAFE: &[&str] = &[
     // The binary's allocator.
-    "src/allocator/mod.rs",
-    "src/allocator/mapped.rs",
+    "crates/allocator/src/lib.rs",
+    "crates/allocator/src/mapped.rs",
     // Keeping inherited descriptors from the operator's programs.
     "src/programs/confine.rs",
     // Loading compiled witness generators.

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Measures proofs per second through a running `zkpnet dev` on this machine, and prints a table.
 #
-#   crates/bench/circuits.sh [FOLDER…]
+#   benches/service/circuits.sh [FOLDER…]
 #
 # Measures the built-in circuits, and the circuit of circom in each FOLDER. By default, these are the folders of
 # tests/fixtures/circom. A folder has circuit.r1cs, circuit.sym and circuit.zkey, and either own.wasm and input.json or circuit.wtns.

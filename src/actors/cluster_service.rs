@@ -11,15 +11,16 @@
 use super::files::{AcceptedLoss, BlobError, Blobs, Census};
 use super::raft_node::{Administer, RaftNodeHandle};
 use super::runtime::{AskError, RequestLimit};
-use crate::ledger::{Command, Digest, Ledger, LogIndex, RulesVersion};
-use crate::raft::{
-    AdminError, JoinError, MemberRole, NodeId, PeerReport, ProposeError, RaftService,
-};
-use crate::store::UsedBlob;
 use futures_util::future::join_all;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+use zkpnet_base::log;
+use zkpnet_ledger::{Command, Digest, Ledger, LogIndex, RulesVersion};
+use zkpnet_raft::{
+    AdminError, JoinError, MemberRole, NodeId, PeerReport, ProposeError, RaftService,
+};
+use zkpnet_store::UsedBlob;
 
 /// How long a query may take: two probes of each member, one after the other.
 const STATUS_LIMIT: Duration = Duration::from_secs(5);
@@ -157,10 +158,10 @@ pub struct ClusterService {
 }
 
 /// The removal of a member, with the files that went with it.
-pub(crate) struct Removal {
-    pub(crate) member: NodeId,
+pub struct Removal {
+    pub member: NodeId,
     /// The error says why the loss is not recorded. The member is removed all the same.
-    pub(crate) loss: Result<AcceptedLoss, ClusterError>,
+    pub loss: Result<AcceptedLoss, ClusterError>,
 }
 
 impl ClusterService {
@@ -171,7 +172,7 @@ impl ClusterService {
         Self { raft, node: None, requests, blobs: None, deciding: Arc::default() }
     }
 
-    pub(crate) fn with_blobs(self, blobs: Blobs) -> Self {
+    pub fn with_blobs(self, blobs: Blobs) -> Self {
         Self { blobs: Some(blobs), ..self }
     }
 
@@ -193,36 +194,30 @@ impl ClusterService {
 
     /// Changes the cluster. Returns the number of the member that the change concerns.
     pub async fn change(&self, wanted: ChangeCluster) -> Result<Option<NodeId>, ClusterError> {
-        tracing::info!(change = ?wanted, "an operator changes the cluster");
+        log::info!(change = ?wanted, "an operator changes the cluster");
         self.requests.run(CHANGE_LIMIT, change(self, wanted)).await?
     }
 
     /// Records the new address of a member. See [`RaftService::move_member`].
-    pub(crate) async fn move_member(
+    pub async fn move_member(
         &self,
         member: &str,
         address: String,
         is_forced: bool,
     ) -> Result<NodeId, ClusterError> {
-        tracing::info!(
-            change = "Move",
-            member,
-            address,
-            is_forced,
-            "an operator changes the cluster"
-        );
+        log::info!(change = "Move", member, address, is_forced, "an operator changes the cluster");
         let change = Administer::Move { member: find(&self.raft, member)?, address, is_forced };
         self.requests.run(CHANGE_LIMIT, self.administer(change)).await?
     }
 
     /// Which members lack which files. `None` if this program keeps no files.
-    pub(crate) async fn files(&self) -> Result<Option<Census>, ClusterError> {
+    pub async fn files(&self) -> Result<Option<Census>, ClusterError> {
         self.requests.run(CENSUS_LIMIT, self.census()).await?
     }
 
     /// Accepts the loss of the required files that no member has.
-    pub(crate) async fn accept_loss(&self) -> Result<AcceptedLoss, ClusterError> {
-        tracing::info!(change = "AcceptLoss", "an operator changes the cluster");
+    pub async fn accept_loss(&self) -> Result<AcceptedLoss, ClusterError> {
+        log::info!(change = "AcceptLoss", "an operator changes the cluster");
         let accept = async {
             let _deciding = self.deciding.lock().await;
             self.record_loss().await
@@ -231,8 +226,8 @@ impl ClusterService {
     }
 
     /// Removes a member even if files go with it, and accepts their loss.
-    pub(crate) async fn remove_with_loss(&self, member: &str) -> Result<Removal, ClusterError> {
-        tracing::info!(change = "RemoveAndAcceptLoss", member, "an operator changes the cluster");
+    pub async fn remove_with_loss(&self, member: &str) -> Result<Removal, ClusterError> {
+        log::info!(change = "RemoveAndAcceptLoss", member, "an operator changes the cluster");
         let remove = async {
             let _deciding = self.deciding.lock().await;
             let member = find(&self.raft, member)?;
@@ -285,7 +280,7 @@ impl ClusterService {
 
     /// A census for a change. Other nodes than the leader refuse before they ask the members.
     async fn census_of_leader(&self) -> Result<Option<Census>, ClusterError> {
-        if self.blobs.is_some() && self.raft.status().role != crate::raft::Role::Leader {
+        if self.blobs.is_some() && self.raft.status().role != zkpnet_raft::Role::Leader {
             return Err(AdminError::NotLeader { leader: None }.into());
         }
         self.census().await
@@ -376,7 +371,7 @@ async fn view(raft: &RaftService) -> ClusterView {
 }
 
 /// The role of a leader in its report.
-const LEADER: &str = crate::raft::Role::Leader.name();
+const LEADER: &str = zkpnet_raft::Role::Leader.name();
 
 fn compare(index: Option<LogIndex>, hashes: &BTreeMap<NodeId, Digest>) -> StateComparison {
     let mut values = hashes.values();

@@ -6,16 +6,17 @@
 //! tasks.
 //!
 //! The members report the state of their disks to each other
-//! ([`PeerFacts`](crate::raft::PeerFacts)). A separate thread checks the free space, because a file
+//! ([`PeerFacts`](zkpnet_raft::PeerFacts)). A separate thread checks the free space, because a file
 //! system may not answer for a while.
 
 use super::runtime::Loops;
-use crate::raft::{MemberRole, NodeId, RaftService};
 use std::fmt;
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
+use zkpnet_base::log;
+use zkpnet_raft::{MemberRole, NodeId, RaftService};
 
 /// How often the free space is checked. In this time a fast disk writes some hundred megabytes, and
 /// a log far less.
@@ -73,7 +74,7 @@ impl DiskRoom {
     }
 
     /// Like [`Self::watch`], with a thread that is supervised and stops with `loops`.
-    pub(crate) fn watch_in(
+    pub fn watch_in(
         loops: &Loops,
         free_bytes_min: u64,
         mut probe: impl FnMut() -> Option<u64> + Clone + Send + 'static,
@@ -127,9 +128,9 @@ pub async fn hand_over_when_low(raft: RaftService, every: Duration) {
         };
         let Some(successor) = voter_with_room(&raft, !is_low) else { continue };
         match raft.transfer_leadership(Some(successor)).await {
-            Ok(leader) => tracing::warn!(%leader, "{reason}: another member leads"),
+            Ok(leader) => log::warn!(%leader, "{reason}: another member leads"),
             Err(error) => {
-                tracing::warn!(%error, "{reason}, and no other member can lead yet");
+                log::warn!(%error, "{reason}, and no other member can lead yet");
                 tokio::time::sleep(every * RETRY_AFTER).await;
             }
         }
@@ -181,14 +182,14 @@ impl Shared {
         let free_bytes_min = self.free_bytes_min;
         match (was_short, is_short) {
             (false, true) => {
-                tracing::warn!(
+                log::warn!(
                     free_bytes = free,
                     free_bytes_min,
                     "the disk is nearly full; while that is so on a majority of the coordinators, \
                      no task is taken"
                 );
             }
-            (true, false) => tracing::info!(free_bytes = free, "the disk has room again"),
+            (true, false) => log::info!(free_bytes = free, "the disk has room again"),
             _ => {}
         }
     }
@@ -201,7 +202,7 @@ const fn is_short(was_short: bool, free: u64, least: u64) -> bool {
 }
 
 /// The free space that ends a shortage.
-pub(crate) const fn enough_room(free_bytes_min: u64) -> u64 {
+pub const fn enough_room(free_bytes_min: u64) -> u64 {
     free_bytes_min.saturating_add(free_bytes_min / SLACK_SHARE)
 }
 

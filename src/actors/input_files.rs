@@ -4,11 +4,11 @@
 pub use super::files::Blobs as InputFiles;
 use super::files::is_needed;
 use super::raft_node::Consistency;
-use crate::ledger::{Digest, Ledger, Need};
-use crate::sealing::InputFile;
-use crate::store::digest_of;
 use std::collections::BTreeSet;
 use std::time::Duration;
+use zkpnet_ledger::{Digest, Ledger, Need};
+use zkpnet_sealing::InputFile;
+use zkpnet_store::digest_of;
 
 /// How often a coordinator looks after the files.
 pub const LOOK_EVERY: Duration = Duration::from_secs(10);

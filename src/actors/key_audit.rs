@@ -5,11 +5,12 @@
 
 use super::files::{BucketLink, Peers};
 use super::raft_node::RaftNodeHandle;
-use crate::ledger::{BlobId, Circuit, Command, Digest, Ledger, RulesVersion};
-use crate::proof::circom::{Refusal, check_key_secret};
-use crate::proof::groth16::circom::{LoadError, Verifier};
-use crate::proof::{AnyVerifyingKey, KeyOrigin};
-use crate::store::{Store, named};
+use zkpnet_base::log;
+use zkpnet_groth16::circom::{LoadError, Verifier};
+use zkpnet_ledger::{BlobId, Circuit, Command, Digest, Ledger, RulesVersion};
+use zkpnet_proof::circom::{Refusal, check_key_secret};
+use zkpnet_proof::{AnyVerifyingKey, KeyOrigin};
+use zkpnet_store::{Store, named};
 
 /// The result of one step.
 pub(super) enum Audit {
@@ -53,7 +54,7 @@ pub(super) async fn audit_next(
             if !decided.is_ok_and(|decided| decided.reply.is_ok()) {
                 return Audit::NotNow;
             }
-            tracing::warn!(%circuit, reason, "a key can be forged, and has the origin dev now");
+            log::warn!(%circuit, reason, "a key can be forged, and has the origin dev now");
             Audit::Done(proving_key)
         }
         Ok(None) => Audit::Done(proving_key),

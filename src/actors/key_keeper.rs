@@ -19,23 +19,24 @@ use super::raft_node::{
 use super::runtime::{
     Address, Ask, AskError, CpuPool, GuardianHandle, JobError, Party, Supervised, on_own_threads,
 };
-use crate::common::lock;
-use crate::ledger::{
-    BlobId, Circuit, CircuitId, Command, Digest, Event, Ledger, Rejection, RulesVersion,
-    UserCircuit,
-};
-use crate::proof::groth16::{KeygenProgress, KeygenStatus};
-use crate::proof::{
-    CircuitSpec, Digest32, KeyError, KeyManifest, KeyOrigin, ProvingKey, Stop, catalog, circom,
-};
-use crate::raft::ProposeError;
-use crate::store::{Holding, KeyStore, Pin, named};
-use crate::telemetry::memory;
 use actix::{Actor, ActorFutureExt, AsyncContext, Context, Handler, Message, SpawnHandle};
 use rand_core::OsRng;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use zkpnet_base::common::lock;
+use zkpnet_base::log;
+use zkpnet_base::telemetry::memory;
+use zkpnet_groth16::{KeygenProgress, KeygenStatus};
+use zkpnet_ledger::{
+    BlobId, Circuit, CircuitId, Command, Digest, Event, Ledger, Rejection, RulesVersion,
+    UserCircuit,
+};
+use zkpnet_proof::{
+    CircuitSpec, Digest32, KeyError, KeyManifest, KeyOrigin, ProvingKey, Stop, catalog, circom,
+};
+use zkpnet_raft::ProposeError;
+use zkpnet_store::{Holding, KeyStore, Pin, named};
 
 /// The pause after a key could not be made or registered.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
@@ -151,7 +152,7 @@ impl KeyKeeper {
         };
         let address = guardian.supervise(factory).await;
         if let Err(error) = raft.subscribe(Subscriber::new(&address, concerns_keys)) {
-            tracing::error!(
+            log::error!(
                 %error,
                 "the key keeper will not be notified of circuits that need a key"
             );
@@ -255,7 +256,7 @@ impl Parts {
                 match peers.open(BlobId::file(circuit.constraints.digest)).await {
                     Ok(pin) => Some(pin),
                     Err(error) => {
-                        tracing::warn!(circuit = %id, %error, "a circuit has no key yet");
+                        log::warn!(circuit = %id, %error, "a circuit has no key yet");
                         return Progress::Failed(id);
                     }
                 }
@@ -265,7 +266,7 @@ impl Parts {
         if let Wanted::Users(_) = &wanted
             && !self.raft.voters_with_low_disks().is_empty()
         {
-            tracing::warn!(circuit = %id, "no key is made while disks are nearly full");
+            log::warn!(circuit = %id, "no key is made while disks are nearly full");
             return Progress::NotNow;
         }
         let provided = self.with_progress(&id, wanted).await.map_err(|error| error.to_string());
@@ -273,7 +274,7 @@ impl Parts {
             Ok(Some(provided)) => provided,
             Ok(None) => return Progress::NotNow,
             Err(error) => {
-                tracing::error!(circuit = %id, error, "no key could be provided");
+                log::error!(circuit = %id, error, "no key could be provided");
                 return Progress::Failed(id);
             }
         };
@@ -281,25 +282,25 @@ impl Parts {
         // the circuit's key.
         let key = circuit.proving_key;
         if let Err(error) = self.publish(&circuit).await {
-            tracing::warn!(circuit = %id, %error, "the key is not registered yet");
+            log::warn!(circuit = %id, %error, "the key is not registered yet");
             return Progress::NotNow;
         }
         let command = Command::RegisterCircuit(Box::new(circuit));
         match self.raft.propose(command).await.map(|decided| decided.reply) {
             Ok(Ok(_)) => {
                 lock(&self.made).remove(&id);
-                tracing::info!(circuit = %id, %key, "circuit registered");
+                log::info!(circuit = %id, %key, "circuit registered");
                 Progress::Provided
             }
             // Another key was registered first. It is the circuit's key now, and this one is
             // useless.
             Ok(Err(rejection)) => {
                 lock(&self.made).remove(&id);
-                tracing::warn!(circuit = %id, %rejection, "the circuit is registered otherwise");
+                log::warn!(circuit = %id, %rejection, "the circuit is registered otherwise");
                 Progress::Provided
             }
             Err(error) => {
-                tracing::debug!(circuit = %id, %error, "the key could not be registered");
+                log::debug!(circuit = %id, %error, "the key could not be registered");
                 Progress::NotNow
             }
         }
@@ -378,7 +379,7 @@ impl Parts {
                 }
                 Err(_) => {
                     let KeygenStatus { phase, done, total } = shown.status();
-                    tracing::info!(circuit, %phase, done, total, "is working on a key");
+                    log::info!(circuit, %phase, done, total, "is working on a key");
                 }
             }
         }
@@ -413,7 +414,7 @@ fn make_for_user(
         let [needed, free] = [needed, memory.free_bytes].map(|bytes| bytes >> 20);
         return Err(format!("making it takes {needed} MiB of memory, and {free} MiB are free"));
     }
-    tracing::info!(circuit = %circuit.id, "makes a key (origin dev: one machine's randomness)");
+    log::info!(circuit = %circuit.id, "makes a key (origin dev: one machine's randomness)");
     let files = store.files();
     let constraints = files.path(&named(circuit.constraints.digest));
     let mut draft = files.begin(circuits::key_bytes(circuit)).map_err(|error| error.to_string())?;
@@ -456,10 +457,7 @@ fn make(
     progress: &KeygenProgress,
 ) -> Result<KeyManifest, KeyError> {
     let began = std::time::Instant::now();
-    tracing::info!(
-        circuit = spec.name,
-        "makes a key (label dev: made by one machine's randomness)"
-    );
+    log::info!(circuit = spec.name, "makes a key (label dev: made by one machine's randomness)");
     let mut made = None;
     let mut make = || made = Some(ProvingKey::generate_with(spec, &mut OsRng, progress));
     match workshop {
@@ -469,9 +467,9 @@ fn make(
     // If the workshop did not run the work, the key is made here.
     let made = made.unwrap_or_else(|| ProvingKey::generate_with(spec, &mut OsRng, progress));
     let manifest = store.store(&made?)?;
-    tracing::info!(
+    log::info!(
         circuit = spec.name,
-        took_ms = crate::common::millis(began.elapsed()),
+        took_ms = zkpnet_base::common::millis(began.elapsed()),
         "made a key"
     );
     Ok(manifest)
@@ -617,7 +615,7 @@ impl Handler<Ask<ReplaceKey>> for KeyKeeper {
         let parts = self.parts.clone();
         actix_rt::spawn(async move {
             let Ask { message, reply } = ask;
-            tracing::info!(
+            log::info!(
                 circuit = %message.circuit,
                 replaced = %message.replaces,
                 "an operator replaces a circuit's key"
@@ -685,7 +683,7 @@ impl Parts {
             Command::ReplaceKey { replaced: replaces, circuit: Box::new(circuit.clone()) };
         match self.raft.propose(command).await.map(|decided| decided.reply) {
             Ok(Ok(_)) => {
-                tracing::info!(
+                log::info!(
                     circuit = %id,
                     key = %circuit.proving_key,
                     "the circuit has another key"

@@ -1,8 +1,8 @@
 //! The names under which releases had the transfer of blobs. It is in `super::files`.
 
 pub use super::files::{Peers as KeySpread, SpreadError};
-use crate::ledger::{BlobId, BlobKind, CircuitId, Digest};
-use crate::store::named;
+use zkpnet_ledger::{BlobId, BlobKind, CircuitId, Digest};
+use zkpnet_store::named;
 
 impl KeySpread {
     /// Makes the other voters fetch a key that this node holds. Returns when a majority holds it,

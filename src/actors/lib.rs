@@ -30,20 +30,19 @@
 //! - Periodic work without messages is a loop in `runtime::Loops`. One supervisor restarts both
 //!   actors and loops.
 //!
-//! Only the ledger (`crate::ledger`) decides. What an actor assumes, for example who leads, only
+//! Only the ledger (`zkpnet_ledger`) decides. What an actor assumes, for example who leads, only
 //! saves work.
 
 pub mod archivist;
 pub mod circuits;
 pub mod cluster_service;
 pub mod disk_room;
-pub(crate) mod files;
+pub mod files;
 pub mod input_files;
 mod key_audit;
 pub mod key_keeper;
 pub mod key_spread;
-mod old_paths;
-pub(crate) mod preparer;
+pub mod preparer;
 pub mod prover_pool;
 pub mod raft_node;
 pub mod resealer;
@@ -54,7 +53,3 @@ pub mod tasks;
 pub mod verifier;
 pub mod webhooks;
 pub mod worker_registry;
-
-#[doc(hidden)]
-#[allow(deprecated)]
-pub use old_paths::{ask, clock, cpu_pool, events, guardian};

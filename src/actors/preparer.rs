@@ -8,14 +8,15 @@ use super::circuits::{CircuitService, PreparationCall, PreparationNews, Preparat
 use super::prover_pool::Groth16Prover;
 use super::runtime::{Loops, StopOnDrop};
 use super::session::{SessionHandle, WorkerProfile};
-use crate::ledger::{Digest, PreparationJob};
-use crate::proof::Stop;
-use crate::proof::groth16::{KeygenProgress, KeygenStatus};
 use futures_util::future::BoxFuture;
 use sha2::{Digest as _, Sha256};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, TryRecvError, channel};
 use std::time::{Duration, Instant};
+use zkpnet_base::log;
+use zkpnet_groth16::{KeygenProgress, KeygenStatus};
+use zkpnet_ledger::{Digest, PreparationJob};
+use zkpnet_proof::Stop;
 
 const CALL_PAUSE: Duration = Duration::from_secs(2);
 /// After a failure, a worker leaves the next attempt to others for this long.
@@ -25,7 +26,7 @@ const SILENCE_MAX: Duration = Duration::from_secs(3600);
 const PIECE_BYTES: usize = 1 << 20;
 
 /// The leader, in this process or on the network.
-pub(crate) trait PreparationLink: Send + Sync + 'static {
+pub trait PreparationLink: Send + Sync + 'static {
     /// `None` if no leader has answered.
     fn call(&self, call: PreparationCall) -> BoxFuture<'_, Option<PreparationReply>>;
 }
@@ -37,11 +38,11 @@ impl PreparationLink for CircuitService {
 }
 
 #[derive(Clone)]
-pub(crate) struct Preparer {
-    pub(crate) profile: WorkerProfile,
-    pub(crate) session: SessionHandle,
-    pub(crate) prover: Arc<Groth16Prover>,
-    pub(crate) leader: Arc<dyn PreparationLink>,
+pub struct Preparer {
+    pub profile: WorkerProfile,
+    pub session: SessionHandle,
+    pub prover: Arc<Groth16Prover>,
+    pub leader: Arc<dyn PreparationLink>,
 }
 
 /// The points and their digest, or why there are none.
@@ -58,7 +59,7 @@ struct Work {
 }
 
 impl Preparer {
-    pub(crate) fn start(self, loops: &Loops) {
+    pub fn start(self, loops: &Loops) {
         loops.spawn("preparer", move || self.run());
     }
 
@@ -105,7 +106,7 @@ impl Preparer {
     }
 
     fn begin(&self, job: PreparationJob) -> Work {
-        tracing::info!(circuit = %job.circuit, attempt = job.attempt, "prepares a key");
+        log::info!(circuit = %job.circuit, attempt = job.attempt, "prepares a key");
         let (progress, stop) = (Arc::<KeygenProgress>::default(), Stop::new());
         let (done, result) = channel();
         let (prover, own_job) = (Arc::clone(&self.prover), job.clone());

@@ -7,10 +7,11 @@
 
 use super::raft_node::{RaftNodeHandle, leading_term};
 use super::webhooks::sealing_id;
-use crate::ledger::{BodyKey, Command, Rejection, TaskId, Webhook, WebhookCommand};
-use crate::raft::RaftService;
-use crate::sealing::{DataKey, OpenError};
 use std::time::Duration;
+use zkpnet_base::log;
+use zkpnet_ledger::{BodyKey, Command, Rejection, TaskId, Webhook, WebhookCommand};
+use zkpnet_raft::RaftService;
+use zkpnet_sealing::{DataKey, OpenError};
 
 /// How often the node checks whether there is something to do.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -31,7 +32,7 @@ pub async fn run(raft: RaftNodeHandle, service: RaftService, data_key: DataKey) 
             continue;
         }
         if let Some(resealed) = resealer.pass().await {
-            tracing::info!(
+            log::info!(
                 resealed,
                 data_key = resealer.data_key.key_fingerprint(),
                 "every open task's input is sealed with the first key in storage.key_file; no open \
@@ -87,7 +88,7 @@ impl Resealer {
                     // since there may be thousands.
                     Err(error) => {
                         if std::mem::take(&mut are_all_open) {
-                            tracing::error!(
+                            log::error!(
                                 %task,
                                 %error,
                                 "an input cannot be sealed with the new data key"
@@ -123,7 +124,7 @@ impl Resealer {
                 }
                 Err(error) => {
                     are_all_open = false;
-                    tracing::error!(%error, "a webhook's secret cannot be sealed with the new key");
+                    log::error!(%error, "a webhook's secret cannot be sealed with the new key");
                 }
             }
         }

@@ -14,12 +14,6 @@ use super::raft_node::{
 };
 use super::runtime::{Address, AskError, GuardianHandle, Supervised};
 use super::worker_registry::WorkerRegistryHandle;
-use crate::ledger::{
-    Attempt, CircuitId, Command, Event, FleetMember, Ledger, Placement, Plan, Policy, Recall,
-    TaskId, Term, UnixMillis,
-};
-use crate::raft::ProposeError;
-use crate::telemetry::table;
 use actix::{Actor, ActorFutureExt, AsyncContext, Context, Handler, Message, SpawnHandle};
 use futures_util::future::{join, join_all};
 use metrics::Histogram;
@@ -28,6 +22,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
+use zkpnet_base::log;
+use zkpnet_base::telemetry::table;
+use zkpnet_ledger::{
+    Attempt, CircuitId, Command, Event, FleetMember, Ledger, Placement, Plan, Policy, Recall,
+    TaskId, Term, UnixMillis,
+};
+use zkpnet_raft::ProposeError;
 
 /// The most leases in one round. They are proposed concurrently, so that they share log entries,
 /// and a round stays short.
@@ -148,7 +149,7 @@ impl Scheduler {
         };
         let address = guardian.supervise(factory).await;
         if let Err(error) = raft.subscribe(Subscriber::new(&address, frees_or_brings_work)) {
-            tracing::error!(%error, "the scheduler will not be notified of new work");
+            log::error!(%error, "the scheduler will not be notified of new work");
         }
         SchedulerHandle { address, enabled, registry, vacancies: vacancies_receiver }
     }
@@ -364,7 +365,7 @@ fn hand_out(
                 table::TASK_QUEUE_TIME.histogram(&[&circuit.public_name()]).record(time);
             }
             if let Err(error) = registry.dispatch(placement) {
-                tracing::warn!(
+                log::warn!(
                     %error,
                     "a granted lease could not be sent to its worker and will expire"
                 );
@@ -372,11 +373,11 @@ fn hand_out(
             true
         }
         Ok(Err(rejection)) => {
-            tracing::debug!(%rejection, "a lease was refused");
+            log::debug!(%rejection, "a lease was refused");
             false
         }
         Err(error) => {
-            tracing::debug!(%error, "a lease was not proposed");
+            log::debug!(%error, "a lease was not proposed");
             false
         }
     }
@@ -414,7 +415,7 @@ impl Handler<LeadershipChanged> for Scheduler {
     fn handle(&mut self, message: LeadershipChanged, context: &mut Self::Context) {
         if leading_term(&message) != self.term {
             let is_enabled = message.role == Leadership::Leading;
-            tracing::info!(term = message.term.0, is_enabled, "scheduler");
+            log::info!(term = message.term.0, is_enabled, "scheduler");
         }
         self.enable(leading_term(&message), context);
     }

@@ -13,15 +13,15 @@ use super::runtime::{
     Address, Ask, AskError, Cache, CpuPool, GuardianHandle, JobError, Party, ReplyTo, Supervised,
     Thread,
 };
-use crate::common::lock;
-use crate::ledger::Digest;
-use crate::proof::{AnyVerifyingKey, Bytes32, VerifyError};
-use crate::telemetry::table;
 use actix::{Actor, Context, Handler, Message};
 use metrics::{Counter, Histogram};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
+use zkpnet_base::common::lock;
+use zkpnet_base::telemetry::table;
+use zkpnet_ledger::Digest;
+use zkpnet_proof::{AnyVerifyingKey, Bytes32, VerifyError};
 
 /// How long a check may take, including its time in the queue.
 const CHECK_LIMIT: Duration = Duration::from_secs(20);
@@ -54,7 +54,7 @@ pub struct Verdict {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum VerifyRefused {
     #[error("{0}")]
-    Format(#[from] crate::proof::groth16::ProofFormatError),
+    Format(#[from] zkpnet_groth16::ProofFormatError),
     /// A point or a public input is invalid.
     #[error("{0}")]
     Encoding(#[from] VerifyError),

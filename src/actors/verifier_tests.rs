@@ -3,23 +3,24 @@
 #![allow(clippy::unwrap_used, clippy::panic)]
 
 use super::*;
-use crate::actors::runtime::Guardian;
-use crate::ledger::TenantId;
-use crate::proof::keys::tests::shared_key;
-use crate::proof::{CircuitInput, MerkleWitness};
+use crate::runtime::Guardian;
 use futures_util::future::join_all;
+use std::sync::LazyLock;
 use std::sync::mpsc;
+use zkpnet_ledger::TenantId;
+use zkpnet_proof::{CircuitInput, MerkleWitness};
+use zkpnet_proof::{ProvingKey, catalog};
 
 fn request(proof: Vec<u8>, public_inputs: Vec<Bytes32>) -> CheckProof {
-    let key_bytes = shared_key().verifying_key().as_bytes().to_vec();
-    let key = Digest(*shared_key().verifying_key().digest().as_bytes());
+    let key_bytes = KEY.verifying_key().as_bytes().to_vec();
+    let key = Digest(*KEY.verifying_key().digest().as_bytes());
     CheckProof { key, key_bytes, proof, public_inputs }
 }
 
 fn honest() -> CheckProof {
     let witness = MerkleWitness::open(&[Bytes32::new([7; 32])], 0).unwrap();
     let input = CircuitInput::MerklePoseidon(witness);
-    let proof = shared_key().prove(&input).unwrap();
+    let proof = KEY.prove(&input).unwrap();
     request(proof.as_bytes().to_vec(), input.public_inputs().unwrap())
 }
 
@@ -116,3 +117,8 @@ fn a_thread_takes_its_share_of_one_key_the_oldest_first_and_never_too_many() {
     assert_eq!(waiting.take(group(2), 1).len(), 1);
     assert!(waiting.0.is_empty());
 }
+
+static KEY: LazyLock<ProvingKey> = LazyLock::new(|| {
+    ProvingKey::generate(catalog::find("merkle-poseidon-4").unwrap(), &mut rand_core::OsRng)
+        .unwrap()
+});

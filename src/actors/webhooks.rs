@@ -11,13 +11,6 @@ use super::raft_node::{
     Committed, Completeness, LeadershipChanged, RaftNodeHandle, Subscriber, leading_term,
 };
 use super::runtime::{GuardianHandle, Supervised};
-use crate::client::{HttpClient, HttpOptions, retry_after_ms};
-use crate::ledger::{
-    BodyKey, Command, Delivery, DeliveryId, Event, Labels, Ledger, SendReport, SendResult, Task,
-    TaskId, TaskStatus, TenantId, Term, UnixMillis, Webhook, WebhookCommand, WebhookId,
-};
-use crate::sealing::{DataKey, SealError};
-use crate::telemetry::table;
 use actix::{Actor, ActorFutureExt, AsyncContext, Context, Handler, Message, SpawnHandle};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -33,6 +26,14 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 use std::time::Duration;
 use zeroize::Zeroizing;
+use zkpnet_base::client::{HttpClient, HttpOptions, retry_after_ms};
+use zkpnet_base::log;
+use zkpnet_base::telemetry::table;
+use zkpnet_ledger::{
+    BodyKey, Command, Delivery, DeliveryId, Event, Labels, Ledger, SendReport, SendResult, Task,
+    TaskId, TaskStatus, TenantId, Term, UnixMillis, Webhook, WebhookCommand, WebhookId,
+};
+use zkpnet_sealing::{DataKey, SealError};
 
 /// The time limit of one attempt, from the resolution of the name to the head of the answer.
 const SEND_LIMIT: Duration = Duration::from_secs(15);
@@ -160,7 +161,7 @@ impl Webhooks {
     }
 
     /// The same, with `authorities` trusted in addition to those of browsers.
-    pub(crate) async fn launch_trusting(
+    pub async fn launch_trusting(
         authorities: Option<RootCertStore>,
         guardian: &GuardianHandle,
         raft: RaftNodeHandle,
@@ -192,7 +193,7 @@ impl Webhooks {
         let subscriber =
             Subscriber::new(&address, |event| matches!(event, Event::DeliveriesChanged));
         if let Err(error) = raft.subscribe(subscriber) {
-            tracing::error!(%error, "webhooks will not be notified of new messages");
+            log::error!(%error, "webhooks will not be notified of new messages");
         }
         Ok(WebhooksHandle { data_key, allows_private })
     }
@@ -244,7 +245,7 @@ impl Webhooks {
         let work = actix::fut::wrap_future(async move {
             let stored = raft.propose(Command::Webhook(Box::new(change))).await;
             if let Err(error) = &stored {
-                tracing::debug!(%error, "reports about webhooks are not stored");
+                log::debug!(%error, "reports about webhooks are not stored");
                 tokio::time::sleep(RETRY_PAUSE).await;
             }
             (reports, stored.is_ok())
@@ -403,7 +404,7 @@ impl Sender {
         for secret in webhook.secrets.iter().filter(|secret| secret.is_valid(now)) {
             let opened = self.data_key.open(sealing_id(webhook.id), &secret.sealed);
             let secret = opened.map_err(|error| {
-                tracing::error!(%error, "the secret of a webhook cannot be decrypted");
+                log::error!(%error, "the secret of a webhook cannot be decrypted");
                 "the service cannot decrypt the webhook's secret".to_owned()
             })?;
             signatures.extend(signature(&secret, &id, timestamp, body.as_bytes()));
@@ -464,7 +465,7 @@ const fn is_public_v6(ip: Ipv6Addr) -> bool {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::ledger::{LogIndex, LogPosition, Quota, RulesVersion, TenantName};
+    use zkpnet_ledger::{LogIndex, LogPosition, Quota, RulesVersion, TenantName};
 
     #[test]
     fn the_signature_is_that_of_the_standard() {

@@ -8,10 +8,6 @@
 use super::ArchiveError;
 use super::connection::{ArchiveStore, Purpose};
 use super::form::{self, number};
-use crate::ledger::{
-    AttemptEnd, AttemptRecord, Circuit, FailureCause, FailureReason, Labels, Task, TaskId,
-    TaskState, Term, UnixMillis, Worker,
-};
 use deadpool_postgres::Transaction;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -19,6 +15,10 @@ use std::sync::LazyLock;
 use tokio_postgres::Row;
 use tokio_postgres::types::ToSql;
 use uuid::Uuid;
+use zkpnet_ledger::{
+    AttemptEnd, AttemptRecord, Circuit, FailureCause, FailureReason, Labels, Task, TaskId,
+    TaskState, Term, UnixMillis, Worker,
+};
 
 const OPERATION: &str = "write to the archive";
 

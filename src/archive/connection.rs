@@ -242,7 +242,7 @@ fn introduction(statement_timeout: Duration) -> String {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::archive::migrations::PREPARE_SCHEMA;
+    use crate::migrations::PREPARE_SCHEMA;
 
     #[test]
     fn both_pools_have_a_connection_and_together_no_more_than_is_allowed() {

@@ -2,7 +2,6 @@
 //! each for the whole time limit, and would look the name up on tokio's blocking pool.
 
 use super::ArchiveSettings;
-use crate::net::{OWN_NAMES, connect_to_any};
 use deadpool_postgres::Connect;
 use futures_util::future::BoxFuture;
 use std::io;
@@ -14,6 +13,8 @@ use tokio::task::JoinHandle;
 use tokio_postgres::tls::MakeTlsConnect;
 use tokio_postgres::{Client, Config, Error};
 use tokio_postgres_rustls::MakeRustlsConnect;
+use zkpnet_base::log;
+use zkpnet_base::net::{OWN_NAMES, connect_to_any};
 
 /// A client, and the task of its connection. The task ends when the client is dropped.
 type Connected = (Client, JoinHandle<()>);
@@ -78,7 +79,7 @@ fn with_peer(stream: TcpStream) -> io::Result<(std::net::IpAddr, TcpStream)> {
 
 async fn run(connection: impl Future<Output = Result<(), Error>>) {
     if let Err(error) = connection.await {
-        tracing::warn!(%error, "a connection to PostgreSQL has failed");
+        log::warn!(%error, "a connection to PostgreSQL has failed");
     }
 }
 

@@ -3,15 +3,15 @@
 //! server refuses would block the archive forever.
 
 use super::ArchiveError;
-use crate::ledger::{
-    Attempt, AttemptEnd, AttemptRecord, CircuitId, Digest, FailureCause, FailureKind,
-    FailureReason, Labels, Priority, Task, TaskId, TaskState, TaskStatus, TenantId, Timings,
-    UnixMillis, WorkerId, WorkerState,
-};
 use std::borrow::Cow;
 use tokio_postgres::Row;
 use tokio_postgres::types::FromSql;
 use uuid::Uuid;
+use zkpnet_ledger::{
+    Attempt, AttemptEnd, AttemptRecord, CircuitId, Digest, FailureCause, FailureKind,
+    FailureReason, Labels, Priority, Task, TaskId, TaskState, TaskStatus, TenantId, Timings,
+    UnixMillis, WorkerId, WorkerState,
+};
 
 /// Escape character for characters that PostgreSQL cannot store, and for itself. A letter follows
 /// it. It comes from a private use plane, so it hardly ever occurs in texts.

@@ -34,12 +34,12 @@ pub use form::{ArchivePlace, ArchivedTask};
 pub use read::ArchiveCounts;
 pub use upkeep::{CoordinatorRow, RetentionRule, RetentionRules};
 
-use crate::tls::remedy;
 use std::error::Error as StdError;
 use std::path::PathBuf;
 use std::time::Duration;
 use std::{fmt, io};
 use tokio_postgres::error::{DbError, SqlState};
+use zkpnet_base::tls::remedy;
 
 // Errors of the archive, grouped by what the caller can do: try again, stop, or ask an operator.
 //

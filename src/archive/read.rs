@@ -12,10 +12,10 @@ use super::form::{
     self, ArchivePlace, ArchivedTask, PARTS_OF_TASK, TASK_COLUMNS, archived_task, from_number, get,
     number,
 };
-use crate::ledger::{TaskFilter, TaskId, TaskStatus, TenantId, UnixMillis};
 use deadpool_postgres::Object;
 use tokio_postgres::Row;
 use tokio_postgres::types::ToSql;
+use zkpnet_ledger::{TaskFilter, TaskId, TaskStatus, TenantId, UnixMillis};
 
 const READ_TASK: &str = "read a task from the archive";
 const LIST: &str = "list tasks of the archive";

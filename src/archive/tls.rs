@@ -7,13 +7,13 @@
 //! certificate is trusted if the CA file contains it, and if it has not expired.
 
 use super::{ArchiveError, ArchiveSettings, ArchiveSslMode};
-use crate::tls::ServerCheck;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::{ClientConfig, RootCertStore};
 use std::path::Path;
 use std::sync::Arc;
 use tokio_postgres_rustls::MakeRustlsConnect;
+use zkpnet_base::tls::ServerCheck;
 
 const SET_UP_TLS: &str = "set up TLS";
 

@@ -4,10 +4,10 @@
 use super::ArchiveError;
 use super::connection::{ArchiveStore, Purpose};
 use super::form::{self, number};
-use crate::ledger::{TaskStatus, Term, UnixMillis};
 use deadpool_postgres::Transaction;
 use std::time::Duration;
 use tokio_postgres::types::ToSql;
+use zkpnet_ledger::{TaskStatus, Term, UnixMillis};
 
 const REMOVE_OLD_TASKS: &str = "remove old tasks from the archive";
 /// Key of the advisory lock that lets only one coordinator at a time count and delete the surplus:

@@ -6,25 +6,25 @@ use super::container::{
     BackupError, Manifest, PartDigest, PartKind, PartReader, io_error, open, read_manifest,
 };
 use super::inventory::may_hide_input;
-use crate::ledger::{BlobId, Digest, Ledger, Need, TaskId};
-use crate::proof::{Digest32, KeyManifest};
-use crate::raft::{ImageSummary, read_image_with};
-use crate::sealing::{DataKey, InputFile};
-use crate::store::{UsedBlob, check_bundle, digest_of, sha256};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 use std::path::Path;
+use zkpnet_ledger::{BlobId, Digest, Ledger, Need, TaskId};
+use zkpnet_proof::{Digest32, KeyManifest};
+use zkpnet_raft::{ImageSummary, read_image_with};
+use zkpnet_sealing::{DataKey, InputFile};
+use zkpnet_store::{UsedBlob, check_bundle, digest_of, sha256};
 
 /// A backup whose parts are undamaged.
-pub(crate) struct Checked {
-    pub(crate) manifest: Manifest,
+pub struct Checked {
+    pub manifest: Manifest,
     pub(super) ledger: Ledger,
     /// The blobs that it lacks because an operator has accepted their loss.
-    pub(crate) lost: Vec<UsedBlob>,
+    pub lost: Vec<UsedBlob>,
     /// The other required blobs that it lacks, or has with another content.
     pub(super) missing: Vec<UsedBlob>,
     /// How many open tasks may have a large input that only the data key reveals.
-    pub(crate) unchecked_tasks: usize,
+    pub unchecked_tasks: usize,
 }
 
 /// For each task whose sealed input was opened, the blob that it refers to.
@@ -40,7 +40,7 @@ pub fn check(path: &Path) -> Result<(Manifest, Ledger), BackupError> {
 
 /// Like [`check`]. Under earlier rules, only the data key in `key_file` tells which inputs are
 /// required.
-pub(crate) fn check_with(path: &Path, key_file: Option<&Path>) -> Result<Checked, BackupError> {
+pub fn check_with(path: &Path, key_file: Option<&Path>) -> Result<Checked, BackupError> {
     let data_key = key_file.map(DataKey::load).transpose()?.flatten();
     let checked = examine(path, data_key.as_ref())?;
     if let Some(file) = key_file {

@@ -11,14 +11,14 @@
 //! be removed or replaced by a part of another file. It also lists the blobs whose loss was
 //! accepted for this backup, in a field that earlier releases ignore.
 
-use crate::ledger::{CircuitId, Digest};
-use crate::proof::{Digest32, KeyError};
-use crate::raft::{ImageSummary, SalvageError, StartError, StoreError};
-use crate::sealing::DataKeyError;
 use serde::{Deserialize, Serialize};
 use std::fs::File;
 use std::io::{self, BufReader, Read, Write};
 use std::path::{Path, PathBuf};
+use zkpnet_ledger::{CircuitId, Digest};
+use zkpnet_proof::{Digest32, KeyError};
+use zkpnet_raft::{ImageSummary, SalvageError, StartError, StoreError};
+use zkpnet_sealing::DataKeyError;
 
 /// The number of the only format that is written and read.
 pub const FORMAT: u32 = 1;

@@ -4,13 +4,13 @@
 //! memory. `check` compares the result with the needs of the whole ledger.
 
 use super::container::KeysIncluded;
-use crate::ledger::{
+use std::collections::{BTreeMap, BTreeSet};
+use zkpnet_ledger::{
     BlobId, BlobRecord, CircuitId, Digest, Purpose, Record, Task, TaskId, TaskStatus,
 };
-use crate::raft::{LedgerImage, StoreError};
-use crate::sealing::{DataKey, InputFile};
-use crate::store::UsedBlob;
-use std::collections::{BTreeMap, BTreeSet};
+use zkpnet_raft::{LedgerImage, StoreError};
+use zkpnet_sealing::{DataKey, InputFile};
+use zkpnet_store::UsedBlob;
 
 #[derive(Debug)]
 pub(super) struct Inventory {

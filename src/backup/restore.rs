@@ -4,14 +4,14 @@
 
 use super::check::{check_data_key, examine};
 use super::container::{BackupError, KeyEntry, Manifest, PartKind, io_error, open};
-use crate::ledger::{Digest, Ledger, Record, TaskStatus};
-use crate::raft::{Founder, RestorePlan};
-use crate::sealing::DataKey;
-use crate::store::{BUNDLE_BYTES_MAX, KeyStore, UsedBlob, digest_of};
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
+use zkpnet_ledger::{Digest, Ledger, Record, TaskStatus};
+use zkpnet_raft::{Founder, RestorePlan};
+use zkpnet_sealing::DataKey;
+use zkpnet_store::{BUNDLE_BYTES_MAX, KeyStore, UsedBlob, digest_of};
 
 /// The target of a restore.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,7 +49,7 @@ pub fn restore(path: &Path, request: &RestoreRequest) -> Result<Restored, Backup
 
 /// Like [`restore`]. Also returns the blobs that are neither in the backup nor in the folder,
 /// although they should be. The first leader fails the tasks that need them.
-pub(crate) fn restore_listing(
+pub fn restore_listing(
     path: &Path,
     request: &RestoreRequest,
 ) -> Result<(Restored, Vec<UsedBlob>), BackupError> {

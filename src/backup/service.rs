@@ -10,11 +10,6 @@
 use super::container::KeysIncluded;
 use super::inventory::Inventory;
 use super::write::{Listed, OnDamage, OnLoss, Sources, lacking, write};
-use crate::ledger::{BlobId, CircuitId, Digest, Ledger};
-use crate::raft::{ImageError, LedgerImage, RaftService};
-use crate::sealing::DataKey;
-use crate::store::bucket::Prefix;
-use crate::store::{Holding, KeyStore, Store, UsedBlob};
 use futures_util::future::BoxFuture;
 use std::io::{self, Write};
 use std::path::Path;
@@ -23,6 +18,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use zkpnet_base::log;
+use zkpnet_ledger::{BlobId, CircuitId, Digest, Ledger};
+use zkpnet_raft::{ImageError, LedgerImage, RaftService};
+use zkpnet_sealing::DataKey;
+use zkpnet_store::bucket::Prefix;
+use zkpnet_store::{Holding, KeyStore, Store, UsedBlob};
 
 /// Size of a piece.
 const PIECE_BYTES: usize = 256 << 10;
@@ -156,7 +157,7 @@ impl BackupService {
     }
 
     /// Adds what a coordinator has: the data key, and a way to get blobs from other members.
-    pub(crate) fn in_cluster(
+    pub fn in_cluster(
         self,
         data_key: DataKey,
         fetch: impl Fn(BlobId) -> BoxFuture<'static, Result<(), String>> + Send + Sync + 'static,
@@ -164,7 +165,7 @@ impl BackupService {
         Self { data_key: Some(data_key), fetch: Some(Arc::new(fetch)), ..self }
     }
 
-    pub(crate) fn with_bucket(
+    pub fn with_bucket(
         self,
         find: impl Fn() -> Option<Prefix> + Send + Sync + 'static,
         on_damage: impl Fn(Digest) + Send + Sync + 'static,
@@ -193,7 +194,7 @@ impl BackupService {
         self.begin_with(keys, OnLoss::Fail).await
     }
 
-    pub(crate) async fn begin_with(
+    pub async fn begin_with(
         &self,
         keys: KeysIncluded,
         on_loss: OnLoss,
@@ -228,7 +229,7 @@ impl BackupService {
                 Ok((image, inventory, lacks, service.list_bucket()))
             };
             let looked = self.raft.run_blocking(look).await;
-            let stopped = ImageError::Read(crate::raft::ReadError::Stopped);
+            let stopped = ImageError::Read(zkpnet_raft::ReadError::Stopped);
             let (image, inventory, mut lacks, listed) = looked.unwrap_or(Err(stopped))?;
             let (outage, bucket) = (listed.as_ref().err().cloned(), listed.ok().flatten());
             lacks.retain(|blob| !bucket.as_ref().is_some_and(|it| it.has(blob.id)));
@@ -326,10 +327,10 @@ impl Work {
         match write(&mut out, Path::new("the backup"), &sources) {
             Ok(manifest) if out.hand_on(Piece::End).is_ok() => {
                 let keys = manifest.keys.iter().filter(|key| key.included).count();
-                tracing::info!(applied = applied.0, bytes = out.bytes, keys, "a backup was taken");
+                log::info!(applied = applied.0, bytes = out.bytes, keys, "a backup was taken");
             }
-            Ok(_) => tracing::warn!(bytes = out.bytes, "a backup was not taken to its end"),
-            Err(error) => tracing::warn!(%error, bytes = out.bytes, "a backup was given up"),
+            Ok(_) => log::warn!(bytes = out.bytes, "a backup was not taken to its end"),
+            Err(error) => log::warn!(%error, bytes = out.bytes, "a backup was given up"),
         }
     }
 }

@@ -4,14 +4,14 @@ use super::check::check_data_key;
 use super::container::{BackupError, KeysIncluded, Manifest, io_error};
 use super::inventory::Inventory;
 use super::write::{Listed, OnLoss, Sources, write};
-use crate::ledger::LogIndex;
-use crate::raft::salvage;
-use crate::store::KeyStore;
-use crate::store::bucket::{Bucket, Note};
 use std::fs::{self, File};
 use std::io::{self, BufWriter};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use zkpnet_ledger::LogIndex;
+use zkpnet_raft::salvage;
+use zkpnet_store::KeyStore;
+use zkpnet_store::bucket::{Bucket, Note};
 
 /// Length of a data key's fingerprint in hexadecimal digits.
 const PRINT_DIGITS: usize = 64;
@@ -42,7 +42,7 @@ pub fn take_from_stopped(
 
 /// Like [`take_from_stopped`]. Under earlier rules, only the data key in `key_file` tells which
 /// inputs are required. A node that keeps its files in a bucket needs that `bucket`.
-pub(crate) fn take_from_stopped_with(
+pub fn take_from_stopped_with(
     node: &StoppedNode,
     (part, work): (&Path, &Path),
     (key_file, bucket): (Option<&Path>, Option<&Bucket>),

@@ -6,21 +6,21 @@ use super::container::{
     write_manifest,
 };
 use super::inventory::Inventory;
-use crate::ledger::{BlobId, BlobKind, CircuitId, Digest};
-use crate::raft::LedgerImage;
-use crate::store::bucket::{BucketError, Prefix};
-use crate::store::{KeyStore, Name, UsedBlob, named};
 use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::path::Path;
 use std::sync::Arc;
+use zkpnet_ledger::{BlobId, BlobKind, CircuitId, Digest};
+use zkpnet_raft::LedgerImage;
+use zkpnet_store::bucket::{BucketError, Prefix};
+use zkpnet_store::{KeyStore, Name, UsedBlob, named};
 
 /// Maximum number of bytes of a blob in memory.
 const BLOB_PIECE_BYTES: usize = 4 << 20;
 
 /// What a backup does about a required blob of which there is no sound copy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum OnLoss {
+pub enum OnLoss {
     Fail,
     /// The backup lists it. After a restore, the tasks that need it fail.
     Accept,

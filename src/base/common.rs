@@ -9,25 +9,25 @@ const ADDRESS_BYTES_MAX: usize = 260;
 
 /// Locks the mutex even after a panic of another thread. Use it only for data that is consistent
 /// between any two statements, or that a flag marks as unusable after a failure.
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// The pause between two attempts. It doubles with each attempt, up to a maximum.
 #[derive(Clone, Debug)]
-pub(crate) struct Pause {
+pub struct Pause {
     length: Duration,
     max: Duration,
 }
 
 impl Pause {
-    pub(crate) const fn new(min: Duration, max: Duration) -> Self {
+    pub const fn new(min: Duration, max: Duration) -> Self {
         Self { length: min, max }
     }
 
     /// Returns a random time between half of the current length and all of it, and then doubles the
     /// length. Without the randomness, all workers would register in step after a failover.
-    pub(crate) fn next_length(&mut self) -> Duration {
+    pub fn next_length(&mut self) -> Duration {
         let half = self.length / 2;
         self.length = (self.length * 2).min(self.max);
         half + half * (OsRng.next_u32() % 1024) / 1023
@@ -35,7 +35,7 @@ impl Pause {
 }
 
 /// Whether an address from another process has the form `host:port`.
-pub(crate) fn is_usable_address(address: &str) -> bool {
+pub fn is_usable_address(address: &str) -> bool {
     address.len() <= ADDRESS_BYTES_MAX
         && address.rsplit_once(':').is_some_and(|(host, port)| {
             !host.is_empty()
@@ -50,13 +50,13 @@ pub(crate) fn is_usable_address(address: &str) -> bool {
 
 /// Whole milliseconds, rounded down.
 #[must_use]
-pub(crate) fn millis(duration: std::time::Duration) -> u64 {
+pub fn millis(duration: std::time::Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
 /// Rounded to the nearest millisecond, for durations that are shown to people.
 #[must_use]
-pub(crate) fn nearest_millis(duration: std::time::Duration) -> u64 {
+pub fn nearest_millis(duration: std::time::Duration) -> u64 {
     millis(duration.saturating_add(std::time::Duration::from_micros(500)))
 }
 

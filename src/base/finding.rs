@@ -8,48 +8,44 @@ use utoipa::ToSchema;
 /// Something that is wrong.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = HealthFinding)]
-pub(crate) struct Finding {
+pub struct Finding {
     /// For programs: `raft_stopped`, `no_leader`, `leader_hangs`, `member_hangs`, `node_silent`,
     /// `members_missing`, `scheduler_disabled`, `no_worker`, `worker_memory`, `workers_paused`,
     /// `queue_full`, `inputs_full`, `results_full`, `archive_behind`, `storage_low`, `disk_low`,
     /// `misplaced`, `bucket` or `archive`. Later versions may add others.
     #[schema(example = "queue_full")]
-    pub(crate) code: String,
+    pub code: String,
     /// For people.
-    pub(crate) detail: String,
+    pub detail: String,
     /// The coordinator that it concerns. Absent if it concerns the whole cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(required = false, nullable = false)]
-    pub(crate) member: Option<String>,
+    pub member: Option<String>,
     /// Whether requests fail or tasks stand still because of it.
-    pub(crate) affects_clients: bool,
+    pub affects_clients: bool,
 }
 
 impl Finding {
     /// Stand for waiting tasks whose number and circuit the reader must not learn.
-    pub(crate) const SOME_LACK_A_WORKER: &str = "some tasks wait, and no worker can prove them";
-    pub(crate) const SOME_LACK_MEMORY: &str = "some tasks wait for a worker with more memory";
+    pub const SOME_LACK_A_WORKER: &str = "some tasks wait, and no worker can prove them";
+    pub const SOME_LACK_MEMORY: &str = "some tasks wait for a worker with more memory";
 
     /// A finding that affects clients.
-    pub(crate) fn fault(code: &str, detail: impl Into<String>) -> Self {
+    pub fn fault(code: &str, detail: impl Into<String>) -> Self {
         Self { code: code.to_owned(), detail: detail.into(), member: None, affects_clients: true }
     }
 
     /// A finding that clients do not notice.
-    pub(crate) fn warning(code: &str, detail: impl Into<String>) -> Self {
+    pub fn warning(code: &str, detail: impl Into<String>) -> Self {
         Self { affects_clients: false, ..Self::fault(code, detail) }
     }
 
-    pub(crate) fn of(self, member: &str) -> Self {
+    pub fn of(self, member: &str) -> Self {
         Self { member: Some(member.to_owned()), ..self }
     }
 
     /// The findings in a response of `/health`. Earlier releases send only sentences.
-    pub(crate) fn reported(
-        findings: Vec<Self>,
-        problems: &[String],
-        member: Option<&str>,
-    ) -> Vec<Self> {
+    pub fn reported(findings: Vec<Self>, problems: &[String], member: Option<&str>) -> Vec<Self> {
         if !findings.is_empty() {
             return findings;
         }
@@ -62,7 +58,7 @@ impl Finding {
 
     /// Joins the findings of several nodes. They see the same things at different moments, so of
     /// each kind only those of the first node count.
-    pub(crate) fn merge(reports: impl IntoIterator<Item = Vec<Self>>) -> Vec<Self> {
+    pub fn merge(reports: impl IntoIterator<Item = Vec<Self>>) -> Vec<Self> {
         let mut all: Vec<Self> = Vec::new();
         for mut report in reports {
             report

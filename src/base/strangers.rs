@@ -19,7 +19,7 @@ use tokio::sync::oneshot;
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Waits for the next connection. Reports errors, and tries again after a pause.
-pub(crate) async fn next_connection(
+pub async fn next_connection(
     listener: &TcpListener,
     report: impl Fn(&io::Error),
 ) -> (TcpStream, SocketAddr) {

@@ -5,19 +5,9 @@ use super::cluster_files::section;
 use super::context::{Access, COORDINATOR};
 use super::leader::naming_coordinator;
 use super::node_args::LoadArgs;
-use super::waiting::Waiting;
 use super::{
     Failure, Format, Printer, Verdict, duration, mebibytes, member, print_note, printable, table,
 };
-use crate::backup::{
-    self, BackupError, Checked, KeysIncluded, Manifest, OnLoss, RestoreRequest, Restored,
-    StoppedNode,
-};
-use crate::config::{Role, load};
-use crate::ledger::LogIndex;
-use crate::raft::{Founder, NodeId};
-use crate::store::UsedBlob;
-use crate::store::bucket::Bucket;
 use anyhow::{Context as _, anyhow, bail};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -25,6 +15,16 @@ use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use zkpnet_backup::{
+    self as backup, BackupError, Checked, KeysIncluded, Manifest, OnLoss, RestoreRequest, Restored,
+    StoppedNode,
+};
+use zkpnet_config::{Role, load};
+use zkpnet_ledger::LogIndex;
+use zkpnet_offline::waiting::Waiting;
+use zkpnet_raft::{Founder, NodeId};
+use zkpnet_store::UsedBlob;
+use zkpnet_store::bucket::Bucket;
 
 /// Printed whenever a backup is taken or checked: without the data key the inputs cannot be
 /// recovered.
@@ -382,7 +382,7 @@ fn restored_answer(
         "raft_data_dir": request.raft_dir.display().to_string(),
         "state_hash": restored.manifest.state_hash,
     });
-    let count = |(status, count): (&crate::ledger::TaskStatus, &u64)| {
+    let count = |(status, count): (&zkpnet_ledger::TaskStatus, &u64)| {
         (status.as_str().to_owned(), json!(count))
     };
     answer["tasks"] = Value::Object(restored.tasks.iter().map(count).collect());

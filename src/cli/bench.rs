@@ -24,7 +24,7 @@ pub(super) fn run(args: &MovedArgs) -> Result<Verdict, Failure> {
     Err(Failure::Usage(if error.kind() == io::ErrorKind::NotFound {
         anyhow!(
             "`zkpnet bench` needs the program zkpnet-bench, beside zkpnet or on the PATH. The \
-             packages have it. In zkpnet's source, run: cargo install --locked --path crates/bench"
+             packages have it. In zkpnet's source, run: cargo install --locked --path benches/service"
         )
     } else {
         anyhow!("cannot run {}: {error}", program.display())

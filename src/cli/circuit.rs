@@ -12,11 +12,9 @@ use super::transfer::{
     PATIENCE, PAUSE, Progress, WITH_PROGRESS, download, is_still_checking, repeated,
     repeated_while_leading, upload,
 };
-use super::waiting::Waiting;
 use super::{
     Failure, Format, ServiceArgs, Verdict, member, print_line, print_note, printable, table,
 };
-use crate::proof::circom::{GENERATOR_LIMITS, check_generator_size, verify_ceremony};
 use anyhow::{Context as _, anyhow};
 use bytes::Bytes;
 use hyper::Method;
@@ -25,6 +23,8 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
+use zkpnet_offline::waiting::Waiting;
+use zkpnet_proof::circom::{GENERATOR_LIMITS, check_generator_size, verify_ceremony};
 
 /// Arguments of `zkpnet circuit`.
 #[derive(Debug, clap::Args)]

@@ -1,9 +1,9 @@
 //! Finds the files of a circuit among the paths that `zkpnet circuit add` is given.
 
 use super::Failure;
-use crate::proof::circom::compare_ceremony_headers;
 use anyhow::{Context as _, anyhow, bail};
 use std::path::{Path, PathBuf};
+use zkpnet_proof::circom::compare_ceremony_headers;
 
 /// The kinds of files, as the API and their extensions name them.
 const KINDS: [&str; 5] = ["r1cs", "wasm", "sym", "zkey", "ptau"];

@@ -1,9 +1,6 @@
 //! The HTTP client of the commands. Its calls block, and have limits on time and size.
 
 use super::{Failure, Verdict, print_error, print_line, printable};
-use crate::client::{BodySource, ExchangeError, HttpClient, HttpOptions, Trust};
-use crate::common::is_usable_address;
-use crate::net::without_brackets;
 use anyhow::{Context, bail};
 use bytes::{Buf as _, Bytes};
 use http_body_util::BodyExt as _;
@@ -22,6 +19,9 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc2822;
 use tokio::runtime::Runtime;
 use tokio::time::{Instant, timeout_at};
+use zkpnet_base::client::{BodySource, ExchangeError, HttpClient, HttpOptions, Trust};
+use zkpnet_base::common::is_usable_address;
+use zkpnet_base::net::without_brackets;
 
 const HTTP: HttpOptions = HttpOptions {
     connect_timeout: Duration::from_secs(5),
@@ -36,7 +36,7 @@ const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Services send something at least every 15 seconds to those that follow events.
 const SILENCE_MAX: Duration = Duration::from_secs(40);
 
-pub(crate) struct Client {
+pub struct Client {
     http: HttpClient,
     runtime: &'static Runtime,
     /// The URL before the API's paths. Behind a proxy it may end in a path prefix.
@@ -54,7 +54,7 @@ pub(super) enum Uploaded {
 
 /// Why a request to the service did not succeed.
 #[derive(Debug)]
-pub(crate) enum CallError {
+pub enum CallError {
     /// The service answered with an error.
     Problem {
         status: u16,
@@ -126,7 +126,7 @@ impl fmt::Display for CallError {
 impl Client {
     /// A client that accepts any certificate. Use it only for processes of this machine, and send
     /// them no secrets: their certificates are for the name that others use.
-    pub(crate) fn of_this_machine(server: &str) -> anyhow::Result<Self> {
+    pub fn of_this_machine(server: &str) -> anyhow::Result<Self> {
         Self::trusting(Trust::Everyone, server)
     }
 
@@ -160,7 +160,7 @@ impl Client {
     }
 
     /// Requests a page. The service may take `wait` longer to answer.
-    pub(crate) fn get(&self, path_and_query: &str, wait: Duration) -> Result<Value, CallError> {
+    pub fn get(&self, path_and_query: &str, wait: Duration) -> Result<Value, CallError> {
         self.get_within(path_and_query, EXCHANGE_TIMEOUT + wait)
     }
 
@@ -189,7 +189,7 @@ impl Client {
     }
 
     /// Sends a JSON body with headers.
-    pub(crate) fn post(
+    pub fn post(
         &self,
         path: &str,
         headers: &[(&str, &str)],

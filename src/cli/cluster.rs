@@ -3,13 +3,13 @@
 use super::examination::{Examination, HEALTH_LIMIT, examine};
 use super::leader::{ANSWER_LIMIT, MemberService, PAGE, change, transfer, with_name};
 use super::terminal::Consent;
-use super::waiting::Waiting;
 use super::{
     Failure, Verdict, backup, cluster_files, mebibytes, member, print_error, print_note, printable,
     table,
 };
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
+use zkpnet_offline::waiting::Waiting;
 
 /// Arguments of `zkpnet cluster`.
 #[derive(Debug, clap::Args)]

@@ -8,17 +8,17 @@
 
 use super::client::{Client, listening_on, with_scheme};
 use super::own_node::OwnNode;
-use super::typed_file::{decode, read_token};
 use super::{API_KEY_VARIABLE, CA_VARIABLE, Failure, SERVER_VARIABLE, Verdict};
 use super::{print_line, printable, table};
-use crate::client::Trust;
-use crate::config::Role;
-use crate::tls::{read_authorities, write_private};
 use anyhow::{Context as _, anyhow};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::{fmt, io};
+use zkpnet_base::client::Trust;
+use zkpnet_base::tls::{read_authorities, write_private};
+use zkpnet_config::Role;
+use zkpnet_offline::typed_file::{decode, read_token};
 
 /// The port of gateways and of `zkpnet dev`.
 pub(super) const GATEWAY: &str = "http://127.0.0.1:8080";

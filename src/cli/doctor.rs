@@ -12,11 +12,6 @@ use super::node_args::{LoadArgs, check_secrets, load_whole};
 use super::own_node::{OwnNode, local_url, role_of};
 use super::service_user::unreadable_files;
 use super::{Client, Failure, ServiceArgs, Verdict, in_words, member, printable};
-use crate::config::{Config, Loaded, Role};
-use crate::http::Finding as HealthFinding;
-use crate::net::accepts;
-use crate::store::bucket::{Bucket, Note};
-use crate::telemetry::disk_space;
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -26,6 +21,11 @@ use std::net::TcpListener;
 use std::path::Path;
 use std::time::{Duration, Instant};
 use time::OffsetDateTime;
+use zkpnet_base::finding::Finding as HealthFinding;
+use zkpnet_base::net::accepts;
+use zkpnet_base::telemetry::disk_space;
+use zkpnet_config::{Config, Loaded, Role};
+use zkpnet_store::bucket::{Bucket, Note};
 
 /// Arguments of `zkpnet doctor`.
 #[derive(Debug, clap::Args)]
@@ -350,7 +350,7 @@ fn judge_fsyncs(times: &[Duration], election_timeout: Duration, report: &mut Rep
 
 /// Connects to the processes that the configuration names.
 fn check_neighbours(role: Role, config: &Config, report: &mut Report) {
-    let texts = |addresses: &[crate::config::Address]| -> Vec<String> {
+    let texts = |addresses: &[zkpnet_config::Address]| -> Vec<String> {
         addresses.iter().map(ToString::to_string).collect()
     };
     let neighbours = match role {
@@ -701,7 +701,7 @@ mod tests {
     #[test]
     fn a_port_that_another_program_uses_is_a_problem_until_the_node_itself_runs() {
         let taken = TcpListener::bind("127.0.0.1:0").unwrap();
-        let mut config = crate::config::load(&crate::config::LoadRequest::new(Role::Dev)).unwrap();
+        let mut config = zkpnet_config::load(&zkpnet_config::LoadRequest::new(Role::Dev)).unwrap();
         config.config.http.port = taken.local_addr().unwrap().port();
         let status = |is_running| {
             let mut report = Report::default();

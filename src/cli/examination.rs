@@ -7,12 +7,12 @@
 use super::client::{CallError, Client};
 use super::context::Place;
 use super::{member, printable};
-use crate::client::ClusterPage;
-use crate::http::Finding;
-use crate::net::accepts;
 use serde::Deserialize as _;
 use serde_json::Value;
 use std::time::{Duration, Instant};
+use zkpnet_base::client::ClusterPage;
+use zkpnet_base::finding::Finding;
+use zkpnet_base::net::accepts;
 
 /// The page with all that [`complaints`] reads. It needs no credentials, and a coordinator of an
 /// earlier release ignores the parameter.

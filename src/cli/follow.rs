@@ -4,10 +4,10 @@ use super::client::percent_encode;
 use super::{
     Failure, Format, ServiceArgs, Verdict, member, print_line, print_note, print_text, printable,
 };
-use crate::common::Pause;
 use serde_json::Value;
 use std::io::{BufRead, BufReader, Read as _};
 use std::time::{Duration, Instant};
+use zkpnet_base::common::Pause;
 
 /// How long a stream that was interrupted is tried again.
 const RECONNECT_MAX: Duration = Duration::from_secs(300);

@@ -4,11 +4,11 @@
 use super::client::{CallError, Client, percent_encode, url_of};
 use super::context::{Access, COORDINATOR, Place};
 use super::examination::require_answer;
-use super::waiting::Waiting;
 use super::{Failure, Format, Printer, Verdict, member, printable};
-use crate::client::ClusterPage;
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
+use zkpnet_base::client::ClusterPage;
+use zkpnet_offline::waiting::Waiting;
 
 /// Path of the page that describes the cluster.
 pub(super) const PAGE: &str = "/api/v1/cluster";

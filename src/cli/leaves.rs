@@ -2,12 +2,12 @@
 //!
 //! Leaves are secret. An error names the line, but never contains a leaf.
 
-use super::typed_file::read_text;
-use crate::proof::Bytes32;
 use anyhow::{Context as _, anyhow, ensure};
 use num_bigint::BigUint;
 use serde_json::value::RawValue;
 use std::path::Path;
+use zkpnet_offline::typed_file::read_text;
+use zkpnet_proof::Bytes32;
 
 /// Maximum size of a file of leaves.
 const FILE_BYTES_MAX: u64 = 768 << 20;

@@ -37,41 +37,39 @@ mod leaves;
 mod list;
 mod merkle;
 mod node_args;
-mod offline;
-mod output_file;
 mod own_node;
 mod proof;
 mod raft;
 mod service_user;
 mod setup;
 mod signals;
-mod snarkjs_files;
 mod task;
 mod terminal;
-mod test_keys;
 mod tls;
 mod transfer;
 mod tree;
-mod typed_file;
 mod version;
-mod waiting;
 mod webhook;
 mod witness;
 
 pub use arguments::parse;
 pub use bench::MovedArgs;
-pub(crate) use client::Client;
+pub use client::Client;
 pub use node_args::{
     CoordinatorArgs, DemoArgs, DemoLoaded, DevArgs, GatewayArgs, TemporaryFolder, WorkerArgs,
 };
-pub use offline::run_as_link;
-pub(crate) use transfer::add_small_circuit;
+pub use transfer::add_small_circuit;
+pub use zkpnet_offline::print::printable;
 
 use client::CallError;
 use context::Access;
 use serde_json::Value;
 use std::io::{self, IsTerminal as _, Write};
 use std::process::ExitCode;
+use zkpnet_offline::print::{
+    error_label, has_colours, in_words, print_error, print_line, print_warning,
+};
+use zkpnet_offline::{self as offline, Verdict};
 
 /// Environment variable with the service's address, for the client commands.
 pub const SERVER_VARIABLE: &str = "ZKPNET_SERVER";
@@ -216,14 +214,6 @@ struct ServiceArgs {
     output: Format,
 }
 
-/// The result of a command that ran.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Verdict {
-    Done,
-    No,
-    NoAnswer,
-}
-
 /// Why a command failed.
 #[derive(Debug)]
 enum Failure {
@@ -308,23 +298,9 @@ pub fn fail(error: &anyhow::Error, wants_a_person: bool) -> ExitCode {
 }
 
 /// The line that [`fail`] prints, and its exit code.
-pub(crate) fn describe_failure(error: &anyhow::Error, wants_a_person: bool) -> (String, ExitCode) {
-    let label = terminal::error_label(terminal::has_colours(&io::stderr()));
+pub fn describe_failure(error: &anyhow::Error, wants_a_person: bool) -> (String, ExitCode) {
+    let label = error_label();
     (format!("{label} {}\n", in_words(error)), ExitCode::from(if wants_a_person { 2 } else { 1 }))
-}
-
-/// An error with its causes. A cause that the text already contains is not repeated, since many of
-/// our errors include it.
-fn in_words(error: &anyhow::Error) -> String {
-    error.chain().map(ToString::to_string).fold(String::new(), |text, cause| {
-        if text.is_empty() {
-            cause
-        } else if text.contains(&cause) {
-            text
-        } else {
-            format!("{text}: {cause}")
-        }
-    })
 }
 
 fn report(failure: &Failure) -> u8 {
@@ -365,7 +341,7 @@ impl ServiceArgs {
 
 /// Reads a duration such as `500ms`, `30s` or `7d`.
 pub fn duration(text: &str) -> Result<std::time::Duration, String> {
-    crate::config::parse_duration(text).map_err(|error| error.to_string())
+    zkpnet_config::parse_duration(text).map_err(|error| error.to_string())
 }
 
 // Output as text or JSON. Nothing here panics if the output is closed.
@@ -405,31 +381,12 @@ impl Printer {
     }
 }
 
-/// Prints to standard output. A broken pipe is returned as an error.
-fn print_line(text: &str) -> io::Result<()> {
-    let mut out = io::stdout().lock();
-    out.write_all(text.trim_end_matches('\n').as_bytes())?;
-    out.write_all(b"\n")?;
-    out.flush()
-}
-
 /// Prints text for people, with colours if the terminal has them.
 fn print_text(text: &str) -> io::Result<()> {
-    if terminal::has_colours(&io::stdout()) {
+    if has_colours(&io::stdout()) {
         return print_line(&terminal::coloured(text));
     }
     print_line(text)
-}
-
-/// Prints `error: …` to standard error and ignores failures.
-fn print_error(text: &str) {
-    let label = terminal::error_label(terminal::has_colours(&io::stderr()));
-    let _ = writeln!(io::stderr().lock(), "{label} {text}");
-}
-
-/// Prints `warning: …` to standard error and ignores failures.
-fn print_warning(text: &str) {
-    let _ = writeln!(io::stderr().lock(), "warning: {text}");
 }
 
 /// Prints `note: …` to standard error and ignores failures.
@@ -468,11 +425,6 @@ fn table(header: &[&str], rows: &[Vec<String>]) -> String {
 fn mebibytes(bytes: u64) -> String {
     let tenths = bytes.saturating_mul(10) >> 20;
     format!("{}.{} MiB", tenths / 10, tenths % 10)
-}
-
-/// Replaces control characters, so that text from the service is safe to print on a terminal.
-pub fn printable(text: &str) -> String {
-    text.chars().map(|c| if c.is_control() { '\u{fffd}' } else { c }).collect()
 }
 
 #[cfg(test)]

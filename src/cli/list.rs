@@ -2,10 +2,10 @@
 
 use super::client::percent_encode;
 use super::terminal::length_between;
-use super::waiting::Waiting;
 use super::{Failure, ServiceArgs, Verdict, member, printable, table};
 use serde_json::Value;
 use std::time::Duration;
+use zkpnet_offline::waiting::Waiting;
 
 /// The most tasks on a page.
 const LIMIT_MAX: u16 = 500;

@@ -2,13 +2,13 @@
 
 use super::leaves::read_leaves;
 use super::{Failure, Format, Printer, Verdict};
-use crate::proof::circuits::membership::commitment;
-use crate::proof::{Bytes32, MerkleTree, MerkleWitness};
 use blstrs::Scalar;
 use ff::Field as _;
 use rand_core::OsRng;
 use serde_json::json;
 use std::path::PathBuf;
+use zkpnet_builtin::membership::commitment;
+use zkpnet_proof::{Bytes32, MerkleTree, MerkleWitness};
 
 /// Arguments of `zkpnet merkle`.
 #[derive(Debug, clap::Args)]

@@ -3,19 +3,19 @@
 
 use super::context::CONTEXT_VARIABLE;
 use super::service_user::unreadable_files;
-use super::test_keys;
 use super::{
     API_KEY_VARIABLE, CA_VARIABLE, Failure, SERVER_VARIABLE, Verdict, WorkersCommand, print_error,
     print_line, print_note, print_warning,
 };
-use crate::config::{
+use std::ffi::OsString;
+use std::path::PathBuf;
+use zkpnet_base::tls::{ClusterToken, TlsFiles, TlsMaterial, read_authorities};
+use zkpnet_config::{
     Config, ConfigErrors, FlagOverride, LoadRequest, Loaded, Role, check_files, load,
     render_effective,
 };
-use crate::sealing::DataKey;
-use crate::tls::{ClusterToken, TlsFiles, TlsMaterial, read_authorities};
-use std::ffi::OsString;
-use std::path::PathBuf;
+use zkpnet_offline::test_keys;
+use zkpnet_sealing::DataKey;
 
 /// A configuration key, the flag that sets it, and the flag's value.
 pub(super) type Override<'a> = (&'static str, &'static str, Option<&'a str>);
@@ -311,7 +311,7 @@ pub(super) fn check_secrets(config: &Config) -> anyhow::Result<Vec<(&'static str
     check("worker.cert_file", worker.tls_enabled, files)?;
     config.gateway.ca_file.as_deref().map(read_authorities).transpose()?;
     config.bucket.ca_file.as_deref().map(read_authorities).transpose()?;
-    crate::store::bucket::Bucket::open(&config.bucket).map_err(anyhow::Error::msg)?;
+    zkpnet_store::bucket::Bucket::open(&config.bucket).map_err(anyhow::Error::msg)?;
     config.cluster.token_file.as_deref().map(ClusterToken::read).transpose()?;
     config.storage.key_file.as_deref().map(DataKey::load).transpose()?;
     Ok(certificates)

@@ -2,11 +2,6 @@
 //! follow from the node's configuration.
 
 use super::client::{CallError, Client, on_this_machine};
-use super::typed_file::read_text;
-use crate::client::Trust;
-use crate::config::{Config, LoadRequest, Origin, Role, load};
-use crate::net::listen_addresses;
-use crate::tls::read_authorities;
 use anyhow::{Context as _, bail, ensure};
 use rustls::RootCertStore;
 use rustls::client::verify_server_name;
@@ -21,6 +16,11 @@ use x509_cert::Certificate;
 use x509_cert::der::Decode as _;
 use x509_cert::ext::pkix::SubjectAltName;
 use x509_cert::ext::pkix::name::GeneralName;
+use zkpnet_base::client::Trust;
+use zkpnet_base::net::listen_addresses;
+use zkpnet_base::tls::read_authorities;
+use zkpnet_config::{Config, LoadRequest, Origin, Role, load};
+use zkpnet_offline::typed_file::read_text;
 
 /// The folder in which the systemd units find their configurations.
 const INSTALLED: &str = "/etc/zkp";
@@ -213,7 +213,7 @@ fn hosts_in(certificate: &CertificateDer<'_>) -> Vec<String> {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::tls::{CertRole, DevelopmentCertificates};
+    use zkpnet_base::tls::{CertRole, DevelopmentCertificates};
 
     /// The URL of a node with these settings, and with a certificate for these hosts.
     fn url(role: Role, settings: &[(&str, &str)], hosts: &[&str]) -> Result<String, String> {

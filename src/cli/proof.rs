@@ -6,16 +6,16 @@
 //! So names come from the key only, and each value is printed in one spelling.
 
 use super::signals::{self, decimal};
-use super::snarkjs_files::{self, DOES_NOT_HOLD};
-use super::test_keys::TestKeyOption;
-use super::typed_file::read_json;
 use super::{Failure, Format, Printer, Verdict, in_words, member, printable};
-use crate::proof::groth16::circom::{Proof, Verifier};
-use crate::proof::{AnyVerifyingKey, Bytes32, Digest32, ProofBytes, catalog, verify_independently};
 use anyhow::{Context, anyhow, bail, ensure};
 use serde_json::{Map, Value, json};
 use std::path::PathBuf;
 use zkpnet_circom::Curve;
+use zkpnet_groth16::circom::{Proof, Verifier};
+use zkpnet_offline::snarkjs_files::{self, DOES_NOT_HOLD};
+use zkpnet_offline::test_keys::TestKeyOption;
+use zkpnet_offline::typed_file::read_json;
+use zkpnet_proof::{AnyVerifyingKey, Bytes32, Digest32, ProofBytes, catalog, verify_independently};
 
 /// Arguments of `zkpnet proof`.
 #[derive(Debug, clap::Args)]

@@ -3,10 +3,10 @@
 #![allow(clippy::unwrap_used)]
 
 use super::*;
-use crate::proof::{CircuitInput, MerkleWitness, ProvingKey};
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng;
 use std::sync::LazyLock;
+use zkpnet_proof::{CircuitInput, MerkleWitness, ProvingKey};
 
 /// A task and a key, as the service returns them.
 static FILES: LazyLock<(Value, Value)> = LazyLock::new(|| {

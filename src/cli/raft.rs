@@ -2,10 +2,10 @@
 //! uses no network.
 
 use super::{Failure, Format, Printer, Verdict, member, printable, table};
-use crate::ledger::{LogPosition, TaskStatus};
-use crate::raft::{Inspection, MemberRole, inspect};
 use serde_json::{Value, json};
 use std::path::PathBuf;
+use zkpnet_ledger::{LogPosition, TaskStatus};
+use zkpnet_raft::{Inspection, MemberRole, inspect};
 
 /// Arguments of `zkpnet raft`.
 #[derive(Debug, clap::Args)]

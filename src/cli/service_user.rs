@@ -4,11 +4,11 @@
 //! The service's user is the owner of `storage.data_dir`. The package creates that folder on every
 //! host.
 
-use crate::config::{Loaded, Origin};
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::Path;
+use zkpnet_config::{Loaded, Origin};
 
 pub(super) struct Unreadable {
     pub(super) found: String,

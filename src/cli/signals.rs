@@ -1,9 +1,9 @@
 //! Public signals for people: by name, and in decimal as circom and snarkjs write them.
 
 use super::printable;
-use crate::proof::Bytes32;
 use num_bigint::BigUint;
 use serde_json::Value;
+use zkpnet_proof::Bytes32;
 
 pub(super) fn decimal(signal: &Bytes32) -> String {
     BigUint::from_bytes_be(signal.as_bytes()).to_string()

@@ -6,8 +6,6 @@ use super::client::{Client, percent_encode};
 use super::follow::{self, ExplainArgs, WatchArgs};
 use super::leaves::{parse_leaf, read_leaves};
 use super::list::{self, ListArgs, label};
-use super::typed_file::{decode, is_witness, read_bytes, read_json};
-use super::waiting::Waiting;
 use super::witness::WitnessFile;
 use super::{Failure, ServiceArgs, Verdict, duration, member, printable, signals};
 use anyhow::{Context, bail};
@@ -17,6 +15,8 @@ use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
+use zkpnet_offline::typed_file::{decode, is_witness, read_bytes, read_json};
+use zkpnet_offline::waiting::Waiting;
 
 /// Maximum size of inputs that are read into memory. A witness of this size has 1 GiB in base64,
 /// and services accept no larger JSON.

@@ -7,16 +7,6 @@ use std::io::{self, BufRead, IsTerminal, Read as _, Write};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-/// Whether `stream` is a terminal that understands escape sequences.
-pub(super) fn is_screen(stream: &impl IsTerminal) -> bool {
-    stream.is_terminal() && std::env::var_os("TERM").is_none_or(|terminal| terminal != "dumb")
-}
-
-/// Whether text that is written to `stream` may have colours (<https://no-color.org>).
-pub(super) fn has_colours(stream: &impl IsTerminal) -> bool {
-    is_screen(stream) && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
-}
-
 const BOLD: &str = "1";
 const RED: &str = "31";
 const GREEN: &str = "32";
@@ -24,11 +14,6 @@ const YELLOW: &str = "33";
 
 fn paint(colour: &str, text: &str) -> String {
     format!("\u{1b}[{colour}m{text}\u{1b}[0m")
-}
-
-/// The word `error:` before a message.
-pub(super) fn error_label(is_coloured: bool) -> String {
-    if is_coloured { paint("1;31", "error:") } else { "error:".to_owned() }
 }
 
 /// Adds colours to the text that a command prints: to the headers of tables, and to states.

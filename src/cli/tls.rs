@@ -5,9 +5,9 @@
 
 use super::terminal::Consent;
 use super::{Failure, Verdict, print_line, print_note, table};
-use crate::tls::{CertRole, DevelopmentCertificates, PemPair, random_secret, write_private};
 use anyhow::Context as _;
 use std::path::{Path, PathBuf};
+use zkpnet_base::tls::{CertRole, DevelopmentCertificates, PemPair, random_secret, write_private};
 
 /// Maximum size of a file with a certificate or its key.
 const PEM_BYTES_MAX: u64 = 1 << 20;
@@ -169,7 +169,8 @@ pub(super) const CA: &str = "ca.pem";
 pub(super) const CA_KEY: &str = "ca-key.pem";
 
 pub(super) fn read_authority(folder: &Path) -> anyhow::Result<DevelopmentCertificates> {
-    let read = |name: &str| super::typed_file::read_text(&folder.join(name), PEM_BYTES_MAX);
+    let read =
+        |name: &str| zkpnet_offline::typed_file::read_text(&folder.join(name), PEM_BYTES_MAX);
     let authority = PemPair { certificate: read(CA)?.to_string(), key: read(CA_KEY)? };
     DevelopmentCertificates::of_authority(authority)
         .with_context(|| format!("the authority in {} cannot be used", folder.display()))
@@ -323,7 +324,7 @@ fn make_folder(path: &Path) -> std::io::Result<()> {
 #[allow(clippy::unwrap_used, clippy::panic)]
 mod tests {
     use super::*;
-    use crate::tls::{ClusterToken, TlsFiles, TlsMaterial};
+    use zkpnet_base::tls::{ClusterToken, TlsFiles, TlsMaterial};
 
     /// Consent is given, because the tests may run on a terminal.
     fn replace(force: bool) -> Replace {
@@ -434,7 +435,7 @@ mod tests {
         run(&TlsArgs { command: TlsCommand::DataKey(args(&key, false)) }).unwrap();
         assert!(ClusterToken::read(&token).is_ok());
         assert_eq!((mode(&token), mode(&key)), (0o600, 0o600));
-        assert!(crate::sealing::DataKey::load_or_create(&key).is_ok());
+        assert!(zkpnet_sealing::DataKey::load_or_create(&key).is_ok());
         let before = std::fs::read(&key).unwrap();
         assert!(run(&TlsArgs { command: TlsCommand::DataKey(args(&key, false)) }).is_err());
         assert_eq!(std::fs::read(&key).unwrap(), before, "a data key was lost");

@@ -2,9 +2,7 @@
 
 use super::client::{CallError, Client};
 use super::leader::leader_of_follower;
-use super::waiting::Waiting;
 use super::{Failure, mebibytes, member, print_note, printable};
-use crate::store::DOWNLOAD_BYTES_MAX;
 use anyhow::anyhow;
 use bytes::Bytes;
 use hyper::Method;
@@ -15,6 +13,8 @@ use std::io::{Read as _, Seek as _, SeekFrom, Write as _};
 use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
+use zkpnet_offline::waiting::Waiting;
+use zkpnet_store::DOWNLOAD_BYTES_MAX;
 
 /// The bytes of a file in one request. Services accept bodies of 10 MiB by default.
 const PIECE_BYTES: u64 = 4 << 20;
@@ -181,7 +181,7 @@ fn file_failure(operation: &str, path: &Path, error: std::io::Error) -> Failure 
 }
 
 /// Adds a circuit whose two files are in memory, and fit into one request each.
-pub(crate) fn add_small_circuit(
+pub fn add_small_circuit(
     client: &Client,
     name: &str,
     wasm: &'static [u8],

@@ -1,7 +1,7 @@
 //! What `zkpnet --version` prints below the version. Reports of errors quote it.
 
-use crate::proof::groth16::Instructions;
 use std::sync::OnceLock;
+use zkpnet_groth16::Instructions;
 
 /// The commit of a release and its date, such as `26ddf84 2026-12-20`. Other builds have none, so
 /// that no commit makes them compile this crate again.

@@ -1,10 +1,7 @@
 //! Submits a finished witness as binary, straight from its file.
 
 use super::client::{CallError, Client, Uploaded, percent_encode};
-use super::typed_file::is_witness;
-use super::waiting::Waiting;
 use super::{Failure, mebibytes};
-use crate::client::BodySource;
 use bytes::Bytes;
 use serde_json::Value;
 use std::fs::File;
@@ -12,7 +9,10 @@ use std::io::{self, Cursor, Read as _, Seek as _};
 use std::path::Path;
 use std::time::Duration;
 use zeroize::Zeroizing;
+use zkpnet_base::client::BodySource;
 use zkpnet_circom::AnyFile;
+use zkpnet_offline::typed_file::is_witness;
+use zkpnet_offline::waiting::Waiting;
 
 const PIECE_BYTES: u64 = 256 << 10;
 /// The pause before each further attempt. Together they outlast an election.

@@ -159,32 +159,32 @@ macro_rules! section {
 
         impl $name {
             pub(crate) const DOC: &'static str = concat!($($section_doc, "\n"),+);
-            pub(crate) const KEYS: &'static [$crate::config::keys::KeySpec] = &[
-                $($crate::config::keys::KeySpec {
+            pub(crate) const KEYS: &'static [$crate::keys::KeySpec] = &[
+                $($crate::keys::KeySpec {
                     path: concat!($section, ".", stringify!($field)),
                     section: $section,
                     name: stringify!($field),
                     doc: concat!($($doc, "\n"),+),
-                    expected: <$crate::config::keys::reader!($ty $(, $reader)?)
-                        as $crate::config::values::Value>::EXPECTED,
+                    expected: <$crate::keys::reader!($ty $(, $reader)?)
+                        as $crate::values::Value>::EXPECTED,
                     default: $default,
                     limits: $limits,
                     roles: $roles,
-                    optional: <$crate::config::keys::reader!($ty $(, $reader)?)
-                        as $crate::config::values::Value>::OPTIONAL,
-                    secret: <$crate::config::keys::reader!($ty $(, $reader)?)
-                        as $crate::config::values::Value>::SECRET,
-                    list: <$crate::config::keys::reader!($ty $(, $reader)?)
-                        as $crate::config::values::Value>::LIST,
-                    plain_only: <$crate::config::keys::reader!($ty $(, $reader)?)
-                        as $crate::config::values::Value>::PLAIN_ONLY,
-                    read: $crate::config::keys::read::<
-                        $crate::config::keys::reader!($ty $(, $reader)?)>,
+                    optional: <$crate::keys::reader!($ty $(, $reader)?)
+                        as $crate::values::Value>::OPTIONAL,
+                    secret: <$crate::keys::reader!($ty $(, $reader)?)
+                        as $crate::values::Value>::SECRET,
+                    list: <$crate::keys::reader!($ty $(, $reader)?)
+                        as $crate::values::Value>::LIST,
+                    plain_only: <$crate::keys::reader!($ty $(, $reader)?)
+                        as $crate::values::Value>::PLAIN_ONLY,
+                    read: $crate::keys::read::<
+                        $crate::keys::reader!($ty $(, $reader)?)>,
                 },)+
             ];
 
             /// Reads every key before returning, so that the source can report all missing ones.
-            pub(crate) fn fill(source: &mut impl $crate::config::keys::Source) -> Option<Self> {
+            pub(crate) fn fill(source: &mut impl $crate::keys::Source) -> Option<Self> {
                 let mut specs = Self::KEYS.iter();
                 $(let $field: Option<$ty> = specs.next().and_then(|spec| source.value(spec))
                     $(.map(|value: $reader| value.map(Into::into)))?;)+

@@ -703,7 +703,7 @@ fn lay_advertise_address(hostname: Option<&str>, layers: &mut Layers) {
 /// Next in rank are names of the same section that contain `wrong` as a part (`raft.node_id` for
 /// `raft.id`). Last are names without their section (`port` for `http.port`) or in the wrong
 /// section.
-pub(crate) fn nearest<S: AsRef<str>>(
+pub fn nearest<S: AsRef<str>>(
     wrong: &str,
     candidates: impl IntoIterator<Item = S>,
 ) -> Option<String> {

@@ -21,7 +21,7 @@ mod unencrypted;
 mod values;
 mod yaml;
 
-pub(crate) use layers::nearest;
+pub use layers::nearest;
 pub use quoting::REDACTED;
 pub use render::{commented_defaults, reference_markdown, render_effective};
 pub use rules::{check_files, is_mistake};
@@ -35,7 +35,7 @@ pub use values::{
     LogFormat, LogLevel, Network, Peer, Secret, SecretHeaders, SslMode, SubjectGrant,
     VectorInstructions, WebOrigin,
 };
-pub(crate) use values::{Value, parse_duration};
+pub use values::{Value, parse_duration};
 
 use layers::{Layers, Written};
 use std::collections::BTreeMap;

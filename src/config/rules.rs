@@ -420,7 +420,7 @@ const DATA_KEY: &str = "storage.key_file";
 
 impl Loaded {
     /// The files that the settings name and the process reads.
-    pub(crate) fn files_read(&self) -> impl Iterator<Item = &str> {
+    pub fn files_read(&self) -> impl Iterator<Item = &str> {
         let named = sections::keys()
             .filter(|spec| spec.name.ends_with("_file") && spec.roles.contains(self.role));
         let used = named.filter(|spec| is_used(&self.config, spec.path));
@@ -468,7 +468,7 @@ fn makes_data_key(loaded: &Loaded) -> bool {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::config::{LoadRequest, load};
+    use crate::{LoadRequest, load};
     use std::path::Path;
 
     /// The keys whose files are reported.

@@ -7,9 +7,9 @@ use super::{Config, Loaded, Role};
 use std::fmt;
 
 #[derive(Debug)]
-pub(crate) struct UnencryptedLink {
-    pub(crate) found: String,
-    pub(crate) advice: &'static str,
+pub struct UnencryptedLink {
+    pub found: String,
+    pub advice: &'static str,
 }
 
 impl fmt::Display for UnencryptedLink {
@@ -20,7 +20,7 @@ impl fmt::Display for UnencryptedLink {
 
 impl Loaded {
     /// The node's links to other hosts that carry inputs without TLS.
-    pub(crate) fn unencrypted_links(&self) -> Vec<UnencryptedLink> {
+    pub fn unencrypted_links(&self) -> Vec<UnencryptedLink> {
         let Config { http, grpc, raft, worker, gateway, .. } = &self.config;
         // A coordinator that advertises a loopback address has all its peers on this host.
         let is_used = |host: &Host, advertised: &Address| {
@@ -67,14 +67,14 @@ impl Loaded {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
-    use crate::config::{LoadRequest, Role, load};
+    use crate::{LoadRequest, Role, load};
     use std::path::Path;
 
     /// The first setting that each warning names.
     fn advised(role: Role, file: Option<&str>, settings: &[(&str, &str)]) -> Vec<&'static str> {
         let mut request = LoadRequest::new(role);
         request.hostname = Some("box".to_owned());
-        request.file = file.map(|file| Path::new(env!("CARGO_MANIFEST_DIR")).join(file));
+        request.file = file.map(|file| zkpnet_test_support::repository().join(file));
         let variable =
             |(name, value): &(&str, &str)| (format!("ZKPNET_{name}").into(), value.into());
         request.env = settings.iter().map(variable).collect();

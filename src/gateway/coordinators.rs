@@ -10,11 +10,6 @@
 //! This knowledge is a guess that the next answer may correct. No guarantee depends on it.
 
 use super::GatewayError;
-use crate::client::{
-    BodySource, ClusterPage, ExchangeError, HttpClient, HttpOptions, Member, Trust,
-};
-use crate::common::lock;
-use crate::http::{CLUSTER_HEADER, Finding};
 use bytes::Bytes;
 use hyper::body::Incoming;
 use hyper::header::{HeaderMap, HeaderName, HeaderValue};
@@ -29,6 +24,13 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::sync::{Mutex, watch};
 use tokio::time::{Instant, timeout_at};
+use zkpnet_base::client::{
+    BodySource, ClusterPage, ExchangeError, HttpClient, HttpOptions, Member, Trust,
+};
+use zkpnet_base::common::lock;
+use zkpnet_base::finding::Finding;
+use zkpnet_base::log;
+use zkpnet_http::CLUSTER_HEADER;
 
 /// A live coordinator answers `/health` well within this time.
 const PROBE_LIMIT: Duration = Duration::from_millis(1_000);
@@ -348,7 +350,7 @@ impl Coordinators {
         let result = self.send(coordinator, outgoing, cluster.as_deref(), limit).await;
         if let Err(error) = &result {
             coordinator.does_badly();
-            tracing::warn!(coordinator = %coordinator.authority, %error, "a coordinator failed");
+            log::warn!(coordinator = %coordinator.authority, %error, "a coordinator failed");
         }
         result
     }
@@ -365,7 +367,7 @@ impl Coordinators {
         let result = self.http.begin(request, limit).await;
         if let Err(error) = &result {
             coordinator.does_badly();
-            tracing::warn!(coordinator = %coordinator.authority, %error, "a coordinator failed");
+            log::warn!(coordinator = %coordinator.authority, %error, "a coordinator failed");
         }
         result
     }
@@ -443,10 +445,10 @@ fn tell_of_changes(before: &[Arc<Coordinator>], after: &[Arc<Coordinator>]) -> b
     let learned: Vec<_> = after.iter().filter(|one| !is_in(before, one)).collect();
     let gone: Vec<_> = before.iter().filter(|one| !is_in(after, one)).collect();
     for learned in &learned {
-        tracing::info!(coordinator = learned.address(), "discovered a coordinator");
+        log::info!(coordinator = learned.address(), "discovered a coordinator");
     }
     for gone in &gone {
-        tracing::info!(coordinator = gone.address(), "a coordinator is no longer a member");
+        log::info!(coordinator = gone.address(), "a coordinator is no longer a member");
     }
     !(learned.is_empty() && gone.is_empty())
 }
@@ -681,7 +683,7 @@ impl View {
                 (answer.of.address(), self.cluster.as_deref().unwrap_or("none yet"));
             let stranger = format!("{address} {theirs} {serves}");
             if !self.strangers.contains(&stranger) {
-                tracing::error!(
+                log::error!(
                     coordinator = address,
                     cluster = theirs,
                     serves,

@@ -2,8 +2,8 @@
 //! gateway's own.
 
 use super::coordinators::{Answer, View};
-use crate::http::Finding;
 use std::sync::Arc;
+use zkpnet_base::finding::Finding;
 
 pub(super) fn findings(view: &View) -> Vec<Finding> {
     let no_leader = Finding::fault("leader_unreachable", "no leader can be reached");

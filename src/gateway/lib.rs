@@ -15,11 +15,6 @@ mod findings;
 mod forward;
 mod waiting;
 
-use crate::http::{
-    self, Check, Finding, HttpError, HttpOptions, Limits, Phase, Problem, ProblemCode, Readiness,
-    RequestId, RunningServer, Shares,
-};
-use crate::telemetry::table;
 use actix_web::{HttpRequest, HttpResponse, web};
 use coordinators::{Answer, Coordinators, Said, View};
 use metrics_exporter_prometheus::PrometheusHandle;
@@ -28,6 +23,12 @@ use serde::Serialize;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
+use zkpnet_base::finding::Finding;
+use zkpnet_base::telemetry::table;
+use zkpnet_http::{
+    self as http, Check, HttpError, HttpOptions, Limits, Phase, Problem, ProblemCode, Readiness,
+    RequestId, RunningServer, Shares,
+};
 
 /// The most writes of a lone credential in progress at once. Each holds a body in memory.
 const WRITES_IN_HAND_MAX: usize = 1024;

@@ -6,13 +6,13 @@
 use super::GatewayState;
 use super::coordinators::{Outgoing, Reply};
 use super::forward::{self, IDEMPOTENCY_KEY};
-use crate::http::{ENDED_MESSAGE, Limits, Problem, RequestId, Wait, iden3};
-use crate::ledger::TaskId;
 use actix_web::{HttpRequest, HttpResponse, web};
 use bytes::Bytes;
 use hyper::{Method, StatusCode, header};
 use serde_json::Value;
 use std::time::Duration;
+use zkpnet_http::{ENDED_MESSAGE, Limits, Problem, RequestId, Wait, iden3};
+use zkpnet_ledger::TaskId;
 
 /// Forwards a submission, and waits for its task if the client asks for that.
 pub(super) async fn submission(

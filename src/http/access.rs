@@ -12,11 +12,6 @@ use super::auth::browser::{self, Login};
 use super::auth::jwt::{self, IdentityProvider};
 use super::problem::{Problem, ProblemCode};
 use super::state::AppState;
-use crate::actors::circuits::circuit_of;
-use crate::actors::raft_node::RaftNodeHandle;
-use crate::ledger::{
-    ApiKey, CircuitId, Digest, IdError, KeyId, KeyRole, Ledger, RulesVersion, TenantId, UnixMillis,
-};
 use actix_web::dev::{Payload, ServiceRequest};
 use actix_web::http::Method;
 use actix_web::http::header::{AUTHORIZATION, HeaderMap};
@@ -26,9 +21,15 @@ use std::fmt::Display;
 use std::future::{Ready, ready};
 use std::sync::Arc;
 use zeroize::Zeroizing;
+use zkpnet_actors::circuits::circuit_of;
+use zkpnet_actors::raft_node::RaftNodeHandle;
+use zkpnet_base::log;
+use zkpnet_ledger::{
+    ApiKey, CircuitId, Digest, IdError, KeyId, KeyRole, Ledger, RulesVersion, TenantId, UnixMillis,
+};
 
 /// Gateways send this header if they demand an API key for every request.
-pub(crate) const KEY_REQUIRED_HEADER: &str = "x-key-required";
+pub const KEY_REQUIRED_HEADER: &str = "x-key-required";
 
 /// What a request must be allowed to do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -388,7 +389,7 @@ async fn of_token(
 ) -> Result<(Caller, Option<Subject>), Problem> {
     // All reasons have the same answer here, too.
     let refused = |reason: &dyn Display| {
-        tracing::debug!(%reason, "a token of the identity provider is refused");
+        log::debug!(%reason, "a token of the identity provider is refused");
         let detail = "the token is wrong, has expired, or does not name a tenant and a role";
         Problem::new(ProblemCode::Unauthorized, detail)
     };

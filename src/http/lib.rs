@@ -30,19 +30,17 @@ pub use problem::{ProblemBody, ProblemCode};
 pub use server::{HttpError, HttpOptions, RunningServer, openapi_json, start};
 pub use state::{AdminGate, AppState, Phase, Readiness};
 // The gateway serves the same API and reuses these items.
-pub(crate) use crate::actors::runtime::{Party, Precedence, Share, Shares};
-pub(crate) use access::KEY_REQUIRED_HEADER;
-pub(crate) use api::health::{Check, Finding, answer_readiness, livez, metrics_page};
-pub(crate) use api::iden3;
-pub(crate) use api::prove::PROVE_PATH;
-pub(crate) use api::tasks::read::requested_wait;
-pub(crate) use api::tasks::wait::{ENDED_MESSAGE, Wait};
-pub(crate) use auth::browser::wants_page;
-pub(crate) use problem::{PROBLEM_CODE_HEADER, Problem};
-pub(crate) use request::{
-    Received, RequestId, TRACEPARENT, next_chunk, receive, span_of, streamed_bytes,
-};
-pub(crate) use server::{
+pub use access::KEY_REQUIRED_HEADER;
+pub use api::health::{Check, answer_readiness, livez, metrics_page};
+pub use api::iden3;
+pub use api::prove::PROVE_PATH;
+pub use api::tasks::read::requested_wait;
+pub use api::tasks::wait::{ENDED_MESSAGE, Wait};
+pub use auth::browser::wants_page;
+pub use problem::{PROBLEM_CODE_HEADER, Problem};
+pub use request::{Received, RequestId, TRACEPARENT, next_chunk, receive, span_of, streamed_bytes};
+pub use server::{
     CLUSTER_HEADER, client_address, get, limits, post, root, serve, start_with, unknown_path,
 };
-pub(crate) use state::Limits;
+pub use state::Limits;
+pub use zkpnet_actors::runtime::{Party, Precedence, Share, Shares};

@@ -7,9 +7,6 @@
 
 use super::cors::CorsHeaders;
 use super::rate_limit::RateLimit;
-use crate::actors::circuits::{AddPhase, AddProgress};
-use crate::actors::tasks::TaskError;
-use crate::ledger::TaskId;
 use actix_web::http::StatusCode;
 use actix_web::http::header::{
     ALLOW, CONTENT_TYPE, HeaderName, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE,
@@ -18,10 +15,13 @@ use actix_web::{HttpResponse, ResponseError};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use utoipa::ToSchema;
+use zkpnet_actors::circuits::{AddPhase, AddProgress};
+use zkpnet_actors::tasks::TaskError;
+use zkpnet_ledger::TaskId;
 
 pub(super) const PROBLEM_JSON: &str = "application/problem+json";
 /// Pages about errors have the problem's code in this header, for gateways.
-pub(crate) const PROBLEM_CODE_HEADER: &str = "x-problem-code";
+pub const PROBLEM_CODE_HEADER: &str = "x-problem-code";
 pub(crate) const X_REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 
 /// The kind of error, for programs. These values are part of the API and never change.
@@ -275,7 +275,7 @@ struct ExtendedBody {
 
 /// An error, as the client receives it.
 #[derive(Clone, Debug)]
-pub(crate) struct Problem {
+pub struct Problem {
     pub(super) code: ProblemCode,
     pub(super) detail: String,
     pub(super) field: Option<String>,
@@ -297,7 +297,7 @@ pub(super) type ProblemPage = fn(&Problem) -> HttpResponse;
 
 /// Data of the request that the middleware adds to an error.
 #[derive(Clone, Debug)]
-pub(crate) struct Context {
+pub struct Context {
     pub(super) request_id: String,
     pub(super) instance: String,
     /// Without these headers, a web page could not read the error.
@@ -307,7 +307,7 @@ pub(crate) struct Context {
 }
 
 impl Problem {
-    pub(crate) fn new(code: ProblemCode, detail: impl Into<String>) -> Self {
+    pub fn new(code: ProblemCode, detail: impl Into<String>) -> Self {
         Self {
             code,
             detail: detail.into(),
@@ -327,7 +327,7 @@ impl Problem {
     }
 
     /// An internal error. The client learns only that it happened. The cause goes to the log.
-    pub(crate) fn internal(cause: impl Into<String>) -> Self {
+    pub fn internal(cause: impl Into<String>) -> Self {
         let detail = "internal error; the node's log has the details under the request's id";
         Self { cause: Some(cause.into().into()), ..Self::new(ProblemCode::Internal, detail) }
     }
@@ -347,7 +347,7 @@ impl Problem {
         Self { status: Some(status), ..Self::new(code, detail) }
     }
 
-    pub(super) fn with_context(mut self, context: &Context) -> Self {
+    pub fn with_context(mut self, context: &Context) -> Self {
         self.context = Some(Box::new(context.clone()));
         self
     }
@@ -531,8 +531,8 @@ impl From<TaskError> for Problem {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::ledger::{CircuitId, TaskStatus};
     use actix_web::body::to_bytes;
+    use zkpnet_ledger::{CircuitId, TaskStatus};
 
     async fn told(error: TaskError) -> (u16, Option<String>, serde_json::Value) {
         let answer = Problem::from(error).render();

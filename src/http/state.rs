@@ -2,21 +2,22 @@
 //! limits of a request.
 
 use super::auth::clients::Access;
-use crate::actors::circuits::CircuitService;
-use crate::actors::cluster_service::ClusterService;
-use crate::actors::key_keeper::KeyKeeperHandle;
-use crate::actors::raft_node::RaftNodeHandle;
-use crate::actors::runtime::{CpuPool, Precedence, Shares};
-use crate::actors::tasks::TasksHandle;
-use crate::actors::webhooks::WebhooksHandle;
-use crate::actors::worker_registry::WorkerRegistryHandle;
-use crate::backup::BackupService;
-use crate::telemetry::Source;
 use metrics_exporter_prometheus::PrometheusHandle;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::watch;
+use zkpnet_actors::circuits::CircuitService;
+use zkpnet_actors::cluster_service::ClusterService;
+use zkpnet_actors::key_keeper::KeyKeeperHandle;
+use zkpnet_actors::raft_node::RaftNodeHandle;
+use zkpnet_actors::runtime::{CpuPool, Precedence, Shares};
+use zkpnet_actors::tasks::TasksHandle;
+use zkpnet_actors::webhooks::WebhooksHandle;
+use zkpnet_actors::worker_registry::WorkerRegistryHandle;
+use zkpnet_backup::BackupService;
+use zkpnet_base::log;
+use zkpnet_base::telemetry::Source;
 
 /// The state of the handlers. Cheap to clone.
 #[derive(Clone)]
@@ -186,10 +187,10 @@ impl Readiness {
 
     /// Logs the next answer of `/readyz` if it differs from the last one. `failures` are the
     /// reasons why the node is not ready, and empty when it is.
-    pub(crate) fn tell(&self, failures: &[String]) {
+    pub fn tell(&self, failures: &[String]) {
         match (self.was_ready.swap(failures.is_empty(), Ordering::AcqRel), failures.is_empty()) {
-            (true, false) => tracing::warn!(reason = failures.join("; "), "not ready for requests"),
-            (false, true) => tracing::info!("ready for requests again"),
+            (true, false) => log::warn!(reason = failures.join("; "), "not ready for requests"),
+            (false, true) => log::info!("ready for requests again"),
             (true, true) | (false, false) => {}
         }
     }
@@ -216,14 +217,14 @@ impl Readiness {
     }
 
     /// Waits until the node begins to shut down.
-    pub(crate) async fn until_draining(&self) {
+    pub async fn until_draining(&self) {
         // The sender lives as long as `self`, so waiting cannot fail.
         let _ = self.phase.subscribe().wait_for(|phase| *phase == Phase::Draining).await;
     }
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Limits {
+pub struct Limits {
     pub(super) body_bytes_max: usize,
     /// The largest witness that is sent as binary.
     pub(super) witness_bytes_max: u64,
@@ -242,7 +243,7 @@ pub(crate) struct Limits {
     /// Threads for what would delay the other clients of a serving thread, such as parsing a large
     /// body. Their number bounds the memory of parsed bodies.
     pub(super) threads: CpuPool,
-    pub(crate) precedence: Precedence,
+    pub precedence: Precedence,
 }
 
 /// The default of `http.witness_bytes_max`.
@@ -295,7 +296,7 @@ impl Limits {
     }
 
     /// Extends the grace time of answers by `more`.
-    pub(crate) fn with_patience(mut self, more: Duration) -> Self {
+    pub fn with_patience(mut self, more: Duration) -> Self {
         self.answer_grace = self.answer_grace.saturating_add(more);
         self
     }

@@ -4,22 +4,22 @@
 use super::core::{Core, Files};
 use super::process::{self, RunningNode};
 use super::{NodeError, ended, logging, parts};
-use crate::actors::disk_room::{LOOK_EVERY, hand_over_when_low};
-use crate::actors::runtime::Loops;
-use crate::config::{Config, Loaded, Peer};
-use crate::http::{self, AppState, Readiness, RunningServer};
-use crate::ledger::LogIndex;
-use crate::raft::{
-    self, InitialMembers, Joined, Member, MemberRole, MemberSettings, NodeAbout, NodeId,
-    RaftService, Refused, TcpOptions, TcpTransport,
-};
-use crate::rpc::{self, RunningRpc, ServeOptions, Topology};
-use crate::tls::{ClusterToken, TlsFiles, TlsMaterial};
 use metrics_exporter_prometheus::PrometheusHandle;
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
+use zkpnet_actors::disk_room::{LOOK_EVERY, hand_over_when_low};
+use zkpnet_actors::runtime::Loops;
+use zkpnet_base::tls::{ClusterToken, TlsFiles, TlsMaterial};
+use zkpnet_config::{Config, Loaded, Peer};
+use zkpnet_http::{self as http, AppState, Readiness, RunningServer};
+use zkpnet_ledger::LogIndex;
+use zkpnet_raft::{
+    self as raft, InitialMembers, Joined, Member, MemberRole, MemberSettings, NodeAbout, NodeId,
+    RaftService, Refused, TcpOptions, TcpTransport,
+};
+use zkpnet_rpc::{self as rpc, RunningRpc, ServeOptions, Topology};
 
 /// A node does not belong to the cluster if a member has refused it and it knows no leader after
 /// this time.
@@ -275,7 +275,7 @@ async fn serve_workers(
 ) -> Result<RunningRpc, NodeError> {
     let address = config.grpc.host.with_port(config.grpc.port);
     let failed = |source| NodeError::Grpc { address: address.clone(), source };
-    let addresses = crate::net::listen_addresses(&address).map_err(failed)?;
+    let addresses = zkpnet_base::net::listen_addresses(&address).map_err(failed)?;
     let listener = tokio::net::TcpListener::bind(addresses.as_slice()).await.map_err(failed)?;
     let raft = core.raft.clone();
     let options = ServeOptions {

@@ -4,32 +4,32 @@
 
 use super::process::NodeFigures;
 use super::{NodeError, parts};
-use crate::actors::archivist::{Archivist, ArchivistHandle};
-use crate::actors::circuits::CircuitService;
-use crate::actors::cluster_service::ClusterService;
-use crate::actors::disk_room::enough_room;
-use crate::actors::files::{self, Blobs, BucketLink, BucketParts, Peers};
-use crate::actors::key_keeper::{KeyKeeper, KeyKeeperHandle, KeyMaker, KeygenExecutor};
-use crate::actors::raft_node::{RaftNode, RaftNodeHandle};
-use crate::actors::resealer;
-use crate::actors::runtime::{Address, CpuPool, GivenUp, Guardian, GuardianHandle, Loops};
-use crate::actors::scheduler::Scheduler;
-use crate::actors::tasks::{Tasks, TasksHandle, TasksParts};
-use crate::actors::verifier::Verifier;
-use crate::actors::webhooks::{Webhooks, WebhooksHandle};
-use crate::actors::worker_registry::{WorkerRegistry, WorkerRegistryHandle};
-use crate::backup::BackupService;
-use crate::config::Config;
-use crate::http::{self, Access};
-use crate::ledger::Policy;
-use crate::raft::{EventStream, RaftService};
-use crate::sealing::DataKey;
-use crate::store::KeyStore;
-use crate::store::bucket::Note;
-use crate::telemetry::Source;
 use std::path::Path;
 use std::sync::Arc;
 use tokio::sync::mpsc;
+use zkpnet_actors::archivist::{Archivist, ArchivistHandle};
+use zkpnet_actors::circuits::CircuitService;
+use zkpnet_actors::cluster_service::ClusterService;
+use zkpnet_actors::disk_room::enough_room;
+use zkpnet_actors::files::{self, Blobs, BucketLink, BucketParts, Peers};
+use zkpnet_actors::key_keeper::{KeyKeeper, KeyKeeperHandle, KeyMaker, KeygenExecutor};
+use zkpnet_actors::raft_node::{RaftNode, RaftNodeHandle};
+use zkpnet_actors::resealer;
+use zkpnet_actors::runtime::{Address, CpuPool, GivenUp, Guardian, GuardianHandle, Loops};
+use zkpnet_actors::scheduler::Scheduler;
+use zkpnet_actors::tasks::{Tasks, TasksHandle, TasksParts};
+use zkpnet_actors::verifier::Verifier;
+use zkpnet_actors::webhooks::{Webhooks, WebhooksHandle};
+use zkpnet_actors::worker_registry::{WorkerRegistry, WorkerRegistryHandle};
+use zkpnet_backup::BackupService;
+use zkpnet_base::telemetry::Source;
+use zkpnet_config::Config;
+use zkpnet_http::{self as http, Access};
+use zkpnet_ledger::Policy;
+use zkpnet_raft::{EventStream, RaftService};
+use zkpnet_sealing::DataKey;
+use zkpnet_store::KeyStore;
+use zkpnet_store::bucket::Note;
 
 // The threads and queues are those of a lone tenant. Each pool has more for the others.
 

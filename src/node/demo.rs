@@ -9,13 +9,13 @@ use super::process::{
     self, RunningNode, choose_instructions, install_metrics, start_tracing, within_system,
 };
 use super::{Node, NodeError, parts};
-use crate::cli::Client;
-use crate::config::Loaded;
-use crate::proof::{Bytes32, ProofBytes, VerifyingKey, verify_independently};
 use anyhow::{Context as _, anyhow, ensure};
 use serde_json::{Value, json};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
+use zkpnet_cli::Client;
+use zkpnet_config::Loaded;
+use zkpnet_proof::{Bytes32, ProofBytes, VerifyingKey, verify_independently};
 
 /// The leaves from the quick start guide. The second one is above the scalar field's modulus. This
 /// is allowed, because a leaf is hashed in two halves.

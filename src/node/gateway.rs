@@ -4,14 +4,14 @@ use super::logging::{greet, start_logging_with_notices};
 use super::process::{self, OVERTIME, install_metrics, start_tracing, within_system};
 use super::signals::Signals;
 use super::{NodeError, parts};
-use crate::actors::runtime::{Guardian, Loops};
-use crate::config::{Config, Loaded};
-use crate::gateway::{self, GatewayOptions};
-use crate::http::Readiness;
-use crate::tls::read_authorities;
 use anyhow::Context as _;
 use std::process::ExitCode;
 use std::time::Duration;
+use zkpnet_actors::runtime::{Guardian, Loops};
+use zkpnet_base::tls::read_authorities;
+use zkpnet_config::{Config, Loaded};
+use zkpnet_gateway::{self as gateway, GatewayOptions};
+use zkpnet_http::Readiness;
 
 /// After a signal `/readyz` reports "not ready" for this long before connections are refused. A
 /// load balancer that asks every second can then switch to another gateway first. This time is part

@@ -2,8 +2,6 @@
 //! fatal error. All of it passes one queue ([`LOG`]), in order, so a stalled reader blocks nothing.
 
 use super::signals;
-use crate::config::{Loaded, LogFormat, LogLevel};
-use crate::telemetry::log_queue::{Gap, LOG, LineKind};
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::cell::RefCell;
 use std::io::{self, IsTerminal as _, Write};
@@ -15,6 +13,8 @@ use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
+use zkpnet_base::telemetry::log_queue::{Gap, LOG, LineKind};
+use zkpnet_config::{Loaded, LogFormat, LogLevel};
 
 /// The target of the audit log.
 const AUDIT: &str = "zkpnet::audit";

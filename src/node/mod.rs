@@ -22,20 +22,6 @@ pub use signals::ignore_reload_signals;
 pub use worker::run_worker;
 
 use self::core::{Core, Files};
-use crate::actors::key_keeper::KeygenExecutor;
-use crate::actors::preparer::Preparer;
-use crate::actors::prover_pool::{CurrentCircuit, ProverPool};
-use crate::actors::raft_node::RaftNodeHandle;
-use crate::actors::runtime::CpuPool;
-use crate::actors::session::{Session, SessionHandle};
-use crate::actors::tasks::TasksHandle;
-use crate::config::{Config, is_mistake};
-use crate::http::{self, AppState, Readiness, RunningServer};
-use crate::proof::KeyError;
-use crate::raft::{
-    AdminError, InProcessNetwork, Member, NodeId, RaftService, Refusal, StartError, UnjoinedError,
-};
-use crate::sealing::DataKeyError;
 use metrics_exporter_prometheus::PrometheusHandle;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -43,6 +29,20 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
+use zkpnet_actors::key_keeper::KeygenExecutor;
+use zkpnet_actors::preparer::Preparer;
+use zkpnet_actors::prover_pool::{CurrentCircuit, ProverPool};
+use zkpnet_actors::raft_node::RaftNodeHandle;
+use zkpnet_actors::runtime::CpuPool;
+use zkpnet_actors::session::{Session, SessionHandle};
+use zkpnet_actors::tasks::TasksHandle;
+use zkpnet_config::{Config, is_mistake};
+use zkpnet_http::{self as http, AppState, Readiness, RunningServer};
+use zkpnet_proof::KeyError;
+use zkpnet_raft::{
+    AdminError, InProcessNetwork, Member, NodeId, RaftService, Refusal, StartError, UnjoinedError,
+};
+use zkpnet_sealing::DataKeyError;
 
 /// Time limit for the node to become ready, that is, for its built-in worker to be registered.
 const READY_LIMIT: Duration = Duration::from_secs(60);
@@ -68,7 +68,7 @@ pub enum NodeError {
     Raft(#[from] StartError),
     /// The Raft port could not be opened.
     #[error(transparent)]
-    Bind(#[from] crate::raft::BindError),
+    Bind(#[from] zkpnet_raft::BindError),
     /// The port for workers could not be opened.
     #[error(
         "cannot listen for workers on {address}: {source}; set grpc.port to a free port, or stop \
@@ -136,7 +136,7 @@ pub fn wants_a_person(error: &anyhow::Error) -> bool {
 #[must_use]
 pub fn fail(error: &anyhow::Error) -> ExitCode {
     let _flush = logging::FlushAtEnd;
-    let (line, code) = crate::cli::describe_failure(error, wants_a_person(error));
+    let (line, code) = zkpnet_cli::describe_failure(error, wants_a_person(error));
     logging::greet(&line);
     code
 }
@@ -258,7 +258,7 @@ fn pool(name: &'static str, threads: usize, queue: usize) -> Result<CpuPool, Nod
     CpuPool::start(name, threads, queue).map_err(NodeError::Threads)
 }
 
-async fn start_raft(config: &Config) -> Result<(RaftService, crate::raft::EventStream), NodeError> {
+async fn start_raft(config: &Config) -> Result<(RaftService, zkpnet_raft::EventStream), NodeError> {
     let id = NodeId(1);
     let raft_config = parts::raft_config(id, config);
     let (raft, events) =

@@ -1,34 +1,34 @@
 //! Converts the configuration to the settings of the parts.
 
 use super::NodeError;
-use crate::actors::archivist::ArchiveParts;
-use crate::actors::disk_room::DiskRoom;
-use crate::actors::prover_pool::{CurrentCircuit, Groth16Prover, Limits, Preloader};
-use crate::actors::raft_node::RaftNodeHandle;
-use crate::actors::runtime::GuardianHandle;
-use crate::actors::runtime::Loops;
-use crate::actors::session::WorkerProfile;
-use crate::actors::worker_registry::LeaseTimes;
-use crate::archive::{
-    ArchiveSettings, ArchiveSslMode, ArchiveStore, RetentionRule, RetentionRules,
-};
-use crate::common::millis;
-use crate::config::{
-    AuthConfig, CircuitName, Config, DatabaseConfig, Host, KeyRequirement, SslMode,
-};
-use crate::http::{Access, AdminGate, HttpOptions, IdentityProvider, TokenRules};
-use crate::ledger::{
-    ArchivePolicy, CircuitId, KeyRole, Policy, RulesVersion, WORKER_CAPACITY_MAX, WorkerId,
-};
-use crate::proof::{KeyOrigin, catalog};
-use crate::raft::{NodeId, RaftConfig};
-use crate::store::KeyStore;
-use crate::telemetry::{disk_space, memory, table};
-use crate::tls::{ClusterToken, TlsFiles, TlsMaterial, random_secret, write_private};
 use rand_core::{OsRng, RngCore as _};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use zkpnet_actors::archivist::ArchiveParts;
+use zkpnet_actors::disk_room::DiskRoom;
+use zkpnet_actors::prover_pool::{CurrentCircuit, Groth16Prover, Limits, Preloader};
+use zkpnet_actors::raft_node::RaftNodeHandle;
+use zkpnet_actors::runtime::GuardianHandle;
+use zkpnet_actors::runtime::Loops;
+use zkpnet_actors::session::WorkerProfile;
+use zkpnet_actors::worker_registry::LeaseTimes;
+use zkpnet_archive::{
+    ArchiveSettings, ArchiveSslMode, ArchiveStore, RetentionRule, RetentionRules,
+};
+use zkpnet_base::common::millis;
+use zkpnet_base::telemetry::{disk_space, memory, table};
+use zkpnet_base::tls::{ClusterToken, TlsFiles, TlsMaterial, random_secret, write_private};
+use zkpnet_config::{
+    AuthConfig, CircuitName, Config, DatabaseConfig, Host, KeyRequirement, SslMode,
+};
+use zkpnet_http::{Access, AdminGate, HttpOptions, IdentityProvider, TokenRules};
+use zkpnet_ledger::{
+    ArchivePolicy, CircuitId, KeyRole, Policy, RulesVersion, WORKER_CAPACITY_MAX, WorkerId,
+};
+use zkpnet_proof::{KeyOrigin, catalog};
+use zkpnet_raft::{NodeId, RaftConfig};
+use zkpnet_store::KeyStore;
 use zkpnet_witness::CodeCache;
 
 /// The limit of open files that is requested from the system.
@@ -104,7 +104,7 @@ pub(super) fn authorities(
     key: &str,
     file: Option<&std::path::Path>,
 ) -> Result<Option<rustls::RootCertStore>, NodeError> {
-    let read = file.map(crate::tls::read_authorities).transpose();
+    let read = file.map(zkpnet_base::tls::read_authorities).transpose();
     read.map_err(|error| NodeError::Config(format!("`{key}`: {error}")))
 }
 
@@ -387,7 +387,7 @@ fn own_token(path: &Path) -> Result<ClusterToken, NodeError> {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::config::{LoadRequest, Role, load};
+    use zkpnet_config::{LoadRequest, Role, load};
 
     fn rules(settings: &[(&str, &str)]) -> [Option<u64>; 3] {
         let mut request = LoadRequest::new(Role::Dev);

@@ -3,16 +3,6 @@
 use super::logging::FlushAtEnd;
 use super::signals::Signals;
 use super::{NodeError, parts};
-use crate::actors::runtime::Loops;
-use crate::config::Config;
-use crate::ledger::{CircuitId, Ledger, WorkerState};
-use crate::proof::groth16::Instructions;
-use crate::proof::wipe_stack;
-use crate::raft::{MemberRole, RaftService, Role};
-use crate::rpc::{OtlpOptions, SpanExporter};
-use crate::telemetry::pulse::Pulses;
-use crate::telemetry::{self, Page, Source, disk_space, table, trace};
-use crate::tls::TlsMaterial;
 use anyhow::Context as _;
 use metrics_exporter_prometheus::PrometheusHandle;
 use std::collections::BTreeMap;
@@ -21,6 +11,16 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 use tokio::task::JoinError;
+use zkpnet_actors::runtime::Loops;
+use zkpnet_base::telemetry::pulse::Pulses;
+use zkpnet_base::telemetry::{self, Page, Source, disk_space, table, trace};
+use zkpnet_base::tls::TlsMaterial;
+use zkpnet_config::Config;
+use zkpnet_groth16::Instructions;
+use zkpnet_ledger::{CircuitId, Ledger, WorkerState};
+use zkpnet_proof::wipe_stack;
+use zkpnet_raft::{MemberRole, RaftService, Role};
+use zkpnet_rpc::{OtlpOptions, SpanExporter};
 
 /// The process ends when a shutdown has taken this much longer than its grace.
 pub(super) const OVERTIME: Duration = Duration::from_secs(5);
@@ -90,7 +90,7 @@ pub(super) fn within_system<T>(
     runtime.spawn(async {
         loop {
             tokio::time::sleep(SPARE_MEMORY_TIME).await;
-            drop(tokio::task::spawn_blocking(crate::allocator::release_unneeded).await);
+            drop(tokio::task::spawn_blocking(zkpnet_allocator::release_unneeded).await);
         }
     });
     let runtime = Arc::new(runtime);
@@ -254,7 +254,7 @@ impl Source for NodeFigures {
 impl NodeFigures {
     fn raft(&self, page: &mut Page) {
         let status = self.raft.status();
-        let index = |index: Option<crate::ledger::LogIndex>| index.map_or(0, |index| index.0);
+        let index = |index: Option<zkpnet_ledger::LogIndex>| index.map_or(0, |index| index.0);
         page.value(&table::RAFT_LAST_LOG_INDEX, index(status.last_log));
         page.value(&table::RAFT_SNAPSHOT_INDEX, index(status.snapshot));
         page.value(&table::RAFT_STORE_BYTES, self.raft.report().store_bytes);

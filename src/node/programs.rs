@@ -1,12 +1,12 @@
 //! Converts `worker.programs` to the prover's programs, and to the worker's capabilities.
 
 use super::NodeError;
-use crate::actors::prover_pool::{Binding, CurrentCircuit, Installed};
-use crate::config::{CircuitPrograms, Config};
-use crate::ledger::{CircuitId, Digest, TenantName, WitnessProgram};
-use crate::programs::{self, Program};
-use crate::proof::Digest32;
 use std::process::ExitCode;
+use zkpnet_actors::prover_pool::{Binding, CurrentCircuit, Installed};
+use zkpnet_config::{CircuitPrograms, Config};
+use zkpnet_ledger::{CircuitId, Digest, TenantName, WitnessProgram};
+use zkpnet_programs::{self as programs, Program};
+use zkpnet_proof::Digest32;
 
 /// Supervises a program of `worker.programs`, if a worker has started this process for that. An
 /// executable that runs a worker must call this first.

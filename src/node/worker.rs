@@ -5,19 +5,6 @@
 
 use super::process::{self, RunningNode};
 use super::{NodeError, ended, logging, parts, pool};
-use crate::actors::preparer::Preparer;
-use crate::actors::prover_pool::{Groth16Prover, ProverPool, ProverPoolHandle};
-use crate::actors::runtime::{GivenUp, Guardian, GuardianHandle, Loops};
-use crate::actors::session::{Session, SessionHandle, Spool};
-use crate::config::{Config, Loaded};
-use crate::http::{self, Phase, Problem, ProblemCode, Readiness, RunningServer};
-use crate::proof::catalog;
-use crate::rpc::{ClientOptions, RemoteCoordinator};
-use crate::sealing::InputFile;
-use crate::store::bucket::Downloader;
-use crate::store::{KeyStore, Store};
-use crate::telemetry::table;
-use crate::tls::{ClusterToken, TlsFiles, TlsMaterial};
 use actix_web::http::header::ContentType;
 use actix_web::{HttpResponse, web};
 use metrics_exporter_prometheus::PrometheusHandle;
@@ -29,6 +16,19 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
+use zkpnet_actors::preparer::Preparer;
+use zkpnet_actors::prover_pool::{Groth16Prover, ProverPool, ProverPoolHandle};
+use zkpnet_actors::runtime::{GivenUp, Guardian, GuardianHandle, Loops};
+use zkpnet_actors::session::{Session, SessionHandle, Spool};
+use zkpnet_base::telemetry::table;
+use zkpnet_base::tls::{ClusterToken, TlsFiles, TlsMaterial};
+use zkpnet_config::{Config, Loaded};
+use zkpnet_http::{self as http, Phase, Problem, ProblemCode, Readiness, RunningServer};
+use zkpnet_proof::catalog;
+use zkpnet_rpc::{ClientOptions, RemoteCoordinator};
+use zkpnet_sealing::InputFile;
+use zkpnet_store::bucket::Downloader;
+use zkpnet_store::{KeyStore, Store};
 
 /// This fraction of a shutdown's grace (one fourth) is reserved to return leases, store
 /// unacknowledged proofs, and close.

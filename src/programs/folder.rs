@@ -108,7 +108,7 @@ fn bytes_below(folder: &Path, depth: usize) -> u64 {
 
 /// Checks that runs can have a folder. Deletes those that were left by a worker that was killed
 /// together with its supervisors.
-pub(crate) fn prepare() -> io::Result<()> {
+pub fn prepare() -> io::Result<()> {
     drop(Folder::new()?);
     // After a quick restart, the folders of the killed worker are still too young.
     std::thread::Builder::new().name("programs".to_owned()).spawn(|| {

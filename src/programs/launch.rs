@@ -18,7 +18,7 @@ const END_LIMIT: Duration = Duration::from_secs(30);
 impl Program {
     /// Runs the program to its end, and returns its result. Blocks. Afterwards none of its
     /// processes and files remain.
-    pub(crate) fn run(
+    pub fn run(
         &self,
         run: Run<'_>,
         is_stopped: &dyn Fn() -> bool,

@@ -22,7 +22,7 @@ mod processes;
 mod supervisor;
 
 #[cfg(target_os = "linux")]
-pub(crate) use {folder::prepare, supervisor::run_as_supervisor};
+pub use {folder::prepare, supervisor::run_as_supervisor};
 
 use serde::{Deserialize, Serialize};
 use std::fs::File;
@@ -32,28 +32,28 @@ use std::time::Duration;
 
 /// A program as the worker's configuration names it.
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Program {
+pub struct Program {
     /// The absolute path, and the arguments that come before the files.
-    pub(crate) command: Vec<String>,
-    pub(crate) environment: Vec<(String, String)>,
-    pub(crate) time_max: Duration,
+    pub command: Vec<String>,
+    pub environment: Vec<(String, String)>,
+    pub time_max: Duration,
     /// `None` leaves the limit to the caller.
-    pub(crate) memory_bytes_max: Option<u64>,
+    pub memory_bytes_max: Option<u64>,
 }
 
 /// One run of a program.
-pub(crate) struct Run<'a> {
+pub struct Run<'a> {
     /// The files whose paths the program gets, each with its name.
-    pub(crate) arguments: Vec<(&'static str, Argument<'a>)>,
-    pub(crate) memory_bytes_max: u64,
+    pub arguments: Vec<(&'static str, Argument<'a>)>,
+    pub memory_bytes_max: u64,
     /// How many threads the program is asked to use.
-    pub(crate) threads: usize,
+    pub threads: usize,
 }
 
 /// Writes the content of a file.
 type Content<'a> = Box<dyn FnOnce(&mut File) -> io::Result<()> + 'a>;
 
-pub(crate) enum Argument<'a> {
+pub enum Argument<'a> {
     /// An existing file, by its absolute path.
     File(&'a Path),
     /// A file in memory, for the program to read.
@@ -66,7 +66,7 @@ pub(crate) enum Argument<'a> {
 
 /// How a run has ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Ending {
+pub enum Ending {
     Exited(i32),
     /// By this signal.
     Killed(i32),
@@ -78,7 +78,7 @@ pub(crate) enum Ending {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-pub(crate) enum Limit {
+pub enum Limit {
     #[error("ran for longer than its time_max of {0:?}")]
     Time(Duration),
     #[error("used more than its memory_bytes_max of {} MiB", .0 >> 20)]
@@ -91,7 +91,7 @@ pub(crate) enum Limit {
 
 /// A known message in a program's output. Nothing else of the output is kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Complaint {
+pub enum Complaint {
     /// An assertion of the circuit has failed.
     Assertion,
     /// The inputs have other names than the program expects.
@@ -100,9 +100,9 @@ pub(crate) enum Complaint {
 
 /// What the supervisor tells the worker.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Report {
-    pub(crate) ending: Ending,
-    pub(crate) complaint: Option<Complaint>,
+pub struct Report {
+    pub ending: Ending,
+    pub complaint: Option<Complaint>,
 }
 
 impl From<Ending> for Report {
@@ -132,7 +132,7 @@ struct Order {
 const SUPERVISOR: &str = "zkpnet-supervisor";
 
 #[cfg(not(target_os = "linux"))]
-pub(crate) use elsewhere::{prepare, run_as_supervisor};
+pub use elsewhere::{prepare, run_as_supervisor};
 
 /// Other systems lack the means to keep files in memory, and to find all children of a program.
 #[cfg(not(target_os = "linux"))]

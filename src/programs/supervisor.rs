@@ -24,7 +24,7 @@ enum Event {
 }
 
 /// Does the work of a supervisor, if the process was started as one.
-pub(crate) fn run_as_supervisor() -> Option<ExitCode> {
+pub fn run_as_supervisor() -> Option<ExitCode> {
     if std::env::args_os().next()? != SUPERVISOR {
         return None;
     }

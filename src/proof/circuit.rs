@@ -3,7 +3,7 @@
 
 use super::circom::{
     CircomError, CircomProver, ExternalProver, ProgramError, Programs, Refusal, Sources,
-    memory_beside_program, memory_of_files,
+    memory_beside_program, memory_of_files, open_checked,
 };
 use super::{
     CheckedProof, CircuitInput, Digest32, MemoryBound, PhaseTimes, ProveError, ProvingKey, Stop,
@@ -17,27 +17,27 @@ use zkpnet_witness::CodeCache;
 
 /// What a prover needs for a circuit. The key states the curve.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct CircuitDef {
-    pub(crate) key: Digest32,
-    pub(crate) witness: WitnessSource,
+pub struct CircuitDef {
+    pub key: Digest32,
+    pub witness: WitnessSource,
     /// The `.r1cs`.
-    pub(crate) constraints: Option<Digest32>,
+    pub constraints: Option<Digest32>,
     /// The `.sym`.
-    pub(crate) symbols: Option<Digest32>,
+    pub symbols: Option<Digest32>,
     /// The prepared points of the key, if they are a file of their own.
-    pub(crate) points: Option<Digest32>,
-    pub(crate) external: External,
+    pub points: Option<Digest32>,
+    pub external: External,
 }
 
 /// The steps that programs of the operator take over. What only such a step needs is not loaded.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct External {
+pub struct External {
     pub(crate) witness: bool,
     pub(crate) prover: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum WitnessSource {
+pub enum WitnessSource {
     /// The circuit of the catalog with this name. Its key has bellman's format.
     Native(&'static str),
     /// A `.wasm`, or a file that names a built-in generator.
@@ -48,15 +48,15 @@ pub(crate) enum WitnessSource {
 
 /// The files of a circuit besides its key, as the ledger and assignments name them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct NamedFiles {
+pub struct NamedFiles {
     /// The key stands in for a missing `.r1cs`.
-    pub(crate) constraints: Digest32,
-    pub(crate) generator: Option<Digest32>,
-    pub(crate) symbols: Option<Digest32>,
+    pub constraints: Digest32,
+    pub generator: Option<Digest32>,
+    pub symbols: Option<Digest32>,
 }
 
 impl NamedFiles {
-    pub(crate) const fn of(input: &CircuitInput) -> Option<Self> {
+    pub const fn of(input: &CircuitInput) -> Option<Self> {
         let CircuitInput::User(it) = input else { return None };
         Some(Self { constraints: it.constraints, generator: it.generator, symbols: it.symbols })
     }
@@ -64,7 +64,7 @@ impl NamedFiles {
 
 impl CircuitDef {
     /// `None` for a circuit without files that this version does not have.
-    pub(crate) fn new(name: &str, key: Digest32, files: Option<NamedFiles>) -> Option<Self> {
+    pub fn new(name: &str, key: Digest32, files: Option<NamedFiles>) -> Option<Self> {
         let (points, external) = Default::default();
         let Some(NamedFiles { constraints, generator, symbols }) = files else {
             let witness = WitnessSource::Native(catalog::find(name)?.name);
@@ -76,7 +76,7 @@ impl CircuitDef {
     }
 
     /// The same circuit, for proofs with these programs. A prover program reads no prepared points.
-    pub(crate) fn with(self, programs: Programs<'_>) -> Self {
+    pub fn with(self, programs: Programs<'_>) -> Self {
         let (witness, prover) = (programs.witness.is_some(), programs.prover.is_some());
         let points = self.points.filter(|_| !prover);
         Self { points, external: External { witness, prover }, ..self }
@@ -90,7 +90,7 @@ impl CircuitDef {
     }
 
     /// Its files besides the key. Circuits can share some of them.
-    pub(crate) fn files(&self) -> impl Iterator<Item = Digest32> + use<> {
+    pub fn files(&self) -> impl Iterator<Item = Digest32> + use<> {
         [self.constraints, self.generator(), self.symbols, self.points].into_iter().flatten()
     }
 
@@ -101,7 +101,7 @@ impl CircuitDef {
     }
 
     /// The memory for loading a circuit whose key is a `.zkey`, and for one proof.
-    pub(crate) fn memory(&self, path: impl Fn(Digest32) -> PathBuf) -> Result<u64, Refusal> {
+    pub fn memory(&self, path: impl Fn(Digest32) -> PathBuf) -> Result<u64, Refusal> {
         let (mut sources, key) = (self.sources(&path), path(self.key));
         sources.wasm.take_if(|_| self.external.witness);
         match self.external.prover {
@@ -110,13 +110,13 @@ impl CircuitDef {
         }
     }
 
-    pub(crate) fn shares_a_file_with(&self, other: &Self) -> bool {
+    pub fn shares_a_file_with(&self, other: &Self) -> bool {
         self.key == other.key || self.files().any(|file| other.files().any(|it| it == file))
     }
 }
 
 /// A circuit that is ready for proofs. The first variants are the two formats of keys.
-pub(crate) enum LoadedCircuit {
+pub enum LoadedCircuit {
     Bellman(Arc<ProvingKey>),
     Zkey(Box<CircomProver>),
     /// The `.zkey` stays in its file, for a prover program.
@@ -125,7 +125,7 @@ pub(crate) enum LoadedCircuit {
 
 /// A proof that this process has verified.
 #[allow(clippy::large_enum_variant, reason = "there is one for each running proof")]
-pub(crate) enum Proof {
+pub enum Proof {
     /// The task has all its public inputs.
     Checked(CheckedProof),
     /// The proof, and then its public signals. The task may lack the outputs.
@@ -133,7 +133,7 @@ pub(crate) enum Proof {
 }
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum ProofError {
+pub enum ProofError {
     #[error(transparent)]
     Bellman(#[from] ProveError),
     #[error(transparent)]
@@ -145,7 +145,7 @@ pub(crate) enum ProofError {
 impl LoadedCircuit {
     /// Loads a circuit whose key is a `.zkey`. A coordinator has checked the key's points, and has
     /// decided whether a test key may be used.
-    pub(crate) fn of_files(
+    pub fn of_files(
         def: &CircuitDef,
         path: impl Fn(Digest32) -> PathBuf,
         compiled: Option<Arc<CodeCache>>,
@@ -154,15 +154,13 @@ impl LoadedCircuit {
         let (sources, points) = ((sources, def.external.witness), def.points.map(path));
         Ok(match def.external.prover {
             true => Self::External(Box::new(ExternalProver::open(sources, &key)?)),
-            false => {
-                Self::Zkey(Box::new(CircomProver::of_checked(sources, &key, points.as_deref())?))
-            }
+            false => Self::Zkey(Box::new(open_checked(sources, &key, points.as_deref())?)),
         })
     }
 
     /// The circuit as a metric's label. Users' circuits share one for each curve, because their
     /// number has no small bound.
-    pub(crate) fn label(&self) -> &'static str {
+    pub fn label(&self) -> &'static str {
         let maker = match self {
             Self::Bellman(key) => return key.circuit().name,
             Self::Zkey(prover) => prover.maker(),
@@ -175,7 +173,7 @@ impl LoadedCircuit {
     }
 
     /// The memory that the circuit takes, including its tables.
-    pub(crate) fn memory_bytes(&self) -> u64 {
+    pub fn memory_bytes(&self) -> u64 {
         match self {
             Self::Bellman(key) => key.memory_bytes(),
             Self::Zkey(prover) => prover.memory_bytes(),
@@ -184,7 +182,7 @@ impl LoadedCircuit {
     }
 
     /// The memory that a proof takes besides, without its programs.
-    pub(crate) fn proof_bound(&self) -> MemoryBound {
+    pub fn proof_bound(&self) -> MemoryBound {
         match self {
             // The key was prepared when it was loaded.
             Self::Bellman(key) => key.prover().map(|it| it.proof_bound()).unwrap_or_default(),
@@ -204,21 +202,21 @@ impl LoadedCircuit {
 
     /// Computes tables of at most `bytes_max` bytes, which make proofs cheaper. Calls `pause` every
     /// few milliseconds.
-    pub(crate) fn make_tables(&self, bytes_max: u64, pause: &(dyn Fn() + Sync)) {
+    pub fn make_tables(&self, bytes_max: u64, pause: &(dyn Fn() + Sync)) {
         // Only a key that cannot be prepared fails, and such a key is not loaded.
         drop(self.key_with_tables().map(|key| key.make_tables_in_pieces(bytes_max, pause)));
     }
 
     /// The size of the tables that [`Self::make_tables`] would make.
-    pub(crate) fn tables_bytes_for(&self, bytes_max: u64) -> u64 {
+    pub fn tables_bytes_for(&self, bytes_max: u64) -> u64 {
         self.key_with_tables().map_or(0, |key| key.tables_bytes_for(bytes_max))
     }
 
-    pub(crate) fn tables_bytes(&self) -> u64 {
+    pub fn tables_bytes(&self) -> u64 {
         self.key_with_tables().map_or(0, ProvingKey::tables_bytes)
     }
 
-    pub(crate) fn drop_tables(&self) {
+    pub fn drop_tables(&self) {
         if let Some(key) = self.key_with_tables() {
             key.drop_tables();
         }
@@ -227,7 +225,7 @@ impl LoadedCircuit {
     /// Proves, and verifies the proof. `large` is the content of the file that the input refers to.
     /// `within` is an earlier result of [`Self::proof_bound`]. `programs` are those for which the
     /// circuit was loaded.
-    pub(crate) fn prove(
+    pub fn prove(
         &self,
         (input, large): (&CircuitInput, Option<&[u8]>),
         programs: Programs<'_>,
@@ -260,7 +258,7 @@ impl LoadedCircuit {
 }
 
 /// An input's JSON, witness, or reference to a file. Empty for an input of another form.
-pub(crate) fn input_bytes(input: &CircuitInput) -> &[u8] {
+pub fn input_bytes(input: &CircuitInput) -> &[u8] {
     match input {
         CircuitInput::User(input) => &input.inputs,
         CircuitInput::MerklePoseidon(_) => &[],

@@ -12,9 +12,10 @@ use rand_chacha::ChaCha20Rng;
 use rand_core::{CryptoRng, RngCore, SeedableRng};
 
 use super::circuits::AnyCircuit;
-use super::groth16::Instructions;
 use super::keys::tests::shared_key;
 use super::*;
+use zkpnet_groth16::Instructions;
+use zkpnet_groth16::bls12_381::Prover;
 
 fn input(count: u8, index: u64) -> CircuitInput {
     let leaves: Vec<Bytes32> = (0..count).map(|i| Bytes32::new([0xf0 ^ i; 32])).collect();
@@ -148,19 +149,4 @@ fn a_wrong_number_of_inputs_is_refused_with_both_numbers_whatever_they_are() {
         let refused = verify(&proof, &vec![Bytes32::new([0xff; 32]); got]).unwrap_err();
         assert_eq!(refused.to_string(), format!("expected 1 public inputs, got {got}"));
     }
-}
-
-#[test]
-fn a_witness_that_breaks_a_constraint_is_an_error_and_no_proof() {
-    // A circuit of the right shape whose witness claims another root. A bug in the code that builds
-    // witnesses could cause this.
-    let circuit = shared_key().circuit();
-    let AnyCircuit::MerklePoseidon(honest) = AnyCircuit::with_input(circuit, &input(3, 2)).unwrap();
-    let lying = AnyCircuit::MerklePoseidon(honest.claiming_root(Scalar::ONE));
-    let prover = shared_key().prover().unwrap();
-    let refused =
-        prover.prove(lying, &mut ChaCha20Rng::seed_from_u64(7), &Stop::new()).unwrap_err();
-    let expected = "the witness does not satisfy constraint level 3/a present level hashes and an \
-                    absent one passes";
-    assert_eq!(refused.to_string(), expected);
 }

@@ -14,11 +14,11 @@ use super::transport::{
     AddressError, PeerEndpoint, PeerReply, PeerRequest, PeerTransport, TransportError,
 };
 use super::types::{Member, NodeId, StoredMembership};
-use crate::common::lock;
 use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
+use zkpnet_base::common::lock;
 
 /// A detour ends after this time. An operator can move several members meanwhile.
 const DETOUR_LIMIT: Duration = Duration::from_secs(600);
@@ -160,7 +160,7 @@ impl PeerTransport for Addresses {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::raft::transport::InProcessNetwork;
+    use crate::transport::InProcessNetwork;
 
     #[test]
     fn a_detour_ends_for_good_when_another_address_is_recorded() {

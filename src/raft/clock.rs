@@ -12,10 +12,10 @@
 //!
 //! A single node is its own majority. `docs/decisions/0016` explains the choice.
 
-use crate::common::lock;
-use crate::ledger::UnixMillis;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use zkpnet_base::common::lock;
+use zkpnet_ledger::UnixMillis;
 
 /// How often a member compares its time with the other members' clocks.
 pub(super) const LOOK_EVERY: Duration = Duration::from_millis(100);

@@ -17,8 +17,6 @@ use super::engine::{Engine, is_majority, until};
 use super::hangs::Hangs;
 use super::transport::{PeerReply, PeerReport, PeerRequest, Probe};
 use super::types::{AdminError, LogId, Member, Metrics, NodeId, StoredMembership, TypeConfig};
-use crate::common::lock;
-use crate::ledger::Term;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, VoteRequest};
 use openraft::{CommittedLeaderId, Vote};
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,6 +25,9 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
+use zkpnet_base::common::lock;
+use zkpnet_base::log;
+use zkpnet_ledger::Term;
 
 /// What this node knows about the leader, besides openraft's own state.
 pub(super) struct Elections {
@@ -118,7 +119,7 @@ impl Elections {
                 self.quorum.note_reach();
             }
             if timer.is_due(&self, &voters, &reachable) && timer.has_the_newest_vote(engine).await {
-                tracing::info!(
+                log::info!(
                     node = %engine.node,
                     "there is no active leader: this node starts an election"
                 );
@@ -331,12 +332,12 @@ impl Elections {
             && !is_in_reach;
         if self.mute.set(is_lost) {
             if is_lost {
-                tracing::warn!(
+                log::warn!(
                     node = %engine.node,
                     "no majority answers: this leader falls silent"
                 );
             } else {
-                tracing::info!(node = %engine.node, "a majority is in reach again");
+                log::info!(node = %engine.node, "a majority is in reach again");
             }
         }
     }

@@ -9,14 +9,14 @@ use super::transport::{PeerReport, PeerTransport};
 use super::types::{
     LeaderInfo, Member, MemberRole, Metrics, NodeId, Raft, StartError, StoreId, StoredMembership,
 };
-use crate::common::lock;
-use crate::ledger::{LogIndex, RulesVersion, Term, UnixMillis};
 use openraft::{Config, SnapshotPolicy};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use zkpnet_base::common::lock;
+use zkpnet_ledger::{LogIndex, RulesVersion, Term, UnixMillis};
 
 /// How often [`until`] checks its condition.
 const LOOK_EVERY: Duration = Duration::from_millis(2);
@@ -249,7 +249,7 @@ pub(super) fn is_majority(voters: &[BTreeSet<NodeId>], present: impl Fn(&NodeId)
 
 /// Waits until the condition is met or the deadline has passed. Returns whether the condition is
 /// met.
-pub(crate) async fn until(deadline: Instant, mut is_met: impl FnMut() -> bool) -> bool {
+pub async fn until(deadline: Instant, mut is_met: impl FnMut() -> bool) -> bool {
     loop {
         if is_met() {
             return true;
@@ -368,7 +368,7 @@ impl RaftConfig {
         if self.heartbeat * 2 > self.election_timeout_min {
             return refuse("the election timeout must be at least twice the heartbeat interval");
         }
-        if self.entry_bytes_max * 2 > crate::codec::DECODE_BYTES_MAX as u64 {
+        if self.entry_bytes_max * 2 > zkpnet_base::codec::DECODE_BYTES_MAX as u64 {
             return refuse("an entry must not be larger than half of what a record may be");
         }
         let counts =

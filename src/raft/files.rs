@@ -11,6 +11,7 @@ use std::fmt;
 use std::fs::File;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
+use zkpnet_base::log;
 
 /// A database with the path that its errors name.
 #[derive(Debug)]
@@ -43,7 +44,7 @@ impl Drop for DatabaseFile {
             Ok(())
         });
         if let Err(error) = closed {
-            tracing::error!(%error, "a database was not closed in order");
+            log::error!(%error, "a database was not closed in order");
         }
     }
 }
@@ -148,7 +149,7 @@ pub(super) fn forget_cached(path: &Path) -> Result<(), StoreError> {
     #[cfg(target_os = "linux")]
     if let Err(error) = rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed) {
         // Some file systems have no page cache.
-        tracing::debug!(
+        log::debug!(
             %error,
             file = %path.display(),
             "the system's memory of a file was not dropped"

@@ -8,13 +8,13 @@
 use super::engine::PeerReports;
 use super::transport::PeerReport;
 use super::types::NodeId;
-use crate::common::lock;
-use crate::telemetry::pulse::Pulses;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, OnceLock};
 use std::time::{Duration, Instant};
 use tokio::sync::Notify;
+use zkpnet_base::common::lock;
+use zkpnet_base::telemetry::pulse::Pulses;
 
 const HANGING: &str = "Hanging";
 /// After a hang, no leader chooses the member as its successor for this long. The time doubles with

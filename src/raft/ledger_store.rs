@@ -16,8 +16,6 @@
 use super::files::{DatabaseFile, guarded};
 use super::snapshot::{Item, SnapshotReader, SnapshotWriter, body_key, record_key};
 use super::types::{LogId, StoreError, StoredMembership};
-use crate::codec::{self, CodecError};
-use crate::ledger::{BodyKey, BodyOp, Digest, Ledger, LogIndex, Record, RecordKey, RestoreError};
 use redb::{
     Durability, ReadTransaction, ReadableTable as _, StorageError, Table, TableDefinition,
     WriteTransaction,
@@ -27,6 +25,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::io::Write;
 use std::path::Path;
 use std::sync::Arc;
+use zkpnet_base::codec::{self, CodecError};
+use zkpnet_ledger::{BodyKey, BodyOp, Digest, Ledger, LogIndex, Record, RecordKey, RestoreError};
 
 /// Records by [`record_key`].
 pub(super) const RECORDS: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("records");
@@ -472,7 +472,7 @@ impl Sum {
 #[allow(clippy::expect_used, clippy::panic, clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::ledger::TaskId;
+    use zkpnet_ledger::TaskId;
 
     fn key(number: u128) -> RecordKey {
         RecordKey::Task(TaskId(uuid::Uuid::from_u128(number)))

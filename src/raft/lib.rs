@@ -50,7 +50,7 @@ mod watchdog;
 
 pub use clock::wall_clock;
 pub use copies::{Outdated, Progress};
-pub(crate) use engine::until;
+pub use engine::until;
 pub use engine::{MemberStatus, RaftConfig};
 pub use local_node::{NodeAbout, RaftStatus, Role};
 pub use log::StoreIdentity;
@@ -58,7 +58,7 @@ pub use membership::{
     InitialMembers, JoinError, Joined, MemberSettings, UnjoinedError, become_voter,
     create_or_await_cluster, join, warn_of_differences,
 };
-pub(crate) use offline::read_image_with;
+pub use offline::read_image_with;
 pub use offline::{
     Founder, ImageError, ImageSummary, InspectedMember, InspectedSnapshot, Inspection, LedgerImage,
     RestorePlan, SalvageError, Salvaged, inspect, read_image, salvage,

@@ -6,9 +6,6 @@ use super::elections::{Elections, Mute, QuorumClock};
 use super::engine::{Engine, RaftConfig, Stores};
 use super::transport::{FleetFacts, KeyRequestHandler, PeerFacts, PeerReport};
 use super::types::{LeaderInfo, LogId, Metrics, NodeId, TypeConfig};
-use crate::common::lock;
-use crate::ledger::{Digest, LogIndex, RulesVersion, Term};
-use crate::telemetry::table;
 use openraft::ServerState;
 use openraft::error::Fatal;
 use openraft::network::snapshot_transport::Streaming;
@@ -19,6 +16,10 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
+use zkpnet_base::common::lock;
+use zkpnet_base::log;
+use zkpnet_base::telemetry::table;
+use zkpnet_ledger::{Digest, LogIndex, RulesVersion, Term};
 
 /// What a node reports about itself besides Raft's state.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -352,11 +353,11 @@ fn log_role(before: Role, now: &RaftStatus) {
     let (node, term) = (now.node.0, now.term.0);
     match now.role {
         role if role == before => {}
-        Role::Leader => tracing::info!(node, term, "entering leader state"),
-        Role::Follower => tracing::info!(node, term, "entering follower state"),
-        Role::Candidate => tracing::info!(node, term, "entering candidate state"),
-        Role::Learner => tracing::info!(node, term, "entering learner state"),
-        Role::Stopped => tracing::info!(node, term, "raft has stopped"),
+        Role::Leader => log::info!(node, term, "entering leader state"),
+        Role::Follower => log::info!(node, term, "entering follower state"),
+        Role::Candidate => log::info!(node, term, "entering candidate state"),
+        Role::Learner => log::info!(node, term, "entering learner state"),
+        Role::Stopped => log::info!(node, term, "raft has stopped"),
     }
 }
 

@@ -18,7 +18,6 @@ use super::transport::{
 };
 use super::types::{ClusterId, LogId, Member, NodeId, StoreId, TypeConfig};
 use super::{membership, service};
-use crate::common::lock;
 use futures_util::future::BoxFuture;
 use openraft::error::{
     InstallSnapshotError, NetworkError, RPCError, RaftError, RemoteError, Timeout, Unreachable,
@@ -32,6 +31,8 @@ use openraft::raft::{
 use openraft::{RaftNetworkFactory, Snapshot, Vote};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
+use zkpnet_base::common::lock;
+use zkpnet_base::log;
 
 type CallError<E = openraft::error::Infallible> = RPCError<NodeId, Member, RaftError<NodeId, E>>;
 type CallResult = Result<PeerReply, TransportError>;
@@ -469,7 +470,7 @@ impl LocalNode {
         // Otherwise a crash in between would lose both.
         let published = self.stores.ledger.publish(meta, snapshot.into_std().await).await;
         let (meta, file) = published.map_err(|error| {
-            tracing::warn!(%error, "a snapshot from the leader is refused");
+            log::warn!(%error, "a snapshot from the leader is refused");
             self.refused(&error.to_string())
         })?;
         let snapshot = Snapshot { meta, snapshot: Box::new(tokio::fs::File::from_std(file)) };

@@ -16,17 +16,17 @@ use super::types::{
     ClusterId, LogId, Member, MemberRole, NodeId, ReadError, SnapshotMeta, StartError, StoreError,
     StoreId, StoredMembership,
 };
-use crate::codec;
-use crate::ledger::{
-    BodyKey, Circuit, CircuitId, Digest, FormerVersion, Ledger, LogIndex, LogPosition, Record,
-    RulesVersion, TaskId, TaskStatus, Term,
-};
 use openraft::storage::{RaftLogStorage as _, RaftStateMachine as _};
 use openraft::{LogIdOptionExt as _, Membership, RaftLogReader as _, Vote};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
+use zkpnet_base::codec;
+use zkpnet_ledger::{
+    BodyKey, Circuit, CircuitId, Digest, FormerVersion, Ledger, LogIndex, LogPosition, Record,
+    RulesVersion, TaskId, TaskStatus, Term,
+};
 
 /// An operator may restore a snapshot of any size.
 const SNAPSHOT_BYTES_MAX: u64 = u64::MAX - 1;
@@ -200,7 +200,7 @@ fn snapshots_in(directory: &Path) -> Result<Vec<InspectedSnapshot>, StoreError> 
 }
 
 // A backup of the ledger at one applied entry, as a stream of bytes. It has the format of a
-// snapshot (`crate::raft::snapshot`), so the same code reads backups and the snapshots that
+// snapshot (`crate::snapshot`), so the same code reads backups and the snapshots that
 // members send.
 //
 // Taking an image does not block the node. It reads a view of the ledger's file that later writes
@@ -264,7 +264,7 @@ impl LedgerImage {
     }
 
     /// Passes on one record after the other. Returns [`ImageSummary::circuits`]. Blocks.
-    pub(crate) fn scan(
+    pub fn scan(
         &self,
         mut each: impl FnMut(Record),
     ) -> Result<Vec<(CircuitId, Digest)>, StoreError> {
@@ -277,7 +277,7 @@ impl LedgerImage {
     }
 
     /// The sealed input of a task. Blocks.
-    pub(crate) fn input(&self, task: TaskId) -> Result<Option<Vec<u8>>, StoreError> {
+    pub fn input(&self, task: TaskId) -> Result<Option<Vec<u8>>, StoreError> {
         self.frozen.body(BodyKey::Input(task))
     }
 
@@ -310,7 +310,7 @@ pub fn read_image(source: impl Read, name: &Path) -> Result<(ImageSummary, Ledge
 }
 
 /// Like [`read_image`], and passes on the sealed input of each task.
-pub(crate) fn read_image_with(
+pub fn read_image_with(
     source: impl Read,
     name: &Path,
     mut each_input: impl FnMut(TaskId, &[u8]),

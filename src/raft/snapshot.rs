@@ -18,14 +18,15 @@
 
 use super::files::sync_directory;
 use super::types::{SnapshotMeta, StoreError};
-use crate::codec;
-use crate::common::lock;
-use crate::ledger::{BlobKey, BodyKey, DeliveryId, Ledger, Record, RecordKey, StagedKey};
 use std::fs::{self, File};
 use std::io::{BufReader, BufWriter, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
+use zkpnet_base::codec;
+use zkpnet_base::common::lock;
+use zkpnet_base::log;
+use zkpnet_ledger::{BlobKey, BodyKey, DeliveryId, Ledger, Record, RecordKey, StagedKey};
 
 const MAGIC: &[u8; 8] = b"zkpsnap1";
 const KIND_END: u8 = 0;
@@ -367,8 +368,8 @@ pub(super) fn body_key(key: BodyKey) -> Vec<u8> {
 }
 
 /// The task of a body that [`body_key`] names, if that body is an input.
-pub(super) fn task_of_input(key: &[u8]) -> Option<crate::ledger::TaskId> {
-    uuid::Uuid::from_slice(key.strip_prefix(&[0])?).ok().map(crate::ledger::TaskId)
+pub(super) fn task_of_input(key: &[u8]) -> Option<zkpnet_ledger::TaskId> {
+    uuid::Uuid::from_slice(key.strip_prefix(&[0])?).ok().map(zkpnet_ledger::TaskId)
 }
 
 const PUBLISHED: &str = "zkpsnap";
@@ -410,7 +411,7 @@ impl SnapshotDirectory {
             match SnapshotReader::open(&file).and_then(SnapshotReader::validate) {
                 Ok((meta, _)) => *lock(&directory.current) = Some((meta, file)),
                 Err(error) => {
-                    tracing::warn!(%error, "a damaged snapshot is set aside");
+                    log::warn!(%error, "a damaged snapshot is set aside");
                     let aside = file.with_extension("damaged");
                     fs::rename(&file, &aside).map_err(file_error(&file, "renaming"))?;
                 }
@@ -478,7 +479,7 @@ impl SnapshotDirectory {
             if is_old && let Err(error) = fs::remove_file(&other) {
                 // Some systems refuse this while the file is being sent. The next publication tries
                 // again.
-                tracing::warn!(file = %other.display(), %error, "an old snapshot was not removed");
+                log::warn!(file = %other.display(), %error, "an old snapshot was not removed");
             }
         }
         Ok((meta.clone(), file))

@@ -25,6 +25,7 @@ use std::time::{Duration, Instant};
 use tokio::runtime::{Handle, Runtime};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
+use zkpnet_base::log;
 
 /// One for openraft's core, and one for applying, replication and batching.
 const WORKER_THREADS: usize = 2;
@@ -164,7 +165,7 @@ impl RaftThread {
             Ok((running, handed_out)) => {
                 let ledger = handed_out.local.stores.ledger.clone();
                 if started.send(Ok(handed_out)).is_err() {
-                    tracing::debug!("the caller no longer waits for raft to start");
+                    log::debug!("the caller no longer waits for raft to start");
                 }
                 (running, ledger)
             }
@@ -425,7 +426,7 @@ fn await_closed(ledger: &LedgerReader, deadline: Instant) -> Result<(), AdminErr
 #[allow(clippy::panic, clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::raft::{InProcessNetwork, Role};
+    use crate::{InProcessNetwork, Role};
 
     #[tokio::test]
     async fn a_loop_that_panics_stops_raft_and_is_named_in_the_status() {

@@ -1,14 +1,14 @@
 //! What is replicated, in openraft's terms: the type configuration, the ids of nodes and clusters,
 //! and the log entry. Also the errors of this module.
 
-use crate::codec::CodecError;
-use crate::ledger::{Command, Rejection, Reply, RestoreError, RulesVersion};
 use openraft::{ErrorSubject, ErrorVerb, StorageIOError};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use zkpnet_base::codec::CodecError;
+use zkpnet_ledger::{Command, Rejection, Reply, RestoreError, RulesVersion};
 
 openraft::declare_raft_types!(
     /// openraft's types for zkpnet's ledger. Snapshots are files, so that a large ledger is never

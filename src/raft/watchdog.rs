@@ -15,11 +15,12 @@ use super::hangs::Watch;
 use super::local_node::LocalNode;
 use super::transport::PeerReport;
 use super::types::NodeId;
-use crate::common::Pause;
-use crate::telemetry::pulse::{Reading, Sign};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use zkpnet_base::common::Pause;
+use zkpnet_base::log;
+use zkpnet_base::telemetry::pulse::{Reading, Sign};
 
 /// The number of looks within the patience.
 const LOOKS: u32 = 20;
@@ -53,8 +54,8 @@ async fn judge(local: &LocalNode, watch: &Watch) {
         let part = stalls.note(own.chain(watch.pulses.read()));
         if local.elections.hangs.set_own(part.is_some()) {
             match part {
-                Some(part) => tracing::error!(part, "this node hangs: a part makes no progress"),
-                None => tracing::info!("this node has recovered from a hang"),
+                Some(part) => log::error!(part, "this node hangs: a part makes no progress"),
+                None => log::info!("this node has recovered from a hang"),
             }
         }
     }
@@ -119,14 +120,14 @@ async fn hand_over(local: &LocalNode, interval: Duration) {
         }
         let Some(successor) = healthy_voter(local) else {
             if !std::mem::replace(&mut is_told, true) {
-                tracing::warn!("this node hangs and goes on leading: no other voter is healthy");
+                log::warn!("this node hangs and goes on leading: no other voter is healthy");
             }
             continue;
         };
         match local.elections.transfer(Some(successor), local.timing.proposal_time_limit).await {
-            Ok(leader) => tracing::warn!(%leader, "this node hangs: another member leads"),
+            Ok(leader) => log::warn!(%leader, "this node hangs: another member leads"),
             Err(error) => {
-                tracing::warn!(%error, "this node hangs, and no other member can lead yet");
+                log::warn!(%error, "this node hangs, and no other member can lead yet");
                 tokio::time::sleep(pause.next_length()).await;
             }
         }

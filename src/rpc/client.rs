@@ -9,21 +9,6 @@
 use super::transfer;
 use super::wire::{self, proto};
 use super::{CONNECT_LIMIT, LEADER_KEY, MESSAGE_BYTES_MAX};
-use crate::actors::circuits::{PreparationCall, PreparationReply};
-use crate::actors::preparer::PreparationLink;
-use crate::actors::prover_pool::{CurrentCircuit, FetchError, Held, KeySource};
-use crate::actors::session::{CallError, Coordinator};
-use crate::actors::worker_registry::{
-    Drain, Heartbeat, Order, Register, Registered, Report, WorkerLink, WorkerStanding,
-};
-use crate::client::Addresses;
-use crate::common::lock;
-use crate::ledger::{BlobId, BlobKind, Digest, Incarnation, TenantId};
-use crate::net;
-use crate::proof::Digest32;
-use crate::store::bucket::{DownloadError, Downloader};
-use crate::store::{FileError, Store, digest_of};
-use crate::tls::{ClusterToken, TlsMaterial};
 use futures_util::future::BoxFuture;
 use hyper_util::rt::TokioIo;
 use proto::worker_client::WorkerClient;
@@ -43,6 +28,22 @@ use tonic::metadata::{Ascii, MetadataValue};
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Status, Streaming};
 use zeroize::Zeroizing;
+use zkpnet_actors::circuits::{PreparationCall, PreparationReply};
+use zkpnet_actors::preparer::PreparationLink;
+use zkpnet_actors::prover_pool::{CurrentCircuit, FetchError, Held, KeySource};
+use zkpnet_actors::session::{CallError, Coordinator};
+use zkpnet_actors::worker_registry::{
+    Drain, Heartbeat, Order, Register, Registered, Report, WorkerLink, WorkerStanding,
+};
+use zkpnet_base::client::Addresses;
+use zkpnet_base::common::lock;
+use zkpnet_base::log;
+use zkpnet_base::net;
+use zkpnet_base::tls::{ClusterToken, TlsMaterial};
+use zkpnet_ledger::{BlobId, BlobKind, Digest, Incarnation, TenantId};
+use zkpnet_proof::Digest32;
+use zkpnet_store::bucket::{DownloadError, Downloader};
+use zkpnet_store::{FileError, Store, digest_of};
 
 /// How long a registration may take. It needs a quorum.
 const REGISTER_LIMIT: Duration = Duration::from_secs(5);
@@ -138,17 +139,17 @@ impl RemoteCoordinator {
 
     /// Reports the digests of these keys beside their circuits' names. The coordinator then knows
     /// which version of a circuit is loaded.
-    pub(crate) fn report_keys_of(&self, held: watch::Receiver<Held>) {
+    pub fn report_keys_of(&self, held: watch::Receiver<Held>) {
         self.0.held.get_or_init(|| held);
     }
 
     /// Lets coordinators send this worker to their bucket for files.
-    pub(crate) fn download_with(&self, downloader: Downloader) {
+    pub fn download_with(&self, downloader: Downloader) {
         self.0.downloader.get_or_init(|| downloader);
     }
 
     /// Asks the current coordinator for a circuit by its name. Blocks.
-    pub(crate) fn find_circuit(&self, name: &str) -> Option<CurrentCircuit> {
+    pub fn find_circuit(&self, name: &str) -> Option<CurrentCircuit> {
         // An earlier version does not know this call, which is no reason to leave the coordinator.
         let mut client = client(&lock(&self.0.current).channel);
         let request = self.0.request(proto::FilesRequest { name: name.to_owned() });
@@ -174,7 +175,7 @@ impl RemoteCoordinator {
         })?;
         lock(&shared.addresses).learn(registered.coordinators);
         shared.registered_with.send_replace(Some(connection.address.clone()));
-        tracing::info!(coordinator = connection.address, "takes orders");
+        log::info!(coordinator = connection.address, "takes orders");
         let reader = Arc::clone(shared).read(connection, orders, Arc::clone(&request.link), number);
         shared.runtime.spawn(reader);
         Ok(Registered {
@@ -235,7 +236,7 @@ impl RemoteCoordinator {
             DownloadError::Store(FileError::OtherContent { .. } | FileError::Size(_)) => true,
             _ => false,
         };
-        tracing::warn!(file = %id.digest, %error, "the bucket did not send a file; asks a coordinator");
+        log::warn!(file = %id.digest, %error, "the bucket did not send a file; asks a coordinator");
         fetch(false, was_wrong).await?.map_or(Ok(()), |_| Err(unasked()))
     }
 
@@ -254,7 +255,7 @@ impl RemoteCoordinator {
             have_all_answered &= !matches!(fetched, Err(FetchError::Unreachable(_)));
             match fetched {
                 Err(FetchError::Source(error) | FetchError::Unreachable(error)) => {
-                    tracing::warn!(file = %digest, %address, error, "a coordinator did not send a file");
+                    log::warn!(file = %digest, %address, error, "a coordinator did not send a file");
                     // Clients see this text, so it has no addresses.
                     failures.extend((!failures.contains(&error)).then_some(error));
                 }
@@ -370,21 +371,17 @@ impl Shared {
                     if let Err(error) = link.push(order) {
                         // The worker's heartbeats will not mention this lease, so the coordinator
                         // gives the task to another worker.
-                        tracing::warn!(%error, "an order could not be accepted");
+                        log::warn!(%error, "an order could not be accepted");
                     }
                 }
                 Ok(Some(Ok(None))) => {
-                    tracing::debug!("an order of a kind that this version does not know")
+                    log::debug!("an order of a kind that this version does not know")
                 }
                 Ok(Some(Err(error))) => {
-                    tracing::error!(error = error.message(), "an order is not readable")
+                    log::error!(error = error.message(), "an order is not readable")
                 }
                 Err(status) => {
-                    tracing::info!(
-                        coordinator = connection.address,
-                        error = status.message(),
-                        "lost"
-                    );
+                    log::info!(coordinator = connection.address, error = status.message(), "lost");
                     break;
                 }
             }
@@ -408,7 +405,7 @@ impl Coordinator for RemoteCoordinator {
             for _ in 0..rounds {
                 match self.open(&request).await {
                     Err(CallError::Unavailable(error)) => {
-                        tracing::debug!(error, "asks the next coordinator")
+                        log::debug!(error, "asks the next coordinator")
                     }
                     settled => return settled,
                 }

@@ -17,9 +17,9 @@ mod wire;
 mod worker_text;
 
 pub use client::{ClientError, ClientOptions, RemoteCoordinator};
-pub(crate) use otlp::SpanExporter;
+pub use otlp::SpanExporter;
 pub use otlp::{OtlpOptions, export as export_spans};
-pub(crate) use server::serve_with;
+pub use server::serve_with;
 pub use server::{RunningRpc, ServeOptions, Topology, serve};
 
 use std::time::Duration;
@@ -50,7 +50,7 @@ mod tests {
 
     #[test]
     fn the_generated_messages_are_those_of_the_contract() {
-        let proto = Path::new(env!("CARGO_MANIFEST_DIR")).join("proto");
+        let proto = zkpnet_test_support::repository().join("proto");
         let contract = protox::compile(["zkpnet/worker/v1/worker.proto"], [&proto]).unwrap();
         let folder = tempfile::tempdir().unwrap();
         let generator = tonic_prost_build::configure().skip_debug(SECRET).out_dir(folder.path());

@@ -7,10 +7,6 @@
 //!
 //! No text of an answer is logged, because it may quote the credentials.
 
-use crate::client::{HttpClient, HttpOptions, Trust, retry_after_ms};
-use crate::common::{Pause, lock, millis};
-use crate::telemetry::table;
-use crate::telemetry::trace::{Attribute, ExportQueue, FinishedSpan, SpanKind};
 use bytes::Bytes;
 use hyper::Request;
 use hyper::header::{CONTENT_TYPE, HeaderMap};
@@ -21,6 +17,11 @@ use std::sync::mpsc::RecvTimeoutError;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, UNIX_EPOCH};
 use tokio::runtime::Runtime;
+use zkpnet_base::client::{HttpClient, HttpOptions, Trust, retry_after_ms};
+use zkpnet_base::common::{Pause, lock, millis};
+use zkpnet_base::log;
+use zkpnet_base::telemetry::table;
+use zkpnet_base::telemetry::trace::{Attribute, ExportQueue, FinishedSpan, SpanKind};
 
 /// The most spans in one request.
 const BATCH_MAX: usize = 512;
@@ -78,7 +79,7 @@ impl Refusal {
 
 /// Exports the spans of a queue. Clones share the queue, so that it survives a failed thread.
 #[derive(Clone)]
-pub(crate) struct SpanExporter {
+pub struct SpanExporter {
     options: OtlpOptions,
     http: Arc<HttpClient>,
     headers: HeaderMap,
@@ -87,7 +88,7 @@ pub(crate) struct SpanExporter {
 
 impl SpanExporter {
     /// Without `authorities`, those of browsers are trusted. Each request gets the `headers`.
-    pub(crate) fn new(
+    pub fn new(
         options: OtlpOptions,
         authorities: Option<RootCertStore>,
         headers: HeaderMap,
@@ -99,7 +100,7 @@ impl SpanExporter {
     }
 
     /// Exports until the process ends. Blocks.
-    pub(crate) fn run(&self) -> io::Result<()> {
+    pub fn run(&self) -> io::Result<()> {
         let collector = Collector {
             http: &self.http,
             runtime: tokio::runtime::Builder::new_current_thread().enable_all().build()?,
@@ -116,7 +117,7 @@ pub fn export(options: OtlpOptions, queue: ExportQueue) -> io::Result<()> {
     let exporter = SpanExporter::new(options, None, HeaderMap::new(), queue)?;
     let run = move || {
         if let Err(error) = exporter.run() {
-            tracing::error!(%error, "traces are not exported");
+            log::error!(%error, "traces are not exported");
         }
     };
     std::thread::Builder::new().name("otlp".to_owned()).spawn(run).map(drop)
@@ -151,9 +152,9 @@ fn run(options: &OtlpOptions, collector: &Collector<'_>, ExportQueue(spans): &Ex
         // Only a change is logged, because a collector that is down fails every batch.
         match (is_well, &refusal) {
             (true, Some(Refusal { reason: error, .. })) => {
-                tracing::warn!(%url, %error, "traces are not exported");
+                log::warn!(%url, %error, "traces are not exported");
             }
-            (false, None) => tracing::info!(%url, "traces are exported again"),
+            (false, None) => log::info!(%url, "traces are exported again"),
             _ => {}
         }
         is_well = refusal.is_none();

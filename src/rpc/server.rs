@@ -8,17 +8,6 @@
 use super::transfer::{BlobServer, KeyPieces};
 use super::wire::{self, proto};
 use super::{CONNECT_LIMIT, LEADER_KEY, MESSAGE_BYTES_MAX, PING_EVERY, PING_LIMIT};
-use crate::actors::circuits::{CircuitError, CircuitService};
-use crate::actors::prover_pool::CurrentCircuit;
-use crate::actors::runtime::AskError;
-use crate::actors::worker_registry::{
-    Drain, Order, OrderSink, Registered, WorkerError, WorkerLink, WorkerRegistryHandle,
-};
-use crate::common::lock;
-use crate::ledger::{CircuitId, Incarnation, Rejection};
-use crate::store::KeyStore;
-use crate::strangers::{Evicted, Place, UnauthenticatedSlots, next_connection};
-use crate::tls::{CertRole, ClusterToken, TlsMaterial, role_of};
 use futures_util::stream::{BoxStream, StreamExt as _};
 use proto::worker_server::{Worker, WorkerServer};
 use std::collections::BTreeSet;
@@ -36,6 +25,18 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::metadata::MetadataMap;
 use tonic::transport::server::Connected;
 use tonic::{Extensions, Request, Response, Status};
+use zkpnet_actors::circuits::{CircuitError, CircuitService};
+use zkpnet_actors::prover_pool::CurrentCircuit;
+use zkpnet_actors::runtime::AskError;
+use zkpnet_actors::worker_registry::{
+    Drain, Order, OrderSink, Registered, WorkerError, WorkerLink, WorkerRegistryHandle,
+};
+use zkpnet_base::common::lock;
+use zkpnet_base::log;
+use zkpnet_base::strangers::{Evicted, Place, UnauthenticatedSlots, next_connection};
+use zkpnet_base::tls::{CertRole, ClusterToken, TlsMaterial, role_of};
+use zkpnet_ledger::{CircuitId, Incarnation, Rejection};
+use zkpnet_store::KeyStore;
 
 /// How many orders may wait for one worker beyond its capacity. They are revocations.
 const ORDERS_SPARE: usize = 32;
@@ -84,7 +85,7 @@ pub fn serve(listener: TcpListener, options: ServeOptions) -> std::io::Result<Ru
 
 /// Like [`serve`]. With `circuits`, workers also get keys to prepare. They are sent to its
 /// bucket for files, if it has one.
-pub(crate) fn serve_with(
+pub fn serve_with(
     listener: TcpListener,
     options: ServeOptions,
     circuits: Option<CircuitService>,
@@ -119,7 +120,7 @@ pub(crate) fn serve_with(
             () = accepting => serving.await,
         }
     };
-    tracing::info!(%addr, "serving workers over gRPC");
+    log::info!(%addr, "serving workers over gRPC");
     Ok(RunningRpc { addr, closing, serving: tokio::spawn(serving) })
 }
 
@@ -225,7 +226,7 @@ impl Service {
     fn registered(&self, registered: Registered) -> proto::Order {
         let registered = proto::Registered {
             incarnation: registered.incarnation.0,
-            lease_ms: crate::common::millis(registered.lease),
+            lease_ms: zkpnet_base::common::millis(registered.lease),
             coordinators: (self.topology)().all_grpc,
         };
         proto::Order { order: Some(proto::order::Order::Registered(registered)) }
@@ -527,7 +528,7 @@ pub(super) async fn accept(
     loop {
         let (stream, from) = tokio::select! {
             accepted = next_connection(&listener, |error| {
-                tracing::warn!(%error, "cannot accept a worker's connection");
+                log::warn!(%error, "cannot accept a worker's connection");
             }) => accepted,
             () = out.closed() => return,
         };
@@ -538,7 +539,7 @@ pub(super) async fn accept(
                 Ok(accepted) => drop(out.send(accepted).await),
                 // A flood of unauthenticated connections must not flood the log as well.
                 Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => {
-                    tracing::debug!(%from, "a connection to the worker port was displaced");
+                    log::debug!(%from, "a connection to the worker port was displaced");
                 }
                 Err(error) => refused(from, &error),
             }
@@ -569,7 +570,7 @@ async fn let_in(
 }
 
 fn refused(from: SocketAddr, error: &dyn std::fmt::Display) {
-    tracing::info!(%from, %error, "a connection to the worker port failed");
+    log::info!(%from, %error, "a connection to the worker port failed");
 }
 
 /// Returns the connection, and whether it has shown an accepted certificate.

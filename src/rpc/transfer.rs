@@ -3,17 +3,18 @@
 
 use super::KEY_PIECE_BYTES;
 use super::wire::proto::{FetchKeyRequest, KeyPiece};
-use crate::actors::files::BucketLink;
-use crate::actors::prover_pool::FetchError;
-use crate::ledger::{BlobId, BlobKind, Digest, TenantId};
-use crate::proof::KeyError;
-use crate::store::{BUNDLE_BYTES_MAX, Holding, KeyStore, Progress, Store, named};
 use futures_util::stream::{BoxStream, StreamExt as _};
 use sha2::{Digest as _, Sha256};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::{Status, Streaming};
+use zkpnet_actors::files::BucketLink;
+use zkpnet_actors::prover_pool::FetchError;
+use zkpnet_base::log;
+use zkpnet_ledger::{BlobId, BlobKind, Digest, TenantId};
+use zkpnet_proof::KeyError;
+use zkpnet_store::{BUNDLE_BYTES_MAX, Holding, KeyStore, Progress, Store, named};
 
 /// How many blobs are sent at once. Each piece is read from the disk.
 const SENT_AT_ONCE: usize = 8;
@@ -91,7 +92,7 @@ impl Sending {
             Ok(piece) => piece,
             Err(KeyError::NotFound { .. }) => sending.read_bucket().await?,
             Err(error) => {
-                tracing::error!(%error, "a key that a worker asks for cannot be read");
+                log::error!(%error, "a key that a worker asks for cannot be read");
                 return Err(Status::internal("it cannot be read there"));
             }
         };

@@ -4,21 +4,21 @@
 pub(super) mod preparation;
 
 use super::worker_text::shown;
-use crate::actors::prover_pool::{CurrentCircuit, SelfTestProof};
-use crate::actors::worker_registry::{
-    Assignment, Heartbeat, LeaseName, News, Order, Register, Report, WorkerLink, WorkerStanding,
-};
-use crate::ledger::{
-    Attempt, CircuitId, Digest, FailureCause, FailureKind, Incarnation, RulesVersion, TaskId,
-    USERS_PUBLIC_INPUTS_MAX, WorkerId,
-};
-use crate::proof::circuit::NamedFiles;
-use crate::proof::{Bytes32, CircuitInput, Digest32, MerkleWitness, UserInput};
-use crate::telemetry::trace::TraceContext;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
 use tonic::Status;
+use zkpnet_actors::prover_pool::{CurrentCircuit, SelfTestProof};
+use zkpnet_actors::worker_registry::{
+    Assignment, Heartbeat, LeaseName, News, Order, Register, Report, WorkerLink, WorkerStanding,
+};
+use zkpnet_base::telemetry::trace::TraceContext;
+use zkpnet_ledger::{
+    Attempt, CircuitId, Digest, FailureCause, FailureKind, Incarnation, RulesVersion, TaskId,
+    USERS_PUBLIC_INPUTS_MAX, WorkerId,
+};
+use zkpnet_proof::circuit::NamedFiles;
+use zkpnet_proof::{Bytes32, CircuitInput, Digest32, MerkleWitness, UserInput};
 
 /// Generated from `proto/`. CONTRIBUTING.md has the command.
 #[allow(missing_docs, unreachable_pub, clippy::all)]
@@ -248,7 +248,7 @@ pub(super) fn report_message(report: &Report) -> proto::ReportRequest {
         News::GivenBack => Said::GivenBack(proto::GivenBack {}),
         News::Proven { proof, proving, checked: _ } => Said::Proven(proto::Proven {
             proof: proof.clone(),
-            proving_ms: crate::common::nearest_millis(*proving),
+            proving_ms: zkpnet_base::common::nearest_millis(*proving),
         }),
         News::Failed(cause) => Said::Failed(failure_message(cause, None)),
         News::Verdict { cause, self_test } => Said::Failed(failure_message(cause, Some(self_test))),

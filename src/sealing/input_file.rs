@@ -8,12 +8,12 @@
 //! Format 2 has no padding: it holds witnesses, whose length is the same for a whole circuit.
 
 use super::{DataKey, OpenError, SealError};
-use crate::ledger::TaskId;
-use crate::proof::Digest32;
 use rand_core::{OsRng, RngCore as _};
 use std::io::{self, Read, Write};
 use zeroize::Zeroizing;
 use zkpnet_cipher::{Cipher, KEY_BYTES, NONCE_BYTES, Nonce, TAG_BYTES};
+use zkpnet_ledger::TaskId;
+use zkpnet_proof::Digest32;
 
 /// A large input of a task, in a file of its own.
 pub struct InputFile {
@@ -38,7 +38,7 @@ impl InputFile {
     /// The length of a file's beginning, which is not encrypted.
     pub const HEAD_BYTES: usize = FILE_MARK.len() + 16;
     /// A reference to a file has at most this many bytes when it is sealed.
-    pub(crate) const SEALED_REFERENCE_BYTES_MAX: u32 = 2_048;
+    pub const SEALED_REFERENCE_BYTES_MAX: u32 = 2_048;
 
     #[must_use]
     pub const fn new(digest: Digest32, key: FileKey) -> Self {
@@ -57,12 +57,12 @@ impl InputFile {
     }
 
     /// The size of a file of format 2 with an input of so many bytes.
-    pub(crate) const fn chunked_bytes(bytes: u64) -> u64 {
+    pub const fn chunked_bytes(bytes: u64) -> u64 {
         Self::HEAD_BYTES as u64 + bytes + bytes.div_ceil(CHUNK_BYTES as u64) * TAG_BYTES as u64
     }
 
     /// The length of the next chunk, if so many bytes of an input are left.
-    pub(crate) fn chunk_bytes(bytes_left: u64) -> usize {
+    pub fn chunk_bytes(bytes_left: u64) -> usize {
         bytes_left.min(CHUNK_BYTES as u64) as usize
     }
 
@@ -108,11 +108,7 @@ impl InputFile {
     }
 
     /// Decrypts a file of so many bytes. Format 2 needs no memory besides the result.
-    pub(crate) fn read(
-        &self,
-        mut file: impl Read,
-        bytes: u64,
-    ) -> Result<Zeroizing<Vec<u8>>, OpenError> {
+    pub fn read(&self, mut file: impl Read, bytes: u64) -> Result<Zeroizing<Vec<u8>>, OpenError> {
         let mut read = || {
             let mut head = [0; Self::HEAD_BYTES];
             file.read_exact(&mut head).ok()?;
@@ -166,7 +162,7 @@ fn nonce(number: u64, is_last: bool) -> Nonce {
 }
 
 /// Writes a file of format 2, chunk by chunk.
-pub(crate) struct InputWriter<W> {
+pub struct InputWriter<W> {
     file: W,
     key: FileKey,
     head: Head,
@@ -176,7 +172,7 @@ pub(crate) struct InputWriter<W> {
 
 impl<W: Write> InputWriter<W> {
     /// Begins the file for an input of so many bytes, with a new key.
-    pub(crate) fn new(file: W, task: TaskId, bytes: u64) -> io::Result<Self> {
+    pub fn new(file: W, task: TaskId, bytes: u64) -> io::Result<Self> {
         Self::with_key(new_key(), file, task, bytes)
     }
 
@@ -190,12 +186,12 @@ impl<W: Write> InputWriter<W> {
     }
 
     /// The length that the next chunk must have. It is 0 after the last one.
-    pub(crate) fn next_chunk_bytes(&self) -> usize {
+    pub fn next_chunk_bytes(&self) -> usize {
         InputFile::chunk_bytes(self.bytes_left)
     }
 
     /// Encrypts the next chunk in place, and writes it.
-    pub(crate) fn write(&mut self, chunk: &mut [u8]) -> io::Result<()> {
+    pub fn write(&mut self, chunk: &mut [u8]) -> io::Result<()> {
         if chunk.is_empty() || chunk.len() != self.next_chunk_bytes() {
             return Err(io::Error::other("a chunk of the input has a wrong length"));
         }
@@ -209,7 +205,7 @@ impl<W: Write> InputWriter<W> {
     }
 
     /// Returns the key and the file. It opens only if all chunks were written.
-    pub(crate) fn finish(self) -> (FileKey, W) {
+    pub fn finish(self) -> (FileKey, W) {
         (self.key, self.file)
     }
 }

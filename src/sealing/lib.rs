@@ -16,16 +16,16 @@
 mod input_file;
 
 pub use self::input_file::InputFile;
-pub(crate) use self::input_file::InputWriter;
-use crate::codec;
-use crate::ledger::{Digest, TaskId, TenantId};
-use crate::proof::CircuitInput;
-use crate::tls::write_private;
+pub use self::input_file::InputWriter;
 use rand_core::{OsRng, RngCore};
 use std::fmt;
 use std::path::{Path, PathBuf};
 use zeroize::Zeroizing;
+use zkpnet_base::codec;
+use zkpnet_base::tls::write_private;
 use zkpnet_cipher::{Cipher, KEY_BYTES, NONCE_BYTES};
+use zkpnet_ledger::{Digest, TaskId, TenantId};
+use zkpnet_proof::CircuitInput;
 
 /// The prefix of a sealed input with a key number. A nonce of version 0.1.0 has the same prefix
 /// once in 2^32 times, so both formats are tried.
@@ -266,11 +266,7 @@ impl DataKey {
     }
 
     /// The digest of the blob that a task's sealed input refers to, if it refers to one.
-    pub(crate) fn hidden_input(
-        &self,
-        task: TaskId,
-        sealed: &[u8],
-    ) -> Result<Option<Digest>, OpenError> {
+    pub fn hidden_input(&self, task: TaskId, sealed: &[u8]) -> Result<Option<Digest>, OpenError> {
         match &self.open_input(task, sealed) {
             Ok(CircuitInput::User(input)) => {
                 Ok(InputFile::referred_to(&input.inputs).map(|it| Digest(*it.digest().as_bytes())))

@@ -6,10 +6,10 @@
 //! against the requested digest.
 
 use super::keys::{KEY_BYTES_MAX, KeyStore, MANIFEST_BYTES_MAX, io_error};
-use crate::proof::{Digest32, KeyError, KeyManifest, ProvingKey};
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::sync::Arc;
+use zkpnet_proof::{Digest32, KeyError, KeyManifest, ProvingKey};
 
 /// The size of the field that contains the length of the manifest.
 const LENGTH_BYTES: usize = 4;

@@ -2,22 +2,23 @@
 //! missing and is fetched again.
 
 use super::{FileError, Pin, Store, damaged_path, failed, hash_file, length_of, named};
-use crate::common::lock;
-use crate::ledger::{BlobId, BlobKind};
-use crate::proof::KeyError;
-use crate::telemetry::table;
 use sha2::{Digest as _, Sha256};
 use std::fs::{self, File};
 use std::io::{self, Read as _};
 use std::path::Path;
 use std::time::{Duration, Instant};
+use zkpnet_base::common::lock;
+use zkpnet_base::log;
+use zkpnet_base::telemetry::table;
+use zkpnet_ledger::{BlobId, BlobKind};
+use zkpnet_proof::KeyError;
 
 /// See [`Store::open_unless_recent`].
 const RECENT: Duration = Duration::from_secs(60);
 
 /// What the store has of a blob.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Holding {
+pub enum Holding {
     /// It is complete, with this size. Its digest was right when it was last checked.
     Here(u64),
     Missing,
@@ -25,7 +26,7 @@ pub(crate) enum Holding {
 }
 
 /// A check that proceeds in steps, so that it can be slow.
-pub(crate) struct Scrub {
+pub struct Scrub {
     id: BlobId,
     pin: Pin,
     /// `None` for a key in bellman's format. It is small, and checked in one step.
@@ -33,7 +34,7 @@ pub(crate) struct Scrub {
 }
 
 impl Store {
-    pub(crate) fn holding(&self, id: BlobId) -> Holding {
+    pub fn holding(&self, id: BlobId) -> Holding {
         let path = self.content_path(id);
         let is_complete = id.kind == BlobKind::File || path.with_extension("json").exists();
         match length_of(&path).filter(|_| is_complete) {
@@ -44,14 +45,14 @@ impl Store {
     }
 
     /// Checks a blob against its digest, and pins it. Everything that loads a blob calls this.
-    pub(crate) fn open(&self, id: BlobId) -> Result<Pin, FileError> {
+    pub fn open(&self, id: BlobId) -> Result<Pin, FileError> {
         let mut scrub = self.scrub(id)?;
         while !scrub.step(u64::MAX)? {}
         Ok(scrub.pin)
     }
 
     /// Whether a blob is here and has its digest. Unlike [`Self::open`], this changes nothing.
-    pub(crate) fn has_sound(&self, id: BlobId) -> bool {
+    pub fn has_sound(&self, id: BlobId) -> bool {
         let name = named(id.digest);
         match id.kind {
             BlobKind::File => hash_file(&self.path(&name)).is_ok_and(|found| found == name),
@@ -61,7 +62,7 @@ impl Store {
 
     /// Like [`Self::open`], but a file that was sound a moment ago and has not changed is not read
     /// again. This is for requests that a client can repeat at will.
-    pub(crate) fn open_unless_recent(&self, id: BlobId) -> Result<Pin, FileError> {
+    pub fn open_unless_recent(&self, id: BlobId) -> Result<Pin, FileError> {
         let (pin, path) = (self.pin(id.digest), self.content_path(id));
         let changed = fs::metadata(path).and_then(|about| about.modified()).ok();
         let is_recent = {
@@ -79,7 +80,7 @@ impl Store {
 
     /// Checks a file that was set aside once more, and puts it back if it is sound. This happens
     /// once for each file and process. Returns whether the file is back.
-    pub(crate) fn reconsider(&self, id: BlobId) -> bool {
+    pub fn reconsider(&self, id: BlobId) -> bool {
         let path = damaged_path(&self.content_path(id));
         id.kind == BlobKind::File
             && lock(&self.shared.state).reconsidered.insert(id.digest)
@@ -88,7 +89,7 @@ impl Store {
                 .is_ok_and(|file| self.put_in_place(id.digest, &path, &file).is_ok())
     }
 
-    pub(crate) fn scrub(&self, id: BlobId) -> Result<Scrub, FileError> {
+    pub fn scrub(&self, id: BlobId) -> Result<Scrub, FileError> {
         let pin = self.pin(id.digest);
         let reading = match id.kind {
             BlobKind::File => Some((self.file(&named(id.digest))?, Sha256::new())),
@@ -101,7 +102,7 @@ impl Store {
     /// cable, and this may be the last copy.
     fn set_aside(&self, id: BlobId) -> FileError {
         let path = self.content_path(id);
-        tracing::error!(file = %path.display(), "a file is damaged, and is set aside");
+        log::error!(file = %path.display(), "a file is damaged, and is set aside");
         lock(&self.shared.state).reconsidered.remove(&id.digest);
         table::FILES_DAMAGED.counter(&[]).increment(1);
         if id.kind == BlobKind::BellmanKey {
@@ -118,7 +119,7 @@ impl Store {
 
 impl Scrub {
     /// Reads up to so many more bytes. Returns whether the blob is now known to be sound.
-    pub(crate) fn step(&mut self, bytes_max: u64) -> Result<bool, FileError> {
+    pub fn step(&mut self, bytes_max: u64) -> Result<bool, FileError> {
         let (store, name) = (&self.pin.store, named(self.id.digest));
         let is_sound = match &mut self.reading {
             Some((file, hash)) => match read_on(file, hash, bytes_max) {

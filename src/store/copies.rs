@@ -2,10 +2,10 @@
 
 use super::sweep::{Entry, Name};
 use super::{FileError, State, Store, length_of};
-use crate::common::lock;
-use crate::ledger::Digest;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
+use zkpnet_base::common::lock;
+use zkpnet_ledger::Digest;
 
 /// The blobs that the bucket has.
 #[derive(Debug, Default)]
@@ -27,7 +27,7 @@ impl Store {
     /// Learns which blobs the bucket has, with their sizes. Then evicts the least recently used of
     /// them, until at most `bytes_max` are left. A blob that was used within `idle` stays, because
     /// a download asks for it piece by piece.
-    pub(crate) fn trim_copies(
+    pub fn trim_copies(
         &self,
         in_bucket: BTreeMap<Digest, u64>,
         bytes_max: u64,
@@ -57,7 +57,7 @@ impl Store {
     }
 
     /// No blob is evicted from now on.
-    pub(crate) fn forget_copies(&self) {
+    pub fn forget_copies(&self) {
         lock(&self.shared.state).copies = Copies::default();
     }
 

@@ -6,15 +6,15 @@ use super::{
     FILE_BYTES_MAX, FileError, Pin, Progress, Store, damaged_path, digest_of, failed, hash_file,
     install, length_of, named,
 };
-use crate::common::lock;
-use crate::ledger::{BlobId, BlobKind, Digest, TenantId};
-use crate::proof::KeyError;
 use sha2::{Digest as _, Sha256};
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::sync::PoisonError;
 use std::time::Instant;
+use zkpnet_base::common::lock;
+use zkpnet_ledger::{BlobId, BlobKind, Digest, TenantId};
+use zkpnet_proof::KeyError;
 
 /// The right to write to an incomplete file. Nothing deletes the file meanwhile.
 #[derive(Debug)]
@@ -38,7 +38,7 @@ impl Drop for Writing {
 
 /// A blob that this node writes. It is deleted if it is dropped before [`Self::finish`].
 #[derive(Debug)]
-pub(crate) struct Draft {
+pub struct Draft {
     file: File,
     hash: Sha256,
     bytes: u64,
@@ -59,13 +59,13 @@ impl Store {
 
     /// How many bytes of an incomplete blob a sender has sent. Other nodes count as the first
     /// tenant.
-    pub(crate) fn received(&self, digest: Digest, from: TenantId) -> u64 {
+    pub fn received(&self, digest: Digest, from: TenantId) -> u64 {
         length_of(&self.part(&named(digest), from.0)).unwrap_or(0)
     }
 
     /// Adds the piece that begins at `offset` to a blob of `total` bytes. A key in bellman's format
     /// comes as a bundle. A complete blob replaces the copy that is here.
-    pub(crate) fn receive(
+    pub fn receive(
         &self,
         id: BlobId,
         from: TenantId,
@@ -126,7 +126,7 @@ impl Store {
     }
 
     /// Deletes what a sender has sent of a blob, with the room that was reserved for it.
-    pub(crate) fn discard(&self, digest: Digest, from: TenantId) -> Result<(), FileError> {
+    pub fn discard(&self, digest: Digest, from: TenantId) -> Result<(), FileError> {
         let writing = self.begin_writing(self.part(&named(digest), from.0))?;
         match fs::remove_file(&writing.path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -163,7 +163,7 @@ impl Store {
     }
 
     /// Begins a blob of about so many bytes.
-    pub(crate) fn begin(&self, bytes: u64) -> Result<Draft, FileError> {
+    pub fn begin(&self, bytes: u64) -> Result<Draft, FileError> {
         let writing = self.begin_writing(self.draft_path())?;
         let file = File::create(&writing.path).map_err(failed("create", &writing.path))?;
         // This tells other processes with the same folder that the draft is not left over.
@@ -180,17 +180,17 @@ impl Store {
 
 impl Draft {
     /// The digest and the size of what has been written, if that was without a seek.
-    pub(crate) fn written(&self) -> (Digest, u64) {
+    pub fn written(&self) -> (Digest, u64) {
         (Digest(self.hash.clone().finalize().into()), self.bytes)
     }
 
     /// Like [`Write::write_all`], with an error that names the file.
-    pub(crate) fn append(&mut self, bytes: &[u8]) -> Result<(), FileError> {
+    pub fn append(&mut self, bytes: &[u8]) -> Result<(), FileError> {
         self.write_all(bytes).map_err(failed("write", &self.writing.path))
     }
 
     /// Gives the blob its name, durably.
-    pub(crate) fn finish(self) -> Result<Pin, FileError> {
+    pub fn finish(self) -> Result<Pin, FileError> {
         let Writing { store, path } = &self.writing;
         let (digest, bytes) = match self.is_in_order {
             true => self.written(),

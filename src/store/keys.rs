@@ -6,15 +6,15 @@
 //! Operators put such keys into the folder themselves, so the service never deletes a sound one.
 
 use super::{FileError, Store, install};
-use crate::proof::circuits::catalog::{self, CircuitSpec};
-use crate::proof::groth16::circom;
-use crate::proof::keys::PointChecks;
-use crate::proof::{Digest32, KeyError, KeyManifest, KeyOrigin, ProvingKey};
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use zkpnet_circom::Curve;
+use zkpnet_groth16::circom;
+use zkpnet_proof::catalog::{self, CircuitSpec};
+use zkpnet_proof::keys::PointChecks;
+use zkpnet_proof::{Digest32, KeyError, KeyManifest, KeyOrigin, ProvingKey};
 
 const FORMAT: u32 = KeyManifest::FORMAT;
 /// A manifest has about 3 kB. A much larger file is not a manifest.
@@ -32,12 +32,12 @@ pub struct KeyStore {
 
 impl Store {
     /// Its keys in bellman's format.
-    pub(crate) fn keys(&self) -> KeyStore {
+    pub fn keys(&self) -> KeyStore {
         KeyStore { folder: self.keys.clone(), files: self.clone() }
     }
 
     /// The same store, with its keys in bellman's format in the folder of `keys`.
-    pub(crate) fn with_keys_of(self, keys: &KeyStore) -> Self {
+    pub fn with_keys_of(self, keys: &KeyStore) -> Self {
         Self { keys: keys.folder.clone(), ..self }
     }
 }
@@ -292,7 +292,7 @@ impl KeyStore {
         self.folder.join(format!("{digest}.{extension}"))
     }
 
-    pub(super) fn not_found(&self, digest: &Digest32) -> KeyError {
+    pub fn not_found(&self, digest: &Digest32) -> KeyError {
         KeyError::NotFound { digest: *digest, folder: self.folder.clone() }
     }
 

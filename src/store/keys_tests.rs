@@ -5,16 +5,15 @@
 use std::fs;
 use std::sync::OnceLock;
 
-use group::Curve;
-use group::prime::PrimeCurveAffine;
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng;
 use std::sync::Arc;
 use tempfile::TempDir;
 
 use super::*;
-use crate::proof::circuits::MerkleWitness;
-use crate::proof::circuits::catalog;
+use bellman::groth16::Parameters;
+use blstrs::Bls12;
+use zkpnet_proof::*;
 
 /// One key for all tests, because generating it takes longer than most of them.
 pub(crate) fn shared_key() -> &'static ProvingKey {
@@ -224,7 +223,7 @@ fn a_key_whose_halves_do_not_belong_together_is_refused_where_it_comes_from_else
     let (_folder, store) = store();
     let other =
         ProvingKey::generate(shared_key().circuit(), &mut ChaCha20Rng::seed_from_u64(1)).unwrap();
-    let other = &other.parameters.vk;
+    let other = &parameters_of(&other).vk;
     type Change<'a> = &'a dyn Fn(&mut Parameters<Bls12>);
     let changes: [(&str, Change<'_>); 2] = [
         ("beta", &|key| key.vk.beta_g1 = other.beta_g1),
@@ -356,39 +355,15 @@ fn a_bundle_that_is_not_what_was_asked_for_is_refused_and_not_stored() {
     assert_eq!(receiver.list().unwrap(), []);
 }
 
-/// The shared key with changed parameters.
-fn altered(change: impl FnOnce(&mut Parameters<Bls12>)) -> ProvingKey {
-    let mut parameters = shared_key().parameters.clone();
-    change(&mut parameters);
-    ProvingKey::new(shared_key().circuit(), KeyOrigin::Dev, parameters).unwrap()
+fn parameters_of(key: &ProvingKey) -> Parameters<Bls12> {
+    let mut bytes = Vec::new();
+    key.write(&mut bytes).unwrap();
+    Parameters::read(&*bytes, false).unwrap()
 }
 
-#[test]
-fn a_proof_that_came_out_false_is_never_given_out() {
-    fn alter<P: PrimeCurveAffine<Curve: Curve<AffineRepr = P>>>(
-        points: &mut Arc<Vec<P>>,
-        place: usize,
-    ) {
-        let point = &mut Arc::make_mut(points)[place];
-        *point = (point.to_curve() + P::generator()).to_affine();
-    }
-    fn alter_last<P: PrimeCurveAffine<Curve: Curve<AffineRepr = P>>>(points: &mut Arc<Vec<P>>) {
-        let last = points.len() - 1;
-        alter(points, last);
-    }
-    type Change = fn(&mut Parameters<Bls12>);
-    let changes: [(&str, Change); 4] = [
-        ("the constant's in A", |key| alter(&mut key.a, 0)),
-        ("B in G2", |key| alter_last(&mut key.b_g2)),
-        ("H", |key| alter(&mut key.h, 0)),
-        ("L", |key| alter_last(&mut key.l)),
-    ];
-    let leaves: Vec<Bytes32> = (1..=16).map(|i| Bytes32::new([i; 32])).collect();
-    let input = CircuitInput::MerklePoseidon(MerkleWitness::open(&leaves, 9).unwrap());
-    assert!(altered(|_| {}).prove(&input).is_ok());
-    for (name, change) in changes {
-        let key = altered(change);
-        assert_eq!(key.verifying_key().digest(), shared_key().verifying_key().digest());
-        assert!(matches!(key.prove(&input), Err(ProveError::WrongProof)), "{name}");
-    }
+/// The shared key with changed parameters.
+fn altered(change: impl FnOnce(&mut Parameters<Bls12>)) -> ProvingKey {
+    let mut parameters = parameters_of(shared_key());
+    change(&mut parameters);
+    ProvingKey::new(shared_key().circuit(), KeyOrigin::Dev, parameters).unwrap()
 }

@@ -2,12 +2,12 @@
 //! first leader of the new cluster.
 
 use super::{FileError, Store, digest_of, failed, install};
-use crate::ledger::{BlobId, CircuitId, Digest, Ledger, TaskId};
-use crate::proof::Digest32;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
+use zkpnet_ledger::{BlobId, CircuitId, Digest, Ledger, TaskId};
+use zkpnet_proof::Digest32;
 
 /// Its first line is the id of the restored cluster, and each further line a digest.
 const LIST: &str = "lost-in-restore";
@@ -16,22 +16,22 @@ const NAMED_MAX: usize = 5;
 
 /// A blob with one of its users.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct UsedBlob {
-    pub(crate) id: BlobId,
-    pub(crate) circuit: CircuitId,
+pub struct UsedBlob {
+    pub id: BlobId,
+    pub circuit: CircuitId,
     /// The task whose input it is. `None` for a file or key of the circuit.
-    pub(crate) task: Option<TaskId>,
+    pub task: Option<TaskId>,
 }
 
 impl UsedBlob {
     /// Those of the blobs that the ledger's circuits and open tasks name.
-    pub(crate) fn among(ledger: &Ledger, is_asked: impl Fn(Digest) -> bool) -> Vec<Self> {
+    pub fn among(ledger: &Ledger, is_asked: impl Fn(Digest) -> bool) -> Vec<Self> {
         let users = ledger.users_of_blobs(is_asked).into_iter();
         users.map(|(id, (circuit, task))| Self { id, circuit, task }).collect()
     }
 
     /// The blobs whose loss was accepted. Those of circuits come first, since they still matter.
-    pub(crate) fn lost(ledger: &Ledger) -> Vec<Self> {
+    pub fn lost(ledger: &Ledger) -> Vec<Self> {
         let mut lost: Vec<Self> = ledger
             .lost_blobs()
             .map(|lost| Self { id: lost.id, circuit: lost.circuit.clone(), task: lost.task })
@@ -41,7 +41,7 @@ impl UsedBlob {
     }
 
     /// Names the first few, and counts the rest.
-    pub(crate) fn in_words(blobs: &[Self]) -> String {
+    pub fn in_words(blobs: &[Self]) -> String {
         let named: Vec<String> = blobs.iter().take(NAMED_MAX).map(Self::to_string).collect();
         match blobs.len() - named.len() {
             0 => named.join(", "),
@@ -62,7 +62,7 @@ impl fmt::Display for UsedBlob {
 
 impl Store {
     /// Replaces the list of the blobs that a restore did not bring back.
-    pub(crate) fn list_as_lost(&self, cluster: &str, lost: &[UsedBlob]) -> Result<(), FileError> {
+    pub fn list_as_lost(&self, cluster: &str, lost: &[UsedBlob]) -> Result<(), FileError> {
         if lost.is_empty() {
             return self.forget_lost();
         }
@@ -76,10 +76,7 @@ impl Store {
     }
 
     /// That list. `None` if there is none for this cluster.
-    pub(crate) fn listed_as_lost(
-        &self,
-        cluster: &str,
-    ) -> Result<Option<BTreeSet<Digest>>, FileError> {
+    pub fn listed_as_lost(&self, cluster: &str) -> Result<Option<BTreeSet<Digest>>, FileError> {
         let path = self.folder.join(LIST);
         let text = match fs::read_to_string(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -92,7 +89,7 @@ impl Store {
         }))
     }
 
-    pub(crate) fn forget_lost(&self) -> Result<(), FileError> {
+    pub fn forget_lost(&self) -> Result<(), FileError> {
         let path = self.folder.join(LIST);
         match fs::remove_file(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),

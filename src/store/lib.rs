@@ -2,7 +2,7 @@
 //! is named by its digest, so its sender need not be trusted.
 //!
 //! The store moves bytes and decides nothing. On a coordinator the ledger says which blobs are
-//! needed (`crate::actors::files`). On a worker the store is a cache. With a [`bucket`], a
+//! needed (`zkpnet_actors::files`). On a worker the store is a cache. With a [`bucket`], a
 //! coordinator's disk is one, too.
 //!
 //! | name | content |
@@ -14,12 +14,14 @@
 //!
 //! All functions of [`Store`] do blocking file I/O, so callers need a thread of their own for them.
 
-pub(crate) mod bucket;
+pub mod bucket;
 mod bundle;
 mod checked;
 mod copies;
 mod incoming;
 mod keys;
+#[cfg(test)]
+mod keys_tests;
 mod lacking;
 mod presence;
 mod released;
@@ -31,17 +33,15 @@ mod sweep;
 mod tests;
 
 pub use self::bundle::{BUNDLE_BYTES_MAX, check_bundle};
-pub(crate) use self::checked::Holding;
-pub(crate) use self::incoming::Draft;
+pub use self::checked::Holding;
+pub use self::incoming::Draft;
 pub use self::keys::KeyStore;
-pub(crate) use self::lacking::UsedBlob;
-pub(crate) use self::presence::Presence;
+pub use self::lacking::UsedBlob;
+pub use self::presence::Presence;
 pub use self::released::{FileHead, UNUSED_KEPT};
-pub(crate) use self::sweep::{Entry, Listing, Name};
+pub use self::sweep::{Entry, Listing, Name};
+pub use zkpnet_proof::{FILE_BYTES_MAX, FileError};
 
-use crate::common::lock;
-use crate::ledger::{BlobId, BlobKind, Digest};
-use crate::proof::Digest32;
 use sha2::{Digest as _, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -50,45 +50,14 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Condvar, Mutex, Weak};
 use std::time::{Instant, SystemTime};
+use zkpnet_base::common::lock;
+use zkpnet_ledger::{BlobId, BlobKind, Digest};
+use zkpnet_proof::Digest32;
 
-/// The size of the largest file. The key of a circuit with 2^22 constraints has about 3 GB.
-pub const FILE_BYTES_MAX: u64 = 16 << 30;
 /// The size of the largest piece.
 pub const PIECE_BYTES_MAX: usize = 8 << 20;
 /// The size of the largest piece that a client downloads. Many slow clients can have one each.
 pub const DOWNLOAD_BYTES_MAX: usize = 256 << 10;
-
-/// A problem with a file.
-#[derive(Debug, thiserror::Error)]
-pub enum FileError {
-    #[error("cannot {operation} {path}: {source}")]
-    Io {
-        operation: &'static str,
-        path: PathBuf,
-        #[source]
-        source: io::Error,
-    },
-    #[error("the file {0} is not here")]
-    NotFound(Digest32),
-    /// The piece does not continue the file.
-    #[error("the piece begins at byte {offset}, but {received} bytes have been received")]
-    Gap { offset: u64, received: u64 },
-    #[error("a file has 1 to {FILE_BYTES_MAX} bytes, not {0}")]
-    Size(u64),
-    /// The content does not match its name. The file is deleted.
-    #[error("the content has the SHA-256 digest {found}, not {expected}; send the file again")]
-    OtherContent { expected: Digest32, found: Digest32 },
-    /// A stored file no longer has its digest. It is set aside.
-    #[error("the file {0} is damaged")]
-    Damaged(Digest32),
-    #[error(
-        "the file needs {} MiB, and the disk has room for {} MiB{}",
-        bytes.div_ceil(1 << 20),
-        room_bytes >> 20,
-        if *keeps_reserve { " above storage.free_bytes_min" } else { "" }
-    )]
-    NoRoom { bytes: u64, room_bytes: u64, keeps_reserve: bool },
-}
 
 /// How much of a file is here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -144,18 +113,18 @@ struct State {
 
 /// Keeps a blob from being deleted, until it is dropped.
 #[derive(Debug)]
-pub(crate) struct Pin {
+pub struct Pin {
     store: Store,
     digest: Digest32,
 }
 
 impl Pin {
-    pub(crate) const fn digest(&self) -> Digest {
+    pub const fn digest(&self) -> Digest {
         Digest(*self.digest.as_bytes())
     }
 
     /// The path of a blob of the kind [`BlobKind::File`].
-    pub(crate) fn path(&self) -> PathBuf {
+    pub fn path(&self) -> PathBuf {
         self.store.path(&self.digest)
     }
 }
@@ -180,7 +149,7 @@ impl Store {
     }
 
     /// Keeps a blob from being deleted, whether it is here yet or not.
-    pub(crate) fn pin(&self, digest: Digest) -> Pin {
+    pub fn pin(&self, digest: Digest) -> Pin {
         let (digest, mut state) = (named(digest), lock(&self.shared.state));
         *state.pins.entry(digest).or_default() += 1;
         state
@@ -265,12 +234,12 @@ impl Store {
 }
 
 /// The name of a blob in the folder.
-pub(crate) const fn named(digest: Digest) -> Digest32 {
+pub const fn named(digest: Digest) -> Digest32 {
     Digest32::new(digest.0)
 }
 
 /// The ledger's form of a file's name.
-pub(crate) const fn digest_of(name: &Digest32) -> Digest {
+pub const fn digest_of(name: &Digest32) -> Digest {
     Digest(*name.as_bytes())
 }
 

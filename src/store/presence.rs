@@ -9,7 +9,7 @@ const PREFIX: &str = ".in-use-";
 
 /// A locked file in the folder. The lock ends with the process, however that ends.
 #[derive(Debug)]
-pub(crate) struct Presence {
+pub struct Presence {
     folder: PathBuf,
     path: PathBuf,
     /// `None` if the folder cannot be written, or has no locks.
@@ -18,7 +18,7 @@ pub(crate) struct Presence {
 
 impl Store {
     /// Tells other processes that this one uses the folder, until the result is dropped.
-    pub(crate) fn be_present(&self) -> Presence {
+    pub fn be_present(&self) -> Presence {
         let (folder, name) = (self.keys.clone(), uuid::Uuid::new_v4());
         let (unlocked, path) =
             (folder.join(format!(".{name}")), folder.join(format!("{PREFIX}{name}")));
@@ -33,7 +33,7 @@ impl Store {
 
 impl Presence {
     /// Whether no other process uses the folder. Deletes the files of those that have ended.
-    pub(crate) fn is_alone(&self) -> bool {
+    pub fn is_alone(&self) -> bool {
         let entries = fs::read_dir(&self.folder).into_iter().flatten().flatten();
         let marks = entries.filter(|entry| entry.file_name().to_string_lossy().starts_with(PREFIX));
         marks.map(|entry| entry.path()).filter(|path| *path != self.path).all(|path| {

@@ -6,14 +6,14 @@
 
 use super::sweep::{Entry, Name};
 use super::{FileError, Progress, Store, digest_of, failed, hash_file, length_of, named};
-use crate::ledger::{BlobId, Digest, TenantId};
-use crate::proof::Digest32;
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeSet;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
+use zkpnet_ledger::{BlobId, Digest, TenantId};
+use zkpnet_proof::Digest32;
 
 /// How long an unused file is kept. A client may have uploaded it for a circuit that it is about to
 /// add.
@@ -52,7 +52,7 @@ impl Store {
     }
 
     /// Which tenant has uploaded which file, if this file is a claim.
-    pub(crate) fn read_claim(&self, claim: Digest) -> Option<(TenantId, Digest)> {
+    pub fn read_claim(&self, claim: Digest) -> Option<(TenantId, Digest)> {
         let (text, _) = self.read(&named(claim), 0, CLAIM_BYTES_MAX).ok()?;
         let text = str::from_utf8(&text).ok()?.strip_prefix(CLAIM_MARK)?.strip_suffix('\n')?;
         let (tenant, digest) = text.split_once(" has uploaded ")?;

@@ -3,11 +3,11 @@
 
 use super::sweep::{Entry, Name};
 use super::{FileError, PIECE_BYTES_MAX, Store};
-use crate::common::lock;
-use crate::telemetry::disk_space;
 use std::fs::File;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
+use zkpnet_base::common::lock;
+use zkpnet_base::telemetry::disk_space;
 
 /// An incomplete file that got no piece for this long is deleted when room is short.
 const IDLE_AFTER: Duration = Duration::from_secs(60);
@@ -15,18 +15,18 @@ const IDLE_AFTER: Duration = Duration::from_secs(60);
 impl Store {
     /// Makes the store leave this many bytes of its disk free. Uploads leave `margin` more, so that
     /// they do not stop the submission of tasks.
-    pub(crate) fn keep_free(&self, bytes: u64, margin: u64) {
+    pub fn keep_free(&self, bytes: u64, margin: u64) {
         self.shared.margin_bytes.store(margin, Ordering::Relaxed);
         self.shared.free_bytes_min.store(bytes, Ordering::Relaxed);
     }
 
     /// Makes the store a cache of at most so many bytes. Before it takes a file, it evicts the
     /// least recently used ones that are not pinned. Pinned files may exceed the limit.
-    pub(crate) fn limit_as_cache(&self, bytes_max: u64) {
+    pub fn limit_as_cache(&self, bytes_max: u64) {
         *lock(&self.shared.cache_bytes_max) = Some(bytes_max);
     }
 
-    pub(crate) fn is_cache(&self) -> bool {
+    pub fn is_cache(&self) -> bool {
         lock(&self.shared.cache_bytes_max).is_some()
     }
 
@@ -38,12 +38,12 @@ impl Store {
     }
 
     /// The size of the largest upload that the disk takes.
-    pub(crate) fn upload_room_bytes(&self) -> u64 {
+    pub fn upload_room_bytes(&self) -> u64 {
         self.room_bytes().saturating_sub(self.shared.margin_bytes.load(Ordering::Relaxed))
     }
 
     /// Like [`Self::make_room`], for an upload.
-    pub(crate) fn make_room_for_upload(&self, bytes: u64) -> Result<(), FileError> {
+    pub fn make_room_for_upload(&self, bytes: u64) -> Result<(), FileError> {
         let margin = self.shared.margin_bytes.load(Ordering::Relaxed);
         self.make_room(bytes.saturating_add(margin)).map_err(|error| match error {
             FileError::NoRoom { room_bytes, keeps_reserve, .. } => FileError::NoRoom {
@@ -57,7 +57,7 @@ impl Store {
 
     /// Deletes what can be spared until the disk takes so many more bytes: incomplete files that
     /// are not being sent, blobs that the bucket has, and in a cache every file that is not pinned.
-    pub(crate) fn make_room(&self, bytes: u64) -> Result<(), FileError> {
+    pub fn make_room(&self, bytes: u64) -> Result<(), FileError> {
         let cache_bytes_max = *lock(&self.shared.cache_bytes_max);
         self.spare(bytes, cache_bytes_max)
     }

@@ -1,18 +1,18 @@
 //! Lists the files of the store, and deletes those that a caller found to be unneeded.
 
 use super::{FileError, Store, damaged_path, digest_of, failed, named};
-use crate::common::lock;
-use crate::ledger::{Digest, TenantId};
-use crate::proof::Digest32;
 use std::collections::BTreeSet;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Read as _};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
+use zkpnet_base::common::lock;
+use zkpnet_ledger::{Digest, TenantId};
+use zkpnet_proof::Digest32;
 
 /// What a file's name says about it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Name {
+pub enum Name {
     Complete(Digest),
     /// The beginning of a blob, with its sender.
     Part(Digest, TenantId),
@@ -36,7 +36,7 @@ impl Name {
         })
     }
 
-    pub(crate) const fn digest(self) -> Option<Digest> {
+    pub const fn digest(self) -> Option<Digest> {
         match self {
             Self::Complete(digest) | Self::Part(digest, _) | Self::Damaged(digest) => Some(digest),
             Self::Draft => None,
@@ -45,15 +45,15 @@ impl Name {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Entry {
-    pub(crate) name: Name,
+pub struct Entry {
+    pub name: Name,
     pub(super) path: PathBuf,
 }
 
 /// The files of the store at one time, with the right to delete them.
-pub(crate) struct Listing {
-    pub(crate) sweep: Sweep,
-    pub(crate) entries: Vec<Entry>,
+pub struct Listing {
+    pub sweep: Sweep,
+    pub entries: Vec<Entry>,
 }
 
 /// Deletes files, except those that were pinned at any time since it began.
@@ -61,14 +61,14 @@ pub(crate) struct Listing {
 /// A blob can be staged again after a caller has read that it is released. Its copy is pinned while
 /// it is acknowledged. So that either happened before the sweep began and the caller has read the
 /// staging, or the sweep knows of it.
-pub(crate) struct Sweep {
+pub struct Sweep {
     store: Store,
     pinned: Arc<Mutex<BTreeSet<Digest32>>>,
 }
 
 impl Store {
     /// Lists the files. Read the ledger afterwards to decide about them.
-    pub(crate) fn list(&self) -> Result<Listing, FileError> {
+    pub fn list(&self) -> Result<Listing, FileError> {
         Ok(Listing { sweep: self.begin_sweep(), entries: self.entries()? })
     }
 
@@ -96,7 +96,7 @@ impl Store {
 
     /// Deletes what a cache has of a blob that will not be needed again, unless it is pinned. Does
     /// nothing in a coordinator's store.
-    pub(crate) fn evict(&self, digest: Digest) -> Result<(), FileError> {
+    pub fn evict(&self, digest: Digest) -> Result<(), FileError> {
         if !self.is_cache() {
             return Ok(());
         }
@@ -111,7 +111,7 @@ impl Store {
     }
 
     /// Evicts the blobs, complete or not, whose first bytes are accepted.
-    pub(crate) fn evict_by_head(&self, accepts: impl Fn(&[u8]) -> bool) -> Result<(), FileError> {
+    pub fn evict_by_head(&self, accepts: impl Fn(&[u8]) -> bool) -> Result<(), FileError> {
         for entry in self.entries()? {
             let mut head = Vec::new();
             let read = File::open(&entry.path).and_then(|it| it.take(64).read_to_end(&mut head));
@@ -130,7 +130,7 @@ impl Sweep {
     }
 
     /// Returns whether the file was deleted.
-    pub(crate) fn delete(&self, entry: &Entry) -> Result<bool, FileError> {
+    pub fn delete(&self, entry: &Entry) -> Result<bool, FileError> {
         // Deleting a large file takes long. An open file keeps its blocks until it is closed, which
         // happens after the lock is released.
         let file = File::open(&entry.path).ok();

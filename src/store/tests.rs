@@ -2,9 +2,9 @@
 
 #![allow(clippy::unwrap_used)]
 
+use super::keys_tests::shared_key;
 use super::*;
-use crate::ledger::TenantId;
-use crate::proof::keys::tests::shared_key;
+use zkpnet_ledger::TenantId;
 
 fn put(store: &Store, content: &[u8]) -> BlobId {
     BlobId::file(digest_of(&store.store(&mut &*content).unwrap()))
@@ -82,7 +82,7 @@ fn a_key_in_bellmans_format_is_repaired_in_the_same_way() {
     let folders = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let [good, hurt] = folders.each_ref().map(|it| KeyStore::open(it.path()).unwrap());
     let name = good.store(shared_key()).unwrap().proving_key;
-    let id = BlobId { digest: digest_of(&name), kind: crate::ledger::BlobKind::BellmanKey };
+    let id = BlobId { digest: digest_of(&name), kind: zkpnet_ledger::BlobKind::BellmanKey };
     let (bundle, total) = good.read_piece(&name, 0, usize::MAX).unwrap();
     let (first, rest) = bundle.split_at(1_000);
     for damaged in ["params", "json"] {

@@ -166,7 +166,8 @@ impl Surface {
     /// The variables that are not settings. The source has a constant for each.
     fn add_variables(&mut self) {
         let mut grep = Command::new("grep");
-        grep.args(["-rhE", r#"const \w+: &str = "ZKPNET(_[A-Z]+)+";"#]).arg(root().join("src"));
+        grep.args(["-rhE", r#"const \w+: &str = "ZKPNET(_[A-Z]+)+";"#])
+            .args(["src", "crates"].map(|it| root().join(it)));
         let constants = succeeded(&mut grep);
         self.names("variables").extend(constants.split('"').skip(1).step_by(2).map(str::to_owned));
     }
@@ -262,7 +263,7 @@ fn nothing_that_a_release_had_has_disappeared() {
         }
     }
     assert!(released.0.len() > 400, "only {} subjects were read", released.0.len());
-    // `crates/bench/tests/released.rs` checks these.
+    // `benches/service/tests/released.rs` checks these.
     released.0.retain(|subject, _| !subject.starts_with("command zkpnet-bench"));
     today.add_retired_settings(&released);
     let mut lost = today.lacks(&released);

@@ -358,7 +358,7 @@ impl Model {
                 self.delete_tenant(*tenant, *cancel_tasks)
             }
             Command::SignOut { key, ends_at } => self.sign_out(*key, *ends_at),
-            // No history here has them. `crates/ledger/src/tests/circuits.rs` tests them.
+            // No history here has them. `src/ledger/tests/circuits.rs` tests them.
             Command::AddCircuit { .. } | Command::RemoveCircuit(_) => {
                 Err(Rejection::CircuitUnknown)
             }

@@ -1,4 +1,4 @@
-//! The allocator of the process: mimalloc, but every block is overwritten with zeros before it is
+//! Wraps the allocator of a process, so that every block is overwritten with zeros before it is
 //! freed. On Linux, large blocks come from `mapped` instead.
 //!
 //! Witnesses pass through request bodies, parsed JSON, messages and futures, in buffers of many
@@ -7,16 +7,15 @@
 #[cfg(target_os = "linux")]
 mod mapped;
 
-use mimalloc::MiMalloc;
 use std::alloc::{GlobalAlloc, Layout};
 use std::sync::atomic::{Ordering, compiler_fence};
 
-/// Only the program `zkpnet` installs this.
-pub struct WipingAllocator;
+/// Only a program installs this, and never a library.
+pub struct Wiping<A>(pub A);
 
 /// Returns unused memory to the system, up to so many bytes. Call it before memory is mapped
 /// without this allocator, and before free memory is measured.
-pub(crate) fn make_way_for(bytes: u64) {
+pub fn make_way_for(bytes: u64) {
     #[cfg(target_os = "linux")]
     mapped::release(usize::try_from(bytes).unwrap_or(usize::MAX));
     #[cfg(not(target_os = "linux"))]
@@ -32,9 +31,9 @@ pub fn release_unneeded() {
 // SAFETY: every call is forwarded with the caller's own guarantees, and the layout alone decides
 // where to. A block is overwritten before it is freed, while it still belongs to the caller, and
 // only within its layout. `realloc` is the default of the trait, which uses `alloc`, a copy, and
-// `dealloc`. The `realloc` of mimalloc would not overwrite the old block.
+// `dealloc`. The inner `realloc` would not overwrite the old block.
 #[allow(unsafe_code)]
-unsafe impl GlobalAlloc for WipingAllocator {
+unsafe impl<A: GlobalAlloc> GlobalAlloc for Wiping<A> {
     #[inline]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         #[cfg(target_os = "linux")]
@@ -42,7 +41,7 @@ unsafe impl GlobalAlloc for WipingAllocator {
             return mapped::zeros(layout.size());
         }
         // SAFETY: as above.
-        unsafe { MiMalloc.alloc(layout) }
+        unsafe { self.0.alloc(layout) }
     }
 
     #[inline]
@@ -52,7 +51,7 @@ unsafe impl GlobalAlloc for WipingAllocator {
             return mapped::zeros(layout.size());
         }
         // SAFETY: as above.
-        unsafe { MiMalloc.alloc_zeroed(layout) }
+        unsafe { self.0.alloc_zeroed(layout) }
     }
 
     #[inline]
@@ -67,6 +66,6 @@ unsafe impl GlobalAlloc for WipingAllocator {
         // Nothing reads the zeros, so without this fence the compiler could remove the write.
         compiler_fence(Ordering::SeqCst);
         // SAFETY: as above.
-        unsafe { MiMalloc.dealloc(pointer, layout) }
+        unsafe { self.0.dealloc(pointer, layout) }
     }
 }

@@ -25,8 +25,8 @@ use super::constraints::Recorded;
 use super::membership::{self, Membership};
 use super::merkle_poseidon::MerklePoseidon;
 use super::range::Range;
-use crate::proof::groth16::bls12_381::values_of;
-use crate::proof::{Bytes32, MerkleError, MerkleTree};
+use crate::{Bytes32, MerkleError, MerkleTree};
+use zkpnet_groth16::bls12_381::values_of;
 
 /// The beginning of a witness generator's file. The circuit's name follows.
 const MARK: &[u8] = b"built-in circuit of zkpnet: ";

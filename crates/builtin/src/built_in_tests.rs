@@ -9,10 +9,9 @@ use serde_json::{Value, json};
 use zkpnet_circom::Witness;
 
 use super::*;
-use crate::proof::circom::Description;
-use crate::proof::circuits::recording::Recording;
-use crate::proof::groth16::circom::check_witness;
-use crate::proof::merkle;
+use crate::merkle;
+use crate::recording::Recording;
+use zkpnet_groth16::circom::check_witness;
 
 fn secret() -> Value {
     json!("0x1234567890abcdef1234567890abcdef")
@@ -44,8 +43,10 @@ fn assert_satisfied(circuit: BuiltIn, witness: &Witness) {
 }
 
 fn signal(circuit: BuiltIn, witness: &Witness, name: &str) -> Bytes32 {
-    let description = Description::of_built_in(&circuit.files()).unwrap();
-    let place = description.public_names().iter().position(|known| known == name).unwrap();
+    let files = circuit.files();
+    let r1cs = R1cs::read(Cursor::new(&files.r1cs)).unwrap();
+    let symbols = zkpnet_circom::Symbols::read(&*files.sym, &r1cs).unwrap();
+    let place = symbols.schema.public_names().position(|known| known == name).unwrap();
     big_endian(&witness.values()[place + 1])
 }
 

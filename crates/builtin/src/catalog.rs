@@ -8,8 +8,8 @@ use std::sync::OnceLock;
 
 use serde::Serialize;
 
-use super::AnyCircuit;
 use super::constraints::Shape;
+use super::merkle_poseidon::MerklePoseidon;
 
 /// What a circuit proves. This is `circuit_type` in the HTTP interface.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize)]
@@ -94,7 +94,7 @@ impl CircuitSpec {
     pub fn shape(&self) -> Shape {
         static SHAPES: [OnceLock<Shape>; CIRCUITS.len()] =
             [const { OnceLock::new() }; CIRCUITS.len()];
-        let measure = || Shape::of(AnyCircuit::<blstrs::Scalar>::blank(self));
+        let measure = || Shape::of(MerklePoseidon::<blstrs::Scalar>::blank(self.depth as usize));
         match CIRCUITS.iter().position(|circuit| circuit == self) {
             Some(place) => *SHAPES[place].get_or_init(measure),
             None => measure(),

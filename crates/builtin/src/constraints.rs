@@ -6,8 +6,8 @@ use bellman::{Circuit, ConstraintSystem, Index, LinearCombination, SynthesisErro
 use sha2::{Digest, Sha256};
 use zkpnet_circom::{Curve, Matrix, R1cs, Term};
 
-use crate::proof::Digest32;
-use crate::proof::poseidon::ProofField;
+use crate::Digest32;
+use zkpnet_poseidon::ProofField;
 
 /// Separates this digest from every other use of SHA-256. The version changes with the encoding
 /// below.

@@ -3,13 +3,13 @@
 #![allow(clippy::unwrap_used)]
 
 use super::recording::Recording;
-use crate::proof::poseidon::gadget::{self, Num};
-use crate::proof::poseidon::hash_pair;
 use bellman::ConstraintSystem;
 use blstrs::Scalar;
 use ff::Field;
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng;
+use zkpnet_poseidon::gadget::{self, Num};
+use zkpnet_poseidon::hash_pair;
 
 #[test]
 fn the_gadget_computes_what_the_clear_form_does_in_240_constraints() {

@@ -13,10 +13,11 @@ use bellman::{Circuit, ConstraintSystem, SynthesisError};
 
 use super::MerkleWitness;
 use super::merkle_poseidon::{MerklePoseidon, alloc, public};
-use crate::proof::merkle::MerkleError;
-use crate::proof::poseidon::gadget::{self, Num};
-use crate::proof::poseidon::{ProofField, hash_pair};
-use crate::proof::{Bytes32, wiped::Wiped};
+use crate::Bytes32;
+use crate::merkle::MerkleError;
+use zkpnet_groth16::wiped::Wiped;
+use zkpnet_poseidon::gadget::{self, Num};
+use zkpnet_poseidon::{ProofField, hash_pair};
 
 /// Levels of the deepest tree: room for a million members.
 pub const DEPTH: usize = 20;

@@ -10,12 +10,12 @@
 //! second encoding of another path.
 
 use super::Bytes32;
-use super::poseidon::{ProofField, hash_pair, hash_pairs};
-use super::wiped::Wiped;
 use blstrs::Scalar;
 use ff::Field;
 use std::sync::OnceLock;
 use thiserror::Error;
+use zkpnet_groth16::wiped::Wiped;
+use zkpnet_poseidon::{ProofField, hash_pair, hash_pairs};
 
 /// The most leaves in one request. A tree of this size is built in seconds, not minutes.
 pub const LEAVES_MAX: usize = 100_000;
@@ -238,10 +238,7 @@ pub fn verify_path(
 ///
 /// # Errors
 /// As [`root_of`].
-pub(super) fn parse_path<F: ProofField>(
-    index: u64,
-    path: &[Bytes32],
-) -> Result<Wiped<F>, MerkleError> {
+pub fn parse_path<F: ProofField>(index: u64, path: &[Bytes32]) -> Result<Wiped<F>, MerkleError> {
     let len = path.len();
     if len > PATH_LEN_MAX {
         return Err(MerkleError::PathTooLong { len });

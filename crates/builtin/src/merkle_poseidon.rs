@@ -16,13 +16,13 @@
 //! absent level is not constrained, because it does not affect any output.
 
 use super::MerkleWitness;
-use crate::proof::Bytes32;
-use crate::proof::merkle::{self, MerkleError, TAG_INNER, TAG_LEAF};
-use crate::proof::poseidon::ProofField;
-use crate::proof::poseidon::gadget::{self, Num};
-use crate::proof::wiped::Wiped;
+use crate::Bytes32;
+use crate::merkle::{self, MerkleError, TAG_INNER, TAG_LEAF};
 use bellman::{Circuit, ConstraintSystem, SynthesisError, Variable};
 use zeroize::Zeroize;
+use zkpnet_groth16::wiped::Wiped;
+use zkpnet_poseidon::ProofField;
+use zkpnet_poseidon::gadget::{self, Num};
 
 /// The number of bits in half a leaf.
 const HALF_BITS: usize = 128;
@@ -79,15 +79,6 @@ impl<F: ProofField> MerklePoseidon<F> {
         let assignment =
             Assignment { leaf: witness.leaf, index: witness.index, siblings, root: node };
         Ok(MerklePoseidon { depth, witness: Some(assignment) })
-    }
-
-    /// The same witness with a different root, to which it does not lead.
-    #[cfg(test)]
-    pub(crate) fn claiming_root(mut self, root: F) -> Self {
-        if let Some(witness) = &mut self.witness {
-            witness.root = root;
-        }
-        self
     }
 
     /// Computes a value from the witness, if there is one.

@@ -9,11 +9,13 @@ use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng;
 
 use super::*;
-use crate::proof::circuits::catalog;
-use crate::proof::circuits::constraints::Shape;
-use crate::proof::circuits::recording::Recording;
-use crate::proof::groth16::constraints::first_unsatisfied;
-use crate::proof::merkle::MerkleTree;
+use crate::catalog;
+use crate::constraints::Shape;
+use crate::merkle::MerkleTree;
+use crate::recording::Recording;
+use zkpnet_groth16::bls12_381::{Prover, generate_parameters};
+use zkpnet_groth16::constraints::first_unsatisfied;
+use zkpnet_groth16::{KeygenProgress, Stop};
 
 const DEPTH: usize = 4;
 /// Private variables before the first level: the leaf's bits, and three for each S-box of the leaf
@@ -247,4 +249,20 @@ proptest! {
         prop_assert!(cs.is_satisfied());
         prop_assert!(Bytes32::from_scalar(&cs.inputs[1]) == witness.root().unwrap());
     }
+}
+
+#[test]
+fn a_witness_that_breaks_a_constraint_is_an_error_and_no_proof() {
+    // A circuit of the right shape whose witness claims another root. A bug in the code that builds
+    // witnesses could cause this.
+    let mut lying = circuit(3, 2);
+    lying.witness.as_mut().unwrap().root = Scalar::ONE;
+    let blank = || MerklePoseidon::blank(DEPTH);
+    let (mut rng, progress) = (ChaCha20Rng::seed_from_u64(0), KeygenProgress::default());
+    let key = generate_parameters(blank(), &mut rng, &progress).unwrap();
+    let refused =
+        Prover::new(blank(), &key).unwrap().prove(lying, &mut rng, &Stop::new()).unwrap_err();
+    let expected = "the witness does not satisfy constraint level 3/a present level hashes and an \
+                    absent one passes";
+    assert_eq!(refused.to_string(), expected);
 }

@@ -12,9 +12,9 @@
 use bellman::{Circuit, ConstraintSystem, SynthesisError};
 
 use super::merkle_poseidon::{alloc, number, public};
-use crate::proof::poseidon::gadget::{self, Num};
-use crate::proof::poseidon::{ProofField, hash_pair};
-use crate::proof::wiped::Wiped;
+use zkpnet_groth16::wiped::Wiped;
+use zkpnet_poseidon::gadget::{self, Num};
+use zkpnet_poseidon::{ProofField, hash_pair};
 
 const BITS: usize = 64;
 const TAG_VALUE: u64 = 5;

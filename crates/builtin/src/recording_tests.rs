@@ -4,8 +4,8 @@
 use bellman::{ConstraintSystem, Index, LinearCombination, SynthesisError, Variable};
 use rand_core::RngCore;
 
-use crate::proof::groth16::constraints::evaluate;
-use crate::proof::poseidon::ProofField;
+use zkpnet_groth16::constraints::evaluate;
+use zkpnet_poseidon::ProofField;
 
 pub(crate) struct Recording<F: ProofField> {
     pub(crate) inputs: Vec<F>,

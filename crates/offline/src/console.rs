@@ -4,12 +4,12 @@
 //! code has the verdict, and a closed pipe must not turn "invalid" into success.
 
 use super::progress::with_progress;
-use crate::cli::print_line;
-use crate::cli::waiting::Waiting;
-use crate::proof::circom::Log;
-use crate::proof::groth16::{KeygenProgress, Stop};
+use crate::print_line;
+use crate::waiting::Waiting;
 use std::io::{self, Write as _};
 use std::time::{Duration, Instant};
+use zkpnet_groth16::{KeygenProgress, Stop};
+use zkpnet_prover::witness::Log;
 
 /// Prints a line in the form of snarkjs' log, in which scripts look for words such as `OK!`.
 pub(super) fn say(level: &str, text: &str) {

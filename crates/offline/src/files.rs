@@ -1,12 +1,12 @@
 //! The large files of the offline commands: opens them, and writes new ones.
 
 use super::console::Console;
-use crate::cli::output_file::{check_place_for_large_file, write_large_file};
-use crate::proof::groth16::circom::steps::{Step, StepError};
+use crate::output_file::{check_place_for_large_file, write_large_file};
 use anyhow::{Context as _, anyhow};
 use std::fs::File;
 use std::path::Path;
 use zkpnet_circom::{FormatError, Ptau, R1csFile, Zkey};
+use zkpnet_groth16::circom::steps::{Step, StepError};
 
 fn open<T>(path: &Path, read: fn(File) -> Result<T, FormatError>) -> anyhow::Result<T> {
     let file = File::open(path).with_context(|| format!("cannot read {}", path.display()))?;

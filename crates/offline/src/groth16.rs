@@ -4,18 +4,18 @@ use super::console::{Console, say};
 use super::wtns::read_witness;
 use super::zkey::verifier_of;
 use super::{FullProveArgs, LIMITS, ProofFiles, ProveArgs, VerifyArgs};
-use crate::cli::output_file::{Readers, check_place, write_files};
-use crate::cli::test_keys::{self, TestKeyOption};
-use crate::cli::typed_file::{read_bytes, read_json};
-use crate::cli::{Verdict, in_words, snarkjs_files};
-use crate::proof::Stop;
-use crate::proof::circom::{CircomProver, Sources};
-use crate::proof::groth16::circom::{PointChecks, Proof, TestKeys};
+use crate::output_file::{Readers, check_place, write_files};
+use crate::test_keys::{self, TestKeyOption};
+use crate::typed_file::{read_bytes, read_json};
+use crate::{Verdict, in_words, snarkjs_files};
 use anyhow::{Context as _, anyhow, ensure};
 use std::path::Path;
 use std::time::Instant;
 use zkpnet_circom::ProofPoints;
 use zkpnet_export::snarkjs;
+use zkpnet_groth16::Stop;
+use zkpnet_groth16::circom::{PointChecks, Proof, TestKeys};
+use zkpnet_prover::{circuit::CircomProver, files::Sources};
 
 /// A verified proof with its public signals, which are little-endian.
 pub(super) struct Proved {

@@ -10,25 +10,31 @@ mod console;
 mod files;
 mod groth16;
 mod instructions;
+pub mod output_file;
 mod prepare;
+pub mod print;
 mod progress;
 mod rapidsnark;
+pub mod snarkjs_files;
 mod spelling;
+pub mod test_keys;
+pub mod typed_file;
+pub mod waiting;
 mod wtns;
 mod zkey;
 
 pub use rapidsnark::run_as_link;
-pub(super) use spelling::canonical;
+pub use spelling::canonical;
 
-use super::test_keys::TestKeyOption;
-use super::{Verdict, in_words};
 use console::Console;
+use print::{in_words, print_error, print_line, print_warning, printable};
 use std::path::PathBuf;
 use std::time::Duration;
+use test_keys::TestKeyOption;
 use zkpnet_witness::Limits;
 
 /// The exit code of snarkjs for wrong usage.
-pub(super) const USAGE_EXIT_CODE: i32 = 99;
+pub const USAGE_EXIT_CODE: i32 = 99;
 
 const EXIT_CODES: &str = "Arguments and aliases are those of snarkjs.
 Exit codes: 0 done, 1 invalid or failed, 99 wrong usage";
@@ -42,6 +48,14 @@ const LIMITS: Limits = Limits {
     memory: usize::MAX,
     wires: 1 << 28,
 };
+
+/// The result of a command that ran.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    Done,
+    No,
+    NoAnswer,
+}
 
 #[derive(Clone, Copy, Debug, clap::Args)]
 struct Verbosity {
@@ -279,16 +293,16 @@ pub struct R1csArgs {
     verbosity: Verbosity,
 }
 
-pub(super) fn run_powers(args: &PowersArgs) -> Verdict {
+pub fn run_powers(args: &PowersArgs) -> Verdict {
     verdict(ceremony::powers::run(&args.command, &Console::new(args.verbosity.verbose)))
 }
 
-pub(super) fn run_r1cs(args: &R1csArgs) -> Verdict {
+pub fn run_r1cs(args: &R1csArgs) -> Verdict {
     let ceremony::R1csCommand::Info(args) = &args.command;
     verdict(ceremony::keys::info(args))
 }
 
-pub(super) fn run_groth16(args: &Groth16Args) -> Verdict {
+pub fn run_groth16(args: &Groth16Args) -> Verdict {
     let console = Console::new(args.verbosity.verbose);
     verdict(match &args.command {
         Groth16Command::Fullprove(args) => groth16::full_prove(args, &console),
@@ -298,7 +312,7 @@ pub(super) fn run_groth16(args: &Groth16Args) -> Verdict {
     })
 }
 
-pub(super) fn run_wtns(args: &WtnsArgs) -> Verdict {
+pub fn run_wtns(args: &WtnsArgs) -> Verdict {
     let console = Console::new(args.verbosity.verbose);
     verdict(match &args.command {
         WtnsCommand::Calculate(args) => wtns::calculate(args, &console),
@@ -306,7 +320,7 @@ pub(super) fn run_wtns(args: &WtnsArgs) -> Verdict {
     })
 }
 
-pub(super) fn run_zkey(args: &ZkeyArgs) -> Verdict {
+pub fn run_zkey(args: &ZkeyArgs) -> Verdict {
     let console = Console::new(args.verbosity.verbose);
     verdict(match &args.command {
         ZkeyCommand::Contribute(args) => ceremony::keys::contribute(args, &console),
@@ -324,7 +338,7 @@ pub(super) fn run_zkey(args: &ZkeyArgs) -> Verdict {
 /// snarkjs has one exit code for all failures.
 fn verdict(result: anyhow::Result<Verdict>) -> Verdict {
     result.unwrap_or_else(|error| {
-        super::print_error(&in_words(&error));
+        print_error(&in_words(&error));
         Verdict::No
     })
 }

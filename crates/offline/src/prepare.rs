@@ -4,12 +4,12 @@ use super::PrepareArgs;
 use super::console::{Console, say};
 use super::files::{check_place_for_key, open_key};
 use super::zkey::verifier_of;
-use crate::cli::Verdict;
-use crate::cli::output_file::write_large_file;
-use crate::proof::circom::read_constraints;
-use crate::proof::groth16::circom::prepare;
+use crate::Verdict;
+use crate::output_file::write_large_file;
 use anyhow::{Context as _, anyhow};
 use std::io::BufWriter;
+use zkpnet_groth16::circom::prepare;
+use zkpnet_prover::files::read_constraints;
 
 pub(super) fn prepare_key(args: &PrepareArgs, console: &Console) -> anyhow::Result<Verdict> {
     let PrepareArgs { zkey, prepared, r1cs, test_keys } = args;

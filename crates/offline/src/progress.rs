@@ -1,10 +1,10 @@
 //! Tells on standard error how far a long step is, and how long it will still take.
 
-use crate::cli::waiting::Waiting;
-use crate::proof::groth16::{KeygenProgress, KeygenStatus};
+use crate::waiting::Waiting;
 use std::io::{self, Write as _};
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::{Duration, Instant};
+use zkpnet_groth16::{KeygenProgress, KeygenStatus};
 
 const EVERY: Duration = Duration::from_millis(400);
 /// Without a terminal, the first line comes after this time. The pauses then grow with the time

@@ -4,8 +4,8 @@
 use super::console::Console;
 use super::groth16::{Proved, prove_witness, refusal};
 use super::{ProofFiles, ProveArgs, VerifyArgs};
-use crate::cli::in_words;
-use crate::cli::test_keys::TestKeyOption;
+use crate::in_words;
+use crate::test_keys::TestKeyOption;
 use anyhow::anyhow;
 use serde_json::{Map, Value};
 use std::io::{self, Write as _};

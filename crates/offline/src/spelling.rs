@@ -36,7 +36,7 @@ const COMMANDS: [(&str, &[&str]); 25] = [
 ];
 
 /// The command line in its canonical spelling. `None` if it is not a command of snarkjs.
-pub(in crate::cli) fn canonical(line: &[OsString]) -> Option<Vec<OsString>> {
+pub fn canonical(line: &[OsString]) -> Option<Vec<OsString>> {
     let (program, line) = line.split_first()?;
     let line = &with_joined_values(line);
     // This is the beginning of `--context verify task list`.

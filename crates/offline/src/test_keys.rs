@@ -1,16 +1,16 @@
 //! Keys with which anyone can forge proofs. Commands refuse them, unless the user allows them.
 
 use super::print_warning;
-use crate::proof::groth16::circom::{LoadError, TestKeys, Verifier};
 use anyhow::anyhow;
 use std::fmt::Display;
+use zkpnet_groth16::circom::{LoadError, TestKeys, Verifier};
 
 /// Environment variable that has the effect of `--allow-test-key`.
-pub(super) const VARIABLE: &str = "ZKPNET_ALLOW_TEST_KEY";
+pub const VARIABLE: &str = "ZKPNET_ALLOW_TEST_KEY";
 
 /// The option that allows such keys.
 #[derive(Clone, Copy, Debug, Default, clap::Args)]
-pub(super) struct TestKeyOption {
+pub struct TestKeyOption {
     /// Accept a key with which anyone can forge proofs; for tests only [env:
     /// ZKPNET_ALLOW_TEST_KEY=1]
     #[arg(long)]
@@ -28,7 +28,7 @@ impl TestKeyOption {
     }
 
     /// Loads a verifying key. Warns if it is a test key that the user has allowed.
-    pub(super) fn load(
+    pub fn load(
         self,
         load: impl FnMut(TestKeys) -> Result<Verifier, LoadError>,
     ) -> anyhow::Result<Verifier> {

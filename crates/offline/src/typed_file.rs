@@ -19,7 +19,7 @@ const TOKEN_BYTES_MAX: u64 = 64 << 10;
 const WITNESS_MAGIC: &[u8] = b"wtns";
 
 /// Reads a file of at most `bytes_max` bytes. `-` is standard input.
-pub(super) fn read_bytes(file: &Path, bytes_max: u64) -> anyhow::Result<Zeroizing<Vec<u8>>> {
+pub fn read_bytes(file: &Path, bytes_max: u64) -> anyhow::Result<Zeroizing<Vec<u8>>> {
     let (mut bytes, limit) = (Zeroizing::new(Vec::new()), bytes_max.saturating_add(1));
     let read = if file == Path::new("-") {
         io::stdin().lock().take(limit).read_to_end(&mut bytes)
@@ -32,20 +32,20 @@ pub(super) fn read_bytes(file: &Path, bytes_max: u64) -> anyhow::Result<Zeroizin
 }
 
 /// Whether these are the bytes of a `.wtns` file, and not text.
-pub(super) fn is_witness(bytes: &[u8]) -> bool {
+pub fn is_witness(bytes: &[u8]) -> bool {
     bytes.starts_with(WITNESS_MAGIC)
 }
 
 /// The text in the bytes of `file`.
-pub(super) fn decode(file: &Path, bytes: &[u8]) -> anyhow::Result<Zeroizing<String>> {
+pub fn decode(file: &Path, bytes: &[u8]) -> anyhow::Result<Zeroizing<String>> {
     zkpnet_circom::decode_text(bytes).map_err(|error| anyhow!("{} {error}", file.display()))
 }
 
-pub(super) fn read_text(file: &Path, bytes_max: u64) -> anyhow::Result<Zeroizing<String>> {
+pub fn read_text(file: &Path, bytes_max: u64) -> anyhow::Result<Zeroizing<String>> {
     decode(file, &read_bytes(file, bytes_max)?)
 }
 
-pub(super) fn read_json(file: &Path) -> anyhow::Result<Value> {
+pub fn read_json(file: &Path) -> anyhow::Result<Value> {
     let text = read_text(file, JSON_BYTES_MAX)?;
     ensure!(!text.trim().is_empty(), "{} is empty", file.display());
     // A syntax error has a line and a column, and none of the text.
@@ -53,7 +53,7 @@ pub(super) fn read_json(file: &Path) -> anyhow::Result<Value> {
 }
 
 /// Reads a token or an API key, without the white space around it.
-pub(super) fn read_token(file: &Path) -> anyhow::Result<String> {
+pub fn read_token(file: &Path) -> anyhow::Result<String> {
     let text = read_text(file, TOKEN_BYTES_MAX).context("cannot read the token file")?;
     let token = text.trim();
     ensure!(!token.is_empty(), "the token file is empty: {}", file.display());

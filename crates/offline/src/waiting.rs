@@ -1,7 +1,7 @@
 //! A line on standard error that tells what a command is waiting for, and for how long. It is
 //! rewritten, and disappears when the command goes on. Only terminals get it.
 
-use super::terminal::is_screen;
+use super::print::is_screen;
 use std::io::{self, Write};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -12,14 +12,14 @@ use std::time::{Duration, Instant};
 const EVERY: Duration = Duration::from_millis(400);
 
 /// The line exists until this is dropped. Drop it before the command prints anything.
-pub(super) struct Waiting {
+pub struct Waiting {
     text: Arc<Mutex<String>>,
     /// `None` if nothing is shown. The thread ends when the sender is dropped.
     writer: Option<(Sender<()>, JoinHandle<()>)>,
 }
 
 impl Waiting {
-    pub(super) fn new(text: &str) -> Self {
+    pub fn new(text: &str) -> Self {
         let stream = io::stderr();
         if is_screen(&stream) {
             Self::on(stream, text)
@@ -38,11 +38,11 @@ impl Waiting {
     }
 
     /// Whether there is a terminal that shows the line.
-    pub(super) const fn is_shown(&self) -> bool {
+    pub const fn is_shown(&self) -> bool {
         self.writer.is_some()
     }
 
-    pub(super) fn say(&self, text: String) {
+    pub fn say(&self, text: String) {
         *self.text.lock().unwrap_or_else(PoisonError::into_inner) = text;
     }
 }

@@ -2,16 +2,16 @@
 
 use super::console::{Console, say};
 use super::{CalculateArgs, CheckArgs, LIMITS};
-use crate::cli::Verdict;
-use crate::cli::output_file::{Readers, check_place, write_files};
-use crate::cli::typed_file::{is_witness, read_bytes};
-use crate::proof::circom::{calculate_witness, read_constraints};
-use crate::proof::groth16::circom::check_witness;
+use crate::Verdict;
+use crate::output_file::{Readers, check_place, write_files};
+use crate::typed_file::{is_witness, read_bytes};
 use anyhow::{anyhow, ensure};
 use std::io::Cursor;
 use std::path::Path;
 use zeroize::Zeroizing;
 use zkpnet_circom::Witness;
+use zkpnet_groth16::circom::check_witness;
+use zkpnet_prover::{files::read_constraints, witness::calculate_witness};
 
 /// The bytes of a `.wtns` file.
 pub(super) fn read_witness(file: &Path) -> anyhow::Result<Zeroizing<Vec<u8>>> {

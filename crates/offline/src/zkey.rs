@@ -3,16 +3,16 @@
 use super::console::Console;
 use super::files::open_key;
 use super::{CalldataArgs, ContractArgs, KeyArgs};
-use crate::cli::output_file::{Readers, write_files};
-use crate::cli::test_keys::TestKeyOption;
-use crate::cli::typed_file::read_json;
-use crate::cli::{Verdict, print_line, print_warning, snarkjs_files};
-use crate::proof::groth16::circom::{TestKeys, Verifier};
+use crate::output_file::{Readers, write_files};
+use crate::test_keys::TestKeyOption;
+use crate::typed_file::read_json;
+use crate::{Verdict, print_line, print_warning, snarkjs_files};
 use anyhow::Context as _;
 use std::path::Path;
 use std::time::Instant;
 use zkpnet_circom::Curve;
 use zkpnet_export::{evm, snarkjs};
+use zkpnet_groth16::circom::{TestKeys, Verifier};
 
 /// This gives the contract the name that snarkjs gives it, `Groth16Verifier`.
 const CONTRACT_NAME: &str = "Groth16";

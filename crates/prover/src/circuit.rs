@@ -12,10 +12,9 @@ use zkpnet_witness::Limits;
 
 use super::description::{Description, WitnessError};
 use super::files::{CircuitPaths, FileRefused, Refusal, Sources, open_key};
-use super::points::open_with_points;
 use super::witness::{GENERATOR_LIMITS, Log, WitnessMaker};
-use crate::proof::groth16::circom::{PointChecks, ProveError, Prover, TestKeys, Verifier};
-use crate::proof::groth16::{MemoryBound, PhaseTimes, Stop};
+use zkpnet_groth16::circom::{PointChecks, ProveError, Prover, TestKeys, Verifier};
+use zkpnet_groth16::{MemoryBound, PhaseTimes, Stop};
 
 /// A user's circuit with its key, ready for proofs.
 pub struct CircomProver {
@@ -62,7 +61,7 @@ impl CircomProver {
     }
 
     /// Loads a key, and the other files that its circuit has.
-    pub(crate) fn open(
+    pub fn open(
         sources: Sources,
         key: &Path,
         checks: PointChecks,
@@ -74,24 +73,7 @@ impl CircomProver {
         Self::open_file(open_key(key)?, maker, checks, test_keys)
     }
 
-    /// Loads a key, and its file of prepared points if it has one. A coordinator has checked both,
-    /// and has decided whether a test key may be used.
-    pub(crate) fn of_checked(
-        (sources, has_witness_program): (Sources, bool),
-        key: &Path,
-        points: Option<&Path>,
-    ) -> Result<Self, Refusal> {
-        let maker = || WitnessMaker::of_worker(sources, key, has_witness_program);
-        let (checks, test_keys) = (PointChecks::AlreadyDone, TestKeys::Allow);
-        match points {
-            Some(points) => {
-                Self::open_file(open_with_points(key, points)?, maker, checks, test_keys)
-            }
-            None => Self::open_file(open_key(key)?, maker, checks, test_keys),
-        }
-    }
-
-    fn open_file(
+    pub fn open_file(
         file: Zkey<impl Read + Seek>,
         maker: impl FnOnce() -> Result<WitnessMaker, Refusal>,
         checks: PointChecks,
@@ -142,7 +124,7 @@ impl CircomProver {
     }
 
     /// As [`Self::prove`], and passes on the lines of circom's `log()`.
-    pub(crate) fn prove_logged(
+    pub fn prove_logged(
         &self,
         inputs: &[u8],
         log: Log<'_>,
@@ -156,12 +138,12 @@ impl CircomProver {
         Ok(CircomProof { times: PhaseTimes { synthesis, ..made.times }, ..made })
     }
 
-    pub(crate) const fn maker(&self) -> &WitnessMaker {
+    pub const fn maker(&self) -> &WitnessMaker {
         &self.maker
     }
 
     /// Proves within an earlier result of [`Self::proof_bound`].
-    pub(crate) fn prove_witness(
+    pub fn prove_witness(
         &self,
         witness: &Witness,
         within: &MemoryBound,

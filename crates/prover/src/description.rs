@@ -10,13 +10,13 @@ use zkpnet_circom::{
 };
 use zkpnet_witness::GeneratorError;
 
-use crate::proof::circuits::built_in::{BuiltInError, CircuitFiles};
+use zkpnet_builtin::built_in::{BuiltInError, CircuitFiles};
 
 /// With which bytes a finished witness begins. Everything else is JSON.
 const WITNESS_MAGIC: &[u8] = b"wtns";
 
 /// Whether a client's inputs are a finished witness.
-pub(crate) fn is_witness(inputs: &[u8]) -> bool {
+pub fn is_witness(inputs: &[u8]) -> bool {
     inputs.starts_with(WITNESS_MAGIC)
 }
 
@@ -36,14 +36,14 @@ pub struct Description {
 /// What the ledger stores about a circuit since version 5 of its rules. Earlier versions store
 /// only the description.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Details {
-    pub(crate) description: Description,
+pub struct Details {
+    pub description: Description,
     /// The number of values of a witness.
-    pub(crate) wires: Option<u32>,
+    pub wires: Option<u32>,
     /// Where the generator puts the public inputs.
-    pub(crate) layout: Option<InputLayout>,
+    pub layout: Option<InputLayout>,
     /// Whether only workers with the capability `circom-2` can read the circuit.
-    pub(crate) needs_newer_worker: bool,
+    pub needs_newer_worker: bool,
 }
 
 /// What a client sends for a task.
@@ -69,7 +69,7 @@ impl Given {
 }
 
 impl Description {
-    pub(super) fn new(
+    pub fn new(
         curve: Curve,
         constraints: usize,
         public_signals: u32,
@@ -122,7 +122,7 @@ impl From<Description> for Details {
 
 impl Details {
     /// An upper bound for the size of a new `.zkey`. `None` if the number of wires is not stored.
-    pub(crate) fn key_bytes(&self, r1cs_bytes: u64) -> Option<u64> {
+    pub fn key_bytes(&self, r1cs_bytes: u64) -> Option<u64> {
         let Description { curve, constraints, public_signals, .. } = self.description;
         let g1_bytes = if curve == Curve::Bn254 { 64 } else { 96 };
         let added_rows = u64::from(public_signals) + 1;
@@ -136,7 +136,7 @@ impl Details {
 
     /// As [`Description::public_inputs`]. A proof is bound to its task by these values, so this
     /// fails if their positions are unknown.
-    pub(crate) fn public_inputs(
+    pub fn public_inputs(
         &self,
         inputs: &[u8],
         has_generator: bool,
@@ -160,7 +160,7 @@ impl Details {
     }
 
     /// The public signals of a witness, if it has the circuit's curve and size.
-    pub(crate) fn signals<'w>(&self, witness: &'w Witness) -> Result<&'w [[u8; 32]], WitnessError> {
+    pub fn signals<'w>(&self, witness: &'w Witness) -> Result<&'w [[u8; 32]], WitnessError> {
         let fits = witness.curve() == self.description.curve
             && self.wires.is_none_or(|wires| wires as usize == witness.values().len());
         let signals = witness.values().get(1..=self.description.public_signals as usize);
@@ -169,10 +169,7 @@ impl Details {
 
     /// The same inputs in the few spellings that workers without the capability `circom-2` read.
     /// `None` if the inputs need no change.
-    pub(crate) fn for_any_worker(
-        &self,
-        inputs: &[u8],
-    ) -> Result<Option<Zeroizing<String>>, WitnessError> {
+    pub fn for_any_worker(&self, inputs: &[u8]) -> Result<Option<Zeroizing<String>>, WitnessError> {
         let schema = self.description.schema.as_ref().filter(|_| !self.needs_newer_worker);
         let Some((schema, text)) = schema.and_then(|schema| Some((schema, Given::json(inputs)?)))
         else {
@@ -222,12 +219,12 @@ impl WitnessError {
     }
 
     /// Whether the client's inputs are the cause.
-    pub(crate) fn is_of_inputs(&self) -> bool {
+    pub fn is_of_inputs(&self) -> bool {
         !matches!(self, Self::Generator(error) if !error.is_of_inputs())
     }
 
     /// Whether this machine is the cause.
-    pub(crate) fn is_of_system(&self) -> bool {
+    pub fn is_of_system(&self) -> bool {
         matches!(self, Self::Generator(error) if error.is_of_system())
     }
 }

@@ -9,7 +9,7 @@ use thiserror::Error;
 use zkpnet_circom::{FormatError, Ptau, R1cs, R1csFile, Zkey};
 use zkpnet_witness::{CodeCache, GeneratorError};
 
-use crate::proof::groth16::circom::{LoadError, SetupError};
+use zkpnet_groth16::circom::{LoadError, SetupError};
 
 /// Where the files of a circuit with an `.r1cs` are.
 #[derive(Clone, Debug)]
@@ -21,17 +21,17 @@ pub struct CircuitPaths {
 
 /// The files that a circuit has besides its key.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Sources {
-    pub(crate) r1cs: Option<PathBuf>,
-    pub(crate) wasm: Option<PathBuf>,
-    pub(crate) sym: Option<PathBuf>,
+pub struct Sources {
+    pub r1cs: Option<PathBuf>,
+    pub wasm: Option<PathBuf>,
+    pub sym: Option<PathBuf>,
     /// Where the `.wasm` may be found compiled.
-    pub(crate) compiled: Option<Arc<CodeCache>>,
+    pub compiled: Option<Arc<CodeCache>>,
 }
 
 impl Sources {
     /// The files as the ledger names them. There, the key stands in for a missing `.r1cs`.
-    pub(crate) fn of_stored(paths: CircuitPaths, key: Option<&Path>) -> Self {
+    pub fn of_stored(paths: CircuitPaths, key: Option<&Path>) -> Self {
         let all = Self::from(paths);
         Self { r1cs: all.r1cs.filter(|r1cs| Some(r1cs.as_path()) != key), ..all }
     }
@@ -53,7 +53,7 @@ pub struct FileRefused {
 }
 
 impl FileRefused {
-    pub(super) fn new(file: &'static str, reason: impl ToString) -> Self {
+    pub fn new(file: &'static str, reason: impl ToString) -> Self {
         Self { file, reason: reason.to_string() }
     }
 }
@@ -61,9 +61,9 @@ impl FileRefused {
 /// Why a file of a circuit cannot be used, and whose fault that is.
 #[derive(Debug, Error)]
 #[error("{file}: {reason}")]
-pub(crate) struct Refusal {
-    pub(crate) file: &'static str,
-    pub(crate) reason: String,
+pub struct Refusal {
+    pub file: &'static str,
+    pub reason: String,
     fault: Fault,
 }
 
@@ -75,15 +75,15 @@ enum Fault {
 }
 
 impl Refusal {
-    pub(crate) fn new(file: &'static str, reason: impl ToString) -> Self {
+    pub fn new(file: &'static str, reason: impl ToString) -> Self {
         Self { file, reason: reason.to_string(), fault: Fault::File }
     }
 
-    pub(super) fn of_system(file: &'static str, reason: impl ToString) -> Self {
+    pub fn of_system(file: &'static str, reason: impl ToString) -> Self {
         Self { fault: Fault::System, ..Self::new(file, reason) }
     }
 
-    pub(super) fn of_format(file: &'static str, error: &FormatError) -> Self {
+    pub fn of_format(file: &'static str, error: &FormatError) -> Self {
         match error {
             FormatError::Io(_) => Self::of_system(file, error),
             _ if error.is_cut_short() => {
@@ -93,7 +93,7 @@ impl Refusal {
         }
     }
 
-    pub(super) fn of_key(error: &LoadError) -> Self {
+    pub fn of_key(error: &LoadError) -> Self {
         match error {
             LoadError::File(FormatError::Io(_)) | LoadError::Stopped => {
                 Self::of_system("zkey", error)
@@ -103,7 +103,7 @@ impl Refusal {
         }
     }
 
-    pub(super) fn of_setup(error: SetupError) -> Self {
+    pub fn of_setup(error: SetupError) -> Self {
         match &error {
             SetupError::Key(error) => Self::of_key(error),
             SetupError::PowersFile(FormatError::Io(_)) => Self::of_system("ptau", error),
@@ -124,12 +124,12 @@ impl Refusal {
     }
 
     /// Whether this machine has failed. The file may be right.
-    pub(crate) fn is_of_system(&self) -> bool {
+    pub fn is_of_system(&self) -> bool {
         self.fault == Fault::System
     }
 
     /// Whether anyone can forge proofs with the key. It may work as a test key.
-    pub(crate) fn is_forgeable(&self) -> bool {
+    pub fn is_forgeable(&self) -> bool {
         self.fault == Fault::Forgeable
     }
 }
@@ -140,23 +140,23 @@ impl From<Refusal> for FileRefused {
     }
 }
 
-pub(super) fn open(kind: &'static str, path: &Path) -> Result<File, Refusal> {
+pub fn open(kind: &'static str, path: &Path) -> Result<File, Refusal> {
     File::open(path).map_err(|error| Refusal::of_system(kind, error))
 }
 
-pub(super) fn open_key(path: &Path) -> Result<Zkey<File>, Refusal> {
+pub fn open_key(path: &Path) -> Result<Zkey<File>, Refusal> {
     Zkey::open(open("zkey", path)?).map_err(|error| Refusal::of_format("zkey", &error))
 }
 
-pub(super) fn open_ptau(path: &Path) -> Result<Ptau<File>, Refusal> {
+pub fn open_ptau(path: &Path) -> Result<Ptau<File>, Refusal> {
     Ptau::open(open("ptau", path)?).map_err(|error| Refusal::of_format("ptau", &error))
 }
 
-pub(super) fn open_r1cs(path: &Path) -> Result<R1csFile<File>, Refusal> {
+pub fn open_r1cs(path: &Path) -> Result<R1csFile<File>, Refusal> {
     R1csFile::open(open("r1cs", path)?).map_err(|error| Refusal::of_format("r1cs", &error))
 }
 
-pub(super) fn read_r1cs(path: &Path) -> Result<R1cs, Refusal> {
+pub fn read_r1cs(path: &Path) -> Result<R1cs, Refusal> {
     R1cs::read(BufReader::new(open("r1cs", path)?))
         .map_err(|error| Refusal::of_format("r1cs", &error))
 }

@@ -21,7 +21,7 @@ const LINE_BYTES_MAX: u64 = 64 << 10;
 const NO_WIRE: u32 = 0;
 
 /// The inputs of a circuit.
-pub(crate) enum InputNames {
+pub enum InputNames {
     /// An `.r1cs` or a generator has told which signals are inputs.
     Listed(Schema),
     /// All signals of the main component, in their order. A key and a `.sym` do not tell where the
@@ -31,7 +31,7 @@ pub(crate) enum InputNames {
 
 impl InputNames {
     /// Reads the names of a circuit that has neither an `.r1cs` nor a generator.
-    pub(crate) fn of_main(sym: &Path, description: &Description) -> Result<Self, Refusal> {
+    pub fn of_main(sym: &Path, description: &Description) -> Result<Self, Refusal> {
         let (mut signals, outputs) = (0, description.public_signals);
         let bytes = scan_main(sym, |_| signals = u32::saturating_add(signals, 1))?;
         let shape = Shape {
@@ -47,7 +47,7 @@ impl InputNames {
     }
 
     /// About the memory that the names take.
-    pub(crate) fn bytes(&self) -> usize {
+    pub fn bytes(&self) -> usize {
         let (Self::Listed(Schema { inputs: signals, .. }) | Self::OfMain(signals)) = self;
         signals.iter().map(|signal| 2 * size_of::<Signal>() + signal.name.len()).sum()
     }
@@ -63,7 +63,7 @@ impl InputNames {
     }
 
     /// The public inputs, which bind a proof to its task.
-    pub(crate) fn public_inputs(
+    pub fn public_inputs(
         &self,
         inputs: &[u8],
         description: &Description,
@@ -128,7 +128,7 @@ fn scan_main(sym: &Path, mut each: impl FnMut(u32)) -> Result<u64, Refusal> {
 }
 
 /// The values that a witness must have on some of its wires.
-pub(super) struct Expected(Zeroizing<Vec<(u32, [u8; 32])>>);
+pub struct Expected(Zeroizing<Vec<(u32, [u8; 32])>>);
 
 impl Expected {
     /// `wires` begins with that of the first input.
@@ -144,7 +144,7 @@ impl Expected {
         Self(Zeroizing::new(wires.zip(inputs.iter().rev().copied()).collect()))
     }
 
-    pub(super) fn is_in(&self, witness: &Witness) -> bool {
+    pub fn is_in(&self, witness: &Witness) -> bool {
         self.0.iter().all(|(wire, value)| witness.values().get(*wire as usize) == Some(value))
     }
 }

@@ -19,11 +19,11 @@ use super::files::{
 };
 use super::input_names::{Expected, InputNames, read_wires};
 use super::outline::outline;
-use crate::proof::circuits::built_in::BuiltIn;
-use crate::proof::groth16::circom::{ProveError, check_witness};
+use zkpnet_builtin::built_in::BuiltIn;
+use zkpnet_groth16::circom::{ProveError, check_witness};
 
 /// What a witness generator may use in a service. Compiling takes up to 5 µs for each byte.
-pub(crate) const GENERATOR_LIMITS: Limits = Limits {
+pub const GENERATOR_LIMITS: Limits = Limits {
     module: 256 << 20,
     compilation: Duration::from_secs(30 * 60),
     time: Duration::from_secs(120),
@@ -31,14 +31,14 @@ pub(crate) const GENERATOR_LIMITS: Limits = Limits {
     wires: 1 << 24,
 };
 /// The largest generator that a coordinator compiles. Of larger ones, it compiles the outline.
-pub(crate) const COMPILED_BYTES_MAX: u64 = 8 << 20;
+pub const COMPILED_BYTES_MAX: u64 = 8 << 20;
 /// How long a coordinator waits for that.
 const INSPECTION_TIME: Duration = Duration::from_secs(300);
 /// The largest generator that the release 50c829e runs.
 const RELEASE_BYTES_MAX: u64 = 32 << 20;
 
 /// Receives the lines of circom's `log()`. They can contain secrets, so no service reads them.
-pub(crate) type Log<'a> = Option<&'a mut (dyn FnMut(&str) + Send)>;
+pub type Log<'a> = Option<&'a mut (dyn FnMut(&str) + Send)>;
 
 enum WitnessGenerator {
     Circom(Generator),
@@ -88,7 +88,7 @@ impl WitnessMaker {
 
     /// As [`Self::load`]. Without an `.r1cs`, the key has the circuit's sizes, and the description
     /// lacks the number of constraints.
-    pub(crate) fn open(
+    pub fn open(
         sources: Sources,
         key: Option<&Path>,
         limits: Limits,
@@ -111,7 +111,7 @@ impl WitnessMaker {
 
     /// As [`Self::without_constraints`]. With a witness program, the generator only has to describe
     /// the inputs.
-    pub(super) fn of_worker(
+    pub fn of_worker(
         sources: Sources,
         key: &Path,
         has_witness_program: bool,
@@ -151,7 +151,7 @@ impl WitnessMaker {
 
     /// Checks the inputs for a witness program. Also returns what its witness must contain. `None`
     /// if no program is to run.
-    pub(super) fn inputs_for_program(
+    pub fn inputs_for_program(
         &self,
         inputs: &[u8],
     ) -> Result<Option<(Inputs, Expected)>, WitnessError> {
@@ -176,23 +176,23 @@ impl WitnessMaker {
         self.sources.r1cs.as_deref().map(read_r1cs).transpose()
     }
 
-    pub(super) const fn wires(&self) -> u32 {
+    pub const fn wires(&self) -> u32 {
         self.sizes.wires
     }
 
     /// Whether a witness has the circuit's curve and size.
-    pub(super) fn fits(&self, witness: &Witness) -> bool {
+    pub fn fits(&self, witness: &Witness) -> bool {
         self.details.signals(witness).is_ok()
     }
 
     /// Whether a file tells which signals are inputs.
-    pub(super) const fn knows_its_inputs(&self) -> bool {
+    pub const fn knows_its_inputs(&self) -> bool {
         self.has_constraints() || self.generator.is_some()
     }
 
     /// Checks that the files belong together, and returns what the ledger stores about them. The
     /// memory does not depend on their sizes. `r1cs` is the header of the constraints.
-    pub(super) fn inspect(
+    pub fn inspect(
         sources: Sources,
         r1cs: Option<R1csHeader>,
         key: Option<&Path>,
@@ -255,7 +255,7 @@ impl WitnessMaker {
 
     /// What the ledger stores about the circuit. This asks the generator for the positions of the
     /// public inputs.
-    pub(crate) fn details(&self) -> Result<Details, Refusal> {
+    pub fn details(&self) -> Result<Details, Refusal> {
         let Description { schema, public_signals, constraints, .. } = self.description();
         let circom = self.generator.as_ref().and_then(WitnessGenerator::circom);
         let layout = match (circom, schema) {
@@ -317,7 +317,7 @@ impl WitnessMaker {
     }
 
     /// The memory of one run of the generator, with its witness.
-    pub(super) fn run_bytes(&self) -> u64 {
+    pub fn run_bytes(&self) -> u64 {
         let circom = self.generator.as_ref().and_then(WitnessGenerator::circom);
         circom.map_or(0, |it| it.memory_bytes() + 32 * u64::from(it.wires()))
     }
@@ -401,7 +401,7 @@ impl WitnessGenerator {
     ) -> Result<Witness, WitnessError> {
         match self {
             Self::Circom(generator) => {
-                crate::allocator::make_way_for(generator.memory_bytes());
+                zkpnet_allocator::make_way_for(generator.memory_bytes());
                 Ok(generator.witness_of(json, schema, log)?)
             }
             Self::BuiltIn(circuit) => Ok(circuit.witness(json)?),
@@ -414,7 +414,7 @@ fn header_of(sources: &Sources) -> Result<Option<R1csHeader>, Refusal> {
 }
 
 /// Refuses a generator by its size.
-pub(crate) fn check_generator_size(bytes: u64, limits: Limits) -> Result<(), Refusal> {
+pub fn check_generator_size(bytes: u64, limits: Limits) -> Result<(), Refusal> {
     if bytes <= limits.module as u64 {
         return Ok(());
     }
@@ -534,7 +534,7 @@ fn is_as_circom_wrote_it(path: &Path) -> bool {
 
 /// Why a witness was not calculated.
 #[derive(Debug, Error)]
-pub(crate) enum CalculateError {
+pub enum CalculateError {
     #[error(transparent)]
     File(#[from] Refusal),
     #[error(transparent)]
@@ -542,7 +542,7 @@ pub(crate) enum CalculateError {
 }
 
 /// Computes a witness from a generator alone.
-pub(crate) fn calculate_witness(
+pub fn calculate_witness(
     wasm: &Path,
     inputs: &[u8],
     limits: Limits,

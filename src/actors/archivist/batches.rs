@@ -2,14 +2,15 @@
 //! makes cursor and ledger agree, and writes one batch.
 
 use super::{ArchiveHealth, ArchiveParts, Parts};
-use crate::archive::{ArchiveError, ArchiveItem, Claim, ItemContent};
-use crate::ledger::{
-    ArchiveStatus, BodyKey, Command, Ledger, OutboxContent, TaskId, TaskState, Term,
-};
-use crate::telemetry::table;
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
+use zkpnet_archive::{ArchiveError, ArchiveItem, Claim, ItemContent};
+use zkpnet_base::log;
+use zkpnet_base::telemetry::table;
+use zkpnet_ledger::{
+    ArchiveStatus, BodyKey, Command, Ledger, OutboxContent, TaskId, TaskState, Term,
+};
 
 /// The most records in one transaction: some hundred kilobytes, and few enough that a failed
 /// transaction costs little.
@@ -88,7 +89,7 @@ impl Parts {
             Ok(()) => {}
             Err(RoundError::NotLeading) => rounded.end = End::Quiet,
             Err(error @ (RoundError::Ledger(_) | RoundError::Proof { .. })) => {
-                tracing::debug!(%error, "the ledger did not serve the archivist");
+                log::debug!(%error, "the ledger did not serve the archivist");
                 rounded.end = End::Hindered(error.to_string());
             }
             Err(error @ (RoundError::Archive(_) | RoundError::AheadOfLedger { .. })) => {
@@ -137,7 +138,7 @@ impl Parts {
         if let Some(other) = self.service.voter_with_archive() {
             match self.service.transfer_leadership(Some(other)).await {
                 Ok(leader) => {
-                    tracing::warn!(
+                    log::warn!(
                         %leader,
                         "this node has no database for the archive, and has handed the leadership \
                          over"
@@ -145,7 +146,7 @@ impl Parts {
                     return Err(RoundError::NotLeading);
                 }
                 Err(error) => {
-                    tracing::debug!(%error, "a node with a database did not become the leader")
+                    log::debug!(%error, "a node with a database did not become the leader")
                 }
             }
         }
@@ -199,7 +200,7 @@ impl Parts {
         if cursor > now.archived {
             self.propose(Command::Archived { term, position: cursor }).await?;
         } else if cursor < now.archived && has_something {
-            tracing::warn!(
+            log::warn!(
                 cursor,
                 archived = now.archived,
                 "the archive lacks what it once had, or is a new one: everything that the ledger \
@@ -207,7 +208,7 @@ impl Parts {
             );
             self.propose(Command::Rearchive { term }).await?;
         }
-        tracing::debug!(epoch = claim.epoch, cursor, "claimed the archive's cursor");
+        log::debug!(epoch = claim.epoch, cursor, "claimed the archive's cursor");
         Ok(Claimed(claim))
     }
 
@@ -261,11 +262,11 @@ impl Parts {
     }
 
     async fn propose(&self, command: Command) -> Result<(), RoundError> {
-        use crate::raft::ProposeError;
+        use zkpnet_raft::ProposeError;
         match self.raft.propose(command).await {
             Ok(decided) => match decided.reply {
                 Ok(_) => Ok(()),
-                Err(crate::ledger::Rejection::StaleTerm { .. }) => Err(RoundError::NotLeading),
+                Err(zkpnet_ledger::Rejection::StaleTerm { .. }) => Err(RoundError::NotLeading),
                 Err(rejection) => Err(RoundError::Ledger(rejection.to_string())),
             },
             Err(ProposeError::NotLeader { .. } | ProposeError::Stopped) => {

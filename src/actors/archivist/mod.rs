@@ -20,18 +20,19 @@ use super::raft_node::{
     Committed, Completeness, LeadershipChanged, RaftNodeHandle, Subscriber, leading_term,
 };
 use super::runtime::{GuardianHandle, Supervised};
-use crate::archive::{
-    ArchiveError, ArchivePlace, ArchiveStore, ArchivedTask, CoordinatorRow, RetentionRules,
-};
-use crate::ledger::{ArchivePolicy, Event, TaskFilter, TaskId, TenantId, Term};
-use crate::raft::{MemberRole, RaftService};
-use crate::telemetry::table;
 use actix::{Actor, ActorFutureExt, AsyncContext, Context, Handler, Message, SpawnHandle};
 use batches::{BATCH_MAX, Change, Claimed, End, Hindrance, Round, Rounded};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
+use zkpnet_archive::{
+    ArchiveError, ArchivePlace, ArchiveStore, ArchivedTask, CoordinatorRow, RetentionRules,
+};
+use zkpnet_base::log;
+use zkpnet_base::telemetry::table;
+use zkpnet_ledger::{ArchivePolicy, Event, TaskFilter, TaskId, TenantId, Term};
+use zkpnet_raft::{MemberRole, RaftService};
 
 /// The first pause after a failure. Each further failure doubles it.
 const BACKOFF_MIN: Duration = Duration::from_millis(200);
@@ -123,7 +124,7 @@ impl Archivist {
         };
         let address = guardian.supervise(factory).await;
         if let Err(error) = raft.subscribe(Subscriber::new(&address, is_for_the_archive)) {
-            tracing::error!(%error, "the archivist will not be notified of finished tasks");
+            log::error!(%error, "the archivist will not be notified of finished tasks");
         }
         handle
     }
@@ -229,13 +230,13 @@ impl Archivist {
         let before = self.health.borrow().upkeep_error.clone();
         match &error {
             Some(error) if before.as_ref() != Some(error) => {
-                tracing::warn!(
+                log::warn!(
                     %error,
                     "finished tasks are archived, but the archive's upkeep fails: old tasks stay \
                      in it"
                 );
             }
-            None if before.is_some() => tracing::info!("the archive's upkeep works again"),
+            None if before.is_some() => log::info!("the archive's upkeep works again"),
             _ => {}
         }
         if error != before {
@@ -248,12 +249,12 @@ impl Archivist {
         match self.hindrance.after(end) {
             Change::None => {}
             Change::Begun(reason) => {
-                tracing::warn!(
+                log::warn!(
                     error = reason,
                     "this node leads and cannot archive; finished tasks wait in the ledger"
                 );
             }
-            Change::Ended => tracing::info!("this node can archive again"),
+            Change::Ended => log::info!("this node can archive again"),
         }
         let reason = self.hindrance.reason().map(str::to_owned);
         self.health.send_if_modified(|health| {
@@ -294,14 +295,14 @@ impl Archivist {
         }
         match &error {
             Some(error) => {
-                tracing::warn!(
+                log::warn!(
                     %error,
                     "the archive does not take anything; finished tasks wait in the ledger"
                 );
             }
             None => {
                 if before.as_deref() != Some(ArchiveHealth::NOT_REACHED) {
-                    tracing::info!("the archive works again");
+                    log::info!("the archive works again");
                 }
                 // The upkeep may have failed for the same reason, so it runs again now.
                 self.upkeep.hurry(Instant::now());
@@ -606,7 +607,7 @@ impl Parts {
         let removed =
             archive.store.enforce_retention(&archive.retention, self.raft.now(), rows_max).await?;
         if removed > 0 {
-            tracing::info!(removed, "deleted old tasks from the archive");
+            log::info!(removed, "deleted old tasks from the archive");
         }
         recorded.map(|()| removed)
     }

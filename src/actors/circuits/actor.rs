@@ -4,15 +4,16 @@ use super::additions::{Additions, Request, Ticket};
 use super::checks::Checker;
 use super::downloads::Exported;
 use super::{CircuitError, CircuitService, UserCircuitView, owner_of};
-use crate::actors::runtime::{Address, Ask, CpuPool, JobError, ReplyTo, Supervised, Usage};
-use crate::ledger::CircuitId;
-use crate::proof::circuits::built_in::BuiltIn;
+use crate::runtime::{Address, Ask, CpuPool, JobError, ReplyTo, Supervised, Usage};
 use actix::fut::wrap_future;
 use actix::{Actor, ActorContext as _, ActorFutureExt, AsyncContext, Context, Handler, Message};
 use std::collections::BTreeMap;
 use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
+use zkpnet_base::log;
+use zkpnet_builtin::built_in::BuiltIn;
+use zkpnet_ledger::CircuitId;
 
 /// How many requests may wait for one circuit to be loaded.
 const LOAD_WAITERS_MAX: usize = 1_024;
@@ -89,7 +90,7 @@ impl Circuits {
             });
         };
         if let Err(error) = std::thread::Builder::new().name(Self::NAME.to_owned()).spawn(run) {
-            tracing::error!(%error, "the circuits actor has no thread");
+            log::error!(%error, "the circuits actor has no thread");
         }
         // This returns when the sender is dropped.
         let _ = started.recv();

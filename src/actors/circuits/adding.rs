@@ -6,23 +6,24 @@ use super::views::has_r1cs;
 use super::{
     CircuitError, CircuitService, NewCircuit, UserCircuitView, owner_of, paths, registration,
 };
-use crate::actors::raft_node::leading_term;
-use crate::actors::runtime::{JobError, on_own_threads};
-use crate::codec;
-use crate::ledger::{
-    BlobId, Circuit, CircuitId, Command, Digest, FileRef, PutCircuit, RulesVersion, TenantId,
-    USERS_PUBLIC_INPUTS_MAX, UserCircuit, Worker, WorkerState,
-};
-use crate::proof::KeyOrigin;
-use crate::proof::circom::{self, Details, GENERATOR_LIMITS, Inspection, Refusal};
-use crate::proof::groth16::circom::TestKeys;
-use crate::proof::groth16::{KeygenProgress, Stop};
-use crate::store::{FileError, Holding, Pin, Progress, Store, named};
-use crate::telemetry::memory;
+use crate::raft_node::leading_term;
+use crate::runtime::{JobError, on_own_threads};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
+use zkpnet_base::codec;
+use zkpnet_base::log;
+use zkpnet_base::telemetry::memory;
+use zkpnet_groth16::circom::TestKeys;
+use zkpnet_groth16::{KeygenProgress, Stop};
+use zkpnet_ledger::{
+    BlobId, Circuit, CircuitId, Command, Digest, FileRef, PutCircuit, RulesVersion, TenantId,
+    USERS_PUBLIC_INPUTS_MAX, UserCircuit, Worker, WorkerState,
+};
+use zkpnet_proof::KeyOrigin;
+use zkpnet_proof::circom::{self, Details, GENERATOR_LIMITS, Inspection, Refusal};
+use zkpnet_store::{FileError, Holding, Pin, Progress, Store, named};
 
 /// The most public signals before version 5 of the ledger's rules.
 const EARLIER_SIGNALS_MAX: u32 = 128;
@@ -49,7 +50,7 @@ impl CircuitService {
         finished(self.add_within(new, AddOptions::default(), Duration::MAX).await?)
     }
 
-    pub(crate) async fn add_within(
+    pub async fn add_within(
         &self,
         new: NewCircuit,
         options: AddOptions,
@@ -75,7 +76,7 @@ impl CircuitService {
         finished(self.replace_key_within(new, Duration::MAX).await?)
     }
 
-    pub(crate) async fn replace_key_within(
+    pub async fn replace_key_within(
         &self,
         new: NewKey,
         wait: Duration,
@@ -281,7 +282,7 @@ impl CircuitService {
         let (report, stop) = (Arc::clone(&job.report), job.stop.clone());
         // A check that was stopped keeps its thread until it has freed its memory.
         let check = move || {
-            tracing::info!(circuit = %new.id, "checks the files of a circuit");
+            log::info!(circuit = %new.id, "checks the files of a circuit");
             report.phase.send_replace(AddPhase::Files);
             let threads = num_cpus::get().min(CHECK_THREADS_MAX);
             let work = || inspect(&files, &new, test_keys, &report.key, &stop);

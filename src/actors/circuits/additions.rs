@@ -5,14 +5,15 @@
 
 use super::built_ins::built_in_with;
 use super::{CircuitError, NewCircuit, owner_of};
-use crate::actors::runtime::{CpuPool, Party, Share, Shares};
-use crate::ledger::{CircuitId, Digest, TenantId};
-use crate::proof::groth16::{KeygenPhase, KeygenProgress, Stop};
+use crate::runtime::{CpuPool, Party, Share, Shares};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
+use zkpnet_base::log;
+use zkpnet_groth16::{KeygenPhase, KeygenProgress, Stop};
+use zkpnet_ledger::{CircuitId, Digest, TenantId};
 
 /// How many additions run or wait, in all and for a lone tenant.
 const OPEN_MAX: usize = 64;
@@ -32,21 +33,21 @@ const REFUSAL_KEPT: Duration = Duration::from_secs(60);
 
 /// How a circuit is added.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct AddOptions {
+pub struct AddOptions {
     /// Whether it may take the name of another circuit. Open tasks finish with that one.
-    pub(crate) replace: bool,
+    pub replace: bool,
     /// Whether a key with which anyone can forge proofs is accepted, with the origin `dev`.
-    pub(crate) allow_test_key: bool,
+    pub allow_test_key: bool,
 }
 
 /// Another key for a circuit, as files that were uploaded before.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct NewKey {
-    pub(crate) id: CircuitId,
+pub struct NewKey {
+    pub id: CircuitId,
     /// The digest of the present verifying key, if there is one.
-    pub(crate) replaces: Option<Digest>,
-    pub(crate) zkey: Digest,
-    pub(crate) ptau: Option<Digest>,
+    pub replaces: Option<Digest>,
+    pub zkey: Digest,
+    pub ptau: Option<Digest>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -65,7 +66,7 @@ impl Request {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum AddPhase {
+pub enum AddPhase {
     /// The check has not begun.
     Waiting,
     /// The digests, the constraints, the generator and the names are checked.
@@ -77,16 +78,16 @@ pub(crate) enum AddPhase {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct AddProgress {
-    pub(crate) phase: AddPhase,
+pub struct AddProgress {
+    pub phase: AddPhase,
     /// How much of the key and its ceremony is checked.
-    pub(crate) percent: u8,
+    pub percent: u8,
     /// Whether an earlier request has begun the addition.
-    pub(crate) is_repetition: bool,
+    pub is_repetition: bool,
 }
 
 /// How far a request has come within the time that its client waits.
-pub(crate) enum Step<T> {
+pub enum Step<T> {
     Done(T),
     Running(AddProgress),
 }
@@ -218,8 +219,8 @@ impl Additions {
     pub(super) fn end(&mut self, request: &Request, outcome: Outcome, now: Instant) {
         let circuit = request.id();
         match &outcome {
-            Ok(()) => tracing::info!(%circuit, "added a circuit or its key"),
-            Err(error) => tracing::warn!(%circuit, %error, "a circuit or its key was not added"),
+            Ok(()) => log::info!(%circuit, "added a circuit or its key"),
+            Err(error) => log::warn!(%circuit, %error, "a circuit or its key was not added"),
         }
         if let Some(addition) = self.all.get_mut(request) {
             addition.kept_until = Some(now + RESULT_KEPT);

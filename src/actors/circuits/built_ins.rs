@@ -1,13 +1,13 @@
 //! The built-in circuits that have the files of circom. Each is added when its first task comes.
 
 use super::{CircuitError, CircuitService, NewCircuit, UserCircuitView};
-use crate::actors::files::staging;
-use crate::ledger::{CircuitId, Digest, FileRef, Purpose, TenantId, UserCircuit};
-use crate::proof::circom::Description;
-use crate::proof::circuits::built_in::{BuiltIn, CircuitFiles};
-use crate::store::Store;
+use crate::files::staging;
 use sha2::{Digest as _, Sha256};
 use std::sync::LazyLock;
+use zkpnet_builtin::built_in::{BuiltIn, CircuitFiles};
+use zkpnet_ledger::{CircuitId, Digest, FileRef, Purpose, TenantId, UserCircuit};
+use zkpnet_proof::circom::Description;
+use zkpnet_store::Store;
 
 impl CircuitService {
     /// Stores the files of a built-in circuit. Returns `None` for other circuits.

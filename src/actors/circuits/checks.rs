@@ -3,20 +3,21 @@
 
 use super::views::{details, has_r1cs};
 use super::{CircuitError, CircuitService, UserCircuitView, big_endian, owner_of, paths};
-use crate::actors::runtime::{Party, Usage};
-use crate::ledger::{
-    BlobId, Circuit, CircuitId, Digest, FileRef, Ledger, RulesVersion, Task, UserCircuit,
-    WitnessProgram,
-};
-use crate::proof::UserInput;
-use crate::proof::circom::{
-    COMPILED_BYTES_MAX, Details, InputNames, Refusal, WitnessError, WitnessMaker, is_witness,
-};
-use crate::store::{Store, named};
+use crate::runtime::{Party, Usage};
 use std::sync::Arc;
 use std::time::Duration;
 use zeroize::Zeroizing;
+use zkpnet_base::log;
 use zkpnet_circom::R1cs;
+use zkpnet_ledger::{
+    BlobId, Circuit, CircuitId, Digest, FileRef, Ledger, RulesVersion, Task, UserCircuit,
+    WitnessProgram,
+};
+use zkpnet_proof::UserInput;
+use zkpnet_proof::circom::{
+    COMPILED_BYTES_MAX, Details, InputNames, Refusal, WitnessError, WitnessMaker, is_witness,
+};
+use zkpnet_store::{Store, named};
 use zkpnet_witness::Limits;
 
 /// The coordinator computes the witnesses of circuits with at most this many constraints before it
@@ -66,7 +67,7 @@ impl CircuitService {
     }
 
     /// Like [`Self::check`], within a party's share of the threads. Waiting inputs are not copied.
-    pub(crate) async fn check_for(
+    pub async fn check_for(
         &self,
         party: Party,
         id: &CircuitId,
@@ -138,7 +139,7 @@ impl CircuitService {
         for file in circuit.files() {
             pins.push(self.blobs.peers().open(BlobId::file(file.digest)).await?);
         }
-        tracing::info!(circuit = %circuit.id, "loads a circuit to check its inputs");
+        log::info!(circuit = %circuit.id, "loads a circuit to check its inputs");
         let (files, key) = (self.files.clone(), key.map(|key| key.proving_key));
         self.checks.run(move || Checker::load(&files, circuit, key, details, names)).await?
     }

@@ -4,18 +4,17 @@
 
 use super::built_ins::built_in_views;
 use super::views::details;
-use crate::codec;
-use crate::ledger::UserCircuit;
-use crate::proof::circom::{Sources, WitnessMaker};
 use std::path::Path;
+use zkpnet_base::codec;
+use zkpnet_ledger::UserCircuit;
+use zkpnet_proof::circom::{Sources, WitnessMaker};
 
 /// The details of `age_check` from its `.wasm`, `.sym` and `.r1cs`, under version 5 of the rules.
 const STORED: &str = "tests/fixtures/circuit-details-5.txt";
 
 #[test]
 fn stored_details_of_every_version_are_read() {
-    let folder =
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/circom/bn128/age_check");
+    let folder = zkpnet_test_support::repository().join("tests/fixtures/circom/bn128/age_check");
     let [r1cs, wasm, sym] =
         ["circuit.r1cs", "own.wasm", "circuit.sym"].map(|it| Some(folder.join(it)));
     let opened =
@@ -23,7 +22,7 @@ fn stored_details_of_every_version_are_read() {
     let made = opened.unwrap().0.details().unwrap();
     assert!(made.layout.is_some() && !made.needs_newer_worker);
     let encoded = hex::encode(codec::encode(&made).unwrap()) + "\n";
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join(STORED);
+    let file = zkpnet_test_support::repository().join(STORED);
     if std::env::var_os("REGENERATE").is_some() {
         std::fs::write(&file, &encoded).unwrap();
     }

@@ -3,11 +3,11 @@
 use super::built_ins::exported_by;
 use super::views::has_r1cs;
 use super::{CircuitError, CircuitService};
-use crate::actors::files::BucketLink;
-use crate::ledger::{BlobId, CircuitId, Digest};
-use crate::proof::circuits::built_in::{BuiltIn, CircuitFiles};
-use crate::store::{DOWNLOAD_BYTES_MAX, named};
+use crate::files::BucketLink;
 use sha2::{Digest as _, Sha256};
+use zkpnet_builtin::built_in::{BuiltIn, CircuitFiles};
+use zkpnet_ledger::{BlobId, CircuitId, Digest};
+use zkpnet_store::{DOWNLOAD_BYTES_MAX, named};
 
 /// The kinds of files that a circuit has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,12 +38,12 @@ impl CircuitFile {
 }
 
 /// A piece of a file.
-pub(crate) struct Piece {
-    pub(crate) bytes: Vec<u8>,
+pub struct Piece {
+    pub bytes: Vec<u8>,
     /// The size of the whole file.
-    pub(crate) total: u64,
+    pub total: u64,
     /// The SHA-256 digest of the whole file.
-    pub(crate) digest: Digest,
+    pub digest: Digest,
 }
 
 /// The files of a built-in circuit that is not in the store, with their digests.
@@ -74,7 +74,7 @@ impl Exported {
 
 impl CircuitService {
     /// The bucket from which workers can download the files.
-    pub(crate) fn bucket(&self) -> Option<BucketLink> {
+    pub fn bucket(&self) -> Option<BucketLink> {
         self.blobs.peers().bucket().cloned()
     }
 
@@ -91,7 +91,7 @@ impl CircuitService {
         self.read_piece(id, kind, offset).await.map(|piece| (piece.bytes, piece.total))
     }
 
-    pub(crate) async fn read_piece(
+    pub async fn read_piece(
         &self,
         id: &CircuitId,
         kind: CircuitFile,

@@ -1,11 +1,11 @@
 //! Why a request about a circuit fails, and whose fault that is.
 
-use crate::actors::files::{BlobError, SpreadError};
-use crate::actors::runtime::{AskError, JobError};
-use crate::ledger::CircuitId;
-use crate::proof::circom::Refusal;
-use crate::raft::ProposeError;
-use crate::store::FileError;
+use crate::files::{BlobError, SpreadError};
+use crate::runtime::{AskError, JobError};
+use zkpnet_ledger::CircuitId;
+use zkpnet_proof::circom::Refusal;
+use zkpnet_raft::ProposeError;
+use zkpnet_store::FileError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum CircuitError {

@@ -20,15 +20,13 @@ mod unused;
 mod uploads;
 mod views;
 
-pub(crate) use self::additions::{AddOptions, AddPhase, AddProgress, NewKey, Step};
+pub use self::additions::{AddOptions, AddPhase, AddProgress, NewKey, Step};
 pub(crate) use self::checks::is_witness_checked;
 pub use self::downloads::CircuitFile;
-pub(crate) use self::downloads::Piece;
+pub use self::downloads::Piece;
 pub use self::errors::CircuitError;
-pub(crate) use self::preparations::{
-    PreparationCall, PreparationNews, PreparationReply, PreparationView,
-};
-pub(crate) use self::streamed::{ExpectedWitness, wrong_witness};
+pub use self::preparations::{PreparationCall, PreparationNews, PreparationReply, PreparationView};
+pub use self::streamed::{ExpectedWitness, wrong_witness};
 pub use self::unused::delete_unused_files;
 pub(crate) use self::views::key_bytes;
 pub use self::views::{UserCircuitView, circuit_of, is_visible};
@@ -38,16 +36,16 @@ use self::built_ins::built_in_with;
 use super::files::{Blobs, Peers};
 use super::raft_node::{RaftNodeHandle, leading_term};
 use super::runtime::{Address, CpuPool, GuardianHandle, Party};
-use crate::ledger::{
+use std::path::PathBuf;
+use tokio::sync::watch;
+use zkpnet_ledger::{
     Circuit, CircuitId, Command, Digest, FileRef, LimitedResource, Rejection, RulesVersion,
     UserCircuit,
 };
-use crate::proof::circom::{CircuitPaths, Sources};
-use crate::proof::{AnyVerifyingKey, Digest32, KeyOrigin};
-use crate::raft::ProposeError;
-use crate::store::{Store, named};
-use std::path::PathBuf;
-use tokio::sync::watch;
+use zkpnet_proof::circom::{CircuitPaths, Sources};
+use zkpnet_proof::{AnyVerifyingKey, Digest32, KeyOrigin};
+use zkpnet_raft::ProposeError;
+use zkpnet_store::{Store, named};
 
 /// A circuit to add, as files that were uploaded before.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -87,7 +85,7 @@ impl CircuitService {
         Self::of(raft, spread, checks, Circuits::new(publish).start_alone(), loaded)
     }
 
-    pub(crate) async fn launch(
+    pub async fn launch(
         guardian: &GuardianHandle,
         raft: RaftNodeHandle,
         peers: Peers,
@@ -111,13 +109,13 @@ impl CircuitService {
     }
 
     /// The same service, whose jobs count against this party's share of the threads.
-    pub(crate) fn acting_for(&self, party: Party) -> Self {
+    pub fn acting_for(&self, party: Party) -> Self {
         let (pool, checks) = (self.pool.acting_for(party), self.checks.acting_for(party));
         Self { blobs: self.blobs.acting_for(party), pool, checks, ..self.clone() }
     }
 
     /// Stops the actor and its additions. The supervisor must have retired.
-    pub(crate) fn stop(&self) {
+    pub fn stop(&self) {
         // If it has stopped already, that is just as good.
         let _ = self.actor.tell(actor::Stop);
     }
@@ -178,7 +176,7 @@ impl CircuitService {
 }
 
 /// The party that work on a circuit counts for. Built-in circuits serve all tenants.
-pub(crate) fn owner_of(id: &CircuitId) -> Party {
+pub fn owner_of(id: &CircuitId) -> Party {
     match id.is_users() && built_in_with(id).is_none() {
         true => Party::Tenant(id.tenant()),
         false => Party::Node,
@@ -211,7 +209,7 @@ pub fn registration(
     id: &CircuitId,
     constraints: Digest,
     zkey: Digest,
-    verifier: &crate::proof::groth16::circom::Verifier,
+    verifier: &zkpnet_groth16::circom::Verifier,
     origin: KeyOrigin,
 ) -> Circuit {
     let verifying_key_bytes = AnyVerifyingKey::bytes_of(verifier);

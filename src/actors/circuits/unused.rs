@@ -1,11 +1,12 @@
 //! Deletes files by their age, for programs that do not run the files actor.
 
-use crate::actors::raft_node::RaftNodeHandle;
-use crate::actors::runtime::CpuPool;
-use crate::sealing::InputFile;
-use crate::store::{Store, named};
+use crate::raft_node::RaftNodeHandle;
+use crate::runtime::CpuPool;
 use std::collections::BTreeSet;
 use std::time::Duration;
+use zkpnet_base::log;
+use zkpnet_sealing::InputFile;
+use zkpnet_store::{Store, named};
 
 /// Deletes files that the ledger has not named for a day, every hour. Runs until it is aborted. It
 /// is for programs that start the actors themselves: the service uses the files actor.
@@ -23,7 +24,7 @@ pub async fn delete_unused_files(raft: RaftNodeHandle, files: Store, pool: CpuPo
             files.delete_unused(&used)
         };
         if let Ok(Err(error)) = pool.run(delete).await {
-            tracing::warn!(%error, "unused files cannot be deleted");
+            log::warn!(%error, "unused files cannot be deleted");
         }
     }
 }

@@ -4,11 +4,11 @@
 //! have. The operators' tenant may use every file.
 
 use super::{CircuitError, CircuitService};
-use crate::actors::files::{SpreadError, staging};
-use crate::ledger::{BlobId, Digest, Ledger, Purpose, Staging, TenantId};
-use crate::proof::Digest32;
-use crate::sealing::InputFile;
-use crate::store::{FILE_BYTES_MAX, FileError, Holding, Pin, Progress, Store, digest_of, named};
+use crate::files::{SpreadError, staging};
+use zkpnet_ledger::{BlobId, Digest, Ledger, Purpose, Staging, TenantId};
+use zkpnet_proof::Digest32;
+use zkpnet_sealing::InputFile;
+use zkpnet_store::{FILE_BYTES_MAX, FileError, Holding, Pin, Progress, Store, digest_of, named};
 
 impl CircuitService {
     /// How much of a file the leader has received from the tenant.

@@ -2,10 +2,10 @@
 
 use super::CircuitService;
 use super::built_ins::{built_in_views, exported_by};
-use crate::codec;
-use crate::ledger::{Circuit, CircuitId, Digest, IdError, Ledger, Task, TenantId, UserCircuit};
-use crate::proof::catalog;
-use crate::proof::circom::{Description, Details};
+use zkpnet_base::codec;
+use zkpnet_ledger::{Circuit, CircuitId, Digest, IdError, Ledger, Task, TenantId, UserCircuit};
+use zkpnet_proof::catalog;
+use zkpnet_proof::circom::{Description, Details};
 
 /// A circuit that a user added.
 #[derive(Clone, Debug)]
@@ -40,13 +40,13 @@ impl CircuitService {
 
     /// The names of a task's public signals, as its own version of the circuit has them. `None` if
     /// that version is not known.
-    pub(crate) fn public_names_of(&self, task: &Task) -> Option<Vec<String>> {
+    pub fn public_names_of(&self, task: &Task) -> Option<Vec<String>> {
         let details = self.raft.with_ledger(|ledger| details(ledger.circuit_of(task)?))?;
         Some(details.description.public_names())
     }
 
     /// The version of a user's circuit that a current or former key belongs to, with that key.
-    pub(crate) fn version_with_key(&self, key: &Circuit) -> Option<UserCircuitView> {
+    pub fn version_with_key(&self, key: &Circuit) -> Option<UserCircuitView> {
         let found = self.raft.with_ledger(|ledger| view(ledger, ledger.circuit_with_key(key)?))?;
         Some(UserCircuitView { key: Some(key.clone()), ..found })
     }

@@ -2,19 +2,19 @@
 //! to the bucket. Only then may a task or a circuit name it.
 
 use super::peers::{Peers, SpreadError};
-use crate::actors::raft_node::RaftNodeHandle;
-use crate::actors::runtime::{JobError, Party};
-use crate::common::lock;
-use crate::ledger::{
+use crate::raft_node::RaftNodeHandle;
+use crate::runtime::{JobError, Party};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use zkpnet_base::common::lock;
+use zkpnet_ledger::{
     BlobCommand, BlobId, Command, Digest, InputBytes, Ledger, Purpose, Rejection, RulesVersion,
     StagedKey, Staging, TaskId, TenantId,
 };
-use crate::planted::{Defect, is_planted};
-use crate::raft::ProposeError;
-use crate::sealing::DataKey;
-use crate::store::{Draft, FileError, Pin};
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use zkpnet_planted::{Defect, is_planted};
+use zkpnet_raft::ProposeError;
+use zkpnet_sealing::DataKey;
+use zkpnet_store::{Draft, FileError, Pin};
 
 /// So many bytes reach another member within one attempt, even at about 1 MB/s.
 const BYTES_PER_ATTEMPT: u64 = 128 << 20;
@@ -90,7 +90,7 @@ impl Blobs {
     }
 
     /// Adds what a coordinator's configuration says.
-    pub(crate) fn configured(self, data_key: DataKey, tenant_input_bytes_max: u64) -> Self {
+    pub fn configured(self, data_key: DataKey, tenant_input_bytes_max: u64) -> Self {
         Self { data_key: Some(data_key), tenant_input_bytes_max, ..self }
     }
 
@@ -99,7 +99,7 @@ impl Blobs {
         Self { peers: self.peers.acting_for(party), ..self.clone() }
     }
 
-    pub(crate) const fn peers(&self) -> &Peers {
+    pub const fn peers(&self) -> &Peers {
         &self.peers
     }
 

@@ -3,11 +3,12 @@
 
 use super::blobs::Blobs;
 use super::bucket::{BucketLink, Home};
-use crate::actors::raft_node::{Consistency, leading_term};
-use crate::ledger::{BlobKind, Digest, Need, Term};
-use crate::store::{Holding, Store};
+use crate::raft_node::{Consistency, leading_term};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
+use zkpnet_base::log;
+use zkpnet_ledger::{BlobKind, Digest, Need, Term};
+use zkpnet_store::{Holding, Store};
 
 /// The pause while the bucket is down or not in use, and the step in which a longer one passes.
 const PAUSE_SHORT: Duration = Duration::from_secs(1);
@@ -51,7 +52,7 @@ impl Blobs {
             if let Some(error) =
                 failure.as_ref().filter(|_| failure != hindrance && !link.is_down())
             {
-                tracing::info!(error, "the bucket is not compared with the ledger now");
+                log::info!(error, "the bucket is not compared with the ledger now");
             }
             hindrance = failure;
             let (ended, pause) = (Instant::now(), link.parts.round_pause());
@@ -98,7 +99,7 @@ impl Blobs {
         let written = self.peers.pool().run(move || parts.note.write(parts.bucket.url())).await;
         written.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
         link.knowledge().is_noted = true;
-        tracing::info!(bucket = %link.parts.bucket.url(), "the cluster keeps its files in the bucket");
+        log::info!(bucket = %link.parts.bucket.url(), "the cluster keeps its files in the bucket");
         Ok(())
     }
 
@@ -106,7 +107,7 @@ impl Blobs {
     /// finding each other's stamp, so neither sees a grace period end.
     async fn restamp(link: &BucketLink, reign: &mut Reign) -> Result<(), String> {
         if reign.has_stamped {
-            tracing::warn!(
+            log::warn!(
                 "something else has changed the bucket's marker, so nothing is deleted there; does \
                  a copy of this cluster run?"
             );
@@ -148,7 +149,7 @@ impl Blobs {
             link.knowledge().note_deleted(&gone);
             // A bucket that refuses deletions still works, so this does not count as an outage.
             if let Err(error) = link.prefix().map_err(|it| it.to_string())?.delete(&gone).await {
-                tracing::warn!(%error, "released files cannot be deleted in the bucket");
+                log::warn!(%error, "released files cannot be deleted in the bucket");
                 break;
             }
         }
@@ -189,7 +190,7 @@ impl Blobs {
         let deleted = self.peers.pool().run(move || parts.note.delete()).await;
         deleted.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
         link.knowledge().is_noted = false;
-        tracing::info!("this node has all files of the bucket on its disk");
+        log::info!("this node has all files of the bucket on its disk");
         Ok(())
     }
 }

@@ -4,13 +4,13 @@
 use super::blobs::Blobs;
 use super::bucket::{BucketLink, Home};
 use super::peers::Stock;
-use crate::actors::raft_node::Consistency;
-use crate::ledger::{BlobId, BlobKind, Digest, Need};
-use crate::raft::NodeId;
-use crate::store::UsedBlob;
+use crate::raft_node::Consistency;
 use futures_util::future::join_all;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+use zkpnet_ledger::{BlobId, BlobKind, Digest, Need};
+use zkpnet_raft::NodeId;
+use zkpnet_store::UsedBlob;
 
 /// How long a member may take to list what it lacks.
 const STOCK_LIMIT: Duration = Duration::from_secs(8);
@@ -20,36 +20,36 @@ const ASKED_AGAIN_MAX: usize = 4;
 const ASK_AGAIN_AFTER: Duration = Duration::from_millis(500);
 
 #[derive(Debug)]
-pub(crate) struct Census {
+pub struct Census {
     /// How many blobs are required.
-    pub(crate) required: usize,
-    pub(crate) members: Vec<MemberFiles>,
+    pub required: usize,
+    pub members: Vec<MemberFiles>,
     /// The blobs whose loss was accepted.
-    pub(crate) lost: Vec<UsedBlob>,
+    pub lost: Vec<UsedBlob>,
     /// `None` if this node has no bucket in its settings.
-    pub(crate) bucket: Option<BucketFiles>,
+    pub bucket: Option<BucketFiles>,
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct BucketFiles {
+pub struct BucketFiles {
     /// The cluster's prefix.
-    pub(crate) url: String,
+    pub url: String,
     /// Why the cluster keeps its files on the disks, if it does.
-    pub(crate) unused: Option<String>,
+    pub unused: Option<String>,
     /// Why its files could not be counted.
-    pub(crate) error: Option<String>,
+    pub error: Option<String>,
     /// The required blobs that it lacks or has damaged.
-    pub(crate) missing: Vec<UsedBlob>,
+    pub missing: Vec<UsedBlob>,
 }
 
 #[derive(Debug)]
-pub(crate) struct MemberFiles {
-    pub(crate) node: NodeId,
-    pub(crate) name: String,
+pub struct MemberFiles {
+    pub node: NodeId,
+    pub name: String,
     /// Why its files could not be counted. Its lists are then empty.
-    pub(crate) error: Option<String>,
-    pub(crate) missing: Vec<UsedBlob>,
-    pub(crate) damaged: Vec<UsedBlob>,
+    pub error: Option<String>,
+    pub missing: Vec<UsedBlob>,
+    pub damaged: Vec<UsedBlob>,
 }
 
 impl MemberFiles {
@@ -60,7 +60,7 @@ impl MemberFiles {
 
 impl Census {
     /// The blobs that no member has, of those that answered.
-    pub(crate) fn nowhere(&self) -> Vec<UsedBlob> {
+    pub fn nowhere(&self) -> Vec<UsedBlob> {
         self.lacked_by_all_but(None).unwrap_or_default()
     }
 

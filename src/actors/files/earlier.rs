@@ -5,17 +5,17 @@
 //! needs. Afterwards the leader notes all this in the ledger, once.
 
 use super::blobs::{Blobs, staging};
-use crate::common::lock;
-use crate::ledger::{
-    BlobCommand, BlobId, BlobKind, BodyKey, Digest, Ledger, Need, NeededBlob, Purpose, Staging,
-    Task, TaskId, TaskState, TenantId,
-};
-use crate::proof::circom::POINTS_HEAD;
-use crate::sealing::{InputFile, OpenError};
-use crate::store::{Holding, Listing, Name, Store, digest_of, named};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use zeroize::Zeroizing;
+use zkpnet_base::common::lock;
+use zkpnet_ledger::{
+    BlobCommand, BlobId, BlobKind, BodyKey, Digest, Ledger, Need, NeededBlob, Purpose, Staging,
+    Task, TaskId, TaskState, TenantId,
+};
+use zkpnet_proof::circom::POINTS_HEAD;
+use zkpnet_sealing::{InputFile, OpenError};
+use zkpnet_store::{Holding, Listing, Name, Store, digest_of, named};
 
 /// How many blobs one command notes.
 const NOTES_MAX: usize = 256;

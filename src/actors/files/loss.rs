@@ -2,9 +2,10 @@
 //! command, or by restoring a backup that lacks them.
 
 use super::blobs::{BlobError, Blobs};
-use crate::ledger::{BlobCommand, Digest, TaskId};
-use crate::store::{Holding, Store, UsedBlob};
 use std::collections::BTreeSet;
+use zkpnet_base::log;
+use zkpnet_ledger::{BlobCommand, Digest, TaskId};
+use zkpnet_store::{Holding, Store, UsedBlob};
 
 /// How many blobs one command names.
 const BLOBS_AT_ONCE: usize = 256;
@@ -13,10 +14,10 @@ const BLOBS_AT_ONCE: usize = 256;
 const COMMANDS_MAX: usize = 10_000;
 
 #[derive(Debug, Default)]
-pub(crate) struct AcceptedLoss {
-    pub(crate) blobs: Vec<UsedBlob>,
+pub struct AcceptedLoss {
+    pub blobs: Vec<UsedBlob>,
     /// The tasks that have failed for it.
-    pub(crate) tasks: BTreeSet<TaskId>,
+    pub tasks: BTreeSet<TaskId>,
 }
 
 impl Blobs {
@@ -40,7 +41,7 @@ impl Blobs {
                     break;
                 }
             }
-            tracing::warn!(files = %UsedBlob::in_words(some), "the loss of files was accepted");
+            log::warn!(files = %UsedBlob::in_words(some), "the loss of files was accepted");
         }
         Ok(AcceptedLoss { blobs, tasks })
     }

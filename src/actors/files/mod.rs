@@ -21,25 +21,26 @@ mod turns;
 
 pub use self::blobs::Blobs;
 pub(crate) use self::blobs::{BlobError, StagedInput, staging};
-pub(crate) use self::bucket::{BucketLink, BucketParts};
-pub(crate) use self::census::{BucketFiles, Census, MemberFiles};
+pub use self::bucket::{BucketLink, BucketParts};
+pub use self::census::{BucketFiles, Census, MemberFiles};
 pub(crate) use self::earlier::is_needed;
-pub(crate) use self::loss::AcceptedLoss;
+pub use self::loss::AcceptedLoss;
 pub use self::peers::{Peers, SpreadError};
-pub(crate) use self::turns::{Turn, Turns};
+pub use self::turns::{Turn, Turns};
 
 use self::earlier::Inheritance;
 use self::survey::{Lack, Survey};
 use super::runtime::{Address, GuardianHandle, Supervised};
-use crate::ledger::{Digest, Need};
-use crate::store::Presence;
-use crate::telemetry::table;
 use actix::fut::wrap_future;
 use actix::{Actor, ActorContext as _, ActorFutureExt, AsyncContext, Context, Handler, Message};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use zkpnet_base::log;
+use zkpnet_base::telemetry::table;
+use zkpnet_ledger::{Digest, Need};
+use zkpnet_store::Presence;
 
 /// The pause between two surveys. It is longer if there are so many blobs that surveys would take
 /// more than one part in [`SURVEY_SHARE`] of the time.
@@ -53,7 +54,7 @@ const RETRY_PAUSE: Duration = Duration::from_secs(3);
 /// How many blobs that cannot be fetched are logged by name.
 const LOGGED_MAX: usize = 20;
 
-pub(crate) struct Files {
+pub struct Files {
     blobs: Blobs,
     scrub_interval: Duration,
     presence: Arc<Presence>,
@@ -73,10 +74,10 @@ pub(crate) struct Files {
 /// Stops the actor. The supervisor must have retired.
 #[derive(Message)]
 #[rtype(result = "()")]
-pub(crate) struct Stop;
+pub struct Stop;
 
 impl Files {
-    pub(crate) async fn launch(
+    pub async fn launch(
         guardian: &GuardianHandle,
         blobs: Blobs,
         scrub_interval: Duration,
@@ -107,7 +108,7 @@ impl Files {
         context.spawn(wrap_future(work).map(move |(survey, led), files: &mut Self, context| {
             let hindrance = survey.and_then(|survey| files.take(survey, context)).and(led).err();
             if let Some(error) = hindrance.as_ref().filter(|_| hindrance != files.hindrance) {
-                tracing::warn!(error, "the files are not compared with the ledger now");
+                log::warn!(error, "the files are not compared with the ledger now");
             }
             files.hindrance = hindrance;
             let pause = (began.elapsed() * SURVEY_SHARE).clamp(SURVEY_PAUSE, SURVEY_PAUSE_MAX);
@@ -118,9 +119,7 @@ impl Files {
     fn take(&mut self, survey: Survey, context: &mut Context<Self>) -> Result<(), String> {
         let Survey { required, lost, is_alone, hindrance, mut lacks } = survey;
         if std::mem::replace(&mut self.is_alone, is_alone) && !is_alone {
-            tracing::warn!(
-                "another coordinator uses storage.keys_dir, so no file is deleted there"
-            );
+            log::warn!("another coordinator uses storage.keys_dir, so no file is deleted there");
         }
         table::FILES.gauge(&["needed"]).set(required as f64);
         table::FILES.gauge(&["lost"]).set(lost as f64);
@@ -164,7 +163,7 @@ impl Files {
         let is_required = self.lacks.get(&digest).is_some_and(|it| it.blob.need == Need::Required);
         let is_first = self.failed.insert(digest, Instant::now()).is_none();
         if is_required && is_first && self.failed.len() <= LOGGED_MAX {
-            tracing::warn!(%error, "a needed file is not in this node's folder; tries again");
+            log::warn!(%error, "a needed file is not in this node's folder; tries again");
         }
     }
 

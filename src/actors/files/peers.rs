@@ -3,20 +3,21 @@
 
 use super::bucket::{BucketLink, Home};
 use super::turns::Turns;
-use crate::actors::runtime::{CpuPool, JobError, Party};
-use crate::ledger::{BlobId, BlobKind, CircuitId, Digest, RulesVersion, TenantId};
-use crate::proof::KeyError;
-use crate::raft::{
-    KeyReply, KeyRequest, KeyRequestHandler, MemberRole, NodeId, PeerReply, PeerRequest,
-    RaftService,
-};
-use crate::store::bucket::BucketError;
-use crate::store::{FileError, Holding, KeyStore, PIECE_BYTES_MAX, Pin, Progress, Store, named};
-use crate::telemetry::table;
+use crate::runtime::{CpuPool, JobError, Party};
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use std::time::Duration;
+use zkpnet_base::log;
+use zkpnet_base::telemetry::table;
+use zkpnet_ledger::{BlobId, BlobKind, CircuitId, Digest, RulesVersion, TenantId};
+use zkpnet_proof::KeyError;
+use zkpnet_raft::{
+    KeyReply, KeyRequest, KeyRequestHandler, MemberRole, NodeId, PeerReply, PeerRequest,
+    RaftService,
+};
+use zkpnet_store::bucket::BucketError;
+use zkpnet_store::{FileError, Holding, KeyStore, PIECE_BYTES_MAX, Pin, Progress, Store, named};
 
 /// Bytes of a blob in one message. This is small compared to the limit of a frame, so that other
 /// messages can pass in between.
@@ -122,11 +123,11 @@ impl Peers {
         Self { raft, store: store.files().clone(), pool, fetching: Turns::default(), bucket: None }
     }
 
-    pub(crate) fn with_bucket(self, bucket: Option<BucketLink>) -> Self {
+    pub fn with_bucket(self, bucket: Option<BucketLink>) -> Self {
         Self { bucket, ..self }
     }
 
-    pub(crate) const fn bucket(&self) -> Option<&BucketLink> {
+    pub const fn bucket(&self) -> Option<&BucketLink> {
         self.bucket.as_ref()
     }
 
@@ -273,7 +274,7 @@ impl Peers {
     }
 
     /// Pins a blob whose digest is right. One that is missing or damaged here is fetched.
-    pub(crate) async fn open(&self, id: BlobId) -> Result<Pin, SpreadError> {
+    pub async fn open(&self, id: BlobId) -> Result<Pin, SpreadError> {
         self.provide(id, Some(Store::open), self.sources(id)).await
     }
 
@@ -353,7 +354,7 @@ impl Peers {
         for source in sources {
             match self.fetch_from(source, id).await {
                 Ok(()) if holding == Holding::Damaged => {
-                    tracing::info!(file = %id.digest, from = %source, "repaired a damaged file");
+                    log::info!(file = %id.digest, from = %source, "repaired a damaged file");
                     table::FILES_REPAIRED.counter(&[]).increment(1);
                     return Ok(pin);
                 }
@@ -408,7 +409,7 @@ impl Peers {
             link.knowledge().note_sound(id.digest);
         }
         if id.kind == BlobKind::BellmanKey {
-            tracing::info!(key = %id.digest, from = %source, "fetched a proving key");
+            log::info!(key = %id.digest, from = %source, "fetched a proving key");
         }
         Ok(())
     }

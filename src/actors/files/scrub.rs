@@ -1,10 +1,11 @@
 //! Reads all blobs slowly, again and again, so that damage is found while sound copies exist.
 
 use super::blobs::Blobs;
-use crate::ledger::{BlobId, Need};
-use crate::store::FileError;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, sleep_until};
+use zkpnet_base::log;
+use zkpnet_ledger::{BlobId, Need};
+use zkpnet_store::FileError;
 
 /// The scrub reads at most this much, and then pauses: 16 MiB in a second.
 const STEP_BYTES: u64 = 4 << 20;
@@ -25,7 +26,7 @@ impl Blobs {
             for blob in needed.filter(|blob| blob.need > Need::Kept) {
                 match self.scrub_one(blob.id).await {
                     Some(FileError::Damaged(_) | FileError::NotFound(_)) | None => {}
-                    Some(error) => tracing::warn!(%error, "a file cannot be checked"),
+                    Some(error) => log::warn!(%error, "a file cannot be checked"),
                 }
                 let bytes = blob.bytes.unwrap_or(STEP_BYTES).clamp(BLOB_BYTES_MIN, STEP_BYTES);
                 sleep(STEP_PAUSE.mul_f64(bytes as f64 / STEP_BYTES as f64)).await;

@@ -3,11 +3,12 @@
 use super::blobs::Blobs;
 use super::bucket::Home;
 use super::earlier::{FIRST_DAY, Inheritance};
-use crate::actors::raft_node::{Consistency, leading_term};
-use crate::ledger::{BlobCommand, BlobId, BlobKind, Digest, Ledger, Need, NeededBlob};
-use crate::store::{Entry, Holding, Listing, Name, Presence, Store};
+use crate::raft_node::{Consistency, leading_term};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use zkpnet_base::log;
+use zkpnet_ledger::{BlobCommand, BlobId, BlobKind, Digest, Ledger, Need, NeededBlob};
+use zkpnet_store::{Entry, Holding, Listing, Name, Presence, Store};
 
 type Needed = BTreeMap<Digest, NeededBlob>;
 
@@ -55,7 +56,7 @@ impl Blobs {
         if is_alone && listing.entries.iter().any(|entry| is_left_over(entry, &needed)) {
             // Without a leader this waits until there is one.
             if let Err(error) = self.delete_released(listing).await {
-                tracing::debug!(error, "released files are not deleted now");
+                log::debug!(error, "released files are not deleted now");
             }
         }
         Ok(survey)
@@ -103,7 +104,7 @@ impl Blobs {
         let delete = move || {
             for entry in &entries {
                 if let Err(error) = sweep.delete(entry) {
-                    tracing::warn!(%error, "a released file cannot be deleted");
+                    log::warn!(%error, "a released file cannot be deleted");
                 }
             }
         };

@@ -1,16 +1,16 @@
 //! Lets work on the same subject take turns, while work on different subjects runs side by side.
 
-use crate::common::lock;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, Weak};
 use tokio::sync::{Mutex as Queue, OwnedMutexGuard};
+use zkpnet_base::common::lock;
 
 /// Clones share their state.
 #[derive(Clone)]
-pub(crate) struct Turns<K>(Arc<Mutex<BTreeMap<K, Weak<Queue<()>>>>>);
+pub struct Turns<K>(Arc<Mutex<BTreeMap<K, Weak<Queue<()>>>>>);
 
 /// The turn ends when this is dropped.
-pub(crate) type Turn = OwnedMutexGuard<()>;
+pub type Turn = OwnedMutexGuard<()>;
 
 impl<K> Default for Turns<K> {
     fn default() -> Self {
@@ -19,7 +19,7 @@ impl<K> Default for Turns<K> {
 }
 
 impl<K: Ord> Turns<K> {
-    pub(crate) async fn take(&self, subject: K) -> Turn {
+    pub async fn take(&self, subject: K) -> Turn {
         let queue = {
             let mut all = lock(&self.0);
             all.retain(|_, queue| queue.strong_count() > 0);

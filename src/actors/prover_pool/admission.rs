@@ -13,9 +13,9 @@
 //! each other, and the system does not kill the process. Each thread needs some of the memory, so
 //! with little memory a proof gets few threads. A thread is never assigned twice.
 
-use crate::proof::MemoryBound;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::mpsc::Sender;
+use zkpnet_proof::MemoryBound;
 
 /// Names one piece of work, such as a proof. Later work has greater numbers.
 pub(super) type TicketId = u64;

@@ -11,16 +11,17 @@
 //! must earn new ones.
 
 use super::admission::TicketId;
-use crate::ledger::CircuitId;
-use crate::proof::Digest32;
-use crate::proof::circuit::{CircuitDef, LoadedCircuit};
-use crate::store::{Pin, Store, named};
-use crate::telemetry::table;
 use metrics::Gauge;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use tokio::sync::watch;
+use zkpnet_base::log;
+use zkpnet_base::telemetry::table;
+use zkpnet_ledger::CircuitId;
+use zkpnet_proof::Digest32;
+use zkpnet_proof::circuit::{CircuitDef, LoadedCircuit};
+use zkpnet_store::{Pin, Store, named};
 
 /// How many proofs a key needs before it gets tables. Making tables costs as much as some tens of
 /// proofs.
@@ -67,9 +68,9 @@ impl Drop for Evicted {
 
 /// What the cache has, for reports.
 #[derive(Debug, Default)]
-pub(crate) struct Held {
+pub struct Held {
     /// The most recently used circuits, each with the keys of its versions that are loaded.
-    pub(crate) names: BTreeMap<CircuitId, BTreeSet<Digest32>>,
+    pub names: BTreeMap<CircuitId, BTreeSet<Digest32>>,
     /// The metrics' label for each key.
     pub(super) labels: BTreeMap<Digest32, &'static str>,
 }
@@ -174,7 +175,7 @@ impl Cache {
 
     fn remove_oldest(&mut self, which: impl Fn(&Entry) -> bool, evicted: &mut Evicted) {
         let Some(def) = self.oldest(|_, entry| which(entry)) else { return };
-        tracing::debug!(key = %def.key, "a proving key leaves the memory");
+        log::debug!(key = %def.key, "a proving key leaves the memory");
         evicted.circuits.extend(self.entries.remove(&def).map(|entry| entry.resident));
     }
 
@@ -281,7 +282,7 @@ impl Cache {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::proof::{ProvingKey, catalog};
+    use zkpnet_proof::{ProvingKey, catalog};
 
     type Key = (CircuitDef, Arc<ProvingKey>);
 

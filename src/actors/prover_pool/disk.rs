@@ -6,13 +6,14 @@
 
 use super::cache::Pinned;
 use super::resources::Ticket;
-use crate::ledger::{BlobId, BlobKind, FailureCause, FailureKind, TenantId};
-use crate::proof::{Digest32, ProvingKey};
-use crate::sealing::InputFile;
-use crate::store::{FileError, Holding, Pin, Store, digest_of, named};
 use std::io::ErrorKind;
 use std::sync::Arc;
 use zeroize::Zeroizing;
+use zkpnet_base::log;
+use zkpnet_ledger::{BlobId, BlobKind, FailureCause, FailureKind, TenantId};
+use zkpnet_proof::{Digest32, ProvingKey};
+use zkpnet_sealing::InputFile;
+use zkpnet_store::{FileError, Holding, Pin, Store, digest_of, named};
 
 /// Supplies keys and files that the store does not have.
 pub trait KeySource: Send + Sync + 'static {
@@ -125,14 +126,14 @@ impl Disk {
         loop {
             match source.fetch_blob(id, &self.store) {
                 Ok(()) => {
-                    tracing::info!(file = %id.digest, "fetched a file");
+                    log::info!(file = %id.digest, "fetched a file");
                     return Ok(pin);
                 }
                 // Each turn unloads a circuit, so the loop ends.
                 Err(FetchError::NoRoom(_)) if id.kind == BlobKind::File && ticket.unpin() => {}
                 Err(error) => {
                     // A failure's cause is cut short, and the system's error comes last.
-                    tracing::warn!(file = %id.digest, %error, "a file cannot be fetched");
+                    log::warn!(file = %id.digest, %error, "a file cannot be fetched");
                     return Err(error);
                 }
             }

@@ -12,21 +12,23 @@ use super::resources::{Opened, Resources, Room, Stopped, Ticket, wait};
 use super::self_test::{SelfTestProof, SelfTester};
 use super::threads::Threads;
 use super::{Made, ProofMaker, Prove, circuit_label, record_phases};
-use crate::actors::key_keeper::KeygenExecutor;
-use crate::common::lock;
-use crate::ledger::{CircuitId, Digest, FailureCause, FailureKind};
-use crate::proof::circom::{CircomError, Programs, Refusal, WitnessError, memory_beyond_process};
-use crate::proof::circuit::{
-    CircuitDef, LoadedCircuit, NamedFiles, Proof, ProofError, WitnessSource, input_bytes,
-};
-use crate::proof::{CircuitSpec, Digest32, KeyError, MemoryBound, ProveError, Stop, groth16};
-use crate::store::{KeyStore, Store, named};
-use crate::telemetry::memory;
+use crate::key_keeper::KeygenExecutor;
 use rayon::ThreadPoolBuildError;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
+use zkpnet_base::common::lock;
+use zkpnet_base::log;
+use zkpnet_base::telemetry::memory;
+use zkpnet_groth16 as groth16;
+use zkpnet_ledger::{CircuitId, Digest, FailureCause, FailureKind};
+use zkpnet_proof::circom::{CircomError, Programs, Refusal, WitnessError, memory_beyond_process};
+use zkpnet_proof::circuit::{
+    CircuitDef, LoadedCircuit, NamedFiles, Proof, ProofError, WitnessSource, input_bytes,
+};
+use zkpnet_proof::{CircuitSpec, Digest32, KeyError, MemoryBound, ProveError, Stop};
+use zkpnet_store::{KeyStore, Store, named};
 use zkpnet_witness::CodeCache;
 
 /// The most memory that it takes to make a key: the key itself, and the tables of both generators.
@@ -93,12 +95,12 @@ impl Groth16Prover {
     }
 
     /// Keeps compiled witness generators in this cache.
-    pub(crate) fn with_generator_cache(self, cache: Option<CodeCache>) -> Self {
+    pub fn with_generator_cache(self, cache: Option<CodeCache>) -> Self {
         Self { compiled: cache.map(Arc::new), ..self }
     }
 
     /// Runs the operator's programs for the circuits that they are bound to.
-    pub(crate) fn with_programs(self, installed: Installed) -> Self {
+    pub fn with_programs(self, installed: Installed) -> Self {
         Self { installed, ..self }
     }
 
@@ -138,7 +140,7 @@ impl Groth16Prover {
         let Err(cause) = self.load_ahead(&name, def) else { return Ok(()) };
         keys.load(&def.key)?;
         // This is only a warning. A proof that needs the key reports the error.
-        tracing::warn!(%name, error = cause.message(), "the key is not ready for proofs");
+        log::warn!(%name, error = cause.message(), "the key is not ready for proofs");
         Ok(())
     }
 
@@ -149,7 +151,7 @@ impl Groth16Prover {
     }
 
     /// The circuits in memory, with their keys.
-    pub(crate) fn held(&self) -> watch::Receiver<Held> {
+    pub fn held(&self) -> watch::Receiver<Held> {
         self.resources.held().clone()
     }
 
@@ -299,13 +301,13 @@ impl Groth16Prover {
             ticket.tables_made();
             let (circuit, bytes) = (circuit.label(), circuit.tables_bytes());
             match made {
-                Ok(()) => tracing::info!(circuit, bytes, "a key that is used often has tables"),
-                Err(error) => tracing::warn!(circuit, %error, "a key gets no tables"),
+                Ok(()) => log::info!(circuit, bytes, "a key that is used often has tables"),
+                Err(error) => log::warn!(circuit, %error, "a key gets no tables"),
             }
         };
         // Without a thread that makes tables, proofs simply continue without them.
         if let Err(error) = std::thread::Builder::new().name("tables".to_owned()).spawn(make) {
-            tracing::warn!(%error, "no thread to make tables");
+            log::warn!(%error, "no thread to make tables");
         }
     }
 }
@@ -335,8 +337,7 @@ impl ProofMaker for Groth16Prover {
     fn self_test(&self, challenge: u64) -> Option<Vec<SelfTestProof>> {
         let (ticket, test) = (self.resources.ticket(), || self.tester.prove(challenge));
         let proofs = self.run_admitted(&ticket, MemoryBound::default(), &Stop::new(), test).ok()?;
-        let proofs =
-            proofs.inspect_err(|error| tracing::error!(%error, "the self-test has failed"));
+        let proofs = proofs.inspect_err(|error| log::error!(%error, "the self-test has failed"));
         Some(proofs.unwrap_or_default())
     }
 
@@ -414,7 +415,7 @@ fn load_failure(refusal: &Refusal) -> FailureCause {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::ledger::Owner;
+    use zkpnet_ledger::Owner;
     use zkpnet_witness::GeneratorError;
 
     #[test]

@@ -1,30 +1,30 @@
 //! The programs that the operator has installed, and the circuits that they are bound to.
 
 use super::CurrentCircuit;
-use crate::common::lock;
-use crate::ledger::{CircuitId, TenantId, TenantName};
-use crate::programs::Program;
-use crate::proof::Digest32;
-use crate::proof::circom::Programs;
-use crate::proof::circuit::CircuitDef;
-use crate::proof::circuits::built_in::BuiltIn;
 use std::collections::BTreeMap;
 use std::sync::Mutex;
+use zkpnet_base::common::lock;
+use zkpnet_builtin::built_in::BuiltIn;
+use zkpnet_ledger::{CircuitId, TenantId, TenantName};
+use zkpnet_programs::Program;
+use zkpnet_proof::Digest32;
+use zkpnet_proof::circom::Programs;
+use zkpnet_proof::circuit::CircuitDef;
 
 /// The programs for one circuit of one tenant.
-pub(crate) struct Binding {
-    pub(crate) tenant: TenantName,
+pub struct Binding {
+    pub tenant: TenantName,
     /// The digest of the circuit's `.r1cs`, or of its `.zkey` if it has none.
-    pub(crate) digest: Digest32,
-    pub(crate) witness: Option<Program>,
-    pub(crate) prover: Option<Program>,
+    pub digest: Digest32,
+    pub witness: Option<Program>,
+    pub prover: Option<Program>,
 }
 
 /// Looks a circuit up by `TENANT/NAME:TAG`. May block.
 type Find = dyn Fn(&str) -> Option<CurrentCircuit> + Send + Sync;
 
 #[derive(Default)]
-pub(crate) struct Installed {
+pub struct Installed {
     bindings: Vec<Binding>,
     find: Option<Box<Find>>,
     /// A task names its tenant by number. A number keeps its name, and is never used again.
@@ -32,7 +32,7 @@ pub(crate) struct Installed {
 }
 
 impl Installed {
-    pub(crate) fn new(
+    pub fn new(
         bindings: Vec<Binding>,
         find: impl Fn(&str) -> Option<CurrentCircuit> + Send + Sync + 'static,
     ) -> Self {

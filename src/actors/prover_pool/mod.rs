@@ -15,11 +15,11 @@ pub(super) mod self_test;
 mod threads;
 
 pub use admission::Limits;
-pub(crate) use cache::Held;
+pub use cache::Held;
 pub use disk::{FetchError, KeySource};
 pub use groth16::Groth16Prover;
-pub(crate) use installed::{Binding, Installed};
-pub(crate) use preload::{CurrentCircuit, Preloader};
+pub use installed::{Binding, Installed};
+pub use preload::{CurrentCircuit, Preloader};
 #[doc(hidden)]
 pub use resources::Resources;
 pub use self_test::SelfTestProof;
@@ -27,9 +27,6 @@ pub use self_test::SelfTestProof;
 use super::runtime::{
     Address, Ask, AskError, CpuPool, GuardianHandle, JobError, Supervised, Thread,
 };
-use crate::ledger::{CircuitId, Digest, FailureCause, FailureKind};
-use crate::proof::{CheckedProof, CircuitInput, PhaseTimes, ProofBytes, Stop, catalog};
-use crate::telemetry::table;
 use actix::{Actor, ActorFuture, AsyncContext, Context, Handler, Message};
 use futures_util::FutureExt;
 use metrics::Gauge;
@@ -40,6 +37,9 @@ use std::sync::Arc;
 use std::task::{self, Poll};
 use std::time::{Duration, Instant};
 use tokio::sync::Notify;
+use zkpnet_base::telemetry::table;
+use zkpnet_ledger::{CircuitId, Digest, FailureCause, FailureKind};
+use zkpnet_proof::{CheckedProof, CircuitInput, PhaseTimes, ProofBytes, Stop, catalog};
 
 /// How long a proof may take from its start. This is far more than the deepest circuit takes.
 const PROVE_LIMIT: Duration = Duration::from_secs(3600);
@@ -436,8 +436,9 @@ impl Drop for Running {
 #[allow(clippy::panic, clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::actors::runtime::Guardian;
-    use crate::proof::{Bytes32, KeyStore, MerkleWitness, ProvingKey};
+    use crate::runtime::Guardian;
+    use zkpnet_proof::{Bytes32, MerkleWitness, ProvingKey};
+    use zkpnet_store::KeyStore;
 
     #[derive(Message)]
     #[rtype(result = "()")]

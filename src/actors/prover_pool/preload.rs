@@ -2,15 +2,16 @@
 //! is loaded when it appears. Each is loaded once, and may then be evicted like any other.
 
 use super::Groth16Prover;
-use crate::actors::runtime::{CpuPool, GuardianHandle, Supervised, Thread};
-use crate::common::Pause;
-use crate::ledger::{CircuitId, Digest, Ledger, TenantId};
-use crate::proof::catalog;
-use crate::proof::circuit::{CircuitDef, NamedFiles};
-use crate::store::named;
+use crate::runtime::{CpuPool, GuardianHandle, Supervised, Thread};
 use actix::{Actor, AsyncContext, Context};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use zkpnet_base::common::Pause;
+use zkpnet_base::log;
+use zkpnet_ledger::{CircuitId, Digest, Ledger, TenantId};
+use zkpnet_proof::catalog;
+use zkpnet_proof::circuit::{CircuitDef, NamedFiles};
+use zkpnet_store::named;
 
 /// The pause before the next attempt.
 const RETRY_PAUSE: Pause = Pause::new(Duration::from_millis(200), Duration::from_secs(15));
@@ -20,18 +21,18 @@ const WARN_AFTER: Duration = Duration::from_secs(30);
 
 /// The current version of a circuit that has a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct CurrentCircuit {
-    pub(crate) id: CircuitId,
-    pub(crate) key: Digest,
-    pub(crate) files: Option<NamedFiles>,
+pub struct CurrentCircuit {
+    pub id: CircuitId,
+    pub key: Digest,
+    pub files: Option<NamedFiles>,
     /// The prepared points of the key.
-    pub(crate) points: Option<Digest>,
+    pub points: Option<Digest>,
 }
 
 impl CurrentCircuit {
     /// Finds a circuit by `NAME`, `NAME:TAG` or `TENANT/NAME:TAG`. The tenant is a name or a
     /// number.
-    pub(crate) fn find(ledger: &Ledger, text: &str) -> Option<Self> {
+    pub fn find(ledger: &Ledger, text: &str) -> Option<Self> {
         let id = match text.split_once('/') {
             Some((tenant, name)) => {
                 let by_name = ledger.tenant_named(tenant).map(|tenant| tenant.id);
@@ -55,7 +56,7 @@ impl CurrentCircuit {
 type Find = dyn Fn(&str) -> Option<CurrentCircuit> + Send + Sync;
 
 #[derive(Clone)]
-pub(crate) struct Preloader {
+pub struct Preloader {
     names: Vec<String>,
     find: Arc<Find>,
     prover: Arc<Groth16Prover>,
@@ -64,7 +65,7 @@ pub(crate) struct Preloader {
 }
 
 impl Preloader {
-    pub(crate) async fn launch(
+    pub async fn launch(
         guardian: &GuardianHandle,
         (prover, thread): (Arc<Groth16Prover>, CpuPool),
         names: Vec<String>,
@@ -81,15 +82,11 @@ impl Preloader {
             let warns = !has_warned && began.elapsed() >= WARN_AFTER;
             for circuit in std::mem::take(&mut left) {
                 let Err(reason) = self.load(circuit.clone()).await else {
-                    tracing::info!(circuit, "preloaded a circuit");
+                    log::info!(circuit, "preloaded a circuit");
                     continue;
                 };
                 if warns {
-                    tracing::warn!(
-                        circuit,
-                        reason,
-                        "a circuit of prover.preload is not loaded yet"
-                    );
+                    log::warn!(circuit, reason, "a circuit of prover.preload is not loaded yet");
                 }
                 left.push(circuit);
             }

@@ -8,10 +8,6 @@
 
 use super::admission::{Admission, Limits, TicketId};
 use super::cache::{Cache, Evicted, Held, Resident};
-use crate::common::lock;
-use crate::ledger::CircuitId;
-use crate::proof::circuit::CircuitDef;
-use crate::proof::{MemoryBound, Stop};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
@@ -20,6 +16,10 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::watch;
+use zkpnet_base::common::lock;
+use zkpnet_ledger::CircuitId;
+use zkpnet_proof::circuit::CircuitDef;
+use zkpnet_proof::{MemoryBound, Stop};
 
 /// How often a waiting proof checks whether it is still wanted.
 const STOP_CHECK: Duration = Duration::from_millis(50);
@@ -360,7 +360,7 @@ pub(super) fn wait<T>(answer: &Receiver<T>, stop: &Stop) -> Result<T, Stopped> {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::proof::Digest32;
+    use zkpnet_proof::Digest32;
 
     fn resources() -> Resources {
         Resources::new(Limits { threads: 2, memory_bytes_max: 100 })

@@ -5,15 +5,15 @@
 //! itself, and so needs no file. The test finds faults, and not lies: a worker that lies about a
 //! task could pass any such test.
 
-use crate::ledger::{Attempt, TaskId};
-use crate::proof::groth16::KeygenProgress;
-use crate::proof::groth16::circom::{self, PointChecks, Prover};
-use crate::proof::{AnyVerifyingKey, Stop};
 use rand_core::OsRng;
 use std::error::Error;
 use std::io::Cursor;
 use std::sync::OnceLock;
 use zkpnet_circom::{Curve, Matrix, R1cs, Term, Witness, Zkey};
+use zkpnet_groth16::KeygenProgress;
+use zkpnet_groth16::circom::{self, PointChecks, Prover};
+use zkpnet_ledger::{Attempt, TaskId};
+use zkpnet_proof::{AnyVerifyingKey, Stop};
 
 pub(crate) const CURVES: [Curve; 2] = [Curve::Bn254, Curve::Bls12_381];
 /// With the constant and the public signal, they fill a domain of 32.

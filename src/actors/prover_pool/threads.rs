@@ -1,9 +1,9 @@
 //! The threads on which a proof runs once it is admitted.
 
-use crate::common::lock;
-use crate::proof::wipe_stack;
 use rayon::{ThreadPool, ThreadPoolBuildError, ThreadPoolBuilder};
 use std::sync::Mutex;
+use zkpnet_base::common::lock;
+use zkpnet_proof::wipe_stack;
 
 /// How many idle threads are kept, in pools of all sizes, for each thread that may prove. This is
 /// enough to alternate between one proof on all threads and one proof on each thread.

@@ -5,14 +5,14 @@
 //! broadcasts continue meanwhile. A result reaches its caller even if the actor fails before.
 
 use super::{RaftNode, RaftNodeHandle};
-use crate::actors::runtime::{Ask, AskError, RequestLimit, Supervised as _};
-use crate::ledger::{Command, KeyId, UnixMillis};
-use crate::raft::{AdminError, Deliver, JoinError, MemberRole, NodeId, ProposeError, RaftService};
-use crate::telemetry::table;
+use crate::runtime::{Ask, AskError, RequestLimit, Supervised as _};
 use actix::{Handler, Message};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
+use zkpnet_base::telemetry::table;
+use zkpnet_ledger::{Command, KeyId, UnixMillis};
+use zkpnet_raft::{AdminError, Deliver, JoinError, MemberRole, NodeId, ProposeError, RaftService};
 
 /// The most control commands that wait for their result. This is a quarter of Raft's queue, so they
 /// leave room for submissions, leases and results.
@@ -121,7 +121,7 @@ impl Handler<Propose> for RaftNode {
 /// Transfers the leadership or changes the members. The answer is the member that this concerns.
 #[derive(Message)]
 #[rtype(result = "Result<NodeId, JoinError>")]
-pub(in crate::actors) enum Administer {
+pub(crate) enum Administer {
     TransferLeadership { to: Option<NodeId> },
     Add { name: String, address: String, role: MemberRole },
     Move { member: NodeId, address: String, is_forced: bool },
@@ -131,7 +131,7 @@ pub(in crate::actors) enum Administer {
 }
 
 impl Administer {
-    pub(in crate::actors) async fn perform(self, raft: &RaftService) -> Result<NodeId, JoinError> {
+    pub(crate) async fn perform(self, raft: &RaftService) -> Result<NodeId, JoinError> {
         let changed = match self {
             Self::TransferLeadership { to } => raft.transfer_leadership(to).await,
             Self::Add { name, address, role } => {
@@ -174,7 +174,7 @@ impl RaftNodeHandle {
     ///
     /// # Errors
     /// Says why the login may not have ended.
-    pub(crate) async fn sign_out(&self, key: KeyId, ends_at: UnixMillis) -> Result<(), String> {
+    pub async fn sign_out(&self, key: KeyId, ends_at: UnixMillis) -> Result<(), String> {
         match self.propose(Command::SignOut { key, ends_at }).await {
             // The ledger rejects only a key that is gone, whose logins have ended with it.
             Ok(_) => Ok(()),
@@ -202,7 +202,7 @@ impl RaftNodeHandle {
         let _ = self.address.tell(Propose { commands, queued: Arc::clone(&self.queued) });
     }
 
-    pub(in crate::actors) async fn administer(
+    pub(crate) async fn administer(
         &self,
         change: Administer,
         limit: Duration,

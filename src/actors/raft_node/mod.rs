@@ -1,7 +1,7 @@
 //! The Raft node: proposals to the ledger, reads from it, and broadcasts of applied events and of
 //! changes of leadership.
 //!
-//! Raft itself runs on its own thread (`crate::raft`). Control commands, transfers of leadership
+//! Raft itself runs on its own thread (`zkpnet_raft`). Control commands, transfers of leadership
 //! and changes of members reach it as messages to the actor (`control`). Submissions, leases,
 //! results and reads are functions of [`RaftNodeHandle`] that call it directly. A caller that gives
 //! up does not withdraw its proposal.
@@ -12,22 +12,23 @@ pub(super) use control::Administer;
 
 use super::disk_room::DiskRoom;
 use super::runtime::{Address, AskError, GuardianHandle, Supervised};
-use crate::common::lock;
-use crate::ledger::{
-    BodyKey, Command, Digest, Event, Ledger, LogIndex, NewTask, Rejection, Reply, RulesVersion,
-    Term, UnixMillis,
-};
-use crate::raft::{
-    AppliedNotice, ClusterId, Deliver, EventStream, FleetFacts, ProposeError, RaftService,
-    RaftStatus, ReadError, Role, StoreError, UnknownReason, until,
-};
-use crate::telemetry::table;
 use actix::{Actor, AsyncContext, Context, Handler, Message};
 use control::{Admission, Queued};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::{Mutex, oneshot, watch};
 use tokio::time::timeout;
+use zkpnet_base::common::lock;
+use zkpnet_base::log;
+use zkpnet_base::telemetry::table;
+use zkpnet_ledger::{
+    BodyKey, Command, Digest, Event, Ledger, LogIndex, NewTask, Rejection, Reply, RulesVersion,
+    Term, UnixMillis,
+};
+use zkpnet_raft::{
+    AppliedNotice, ClusterId, Deliver, EventStream, FleetFacts, ProposeError, RaftService,
+    RaftStatus, ReadError, Role, StoreError, UnknownReason, until,
+};
 
 /// How long a proposal waits for its quorum. After that its outcome is unknown.
 const PROPOSE_LIMIT: Duration = Duration::from_secs(10);
@@ -201,7 +202,7 @@ impl RaftNodeHandle {
     pub fn propose_together(&self, commands: Vec<(Command, TakeDecision)>) {
         let commands = commands.into_iter().map(|(command, take)| {
             let deliver: Deliver = Box::new(move |committed| {
-                if let Ok(crate::raft::Committed { reply: Err(rejection), .. }) = &committed {
+                if let Ok(zkpnet_raft::Committed { reply: Err(rejection), .. }) = &committed {
                     // Rejections are rare, and there are few kinds.
                     table::LEDGER_REJECTIONS.counter(&[rejection.kind()]).increment(1);
                 }
@@ -470,7 +471,7 @@ impl Handler<StatusChanged> for RaftNode {
     type Result = ();
 
     fn handle(&mut self, message: StatusChanged, _: &mut Self::Context) {
-        tracing::info!(term = message.0.term.0, role = ?message.0.role, "leadership changed");
+        log::info!(term = message.0.term.0, role = ?message.0.role, "leadership changed");
         for subscription in lock(&self.subscribers).iter_mut() {
             if (subscription.subscriber.leadership)(message.0.clone()).is_err() {
                 // The subscriber rereads the leadership when it is notified of the gap.

@@ -2,13 +2,13 @@
 //! least recently used entry, so one tenant's churn does not empty the cache for the others.
 
 use super::shares::Party;
-use crate::common::lock;
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
+use zkpnet_base::common::lock;
 
 /// What a cache knows about an entry.
-pub(crate) struct Usage {
+pub struct Usage {
     owner: Party,
     size: u64,
     /// The number of the latest use, counted over all entries.
@@ -54,18 +54,18 @@ impl Usage {
 }
 
 /// A cache with a limited number of entries.
-pub(crate) struct Cache<K, V> {
+pub struct Cache<K, V> {
     entries_max: u64,
     entries: Mutex<BTreeMap<K, (V, Usage)>>,
 }
 
 impl<K: Ord + Copy, V: Clone> Cache<K, V> {
-    pub(crate) const fn new(entries_max: u64) -> Self {
+    pub const fn new(entries_max: u64) -> Self {
         Self { entries_max, entries: Mutex::new(BTreeMap::new()) }
     }
 
     /// Returns the entry, which is made for `owner` if it is missing. `make` holds no lock.
-    pub(crate) fn get_or_make<E>(
+    pub fn get_or_make<E>(
         &self,
         key: K,
         owner: Party,
@@ -90,7 +90,7 @@ impl<K: Ord + Copy, V: Clone> Cache<K, V> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ledger::TenantId;
+    use zkpnet_ledger::TenantId;
 
     const QUIET: Party = Party::Tenant(TenantId(1));
     const BUSY: Party = Party::Tenant(TenantId(2));

@@ -5,10 +5,11 @@
 //! is alone. The state belongs to the process, because all its pools share the cores.
 
 use super::shares::Party;
-use crate::common::lock;
-use crate::proof::{Stop, wipe_stack};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
+use zkpnet_base::common::lock;
+use zkpnet_base::log;
+use zkpnet_proof::{Stop, wipe_stack};
 
 /// A party counts as active for this long.
 const ACTIVE_FOR: Duration = Duration::from_secs(10);
@@ -84,7 +85,7 @@ pub(crate) fn on_idle_thread<T: Send>(
         // Other systems would lower the whole process.
         #[cfg(target_os = "linux")]
         if let Err(error) = rustix::process::setpriority_process(None, 19) {
-            tracing::warn!(name, %error, "a thread keeps its usual priority");
+            log::warn!(name, %error, "a thread keeps its usual priority");
         }
         work()
     })
@@ -102,7 +103,7 @@ impl Drop for StopOnDrop {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ledger::TenantId;
+    use zkpnet_ledger::TenantId;
 
     #[cfg(target_os = "linux")]
     #[test]

@@ -9,12 +9,12 @@ use super::cores;
 use super::queues::Queues;
 use super::shares::{Bound, Party};
 use super::wiping::WIPE_INTERVAL;
-use crate::common::lock;
-use crate::proof::wipe_stack;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
+use zkpnet_base::common::lock;
+use zkpnet_proof::wipe_stack;
 
 /// The most spare threads of a pool. Each may need the memory of a job.
 const SPARE_THREADS_MAX: usize = 2;
@@ -59,7 +59,7 @@ impl CpuPool {
 
     /// A pool that tenants share. A lone party gets `threads` threads, and `queue` of its jobs may
     /// wait. Threads start when they are needed.
-    pub(crate) fn fair(name: &'static str, threads: usize, queue: usize) -> Self {
+    pub fn fair(name: &'static str, threads: usize, queue: usize) -> Self {
         let (queue, spare) = (queue.max(1), threads.clamp(1, SPARE_THREADS_MAX));
         Self::new(name, threads, spare, Bound { total: queue.saturating_mul(2), for_one: queue })
     }
@@ -74,7 +74,7 @@ impl CpuPool {
 
     /// The same pool, for the jobs of this party. A tenant's job leaves the queue when its future
     /// is dropped, because its client has left.
-    pub(crate) fn acting_for(&self, party: Party) -> Self {
+    pub fn acting_for(&self, party: Party) -> Self {
         Self { party, ..self.clone() }
     }
 
@@ -98,7 +98,7 @@ impl CpuPool {
     }
 
     /// Like [`Self::run`], but refuses the job if it has not started within `wait`.
-    pub(crate) async fn run_soon<R: Send + 'static>(
+    pub async fn run_soon<R: Send + 'static>(
         &self,
         wait: Duration,
         work: impl FnOnce() -> R + Send + 'static,
@@ -278,9 +278,9 @@ impl Shared {
 #[allow(clippy::panic, clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::ledger::TenantId;
     use futures_util::poll;
     use std::sync::mpsc;
+    use zkpnet_ledger::TenantId;
 
     #[actix_rt::test]
     async fn a_panicking_job_fails_alone() {

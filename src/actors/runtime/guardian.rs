@@ -8,13 +8,14 @@
 
 use super::Address;
 use super::wiping::wipe_before_waiting;
-use crate::telemetry::pulse::Pulses;
 use actix::{Actor, Addr, AsyncContext, Context, Handler, Message};
 use actix_rt::{Arbiter, ArbiterHandle};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 use tokio::runtime::Builder;
 use tokio::sync::watch;
+use zkpnet_base::log;
+use zkpnet_base::telemetry::pulse::Pulses;
 
 /// How often one actor is rebuilt within [`RESTART_WINDOW`]. If it fails once more, rebuilding does
 /// not help.
@@ -210,12 +211,12 @@ impl Handler<Ended> for Guardian {
         }
         let failures = ward.failures.len();
         if failures > RESTARTS_MAX {
-            tracing::error!(actor = ward.name, failures, "an actor keeps failing and is given up");
+            log::error!(actor = ward.name, failures, "an actor keeps failing and is given up");
             let _ = self.given_up.try_send(GivenUp { name: ward.name, failures });
             self.wards.remove(&message.ward);
             return;
         }
-        tracing::error!(actor = ward.name, failures, "an actor failed and is rebuilt");
+        log::error!(actor = ward.name, failures, "an actor failed and is rebuilt");
         (ward.restart)(Notice {
             ward: message.ward,
             guardian: context.address(),

@@ -16,14 +16,14 @@ mod queues;
 mod shares;
 mod wiping;
 
-pub(crate) use cache::{Cache, Usage};
+pub use cache::{Cache, Usage};
 pub(crate) use cores::{StopOnDrop, on_idle_thread, on_own_threads};
 pub use cpu_pool::{CpuPool, JobError};
 pub use guardian::{GivenUp, Guardian, GuardianHandle, Supervised, Thread};
 pub use loops::Loops;
-pub(crate) use precedence::{Ahead, Precedence, Turn};
-pub(crate) use shares::{NoShare, Party, Share, Shares};
-pub(crate) use wiping::wipe_soon;
+pub use precedence::{Ahead, Precedence, Turn};
+pub use shares::{NoShare, Party, Share, Shares};
+pub use wiping::wipe_soon;
 
 use actix::dev::ToEnvelope;
 use actix::{Actor, Addr, Context, Handler, Message};

@@ -11,12 +11,12 @@
 
 use super::cores::Activity;
 use super::shares::Party;
-use crate::common::lock;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
+use zkpnet_base::common::lock;
 
 /// How long a request keeps its precedence, and the longest pause. A request that takes longer
 /// waits for something else, such as a proof.
@@ -35,7 +35,7 @@ const ACCEPTED_MAX: usize = 16_384;
 
 /// Clones share their state.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Precedence(Arc<Shared>);
+pub struct Precedence(Arc<Shared>);
 
 #[derive(Debug, Default)]
 struct Shared {
@@ -62,7 +62,7 @@ struct State {
 type Line = Arc<tokio::sync::Mutex<Option<(oneshot::Receiver<()>, Instant)>>>;
 
 /// A turn ends on drop.
-pub(crate) type Turn = oneshot::Sender<()>;
+pub type Turn = oneshot::Sender<()>;
 
 #[derive(Debug)]
 struct Busy {
@@ -74,14 +74,14 @@ struct Busy {
 
 /// A request that has precedence. That ends on drop.
 #[derive(Debug)]
-pub(crate) struct Ahead {
+pub struct Ahead {
     of: Precedence,
     key: Key,
 }
 
 impl Precedence {
     /// Starts a request whose body has so many bytes. A busy party's request may wait here.
-    pub(crate) async fn start(&self, party: Party, bytes: u64) -> Option<Ahead> {
+    pub async fn start(&self, party: Party, bytes: u64) -> Option<Ahead> {
         self.note(party, bytes);
         let key = lock(&self.0.state).start(party, Instant::now());
         if key.is_none() {
@@ -91,7 +91,7 @@ impl Precedence {
     }
 
     /// Notes that a coordinator has accepted the party's credential.
-    pub(crate) fn accept(&self, party: Party) {
+    pub fn accept(&self, party: Party) {
         let Party::Client(credential) = party else { return };
         let accepted = &mut lock(&self.0.state).accepted;
         if accepted.len() >= ACCEPTED_MAX {
@@ -101,14 +101,14 @@ impl Precedence {
     }
 
     /// Notes that the party sends or gets a body of at least so many bytes.
-    pub(crate) fn note(&self, party: Party, bytes: u64) {
+    pub fn note(&self, party: Party, bytes: u64) {
         if bytes > QUIET_BYTES_MAX {
             lock(&self.0.state).mark_busy(party, Instant::now());
         }
     }
 
     /// Waits until more of a body of at least so many bytes may be read.
-    pub(crate) async fn pace(&self, party: Party, bytes: u64) {
+    pub async fn pace(&self, party: Party, bytes: u64) {
         if bytes > QUIET_BYTES_MAX {
             self.note(party, bytes);
             self.give_way(party).await;
@@ -116,12 +116,12 @@ impl Precedence {
     }
 
     /// Waits until a body of so many bytes may be processed.
-    pub(crate) async fn turn(&self, party: Party, bytes: u64) -> Option<Turn> {
+    pub async fn turn(&self, party: Party, bytes: u64) -> Option<Turn> {
         if bytes > QUIET_BYTES_MAX { self.queue_up(party).await } else { None }
     }
 
     /// Waits until a request that keeps a core busy may be passed on.
-    pub(crate) async fn turn_to_compute(&self, party: Party) -> Option<Turn> {
+    pub async fn turn_to_compute(&self, party: Party) -> Option<Turn> {
         let is_busy = lock(&self.0.state).is_busy(party, Instant::now());
         if is_busy { self.queue_up(party).await } else { None }
     }

@@ -1,9 +1,9 @@
 //! Tests of `actors::runtime::precedence`.
 
 use super::*;
-use crate::ledger::TenantId;
 use futures_util::FutureExt as _;
 use std::pin::pin;
+use zkpnet_ledger::TenantId;
 
 const QUIET: Party = Party::Tenant(TenantId(1));
 const BUSY: Party = Party::Tenant(TenantId(2));

@@ -102,7 +102,7 @@ impl<J> Queues<J> {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::ledger::TenantId;
+    use zkpnet_ledger::TenantId;
 
     const fn tenant(number: u64) -> Party {
         Party::Tenant(TenantId(number))

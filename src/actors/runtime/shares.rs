@@ -3,15 +3,15 @@
 //! A party may take a fixed fraction of what the others leave. So it never takes everything, and
 //! busy parties that give back and take again end up with equal shares.
 
-use crate::common::lock;
-use crate::ledger::TenantId;
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::{Arc, Mutex};
+use zkpnet_base::common::lock;
+use zkpnet_ledger::TenantId;
 
 /// The owner of a share or a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Party {
+pub enum Party {
     /// The service's own work, such as verifying the proofs of workers.
     Node,
     /// The service's own work on large files. Its short jobs must not wait behind that.
@@ -23,7 +23,7 @@ pub(crate) enum Party {
 
 impl Party {
     /// The sender of this `Authorization` header. All clients without one are one party.
-    pub(crate) fn of_authorization(header: Option<&[u8]>) -> Self {
+    pub fn of_authorization(header: Option<&[u8]>) -> Self {
         // Another spelling of the scheme must not give another share.
         let credential =
             header.and_then(|it| it.trim_ascii().rsplit(u8::is_ascii_whitespace).next());
@@ -50,7 +50,7 @@ impl Bound {
 
 /// Clones share their state.
 #[derive(Clone, Debug)]
-pub(crate) struct Shares(Arc<Mutex<Counts>>);
+pub struct Shares(Arc<Mutex<Counts>>);
 
 #[derive(Debug)]
 struct Counts {
@@ -60,7 +60,7 @@ struct Counts {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum NoShare {
+pub enum NoShare {
     /// The party would exceed its share.
     UsedUp,
     /// The party holds nothing, and the others leave too little.
@@ -69,7 +69,7 @@ pub(crate) enum NoShare {
 
 /// What a party holds. It is given back on drop.
 #[derive(Debug)]
-pub(crate) struct Share {
+pub struct Share {
     of: Shares,
     party: Party,
     amount: usize,
@@ -77,23 +77,23 @@ pub(crate) struct Share {
 
 impl Shares {
     /// All parties together may take `total`, and a lone one `for_one`.
-    pub(crate) fn new(total: usize, for_one: usize) -> Self {
+    pub fn new(total: usize, for_one: usize) -> Self {
         let bound = Bound { total, for_one: for_one.min(total) };
         Self(Arc::new(Mutex::new(Counts { bound, used: 0, held: BTreeMap::new() })))
     }
 
     /// A lone party may take `for_one`, and as much again is there for the others.
-    pub(crate) fn with_reserve(for_one: usize) -> Self {
+    pub fn with_reserve(for_one: usize) -> Self {
         Self::new(for_one.saturating_mul(2), for_one)
     }
 
     /// A share that holds nothing yet.
-    pub(crate) fn empty(&self, party: Party) -> Share {
+    pub fn empty(&self, party: Party) -> Share {
         Share { of: self.clone(), party, amount: 0 }
     }
 
     /// Takes one slot.
-    pub(crate) fn take(&self, party: Party) -> Result<Share, NoShare> {
+    pub fn take(&self, party: Party) -> Result<Share, NoShare> {
         let mut share = self.empty(party);
         share.grow_to(1).map(|()| share)
     }
@@ -101,7 +101,7 @@ impl Shares {
 
 impl Share {
     /// Takes more, so that this holds `amount`. After a refusal it holds as much as before.
-    pub(crate) fn grow_to(&mut self, amount: usize) -> Result<(), NoShare> {
+    pub fn grow_to(&mut self, amount: usize) -> Result<(), NoShare> {
         let more = amount.saturating_sub(self.amount);
         if more == 0 {
             return Ok(());

@@ -28,7 +28,7 @@ fn wipe_stack() {
 }
 
 /// Wipes this thread's stack within the interval. This is for threads whose runtime has no hook.
-pub(crate) fn wipe_soon() {
+pub fn wipe_soon() {
     after_interval(wipe_stack);
 }
 

@@ -3,20 +3,21 @@
 
 use super::spool::UnreportedProof;
 use super::{CallError, Coordinator, RETRY_PAUSE};
-use crate::actors::prover_pool::self_test::challenge;
-use crate::actors::prover_pool::{NoProof, Prove, Proven, ProverPoolHandle};
-use crate::actors::worker_registry::{Assignment, LeaseName, News, Report};
-use crate::common::lock;
-use crate::ledger::{Digest, WorkerId};
-use crate::planted::{Defect, is_planted};
-use crate::proof::Stop;
-use crate::telemetry::trace::{self, Span, SpanKind, TraceContext};
+use crate::prover_pool::self_test::challenge;
+use crate::prover_pool::{NoProof, Prove, Proven, ProverPoolHandle};
+use crate::worker_registry::{Assignment, LeaseName, News, Report};
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::{Notify, OwnedSemaphorePermit, watch};
 use tokio::task::JoinHandle;
+use zkpnet_base::common::lock;
+use zkpnet_base::log;
+use zkpnet_base::telemetry::trace::{self, Span, SpanKind, TraceContext};
+use zkpnet_ledger::{Digest, WorkerId};
+use zkpnet_planted::{Defect, is_planted};
+use zkpnet_proof::Stop;
 
 #[derive(Clone)]
 pub(super) struct ProofJob {
@@ -85,7 +86,7 @@ impl ProofJob {
                 let proof = proven.proof.bytes().to_vec();
                 self.held.finish(self.lease, &proof, proven.took);
                 let (ms, trace_id) = (proven.took.as_secs_f64() * 1e3, span.context().trace());
-                tracing::info!(%task, attempt = attempt.0, %trace_id, ms, "made a proof");
+                log::info!(%task, attempt = attempt.0, %trace_id, ms, "made a proof");
                 let checked = proven.proof.checked().map(Arc::new);
                 News::Proven { proof, proving: proven.took, checked }
             }
@@ -98,13 +99,13 @@ impl ProofJob {
             }
             Err(NoProof::Stopped) => {
                 span.fail();
-                tracing::info!(%task, attempt = attempt.0, "stopped proving: the task is over");
+                log::info!(%task, attempt = attempt.0, "stopped proving: the task is over");
                 notes_start.iter().for_each(JoinHandle::abort);
                 return self.drop_unreported();
             }
             Err(NoProof::NotTried(reason)) => {
                 span.fail();
-                tracing::error!(
+                log::error!(
                     %task,
                     reason,
                     "the worker cannot prove this task now and returns it"
@@ -148,11 +149,11 @@ impl ProofJob {
             match self.coordinator.report(self.told(news.clone(), trace)).await {
                 Ok(()) => return,
                 Err(refused @ (CallError::Refused(_) | CallError::UnknownWorker)) => {
-                    tracing::debug!(%task, attempt = attempt.0, %refused, "a report was refused");
+                    log::debug!(%task, attempt = attempt.0, %refused, "a report was refused");
                     return;
                 }
                 Err(_) if is_planted(Defect::LostResult) => return,
-                Err(error) => tracing::debug!(%task, attempt = attempt.0, %error, "reports again"),
+                Err(error) => log::debug!(%task, attempt = attempt.0, %error, "reports again"),
             }
             tokio::time::sleep(pause.next_length()).await;
         }

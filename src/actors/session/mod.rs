@@ -17,8 +17,6 @@ use super::worker_registry::{
     Assignment, Drain, Heartbeat, LeaseName, Order, Register, Registered, Report, WorkerError,
     WorkerLink, WorkerRegistryHandle, WorkerStanding,
 };
-use crate::common::Pause;
-use crate::ledger::{CircuitId, Digest, Incarnation, Rejection, WorkerId};
 use actix::{Actor, ActorFutureExt, AsyncContext, Context, Handler, Message, SpawnHandle};
 use futures_util::future::BoxFuture;
 use leases::{Held, ProofJob};
@@ -29,6 +27,9 @@ use std::time::Duration;
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout, timeout_at};
+use zkpnet_base::common::Pause;
+use zkpnet_base::log;
+use zkpnet_ledger::{CircuitId, Digest, Incarnation, Rejection, WorkerId};
 
 /// The pause before a retry. An election takes a few seconds, and the worker should find the new
 /// leader soon after it.
@@ -96,17 +97,17 @@ impl SessionHandle {
             // its lease ends.
             Ok(Some(announcement)) => {
                 if timeout_at(began + grace.min(ANNOUNCE_LIMIT), announcement).await.is_err() {
-                    tracing::warn!("no coordinator has confirmed that this worker drains");
+                    log::warn!("no coordinator has confirmed that this worker drains");
                 }
             }
             Ok(None) => {}
-            Err(error) => tracing::debug!(%error, "the drain is announced by the rebuilt session"),
+            Err(error) => log::debug!(%error, "the drain is announced by the rebuilt session"),
         }
         // This comes after the announcement, because a worker that returns its tasks without a
         // reason is treated as faulty.
         self.slots.close();
         if timeout(grace.saturating_sub(began.elapsed()), self.held.emptied()).await.is_err() {
-            tracing::warn!(left = self.held.count(), "returns what could not be finished in time");
+            log::warn!(left = self.held.count(), "returns what could not be finished in time");
             let _ = self.address.ask(GiveBackAll, GIVE_BACK_LIMIT).await;
         }
     }
@@ -122,7 +123,7 @@ impl SessionHandle {
         // One message carries all proofs, because a spool can hold more proofs than a mailbox can
         // hold messages.
         if let Err(error) = self.address.tell(Deliver(proofs)) {
-            tracing::error!(%error, "the proofs of an earlier process are not reported");
+            log::error!(%error, "the proofs of an earlier process are not reported");
         }
     }
 
@@ -272,7 +273,7 @@ impl Session {
             |registered: Option<Registered>, session: &mut Self, context: &mut Context<Self>| {
                 session.is_registering = false;
                 if let Some(registered) = registered {
-                    tracing::info!(
+                    log::info!(
                         worker = %session.profile.worker,
                         incarnation = registered.incarnation.0,
                         "registered"
@@ -313,14 +314,14 @@ impl Session {
                 };
                 match coordinator.heartbeat(heartbeat).await {
                     Err(CallError::UnknownWorker) => return,
-                    Err(error) => tracing::debug!(%error, "a heartbeat was not taken"),
+                    Err(error) => log::debug!(%error, "a heartbeat was not taken"),
                     Ok(WorkerStanding::Draining) if !is_draining.load(Ordering::SeqCst) => {
-                        tracing::warn!("registers again: it counts as draining and does not drain");
+                        log::warn!("registers again: it counts as draining and does not drain");
                         return;
                     }
                     Ok(now) => {
                         if now == WorkerStanding::Paused && now != standing {
-                            tracing::warn!(
+                            log::warn!(
                                 "gets no tasks for a while: too many of its attempts have failed"
                             );
                         }
@@ -352,7 +353,7 @@ impl Session {
                 let drain = Drain { worker: worker.clone(), session, incarnation };
                 match coordinator.drain(drain).await {
                     Ok(()) | Err(CallError::Refused(_) | CallError::UnknownWorker) => return,
-                    Err(error) => tracing::debug!(%error, "announces the drain again"),
+                    Err(error) => log::debug!(%error, "announces the drain again"),
                 }
                 tokio::time::sleep(pause.next_length()).await;
             }
@@ -472,10 +473,10 @@ fn note(problem: &watch::Sender<Option<String>>, error: &CallError) {
     });
     match error {
         CallError::NameInUse(_) | CallError::Refused(_) if is_news => {
-            tracing::error!(%error, "the worker cannot register");
+            log::error!(%error, "the worker cannot register");
         }
-        _ if is_news => tracing::info!(%error, "the worker is not registered and tries again"),
-        _ => tracing::debug!(%error, "registers again"),
+        _ if is_news => log::info!(%error, "the worker is not registered and tries again"),
+        _ => log::debug!(%error, "registers again"),
     }
 }
 

@@ -4,13 +4,13 @@
 //! The file is first written completely under another name. Only its owner may read it, although
 //! proofs are no secrets. A proof that is reported twice counts once, so the file may be outdated.
 
-use crate::codec;
-use crate::ledger::{Attempt, TaskId, WorkerId};
-use crate::tls::write_private;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, io};
+use zkpnet_base::codec;
+use zkpnet_base::tls::write_private;
+use zkpnet_ledger::{Attempt, TaskId, WorkerId};
 
 /// The largest file. A thousand proofs take half a megabyte, and their public signals may take a
 /// hundred times as much.

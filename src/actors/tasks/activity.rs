@@ -1,8 +1,8 @@
 //! What the tasks of a tenant do now, and how the latest ones ended, for overviews.
 
 use super::{TaskError, TasksHandle};
-use crate::ledger::{Queue, Task, TenantId, UnixMillis, Usage};
 use std::time::Duration;
+use zkpnet_ledger::{Queue, Task, TenantId, UnixMillis, Usage};
 
 /// About how many ended tasks are read. If there are more, the period is shorter.
 const ENDED_MAX: usize = 50_000;
@@ -30,7 +30,7 @@ impl TasksHandle {
         view: impl Fn(&Task) -> T,
     ) -> Result<Activity<T>, TaskError> {
         let (now, fleet) = (self.parts.raft.now(), self.parts.raft.fleet());
-        let began = UnixMillis(now.0.saturating_sub(crate::common::millis(period)));
+        let began = UnixMillis(now.0.saturating_sub(zkpnet_base::common::millis(period)));
         let (mut ended, mut since) = (Vec::new(), UnixMillis(u64::MAX));
         // Commands wait while the ledger is read, so this reads a part at a time.
         while since > began && ended.len() < ENDED_MAX {
@@ -66,10 +66,7 @@ impl TasksHandle {
 
     /// The ledger may have deleted tasks of the tenant that ended until this time. `None` if it has
     /// deleted none.
-    pub(crate) async fn deleted_until(
-        &self,
-        tenant: TenantId,
-    ) -> Result<Option<UnixMillis>, TaskError> {
+    pub async fn deleted_until(&self, tenant: TenantId) -> Result<Option<UnixMillis>, TaskError> {
         self.read(|ledger| ledger.deleted_until(tenant)).await
     }
 }

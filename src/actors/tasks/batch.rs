@@ -7,14 +7,14 @@ use super::{
     AcceptedBatch, AwaitTask, REQUEST_LIMIT, Statement, TaskError, TaskOptions, TaskView,
     TasksHandle,
 };
-use crate::actors::raft_node::Consistency;
-use crate::actors::runtime::Party;
-use crate::ledger::{IdempotencyKey, TaskId, TenantId};
-use crate::proof::UserInput;
+use crate::raft_node::Consistency;
+use crate::runtime::Party;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
+use zkpnet_ledger::{IdempotencyKey, TaskId, TenantId};
+use zkpnet_proof::UserInput;
 
 /// Submissions that are accepted together or not at all.
 pub struct SubmitBatch {

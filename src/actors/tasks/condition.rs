@@ -2,10 +2,10 @@
 //! of a task both read it here.
 
 use super::{HealthView, TaskError, TasksHandle};
-use crate::ledger::{
+use zkpnet_ledger::{
     Ledger, Outlook, Task, TaskStatus, UnixMillis, WaitingFor, Worker, WorkerState,
 };
-use crate::raft::{FleetFacts, PausedWorker, RaftService};
+use zkpnet_raft::{FleetFacts, PausedWorker, RaftService};
 
 /// The queue counts as full for large inputs when less than one part in this many is free. With the
 /// default settings, that is the size of the largest request.
@@ -13,27 +13,27 @@ const INPUT_ROOM_SHARE: u64 = 100;
 
 /// A node's health, with the facts that say how clients fare.
 #[derive(Clone, Debug)]
-pub(crate) struct Condition {
-    pub(crate) view: HealthView,
+pub struct Condition {
+    pub view: HealthView,
     /// The size of the inputs that `tasks.queued_input_bytes_max` limits.
-    pub(crate) queued_input_bytes: u64,
-    pub(crate) refusals: Vec<Refusal>,
-    pub(crate) pauses: Pauses,
+    pub queued_input_bytes: u64,
+    pub refusals: Vec<Refusal>,
+    pub pauses: Pauses,
     /// The other members whose disks are nearly full.
-    pub(crate) low_disks: Vec<String>,
+    pub low_disks: Vec<String>,
     /// The members that hang.
-    pub(crate) hanging: Vec<String>,
+    pub hanging: Vec<String>,
     /// The leader's name.
-    pub(crate) leader: Option<String>,
+    pub leader: Option<String>,
     /// What the operator has to do, if the cluster knows this node by an earlier address.
-    pub(crate) advice_to_move: Option<String>,
+    pub advice_to_move: Option<String>,
     /// Whether this node's requests to the cluster's bucket fail.
-    pub(crate) is_bucket_down: bool,
+    pub is_bucket_down: bool,
 }
 
 /// A reason for which the leader refuses submissions. The quotas of tenants are not among them.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Refusal {
+pub enum Refusal {
     OpenTasks,
     InputBytes,
     RecentResults,
@@ -44,21 +44,21 @@ pub(crate) enum Refusal {
 
 /// The active workers that get no tasks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Pauses {
-    pub(crate) workers: u64,
+pub struct Pauses {
+    pub workers: u64,
     /// Whether one of them has returned its tasks.
-    pub(crate) has_returned: bool,
+    pub has_returned: bool,
     /// Whether the attempts of one of them have failed.
-    pub(crate) has_failed: bool,
+    pub has_failed: bool,
     /// Whether tasks wait that only paused workers can prove.
-    pub(crate) stalls_tasks: bool,
+    pub stalls_tasks: bool,
     /// The leases that the other active workers can still take.
-    pub(crate) usable_leases: u64,
+    pub usable_leases: u64,
 }
 
 /// Why a task that waits for its turn does not get it. The ledger knows neither reason.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Obstacle {
+pub enum Obstacle {
     /// All workers that can prove it are paused.
     PausedWorkers {
         /// When the first of them is tried again, if that is known.
@@ -76,7 +76,7 @@ pub(super) struct Reported {
 
 impl TasksHandle {
     /// The node's condition. This is answered without a leader, too.
-    pub(crate) async fn condition(&self) -> Result<Condition, TaskError> {
+    pub async fn condition(&self) -> Result<Condition, TaskError> {
         let (view, raft) = (self.health().await?, &self.parts.raft);
         // The Raft node must not be asked while the ledger is locked.
         let (reported, low_disks) = (self.reported(), low_disks(raft.service()));

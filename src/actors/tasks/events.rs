@@ -4,16 +4,16 @@
 //! it needs no buffer: a slow client gets the latest state of each task later, and costs nothing.
 
 use super::{GetTask, TaskError, TasksHandle};
-use crate::actors::raft_node::{Consistency, RaftNodeHandle, Subscriber};
-use crate::common::lock;
-use crate::ledger::{
-    Attempt, ChangeId, CircuitId, Ledger, LogIndex, RulesVersion, Task, TaskId, TaskStatus,
-    TenantId, UnixMillis,
-};
+use crate::raft_node::{Consistency, RaftNodeHandle, Subscriber};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::watch;
+use zkpnet_base::common::lock;
+use zkpnet_ledger::{
+    Attempt, ChangeId, CircuitId, Ledger, LogIndex, RulesVersion, Task, TaskId, TaskStatus,
+    TenantId, UnixMillis,
+};
 
 /// The most open streams of one tenant at this node.
 const PER_TENANT_MAX: usize = 250;

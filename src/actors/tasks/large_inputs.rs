@@ -3,13 +3,13 @@
 //! has that key.
 
 use super::{AcceptedBatch, REQUEST_LIMIT, TaskError, TasksHandle, propose_error, rejection_error};
-use crate::actors::files::{BlobError, SpreadError, StagedInput, Turn};
-use crate::actors::runtime::Party;
-use crate::ledger::{CircuitId, IdempotencyKey, NewTask, Submission, TaskId, TenantId};
-use crate::sealing::InputFile;
-use crate::store::{FileError, Store, digest_of, named};
-use crate::telemetry::table;
+use crate::files::{BlobError, SpreadError, StagedInput, Turn};
+use crate::runtime::Party;
 use zeroize::Zeroizing;
+use zkpnet_base::telemetry::table;
+use zkpnet_ledger::{CircuitId, IdempotencyKey, NewTask, Submission, TaskId, TenantId};
+use zkpnet_sealing::InputFile;
+use zkpnet_store::{FileError, Store, digest_of, named};
 
 /// Longer inputs are stored as blobs.
 const LOG_INPUT_BYTES_MAX: usize = 64 << 10;

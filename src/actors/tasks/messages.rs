@@ -1,6 +1,6 @@
 //! The paths that an earlier release had for the requests and answers of the task service.
 
-use crate::actors::{raft_node, tasks};
+use crate::{raft_node, tasks};
 
 #[deprecated(note = "use `tasks::Accepted`")]
 pub type Accepted = tasks::Accepted;

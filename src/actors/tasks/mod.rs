@@ -28,24 +28,14 @@ use super::raft_node::{
 use super::runtime::{AskError, CpuPool, GuardianHandle, Party, RequestLimit, Shares, Supervised};
 use super::scheduler::SchedulerHandle;
 use super::verifier::{CheckError, CheckProof, VerifierHandle, VerifyRefused};
-use crate::ledger::{
-    ArchiveStatus, Circuit, CircuitId, Command, Counters, Digest, Event, IdempotencyKey, Labels,
-    Ledger, LimitedResource, LogIndex, Priority, Rejection, Task, TaskFilter, TaskId, TaskStatus,
-    TenantId, WaitingFor, Worker, WorkerState,
-};
-use crate::proof::{Bytes32, Digest32, KeyOrigin, UserInput, catalog};
-use crate::raft::{PausedWorker, ProposeError, Role};
-use crate::sealing::DataKey;
 pub use activity::Activity;
 use actix::{Actor, Context, Handler};
 pub use batch::{BatchError, GetResults, SubmitBatch};
-#[cfg(test)]
-pub(crate) use condition::Pauses;
-pub(crate) use condition::{Condition, Obstacle, Refusal};
+pub use condition::{Condition, Obstacle, Pauses, Refusal};
 use events::Streams;
 pub use events::{Changes, News, TaskChange};
 use read::Waiters;
-pub(crate) use read::{Explanation, read_error};
+pub use read::{Explanation, read_error};
 pub use retry::Retry;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -53,7 +43,16 @@ use std::sync::Arc;
 use std::time::Duration;
 use submit::Reducer;
 use witness::Arriving;
-pub(crate) use witness::{SubmitWitness, WitnessSource};
+pub use witness::{SubmitWitness, WitnessSource};
+use zkpnet_base::log;
+use zkpnet_ledger::{
+    ArchiveStatus, Circuit, CircuitId, Command, Counters, Digest, Event, IdempotencyKey, Labels,
+    Ledger, LimitedResource, LogIndex, Priority, Rejection, Task, TaskFilter, TaskId, TaskStatus,
+    TenantId, WaitingFor, Worker, WorkerState,
+};
+use zkpnet_proof::{Bytes32, Digest32, KeyOrigin, UserInput, catalog};
+use zkpnet_raft::{PausedWorker, ProposeError, Role};
+use zkpnet_sealing::DataKey;
 
 /// How long a request waits for its answer. This is longer than a proposal waits for its quorum.
 const REQUEST_LIMIT: Duration = Duration::from_secs(30);
@@ -121,7 +120,7 @@ impl Tasks {
         let streams = Streams::default();
         for subscriber in [subscriber, streams.subscriber()] {
             if let Err(error) = parts.raft.subscribe(subscriber) {
-                tracing::error!(%error, "the task service will not be notified of changed tasks");
+                log::error!(%error, "the task service will not be notified of changed tasks");
             }
         }
         TasksHandle {
@@ -247,7 +246,7 @@ impl TasksHandle {
 
     /// The key with which a proof of this circuit was verified. Other circuits and other tenants
     /// may have the same key, with another name and origin.
-    pub(crate) fn key_of_proof(&self, circuit: &CircuitId, key: Digest) -> Option<Circuit> {
+    pub fn key_of_proof(&self, circuit: &CircuitId, key: Digest) -> Option<Circuit> {
         let distance = |it: &&Circuit| (it.id != *circuit, it.id.tenant() != circuit.tenant());
         self.parts.raft.with_ledger(|ledger| {
             let all = ledger.circuits().chain(ledger.former_keys());
@@ -342,7 +341,7 @@ impl TasksHandle {
     }
 
     /// Whether `keys.require` allows tasks for a key of this origin. `None` stands for no key.
-    pub(crate) fn accepts_origin(&self, origin: Option<&str>) -> bool {
+    pub fn accepts_origin(&self, origin: Option<&str>) -> bool {
         let accepted: &[KeyOrigin] = match self.parts.key_origin_min {
             KeyOrigin::Dev => return true,
             KeyOrigin::Imported => &[KeyOrigin::Imported, KeyOrigin::Ceremony],
@@ -375,7 +374,7 @@ impl From<AskError> for TaskError {
     }
 }
 
-pub(crate) fn propose_error(error: ProposeError, task: Option<TaskId>) -> TaskError {
+pub fn propose_error(error: ProposeError, task: Option<TaskId>) -> TaskError {
     match error {
         ProposeError::NotLeader { leader } => {
             TaskError::NoLeader { leader_address: leader.map(|leader| leader.address) }
@@ -667,7 +666,7 @@ pub struct VerifyProof {
 #[derive(Clone, Debug)]
 pub struct CircuitView {
     pub id: CircuitId,
-    pub spec: &'static crate::proof::CircuitSpec,
+    pub spec: &'static zkpnet_proof::CircuitSpec,
     /// Its registration, with the verifying key.
     pub registered: Option<Circuit>,
     /// Its earlier registrations, with the keys that were replaced.
@@ -860,7 +859,7 @@ mod tests {
         };
         let mut status = Ledger::default().archive();
         assert_eq!(archive_view(&status, hindered.clone()).error, None);
-        status.policy = Some(crate::ledger::ArchivePolicy { backlog_max: 1 });
+        status.policy = Some(zkpnet_ledger::ArchivePolicy { backlog_max: 1 });
         assert!(archive_view(&status, hindered).error.is_some());
     }
 }

@@ -9,21 +9,22 @@ use super::{
     AwaitTask, GetTask, ListPlace, ListTasks, REQUEST_LIMIT, REQUESTS_MAX, TaskError, TaskList,
     TaskView, TasksHandle,
 };
-use crate::actors::archivist::ReadingError;
-use crate::actors::raft_node::{AsOf, BodyError, Consistency};
-use crate::actors::runtime::{Party, Share, Shares};
-use crate::archive::{ArchivePlace, ArchivedTask};
-use crate::common::lock;
-use crate::ledger::{
-    ArchiveStatus, BodyKey, Ledger, Outlook, Task, TaskFilter, TaskId, TaskPage, TaskState,
-    TaskStatus, TenantId, UnixMillis,
-};
-use crate::raft::ReadError;
+use crate::archivist::ReadingError;
+use crate::raft_node::{AsOf, BodyError, Consistency};
+use crate::runtime::{Party, Share, Shares};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use tokio::sync::Notify;
 use tokio::sync::futures::OwnedNotified;
 use tokio::time::{Instant, timeout_at};
+use zkpnet_archive::{ArchivePlace, ArchivedTask};
+use zkpnet_base::common::lock;
+use zkpnet_base::log;
+use zkpnet_ledger::{
+    ArchiveStatus, BodyKey, Ledger, Outlook, Task, TaskFilter, TaskId, TaskPage, TaskState,
+    TaskStatus, TenantId, UnixMillis,
+};
+use zkpnet_raft::ReadError;
 
 /// The largest number that PostgreSQL can hold. It is above every sequence number.
 const SEQUENCE_MAX: u64 = i64::MAX as u64;
@@ -32,10 +33,10 @@ const SEQUENCE_MAX: u64 = i64::MAX as u64;
 const WAITING_MAX: usize = REQUESTS_MAX / 4;
 
 /// A task with its prospects.
-pub(crate) struct Explanation {
-    pub(crate) task: Task,
-    pub(crate) outlook: Outlook,
-    pub(crate) obstacle: Option<Obstacle>,
+pub struct Explanation {
+    pub task: Task,
+    pub outlook: Outlook,
+    pub obstacle: Option<Obstacle>,
 }
 
 impl TasksHandle {
@@ -55,7 +56,7 @@ impl TasksHandle {
         self.explanation(request).await.map(|it| (it.task, it.outlook))
     }
 
-    pub(crate) async fn explanation(&self, request: GetTask) -> Result<Explanation, TaskError> {
+    pub async fn explanation(&self, request: GetTask) -> Result<Explanation, TaskError> {
         self.run(REQUEST_LIMIT, async {
             let GetTask { tenant, task: id, consistency } = request;
             let (now, reported) = (self.parts.raft.now(), self.reported());
@@ -257,7 +258,7 @@ impl TasksHandle {
     }
 }
 
-pub(crate) fn read_error(error: ReadError) -> TaskError {
+pub fn read_error(error: ReadError) -> TaskError {
     match error {
         ReadError::NotLeader { leader } => {
             TaskError::NoLeader { leader_address: leader.map(|leader| leader.address) }
@@ -269,7 +270,7 @@ pub(crate) fn read_error(error: ReadError) -> TaskError {
 
 /// The error for the client. The server's own message is for operators (`/health`, the log).
 fn unreadable(error: &ReadingError) -> TaskError {
-    tracing::debug!(%error, "a question to the archive was not answered");
+    log::debug!(%error, "a question to the archive was not answered");
     let reason = match error {
         ReadingError::Busy => {
             "the answer may be in the archive, which has too many other questions to answer now"
@@ -388,13 +389,13 @@ impl Drop for Waiting {
 #[allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 mod tests {
     use super::*;
-    use crate::actors::raft_node::{Committed, Completeness};
-    use crate::actors::runtime::Guardian;
-    use crate::actors::tasks::Tasks;
-    use crate::ledger::{Event, LogIndex};
+    use crate::raft_node::{Committed, Completeness};
+    use crate::runtime::Guardian;
+    use crate::tasks::Tasks;
     use std::sync::mpsc;
     use std::task::{Context, Wake};
     use std::time::Duration;
+    use zkpnet_ledger::{Event, LogIndex};
 
     #[test]
     fn one_client_cannot_wait_without_end_for_one_task() {

@@ -9,14 +9,14 @@ use super::submit::fingerprint_of_files;
 use super::{
     Accepted, GetTask, REQUEST_LIMIT, Statement, Submit, TaskError, TaskOptions, TasksHandle,
 };
-use crate::actors::raft_node::Consistency;
-use crate::ledger::{
+use crate::raft_node::Consistency;
+use std::time::Duration;
+use zkpnet_base::telemetry::trace::TraceContext;
+use zkpnet_ledger::{
     BodyKey, IdempotencyKey, Ledger, Task, TaskId, TaskStatus, TenantId, UserCircuit,
 };
-use crate::proof::{Bytes32, CircuitInput, UserInput};
-use crate::sealing::InputFile;
-use crate::telemetry::trace::TraceContext;
-use std::time::Duration;
+use zkpnet_proof::{Bytes32, CircuitInput, UserInput};
+use zkpnet_sealing::InputFile;
 
 /// Asks to submit a failed task again.
 pub struct Retry {

@@ -15,22 +15,8 @@ use super::{
     Accepted, AcceptedBatch, MerkleRoot, REQUEST_LIMIT, Statement, Submit, TaskError, TaskOptions,
     TasksHandle, propose_error, rejection_error,
 };
-use crate::actors::raft_node::{Decided, TakeDecision, leading_term};
-use crate::actors::runtime::{CpuPool, JobError, Party, Share};
-use crate::common::{lock, millis};
-use crate::ledger::{
-    BlobCommand, CacheUse, CircuitId, Command, Digest, IdempotencyKey, NewTask, Reply,
-    RulesVersion, Submission, TaskId, TenantId, UserCircuit, WitnessProgram,
-};
-use crate::proof::circom::is_witness;
-use crate::proof::{
-    Bytes32, CircuitInput, CircuitSpec, Digest32, MerkleError, MerkleTree, MerkleWitness, UserInput,
-};
-use crate::raft::ProposeError;
-use crate::sealing::{DataKey, InputFile};
-use crate::store::named;
-use crate::telemetry::table;
-use crate::telemetry::trace::{self, Span, SpanKind, TraceContext};
+use crate::raft_node::{Decided, TakeDecision, leading_term};
+use crate::runtime::{CpuPool, JobError, Party, Share};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use std::collections::{BTreeMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -38,6 +24,20 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 use zeroize::{Zeroize, Zeroizing};
+use zkpnet_base::common::{lock, millis};
+use zkpnet_base::telemetry::table;
+use zkpnet_base::telemetry::trace::{self, Span, SpanKind, TraceContext};
+use zkpnet_ledger::{
+    BlobCommand, CacheUse, CircuitId, Command, Digest, IdempotencyKey, NewTask, Reply,
+    RulesVersion, Submission, TaskId, TenantId, UserCircuit, WitnessProgram,
+};
+use zkpnet_proof::circom::is_witness;
+use zkpnet_proof::{
+    Bytes32, CircuitInput, CircuitSpec, Digest32, MerkleError, MerkleTree, MerkleWitness, UserInput,
+};
+use zkpnet_raft::ProposeError;
+use zkpnet_sealing::{DataKey, InputFile};
+use zkpnet_store::named;
 
 /// A submission whose reduction has not begun within this time is refused as overloaded. Its client
 /// would give up before the end.
@@ -62,7 +62,7 @@ impl TasksHandle {
     }
 
     /// Like [`Self::merkle_root`], within a party's shares.
-    pub(crate) async fn merkle_root_for(
+    pub async fn merkle_root_for(
         &self,
         party: Party,
         leaves: Vec<Bytes32>,
@@ -536,7 +536,7 @@ fn seal(
     let circuit =
         CircuitId::new(spec.name).map_err(|error| TaskError::Internal(error.to_string()))?;
     let encoded = Zeroizing::new(
-        crate::codec::encode(&input).map_err(|e| TaskError::Internal(e.to_string()))?,
+        zkpnet_base::codec::encode(&input).map_err(|e| TaskError::Internal(e.to_string()))?,
     );
     let sealed_input = data_key
         .seal(*id, &encoded, room(spec))
@@ -567,7 +567,7 @@ pub(super) fn seal_user_input(
     id: TaskId,
     input: UserInput,
 ) -> Result<Vec<u8>, TaskError> {
-    let encoded = crate::codec::encode(&CircuitInput::User(input));
+    let encoded = zkpnet_base::codec::encode(&CircuitInput::User(input));
     let encoded = Zeroizing::new(encoded.map_err(|error| TaskError::Internal(error.to_string()))?);
     let room = encoded.len().next_power_of_two().max(1024);
     data_key.seal(id, &encoded, room).map_err(|error| TaskError::Internal(error.to_string()))

@@ -5,42 +5,46 @@
 use super::large_inputs::{Next, Staged};
 use super::submit::{Reduced, answered, seal_user_input, single, traced};
 use super::{Accepted, TaskError, TaskOptions, TasksHandle};
-use crate::actors::circuits::{CircuitError, ExpectedWitness, big_endian, wrong_witness};
-use crate::actors::files::BlobError;
-use crate::actors::runtime::{NoShare, Party, Share, Shares};
-use crate::ledger::{
+use crate::circuits::{CircuitError, ExpectedWitness, big_endian, wrong_witness};
+use crate::files::BlobError;
+use crate::runtime::{NoShare, Party, Share, Shares};
+use tokio::sync::oneshot;
+use zeroize::Zeroizing;
+use zkpnet_base::log;
+use zkpnet_base::telemetry::trace::TraceContext;
+use zkpnet_ledger::{
     BlobId, CircuitId, Digest, IdempotencyKey, Ledger, NewTask, RulesVersion, Submission, TaskId,
     TenantId, WorkerState,
 };
-use crate::proof::UserInput;
-use crate::proof::circom::WitnessScan;
-use crate::sealing::{InputFile, InputWriter};
-use crate::store::{Draft, Store, named};
-use crate::telemetry::trace::TraceContext;
-use tokio::sync::oneshot;
-use zeroize::Zeroizing;
+use zkpnet_proof::UserInput;
+use zkpnet_proof::circom::WitnessScan;
+use zkpnet_sealing::{InputFile, InputWriter};
+use zkpnet_store::{Draft, Store, named};
 
 /// The most witnesses that arrive at once. Each holds a chunk in memory, and its room on the disk.
 const UPLOADS_MAX: usize = 32;
 const UPLOADS_PER_TENANT_MAX: usize = 8;
 
 /// A submission whose witness has not arrived yet.
-pub(crate) struct SubmitWitness {
-    pub(crate) tenant: TenantId,
-    pub(crate) circuit: CircuitId,
-    pub(crate) expected: ExpectedWitness,
+pub struct SubmitWitness {
+    pub tenant: TenantId,
+    pub circuit: CircuitId,
+    pub expected: ExpectedWitness,
     /// The announced size.
-    pub(crate) bytes: u64,
-    pub(crate) options: TaskOptions,
-    pub(crate) idempotency_key: Option<IdempotencyKey>,
+    pub bytes: u64,
+    pub options: TaskOptions,
+    pub idempotency_key: Option<IdempotencyKey>,
 }
 
 /// Where the bytes of a witness come from.
-pub(crate) trait WitnessSource {
+pub trait WitnessSource {
     type Error: From<TaskError> + From<CircuitError>;
 
     /// Returns exactly so many further bytes, within a limited time.
-    async fn read(&mut self, bytes: usize) -> Result<Zeroizing<Vec<u8>>, Self::Error>;
+    fn read(
+        &mut self,
+        bytes: usize,
+    ) -> impl Future<Output = Result<Zeroizing<Vec<u8>>, Self::Error>>;
 }
 
 /// The slots of the witnesses that are arriving. Clones share their state.
@@ -70,7 +74,7 @@ impl Arriving {
 impl TasksHandle {
     /// Submits a task whose witness comes from `source`. A refusal by the size reads nothing, and a
     /// retry reads only the first chunk.
-    pub(crate) async fn submit_witness<S: WitnessSource>(
+    pub async fn submit_witness<S: WitnessSource>(
         &self,
         request: SubmitWitness,
         source: &mut S,
@@ -190,7 +194,7 @@ impl TasksHandle {
 }
 
 fn not_written(error: std::io::Error) -> TaskError {
-    tracing::error!(%error, "a witness cannot be written");
+    log::error!(%error, "a witness cannot be written");
     TaskError::Unavailable(format!("the witness cannot be written: {error}"))
 }
 

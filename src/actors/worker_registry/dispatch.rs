@@ -3,14 +3,15 @@
 
 use super::fleet::Life;
 use super::{Assignment, Dispatch, Order, Parts, WorkerLink, WorkerRegistry, log_refusal};
-use crate::ledger::{
-    Attempt, BodyKey, Command, FailureCause, FailureKind, Ledger, Placement, TaskId,
-};
-use crate::sealing::{OpenError, OpenInputError};
-use crate::telemetry::trace::{self, Span, SpanKind, TraceContext};
 use actix::{Addr, AsyncContext, Handler, Message};
 use std::time::Duration;
 use tokio::sync::oneshot;
+use zkpnet_base::log;
+use zkpnet_base::telemetry::trace::{self, Span, SpanKind, TraceContext};
+use zkpnet_ledger::{
+    Attempt, BodyKey, Command, FailureCause, FailureKind, Ledger, Placement, TaskId,
+};
+use zkpnet_sealing::{OpenError, OpenInputError};
 
 /// The pause before a task whose input could not be read now returns to the queue.
 const DISPATCH_PAUSE: Duration = Duration::from_secs(1);
@@ -55,7 +56,7 @@ impl Handler<Unreachable> for WorkerRegistry {
     type Result = ();
 
     fn handle(&mut self, message: Unreachable, context: &mut Self::Context) {
-        tracing::warn!(
+        log::warn!(
             worker = %message.0.0,
             "a worker accepts no orders and gets none until it registers"
         );
@@ -77,7 +78,7 @@ async fn dispatch(
     span.tell_text("zkpnet.task_id", task);
     span.tell_text("zkpnet.worker_id", &worker);
     span.tell("zkpnet.attempt", || trace::Attribute::Count(u64::from(attempt.0)));
-    tracing::info!(
+    log::info!(
         %task,
         attempt = attempt.0,
         %worker,
@@ -108,7 +109,7 @@ async fn dispatch(
             Command::FailAttempt { task, attempt, worker, cause, at: parts.raft.now() }
         }
         Err(DispatchError::NotNow(reason)) => {
-            tracing::warn!(%task, reason, "a task could not be sent to its worker");
+            log::warn!(%task, reason, "a task could not be sent to its worker");
             // The cause will not be gone at once. While the lease lasts, the task is not assigned
             // again.
             tokio::time::sleep(DISPATCH_PAUSE).await;

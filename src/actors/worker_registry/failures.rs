@@ -3,15 +3,16 @@
 
 use super::fleet::Ended;
 use super::{Counted, Parts, WorkerError, propose, settled};
-use crate::actors::circuits::{big_endian, is_witness_checked};
-use crate::actors::prover_pool::SelfTestProof;
-use crate::actors::prover_pool::self_test::{CURVES, challenge, element};
-use crate::actors::verifier::{CheckError, CheckProof};
-use crate::ledger::{
+use crate::circuits::{big_endian, is_witness_checked};
+use crate::prover_pool::SelfTestProof;
+use crate::prover_pool::self_test::{CURVES, challenge, element};
+use crate::verifier::{CheckError, CheckProof};
+use zkpnet_base::log;
+use zkpnet_ledger::{
     Attempt, Command, Digest, Evidence, FailureCause, FailureKind, FleetMember, Ledger, Owner,
     Rejection, Ruling, SelfTest, Task, TaskId, WorkerId,
 };
-use crate::proof::{Bytes32, Digest32};
+use zkpnet_proof::{Bytes32, Digest32};
 
 /// The reason that is recorded when a worker's self-test does not verify.
 const SELF_TEST_FAILED: &str = "self_test_failed";
@@ -46,7 +47,7 @@ pub(super) async fn record(
     };
     let (evidence, ruling) = settled(&parts.raft, rule).await?;
     let reason = if self_test == SelfTest::Failed {
-        tracing::error!(%task, %worker, "a worker has failed its self-test");
+        log::error!(%task, %worker, "a worker has failed its self-test");
         SELF_TEST_FAILED
     } else {
         evidence.kind.as_str()

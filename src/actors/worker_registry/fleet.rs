@@ -4,18 +4,19 @@
 //! and return the [`Action`]s that the registry must carry out. The ledger checks every command
 //! that follows.
 
-use crate::actors::prover_pool::SelfTestProof;
-use crate::actors::runtime::AskError;
-use crate::ledger::{
-    Attempt, CircuitId, Digest, Event, FailureCause, FleetMember, Incarnation, Placement,
-    Rejection, TaskId, Term, WorkerId,
-};
-use crate::proof::{CheckedProof, CircuitInput};
-use crate::telemetry::trace::TraceContext;
+use crate::prover_pool::SelfTestProof;
+use crate::runtime::AskError;
 use actix::Message;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use zkpnet_base::log;
+use zkpnet_base::telemetry::trace::TraceContext;
+use zkpnet_ledger::{
+    Attempt, CircuitId, Digest, Event, FailureCause, FleetMember, Incarnation, Placement,
+    Rejection, TaskId, Term, WorkerId,
+};
+use zkpnet_proof::{CheckedProof, CircuitInput};
 
 /// One incarnation of a worker.
 pub(super) type Life = (WorkerId, Incarnation);
@@ -628,7 +629,7 @@ impl FailureTracker {
                 failures.paused_until = Some(now + PAUSE_MIN);
             }
             let (count, until) = (failures.count, failures.paused_until.map(|until| until - now));
-            tracing::warn!(
+            log::warn!(
                 %worker,
                 failures = count,
                 reason,
@@ -650,7 +651,7 @@ impl FailureTracker {
         let failures = self.note(worker, session, reason, now);
         if !failures.is_paused(now) {
             failures.pause(now);
-            tracing::warn!(%worker, reason, "a worker is paused");
+            log::warn!(%worker, reason, "a worker is paused");
         }
         failures.paused_until = failures.paused_until.max(Some(now + time));
     }
@@ -672,7 +673,7 @@ impl FailureTracker {
     /// Records a valid proof, which ends a trial.
     fn succeed(&mut self, worker: &WorkerId) {
         if let Some(failures) = self.0.remove(worker).filter(|failures| failures.pauses > 0) {
-            tracing::info!(
+            log::info!(
                 %worker,
                 failures = failures.count,
                 "a worker that was paused proves again"

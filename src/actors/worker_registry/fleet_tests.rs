@@ -1,7 +1,7 @@
 //! Tests of `actors::worker_registry::fleet`.
 
 use super::*;
-use crate::ledger::Attempt;
+use zkpnet_ledger::Attempt;
 
 const LEASE: Duration = Duration::from_secs(10);
 const TIMES: LeaseTimes = LeaseTimes { lease: LEASE, attempt_max: Duration::from_secs(60) };

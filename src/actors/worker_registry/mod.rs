@@ -21,12 +21,6 @@ use super::raft_node::{
 };
 use super::runtime::{Address, Ask, AskError, GuardianHandle, ReplyTo, Supervised, Thread};
 use super::verifier::VerifierHandle;
-use crate::common::millis;
-use crate::ledger::{
-    Command, Event, FleetMember, Incarnation, Ledger, Placement, Rejection, WorkerId, WorkerState,
-};
-use crate::raft::{FleetFacts, PausedWorker, ProposeError, ReadError};
-use crate::sealing::DataKey;
 use actix::{Actor, ActorFutureExt, AsyncContext, Context, Handler, Message};
 use fleet::{Action, Ended, Fleet, Life, Process, Speaker, Stage};
 use futures_util::future::join_all;
@@ -35,6 +29,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::{oneshot, watch};
+use zkpnet_base::common::millis;
+use zkpnet_base::log;
+use zkpnet_ledger::{
+    Command, Event, FleetMember, Incarnation, Ledger, Placement, Rejection, WorkerId, WorkerState,
+};
+use zkpnet_raft::{FleetFacts, PausedWorker, ProposeError, ReadError};
+use zkpnet_sealing::DataKey;
 
 /// How long a worker's request may take, including a proposal's quorum and the check of a proof.
 const REQUEST_LIMIT: Duration = Duration::from_secs(40);
@@ -71,7 +72,7 @@ impl WorkerRegistryHandle {
     }
 
     /// Reads this node's ledger, for the questions of workers.
-    pub(crate) fn with_ledger<T>(&self, read: impl FnOnce(&Ledger) -> T) -> T {
+    pub fn with_ledger<T>(&self, read: impl FnOnce(&Ledger) -> T) -> T {
         self.raft.with_ledger(read)
     }
 
@@ -149,7 +150,7 @@ impl WorkerRegistry {
             )
         };
         if let Err(error) = raft.subscribe(Subscriber::new(&address, concerns_workers)) {
-            tracing::error!(%error, "the worker registry will not be notified of revoked leases");
+            log::error!(%error, "the worker registry will not be notified of revoked leases");
         }
         WorkerRegistryHandle { address, raft, fleet_changes, suspect_count }
     }
@@ -198,7 +199,7 @@ impl WorkerRegistry {
                     let raft = raft.clone();
                     actix_rt::spawn(async move {
                         for (task, attempt) in leases {
-                            tracing::warn!(
+                            log::warn!(
                                 %task,
                                 attempt = attempt.0,
                                 %worker,
@@ -214,7 +215,7 @@ impl WorkerRegistry {
                     let raft = raft.clone();
                     let lose = async move {
                         join_all(workers.into_iter().map(|(worker, incarnation)| {
-                            tracing::warn!(%worker, "worker kept silent past its lease");
+                            log::warn!(%worker, "worker kept silent past its lease");
                             let at = raft.now();
                             let lose = Command::LoseWorker { term, worker, incarnation, at };
                             async { log_refusal("lose a worker", raft.propose(lose).await) }
@@ -435,7 +436,7 @@ async fn propose(raft: &RaftNodeHandle, command: Command) -> Result<(), WorkerEr
 async fn return_unheld(raft: &RaftNodeHandle, worker: &WorkerId, holds: &BTreeSet<LeaseName>) {
     let leases = raft.with_ledger(|ledger| leases_of(ledger, worker));
     let returned = leases.keys().filter(|lease| !holds.contains(*lease)).map(|&(task, attempt)| {
-        tracing::info!(
+        log::info!(
             %task,
             attempt = attempt.0,
             %worker,
@@ -502,10 +503,10 @@ fn log_refusal(what: &str, decided: Result<Decided, ProposeError>) {
     match decided {
         Ok(decided) => {
             if let Err(rejection) = decided.reply {
-                tracing::debug!(what, %rejection, "the ledger refused");
+                log::debug!(what, %rejection, "the ledger refused");
             }
         }
-        Err(error) => tracing::debug!(what, %error, "not proposed"),
+        Err(error) => log::debug!(what, %error, "not proposed"),
     }
 }
 

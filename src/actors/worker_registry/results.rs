@@ -6,22 +6,23 @@ use super::fleet::{Ended, GIVEN_BACK, Speaker};
 use super::{
     Counted, News, Parts, Report, WorkerError, WorkerRegistry, check_speaker, propose, settled,
 };
-use crate::actors::circuits::big_endian;
-use crate::actors::raft_node::RaftNodeHandle;
-use crate::actors::runtime::Ask;
-use crate::actors::verifier::{CheckError, CheckProof, Verdict};
-use crate::common::nearest_millis;
-use crate::ledger::{
-    Attempt, Circuit, CircuitId, Command, Digest, FailureCause, FailureKind, FleetMember, Ledger,
-    ProvenResult, Rejection, TaskId, UnixMillis, WorkerId,
-};
-use crate::proof::{Bytes32, CheckedProof, Digest32};
-use crate::telemetry::table;
-use crate::telemetry::trace::{self, Span, SpanKind, TraceContext};
+use crate::circuits::big_endian;
+use crate::raft_node::RaftNodeHandle;
+use crate::runtime::Ask;
+use crate::verifier::{CheckError, CheckProof, Verdict};
 use actix::{AsyncContext, Handler};
 use metrics::Counter;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use zkpnet_base::common::nearest_millis;
+use zkpnet_base::log;
+use zkpnet_base::telemetry::table;
+use zkpnet_base::telemetry::trace::{self, Span, SpanKind, TraceContext};
+use zkpnet_ledger::{
+    Attempt, Circuit, CircuitId, Command, Digest, FailureCause, FailureKind, FleetMember, Ledger,
+    ProvenResult, Rejection, TaskId, UnixMillis, WorkerId,
+};
+use zkpnet_proof::{Bytes32, CheckedProof, Digest32};
 
 impl Handler<Ask<Report>> for WorkerRegistry {
     type Result = ();
@@ -140,7 +141,7 @@ async fn complete(
         let age_ms = parts.raft.now().0.saturating_sub(submitted_at.0);
         record_completed(&circuit, Duration::from_millis(age_ms));
         trace::forget_task(task.0.as_u128());
-        tracing::info!(
+        log::info!(
             %task,
             attempt = attempt.0,
             %worker,
@@ -213,11 +214,11 @@ async fn judge(
         // at fault, and the task waits again.
         Ok(_) if !is_leased => Err(Rejection::StaleAttempt { task, attempt }.into()),
         Ok(_) => {
-            tracing::error!(%task, %worker, "a worker sent a proof that does not verify");
+            log::error!(%task, %worker, "a worker sent a proof that does not verify");
             Ok(invalid("the proof does not verify"))
         }
         Err(CheckError::Refused(refused)) => {
-            tracing::error!(%task, %worker, %refused, "a worker sent something that is no proof");
+            log::error!(%task, %worker, %refused, "a worker sent something that is no proof");
             Ok(invalid(&refused.to_string()))
         }
         Err(error @ (CheckError::Job(_) | CheckError::Ask(_))) => {

@@ -9,7 +9,7 @@ mod dial;
 mod upload;
 
 use self::dial::Dialler;
-pub(crate) use self::upload::BodySource;
+pub use self::upload::BodySource;
 use self::upload::StreamedBody;
 use crate::common::is_usable_address;
 use crate::tls::{ServerCheck, remedy};
@@ -181,7 +181,7 @@ impl HttpClient {
     /// A restricted client that trusts these authorities in addition to those of browsers.
     /// hyper-rustls does not reveal its list, so a server with a public certificate costs a second
     /// handshake.
-    pub(crate) fn restricted_also_trusting(
+    pub fn restricted_also_trusting(
         authorities: RootCertStore,
         options: &HttpOptions,
         is_allowed: fn(IpAddr) -> bool,
@@ -306,7 +306,7 @@ async fn within<T>(
 
 /// How long a server wants to be left alone. The header has seconds or a date. `now_ms` is the
 /// Unix time.
-pub(crate) fn retry_after_ms(headers: &HeaderMap, now_ms: u64) -> Option<u64> {
+pub fn retry_after_ms(headers: &HeaderMap, now_ms: u64) -> Option<u64> {
     let text = headers.get(RETRY_AFTER)?.to_str().ok()?.trim();
     if let Ok(seconds) = text.parse::<u64>() {
         return Some(seconds.saturating_mul(1000));
@@ -371,28 +371,28 @@ impl Addresses {
 
 /// The answer of `/api/v1/cluster`, as far as it says where the members are.
 #[derive(Debug, Deserialize)]
-pub(crate) struct ClusterPage {
+pub struct ClusterPage {
     /// The leader's name.
     leader: Option<String>,
-    pub(crate) members: Vec<Member>,
+    pub members: Vec<Member>,
 }
 
 #[derive(Debug, Deserialize)]
-pub(crate) struct Member {
-    pub(crate) name: String,
+pub struct Member {
+    pub name: String,
     http_address: Option<String>,
 }
 
 impl Member {
     /// The address of the member's HTTP port. `None` if it is unknown or not usable.
-    pub(crate) fn http_address(&self) -> Option<&str> {
+    pub fn http_address(&self) -> Option<&str> {
         self.http_address.as_deref().filter(|address| is_usable_address(address))
     }
 }
 
 impl ClusterPage {
     /// The address of the leader's HTTP port, as far as the answering coordinator knows it.
-    pub(crate) fn leader_address(&self) -> Option<&str> {
+    pub fn leader_address(&self) -> Option<&str> {
         let is_leader = |member: &&Member| Some(&member.name) == self.leader.as_ref();
         self.members.iter().find(is_leader)?.http_address()
     }

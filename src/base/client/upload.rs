@@ -18,11 +18,11 @@ const STALL_LIMIT: Duration = Duration::from_secs(90);
 const ANSWER_LIMIT: Duration = Duration::from_secs(240);
 
 /// Where the bytes of a body come from.
-pub(crate) trait BodySource {
+pub trait BodySource {
     type Error;
 
     /// Returns some further bytes. It is not called after the body's end.
-    async fn next_piece(&mut self) -> Result<Bytes, Self::Error>;
+    fn next_piece(&mut self) -> impl Future<Output = Result<Bytes, Self::Error>>;
 }
 
 pub(super) struct StreamedBody {
@@ -60,7 +60,7 @@ impl Body for StreamedBody {
 impl HttpClient {
     /// Sends a request with so many bytes of `source` as its body, and reads the whole answer. An
     /// early answer ends the sending. The outer error is that of the source.
-    pub(crate) async fn upload<S: BodySource>(
+    pub async fn upload<S: BodySource>(
         &self,
         request: Request<Bytes>,
         bytes: u64,

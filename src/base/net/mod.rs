@@ -7,7 +7,7 @@
 
 mod names;
 
-pub(crate) use names::{OWN_NAMES, TENANTS_NAMES};
+pub use names::{OWN_NAMES, TENANTS_NAMES};
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
@@ -23,13 +23,13 @@ use tower_service::Service as _;
 const NEXT_ADDRESS_AFTER: Duration = Duration::from_millis(200);
 
 /// Connects to `host:port`. The caller sets the time limit.
-pub(crate) async fn connect(address: &str) -> io::Result<TcpStream> {
+pub async fn connect(address: &str) -> io::Result<TcpStream> {
     let (host, port) = split(address)?;
     connect_to_any(&OWN_NAMES.resolve(host, port).await?).await
 }
 
 /// Connects to the address that accepts first. The caller sets the time limit.
-pub(crate) async fn connect_to_any(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
+pub async fn connect_to_any(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
     let mut untried = addresses.iter();
     let mut attempts = FuturesUnordered::new();
     let mut latest = io::Error::from(io::ErrorKind::AddrNotAvailable);
@@ -79,7 +79,7 @@ pub(crate) async fn within<T>(
 
 /// Whether something accepts a connection at `host:port`, or at the path of a Unix socket. This
 /// blocks. `limit` begins after the lookup.
-pub(crate) fn accepts(address: &str, limit: Duration) -> bool {
+pub fn accepts(address: &str, limit: Duration) -> bool {
     let connecting = async {
         #[cfg(unix)]
         if address.starts_with('/') {
@@ -93,7 +93,7 @@ pub(crate) fn accepts(address: &str, limit: Duration) -> bool {
 }
 
 /// The socket addresses of `host:port`, to listen on. For a name this blocks, with a time limit.
-pub(crate) fn listen_addresses(address: &str) -> io::Result<Vec<SocketAddr>> {
+pub fn listen_addresses(address: &str) -> io::Result<Vec<SocketAddr>> {
     let (host, port) = split(address)?;
     match host.parse() {
         Ok(ip) => Ok(vec![SocketAddr::new(ip, port)]),
@@ -117,7 +117,7 @@ fn split(address: &str) -> io::Result<(&str, u16)> {
 }
 
 /// A host without the brackets that an IPv6 address has in a URL.
-pub(crate) fn without_brackets(host: &str) -> &str {
+pub fn without_brackets(host: &str) -> &str {
     host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(host)
 }
 

@@ -25,15 +25,15 @@ const KEPT_FOR: Duration = Duration::from_secs(10);
 const ADDRESSES_MAX: usize = 16;
 
 /// For the names that operators have chosen.
-pub(crate) static OWN_NAMES: Resolver = Resolver::new(32, ask_system);
+pub static OWN_NAMES: Resolver = Resolver::new(32, ask_system);
 /// For the names that tenants have chosen. Their name servers may be slow on purpose, and must not
 /// take the threads that the cluster needs.
-pub(crate) static TENANTS_NAMES: Resolver = Resolver::new(64, ask_system);
+pub static TENANTS_NAMES: Resolver = Resolver::new(64, ask_system);
 
 /// The addresses with port 0, or the reason why there are none. `None` while the lookup runs.
 type Outcome = Option<Result<Vec<SocketAddr>, String>>;
 
-pub(crate) struct Resolver {
+pub struct Resolver {
     threads: Semaphore,
     lookups: Mutex<BTreeMap<String, Lookup>>,
     ask: fn(&str) -> io::Result<Vec<SocketAddr>>,
@@ -59,11 +59,7 @@ impl Resolver {
     }
 
     /// The addresses of a name or an IP address, in the order in which to try them.
-    pub(crate) async fn resolve(
-        &'static self,
-        host: &str,
-        port: u16,
-    ) -> io::Result<Vec<SocketAddr>> {
+    pub async fn resolve(&'static self, host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
         if let Ok(ip) = host.parse() {
             return Ok(vec![SocketAddr::new(ip, port)]);
         }

@@ -12,7 +12,7 @@ use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 /// The queue of this process. It holds more than ten thousand lines of requests.
-pub(crate) static LOG: LogQueue = LogQueue::new(4 << 20);
+pub static LOG: LogQueue = LogQueue::new(4 << 20);
 
 /// A pipe keeps a write of this size in one piece. So the lines of processes that share a pipe do
 /// not mix.
@@ -28,7 +28,7 @@ const HURRIED_LIMIT: Duration = Duration::from_secs(1);
 /// Each kind may fill more of the queue than the one before it. So a flood of requests displaces
 /// neither the audit log nor the reason why the process ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum LineKind {
+pub enum LineKind {
     Ordinary,
     Audit,
     /// A greeting, a panic, or a fatal error.
@@ -37,10 +37,10 @@ pub(crate) enum LineKind {
 
 /// The numbers of missing lines.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Gap {
+pub struct Gap {
     /// Lines that do not belong to the audit log.
-    pub(crate) service: u64,
-    pub(crate) audit: u64,
+    pub service: u64,
+    pub audit: u64,
 }
 
 impl Gap {
@@ -57,7 +57,7 @@ enum Entry {
     Gap(Gap),
 }
 
-pub(crate) struct LogQueue {
+pub struct LogQueue {
     /// The room for ordinary lines. Each further kind has an eighth of it more.
     bytes_max: usize,
     state: Mutex<State>,
@@ -91,7 +91,7 @@ impl LogQueue {
     }
 
     /// Queues a text that ends with a line break, or drops it.
-    pub(crate) fn push(&self, kind: LineKind, text: &[u8]) {
+    pub fn push(&self, kind: LineKind, text: &[u8]) {
         let eighths = match kind {
             LineKind::Ordinary => 8,
             LineKind::Audit => 9,
@@ -134,7 +134,7 @@ impl LogQueue {
 
     /// Waits a limited time until the queue is written. If the reader is too slow for all lines, it
     /// gets only the audit log and the notices.
-    pub(crate) fn flush(&self) {
+    pub fn flush(&self) {
         if self.is_hurried.load(Ordering::Relaxed) || !self.is_written_within(FLUSH_LIMIT) {
             self.is_hurried.store(true, Ordering::Relaxed);
             self.is_hurried.store(!self.is_written_within(HURRIED_LIMIT), Ordering::Relaxed);
@@ -142,7 +142,7 @@ impl LogQueue {
     }
 
     /// Waits until the queue is empty, for `limit` at most.
-    pub(crate) fn is_written_within(&self, limit: Duration) -> bool {
+    pub fn is_written_within(&self, limit: Duration) -> bool {
         let began = Instant::now();
         let is_written = || {
             let state = lock(&self.state);
@@ -158,7 +158,7 @@ impl LogQueue {
     }
 
     /// Writes the lines until the process ends. `describe` makes the lines that mark a gap.
-    pub(crate) fn write_to(&self, out: impl Write, describe: fn(Gap) -> Vec<u8>) {
+    pub fn write_to(&self, out: impl Write, describe: fn(Gap) -> Vec<u8>) {
         let mut output = Output::new(self, out, describe);
         loop {
             output.write_batch();

@@ -17,8 +17,8 @@
 //! `common` contains small helpers of other modules, because nearly all of them may import this
 //! module.
 
-pub(crate) mod log_queue;
-pub(crate) mod pulse;
+pub mod log_queue;
+pub mod pulse;
 pub mod table;
 pub mod trace;
 
@@ -231,7 +231,7 @@ pub struct Memory {
 #[must_use]
 pub fn memory() -> Option<Memory> {
     // The system counts the allocator's spare blocks as used.
-    crate::allocator::make_way_for(u64::MAX);
+    zkpnet_allocator::make_way_for(u64::MAX);
     Memory::below(Path::new("/"))
 }
 

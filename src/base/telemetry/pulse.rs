@@ -11,7 +11,7 @@ use tokio::sync::Notify;
 
 /// What a part of a node has done since the last look at it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Sign {
+pub enum Sign {
     /// It has made progress, or has nothing to do.
     Alive,
     /// It has not answered, but it computes or waits for a CPU. Overload looks like this, and so
@@ -22,16 +22,16 @@ pub(crate) enum Sign {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Reading {
+pub struct Reading {
     /// Distinguishes the parts that have the same name.
-    pub(crate) number: u64,
-    pub(crate) part: &'static str,
-    pub(crate) sign: Sign,
+    pub number: u64,
+    pub part: &'static str,
+    pub sign: Sign,
 }
 
 /// The pulses of some threads. Clones share them. A pulse ends with its task.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Pulses(Arc<Mutex<Vec<Weak<Pulse>>>>);
+pub struct Pulses(Arc<Mutex<Vec<Weak<Pulse>>>>);
 
 #[derive(Debug)]
 struct Pulse {
@@ -54,20 +54,20 @@ enum RunsOn {
 
 impl Pulses {
     /// The pulses of all threads in this process that have one.
-    pub(crate) fn of_process() -> Self {
+    pub fn of_process() -> Self {
         static ALL: LazyLock<Pulses> = LazyLock::new(Pulses::default);
         ALL.clone()
     }
 
     /// Answers for the thread of a single-threaded runtime.
-    pub(crate) async fn answer_for_thread(self, part: &'static str) {
+    pub async fn answer_for_thread(self, part: &'static str) {
         let thread = fs::read_link("/proc/thread-self").ok();
         let stat = thread.map(|thread| Path::new("/proc").join(thread).join("stat"));
         self.answer(part, RunsOn::Thread(stat)).await;
     }
 
     /// Answers for a runtime with several threads.
-    pub(crate) async fn answer_for_runtime(self, part: &'static str) {
+    pub async fn answer_for_runtime(self, part: &'static str) {
         self.answer(part, RunsOn::Runtime).await;
     }
 
@@ -95,7 +95,7 @@ impl Pulses {
     }
 
     /// Reads the answers to the previous call, and asks again. It waits for no thread.
-    pub(crate) fn read(&self) -> Vec<Reading> {
+    pub fn read(&self) -> Vec<Reading> {
         let pulses: Vec<_> = lock(&self.0).iter().filter_map(Weak::upgrade).collect();
         let read = |pulse: Arc<Pulse>| {
             let has_answered = pulse.has_answered.swap(false, Ordering::Relaxed);

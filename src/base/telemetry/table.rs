@@ -542,7 +542,7 @@ mod tests {
 
     #[test]
     fn the_page_of_metrics_is_that_of_the_table() {
-        let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/metrics.md");
+        let path = zkpnet_test_support::repository().join("docs/metrics.md");
         let found = std::fs::read_to_string(&path).unwrap().replace("\r\n", "\n");
         let (prose, _) = found.split_once(GENERATED_BELOW).unwrap();
         let expected = format!("{prose}{GENERATED_BELOW}{}", reference_markdown());

@@ -125,7 +125,7 @@ impl DevelopmentCertificates {
 
     /// Like [`Self::issue`], for `key` (PEM) if there is one. A certificate without a role serves
     /// HTTPS, and opens no port of the cluster.
-    pub(crate) fn certify(
+    pub fn certify(
         &self,
         role: Option<CertRole>,
         hosts: &[String],

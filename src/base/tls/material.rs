@@ -5,6 +5,7 @@
 //! without its certificate, is reported once. The old set stays in use until the new one is
 //! complete. Existing connections keep their certificates, and new connections use the new ones.
 
+use crate::log;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::WebPkiClientVerifier;
@@ -167,14 +168,14 @@ impl TlsMaterial {
         }
         match self.inner.files.read() {
             Ok(configs) => {
-                tracing::info!(
+                log::info!(
                     certificate = %self.inner.files.cert.display(),
                     "new certificates are in use"
                 );
                 (state.configs, state.stamps, state.broken) = (configs, stamps, None);
             }
             Err(error) if state.broken != Some(stamps) => {
-                tracing::warn!(%error, "the new certificates cannot be used, the old ones stay");
+                log::warn!(%error, "the new certificates cannot be used, the old ones stay");
                 state.broken = Some(stamps);
             }
             Err(_) => {}

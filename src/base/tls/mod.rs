@@ -17,7 +17,7 @@ mod trust;
 
 pub use issue::{DevelopmentCertificates, IssueError, PemPair};
 pub use material::{TlsError, TlsFiles, TlsMaterial, read_authorities};
-pub(crate) use trust::{ServerCheck, remedy};
+pub use trust::{ServerCheck, remedy};
 
 use rand_core::{OsRng, RngCore as _};
 use rustls::pki_types::CertificateDer;

@@ -23,7 +23,7 @@ use x509_cert::spki::SubjectPublicKeyInfoOwned;
 
 /// Checks a server's certificate. The signature of the handshake is always checked.
 #[derive(Debug)]
-pub(crate) struct ServerCheck {
+pub struct ServerCheck {
     /// `None` accepts every certificate.
     authorities: Option<RootCertStore>,
     is_name_checked: bool,
@@ -32,17 +32,17 @@ pub(crate) struct ServerCheck {
 
 impl ServerCheck {
     /// Accepts certificates for the server's name that these authorities have issued, or have.
-    pub(crate) fn full(authorities: RootCertStore) -> Self {
+    pub fn full(authorities: RootCertStore) -> Self {
         Self { is_name_checked: true, ..Self::without_name(authorities) }
     }
 
     /// The same for any name.
-    pub(crate) fn without_name(authorities: RootCertStore) -> Self {
+    pub fn without_name(authorities: RootCertStore) -> Self {
         Self { authorities: Some(authorities), ..Self::any_certificate() }
     }
 
     /// This protects only against passive listeners.
-    pub(crate) fn any_certificate() -> Self {
+    pub fn any_certificate() -> Self {
         let algorithms = rustls::crypto::ring::default_provider().signature_verification_algorithms;
         Self { authorities: None, is_name_checked: false, algorithms }
     }
@@ -152,7 +152,7 @@ impl ServerCertVerifier for ServerCheck {
 
 /// What an operator can do about a refused certificate. It goes by the error's text, because rustls
 /// has no public type for some of these errors.
-pub(crate) fn remedy(error: &str) -> Option<&'static str> {
+pub fn remedy(error: &str) -> Option<&'static str> {
     const REMEDIES: [(&str, &str); 3] = [
         (
             "UnsupportedCertVersion",

@@ -1,8 +1,8 @@
 //! `zkpnet circuit prepare`: makes the service prepare a circuit's key, or go back to the original.
 
 use super::{at_leader, circuit_path, describe};
-use crate::cli::transfer::{PAUSE, Progress, repeated};
-use crate::cli::{Failure, ServiceArgs, Verdict, member, print_note, printable};
+use crate::transfer::{PAUSE, Progress, repeated};
+use crate::{Failure, ServiceArgs, Verdict, member, print_note, printable};
 use bytes::Bytes;
 use hyper::Method;
 use serde_json::Value;

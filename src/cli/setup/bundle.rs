@@ -4,12 +4,12 @@
 //! the contents of certificates and secrets. This program decides what the files are called.
 
 use super::host::{Host, Node, Role};
-use crate::cli::typed_file::read_bytes;
 use anyhow::{anyhow, ensure};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::Path;
 use uuid::Uuid;
+use zkpnet_offline::typed_file::read_bytes;
 
 pub(super) const FORMAT: u32 = 1;
 const BYTES_MAX: u64 = 1 << 20;

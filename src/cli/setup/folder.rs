@@ -5,14 +5,16 @@ use super::bundle::{Bundle, Certificate, FORMAT, Purpose, Secrets};
 use super::host::{Host, Node, Role};
 use super::plan::Plan;
 use super::system::{lock, make_folder};
-use crate::cli::tls::{CA, CA_KEY, read_authority};
-use crate::cli::typed_file::read_text;
-use crate::sealing::DataKey;
-use crate::tls::{CertRole, ClusterToken, DevelopmentCertificates, random_secret, write_private};
+use crate::tls::{CA, CA_KEY, read_authority};
 use anyhow::{Context as _, ensure};
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::path::{Path, PathBuf};
+use zkpnet_base::tls::{
+    CertRole, ClusterToken, DevelopmentCertificates, random_secret, write_private,
+};
+use zkpnet_offline::typed_file::read_text;
+use zkpnet_sealing::DataKey;
 
 const PLAN: &str = "plan.json";
 const TOKEN: &str = "token";

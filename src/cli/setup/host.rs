@@ -1,9 +1,9 @@
 //! The hosts of a cluster, their roles and their ports.
 
-use crate::net::{listen_addresses, without_brackets};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::net::{IpAddr, UdpSocket};
+use zkpnet_base::net::{listen_addresses, without_brackets};
 
 pub(super) const RAFT_PORT: u16 = 7000;
 pub(super) const GRPC_PORT: u16 = 9090;

@@ -5,7 +5,7 @@ use super::folder::{Folder, bundle_file, credentials, keys_folder, read_plan};
 use super::host::{Host, Node, Role};
 use super::plan::Plan;
 use super::system::BACKUP_TIMER;
-use crate::cli::{Failure, Verdict, context, print_line, print_warning, table};
+use crate::{Failure, Verdict, context, print_line, print_warning, table};
 use anyhow::{Context as _, ensure};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
   zkpnet cluster init --worker w2 --out cluster                  one more worker
   zkpnet cluster init --remove c2 --coordinator c4 --out cluster replace a coordinator
   zkpnet cluster init --renew --out cluster                      new certificates")]
-pub(in crate::cli) struct InitArgs {
+pub(crate) struct InitArgs {
     /// Host name or IP address of a coordinator; may be repeated
     #[arg(long = "coordinator", value_name = "HOST", value_parser = Host::parse)]
     coordinators: Vec<Host>,
@@ -59,7 +59,7 @@ const fn is_plain(c: char) -> bool {
     c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-')
 }
 
-pub(in crate::cli) fn init(args: &InitArgs) -> Result<Verdict, Failure> {
+pub(crate) fn init(args: &InitArgs) -> Result<Verdict, Failure> {
     print_line(&write_all(args).map_err(Failure::Usage)?)?;
     Ok(Verdict::Done)
 }

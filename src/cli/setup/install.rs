@@ -9,13 +9,13 @@ use super::configuration::{HostFile, Kind, Layout, files};
 use super::host::Role;
 use super::placing::{Outcome, Record, decide, place, proposal};
 use super::system::{self, BACKUP_TIMER, Owner, is_active, make_folder, tool};
-use crate::cli::node_args::{check_secrets, load_whole};
-use crate::cli::{Failure, Verdict, print_error, print_line, print_note, print_warning, table};
-use crate::config::{self, LoadRequest};
+use crate::node_args::{check_secrets, load_whole};
+use crate::{Failure, Verdict, print_error, print_line, print_note, print_warning, table};
 use anyhow::{Context as _, anyhow, ensure};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
+use zkpnet_config::{self as config, LoadRequest};
 
 /// A process that cannot use its port or its folder ends within this time. It is less than the
 /// units' pause before a restart.
@@ -38,7 +38,7 @@ pub struct InstallArgs {
     root: Option<PathBuf>,
 }
 
-pub(in crate::cli) fn install(args: &InstallArgs) -> Result<Verdict, Failure> {
+pub(crate) fn install(args: &InstallArgs) -> Result<Verdict, Failure> {
     let bundle = Bundle::read(&args.bundle).map_err(Failure::Usage)?;
     let Installed { overview, changed } = install_files(&bundle, args).map_err(Failure::Usage)?;
     // The services start even if nobody reads the output.

@@ -187,7 +187,7 @@ fn every_key_can_be_set_by_each_of_its_prefixed_names_alone() {
     for spec in independent_keys() {
         let named = Role::ALL
             .into_iter()
-            .filter_map(|role| Some((role, crate::config::layers::prefixed(role, spec)?)));
+            .filter_map(|role| Some((role, crate::layers::prefixed(role, spec)?)));
         let named: Vec<_> = named.collect();
         assert!(!named.is_empty(), "{} has no prefixed name", spec.path);
         for (role, name) in named {

@@ -2,9 +2,9 @@
 //! programs.
 
 use super::*;
-use crate::config::layers::{prefixed, prefixed_table, prefixes};
-use crate::config::sections::{key, keys};
-use crate::config::{LoadRequest, Role, load};
+use crate::layers::{prefixed, prefixed_table, prefixes};
+use crate::sections::{key, keys};
+use crate::{LoadRequest, Role, load};
 use std::collections::BTreeSet;
 
 /// Every variable that the cluster's documents tell the reader to set, with a value, the role, and

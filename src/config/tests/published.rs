@@ -25,7 +25,7 @@ const DEV_HEADER: &str = "\
 ";
 
 fn root() -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR"))
+    PathBuf::from(zkpnet_test_support::repository())
 }
 
 /// Compares a committed file with its expected content, or writes it if `REGENERATE` is set.

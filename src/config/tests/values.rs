@@ -309,7 +309,7 @@ fn text_that_looks_like_something_else_stays_text() {
 
 proptest! {
     #[test]
-    fn a_password_is_what_was_written(password in "[^\\p{Cc}]{1,40}") {
+    fn a_password_is_what_was_written(password in "¡|[^\\p{Cc}]{1,40}") {
         let by_variable =
             load_env(Role::Coordinator, &[("COORDINATOR_DATABASE_PASSWORD", &password)]).unwrap();
         prop_assert!(by_variable.config.database.password.unwrap().expose() == password);

@@ -18,7 +18,7 @@ const RESERVED: [HeaderName; 4] = [
 pub struct SecretHeaders(HeaderMap);
 
 impl SecretHeaders {
-    pub(crate) fn expose(&self) -> &HeaderMap {
+    pub fn expose(&self) -> &HeaderMap {
         &self.0
     }
 }

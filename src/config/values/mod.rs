@@ -37,7 +37,7 @@ pub(crate) type Reason = String;
 
 /// An error inside a value of a file, with its path below the key (`[0].address`) and its position.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct NodeFault {
+pub struct NodeFault {
     pub(crate) below: String,
     pub(crate) at: Position,
     pub(crate) reason: Reason,
@@ -57,7 +57,7 @@ impl NodeFault {
 }
 
 /// A type that a configuration key may have.
-pub(crate) trait Value: Sized {
+pub trait Value: Sized {
     /// Description of a valid text, to follow the word "expected".
     const EXPECTED: &'static str;
     /// Whether a YAML scalar in quotes is refused, since quotes make it text. True for numbers and
@@ -625,7 +625,7 @@ fn scale(digits: &str, size: u64) -> Option<u64> {
 
 /// Why a text is no duration. The messages follow the name of a parameter, and quote nothing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum DurationError {
+pub enum DurationError {
     #[error("must be a whole number and ms, s, m, h or d, such as 30s")]
     Malformed,
     #[error("must be a whole number and ms, s, m, h or d, such as 30s")]
@@ -635,7 +635,7 @@ pub(crate) enum DurationError {
 }
 
 /// Parses a duration of the configuration, the HTTP API or the command line.
-pub(crate) fn parse_duration(text: &str) -> Result<Duration, DurationError> {
+pub fn parse_duration(text: &str) -> Result<Duration, DurationError> {
     let (digits, unit) = split(text).ok_or(DurationError::Malformed)?;
     if unit.is_empty() {
         return Err(DurationError::NoUnit);

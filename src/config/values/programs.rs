@@ -18,16 +18,16 @@ const SEPARATORS: &AsciiSet = &CONTROLS.add(b',').add(b';').add(b' ').add(b'%');
 /// `key=value;key=value`, with spaces between the words of a list, and with percent-encoding.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CircuitPrograms {
-    pub(crate) tenant: String,
+    pub tenant: String,
     /// SHA-256 of the circuit's `.r1cs`, or of its `.zkey` if it has none.
-    pub(crate) digest: [u8; 32],
+    pub digest: [u8; 32],
     /// The path of the program and its first arguments. Empty if there is none.
-    pub(crate) witness: Vec<String>,
-    pub(crate) prover: Vec<String>,
+    pub witness: Vec<String>,
+    pub prover: Vec<String>,
     /// `NAME=value`, or the name of one of the worker's own variables.
-    pub(crate) environment: Vec<String>,
-    pub(crate) time_max: Duration,
-    pub(crate) memory_bytes_max: Option<ByteSize>,
+    pub environment: Vec<String>,
+    pub time_max: Duration,
+    pub memory_bytes_max: Option<ByteSize>,
 }
 
 impl CircuitPrograms {

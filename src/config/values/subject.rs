@@ -6,10 +6,10 @@ use super::{Reason, Value, check_text, expected};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SubjectGrant {
     /// The claim `sub`. It can contain `=` and `/`, which the other two cannot.
-    pub(crate) subject: String,
-    pub(crate) tenant: String,
+    pub subject: String,
+    pub tenant: String,
     /// `read`, `prove` or `admin`.
-    pub(crate) role: String,
+    pub role: String,
 }
 
 impl Value for SubjectGrant {

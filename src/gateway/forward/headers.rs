@@ -6,9 +6,9 @@
 //! Headers about message framing are never forwarded, because the gateway frames the body itself.
 //! Response headers are forwarded unless they belong to a single connection.
 
-use crate::http::{TRACEPARENT, client_address, span_of};
 use actix_web::HttpRequest;
 use hyper::header::{self, HeaderMap, HeaderName, HeaderValue};
+use zkpnet_http::{TRACEPARENT, client_address, span_of};
 
 /// Request headers that are forwarded, with all of their values in order.
 const PASSED_ON: [&str; 11] = [
@@ -37,8 +37,7 @@ const OF_A_CONNECTION: [&str; 10] = [
     "transfer-encoding",
     "upgrade",
 ];
-pub(in crate::gateway) const IDEMPOTENCY_KEY: HeaderName =
-    HeaderName::from_static("idempotency-key");
+pub(crate) const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 const X_REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 const X_FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
 

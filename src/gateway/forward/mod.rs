@@ -19,11 +19,6 @@ pub(super) use witness::large_witness_bytes;
 
 use super::GatewayState;
 use super::coordinators::{Outgoing, Reply};
-use crate::http::{
-    KEY_REQUIRED_HEADER, Limits, Party, Problem, ProblemCode, Received, RequestId, Share, Shares,
-    receive,
-};
-use crate::ledger::RETRY_KEY_PREFIX;
 use actix_web::{HttpRequest, HttpResponse, web};
 use bytes::Bytes;
 use headers::{goes_outward, inward, named_by_connection};
@@ -36,6 +31,11 @@ use std::sync::Arc;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use writes::{Attempt, attempt, write};
+use zkpnet_http::{
+    KEY_REQUIRED_HEADER, Limits, Party, Problem, ProblemCode, Received, RequestId, Share, Shares,
+    receive,
+};
+use zkpnet_ledger::RETRY_KEY_PREFIX;
 
 /// Aborts its task when it is dropped.
 struct EndsWithClient<T>(JoinHandle<T>);

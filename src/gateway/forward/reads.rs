@@ -6,15 +6,15 @@
 
 use super::refusals::{Refusals, no_answer};
 use super::retries::RetryPolicy;
-use crate::gateway::coordinators::{Coordinator, Coordinators, Outgoing, Reply};
-use crate::http::{Problem, ProblemCode, requested_wait};
-use crate::telemetry::table;
+use crate::coordinators::{Coordinator, Coordinators, Outgoing, Reply};
 use hyper::StatusCode;
 use hyper::http::uri::PathAndQuery;
 use serde::Deserialize;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
+use zkpnet_base::telemetry::table;
+use zkpnet_http::{Problem, ProblemCode, requested_wait};
 
 /// The time limit of one attempt, in addition to the requested wait. A linearizable read takes two
 /// messages between coordinators.
@@ -150,10 +150,7 @@ pub(super) fn waits(target: &PathAndQuery) -> Option<Duration> {
 }
 
 /// Returns the same target with another `wait`.
-pub(in crate::gateway) fn with_wait(
-    target: &PathAndQuery,
-    wait: Duration,
-) -> Result<PathAndQuery, Problem> {
+pub(crate) fn with_wait(target: &PathAndQuery, wait: Duration) -> Result<PathAndQuery, Problem> {
     let pairs =
         target.query().unwrap_or_default().split('&').filter(|pair| !pair.starts_with("wait="));
     let mut query: Vec<String> = pairs.filter(|pair| !pair.is_empty()).map(str::to_owned).collect();
@@ -169,7 +166,7 @@ struct TaskStatus<'a> {
 }
 
 /// Whether the answer is a task that has not ended.
-pub(in crate::gateway) fn is_open_task(reply: &Reply) -> bool {
+pub(crate) fn is_open_task(reply: &Reply) -> bool {
     let status = |reply: &Reply| {
         let task = serde_json::from_slice::<TaskStatus<'_>>(reply.body()).ok()?;
         Some(matches!(task.status?, "pending" | "assigned" | "in_progress"))

@@ -1,10 +1,10 @@
 //! What a client is told when no coordinator answers its read.
 
 use super::retries::{Verdict, verdict};
-use crate::gateway::coordinators::{Coordinator, Coordinators, Reply, Standing};
-use crate::http::{Problem, ProblemCode};
+use crate::coordinators::{Coordinator, Coordinators, Reply, Standing};
 use std::sync::Arc;
 use tokio::time::Instant;
+use zkpnet_http::{Problem, ProblemCode};
 
 /// The errors of the coordinators in one round.
 #[derive(Default)]

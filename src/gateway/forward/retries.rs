@@ -3,13 +3,13 @@
 //! Only errors of the server and 429 can lead to another attempt. Every other answer is final,
 //! including refusals.
 
-use crate::common::Pause;
-use crate::gateway::coordinators::Reply;
-use crate::http::{PROBLEM_CODE_HEADER, Problem, ProblemCode};
+use crate::coordinators::Reply;
 use hyper::StatusCode;
 use serde::Deserialize;
 use std::time::Duration;
 use tokio::time::Instant;
+use zkpnet_base::common::Pause;
+use zkpnet_http::{PROBLEM_CODE_HEADER, Problem, ProblemCode};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Verdict {

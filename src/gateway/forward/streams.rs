@@ -8,10 +8,8 @@ use super::reads::ATTEMPT_LIMIT;
 use super::refusals::{Refusals, no_answer};
 use super::retries::RetryPolicy;
 use super::{EndsWithClient, answer, lost, outgoing, room};
-use crate::gateway::GatewayState;
-use crate::gateway::coordinators::{Coordinators, Outgoing, Reply};
-use crate::http::{Problem, Readiness, RequestId, Share};
-use crate::telemetry::table;
+use crate::GatewayState;
+use crate::coordinators::{Coordinators, Outgoing, Reply};
 use actix_web::body::BodyStream;
 use actix_web::{HttpRequest, HttpResponse, web};
 use bytes::Bytes;
@@ -21,6 +19,8 @@ use hyper::{Method, Response, StatusCode};
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
+use zkpnet_base::telemetry::table;
+use zkpnet_http::{Problem, Readiness, RequestId, Share};
 
 /// Coordinators send a comment every 15 seconds. One that is silent for longer than this has
 /// failed.
@@ -34,7 +34,7 @@ struct Passing {
 }
 
 /// Forwards a request for a stream of events.
-pub(in crate::gateway) async fn stream(
+pub(crate) async fn stream(
     request: HttpRequest,
     id: RequestId,
     state: web::Data<GatewayState>,

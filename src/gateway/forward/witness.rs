@@ -5,23 +5,21 @@
 
 use super::retries::{RetryPolicy, Verdict, verdict};
 use super::{party_of, room};
-use crate::client::{BodySource, ExchangeError};
-use crate::gateway::coordinators::{Coordinator, Outgoing, Reply};
-use crate::gateway::{GatewayState, view};
-use crate::http::{
-    Limits, PROVE_PATH, Party, Precedence, Problem, ProblemCode, next_chunk, streamed_bytes,
-};
+use crate::coordinators::{Coordinator, Outgoing, Reply};
+use crate::{GatewayState, view};
 use actix_web::{HttpRequest, web};
 use bytes::Bytes;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
+use zkpnet_base::client::{BodySource, ExchangeError};
+use zkpnet_base::log;
+use zkpnet_http::{
+    Limits, PROVE_PATH, Party, Precedence, Problem, ProblemCode, next_chunk, streamed_bytes,
+};
 
 /// The size of the request's body, if that is a witness that is too large to be read at once.
-pub(in crate::gateway) fn large_witness_bytes(
-    request: &HttpRequest,
-    limits: &Limits,
-) -> Option<u64> {
+pub(crate) fn large_witness_bytes(request: &HttpRequest, limits: &Limits) -> Option<u64> {
     let is_for_proof = |_: &u64| request.match_pattern().as_deref() == Some(PROVE_PATH);
     streamed_bytes(request.headers(), limits).filter(is_for_proof)
 }
@@ -79,7 +77,7 @@ pub(super) async fn forward(
         }
         Err(error) => error,
     };
-    tracing::warn!(coordinator = leader.address(), %error, "a coordinator failed");
+    log::warn!(coordinator = leader.address(), %error, "a coordinator failed");
     coordinators.not_the_leader(&leader);
     Err(if body.bytes_left > 0 {
         let detail = "the connection to the leader was lost; nothing was stored";

@@ -10,13 +10,13 @@
 //! client at once, because a retry would meet the same reason and add to its load.
 
 use super::retries::{RetryPolicy, Verdict, verdict};
-use crate::client::ExchangeError;
-use crate::gateway::coordinators::{Coordinator, Coordinators, Outgoing, Reply, Standing};
-use crate::http::{Problem, ProblemCode};
-use crate::telemetry::table;
+use crate::coordinators::{Coordinator, Coordinators, Outgoing, Reply, Standing};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
+use zkpnet_base::client::ExchangeError;
+use zkpnet_base::telemetry::table;
+use zkpnet_http::{Problem, ProblemCode};
 
 /// The result of one attempt.
 pub(super) enum Attempt {

@@ -8,17 +8,13 @@ use super::tasks::{
     LEAVES_MAX, OPTIONS, SubmitStatus, commit_index_header, decode_merkle, decode_options,
     idempotency_key, task_id,
 };
-use crate::actors::tasks::{BatchError, GetResults, Statement, SubmitBatch, TaskOptions};
-use crate::config::parse_duration;
-use crate::http::access::{Caller, count_submissions};
-use crate::http::problem::{FieldError, Problem};
-use crate::http::request::{
+use crate::access::{Caller, count_submissions};
+use crate::problem::{FieldError, Problem};
+use crate::request::{
     Fields, Json, Query, RequestId, array, parse_verbatim, party_of, read_body, read_json,
     run_apart, text,
 };
-use crate::http::state::{AppState, Limits};
-use crate::ledger::{Policy, TaskId};
-use crate::proof::catalog;
+use crate::state::{AppState, Limits};
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, web};
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
@@ -27,6 +23,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use utoipa::ToSchema;
+use zkpnet_actors::tasks::{BatchError, GetResults, Statement, SubmitBatch, TaskOptions};
+use zkpnet_config::parse_duration;
+use zkpnet_ledger::{Policy, TaskId};
+use zkpnet_proof::catalog;
 
 /// How many inputs of a batch are checked at once. Other requests need the threads too.
 const CHECKS_AT_ONCE: usize = 4;
@@ -92,7 +92,7 @@ pub(super) struct BatchAnswer {
         (status = 503, description = "Try again, or `outcome_unknown`: all may have been taken")
     )
 )]
-pub(in crate::http) async fn submit(
+pub(crate) async fn submit(
     request: HttpRequest,
     payload: web::Payload,
     id: RequestId,
@@ -282,7 +282,7 @@ pub(super) enum ResultsStatus {
         (status = 503, description = "There is no leader, or too much at once")
     )
 )]
-pub(in crate::http) async fn results(
+pub(crate) async fn results(
     request: HttpRequest,
     payload: web::Payload,
     id: RequestId,

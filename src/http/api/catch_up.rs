@@ -4,18 +4,18 @@
 //! the follower catches up with the leader first. Without a leader it answers from its own copy,
 //! but never claims that one of them does not exist.
 
-use crate::actors::circuits::{CircuitError, UserCircuitView};
-use crate::actors::raft_node::RaftNodeHandle;
-use crate::http::problem::{Problem, ProblemCode};
-use crate::http::state::AppState;
-use crate::ledger::CircuitId;
+use crate::problem::{Problem, ProblemCode};
+use crate::state::AppState;
 use std::time::Duration;
+use zkpnet_actors::circuits::{CircuitError, UserCircuitView};
+use zkpnet_actors::raft_node::RaftNodeHandle;
+use zkpnet_ledger::CircuitId;
 
 /// How long a read waits for the leader. Gateways give a read three seconds.
 const CATCH_UP_LIMIT: Duration = Duration::from_secs(2);
 
 /// Runs `read` on a current copy of the ledger, if there is a leader.
-pub(in crate::http) async fn read_current<T>(
+pub(crate) async fn read_current<T>(
     state: &AppState,
     read: impl AsyncFn() -> Result<T, Problem>,
 ) -> Result<T, Problem> {

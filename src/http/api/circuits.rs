@@ -3,22 +3,22 @@
 use super::catch_up::read_current;
 use super::formats::{Format, key_warning};
 use super::snarkjs::SnarkjsKey;
-use crate::actors::circuits::{PreparationView, UserCircuitView, owner_of};
-use crate::actors::runtime::{Cache, Party};
-use crate::actors::tasks::{CircuitView, TaskError};
-use crate::http::access::Caller;
-use crate::http::problem::{FieldError, Problem, ProblemCode};
-use crate::http::request::{Json, Query, RequestId, run_apart, text};
-use crate::http::state::{AppState, Limits};
-use crate::ledger::{Circuit, CircuitId, Digest};
-use crate::proof::circuits::built_in::BuiltIn;
-use crate::proof::groth16::circom::Verifier;
-use crate::proof::{AnyVerifyingKey, Digest32, catalog};
+use crate::access::Caller;
+use crate::problem::{FieldError, Problem, ProblemCode};
+use crate::request::{Json, Query, RequestId, run_apart, text};
+use crate::state::{AppState, Limits};
 use actix_web::{HttpRequest, HttpResponse, web};
 use serde::Serialize;
 use std::sync::Arc;
 use utoipa::ToSchema;
+use zkpnet_actors::circuits::{PreparationView, UserCircuitView, owner_of};
+use zkpnet_actors::runtime::{Cache, Party};
+use zkpnet_actors::tasks::{CircuitView, TaskError};
+use zkpnet_builtin::built_in::BuiltIn;
 use zkpnet_circom::{Curve, Signal};
+use zkpnet_groth16::circom::Verifier;
+use zkpnet_ledger::{Circuit, CircuitId, Digest};
+use zkpnet_proof::{AnyVerifyingKey, Digest32, catalog};
 
 /// The encoding of a verifying key, as bellman writes it: alpha, beta (G1 and G2), gamma, delta (G1
 /// and G2) as uncompressed points, a big-endian count, and the points of the public inputs.
@@ -27,42 +27,42 @@ const KEY_ENCODING: &str = "groth16-bls12-381-bellman";
 /// A circuit that this version supports.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Circuit)]
-pub(in crate::http) struct CircuitDocument {
+pub(crate) struct CircuitDocument {
     /// The circuit's name.
     #[schema(example = "merkle-poseidon-4")]
-    pub(in crate::http) circuit: String,
+    pub(crate) circuit: String,
     /// The kind of statement that the circuit proves.
     #[schema(example = "merkle_proof")]
-    pub(in crate::http) circuit_type: &'static str,
+    pub(crate) circuit_type: &'static str,
     /// The curve of the circuit's proofs.
     #[schema(example = "bls12-381")]
-    pub(in crate::http) curve: &'static str,
+    pub(crate) curve: &'static str,
     /// A text for people.
-    pub(in crate::http) description: String,
+    pub(crate) description: String,
     /// The depth of the deepest tree that the circuit accepts.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required = false, nullable = false)]
-    pub(in crate::http) depth: Option<u32>,
+    pub(crate) depth: Option<u32>,
     /// The number of constraints of a user's circuit.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required = false, nullable = false)]
-    pub(in crate::http) constraints: Option<u32>,
+    pub(crate) constraints: Option<u32>,
     /// What a task for a user's circuit needs: a value for each name.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required = false, nullable = false)]
-    pub(in crate::http) inputs: Option<Vec<InputDocument>>,
+    pub(crate) inputs: Option<Vec<InputDocument>>,
     /// What users should know about the circuit or its key.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
-    pub(in crate::http) warnings: Vec<String>,
+    pub(crate) warnings: Vec<String>,
     /// The names of the public inputs, in order.
-    pub(in crate::http) public_inputs: Vec<String>,
+    pub(crate) public_inputs: Vec<String>,
     /// Whether the circuit has a key. The key is made when the circuit's first task arrives.
-    pub(in crate::http) has_key: bool,
+    pub(crate) has_key: bool,
     /// How much of the key is made, in percent. Only the leader tells this.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required = false, nullable = false)]
-    pub(in crate::http) key_progress: Option<u8>,
+    pub(crate) key_progress: Option<u8>,
     /// The digest of the circuit's constraints.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required = false, nullable = false)]
@@ -74,12 +74,12 @@ pub(in crate::http) struct CircuitDocument {
     /// The digest of the verifying key (BLAKE3 of its bytes).
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required = false, nullable = false)]
-    pub(in crate::http) verifying_key: Option<String>,
+    pub(crate) verifying_key: Option<String>,
     /// How the key was made. `dev` means randomness of a single machine, which is not suitable for
     /// production.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required = false, nullable = false, example = "dev")]
-    pub(in crate::http) key_origin: Option<String>,
+    pub(crate) key_origin: Option<String>,
     /// The state of the key's preparation: `waiting`, `preparing`, `checking`, `ready` or `failed`.
     /// It is `included` for a key that was added with its points; lists leave that out.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -116,15 +116,15 @@ impl CircuitDocument {
 /// An input of a user's circuit.
 #[derive(Serialize, ToSchema)]
 #[schema(as = CircuitInput)]
-pub(in crate::http) struct InputDocument {
+pub(crate) struct InputDocument {
     /// The name.
-    pub(in crate::http) name: String,
+    pub(crate) name: String,
     /// The length of each dimension, if the input is an array.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
-    pub(in crate::http) dimensions: Vec<u32>,
+    pub(crate) dimensions: Vec<u32>,
     /// Whether everyone who checks a proof sees the values.
-    pub(in crate::http) public: bool,
+    pub(crate) public: bool,
 }
 
 /// All circuits.
@@ -185,7 +185,7 @@ pub(super) struct VerifyingKeyAnswer {
         (status = 503, description = "Too much at once")
     )
 )]
-pub(in crate::http) async fn list(
+pub(crate) async fn list(
     request: HttpRequest,
     id: RequestId,
     caller: Caller,
@@ -197,7 +197,7 @@ pub(in crate::http) async fn list(
 }
 
 /// All circuits that the caller's tenant can use.
-pub(in crate::http) async fn known(
+pub(crate) async fn known(
     state: &AppState,
     caller: &Caller,
 ) -> Result<Vec<CircuitDocument>, Problem> {
@@ -229,7 +229,7 @@ pub(in crate::http) async fn known(
         (status = 503, description = "Too much at once")
     )
 )]
-pub(in crate::http) async fn get(
+pub(crate) async fn get(
     request: HttpRequest,
     path: web::Path<String>,
     id: RequestId,
@@ -241,7 +241,7 @@ pub(in crate::http) async fn get(
 }
 
 /// The circuit that the caller's tenant calls by this name, or the circuit of a verifying key.
-pub(in crate::http) async fn one(
+pub(crate) async fn one(
     state: &AppState,
     caller: &Caller,
     name: &str,
@@ -290,7 +290,7 @@ pub(in crate::http) async fn one(
         (status = 503, description = "Too much at once")
     )
 )]
-pub(in crate::http) async fn verifying_key(
+pub(crate) async fn verifying_key(
     request: HttpRequest,
     path: web::Path<String>,
     id: RequestId,
@@ -350,7 +350,7 @@ pub(super) fn key_named(state: &AppState, caller: &Caller, name: &str) -> Result
 
 /// Decodes a key of the ledger. The latest ones are kept, because each export of a proof needs its
 /// key, and one with thousands of public signals takes a good part of a second.
-pub(in crate::http) fn read_key(registered: &Circuit) -> Result<Arc<Verifier>, Problem> {
+pub(crate) fn read_key(registered: &Circuit) -> Result<Arc<Verifier>, Problem> {
     static LATEST: Cache<Digest, Arc<Verifier>> = Cache::new(32);
     let read = || AnyVerifyingKey::read(&registered.verifying_key_bytes).map(Arc::new);
     let key = LATEST.get_or_make(registered.verifying_key, owner_of(&registered.id), read);

@@ -5,23 +5,23 @@
 //! the leader makes them. Other nodes refuse them, and `GET /api/v1/cluster` names the leader.
 
 use super::files::LossDocument;
-use crate::actors::cluster_service::{
-    ChangeCluster, ClusterError, ClusterView, MemberView, StateComparison,
-};
-use crate::actors::files::Census;
-use crate::actors::tasks::WorkerView;
-use crate::backup::{BackupPieces, BackupRefusal, KeysIncluded, OnLoss};
-use crate::http::problem::{FieldError, Problem, ProblemCode};
-use crate::http::request::{Fields, Json, Query, RequestId, boolean, read_json, rfc3339, text};
-use crate::http::state::{AppState, Limits, Readiness};
-use crate::ledger::{UnixMillis, WorkerState};
-use crate::raft::{AdminError, ImageError, MemberRole, ReadError};
+use crate::problem::{FieldError, Problem, ProblemCode};
+use crate::request::{Fields, Json, Query, RequestId, boolean, read_json, rfc3339, text};
+use crate::state::{AppState, Limits, Readiness};
 use actix_web::http::header::{CACHE_CONTROL, CONTENT_DISPOSITION};
 use actix_web::{HttpRequest, HttpResponse, web};
 use bytes::Bytes;
 use serde::Serialize;
 use std::io;
 use utoipa::ToSchema;
+use zkpnet_actors::cluster_service::{
+    ChangeCluster, ClusterError, ClusterView, MemberView, StateComparison,
+};
+use zkpnet_actors::files::Census;
+use zkpnet_actors::tasks::WorkerView;
+use zkpnet_backup::{BackupPieces, BackupRefusal, KeysIncluded, OnLoss};
+use zkpnet_ledger::{UnixMillis, WorkerState};
+use zkpnet_raft::{AdminError, ImageError, MemberRole, ReadError};
 
 /// The state of the cluster, as seen by the answering node.
 #[derive(Serialize, ToSchema)]
@@ -123,7 +123,7 @@ impl FileCounts {
 impl From<MemberView> for MemberDocument {
     fn from(view: MemberView) -> Self {
         let report = view.report;
-        let of = |take: fn(&crate::raft::PeerReport) -> u64| report.as_ref().map(take);
+        let of = |take: fn(&zkpnet_raft::PeerReport) -> u64| report.as_ref().map(take);
         Self {
             id: view.node.0,
             name: view.name,
@@ -189,7 +189,7 @@ impl ClusterAnswer {
         (status = 503, description = "Try again")
     )
 )]
-pub(in crate::http) async fn get(
+pub(crate) async fn get(
     request: HttpRequest,
     state: web::Data<AppState>,
     id: RequestId,
@@ -284,7 +284,7 @@ pub(super) struct ChangeRequest {
         (status = 503, description = "Ask the leader, or try again")
     )
 )]
-pub(in crate::http) async fn change(
+pub(crate) async fn change(
     request: HttpRequest,
     payload: web::Payload,
     action: web::Path<String>,
@@ -445,7 +445,7 @@ impl From<ClusterError> for Problem {
             }
             ClusterError::Change(AdminError::OutcomeUnknown(_)) => ProblemCode::OutcomeUnknown,
             ClusterError::Change(AdminError::Store(_)) => return Self::internal(text),
-            ClusterError::Ask(crate::actors::runtime::AskError::NoReply(_)) => {
+            ClusterError::Ask(zkpnet_actors::runtime::AskError::NoReply(_)) => {
                 ProblemCode::OutcomeUnknown
             }
             ClusterError::Ask(_) => ProblemCode::Overloaded,
@@ -542,7 +542,7 @@ impl From<WorkerView> for WorkerDocument {
         (status = 503, description = "Too much at once")
     )
 )]
-pub(in crate::http) async fn workers(
+pub(crate) async fn workers(
     request: HttpRequest,
     id: RequestId,
     state: web::Data<AppState>,
@@ -584,7 +584,7 @@ pub(in crate::http) async fn workers(
                            send a required file")
     )
 )]
-pub(in crate::http) async fn take_backup(
+pub(crate) async fn take_backup(
     request: HttpRequest,
     state: web::Data<AppState>,
 ) -> Result<HttpResponse, Problem> {

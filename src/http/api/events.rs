@@ -10,14 +10,11 @@
 
 use super::tasks::read::StatusName;
 use super::tasks::task_id;
-use crate::actors::raft_node::RaftNodeHandle;
-use crate::actors::tasks::{Changes, News, TaskChange};
-use crate::http::access::{self, Caller};
-use crate::http::event_source::EVENT_STREAM;
-use crate::http::problem::Problem;
-use crate::http::request::{Query, rfc3339};
-use crate::http::state::AppState;
-use crate::ledger::{ChangeId, LogIndex, TaskStatus};
+use crate::access::{self, Caller};
+use crate::event_source::EVENT_STREAM;
+use crate::problem::Problem;
+use crate::request::{Query, rfc3339};
+use crate::state::AppState;
 use actix_web::http::Method;
 use actix_web::http::header::HeaderName;
 use actix_web::{HttpRequest, HttpResponse, web};
@@ -26,6 +23,9 @@ use serde::Serialize;
 use std::io;
 use std::time::{Duration, Instant};
 use utoipa::ToSchema;
+use zkpnet_actors::raft_node::RaftNodeHandle;
+use zkpnet_actors::tasks::{Changes, News, TaskChange};
+use zkpnet_ledger::{ChangeId, LogIndex, TaskStatus};
 
 const LAST_EVENT_ID: &str = "Last-Event-ID";
 /// Tells nginx to pass on each event at once.
@@ -110,7 +110,7 @@ impl From<&TaskChange> for EventDocument {
         (status = 503, description = "There is no leader, or too much at once")
     )
 )]
-pub(in crate::http) async fn of_tenant(
+pub(crate) async fn of_tenant(
     request: HttpRequest,
     caller: Caller,
     state: web::Data<AppState>,
@@ -146,7 +146,7 @@ pub(in crate::http) async fn of_tenant(
         (status = 503, description = "There is no leader, or too much at once")
     )
 )]
-pub(in crate::http) async fn of_task(
+pub(crate) async fn of_task(
     request: HttpRequest,
     path: web::Path<String>,
     caller: Caller,

@@ -1,14 +1,14 @@
 //! `GET /api/v1/cluster/files`: which members lack which files. `POST …/files/accept-loss`: gives
 //! up the files that no member has. Both are for operators, because they name every tenant's tasks.
 
-use crate::actors::files::{AcceptedLoss, BucketFiles, MemberFiles};
-use crate::http::problem::{Problem, ProblemCode};
-use crate::http::request::{Query, RequestId};
-use crate::http::state::AppState;
-use crate::store::UsedBlob;
+use crate::problem::{Problem, ProblemCode};
+use crate::request::{Query, RequestId};
+use crate::state::AppState;
 use actix_web::{HttpRequest, HttpResponse, web};
 use serde::Serialize;
 use utoipa::ToSchema;
+use zkpnet_actors::files::{AcceptedLoss, BucketFiles, MemberFiles};
+use zkpnet_store::UsedBlob;
 
 /// How many entries a list has at most.
 const LISTED_MAX: usize = 1_000;
@@ -130,7 +130,7 @@ pub(super) struct FilesAnswer {
         (status = 503, description = "There is no leader, or try again")
     )
 )]
-pub(in crate::http) async fn census(
+pub(crate) async fn census(
     request: HttpRequest,
     id: RequestId,
     state: web::Data<AppState>,
@@ -196,7 +196,7 @@ pub(super) struct LossAnswer {
         (status = 503, description = "Ask the leader, or try again")
     )
 )]
-pub(in crate::http) async fn accept_loss(
+pub(crate) async fn accept_loss(
     request: HttpRequest,
     id: RequestId,
     state: web::Data<AppState>,

@@ -1,9 +1,9 @@
 //! Verifying keys in the formats of other programs, and the warnings that go with them.
 
-use crate::ledger::Circuit;
-use crate::proof::{AnyVerifyingKey, KeyOrigin};
 use zkpnet_circom::{Curve, G1Point, G2Point, KeyPoints};
 use zkpnet_export::{arkworks, evm, gnark, snarkjs};
+use zkpnet_ledger::Circuit;
+use zkpnet_proof::{AnyVerifyingKey, KeyOrigin};
 
 /// A program that checks proofs.
 #[derive(Clone, Copy)]
@@ -47,7 +47,7 @@ impl Format {
 }
 
 /// The Solidity verifier of a key. Its warnings are comments, because the file travels alone.
-pub(in crate::http) fn contract(key: &KeyPoints, registered: &Circuit) -> String {
+pub(crate) fn contract(key: &KeyPoints, registered: &Circuit) -> String {
     let source = evm::solidity(key, registered.id.name());
     let comment = |warning: &String| format!("// WARNING: {warning}\n");
     let comments: String = Format::Evm.warnings(key, registered).iter().map(comment).collect();

@@ -12,23 +12,23 @@ use super::prove::{Inputs, Order, submit};
 use super::tasks::read::failure;
 use super::tasks::{decode_options, idempotency_key, task_id};
 use super::user_circuits::{circuit, service};
-use crate::actors::circuits::UserCircuitView;
-use crate::actors::raft_node::{Consistency, RaftNodeHandle};
-use crate::actors::tasks::{Cancel, GetTask, ListTasks, TaskError, TaskOptions, TaskView};
-use crate::http::access::Caller;
-use crate::http::problem::{Problem, ProblemCode};
-use crate::http::request::{
+use crate::access::Caller;
+use crate::problem::{Problem, ProblemCode};
+use crate::request::{
     Fields, Json, Query, parse, parse_verbatim, read_compressed_body, receive, rfc3339, text_of,
 };
-use crate::http::state::{AppState, Limits};
-use crate::ledger::{Labels, Task, TaskFilter, TaskState, TaskStatus, UnixMillis};
+use crate::state::{AppState, Limits};
 use actix_web::{HttpRequest, HttpResponse, web};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use utoipa::ToSchema;
 use zeroize::Zeroizing;
+use zkpnet_actors::circuits::UserCircuitView;
+use zkpnet_actors::raft_node::{Consistency, RaftNodeHandle};
+use zkpnet_actors::tasks::{Cancel, GetTask, ListTasks, TaskError, TaskOptions, TaskView};
 use zkpnet_circom::{Curve, Signal};
 use zkpnet_export::{evm, snarkjs};
+use zkpnet_ledger::{Labels, Task, TaskFilter, TaskState, TaskStatus, UnixMillis};
 
 /// How many proofs of a circuit a list has.
 const PROOFS_MAX: u16 = 500;
@@ -365,7 +365,7 @@ fn yes_or_no(text: &str) -> Result<bool, &'static str> {
     post, path = "/api/v1/circuit/create", tag = "hosted", operation_id = "hostedCreateCircuit",
     responses((status = 400, description = "`not_supported`: add the circuit another way"))
 )]
-pub(in crate::http) async fn create_circuit(
+pub(crate) async fn create_circuit(
     request: HttpRequest,
     payload: web::Payload,
     limits: web::Data<Limits>,
@@ -383,7 +383,7 @@ pub(in crate::http) async fn create_circuit(
     get, path = "/api/v1/team/me", tag = "hosted", operation_id = "hostedGetTeam",
     responses((status = 200, description = "The tenant of the API key", body = OwnTeam))
 )]
-pub(in crate::http) async fn get_team(
+pub(crate) async fn get_team(
     caller: Caller,
     state: web::Data<AppState>,
 ) -> Result<HttpResponse, Problem> {
@@ -408,7 +408,7 @@ pub(in crate::http) async fn get_team(
     get, path = "/api/v1/circuit/list", tag = "hosted", operation_id = "hostedListCircuits",
     responses((status = 200, description = "The circuits", body = Vec<CircuitInfo>))
 )]
-pub(in crate::http) async fn list_circuits(
+pub(crate) async fn list_circuits(
     caller: Caller,
     state: web::Data<AppState>,
 ) -> Result<HttpResponse, Problem> {
@@ -430,7 +430,7 @@ pub(in crate::http) async fn list_circuits(
         (status = 404, description = "There is no such circuit")
     )
 )]
-pub(in crate::http) async fn get_circuit(
+pub(crate) async fn get_circuit(
     request: HttpRequest,
     path: web::Path<String>,
     caller: Caller,
@@ -454,7 +454,7 @@ pub(in crate::http) async fn get_circuit(
         (status = 404, description = "There is no such circuit")
     )
 )]
-pub(in crate::http) async fn get_circuit_status(
+pub(crate) async fn get_circuit_status(
     path: web::Path<String>,
     caller: Caller,
     state: web::Data<AppState>,
@@ -479,7 +479,7 @@ pub(in crate::http) async fn get_circuit_status(
         (status = 409, description = "The circuit has no key yet")
     )
 )]
-pub(in crate::http) async fn get_contract(
+pub(crate) async fn get_contract(
     path: web::Path<String>,
     caller: Caller,
     state: web::Data<AppState>,
@@ -504,7 +504,7 @@ pub(in crate::http) async fn get_contract(
         (status = 404, description = "There is no such circuit")
     )
 )]
-pub(in crate::http) async fn list_proofs(
+pub(crate) async fn list_proofs(
     path: web::Path<String>,
     caller: Caller,
     state: web::Data<AppState>,
@@ -537,7 +537,7 @@ pub(in crate::http) async fn list_proofs(
         (status = 409, description = "Open tasks need the circuit")
     )
 )]
-pub(in crate::http) async fn delete_circuit(
+pub(crate) async fn delete_circuit(
     path: web::Path<String>,
     caller: Caller,
     state: web::Data<AppState>,
@@ -587,7 +587,7 @@ pub(super) struct ProveRequest {
         (status = 503, description = "Try again, or `outcome_unknown`: it may have been taken")
     )
 )]
-pub(in crate::http) async fn prove(
+pub(crate) async fn prove(
     request: HttpRequest,
     payload: web::Payload,
     path: web::Path<String>,
@@ -674,7 +674,7 @@ fn from_form(text: &str) -> Result<Body, Problem> {
         (status = 404, description = "There is no such task")
     )
 )]
-pub(in crate::http) async fn get_proof(
+pub(crate) async fn get_proof(
     request: HttpRequest,
     path: web::Path<String>,
     caller: Caller,
@@ -734,7 +734,7 @@ fn arguments(FinishedProof { proof, signals, .. }: &FinishedProof) -> Option<Str
         (status = 404, description = "There is no such task")
     )
 )]
-pub(in crate::http) async fn get_proof_status(
+pub(crate) async fn get_proof_status(
     path: web::Path<String>,
     caller: Caller,
     state: web::Data<AppState>,
@@ -760,7 +760,7 @@ pub(in crate::http) async fn get_proof_status(
         (status = 409, description = "The proof is finished")
     )
 )]
-pub(in crate::http) async fn delete_proof(
+pub(crate) async fn delete_proof(
     path: web::Path<String>,
     caller: Caller,
     state: web::Data<AppState>,

@@ -10,13 +10,10 @@ use super::tasks::read::TaskDocument;
 use super::tasks::wait::{Wait, ended};
 use super::tasks::{accepted_with, answer, idempotency_key};
 use super::verify::{decode_proof, decode_signals};
-use crate::actors::tasks::{TaskError, TaskOptions, VerifyProof};
-use crate::http::access::Caller;
-use crate::http::problem::{FieldError, Problem, ProblemCode};
-use crate::http::request::{Fields, Json, RequestId, parse, parse_verbatim, read_body, text};
-use crate::http::state::{AppState, Limits};
-use crate::ledger::{CircuitId, TaskId};
-use crate::proof::Bytes32;
+use crate::access::Caller;
+use crate::problem::{FieldError, Problem, ProblemCode};
+use crate::request::{Fields, Json, RequestId, parse, parse_verbatim, read_body, text};
+use crate::state::{AppState, Limits};
 use actix_web::http::StatusCode;
 use actix_web::http::header::ContentType;
 use actix_web::{HttpRequest, HttpResponse, web};
@@ -24,9 +21,12 @@ use serde::Serialize;
 use serde_json::Value;
 use std::time::Duration;
 use utoipa::ToSchema;
+use zkpnet_actors::tasks::{TaskError, TaskOptions, VerifyProof};
+use zkpnet_ledger::{CircuitId, TaskId};
+use zkpnet_proof::Bytes32;
 
 /// The path that waits for a proof even without `wait`.
-pub(crate) const GENERATE_PATH: &str = "/api/v1/proof/generate";
+pub const GENERATE_PATH: &str = "/api/v1/proof/generate";
 
 /// That the process answers.
 #[derive(Serialize, ToSchema)]
@@ -41,7 +41,7 @@ pub(super) struct Status {
     get, path = "/api/v1/status", tag = "iden3", operation_id = "iden3Status",
     responses((status = 200, description = "The process answers", body = Status))
 )]
-pub(crate) async fn status() -> HttpResponse {
+pub async fn status() -> HttpResponse {
     HttpResponse::Ok().json(Status { status: "up and running" })
 }
 
@@ -95,7 +95,7 @@ pub(super) struct FullProof {
                                       still be proved")
     )
 )]
-pub(in crate::http) async fn generate(
+pub(crate) async fn generate(
     request: HttpRequest,
     payload: web::Payload,
     id: RequestId,
@@ -122,7 +122,7 @@ pub(in crate::http) async fn generate(
 
 /// The body of the response for a task that has ended. It takes the task's document, because
 /// gateways have nothing else.
-pub(crate) fn generated(id: TaskId, mut task: Value) -> Result<String, Problem> {
+pub fn generated(id: TaskId, mut task: Value) -> Result<String, Problem> {
     let mut take = |field: &str| task.get_mut(field).map(Value::take).unwrap_or_default();
     if take("status") != "completed" {
         let detail = match take("error").as_str() {
@@ -139,7 +139,7 @@ pub(crate) fn generated(id: TaskId, mut task: Value) -> Result<String, Problem> 
 }
 
 /// These clients take every success for a proof, so a wait that is over must be an error.
-pub(crate) fn unfinished(task: TaskId) -> Problem {
+pub fn unfinished(task: TaskId) -> Problem {
     let detail = format!("the task is stored, but has no proof yet; ask for /api/v1/tasks/{task}");
     Problem { task: Some(task), ..Problem::new(ProblemCode::OutcomeUnknown, detail) }
 }
@@ -196,7 +196,7 @@ pub(super) struct Verdict {
         (status = 503, description = "Too much at once, or there is no leader")
     )
 )]
-pub(in crate::http) async fn verify(
+pub(crate) async fn verify(
     request: HttpRequest,
     payload: web::Payload,
     caller: Caller,

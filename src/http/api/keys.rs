@@ -1,21 +1,19 @@
 //! API keys and tenants: `/api/v1/keys`, `/api/v1/tenants` and `/api/v1/usage`.
 
 use super::catch_up::read_current;
-use crate::actors::raft_node::{Consistency, RaftNodeHandle};
-use crate::actors::tasks::{propose_error, read_error};
-use crate::http::access::{Caller, NewKey, id_text, parse_id};
-use crate::http::problem::{FieldError, Problem, ProblemCode};
-use crate::http::request::{
-    Fields, Json, Query, RequestId, read_json, rfc3339, text, whole_number,
-};
-use crate::http::state::{AppState, Limits};
-use crate::ledger::{
-    ApiKey, Command, DeletedTenant, KeyId, KeyRole, Ledger, Quota, Rejection, Reply, RulesVersion,
-    Tenant, TenantId, TenantName, UnixMillis,
-};
+use crate::access::{Caller, NewKey, id_text, parse_id};
+use crate::problem::{FieldError, Problem, ProblemCode};
+use crate::request::{Fields, Json, Query, RequestId, read_json, rfc3339, text, whole_number};
+use crate::state::{AppState, Limits};
 use actix_web::{HttpRequest, HttpResponse, web};
 use serde::Serialize;
 use utoipa::ToSchema;
+use zkpnet_actors::raft_node::{Consistency, RaftNodeHandle};
+use zkpnet_actors::tasks::{propose_error, read_error};
+use zkpnet_ledger::{
+    ApiKey, Command, DeletedTenant, KeyId, KeyRole, Ledger, Quota, Rejection, Reply, RulesVersion,
+    Tenant, TenantId, TenantName, UnixMillis,
+};
 
 /// A key can be valid for a hundred years at most.
 const SECONDS_MAX: u64 = 100 * 365 * 86_400;
@@ -160,7 +158,7 @@ fn unknown_tenant() -> Problem {
         (status = 503, description = "There is no leader, or too much at once")
     )
 )]
-pub(in crate::http) async fn list(
+pub(crate) async fn list(
     request: HttpRequest,
     id: RequestId,
     caller: Caller,
@@ -220,7 +218,7 @@ struct Wanted {
         (status = 503, description = "Ask the leader, or try again")
     )
 )]
-pub(in crate::http) async fn create(
+pub(crate) async fn create(
     request: HttpRequest,
     payload: web::Payload,
     id: RequestId,
@@ -281,7 +279,7 @@ fn decode_key(body: Json) -> Result<Wanted, FieldError> {
 
 fn seconds(field: &str, min: u64, fields: &mut Fields) -> Result<Option<u64>, FieldError> {
     let Some(json) = fields.optional(field) else { return Ok(None) };
-    crate::http::request::whole_number_between(field, &json, min, SECONDS_MAX).map(Some)
+    crate::request::whole_number_between(field, &json, min, SECONDS_MAX).map(Some)
 }
 
 /// The key with this number, if the caller may change it.
@@ -309,7 +307,7 @@ fn key_of(raft: &RaftNodeHandle, caller: &Caller, text: &str) -> Result<ApiKey, 
         (status = 503, description = "Ask the leader, or try again")
     )
 )]
-pub(in crate::http) async fn revoke(
+pub(crate) async fn revoke(
     path: web::Path<String>,
     caller: Caller,
     state: web::Data<AppState>,
@@ -350,7 +348,7 @@ pub(super) struct RotateRequest {
         (status = 503, description = "Ask the leader, or try again")
     )
 )]
-pub(in crate::http) async fn rotate(
+pub(crate) async fn rotate(
     request: HttpRequest,
     payload: web::Payload,
     path: web::Path<String>,
@@ -511,7 +509,7 @@ pub(super) struct UsageAnswer {
         (status = 503, description = "Too much at once")
     )
 )]
-pub(in crate::http) async fn usage(
+pub(crate) async fn usage(
     id: RequestId,
     caller: Caller,
     state: web::Data<AppState>,
@@ -545,7 +543,7 @@ pub(super) struct TenantListAnswer {
         (status = 503, description = "There is no leader, or too much at once")
     )
 )]
-pub(in crate::http) async fn tenants(
+pub(crate) async fn tenants(
     id: RequestId,
     state: web::Data<AppState>,
 ) -> Result<HttpResponse, Problem> {
@@ -608,7 +606,7 @@ fn tenant_answer(
         (status = 503, description = "Ask the leader, or try again")
     )
 )]
-pub(in crate::http) async fn create_tenant(
+pub(crate) async fn create_tenant(
     request: HttpRequest,
     payload: web::Payload,
     id: RequestId,
@@ -647,7 +645,7 @@ pub(in crate::http) async fn create_tenant(
         (status = 503, description = "Ask the leader, or try again")
     )
 )]
-pub(in crate::http) async fn change_tenant(
+pub(crate) async fn change_tenant(
     request: HttpRequest,
     payload: web::Payload,
     path: web::Path<String>,
@@ -723,7 +721,7 @@ pub(super) struct DeletedTenantAnswer {
         (status = 503, description = "Ask the leader, or try again")
     )
 )]
-pub(in crate::http) async fn delete_tenant(
+pub(crate) async fn delete_tenant(
     request: HttpRequest,
     path: web::Path<String>,
     RequestId(request_id): RequestId,

@@ -1,13 +1,13 @@
 //! `POST /api/v1/merkle/root`: computes the root of a client's tree.
 
 use super::tasks::{all_leaves, index_among};
-use crate::http::problem::{FieldError, Problem};
-use crate::http::request::{Fields, Json, RequestId, party_of, read_json};
-use crate::http::state::{AppState, Limits};
-use crate::proof::Bytes32;
+use crate::problem::{FieldError, Problem};
+use crate::request::{Fields, Json, RequestId, party_of, read_json};
+use crate::state::{AppState, Limits};
 use actix_web::{HttpRequest, HttpResponse, web};
 use serde::Serialize;
 use utoipa::ToSchema;
+use zkpnet_proof::Bytes32;
 
 /// The leaves of a tree.
 #[derive(ToSchema)]
@@ -57,7 +57,7 @@ pub(super) struct MerkleRootAnswer {
         (status = 503, description = "Too much at once")
     )
 )]
-pub(in crate::http) async fn root(
+pub(crate) async fn root(
     request: HttpRequest,
     payload: web::Payload,
     id: RequestId,

@@ -11,7 +11,7 @@ pub(super) mod files;
 pub(super) mod formats;
 pub(super) mod health;
 pub(super) mod hosted;
-pub(crate) mod iden3;
+pub mod iden3;
 pub(super) mod keys;
 pub(super) mod merkle;
 pub(super) mod preparation;

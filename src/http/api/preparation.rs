@@ -2,10 +2,10 @@
 
 use super::circuits::{CircuitAnswer, one};
 use super::user_circuits::{circuit, service};
-use crate::http::access::Caller;
-use crate::http::problem::Problem;
-use crate::http::request::{Query, RequestId};
-use crate::http::state::AppState;
+use crate::access::Caller;
+use crate::problem::Problem;
+use crate::request::{Query, RequestId};
+use crate::state::AppState;
 use actix_web::{HttpRequest, HttpResponse, web};
 
 /// Prepare a circuit's key
@@ -28,7 +28,7 @@ use actix_web::{HttpRequest, HttpResponse, web};
         (status = 503, description = "Ask the leader, or try again")
     )
 )]
-pub(in crate::http) async fn request(
+pub(crate) async fn request(
     request: HttpRequest,
     path: web::Path<String>,
     id: RequestId,
@@ -57,7 +57,7 @@ pub(in crate::http) async fn request(
         (status = 503, description = "Ask the leader, or try again")
     )
 )]
-pub(in crate::http) async fn cancel(
+pub(crate) async fn cancel(
     request: HttpRequest,
     path: web::Path<String>,
     id: RequestId,

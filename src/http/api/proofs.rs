@@ -4,20 +4,20 @@ use super::circuits::read_key;
 use super::formats::{Format, json};
 use super::snarkjs::little_endian;
 use super::tasks::task_id;
-use crate::actors::raft_node::Consistency;
-use crate::actors::tasks::{GetTask, TaskView};
-use crate::http::access::Caller;
-use crate::http::problem::{Problem, ProblemCode};
-use crate::http::request::{Query, RequestId};
-use crate::http::state::AppState;
-use crate::ledger::{Circuit, Task, TaskState};
-use crate::proof::groth16::circom::{Proof, Verifier};
+use crate::access::Caller;
+use crate::problem::{Problem, ProblemCode};
+use crate::request::{Query, RequestId};
+use crate::state::AppState;
 use actix_web::{HttpRequest, HttpResponse, web};
 use serde::Serialize;
 use std::sync::Arc;
 use utoipa::ToSchema;
+use zkpnet_actors::raft_node::Consistency;
+use zkpnet_actors::tasks::{GetTask, TaskView};
 use zkpnet_circom::ProofPoints;
 use zkpnet_export::{arkworks, evm, gnark, snarkjs};
+use zkpnet_groth16::circom::{Proof, Verifier};
+use zkpnet_ledger::{Circuit, Task, TaskState};
 
 /// A proof for another program. The values are JSON for snarkjs, and otherwise hexadecimal.
 #[derive(Serialize, ToSchema)]
@@ -48,15 +48,15 @@ pub(super) struct ExportAnswer {
 }
 
 /// A proof with what is needed to check it.
-pub(in crate::http) struct FinishedProof {
-    pub(in crate::http) key: Arc<Verifier>,
-    pub(in crate::http) proof: ProofPoints,
-    pub(in crate::http) signals: Vec<[u8; 32]>,
+pub(crate) struct FinishedProof {
+    pub(crate) key: Arc<Verifier>,
+    pub(crate) proof: ProofPoints,
+    pub(crate) signals: Vec<[u8; 32]>,
 }
 
 impl FinishedProof {
     /// Returns `None` if the task is not completed.
-    pub(in crate::http) fn of(state: &AppState, view: &TaskView) -> Result<Option<Self>, Problem> {
+    pub(crate) fn of(state: &AppState, view: &TaskView) -> Result<Option<Self>, Problem> {
         let (Some(registered), Some(proof)) = (key_of_task(state, &view.task)?, &view.proof) else {
             return Ok(None);
         };
@@ -70,10 +70,7 @@ impl FinishedProof {
 }
 
 /// The key that verified the task's proof. `None` if the task is not completed.
-pub(in crate::http) fn key_of_task(
-    state: &AppState,
-    task: &Task,
-) -> Result<Option<Circuit>, Problem> {
+pub(crate) fn key_of_task(state: &AppState, task: &Task) -> Result<Option<Circuit>, Problem> {
     let TaskState::Completed { verifying_key, .. } = task.state else { return Ok(None) };
     let key = state.tasks.key_of_proof(&task.circuit, verifying_key);
     key.map(Some).ok_or_else(|| Problem::internal("the proof's key is gone"))
@@ -96,7 +93,7 @@ pub(in crate::http) fn key_of_task(
         (status = 503, description = "There is no leader, or too much at once")
     )
 )]
-pub(in crate::http) async fn export_proof(
+pub(crate) async fn export_proof(
     request: HttpRequest,
     path: web::Path<String>,
     id: RequestId,

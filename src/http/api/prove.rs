@@ -6,15 +6,12 @@ use super::tasks::wait::{Wait, answer_after};
 use super::tasks::{OPTIONS, decode_options, idempotency_key};
 use super::user_circuits::{circuit, service};
 use super::witness;
-use crate::actors::runtime::Party;
-use crate::actors::tasks::{Accepted, Statement, Submit, TaskOptions};
-use crate::http::access::{Caller, count_submissions};
-use crate::http::problem::{Problem, ProblemCode};
-use crate::http::request::{
+use crate::access::{Caller, count_submissions};
+use crate::problem::{Problem, ProblemCode};
+use crate::request::{
     Fields, Json, RequestId, is_binary, parse_verbatim, read_body, span_of, streamed_bytes,
 };
-use crate::http::state::{AppState, Limits};
-use crate::ledger::{CircuitId, IdempotencyKey};
+use crate::state::{AppState, Limits};
 use actix_web::{HttpRequest, HttpResponse, web};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -22,8 +19,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use utoipa::ToSchema;
 use zeroize::Zeroizing;
+use zkpnet_actors::runtime::Party;
+use zkpnet_actors::tasks::{Accepted, Statement, Submit, TaskOptions};
+use zkpnet_ledger::{CircuitId, IdempotencyKey};
 
-pub(crate) const PROVE_PATH: &str = "/api/v1/circuits/{id}/prove";
+pub const PROVE_PATH: &str = "/api/v1/circuits/{id}/prove";
 /// The fields of which a task has exactly one.
 pub(super) const INPUTS: &[&str] = &["inputs", "witness"];
 /// How often one request is checked and submitted while its circuit is being replaced.
@@ -116,7 +116,7 @@ pub(super) struct ProveRequest {
         (status = 503, description = "Try again, or `outcome_unknown`: it may have been taken")
     )
 )]
-pub(in crate::http) async fn prove(
+pub(crate) async fn prove(
     request: HttpRequest,
     payload: web::Payload,
     path: web::Path<String>,
@@ -125,7 +125,7 @@ pub(in crate::http) async fn prove(
     state: web::Data<AppState>,
     limits: web::Data<Limits>,
 ) -> Result<HttpResponse, Problem> {
-    if crate::proof::catalog::find(&path).is_some() {
+    if zkpnet_proof::catalog::find(&path).is_some() {
         let detail = "this circuit is built in: submit its tasks to /api/v1/tasks/merkle";
         return Err(Problem::new(ProblemCode::UnknownCircuit, detail));
     }

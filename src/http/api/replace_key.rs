@@ -3,16 +3,16 @@
 
 use super::circuits::digest;
 use super::user_circuits::{checked, wait_for_check};
-use crate::actors::circuits;
-use crate::actors::key_keeper::{ReplaceKey, ReplaceKeyError};
-use crate::http::access::Caller;
-use crate::http::problem::{FieldError, Problem, ProblemCode};
-use crate::http::request::{Fields, Json, RequestId, read_json, text};
-use crate::http::state::{AppState, Limits};
-use crate::ledger::{Circuit, CircuitId, Digest};
+use crate::access::Caller;
+use crate::problem::{FieldError, Problem, ProblemCode};
+use crate::request::{Fields, Json, RequestId, read_json, text};
+use crate::state::{AppState, Limits};
 use actix_web::{HttpRequest, HttpResponse, web};
 use serde::Serialize;
 use utoipa::ToSchema;
+use zkpnet_actors::circuits;
+use zkpnet_actors::key_keeper::{ReplaceKey, ReplaceKeyError};
+use zkpnet_ledger::{Circuit, CircuitId, Digest};
 
 /// The key to replace.
 #[derive(Serialize, ToSchema)]
@@ -72,7 +72,7 @@ pub(super) struct ReplaceKeyAnswer {
         (status = 503, description = "Ask the leader, or try again")
     )
 )]
-pub(in crate::http) async fn replace(
+pub(crate) async fn replace(
     request: HttpRequest,
     payload: web::Payload,
     id: RequestId,
@@ -126,7 +126,7 @@ pub(super) struct ReplaceZkeyRequest {
         (status = 503, description = "Ask the leader, or try again")
     )
 )]
-pub(in crate::http) async fn replace_zkey(
+pub(crate) async fn replace_zkey(
     request: HttpRequest,
     payload: web::Payload,
     path: web::Path<String>,

@@ -1,17 +1,17 @@
 //! Proofs, public signals and verifying keys in the form of snarkjs, as parts of requests and
 //! responses. `zkpnet-export` reads and writes the format.
 
-use crate::actors::circuits::big_endian;
-use crate::http::problem::FieldError;
-use crate::http::request::{Json, bytes32};
-use crate::ledger::{Digest, Task};
-use crate::proof::Bytes32;
-use crate::proof::groth16::circom::Proof;
+use crate::problem::FieldError;
+use crate::request::{Json, bytes32};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use utoipa::ToSchema;
+use zkpnet_actors::circuits::big_endian;
 use zkpnet_circom::{Curve, KeyPoints, ProofPoints};
 use zkpnet_export::snarkjs::{self, ReadError};
+use zkpnet_groth16::circom::Proof;
+use zkpnet_ledger::{Digest, Task};
+use zkpnet_proof::Bytes32;
 
 /// A proof and its public signals, as snarkjs' `fullProve` returns them.
 #[derive(Serialize, Deserialize, ToSchema)]

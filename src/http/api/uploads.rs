@@ -1,17 +1,17 @@
 //! `/api/v1/uploads/{digest}`: receives the files of circuits in pieces.
 
 use super::user_circuits::service;
-use crate::actors::runtime::Party;
-use crate::http::access::Caller;
-use crate::http::problem::{Problem, ProblemCode};
-use crate::http::request::{RequestId, receive};
-use crate::http::state::{AppState, Limits};
-use crate::proof::Digest32;
-use crate::store::{PIECE_BYTES_MAX, Progress};
+use crate::access::Caller;
+use crate::problem::{Problem, ProblemCode};
+use crate::request::{RequestId, receive};
+use crate::state::{AppState, Limits};
 use actix_web::http::header::CONTENT_RANGE;
 use actix_web::{HttpRequest, HttpResponse, web};
 use serde::Serialize;
 use utoipa::ToSchema;
+use zkpnet_actors::runtime::Party;
+use zkpnet_proof::Digest32;
+use zkpnet_store::{PIECE_BYTES_MAX, Progress};
 
 /// How much of a file has been received.
 #[derive(Serialize, ToSchema)]
@@ -57,7 +57,7 @@ fn digest(text: &str) -> Result<Digest32, Problem> {
         (status = 503, description = "Ask the leader")
     )
 )]
-pub(in crate::http) async fn received(
+pub(crate) async fn received(
     path: web::Path<String>,
     id: RequestId,
     caller: Caller,
@@ -91,7 +91,7 @@ pub(in crate::http) async fn received(
         (status = 503, description = "Ask the leader, or try again")
     )
 )]
-pub(in crate::http) async fn upload(
+pub(crate) async fn upload(
     request: HttpRequest,
     payload: web::Payload,
     path: web::Path<String>,

@@ -3,22 +3,23 @@
 use super::catch_up::read_current;
 use super::circuits::{CircuitAnswer, CircuitDocument};
 use super::tasks::read::requested_wait;
-use crate::actors::circuits::{
-    AddOptions, CircuitError, CircuitFile, CircuitService, NewCircuit, Piece, Step,
-};
-use crate::actors::runtime::Party;
-use crate::http::access::Caller;
-use crate::http::problem::{FieldError, Problem, ProblemCode};
-use crate::http::request::{Fields, Json, Query, RequestId, boolean, read_json, text};
-use crate::http::state::{AppState, Limits};
-use crate::ledger::{CircuitId, Digest, TenantId};
-use crate::proof::Digest32;
-use crate::proof::circuits::built_in::BuiltIn;
-use crate::store::FileError;
+use crate::access::Caller;
+use crate::problem::{FieldError, Problem, ProblemCode};
+use crate::request::{Fields, Json, Query, RequestId, boolean, read_json, text};
+use crate::state::{AppState, Limits};
 use actix_web::http::header::{CONTENT_RANGE, ETAG};
 use actix_web::{HttpRequest, HttpResponse, web};
 use std::time::Duration;
 use utoipa::ToSchema;
+use zkpnet_actors::circuits::{
+    AddOptions, CircuitError, CircuitFile, CircuitService, NewCircuit, Piece, Step,
+};
+use zkpnet_actors::runtime::Party;
+use zkpnet_base::log;
+use zkpnet_builtin::built_in::BuiltIn;
+use zkpnet_ledger::{CircuitId, Digest, TenantId};
+use zkpnet_proof::Digest32;
+use zkpnet_store::FileError;
 
 pub(super) fn service(state: &AppState) -> Result<&CircuitService, Problem> {
     let missing = || Problem::new(ProblemCode::UnknownPath, "this node keeps no circuits");
@@ -100,7 +101,7 @@ pub(super) struct AddCircuitRequest {
         (status = 503, description = "Ask the leader, or repeat the request")
     )
 )]
-pub(in crate::http) async fn add(
+pub(crate) async fn add(
     request: HttpRequest,
     payload: web::Payload,
     id: RequestId,
@@ -166,7 +167,7 @@ fn decode_circuit(tenant: TenantId, body: Json) -> Result<(NewCircuit, AddOption
         (status = 503, description = "No coordinator can send the file, or too much at once")
     )
 )]
-pub(in crate::http) async fn file(
+pub(crate) async fn file(
     request: HttpRequest,
     path: web::Path<(String, String)>,
     caller: Caller,
@@ -209,7 +210,7 @@ pub(in crate::http) async fn file(
         (status = 503, description = "Ask the leader, or try again")
     )
 )]
-pub(in crate::http) async fn remove(
+pub(crate) async fn remove(
     path: web::Path<String>,
     caller: Caller,
     state: web::Data<AppState>,
@@ -233,7 +234,7 @@ impl From<CircuitError> for Problem {
             CircuitError::Conflict(_) => Self::new(ProblemCode::ChangeRefused, text),
             CircuitError::File(FileError::Io { operation, source, .. }) => {
                 // Only the log gets the path.
-                tracing::error!(error = text, "the store of files has failed");
+                log::error!(error = text, "the store of files has failed");
                 let detail = format!("a coordinator cannot {operation} the file: {source}");
                 Self::new(ProblemCode::Internal, detail)
             }
@@ -251,7 +252,7 @@ impl From<CircuitError> for Problem {
             CircuitError::TryAgain(_) => Self::new(ProblemCode::Unavailable, text),
             CircuitError::Overloaded(_) => Self::new(ProblemCode::Overloaded, text),
             CircuitError::System(_) => {
-                tracing::error!(error = text, "a circuit cannot be used on this machine");
+                log::error!(error = text, "a circuit cannot be used on this machine");
                 Self::new(ProblemCode::Internal, text)
             }
             CircuitError::OutcomeUnknown(_) => Self::new(ProblemCode::OutcomeUnknown, text),

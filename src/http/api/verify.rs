@@ -7,25 +7,25 @@ use super::proofs::key_of_task;
 use super::snarkjs::{self, decimal, little_endian, read_signal};
 use super::tasks::read::{input_names, named_inputs};
 use super::tasks::task_id;
-use crate::actors::raft_node::Consistency;
-use crate::actors::runtime::Party;
-use crate::actors::tasks::{GetTask, VerifyProof};
-use crate::http::access::Caller;
-use crate::http::problem::{FieldError, Problem, ProblemCode};
-use crate::http::request::{
+use crate::access::Caller;
+use crate::problem::{FieldError, Problem, ProblemCode};
+use crate::request::{
     Fields, Json, RequestId, array, read_json, run_apart_within, shown_key, text,
 };
-use crate::http::state::{AppState, Limits};
-use crate::ledger::{Circuit, Digest, Task, TaskId, USERS_PUBLIC_INPUTS_MAX};
-use crate::proof::groth16::circom::{Proof, Verifier};
-use crate::proof::{Bytes32, ProofBytes};
+use crate::state::{AppState, Limits};
 use actix_web::{HttpRequest, HttpResponse, web};
 use serde::Serialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use utoipa::ToSchema;
+use zkpnet_actors::raft_node::Consistency;
+use zkpnet_actors::runtime::Party;
+use zkpnet_actors::tasks::{GetTask, VerifyProof};
 use zkpnet_circom::KeyPoints;
+use zkpnet_groth16::circom::{Proof, Verifier};
+use zkpnet_ledger::{Circuit, Digest, Task, TaskId, USERS_PUBLIC_INPUTS_MAX};
+use zkpnet_proof::{Bytes32, ProofBytes};
 
 const KNOWN: &[&str] = &["circuit", "proof", "verifying_key", "task_id"];
 /// The names of the public signals' field: in a task, in an exported proof, and in snarkjs.
@@ -149,7 +149,7 @@ struct Claim {
         (status = 503, description = "Too much at once, or the task cannot be read")
     )
 )]
-pub(in crate::http) async fn verify(
+pub(crate) async fn verify(
     request: HttpRequest,
     payload: web::Payload,
     id: RequestId,
@@ -408,7 +408,7 @@ fn in_order(
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::http::request::parse;
+    use crate::request::parse;
 
     fn refusal(body: &str) -> String {
         let claim = decode_claim(parse(body.as_bytes()).unwrap());

@@ -2,26 +2,26 @@
 
 use super::keys::propose;
 use super::tasks::read::ended_task;
-use crate::actors::circuits::CircuitService;
-use crate::actors::raft_node::{Consistency, RaftNodeHandle};
-use crate::actors::tasks::read_error;
-use crate::actors::webhooks::{EndedTask, NewSecret, WebhooksHandle, WriteBody};
-use crate::http::access::{Caller, parse_id};
-use crate::http::problem::{FieldError, Problem, ProblemCode};
-use crate::http::request::{
+use crate::access::{Caller, parse_id};
+use crate::problem::{FieldError, Problem, ProblemCode};
+use crate::request::{
     Fields, Json, Query, RequestId, array, read_json, read_nothing, rfc3339, text,
 };
-use crate::http::state::{AppState, Limits};
-use crate::ledger::{
-    Command, Delivery, DeliveryId, KeyId, Ledger, MessageId, Rejection, Reply, SendResult,
-    SigningSecret, TaskStatus, Webhook, WebhookCommand, WebhookId,
-};
+use crate::state::{AppState, Limits};
 use actix_web::{HttpRequest, HttpResponse, web};
 use rand_core::{OsRng, RngCore as _};
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::sync::Arc;
 use utoipa::ToSchema;
+use zkpnet_actors::circuits::CircuitService;
+use zkpnet_actors::raft_node::{Consistency, RaftNodeHandle};
+use zkpnet_actors::tasks::read_error;
+use zkpnet_actors::webhooks::{EndedTask, NewSecret, WebhooksHandle, WriteBody};
+use zkpnet_ledger::{
+    Command, Delivery, DeliveryId, KeyId, Ledger, MessageId, Rejection, Reply, SendResult,
+    SigningSecret, TaskStatus, Webhook, WebhookCommand, WebhookId,
+};
 
 /// The ends of tasks that can cause a message.
 const EVENTS: [TaskStatus; 3] = [TaskStatus::Completed, TaskStatus::Failed, TaskStatus::Cancelled];
@@ -89,7 +89,7 @@ pub(super) struct NewWebhookAnswer {
 }
 
 fn id_text(id: WebhookId) -> String {
-    crate::http::access::id_text(KeyId(id.0))
+    crate::access::id_text(KeyId(id.0))
 }
 
 fn webhook_id(text: &str) -> Result<WebhookId, Problem> {
@@ -125,7 +125,7 @@ fn new_secret(webhooks: &WebhooksHandle, id: WebhookId) -> Result<NewSecret, Pro
         (status = 503, description = "There is no leader, or too much at once")
     )
 )]
-pub(in crate::http) async fn list(
+pub(crate) async fn list(
     id: RequestId,
     caller: Caller,
     state: web::Data<AppState>,
@@ -186,7 +186,7 @@ fn decode_webhook(body: Json) -> Result<(String, Vec<TaskStatus>), FieldError> {
         (status = 503, description = "Ask the leader, or try again")
     )
 )]
-pub(in crate::http) async fn add(
+pub(crate) async fn add(
     request: HttpRequest,
     payload: web::Payload,
     id: RequestId,
@@ -229,7 +229,7 @@ pub(in crate::http) async fn add(
         (status = 503, description = "Ask the leader, or try again")
     )
 )]
-pub(in crate::http) async fn remove(
+pub(crate) async fn remove(
     path: web::Path<String>,
     caller: Caller,
     state: web::Data<AppState>,
@@ -253,7 +253,7 @@ pub(in crate::http) async fn remove(
         (status = 503, description = "Ask the leader, or try again")
     )
 )]
-pub(in crate::http) async fn rotate(
+pub(crate) async fn rotate(
     request: HttpRequest,
     payload: web::Payload,
     path: web::Path<String>,
@@ -366,7 +366,7 @@ fn parse_status(text: &str) -> Result<String, &'static str> {
         (status = 503, description = "There is no leader, or too much at once")
     )
 )]
-pub(in crate::http) async fn deliveries(
+pub(crate) async fn deliveries(
     request: HttpRequest,
     path: web::Path<String>,
     id: RequestId,
@@ -418,7 +418,7 @@ fn accepted(message: MessageId, RequestId(request_id): RequestId) -> HttpRespons
         (status = 503, description = "Ask the leader, or try again")
     )
 )]
-pub(in crate::http) async fn test(
+pub(crate) async fn test(
     request: HttpRequest,
     payload: web::Payload,
     path: web::Path<String>,
@@ -454,7 +454,7 @@ pub(in crate::http) async fn test(
         (status = 503, description = "Ask the leader, or try again")
     )
 )]
-pub(in crate::http) async fn redeliver(
+pub(crate) async fn redeliver(
     request: HttpRequest,
     payload: web::Payload,
     path: web::Path<(String, String)>,

@@ -7,17 +7,12 @@
 use super::catch_up::current_circuit;
 use super::tasks::decode_options;
 use super::user_circuits::service;
-use crate::actors::circuits::ExpectedWitness;
-use crate::actors::runtime::Party;
-use crate::actors::tasks::{Accepted, SubmitWitness, TaskOptions, WitnessSource};
-use crate::http::access::{self, Caller, count_submissions};
-use crate::http::problem::{Problem, ProblemCode};
-use crate::http::request::{
+use crate::access::{self, Caller, count_submissions};
+use crate::problem::{Problem, ProblemCode};
+use crate::request::{
     Fields, Json, Query, Received, content_length, is_binary, next_chunk, span_of,
 };
-use crate::http::state::{AppState, Limits};
-use crate::ledger::{CircuitId, IdempotencyKey};
-use crate::proof::Digest32;
+use crate::state::{AppState, Limits};
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, web};
 use bytes::Bytes;
@@ -25,6 +20,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::time::Instant;
 use zeroize::Zeroizing;
+use zkpnet_actors::circuits::ExpectedWitness;
+use zkpnet_actors::runtime::Party;
+use zkpnet_actors::tasks::{Accepted, SubmitWitness, TaskOptions, WitnessSource};
+use zkpnet_ledger::{CircuitId, IdempotencyKey};
+use zkpnet_proof::Digest32;
 
 /// The first bytes of a witness.
 pub(super) const MAGIC: &[u8] = b"wtns";

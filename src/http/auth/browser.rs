@@ -7,13 +7,13 @@
 //! `Authorization` header, at the gateway already. From there on, the request is like that of a
 //! program.
 
-use crate::http::event_source;
-use crate::http::problem::{Problem, ProblemCode};
-use crate::ledger::{ApiKey, KeyId, UnixMillis};
+use crate::event_source;
+use crate::problem::{Problem, ProblemCode};
 use actix_web::dev::ServiceRequest;
 use actix_web::http::header::{
     ACCEPT, AUTHORIZATION, COOKIE, HOST, HeaderMap, HeaderName, HeaderValue, ORIGIN, SET_COOKIE,
 };
+use zkpnet_ledger::{ApiKey, KeyId, UnixMillis};
 
 /// Says how the page that sent a request relates to this service. Browsers send it over HTTPS and
 /// to localhost.
@@ -31,15 +31,15 @@ const PREFIX: &str = "zkplogin_";
 const LIFETIME_SECONDS: u64 = 7 * 24 * 3600;
 
 /// A login, as the browser sends it.
-pub(in crate::http) struct Login {
-    pub(in crate::http) key: KeyId,
+pub(crate) struct Login {
+    pub(crate) key: KeyId,
     /// This also tells the login from the key's other ones.
-    pub(in crate::http) ends_at: UnixMillis,
+    pub(crate) ends_at: UnixMillis,
     seal: blake3::Hash,
 }
 
 impl Login {
-    pub(in crate::http) fn parse(text: &str) -> Option<Self> {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         let (key, rest) = text.strip_prefix(PREFIX)?.split_once('_')?;
         let (ends_at, seal) = rest.split_once('_')?;
         let number = |hex: &str| u64::from_str_radix(hex, 16).ok();
@@ -48,7 +48,7 @@ impl Login {
     }
 
     /// Whether a coordinator has made this login for the key, and it has not expired.
-    pub(in crate::http) fn is_for(&self, key: &ApiKey, secret: &[u8; 32], now: UnixMillis) -> bool {
+    pub(crate) fn is_for(&self, key: &ApiKey, secret: &[u8; 32], now: UnixMillis) -> bool {
         // Comparing two hashes takes the same time whether they are equal or not.
         self.ends_at > now && self.seal == seal(key, secret, self.ends_at)
     }
@@ -63,7 +63,7 @@ fn seal(key: &ApiKey, secret: &[u8; 32], ends_at: UnixMillis) -> blake3::Hash {
 }
 
 /// The value of `Set-Cookie` that logs the browser in with an API key.
-pub(in crate::http) fn login_cookie(key: &ApiKey, secret: &[u8; 32], now: UnixMillis) -> String {
+pub(crate) fn login_cookie(key: &ApiKey, secret: &[u8; 32], now: UnixMillis) -> String {
     let ends_at = now.plus(LIFETIME_SECONDS * 1000);
     let seal = seal(key, secret, ends_at).to_hex();
     let token = format!("{PREFIX}{:016x}_{:016x}_{seal}", key.id.0, ends_at.0);
@@ -71,12 +71,12 @@ pub(in crate::http) fn login_cookie(key: &ApiKey, secret: &[u8; 32], now: UnixMi
 }
 
 /// The value of `Set-Cookie` that logs the browser out.
-pub(in crate::http) fn logout_cookie() -> String {
+pub(crate) fn logout_cookie() -> String {
     format!("{COOKIE_NAME}=; Max-Age=0; {COOKIE_RULES}")
 }
 
 /// Whether the request comes from a person who opens an address, and not from a program.
-pub(crate) fn wants_page(headers: &HeaderMap) -> bool {
+pub fn wants_page(headers: &HeaderMap) -> bool {
     let accepted = headers.get_all(ACCEPT).filter_map(|value| value.to_str().ok());
     accepted.flat_map(|value| value.split(',')).any(|kind| {
         kind.split(';').next().is_some_and(|kind| kind.trim().eq_ignore_ascii_case("text/html"))
@@ -85,7 +85,7 @@ pub(crate) fn wants_page(headers: &HeaderMap) -> bool {
 
 /// Turns the cookie of a login into an `Authorization` header, unless there is one. The request
 /// must come from a page of this service, or from a person who follows a link.
-pub(in crate::http) fn adopt_login(request: &mut ServiceRequest, route: &str) {
+pub(crate) fn adopt_login(request: &mut ServiceRequest, route: &str) {
     let headers = request.headers();
     let is_own = if event_source::is_sender(request, route) {
         // It cannot set a header, and it only reads. One of another origin always has `Origin`.
@@ -113,7 +113,7 @@ pub(in crate::http) fn adopt_login(request: &mut ServiceRequest, route: &str) {
 
 /// Refuses a form that a page of another site has sent. The gateway checks this for its browsers,
 /// and does not pass these headers on.
-pub(in crate::http) fn check_origin(headers: &HeaderMap) -> Result<(), Problem> {
+pub(crate) fn check_origin(headers: &HeaderMap) -> Result<(), Problem> {
     let is_own = match (headers.get(SEC_FETCH_SITE), headers.get(ORIGIN)) {
         (Some(site), _) => site == "same-origin" || site == "none",
         (None, Some(origin)) => {
@@ -130,12 +130,12 @@ pub(in crate::http) fn check_origin(headers: &HeaderMap) -> Result<(), Problem> 
 
 /// Whether the browser reached the service over HTTPS, perhaps through a proxy. Browsers say so
 /// with every form.
-pub(in crate::http) fn is_over_https(headers: &HeaderMap) -> bool {
+pub(crate) fn is_over_https(headers: &HeaderMap) -> bool {
     headers.get(ORIGIN).is_some_and(|origin| origin.as_bytes().starts_with(b"https://"))
 }
 
 /// Tells the browser to send the login over HTTPS only.
-pub(in crate::http) fn secure_login(headers: &mut HeaderMap) {
+pub(crate) fn secure_login(headers: &mut HeaderMap) {
     let Some(cookie) = headers.get_mut(SET_COOKIE) else { return };
     let text = cookie.to_str().unwrap_or_default();
     if text.starts_with(COOKIE_NAME)
@@ -150,8 +150,8 @@ pub(in crate::http) fn secure_login(headers: &mut HeaderMap) {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::ledger::{Digest, KeyRole, TenantId};
     use actix_web::test::TestRequest;
+    use zkpnet_ledger::{Digest, KeyRole, TenantId};
 
     const SECRET: [u8; 32] = [7; 32];
     const NOW: UnixMillis = UnixMillis(1_000_000);

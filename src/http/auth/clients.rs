@@ -1,10 +1,7 @@
 //! What authentication remembers of clients: which API keys they used, and how much they submitted.
 
 use super::jwt::IdentityProvider;
-use crate::actors::raft_node::{Consistency, RaftNodeHandle, leading_term};
-use crate::common::lock;
-use crate::http::rate_limit::{RateLimit, WINDOW};
-use crate::ledger::{ApiKey, Command, KeyId, Policy, Quota, Tenant, TenantId, UnixMillis};
+use crate::rate_limit::{RateLimit, WINDOW};
 use rand_core::{OsRng, RngCore as _};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,6 +9,10 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tokio::sync::Semaphore;
 use zeroize::Zeroizing;
+use zkpnet_actors::raft_node::{Consistency, RaftNodeHandle, leading_term};
+use zkpnet_base::common::lock;
+use zkpnet_base::log;
+use zkpnet_ledger::{ApiKey, Command, KeyId, Policy, Quota, Tenant, TenantId, UnixMillis};
 
 /// The greatest number of requests with unknown keys that ask the leader at once.
 const UNKNOWN_KEYS_MAX: usize = 32;
@@ -24,13 +25,13 @@ const USES_MAX: usize = 1000;
 /// What authentication needs besides the ledger. Clones share it.
 #[derive(Clone)]
 pub struct Access {
-    pub(in crate::http) requires_keys: bool,
+    pub(crate) requires_keys: bool,
     /// Places for requests with unknown keys that ask the leader.
-    pub(in crate::http) unknown_keys: Arc<Semaphore>,
+    pub(crate) unknown_keys: Arc<Semaphore>,
     /// Checks tokens, if there is an identity provider.
-    pub(in crate::http) identity_provider: Option<IdentityProvider>,
+    pub(crate) identity_provider: Option<IdentityProvider>,
     /// Seals the logins of people. All coordinators of a cluster have the same.
-    pub(in crate::http) login_secret: Arc<Zeroizing<[u8; 32]>>,
+    pub(crate) login_secret: Arc<Zeroizing<[u8; 32]>>,
     /// Keys that were used in this hour for the first time.
     uses: Arc<Mutex<BTreeMap<KeyId, UnixMillis>>>,
     submissions: Arc<Mutex<BTreeMap<TenantId, Window>>>,
@@ -70,13 +71,13 @@ impl Access {
 
     /// Whether this node's ledger has everything that any coordinator has acknowledged. A new
     /// leader may not have applied its predecessor's last entries yet.
-    pub(in crate::http) fn is_current(&self, raft: &RaftNodeHandle) -> bool {
+    pub(crate) fn is_current(&self, raft: &RaftNodeHandle) -> bool {
         let current = self.current_term.load(Ordering::Acquire);
         leading_term(&raft.leadership()).is_some_and(|term| term.0 == current)
     }
 
     /// Waits until this node's ledger has all that is acknowledged. Returns false without a leader.
-    pub(in crate::http) async fn catch_up(&self, raft: &RaftNodeHandle) -> bool {
+    pub(crate) async fn catch_up(&self, raft: &RaftNodeHandle) -> bool {
         let led = leading_term(&raft.leadership());
         // The box keeps this rare path out of the future of every request.
         let is_done = Box::pin(raft.query(|_| (), Consistency::Linearizable)).await.is_ok();
@@ -86,7 +87,7 @@ impl Access {
         is_done
     }
 
-    pub(in crate::http) fn note_use(&self, key: &ApiKey, now: UnixMillis) {
+    pub(crate) fn note_use(&self, key: &ApiKey, now: UnixMillis) {
         let hour = UnixMillis(now.0 - now.0 % HOUR_MS);
         if key.last_used_at < Some(hour) {
             lock(&self.uses).insert(key.id, hour);
@@ -104,13 +105,13 @@ impl Access {
                 continue;
             }
             if let Err(error) = raft.propose(Command::NoteKeyUses(uses)).await {
-                tracing::debug!(%error, "the use of API keys is not stored");
+                log::debug!(%error, "the use of API keys is not stored");
             }
         }
     }
 
     /// Counts submissions against the tenant's quota. The error says when there is room again.
-    pub(in crate::http) fn count(
+    pub(crate) fn count(
         &self,
         tenant: &Tenant,
         count: u64,
@@ -142,7 +143,7 @@ impl Access {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::ledger::TenantName;
+    use zkpnet_ledger::TenantName;
 
     #[test]
     fn a_tenant_can_submit_as_much_as_its_quota_allows() {

@@ -3,8 +3,6 @@
 //! The provider's public keys are in a file. The key decides the algorithm of its signatures, and
 //! not the token: a token that names another one is refused.
 
-use crate::common::lock;
-use crate::ledger::{KeyRole, UnixMillis};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ring::signature::{
@@ -25,6 +23,9 @@ use std::time::Duration;
 use x509_cert::der::Decode as _;
 use x509_cert::der::asn1::UintRef;
 use x509_cert::spki::SubjectPublicKeyInfoRef;
+use zkpnet_base::common::lock;
+use zkpnet_base::log;
+use zkpnet_ledger::{KeyRole, UnixMillis};
 
 /// The longest token, in bytes.
 const TOKEN_BYTES_MAX: usize = 8 << 10;
@@ -76,25 +77,25 @@ type Subjects = BTreeMap<String, (String, KeyRole)>;
 
 /// What a valid token says about its sender. The tenant may not exist.
 #[derive(Debug, PartialEq, Eq)]
-pub(in crate::http) struct Identity {
-    pub(in crate::http) tenant: String,
-    pub(in crate::http) role: KeyRole,
+pub(crate) struct Identity {
+    pub(crate) tenant: String,
+    pub(crate) role: KeyRole,
     /// The provider's name for the sender.
-    pub(in crate::http) subject: Option<Box<str>>,
+    pub(crate) subject: Option<Box<str>>,
     /// The claim `iat`, in seconds since 1970.
     issued_at: Option<u64>,
 }
 
 impl Identity {
     /// Whether the token says that it was issued in the second of this time, or later.
-    pub(in crate::http) fn is_issued_since(&self, time: UnixMillis) -> bool {
+    pub(crate) fn is_issued_since(&self, time: UnixMillis) -> bool {
         self.issued_at >= Some(time.0 / 1000)
     }
 }
 
 /// Why a token is refused. This is for the log, and clients do not learn it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(in crate::http) enum Refusal {
+pub(crate) enum Refusal {
     #[error("it is not a signed JSON Web Token, or is too long")]
     Malformed,
     #[error("auth.jwt_key_file has no key with its `kid`")]
@@ -166,7 +167,7 @@ struct Header {
 
 /// Whether a credential has the form of a token. It begins with `{"`, or with a brace and white
 /// space.
-pub(in crate::http) fn is_token(text: &str) -> bool {
+pub(crate) fn is_token(text: &str) -> bool {
     let is_spaced = ["eyA", "ewo", "ew0"].iter().any(|start| text.starts_with(start));
     text.starts_with("eyJ") || is_spaced && text.matches('.').count() == 2
 }
@@ -187,7 +188,7 @@ impl IdentityProvider {
     }
 
     /// Gives these subjects a tenant and a role, whatever their tokens claim.
-    pub(crate) fn with_subjects(self, subjects: Subjects) -> Self {
+    pub fn with_subjects(self, subjects: Subjects) -> Self {
         Self { subjects: Arc::new(subjects), ..self }
     }
 
@@ -202,12 +203,12 @@ impl IdentityProvider {
                     told = None;
                     let mut current = lock(&self.keys);
                     if *current != keys {
-                        tracing::info!(keys = keys.len(), "new keys of the identity provider");
+                        log::info!(keys = keys.len(), "new keys of the identity provider");
                         *current = keys;
                     }
                 }
                 Ok(Err(error)) if told.as_ref() != Some(&error) => {
-                    tracing::warn!(%error, "the earlier keys of the identity provider stay");
+                    log::warn!(%error, "the earlier keys of the identity provider stay");
                     told = Some(error);
                 }
                 Ok(Err(_)) | Err(_) => {}
@@ -215,11 +216,7 @@ impl IdentityProvider {
         }
     }
 
-    pub(in crate::http) fn identify(
-        &self,
-        token: &str,
-        now: UnixMillis,
-    ) -> Result<Identity, Refusal> {
+    pub(crate) fn identify(&self, token: &str, now: UnixMillis) -> Result<Identity, Refusal> {
         if token.len() > TOKEN_BYTES_MAX {
             return Err(Refusal::Malformed);
         }
@@ -245,7 +242,7 @@ impl IdentityProvider {
     fn warn_of_unknown_key(&self, id: &str, now: UnixMillis) {
         if self.may_warn(now) {
             let kid: String = id.chars().take(SHOWN_ID_LENGTH_MAX).collect();
-            tracing::warn!(
+            log::warn!(
                 ?kid,
                 "a token is refused, because auth.jwt_key_file has no usable key with its `kid`; \
                  if the identity provider has a new key, fetch the file again"

@@ -1,8 +1,8 @@
 //! The forms that add a circuit and that try one. `script.js` sends them to the API.
 
 use super::markup::{Html, html};
-use crate::http::api::circuits::{CircuitDocument, InputDocument};
-use crate::proof::circuits::built_in::BuiltIn;
+use crate::api::circuits::{CircuitDocument, InputDocument};
+use zkpnet_builtin::built_in::BuiltIn;
 
 /// The form that adds a circuit. The script collects the files of several choices.
 pub(super) fn add() -> Html {

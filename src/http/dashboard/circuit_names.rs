@@ -5,11 +5,11 @@
 
 use super::Viewer;
 use super::markup::{Html, html};
-use crate::actors::circuits::is_visible;
-use crate::http::state::AppState;
-use crate::ledger::{CircuitId, KeyRole, Ledger, TenantId};
-use crate::proof::catalog;
-use crate::proof::circuits::built_in::BuiltIn;
+use crate::state::AppState;
+use zkpnet_actors::circuits::is_visible;
+use zkpnet_builtin::built_in::BuiltIn;
+use zkpnet_ledger::{CircuitId, KeyRole, Ledger, TenantId};
+use zkpnet_proof::catalog;
 
 pub(super) struct CircuitNames {
     /// The circuits that the tenant has added, ordered by name.

@@ -7,17 +7,17 @@ use super::words::{count, number, sentence};
 use super::{
     Section, Viewer, chosen_range, circuit_forms, download, page, parameter, times, value,
 };
-use crate::http::access::Caller;
-use crate::http::api::catch_up::read_current;
-use crate::http::api::circuits::{self, CircuitDocument};
-use crate::http::api::formats::contract;
-use crate::http::problem::{Problem, ProblemCode};
-use crate::http::state::AppState;
-use crate::ledger::{CircuitId, KeyRole};
-use crate::proof::KeyOrigin;
-use crate::proof::circuits::built_in::BuiltIn;
+use crate::access::Caller;
+use crate::api::catch_up::read_current;
+use crate::api::circuits::{self, CircuitDocument};
+use crate::api::formats::contract;
+use crate::problem::{Problem, ProblemCode};
+use crate::state::AppState;
 use actix_web::{HttpRequest, HttpResponse, web};
+use zkpnet_builtin::built_in::BuiltIn;
 use zkpnet_export::snarkjs;
+use zkpnet_ledger::{CircuitId, KeyRole};
+use zkpnet_proof::KeyOrigin;
 
 /// The tenant's circuits on a page of the list.
 const PAGE_CIRCUITS: usize = 50;
@@ -64,7 +64,7 @@ fn key(circuit: &CircuitDocument) -> Html {
     }
 }
 
-pub(in crate::http) async fn list(
+pub(crate) async fn list(
     request: HttpRequest,
     caller: Caller,
     state: web::Data<AppState>,
@@ -106,7 +106,7 @@ pub(in crate::http) async fn list(
     Ok(page("Circuits", Section::Circuits, &viewer, main))
 }
 
-pub(in crate::http) async fn one(
+pub(crate) async fn one(
     request: HttpRequest,
     path: web::Path<String>,
     caller: Caller,
@@ -178,7 +178,7 @@ fn facts(circuit: &CircuitDocument) -> Html {
 }
 
 /// The verifying key, for snarkjs or as a contract.
-pub(in crate::http) async fn file(
+pub(crate) async fn file(
     path: web::Path<(String, String)>,
     caller: Caller,
     state: web::Data<AppState>,
@@ -192,7 +192,7 @@ pub(in crate::http) async fn file(
     let own = own.filter(|own| own.verifying_key.to_string() == digest);
     let registered =
         own.map_or_else(|| state.tasks.circuit_with_key(caller.tenant, &digest), Ok)?;
-    let key = crate::http::api::circuits::read_key(&registered)?;
+    let key = crate::api::circuits::read_key(&registered)?;
     match file.as_str() {
         "verification_key.json" => {
             let content = snarkjs::verification_key_json(key.points());

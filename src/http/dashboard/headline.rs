@@ -5,11 +5,11 @@ use super::Viewer;
 use super::history::History;
 use super::markup::{Html, html};
 use super::words::{count, duration, number};
-use crate::actors::tasks::HealthView;
-use crate::http::api::health::{HealthStatus, judge, problems};
-use crate::http::problem::Problem;
-use crate::http::state::AppState;
-use crate::ledger::{Queue, WaitingFor};
+use crate::api::health::{HealthStatus, judge, problems};
+use crate::problem::Problem;
+use crate::state::AppState;
+use zkpnet_actors::tasks::HealthView;
+use zkpnet_ledger::{Queue, WaitingFor};
 
 /// The most problems that are listed. Each circuit can have one.
 const PROBLEMS_MAX: usize = 12;
@@ -130,9 +130,9 @@ fn progress(history: &History, waiting: u64) -> (String, String) {
 mod tests {
     use super::super::history::tests::{NOW, hour_with, proof};
     use super::*;
-    use crate::http::access::Caller;
-    use crate::http::api::health::tests::healthy;
-    use crate::ledger::{CircuitId, KeyRole, TenantId, Usage};
+    use crate::access::Caller;
+    use crate::api::health::tests::healthy;
+    use zkpnet_ledger::{CircuitId, KeyRole, TenantId, Usage};
 
     /// The first sentence after a change of a quiet and healthy service.
     fn headline(change: impl FnOnce(&mut History, &mut HealthView)) -> String {

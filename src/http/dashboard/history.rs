@@ -2,15 +2,15 @@
 
 use super::plot::TimeAxis;
 use super::time_range::TimeRange;
-use crate::actors::files::{Turn, Turns};
-use crate::actors::tasks::Activity;
-use crate::http::problem::Problem;
-use crate::http::state::AppState;
-use crate::ledger::{
-    AttemptEnd, AttemptRecord, CircuitId, FailureReason, Task, TaskState, TenantId, UnixMillis,
-};
+use crate::problem::Problem;
+use crate::state::AppState;
 use std::sync::LazyLock;
 use std::time::Duration;
+use zkpnet_actors::files::{Turn, Turns};
+use zkpnet_actors::tasks::Activity;
+use zkpnet_ledger::{
+    AttemptEnd, AttemptRecord, CircuitId, FailureReason, Task, TaskState, TenantId, UnixMillis,
+};
 
 /// A tenant's pages read its tasks one after the other. So many requests at once take no more
 /// memory than one, and do not delay the pages of other tenants.
@@ -142,17 +142,17 @@ fn cause(reason: &FailureReason, attempts: &[AttemptRecord]) -> &'static str {
 #[allow(clippy::unwrap_used)]
 pub(super) mod tests {
     use super::*;
-    use crate::ledger::Usage;
+    use zkpnet_ledger::Usage;
 
-    pub(in crate::http::dashboard) const NOW: UnixMillis = UnixMillis(36_000_000);
+    pub(in crate::dashboard) const NOW: UnixMillis = UnixMillis(36_000_000);
 
-    pub(in crate::http::dashboard) fn proof(circuit: &str, age_ms: u64, proving_ms: u64) -> Ending {
+    pub(in crate::dashboard) fn proof(circuit: &str, age_ms: u64, proving_ms: u64) -> Ending {
         let end = End::Proved(Times { waiting_ms: 7, proving_ms });
         Ending { at: UnixMillis(NOW.0 - age_ms), circuit: CircuitId::stored(circuit).unwrap(), end }
     }
 
     /// The whole last hour of a tenant without open tasks.
-    pub(in crate::http::dashboard) fn hour_with(ended: Vec<Ending>) -> History {
+    pub(in crate::dashboard) fn hour_with(ended: Vec<Ending>) -> History {
         let activity = Activity {
             now: NOW,
             since: UnixMillis(NOW.0 - TimeRange::DEFAULT.length_ms),

@@ -104,11 +104,11 @@ pub(super) const fn places(template: &str) -> usize {
 macro_rules! html {
     ($template:literal $(, $value:expr)* $(,)?) => {{
         const _: () = assert!(
-            $crate::http::dashboard::markup::places($template)
+            $crate::dashboard::markup::places($template)
                 == <[&str]>::len(&[$(stringify!($value)),*]),
             "the template has another number of places"
         );
-        $crate::http::dashboard::markup::fill($template, &[$(&$value),*])
+        $crate::dashboard::markup::fill($template, &[$(&$value),*])
     }};
 }
 pub(super) use html;

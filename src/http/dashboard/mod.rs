@@ -29,7 +29,6 @@ use super::auth::browser::{login_cookie, logout_cookie};
 use super::problem::{PROBLEM_CODE_HEADER, Problem, ProblemCode};
 use super::request::receive;
 use super::state::{AppState, BODY_FREE_BYTES, Limits};
-use crate::ledger::{KeyRole, TenantId};
 use actix_web::http::StatusCode;
 use actix_web::http::header::{
     CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_SECURITY_POLICY, HeaderName, HeaderValue, LOCATION,
@@ -40,6 +39,7 @@ use markup::{Html, html};
 use std::sync::LazyLock;
 use time_range::TimeRange;
 use words::sentence;
+use zkpnet_ledger::{KeyRole, TenantId};
 
 /// What a page may load: nothing but its own files.
 const CONTENT_RULES: &str = "default-src 'none'; script-src 'self'; style-src 'self'; \

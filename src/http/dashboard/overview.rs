@@ -8,14 +8,14 @@ use super::markup::{Html, html};
 use super::time_range::TimeRange;
 use super::words::{ago, count, duration, failure_text, number, sentence};
 use super::{Viewer, times};
-use crate::actors::tasks::{ArchiveView, HealthView, WorkerView};
-use crate::http::api::tasks::read::waiting_for_text;
-use crate::http::problem::Problem;
-use crate::http::state::AppState;
-use crate::ledger::{CircuitId, FleetMember, Queue, UnixMillis, WaitingFor, WorkerState};
+use crate::api::tasks::read::waiting_for_text;
+use crate::problem::Problem;
+use crate::state::AppState;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+use zkpnet_actors::tasks::{ArchiveView, HealthView, WorkerView};
+use zkpnet_ledger::{CircuitId, FleetMember, Queue, UnixMillis, WaitingFor, WorkerState};
 
 /// How many workers are shown, and how many keys of each.
 const WORKERS_MAX: usize = 40;
@@ -283,8 +283,8 @@ mod tests {
     use super::super::history::tests::{NOW, hour_with, proof};
     use super::super::history::{End, Ending};
     use super::*;
-    use crate::ledger::{Incarnation, Worker, WorkerId};
-    use crate::raft::PausedWorker;
+    use zkpnet_ledger::{Incarnation, Worker, WorkerId};
+    use zkpnet_raft::PausedWorker;
 
     fn busy_worker(number: usize) -> WorkerView {
         let worker = Worker {

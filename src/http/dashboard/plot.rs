@@ -6,7 +6,7 @@
 use super::markup::{Html, html};
 use super::time_range::TimeRange;
 use super::words::{DAY, HOUR, MINUTE, SECOND, count, duration, number};
-use crate::ledger::UnixMillis;
+use zkpnet_ledger::UnixMillis;
 
 /// The height and the width of a chart, in the unit of all positions.
 const WHOLE: u64 = 10_000;

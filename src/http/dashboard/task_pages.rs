@@ -4,28 +4,28 @@ use super::circuit_names::{CircuitNames, first_step};
 use super::markup::{Html, html};
 use super::words::{ago, count, decimal, duration, failure_text, sentence};
 use super::{Section, Viewer, download, page, value};
-use crate::actors::raft_node::Consistency;
-use crate::actors::tasks::{GetTask, ListTasks, TaskList, TaskView};
-use crate::config::parse_duration;
-use crate::http::access::Caller;
-use crate::http::api::formats::contract;
-use crate::http::api::proofs::{FinishedProof, key_of_task};
-use crate::http::api::tasks::read::{
+use crate::access::Caller;
+use crate::api::formats::contract;
+use crate::api::proofs::{FinishedProof, key_of_task};
+use crate::api::tasks::read::{
     decode, encode, failure, input_names, named_inputs, waiting_for_text,
 };
-use crate::http::api::tasks::task_id;
-use crate::http::problem::{Problem, ProblemCode};
-use crate::http::request::{Query, rfc3339};
-use crate::http::state::AppState;
-use crate::ledger::{
-    AttemptEnd, AttemptRecord, CircuitId, KeyRole, Labels, Outlook, Task, TaskFilter, TaskId,
-    TaskState, TaskStatus, UnixMillis,
-};
+use crate::api::tasks::task_id;
+use crate::problem::{Problem, ProblemCode};
+use crate::request::{Query, rfc3339};
+use crate::state::AppState;
 use actix_web::http::header::LOCATION;
 use actix_web::{HttpRequest, HttpResponse, web};
 use serde_json::json;
 use std::ops::Range;
+use zkpnet_actors::raft_node::Consistency;
+use zkpnet_actors::tasks::{GetTask, ListTasks, TaskList, TaskView};
+use zkpnet_config::parse_duration;
 use zkpnet_export::{evm, snarkjs};
+use zkpnet_ledger::{
+    AttemptEnd, AttemptRecord, CircuitId, KeyRole, Labels, Outlook, Task, TaskFilter, TaskId,
+    TaskState, TaskStatus, UnixMillis,
+};
 
 /// Tasks on a page of the list.
 const PAGE_TASKS: u16 = 50;
@@ -101,7 +101,7 @@ impl Wanted {
         let circuit = circuit.map_err(|error| Problem::field("circuit", error.to_string()))?;
         let period = (!self.within.is_empty()).then(|| parse_duration(&self.within)).transpose();
         let period = period.map_err(|reason| Problem::field("within", reason.to_string()))?;
-        let began = period.map(|period| now.0.saturating_sub(crate::common::millis(period)));
+        let began = period.map(|period| now.0.saturating_sub(zkpnet_base::common::millis(period)));
         let since = self.since.parse().ok().or(began).map(UnixMillis);
         let mut labels = Labels::default();
         if !self.find.is_empty() {
@@ -114,7 +114,7 @@ impl Wanted {
     }
 }
 
-pub(in crate::http) async fn list(
+pub(crate) async fn list(
     request: HttpRequest,
     caller: Caller,
     state: web::Data<AppState>,
@@ -374,7 +374,7 @@ fn attempt_end(attempt: &AttemptRecord) -> (String, &'static str) {
 
 // The page of one task.
 
-pub(in crate::http) async fn one(
+pub(crate) async fn one(
     path: web::Path<String>,
     caller: Caller,
     state: web::Data<AppState>,
@@ -589,7 +589,7 @@ fn details(view: &TaskView) -> Html {
 const FILES: [&str; 5] =
     ["proof.json", "public.json", "verification_key.json", "Verifier.sol", "calldata.txt"];
 
-pub(in crate::http) async fn file(
+pub(crate) async fn file(
     path: web::Path<(String, String)>,
     caller: Caller,
     state: web::Data<AppState>,

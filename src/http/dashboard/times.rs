@@ -8,9 +8,9 @@ use super::history::{Gap, History, Times};
 use super::markup::{Html, html};
 use super::plot::Spread;
 use super::words::{count, duration, number};
-use crate::ledger::{CircuitId, UnixMillis};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use zkpnet_ledger::{CircuitId, UnixMillis};
 
 /// How many circuits the overview has in its table, and how many of them get charts.
 const ROWS_MAX: usize = 12;

@@ -1,9 +1,9 @@
 //! Numbers, times and sentences, as people read them.
 
 use super::markup::{Html, html};
-use crate::http::request::rfc3339;
-use crate::ledger::UnixMillis;
+use crate::request::rfc3339;
 use zkpnet_export::snarkjs;
+use zkpnet_ledger::UnixMillis;
 
 pub(super) const SECOND: u64 = 1000;
 pub(super) const MINUTE: u64 = 60 * SECOND;

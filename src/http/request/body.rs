@@ -9,17 +9,17 @@
 use super::json::{Json, parse};
 use super::party::party_of;
 use super::zstd;
-use crate::actors::runtime::{JobError, Party, Share, Turn};
-use crate::http::access::{self, Caller};
-use crate::http::problem::{FieldError, Problem, ProblemCode};
-use crate::http::state::{AppState, BODY_FREE_BYTES, Limits};
-use crate::proof::wipe_stack;
+use crate::access::{self, Caller};
+use crate::problem::{FieldError, Problem, ProblemCode};
+use crate::state::{AppState, BODY_FREE_BYTES, Limits};
 use actix_web::http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, HeaderMap};
 use actix_web::{HttpMessage, HttpRequest, web};
 use bytes::Bytes;
 use futures_util::StreamExt;
 use std::time::Duration;
 use zeroize::{Zeroize as _, Zeroizing};
+use zkpnet_actors::runtime::{JobError, Party, Share, Turn};
+use zkpnet_proof::wipe_stack;
 
 /// Bodies of at least this size are parsed on threads of their own. Parsing a megabyte takes
 /// milliseconds and would delay the other clients of the serving thread.
@@ -28,7 +28,7 @@ const PARSED_APART_FROM_BYTES: usize = 32 << 10;
 const THREAD_WAIT: Duration = Duration::from_secs(8);
 
 /// A body in memory. It holds a share of [`Limits::body_room`], and a large one a turn.
-pub(crate) struct Received {
+pub struct Received {
     bytes: Vec<u8>,
     room: Share,
     /// The size that the body is expected to reach.
@@ -37,13 +37,13 @@ pub(crate) struct Received {
 }
 
 impl Received {
-    pub(in crate::http) fn new(limits: &Limits, party: Party, expected: usize) -> Self {
+    pub(crate) fn new(limits: &Limits, party: Party, expected: usize) -> Self {
         Self { bytes: Vec::new(), room: limits.body_room.empty(party), expected, turn: None }
     }
 
     /// Memory is reserved as bytes arrive. A client could otherwise reserve it with a large
     /// `Content-Length` alone.
-    pub(in crate::http) fn append(&mut self, chunk: &[u8]) -> Result<(), Problem> {
+    pub(crate) fn append(&mut self, chunk: &[u8]) -> Result<(), Problem> {
         let length = self.bytes.len() + chunk.len();
         self.room.grow_to(length.saturating_sub(BODY_FREE_BYTES)).map_err(|_| {
             let detail = "too many large requests at once; nothing was stored";
@@ -59,19 +59,19 @@ impl Received {
     }
 
     /// Waits for a turn to compute with this body. A large one has its turn already.
-    pub(crate) async fn await_turn(&mut self, limits: &Limits, party: Party) {
+    pub async fn await_turn(&mut self, limits: &Limits, party: Party) {
         if self.turn.is_none() {
             self.turn = limits.precedence.turn_to_compute(party).await;
         }
     }
 
     /// Takes the bytes out. Their share of the memory stays reserved while `self` lives.
-    pub(crate) fn take_bytes(&mut self) -> Vec<u8> {
+    pub fn take_bytes(&mut self) -> Vec<u8> {
         std::mem::take(&mut self.bytes)
     }
 }
 
-pub(in crate::http) async fn read_json<T: Send + 'static>(
+pub(crate) async fn read_json<T: Send + 'static>(
     request: &HttpRequest,
     payload: web::Payload,
     limits: &Limits,
@@ -84,7 +84,7 @@ pub(in crate::http) async fn read_json<T: Send + 'static>(
 
 /// Reads and decodes a body of any `Content-Type`, because `curl -d` does not send that of JSON.
 /// Also returns the body's share of the memory, for callers that keep large parts of it.
-pub(in crate::http) async fn read_body<T: Send + 'static>(
+pub(crate) async fn read_body<T: Send + 'static>(
     request: &HttpRequest,
     payload: web::Payload,
     limits: &Limits,
@@ -95,7 +95,7 @@ pub(in crate::http) async fn read_body<T: Send + 'static>(
 
 /// Like [`read_body`], but the body may have `Content-Encoding: zstd`. Its content has the limit of
 /// a body, and takes a share of the memory like one.
-pub(in crate::http) async fn read_compressed_body<T: Send + 'static>(
+pub(crate) async fn read_compressed_body<T: Send + 'static>(
     request: &HttpRequest,
     payload: web::Payload,
     limits: &Limits,
@@ -158,7 +158,7 @@ async fn decode_body<T: Send + 'static>(
 
 /// Runs work that would delay the other clients of the serving thread, within a party's share of
 /// [`Limits::threads`].
-pub(in crate::http) async fn run_apart<T: Send + 'static>(
+pub(crate) async fn run_apart<T: Send + 'static>(
     limits: &Limits,
     party: Party,
     work: impl FnOnce() -> T + Send + 'static,
@@ -167,7 +167,7 @@ pub(in crate::http) async fn run_apart<T: Send + 'static>(
 }
 
 /// Like [`run_apart`], with another limit for the time until the work starts.
-pub(in crate::http) async fn run_apart_within<T: Send + 'static>(
+pub(crate) async fn run_apart_within<T: Send + 'static>(
     limits: &Limits,
     party: Party,
     wait: Duration,
@@ -184,7 +184,7 @@ pub(in crate::http) async fn run_apart_within<T: Send + 'static>(
 }
 
 /// Reads the body of a request that needs none: it must be empty or an empty object.
-pub(in crate::http) async fn read_nothing(
+pub(crate) async fn read_nothing(
     request: &HttpRequest,
     payload: web::Payload,
     limits: &Limits,
@@ -223,24 +223,24 @@ fn check_content_type(request: &HttpRequest) -> Result<(), Problem> {
     }
 }
 
-pub(in crate::http) fn content_length(headers: &HeaderMap) -> Option<u64> {
+pub(crate) fn content_length(headers: &HeaderMap) -> Option<u64> {
     headers.get(CONTENT_LENGTH)?.to_str().ok()?.parse().ok()
 }
 
 /// Whether the body is `application/octet-stream`.
-pub(in crate::http) fn is_binary(headers: &HeaderMap) -> bool {
+pub(crate) fn is_binary(headers: &HeaderMap) -> bool {
     let media = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()?.split(';').next());
     media.is_some_and(|media| media.trim().eq_ignore_ascii_case("application/octet-stream"))
 }
 
 /// The size of a binary body that is too large to be read at once.
-pub(crate) fn streamed_bytes(headers: &HeaderMap, limits: &Limits) -> Option<u64> {
+pub fn streamed_bytes(headers: &HeaderMap, limits: &Limits) -> Option<u64> {
     let is_large = |bytes: &u64| *bytes > limits.body_bytes_max as u64 && is_binary(headers);
     content_length(headers).filter(is_large)
 }
 
 /// The next bytes of a body that has not ended. They must arrive before `deadline`.
-pub(crate) async fn next_chunk(
+pub async fn next_chunk(
     payload: &mut web::Payload,
     deadline: tokio::time::Instant,
 ) -> Result<Bytes, Problem> {
@@ -259,7 +259,7 @@ fn unreadable(reason: impl std::fmt::Display) -> Problem {
 }
 
 /// Reads the raw body within its limits.
-pub(crate) async fn receive(
+pub async fn receive(
     request: &HttpRequest,
     payload: web::Payload,
     limits: &Limits,
@@ -317,8 +317,8 @@ fn too_large(limits: &Limits) -> Problem {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::actors::runtime::Shares;
-    use crate::ledger::TenantId;
+    use zkpnet_actors::runtime::Shares;
+    use zkpnet_ledger::TenantId;
 
     const ROOM: usize = 4_000;
 

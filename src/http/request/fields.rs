@@ -5,21 +5,21 @@
 //! value, because leaves, indices and paths are secrets.
 
 use super::json::{Json, NotWhole, shown_key};
-use crate::config::nearest;
-use crate::http::problem::{FieldError, Problem};
-use crate::proof::Bytes32;
+use crate::problem::{FieldError, Problem};
 use actix_web::{HttpRequest, web};
 use std::collections::BTreeMap;
 use zeroize::Zeroizing;
+use zkpnet_config::nearest;
+use zkpnet_proof::Bytes32;
 
 /// The fields of an object that have not been read yet.
-pub(in crate::http) struct Fields {
+pub(crate) struct Fields {
     left: BTreeMap<String, Json>,
 }
 
 impl Fields {
     /// Returns the fields of a request's body. Fails if one of them is not in `known`.
-    pub(in crate::http) fn of_body(body: Json, known: &[&[&str]]) -> Result<Self, FieldError> {
+    pub(crate) fn of_body(body: Json, known: &[&[&str]]) -> Result<Self, FieldError> {
         let Self { left } = Self::of_any("body", body)?;
         let known = || known.iter().copied().flatten().copied();
         if let Some(name) = left.keys().find(|name| !known().any(|known| known == *name)) {
@@ -29,7 +29,7 @@ impl Fields {
     }
 
     /// Returns the fields of an object, whatever their names.
-    pub(in crate::http) fn of_any(field: &str, json: Json) -> Result<Self, FieldError> {
+    pub(crate) fn of_any(field: &str, json: Json) -> Result<Self, FieldError> {
         match json {
             Json::Object(left) => Ok(Self { left }),
             other => Err(wrong_kind(field, "a JSON object", &other)),
@@ -37,7 +37,7 @@ impl Fields {
     }
 
     /// Takes the field that `parse_verbatim` has kept as text.
-    pub(in crate::http) fn verbatim(&mut self, name: &str) -> Option<Zeroizing<Vec<u8>>> {
+    pub(crate) fn verbatim(&mut self, name: &str) -> Option<Zeroizing<Vec<u8>>> {
         match self.left.remove(name)? {
             Json::Verbatim(text) if *text != b"null" => Some(text),
             _ => None,
@@ -45,17 +45,17 @@ impl Fields {
     }
 
     /// Whether the field is present and not null.
-    pub(in crate::http) fn has(&self, name: &str) -> bool {
+    pub(crate) fn has(&self, name: &str) -> bool {
         self.left.get(name).is_some_and(|json| !matches!(json, Json::Null))
     }
 
     /// Takes an optional field. Null counts as absent.
-    pub(in crate::http) fn optional(&mut self, name: &str) -> Option<Json> {
+    pub(crate) fn optional(&mut self, name: &str) -> Option<Json> {
         self.left.remove(name).filter(|json| !matches!(json, Json::Null))
     }
 
     /// Takes a required field.
-    pub(in crate::http) fn required(&mut self, name: &str) -> Result<Json, FieldError> {
+    pub(crate) fn required(&mut self, name: &str) -> Result<Json, FieldError> {
         self.left.remove(name).ok_or_else(|| FieldError::new(name, "is missing"))
     }
 }
@@ -78,21 +78,21 @@ fn wrong_kind(field: &str, expected: &str, got: &Json) -> FieldError {
     FieldError::new(field, format!("expected {expected}, got {}", got.kind()))
 }
 
-pub(in crate::http) fn text(field: &str, json: Json) -> Result<String, FieldError> {
+pub(crate) fn text(field: &str, json: Json) -> Result<String, FieldError> {
     match json {
         Json::Text(text) => Ok(text),
         other => Err(wrong_kind(field, "a string", &other)),
     }
 }
 
-pub(in crate::http) fn boolean(field: &str, json: &Json) -> Result<bool, FieldError> {
+pub(crate) fn boolean(field: &str, json: &Json) -> Result<bool, FieldError> {
     match json {
         Json::Bool(value) => Ok(*value),
         other => Err(wrong_kind(field, "true or false", other)),
     }
 }
 
-pub(in crate::http) fn array(field: &str, json: Json) -> Result<Vec<Json>, FieldError> {
+pub(crate) fn array(field: &str, json: Json) -> Result<Vec<Json>, FieldError> {
     match json {
         Json::Array(items) => Ok(items),
         other => Err(wrong_kind(field, "an array", &other)),
@@ -100,7 +100,7 @@ pub(in crate::http) fn array(field: &str, json: Json) -> Result<Vec<Json>, Field
 }
 
 /// Reads a whole number that is not negative.
-pub(in crate::http) fn whole_number(field: &str, json: &Json) -> Result<u64, FieldError> {
+pub(crate) fn whole_number(field: &str, json: &Json) -> Result<u64, FieldError> {
     match json {
         Json::Whole(number) => Ok(*number),
         Json::NotWhole(NotWhole::Negative) => Err(FieldError::new(field, "must not be negative")),
@@ -112,7 +112,7 @@ pub(in crate::http) fn whole_number(field: &str, json: &Json) -> Result<u64, Fie
     }
 }
 
-pub(in crate::http) fn whole_number_between(
+pub(crate) fn whole_number_between(
     field: &str,
     json: &Json,
     min: u64,
@@ -126,7 +126,7 @@ pub(in crate::http) fn whole_number_between(
 }
 
 /// Reads a 32-byte value: a string of `0x` and 1 to 64 hex digits.
-pub(in crate::http) fn bytes32(field: &str, json: &Json) -> Result<Bytes32, FieldError> {
+pub(crate) fn bytes32(field: &str, json: &Json) -> Result<Bytes32, FieldError> {
     match json {
         Json::Text(text) => {
             text.parse().map_err(|error| FieldError::new(field, format!("{error}")))
@@ -136,7 +136,7 @@ pub(in crate::http) fn bytes32(field: &str, json: &Json) -> Result<Bytes32, Fiel
 }
 
 /// Reads an array of at most `max` 32-byte values.
-pub(in crate::http) fn bytes32_array(
+pub(crate) fn bytes32_array(
     field: &str,
     json: Json,
     max: usize,
@@ -154,18 +154,18 @@ pub(in crate::http) fn bytes32_array(
 }
 
 /// The parameters that have not been read yet.
-pub(in crate::http) struct Query {
+pub(crate) struct Query {
     left: BTreeMap<String, String>,
 }
 
 impl Query {
     /// Returns the parameters of a request. Fails if one of them is not in `known`. There, `meta.*`
     /// stands for all names that begin with `meta.`.
-    pub(in crate::http) fn of(request: &HttpRequest, known: &[&str]) -> Result<Self, Problem> {
+    pub(crate) fn of(request: &HttpRequest, known: &[&str]) -> Result<Self, Problem> {
         Self::parse(request.query_string(), known)
     }
 
-    pub(in crate::http) fn parse(text: &str, known: &[&str]) -> Result<Self, Problem> {
+    pub(crate) fn parse(text: &str, known: &[&str]) -> Result<Self, Problem> {
         let pairs = web::Query::<Vec<(String, String)>>::from_query(text)
             .map_err(|_| Problem::field("query", "cannot be read"))?
             .into_inner();
@@ -195,12 +195,12 @@ impl Query {
         Ok(Self { left })
     }
 
-    pub(in crate::http) fn take(&mut self, name: &str) -> Option<String> {
+    pub(crate) fn take(&mut self, name: &str) -> Option<String> {
         self.left.remove(name)
     }
 
     /// Takes the parameters whose names begin with this text, and returns the rest of each name.
-    pub(in crate::http) fn take_all(&mut self, beginning: &str) -> Vec<(String, String)> {
+    pub(crate) fn take_all(&mut self, beginning: &str) -> Vec<(String, String)> {
         let names = self.left.keys().filter(|name| name.starts_with(beginning));
         let names: Vec<String> = names.cloned().collect();
         let take = |name: String| {
@@ -211,7 +211,7 @@ impl Query {
     }
 
     /// Takes a parameter and parses it. An error names the parameter.
-    pub(in crate::http) fn take_as<T, E: ToString>(
+    pub(crate) fn take_as<T, E: ToString>(
         &mut self,
         name: &str,
         read: impl FnOnce(&str) -> Result<T, E>,
@@ -225,7 +225,7 @@ impl Query {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::http::request::parse;
+    use crate::request::parse;
 
     fn json(text: &str) -> Json {
         parse(text.as_bytes()).unwrap()

@@ -1,24 +1,24 @@
 //! The id and the trace of a request.
 
-use crate::http::problem::{Problem, X_REQUEST_ID};
-use crate::telemetry::trace::TraceContext;
+use crate::problem::{Problem, X_REQUEST_ID};
 use actix_web::dev::Payload;
 use actix_web::http::header::HeaderMap;
 use actix_web::{FromRequest, HttpMessage, HttpRequest};
 use std::future::{Ready, ready};
+use zkpnet_base::telemetry::trace::TraceContext;
 
-pub(crate) const TRACEPARENT: &str = "traceparent";
+pub const TRACEPARENT: &str = "traceparent";
 const LENGTH_MAX: usize = 128;
 
 /// The id of the current request. As an extractor it returns the id that the middleware in
 /// `observe` has stored.
 #[derive(Clone, Debug)]
-pub(crate) struct RequestId(pub(crate) String);
+pub struct RequestId(pub String);
 
 impl RequestId {
     /// Returns the client's id if it has 1 to 128 visible ASCII characters, otherwise a new UUID.
     /// Spaces are not allowed, because they would break the fields of a log line.
-    pub(in crate::http) fn of(header: Option<&[u8]>) -> Self {
+    pub(crate) fn of(header: Option<&[u8]>) -> Self {
         let is_sane = |id: &&[u8]| {
             (1..=LENGTH_MAX).contains(&id.len()) && id.iter().all(u8::is_ascii_graphic)
         };
@@ -26,7 +26,7 @@ impl RequestId {
         Self(taken.map_or_else(|| uuid::Uuid::now_v7().to_string(), str::to_owned))
     }
 
-    pub(in crate::http) fn of_headers(headers: &HeaderMap) -> Self {
+    pub(crate) fn of_headers(headers: &HeaderMap) -> Self {
         Self::of(headers.get(X_REQUEST_ID).map(|value| value.as_bytes()))
     }
 }
@@ -43,7 +43,7 @@ impl FromRequest for RequestId {
 
 /// Returns the request's trace. Starts a new one if the header is missing, invalid, or present more
 /// than once.
-pub(in crate::http) fn context_of(headers: &HeaderMap) -> TraceContext {
+pub(crate) fn context_of(headers: &HeaderMap) -> TraceContext {
     brought(headers).unwrap_or_else(TraceContext::new_trace)
 }
 
@@ -55,7 +55,7 @@ fn brought(headers: &HeaderMap) -> Option<TraceContext> {
 }
 
 /// Returns the span of the current request, which the middleware in `observe` has stored.
-pub(crate) fn span_of(request: &impl HttpMessage) -> TraceContext {
+pub fn span_of(request: &impl HttpMessage) -> TraceContext {
     let span = request.extensions().get::<TraceContext>().copied();
     span.unwrap_or_else(TraceContext::new_trace)
 }

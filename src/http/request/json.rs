@@ -5,7 +5,7 @@
 //! body of `[0,0,0,…` would grow thirtyfold in memory. And damaged text. `serde_json` itself
 //! limits nesting to 128. A body may hold secrets, so neither errors nor `Debug` show a value.
 
-use crate::http::problem::{Problem, ProblemCode};
+use crate::problem::{Problem, ProblemCode};
 use serde::de::{DeserializeSeed, Deserializer, Error as _, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
 use std::cell::Cell;
@@ -24,7 +24,7 @@ const SHOWN_KEY_LENGTH_MAX: usize = 40;
 
 /// A JSON value. Other numbers than whole ones are not kept, because no request needs them. Only
 /// the reason is.
-pub(in crate::http) enum Json {
+pub(crate) enum Json {
     Null,
     Bool(bool),
     Whole(u64),
@@ -38,7 +38,7 @@ pub(in crate::http) enum Json {
 
 /// Why a number is not a whole number of 64 bits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::http) enum NotWhole {
+pub(crate) enum NotWhole {
     Negative,
     Fraction,
     /// Above `u64::MAX`, or written with an exponent or a zero fraction.
@@ -47,7 +47,7 @@ pub(in crate::http) enum NotWhole {
 
 impl Json {
     /// The type of the value, for errors. Never the value itself.
-    pub(in crate::http) const fn kind(&self) -> &'static str {
+    pub(crate) const fn kind(&self) -> &'static str {
         match self {
             Self::Null => "null",
             Self::Bool(_) => "a boolean",
@@ -69,7 +69,7 @@ impl fmt::Debug for Json {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(in crate::http) enum JsonError {
+pub(crate) enum JsonError {
     #[error("the body is not UTF-8: byte {offset} is wrong")]
     NotUtf8 {
         /// The position of the first invalid byte, from 0.
@@ -94,14 +94,14 @@ impl From<JsonError> for Problem {
     }
 }
 
-pub(in crate::http) fn parse(bytes: &[u8]) -> Result<Json, JsonError> {
+pub(crate) fn parse(bytes: &[u8]) -> Result<Json, JsonError> {
     parse_with(bytes, None)
 }
 
 /// Like [`parse`], but keeps the values of `key` in objects at this depth as text. The body itself
 /// is at depth 0. This is for the inputs of circuits: their own parser decides which numbers and
 /// shapes are right, and has its own limits.
-pub(in crate::http) fn parse_verbatim(
+pub(crate) fn parse_verbatim(
     bytes: &[u8],
     key: &'static str,
     depth: usize,
@@ -120,7 +120,7 @@ fn parse_with(bytes: &[u8], verbatim: Option<(&'static str, usize)>) -> Result<J
 }
 
 /// The text of a body in UTF-8 or UTF-16, without its byte order mark.
-pub(in crate::http) fn text_of(bytes: &[u8]) -> Result<Zeroizing<String>, JsonError> {
+pub(crate) fn text_of(bytes: &[u8]) -> Result<Zeroizing<String>, JsonError> {
     decode_text(bytes).map_err(|error| match (error, str::from_utf8(bytes)) {
         (TextError::NotText, Err(wrong)) => JsonError::NotUtf8 { offset: wrong.valid_up_to() },
         _ => JsonError::NotText(error),
@@ -136,7 +136,7 @@ fn malformed(error: &serde_json::Error) -> JsonError {
 
 /// Returns a key if an error may show it. The key must look like a name, because anything else
 /// could be a misplaced leaf.
-pub(in crate::http) fn shown_key(key: &str) -> Option<&str> {
+pub(crate) fn shown_key(key: &str) -> Option<&str> {
     let is_name = !key.is_empty()
         && key.len() <= SHOWN_KEY_LENGTH_MAX
         && key.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_' || byte == b'-')

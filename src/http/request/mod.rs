@@ -8,7 +8,7 @@ mod party;
 mod times;
 mod zstd;
 
-pub(crate) use body::{Received, next_chunk, receive, streamed_bytes};
+pub use body::{Received, next_chunk, receive, streamed_bytes};
 pub(super) use body::{
     content_length, is_binary, read_body, read_compressed_body, read_json, read_nothing, run_apart,
     run_apart_within,
@@ -17,7 +17,7 @@ pub(super) use fields::{
     Fields, Query, array, boolean, bytes32, bytes32_array, text, whole_number, whole_number_between,
 };
 pub(super) use id::context_of;
-pub(crate) use id::{RequestId, TRACEPARENT, span_of};
+pub use id::{RequestId, TRACEPARENT, span_of};
 pub(super) use json::{Json, parse, parse_verbatim, shown_key, text_of};
 pub(super) use party::{Slots, note_response, party_of, take_slots};
 pub(super) use times::{parse_rfc3339, rfc3339};

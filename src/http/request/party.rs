@@ -1,15 +1,15 @@
 //! The party whose shares a request uses, and its slot among the requests in progress.
 
-use crate::actors::runtime::{Ahead, Party, Share};
-use crate::http::access::{Caller, Permission, is_administrative, rule};
-use crate::http::problem::{Problem, ProblemCode};
-use crate::http::state::{AppState, Limits};
+use crate::access::{Caller, Permission, is_administrative, rule};
+use crate::problem::{Problem, ProblemCode};
+use crate::state::{AppState, Limits};
 use actix_web::body::{BodySize, MessageBody as _};
 use actix_web::dev::ServiceResponse;
 use actix_web::http::header::{AUTHORIZATION, HeaderValue};
 use actix_web::{HttpMessage as _, HttpRequest, web};
+use zkpnet_actors::runtime::{Ahead, Party, Share};
 
-pub(in crate::http) fn party_of(request: &HttpRequest) -> Party {
+pub(crate) fn party_of(request: &HttpRequest) -> Party {
     identified(request).unwrap_or_else(|| match request.extensions().get::<Caller>() {
         Some(caller) => Party::Tenant(caller.tenant),
         None => Party::of_authorization(None),
@@ -28,14 +28,14 @@ fn identified(request: &HttpRequest) -> Option<Party> {
 
 /// What a request in progress holds.
 #[derive(Default)]
-pub(in crate::http) struct Slots {
+pub(crate) struct Slots {
     _shares: [Option<Share>; 2],
     _ahead: Option<Ahead>,
 }
 
 /// Counts a request until the result is dropped, so that no tenant keeps all connections busy, or
 /// fills the leader's queue of commands. The cluster's token and requests without a key are free.
-pub(in crate::http) async fn take_slots(
+pub(crate) async fn take_slots(
     request: &HttpRequest,
     route: &str,
     body_bytes: u64,
@@ -62,7 +62,7 @@ pub(in crate::http) async fn take_slots(
 
 /// A large response makes its party busy, as a large request does. A success that needs a role
 /// tells a gateway that the credential is valid.
-pub(in crate::http) fn note_response(response: &ServiceResponse, route: &str) {
+pub(crate) fn note_response(response: &ServiceResponse, route: &str) {
     let request = response.request();
     let (Some(party), Some(limits)) =
         (identified(request), request.app_data::<web::Data<Limits>>())
@@ -84,10 +84,10 @@ pub(in crate::http) fn note_response(response: &ServiceResponse, route: &str) {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::ledger::{KeyRole, TenantId};
     use actix_web::test::TestRequest;
     use futures_util::FutureExt as _;
     use std::time::Duration;
+    use zkpnet_ledger::{KeyRole, TenantId};
 
     #[test]
     fn no_tenant_takes_all_slots_for_requests_or_for_changes() {

@@ -1,12 +1,12 @@
 //! Times in the API: RFC 3339 in UTC with milliseconds.
 
-use crate::ledger::UnixMillis;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
+use zkpnet_ledger::UnixMillis;
 
 /// Formats a time like `2026-01-02T03:04:05.678Z`. RFC 3339 cannot express times after the year
 /// 9999, so these become its last millisecond.
-pub(in crate::http) fn rfc3339(at: UnixMillis) -> String {
+pub(crate) fn rfc3339(at: UnixMillis) -> String {
     let Ok(time) = OffsetDateTime::from_unix_timestamp_nanos(i128::from(at.0) * 1_000_000) else {
         return "9999-12-31T23:59:59.999Z".to_owned();
     };
@@ -19,7 +19,7 @@ pub(in crate::http) fn rfc3339(at: UnixMillis) -> String {
 }
 
 /// Parses an RFC 3339 time with any offset.
-pub(in crate::http) fn parse_rfc3339(text: &str) -> Result<UnixMillis, &'static str> {
+pub(crate) fn parse_rfc3339(text: &str) -> Result<UnixMillis, &'static str> {
     let time = OffsetDateTime::parse(text, &Rfc3339)
         .map_err(|_| "must be a time such as 2026-01-02T03:04:05Z (RFC 3339)")?;
     u64::try_from(time.unix_timestamp_nanos() / 1_000_000)

@@ -4,7 +4,7 @@
 //! work follows from the size of the output and the number of blocks. The decoder's errors can
 //! quote the body, so clients do not get them.
 
-use crate::http::problem::{Problem, ProblemCode};
+use crate::problem::{Problem, ProblemCode};
 use ruzstd::decoding::errors::FrameDecoderError;
 use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 use zeroize::Zeroizing;

@@ -4,9 +4,9 @@
 //! proxy of `http.trusted_proxies`. Each proxy adds the address that it got the request from at the
 //! end of the list. The client is therefore the last address that is not one of these proxies.
 
-use crate::config::Network;
 use actix_web::{HttpRequest, web};
 use std::net::{IpAddr, SocketAddr};
+use zkpnet_config::Network;
 
 const X_FORWARDED_FOR: &str = "x-forwarded-for";
 
@@ -20,7 +20,7 @@ impl TrustedProxies {
 
 /// The address of the client that sent the request. `None` if the request came over no connection,
 /// as in some tests.
-pub(crate) fn client_address(request: &HttpRequest) -> Option<IpAddr> {
+pub fn client_address(request: &HttpRequest) -> Option<IpAddr> {
     let mut client = request.peer_addr()?.ip().to_canonical();
     let Some(proxies) = request.app_data::<web::Data<TrustedProxies>>() else {
         return Some(client);

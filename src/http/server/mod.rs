@@ -12,17 +12,13 @@ mod routes;
 
 pub use openapi::openapi_json;
 
-pub(crate) use forwarded::client_address;
-pub(crate) use observe::CLUSTER_HEADER;
-pub(crate) use openapi::root;
-pub(crate) use routes::{get, post, unknown_path};
+pub use forwarded::client_address;
+pub use observe::CLUSTER_HEADER;
+pub use openapi::root;
+pub use routes::{get, post, unknown_path};
 
 use super::cors::Cors;
 use super::state::{AppState, Limits, WITNESS_BYTES_MAX};
-use crate::config::Network;
-use crate::net::listen_addresses;
-use crate::telemetry::pulse::Pulses;
-use crate::tls::TlsMaterial;
 use actix_http::HttpServiceBuilder;
 use actix_http::error::DispatchError;
 use actix_server::GracefulShutdownSignal;
@@ -45,6 +41,11 @@ use std::rc::Rc;
 use std::time::Duration;
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::sync::mpsc;
+use zkpnet_base::log;
+use zkpnet_base::net::listen_addresses;
+use zkpnet_base::telemetry::pulse::Pulses;
+use zkpnet_base::tls::TlsMaterial;
+use zkpnet_config::Network;
 
 /// Length of the queue of connections that are not accepted yet.
 const BACKLOG: u32 = 1024;
@@ -136,7 +137,7 @@ pub fn start(options: &HttpOptions, state: AppState) -> Result<RunningServer, Ht
 }
 
 /// Like [`start`], with another limit for witnesses.
-pub(crate) fn start_with(
+pub fn start_with(
     options: &HttpOptions,
     witness_bytes_max: u64,
     state: AppState,
@@ -150,7 +151,7 @@ pub(crate) fn start_with(
     serve(options, Limits { witness_bytes_max, ..limits(options) }, &metrics, routes)
 }
 
-pub(crate) fn limits(options: &HttpOptions) -> Limits {
+pub fn limits(options: &HttpOptions) -> Limits {
     let body_bytes_max = usize::try_from(options.body_limit_bytes).unwrap_or(usize::MAX);
     let connections = options.threads.max(1).saturating_mul(options.connections_per_thread_max);
     Limits::new(body_bytes_max, options.wait_max, options.request_timeout)
@@ -164,7 +165,7 @@ pub(crate) fn limits(options: &HttpOptions) -> Limits {
 ///
 /// # Errors
 /// Fails if the server cannot listen on the address.
-pub(crate) fn serve(
+pub fn serve(
     options: &HttpOptions,
     limits: Limits,
     metrics: &PrometheusHandle,
@@ -177,7 +178,7 @@ pub(crate) fn serve(
     let upkeep = report_panic("metrics upkeep", keep_up(metrics.clone()), panics);
     let upkeep = tokio::spawn(upkeep).abort_handle();
     let handle = server.handle();
-    tracing::info!(%addr, "serving HTTP");
+    log::info!(%addr, "serving HTTP");
     Ok(RunningServer { addr, handle, ended: tokio::spawn(server), upkeep, panicked })
 }
 
@@ -314,7 +315,7 @@ async fn accept(
     match secured {
         Ok(stream) => Ok((stream, peer)),
         Err(error) => {
-            tracing::debug!(?peer, %error, "a TLS handshake failed");
+            log::debug!(?peer, %error, "a TLS handshake failed");
             Err(DispatchError::Io(error))
         }
     }

@@ -10,24 +10,20 @@
 
 use super::connection::Serving;
 use super::forwarded::client_address;
-use crate::actors::raft_node::RaftNodeHandle;
-use crate::actors::runtime::wipe_soon;
-use crate::http::access::{self, Caller, Subject, id_text, is_administrative};
-use crate::http::api::iden3::GENERATE_PATH;
-use crate::http::api::prove::PROVE_PATH;
-use crate::http::api::tasks::read::requested_wait;
-use crate::http::auth::browser;
-use crate::http::cors::{self, Cors};
-use crate::http::dashboard;
-use crate::http::event_source;
-use crate::http::problem::{Context, Problem, ProblemCode, ProblemPage, X_REQUEST_ID};
-use crate::http::rate_limit::RateLimit;
-use crate::http::request::{
+use crate::access::{self, Caller, Subject, id_text, is_administrative};
+use crate::api::iden3::GENERATE_PATH;
+use crate::api::prove::PROVE_PATH;
+use crate::api::tasks::read::requested_wait;
+use crate::auth::browser;
+use crate::cors::{self, Cors};
+use crate::dashboard;
+use crate::event_source;
+use crate::problem::{Context, Problem, ProblemCode, ProblemPage, X_REQUEST_ID};
+use crate::rate_limit::RateLimit;
+use crate::request::{
     RequestId, Slots, content_length, context_of, note_response, streamed_bytes, take_slots,
 };
-use crate::http::state::{AppState, Limits};
-use crate::telemetry::table;
-use crate::telemetry::trace::{Attribute, Span, SpanKind};
+use crate::state::{AppState, Limits};
 use actix_web::body::{BoxBody, MessageBody};
 use actix_web::dev::{ServiceRequest, ServiceResponse};
 use actix_web::error::InternalError;
@@ -46,9 +42,14 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::panic::AssertUnwindSafe;
 use std::time::{Duration, Instant};
 use tracing::field::display;
+use zkpnet_actors::raft_node::RaftNodeHandle;
+use zkpnet_actors::runtime::wipe_soon;
+use zkpnet_base::log;
+use zkpnet_base::telemetry::table;
+use zkpnet_base::telemetry::trace::{Attribute, Span, SpanKind};
 
 /// The header in which a gateway names its cluster.
-pub(crate) const CLUSTER_HEADER: &str = "x-cluster-id";
+pub const CLUSTER_HEADER: &str = "x-cluster-id";
 /// How many characters of a path a log line shows.
 const LOGGED_PATH_LENGTH_MAX: usize = 256;
 /// How many characters of a method a log line shows. The longest registered methods have this many.
@@ -414,7 +415,7 @@ impl Seen {
         let code = problem.map(|problem| problem.code.as_str()).unwrap_or_default();
         let field = problem.and_then(|problem| problem.field.as_deref()).unwrap_or_default();
         if let Some(cause) = problem.and_then(|problem| problem.cause.as_deref()) {
-            tracing::error!(
+            log::error!(
                 request_id = id,
                 %trace_id,
                 client,
@@ -431,7 +432,7 @@ impl Seen {
         let is_progress = problem.is_some_and(Problem::is_progress);
         let reason = problem.and_then(Problem::reason);
         if status >= 500 && !is_told && !is_progress {
-            tracing::warn!(
+            log::warn!(
                 request_id = id,
                 %trace_id,
                 client,
@@ -444,7 +445,7 @@ impl Seen {
                 "request"
             );
         } else if is_probe(&self.route) || is_progress {
-            tracing::debug!(
+            log::debug!(
                 request_id = id,
                 %trace_id,
                 client,
@@ -455,7 +456,7 @@ impl Seen {
                 "request"
             );
         } else if status >= 400 {
-            tracing::info!(
+            log::info!(
                 request_id = id,
                 %trace_id,
                 client,
@@ -469,7 +470,7 @@ impl Seen {
                 "request"
             );
         } else {
-            tracing::info!(request_id = id, %trace_id, client, method, path, status, ms, "request");
+            log::info!(request_id = id, %trace_id, client, method, path, status, ms, "request");
         }
     }
 

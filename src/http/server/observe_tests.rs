@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used, clippy::panic)]
 
 use super::*;
-use crate::http::Readiness;
+use crate::Readiness;
 use actix_web::http::StatusCode;
 use actix_web::{App, HttpResponse, test};
 use serde_json::Value;

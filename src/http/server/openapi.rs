@@ -4,15 +4,15 @@
 //! `tests/api/openapi.json` holds a copy. A change of the API must update that file in the same
 //! commit.
 
-use crate::http::access::{Permission, rule};
-use crate::http::api::{
+use crate::access::{Permission, rule};
+use crate::api::{
     batch, circuits, cluster, events, files, health, hosted, iden3, keys, merkle, preparation,
     proofs, prove, replace_key, tasks, uploads, user_circuits, verify, webhooks,
 };
-use crate::http::auth::browser::wants_page;
-use crate::http::dashboard;
-use crate::http::problem::{PROBLEM_JSON, Problem, ProblemBody, ProblemCode};
-use crate::http::state::AppState;
+use crate::auth::browser::wants_page;
+use crate::dashboard;
+use crate::problem::{PROBLEM_JSON, Problem, ProblemBody, ProblemCode};
+use crate::state::AppState;
 use actix_web::{HttpRequest, HttpResponse, web};
 use serde_json::json;
 use std::sync::LazyLock;
@@ -230,7 +230,7 @@ pub(super) async fn first_page(
             body = Object, content_type = "application/json")
     )
 )]
-pub(crate) async fn root() -> HttpResponse {
+pub async fn root() -> HttpResponse {
     HttpResponse::Ok().json(json!({
         "name": "zkpnet",
         "version": env!("CARGO_PKG_VERSION"),

@@ -4,12 +4,12 @@
 //! 404.
 
 use super::openapi::{first_page, openapi};
-use crate::http::api::{
+use crate::api::{
     batch, circuits, cluster, events, files, health, hosted, iden3, keys, merkle, preparation,
     proofs, prove, replace_key, tasks, uploads, user_circuits, verify, webhooks,
 };
-use crate::http::dashboard;
-use crate::http::problem::{Problem, ProblemCode};
+use crate::dashboard;
+use crate::problem::{Problem, ProblemCode};
 use actix_web::{Handler, HttpResponse, Resource, Responder, web};
 
 pub(super) fn configure(config: &mut web::ServiceConfig) {
@@ -168,7 +168,7 @@ fn configure_tasks(config: &mut web::ServiceConfig) {
 }
 
 /// A path that accepts GET and HEAD.
-pub(crate) fn get<F, Args>(path: &str, handler: F) -> Resource
+pub fn get<F, Args>(path: &str, handler: F) -> Resource
 where
     F: Handler<Args> + Clone,
     Args: actix_web::FromRequest + 'static,
@@ -181,7 +181,7 @@ where
 }
 
 /// A path that accepts POST.
-pub(crate) fn post<F, Args>(path: &str, handler: F) -> Resource
+pub fn post<F, Args>(path: &str, handler: F) -> Resource
 where
     F: Handler<Args>,
     Args: actix_web::FromRequest + 'static,
@@ -233,7 +233,7 @@ fn method_not_allowed(allow: &'static str) -> Problem {
 }
 
 /// The answer to an unknown path.
-pub(crate) async fn unknown_path() -> Result<HttpResponse, Problem> {
+pub async fn unknown_path() -> Result<HttpResponse, Problem> {
     Err(Problem::new(
         ProblemCode::UnknownPath,
         "there is nothing at this path; /openapi.json lists what there is",

@@ -7,7 +7,7 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
-#[path = "../../../src/codec.rs"]
+#[path = "../../base/codec.rs"]
 #[allow(dead_code, unreachable_pub, reason = "only encoding and decoding are measured")]
 mod codec;
 #[path = "../../../benches/support/counting.rs"]

@@ -2,14 +2,14 @@
 //! user does, proves it, and checks the proof.
 
 use super::{PROOF_LIMIT, text};
-use crate::cli::{Client, add_small_circuit};
-use crate::proof::groth16::circom::{Proof, Verifier};
 use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
 use std::io::Cursor;
 use std::time::Duration;
 use zkpnet_circom::Zkey;
+use zkpnet_cli::{Client, add_small_circuit};
 use zkpnet_export::snarkjs;
+use zkpnet_groth16::circom::{Proof, Verifier};
 
 const NAME: &str = "demo-age-check";
 const WASM: &[u8] = include_bytes!("../../../tests/fixtures/circom/bn128/age_check/own.wasm");

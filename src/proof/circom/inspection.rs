@@ -3,31 +3,31 @@
 
 use std::path::Path;
 
-use super::description::Details;
-use super::files::{Refusal, Sources, open_key, open_ptau, open_r1cs};
 use super::keys::check_key_secret;
 use super::memory::{memory_of_files, memory_without_key};
-use super::witness::WitnessMaker;
-use crate::proof::KeyOrigin;
-use crate::proof::groth16::circom::{KeyCheck, LoadError, TestKeys, Verifier};
-use crate::proof::groth16::{KeygenProgress, Stop};
+use crate::KeyOrigin;
+use zkpnet_groth16::circom::{KeyCheck, LoadError, TestKeys, Verifier};
+use zkpnet_groth16::{KeygenProgress, Stop};
+use zkpnet_prover::description::Details;
+use zkpnet_prover::files::{Refusal, Sources, open_key, open_ptau, open_r1cs};
+use zkpnet_prover::witness::WitnessMaker;
 
 /// What the checked files of a circuit say.
-pub(crate) struct Inspection {
-    pub(crate) details: Details,
+pub struct Inspection {
+    pub details: Details,
     /// The memory that a worker needs for the key and one proof. The worker compares the same
     /// estimate with its memory before it loads the key.
-    pub(crate) memory_bytes: u64,
+    pub memory_bytes: u64,
     /// The verifying key, and how far it can be trusted. `None` without a key.
-    pub(crate) key: Option<(Verifier, KeyOrigin)>,
-    pub(crate) is_prepared: bool,
+    pub key: Option<(Verifier, KeyOrigin)>,
+    pub is_prepared: bool,
 }
 
 /// Checks the files of a circuit, on the caller's rayon pool. With `ptau`, it also checks the
 /// ceremony of the key. Headers are compared first, so most mismatches are refused at once.
 ///
 /// A check that `stop` ended gives a refusal that [`Refusal::is_of_system`].
-pub(crate) fn inspect(
+pub fn inspect(
     sources: Sources,
     key: Option<&Path>,
     ptau: Option<&Path>,

@@ -6,9 +6,11 @@ use std::path::Path;
 use rand_core::OsRng;
 use zkpnet_circom::Zkey;
 
-use super::files::{FileRefused, Refusal, open_key, open_ptau, open_r1cs, read_constraints};
-use crate::proof::groth16::circom::{self, GenerateError, KeyCheck, Setup, Verifier};
-use crate::proof::groth16::{KeygenProgress, Stop};
+use zkpnet_groth16::circom::{self, GenerateError, KeyCheck, Setup, Verifier};
+use zkpnet_groth16::{KeygenProgress, Stop};
+use zkpnet_prover::files::{
+    FileRefused, Refusal, open_key, open_ptau, open_r1cs, read_constraints,
+};
 
 /// Makes a key for development and writes it as a `.zkey`. One machine knows the random numbers
 /// with which proofs can be forged.
@@ -27,7 +29,7 @@ pub fn make_key(
 }
 
 /// Refuses a prepared key whose check would take more than `free_bytes` of memory.
-pub(crate) fn require_memory_to_check(key: &Path, free_bytes: u64) -> Result<(), Refusal> {
+pub fn require_memory_to_check(key: &Path, free_bytes: u64) -> Result<(), Refusal> {
     require_memory_for(&open_key(key)?, free_bytes)
 }
 
@@ -56,13 +58,13 @@ pub fn verifier_of_key(key: &Path) -> Result<Verifier, FileRefused> {
 }
 
 /// Checks that the secret of a key does not follow from public data. This reads little of the key.
-pub(crate) fn check_key_secret(key: &Path) -> Result<(), Refusal> {
+pub fn check_key_secret(key: &Path) -> Result<(), Refusal> {
     circom::check_secret(&mut open_key(key)?).map_err(|error| Refusal::of_key(&error))
 }
 
 /// Compares the headers of a key and its powers of tau, which is quick for any size. A key that
 /// is damaged or forgeable passes, because its powers are never read.
-pub(crate) fn compare_ceremony_headers(ptau: &Path, key: &Path) -> Result<(), Refusal> {
+pub fn compare_ceremony_headers(ptau: &Path, key: &Path) -> Result<(), Refusal> {
     let Ok(key) = check_key_secret(key).and_then(|()| open_key(key)) else { return Ok(()) };
     let (ptau, key) = (open_ptau(ptau)?, key.header());
     let (power, needed) = (ptau.power(), key.domain.ilog2());
@@ -99,7 +101,7 @@ mod tests {
 
     #[test]
     fn only_the_check_of_a_prepared_key_needs_free_memory() {
-        let original = Path::new(env!("CARGO_MANIFEST_DIR"))
+        let original = zkpnet_test_support::repository()
             .join("tests/fixtures/circom/bn128/age_check/circuit.zkey");
         let (mut key, file) =
             (open_key(&original).unwrap(), tempfile::NamedTempFile::new().unwrap());

@@ -7,10 +7,10 @@ use std::path::Path;
 use wasmparser::{Parser, Payload};
 use zkpnet_circom::{R1cs, R1csHeader, Zkey, ZkeyHeader};
 
-use super::files::{FileRefused, Refusal, Sources, open, open_key, open_r1cs};
 use super::points::open_with_points;
-use super::witness::GENERATOR_LIMITS;
-use crate::proof::groth16::circom::{memory_to_prove, memory_to_prove_with};
+use zkpnet_groth16::circom::{memory_to_prove, memory_to_prove_with};
+use zkpnet_prover::files::{FileRefused, Refusal, Sources, open, open_key, open_r1cs};
+use zkpnet_prover::witness::GENERATOR_LIMITS;
 
 /// The constraints and wires of the largest circuit that gets a key from the service.
 const MADE_KEY_SIZE_MAX: usize = 1 << 22;
@@ -38,7 +38,7 @@ pub fn memory_of_key(key: &Path) -> Result<u64, FileRefused> {
 }
 
 /// The memory for a circuit with all its files. `points` is a file of prepared points.
-pub(crate) fn memory_of_files(
+pub fn memory_of_files(
     sources: &Sources,
     key: &Path,
     points: Option<&Path>,
@@ -91,13 +91,13 @@ pub(super) fn memory_without_key(r1cs: &R1csHeader, sources: &Sources) -> Result
 
 /// The memory for loading a circuit whose key only a prover program reads. The program's own memory
 /// counts when it runs.
-pub(crate) fn memory_beside_program(sources: &Sources, key: &Path) -> Result<u64, Refusal> {
+pub fn memory_beside_program(sources: &Sources, key: &Path) -> Result<u64, Refusal> {
     let key = open_key(key)?;
     with_rest(32 * u64::from(key.header().wires), key.header(), sources)
 }
 
 /// The part of an estimate that a running worker does not have yet.
-pub(crate) fn memory_beyond_process(estimate: u64) -> u64 {
+pub fn memory_beyond_process(estimate: u64) -> u64 {
     estimate - PROCESS_BYTES.min(estimate / (PROCESS_SHARE_ONE_IN + 1))
 }
 
@@ -132,7 +132,7 @@ mod tests {
 
     #[test]
     fn a_generator_counts_with_the_memory_that_it_declares() {
-        let key = Path::new(env!("CARGO_MANIFEST_DIR"))
+        let key = zkpnet_test_support::repository()
             .join("tests/fixtures/circom/bn128/age_check/circuit.zkey");
         let file = tempfile::NamedTempFile::new().unwrap();
         let sources = Sources { wasm: Some(file.path().into()), ..Sources::default() };

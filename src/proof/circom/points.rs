@@ -9,10 +9,11 @@ use std::path::Path;
 
 use zkpnet_circom::{FormatError, Zkey};
 
-use super::files::{Refusal, open, open_key, open_r1cs, read_r1cs};
 use super::keys::require_memory_for;
-use crate::proof::groth16::circom::{KeyCheck, TestKeys, prepare};
-use crate::proof::groth16::{KeygenProgress, Stop};
+use super::{CircomProver, Sources, WitnessMaker};
+use zkpnet_groth16::circom::{KeyCheck, PointChecks, TestKeys, prepare};
+use zkpnet_groth16::{KeygenProgress, Stop};
+use zkpnet_prover::files::{Refusal, open, open_key, open_r1cs, read_r1cs};
 
 /// The numbers of the further sections (`zkpnet_circom::PreparedPart`).
 const SECTIONS: [u32; 4] = [100, 101, 102, 103];
@@ -20,23 +21,20 @@ const SECTIONS: [u32; 4] = [100, 101, 102, 103];
 const HEAD_BYTES: u64 = 12;
 
 /// How a file of points begins: with the number and the length of its first section.
-pub(crate) const POINTS_HEAD: [u8; 12] = [100, 0, 0, 0, 8, 0, 0, 0, 0, 0, 0, 0];
+pub const POINTS_HEAD: [u8; 12] = [100, 0, 0, 0, 8, 0, 0, 0, 0, 0, 0, 0];
 
 /// What it takes to prepare a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct PointsCost {
+pub struct PointsCost {
     /// The exact size of the file.
-    pub(crate) bytes: u64,
+    pub bytes: u64,
     /// An upper bound of the memory that [`make_points`] takes.
-    pub(crate) memory_bytes: u64,
+    pub memory_bytes: u64,
 }
 
 /// `None` for a key that is prepared already. `r1cs_bytes` is the size of the constraints, if the
 /// circuit has them. This reads little of the key.
-pub(crate) fn points_cost(
-    key: &Path,
-    r1cs_bytes: Option<u64>,
-) -> Result<Option<PointsCost>, Refusal> {
+pub fn points_cost(key: &Path, r1cs_bytes: Option<u64>) -> Result<Option<PointsCost>, Refusal> {
     let key_bytes = key.metadata().map_err(|error| Refusal::of_system("zkey", error))?.len();
     let key = open_key(key)?;
     let header = key.header();
@@ -53,7 +51,7 @@ pub(crate) fn points_cost(
 
 /// Computes the content of the file, on the caller's rayon pool. This takes minutes. A coordinator
 /// has decided whether a test key may be used.
-pub(crate) fn make_points(
+pub fn make_points(
     key: &Path,
     r1cs: Option<&Path>,
     progress: &KeygenProgress,
@@ -75,7 +73,7 @@ pub(crate) fn make_points(
 }
 
 /// Refuses a check of the points that would take more than `free_bytes` of memory.
-pub(crate) fn require_memory_to_check_points(
+pub fn require_memory_to_check_points(
     key: &Path,
     points: &Path,
     free_bytes: u64,
@@ -85,7 +83,7 @@ pub(crate) fn require_memory_to_check_points(
 }
 
 /// Compares every point with the original key, on the caller's rayon pool.
-pub(crate) fn check_points(
+pub fn check_points(
     key: &Path,
     r1cs: Option<&Path>,
     points: &Path,
@@ -96,6 +94,23 @@ pub(crate) fn check_points(
     let check = KeyCheck::new(r1cs.as_mut(), &mut key, &progress, stop);
     let checked = check.and_then(|mut check| check.key(TestKeys::Allow));
     checked.map(drop).map_err(|error| Refusal::of_key(&error))
+}
+
+/// Loads a key, and its file of prepared points if it has one. A coordinator has checked both, and
+/// has decided whether a test key may be used.
+pub(crate) fn open_checked(
+    (sources, has_witness_program): (Sources, bool),
+    key: &Path,
+    points: Option<&Path>,
+) -> Result<CircomProver, Refusal> {
+    let maker = || WitnessMaker::of_worker(sources, key, has_witness_program);
+    let (checks, test_keys) = (PointChecks::AlreadyDone, TestKeys::Allow);
+    match points {
+        Some(points) => {
+            CircomProver::open_file(open_with_points(key, points)?, maker, checks, test_keys)
+        }
+        None => CircomProver::open_file(open_key(key)?, maker, checks, test_keys),
+    }
 }
 
 /// Opens a key and its points as one prepared key.
@@ -230,7 +245,7 @@ mod tests {
     use std::path::PathBuf;
 
     fn fixture(curve: &str, file: &str) -> PathBuf {
-        let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/circom");
+        let fixtures = zkpnet_test_support::repository().join("tests/fixtures/circom");
         fixtures.join(curve).join("age_check").join(file)
     }
 

@@ -11,13 +11,13 @@ use zeroize::Zeroizing;
 use zkpnet_circom::{Inputs, Witness};
 use zkpnet_export::snarkjs;
 
-use super::description::WitnessError;
-use super::files::{Refusal, Sources, open_key};
-use super::prover::{CircomError, CircomProof};
-use super::witness::WitnessMaker;
-use crate::programs::{Argument, Complaint, Ending, Limit, Program, Run};
-use crate::proof::groth16::circom::{Proof, TestKeys, Verifier};
-use crate::proof::groth16::{MemoryBound, Stop};
+use zkpnet_groth16::circom::{Proof, TestKeys, Verifier};
+use zkpnet_groth16::{MemoryBound, Stop};
+use zkpnet_programs::{Argument, Complaint, Ending, Limit, Program, Run};
+use zkpnet_prover::circuit::{CircomError, CircomProof};
+use zkpnet_prover::description::WitnessError;
+use zkpnet_prover::files::{Refusal, Sources, open_key};
+use zkpnet_prover::witness::WitnessMaker;
 
 /// The default memory of a witness program. A `.wasm` may use as much.
 const WITNESS_MEMORY_BYTES: u64 = 2 << 30;
@@ -37,7 +37,7 @@ const WRONG_INPUTS: i32 = 65;
 const DIVISION_BY_ZERO: i32 = 8;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Step {
+pub enum Step {
     Witness,
     Prover,
 }
@@ -54,13 +54,13 @@ impl fmt::Display for Step {
 /// Why a program has given no result. The message has nothing that the program wrote.
 #[derive(Debug, Error)]
 #[error("the {step} {fault}")]
-pub(crate) struct ProgramError {
-    pub(crate) step: Step,
-    pub(crate) fault: Fault,
+pub struct ProgramError {
+    pub step: Step,
+    pub fault: Fault,
 }
 
 #[derive(Debug, Error)]
-pub(crate) enum Fault {
+pub enum Fault {
     #[error("found that the inputs do not satisfy the circuit: {0}")]
     WrongInputs(&'static str),
     /// It disagrees with the circuit's `.sym` or `.wasm`. A tenant chooses those, so this must not
@@ -92,14 +92,14 @@ impl From<Ending> for Fault {
 
 /// The programs for one circuit.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Programs<'a> {
-    pub(crate) witness: Option<&'a Program>,
-    pub(crate) prover: Option<&'a Program>,
+pub struct Programs<'a> {
+    pub witness: Option<&'a Program>,
+    pub prover: Option<&'a Program>,
 }
 
 impl Programs<'_> {
     /// The most memory that the programs take. They run one after the other.
-    pub(crate) fn memory_bytes(self, key_bytes: impl FnOnce() -> u64) -> u64 {
+    pub fn memory_bytes(self, key_bytes: impl FnOnce() -> u64) -> u64 {
         let of_prover = self.prover.map(|program| prover_memory(program, key_bytes()));
         self.witness.map(witness_memory).max(of_prover).unwrap_or(0)
     }
@@ -200,7 +200,7 @@ fn encode(inputs: &Inputs) -> Zeroizing<String> {
 }
 
 /// A user's circuit whose proofs a program makes.
-pub(crate) struct ExternalProver {
+pub struct ExternalProver {
     maker: WitnessMaker,
     verifier: Verifier,
     key: PathBuf,

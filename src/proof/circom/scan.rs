@@ -4,13 +4,13 @@
 use zeroize::Zeroizing;
 use zkpnet_circom::{Curve, FormatError};
 
-use super::description::{Details, WitnessError};
+use zkpnet_prover::description::{Details, WitnessError};
 
 /// The bytes before the first value.
 const HEADER_BYTES: usize = 76;
 const VALUE_BYTES: usize = 32;
 
-pub(crate) struct WitnessScan {
+pub struct WitnessScan {
     curve: Curve,
     wires: u32,
     public_signals: usize,
@@ -26,7 +26,7 @@ fn malformed(reason: impl Into<String>) -> WitnessError {
 
 impl WitnessScan {
     /// Fails if the circuit has no witness of so many bytes.
-    pub(crate) fn new(details: &Details, bytes: u64) -> Result<Self, WitnessError> {
+    pub fn new(details: &Details, bytes: u64) -> Result<Self, WitnessError> {
         let values = bytes.saturating_sub(HEADER_BYTES as u64) / VALUE_BYTES as u64;
         // Earlier releases did not store the number of wires.
         let wires = details.wires.unwrap_or(u32::try_from(values).unwrap_or(u32::MAX));
@@ -42,12 +42,12 @@ impl WitnessScan {
         Ok(Self { curve, wires, public_signals, checked: 0, begun: Zeroizing::default() })
     }
 
-    pub(crate) const fn wires(&self) -> u32 {
+    pub const fn wires(&self) -> u32 {
         self.wires
     }
 
     /// Checks the first piece, which must reach past the public signals. Returns these.
-    pub(crate) fn first(&mut self, piece: &[u8]) -> Result<Vec<[u8; 32]>, WitnessError> {
+    pub fn first(&mut self, piece: &[u8]) -> Result<Vec<[u8; 32]>, WitnessError> {
         let split = piece.split_at_checked(HEADER_BYTES);
         let (header, values) = split.ok_or_else(|| malformed("ends too early"))?;
         self.check_header(header)?;
@@ -78,7 +78,7 @@ impl WitnessScan {
     }
 
     /// Checks the next piece.
-    pub(crate) fn further(&mut self, piece: &[u8]) -> Result<(), WitnessError> {
+    pub fn further(&mut self, piece: &[u8]) -> Result<(), WitnessError> {
         let missing = (VALUE_BYTES - self.begun.len()) % VALUE_BYTES;
         let (end, piece) = piece.split_at(missing.min(piece.len()));
         self.begun.extend_from_slice(end);

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
 use super::*;
+use crate::MerkleTree;
 
 fn witness(leaves: u8, index: u64) -> MerkleWitness {
     let leaves: Vec<Bytes32> = (0..leaves).map(|i| Bytes32::new([i; 32])).collect();

@@ -1,14 +1,14 @@
 //! The manifest of a key, and the errors of key material.
 
 use super::{KeyOrigin, ProvingKey, VerifyingKey};
-use crate::proof::circuits::catalog::CircuitSpec;
-use crate::proof::groth16::VerifyingKeyError;
-use crate::proof::{Digest32, FileError};
+use crate::catalog::CircuitSpec;
+use crate::{Digest32, FileError};
 use bellman::SynthesisError;
 use serde::{Deserialize, Serialize};
 use std::io;
 use std::path::PathBuf;
 use thiserror::Error;
+use zkpnet_groth16::VerifyingKeyError;
 
 /// A problem with key material. The message also says what to do about it.
 #[derive(Debug, Error)]
@@ -84,7 +84,7 @@ pub struct KeyManifest {
 
 impl KeyManifest {
     /// The version of the manifest's format and of the key file's.
-    pub(crate) const FORMAT: u32 = 1;
+    pub const FORMAT: u32 = 1;
 
     pub(super) fn of(key: &ProvingKey) -> KeyManifest {
         KeyManifest {

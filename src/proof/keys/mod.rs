@@ -14,20 +14,11 @@
 mod manifest;
 mod parameters;
 
-pub use super::old_paths::{BUNDLE_BYTES_MAX, KeyStore, check_bundle};
 pub use manifest::{KeyError, KeyManifest};
 
-use super::circuits::catalog::CircuitSpec;
+use super::catalog::CircuitSpec;
 use super::circuits::{AnyCircuit, CircuitInput, InputError};
-use super::groth16::bls12_381::{
-    ProofBytes, Prover, ReferenceVerifier, Verifier, generate_parameters,
-};
-use super::groth16::circom;
-use super::groth16::{
-    self, KeygenProgress, MemoryBound, PhaseTimes, PrepareError, Stop, VerifyingKeyError,
-};
 use super::{Bytes32, Digest32};
-use crate::planted::{Defect, is_planted};
 use bellman::SynthesisError;
 use bellman::groth16::Parameters;
 use blstrs::{Bls12, Scalar};
@@ -40,6 +31,14 @@ use std::sync::OnceLock;
 use std::time::Duration;
 use thiserror::Error;
 use zkpnet_circom::Curve;
+use zkpnet_groth16::bls12_381::{
+    ProofBytes, Prover, ReferenceVerifier, Verifier, generate_parameters,
+};
+use zkpnet_groth16::circom;
+use zkpnet_groth16::{
+    self as groth16, KeygenProgress, MemoryBound, PhaseTimes, PrepareError, Stop, VerifyingKeyError,
+};
+use zkpnet_planted::{Defect, is_planted};
 
 /// How a key was made, and so how far it can be trusted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -132,7 +131,7 @@ impl ProvingKey {
             .map_err(|source| generated(SynthesisError::IoError(source)))
     }
 
-    fn new(
+    pub fn new(
         circuit: &'static CircuitSpec,
         origin: KeyOrigin,
         parameters: Parameters<Bls12>,
@@ -148,7 +147,7 @@ impl ProvingKey {
     }
 
     /// Reads the byte form of a key pair. The caller has checked its digest.
-    pub(crate) fn parse(
+    pub fn parse(
         circuit: &'static CircuitSpec,
         origin: KeyOrigin,
         bytes: &[u8],
@@ -324,7 +323,7 @@ impl fmt::Debug for ProvingKey {
 /// The prover relies on this check. It replaces some multiples of points by an endomorphism, which
 /// gives the same result only in the subgroups (`crates/groth16/src/msm/endomorphism.rs`).
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum PointChecks {
+pub enum PointChecks {
     Full,
     AlreadyDone,
 }
@@ -388,7 +387,7 @@ impl AnyVerifyingKey {
     }
 
     /// As [`Self::from_bytes`], and also reads a test key, which the ledger has only on request.
-    pub(crate) fn of_ledger(bytes: &[u8]) -> Result<Self, VerifyingKeyError> {
+    pub fn of_ledger(bytes: &[u8]) -> Result<Self, VerifyingKeyError> {
         // The variant with coordinates serves both curves.
         let test_key =
             |error| Self::read(bytes).map(|key| Self::Bn254(Box::new(key))).or(Err(error));

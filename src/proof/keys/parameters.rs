@@ -2,12 +2,12 @@
 //! trusted.
 
 use super::PointChecks;
-use crate::proof::circuits::constraints::Shape;
 use bellman::groth16::Parameters;
 use blstrs::{Bls12, G1Affine, G2Affine};
 use group::prime::PrimeCurveAffine as _;
 use pairing::Engine as _;
 use std::io;
+use zkpnet_builtin::constraints::Shape;
 
 const G1_BYTES: usize = 96;
 const G2_BYTES: usize = 192;
@@ -85,9 +85,7 @@ fn check_pairs(parameters: &Parameters<Bls12>) -> io::Result<()> {
 #[allow(clippy::unwrap_used, clippy::panic)]
 mod tests {
     use super::*;
-    use crate::proof::groth16::bls12_381::{Prover, generate_parameters};
-    use crate::proof::groth16::{KeygenProgress, Stop, circom};
-    use crate::proof::keys::VerifyingKey;
+    use crate::keys::VerifyingKey;
     use bellman::{Circuit, ConstraintSystem, SynthesisError};
     use ff::PrimeField;
     use proptest::collection::vec;
@@ -97,6 +95,8 @@ mod tests {
     use rand_core::SeedableRng as _;
     use std::ops::Range;
     use std::sync::LazyLock;
+    use zkpnet_groth16::bls12_381::{Prover, generate_parameters};
+    use zkpnet_groth16::{KeygenProgress, Stop, circom};
 
     /// Knows a square root of 1. This circuit is so small that its key can be read very often.
     #[derive(Clone)]

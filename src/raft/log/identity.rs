@@ -6,16 +6,16 @@ use super::journal::Round;
 use super::{
     DATABASE_CACHE_BYTES, LOG, LogLimits, LogStore, LogView, META, decode_meta, load, meta,
 };
-use crate::codec;
-use crate::common::lock;
-use crate::raft::copies::{Progress, Shown, Start};
-use crate::raft::files::{DatabaseFile, guarded, make_directory, refuse_unfinished_restore};
-use crate::raft::types::{ClusterId, LogId, NodeId, StartError, StoreError, StoreId};
+use crate::copies::{Progress, Shown, Start};
+use crate::files::{DatabaseFile, guarded, make_directory, refuse_unfinished_restore};
+use crate::types::{ClusterId, LogId, NodeId, StartError, StoreError, StoreId};
 use openraft::Vote;
 use redb::Durability;
 use serde::Serialize;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use zkpnet_base::codec;
+use zkpnet_base::common::lock;
 
 /// When so many storages are remembered, those that belong to no member are forgotten.
 const OTHERS_MAX: usize = 256;
@@ -92,18 +92,18 @@ pub(super) fn claim(
 
 /// The content of a log file, for the inspection of a node that is not running.
 #[derive(Debug)]
-pub(in crate::raft) struct LogContents {
-    pub(in crate::raft) store: Option<StoreId>,
-    pub(in crate::raft) node: Option<NodeId>,
-    pub(in crate::raft) cluster: Option<ClusterId>,
-    pub(in crate::raft) vote: Option<Vote<NodeId>>,
-    pub(in crate::raft) last: Option<LogId>,
-    pub(in crate::raft) purged: Option<LogId>,
-    pub(in crate::raft) committed: Option<LogId>,
+pub(crate) struct LogContents {
+    pub(crate) store: Option<StoreId>,
+    pub(crate) node: Option<NodeId>,
+    pub(crate) cluster: Option<ClusterId>,
+    pub(crate) vote: Option<Vote<NodeId>>,
+    pub(crate) last: Option<LogId>,
+    pub(crate) purged: Option<LogId>,
+    pub(crate) committed: Option<LogId>,
 }
 
 /// Reads and checks the whole file, including every entry. Changes nothing. Blocks.
-pub(in crate::raft) fn contents(file: &DatabaseFile) -> Result<LogContents, StoreError> {
+pub(crate) fn contents(file: &DatabaseFile) -> Result<LogContents, StoreError> {
     guarded(&file.path, || {
         let limits = LogLimits { cache_bytes_max: 0, message_bytes_max: 0 };
         let keep = load(file, limits)?;
@@ -126,7 +126,7 @@ pub(in crate::raft) fn contents(file: &DatabaseFile) -> Result<LogContents, Stor
 
 impl LogView {
     /// The process start and the progress that this node presents to other members.
-    pub(in crate::raft) fn shown(&self) -> Shown {
+    pub(crate) fn shown(&self) -> Shown {
         let keep = lock(&self.keep);
         let vote = keep.vote.unwrap_or_default().leader_id;
         let last = keep.tail.last().or(keep.purged);
@@ -134,12 +134,12 @@ impl LogView {
     }
 
     /// The newest start that was seen of a storage.
-    pub(in crate::raft) fn start_seen(&self, store: StoreId) -> Option<Start> {
+    pub(crate) fn start_seen(&self, store: StoreId) -> Option<Start> {
         lock(&self.keep).starts_seen.get(&store).copied()
     }
 
     /// Records a start durably. The caller makes sure that only one call runs at a time.
-    pub(in crate::raft) async fn remember_start(
+    pub(crate) async fn remember_start(
         &self,
         store: StoreId,
         start: Start,
@@ -157,17 +157,17 @@ impl LogView {
     }
 
     /// Why this file must not be used, if another member found it outdated.
-    pub(in crate::raft) fn outdated(&self) -> Option<String> {
+    pub(crate) fn outdated(&self) -> Option<String> {
         lock(&self.keep).outdated.clone()
     }
 
     /// Records that this file must not be used again.
-    pub(in crate::raft) async fn note_outdated(&self, reason: &str) -> Result<(), StoreError> {
+    pub(crate) async fn note_outdated(&self, reason: &str) -> Result<(), StoreError> {
         self.write(meta::OUTDATED, &reason.to_owned()).await
     }
 
     /// The path that errors name.
-    pub(in crate::raft) fn file(&self) -> PathBuf {
+    pub(crate) fn file(&self) -> PathBuf {
         self.log.upgrade().map_or_else(|| "raft.redb".into(), |log| log.file.path.clone())
     }
 

@@ -2,7 +2,7 @@
 //! the newest entries up to a total size. Entries that are not in `raft.redb` yet are always in
 //! memory, because openraft may read them as soon as `append` has returned.
 
-use crate::raft::types::{Entry, LogId};
+use crate::types::{Entry, LogId};
 use std::collections::{BTreeMap, VecDeque};
 
 #[derive(Debug)]

@@ -10,15 +10,15 @@
 //!
 //! Each record begins in a new block. So a power failure during a write damages no earlier record.
 
-use crate::codec;
-use crate::raft::files::{forget_cached, sync_directory};
-use crate::raft::types::{LogId, ProcessId, StoreError};
+use crate::files::{forget_cached, sync_directory};
+use crate::types::{LogId, ProcessId, StoreError};
 use redb::StorageBackend;
 use redb::backends::FileBackend;
 use serde::{Deserialize, Serialize};
 use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
+use zkpnet_base::codec;
 
 const BLOCK: usize = 4096;
 const HALF_BYTES: usize = 2 << 20;
@@ -67,7 +67,7 @@ pub(super) struct Record {
 }
 
 #[derive(Debug)]
-pub(in crate::raft) struct Journal {
+pub(crate) struct Journal {
     file: Box<dyn StorageBackend>,
     path: PathBuf,
     round: Round,
@@ -77,7 +77,7 @@ pub(in crate::raft) struct Journal {
 
 impl Journal {
     /// Opens the file. If there is none, creates an empty one.
-    pub(in crate::raft) fn open(path: &Path, process: ProcessId) -> Result<Self, StoreError> {
+    pub(crate) fn open(path: &Path, process: ProcessId) -> Result<Self, StoreError> {
         let failed = |source| StoreError::File { file: path.to_owned(), doing: "opening", source };
         let options =
             File::options().read(true).write(true).create(true).truncate(false).open(path);
@@ -87,7 +87,7 @@ impl Journal {
         Ok(Self::new(file, path, process))
     }
 
-    pub(in crate::raft) fn new(file: impl StorageBackend, path: &Path, process: ProcessId) -> Self {
+    pub(crate) fn new(file: impl StorageBackend, path: &Path, process: ProcessId) -> Self {
         let round = Round { process, number: 0 };
         Self { file: Box::new(file), path: path.to_owned(), round, end: 0 }
     }

@@ -26,9 +26,6 @@ use super::types::{
     ClusterId, Entry, LogId, NodeId, ProcessId, StartError, StorageError, StoreError, StoreId,
     TypeConfig,
 };
-use crate::codec;
-use crate::common::lock;
-use crate::telemetry::table;
 use identity::claim;
 use index::Tail;
 use journal::Round;
@@ -45,6 +42,9 @@ use std::sync::{Arc, Mutex, Weak};
 use std::thread::JoinHandle;
 use tokio::sync::{mpsc, oneshot};
 use writer::{Job, QUEUE_MAX, Writer};
+use zkpnet_base::codec;
+use zkpnet_base::common::lock;
+use zkpnet_base::telemetry::table;
 
 /// Entries by index.
 pub(super) const LOG: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("log");
@@ -58,9 +58,9 @@ pub(super) mod meta {
     pub(super) const VOTE_IN_WORDS: &str = "vote in words";
     pub(super) const COMMITTED: &str = "committed";
     pub(super) const PURGED: &str = "purged";
-    pub(in crate::raft) const NODE: &str = "node";
+    pub(crate) const NODE: &str = "node";
     pub(super) const STORE: &str = "store";
-    pub(in crate::raft) const CLUSTER: &str = "cluster";
+    pub(crate) const CLUSTER: &str = "cluster";
     /// How often a process was started on this file.
     pub(super) const STARTS: &str = "starts";
     /// The newest known start of each other member's storage.

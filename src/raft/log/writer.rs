@@ -7,11 +7,8 @@
 
 use super::journal::{ENTRY_BYTES_MAX, Journal, Round};
 use super::{LOG, LogMemory, META, meta};
-use crate::codec;
-use crate::common::lock;
-use crate::planted::{Defect, is_planted};
-use crate::raft::files::{DatabaseFile, guarded};
-use crate::raft::types::{LogId, StoreError, TypeConfig};
+use crate::files::{DatabaseFile, guarded};
+use crate::types::{LogId, StoreError, TypeConfig};
 use metrics::Histogram;
 use openraft::storage::LogFlushed;
 use redb::{Durability, Table};
@@ -19,6 +16,10 @@ use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::Instant;
 use tokio::sync::{mpsc, oneshot};
+use zkpnet_base::codec;
+use zkpnet_base::common::lock;
+use zkpnet_base::log;
+use zkpnet_planted::{Defect, is_planted};
 
 /// Maximum number of waiting jobs. openraft awaits each job, so a handful suffices. The limit only
 /// prevents unbounded growth.
@@ -78,7 +79,7 @@ impl Writer {
             if let Err(error) = &result {
                 has_failed = true;
                 lock(&self.keep).fail(error);
-                tracing::error!(%error, "the Raft log cannot be written");
+                log::error!(%error, "the Raft log cannot be written");
             }
             lock(&self.keep).jobs_done += waiting.len() as u64;
             self.answer(waiting.drain(..), result.map_err(Arc::new));
@@ -91,7 +92,7 @@ impl Writer {
         // clean shutdown still saves the exact index.
         let complete = || commit(&self.file, &self.keep, &self.journaled, &[], None);
         if let Err(error) = copied.and_then(|()| complete()) {
-            tracing::warn!(%error, "the journal was not copied to the log");
+            log::warn!(%error, "the journal was not copied to the log");
         }
     }
 

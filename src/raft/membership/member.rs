@@ -19,17 +19,16 @@ use super::{
     ASK_LIMIT, FOUNDERS_MAX, JoinError, MEMBERS_MAX, begin, change, find, identify,
     refuse_taken_address,
 };
-use crate::common::lock;
-use crate::raft::engine::{MemberStatus, is_majority, until};
-use crate::raft::local_node::LocalNode;
-use crate::raft::transport::{
-    Identity, JoinReply, JoinRequest, NodeAssignment, PeerReply, PeerRequest,
-};
-use crate::raft::types::{AdminError, ClusterId, Member, MemberRole, NodeId, StoreId};
+use crate::engine::{MemberStatus, is_majority, until};
+use crate::local_node::LocalNode;
+use crate::transport::{Identity, JoinReply, JoinRequest, NodeAssignment, PeerReply, PeerRequest};
+use crate::types::{AdminError, ClusterId, Member, MemberRole, NodeId, StoreId};
 use openraft::ChangeMembers;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use zkpnet_base::common::lock;
+use zkpnet_base::log;
 
 /// Maximum size of a name or an address. Every copy of the membership contains both.
 const TEXT_BYTES_MAX: usize = 255;
@@ -87,7 +86,7 @@ pub(super) async fn join(
     let id = NodeId(FOUNDERS_MAX + last + 1);
     let member = Member { name, address, cluster, store: Some(store) };
     change(local, ChangeMembers::AddNodes(BTreeMap::from([(id, member)])), true).await?;
-    tracing::info!(member = %id, "a process joined as a learner");
+    log::info!(member = %id, "a process joined as a learner");
     Ok(id)
 }
 
@@ -136,7 +135,7 @@ fn judge_storage(
 /// Handles the request of a process to join the cluster. The process becomes a learner now. It
 /// becomes a voter when it has caught up, if this node still leads then. Otherwise the process
 /// repeats its request until it is a voter, and the new leader promotes it.
-pub(in crate::raft) async fn handle_request(local: &LocalNode, request: JoinRequest) -> JoinReply {
+pub(crate) async fn handle_request(local: &LocalNode, request: JoinRequest) -> JoinReply {
     let JoinRequest { name, address, store } = request;
     let joined = join(local, name, address, store, Asker::Process).await;
     match (joined, local.stores.log.cluster()) {
@@ -160,7 +159,7 @@ pub(in crate::raft) async fn handle_request(local: &LocalNode, request: JoinRequ
 }
 
 /// Lets the process at `address` join, as an operator has asked. See
-/// [`RaftService::join_address`](crate::raft::RaftService::join_address).
+/// [`RaftService::join_address`](crate::RaftService::join_address).
 pub(super) async fn join_address(
     local: &LocalNode,
     name: String,
@@ -288,7 +287,7 @@ pub(super) async fn promote(local: &LocalNode, id: NodeId) -> Result<(), AdminEr
         )));
     }
     change(local, ChangeMembers::AddVoterIds(BTreeSet::from([id])), true).await?;
-    tracing::info!(member = %id, "a learner became a voter");
+    log::info!(member = %id, "a learner became a voter");
     Ok(())
 }
 
@@ -302,7 +301,7 @@ pub(super) async fn demote(local: &LocalNode, id: NodeId) -> Result<(), AdminErr
     }
     let change_of_voters = leave(local, id).await?;
     change(local, change_of_voters, true).await?;
-    tracing::info!(member = %id, "a voter became a learner");
+    log::info!(member = %id, "a voter became a learner");
     Ok(())
 }
 
@@ -320,7 +319,7 @@ pub(super) async fn remove(local: &LocalNode, id: NodeId) -> Result<(), AdminErr
             change(local, change_of_voters, false).await?;
         }
     }
-    tracing::info!(member = %id, "removed a member");
+    log::info!(member = %id, "removed a member");
     Ok(())
 }
 
@@ -339,7 +338,7 @@ pub(super) async fn complete_changes(local: Arc<LocalNode>) {
                 Ok(_) => match promote(&local, id).await {
                     Ok(()) => true,
                     Err(error) => {
-                        tracing::warn!(member = %id, %error, "a learner was not made a voter yet");
+                        log::warn!(member = %id, %error, "a learner was not made a voter yet");
                         matches!(error, AdminError::NotLeader { .. } | AdminError::Refused(_))
                     }
                 },
@@ -362,8 +361,8 @@ async fn end_half_made_change(local: &LocalNode) {
         return;
     }
     match change(local, ChangeMembers::AddVoterIds(BTreeSet::new()), true).await {
-        Ok(()) => tracing::info!("ended a change of voters that was left in the middle"),
-        Err(error) => tracing::warn!(%error, "a change of voters is still in the middle"),
+        Ok(()) => log::info!("ended a change of voters that was left in the middle"),
+        Err(error) => log::warn!(%error, "a change of voters is still in the middle"),
     }
 }
 

@@ -5,14 +5,15 @@
 //! as usual.
 
 use super::ASK_LIMIT;
-use crate::ledger::{Digest, LogIndex};
-use crate::raft::local_node::LocalNode;
-use crate::raft::service::RaftService;
-use crate::raft::transport::{PeerReply, PeerReport, PeerRequest, Probe};
-use crate::raft::types::{Member, NodeId};
+use crate::local_node::LocalNode;
+use crate::service::RaftService;
+use crate::transport::{PeerReply, PeerReport, PeerRequest, Probe};
+use crate::types::{Member, NodeId};
 use futures_util::future::join_all;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
+use zkpnet_base::log;
+use zkpnet_ledger::{Digest, LogIndex};
 
 /// The pause between two checks of the recorded address.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
@@ -23,13 +24,13 @@ pub(super) const PROBE_LIMIT: Duration = Duration::from_secs(2);
 
 impl RaftService {
     /// What the operator has to do, if the cluster knows this node by an earlier address.
-    pub(crate) fn advice_to_move(&self) -> Option<String> {
+    pub fn advice_to_move(&self) -> Option<String> {
         advice(&self.inner.local)
     }
 
     /// Like [`Self::probe`], but this also works while the node waits. So the node can name the
     /// leader to an operator.
-    pub(crate) async fn report_of(
+    pub async fn report_of(
         &self,
         id: NodeId,
         state_hash_at: Option<LogIndex>,
@@ -88,7 +89,7 @@ pub(super) async fn watch_own_address(local: &LocalNode) {
             && let Some(advice) = advice(local)
         {
             told = Some(Instant::now());
-            tracing::warn!("{advice}");
+            log::warn!("{advice}");
         }
     }
 }
@@ -109,10 +110,7 @@ pub(super) async fn leads_here(local: &LocalNode, address: String) -> bool {
 
 /// Handles [`PeerRequest::Introduce`]. Each member's handshake checks this node's data, and from
 /// then on refuses its earlier processes.
-pub(in crate::raft) async fn introduce(
-    local: &LocalNode,
-    addresses: BTreeMap<NodeId, String>,
-) -> PeerReply {
+pub(crate) async fn introduce(local: &LocalNode, addresses: BTreeMap<NodeId, String>) -> PeerReply {
     let (_, members) = local.membership();
     let is_misplaced = local.addresses.unrecorded().is_some();
     let calls = addresses.into_iter().take(super::MEMBERS_MAX).map(|(id, address)| {

@@ -6,7 +6,7 @@
 //! 1. The process there has the member's name, node id and storage, and advertises that address.
 //! 2. Its log has what the member is known to have applied.
 //! 3. No other process answers as this member at the old address.
-//! 4. Every member that answers accepts the process in a handshake ([`crate::raft::copies`]), and
+//! 4. Every member that answers accepts the process in a handshake ([`crate::copies`]), and
 //!    so refuses the old process from then on. The remaining voters are no majority together with
 //!    the old process. An operator who knows that it is stopped can waive this last condition.
 //!
@@ -17,14 +17,15 @@
 
 use super::misplaced::{PROBE_LIMIT, leads_here, probe_at};
 use super::{ASK_LIMIT, JoinError, begin, change, identify, no_member, refuse_taken_address};
-use crate::raft::engine::{is_majority, until};
-use crate::raft::local_node::{LocalNode, Role};
-use crate::raft::transport::{Identity, PeerReply, PeerReport, PeerRequest};
-use crate::raft::types::{AdminError, ClusterId, Member, NodeId, StoreId};
+use crate::engine::{is_majority, until};
+use crate::local_node::{LocalNode, Role};
+use crate::transport::{Identity, PeerReply, PeerReport, PeerRequest};
+use crate::types::{AdminError, ClusterId, Member, NodeId, StoreId};
 use futures_util::future::join_all;
 use openraft::ChangeMembers;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
+use zkpnet_base::log;
 
 type Reports = BTreeMap<NodeId, PeerReport>;
 
@@ -39,7 +40,7 @@ struct Move<'a> {
     members: &'a BTreeMap<NodeId, Member>,
 }
 
-/// See [`RaftService::move_member`](crate::raft::RaftService::move_member).
+/// See [`RaftService::move_member`](crate::RaftService::move_member).
 pub(super) async fn move_member(
     local: &LocalNode,
     id: NodeId,
@@ -300,7 +301,7 @@ async fn record(
     let store = Some(store.ok_or_else(busy)?);
     let moved = Member { address: address.to_owned(), store, ..member.clone() };
     change(local, ChangeMembers::SetNodes(BTreeMap::from([(id, moved)])), true).await?;
-    tracing::info!(member = %id, from = member.address, to = address, "moved a member");
+    log::info!(member = %id, from = member.address, to = address, "moved a member");
     Ok(())
 }
 

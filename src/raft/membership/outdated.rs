@@ -1,26 +1,27 @@
 //! Finds members whose data must not take part any more, and stops them for good.
 //!
 //! - **A copy, or an older state, of a member's data.** Before two members use a connection, each
-//!   checks whether the other has the newest state of its data ([`crate::raft::copies`]).
+//!   checks whether the other has the newest state of its data ([`crate::copies`]).
 //! - **A ledger that differs.** The ledgers are identical by construction, but a defect in the
 //!   software, the memory or the disk can make one differ. A node whose ledger differs from that of
 //!   a majority stops.
 
-use crate::ledger::{Digest, LogIndex};
-use crate::raft::copies::{Outdated, Progress, Shown, judge_progress, judge_start};
-use crate::raft::engine::is_majority;
-use crate::raft::local_node::LocalNode;
-use crate::raft::transport::{PeerReply, PeerRequest, Probe};
-use crate::raft::types::{NodeId, StoreError, StoreId};
+use crate::copies::{Outdated, Progress, Shown, judge_progress, judge_start};
+use crate::engine::is_majority;
+use crate::local_node::LocalNode;
+use crate::transport::{PeerReply, PeerRequest, Probe};
+use crate::types::{NodeId, StoreError, StoreId};
 use futures_util::future::join_all;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
+use zkpnet_base::log;
+use zkpnet_ledger::{Digest, LogIndex};
 
 const COMPARE_EVERY: Duration = Duration::from_secs(60);
 
-/// See [`PeerHandler::is_new`](crate::raft::transport::PeerHandler::is_new).
-pub(in crate::raft) fn is_new(
+/// See [`PeerHandler::is_new`](crate::transport::PeerHandler::is_new).
+pub(crate) fn is_new(
     local: &LocalNode,
     node: NodeId,
     store: StoreId,
@@ -33,8 +34,8 @@ pub(in crate::raft) fn is_new(
     Ok(is_new)
 }
 
-/// See [`PeerHandler::remember`](crate::raft::transport::PeerHandler::remember).
-pub(in crate::raft) async fn remember(
+/// See [`PeerHandler::remember`](crate::transport::PeerHandler::remember).
+pub(crate) async fn remember(
     local: &LocalNode,
     node: NodeId,
     store: StoreId,
@@ -47,14 +48,14 @@ pub(in crate::raft) async fn remember(
             local.membership().1.into_values().filter_map(|member| member.store).collect();
         if let Err(error) = log.remember_start(store, shown.start, &members).await {
             // The log's writer thread has failed, and so has this node.
-            tracing::debug!(%error, "a member's start was not recorded");
+            log::debug!(%error, "a member's start was not recorded");
         }
     }
     Ok(())
 }
 
 /// Called when another member reports that this node's data is outdated.
-pub(in crate::raft) async fn was_found_outdated(
+pub(crate) async fn was_found_outdated(
     local: &LocalNode,
     by: NodeId,
     reason: Outdated,
@@ -70,10 +71,10 @@ pub(in crate::raft) async fn was_found_outdated(
 async fn stop(local: &LocalNode, reason: String, is_final: bool) {
     let log = &local.stores.log;
     if is_final && let Err(error) = log.note_outdated(&reason).await {
-        tracing::warn!(%error, "it could not be recorded that this node's data is outdated");
+        log::warn!(%error, "it could not be recorded that this node's data is outdated");
     }
     let error = StoreError::Outdated { file: log.file(), reason };
-    tracing::error!(%error, "raft stops");
+    log::error!(%error, "raft stops");
     log.fail(&error);
     // Raft may have stopped already.
     let _ = local.raft.shutdown().await;
@@ -97,7 +98,7 @@ fn known_progress(local: &LocalNode, node: NodeId) -> Option<Progress> {
 }
 
 /// Compares the ledgers periodically, until this node's ledger is found to differ.
-pub(in crate::raft) async fn compare_ledgers(local: Arc<LocalNode>) {
+pub(crate) async fn compare_ledgers(local: Arc<LocalNode>) {
     loop {
         tokio::time::sleep(COMPARE_EVERY).await;
         if is_other_ledger(&local).await {
@@ -108,13 +109,13 @@ pub(in crate::raft) async fn compare_ledgers(local: Arc<LocalNode>) {
 
 /// Compares the ledgers once. If this node's ledger differs from that of a majority, stops this
 /// node and returns `true`.
-pub(in crate::raft) async fn is_other_ledger(local: &Arc<LocalNode>) -> bool {
+pub(crate) async fn is_other_ledger(local: &Arc<LocalNode>) -> bool {
     let Some((index, hashes)) = hashes(local).await else { return false };
     let (voters, _) = local.membership();
     let node = local.node;
     if !is_outvoted(&voters, node, &hashes) {
         if hashes.values().collect::<BTreeSet<_>>().len() > 1 {
-            tracing::error!(
+            log::error!(
                 %index,
                 ?hashes,
                 "the members' ledgers differ: see `zkpnet cluster status`"

@@ -4,22 +4,21 @@
 //! Otherwise it asks a cluster to join, or waits until an operator tells the leader its address.
 
 use super::FOUNDERS_MAX;
-use crate::ledger::Digest;
-use crate::raft::log::{LogStore, StoreIdentity};
-use crate::raft::service::RaftService;
-use crate::raft::transport::{
+use crate::log::{LogStore, StoreIdentity};
+use crate::service::RaftService;
+use crate::transport::{
     AddressError, BindError, Identity, JoinReply, JoinRequest, PeerReply, PeerReport, PeerRequest,
     PeerTransport as _, Probe, TcpTransport,
 };
-use crate::raft::types::{
-    AdminError, ClusterId, Member, MemberRole, NodeId, Raft, StartError, StoreId,
-};
+use crate::types::{AdminError, ClusterId, Member, MemberRole, NodeId, Raft, StartError, StoreId};
 use openraft::error::{InitializeError, RaftError};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
+use zkpnet_base::log;
+use zkpnet_ledger::Digest;
 
 /// The pause between two rounds of requests.
 const PAUSE: Duration = Duration::from_millis(250);
@@ -167,7 +166,7 @@ async fn ask_to_join(
         };
         if told.is_none_or(|told| told.elapsed() >= TELL_EVERY) {
             told = Some(tokio::time::Instant::now());
-            tracing::warn!(reason, "waits to join the cluster");
+            log::warn!(reason, "waits to join the cluster");
         }
         tokio::time::sleep(PAUSE).await;
     }
@@ -195,7 +194,7 @@ async fn ask_each(
             let (asked, member) = ask(member).await;
             match asked {
                 Ok(PeerReply::Join(JoinReply::Joined { node, cluster })) => {
-                    tracing::info!(%node, %cluster, "joined the cluster");
+                    log::info!(%node, %cluster, "joined the cluster");
                     return Ok(Round::Joined(node));
                 }
                 Ok(PeerReply::Join(JoinReply::NotLeader { leader_address })) => {
@@ -230,7 +229,7 @@ async fn wait_for_operator(
     let MemberSettings { name, address, .. } = settings;
     let tell = async {
         loop {
-            tracing::warn!(
+            log::warn!(
                 %store,
                 "this node belongs to no cluster, and waits to be added to one that runs: `zkpnet \
                  cluster add {name} {address}`; or set raft.bootstrap for a cluster of its own, \
@@ -245,7 +244,7 @@ async fn wait_for_operator(
         assigned = transport.wait_to_join(identity) => assigned?,
         never = tell => never,
     };
-    tracing::info!(node = %assigned.node, cluster = %assigned.cluster, "joined the cluster");
+    log::info!(node = %assigned.node, cluster = %assigned.cluster, "joined the cluster");
     Ok(Joined { node: assigned.node, awaits_vote: assigned.aim == MemberRole::Voter })
 }
 
@@ -270,7 +269,7 @@ pub async fn become_voter(
         let Some(leader) = raft.status().leader else { continue };
         let asked = PeerRequest::Join(request.clone());
         if let Err(error) = transport.call_address(&leader.address, asked, JOIN_LIMIT).await {
-            tracing::debug!(%error, "not a voter yet");
+            log::debug!(%error, "not a voter yet");
         }
     }
 }
@@ -340,7 +339,7 @@ pub async fn create_or_await_cluster(
             match may_create(earlier, was_refused, may_be_called) {
                 Turn::Now => match raft.initialize(members.clone()).await {
                     Ok(_) => return note_cluster(&settings.cluster_file, &raft).await,
-                    Err(error) => tracing::error!(%error, "the cluster could not be founded"),
+                    Err(error) => log::error!(%error, "the cluster could not be founded"),
                 },
                 Turn::Never(cluster) if pace.is_due() => {
                     tell_of_earlier_cluster(&cluster, &settings.cluster_file);
@@ -377,7 +376,7 @@ impl Pace {
 }
 
 fn tell_of_earlier_cluster(cluster: &str, file: &Path) {
-    tracing::error!(
+    log::error!(
         %cluster,
         "this node belonged to a cluster, its raft.data_dir is empty now, and it founds no second \
          cluster: if other members are left, remove this one there and let it join (raft.join); to \
@@ -394,7 +393,7 @@ fn tell(
     answers: &Answers,
 ) {
     if let Some(cluster) = cluster {
-        tracing::warn!(
+        log::warn!(
             %cluster,
             "the nodes of raft.peers belong to a cluster that does not call this one: if it was \
              removed, or is new, give it an empty raft.data_dir, a new raft.node_id and raft.join \
@@ -409,12 +408,9 @@ fn tell(
         .collect();
     let silent: Vec<&&str> = silent.iter().filter(|name| **name != settings.name).collect();
     if settings.may_create_cluster {
-        tracing::info!(
-            ?silent,
-            "waits for an earlier member of raft.peers, which founds the cluster"
-        );
+        log::info!(?silent, "waits for an earlier member of raft.peers, which founds the cluster");
     } else {
-        tracing::info!(
+        log::info!(
             ?silent,
             "waits for a member that founds the cluster (raft.bootstrap) and calls this one"
         );
@@ -437,7 +433,7 @@ async fn show(
         transport.call(id, member, probe, ASK_LIMIT)
     });
     for refused in futures_util::future::join_all(shown).await.into_iter().filter_map(Result::err) {
-        tracing::debug!(error = %refused, "a member of the cluster does not recognise this node");
+        log::debug!(error = %refused, "a member of the cluster does not recognise this node");
     }
 }
 
@@ -482,7 +478,7 @@ async fn note_cluster(file: &Path, raft: &RaftService) {
     if earlier_cluster(file).await.as_ref() != Some(&cluster)
         && let Err(error) = tokio::fs::write(file, format!("{cluster}\n")).await
     {
-        tracing::warn!(%error, file = %file.display(), "the cluster's id was not noted");
+        log::warn!(%error, file = %file.display(), "the cluster's id was not noted");
     }
 }
 
@@ -519,7 +515,7 @@ impl OtherLists {
         }
         let is_news = self.0.insert(peer.to_owned());
         if is_news {
-            tracing::error!(
+            log::error!(
                 peer,
                 "raft.peers of this node and of the peer differ: write the same list on all first \
                  members, or they may not form one cluster"
@@ -530,7 +526,7 @@ impl OtherLists {
 }
 
 /// Creates the cluster, if there is none yet.
-pub(in crate::raft) async fn initialize(
+pub(crate) async fn initialize(
     raft: &Raft,
     log: &LogStore,
     node: NodeId,
@@ -563,7 +559,7 @@ pub(in crate::raft) async fn initialize(
     }
     match raft.initialize(members).await {
         Ok(()) => {
-            tracing::info!(%cluster, "Raft cluster bootstrapped successfully");
+            log::info!(%cluster, "Raft cluster bootstrapped successfully");
             Ok(cluster)
         }
         Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Ok(cluster),
@@ -574,7 +570,7 @@ pub(in crate::raft) async fn initialize(
 
 /// Records the cluster that the membership names. A node whose files belong to another cluster
 /// stops.
-pub(in crate::raft) async fn learn_cluster(raft: Raft, log: LogStore) {
+pub(crate) async fn learn_cluster(raft: Raft, log: LogStore) {
     let mut metrics = raft.server_metrics();
     loop {
         let named = metrics
@@ -585,7 +581,7 @@ pub(in crate::raft) async fn learn_cluster(raft: Raft, log: LogStore) {
         if let Some(cluster) = named
             && let Err(error) = log.join_cluster(cluster).await
         {
-            tracing::error!(%error, "raft stops: this node's store is of another cluster");
+            log::error!(%error, "raft stops: this node's store is of another cluster");
             log.progress().fail(&error);
             let _ = raft.shutdown().await;
             return;
@@ -639,7 +635,7 @@ pub async fn warn_of_differences(settings: Arc<MemberSettings>, raft: RaftServic
         }
         let is_left_out = is_left_out(led_or_followed.elapsed(), &reports);
         if is_left_out && !is_told {
-            tracing::warn!(
+            log::warn!(
                 "the other members follow a leader that does not contact this node: see \
                  `zkpnet cluster status` of another node. If this node has moved, set its \
                  raft.advertise_address, and use `zkpnet cluster move`. If it was removed, stop it"
@@ -652,7 +648,7 @@ pub async fn warn_of_differences(settings: Arc<MemberSettings>, raft: RaftServic
 fn tell_of_other_name(settings: &MemberSettings, recorded: Option<&(String, String)>) {
     let Some((name, address)) = recorded else { return };
     if *name != settings.name {
-        tracing::warn!(
+        log::warn!(
             recorded = name,
             configured = settings.name,
             "the cluster knows this node's storage by another name: correct raft.node_id or \
@@ -660,7 +656,7 @@ fn tell_of_other_name(settings: &MemberSettings, recorded: Option<&(String, Stri
         );
     }
     if *address != settings.address {
-        tracing::warn!(
+        log::warn!(
             recorded = address,
             configured = %settings.address,
             "the other members reach this node under another address than raft.advertise_address: \

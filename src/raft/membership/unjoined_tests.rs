@@ -1,7 +1,7 @@
 //! Tests of `raft::membership::unjoined`.
 
 use super::*;
-use crate::raft::types::NodeId;
+use crate::types::NodeId;
 
 fn list(names: &[&str]) -> InitialMembers {
     let member = |name: &&str| Member::new(*name, format!("{name}:7000"));

@@ -6,11 +6,7 @@
 //! certainly refused, or unknown. If it is dropped on the way, as in a shutdown, its proposer still
 //! receives the right one of the last two.
 
-use crate::ledger::{Command, LogIndex, Rejection, Reply, Term};
-use crate::raft::types::{
-    AppendMark, Batch, LeaderInfo, ProposeError, Raft, TypeConfig, UnknownReason,
-};
-use crate::telemetry::table;
+use crate::types::{AppendMark, Batch, LeaderInfo, ProposeError, Raft, TypeConfig, UnknownReason};
 use metrics::{Counter, Histogram};
 use openraft::error::ClientWriteError;
 use openraft::raft::ClientWriteResponse;
@@ -19,6 +15,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::{Instant, timeout_at};
+use zkpnet_base::telemetry::table;
+use zkpnet_ledger::{Command, LogIndex, Rejection, Reply, Term};
 
 /// How long a delayable command waits for others to share its log entry. A busy worker starts its
 /// next proof when the previous one has ended. The result of the previous proof follows after its
@@ -41,7 +39,7 @@ type ProposalResult = Result<Committed, ProposeError>;
 pub type Deliver = Box<dyn FnOnce(ProposalResult) + Send>;
 
 /// A command that waits to be put into an entry.
-pub(in crate::raft) struct Proposal {
+pub(crate) struct Proposal {
     pub(super) command: Command,
     pub(super) bytes: u64,
     pub(super) answer: Answer,
@@ -92,7 +90,7 @@ impl Drop for Answer {
 }
 
 /// Counts the outcomes of proposals.
-pub(in crate::raft) struct Outcomes {
+pub(crate) struct Outcomes {
     committed: Counter,
     not_leader: Counter,
     overloaded: Counter,
@@ -102,7 +100,7 @@ pub(in crate::raft) struct Outcomes {
 }
 
 impl Outcomes {
-    pub(in crate::raft) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let counter = |outcome| table::RAFT_COMMANDS.counter(&[outcome]);
         Self {
             committed: counter("committed"),
@@ -128,14 +126,14 @@ impl Outcomes {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(in crate::raft) struct BatchLimits {
-    pub(in crate::raft) commands_max: usize,
-    pub(in crate::raft) bytes_max: u64,
-    pub(in crate::raft) in_flight_max: usize,
-    pub(in crate::raft) time_limit: Duration,
+pub(crate) struct BatchLimits {
+    pub(crate) commands_max: usize,
+    pub(crate) bytes_max: u64,
+    pub(crate) in_flight_max: usize,
+    pub(crate) time_limit: Duration,
 }
 
-pub(in crate::raft) struct Batcher {
+pub(crate) struct Batcher {
     raft: Raft,
     queue: mpsc::Receiver<Vec<Proposal>>,
     limits: BatchLimits,
@@ -144,7 +142,7 @@ pub(in crate::raft) struct Batcher {
 }
 
 impl Batcher {
-    pub(in crate::raft) fn new(
+    pub(crate) fn new(
         raft: Raft,
         queue: mpsc::Receiver<Vec<Proposal>>,
         limits: BatchLimits,
@@ -153,7 +151,7 @@ impl Batcher {
     }
 
     /// Runs until the queue is closed and empty.
-    pub(in crate::raft) async fn run(mut self) {
+    pub(crate) async fn run(mut self) {
         let in_flight = Arc::new(Semaphore::new(self.limits.in_flight_max));
         let mut ahead = VecDeque::new();
         while let Ok(permit) = in_flight.clone().acquire_owned().await {

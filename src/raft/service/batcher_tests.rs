@@ -1,7 +1,7 @@
 //! Tests of `raft::service::batcher`.
 
 use super::*;
-use crate::ledger::{Attempt, TaskId, TenantId, UnixMillis, WorkerId};
+use zkpnet_ledger::{Attempt, TaskId, TenantId, UnixMillis, WorkerId};
 
 fn proposal(command: Command) -> Proposal {
     let room = Arc::new(Semaphore::new(1)).try_acquire_owned().unwrap();

@@ -20,9 +20,6 @@ use super::offline::{ImageError, LedgerImage};
 use super::types::{
     AdminError, ClusterId, Member, NodeId, ProposeError, ReadError, StoreError, StoreId,
 };
-use crate::codec;
-use crate::common::lock;
-use crate::ledger::{BodyKey, Command, Ledger, LogIndex, UnixMillis};
 use batcher::Answer;
 use reads::barrier;
 use std::collections::BTreeMap;
@@ -32,6 +29,10 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
+use zkpnet_base::codec;
+use zkpnet_base::common::lock;
+use zkpnet_base::log;
+use zkpnet_ledger::{BodyKey, Command, Ledger, LogIndex, UnixMillis};
 
 /// Raft stops when [`RaftService::shutdown`] is called, or when the last clone of this handle is
 /// dropped.
@@ -306,9 +307,9 @@ impl RaftService {
         }
         let elections = self.inner.local.elections.clone();
         match self.administer(async move { elections.transfer(None, limit).await }).await {
-            Ok(leader) => tracing::info!(%leader, "transferred leadership"),
+            Ok(leader) => log::info!(%leader, "transferred leadership"),
             // The others elect a leader when they miss this one.
-            Err(error) => tracing::warn!(%error, "leadership was not transferred"),
+            Err(error) => log::warn!(%error, "leadership was not transferred"),
         }
     }
 

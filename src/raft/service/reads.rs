@@ -1,15 +1,15 @@
 //! Linearizable reads on any node. On the leader, a majority confirms that it leads. Another node
 //! asks the leader how far it must apply the log, and waits for that.
 
-use crate::ledger::LogIndex;
-use crate::planted::{Defect, is_planted};
-use crate::raft::engine::Engine;
-use crate::raft::local_node::LocalNode;
-use crate::raft::transport::{PeerReply, PeerRequest};
-use crate::raft::types::{LeaderInfo, Member, Metrics, NodeId, ReadError};
+use crate::engine::Engine;
+use crate::local_node::LocalNode;
+use crate::transport::{PeerReply, PeerRequest};
+use crate::types::{LeaderInfo, Member, Metrics, NodeId, ReadError};
 use openraft::error::{CheckIsLeaderError, RaftError};
 use std::sync::Arc;
 use tokio::time::Instant;
+use zkpnet_ledger::LogIndex;
+use zkpnet_planted::{Defect, is_planted};
 
 /// Waits until this node's ledger holds everything that was committed when this was called.
 pub(super) async fn barrier(local: Arc<LocalNode>) -> Result<LogIndex, ReadError> {
@@ -82,7 +82,7 @@ async fn follow(
 
 /// The leader's answer to another member: the newest entry that a linearizable read must see. A
 /// majority confirms first that this node leads.
-pub(in crate::raft) async fn read_index(local: &LocalNode) -> Result<LogIndex, String> {
+pub(crate) async fn read_index(local: &LocalNode) -> Result<LogIndex, String> {
     if local.elections.is_transferring() {
         return Err("leadership is being transferred".to_owned());
     }

@@ -2,21 +2,21 @@
 //! between them.
 
 use super::RaftService;
-use crate::common::lock;
-use crate::ledger::{Digest, LogIndex};
-use crate::raft::elections::SUCCESSOR_LAG_MAX;
-use crate::raft::engine::{MemberStatus, PeerReports, is_majority};
-use crate::raft::hangs::Watch;
-use crate::raft::local_node::NodeAbout;
-use crate::raft::transport::{
+use crate::elections::SUCCESSOR_LAG_MAX;
+use crate::engine::{MemberStatus, PeerReports, is_majority};
+use crate::hangs::Watch;
+use crate::local_node::NodeAbout;
+use crate::transport::{
     FleetFacts, KeyRequestHandler, PeerFacts, PeerReply, PeerReport, PeerRequest, Probe,
     TransportError,
 };
-use crate::raft::types::{MemberRole, NodeId};
-use crate::telemetry::pulse::Pulses;
+use crate::types::{MemberRole, NodeId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+use zkpnet_base::common::lock;
+use zkpnet_base::telemetry::pulse::Pulses;
+use zkpnet_ledger::{Digest, LogIndex};
 
 impl RaftService {
     /// A member whose latest report is older than this counts as missing.
@@ -64,7 +64,7 @@ impl RaftService {
 
     /// Begins to watch these threads, the log's disk and the applying of entries. This node hangs
     /// while one of them has made no progress for `patience`.
-    pub(crate) fn watch_for_hangs(&self, pulses: Pulses, patience: Duration) {
+    pub fn watch_for_hangs(&self, pulses: Pulses, patience: Duration) {
         self.inner.local.elections.hangs.begin_watch(Watch { pulses, patience });
     }
 
@@ -78,7 +78,7 @@ impl RaftService {
     }
 
     /// Whether another member hangs, or did so too recently to get the leadership without need.
-    pub(crate) fn has_hung_recently(&self, id: NodeId) -> bool {
+    pub fn has_hung_recently(&self, id: NodeId) -> bool {
         self.inner.local.elections.hangs.has_hung_recently(id)
     }
 

@@ -2,21 +2,17 @@
 //! cannot do that, because its cookie belongs to the host that it has opened.
 
 use super::RaftService;
-use crate::ledger::{Command, KeyId, UnixMillis};
-use crate::raft::local_node::LocalNode;
-use crate::raft::transport::{PeerReply, PeerRequest};
-use crate::raft::types::{Batch, NodeId};
+use crate::local_node::LocalNode;
+use crate::transport::{PeerReply, PeerRequest};
+use crate::types::{Batch, NodeId};
+use zkpnet_ledger::{Command, KeyId, UnixMillis};
 
 impl RaftService {
     /// Asks the leader to propose [`Command::SignOut`]. Returns when the ledger has decided.
     ///
     /// # Errors
     /// Says why that is not certain. Repeating the request is harmless.
-    pub(crate) async fn sign_out_at_leader(
-        &self,
-        key: KeyId,
-        ends_at: UnixMillis,
-    ) -> Result<(), String> {
+    pub async fn sign_out_at_leader(&self, key: KeyId, ends_at: UnixMillis) -> Result<(), String> {
         let local = self.inner.local.clone();
         let asking = async move {
             let (leader, member) = local.leader().ok_or("there is no leader")?;
@@ -33,7 +29,7 @@ impl RaftService {
 }
 
 /// The leader's part. The member `from` has checked the login.
-pub(in crate::raft) async fn sign_out(
+pub(crate) async fn sign_out(
     local: &LocalNode,
     from: Option<NodeId>,
     key: KeyId,

@@ -6,11 +6,11 @@
 //! and commands that touch more than one task.
 
 use super::{Core, RUN_BYTES_MAX, WRITE_AFTER_ENTRIES};
-use crate::ledger::{BlobCommand, Command};
-use crate::raft::types::{Applied, Entry, StoreError};
+use crate::types::{Applied, Entry, StoreError};
 use openraft::EntryPayload;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Instant;
+use zkpnet_ledger::{BlobCommand, Command};
 
 /// Maximum number of commands that are applied on the calling thread. Each takes some ten
 /// microseconds, so together they delay no heartbeat.

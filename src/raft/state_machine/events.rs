@@ -2,11 +2,11 @@
 //! reader. A reader that falls too far behind loses its unread events and receives
 //! `AppliedNotice::Gap`. It must then read the ledger's state instead.
 
-use crate::common::lock;
-use crate::ledger::{Event, LogIndex, Term};
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
 use tokio::sync::Notify;
+use zkpnet_base::common::lock;
+use zkpnet_ledger::{Event, LogIndex, Term};
 
 /// The events that the commands of one entry caused.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,7 +34,7 @@ pub struct EventStream {
 }
 
 #[derive(Debug)]
-pub(in crate::raft) struct EventSink {
+pub(crate) struct EventSink {
     shared: Arc<Shared>,
 }
 
@@ -53,7 +53,7 @@ struct Backlog {
 }
 
 /// A channel that holds the events of at most `waiting_max` entries.
-pub(in crate::raft) fn channel(waiting_max: usize) -> (EventSink, EventStream) {
+pub(crate) fn channel(waiting_max: usize) -> (EventSink, EventStream) {
     let shared = Arc::new(Shared {
         state: Mutex::new(Backlog::default()),
         changed: Notify::new(),
@@ -123,7 +123,7 @@ impl Drop for EventSink {
 #[allow(clippy::expect_used, clippy::panic, clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::ledger::CircuitId;
+    use zkpnet_ledger::CircuitId;
 
     fn events(index: u64) -> AppliedEvents {
         let event = Event::CircuitRegistered(CircuitId::new("c").unwrap());

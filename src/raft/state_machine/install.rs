@@ -2,16 +2,16 @@
 //! the process crashes in between, the next start installs it.
 
 use super::{Core, State};
-use crate::common::lock;
-use crate::ledger::{Ledger, LogIndex};
-use crate::raft::ledger_store::{Progress, StateHash};
-use crate::raft::snapshot::SnapshotReader;
-use crate::raft::types::{SnapshotMeta, StoreError};
+use crate::ledger_store::{Progress, StateHash};
+use crate::snapshot::SnapshotReader;
+use crate::types::{SnapshotMeta, StoreError};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::PoisonError;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
+use zkpnet_base::common::lock;
+use zkpnet_ledger::{Ledger, LogIndex};
 
 impl Core {
     /// Checks a received snapshot and publishes it durably. Returns the snapshot that is then

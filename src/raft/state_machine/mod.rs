@@ -23,9 +23,6 @@ use super::snapshot::{SnapshotDirectory, SnapshotReader, SnapshotWriter, file_er
 use super::types::{
     Applied, Entry, LogId, SnapshotMeta, StorageError, StoreError, StoredMembership, TypeConfig,
 };
-use crate::common::lock;
-use crate::ledger::{Ledger, LogIndex, LogPosition, RulesVersion, Term};
-use crate::telemetry::table;
 use metrics::{Gauge, Histogram};
 use openraft::storage::RaftStateMachine;
 use openraft::{EntryPayload, ErrorVerb, OptionalSend, RaftSnapshotBuilder, Snapshot};
@@ -37,6 +34,10 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock, RwLockWriteGuard};
 use std::time::Instant;
+use zkpnet_base::common::lock;
+use zkpnet_base::log;
+use zkpnet_base::telemetry::table;
+use zkpnet_ledger::{Ledger, LogIndex, LogPosition, RulesVersion, Term};
 
 /// Maximum number of entries that are applied under one lock of the ledger.
 const RUN_ENTRIES_MAX: usize = 512;
@@ -129,12 +130,12 @@ impl FrozenLedger {
     /// See [`LedgerStore::records_in`].
     pub(super) fn records(
         &self,
-        each: impl FnMut(&[u8], &[u8], crate::ledger::Record),
+        each: impl FnMut(&[u8], &[u8], zkpnet_ledger::Record),
     ) -> Result<(), StoreError> {
         self.core.store.records_in(&self.view, each)
     }
 
-    pub(super) fn body(&self, key: crate::ledger::BodyKey) -> Result<Option<Vec<u8>>, StoreError> {
+    pub(super) fn body(&self, key: zkpnet_ledger::BodyKey) -> Result<Option<Vec<u8>>, StoreError> {
         self.core.store.body_in(&self.view, key)
     }
 
@@ -414,7 +415,7 @@ impl Core {
         self.snapshots.publish(&part, &meta)?;
         self.times.build.record(began.elapsed());
         self.times.snapshot_bytes.set(bytes as f64);
-        tracing::info!(index, bytes, "built a snapshot of the ledger");
+        log::info!(index, bytes, "built a snapshot of the ledger");
         Ok((meta, file))
     }
 }

@@ -2,18 +2,18 @@
 //! bodies that are not in the file yet, and to the file.
 
 use super::{Core, FrozenLedger, Pending};
-use crate::common::lock;
-use crate::ledger::{BodyKey, Digest, Ledger, LogIndex};
-use crate::raft::ledger_store::StateHash;
-use crate::raft::snapshot::file_error;
-use crate::raft::types::{SnapshotMeta, StoreError, StoredMembership};
+use crate::ledger_store::StateHash;
+use crate::snapshot::file_error;
+use crate::types::{SnapshotMeta, StoreError, StoredMembership};
 use std::fs::File;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock, Weak};
+use zkpnet_base::common::lock;
+use zkpnet_ledger::{BodyKey, Digest, Ledger, LogIndex};
 
 /// Reads the ledger from any thread. It keeps no file open, so bodies cannot be read after a
 /// shutdown.
 #[derive(Clone, Debug)]
-pub(in crate::raft) struct LedgerReader {
+pub(crate) struct LedgerReader {
     pub(super) ledger: Arc<RwLock<Ledger>>,
     pub(super) hash: Arc<Mutex<StateHash>>,
     pub(super) pending: Pending,
@@ -24,12 +24,12 @@ pub(in crate::raft) struct LedgerReader {
 }
 
 impl LedgerReader {
-    pub(in crate::raft) fn with<R>(&self, read: impl FnOnce(&Ledger) -> R) -> R {
+    pub(crate) fn with<R>(&self, read: impl FnOnce(&Ledger) -> R) -> R {
         read(&self.ledger.read().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// Reads a body that belongs to the ledger that [`Self::with`] shows. Blocks.
-    pub(in crate::raft) fn body(&self, key: BodyKey) -> Result<Option<Vec<u8>>, StoreError> {
+    pub(crate) fn body(&self, key: BodyKey) -> Result<Option<Vec<u8>>, StoreError> {
         if let Some(body) = self.unwritten_body(key) {
             return Ok(body);
         }
@@ -39,20 +39,20 @@ impl LedgerReader {
 
     /// Like [`Self::body`], but only for changes that are not in the file yet. The ledger is ahead
     /// of its file, and the difference is in memory.
-    pub(in crate::raft) fn unwritten_body(&self, key: BodyKey) -> Option<Option<Vec<u8>>> {
+    pub(crate) fn unwritten_body(&self, key: BodyKey) -> Option<Option<Vec<u8>>> {
         let pending = lock(&self.pending);
         let body = pending.iter().rev().find_map(|set| set.pending_body(key))?;
         Some(body.map(<[u8]>::to_vec))
     }
 
     /// A fixed view of everything that is applied now. Blocks.
-    pub(in crate::raft) fn freeze(&self) -> Result<FrozenLedger, StoreError> {
+    pub(crate) fn freeze(&self) -> Result<FrozenLedger, StoreError> {
         self.store.upgrade().ok_or_else(|| self.closed())?.freeze()
     }
 
     /// Checks a received snapshot and publishes it durably. Returns the snapshot that is then
     /// published, which may be a newer one.
-    pub(in crate::raft) async fn publish(
+    pub(crate) async fn publish(
         &self,
         meta: SnapshotMeta,
         received: File,
@@ -68,32 +68,32 @@ impl LedgerReader {
     }
 
     /// The newest membership that was applied here, and so committed by a majority.
-    pub(in crate::raft) fn membership(&self) -> StoredMembership {
+    pub(crate) fn membership(&self) -> StoredMembership {
         lock(&self.membership).clone()
     }
 
     /// The newest applied entry, and the ledger's hash after it.
-    pub(in crate::raft) fn state_hash(&self) -> Option<(LogIndex, Digest)> {
+    pub(crate) fn state_hash(&self) -> Option<(LogIndex, Digest)> {
         lock(&self.hash).newest()
     }
 
     /// The ledger's hash after an entry that was applied here recently.
-    pub(in crate::raft) fn state_hash_at(&self, index: LogIndex) -> Option<Digest> {
+    pub(crate) fn state_hash_at(&self, index: LogIndex) -> Option<Digest> {
         lock(&self.hash).at(index)
     }
 
     /// Why applying stopped, if it failed.
-    pub(in crate::raft) fn failure(&self) -> Option<String> {
+    pub(crate) fn failure(&self) -> Option<String> {
         self.failure.get().cloned()
     }
 
     /// The error for a read after the shutdown.
-    pub(in crate::raft) fn closed(&self) -> StoreError {
+    pub(crate) fn closed(&self) -> StoreError {
         StoreError::Closed { file: self.path.clone() }
     }
 
     /// Whether the files are no longer in use.
-    pub(in crate::raft) fn is_closed(&self) -> bool {
+    pub(crate) fn is_closed(&self) -> bool {
         self.store.strong_count() == 0
     }
 }
@@ -101,12 +101,12 @@ impl LedgerReader {
 #[cfg(test)]
 impl LedgerReader {
     /// Blocks all other writes to the file until the result is dropped.
-    pub(in crate::raft) fn block_writes(&self) -> Option<redb::WriteTransaction> {
+    pub(crate) fn block_writes(&self) -> Option<redb::WriteTransaction> {
         self.store.upgrade()?.store.file.begin_write(redb::Durability::None).ok()
     }
 
     /// Makes the hash differ, as if there were a record that no other replica has.
-    pub(in crate::raft) fn disturb(&self) {
-        lock(&self.hash).change(&crate::ledger::RecordKey::Outbox(u64::MAX), Some(b"wrong"));
+    pub(crate) fn disturb(&self) {
+        lock(&self.hash).change(&zkpnet_ledger::RecordKey::Outbox(u64::MAX), Some(b"wrong"));
     }
 }

@@ -4,15 +4,15 @@
 use super::support::{
     apply, crash_copy, entries, input, log_id, normal, open_machine, records, submit, task_id,
 };
-use crate::ledger::{BodyKey, Command, UnixMillis};
-use crate::raft::state_machine::StateMachine;
-use crate::raft::types::Entry;
+use crate::state_machine::StateMachine;
+use crate::types::Entry;
 use openraft::storage::RaftStateMachine as _;
 use std::future::Future as _;
 use std::pin::pin;
 use std::sync::mpsc;
 use std::task::{Context, Poll, Waker};
 use tokio::runtime::{Builder, Runtime};
+use zkpnet_ledger::{BodyKey, Command, UnixMillis};
 
 #[tokio::test]
 async fn entries_that_come_one_by_one_make_the_state_of_those_that_come_together() {

@@ -1,8 +1,8 @@
 //! A replica detects by itself that its ledger differs.
 
 use super::support::{register, submit};
-use crate::raft::membership::outdated::is_other_ledger;
-use crate::raft::{InProcessNetwork, Member, NodeId, RaftConfig, RaftService};
+use crate::membership::outdated::is_other_ledger;
+use crate::{InProcessNetwork, Member, NodeId, RaftConfig, RaftService};
 use std::time::Duration;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -17,7 +17,7 @@ async fn a_node_whose_ledger_differs_from_the_others_stops_and_stays_down() {
     let members =
         (1..=3).map(|id| (NodeId(id), Member::new(format!("node-{id}"), format!("mem:{id}"))));
     nodes[0].0.initialize(members.collect()).await.unwrap();
-    let commit = async |command: crate::ledger::Command| {
+    let commit = async |command: zkpnet_ledger::Command| {
         let mut committed = None;
         while committed.is_none() {
             for (raft, _) in &nodes {

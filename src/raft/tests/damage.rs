@@ -4,16 +4,16 @@
 use super::support::{
     LIMITS, NODE, SNAPSHOT_BYTES_MAX, append, apply, entries, log_id, open_log, open_machine,
 };
-use crate::ledger::BodyKey;
-use crate::raft::files::DatabaseFile;
-use crate::raft::ledger_store::{BODIES, META as LEDGER_META, RECORDS};
-use crate::raft::log::{LOG, LogStore, META as LOG_META};
-use crate::raft::state_machine::{self, StateMachine};
-use crate::raft::types::{StartError, StoreError};
+use crate::files::DatabaseFile;
+use crate::ledger_store::{BODIES, META as LEDGER_META, RECORDS};
+use crate::log::{LOG, LogStore, META as LOG_META};
+use crate::state_machine::{self, StateMachine};
+use crate::types::{StartError, StoreError};
 use openraft::storage::{RaftLogStorage as _, RaftStateMachine as _};
 use openraft::{RaftSnapshotBuilder as _, Vote};
 use redb::{Database, Key, ReadableTable as _, TableDefinition};
 use std::path::Path;
+use zkpnet_ledger::BodyKey;
 
 /// A node's files, with content in each table.
 async fn filled() -> tempfile::TempDir {

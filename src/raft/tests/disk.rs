@@ -1,11 +1,11 @@
 //! When a disk begins to fail, nothing more is acknowledged or applied.
 
 use super::support::{LIMITS, NODE, SNAPSHOT_BYTES_MAX, append, apply, entries, log_id, open_log};
-use crate::raft::files::DatabaseFile;
-use crate::raft::ledger_store::LedgerStore;
-use crate::raft::log::{Journal, LogStore};
-use crate::raft::state_machine::{self, StateMachine};
-use crate::raft::types::ProcessId;
+use crate::files::DatabaseFile;
+use crate::ledger_store::LedgerStore;
+use crate::log::{Journal, LogStore};
+use crate::state_machine::{self, StateMachine};
+use crate::types::ProcessId;
 use openraft::Vote;
 use openraft::storage::{RaftLogStorage as _, RaftLogStorageExt as _, RaftStateMachine as _};
 use redb::backends::FileBackend;

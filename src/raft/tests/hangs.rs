@@ -1,12 +1,12 @@
 //! Three nodes in one process, of which some hang.
 
 use super::support::{register, submit};
-use crate::raft::engine::until;
-use crate::raft::{AdminError, InProcessNetwork, Member, NodeId, RaftConfig, RaftService};
-use crate::telemetry::pulse::Pulses;
+use crate::engine::until;
+use crate::{AdminError, InProcessNetwork, Member, NodeId, RaftConfig, RaftService};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use std::time::{Duration, Instant};
+use zkpnet_base::telemetry::pulse::Pulses;
 
 const PATIENCE: Duration = Duration::from_secs(2);
 /// A lease that a loaded machine does not miss.

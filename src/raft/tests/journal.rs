@@ -1,8 +1,8 @@
 //! Entries that are only in `raft.journal` survive a crash, and its damage is noticed.
 
 use super::support::{LIMITS, NODE, append, crash_copy, entries, log_id, open_log};
-use crate::raft::log::LogStore;
-use crate::raft::types::{LogId, StartError};
+use crate::log::LogStore;
+use crate::types::{LogId, StartError};
 use openraft::RaftLogReader as _;
 use openraft::storage::RaftLogStorage as _;
 use std::path::Path;

@@ -5,12 +5,12 @@ use super::support::{
     append, apply, crash_copy, entries, input, log_id, open_log, open_machine, records, replay,
     stored_membership, task_id,
 };
-use crate::ledger::BodyKey;
-use crate::raft::state_machine::AppliedNotice;
+use crate::state_machine::AppliedNotice;
 use openraft::RaftSnapshotBuilder as _;
 use openraft::storage::{RaftLogStorage as _, RaftStateMachine as _};
 use std::io::SeekFrom;
 use tokio::io::AsyncSeekExt as _;
+use zkpnet_ledger::BodyKey;
 
 #[tokio::test]
 async fn after_a_crash_the_log_restores_what_the_ledgers_file_lacks() {

@@ -2,11 +2,11 @@
 //! store, so it would pass even if nothing were written.
 
 use super::support::{LIMITS, NODE, append, crash_copy, entries, log_id, normal, open_log, submit};
-use crate::codec;
-use crate::raft::log::{LogLimits, LogStore};
-use crate::raft::types::{ClusterId, Entry, NodeId, StartError, StoreError};
+use crate::log::{LogLimits, LogStore};
+use crate::types::{ClusterId, Entry, NodeId, StartError, StoreError};
 use openraft::storage::RaftLogStorage as _;
 use openraft::{RaftLogReader as _, Vote};
+use zkpnet_base::codec;
 
 async fn all(log: &mut LogStore) -> Vec<Vec<u8>> {
     let found = log.try_get_log_entries(..).await.unwrap();

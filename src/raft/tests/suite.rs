@@ -1,9 +1,9 @@
 //! openraft's own test suite for stores.
 
 use super::support::{NODE, SNAPSHOT_BYTES_MAX};
-use crate::raft::log::{LogLimits, LogStore};
-use crate::raft::state_machine::{self, StateMachine};
-use crate::raft::types::{StorageError, TypeConfig};
+use crate::log::{LogLimits, LogStore};
+use crate::state_machine::{self, StateMachine};
+use crate::types::{StorageError, TypeConfig};
 use openraft::testing::{StoreBuilder, Suite};
 use tempfile::TempDir;
 

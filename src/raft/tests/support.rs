@@ -1,16 +1,16 @@
 //! Entries for the tests, functions that open the stores, and a simulated crash.
 
-use crate::ledger::{
-    CacheUse, Circuit, CircuitId, Command, Digest, Ledger, NewTask, Priority, Record, TaskId,
-    TenantId, UnixMillis,
-};
-use crate::raft::log::{LogLimits, LogStore};
-use crate::raft::state_machine::{self, EventStream, StateMachine};
-use crate::raft::types::{Batch, Entry, LogId, Member, NodeId, StoredMembership};
+use crate::log::{LogLimits, LogStore};
+use crate::state_machine::{self, EventStream, StateMachine};
+use crate::types::{Batch, Entry, LogId, Member, NodeId, StoredMembership};
 use openraft::storage::{RaftLogStorageExt as _, RaftStateMachine as _};
 use openraft::{CommittedLeaderId, EntryPayload, Membership, RaftLogReader as _};
 use std::collections::BTreeMap;
 use std::path::Path;
+use zkpnet_ledger::{
+    CacheUse, Circuit, CircuitId, Command, Digest, Ledger, NewTask, Priority, Record, TaskId,
+    TenantId, UnixMillis,
+};
 
 pub(super) const NODE: NodeId = NodeId(1);
 pub(super) const SNAPSHOT_BYTES_MAX: u64 = 64 << 20;

@@ -10,10 +10,6 @@ pub use tcp::{AddressError, BindError, Refusal, Refused, TcpOptions, TcpTranspor
 
 use super::copies::{Outdated, Shown};
 use super::types::{ClusterId, Member, MemberRole, NodeId, ProcessId, StoreId, TypeConfig};
-use crate::common::lock;
-use crate::ledger::{
-    BlobId, CircuitId, Digest, KeyId, LogIndex, RulesVersion, Term, UnixMillis, WorkerId,
-};
 use futures_util::future::BoxFuture;
 use openraft::error::InstallSnapshotError;
 use openraft::raft::{
@@ -25,6 +21,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use zkpnet_base::common::lock;
+use zkpnet_ledger::{
+    BlobId, CircuitId, Digest, KeyId, LogIndex, RulesVersion, Term, UnixMillis, WorkerId,
+};
 
 /// A request from one member to another.
 #[derive(Debug, Serialize, Deserialize)]

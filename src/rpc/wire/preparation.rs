@@ -2,10 +2,10 @@
 
 use super::proto::prepare_request::News as Said;
 use super::{digest, malformed, proto, worker};
-use crate::actors::circuits::{PreparationCall, PreparationNews, PreparationReply};
-use crate::ledger::{CircuitId, Preparation, PreparationJob};
-use crate::rpc::worker_text::shown;
+use crate::worker_text::shown;
 use tonic::Status;
+use zkpnet_actors::circuits::{PreparationCall, PreparationNews, PreparationReply};
+use zkpnet_ledger::{CircuitId, Preparation, PreparationJob};
 
 fn job(message: &proto::PreparationJob) -> Result<PreparationJob, Status> {
     Ok(PreparationJob {
@@ -25,7 +25,7 @@ fn job_message(job: &PreparationJob) -> proto::PreparationJob {
     }
 }
 
-pub(in crate::rpc) fn call(request: proto::PrepareRequest) -> Result<PreparationCall, Status> {
+pub(crate) fn call(request: proto::PrepareRequest) -> Result<PreparationCall, Status> {
     let news = match request.news {
         None => None,
         Some(Said::Percent(percent)) => Some(PreparationNews::Percent(percent.min(100) as u8)),
@@ -45,7 +45,7 @@ pub(in crate::rpc) fn call(request: proto::PrepareRequest) -> Result<Preparation
     })
 }
 
-pub(in crate::rpc) fn call_message(call: PreparationCall) -> proto::PrepareRequest {
+pub(crate) fn call_message(call: PreparationCall) -> proto::PrepareRequest {
     let PreparationCall { worker, session, memory_bytes, news } = call;
     let (job, news) = news.unzip();
     let news = news.map(|news| match news {
@@ -59,11 +59,11 @@ pub(in crate::rpc) fn call_message(call: PreparationCall) -> proto::PrepareReque
     proto::PrepareRequest { worker, session, memory_bytes, job, news }
 }
 
-pub(in crate::rpc) fn reply(message: &proto::PrepareReply) -> Option<PreparationReply> {
+pub(crate) fn reply(message: &proto::PrepareReply) -> Option<PreparationReply> {
     let job = message.job.as_ref().map(job).transpose().ok()?;
     Some(PreparationReply { job, received: message.received })
 }
 
-pub(in crate::rpc) fn reply_message(reply: &PreparationReply) -> proto::PrepareReply {
+pub(crate) fn reply_message(reply: &PreparationReply) -> proto::PrepareReply {
     proto::PrepareReply { job: reply.job.as_ref().map(job_message), received: reply.received }
 }

@@ -2,12 +2,7 @@
 //! credentials, and can read only the blobs that it is sent to.
 
 use super::http::{self, HEAD_LIMIT};
-use crate::client::HttpClient;
-use crate::common::lock;
-use crate::config::BucketConfig;
-use crate::ledger::{BlobId, TenantId};
-use crate::store::{FileError, Holding, Progress, Store};
-use crate::telemetry::table;
+use crate::{FileError, Holding, Progress, Store};
 use bytes::Bytes;
 use http_body_util::BodyExt as _;
 use hyper::body::{Body as _, Incoming};
@@ -15,6 +10,11 @@ use hyper::header::RANGE;
 use hyper::{Request, StatusCode};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
+use zkpnet_base::client::HttpClient;
+use zkpnet_base::common::lock;
+use zkpnet_base::telemetry::table;
+use zkpnet_config::BucketConfig;
+use zkpnet_ledger::{BlobId, TenantId};
 
 /// So many bytes are written to the store at once.
 const PIECE_BYTES: usize = 1 << 20;
@@ -24,7 +24,7 @@ const PIECE_LIMIT: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_secs(60);
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum DownloadError {
+pub enum DownloadError {
     #[error("the bucket does not have it")]
     Missing,
     /// The text never has the URL.
@@ -34,23 +34,23 @@ pub(crate) enum DownloadError {
     Store(#[from] FileError),
 }
 
-pub(crate) struct Downloader {
+pub struct Downloader {
     client: HttpClient,
     failed_at: Mutex<Option<Instant>>,
 }
 
 impl Downloader {
-    pub(crate) fn new(config: &BucketConfig) -> Result<Self, String> {
+    pub fn new(config: &BucketConfig) -> Result<Self, String> {
         Ok(Self { client: http::client(config)?, failed_at: Mutex::default() })
     }
 
-    pub(crate) fn is_paused(&self) -> bool {
+    pub fn is_paused(&self) -> bool {
         lock(&self.failed_at).is_some_and(|at| at.elapsed() < PAUSE)
     }
 
     /// Writes a blob to the store, or the rest of it. The store checks the digest. This blocks
     /// while it writes.
-    pub(crate) async fn download(
+    pub async fn download(
         &self,
         url: &str,
         id: BlobId,

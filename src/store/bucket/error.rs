@@ -6,7 +6,7 @@ use std::error::Error;
 const TEXT_CHARS_MAX: usize = 300;
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum BucketError {
+pub enum BucketError {
     /// The server says that there is no such object, or no such bucket.
     #[error("the server responds with 404: check the bucket's name and bucket.endpoint")]
     NotFound,

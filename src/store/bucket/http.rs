@@ -1,9 +1,6 @@
 //! Lets `object_store` send its requests with the HTTP client of all other parts.
 
-use crate::client::{ExchangeError, HttpClient, HttpOptions, Trust};
-use crate::config::BucketConfig;
-use crate::store::PIECE_BYTES_MAX;
-use crate::tls::read_authorities;
+use crate::PIECE_BYTES_MAX;
 use http_body_util::BodyExt as _;
 use hyper::Request;
 use object_store::ClientOptions;
@@ -11,6 +8,9 @@ use object_store::client::{
     self, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
 };
 use std::time::Duration;
+use zkpnet_base::client::{ExchangeError, HttpClient, HttpOptions, Trust};
+use zkpnet_base::tls::read_authorities;
+use zkpnet_config::BucketConfig;
 
 const OPTIONS: HttpOptions = HttpOptions {
     connect_timeout: Duration::from_secs(3),

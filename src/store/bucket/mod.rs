@@ -1,5 +1,5 @@
 //! The store's other back end: a bucket with the API of S3. Like the disk, it moves bytes and
-//! decides nothing. `crate::actors::files` decides, and `docs/decisions/0039` has the reasons.
+//! decides nothing. `zkpnet_actors::files` decides, and `docs/decisions/0039` has the reasons.
 //!
 //! | object below `bucket.url` | content |
 //! |---|---|
@@ -16,12 +16,11 @@ mod prefix;
 mod trial;
 mod upload;
 
-pub(crate) use self::download::{DownloadError, Downloader};
-pub(crate) use self::error::BucketError;
-pub(crate) use self::note::Note;
-pub(crate) use self::prefix::{Object, Prefix};
+pub use self::download::{DownloadError, Downloader};
+pub use self::error::BucketError;
+pub use self::note::Note;
+pub use self::prefix::{Object, Prefix};
 
-use crate::config::{BucketConfig, BucketUrl};
 use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey};
 use object_store::path::Path;
 use object_store::{BackoffConfig, RetryConfig};
@@ -29,6 +28,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::runtime::{Handle, Runtime};
 use tokio::sync::Semaphore;
+use zkpnet_config::{BucketConfig, BucketUrl};
 
 /// How long a request without much content may take, with its retries. An outage shows after this.
 const QUICK_LIMIT: Duration = Duration::from_secs(6);
@@ -40,7 +40,7 @@ const THREADS: usize = 2;
 
 /// Clones share their connections and threads.
 #[derive(Clone)]
-pub(crate) struct Bucket {
+pub struct Bucket {
     s3: AmazonS3,
     url: BucketUrl,
     threads: Arc<Threads>,
@@ -64,7 +64,7 @@ impl Drop for Threads {
 
 impl Bucket {
     /// The configured bucket. This sends no request, because the server may be down now.
-    pub(crate) fn open(config: &BucketConfig) -> Result<Option<Self>, String> {
+    pub fn open(config: &BucketConfig) -> Result<Option<Self>, String> {
         let Some(url) = config.url.clone() else { return Ok(None) };
         let mut builder = match (&config.access_key_id, &config.secret_access_key) {
             (Some(id), Some(secret)) => AmazonS3Builder::new()
@@ -99,17 +99,17 @@ impl Bucket {
         Ok(Some(Self { s3, url, threads, parts: Arc::new(Semaphore::new(PARTS_MAX)) }))
     }
 
-    pub(crate) const fn url(&self) -> &BucketUrl {
+    pub const fn url(&self) -> &BucketUrl {
         &self.url
     }
 
     /// Waits for work of this bucket, on a thread that may block.
-    pub(crate) fn block_on<T>(&self, work: impl Future<Output = T>) -> T {
+    pub fn block_on<T>(&self, work: impl Future<Output = T>) -> T {
         self.threads.handle.block_on(work)
     }
 
     /// Runs work on the bucket's threads. It continues if the result is dropped.
-    pub(crate) async fn detach<T: Send + 'static>(
+    pub async fn detach<T: Send + 'static>(
         &self,
         work: impl Future<Output = Result<T, BucketError>> + Send + 'static,
     ) -> Result<T, BucketError> {

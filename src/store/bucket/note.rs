@@ -3,17 +3,17 @@
 //!
 //! The note is beside the ledger, because it is about one cluster. A restore begins without it.
 
-use crate::config::BucketUrl;
-use crate::store::{FileError, failed, install};
+use crate::{FileError, failed, install};
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
+use zkpnet_config::BucketUrl;
 
 #[derive(Clone, Debug)]
-pub(crate) struct Note(PathBuf);
+pub struct Note(PathBuf);
 
 impl Note {
-    pub(crate) fn in_folder(raft_dir: &Path) -> Self {
+    pub fn in_folder(raft_dir: &Path) -> Self {
         Self(raft_dir.join("bucket.url"))
     }
 
@@ -21,7 +21,7 @@ impl Note {
     ///
     /// # Errors
     /// If it names another bucket than the configured one. The text says what to do.
-    pub(crate) fn check(&self, configured: Option<&BucketUrl>) -> Result<bool, String> {
+    pub fn check(&self, configured: Option<&BucketUrl>) -> Result<bool, String> {
         let path = self.0.display();
         let noted = match fs::read_to_string(&self.0) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
@@ -37,14 +37,14 @@ impl Note {
         ))
     }
 
-    pub(crate) fn write(&self, url: &BucketUrl) -> Result<(), FileError> {
+    pub fn write(&self, url: &BucketUrl) -> Result<(), FileError> {
         let draft = self.0.with_extension("part");
         let mut file = File::create(&draft).map_err(failed("create", &draft))?;
         writeln!(file, "{url}").map_err(failed("write", &draft))?;
         install(&file, &draft, &self.0)
     }
 
-    pub(crate) fn delete(&self) -> Result<(), FileError> {
+    pub fn delete(&self) -> Result<(), FileError> {
         match fs::remove_file(&self.0) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             removed => removed.map_err(failed("delete", &self.0)),

@@ -1,10 +1,7 @@
 //! One cluster's part of a bucket: its marker and its blobs.
 
 use super::{Bucket, BucketError, PIECE_LIMIT, QUICK_LIMIT};
-use crate::ledger::Digest;
-use crate::proof::Digest32;
-use crate::store::{FILE_BYTES_MAX, PIECE_BYTES_MAX, digest_of};
-use crate::telemetry::table;
+use crate::{FILE_BYTES_MAX, PIECE_BYTES_MAX, digest_of};
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use object_store::path::Path;
 use object_store::signer::Signer as _;
@@ -13,6 +10,9 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
 use std::time::Duration;
+use zkpnet_base::telemetry::table;
+use zkpnet_ledger::Digest;
+use zkpnet_proof::Digest32;
 
 const MARKER: &str = "zkpnet.json";
 /// The version of the prefix's layout.
@@ -33,10 +33,10 @@ struct Marker {
 
 /// What the server says about a blob.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Object {
-    pub(crate) bytes: u64,
+pub struct Object {
+    pub bytes: u64,
     /// It changes with the content.
-    pub(crate) tag: String,
+    pub tag: String,
 }
 
 impl From<ObjectMeta> for Object {
@@ -46,13 +46,13 @@ impl From<ObjectMeta> for Object {
 }
 
 #[derive(Clone)]
-pub(crate) struct Prefix {
+pub struct Prefix {
     pub(super) bucket: Bucket,
     cluster: String,
 }
 
 impl Bucket {
-    pub(crate) fn prefix_of(&self, cluster: &impl ToString) -> Prefix {
+    pub fn prefix_of(&self, cluster: &impl ToString) -> Prefix {
         Prefix { bucket: self.clone(), cluster: cluster.to_string() }
     }
 }
@@ -65,11 +65,11 @@ fn found<T>(answer: Result<T, BucketError>) -> Result<Option<T>, BucketError> {
 }
 
 impl Prefix {
-    pub(crate) const fn bucket(&self) -> &Bucket {
+    pub const fn bucket(&self) -> &Bucket {
         &self.bucket
     }
 
-    pub(crate) fn url(&self) -> String {
+    pub fn url(&self) -> String {
         format!("{}/{}", self.bucket.url, self.cluster)
     }
 
@@ -83,7 +83,7 @@ impl Prefix {
 
     /// The marker's stamp. `None` if there is no marker. Another cluster's marker is an error.
     /// An empty one is an operator's permission to take the prefix.
-    pub(crate) async fn stamp(&self) -> Result<Option<String>, BucketError> {
+    pub async fn stamp(&self) -> Result<Option<String>, BucketError> {
         let path = self.path(MARKER);
         let read = self
             .bucket
@@ -101,11 +101,11 @@ impl Prefix {
 
     /// Fails unless the marker is there. A wrong server or a proxy also responds with 404, so only
     /// the marker shows that a blob is really missing.
-    pub(crate) async fn require_marker(&self) -> Result<(), BucketError> {
+    pub async fn require_marker(&self) -> Result<(), BucketError> {
         self.stamp().await?.map(drop).ok_or_else(|| self.unmarked())
     }
 
-    pub(crate) fn unmarked(&self) -> BucketError {
+    pub fn unmarked(&self) -> BucketError {
         BucketError::Failed(format!(
             "there is no marker {}/{MARKER}: check bucket.endpoint and the server's data; if the \
              prefix is lost for good, put an empty object there",
@@ -113,7 +113,7 @@ impl Prefix {
         ))
     }
 
-    pub(crate) async fn mark(&self, stamp: &str) -> Result<(), BucketError> {
+    pub async fn mark(&self, stamp: &str) -> Result<(), BucketError> {
         let marker =
             Marker { format: FORMAT, cluster: self.cluster.clone(), stamp: stamp.to_owned() };
         let content =
@@ -124,14 +124,14 @@ impl Prefix {
             .await
     }
 
-    pub(crate) async fn examine(&self, digest: Digest) -> Result<Option<Object>, BucketError> {
+    pub async fn examine(&self, digest: Digest) -> Result<Option<Object>, BucketError> {
         let path = self.path_of(digest);
         let head = self.bucket.request(QUICK_LIMIT, |s3| async move { s3.head(&path).await });
         Ok(found(head.await)?.map(Object::from))
     }
 
     /// All blobs. Objects with other names are left out, so they are never deleted.
-    pub(crate) async fn list(&self) -> Result<BTreeMap<Digest, Object>, BucketError> {
+    pub async fn list(&self) -> Result<BTreeMap<Digest, Object>, BucketError> {
         let (folder, own) = (self.path("files"), self.clone());
         let blob = move |meta: ObjectMeta| {
             let digest = digest_of(&meta.location.filename()?.parse::<Digest32>().ok()?);
@@ -144,7 +144,7 @@ impl Prefix {
     }
 
     /// Reads a piece of a blob. Also returns the size of the whole. `None` if it is missing.
-    pub(crate) async fn read(
+    pub async fn read(
         &self,
         digest: Digest,
         offset: u64,
@@ -185,7 +185,7 @@ impl Prefix {
 
     /// Hands a whole blob to `take`, in pieces. Returns whether it was there and had its digest.
     /// Blocks.
-    pub(crate) fn read_whole<E: From<BucketError>>(
+    pub fn read_whole<E: From<BucketError>>(
         &self,
         digest: Digest,
         mut take: impl FnMut(&[u8]) -> Result<(), E>,
@@ -204,7 +204,7 @@ impl Prefix {
     }
 
     /// Whether a blob is there and has its digest.
-    pub(crate) async fn has_sound(&self, digest: Digest) -> Result<bool, BucketError> {
+    pub async fn has_sound(&self, digest: Digest) -> Result<bool, BucketError> {
         let own = self.clone();
         self.bucket
             .threads
@@ -213,7 +213,7 @@ impl Prefix {
             .await?
     }
 
-    pub(crate) async fn delete(&self, digests: &[Digest]) -> Result<(), BucketError> {
+    pub async fn delete(&self, digests: &[Digest]) -> Result<(), BucketError> {
         let paths: Vec<_> = digests.iter().map(|digest| Ok(self.path_of(*digest))).collect();
         let paths = futures_util::stream::iter(paths).boxed();
         let gone = |deleted| match deleted {
@@ -224,7 +224,7 @@ impl Prefix {
     }
 
     /// A URL with which anyone can read one blob for a while. It must not be logged.
-    pub(crate) async fn signed_url(&self, digest: Digest) -> Result<String, BucketError> {
+    pub async fn signed_url(&self, digest: Digest) -> Result<String, BucketError> {
         let path = self.path_of(digest);
         self.bucket
             .request(QUICK_LIMIT, |s3| async move {

@@ -1,15 +1,15 @@
 //! Tries the requests that a coordinator needs, for `zkpnet doctor`.
 
 use super::{Bucket, BucketError, QUICK_LIMIT};
-use crate::ledger::Digest;
 use object_store::ObjectStoreExt as _;
 use object_store::aws::AmazonS3;
 use object_store::multipart::MultipartStore as _;
+use zkpnet_ledger::Digest;
 
 impl Bucket {
     /// Uses a prefix of no cluster, and leaves it empty. Blocks. The error names the first step
     /// that fails.
-    pub(crate) fn try_out(&self) -> Result<(), (&'static str, BucketError)> {
+    pub fn try_out(&self) -> Result<(), (&'static str, BucketError)> {
         let (prefix, name) =
             (self.prefix_of(&format!("doctor-{}", uuid::Uuid::new_v4())), Digest::ZERO);
         let [whole, parts] = [(); 2].map(|()| prefix.path_of(name));

@@ -2,8 +2,7 @@
 //! only if it has its digest. So a damaged copy never becomes an object.
 
 use super::{BucketError, PIECE_LIMIT, Prefix, QUICK_LIMIT};
-use crate::ledger::Digest;
-use crate::store::{PIECE_BYTES_MAX, Pin};
+use crate::{PIECE_BYTES_MAX, Pin};
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use object_store::multipart::{MultipartStore as _, PartId};
 use object_store::{MultipartId, ObjectStoreExt as _};
@@ -13,6 +12,7 @@ use std::io::{self, Read as _};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::OwnedSemaphorePermit;
+use zkpnet_ledger::Digest;
 
 /// S3 wants at least 5 MiB in a part, and at most 10,000 parts.
 const PART_BYTES: u64 = PIECE_BYTES_MAX as u64;
@@ -54,7 +54,7 @@ impl Source {
 
 impl Prefix {
     /// Returns when the server has confirmed the whole object.
-    pub(crate) async fn upload(&self, blob: Arc<Pin>) -> Result<(), BucketError> {
+    pub async fn upload(&self, blob: Arc<Pin>) -> Result<(), BucketError> {
         let (digest, pinned) = (blob.digest(), Arc::clone(&blob));
         let source = self.on_disk(move || Source::open(&pinned)).await?;
         let path = self.path_of(digest);

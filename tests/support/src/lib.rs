@@ -115,3 +115,8 @@ pub fn metric(page: &str, series: &str) -> u64 {
     let line = line.unwrap_or_else(|| panic!("no {series} in\n{page}"));
     line.rsplit(' ').next().unwrap().parse::<f64>().unwrap() as u64
 }
+
+/// The root of the source tree.
+pub fn repository() -> &'static std::path::Path {
+    std::path::Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).unwrap()
+}

@@ -1,12 +1,12 @@
 //! What the contributions to both phases have in common.
 
 use super::{BeaconArgs, ContributeArgs, Files};
-use crate::cli::offline::console::say;
-use crate::proof::groth16::circom::Contribution;
-use crate::proof::groth16::circom::steps::{Contributor, Secret};
+use crate::console::say;
 use anyhow::Context as _;
 use rustix::process::{Resource, Rlimit, setrlimit};
 use zkpnet_circom::Beacon;
+use zkpnet_groth16::circom::Contribution;
+use zkpnet_groth16::circom::steps::{Contributor, Secret};
 
 impl ContributeArgs {
     pub(super) fn with<T>(

@@ -2,18 +2,16 @@
 
 use super::contributor::say_beacon;
 use super::{BeaconArgs, Circuit, ContributeArgs, Files, InfoArgs, SetupArgs, VerifyKeyArgs};
-use crate::cli::offline::console::{Console, say, say_hash};
-use crate::cli::offline::files::{
-    check_place_for_key, open_constraints, open_key, open_powers, write_step,
-};
-use crate::cli::offline::instructions;
-use crate::cli::{Verdict, printable};
-use crate::proof::groth16::circom::steps::{Contributor, StepError};
-use crate::proof::groth16::circom::{KeyCheck, SetupError, check_secret};
+use crate::console::{Console, say, say_hash};
+use crate::files::{check_place_for_key, open_constraints, open_key, open_powers, write_step};
+use crate::instructions;
+use crate::{Verdict, printable};
 use anyhow::Context as _;
 use zkpnet_circom::Curve;
+use zkpnet_groth16::circom::steps::{Contributor, StepError};
+use zkpnet_groth16::circom::{KeyCheck, SetupError, check_secret};
 
-pub(in crate::cli::offline) fn info(args: &InfoArgs) -> anyhow::Result<Verdict> {
+pub(crate) fn info(args: &InfoArgs) -> anyhow::Result<Verdict> {
     let r1cs = open_constraints(&args.r1cs)?;
     let header = r1cs.header();
     say("INFO", if header.curve == Curve::Bn254 { "Curve: bn-128" } else { "Curve: bls12-381" });
@@ -31,10 +29,7 @@ pub(in crate::cli::offline) fn info(args: &InfoArgs) -> anyhow::Result<Verdict> 
     Ok(Verdict::Done)
 }
 
-pub(in crate::cli::offline) fn setup(
-    args: &SetupArgs,
-    console: &Console,
-) -> anyhow::Result<Verdict> {
+pub(crate) fn setup(args: &SetupArgs, console: &Console) -> anyhow::Result<Verdict> {
     let SetupArgs { circuit: Circuit { r1cs, ptau, test_keys }, zkey } = args;
     instructions::choose()?;
     let (mut r1cs, mut powers) = (open_constraints(r1cs)?, open_powers(ptau)?);
@@ -51,17 +46,11 @@ pub(in crate::cli::offline) fn setup(
     Ok(Verdict::Done)
 }
 
-pub(in crate::cli::offline) fn contribute(
-    args: &ContributeArgs,
-    console: &Console,
-) -> anyhow::Result<Verdict> {
+pub(crate) fn contribute(args: &ContributeArgs, console: &Console) -> anyhow::Result<Verdict> {
     args.with(|files, by| add(files, by, console))
 }
 
-pub(in crate::cli::offline) fn beacon(
-    args: &BeaconArgs,
-    console: &Console,
-) -> anyhow::Result<Verdict> {
+pub(crate) fn beacon(args: &BeaconArgs, console: &Console) -> anyhow::Result<Verdict> {
     args.with(|files, by| add(files, by, console))
 }
 
@@ -88,10 +77,7 @@ fn add(
     Ok(Verdict::Done)
 }
 
-pub(in crate::cli::offline) fn verify(
-    args: &VerifyKeyArgs,
-    console: &Console,
-) -> anyhow::Result<Verdict> {
+pub(crate) fn verify(args: &VerifyKeyArgs, console: &Console) -> anyhow::Result<Verdict> {
     let VerifyKeyArgs { circuit: Circuit { r1cs, ptau, test_keys }, zkey } = args;
     instructions::choose()?;
     let (mut r1cs, mut powers, mut key) =

@@ -5,7 +5,7 @@ mod contributor;
 pub(super) mod keys;
 pub(super) mod powers;
 
-use crate::cli::test_keys::TestKeyOption;
+use crate::test_keys::TestKeyOption;
 use std::path::PathBuf;
 use zkpnet_circom::Curve;
 

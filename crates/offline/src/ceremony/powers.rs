@@ -2,17 +2,14 @@
 
 use super::contributor::say_beacon;
 use super::{Files, NewArgs, PowersCommand, PrepareCommand, VerifyPowersArgs};
-use crate::cli::offline::console::{Console, say, say_hash};
-use crate::cli::offline::files::{check_place_for_powers, open_powers, write_step};
-use crate::cli::offline::instructions;
-use crate::cli::{Verdict, printable};
-use crate::proof::groth16::circom::steps::{Contributor, Step, StepError};
+use crate::console::{Console, say, say_hash};
+use crate::files::{check_place_for_powers, open_powers, write_step};
+use crate::instructions;
+use crate::{Verdict, printable};
 use anyhow::Context as _;
+use zkpnet_groth16::circom::steps::{Contributor, Step, StepError};
 
-pub(in crate::cli::offline) fn run(
-    command: &PowersCommand,
-    console: &Console,
-) -> anyhow::Result<Verdict> {
+pub(crate) fn run(command: &PowersCommand, console: &Console) -> anyhow::Result<Verdict> {
     instructions::choose()?;
     match command {
         PowersCommand::New(args) => new(args, console),

@@ -2,27 +2,28 @@
 
 use super::super::{CircuitError, CircuitService, owner_of};
 use super::Attempt;
-use crate::actors::raft_node::leading_term;
-use crate::common::lock;
-use crate::ledger::{
+use crate::raft_node::leading_term;
+use std::collections::BTreeMap;
+use zkpnet_base::common::lock;
+use zkpnet_base::log;
+use zkpnet_ledger::{
     BlobId, Digest, Ledger, Preparation, PreparationCommand, PreparationJob, PreparationState,
     TenantId, WorkerId, WorkerState,
 };
-use crate::proof::circom::POINTS_HEAD;
-use crate::store::{FileError, Progress};
-use std::collections::BTreeMap;
+use zkpnet_proof::circom::POINTS_HEAD;
+use zkpnet_store::{FileError, Progress};
 
 /// A worker asks what it should prepare. It may repeat a call at will.
-pub(crate) struct PreparationCall {
-    pub(crate) worker: WorkerId,
-    pub(crate) session: u64,
+pub struct PreparationCall {
+    pub worker: WorkerId,
+    pub session: u64,
     /// The memory that it has for a new job. 0 if it takes none now.
-    pub(crate) memory_bytes: u64,
+    pub memory_bytes: u64,
     /// The job that it has.
-    pub(crate) news: Option<(PreparationJob, PreparationNews)>,
+    pub news: Option<(PreparationJob, PreparationNews)>,
 }
 
-pub(crate) enum PreparationNews {
+pub enum PreparationNews {
     Percent(u8),
     Failed(String),
     /// A piece of the finished points. An empty one only asks how many bytes have arrived.
@@ -34,15 +35,15 @@ pub(crate) enum PreparationNews {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct PreparationReply {
+pub struct PreparationReply {
     /// The job that the worker should have. It drops any other.
-    pub(crate) job: Option<PreparationJob>,
+    pub job: Option<PreparationJob>,
     /// Where the next piece must begin.
-    pub(crate) received: u64,
+    pub received: u64,
 }
 
 impl CircuitService {
-    pub(crate) async fn answer_preparer(
+    pub async fn answer_preparer(
         &self,
         call: PreparationCall,
     ) -> Result<PreparationReply, CircuitError> {
@@ -84,7 +85,7 @@ impl CircuitService {
         let begin = PreparationCommand::Begin { job: job.clone(), worker: worker.clone(), session };
         // Another worker may have been quicker.
         self.take_step(begin).await.then_some(())?;
-        tracing::info!(circuit = %job.circuit, attempt = job.attempt, %worker, "prepares a key");
+        log::info!(circuit = %job.circuit, attempt = job.attempt, %worker, "prepares a key");
         // A new request counts attempts from 1 again, so an earlier one may have left this job.
         lock(&self.attempts).insert(job.circuit.clone(), Attempt::new(&job));
         Some(job)
@@ -138,7 +139,7 @@ impl CircuitService {
                     ("the worker's points do not have the right size or digest", false)
                 }
                 Err(error) => {
-                    tracing::warn!(%error, "prepared points cannot be stored");
+                    log::warn!(%error, "prepared points cannot be stored");
                     // Another attempt would compute the same bytes for hours.
                     ("the leader's disk is full, or has failed", true)
                 }

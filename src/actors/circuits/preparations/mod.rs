@@ -9,21 +9,22 @@
 mod calls;
 mod upkeep;
 
-pub(crate) use self::calls::{PreparationCall, PreparationNews, PreparationReply};
+pub use self::calls::{PreparationCall, PreparationNews, PreparationReply};
 
 use super::built_ins::built_in_with;
 use super::views::has_r1cs;
 use super::{CircuitError, CircuitService, UserCircuitView, owner_of};
-use crate::common::lock;
-use crate::ledger::{
-    BlobCommand, BlobId, CircuitId, Command, Digest, Preparation, PreparationCommand,
-    PreparationJob, PreparationState, RulesVersion,
-};
-use crate::proof::circom::points_cost;
-use crate::store::{Pin, named};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
+use zkpnet_base::common::lock;
+use zkpnet_base::log;
+use zkpnet_ledger::{
+    BlobCommand, BlobId, CircuitId, Command, Digest, Preparation, PreparationCommand,
+    PreparationJob, PreparationState, RulesVersion,
+};
+use zkpnet_proof::circom::points_cost;
+use zkpnet_store::{Pin, named};
 
 /// How long a request for a circuit waits for a thread that looks into its key.
 const LOOK_LIMIT: Duration = Duration::from_secs(1);
@@ -52,18 +53,18 @@ impl Attempt {
 
 /// A preparation, as users see it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct PreparationView {
-    pub(crate) state: &'static str,
+pub struct PreparationView {
+    pub state: &'static str,
     /// Only the leader knows this.
-    pub(crate) percent: Option<u8>,
+    pub percent: Option<u8>,
     /// Why the latest attempt failed.
-    pub(crate) failure: Option<String>,
+    pub failure: Option<String>,
 }
 
 impl CircuitService {
     /// Asks for the preparation of a circuit's key. This changes nothing if it was asked for and
     /// has not failed, or if the key was added with its points.
-    pub(crate) async fn request_preparation(&self, id: &CircuitId) -> Result<(), CircuitError> {
+    pub async fn request_preparation(&self, id: &CircuitId) -> Result<(), CircuitError> {
         let UserCircuitView { circuit, key, .. } = self.preparable(id).await?;
         let no_key = || CircuitError::Conflict(format!("circuit {} has no key yet", id.name()));
         let key = key.ok_or_else(no_key)?;
@@ -81,7 +82,7 @@ impl CircuitService {
     }
 
     /// Stops the preparation of a circuit's key, and releases its points.
-    pub(crate) async fn cancel_preparation(&self, id: &CircuitId) -> Result<(), CircuitError> {
+    pub async fn cancel_preparation(&self, id: &CircuitId) -> Result<(), CircuitError> {
         self.preparable(id).await?;
         self.propose(command(PreparationCommand::Cancel(id.clone())), id).await
     }
@@ -101,7 +102,7 @@ impl CircuitService {
     }
 
     /// How far the service is with preparing this key of a circuit. `None` if nobody asked for it.
-    pub(crate) fn preparation(&self, id: &CircuitId, key: Digest) -> Option<PreparationView> {
+    pub fn preparation(&self, id: &CircuitId, key: Digest) -> Option<PreparationView> {
         let known = self.raft.with_ledger(|ledger| ledger.preparation(id).cloned());
         let Preparation { job, state, failure, .. } = known.filter(|it| it.job.key == key)?;
         let attempts = lock(&self.attempts);
@@ -117,7 +118,7 @@ impl CircuitService {
 
     /// Like [`Self::preparation`], and also tells of a key that was added with its points. That is
     /// left out if the key cannot be read at once.
-    pub(crate) async fn preparation_or_included(
+    pub async fn preparation_or_included(
         &self,
         id: &CircuitId,
         key: Digest,
@@ -154,7 +155,7 @@ impl CircuitService {
         let fail = PreparationCommand::Fail { job: job.clone(), cause: cause.into(), is_final };
         if self.take_step(fail).await {
             let (circuit, attempt) = (&job.circuit, job.attempt);
-            tracing::warn!(%circuit, attempt, cause, "an attempt to prepare a key has failed");
+            log::warn!(%circuit, attempt, cause, "an attempt to prepare a key has failed");
         }
     }
 }

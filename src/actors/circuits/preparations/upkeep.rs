@@ -3,17 +3,18 @@
 
 use super::super::{CircuitError, CircuitService, owner_of};
 use super::Attempt;
-use crate::actors::raft_node::leading_term;
-use crate::actors::runtime::{CpuPool, JobError, StopOnDrop, on_own_threads};
-use crate::common::lock;
-use crate::ledger::{BlobId, Digest, Preparation, PreparationCommand, PreparationJob};
-use crate::proof::Stop;
-use crate::proof::circom::{Refusal, check_points, require_memory_to_check_points};
-use crate::store::Pin;
-use crate::telemetry::memory;
+use crate::raft_node::leading_term;
+use crate::runtime::{CpuPool, JobError, StopOnDrop, on_own_threads};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
+use zkpnet_base::common::lock;
+use zkpnet_base::log;
+use zkpnet_base::telemetry::memory;
+use zkpnet_ledger::{BlobId, Digest, Preparation, PreparationCommand, PreparationJob};
+use zkpnet_proof::Stop;
+use zkpnet_proof::circom::{Refusal, check_points, require_memory_to_check_points};
+use zkpnet_store::Pin;
 
 const ROUND_PAUSE: Duration = Duration::from_millis(500);
 /// How long an attempt may take under one leader. The largest key takes hours on an idle core.
@@ -30,7 +31,7 @@ const CHECK_PAUSE: Duration = Duration::from_secs(15);
 impl CircuitService {
     /// Runs until it is dropped. A check takes minutes, and a member may not answer, so neither
     /// delays the other work.
-    pub(crate) async fn look_after_preparations(self) {
+    pub async fn look_after_preparations(self) {
         tokio::join!(self.end_abandoned(), self.check_received(), self.notice_losses());
     }
 
@@ -91,7 +92,7 @@ impl CircuitService {
                 let circuit = preparation.job.circuit;
                 let lose = PreparationCommand::Lose { circuit: circuit.clone(), points };
                 if is_lost && self.take_step(lose).await {
-                    tracing::warn!(%circuit, "no coordinator has the prepared points; prepares again");
+                    log::warn!(%circuit, "no coordinator has the prepared points; prepares again");
                 }
             }
         }
@@ -165,7 +166,7 @@ impl CircuitService {
         match checked {
             Ok(Ok(None)) => {
                 if self.take_step(PreparationCommand::Finish { job: job.clone(), points }).await {
-                    tracing::info!(circuit = %job.circuit, %points, "a key is prepared");
+                    log::info!(circuit = %job.circuit, %points, "a key is prepared");
                 }
             }
             // Other points would not help this machine.
@@ -185,6 +186,6 @@ impl CircuitService {
 }
 
 async fn postpone(job: &PreparationJob, reason: &str) {
-    tracing::warn!(circuit = %job.circuit, reason, "prepared points cannot be checked now");
+    log::warn!(circuit = %job.circuit, reason, "prepared points cannot be checked now");
     sleep(CHECK_PAUSE).await;
 }

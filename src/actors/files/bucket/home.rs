@@ -1,8 +1,8 @@
 //! Where the cluster keeps its blobs. It follows from what the members report about their settings.
 
 use super::BucketParts;
-use crate::ledger::Ledger;
-use crate::raft::{MemberRole, RaftService};
+use zkpnet_ledger::Ledger;
+use zkpnet_raft::{MemberRole, RaftService};
 
 /// What a member reports that has no bucket, or leaves it.
 const DISKS: &str = "disks";

@@ -1,9 +1,10 @@
 //! What one coordinator has learned about the bucket. It is all in memory, and may be a little old.
 
-use crate::ledger::Digest;
-use crate::store::bucket::{BucketError, Object};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
+use zkpnet_base::log;
+use zkpnet_ledger::Digest;
+use zkpnet_store::bucket::{BucketError, Object};
 
 /// How many objects may wait for a check.
 const SUSPECTS_MAX: usize = 256;
@@ -11,15 +12,15 @@ const SUSPECTS_MAX: usize = 256;
 const LOG_PAUSE: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Default)]
-pub(in crate::actors::files) struct Knowledge {
-    /// Whether this node's [`crate::store::bucket::Note`] exists.
-    pub(in crate::actors::files) is_noted: bool,
+pub(in crate::files) struct Knowledge {
+    /// Whether this node's [`zkpnet_store::bucket::Note`] exists.
+    pub(in crate::files) is_noted: bool,
     /// Whether the prefix had this cluster's marker when it was last read.
-    pub(in crate::actors::files) is_marked: bool,
+    pub(in crate::files) is_marked: bool,
     /// Whether the bucket was listed since this process started.
-    pub(in crate::actors::files) is_listed: bool,
+    pub(in crate::files) is_listed: bool,
     /// Whether no other coordinator uses this node's folder. Another one may lack the bucket.
-    pub(in crate::actors::files) is_alone: bool,
+    pub(in crate::files) is_alone: bool,
     /// Since when all requests have failed.
     pub(super) down_since: Option<Instant>,
     logged_at: Option<Instant>,
@@ -43,13 +44,13 @@ impl Knowledge {
         // The server may come back without its data.
         self.is_marked &= error.is_none();
         if error.is_none() && earlier.is_some_and(|since| self.logged_at >= Some(since)) {
-            tracing::info!("the bucket's outage has ended");
+            log::info!("the bucket's outage has ended");
         }
         if let Some(error) =
             error.filter(|_| self.logged_at.is_none_or(|at| at.elapsed() > LOG_PAUSE))
         {
             self.logged_at = Some(Instant::now());
-            tracing::warn!(%error, "the bucket is unavailable");
+            log::warn!(%error, "the bucket is unavailable");
         }
     }
 
@@ -70,7 +71,7 @@ impl Knowledge {
         self.note_seen(digest, Object { bytes, tag: String::new() });
     }
 
-    pub(in crate::actors::files) fn note_sound(&mut self, digest: Digest) {
+    pub(in crate::files) fn note_sound(&mut self, digest: Digest) {
         self.sound.insert(digest);
     }
 
@@ -78,19 +79,19 @@ impl Knowledge {
         self.sound.contains(&digest)
     }
 
-    pub(in crate::actors::files) fn note_deleted(&mut self, digests: &[Digest]) {
+    pub(in crate::files) fn note_deleted(&mut self, digests: &[Digest]) {
         for digest in digests {
             self.objects.remove(digest);
             self.sound.remove(digest);
         }
     }
 
-    pub(in crate::actors::files) fn note_damaged(&mut self, digest: Digest, object: Object) {
+    pub(in crate::files) fn note_damaged(&mut self, digest: Digest, object: Object) {
         self.sound.remove(&digest);
         self.damaged.insert(digest, object);
     }
 
-    pub(in crate::actors::files) fn is_damaged(&self, digest: Digest) -> bool {
+    pub(in crate::files) fn is_damaged(&self, digest: Digest) -> bool {
         self.damaged.contains_key(&digest)
     }
 
@@ -101,12 +102,12 @@ impl Knowledge {
         }
     }
 
-    pub(in crate::actors::files) fn next_suspect(&mut self) -> Option<Digest> {
+    pub(in crate::files) fn next_suspect(&mut self) -> Option<Digest> {
         self.suspects.pop_first()
     }
 
     /// The size of a blob, if the bucket has it and it is not known to be damaged.
-    pub(in crate::actors::files) fn size_of(&self, digest: Digest) -> Option<u64> {
+    pub(in crate::files) fn size_of(&self, digest: Digest) -> Option<u64> {
         self.objects.get(&digest).filter(|_| !self.is_damaged(digest)).map(|object| object.bytes)
     }
 
@@ -114,12 +115,12 @@ impl Knowledge {
         digests.into_iter().filter(|digest| self.size_of(*digest).is_none()).collect()
     }
 
-    pub(in crate::actors::files) fn listed(&self) -> Vec<Digest> {
+    pub(in crate::files) fn listed(&self) -> Vec<Digest> {
         self.objects.keys().copied().collect()
     }
 
     /// The blobs of which nothing says that their object is damaged, with their sizes.
-    pub(in crate::actors::files) fn trusted(&self) -> BTreeMap<Digest, u64> {
+    pub(in crate::files) fn trusted(&self) -> BTreeMap<Digest, u64> {
         let trusted = self.objects.keys().filter(|digest| !self.suspects.contains(digest));
         trusted.filter_map(|digest| Some((*digest, self.size_of(*digest)?))).collect()
     }

@@ -11,17 +11,17 @@ pub(crate) use self::home::Home;
 
 use self::knowledge::Knowledge;
 use super::turns::{Turn, Turns};
-use crate::common::lock;
-use crate::config::BucketConfig;
-use crate::ledger::{BlobId, Digest};
-use crate::raft::{NodeId, RaftService};
-use crate::store::bucket::{Bucket, BucketError, Note, Prefix};
-use crate::store::{Holding, Pin, Store};
-use crate::telemetry::table;
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
+use zkpnet_base::common::lock;
+use zkpnet_base::telemetry::table;
+use zkpnet_config::BucketConfig;
+use zkpnet_ledger::{BlobId, Digest};
+use zkpnet_raft::{NodeId, RaftService};
+use zkpnet_store::bucket::{Bucket, BucketError, Note, Prefix};
+use zkpnet_store::{Holding, Pin, Store};
 
 /// Up to so many blobs are looked up one by one. For more, a listing is quicker.
 const LOOKUPS_MAX: usize = 64;
@@ -35,7 +35,7 @@ const ROUNDS_PER_GRACE: u32 = 4;
 const ROUND_FAILS_WITHIN: Duration = Duration::from_secs(10);
 
 /// The bucket of a coordinator's configuration.
-pub(crate) struct BucketParts {
+pub struct BucketParts {
     pub(super) bucket: Bucket,
     pub(super) note: Note,
     is_noted: bool,
@@ -51,7 +51,7 @@ impl BucketParts {
     }
 
     /// `None` without a bucket. Fails if the cluster keeps files in one that is not configured.
-    pub(crate) fn open(config: &BucketConfig, note: Note) -> Result<Option<Self>, String> {
+    pub fn open(config: &BucketConfig, note: Note) -> Result<Option<Self>, String> {
         let is_noted = note.check(config.url.as_ref())?;
         Ok(Bucket::open(config)?.map(|bucket| Self {
             bucket,
@@ -66,7 +66,7 @@ impl BucketParts {
 
 /// Clones share their state.
 #[derive(Clone)]
-pub(crate) struct BucketLink {
+pub struct BucketLink {
     raft: RaftService,
     store: Store,
     pub(super) parts: Arc<BucketParts>,
@@ -77,11 +77,7 @@ pub(crate) struct BucketLink {
 
 impl BucketLink {
     /// Also tells the other members where this one wants its files, with a bucket or without.
-    pub(crate) fn new(
-        raft: &RaftService,
-        store: &Store,
-        parts: Option<BucketParts>,
-    ) -> Option<Self> {
+    pub fn new(raft: &RaftService, store: &Store, parts: Option<BucketParts>) -> Option<Self> {
         let wish = home::wish(parts.as_ref());
         raft.add_facts(move |facts| facts.files_home = Some(wish.clone()));
         let parts = parts?;
@@ -117,7 +113,7 @@ impl BucketLink {
     }
 
     /// Whether some blobs may be only in the bucket.
-    pub(crate) fn is_relied_on(&self) -> bool {
+    pub fn is_relied_on(&self) -> bool {
         let is_noted = self.knowledge().is_noted;
         is_noted || self.home() == Home::Bucket
     }
@@ -127,7 +123,7 @@ impl BucketLink {
         self.knowledge().down_since.is_some()
     }
 
-    pub(crate) fn prefix(&self) -> Result<Prefix, BucketError> {
+    pub fn prefix(&self) -> Result<Prefix, BucketError> {
         let no_cluster = || BucketError::Failed("this node belongs to no cluster yet".to_owned());
         Ok(self.parts.bucket.prefix_of(&self.raft.cluster_id().ok_or_else(no_cluster)?))
     }
@@ -149,7 +145,7 @@ impl BucketLink {
 
     /// Reads a piece of a blob. Also returns the size of the whole. `None` if it is missing or
     /// damaged.
-    pub(crate) async fn read(
+    pub async fn read(
         &self,
         digest: Digest,
         offset: u64,
@@ -162,7 +158,7 @@ impl BucketLink {
     }
 
     /// A URL from which a worker should download a blob. `None` if a coordinator should send it.
-    pub(crate) async fn url_of(&self, digest: Digest) -> Option<String> {
+    pub async fn url_of(&self, digest: Digest) -> Option<String> {
         if self.is_down() || self.home() != Home::Bucket || self.knowledge().is_damaged(digest) {
             return None;
         }
@@ -170,7 +166,7 @@ impl BucketLink {
     }
 
     /// Has the object checked, because someone has read other content than its digest says.
-    pub(crate) fn suspect(&self, digest: Digest) {
+    pub fn suspect(&self, digest: Digest) {
         self.knowledge().suspect(digest);
     }
 

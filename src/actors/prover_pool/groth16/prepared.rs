@@ -3,17 +3,18 @@
 
 use super::super::{Made, Prove};
 use super::{Groth16Prover, stopped};
-use crate::actors::runtime::on_idle_thread;
-use crate::common::lock;
-use crate::ledger::{Digest, FailureCause, FailureKind, PreparationJob};
-use crate::proof::Stop;
-use crate::proof::circom::{Programs, make_points, points_cost};
-use crate::proof::circuit::{CircuitDef, WitnessSource};
-use crate::proof::groth16::KeygenProgress;
-use crate::store::named;
+use crate::runtime::on_idle_thread;
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
+use zkpnet_base::common::lock;
+use zkpnet_base::log;
+use zkpnet_groth16::KeygenProgress;
+use zkpnet_ledger::{Digest, FailureCause, FailureKind, PreparationJob};
+use zkpnet_proof::Stop;
+use zkpnet_proof::circom::{Programs, make_points, points_cost};
+use zkpnet_proof::circuit::{CircuitDef, WitnessSource};
+use zkpnet_store::named;
 
 /// Points that have failed are not tried again for this long. Each try can evict other circuits,
 /// so the pause doubles with each failure in a row.
@@ -132,7 +133,7 @@ impl Groth16Prover {
         match &made {
             Err(again) if again.kind == cause.kind => self.points.note(points, past),
             _ => {
-                tracing::warn!(%circuit, %points, cause = message, "proves with the original key for a while")
+                log::warn!(%circuit, %points, cause = message, "proves with the original key for a while")
             }
         }
         made
@@ -177,15 +178,15 @@ impl Groth16Prover {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::actors::prover_pool::ProofMaker;
-    use crate::ledger::CircuitId;
-    use crate::proof::{CircuitInput, UserInput};
-    use crate::store::{KeyStore, digest_of};
+    use crate::prover_pool::ProofMaker;
     use std::path::Path;
+    use zkpnet_ledger::CircuitId;
+    use zkpnet_proof::{CircuitInput, UserInput};
+    use zkpnet_store::{KeyStore, digest_of};
 
     fn fixture(file: &str) -> Vec<u8> {
         let folder = "tests/fixtures/circom/bn128/age_check";
-        std::fs::read(Path::new(env!("CARGO_MANIFEST_DIR")).join(folder).join(file)).unwrap()
+        std::fs::read(zkpnet_test_support::repository().join(folder).join(file)).unwrap()
     }
 
     fn stored(prover: &Groth16Prover, mut content: &[u8]) -> Digest {

@@ -2,9 +2,10 @@
 
 use super::super::{Made, Prove};
 use super::{Groth16Prover, definition};
-use crate::ledger::{Digest, FailureCause, FailureKind};
-use crate::proof::circom::{Fault, ProgramError, Programs, Step};
-use crate::proof::circuit::CircuitDef;
+use zkpnet_base::log;
+use zkpnet_ledger::{Digest, FailureCause, FailureKind};
+use zkpnet_proof::circom::{Fault, ProgramError, Programs, Step};
+use zkpnet_proof::circuit::CircuitDef;
 
 /// The kind of a prover program's failure that a wrong witness or a stale key may have caused. It
 /// never leaves this module.
@@ -34,7 +35,7 @@ impl Groth16Prover {
         let has_programs = programs.witness.is_some() || programs.prover.is_some();
         self.prove_with(request, (def, programs), points, started).inspect_err(|cause| {
             if has_programs && cause.kind == FailureKind::ProverError {
-                tracing::warn!(circuit = %request.circuit, reason = cause.message(), "an attempt failed");
+                log::warn!(circuit = %request.circuit, reason = cause.message(), "an attempt failed");
             }
         })
     }

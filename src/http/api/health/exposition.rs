@@ -5,18 +5,18 @@
 //! exists once per process, so values of the ledger in it would outlive the request and mix with
 //! those of another node in the same process.
 
-use crate::actors::tasks::{Condition, HealthView};
-use crate::backup::BackupService;
-use crate::http::state::AppState;
-use crate::telemetry::{self, Page, table};
+use crate::state::AppState;
 use actix_web::{HttpResponse, web};
+use zkpnet_actors::tasks::{Condition, HealthView};
+use zkpnet_backup::BackupService;
+use zkpnet_base::telemetry::{self, Page, table};
 
 /// Get metrics in Prometheus' text format
 #[utoipa::path(
     get, path = "/metrics", tag = "node", operation_id = "getMetrics",
     responses((status = 200, description = "Metrics", body = String, content_type = "text/plain"))
 )]
-pub(in crate::http) async fn metrics(state: web::Data<AppState>) -> HttpResponse {
+pub(crate) async fn metrics(state: web::Data<AppState>) -> HttpResponse {
     let recorded = state.metrics.render();
     let backup_taken = state.backups.as_ref().map_or(0, BackupService::latest_unix_seconds);
     let condition = state.tasks.condition().await;
@@ -35,7 +35,7 @@ pub(in crate::http) async fn metrics(state: web::Data<AppState>) -> HttpResponse
 
 /// Answers with a page of metrics: `recorded`, what `write` adds, and the values that every process
 /// has. `write` may block.
-pub(crate) async fn metrics_page(
+pub async fn metrics_page(
     recorded: String,
     write: impl FnOnce(&mut Page) + Send + 'static,
 ) -> HttpResponse {

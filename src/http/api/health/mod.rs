@@ -5,22 +5,21 @@
 //! `/metrics`.
 
 mod exposition;
-mod finding;
 mod probes;
 mod rules;
 
-pub(crate) use exposition::metrics_page;
-pub(in crate::http) use exposition::{__path_metrics, metrics};
-pub(crate) use finding::Finding;
-pub(in crate::http) use probes::{__path_livez, __path_readyz, readyz};
-pub(crate) use probes::{Check, answer_readiness, livez};
-pub(in crate::http) use rules::{HealthStatus, judge, problems};
+pub use exposition::metrics_page;
+pub(crate) use exposition::{__path_metrics, metrics};
+pub(crate) use probes::{__path_livez, __path_readyz, readyz};
+pub use probes::{Check, answer_readiness, livez};
+pub(crate) use rules::{HealthStatus, judge, problems};
+use zkpnet_base::finding::Finding;
 
-use crate::actors::tasks::Condition;
-use crate::http::state::AppState;
+use crate::state::AppState;
 use actix_web::{HttpResponse, web};
 use serde::Serialize;
 use utoipa::ToSchema;
+use zkpnet_actors::tasks::Condition;
 
 /// The health of a coordinator.
 #[derive(Serialize, ToSchema)]
@@ -222,7 +221,7 @@ impl From<Condition> for HealthDocument {
     get, path = "/health", tag = "node", operation_id = "getHealth",
     responses((status = 200, description = "How the node does", body = HealthDocument))
 )]
-pub(in crate::http) async fn health(state: web::Data<AppState>) -> HttpResponse {
+pub(crate) async fn health(state: web::Data<AppState>) -> HttpResponse {
     match state.tasks.condition().await {
         Ok(condition) => HttpResponse::Ok().json(HealthDocument::from(condition)),
         Err(error) => {
@@ -234,4 +233,4 @@ pub(in crate::http) async fn health(state: web::Data<AppState>) -> HttpResponse 
 }
 
 #[cfg(test)]
-pub(in crate::http) mod tests;
+pub(crate) mod tests;

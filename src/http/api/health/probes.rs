@@ -4,26 +4,26 @@
 //! `/readyz` ignores the findings about the whole cluster, such as a full queue. They would take
 //! every node out of its load balancer, although reads and cancellations work.
 
-use crate::actors::tasks::HealthView;
-use crate::http::problem::{Problem, ProblemCode};
-use crate::http::state::{AppState, Phase, Readiness};
+use crate::problem::{Problem, ProblemCode};
+use crate::state::{AppState, Phase, Readiness};
 use actix_web::http::header::ContentType;
 use actix_web::{HttpRequest, HttpResponse, web};
+use zkpnet_actors::tasks::HealthView;
 
 /// Check that the process answers
 #[utoipa::path(
     get, path = "/livez", tag = "node", operation_id = "getLiveness",
     responses((status = 200, description = "It does", body = String, content_type = "text/plain"))
 )]
-pub(crate) async fn livez() -> HttpResponse {
+pub async fn livez() -> HttpResponse {
     HttpResponse::Ok().content_type(ContentType::plaintext()).body("ok\n")
 }
 
 /// A condition that must hold before the node takes requests.
-pub(crate) struct Check {
-    pub(crate) name: &'static str,
+pub struct Check {
+    pub name: &'static str,
     /// Why the condition does not hold.
-    pub(crate) failure: Option<String>,
+    pub failure: Option<String>,
 }
 
 impl Check {
@@ -53,7 +53,7 @@ impl Check {
         (status = 503, description = "It does not; with `verbose` as text")
     )
 )]
-pub(in crate::http) async fn readyz(
+pub(crate) async fn readyz(
     request: HttpRequest,
     state: web::Data<AppState>,
 ) -> Result<HttpResponse, Problem> {
@@ -61,7 +61,7 @@ pub(in crate::http) async fn readyz(
 }
 
 /// The answer to a request for `/readyz`. With `?verbose` it has one line for each check.
-pub(crate) fn answer_readiness(
+pub fn answer_readiness(
     request: &HttpRequest,
     readiness: &Readiness,
     checks: &[Check],

@@ -3,17 +3,17 @@
 //! `/health` needs no credentials. So no finding names a tenant or a worker, or says anything about
 //! the circuits of a tenant.
 
-use super::finding::Finding;
-use crate::actors::tasks::{Condition, HealthView, Refusal, TaskError};
-use crate::http::api::tasks::read::waiting_for_text;
-use crate::ledger::{TenantId, WaitingFor};
+use crate::api::tasks::read::waiting_for_text;
 use serde::Serialize;
 use utoipa::ToSchema;
+use zkpnet_actors::tasks::{Condition, HealthView, Refusal, TaskError};
+use zkpnet_base::finding::Finding;
+use zkpnet_ledger::{TenantId, WaitingFor};
 
 /// The overall condition of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-pub(in crate::http) enum HealthStatus {
+pub(crate) enum HealthStatus {
     /// Everything works.
     Healthy,
     /// The node works, but it reports at least one problem.
@@ -23,7 +23,7 @@ pub(in crate::http) enum HealthStatus {
 }
 
 /// The node's status, and why it is not healthy. The gravest findings come first.
-pub(in crate::http) fn judge(condition: &Condition) -> (HealthStatus, Vec<Finding>) {
+pub(crate) fn judge(condition: &Condition) -> (HealthStatus, Vec<Finding>) {
     let view = &condition.view;
     let mut findings = severe(condition);
     let is_severe = !findings.is_empty();
@@ -47,7 +47,7 @@ pub(in crate::http) fn judge(condition: &Condition) -> (HealthStatus, Vec<Findin
 }
 
 /// The findings as sentences. Those about other members begin with the member's name.
-pub(in crate::http) fn problems(view: &HealthView, findings: &[Finding]) -> Vec<String> {
+pub(crate) fn problems(view: &HealthView, findings: &[Finding]) -> Vec<String> {
     let sentence = |finding: &Finding| match finding.member.as_ref() == Some(&view.raft.node_id) {
         true => finding.detail.clone(),
         false => finding.to_string(),

@@ -4,14 +4,14 @@
 
 use super::probes::view_checks;
 use super::*;
-use crate::actors::disk_room::Shortage;
-use crate::actors::tasks::{
+use serde_json::{Value, json};
+use zkpnet_actors::disk_room::Shortage;
+use zkpnet_actors::tasks::{
     ArchiveView, CapacityView, HealthView, Pauses, RaftView, Refusal, WorkersView,
 };
-use crate::ledger::{CircuitId, Counters, TaskStatus, TenantId, WaitingFor};
-use serde_json::{Value, json};
+use zkpnet_ledger::{CircuitId, Counters, TaskStatus, TenantId, WaitingFor};
 
-pub(in crate::http) fn healthy() -> HealthView {
+pub(crate) fn healthy() -> HealthView {
     HealthView {
         coordinator_id: "coordinator-1".into(),
         raft: RaftView {
@@ -43,7 +43,7 @@ pub(in crate::http) fn healthy() -> HealthView {
     }
 }
 
-pub(in crate::http) fn untroubled() -> Condition {
+pub(crate) fn untroubled() -> Condition {
     Condition {
         view: healthy(),
         queued_input_bytes: 0,

@@ -3,11 +3,11 @@
 #![allow(clippy::unwrap_used)]
 
 use super::*;
-use crate::ledger::{
+use serde_json::{Value, json};
+use zkpnet_ledger::{
     Attempt, CircuitId, Digest, FailureKind, Incarnation, Lease, LogIndex, Priority, TaskId,
     TenantId, WorkerId,
 };
-use serde_json::{Value, json};
 
 fn task(state: TaskState) -> Task {
     Task {

@@ -3,21 +3,21 @@
 
 use super::read::{AttemptDocument, StatusName, attempt, waiting_for_text};
 use super::task_id;
-use crate::actors::raft_node::Consistency;
-use crate::actors::tasks::{Explanation, GetTask, Obstacle};
-use crate::http::access::Caller;
-use crate::http::problem::Problem;
-use crate::http::request::{Query, RequestId, rfc3339};
-use crate::http::state::AppState;
-use crate::ledger::{Outlook, TaskStatus, WaitingFor};
+use crate::access::Caller;
+use crate::problem::Problem;
+use crate::request::{Query, RequestId, rfc3339};
+use crate::state::AppState;
 use actix_web::{HttpRequest, HttpResponse, web};
 use serde::Serialize;
 use utoipa::ToSchema;
+use zkpnet_actors::raft_node::Consistency;
+use zkpnet_actors::tasks::{Explanation, GetTask, Obstacle};
+use zkpnet_ledger::{Outlook, TaskStatus, WaitingFor};
 
 /// The history and the prospects of a task.
 #[derive(Serialize, ToSchema)]
 #[schema(as = TaskExplanation)]
-pub(in crate::http) struct ExplainAnswer {
+pub(crate) struct ExplainAnswer {
     /// Always true.
     success: bool,
     /// The task's id.
@@ -64,7 +64,7 @@ pub(in crate::http) struct ExplainAnswer {
 /// What a task waits for.
 #[derive(Serialize, ToSchema)]
 #[schema(as = TaskWaitingFor)]
-pub(in crate::http) struct WaitingDocument {
+pub(crate) struct WaitingDocument {
     /// For programs: `circuit_key`, `worker`, `worker_memory`, `worker_program`, `backoff`,
     /// `quota`, `tasks_ahead`, `free_worker`, `worker_paused` or `leader`.
     #[schema(example = "tasks_ahead")]
@@ -146,7 +146,7 @@ impl ExplainAnswer {
         (status = 503, description = "There is no leader, or too much at once")
     )
 )]
-pub(in crate::http) async fn get(
+pub(crate) async fn get(
     request: HttpRequest,
     path: web::Path<String>,
     id: RequestId,
@@ -163,7 +163,7 @@ pub(in crate::http) async fn get(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ledger::UnixMillis;
+    use zkpnet_ledger::UnixMillis;
 
     #[test]
     fn the_reason_says_whether_other_tasks_go_first() {

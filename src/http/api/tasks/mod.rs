@@ -1,20 +1,17 @@
 //! The task endpoints. This file submits and cancels tasks, `wait` holds a submission until its
 //! task has ended, `read` shows tasks, and `explain` says why they wait.
 
-pub(in crate::http) mod explain;
-pub(in crate::http) mod read;
-pub(in crate::http) mod wait;
+pub(crate) mod explain;
+pub(crate) mod read;
+pub(crate) mod wait;
 
-use crate::actors::tasks::{Accepted, Cancel, Retry, Statement, Submit, TaskOptions};
-use crate::http::access::{Caller, count_submissions};
-use crate::http::problem::{FieldError, Problem, ProblemCode};
-use crate::http::request::{
+use crate::access::{Caller, count_submissions};
+use crate::problem::{FieldError, Problem, ProblemCode};
+use crate::request::{
     Fields, Json, RequestId, bytes32, bytes32_array, read_json, read_nothing, shown_key, span_of,
     text, whole_number, whole_number_between,
 };
-use crate::http::state::{AppState, Limits, Phase};
-use crate::ledger::{IdempotencyKey, Labels, LogIndex, Policy, Priority, TaskId};
-use crate::proof::{Bytes32, catalog};
+use crate::state::{AppState, Limits, Phase};
 use actix_web::http::StatusCode;
 use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue, LOCATION};
 use actix_web::{HttpRequest, HttpResponse, HttpResponseBuilder, web};
@@ -24,6 +21,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use utoipa::ToSchema;
 use wait::{Wait, answer_after};
+use zkpnet_actors::tasks::{Accepted, Cancel, Retry, Statement, Submit, TaskOptions};
+use zkpnet_ledger::{IdempotencyKey, Labels, LogIndex, Policy, Priority, TaskId};
+use zkpnet_proof::{Bytes32, catalog};
 
 /// The header with the index of the log entry that committed a write.
 pub(super) const X_COMMIT_INDEX: HeaderName = HeaderName::from_static("x-commit-index");
@@ -106,7 +106,7 @@ pub(super) enum SubmitStatus {
         (status = 503, description = "Try again, or `outcome_unknown`: it may have been taken")
     )
 )]
-pub(in crate::http) async fn submit_merkle(
+pub(crate) async fn submit_merkle(
     request: HttpRequest,
     payload: web::Payload,
     id: RequestId,
@@ -215,7 +215,7 @@ pub(super) struct CancelAnswer {
         (status = 503, description = "Try again, or `outcome_unknown`")
     )
 )]
-pub(in crate::http) async fn cancel(
+pub(crate) async fn cancel(
     request: HttpRequest,
     payload: web::Payload,
     path: web::Path<String>,
@@ -264,7 +264,7 @@ pub(in crate::http) async fn cancel(
         (status = 503, description = "Try again, or `outcome_unknown`: it may have been taken")
     )
 )]
-pub(in crate::http) async fn retry(
+pub(crate) async fn retry(
     request: HttpRequest,
     payload: web::Payload,
     path: web::Path<String>,

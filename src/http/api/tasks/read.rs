@@ -1,21 +1,11 @@
 //! `GET /api/v1/tasks/{id}` and `GET /api/v1/tasks`, and how a task looks in an answer.
 
 use super::{PriorityName, X_COMMIT_INDEX, task_id};
-use crate::actors::circuits::CircuitService;
-use crate::actors::raft_node::{AsOf, Consistency};
-use crate::actors::tasks::{AwaitTask, GetTask, ListPlace, ListTasks, TaskView};
-use crate::actors::webhooks::EndedTask;
-use crate::config::parse_duration;
-use crate::http::access::Caller;
-use crate::http::api::snarkjs::SnarkjsResult;
-use crate::http::problem::Problem;
-use crate::http::request::{Query, RequestId, parse_rfc3339, rfc3339};
-use crate::http::state::{AppState, Limits};
-use crate::ledger::{
-    AttemptEnd, AttemptRecord, FailureCause, FailureReason, Labels, LogIndex, Priority, Task,
-    TaskFilter, TaskState, TaskStatus, Timings, UnixMillis, WaitingFor,
-};
-use crate::proof::catalog;
+use crate::access::Caller;
+use crate::api::snarkjs::SnarkjsResult;
+use crate::problem::Problem;
+use crate::request::{Query, RequestId, parse_rfc3339, rfc3339};
+use crate::state::{AppState, Limits};
 use actix_web::{HttpRequest, HttpResponse, web};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -26,6 +16,16 @@ use std::collections::BTreeMap;
 use std::pin::pin;
 use std::time::Duration;
 use utoipa::ToSchema;
+use zkpnet_actors::circuits::CircuitService;
+use zkpnet_actors::raft_node::{AsOf, Consistency};
+use zkpnet_actors::tasks::{AwaitTask, GetTask, ListPlace, ListTasks, TaskView};
+use zkpnet_actors::webhooks::EndedTask;
+use zkpnet_config::parse_duration;
+use zkpnet_ledger::{
+    AttemptEnd, AttemptRecord, FailureCause, FailureReason, Labels, LogIndex, Priority, Task,
+    TaskFilter, TaskState, TaskStatus, Timings, UnixMillis, WaitingFor,
+};
+use zkpnet_proof::catalog;
 
 /// Tasks on a page if the request has no `limit`.
 const LIMIT_DEFAULT: u16 = 50;
@@ -55,7 +55,7 @@ const LIMIT_MAX: u16 = 500;
         (status = 503, description = "There is no leader, or too much at once")
     )
 )]
-pub(in crate::http) async fn get(
+pub(crate) async fn get(
     request: HttpRequest,
     path: web::Path<String>,
     id: RequestId,
@@ -101,7 +101,7 @@ async fn wait_for(state: &AppState, request: AwaitTask) -> Result<TaskView, Prob
 }
 
 /// Returns the `wait` parameter for the middleware's time limit. `None` if it is absent or invalid.
-pub(crate) fn requested_wait(query: &str) -> Option<Duration> {
+pub fn requested_wait(query: &str) -> Option<Duration> {
     query.split('&').find_map(|pair| parse_duration(pair.strip_prefix("wait=")?).ok())
 }
 
@@ -137,7 +137,7 @@ pub(crate) fn requested_wait(query: &str) -> Option<Duration> {
         (status = 503, description = "There is no leader, or too much at once")
     )
 )]
-pub(in crate::http) async fn list(
+pub(crate) async fn list(
     request: HttpRequest,
     id: RequestId,
     caller: Caller,
@@ -220,7 +220,7 @@ fn parse_consistency(text: &str) -> Result<Consistency, &'static str> {
 /// A task.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Task)]
-pub(in crate::http) struct TaskDocument {
+pub(crate) struct TaskDocument {
     /// Always true.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required = false, nullable = false)]
@@ -340,7 +340,7 @@ pub(in crate::http) struct TaskDocument {
 /// One page of a list of tasks.
 #[derive(Serialize, ToSchema)]
 #[schema(as = TaskList)]
-pub(in crate::http) struct TaskListAnswer {
+pub(crate) struct TaskListAnswer {
     /// Always true.
     pub(super) success: bool,
     /// The tasks, newest first.
@@ -358,7 +358,7 @@ pub(in crate::http) struct TaskListAnswer {
 /// How current an answer is.
 #[derive(Serialize, ToSchema)]
 #[schema(as = AsOf)]
-pub(in crate::http) struct AsOfDocument {
+pub(crate) struct AsOfDocument {
     /// The index of the last log entry that the answer reflects.
     index: u64,
     /// Milliseconds since the node last heard from a leader. Present only in stale answers of nodes
@@ -378,7 +378,7 @@ impl AsOfDocument {
 /// How long each step of a completed task took, in milliseconds.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Timings)]
-pub(in crate::http) struct TimingsDocument {
+pub(crate) struct TimingsDocument {
     /// From the submission to the lease that led to the proof.
     queued: u64,
     /// Making the proof.
@@ -400,7 +400,7 @@ impl From<&Timings> for TimingsDocument {
 /// An attempt to prove a task.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Attempt)]
-pub(in crate::http) struct AttemptDocument {
+pub(crate) struct AttemptDocument {
     /// The attempt's number, from 1.
     attempt: u32,
     /// The worker that held the lease.
@@ -433,7 +433,7 @@ pub(in crate::http) struct AttemptDocument {
 #[derive(Serialize, ToSchema)]
 #[serde(remote = "TaskStatus", rename_all = "snake_case")]
 #[schema(as = TaskStatus)]
-pub(in crate::http) enum StatusName {
+pub(crate) enum StatusName {
     /// Waiting in the queue.
     Pending,
     /// Assigned to a worker that has not begun.
@@ -470,7 +470,7 @@ impl TaskDocument {
     }
 
     /// One of several tasks, with its proof.
-    pub(in crate::http) fn of_result(state: &AppState, view: &TaskView) -> Self {
+    pub(crate) fn of_result(state: &AppState, view: &TaskView) -> Self {
         let names = input_names(state.circuits.as_ref(), &view.task);
         let document = Self::of_view(view, &names, None, String::new());
         Self { success: None, request_id: None, ..document }
@@ -530,7 +530,7 @@ impl TaskDocument {
 }
 
 /// An ended task as webhooks show it: with the fields of an answer to a request for it.
-pub(in crate::http) fn ended_task(circuits: &CircuitService, ended: &EndedTask) -> Value {
+pub(crate) fn ended_task(circuits: &CircuitService, ended: &EndedTask) -> Value {
     let EndedTask { task, labels, proof } = ended;
     let document = TaskDocument {
         proof: proof.as_ref().map(hex::encode),
@@ -547,7 +547,7 @@ fn meta(labels: &Labels) -> BTreeMap<String, String> {
 }
 
 /// The names of the public inputs. Empty if this node does not know the circuit.
-pub(in crate::http) fn input_names(circuits: Option<&CircuitService>, task: &Task) -> Vec<String> {
+pub(crate) fn input_names(circuits: Option<&CircuitService>, task: &Task) -> Vec<String> {
     if let Some(spec) = catalog::find(task.circuit.as_str()) {
         return spec.public_inputs.iter().map(|name| (*name).to_owned()).collect();
     }
@@ -556,7 +556,7 @@ pub(in crate::http) fn input_names(circuits: Option<&CircuitService>, task: &Tas
 
 /// The names and the public inputs, in the circuit's order. Inputs of a circuit that this node does
 /// not know are numbered. Until there is a proof, the outputs may be missing, which are the first.
-pub(in crate::http) fn named_inputs(task: &Task, names: &[String]) -> Vec<(String, String)> {
+pub(crate) fn named_inputs(task: &Task, names: &[String]) -> Vec<(String, String)> {
     let missing = names.len().saturating_sub(task.public_inputs.len());
     let inputs = task.public_inputs.iter().enumerate();
     inputs
@@ -575,7 +575,7 @@ fn worker(task: &Task) -> Option<String> {
     }
 }
 
-pub(in crate::http) fn failure(task: &Task) -> Option<(String, &'static str)> {
+pub(crate) fn failure(task: &Task) -> Option<(String, &'static str)> {
     let TaskState::Failed { reason, .. } = &task.state else { return None };
     Some(match reason {
         FailureReason::AttemptsExhausted => (
@@ -628,7 +628,7 @@ pub(super) fn attempt(record: &AttemptRecord) -> AttemptDocument {
 }
 
 /// What a task waits for, for people.
-pub(in crate::http) fn waiting_for_text(reason: &WaitingFor) -> String {
+pub(crate) fn waiting_for_text(reason: &WaitingFor) -> String {
     match reason {
         WaitingFor::CircuitKey(circuit) => {
             format!("the key of circuit {} is being made", circuit.name())
@@ -671,10 +671,10 @@ const CURSOR_BYTES: usize = 1 + PLACE_BYTES + CHECK_BYTES;
 /// The text is not a cursor of a list with these filters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("is not a cursor of a list with these filters; begin again without one")]
-pub(in crate::http) struct CursorError;
+pub(crate) struct CursorError;
 
 /// Encodes the cursor of the page that begins below `before`.
-pub(in crate::http) fn encode(before: ListPlace, filter: &TaskFilter) -> String {
+pub(crate) fn encode(before: ListPlace, filter: &TaskFilter) -> String {
     let place = place_bytes(before);
     let mut bytes = Vec::with_capacity(CURSOR_BYTES);
     bytes.push(VERSION);
@@ -693,7 +693,7 @@ fn place_bytes(place: ListPlace) -> [u8; PLACE_BYTES] {
     bytes
 }
 
-pub(in crate::http) fn decode(text: &str, filter: &TaskFilter) -> Result<ListPlace, CursorError> {
+pub(crate) fn decode(text: &str, filter: &TaskFilter) -> Result<ListPlace, CursorError> {
     let bytes = URL_SAFE_NO_PAD.decode(text).map_err(|_| CursorError)?;
     let bytes: [u8; CURSOR_BYTES] = bytes.try_into().map_err(|_| CursorError)?;
     let [version, rest @ ..] = bytes;

@@ -1,9 +1,9 @@
 //! Tests of `http::tasks::read`.
 
 use super::*;
-use crate::ledger::{CircuitId, KeyRole, TaskStatus, TenantId, UnixMillis};
 use actix_web::test::TestRequest;
 use proptest::prelude::*;
+use zkpnet_ledger::{CircuitId, KeyRole, TaskStatus, TenantId, UnixMillis};
 
 fn asked(request: &HttpRequest) -> Result<ListTasks, Problem> {
     let (tenant, role) = (TenantId::DEFAULT, KeyRole::Read);

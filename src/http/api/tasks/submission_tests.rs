@@ -3,10 +3,10 @@
 #![allow(clippy::unwrap_used, clippy::panic)]
 
 use super::*;
-use crate::http::request::parse;
-use crate::proof::Bytes32;
+use crate::request::parse;
 use std::collections::BTreeSet;
 use utoipa::PartialSchema;
+use zkpnet_proof::Bytes32;
 
 fn decode(body: &str) -> Result<(Statement, TaskOptions), String> {
     decode_merkle(parse(body.as_bytes()).unwrap()).map_err(|error| error.to_string())

@@ -5,27 +5,27 @@
 
 use super::read::{TaskDocument, requested_wait};
 use super::{accepted_with, answer};
-use crate::actors::runtime::wipe_soon;
-use crate::actors::tasks::{Accepted, AwaitTask, TaskView};
-use crate::http::access::{self, Caller};
-use crate::http::departure;
-use crate::http::request::RequestId;
-use crate::http::state::{AppState, Limits};
+use crate::access::{self, Caller};
+use crate::departure;
+use crate::request::RequestId;
+use crate::state::{AppState, Limits};
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse};
 use serde::Serialize;
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 use utoipa::ToSchema;
+use zkpnet_actors::runtime::wipe_soon;
+use zkpnet_actors::tasks::{Accepted, AwaitTask, TaskView};
 
 /// The `message` of a response with a task that has ended.
-pub(crate) const ENDED_MESSAGE: &str = "the task has ended";
+pub const ENDED_MESSAGE: &str = "the task has ended";
 /// Time for the last read of the task after the wait. It is shorter than the middleware's grace.
 const LAST_READ: Duration = Duration::from_secs(3);
 
 /// A submitted task that has ended. It has every field of the response 202, too.
 #[derive(Serialize, ToSchema)]
-pub(in crate::http) struct EndedAnswer {
+pub(crate) struct EndedAnswer {
     #[serde(flatten)]
     task: TaskDocument,
     /// A text for people.
@@ -34,7 +34,7 @@ pub(in crate::http) struct EndedAnswer {
 
 /// How long a submission may wait for its task.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Wait {
+pub struct Wait {
     length: Duration,
     /// A slow submission shortens the wait, so that the request stays within its time limit.
     latest_end: Instant,
@@ -42,26 +42,26 @@ pub(crate) struct Wait {
 
 impl Wait {
     /// Must be called when the request begins. `length` is cut to the server's limit.
-    pub(crate) fn new(length: Duration, limits: &Limits) -> Self {
+    pub fn new(length: Duration, limits: &Limits) -> Self {
         let length = length.min(limits.wait_max);
         Self { length, latest_end: Instant::now() + limits.request_timeout + length }
     }
 
     /// The request's `wait`, if it has one. An invalid or repeated one is ignored, like any other
     /// parameter of a submission: programs may rely on that.
-    pub(crate) fn requested(request: &HttpRequest, limits: &Limits) -> Option<Self> {
+    pub fn requested(request: &HttpRequest, limits: &Limits) -> Option<Self> {
         let query = request.query_string();
         let times = query.split('&').filter(|pair| pair.starts_with("wait=")).count();
         requested_wait(query).filter(|_| times == 1).map(|length| Self::new(length, limits))
     }
 
     /// The same wait, for a request whose time limit begins now.
-    pub(crate) fn restarted(self, limits: &Limits) -> Self {
+    pub fn restarted(self, limits: &Limits) -> Self {
         Self::new(self.length, limits)
     }
 
     /// Runs `read` with the time that it may wait. Returns `None` if it overruns that time.
-    pub(crate) async fn run<T>(self, read: impl AsyncFnOnce(Duration) -> Option<T>) -> Option<T> {
+    pub async fn run<T>(self, read: impl AsyncFnOnce(Duration) -> Option<T>) -> Option<T> {
         if self.length.is_zero() {
             return None;
         }
@@ -73,7 +73,7 @@ impl Wait {
 }
 
 /// The task, if it ends in time and the caller may still see it.
-pub(in crate::http) async fn ended(
+pub(crate) async fn ended(
     state: &AppState,
     caller: Caller,
     accepted: &Accepted,
@@ -92,7 +92,7 @@ pub(in crate::http) async fn ended(
 }
 
 /// The response to an accepted submission: its task if that ends within `wait`, otherwise 202.
-pub(in crate::http) async fn answer_after(
+pub(crate) async fn answer_after(
     wait: Option<Wait>,
     state: &AppState,
     caller: Caller,

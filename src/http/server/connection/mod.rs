@@ -23,9 +23,9 @@ mod stream;
 pub(super) use slots::ConnectionSlots;
 pub(super) use stream::LimitedStream;
 
-use crate::http::departure::{CONNECTION, Departure};
-use crate::http::event_source::EVENT_STREAM;
-use crate::http::request::is_binary;
+use crate::departure::{CONNECTION, Departure};
+use crate::event_source::EVENT_STREAM;
+use crate::request::is_binary;
 use actix_web::body::{BodySize, BoxBody, MessageBody};
 use actix_web::dev::{RequestHead, ResponseHead, ServiceRequest};
 use actix_web::http::header::CONTENT_TYPE;

@@ -1,12 +1,12 @@
 //! The connection slots of a serving thread: which connection gets one, and which is closed.
 
 use super::Connection;
-use crate::telemetry::table;
 use metrics::Counter;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::{Rc, Weak};
 use std::time::{Duration, Instant};
+use zkpnet_base::telemetry::table;
 
 /// One slot in this many is reserved for health checks.
 const PROBES_SHARE: usize = 16;

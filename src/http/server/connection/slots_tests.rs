@@ -1,9 +1,8 @@
 //! Tests the slots and the streams of connections, over real sockets.
 
 use super::*;
-use crate::http::event_source::EVENT_STREAM;
-use crate::http::server::connection::{LimitedStream, Serving};
-use crate::tls::{CertRole, DevelopmentCertificates, TlsFiles, TlsMaterial};
+use crate::event_source::EVENT_STREAM;
+use crate::server::connection::{LimitedStream, Serving};
 use actix_web::HttpResponse;
 use actix_web::body::{BodyStream, BoxBody, MessageBody};
 use actix_web::test::TestRequest;
@@ -16,6 +15,7 @@ use std::pin::Pin;
 use std::task::Poll;
 use tokio::io::{AsyncRead as _, AsyncReadExt, AsyncWriteExt, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
+use zkpnet_base::tls::{CertRole, DevelopmentCertificates, TlsFiles, TlsMaterial};
 
 /// Returns a client and the server's end of its connection.
 async fn pair(places: &Rc<ConnectionSlots>) -> (TcpStream, LimitedStream) {

@@ -4,7 +4,6 @@
 use super::Connection;
 use super::presence::PresenceCheck;
 use super::slots::ConnectionSlots;
-use crate::tls::TlsMaterial;
 use bytes::{Buf, BytesMut};
 use std::future::poll_fn;
 use std::io;
@@ -16,6 +15,7 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
+use zkpnet_base::tls::TlsMaterial;
 
 /// The most bytes that are read ahead while a request is in progress. This is enough to detect that
 /// the client has closed the connection.

@@ -11,11 +11,9 @@ use super::handshake::{
     Stream, ToAcceptor, ToDialler, Welcome, WireError,
 };
 use super::lane::{AbortOnDrop, HANDSHAKE_TIME_LIMIT};
-use crate::raft::copies::Shown;
-use crate::raft::transport::{Identity, JoinReply, NodeAssignment, PeerReply, PeerRequest};
-use crate::raft::types::{ClusterId, NodeId};
-use crate::strangers::{Evicted, Place, next_connection};
-use crate::tls::role_of;
+use crate::copies::Shown;
+use crate::transport::{Identity, JoinReply, NodeAssignment, PeerReply, PeerRequest};
+use crate::types::{ClusterId, NodeId};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -26,6 +24,9 @@ use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
+use zkpnet_base::log;
+use zkpnet_base::strangers::{Evicted, Place, next_connection};
+use zkpnet_base::tls::role_of;
 
 /// Maximum number of requests in progress on one connection.
 const IN_FLIGHT_MAX: usize = 64;
@@ -51,7 +52,7 @@ pub(super) async fn listen(shared: Arc<Shared>, listener: TcpListener) {
 
 fn cannot_accept(shared: &Shared, error: &io::Error) {
     if shared.reports.is_new("accept", &error.to_string()) {
-        tracing::warn!(%error, "no connection of another member can be accepted");
+        log::warn!(%error, "no connection of another member can be accepted");
     }
 }
 
@@ -82,7 +83,7 @@ async fn serve(
         visitor = timeout(HANDSHAKE_TIME_LIMIT, let_in(&shared, tcp, from)) => visitor,
         Ok(()) = sent_away => {
             if shared.reports.is_new("places", "") {
-                tracing::warn!(
+                log::warn!(
                     %from,
                     "too many connections wait for their handshake; the oldest ones are closed"
                 );
@@ -94,7 +95,7 @@ async fn serve(
     let Ok(Some(AuthenticatedPeer { stream, who, contact })) = visitor else { return };
     let Ok(_connection) = shared.connections.clone().try_acquire_owned() else {
         if shared.reports.is_new("connections", "") {
-            tracing::warn!(%from, "too many connections of other members; more are closed");
+            log::warn!(%from, "too many connections of other members; more are closed");
         }
         return;
     };
@@ -111,7 +112,7 @@ async fn serve(
         () = replaced(contact.as_deref()) => "another process now runs as this member".to_owned(),
         _ = &mut writing.0 => "replies are not read".to_owned(),
     };
-    tracing::debug!(?who, %from, %reason, "a connection of a member ended");
+    log::debug!(?who, %from, %reason, "a connection of a member ended");
 }
 
 async fn replaced(contact: Option<&Contact>) {
@@ -127,7 +128,7 @@ async fn let_in(shared: &Shared, tcp: TcpStream, from: SocketAddr) -> Option<Aut
     let host = from.ip().to_string();
     let warn = |cause: &str| {
         if shared.reports.is_new(&host, cause) {
-            tracing::warn!(%from, "a connection to the Raft port is refused: {cause}");
+            log::warn!(%from, "a connection to the Raft port is refused: {cause}");
         }
     };
     let (mut stream, credentials) = match secure(shared, tcp).await {
@@ -211,13 +212,13 @@ fn report(shared: &Shared, hello: Option<&Hello>, error: &HandshakeError, warn: 
         (HandshakeError::Wire(WireError::Closed | WireError::Io(_)), _) => {}
         (HandshakeError::RefusedByPeer(refusal), Some(by)) => {
             if shared.reports.is_new(&format!("node {by}"), &refusal.to_string()) {
-                tracing::warn!(peer = %by, "a member refuses this node: {refusal}");
+                log::warn!(peer = %by, "a member refuses this node: {refusal}");
             }
             shared.was_refused(by, refusal.clone());
         }
         (HandshakeError::Refused(refusal), Some(node)) => {
             if shared.reports.is_new(&format!("node {node}"), &refusal.to_string()) {
-                tracing::warn!(peer = %node, "the connection to a member is refused: {refusal}");
+                log::warn!(peer = %node, "the connection to a member is refused: {refusal}");
             }
         }
         _ => warn(&error.to_string()),
@@ -398,7 +399,7 @@ impl UnjoinedPort {
         drop(place);
         let Ok(Err(cause)) = served else { return };
         if self.shared.reports.is_new(&from.ip().to_string(), &cause) {
-            tracing::warn!(%from, "a connection to the Raft port is refused: {cause}");
+            log::warn!(%from, "a connection to the Raft port is refused: {cause}");
         }
     }
 

@@ -15,12 +15,9 @@
 //! others can write to, use certificates (`docs/tls.md`). With certificates, TLS has done all this
 //! and no proof is needed. Then only the role in the certificate is checked here.
 
-use crate::codec::{self, CodecError};
-use crate::common::lock;
-use crate::raft::copies::{Outdated, Shown};
-use crate::raft::transport::{PeerReply, PeerRequest, TransportError};
-use crate::raft::types::{ClusterId, NodeId, ProcessId, StoreId};
-use crate::tls::{CertRole, ClusterToken, RoleError};
+use crate::copies::{Outdated, Shown};
+use crate::transport::{PeerReply, PeerRequest, TransportError};
+use crate::types::{ClusterId, NodeId, ProcessId, StoreId};
 use rand_core::RngCore as _;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -31,6 +28,9 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 use zeroize::Zeroizing;
+use zkpnet_base::codec::{self, CodecError};
+use zkpnet_base::common::lock;
+use zkpnet_base::tls::{CertRole, ClusterToken, RoleError};
 
 /// The oldest and the newest version of the members' protocol that this build speaks. Two nodes use
 /// the newest version that both know. A release that changes the messages still speaks the previous

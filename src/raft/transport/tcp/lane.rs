@@ -11,11 +11,8 @@ use super::handshake::{
     self, Claim, Contact, Credentials, Failure, HandshakeError, Hello, Judge, Purpose, Refusal,
     Stream, ToAcceptor, ToDialler, Welcome, WireError,
 };
-use crate::common::{Pause, lock};
-use crate::net;
-use crate::raft::transport::{PeerReply, PeerRequest};
-use crate::raft::types::{NodeId, StoreId};
-use crate::tls::role_of;
+use crate::transport::{PeerReply, PeerRequest};
+use crate::types::{NodeId, StoreId};
 use rustls::pki_types::ServerName;
 use std::collections::HashMap;
 use std::ops::ControlFlow;
@@ -28,6 +25,10 @@ use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout, timeout_at};
 use tokio_rustls::TlsConnector;
+use zkpnet_base::common::{Pause, lock};
+use zkpnet_base::log;
+use zkpnet_base::net;
+use zkpnet_base::tls::role_of;
 
 /// Maximum number of unanswered requests on one connection. More requests wait. The acceptor allows
 /// more than this.
@@ -265,7 +266,7 @@ impl Lane {
                 },
             }
         };
-        tracing::debug!(
+        log::debug!(
             peer = %self.peer,
             kind = ?self.kind,
             %reason,
@@ -400,7 +401,7 @@ async fn dial_member(
         Err(Failed::Unreachable(reason)) => Err(DialError::Unreachable(reason)),
         Err(Failed::Refused(refusal)) => {
             if shared.reports.is_new(&peer, &refusal.to_string()) {
-                tracing::warn!(
+                log::warn!(
                     peer = %to,
                     %address,
                     "the connection to a member is refused: {refusal}"
@@ -412,13 +413,13 @@ async fn dial_member(
         // moment.
         Err(Failed::RefusedByPeer(refusal @ Refusal::Waiting)) => {
             if shared.reports.is_new(&peer, &refusal.to_string()) {
-                tracing::info!(peer = %to, %address, "{refusal}");
+                log::info!(peer = %to, %address, "{refusal}");
             }
             Err(DialError::Unreachable(refusal.to_string()))
         }
         Err(Failed::RefusedByPeer(refusal)) => {
             if shared.reports.is_new(&peer, &refusal.to_string()) {
-                tracing::warn!(peer = %to, %address, "a member refuses this node: {refusal}");
+                log::warn!(peer = %to, %address, "a member refuses this node: {refusal}");
             }
             shared.was_refused(to, refusal.clone());
             Err(DialError::Refused(refusal))
@@ -517,7 +518,7 @@ async fn secure(
     let stream = TlsConnector::from(config).connect(name, tcp).await.map_err(|error| {
         let text = format!("{address}: TLS: {error}");
         if shared.reports.is_new(address, &text) {
-            tracing::warn!("no TLS with another member: {text}; see docs/tls.md");
+            log::warn!("no TLS with another member: {text}; see docs/tls.md");
         }
         text
     })?;
@@ -594,7 +595,7 @@ pub(super) async fn call(
 mod tests {
     use super::super::{TcpOptions, TcpTransport};
     use super::*;
-    use crate::raft::copies::Shown;
+    use crate::copies::Shown;
 
     const BYTES_MAX: u32 = 1 << 20;
 

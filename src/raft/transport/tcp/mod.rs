@@ -20,12 +20,8 @@ pub use lane::AddressError;
 use super::{
     Identity, NodeAssignment, PeerEndpoint, PeerReply, PeerRequest, PeerTransport, TransportError,
 };
-use crate::common::lock;
-use crate::net::listen_addresses;
-use crate::raft::copies::{Outdated, Shown};
-use crate::raft::types::{ClusterId, Member, NodeId, ProcessId, StoreId};
-use crate::strangers::UnauthenticatedSlots;
-use crate::tls::{ClusterToken, TlsMaterial};
+use crate::copies::{Outdated, Shown};
+use crate::types::{ClusterId, Member, NodeId, ProcessId, StoreId};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use handshake::{Contacts, Failure, Judge, Reports, ToAcceptor};
@@ -40,6 +36,11 @@ use std::{fmt, io};
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio::time::{Instant, timeout, timeout_at};
+use zkpnet_base::common::lock;
+use zkpnet_base::log;
+use zkpnet_base::net::listen_addresses;
+use zkpnet_base::strangers::UnauthenticatedSlots;
+use zkpnet_base::tls::{ClusterToken, TlsMaterial};
 
 /// Maximum number of connections whose other side is not authenticated yet.
 const HANDSHAKES_MAX: usize = 64;
@@ -176,7 +177,7 @@ impl TcpTransport {
         self.address
     }
 
-    /// Sets this node's storage ([`RaftService::store_id`](crate::raft::RaftService::store_id)),
+    /// Sets this node's storage ([`RaftService::store_id`](crate::RaftService::store_id)),
     /// once it is known. From then on this node communicates with the other members.
     pub fn set_store(&self, store: StoreId) {
         self.shared.store.send_replace(Some(store));
@@ -197,7 +198,7 @@ impl TcpTransport {
     }
 
     /// Waits until the port cannot be served any more, and returns the reason.
-    pub(crate) async fn failed(&self) -> String {
+    pub async fn failed(&self) -> String {
         let mut failure = self.shared.failure.subscribe();
         // `self` has the sender, so the channel stays open.
         let reason = failure.wait_for(Option::is_some).await.ok().and_then(|it| it.clone());
@@ -355,7 +356,7 @@ impl Shared {
         }
         if lanes.get(&(peer, kind)).is_some_and(mpsc::Sender::is_closed) {
             // A lane has no state but its connection, so a new one can take its place.
-            tracing::error!(%peer, "the task that sends to a member failed and is started again");
+            log::error!(%peer, "the task that sends to a member failed and is started again");
             lanes.remove(&(peer, kind));
         }
         let lane = lanes.entry((peer, kind)).or_insert_with(|| {

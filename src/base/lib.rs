@@ -1,0 +1,12 @@
+//! What every part of the service may use: connections, TLS, the HTTP client, the encoding of stored
+//! values, the log and metrics. It knows nothing of tasks and proofs.
+
+pub mod client;
+pub mod codec;
+pub mod common;
+pub mod finding;
+pub mod log;
+pub mod net;
+pub mod strangers;
+pub mod telemetry;
+pub mod tls;

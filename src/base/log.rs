@@ -1,0 +1,90 @@
+//! The macros of `tracing`, with targets that do not depend on the crates.
+//!
+//! Users filter the log by targets such as `zkpnet::raft`. `tracing` would take the module's path,
+//! `zkpnet_raft`, which those filters do not match.
+
+pub use crate::{log_debug as debug, log_error as error, log_info as info, log_warn as warn};
+#[doc(hidden)]
+pub use tracing::{Level, event};
+
+#[doc(hidden)]
+#[macro_export]
+macro_rules! log_debug {
+    ($($event:tt)+) => { $crate::log_event!(DEBUG, $($event)+) };
+}
+
+#[doc(hidden)]
+#[macro_export]
+macro_rules! log_info {
+    ($($event:tt)+) => { $crate::log_event!(INFO, $($event)+) };
+}
+
+#[doc(hidden)]
+#[macro_export]
+macro_rules! log_warn {
+    ($($event:tt)+) => { $crate::log_event!(WARN, $($event)+) };
+}
+
+#[doc(hidden)]
+#[macro_export]
+macro_rules! log_error {
+    ($($event:tt)+) => { $crate::log_event!(ERROR, $($event)+) };
+}
+
+#[doc(hidden)]
+#[macro_export]
+macro_rules! log_event {
+    ($level:ident, $($event:tt)+) => {{
+        const LOG_BYTES: &$crate::log::Target = &$crate::log::Target::of(module_path!());
+        const LOG_TARGET: &str = LOG_BYTES.as_str();
+        $crate::log::event!(target: LOG_TARGET, $crate::log::Level::$level, $($event)+)
+    }};
+}
+
+/// A module's target, computed by the compiler.
+#[doc(hidden)]
+pub struct Target {
+    bytes: [u8; 64],
+    length: usize,
+}
+
+impl Target {
+    pub const fn of(module: &str) -> Self {
+        const ROOT: &[u8] = b"zkpnet::";
+        let (_, rest) = module.as_bytes().split_at("zkpnet".len());
+        let ([b'_', b'b', b'a', b's', b'e', b':', b':', rest @ ..]
+        | [b'_', rest @ ..]
+        | [b':', b':', rest @ ..]
+        | [rest @ ..]) = rest;
+        let mut bytes = [0; 64];
+        let (head, tail) = bytes.split_at_mut(ROOT.len());
+        head.copy_from_slice(ROOT);
+        tail.split_at_mut(rest.len()).0.copy_from_slice(rest);
+        Self { bytes, length: ROOT.len() + rest.len() }
+    }
+
+    pub const fn as_str(&self) -> &str {
+        match str::from_utf8(self.bytes.split_at(self.length).0) {
+            Ok(target) => target,
+            Err(_) => "zkpnet",
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_target_names_no_crate_but_the_root() {
+        for (module, target) in [
+            ("zkpnet_raft", "zkpnet::raft"),
+            ("zkpnet_raft::log::writer", "zkpnet::raft::log::writer"),
+            ("zkpnet_base::tls::material", "zkpnet::tls::material"),
+            ("zkpnet_backup::service", "zkpnet::backup::service"),
+            ("zkpnet::node::worker", "zkpnet::node::worker"),
+        ] {
+            assert_eq!(Target::of(module).as_str(), target);
+        }
+    }
+}

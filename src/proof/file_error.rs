@@ -1,0 +1,40 @@
+//! Why a stored file cannot be used. The store reports this, and errors of keys contain it.
+
+use crate::Digest32;
+use std::io;
+use std::path::PathBuf;
+
+/// The size of the largest file. The key of a circuit with 2^22 constraints has about 3 GB.
+pub const FILE_BYTES_MAX: u64 = 16 << 30;
+
+/// A problem with a file.
+#[derive(Debug, thiserror::Error)]
+pub enum FileError {
+    #[error("cannot {operation} {path}: {source}")]
+    Io {
+        operation: &'static str,
+        path: PathBuf,
+        #[source]
+        source: io::Error,
+    },
+    #[error("the file {0} is not here")]
+    NotFound(Digest32),
+    /// The piece does not continue the file.
+    #[error("the piece begins at byte {offset}, but {received} bytes have been received")]
+    Gap { offset: u64, received: u64 },
+    #[error("a file has 1 to {FILE_BYTES_MAX} bytes, not {0}")]
+    Size(u64),
+    /// The content does not match its name. The file is deleted.
+    #[error("the content has the SHA-256 digest {found}, not {expected}; send the file again")]
+    OtherContent { expected: Digest32, found: Digest32 },
+    /// A stored file no longer has its digest. It is set aside.
+    #[error("the file {0} is damaged")]
+    Damaged(Digest32),
+    #[error(
+        "the file needs {} MiB, and the disk has room for {} MiB{}",
+        bytes.div_ceil(1 << 20),
+        room_bytes >> 20,
+        if *keeps_reserve { " above storage.free_bytes_min" } else { "" }
+    )]
+    NoRoom { bytes: u64, room_bytes: u64, keeps_reserve: bool },
+}

@@ -1,0 +1,28 @@
+//! What only the service proves, and with which keys: tasks' inputs, stored keys, the checks of
+//! added circuits, and the operator's programs.
+//!
+//! This crate does not depend on networks or clocks: nothing here is async, and nothing reads the
+//! time. Every call blocks its thread, so callers need a thread of their own for it.
+//! `docs/proofs.md` explains what a proof states and what it does not.
+
+pub mod circom;
+pub mod circuit;
+pub mod circuits;
+mod file_error;
+pub mod keys;
+#[cfg(test)]
+mod tests;
+
+pub use circuits::{CircuitInput, InputError, UserInput};
+pub use file_error::{FILE_BYTES_MAX, FileError};
+pub use keys::{
+    AnyVerifyingKey, CheckedProof, KeyError, KeyManifest, KeyOrigin, ProveError, ProvingKey,
+    TimedProof, VerifyError, VerifyingKey, verify_independently,
+};
+pub use zkpnet_builtin::catalog::{self, CircuitKind, CircuitSpec};
+pub use zkpnet_builtin::{
+    Bytes32, Digest32, HexError, MerkleError, MerkleTree, MerkleWitness, merkle,
+};
+pub use zkpnet_groth16::bls12_381::ProofBytes;
+pub use zkpnet_groth16::wiped::wipe_stack;
+pub use zkpnet_groth16::{MemoryBound, PhaseTimes, ProofFormatError, Stop, VerifyingKeyError};
