@@ -26,12 +26,12 @@ use rand_core::{CryptoRng, CryptoRngCore, RngCore};
 use rayon::prelude::*;
 
 use crate::encoding::ProofBytes;
+use crate::encoding::VerifyError;
 use crate::miller::{
     Lines, MillerValue, Target, miller_loop, miller_loop_of_lines, short_multiple,
     sum_of_short_multiples,
 };
 use crate::verifier::{Claim, Verifier};
-use crate::verify::VerifyError;
 
 /// A failed part of a batch with at most this many proofs is checked one by one. Splitting it
 /// further takes as long, and longer if most of its proofs are false.

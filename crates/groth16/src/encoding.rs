@@ -14,7 +14,30 @@ use pairing::Engine;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use thiserror::Error;
 
-use super::verify::VerifyError;
+/// Why a proof or its inputs cannot be checked.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+pub enum VerifyError {
+    /// A point cannot be decoded.
+    #[error("point {point} is not on the curve or not in the subgroup")]
+    Point {
+        /// `a`, `b` or `c`.
+        point: &'static str,
+    },
+    /// A point is the identity, which no honest prover sends.
+    #[error("point {point} is the identity")]
+    Identity {
+        /// `a`, `b` or `c`.
+        point: &'static str,
+    },
+    /// The number of public inputs differs from the key's.
+    #[error("expected {expected} public inputs, got {got}")]
+    InputCount {
+        /// Number that the key requires.
+        expected: usize,
+        /// Number received.
+        got: usize,
+    },
+}
 
 /// Bytes of a compressed point of G1.
 pub(super) const G1_BYTES: usize = 48;

@@ -20,7 +20,7 @@
 //!
 //! Both curves share the sums (`msm`), the transforms (`domain`) and the arithmetic for vectors of
 //! elements (`arith`). They work on groups and fields behind traits. `arith` and `msm` say which
-//! parts belong to one curve. `instructions` chooses among their kernels.
+//! parts belong to one curve. `self_check` chooses among their kernels.
 
 #![warn(missing_docs)]
 
@@ -45,6 +45,7 @@ mod pinned_tests;
 mod progress;
 mod prover;
 pub mod scalars;
+mod self_check;
 #[cfg(test)]
 mod synthetic;
 #[cfg(test)]
@@ -55,12 +56,12 @@ pub mod wiped;
 mod witness;
 
 pub use self::bellman_key::{PrepareError, ProveError};
-pub use self::encoding::ProofFormatError;
+pub use self::encoding::{ProofFormatError, VerifyError};
 pub use self::instructions::Instructions;
 pub use self::memory::MemoryBound;
 pub use self::progress::{KeygenPhase, KeygenProgress, KeygenStatus};
 pub use self::prover::{PhaseTimes, Stop};
-pub use self::verify::{VerifyError, VerifyingKeyError};
+pub use self::verify::VerifyingKeyError;
 
 /// Keys, proofs and verification on BLS12-381.
 pub mod bls12_381 {

@@ -11,9 +11,10 @@ use group::Curve;
 
 use crate::arith::curve::G1;
 use crate::encoding::ProofBytes;
+use crate::encoding::VerifyError;
 use crate::fixed_base::FixedBase;
 use crate::miller::{Lines, Target, miller_loop, miller_loop_of_lines};
-use crate::verify::{VerifyError, VerifyingKeyError, read_key};
+use crate::verify::{VerifyingKeyError, read_key};
 
 /// Window width of the input points' tables in bits. A table takes 49 kB per point, and a multiple
 /// takes 64 additions.

@@ -10,7 +10,7 @@ use group::prime::PrimeCurveAffine;
 use pairing::{Engine, MultiMillerLoop};
 use thiserror::Error;
 
-use super::encoding::ProofBytes;
+use super::encoding::{ProofBytes, VerifyError};
 
 /// Bytes of a verifying key before its `ic` points: three points of G1 and three of G2,
 /// uncompressed, and a count.
@@ -45,31 +45,6 @@ pub enum VerifyingKeyError {
     OpenDelta {
         /// What delta equals.
         point: &'static str,
-    },
-}
-
-/// Why a proof or its inputs cannot be checked.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
-pub enum VerifyError {
-    /// A point cannot be decoded.
-    #[error("point {point} is not on the curve or not in the subgroup")]
-    Point {
-        /// `a`, `b` or `c`.
-        point: &'static str,
-    },
-    /// A point is the identity, which no honest prover sends.
-    #[error("point {point} is the identity")]
-    Identity {
-        /// `a`, `b` or `c`.
-        point: &'static str,
-    },
-    /// The number of public inputs differs from the key's.
-    #[error("expected {expected} public inputs, got {got}")]
-    InputCount {
-        /// Number that the key requires.
-        expected: usize,
-        /// Number received.
-        got: usize,
     },
 }
 

@@ -16,9 +16,9 @@ use super::engine::{Bridge, Checker, Engine, FixedPoints, Multiples, Proof};
 use super::points::Point;
 use crate::arith::curve::{Affine, BlstCurve, Curve as _, G1, G2};
 use crate::encoding::ProofBytes;
+use crate::encoding::VerifyError;
 use crate::fixed_base::{BATCH, FixedBase};
 use crate::verifier::{Claim, Verifier};
-use crate::verify::VerifyError;
 use crate::wiped::Wiped;
 
 impl Engine for Bls12_381 {

@@ -9,7 +9,7 @@ use rayon::prelude::*;
 
 use super::adder::{Adder, Operand, Pair};
 use super::digits::{Integer, Signed};
-use super::endomorphism::Parts;
+use super::parts::Parts;
 use super::sum::Rooms;
 use super::{At, ForAdder, Instructions, MsmCurve, scale};
 use crate::arith::curve::Affine;

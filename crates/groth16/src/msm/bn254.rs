@@ -7,8 +7,9 @@
 //! modulo r. Subtracting the combination next to (m, 0) from it leaves two short parts of m.
 
 use super::digits::Signed;
-use super::endomorphism::{Endomorphic, Parts, rounded_product};
+use super::endomorphism::{Endomorphic, rounded_product};
 use super::msm_by_instructions;
+use super::parts::Parts;
 use crate::arith::bn254::{G1, G2};
 use crate::arith::curve::Affine;
 use ark_bn254::{Fq, Fq2};

@@ -11,7 +11,8 @@
 use super::super::memory::MemoryBound;
 use super::adder::Operand;
 use super::digits::Cutter;
-use super::endomorphism::{Endomorphic, Parts};
+use super::endomorphism::Endomorphic;
+use super::parts::Parts;
 use super::scalars::{Picked, Scalars};
 use crate::wiped::Wiped;
 use rayon::prelude::{IndexedParallelIterator, ParallelIterator, ParallelSlice};

@@ -7,7 +7,7 @@
 //! A scalar is converted as a whole or in parts. Each part belongs to another multiple of the point
 //! ([`endomorphism`](super::endomorphism)).
 
-use super::endomorphism::Parts;
+use super::parts::Parts;
 use crate::arith::curve::Curve;
 use crate::arith::field::{difference, select};
 use rayon::prelude::{ParallelIterator, ParallelSlice};

@@ -29,6 +29,7 @@ mod collector;
 mod digits;
 mod endomorphism;
 mod multiply;
+mod parts;
 mod portable;
 mod reduce;
 mod scalars;

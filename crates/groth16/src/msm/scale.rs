@@ -10,7 +10,7 @@ use rayon::prelude::*;
 
 use super::adder::{Adder, Operand, Pair};
 use super::digits::{Cutter, Integer, Signed, window_count};
-use super::endomorphism::Parts;
+use super::parts::Parts;
 use super::{ForAdder, Instructions, MsmCurve};
 use crate::arith::curve::Affine;
 use crate::wiped::{Wiped, wipe_room};

@@ -2,22 +2,15 @@
 //! safe, but only code compiled for AVX2 and FMA may call them.
 
 use super::product::{SHIFT_LOW, double, product, product_of_two};
-use super::{LIMB_BITS, LIMB_MASK};
+use super::{Half, LIMB_BITS, LIMB_MASK, Limb, lent_upwards};
 use crate::arith::field::MODULUS;
 use crate::arith::packed::multiple_of_p;
 use std::arch::x86_64::{
-    __m256i, _mm256_add_epi64, _mm256_add_pd, _mm256_alignr_epi8, _mm256_and_si256,
-    _mm256_blendv_epi8, _mm256_castpd_si256, _mm256_fmadd_pd, _mm256_mul_epu32,
-    _mm256_permute2x128_si256, _mm256_set_epi64x, _mm256_set1_epi64x, _mm256_set1_pd,
-    _mm256_setzero_si256, _mm256_slli_epi64, _mm256_srli_epi64, _mm256_sub_epi64,
+    _mm256_add_epi64, _mm256_add_pd, _mm256_alignr_epi8, _mm256_and_si256, _mm256_blendv_epi8,
+    _mm256_castpd_si256, _mm256_fmadd_pd, _mm256_mul_epu32, _mm256_permute2x128_si256,
+    _mm256_set_epi64x, _mm256_set1_epi64x, _mm256_set1_pd, _mm256_setzero_si256, _mm256_slli_epi64,
+    _mm256_srli_epi64, _mm256_sub_epi64,
 };
-
-/// One limb of four elements.
-pub(super) type Limb = __m256i;
-
-/// Four elements, limb by limb. Limbs are below 2^51 in every value that a function takes or
-/// returns.
-pub(super) type Half = [Limb; 8];
 
 /// Eight elements.
 pub(crate) type Lanes = [Half; 2];
@@ -162,19 +155,6 @@ fn carried(mut limbs: Half) -> Half {
         let carry = _mm256_srli_epi64::<{ LIMB_BITS.cast_signed() }>(limbs[i]);
         limbs[i] = _mm256_and_si256(limbs[i], mask);
         limbs[i + 1] = _mm256_add_epi64(limbs[i + 1], carry);
-    }
-    limbs
-}
-
-/// The same number, with `2^bits` more in each limb but the top one, borrowed from the next limb.
-/// Later subtractions then leave no limb negative. This is necessary because AVX2 has no arithmetic
-/// right shift for 64-bit integers.
-pub(super) const fn lent_upwards(mut limbs: [u64; 8], bits: u32) -> [u64; 8] {
-    let mut i = 0;
-    while i < 7 {
-        limbs[i] = limbs[i].wrapping_add(1 << bits);
-        limbs[i + 1] = limbs[i + 1].wrapping_sub(1 << (bits - LIMB_BITS));
-        i += 1;
     }
     limbs
 }

@@ -4,7 +4,8 @@
 #![allow(unsafe_code)]
 
 use super::Packed;
-use super::kernel::{Half, Lanes, Limb};
+use super::kernel::Lanes;
+use super::{Half, Limb};
 use std::arch::x86_64::{
     _mm256_load_si256, _mm256_permute2x128_si256, _mm256_store_si256, _mm256_unpackhi_epi64,
     _mm256_unpacklo_epi64,

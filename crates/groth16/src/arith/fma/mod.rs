@@ -32,6 +32,25 @@ const LIMB_MASK: u64 = (1 << LIMB_BITS) - 1;
 /// An element in memory.
 type Packed = Limbs<LIMB_BITS>;
 
+/// One limb of four elements.
+type Limb = std::arch::x86_64::__m256i;
+
+/// Four elements, limb by limb. Limbs are below 2^51 in every value that a function takes or
+/// returns.
+type Half = [Limb; 8];
+
+/// The same number, with `2^bits` more in each limb but the top one, borrowed from the next limb.
+/// Later subtractions then leave no limb negative. This is necessary because AVX2 has no arithmetic
+/// right shift for 64-bit integers.
+const fn lent_upwards(mut limbs: [u64; 8], bits: u32) -> [u64; 8] {
+    let mut i = 0;
+    while i < 7 {
+        limbs[i] = limbs[i].wrapping_add(1 << bits);
+        limbs[i + 1] = limbs[i + 1].wrapping_sub(1 << (bits - LIMB_BITS));
+        i += 1;
+    }
+    limbs
+}
 /// Proof that this processor has the instructions of the kernels.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Fma(());

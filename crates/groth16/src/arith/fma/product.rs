@@ -23,8 +23,7 @@
 // Needed for assembly that reads and writes only memory which references keep valid.
 #![allow(unsafe_code)]
 
-use super::kernel::{Half, Limb, lent_upwards};
-use super::{LIMB_BITS, LIMB_MASK};
+use super::{Half, LIMB_BITS, LIMB_MASK, Limb, lent_upwards};
 use crate::arith::field::{MODULUS, negated_inverse};
 use crate::arith::packed::multiple_of_p;
 use std::arch::asm;

@@ -1,0 +1,29 @@
+//! The vector instructions that the process may use. `self_check` chooses them.
+
+use std::sync::atomic::{AtomicU8, Ordering};
+
+/// The fastest [`Instructions`] that may be used.
+static LIMIT: AtomicU8 = AtomicU8::new(Instructions::Best as u8);
+
+/// Which of the processor's instructions to use.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Instructions {
+    /// The fastest instructions that the processor has, within [`Instructions::limit_process`].
+    Best,
+    /// At most AVX2 and FMA, even if the processor has more.
+    Avx2,
+    /// No vector instructions, even if the processor has them.
+    Portable,
+}
+
+impl Instructions {
+    pub(crate) fn set_as_limit(self) {
+        LIMIT.store(self as u8, Ordering::Relaxed);
+    }
+
+    /// Whether the limit of the process includes these instructions.
+    #[cfg(target_arch = "x86_64")]
+    pub(crate) fn are_allowed(self) -> bool {
+        self as u8 >= LIMIT.load(Ordering::Relaxed)
+    }
+}
