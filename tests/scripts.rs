@@ -3,7 +3,7 @@
 //! Each shell script has a matching batch file. Without Windows, only their texts can be compared:
 //! both must name the same options, configuration files, settings, ports and commands. The program
 //! must contain the messages that `docs/troubleshooting.md` quotes. The programs in
-//! `docs/merkle-trees.md` must compute the same roots as the service. systemd must accept the
+//! `docs/examples/` must compute the same roots as the service. systemd must accept the
 //! units, and the script next to them must keep the right backups. A Git checkout must not change
 //! any file. The linters must check new files. `scripts/release.rs` tests how releases are made.
 
@@ -405,12 +405,10 @@ fn files_that_an_image_is_made_of_keep_their_line_ends_where_git_converts_them()
     }
 }
 
-/// Returns the program in this language, with its last line repeated for each of the trees. That
+/// Returns the program in this file, with its last line repeated for each of the trees. That
 /// line prints the root of an example.
-fn merkle_program(language: &str, number_suffix: &str, trees: &[Vec<Bytes32>]) -> String {
-    let page = fs::read_to_string(root().join("docs/merkle-trees.md")).unwrap();
-    let (_, program) = page.split_once(&format!("```{language}\n")).unwrap();
-    let mut program = program.split("```").next().unwrap().to_owned();
+fn merkle_program(file: &str, number_suffix: &str, trees: &[Vec<Bytes32>]) -> String {
+    let mut program = fs::read_to_string(root().join("docs/examples").join(file)).unwrap();
     let example = program.lines().last().unwrap().to_owned();
     let (before, after) = (example.split('[').next().unwrap(), example.split(']').nth(1).unwrap());
     for leaves in trees {
@@ -442,10 +440,10 @@ fn the_programs_in_the_documents_compute_the_same_merkle_roots_as_the_service() 
         fs::write(&path, program).unwrap();
         path
     };
-    let python = write("merkle.py", merkle_program("python", "", &trees));
+    let python = write("merkle.py", merkle_program("merkle.py", "", &trees));
     let printed = succeeded(Command::new("python3").arg(&python));
     assert_eq!(printed, expected, "{}", fs::read_to_string(python).unwrap());
-    let typescript = write("merkle.ts", merkle_program("ts", "n", &trees));
+    let typescript = write("merkle.ts", merkle_program("merkle.ts", "n", &trees));
     let options = ["--strict", "--target", "es2020", "--module", "commonjs"];
     succeeded(Command::new("tsc").args(options).arg(&typescript));
     let printed = succeeded(Command::new("node").arg(typescript.with_extension("js")));
