@@ -2,6 +2,7 @@
 
 mod ceremony;
 mod ceremony_mistakes;
+mod manual;
 mod prepared;
 mod rapidsnark;
 mod released;

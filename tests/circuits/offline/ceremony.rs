@@ -1,19 +1,18 @@
-//! Whole ceremonies: beside snarkjs, in turns with it, and as the manual describes them.
+//! Whole ceremonies: beside snarkjs, and in turns with it.
 
 use super::{Folder, json_in};
-use crate::{CURVES, DevNode, age_check, command, prove, task};
-use serde_json::{Value, json};
+use crate::{CURVES, DevNode, command, prove, task};
 use sha2::{Digest as _, Sha256};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use zkpnet_test_support::{Client, said_with, succeeded, without_settings, zkpnet};
+use zkpnet_test_support::{Client, succeeded, zkpnet};
 
 pub(super) fn fixture(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/ceremony").join(name)
 }
 
 #[derive(Clone, Copy)]
-enum Tool {
+pub(super) enum Tool {
     Zkpnet,
     Snarkjs,
 }
@@ -79,12 +78,17 @@ fn the_recorded_steps_are_repeated_with_snarkjs() {
     repeats_the_recorded_steps(|_| true, |folder, line| Tool::Snarkjs.run(folder, line));
 }
 
-fn node_that_requires_a_ceremony(data: &Path) -> DevNode {
+pub(super) fn node_that_requires_a_ceremony(data: &Path) -> DevNode {
     DevNode::start(data, &[("ZKPNET_KEYS__REQUIRE", "ceremony")])
 }
 
 /// Proves a task, and verifies the proof with the folder's `verification_key.json`.
-fn proves_for_the_exported_key(client: &Client, folder: &Folder, name: &str, tool: Tool) {
+pub(super) fn proves_for_the_exported_key(
+    client: &Client,
+    folder: &Folder,
+    name: &str,
+    tool: Tool,
+) {
     assert_eq!(
         client.get(&format!("/api/v1/circuits/{name}")).unwrap().body["key_origin"],
         "ceremony"
@@ -143,46 +147,4 @@ fn a_ceremony_in_turns_verifies_in_both_tools_and_its_key_proves_with_snarkjs() 
         folder.ends(0, "zkey export verificationkey 3.zkey verification_key.json");
         proves_for_the_exported_key(&node.client, &folder, &name, Tool::Snarkjs);
     }
-}
-
-/// The commands of the manual's page under this heading, up to the next one.
-fn commands_of(heading: &str) -> String {
-    let page = include_str!("../../../docs/keys-and-trust.md");
-    let section = page.split("\n## ").find(|section| section.starts_with(heading)).unwrap();
-    section.split("```sh\n").skip(1).map(|block| block.split_once("```").unwrap().0).collect()
-}
-
-#[test]
-#[ignore = "is slow; scripts/test.sh runs it"]
-fn the_commands_of_the_manual_lead_to_the_origin_ceremony() {
-    let (folder, data) = (Folder::with_circuit("bls12381"), tempfile::tempdir().unwrap());
-    let node = node_that_requires_a_ceremony(data.path());
-    folder.copy(&age_check("bls12381", "circuit.r1cs"), "age.r1cs");
-    folder.copy(&age_check("bls12381", "own.wasm"), "age.wasm");
-    folder.copy(&age_check("bls12381", "circuit.sym"), "age.sym");
-    let run = |heading: &str| {
-        let script = format!("zkpnet() {{ \"$PROGRAM\" \"$@\"; }}\n{}", commands_of(heading));
-        let mut shell = Command::new("sh");
-        without_settings(&mut shell);
-        shell.args(["-euc", &script]).current_dir(folder.path(""));
-        shell.env("PROGRAM", zkpnet().get_program());
-        shell.envs([("FIRST_BLOCK", "0x00c0ffee"), ("SECOND_BLOCK", "0x00decade")]);
-        succeeded(shell.env("ZKPNET_SERVER", format!("http://{}", node.client.address())))
-    };
-    let said = run("Run a ceremony for your circuit");
-    assert!(said.contains("Powers of Tau Ok!") && said.contains("contribution #2 Ben"), "{said}");
-    proves_for_the_exported_key(&node.client, &folder, "age", Tool::Zkpnet);
-    said_with(1, &prove(&node.client, "age", &folder.path("bad_input.json")));
-
-    let inputs: Value = json!({"min": 18, "max": 150, "message": 1, "value": 34, "blinding": 5});
-    folder.write("input.json", inputs.to_string());
-    let refusal = said_with(1, &prove(&node.client, "range", &folder.path("input.json")));
-    assert!(refusal.contains("409"), "{refusal}");
-    run("Run a ceremony for a built-in circuit");
-    folder.ends(0, "zkey export verificationkey range.zkey verification_key.json");
-    proves_for_the_exported_key(&node.client, &folder, "range", Tool::Zkpnet);
-    let leaf = json!({"leaf_halves": [0, 4660], "index": 0, "depth": 0, "path": [0, 0, 0, 0]});
-    folder.write("input.json", leaf.to_string());
-    folder.ends(0, "zkey export verificationkey tree.zkey verification_key.json");
-    proves_for_the_exported_key(&node.client, &folder, "tree", Tool::Zkpnet);
 }
