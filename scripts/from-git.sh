@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs the current commit as the README says, with `cargo install --git`, and does the main job
+# Installs the current commit with `cargo install --git`, and does the main job
 # with that program, which must ignore planted defects. It is a release build from nothing, so it
 # takes minutes.
 # `scripts/test.sh --long` and `scripts/release.sh --tag` call this script.

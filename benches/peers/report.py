@@ -2,7 +2,7 @@
 """Turns the lines of `peers measure` into a table and a plot.
 
     ./report.py target/peers.jsonl                            the table, to standard output
-    ./report.py target/peers.jsonl --svg ../../docs/peers.svg --page ../../docs/performance.md
+    ./report.py target/peers.jsonl --svg ../../docs/peers.svg
 
 `--svg` draws the plot, `--page` replaces what stands between the page's two `peers` marks. Several files count as one run's.
 Python 3.9 or later, nothing else.

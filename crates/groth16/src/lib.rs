@@ -2,6 +2,10 @@
 //!
 #![doc = include_str!("../README.md")]
 //!
+//! # A circuit of bellman
+//!
+#![doc = concat!("```\n", include_str!("../examples/cubic.rs"), "```")]
+//!
 //! # Inside the crate
 //!
 //! There is no async code here, and no clock. Every call blocks, and computes on the threads of the

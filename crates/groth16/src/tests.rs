@@ -291,9 +291,3 @@ fn a_verifying_key_with_any_changed_byte_is_refused() {
     }
 }
 
-#[test]
-fn the_readme_shows_the_example() {
-    let example = include_str!("../examples/cubic.rs");
-    let (_, code) = example.split_once("\n\n").unwrap();
-    assert!(include_str!("../README.md").contains(code));
-}

@@ -3,7 +3,7 @@
 //!
 //! actix-http reads all requests that a client has sent before it answers the first one. It also
 //! keeps polling while a client does not read its answers
-//! (`docs/upstream/actix-http-pipelining.md`). The stream in this module therefore gives actix-http
+//! (`evidence/actix-http/README.md`). The stream in this module therefore gives actix-http
 //! one request at a time. The next request follows after the client has received the answer.
 //! Further data of the client stays in the buffers of the operating system.
 //!
