@@ -3,121 +3,10 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, missing_docs)]
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
-
-/// Modules of the crate from the lowest layer up. Each may use itself and the modules in its list,
-/// which all come before it.
-const LAYERS: &[(&str, &[&str])] = &[
-    ("planted", &[]),
-    ("allocator", &[]),
-    ("telemetry", &["allocator"]),
-    ("strangers", &[]),
-    ("net", &[]),
-    ("tls", &["net"]),
-    ("client", &["net", "tls"]),
-    ("ledger", &["planted"]),
-    ("programs", &[]),
-    ("proof", &["planted", "allocator", "programs"]),
-    ("codec", &[]),
-    ("sealing", &["ledger", "proof", "codec", "tls"]),
-    ("store", &["client", "config", "ledger", "proof", "telemetry", "tls"]),
-    ("config", &[]),
-    ("raft", &["planted", "telemetry", "strangers", "net", "ledger", "codec", "tls"]),
-    ("archive", &["net", "tls", "ledger"]),
-    ("backup", &["ledger", "proof", "sealing", "store", "raft"]),
-    (
-        "actors",
-        &[
-            "planted",
-            "telemetry",
-            "client",
-            "config",
-            "ledger",
-            "programs",
-            "proof",
-            "codec",
-            "tls",
-            "sealing",
-            "store",
-            "raft",
-            "archive",
-        ],
-    ),
-    (
-        "http",
-        &[
-            "telemetry",
-            "net",
-            "ledger",
-            "proof",
-            "tls",
-            "config",
-            "store",
-            "raft",
-            "backup",
-            "actors",
-        ],
-    ),
-    (
-        "rpc",
-        &[
-            "client",
-            "telemetry",
-            "strangers",
-            "net",
-            "ledger",
-            "proof",
-            "codec",
-            "tls",
-            "store",
-            "actors",
-        ],
-    ),
-    ("gateway", &["client", "telemetry", "ledger", "http"]),
-    (
-        "cli",
-        &[
-            "telemetry",
-            "net",
-            "client",
-            "ledger",
-            "proof",
-            "sealing",
-            "store",
-            "config",
-            "http",
-            "raft",
-            "backup",
-            "tls",
-        ],
-    ),
-    (
-        "node",
-        &[
-            "allocator",
-            "telemetry",
-            "net",
-            "ledger",
-            "programs",
-            "proof",
-            "codec",
-            "tls",
-            "sealing",
-            "store",
-            "config",
-            "raft",
-            "archive",
-            "backup",
-            "actors",
-            "http",
-            "rpc",
-            "gateway",
-            "cli",
-        ],
-    ),
-];
+use std::process::Command;
 
 fn rust_files(folder: &Path) -> Vec<PathBuf> {
     files_with(folder, "rs")
@@ -150,13 +39,10 @@ fn source() -> PathBuf {
     root().join("src")
 }
 
-/// A module's files: all files of its folder, or the one file with its name.
+/// A crate's files.
 fn files_of(module: &str) -> Vec<PathBuf> {
     let places = [source().join(module), root().join("crates").join(module).join("src")];
-    match places.iter().find(|folder| folder.is_dir()) {
-        Some(folder) => rust_files(folder),
-        None => vec![source().join(format!("{module}.rs"))],
-    }
+    rust_files(places.iter().find(|folder| folder.is_dir()).unwrap())
 }
 
 /// The code without comments, and without the items that only tests have.
@@ -181,47 +67,79 @@ fn code_of(file: &Path) -> String {
     code.join("\n")
 }
 
-/// A file that only re-exports what has moved may import from any layer.
-fn is_layered(file: &Path) -> bool {
-    !is_test_file(file) && !file.ends_with("proof/old_paths.rs")
-}
-
 fn is_test_file(file: &Path) -> bool {
     let stem = file.file_stem().unwrap().to_string_lossy();
-    file.components().any(|part| part.as_os_str() == "tests")
+    file.components().any(|part| ["tests", "examples"].iter().any(|it| part.as_os_str() == *it))
         || stem == "tests"
         || stem.ends_with("_tests")
 }
 
-#[test]
-fn imports_run_one_way() {
-    let mut wrong = Vec::new();
-    for (module, allowed) in LAYERS {
-        for file in files_of(module).iter().filter(|file| is_layered(file)) {
-            let code = code_of(file);
-            for (other, _) in
-                LAYERS.iter().filter(|(other, _)| other != module && !allowed.contains(other))
-            {
-                if code.contains(&format!("crate::{other}::"))
-                    || code.contains(&format!("crate::{other};"))
-                {
-                    wrong.push(format!("{} uses {other}", file.display()));
-                }
-            }
-        }
-    }
-    assert!(wrong.is_empty(), "imports against the layers:\n{}", wrong.join("\n"));
+/// The folders of the prover's and the service's crates.
+fn crates() -> Vec<PathBuf> {
+    let manifests =
+        ["crates", "src"].into_iter().flat_map(|it| files_with(&root().join(it), "toml"));
+    manifests.map(|manifest| manifest.parent().unwrap().to_owned()).collect()
 }
 
-/// Folders whose modules import each other in one direction only, and the path of each folder.
-const ONE_WAY: &[(&str, &str)] = &[("src", "crate::"), ("src/ledger", "crate::")];
+#[test]
+fn each_crate_imports_what_the_architecture_allows() {
+    let page = fs::read_to_string(root().join("ARCHITECTURE.md")).unwrap();
+    let mut allowed = BTreeMap::<&str, BTreeSet<&str>>::new();
+    for row in page.lines().filter_map(|line| line.strip_prefix("| `")) {
+        let (folder, listed) = (row.split('`').next().unwrap(), row.split('|').nth(2).unwrap());
+        let manifest = fs::read_to_string(root().join(folder).join("Cargo.toml")).unwrap();
+        let own = manifest.lines().filter_map(|line| line.strip_prefix("zkpnet-"));
+        let mut imported: BTreeSet<_> = own.filter_map(|it| it.split(['.', ' ']).next()).collect();
+        imported.remove("test-support");
+        let mut below = BTreeSet::new();
+        for name in listed.split([',', ' ']).filter(|name| !name.is_empty()) {
+            assert!(imported.contains(name), "{folder} does not import {name}");
+            let is_prover = root().join("crates").join(name).exists();
+            assert!(is_prover || folder.starts_with("src/"), "{folder} imports the service");
+            below.extend(allowed.get(name).expect("a crate imports only from the rows above"));
+            below.insert(name);
+        }
+        assert!(imported.is_subset(&below), "{folder} imports {:?}", &imported - &below);
+        allowed.insert(folder.rsplit('/').next().unwrap(), below);
+    }
+    assert_eq!(allowed.len(), crates().len(), "ARCHITECTURE.md lacks a crate");
+}
+
+#[test]
+fn the_prover_needs_no_runtime_network_database_or_argument_parser() {
+    let service =
+        ["actix", "futures-executor", "hyper", "mio", "redb", "rustls", "socket2", "tokio"];
+    for (package, more) in [("zkpnet-prover", &["clap", "mimalloc"][..]), ("zkpnet-offline", &[])] {
+        let mut cargo = Command::new(std::env::var("CARGO").unwrap_or("cargo".into()));
+        cargo.args(["tree", "--locked", "--edges=normal", "--prefix=none", "--package", package]);
+        let output = cargo.current_dir(root()).output().unwrap();
+        let tree = String::from_utf8_lossy(&output.stdout);
+        assert!(tree.contains("\nwasmtime "), "{output:?}");
+        for name in service.iter().chain(more) {
+            assert!(!tree.contains(&format!("\n{name}")), "{package} depends on {name}");
+        }
+    }
+}
+
+/// The macros of `tracing` would take the crate's name as their target.
+#[test]
+fn crates_log_under_the_targets_that_users_filter_by() {
+    for file in crates().iter().flat_map(|it| rust_files(it)) {
+        let code: String = code_of(&file).split_whitespace().collect();
+        for level in ["trace", "debug", "info", "warn", "error"] {
+            let count = |rest| code.matches(&format!("tracing::{level}{rest}")).count();
+            assert_eq!(count(""), count("!(target:"), "{}: use zkpnet_base::log", file.display());
+        }
+    }
+}
 
 /// A folder counts as one module here. A module may import from the one that contains it.
 #[test]
 fn the_modules_of_a_folder_import_each_other_in_one_direction() {
-    for (folder, path) in ONE_WAY {
-        let mut imports = imports_between_modules(folder, path);
-        assert!(!imports.is_empty());
+    assert!(!imports_between_modules(&source().join("actors")).is_empty());
+    for folder in crates().into_iter().chain([source().join("node")]) {
+        let folder = Some(folder.join("src")).filter(|it| it.exists()).unwrap_or(folder);
+        let mut imports = imports_between_modules(&folder);
         loop {
             // An import that is part of a circle begins where another one ends.
             let (from, to): (BTreeSet<_>, BTreeSet<_>) = imports.iter().cloned().unzip();
@@ -231,27 +149,26 @@ fn the_modules_of_a_folder_import_each_other_in_one_direction() {
                 break;
             }
         }
-        assert!(imports.is_empty(), "{folder} has a circle among these imports: {imports:#?}");
+        assert!(imports.is_empty(), "{folder:?} has a circle among these imports: {imports:#?}");
     }
 }
 
 /// The pairs of modules in the same folder of which the first one imports the second one.
-fn imports_between_modules(folder: &str, root: &str) -> BTreeSet<(Vec<String>, Vec<String>)> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder);
+fn imports_between_modules(folder: &Path) -> BTreeSet<(Vec<String>, Vec<String>)> {
     let module_of = |file: &PathBuf| -> Vec<String> {
-        let path = file.strip_prefix(&folder).unwrap().with_extension("");
+        let path = file.strip_prefix(folder).unwrap().with_extension("");
         let parts = path.iter().map(|part| part.to_string_lossy().into_owned());
         parts.filter(|part| part != "mod" && part != "lib").collect()
     };
     let files: Vec<PathBuf> =
-        rust_files(&folder).into_iter().filter(|file| is_layered(file)).collect();
+        rust_files(folder).into_iter().filter(|file| !is_test_file(file)).collect();
     let modules: BTreeSet<Vec<String>> = files.iter().map(module_of).collect();
     let mut found = BTreeSet::new();
     for file in &files {
         let importer = module_of(file);
         for path in paths_in(&code_of(file)) {
             let up = path.matches("super::").count();
-            let imported = if let Some(rest) = path.strip_prefix(root) {
+            let imported = if let Some(rest) = path.strip_prefix("crate::") {
                 rest.split("::").map(str::to_owned).collect()
             } else if up > 0 && up <= importer.len() {
                 let rest = path.split("::").skip(up).map(str::to_owned);
@@ -295,15 +212,6 @@ fn expand(tree: &str) -> Vec<String> {
 }
 
 #[test]
-fn every_module_has_its_place_in_the_layers() {
-    let listed: Vec<&str> = LAYERS.iter().map(|(module, _)| *module).collect();
-    let root = fs::read_to_string(source().join("lib.rs")).unwrap();
-    for module in root.lines().filter_map(|line| line.strip_prefix("pub mod ")?.strip_suffix(';')) {
-        assert!(listed.contains(&module), "{module} is not in LAYERS");
-    }
-}
-
-#[test]
 fn the_pure_modules_name_no_runtime_and_read_no_clock() {
     let forbidden = [
         "actix",
@@ -335,7 +243,7 @@ fn the_pure_modules_name_no_runtime_and_read_no_clock() {
         }
     }
     // The ledger also does no I/O and uses no randomness, which includes the order of hash maps.
-    for file in files_of("ledger") {
+    for file in files_of("ledger").into_iter().filter(|file| !is_test_file(file)) {
         let code = code_of(&file);
         let words = ["std::fs", "std::net", "rand_core", "OsRng", "HashMap", "HashSet"];
         wrong.extend(
@@ -351,7 +259,7 @@ fn the_pure_modules_name_no_runtime_and_read_no_clock() {
 #[test]
 fn libraries_that_have_one_home_are_named_nowhere_else() {
     let homes = [
-        ("bincode::", "codec.rs"),
+        ("bincode::", "base/codec.rs"),
         ("openraft::", "raft"),
         ("redb::", "raft"),
         ("tonic::", "rpc"),
@@ -374,7 +282,7 @@ fn connections_are_opened_and_names_are_looked_up_in_one_module() {
     for file in rust_files(&source()).into_iter().filter(|file| !is_test_file(file)) {
         let code = code_of(&file);
         let named = words.iter().find(|word| code.contains(**word));
-        let is_home = file.starts_with(source().join("net"));
+        let is_home = file.starts_with(source().join("base/net"));
         assert!(is_home || named.is_none(), "{} names {named:?}", file.display());
     }
 }
@@ -404,7 +312,8 @@ const LONG_FUNCTIONS: &[&str] = &["src/ledger/apply.rs: decide"];
 
 #[test]
 fn no_function_is_longer_than_70_lines() {
-    let files = [rust_files(&source()), rust_files(&root().join("src/ledger"))].concat();
+    let files = ["src", "crates/builtin", "crates/offline", "crates/prover"];
+    let files = files.map(|it| rust_files(&root().join(it))).concat();
     let mut long = Vec::new();
     for file in files.iter().filter(|file| !is_test_file(file)) {
         let text = fs::read_to_string(file).unwrap();
