@@ -5,7 +5,7 @@
 # resulting values, or all errors. The variable ZKPNET_<SECTION>__<KEY> overrides a key.
 # docs/configuration.md describes the details.
 #
-# Generated from the table of keys: `REGENERATE=1 cargo test --lib config::`.
+# Generated from the table of keys: `REGENERATE=1 cargo test --lib published::`.
 
 # This coordinator's identity.
 coordinator:

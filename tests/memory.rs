@@ -16,9 +16,10 @@ use std::io::Cursor;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use zkpnet::proof::circuits::AnyCircuit;
+use zkpnet::proof::groth16::bls12_381::Prover;
 use zkpnet::proof::groth16::circom::{self, KeyCheck, PointChecks, TestKeys, generate};
 use zkpnet::proof::groth16::{Instructions, KeygenProgress, Stop};
-use zkpnet::proof::{CircuitInput, MerkleWitness, Prover, ProvingKey, catalog};
+use zkpnet::proof::{CircuitInput, MerkleWitness, ProvingKey, catalog};
 use zkpnet_circom::{Curve, Matrix, R1cs, R1csFile, Term, Witness, Zkey};
 use zkpnet_test_support::usual_or_long;
 

@@ -163,7 +163,9 @@ fn rust_text(folder: &Path, into: &mut String) {
 /// does it.
 fn source() -> String {
     let mut text = String::new();
-    rust_text(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), &mut text);
+    for folder in ["src", "crates"] {
+        rust_text(&Path::new(env!("CARGO_MANIFEST_DIR")).join(folder), &mut text);
+    }
     let mut joined = String::new();
     for line in text.split("\\\n").enumerate() {
         joined.push_str(if line.0 == 0 { line.1 } else { line.1.trim_start() });

@@ -17,9 +17,10 @@ use std::fs::File;
 use std::io::Cursor;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use zkpnet::proof::groth16::bls12_381::Prover;
 use zkpnet::proof::groth16::circom::steps::{Contributor, Secret, Step};
 use zkpnet::proof::groth16::{Instructions, Stop};
-use zkpnet::proof::{Bytes32, CircuitInput, MerkleWitness, Prover, ProvingKey, catalog};
+use zkpnet::proof::{Bytes32, CircuitInput, MerkleWitness, ProvingKey, catalog};
 use zkpnet_circom::{Beacon, Curve, Ptau, Zkey};
 
 /// The system's allocator. It returns memory that is all zeros, and inspects every block that is

@@ -172,6 +172,7 @@ impl ClusterService {
         Self { raft, node: None, requests, blobs: None, deciding: Arc::default() }
     }
 
+    #[doc(hidden)]
     pub fn with_blobs(self, blobs: Blobs) -> Self {
         Self { blobs: Some(blobs), ..self }
     }
@@ -199,6 +200,7 @@ impl ClusterService {
     }
 
     /// Records the new address of a member. See [`RaftService::move_member`].
+    #[doc(hidden)]
     pub async fn move_member(
         &self,
         member: &str,
@@ -211,11 +213,13 @@ impl ClusterService {
     }
 
     /// Which members lack which files. `None` if this program keeps no files.
+    #[doc(hidden)]
     pub async fn files(&self) -> Result<Option<Census>, ClusterError> {
         self.requests.run(CENSUS_LIMIT, self.census()).await?
     }
 
     /// Accepts the loss of the required files that no member has.
+    #[doc(hidden)]
     pub async fn accept_loss(&self) -> Result<AcceptedLoss, ClusterError> {
         log::info!(change = "AcceptLoss", "an operator changes the cluster");
         let accept = async {
@@ -226,6 +230,7 @@ impl ClusterService {
     }
 
     /// Removes a member even if files go with it, and accepts their loss.
+    #[doc(hidden)]
     pub async fn remove_with_loss(&self, member: &str) -> Result<Removal, ClusterError> {
         log::info!(change = "RemoveAndAcceptLoss", member, "an operator changes the cluster");
         let remove = async {

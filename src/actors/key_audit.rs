@@ -8,7 +8,7 @@ use super::raft_node::RaftNodeHandle;
 use zkpnet_base::log;
 use zkpnet_groth16::circom::{LoadError, Verifier};
 use zkpnet_ledger::{BlobId, Circuit, Command, Digest, Ledger, RulesVersion};
-use zkpnet_proof::circom::{Refusal, check_key_secret};
+use zkpnet_proof::circom::check_key_secret;
 use zkpnet_proof::{AnyVerifyingKey, KeyOrigin};
 use zkpnet_store::{Store, named};
 
@@ -68,6 +68,6 @@ fn weakness(key: &Circuit, files: &Store) -> Option<String> {
     let of_points = Verifier::from_points(verifier.points()).err().filter(LoadError::is_forgeable);
     of_points.map(|error| error.to_string()).or_else(|| {
         let path = key.id.is_users().then(|| files.path(&named(key.proving_key)))?;
-        check_key_secret(&path).err().filter(Refusal::is_forgeable).map(|refusal| refusal.reason)
+        check_key_secret(&path).err().filter(|it| it.is_forgeable()).map(|refusal| refusal.reason)
     })
 }

@@ -161,6 +161,7 @@ impl Webhooks {
     }
 
     /// The same, with `authorities` trusted in addition to those of browsers.
+    #[doc(hidden)]
     pub async fn launch_trusting(
         authorities: Option<RootCertStore>,
         guardian: &GuardianHandle,

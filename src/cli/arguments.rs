@@ -15,10 +15,7 @@ pub fn parse() -> Cli {
     let Some(words) = offline::canonical(&words) else {
         return parse_from(words).unwrap_or_else(|error| error.exit());
     };
-    parse_from(words).unwrap_or_else(|error| {
-        let _ = error.print();
-        std::process::exit(if error.use_stderr() { offline::USAGE_EXIT_CODE } else { 0 })
-    })
+    parse_from(words).unwrap_or_else(|error| offline::exit_with(&error))
 }
 
 pub(super) fn parse_from(words: Vec<OsString>) -> Result<Cli, clap::Error> {

@@ -189,15 +189,10 @@ pub enum ClientCommand {
     Complete(tree::CompleteArgs),
     /// Print or write man pages
     Man(tree::ManArgs),
-    /// Make keys, and make and check proofs on this machine, as snarkjs does
     Groth16(offline::Groth16Args),
-    /// Compute and check witnesses, as snarkjs does
     Wtns(offline::WtnsArgs),
-    /// Contribute to proving keys, verify, prepare and export them
     Zkey(offline::ZkeyArgs),
-    /// Run and verify the first phase of a ceremony, as snarkjs does
     Powersoftau(offline::PowersArgs),
-    /// Show the sizes of a circuit, as snarkjs does
     R1cs(offline::R1csArgs),
 }
 
@@ -274,9 +269,7 @@ pub fn run(command: ClientCommand) -> ExitCode {
 /// Prints a failure, and turns the result of a command into an exit code.
 fn exit_code(result: Result<Verdict, Failure>) -> ExitCode {
     ExitCode::from(match result {
-        Ok(Verdict::Done) => 0,
-        Ok(Verdict::No) => 1,
-        Ok(Verdict::NoAnswer) => 3,
+        Ok(verdict) => verdict as u8,
         // The reader of the output has closed it, as `| head` does. This is not an error.
         Err(Failure::Output(error)) if error.kind() == std::io::ErrorKind::BrokenPipe => 0,
         Err(failure) => report(&failure),

@@ -12,10 +12,10 @@ use serde_json::{Map, Value, json};
 use std::path::PathBuf;
 use zkpnet_circom::Curve;
 use zkpnet_groth16::circom::{Proof, Verifier};
-use zkpnet_offline::snarkjs_files::{self, DOES_NOT_HOLD};
 use zkpnet_offline::test_keys::TestKeyOption;
 use zkpnet_offline::typed_file::read_json;
 use zkpnet_proof::{AnyVerifyingKey, Bytes32, Digest32, ProofBytes, catalog, verify_independently};
+use zkpnet_prover::{read_proof, read_signals};
 
 /// Arguments of `zkpnet proof`.
 #[derive(Debug, clap::Args)]
@@ -111,7 +111,7 @@ impl Key {
                 "the key file must hold what `zkpnet circuit verifying-key NAME` prints, or \
                  snarkjs' verification_key.json"
             );
-            let verifier = snarkjs_files::key(key, test_keys)?;
+            let verifier = test_keys.verifying_key(key)?.into_verifier();
             return Ok(Self { verifier, independent: None, about: None });
         };
         let (circuit, encoding) = (member(file, "circuit"), member(file, "encoding"));
@@ -140,13 +140,13 @@ impl Key {
             let signals: Vec<[u8; 32]> = inputs.iter().map(|it| reversed(*it.as_bytes())).collect();
             self.verifier.verify(&Proof::from_bytes(self.verifier.curve(), proof)?, &signals)?
         };
-        ensure!(holds, DOES_NOT_HOLD);
+        ensure!(holds, zkpnet_prover::VerifyError::DoesNotHold);
         Ok(())
     }
 
     /// Reads public signals in snarkjs' form.
     fn signals(&self, json: &Value) -> anyhow::Result<Vec<Bytes32>> {
-        let signals = snarkjs_files::signals(json, self.verifier.curve())?;
+        let signals = read_signals(&json.to_string(), self.verifier.curve())?;
         Ok(signals.into_iter().map(|signal| Bytes32::new(reversed(signal))).collect())
     }
 }
@@ -241,8 +241,8 @@ impl Finding {
 /// Checks the contents of `public.json` and `proof.json`.
 fn check_files(key: Key, public: &Value, proof: &Value) -> Finding {
     let signals = key.signals(public);
-    let proof = snarkjs_files::proof(proof, key.verifier.curve());
-    Finding::of(key, signals, proof.map(|proof| proof.as_bytes().to_vec()))
+    let proof = read_proof(&proof.to_string(), key.verifier.curve());
+    Finding::of(key, signals, proof.map(|proof| proof.as_bytes().to_vec()).map_err(Into::into))
 }
 
 /// Checks the proof of a task against a key. Returns an error if the files do not belong together.
@@ -276,8 +276,8 @@ fn check(task: &Value, key: &Value, test_keys: TestKeyOption) -> anyhow::Result<
     let has_no_order = key.about.is_none() && listed.is_none() && inputs.is_object();
     let digits = proof.trim().to_ascii_lowercase();
     let proof = hex::decode(digits.trim_start_matches("0x"));
-    let is_other = |json| {
-        let listed = snarkjs_files::proof(json, key.verifier.curve()).ok();
+    let is_other = |json: &Value| {
+        let listed = read_proof(&json.to_string(), key.verifier.curve()).ok();
         listed.as_ref().map(Proof::as_bytes) != proof.as_deref().ok()
     };
     let has_two_proofs = task.pointer("/snarkjs/proof").is_some_and(is_other);

@@ -20,6 +20,7 @@ impl fmt::Display for UnencryptedLink {
 
 impl Loaded {
     /// The node's links to other hosts that carry inputs without TLS.
+    #[doc(hidden)]
     pub fn unencrypted_links(&self) -> Vec<UnencryptedLink> {
         let Config { http, grpc, raft, worker, gateway, .. } = &self.config;
         // A coordinator that advertises a loopback address has all its peers on this host.
@@ -68,7 +69,6 @@ impl Loaded {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use crate::{LoadRequest, Role, load};
-    use std::path::Path;
 
     /// The first setting that each warning names.
     fn advised(role: Role, file: Option<&str>, settings: &[(&str, &str)]) -> Vec<&'static str> {

@@ -2,8 +2,8 @@
 //! whether a circuit is built in or was added by a user.
 
 use super::circom::{
-    CircomError, CircomProver, ExternalProver, ProgramError, Programs, Refusal, Sources,
-    memory_beside_program, memory_of_files, open_checked,
+    CircomError, ExternalProver, LoadError, ProgramError, Programs, Sources, memory_beside_program,
+    memory_of_files, open_with_points,
 };
 use super::{
     CheckedProof, CircuitInput, Digest32, MemoryBound, PhaseTimes, ProveError, ProvingKey, Stop,
@@ -13,6 +13,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use zkpnet_circom::Curve;
+use zkpnet_prover::{Circuit, Loader, TestKeys};
 use zkpnet_witness::CodeCache;
 
 /// What a prover needs for a circuit. The key states the curve.
@@ -95,13 +96,13 @@ impl CircuitDef {
     }
 
     fn sources(&self, path: impl Fn(Digest32) -> PathBuf) -> Sources {
-        let [r1cs, wasm, sym] =
-            [self.constraints, self.generator(), self.symbols].map(|file| file.map(&path));
+        let [r1cs, wasm, sym] = [self.constraints, self.generator(), self.symbols]
+            .map(|file| file.map(|it| path(it).into()));
         Sources { r1cs, wasm, sym, compiled: None }
     }
 
     /// The memory for loading a circuit whose key is a `.zkey`, and for one proof.
-    pub fn memory(&self, path: impl Fn(Digest32) -> PathBuf) -> Result<u64, Refusal> {
+    pub fn memory(&self, path: impl Fn(Digest32) -> PathBuf) -> Result<u64, LoadError> {
         let (mut sources, key) = (self.sources(&path), path(self.key));
         sources.wasm.take_if(|_| self.external.witness);
         match self.external.prover {
@@ -118,7 +119,7 @@ impl CircuitDef {
 /// A circuit that is ready for proofs. The first variants are the two formats of keys.
 pub enum LoadedCircuit {
     Bellman(Arc<ProvingKey>),
-    Zkey(Box<CircomProver>),
+    Zkey(Box<Circuit>),
     /// The `.zkey` stays in its file, for a prover program.
     External(Box<ExternalProver>),
 }
@@ -149,13 +150,17 @@ impl LoadedCircuit {
         def: &CircuitDef,
         path: impl Fn(Digest32) -> PathBuf,
         compiled: Option<Arc<CodeCache>>,
-    ) -> Result<Self, Refusal> {
+    ) -> Result<Self, LoadError> {
         let (sources, key) = (Sources { compiled, ..def.sources(&path) }, path(def.key));
-        let (sources, points) = ((sources, def.external.witness), def.points.map(path));
-        Ok(match def.external.prover {
-            true => Self::External(Box::new(ExternalProver::open(sources, &key)?)),
-            false => Self::Zkey(Box::new(open_checked(sources, &key, points.as_deref())?)),
-        })
+        let loader = Loader::new(&key).sources(sources).test_keys(TestKeys::Allow);
+        let loader = loader.witness_program(def.external.witness);
+        if def.external.prover {
+            return Ok(Self::External(Box::new(ExternalProver::open(loader, &key)?)));
+        }
+        Ok(Self::Zkey(Box::new(match def.points.map(path) {
+            Some(points) => loader.load_from(open_with_points(&key, &points)?)?,
+            None => loader.load()?,
+        })))
     }
 
     /// The circuit as a metric's label. Users' circuits share one for each curve, because their
@@ -238,22 +243,30 @@ impl LoadedCircuit {
             let witness = programs.witness::<ProofError>(maker, inputs, stop)?;
             Ok::<_, ProofError>((witness, clock().saturating_sub(began)))
         };
-        let (made, synthesis) = match self {
+        let (proof, times, synthesis) = match self {
             Self::Bellman(key) => {
                 let made = key.prove_until(input, within, stop, clock)?;
                 return Ok((Proof::Checked(made.proof), made.times));
             }
             Self::Zkey(prover) => {
                 let (witness, took) = witness_of(prover.maker())?;
-                (prover.prove_witness(&witness, within, stop, clock)?, took)
+                let made = prover.prove_within(&witness, within, stop, clock)?;
+                (
+                    [made.as_bytes(), made.public_signals().as_flattened()].concat(),
+                    made.times(),
+                    took,
+                )
             }
             Self::External(prover) => {
                 let (witness, took) = witness_of(prover.maker())?;
-                (prover.prove::<ProofError>(programs.prover, witness, stop)?, took)
+                (
+                    prover.prove::<ProofError>(programs.prover, witness, stop)?,
+                    PhaseTimes::default(),
+                    took,
+                )
             }
         };
-        let proof = [made.proof.as_slice(), made.signals.as_flattened()].concat();
-        Ok((Proof::WithSignals(proof), PhaseTimes { synthesis, ..made.times }))
+        Ok((Proof::WithSignals(proof), PhaseTimes { synthesis, ..times }))
     }
 }
 

@@ -1,6 +1,7 @@
 //! The public Rust interface of the service. Each item is named here, because the crates behind it
 //! export more for each other than users may rely on.
 
+mod circom_prover;
 mod old_actors;
 
 #[doc(hidden)]
@@ -199,7 +200,6 @@ pub mod http {
 pub mod proof {
     pub use self::circuits::catalog;
     pub use zkpnet_builtin::{DigestError, NotCanonical};
-    pub use zkpnet_groth16::bls12_381::Prover;
     pub use zkpnet_proof::{
         AnyVerifyingKey, Bytes32, CheckedProof, CircuitInput, CircuitKind, CircuitSpec, Digest32,
         HexError, InputError, KeyError, KeyManifest, KeyOrigin, MemoryBound, MerkleError,
@@ -211,11 +211,18 @@ pub mod proof {
         BUNDLE_BYTES_MAX, FileError, KeyStore, Store as FileStore, check_bundle,
     };
 
+    #[doc(hidden)]
+    #[deprecated(
+        note = "use `zkpnet_prover::Circuit` for circom, or `groth16::bls12_381::Prover` for bellman"
+    )]
+    pub type Prover = zkpnet_groth16::bls12_381::Prover;
+
     pub mod circom {
+        pub use crate::public::circom_prover::{CircomProof, CircomProver};
         pub use zkpnet_proof::circom::{
-            CircomError, CircomProof, CircomProver, CircuitPaths, Description, FileRefused,
-            WitnessError, WitnessMaker, make_key, memory_of_circuit, memory_of_key,
-            read_constraints, verifier_of_key, verify_ceremony,
+            CircomError, CircuitPaths, Description, FileRefused, WitnessError, WitnessMaker,
+            make_key, memory_of_circuit, memory_of_key, read_constraints, verifier_of_key,
+            verify_ceremony,
         };
     }
 

@@ -264,6 +264,7 @@ impl LedgerImage {
     }
 
     /// Passes on one record after the other. Returns [`ImageSummary::circuits`]. Blocks.
+    #[doc(hidden)]
     pub fn scan(
         &self,
         mut each: impl FnMut(Record),
@@ -277,6 +278,7 @@ impl LedgerImage {
     }
 
     /// The sealed input of a task. Blocks.
+    #[doc(hidden)]
     pub fn input(&self, task: TaskId) -> Result<Option<Vec<u8>>, StoreError> {
         self.frozen.body(BodyKey::Input(task))
     }

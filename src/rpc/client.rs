@@ -139,16 +139,19 @@ impl RemoteCoordinator {
 
     /// Reports the digests of these keys beside their circuits' names. The coordinator then knows
     /// which version of a circuit is loaded.
+    #[doc(hidden)]
     pub fn report_keys_of(&self, held: watch::Receiver<Held>) {
         self.0.held.get_or_init(|| held);
     }
 
     /// Lets coordinators send this worker to their bucket for files.
+    #[doc(hidden)]
     pub fn download_with(&self, downloader: Downloader) {
         self.0.downloader.get_or_init(|| downloader);
     }
 
     /// Asks the current coordinator for a circuit by its name. Blocks.
+    #[doc(hidden)]
     pub fn find_circuit(&self, name: &str) -> Option<CurrentCircuit> {
         // An earlier version does not know this call, which is no reason to leave the coordinator.
         let mut client = client(&lock(&self.0.current).channel);

@@ -43,7 +43,6 @@ const CONNECT_LIMIT: Duration = Duration::from_secs(1);
 #[allow(clippy::unwrap_used)]
 mod tests {
     use std::fs;
-    use std::path::Path;
 
     /// Messages that contain a witness. `wire.rs` gives them a `Debug` that hides it.
     const SECRET: [&str; 2] = [".zkpnet.worker.v1.MerkleWitness", ".zkpnet.worker.v1.UserInput"];
@@ -61,6 +60,9 @@ mod tests {
             fs::write(&committed, &generated).unwrap();
         }
         let found = fs::read_to_string(committed).unwrap().replace("\r\n", "\n");
-        assert!(found == generated, "out of date: REGENERATE=1 cargo test --lib rpc::tests");
+        assert!(
+            found == generated,
+            "out of date: REGENERATE=1 cargo test --lib the_generated_messages"
+        );
     }
 }

@@ -266,6 +266,7 @@ impl DataKey {
     }
 
     /// The digest of the blob that a task's sealed input refers to, if it refers to one.
+    #[doc(hidden)]
     pub fn hidden_input(&self, task: TaskId, sealed: &[u8]) -> Result<Option<Digest>, OpenError> {
         match &self.open_input(task, sealed) {
             Ok(CircuitInput::User(input)) => {

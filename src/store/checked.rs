@@ -34,6 +34,7 @@ pub struct Scrub {
 }
 
 impl Store {
+    #[doc(hidden)]
     pub fn holding(&self, id: BlobId) -> Holding {
         let path = self.content_path(id);
         let is_complete = id.kind == BlobKind::File || path.with_extension("json").exists();
@@ -45,6 +46,7 @@ impl Store {
     }
 
     /// Checks a blob against its digest, and pins it. Everything that loads a blob calls this.
+    #[doc(hidden)]
     pub fn open(&self, id: BlobId) -> Result<Pin, FileError> {
         let mut scrub = self.scrub(id)?;
         while !scrub.step(u64::MAX)? {}
@@ -52,6 +54,7 @@ impl Store {
     }
 
     /// Whether a blob is here and has its digest. Unlike [`Self::open`], this changes nothing.
+    #[doc(hidden)]
     pub fn has_sound(&self, id: BlobId) -> bool {
         let name = named(id.digest);
         match id.kind {
@@ -62,6 +65,7 @@ impl Store {
 
     /// Like [`Self::open`], but a file that was sound a moment ago and has not changed is not read
     /// again. This is for requests that a client can repeat at will.
+    #[doc(hidden)]
     pub fn open_unless_recent(&self, id: BlobId) -> Result<Pin, FileError> {
         let (pin, path) = (self.pin(id.digest), self.content_path(id));
         let changed = fs::metadata(path).and_then(|about| about.modified()).ok();
@@ -80,6 +84,7 @@ impl Store {
 
     /// Checks a file that was set aside once more, and puts it back if it is sound. This happens
     /// once for each file and process. Returns whether the file is back.
+    #[doc(hidden)]
     pub fn reconsider(&self, id: BlobId) -> bool {
         let path = damaged_path(&self.content_path(id));
         id.kind == BlobKind::File
@@ -89,6 +94,7 @@ impl Store {
                 .is_ok_and(|file| self.put_in_place(id.digest, &path, &file).is_ok())
     }
 
+    #[doc(hidden)]
     pub fn scrub(&self, id: BlobId) -> Result<Scrub, FileError> {
         let pin = self.pin(id.digest);
         let reading = match id.kind {

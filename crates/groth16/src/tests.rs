@@ -290,4 +290,3 @@ fn a_verifying_key_with_any_changed_byte_is_refused() {
         assert!(key_error(|bytes| bytes[place] ^= 1).is_some(), "byte {place}");
     }
 }
-

@@ -7,21 +7,11 @@ use super::{FullProveArgs, LIMITS, ProofFiles, ProveArgs, VerifyArgs};
 use crate::output_file::{Readers, check_place, write_files};
 use crate::test_keys::{self, TestKeyOption};
 use crate::typed_file::{read_bytes, read_json};
-use crate::{Verdict, in_words, snarkjs_files};
+use crate::{Verdict, in_words};
 use anyhow::{Context as _, anyhow, ensure};
 use std::path::Path;
 use std::time::Instant;
-use zkpnet_circom::ProofPoints;
-use zkpnet_export::snarkjs;
-use zkpnet_groth16::Stop;
-use zkpnet_groth16::circom::{PointChecks, Proof, TestKeys};
-use zkpnet_prover::{circuit::CircomProver, files::Sources};
-
-/// A verified proof with its public signals, which are little-endian.
-pub(super) struct Proved {
-    pub(super) proof: ProofPoints,
-    pub(super) signals: Vec<[u8; 32]>,
-}
+use zkpnet_prover::{Circuit, Loader, Proof, Stop, TestKeys};
 
 impl ProofFiles {
     pub(super) fn check(&self) -> anyhow::Result<()> {
@@ -35,8 +25,8 @@ impl ProofFiles {
         write_files(&files, Readers::Anyone)
     }
 
-    fn write_for_snarkjs(&self, Proved { proof, signals }: &Proved) -> anyhow::Result<Verdict> {
-        self.write(&snarkjs::proof_json(proof), &snarkjs::public_json(signals))?;
+    fn write_for_snarkjs(&self, proof: &Proof) -> anyhow::Result<Verdict> {
+        self.write(&proof.to_json(), &proof.public_json())?;
         Ok(Verdict::Done)
     }
 }
@@ -53,7 +43,7 @@ pub(super) fn prove(args: &ProveArgs, console: &Console) -> anyhow::Result<Verdi
     args.out.write_for_snarkjs(&prove_witness(args, console)?)
 }
 
-pub(super) fn prove_witness(args: &ProveArgs, console: &Console) -> anyhow::Result<Proved> {
+pub(super) fn prove_witness(args: &ProveArgs, console: &Console) -> anyhow::Result<Proof> {
     args.out.check()?;
     let witness = read_witness(&args.witness)?;
     let prover = load(None, &args.zkey, args.test_keys, console)?;
@@ -69,29 +59,25 @@ fn load(
     zkey: &Path,
     option: TestKeyOption,
     console: &Console,
-) -> anyhow::Result<CircomProver> {
+) -> anyhow::Result<Circuit> {
     super::instructions::choose()?;
     let choice = option.choice();
     if matches!(choice, TestKeys::Allow) {
         // This warns about a test key. It reads only a small part of the file.
         verifier_of(zkey, option)?;
     }
-    let sources = Sources { wasm: wasm.map(Path::to_owned), ..Sources::default() };
-    // Every proof is verified, so a damaged point of the key cannot cause a wrong one.
-    let open = || CircomProver::open(sources, zkey, PointChecks::AlreadyDone, choice, LIMITS);
-    console.step("loading the circuit", |_| open()).map_err(|refused| {
+    let loader = Loader::new(zkey).test_keys(choice).limits(LIMITS);
+    let loader = wasm.into_iter().fold(loader, Loader::wasm);
+    console.step("loading the circuit", |_| loader.load()).map_err(|refused| {
         let file = wasm.filter(|_| refused.file == "wasm").unwrap_or(zkey);
         let reason = format!("{}: {}", file.display(), refused.reason);
         if refused.is_forgeable() { test_keys::refusal(&reason) } else { anyhow!(reason) }
     })
 }
 
-fn run(prover: &CircomProver, inputs: &[u8], console: &Console) -> anyhow::Result<Proved> {
-    let began = Instant::now();
-    let made = console.step("proving", |log| {
-        prover.prove_logged(inputs, log, &Stop::new(), &|| began.elapsed())
-    })?;
-    let times = &made.times;
+fn run(prover: &Circuit, inputs: &[u8], console: &Console) -> anyhow::Result<Proof> {
+    let proof = console.step("proving", |log| prover.prove_with(inputs, &Stop::new(), log))?;
+    let times = proof.times();
     for (name, time) in [
         ("  witness", times.synthesis),
         ("  constraints", times.products),
@@ -102,8 +88,7 @@ fn run(prover: &CircomProver, inputs: &[u8], console: &Console) -> anyhow::Resul
     ] {
         console.took(name, time);
     }
-    let proof = Proof::from_bytes(prover.verifier().curve(), &made.proof)?.points();
-    Ok(Proved { proof, signals: made.signals })
+    Ok(proof)
 }
 
 pub(super) fn verify(args: &VerifyArgs, console: &Console) -> anyhow::Result<Verdict> {
@@ -124,8 +109,11 @@ pub(super) fn verify(args: &VerifyArgs, console: &Console) -> anyhow::Result<Ver
 
 /// Why the proof is not valid. Fails if a file cannot be read, or if the key cannot be used.
 pub(super) fn refusal(args: &VerifyArgs) -> anyhow::Result<Option<String>> {
-    let key = snarkjs_files::key(&read_json(&args.key)?, args.test_keys)
+    let key = args
+        .test_keys
+        .verifying_key(&read_json(&args.key)?)
         .with_context(|| args.key.display().to_string())?;
-    let checked = snarkjs_files::check(&key, &read_json(&args.public)?, &read_json(&args.proof)?);
-    Ok(checked.err().map(|error| in_words(&error)))
+    let checked =
+        key.verify(&read_json(&args.public)?.to_string(), &read_json(&args.proof)?.to_string());
+    Ok(checked.err().map(|error| in_words(&error.into())))
 }

@@ -15,7 +15,6 @@ mod prepare;
 pub mod print;
 mod progress;
 mod rapidsnark;
-pub mod snarkjs_files;
 mod spelling;
 pub mod test_keys;
 pub mod typed_file;
@@ -34,9 +33,9 @@ use test_keys::TestKeyOption;
 use zkpnet_witness::Limits;
 
 /// The exit code of snarkjs for wrong usage.
-pub const USAGE_EXIT_CODE: i32 = 99;
+const USAGE_EXIT_CODE: i32 = 99;
 
-const EXIT_CODES: &str = "Arguments and aliases are those of snarkjs.
+pub const EXIT_CODES: &str = "Arguments and aliases are those of snarkjs.
 Exit codes: 0 done, 1 invalid or failed, 99 wrong usage";
 
 /// A service limits generators because strangers send them. These files are the user's own, so the
@@ -49,12 +48,12 @@ const LIMITS: Limits = Limits {
     wires: 1 << 28,
 };
 
-/// The result of a command that ran.
+/// The result of a command that ran, and its exit code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    Done,
-    No,
-    NoAnswer,
+    Done = 0,
+    No = 1,
+    NoAnswer = 3,
 }
 
 #[derive(Clone, Copy, Debug, clap::Args)]
@@ -64,7 +63,7 @@ struct Verbosity {
     verbose: bool,
 }
 
-/// Arguments of `zkpnet groth16`.
+/// Make keys, and make and check proofs on this machine, as snarkjs does
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXIT_CODES)]
 pub struct Groth16Args {
@@ -77,8 +76,8 @@ pub struct Groth16Args {
 #[derive(Debug, clap::Subcommand)]
 enum Groth16Command {
     /// Compute the witness for an input, and prove it
-    #[command(after_help = "Example:
-  zkpnet groth16 fullprove input.json circuit.wasm circuit.zkey proof.json public.json")]
+    #[command(after_help = format!("Example:
+  {}", crate::line("groth16 fullprove input.json circuit.wasm circuit.zkey proof.json public.json")))]
     Fullprove(FullProveArgs),
     /// Prove a witness
     Prove(ProveArgs),
@@ -144,7 +143,7 @@ struct VerifyArgs {
     test_keys: TestKeyOption,
 }
 
-/// Arguments of `zkpnet wtns`.
+/// Compute and check witnesses, as snarkjs does
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXIT_CODES)]
 pub struct WtnsArgs {
@@ -185,7 +184,7 @@ struct CheckArgs {
     witness: PathBuf,
 }
 
-/// Arguments of `zkpnet zkey`.
+/// Contribute to proving keys, verify, prepare and export them
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXIT_CODES)]
 pub struct ZkeyArgs {
@@ -208,10 +207,10 @@ enum ZkeyCommand {
     Export(ExportCommand),
     /// Write a copy of a proving key that makes the same proofs in less time
     #[command(
-        after_help = "This takes minutes: about 5 CPU minutes for 2^18 constraints, and 40 for 2^21.
+        after_help = format!("This takes minutes: about 5 CPU minutes for 2^18 constraints, and 40 for 2^21.
 
 Example:
-  zkpnet zkey prepare circuit.zkey prepared.zkey --r1cs circuit.r1cs"
+  {}", crate::line("zkey prepare circuit.zkey prepared.zkey --r1cs circuit.r1cs"))
     )]
     Prepare(PrepareArgs),
 }
@@ -273,7 +272,7 @@ struct CalldataArgs {
     proof: PathBuf,
 }
 
-/// Arguments of `zkpnet powersoftau`.
+/// Run and verify the first phase of a ceremony, as snarkjs does
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXIT_CODES)]
 pub struct PowersArgs {
@@ -283,7 +282,7 @@ pub struct PowersArgs {
     verbosity: Verbosity,
 }
 
-/// Arguments of `zkpnet r1cs`.
+/// Show the sizes of a circuit, as snarkjs does
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXIT_CODES)]
 pub struct R1csArgs {
@@ -333,6 +332,20 @@ pub fn run_zkey(args: &ZkeyArgs) -> Verdict {
         },
         ZkeyCommand::Prepare(args) => prepare::prepare_key(args, &console),
     })
+}
+
+/// Prints the help or the wrong usage, and ends the process.
+pub fn exit_with(error: &clap::Error) -> ! {
+    let _ = error.print();
+    std::process::exit(if error.use_stderr() { USAGE_EXIT_CODE } else { 0 })
+}
+
+/// A command line for hints and examples. It names the program that the user has.
+fn line(arguments: &str) -> String {
+    const SMALL: &str = env!("CARGO_PKG_NAME");
+    let path = std::env::current_exe().unwrap_or_default();
+    let is_small = path.file_stem().is_some_and(|name| name == SMALL);
+    format!("{} {arguments}", if is_small { SMALL } else { "zkpnet" })
 }
 
 /// snarkjs has one exit code for all failures.

@@ -2,7 +2,7 @@
 //! rapidsnark's programs. Unlike rapidsnark, `prover` never writes a proof that is not valid.
 
 use super::console::Console;
-use super::groth16::{Proved, prove_witness, refusal};
+use super::groth16::{prove_witness, refusal};
 use super::{ProofFiles, ProveArgs, VerifyArgs};
 use crate::in_words;
 use crate::test_keys::TestKeyOption;
@@ -11,8 +11,7 @@ use serde_json::{Map, Value};
 use std::io::{self, Write as _};
 use std::path::PathBuf;
 use std::process::ExitCode;
-use zkpnet_circom::Curve;
-use zkpnet_export::snarkjs;
+use zkpnet_prover::Proof;
 
 /// Does the work of `prover` or `verifier`, if the process was started under one of these names.
 #[must_use]
@@ -49,15 +48,15 @@ fn prover(paths: Vec<PathBuf>) -> anyhow::Result<ExitCode> {
 }
 
 /// The proof and the public signals as rapidsnark writes them.
-fn compact(Proved { proof, signals }: &Proved) -> anyhow::Result<[String; 2]> {
-    let mut fields: Map<String, Value> = serde_json::from_str(&snarkjs::proof_json(proof))?;
+fn compact(proof: &Proof) -> anyhow::Result<[String; 2]> {
+    let mut fields: Map<String, Value> = serde_json::from_str(&proof.to_json())?;
     // Readers take a proof without a curve for one on BN254, the only curve of rapidsnark.
-    if proof.curve == Curve::Bn254 {
+    if fields.get("curve").is_some_and(|curve| curve == "bn128") {
         fields.remove("curve");
     }
-    let public: Value = match signals.as_slice() {
+    let public: Value = match proof.public_signals() {
         [] => Value::Null,
-        signals => serde_json::from_str(&snarkjs::public_json(signals))?,
+        _ => serde_json::from_str(&proof.public_json())?,
     };
     Ok([Value::Object(fields).to_string(), public.to_string()])
 }

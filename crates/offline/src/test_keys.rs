@@ -4,6 +4,7 @@ use super::print_warning;
 use anyhow::anyhow;
 use std::fmt::Display;
 use zkpnet_groth16::circom::{LoadError, TestKeys, Verifier};
+use zkpnet_prover::{VerifyError, VerifyingKey};
 
 /// Environment variable that has the effect of `--allow-test-key`.
 pub const VARIABLE: &str = "ZKPNET_ALLOW_TEST_KEY";
@@ -35,6 +36,12 @@ impl TestKeyOption {
         self.admit("this key", load, LoadError::is_forgeable)
     }
 
+    /// As [`Self::load`], for the content of `verification_key.json`.
+    pub fn verifying_key(self, json: &serde_json::Value) -> anyhow::Result<VerifyingKey> {
+        let read = |choice| VerifyingKey::from_json_with(&json.to_string(), choice);
+        self.admit("this key", read, VerifyError::is_forgeable)
+    }
+
     /// As [`Self::load`], for any work that can refuse test keys. The warning is about `what`.
     pub(super) fn admit<T, E: Display + Into<anyhow::Error>>(
         self,
@@ -56,5 +63,8 @@ impl TestKeyOption {
 
 /// The error for a test key that the user has not allowed.
 pub(super) fn refusal(reason: &dyn Display) -> anyhow::Error {
-    anyhow!("{reason}. To use it in tests, set {VARIABLE}=1, or give zkpnet --allow-test-key")
+    anyhow!(
+        "{reason}. To use it in tests, set {VARIABLE}=1, or give {}",
+        crate::line("--allow-test-key")
+    )
 }

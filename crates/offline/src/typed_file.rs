@@ -10,13 +10,12 @@ use std::fs::File;
 use std::io::{self, Read as _};
 use std::path::Path;
 use zeroize::Zeroizing;
+pub use zkpnet_prover::description::is_witness;
 
 /// Maximum size of a task, a key or a proof. A key has some hundred bytes for each public signal.
 const JSON_BYTES_MAX: u64 = 64 << 20;
 /// Maximum size of a file with a token or an API key.
 const TOKEN_BYTES_MAX: u64 = 64 << 10;
-/// The first bytes of a `.wtns` file.
-const WITNESS_MAGIC: &[u8] = b"wtns";
 
 /// Reads a file of at most `bytes_max` bytes. `-` is standard input.
 pub fn read_bytes(file: &Path, bytes_max: u64) -> anyhow::Result<Zeroizing<Vec<u8>>> {
@@ -29,11 +28,6 @@ pub fn read_bytes(file: &Path, bytes_max: u64) -> anyhow::Result<Zeroizing<Vec<u
     read.with_context(|| format!("cannot read {}", file.display()))?;
     ensure!(bytes.len() as u64 <= bytes_max, "{} is larger than {bytes_max} bytes", file.display());
     Ok(bytes)
-}
-
-/// Whether these are the bytes of a `.wtns` file, and not text.
-pub fn is_witness(bytes: &[u8]) -> bool {
-    bytes.starts_with(WITNESS_MAGIC)
 }
 
 /// The text in the bytes of `file`.

@@ -18,8 +18,9 @@ pub(super) fn read_witness(file: &Path) -> anyhow::Result<Zeroizing<Vec<u8>>> {
     let bytes = read_bytes(file, u64::MAX)?;
     ensure!(
         is_witness(&bytes),
-        "{} is not a witness (.wtns); `zkpnet wtns calculate` makes one from inputs",
-        file.display()
+        "{} is not a witness (.wtns); `{}` makes one from inputs",
+        file.display(),
+        crate::line("wtns calculate")
     );
     Ok(bytes)
 }
@@ -27,8 +28,9 @@ pub(super) fn read_witness(file: &Path) -> anyhow::Result<Zeroizing<Vec<u8>>> {
 pub(super) fn calculate(args: &CalculateArgs, console: &Console) -> anyhow::Result<Verdict> {
     check_place(&args.witness)?;
     let inputs = read_bytes(&args.input, u64::MAX)?;
-    let witness = console
-        .step("computing the witness", |log| calculate_witness(&args.wasm, &inputs, LIMITS, log));
+    let witness = console.step("computing the witness", |log| {
+        calculate_witness(&(&args.wasm).into(), &inputs, LIMITS, log)
+    });
     let witness = witness.map_err(|error| {
         anyhow!("no witness for {} from {}: {error}", args.input.display(), args.wasm.display())
     })?;

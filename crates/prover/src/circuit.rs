@@ -1,39 +1,30 @@
-//! A user's circuit with its key, from inputs to a verified proof. Workers and the commands without
-//! a service both prove with it.
+//! A circuit with its key, from inputs to a verified proof.
 
-use std::io::{Read, Seek};
-use std::path::Path;
-use std::time::Duration;
+use std::fmt;
+use std::time::{Duration, Instant};
 
 use rand_core::OsRng;
 use thiserror::Error;
-use zkpnet_circom::{Witness, Zkey};
-use zkpnet_witness::Limits;
+use zkpnet_circom::Witness;
+use zkpnet_export::snarkjs;
+use zkpnet_groth16::circom::{self, Prover, Verifier};
+use zkpnet_groth16::{MemoryBound, Stop};
+use zkpnet_witness::{GeneratorError, Place};
 
-use super::description::{Description, WitnessError};
-use super::files::{CircuitPaths, FileRefused, Refusal, Sources, open_key};
-use super::witness::{GENERATOR_LIMITS, Log, WitnessMaker};
-use zkpnet_groth16::circom::{PointChecks, ProveError, Prover, TestKeys, Verifier};
-use zkpnet_groth16::{MemoryBound, PhaseTimes, Stop};
+use crate::description::{Description, WitnessError};
+use crate::proof::Proof;
+use crate::witness::{Log, WitnessMaker};
 
-/// A user's circuit with its key, ready for proofs.
-pub struct CircomProver {
-    maker: WitnessMaker,
-    prover: Prover,
+/// A circuit with its key, ready for proofs. Load it once: threads can share it.
+pub struct Circuit {
+    pub(crate) maker: WitnessMaker,
+    pub(crate) prover: Prover,
 }
 
-/// A proof with its public signals.
-pub struct CircomProof {
-    /// The canonical encoding.
-    pub proof: Vec<u8>,
-    /// Little-endian.
-    pub signals: Vec<[u8; 32]>,
-    pub times: PhaseTimes,
-}
-
-/// Why no proof was made.
+/// Why no proof was made. No message contains an input or another value of the witness.
 #[derive(Debug, Error)]
-pub enum CircomError {
+pub enum ProveError {
+    /// The inputs are wrong, or the generator has failed.
     #[error(transparent)]
     Witness(#[from] WitnessError),
     #[error(
@@ -51,115 +42,132 @@ pub enum CircomError {
     FalseProof,
 }
 
-impl CircomProver {
-    /// Loads a circuit and its key.
+impl ProveError {
+    /// The input that is wrong, if it is a single one of the circuit.
+    #[must_use]
+    pub fn input(&self) -> Option<&str> {
+        let Self::Witness(error) = self else { return None };
+        error.input()
+    }
+
+    /// If an assertion failed: its place, and then those of its callers. The list is empty if the
+    /// generator reports none.
+    #[must_use]
+    pub fn assertion(&self) -> Option<&[Place]> {
+        match self {
+            Self::Witness(WitnessError::Generator(GeneratorError::Assertion(places))) => {
+                Some(places)
+            }
+            _ => None,
+        }
+    }
+}
+
+impl Circuit {
+    /// Proves inputs in JSON, or the content of a `.wtns` file. The proof is verified.
+    ///
+    /// This blocks, and computes on the current rayon pool.
     ///
     /// # Errors
-    /// Names the file that cannot be used.
-    pub fn load(paths: CircuitPaths, key: &Path, checks: PointChecks) -> Result<Self, FileRefused> {
-        Ok(Self::open(paths.into(), key, checks, TestKeys::Refuse, GENERATOR_LIMITS)?)
+    /// Fails if the inputs are wrong, or if the key does not belong to the circuit.
+    pub fn prove(&self, inputs: impl AsRef<[u8]>) -> Result<Proof, ProveError> {
+        self.prove_with(inputs.as_ref(), &Stop::new(), None)
     }
 
-    /// Loads a key, and the other files that its circuit has.
-    pub fn open(
-        sources: Sources,
-        key: &Path,
-        checks: PointChecks,
-        test_keys: TestKeys,
-        limits: Limits,
-    ) -> Result<Self, Refusal> {
-        let maker = || WitnessMaker::without_constraints(sources, key, limits);
-        // A key of another kind is named before anything is compiled.
-        Self::open_file(open_key(key)?, maker, checks, test_keys)
+    /// As [`Self::prove`], and passes on the lines of circom's `log()`. Another thread can request
+    /// `stop`, which takes effect once the witness is computed.
+    ///
+    /// # Errors
+    /// As [`Self::prove`], or [`ProveError::Stopped`].
+    pub fn prove_with(
+        &self,
+        inputs: &[u8],
+        stop: &Stop,
+        log: Log<'_>,
+    ) -> Result<Proof, ProveError> {
+        let began = Instant::now();
+        let witness = self.maker.witness_logged(inputs, log)?;
+        let synthesis = began.elapsed();
+        let mut proof =
+            self.prove_within(&witness, &MemoryBound::ANY, stop, &|| began.elapsed())?;
+        proof.times.synthesis = synthesis;
+        Ok(proof)
     }
 
-    pub fn open_file(
-        file: Zkey<impl Read + Seek>,
-        maker: impl FnOnce() -> Result<WitnessMaker, Refusal>,
-        checks: PointChecks,
-        test_keys: TestKeys,
-    ) -> Result<Self, Refusal> {
-        let mut maker = maker()?;
-        let r1cs = maker.read_constraints()?;
-        let prover = Prover::open(r1cs.as_ref(), file, checks, test_keys);
-        let prover = prover.map_err(|error| Refusal::of_key(&error))?;
-        maker.set_constraints(prover.constraints());
-        Ok(Self { maker, prover })
+    /// Computes the witness, and makes no proof.
+    ///
+    /// # Errors
+    /// Says what is wrong with the inputs.
+    pub fn witness(&self, inputs: impl AsRef<[u8]>) -> Result<Witness, ProveError> {
+        Ok(self.maker.witness(inputs.as_ref())?)
     }
 
+    /// Proves a finished witness. The proof is verified.
+    ///
+    /// # Errors
+    /// As [`Self::prove`].
+    pub fn prove_witness(&self, witness: &Witness) -> Result<Proof, ProveError> {
+        self.prove_within(witness, &MemoryBound::ANY, &Stop::new(), &|| Duration::ZERO)
+    }
+
+    /// The circuit's curve, sizes and signals.
     #[must_use]
     pub const fn description(&self) -> &Description {
         self.maker.description()
     }
 
+    /// The content of snarkjs' `verification_key.json`.
     #[must_use]
+    pub fn verification_key_json(&self) -> String {
+        snarkjs::verification_key_json(self.verifier().points())
+    }
+}
+
+// For zkpnet's workers, which plan their memory and can get witnesses from other programs.
+#[doc(hidden)]
+impl Circuit {
+    pub const fn maker(&self) -> &WitnessMaker {
+        &self.maker
+    }
+
     pub const fn verifier(&self) -> &Verifier {
         self.prover.verifier()
     }
 
     /// The memory that the circuit and its key take.
-    #[must_use]
     pub fn memory_bytes(&self) -> u64 {
         self.prover.key_bytes()
     }
 
     /// The memory that a proof takes besides.
-    #[must_use]
     pub fn proof_bound(&self) -> MemoryBound {
         let bound = self.prover.proof_bound();
         MemoryBound { whole: bound.whole.max(self.maker.run_bytes()), ..bound }
     }
 
-    /// Computes the witness and proves it. The proof is verified before it is returned.
-    ///
-    /// # Errors
-    /// Fails if the inputs are wrong, or if `stop` was requested.
-    pub fn prove(
-        &self,
-        inputs: &[u8],
-        stop: &Stop,
-        clock: &(dyn Fn() -> Duration + Sync),
-    ) -> Result<CircomProof, CircomError> {
-        self.prove_logged(inputs, None, stop, clock)
-    }
-
-    /// As [`Self::prove`], and passes on the lines of circom's `log()`.
-    pub fn prove_logged(
-        &self,
-        inputs: &[u8],
-        log: Log<'_>,
-        stop: &Stop,
-        clock: &(dyn Fn() -> Duration + Sync),
-    ) -> Result<CircomProof, CircomError> {
-        let began = clock();
-        let witness = self.maker.witness_logged(inputs, log)?;
-        let synthesis = clock().saturating_sub(began);
-        let made = self.prove_witness(&witness, &MemoryBound::ANY, stop, clock)?;
-        Ok(CircomProof { times: PhaseTimes { synthesis, ..made.times }, ..made })
-    }
-
-    pub const fn maker(&self) -> &WitnessMaker {
-        &self.maker
-    }
-
     /// Proves within an earlier result of [`Self::proof_bound`].
-    pub fn prove_witness(
+    pub fn prove_within(
         &self,
         witness: &Witness,
         within: &MemoryBound,
         stop: &Stop,
         clock: &(dyn Fn() -> Duration + Sync),
-    ) -> Result<CircomProof, CircomError> {
+    ) -> Result<Proof, ProveError> {
+        use circom::ProveError::{InvalidKey, OtherCircuit, Stopped, Unsatisfied};
         let made = self.prover.prove_within(witness, &mut OsRng, within, stop, clock);
         let (proof, times) = made.map_err(|error| match error {
-            ProveError::Stopped => CircomError::Stopped,
-            ProveError::InvalidKey if self.maker.has_constraints() => CircomError::InvalidKey,
-            ProveError::InvalidKey => CircomError::FalseProof,
-            ProveError::Unsatisfied { .. } | ProveError::OtherCircuit => {
-                self.maker.explain(&error, None).into()
-            }
+            Stopped => ProveError::Stopped,
+            InvalidKey if self.maker.has_constraints() => ProveError::InvalidKey,
+            InvalidKey => ProveError::FalseProof,
+            Unsatisfied { .. } | OtherCircuit => self.maker.explain(&error, None).into(),
         })?;
         let signals = witness.values()[1..=self.verifier().public_signals()].to_vec();
-        Ok(CircomProof { proof: proof.as_bytes().to_vec(), signals, times })
+        Ok(Proof { proof, signals, times })
+    }
+}
+
+impl fmt::Debug for Circuit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Circuit").field(self.description()).finish()
     }
 }

@@ -20,7 +20,7 @@ pub fn is_witness(inputs: &[u8]) -> bool {
     inputs.starts_with(WITNESS_MAGIC)
 }
 
-/// What the service says about a circuit.
+/// A circuit's curve, sizes and signals.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Description {
     pub curve: Curve,
@@ -69,6 +69,7 @@ impl Given {
 }
 
 impl Description {
+    #[doc(hidden)]
     pub fn new(
         curve: Curve,
         constraints: usize,
@@ -219,11 +220,13 @@ impl WitnessError {
     }
 
     /// Whether the client's inputs are the cause.
+    #[doc(hidden)]
     pub fn is_of_inputs(&self) -> bool {
         !matches!(self, Self::Generator(error) if !error.is_of_inputs())
     }
 
     /// Whether this machine is the cause.
+    #[doc(hidden)]
     pub fn is_of_system(&self) -> bool {
         matches!(self, Self::Generator(error) if error.is_of_system())
     }

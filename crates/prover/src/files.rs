@@ -1,6 +1,5 @@
 //! Where the files of a circuit are, and why one is refused.
 
-use std::fs::File;
 use std::io::BufReader;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -9,7 +8,10 @@ use thiserror::Error;
 use zkpnet_circom::{FormatError, Ptau, R1cs, R1csFile, Zkey};
 use zkpnet_witness::{CodeCache, GeneratorError};
 
-use zkpnet_groth16::circom::{LoadError, SetupError};
+use zkpnet_groth16::circom::{self, SetupError};
+
+pub use crate::source::Reader;
+use crate::source::Source;
 
 /// Where the files of a circuit with an `.r1cs` are.
 #[derive(Clone, Debug)]
@@ -22,9 +24,9 @@ pub struct CircuitPaths {
 /// The files that a circuit has besides its key.
 #[derive(Clone, Debug, Default)]
 pub struct Sources {
-    pub r1cs: Option<PathBuf>,
-    pub wasm: Option<PathBuf>,
-    pub sym: Option<PathBuf>,
+    pub r1cs: Option<Source>,
+    pub wasm: Option<Source>,
+    pub sym: Option<Source>,
     /// Where the `.wasm` may be found compiled.
     pub compiled: Option<Arc<CodeCache>>,
 }
@@ -32,14 +34,17 @@ pub struct Sources {
 impl Sources {
     /// The files as the ledger names them. There, the key stands in for a missing `.r1cs`.
     pub fn of_stored(paths: CircuitPaths, key: Option<&Path>) -> Self {
+        let has_r1cs = Some(paths.constraints.as_path()) != key;
         let all = Self::from(paths);
-        Self { r1cs: all.r1cs.filter(|r1cs| Some(r1cs.as_path()) != key), ..all }
+        Self { r1cs: all.r1cs.filter(|_| has_r1cs), ..all }
     }
 }
 
 impl From<CircuitPaths> for Sources {
     fn from(CircuitPaths { constraints, generator, symbols }: CircuitPaths) -> Self {
-        Self { r1cs: Some(constraints), wasm: generator, sym: symbols, compiled: None }
+        let [r1cs, wasm, sym] =
+            [Some(constraints), generator, symbols].map(|it| it.map(Source::from));
+        Self { r1cs, wasm, sym, compiled: None }
     }
 }
 
@@ -53,6 +58,7 @@ pub struct FileRefused {
 }
 
 impl FileRefused {
+    #[doc(hidden)]
     pub fn new(file: &'static str, reason: impl ToString) -> Self {
         Self { file, reason: reason.to_string() }
     }
@@ -61,8 +67,10 @@ impl FileRefused {
 /// Why a file of a circuit cannot be used, and whose fault that is.
 #[derive(Debug, Error)]
 #[error("{file}: {reason}")]
-pub struct Refusal {
+pub struct LoadError {
+    /// The kind of file: `zkey`, `wasm`, `r1cs`, `sym` or `ptau`.
     pub file: &'static str,
+    /// For people.
     pub reason: String,
     fault: Fault,
 }
@@ -74,7 +82,8 @@ enum Fault {
     System,
 }
 
-impl Refusal {
+#[doc(hidden)]
+impl LoadError {
     pub fn new(file: &'static str, reason: impl ToString) -> Self {
         Self { file, reason: reason.to_string(), fault: Fault::File }
     }
@@ -93,12 +102,12 @@ impl Refusal {
         }
     }
 
-    pub fn of_key(error: &LoadError) -> Self {
+    pub fn of_key(error: &circom::LoadError) -> Self {
         match error {
-            LoadError::File(FormatError::Io(_)) | LoadError::Stopped => {
+            circom::LoadError::File(FormatError::Io(_)) | circom::LoadError::Stopped => {
                 Self::of_system("zkey", error)
             }
-            LoadError::Constraints(error) => Self::of_format("r1cs", error),
+            circom::LoadError::Constraints(error) => Self::of_format("r1cs", error),
             _ => Self::new("zkey", error).forgeable_if(error.is_forgeable()),
         }
     }
@@ -122,8 +131,10 @@ impl Refusal {
     fn forgeable_if(self, is_forgeable: bool) -> Self {
         Self { fault: if is_forgeable { Fault::Forgeable } else { self.fault }, ..self }
     }
+}
 
-    /// Whether this machine has failed. The file may be right.
+impl LoadError {
+    /// Whether the file could not be read, or this machine has failed. Its content may be right.
     pub fn is_of_system(&self) -> bool {
         self.fault == Fault::System
     }
@@ -134,31 +145,31 @@ impl Refusal {
     }
 }
 
-impl From<Refusal> for FileRefused {
-    fn from(Refusal { file, reason, .. }: Refusal) -> Self {
+impl From<LoadError> for FileRefused {
+    fn from(LoadError { file, reason, .. }: LoadError) -> Self {
         Self { file, reason }
     }
 }
 
-pub fn open(kind: &'static str, path: &Path) -> Result<File, Refusal> {
-    File::open(path).map_err(|error| Refusal::of_system(kind, error))
+pub fn open(kind: &'static str, path: impl Into<Source>) -> Result<Reader, LoadError> {
+    path.into().open().map_err(|error| LoadError::of_system(kind, error))
 }
 
-pub fn open_key(path: &Path) -> Result<Zkey<File>, Refusal> {
-    Zkey::open(open("zkey", path)?).map_err(|error| Refusal::of_format("zkey", &error))
+pub fn open_key(path: impl Into<Source>) -> Result<Zkey<Reader>, LoadError> {
+    Zkey::open(open("zkey", path)?).map_err(|error| LoadError::of_format("zkey", &error))
 }
 
-pub fn open_ptau(path: &Path) -> Result<Ptau<File>, Refusal> {
-    Ptau::open(open("ptau", path)?).map_err(|error| Refusal::of_format("ptau", &error))
+pub fn open_ptau(path: impl Into<Source>) -> Result<Ptau<Reader>, LoadError> {
+    Ptau::open(open("ptau", path)?).map_err(|error| LoadError::of_format("ptau", &error))
 }
 
-pub fn open_r1cs(path: &Path) -> Result<R1csFile<File>, Refusal> {
-    R1csFile::open(open("r1cs", path)?).map_err(|error| Refusal::of_format("r1cs", &error))
+pub fn open_r1cs(path: impl Into<Source>) -> Result<R1csFile<Reader>, LoadError> {
+    R1csFile::open(open("r1cs", path)?).map_err(|error| LoadError::of_format("r1cs", &error))
 }
 
-pub fn read_r1cs(path: &Path) -> Result<R1cs, Refusal> {
+pub fn read_r1cs(path: impl Into<Source>) -> Result<R1cs, LoadError> {
     R1cs::read(BufReader::new(open("r1cs", path)?))
-        .map_err(|error| Refusal::of_format("r1cs", &error))
+        .map_err(|error| LoadError::of_format("r1cs", &error))
 }
 
 /// Reads the constraints.

@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 use std::io::{self, BufRead as _, BufReader, Read as _};
-use std::path::Path;
 
 use zeroize::Zeroizing;
 use zkpnet_circom::{
@@ -11,7 +10,8 @@ use zkpnet_circom::{
 };
 
 use super::description::{Description, Given, WitnessError};
-use super::files::{Refusal, open};
+use super::files::{LoadError, open};
+use super::source::Source;
 
 /// The signals whose wires are kept. No request has more values.
 const WIRES_MAX: usize = 1 << 24;
@@ -31,7 +31,7 @@ pub enum InputNames {
 
 impl InputNames {
     /// Reads the names of a circuit that has neither an `.r1cs` nor a generator.
-    pub fn of_main(sym: &Path, description: &Description) -> Result<Self, Refusal> {
+    pub fn of_main(sym: &Source, description: &Description) -> Result<Self, LoadError> {
         let (mut signals, outputs) = (0, description.public_signals);
         let bytes = scan_main(sym, |_| signals = u32::saturating_add(signals, 1))?;
         let shape = Shape {
@@ -42,7 +42,8 @@ impl InputNames {
             private_inputs: signals.saturating_sub(outputs),
         };
         let read = Symbols::read_with(BufReader::new(open("sym", sym)?.take(bytes)), &shape);
-        let Schema { outputs, inputs } = read.map_err(|it| Refusal::of_format("sym", &it))?.schema;
+        let Schema { outputs, inputs } =
+            read.map_err(|it| LoadError::of_format("sym", &it))?.schema;
         Ok(Self::OfMain([outputs, inputs].concat()))
     }
 
@@ -91,7 +92,7 @@ fn schema_for(signals: &[Signal], json: &str) -> Result<Schema, InputError> {
 }
 
 /// The wire of each signal of the main component.
-pub(super) fn read_wires(sym: &Path) -> Result<Vec<u32>, Refusal> {
+pub(super) fn read_wires(sym: &Source) -> Result<Vec<u32>, LoadError> {
     let mut wires = Vec::new();
     scan_main(sym, |wire| wires.extend((wires.len() < WIRES_MAX).then_some(wire)))?;
     Ok(wires)
@@ -99,8 +100,8 @@ pub(super) fn read_wires(sym: &Path) -> Result<Vec<u32>, Refusal> {
 
 /// Calls `each` with the wire of each signal of the main component. These are the first lines of
 /// the file. Returns their length in bytes.
-fn scan_main(sym: &Path, mut each: impl FnMut(u32)) -> Result<u64, Refusal> {
-    let unreadable = |error: io::Error| Refusal::of_system("sym", error);
+fn scan_main(sym: &Source, mut each: impl FnMut(u32)) -> Result<u64, LoadError> {
+    let unreadable = |error: io::Error| LoadError::of_system("sym", error);
     let mut file = BufReader::new(open("sym", sym)?);
     let (mut line, mut bytes, mut label, mut main) = (Vec::new(), 0, 0_u64, None);
     loop {
@@ -160,9 +161,9 @@ mod tests {
     fn public_inputs(sym: &[u8], json: &str) -> Result<Vec<u8>, String> {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, sym).unwrap();
-        assert_eq!(read_wires(file.path()).unwrap(), [1, 2, 3, 4, NO_WIRE, 5, 6]);
+        assert_eq!(read_wires(&file.path().into()).unwrap(), [1, 2, 3, 4, NO_WIRE, 5, 6]);
         let description = Description::new(Curve::Bn254, 0, 4, None);
-        let names = InputNames::of_main(file.path(), &description).unwrap();
+        let names = InputNames::of_main(&file.path().into(), &description).unwrap();
         let values = names.public_inputs(json.as_bytes(), &description);
         Ok(values.map_err(|error| error.to_string())?.iter().map(|value| value[0]).collect())
     }

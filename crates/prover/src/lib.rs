@@ -1,8 +1,38 @@
-//! Groth16 proofs of circom circuits.
+//! Groth16 proofs of circom circuits, on BN254 and BLS12-381.
+//!
+#![doc = include_str!("../README.md")]
 
-pub mod circuit;
-pub mod description;
-pub mod files;
-pub mod input_names;
+mod circuit;
+mod loader;
 mod outline;
+mod proof;
+mod source;
+mod verify;
+
+// zkpnet's service and commands use these. They are no public interface.
+#[doc(hidden)]
+pub mod description;
+#[doc(hidden)]
+pub mod files;
+#[doc(hidden)]
+pub mod input_names;
+#[doc(hidden)]
 pub mod witness;
+
+pub use circuit::{Circuit, ProveError};
+#[doc(inline)]
+pub use description::{Description, WitnessError};
+#[doc(inline)]
+pub use files::LoadError;
+pub use loader::Loader;
+pub use proof::Proof;
+pub use source::Source;
+pub use verify::{VerifyError, VerifyingKey};
+#[doc(hidden)]
+pub use verify::{read_proof, read_signals};
+#[doc(inline)]
+pub use witness::Log;
+pub use zkpnet_circom::{Curve, InputError, Witness};
+pub use zkpnet_groth16::Stop;
+pub use zkpnet_groth16::circom::TestKeys;
+pub use zkpnet_witness::{GeneratorError, Limits, Place};

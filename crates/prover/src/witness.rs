@@ -1,8 +1,6 @@
 //! Checks that the files of a circuit belong together, and turns a client's inputs into a witness.
 
-use std::fs::File;
 use std::io::{BufRead as _, BufReader, Cursor, ErrorKind, Read as _};
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,10 +13,11 @@ use zkpnet_witness::{CodeCache, Generator, GeneratorError, Limits};
 
 use super::description::{Description, Details, Given, WitnessError};
 use super::files::{
-    CircuitPaths, FileRefused, Refusal, Sources, open, open_key, open_r1cs, read_r1cs,
+    CircuitPaths, FileRefused, LoadError, Sources, open, open_key, open_r1cs, read_r1cs,
 };
 use super::input_names::{Expected, InputNames, read_wires};
 use super::outline::outline;
+use super::source::{Reader, Source};
 use zkpnet_builtin::built_in::BuiltIn;
 use zkpnet_groth16::circom::{ProveError, check_witness};
 
@@ -82,47 +81,45 @@ impl WitnessMaker {
     /// Names the file that cannot be used.
     pub fn load(paths: CircuitPaths, limits: Limits) -> Result<(Self, R1cs), FileRefused> {
         let r1cs = read_r1cs(&paths.constraints)?;
-        let compile = |path: &Path| compile(path, limits, None);
+        let compile = |path: &Source| compile(path, limits, None);
         Ok((Self::with_header(paths.into(), Some(r1cs.header()), None, compile)?, r1cs))
     }
 
     /// As [`Self::load`]. Without an `.r1cs`, the key has the circuit's sizes, and the description
     /// lacks the number of constraints.
+    #[doc(hidden)]
     pub fn open(
         sources: Sources,
-        key: Option<&Path>,
+        key: Option<&Source>,
         limits: Limits,
-    ) -> Result<(Self, Option<R1cs>), Refusal> {
-        let r1cs = sources.r1cs.as_deref().map(read_r1cs).transpose()?;
+    ) -> Result<(Self, Option<R1cs>), LoadError> {
+        let r1cs = sources.r1cs.as_ref().map(read_r1cs).transpose()?;
         let cache = sources.compiled.clone();
-        let compile = |path: &Path| compile(path, limits, cache.as_ref());
+        let compile = |path: &Source| compile(path, limits, cache.as_ref());
         Ok((Self::with_header(sources, r1cs.as_ref().map(R1cs::header), key, compile)?, r1cs))
     }
 
     /// As [`Self::open`], and leaves the constraints in their file.
     pub(super) fn without_constraints(
         sources: Sources,
-        key: &Path,
+        key: &Source,
         limits: Limits,
-    ) -> Result<Self, Refusal> {
+    ) -> Result<Self, LoadError> {
         let (header, cache) = (header_of(&sources)?, sources.compiled.clone());
         Self::with_header(sources, header, Some(key), |it| compile(it, limits, cache.as_ref()))
     }
 
     /// As [`Self::without_constraints`]. With a witness program, the generator only has to describe
     /// the inputs.
-    pub fn of_worker(
+    pub(crate) fn for_program(
         sources: Sources,
-        key: &Path,
-        has_witness_program: bool,
-    ) -> Result<Self, Refusal> {
-        if !has_witness_program {
-            return Self::without_constraints(sources, key, GENERATOR_LIMITS);
-        }
+        key: &Source,
+        limits: Limits,
+    ) -> Result<Self, LoadError> {
         let (header, cache) = (header_of(&sources)?, sources.compiled.clone());
-        let compile = |path: &Path| match open_generator(path, GENERATOR_LIMITS)? {
-            (_, ..=COMPILED_BYTES_MAX) => compile(path, GENERATOR_LIMITS, cache.as_ref()),
-            (file, length) => compile_outline(file, length, GENERATOR_LIMITS),
+        let compile = |path: &Source| match open_generator(path, limits)? {
+            (_, ..=COMPILED_BYTES_MAX) => compile(path, limits, cache.as_ref()),
+            (file, length) => compile_outline(file, length, limits),
         };
         let mut maker = Self::with_header(sources, header, Some(key), compile)?;
         // A built-in generator takes forms of inputs that no program knows.
@@ -137,7 +134,7 @@ impl WitnessMaker {
         Ok(maker)
     }
 
-    fn program_inputs(&self) -> Result<ProgramInputs, Refusal> {
+    fn program_inputs(&self) -> Result<ProgramInputs, LoadError> {
         let (Some(sym), Some(schema)) = (&self.sources.sym, &self.description().schema) else {
             return Ok(ProgramInputs { names: None, wires: Vec::new() });
         };
@@ -151,6 +148,7 @@ impl WitnessMaker {
 
     /// Checks the inputs for a witness program. Also returns what its witness must contain. `None`
     /// if no program is to run.
+    #[doc(hidden)]
     pub fn inputs_for_program(
         &self,
         inputs: &[u8],
@@ -172,31 +170,35 @@ impl WitnessMaker {
         Ok(Some((generator.inputs_of(&text, description.schema.as_ref())?, expected)))
     }
 
-    pub(super) fn read_constraints(&self) -> Result<Option<R1cs>, Refusal> {
-        self.sources.r1cs.as_deref().map(read_r1cs).transpose()
+    pub(super) fn read_constraints(&self) -> Result<Option<R1cs>, LoadError> {
+        self.sources.r1cs.as_ref().map(read_r1cs).transpose()
     }
 
+    #[doc(hidden)]
     pub const fn wires(&self) -> u32 {
         self.sizes.wires
     }
 
     /// Whether a witness has the circuit's curve and size.
+    #[doc(hidden)]
     pub fn fits(&self, witness: &Witness) -> bool {
         self.details.signals(witness).is_ok()
     }
 
     /// Whether a file tells which signals are inputs.
+    #[doc(hidden)]
     pub const fn knows_its_inputs(&self) -> bool {
         self.has_constraints() || self.generator.is_some()
     }
 
     /// Checks that the files belong together, and returns what the ledger stores about them. The
     /// memory does not depend on their sizes. `r1cs` is the header of the constraints.
+    #[doc(hidden)]
     pub fn inspect(
         sources: Sources,
         r1cs: Option<R1csHeader>,
-        key: Option<&Path>,
-    ) -> Result<Details, Refusal> {
+        key: Option<&Source>,
+    ) -> Result<Details, LoadError> {
         let (mut bytes, limits) = (0, Limits { compilation: INSPECTION_TIME, ..GENERATOR_LIMITS });
         let maker = Self::with_header(sources, r1cs, key, |path| {
             let (file, length) = open_generator(path, limits)?;
@@ -213,25 +215,31 @@ impl WitnessMaker {
 
     /// As [`Self::open`], without reading the constraints. `r1cs` is the header of their file.
     fn with_header(
-        sources: Sources,
+        mut sources: Sources,
         r1cs: Option<R1csHeader>,
-        key: Option<&Path>,
-        compile: impl FnOnce(&Path) -> Result<WitnessGenerator, Refusal>,
-    ) -> Result<Self, Refusal> {
+        key: Option<&Source>,
+        compile: impl FnOnce(&Source) -> Result<WitnessGenerator, LoadError>,
+    ) -> Result<Self, LoadError> {
         let sizes = match (&r1cs, key) {
             (Some(r1cs), _) => Sizes::of(r1cs),
             (None, Some(key)) => Sizes::of_key(key)?,
-            (None, None) => return Err(Refusal::new("zkey", "is missing")),
+            (None, None) => return Err(LoadError::new("zkey", "is missing")),
         };
         // The generator comes first, because its refusal names a compiler that is too old.
-        let generator = sources.wasm.as_deref().map(compile).transpose()?;
+        let generator = sources.wasm.take().as_ref().map(compile).transpose()?;
+        if let Some(own) =
+            generator.as_ref().map(WitnessGenerator::curve).filter(|it| *it != sizes.curve)
+        {
+            let reason = format!("is for {own}, and the {} for {}", sizes.source, sizes.curve);
+            return Err(LoadError::new("wasm", reason));
+        }
         if let Some(generator) = &generator
-            && !generator.is_for(sizes, r1cs.zip(sources.r1cs.as_deref()))?
+            && !generator.is_for(sizes, r1cs.zip(sources.r1cs.as_ref()))?
         {
             return Err(sizes.refuse_generator());
         }
         let circom = generator.as_ref().and_then(WitnessGenerator::circom);
-        let symbols = sources.sym.as_deref().map(|path| read_symbols(path, sizes, r1cs, circom));
+        let symbols = sources.sym.as_ref().map(|path| read_symbols(path, sizes, r1cs, circom));
         let symbols = symbols.transpose()?;
         let constraints = r1cs.map_or(0, |r1cs| r1cs.constraints as usize);
         let description = Description::new(sizes.curve, constraints, sizes.public_signals, symbols);
@@ -255,7 +263,8 @@ impl WitnessMaker {
 
     /// What the ledger stores about the circuit. This asks the generator for the positions of the
     /// public inputs.
-    pub fn details(&self) -> Result<Details, Refusal> {
+    #[doc(hidden)]
+    pub fn details(&self) -> Result<Details, LoadError> {
         let Description { schema, public_signals, constraints, .. } = self.description();
         let circom = self.generator.as_ref().and_then(WitnessGenerator::circom);
         let layout = match (circom, schema) {
@@ -271,7 +280,7 @@ impl WitnessMaker {
             && (self.generator.is_none() || schema.is_some())
             && circom.is_none_or(Generator::fits_release)
             && schema.as_ref().is_none_or(Schema::fits_release)
-            && self.sources.sym.as_deref().is_none_or(is_as_circom_wrote_it);
+            && self.sources.sym.as_ref().is_none_or(is_as_circom_wrote_it);
         Ok(Details { layout, needs_newer_worker: !suits_any_worker, ..self.details.clone() })
     }
 
@@ -317,6 +326,7 @@ impl WitnessMaker {
     }
 
     /// The memory of one run of the generator, with its witness.
+    #[doc(hidden)]
     pub fn run_bytes(&self) -> u64 {
         let circom = self.generator.as_ref().and_then(WitnessGenerator::circom);
         circom.map_or(0, |it| it.memory_bytes() + 32 * u64::from(it.wires()))
@@ -331,7 +341,7 @@ impl WitnessMaker {
         let ProveError::Unsatisfied { constraint } = error else {
             return WitnessError::OtherCircuit;
         };
-        let named = self.sources.sym.as_deref().and_then(|path| {
+        let named = self.sources.sym.as_ref().and_then(|path| {
             let symbols = BufReader::new(open("sym", path).ok()?);
             match r1cs {
                 Some(r1cs) => r1cs.explain(*constraint, symbols).ok(),
@@ -356,16 +366,16 @@ impl Sizes {
         }
     }
 
-    fn of_key(path: &Path) -> Result<Self, Refusal> {
+    fn of_key(path: &Source) -> Result<Self, LoadError> {
         let key = open_key(path)?;
         let header = key.header();
         let (curve, wires, public_signals) = (header.curve, header.wires, header.public_signals);
         Ok(Self { curve, wires, public_signals, outputs: None, source: "key" })
     }
 
-    fn refuse_generator(self) -> Refusal {
+    fn refuse_generator(self) -> LoadError {
         let source = self.source;
-        Refusal::new(
+        LoadError::new(
             "wasm",
             format!("is for another circuit than the {source}; one of them is stale"),
         )
@@ -380,16 +390,20 @@ impl WitnessGenerator {
         }
     }
 
-    fn is_for(&self, sizes: Sizes, r1cs: Option<(R1csHeader, &Path)>) -> Result<bool, Refusal> {
+    fn curve(&self) -> Curve {
+        self.circom().map_or(Curve::Bls12_381, Generator::curve)
+    }
+
+    fn is_for(&self, sizes: Sizes, r1cs: Option<(R1csHeader, &Source)>) -> Result<bool, LoadError> {
         let circuit = match self {
-            Self::Circom(it) => return Ok((it.curve(), it.wires()) == (sizes.curve, sizes.wires)),
+            Self::Circom(it) => return Ok(it.wires() == sizes.wires),
             Self::BuiltIn(circuit) => circuit,
         };
         let Ok(own) = R1cs::read(Cursor::new(circuit.files().r1cs)) else { return Ok(false) };
         Ok(match r1cs {
             // With an equal header, the file is as small as the built-in circuit.
             Some((header, path)) => header == own.header() && read_r1cs(path)? == own,
-            None => (own.curve, own.wires) == (sizes.curve, sizes.wires),
+            None => own.wires == sizes.wires,
         })
     }
 
@@ -409,12 +423,12 @@ impl WitnessGenerator {
     }
 }
 
-fn header_of(sources: &Sources) -> Result<Option<R1csHeader>, Refusal> {
-    Ok(sources.r1cs.as_deref().map(open_r1cs).transpose()?.map(|file| *file.header()))
+fn header_of(sources: &Sources) -> Result<Option<R1csHeader>, LoadError> {
+    Ok(sources.r1cs.as_ref().map(open_r1cs).transpose()?.map(|file| *file.header()))
 }
 
 /// Refuses a generator by its size.
-pub fn check_generator_size(bytes: u64, limits: Limits) -> Result<(), Refusal> {
+pub fn check_generator_size(bytes: u64, limits: Limits) -> Result<(), LoadError> {
     if bytes <= limits.module as u64 {
         return Ok(());
     }
@@ -423,48 +437,52 @@ pub fn check_generator_size(bytes: u64, limits: Limits) -> Result<(), Refusal> {
          finished witnesses",
         limits.module >> 20
     );
-    Err(Refusal::new("wasm", reason))
+    Err(LoadError::new("wasm", reason))
 }
 
 /// Also returns the size of the file.
-fn open_generator(path: &Path, limits: Limits) -> Result<(File, u64), Refusal> {
+fn open_generator(path: &Source, limits: Limits) -> Result<(Reader, u64), LoadError> {
     let file = open("wasm", path)?;
-    let bytes = file.metadata().map_err(|error| Refusal::of_system("wasm", error))?.len();
+    let bytes = file.length;
     check_generator_size(bytes, limits)?;
     Ok((file, bytes))
 }
 
 /// The result describes the circuit, and computes no witness.
-fn compile_outline(file: File, bytes: u64, limits: Limits) -> Result<WitnessGenerator, Refusal> {
+fn compile_outline(
+    file: Reader,
+    bytes: u64,
+    limits: Limits,
+) -> Result<WitnessGenerator, LoadError> {
     let module = outline(file, bytes).map_err(|error| match error.kind() {
         ErrorKind::InvalidData | ErrorKind::UnexpectedEof => {
-            Refusal::of_generator(&GeneratorError::NotCircom(error.to_string()))
+            LoadError::of_generator(&GeneratorError::NotCircom(error.to_string()))
         }
-        _ => Refusal::of_system("wasm", error),
+        _ => LoadError::of_system("wasm", error),
     })?;
     let generator = Generator::compile(&module, limits);
-    generator.map(WitnessGenerator::Circom).map_err(|error| Refusal::of_generator(&error))
+    generator.map(WitnessGenerator::Circom).map_err(|error| LoadError::of_generator(&error))
 }
 
 fn compile(
-    path: &Path,
+    path: &Source,
     limits: Limits,
     cache: Option<&Arc<CodeCache>>,
-) -> Result<WitnessGenerator, Refusal> {
+) -> Result<WitnessGenerator, LoadError> {
     let (file, bytes) = open_generator(path, limits)?;
     let mut module = Vec::with_capacity(bytes as usize);
     // A pipe tells no size. One byte more than allowed lets the compiler refuse it.
     let read = file.take((limits.module as u64).saturating_add(1)).read_to_end(&mut module);
-    read.map_err(|error| Refusal::of_system("wasm", error))?;
+    read.map_err(|error| LoadError::of_system("wasm", error))?;
     if let Some(circuit) = BuiltIn::of_generator(&module) {
         return Ok(WitnessGenerator::BuiltIn(circuit));
     }
     let generator = Generator::compile_with(&module, limits, cache);
-    generator.map(WitnessGenerator::Circom).map_err(|error| Refusal::of_generator(&error))
+    generator.map(WitnessGenerator::Circom).map_err(|error| LoadError::of_generator(&error))
 }
 
-fn layout(generator: &Generator, public_signals: u32) -> Result<InputLayout, Refusal> {
-    generator.layout(public_signals, None).map_err(|error| Refusal::of_generator(&error))
+fn layout(generator: &Generator, public_signals: u32) -> Result<InputLayout, LoadError> {
+    generator.layout(public_signals, None).map_err(|error| LoadError::of_generator(&error))
 }
 
 /// Compares the names with the generator. `None` for a generator that does not show the positions
@@ -473,22 +491,22 @@ fn layout_by_names(
     generator: &Generator,
     sizes: Sizes,
     schema: &Schema,
-) -> Result<Option<InputLayout>, Refusal> {
+) -> Result<Option<InputLayout>, LoadError> {
     match generator.layout(sizes.public_signals, Some(schema)) {
         Ok(layout) => Ok(Some(layout)),
         Err(error) if error.is_of_system() || matches!(error, GeneratorError::OtherSymbols(_)) => {
-            Err(Refusal::of_generator(&error))
+            Err(LoadError::of_generator(&error))
         }
         Err(_) => Ok(None),
     }
 }
 
 fn read_symbols(
-    path: &Path,
+    path: &Source,
     sizes: Sizes,
     r1cs: Option<R1csHeader>,
     generator: Option<&Generator>,
-) -> Result<Symbols, Refusal> {
+) -> Result<Symbols, LoadError> {
     let file = BufReader::new(open("sym", path)?);
     let Sizes { curve, wires, public_signals, .. } = sizes;
     let read = match (r1cs, generator) {
@@ -513,11 +531,11 @@ fn read_symbols(
             Symbols::read_with(file, &shape)
         }
     };
-    read.map_err(|error| Refusal::of_format("sym", &error))
+    read.map_err(|error| LoadError::of_format("sym", &error))
 }
 
 /// Whether a `.sym` has no blank line, no byte order mark and no other encoding.
-fn is_as_circom_wrote_it(path: &Path) -> bool {
+fn is_as_circom_wrote_it(path: &Source) -> bool {
     let is_plain = |line: &[u8]| line.first().is_some_and(u8::is_ascii_digit) && !line.contains(&0);
     let Ok(file) = open("sym", path) else { return false };
     let (mut file, mut line) = (BufReader::new(file), Vec::new());
@@ -536,14 +554,14 @@ fn is_as_circom_wrote_it(path: &Path) -> bool {
 #[derive(Debug, Error)]
 pub enum CalculateError {
     #[error(transparent)]
-    File(#[from] Refusal),
+    File(#[from] LoadError),
     #[error(transparent)]
     Witness(#[from] WitnessError),
 }
 
 /// Computes a witness from a generator alone.
 pub fn calculate_witness(
-    wasm: &Path,
+    wasm: &Source,
     inputs: &[u8],
     limits: Limits,
     log: Log<'_>,

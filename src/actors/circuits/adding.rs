@@ -22,7 +22,7 @@ use zkpnet_ledger::{
     USERS_PUBLIC_INPUTS_MAX, UserCircuit, Worker, WorkerState,
 };
 use zkpnet_proof::KeyOrigin;
-use zkpnet_proof::circom::{self, Details, GENERATOR_LIMITS, Inspection, Refusal};
+use zkpnet_proof::circom::{self, Details, GENERATOR_LIMITS, Inspection, LoadError};
 use zkpnet_store::{FileError, Holding, Pin, Progress, Store, named};
 
 /// The most public signals before version 5 of the ledger's rules.
@@ -50,6 +50,7 @@ impl CircuitService {
         finished(self.add_within(new, AddOptions::default(), Duration::MAX).await?)
     }
 
+    #[doc(hidden)]
     pub async fn add_within(
         &self,
         new: NewCircuit,
@@ -76,6 +77,7 @@ impl CircuitService {
         finished(self.replace_key_within(new, Duration::MAX).await?)
     }
 
+    #[doc(hidden)]
     pub async fn replace_key_within(
         &self,
         new: NewKey,
@@ -418,7 +420,7 @@ fn encoded(details: &impl serde::Serialize, bytes_max: usize) -> Result<Vec<u8>,
     let encoded =
         codec::encode(details).map_err(|error| CircuitError::System(error.to_string()))?;
     if encoded.len() > bytes_max {
-        return Err(Refusal::new("sym", "has too many names of inputs and outputs").into());
+        return Err(LoadError::new("sym", "has too many names of inputs and outputs").into());
     }
     Ok(encoded)
 }
@@ -460,7 +462,7 @@ fn inspect(
         let reason = format!(
             "has {count} public signals, and at most {USERS_PUBLIC_INPUTS_MAX} are allowed"
         );
-        return Err(Refusal::new(file, reason).into());
+        return Err(LoadError::new(file, reason).into());
     }
     Ok(Inspected { circuit, details, key, is_prepared })
 }

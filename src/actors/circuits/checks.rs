@@ -15,7 +15,7 @@ use zkpnet_ledger::{
 };
 use zkpnet_proof::UserInput;
 use zkpnet_proof::circom::{
-    COMPILED_BYTES_MAX, Details, InputNames, Refusal, WitnessError, WitnessMaker, is_witness,
+    COMPILED_BYTES_MAX, Details, InputNames, LoadError, WitnessError, WitnessMaker, is_witness,
 };
 use zkpnet_store::{Store, named};
 use zkpnet_witness::Limits;
@@ -67,6 +67,7 @@ impl CircuitService {
     }
 
     /// Like [`Self::check`], within a party's share of the threads. Waiting inputs are not copied.
+    #[doc(hidden)]
     pub async fn check_for(
         &self,
         party: Party,
@@ -157,7 +158,8 @@ impl CircuitService {
         }
         let pin = self.blobs.peers().open(BlobId::file(sym.digest)).await?;
         let description = details.description.clone();
-        match self.checks.run(move || InputNames::of_main(&pin.path(), &description)).await? {
+        match self.checks.run(move || InputNames::of_main(&pin.path().into(), &description)).await?
+        {
             Err(refusal) if refusal.is_of_system() => Err(refusal.into()),
             // Finished witnesses work without these names.
             read => Ok(read.ok()),
@@ -222,7 +224,7 @@ impl Checker {
         names: Option<InputNames>,
     ) -> Result<Self, CircuitError> {
         let (sources, key) = paths(files, &circuit, key);
-        let refused = |refusal: Refusal| match refusal.file {
+        let refused = |refusal: LoadError| match refusal.file {
             _ if refusal.is_of_system() => refusal.into(),
             // An earlier release took the names on trust.
             "sym" => CircuitError::Conflict(format!(
@@ -230,8 +232,8 @@ impl Checker {
             )),
             _ => CircuitError::TryAgain(refusal.to_string()),
         };
-        let (maker, r1cs) =
-            WitnessMaker::open(sources, key.as_deref(), CHECK_LIMITS).map_err(refused)?;
+        let (maker, r1cs) = WitnessMaker::open(sources, key.map(Into::into).as_ref(), CHECK_LIMITS)
+            .map_err(refused)?;
         Ok(Self::new(circuit, details, Some(maker), r1cs, names))
     }
 

@@ -4,7 +4,6 @@
 
 use super::built_ins::built_in_views;
 use super::views::details;
-use std::path::Path;
 use zkpnet_base::codec;
 use zkpnet_ledger::UserCircuit;
 use zkpnet_proof::circom::{Sources, WitnessMaker};
@@ -16,7 +15,7 @@ const STORED: &str = "tests/fixtures/circuit-details-5.txt";
 fn stored_details_of_every_version_are_read() {
     let folder = zkpnet_test_support::repository().join("tests/fixtures/circom/bn128/age_check");
     let [r1cs, wasm, sym] =
-        ["circuit.r1cs", "own.wasm", "circuit.sym"].map(|it| Some(folder.join(it)));
+        ["circuit.r1cs", "own.wasm", "circuit.sym"].map(|it| Some(folder.join(it).into()));
     let opened =
         WitnessMaker::open(Sources { r1cs, wasm, sym, compiled: None }, None, Default::default());
     let made = opened.unwrap().0.details().unwrap();

@@ -74,6 +74,7 @@ impl Exported {
 
 impl CircuitService {
     /// The bucket from which workers can download the files.
+    #[doc(hidden)]
     pub fn bucket(&self) -> Option<BucketLink> {
         self.blobs.peers().bucket().cloned()
     }
@@ -91,6 +92,7 @@ impl CircuitService {
         self.read_piece(id, kind, offset).await.map(|piece| (piece.bytes, piece.total))
     }
 
+    #[doc(hidden)]
     pub async fn read_piece(
         &self,
         id: &CircuitId,

@@ -3,7 +3,7 @@
 use crate::files::{BlobError, SpreadError};
 use crate::runtime::{AskError, JobError};
 use zkpnet_ledger::CircuitId;
-use zkpnet_proof::circom::Refusal;
+use zkpnet_proof::circom::LoadError;
 use zkpnet_raft::ProposeError;
 use zkpnet_store::FileError;
 
@@ -72,8 +72,8 @@ impl From<BlobError> for CircuitError {
     }
 }
 
-impl From<Refusal> for CircuitError {
-    fn from(refusal: Refusal) -> Self {
+impl From<LoadError> for CircuitError {
+    fn from(refusal: LoadError) -> Self {
         match refusal.is_of_system() {
             true => Self::System(refusal.reason),
             false => Self::Invalid { field: refusal.file, reason: refusal.reason },

@@ -85,6 +85,7 @@ impl CircuitService {
         Self::of(raft, spread, checks, Circuits::new(publish).start_alone(), loaded)
     }
 
+    #[doc(hidden)]
     pub async fn launch(
         guardian: &GuardianHandle,
         raft: RaftNodeHandle,
@@ -109,12 +110,14 @@ impl CircuitService {
     }
 
     /// The same service, whose jobs count against this party's share of the threads.
+    #[doc(hidden)]
     pub fn acting_for(&self, party: Party) -> Self {
         let (pool, checks) = (self.pool.acting_for(party), self.checks.acting_for(party));
         Self { blobs: self.blobs.acting_for(party), pool, checks, ..self.clone() }
     }
 
     /// Stops the actor and its additions. The supervisor must have retired.
+    #[doc(hidden)]
     pub fn stop(&self) {
         // If it has stopped already, that is just as good.
         let _ = self.actor.tell(actor::Stop);

@@ -123,10 +123,12 @@ impl Peers {
         Self { raft, store: store.files().clone(), pool, fetching: Turns::default(), bucket: None }
     }
 
+    #[doc(hidden)]
     pub fn with_bucket(self, bucket: Option<BucketLink>) -> Self {
         Self { bucket, ..self }
     }
 
+    #[doc(hidden)]
     pub const fn bucket(&self) -> Option<&BucketLink> {
         self.bucket.as_ref()
     }
@@ -274,6 +276,7 @@ impl Peers {
     }
 
     /// Pins a blob whose digest is right. One that is missing or damaged here is fetched.
+    #[doc(hidden)]
     pub async fn open(&self, id: BlobId) -> Result<Pin, SpreadError> {
         self.provide(id, Some(Store::open), self.sources(id)).await
     }

@@ -23,7 +23,7 @@ use zkpnet_base::log;
 use zkpnet_base::telemetry::memory;
 use zkpnet_groth16 as groth16;
 use zkpnet_ledger::{CircuitId, Digest, FailureCause, FailureKind};
-use zkpnet_proof::circom::{CircomError, Programs, Refusal, WitnessError, memory_beyond_process};
+use zkpnet_proof::circom::{CircomError, LoadError, Programs, WitnessError, memory_beyond_process};
 use zkpnet_proof::circuit::{
     CircuitDef, LoadedCircuit, NamedFiles, Proof, ProofError, WitnessSource, input_bytes,
 };
@@ -95,11 +95,13 @@ impl Groth16Prover {
     }
 
     /// Keeps compiled witness generators in this cache.
+    #[doc(hidden)]
     pub fn with_generator_cache(self, cache: Option<CodeCache>) -> Self {
         Self { compiled: cache.map(Arc::new), ..self }
     }
 
     /// Runs the operator's programs for the circuits that they are bound to.
+    #[doc(hidden)]
     pub fn with_programs(self, installed: Installed) -> Self {
         Self { installed, ..self }
     }
@@ -151,6 +153,7 @@ impl Groth16Prover {
     }
 
     /// The circuits in memory, with their keys.
+    #[doc(hidden)]
     pub fn held(&self) -> watch::Receiver<Held> {
         self.resources.held().clone()
     }
@@ -402,7 +405,7 @@ fn failure(error: &ProofError) -> FailureCause {
     FailureCause::new(kind, &error.to_string())
 }
 
-fn load_failure(refusal: &Refusal) -> FailureCause {
+fn load_failure(refusal: &LoadError) -> FailureCause {
     let kind = match refusal.file {
         _ if refusal.is_of_system() => FailureKind::KeyUnavailable,
         "wasm" => FailureKind::GeneratorFailed,

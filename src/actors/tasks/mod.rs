@@ -246,6 +246,7 @@ impl TasksHandle {
 
     /// The key with which a proof of this circuit was verified. Other circuits and other tenants
     /// may have the same key, with another name and origin.
+    #[doc(hidden)]
     pub fn key_of_proof(&self, circuit: &CircuitId, key: Digest) -> Option<Circuit> {
         let distance = |it: &&Circuit| (it.id != *circuit, it.id.tenant() != circuit.tenant());
         self.parts.raft.with_ledger(|ledger| {
@@ -341,6 +342,7 @@ impl TasksHandle {
     }
 
     /// Whether `keys.require` allows tasks for a key of this origin. `None` stands for no key.
+    #[doc(hidden)]
     pub fn accepts_origin(&self, origin: Option<&str>) -> bool {
         let accepted: &[KeyOrigin] = match self.parts.key_origin_min {
             KeyOrigin::Dev => return true,

@@ -56,6 +56,7 @@ impl TasksHandle {
         self.explanation(request).await.map(|it| (it.task, it.outlook))
     }
 
+    #[doc(hidden)]
     pub async fn explanation(&self, request: GetTask) -> Result<Explanation, TaskError> {
         self.run(REQUEST_LIMIT, async {
             let GetTask { tenant, task: id, consistency } = request;

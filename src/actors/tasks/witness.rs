@@ -74,6 +74,7 @@ impl Arriving {
 impl TasksHandle {
     /// Submits a task whose witness comes from `source`. A refusal by the size reads nothing, and a
     /// retry reads only the first chunk.
+    #[doc(hidden)]
     pub async fn submit_witness<S: WitnessSource>(
         &self,
         request: SubmitWitness,

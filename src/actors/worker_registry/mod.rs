@@ -72,6 +72,7 @@ impl WorkerRegistryHandle {
     }
 
     /// Reads this node's ledger, for the questions of workers.
+    #[doc(hidden)]
     pub fn with_ledger<T>(&self, read: impl FnOnce(&Ledger) -> T) -> T {
         self.raft.with_ledger(read)
     }

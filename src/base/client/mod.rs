@@ -181,6 +181,7 @@ impl HttpClient {
     /// A restricted client that trusts these authorities in addition to those of browsers.
     /// hyper-rustls does not reveal its list, so a server with a public certificate costs a second
     /// handshake.
+    #[doc(hidden)]
     pub fn restricted_also_trusting(
         authorities: RootCertStore,
         options: &HttpOptions,

@@ -1,7 +1,7 @@
 //! Tests of the published files under `config/`, of the reference in `docs/`, and of the effective
 //! configuration.
 //!
-//! `REGENERATE=1 cargo test --lib config::` rewrites the generated parts.
+//! `REGENERATE=1 cargo test --lib published::` rewrites the generated parts.
 
 use std::path::{Path, PathBuf};
 
@@ -21,7 +21,7 @@ const DEV_HEADER: &str = "\
 # resulting values, or all errors. The variable ZKPNET_<SECTION>__<KEY> overrides a key.
 # docs/configuration.md describes the details.
 #
-# Generated from the table of keys: `REGENERATE=1 cargo test --lib config::`.
+# Generated from the table of keys: `REGENERATE=1 cargo test --lib published::`.
 ";
 
 fn root() -> PathBuf {
@@ -37,7 +37,7 @@ fn hold(path: &Path, expected: &str) {
     let found = std::fs::read_to_string(path).unwrap().replace("\r\n", "\n");
     assert!(
         found == expected,
-        "{} is out of date: REGENERATE=1 cargo test --lib config::",
+        "{} is out of date: REGENERATE=1 cargo test --lib published::",
         path.display()
     );
 }

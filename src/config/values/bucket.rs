@@ -15,10 +15,12 @@ pub struct BucketUrl {
 }
 
 impl BucketUrl {
+    #[doc(hidden)]
     pub fn bucket(&self) -> &str {
         &self.bucket
     }
 
+    #[doc(hidden)]
     pub fn prefix(&self) -> &str {
         &self.prefix
     }

@@ -18,6 +18,7 @@ const RESERVED: [HeaderName; 4] = [
 pub struct SecretHeaders(HeaderMap);
 
 impl SecretHeaders {
+    #[doc(hidden)]
     pub fn expose(&self) -> &HeaderMap {
         &self.0
     }

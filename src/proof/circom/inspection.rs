@@ -6,10 +6,10 @@ use std::path::Path;
 use super::keys::check_key_secret;
 use super::memory::{memory_of_files, memory_without_key};
 use crate::KeyOrigin;
-use zkpnet_groth16::circom::{KeyCheck, LoadError, TestKeys, Verifier};
+use zkpnet_groth16::circom::{self, KeyCheck, TestKeys, Verifier};
 use zkpnet_groth16::{KeygenProgress, Stop};
 use zkpnet_prover::description::Details;
-use zkpnet_prover::files::{Refusal, Sources, open_key, open_ptau, open_r1cs};
+use zkpnet_prover::files::{LoadError, Sources, open_key, open_ptau, open_r1cs};
 use zkpnet_prover::witness::WitnessMaker;
 
 /// What the checked files of a circuit say.
@@ -26,7 +26,7 @@ pub struct Inspection {
 /// Checks the files of a circuit, on the caller's rayon pool. With `ptau`, it also checks the
 /// ceremony of the key. Headers are compared first, so most mismatches are refused at once.
 ///
-/// A check that `stop` ended gives a refusal that [`Refusal::is_of_system`].
+/// A check that `stop` ended gives a refusal that [`LoadError::is_of_system`].
 pub fn inspect(
     sources: Sources,
     key: Option<&Path>,
@@ -34,26 +34,26 @@ pub fn inspect(
     test_keys: TestKeys,
     progress: &KeygenProgress,
     stop: &Stop,
-) -> Result<Inspection, Refusal> {
+) -> Result<Inspection, LoadError> {
     let Some(path) = key else { return inspect_without_key(sources, stop) };
     if ptau.is_some() && sources.r1cs.is_none() {
-        return Err(Refusal::new("ptau", "needs the circuit's `r1cs`"));
+        return Err(LoadError::new("ptau", "needs the circuit's `r1cs`"));
     }
     let mut is_dev = is_test_key(check_key_secret(path), test_keys)?;
     let mut key = open_key(path)?;
     let (memory_bytes, is_prepared) = (memory_of_files(&sources, path, None)?, key.is_prepared());
-    let mut r1cs = sources.r1cs.as_deref().map(open_r1cs).transpose()?;
+    let mut r1cs = sources.r1cs.as_ref().map(open_r1cs).transpose()?;
     let header = r1cs.as_ref().map(|file| *file.header());
     let check = KeyCheck::new(r1cs.as_mut(), &mut key, progress, stop);
-    let mut check = check.map_err(|error| Refusal::of_key(&error))?;
+    let mut check = check.map_err(|error| LoadError::of_key(&error))?;
     let mut ptau = ptau.filter(|_| !is_dev).map(open_ptau).transpose()?;
     if let Some(ptau) = &mut ptau {
-        is_dev = is_test_key(check.compare_powers(ptau).map_err(Refusal::of_setup), test_keys)?;
+        is_dev = is_test_key(check.compare_powers(ptau).map_err(LoadError::of_setup), test_keys)?;
     }
-    let mut details = WitnessMaker::inspect(sources, header, Some(path))?;
-    let checked = check.key(test_keys).map_err(|error| Refusal::of_key(&error))?;
+    let mut details = WitnessMaker::inspect(sources, header, Some(&path.into()))?;
+    let checked = check.key(test_keys).map_err(|error| LoadError::of_key(&error))?;
     if let Some(ptau) = ptau.as_mut().filter(|_| !is_dev) {
-        is_dev = is_test_key(check.setup(ptau).map(drop).map_err(Refusal::of_setup), test_keys)?;
+        is_dev = is_test_key(check.setup(ptau).map(drop).map_err(LoadError::of_setup), test_keys)?;
     }
     let origin = match ptau {
         _ if is_dev => KeyOrigin::Dev,
@@ -66,26 +66,27 @@ pub fn inspect(
     Ok(Inspection { details, memory_bytes, key: Some((checked.verifier, origin)), is_prepared })
 }
 
-fn inspect_without_key(sources: Sources, stop: &Stop) -> Result<Inspection, Refusal> {
-    let path = sources.r1cs.as_deref().ok_or_else(|| Refusal::new("zkey", "is missing"))?;
+fn inspect_without_key(sources: Sources, stop: &Stop) -> Result<Inspection, LoadError> {
+    let path = sources.r1cs.as_ref().ok_or_else(|| LoadError::new("zkey", "is missing"))?;
     let mut r1cs = open_r1cs(path)?;
     let memory_bytes = memory_without_key(r1cs.header(), &sources)?;
-    let read =
-        r1cs.terms(|_, _, _, _| if stop.is_stopped() { Err(LoadError::Stopped) } else { Ok(()) });
-    read.unwrap_or_else(|error| Err(LoadError::Constraints(error)))
-        .map_err(|error| Refusal::of_key(&error))?;
+    let read = r1cs.terms(
+        |_, _, _, _| if stop.is_stopped() { Err(circom::LoadError::Stopped) } else { Ok(()) },
+    );
+    read.unwrap_or_else(|error| Err(circom::LoadError::Constraints(error)))
+        .map_err(|error| LoadError::of_key(&error))?;
     let details = WitnessMaker::inspect(sources, Some(*r1cs.header()), None)?;
     Ok(Inspection { details, memory_bytes, key: None, is_prepared: false })
 }
 
 /// Whether a check failed only because the key's secrets are public, and such keys are allowed.
-fn is_test_key(checked: Result<(), Refusal>, test_keys: TestKeys) -> Result<bool, Refusal> {
+fn is_test_key(checked: Result<(), LoadError>, test_keys: TestKeys) -> Result<bool, LoadError> {
     match checked {
         Ok(()) => Ok(false),
         Err(refusal) if !refusal.is_forgeable() => Err(refusal),
         Err(_) if test_keys == TestKeys::Allow => Ok(true),
-        Err(Refusal { file, reason, .. }) => {
-            Err(Refusal::new(file, format!("{reason}; for tests, `--allow-test-key` admits it")))
+        Err(LoadError { file, reason, .. }) => {
+            Err(LoadError::new(file, format!("{reason}; for tests, `--allow-test-key` admits it")))
         }
     }
 }

@@ -9,7 +9,7 @@ use zkpnet_circom::Zkey;
 use zkpnet_groth16::circom::{self, GenerateError, KeyCheck, Setup, Verifier};
 use zkpnet_groth16::{KeygenProgress, Stop};
 use zkpnet_prover::files::{
-    FileRefused, Refusal, open_key, open_ptau, open_r1cs, read_constraints,
+    FileRefused, LoadError, open_key, open_ptau, open_r1cs, read_constraints,
 };
 
 /// Makes a key for development and writes it as a `.zkey`. One machine knows the random numbers
@@ -29,14 +29,14 @@ pub fn make_key(
 }
 
 /// Refuses a prepared key whose check would take more than `free_bytes` of memory.
-pub fn require_memory_to_check(key: &Path, free_bytes: u64) -> Result<(), Refusal> {
+pub fn require_memory_to_check(key: &Path, free_bytes: u64) -> Result<(), LoadError> {
     require_memory_for(&open_key(key)?, free_bytes)
 }
 
 pub(super) fn require_memory_for(
     key: &Zkey<impl Read + Seek>,
     free_bytes: u64,
-) -> Result<(), Refusal> {
+) -> Result<(), LoadError> {
     let needed = circom::memory_to_check_prepared(key);
     if needed <= free_bytes {
         return Ok(());
@@ -46,7 +46,7 @@ pub(super) fn require_memory_for(
         "the check of this prepared key needs {needed} MiB of memory, and the leader has {free} \
          MiB free; give the coordinators more, or use the original key"
     );
-    Err(Refusal::new("zkey", reason))
+    Err(LoadError::new("zkey", reason))
 }
 
 /// Reads the verifying key of a `.zkey`.
@@ -54,17 +54,17 @@ pub(super) fn require_memory_for(
 /// # Errors
 /// Fails if the key cannot be read, or if anyone could forge proofs with it.
 pub fn verifier_of_key(key: &Path) -> Result<Verifier, FileRefused> {
-    Verifier::from_zkey(&mut open_key(key)?).map_err(|error| Refusal::of_key(&error).into())
+    Verifier::from_zkey(&mut open_key(key)?).map_err(|error| LoadError::of_key(&error).into())
 }
 
 /// Checks that the secret of a key does not follow from public data. This reads little of the key.
-pub fn check_key_secret(key: &Path) -> Result<(), Refusal> {
-    circom::check_secret(&mut open_key(key)?).map_err(|error| Refusal::of_key(&error))
+pub fn check_key_secret(key: &Path) -> Result<(), LoadError> {
+    circom::check_secret(&mut open_key(key)?).map_err(|error| LoadError::of_key(&error))
 }
 
 /// Compares the headers of a key and its powers of tau, which is quick for any size. A key that
 /// is damaged or forgeable passes, because its powers are never read.
-pub fn compare_ceremony_headers(ptau: &Path, key: &Path) -> Result<(), Refusal> {
+pub fn compare_ceremony_headers(ptau: &Path, key: &Path) -> Result<(), LoadError> {
     let Ok(key) = check_key_secret(key).and_then(|()| open_key(key)) else { return Ok(()) };
     let (ptau, key) = (open_ptau(ptau)?, key.header());
     let (power, needed) = (ptau.power(), key.domain.ilog2());
@@ -77,7 +77,7 @@ pub fn compare_ceremony_headers(ptau: &Path, key: &Path) -> Result<(), Refusal> 
     } else {
         return Ok(());
     };
-    Err(Refusal::new("ptau", error))
+    Err(LoadError::new("ptau", error))
 }
 
 /// Checks that a key was made from these constraints and powers of tau by the contributions that it
@@ -89,8 +89,8 @@ pub fn verify_ceremony(constraints: &Path, ptau: &Path, key: &Path) -> Result<Se
     let (mut r1cs, mut ptau, mut key) = (open_r1cs(constraints)?, open_ptau(ptau)?, open_key(key)?);
     let (progress, stop) = (KeygenProgress::default(), Stop::new());
     let check = KeyCheck::new(Some(&mut r1cs), &mut key, &progress, &stop);
-    let mut check = check.map_err(|error| Refusal::of_key(&error))?;
-    Ok(check.setup(&mut ptau).map_err(Refusal::of_setup)?)
+    let mut check = check.map_err(|error| LoadError::of_key(&error))?;
+    Ok(check.setup(&mut ptau).map_err(LoadError::of_setup)?)
 }
 
 #[cfg(test)]

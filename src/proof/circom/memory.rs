@@ -6,10 +6,11 @@ use std::path::Path;
 
 use wasmparser::{Parser, Payload};
 use zkpnet_circom::{R1cs, R1csHeader, Zkey, ZkeyHeader};
+use zkpnet_prover::Source;
 
 use super::points::open_with_points;
 use zkpnet_groth16::circom::{memory_to_prove, memory_to_prove_with};
-use zkpnet_prover::files::{FileRefused, Refusal, Sources, open, open_key, open_r1cs};
+use zkpnet_prover::files::{FileRefused, LoadError, Sources, open, open_key, open_r1cs};
 use zkpnet_prover::witness::GENERATOR_LIMITS;
 
 /// The constraints and wires of the largest circuit that gets a key from the service.
@@ -42,17 +43,17 @@ pub fn memory_of_files(
     sources: &Sources,
     key: &Path,
     points: Option<&Path>,
-) -> Result<u64, Refusal> {
+) -> Result<u64, LoadError> {
     match points {
         Some(points) => memory_with_key(sources, &mut open_with_points(key, points)?),
         None => memory_with_key(sources, &mut open_key(key)?),
     }
 }
 
-fn memory_with_key(sources: &Sources, key: &mut Zkey<impl Read + Seek>) -> Result<u64, Refusal> {
-    let r1cs = sources.r1cs.as_deref().map(open_r1cs).transpose()?;
+fn memory_with_key(sources: &Sources, key: &mut Zkey<impl Read + Seek>) -> Result<u64, LoadError> {
+    let r1cs = sources.r1cs.as_ref().map(open_r1cs).transpose()?;
     let of_key = memory_to_prove_with(key, r1cs.as_ref().map(|it| it.header()), THREADS_ASSUMED);
-    with_rest(of_key.map_err(|error| Refusal::of_key(&error))?, key.header(), sources)
+    with_rest(of_key.map_err(|error| LoadError::of_key(&error))?, key.header(), sources)
 }
 
 /// Like [`memory_of_key`], for a circuit that has no key yet.
@@ -63,7 +64,7 @@ pub fn memory_of_circuit(r1cs: &R1cs) -> Result<u64, FileRefused> {
     Ok(memory_without_key(&r1cs.header(), &Sources::default())?)
 }
 
-pub(super) fn memory_without_key(r1cs: &R1csHeader, sources: &Sources) -> Result<u64, Refusal> {
+pub(super) fn memory_without_key(r1cs: &R1csHeader, sources: &Sources) -> Result<u64, LoadError> {
     let (public_signals, rows) = (r1cs.public_signals(), r1cs.rows());
     let size = rows.max(r1cs.wires as usize);
     if size > MADE_KEY_SIZE_MAX {
@@ -71,7 +72,7 @@ pub(super) fn memory_without_key(r1cs: &R1csHeader, sources: &Sources) -> Result
             "is too large for a key that the service makes: {size} constraints or wires, and at \
              most {MADE_KEY_SIZE_MAX} are allowed; send a key, too"
         );
-        return Err(Refusal::new("r1cs", reason));
+        return Err(LoadError::new("r1cs", reason));
     }
     let point = Vec::new;
     let header = ZkeyHeader {
@@ -91,7 +92,7 @@ pub(super) fn memory_without_key(r1cs: &R1csHeader, sources: &Sources) -> Result
 
 /// The memory for loading a circuit whose key only a prover program reads. The program's own memory
 /// counts when it runs.
-pub fn memory_beside_program(sources: &Sources, key: &Path) -> Result<u64, Refusal> {
+pub fn memory_beside_program(sources: &Sources, key: &Path) -> Result<u64, LoadError> {
     let key = open_key(key)?;
     with_rest(32 * u64::from(key.header().wires), key.header(), sources)
 }
@@ -101,8 +102,8 @@ pub fn memory_beyond_process(estimate: u64) -> u64 {
     estimate - PROCESS_BYTES.min(estimate / (PROCESS_SHARE_ONE_IN + 1))
 }
 
-fn with_rest(of_key: u64, header: &ZkeyHeader, sources: &Sources) -> Result<u64, Refusal> {
-    let (code, run) = sources.wasm.as_deref().map_or(Ok((0, 0)), of_generator)?;
+fn with_rest(of_key: u64, header: &ZkeyHeader, sources: &Sources) -> Result<u64, LoadError> {
+    let (code, run) = sources.wasm.as_ref().map_or(Ok((0, 0)), of_generator)?;
     let beyond_proof = run.saturating_sub(PROOF_BYTES_PER_ROW * u64::from(header.domain));
     // A task either runs the generator, or brings a witness as large as the one that it becomes.
     let of_task = beyond_proof.max(32 * u64::from(header.wires));
@@ -113,10 +114,11 @@ fn with_rest(of_key: u64, header: &ZkeyHeader, sources: &Sources) -> Result<u64,
 
 /// The memory of a generator's code, and that of one run. circom declares room for all signals, so
 /// growth is not counted. A module that cannot be read here is refused when it is compiled.
-fn of_generator(path: &Path) -> Result<(u64, u64), Refusal> {
-    let (file, mut head) = (open("wasm", path)?, Vec::new());
-    let read = (&file).take(HEAD_BYTES).read_to_end(&mut head).and_then(|_| file.metadata());
-    let bytes = read.map_err(|error| Refusal::of_system("wasm", error))?.len();
+fn of_generator(wasm: &Source) -> Result<(u64, u64), LoadError> {
+    let (file, mut head) = (open("wasm", wasm)?, Vec::new());
+    let bytes = file.length;
+    let read = file.take(HEAD_BYTES).read_to_end(&mut head);
+    read.map_err(|error| LoadError::of_system("wasm", error))?;
     let pages = Parser::new(0).parse_all(&head).map_while(Result::ok).find_map(|it| match it {
         Payload::MemorySection(memories) => Some(memories.into_iter().next()?.ok()?.initial),
         _ => None,

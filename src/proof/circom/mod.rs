@@ -17,18 +17,18 @@ pub use self::keys::{check_key_secret, compare_ceremony_headers, require_memory_
 pub use self::keys::{make_key, verifier_of_key, verify_ceremony};
 pub use self::memory::{memory_beside_program, memory_beyond_process, memory_of_files};
 pub use self::memory::{memory_of_circuit, memory_of_key};
-pub(crate) use self::points::open_checked;
+pub(crate) use self::points::open_with_points;
 pub use self::points::{
     POINTS_HEAD, check_points, make_points, points_cost, require_memory_to_check_points,
 };
 pub use self::programs::{ExternalProver, Fault, ProgramError, Programs, Step};
 pub use self::scan::WitnessScan;
-pub use zkpnet_prover::circuit::{CircomError, CircomProof, CircomProver};
+pub use zkpnet_prover::ProveError as CircomError;
 pub use zkpnet_prover::description::Description;
 pub use zkpnet_prover::description::WitnessError;
 pub use zkpnet_prover::description::{Details, is_witness};
 pub use zkpnet_prover::files::{CircuitPaths, FileRefused, read_constraints};
-pub use zkpnet_prover::files::{Refusal, Sources};
+pub use zkpnet_prover::files::{LoadError, Sources};
 pub use zkpnet_prover::input_names::InputNames;
 pub use zkpnet_prover::witness::WitnessMaker;
 pub use zkpnet_prover::witness::{COMPILED_BYTES_MAX, GENERATOR_LIMITS, check_generator_size};

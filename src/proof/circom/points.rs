@@ -3,17 +3,15 @@
 //! The file has the four further sections and nothing else. So whoever makes it cannot change any
 //! other part of the key.
 
-use std::fs::File;
 use std::io::{self, Cursor, Read, Seek, SeekFrom, Write};
 use std::path::Path;
 
 use zkpnet_circom::{FormatError, Zkey};
 
 use super::keys::require_memory_for;
-use super::{CircomProver, Sources, WitnessMaker};
-use zkpnet_groth16::circom::{KeyCheck, PointChecks, TestKeys, prepare};
+use zkpnet_groth16::circom::{KeyCheck, TestKeys, prepare};
 use zkpnet_groth16::{KeygenProgress, Stop};
-use zkpnet_prover::files::{Refusal, open, open_key, open_r1cs, read_r1cs};
+use zkpnet_prover::files::{LoadError, Reader, open, open_key, open_r1cs, read_r1cs};
 
 /// The numbers of the further sections (`zkpnet_circom::PreparedPart`).
 const SECTIONS: [u32; 4] = [100, 101, 102, 103];
@@ -34,8 +32,8 @@ pub struct PointsCost {
 
 /// `None` for a key that is prepared already. `r1cs_bytes` is the size of the constraints, if the
 /// circuit has them. This reads little of the key.
-pub fn points_cost(key: &Path, r1cs_bytes: Option<u64>) -> Result<Option<PointsCost>, Refusal> {
-    let key_bytes = key.metadata().map_err(|error| Refusal::of_system("zkey", error))?.len();
+pub fn points_cost(key: &Path, r1cs_bytes: Option<u64>) -> Result<Option<PointsCost>, LoadError> {
+    let key_bytes = key.metadata().map_err(|error| LoadError::of_system("zkey", error))?.len();
     let key = open_key(key)?;
     let header = key.header();
     let (wires, rows) = (u64::from(header.wires), u64::from(header.domain));
@@ -56,10 +54,10 @@ pub fn make_points(
     r1cs: Option<&Path>,
     progress: &KeygenProgress,
     stop: &Stop,
-) -> Result<Vec<u8>, Refusal> {
+) -> Result<Vec<u8>, LoadError> {
     let (r1cs, mut original) = (r1cs.map(read_r1cs).transpose()?, open_key(key)?);
     let points = prepare(r1cs.as_ref(), &mut original, TestKeys::Allow, progress, stop);
-    let points = points.map_err(|error| Refusal::of_key(&error))?;
+    let points = points.map_err(|error| LoadError::of_key(&error))?;
     drop(r1cs);
     let mut file = open("zkey", key)?;
     let mut write = || {
@@ -69,7 +67,7 @@ pub fn make_points(
         points.write(&mut original, &mut tail)?;
         Ok::<_, io::Error>(tail.kept.into_inner())
     };
-    write().map_err(|error| Refusal::of_system("zkey", error))
+    write().map_err(|error| LoadError::of_system("zkey", error))
 }
 
 /// Refuses a check of the points that would take more than `free_bytes` of memory.
@@ -77,9 +75,9 @@ pub fn require_memory_to_check_points(
     key: &Path,
     points: &Path,
     free_bytes: u64,
-) -> Result<(), Refusal> {
+) -> Result<(), LoadError> {
     let refusal = require_memory_for(&open_with_points(key, points)?, free_bytes).err();
-    refusal.map_or(Ok(()), |it| Err(Refusal::of_system(it.file, it.reason)))
+    refusal.map_or(Ok(()), |it| Err(LoadError::of_system(it.file, it.reason)))
 }
 
 /// Compares every point with the original key, on the caller's rayon pool.
@@ -88,42 +86,25 @@ pub fn check_points(
     r1cs: Option<&Path>,
     points: &Path,
     stop: &Stop,
-) -> Result<(), Refusal> {
+) -> Result<(), LoadError> {
     let (mut key, mut r1cs) = (open_with_points(key, points)?, r1cs.map(open_r1cs).transpose()?);
     let progress = KeygenProgress::default();
     let check = KeyCheck::new(r1cs.as_mut(), &mut key, &progress, stop);
     let checked = check.and_then(|mut check| check.key(TestKeys::Allow));
-    checked.map(drop).map_err(|error| Refusal::of_key(&error))
-}
-
-/// Loads a key, and its file of prepared points if it has one. A coordinator has checked both, and
-/// has decided whether a test key may be used.
-pub(crate) fn open_checked(
-    (sources, has_witness_program): (Sources, bool),
-    key: &Path,
-    points: Option<&Path>,
-) -> Result<CircomProver, Refusal> {
-    let maker = || WitnessMaker::of_worker(sources, key, has_witness_program);
-    let (checks, test_keys) = (PointChecks::AlreadyDone, TestKeys::Allow);
-    match points {
-        Some(points) => {
-            CircomProver::open_file(open_with_points(key, points)?, maker, checks, test_keys)
-        }
-        None => CircomProver::open_file(open_key(key)?, maker, checks, test_keys),
-    }
+    checked.map(drop).map_err(|error| LoadError::of_key(&error))
 }
 
 /// Opens a key and its points as one prepared key.
-pub(super) fn open_with_points(
+pub(crate) fn open_with_points(
     key: &Path,
     points: &Path,
-) -> Result<Zkey<impl Read + Seek + use<>>, Refusal> {
+) -> Result<Zkey<impl Read + Seek + use<>>, LoadError> {
     let joined = Joined::new(open("zkey", key)?, open("zkey", points)?);
-    joined.and_then(Zkey::open).map_err(|error| Refusal::of_format("zkey", &error))
+    joined.and_then(Zkey::open).map_err(|error| LoadError::of_format("zkey", &error))
 }
 
 /// Returns the magic number with the version, and the number of sections.
-fn read_key_head(file: &mut File) -> io::Result<([u8; 8], u32)> {
+fn read_key_head(file: &mut Reader) -> io::Result<([u8; 8], u32)> {
     let (mut kind, mut count) = ([0; 8], [0; 4]);
     file.read_exact(&mut kind)?;
     file.read_exact(&mut count)?;
@@ -131,8 +112,8 @@ fn read_key_head(file: &mut File) -> io::Result<([u8; 8], u32)> {
 }
 
 /// Returns the numbers of so many sections from `offset` on, and where the last one ends.
-fn walk(file: &mut File, mut offset: u64, count: u32) -> io::Result<(Vec<u32>, u64)> {
-    let (mut numbers, end) = (Vec::new(), file.metadata()?.len());
+fn walk(file: &mut Reader, mut offset: u64, count: u32) -> io::Result<(Vec<u32>, u64)> {
+    let (mut numbers, end) = (Vec::new(), file.length);
     for _ in 0..count {
         let (mut number, mut length) = ([0; 4], [0; 8]);
         file.seek(SeekFrom::Start(offset.min(end)))?;
@@ -157,15 +138,15 @@ fn moved(position: u64, end: u64, to: SeekFrom) -> io::Result<u64> {
 /// because a key may have bytes after its last section.
 struct Joined {
     head: Vec<u8>,
-    points: File,
+    points: Reader,
     points_bytes: u64,
-    key: File,
+    key: Reader,
     position: u64,
 }
 
 impl Joined {
-    fn new(mut key: File, mut points: File) -> Result<Self, FormatError> {
-        let points_bytes = points.metadata()?.len();
+    fn new(mut key: Reader, mut points: Reader) -> Result<Self, FormatError> {
+        let points_bytes = points.length;
         // Other sections or lengths would move or replace those of the key.
         let (numbers, end) = walk(&mut points, 0, SECTIONS.len() as u32)?;
         if numbers != SECTIONS || end != points_bytes {
@@ -184,7 +165,7 @@ impl Read for Joined {
             None => (&self.head[self.position as usize..]).read(buffer)?,
             Some(offset) if offset < self.points_bytes => {
                 self.points.seek(SeekFrom::Start(offset))?;
-                (&self.points).take(self.points_bytes - offset).read(buffer)?
+                (&mut self.points).take(self.points_bytes - offset).read(buffer)?
             }
             Some(_) => {
                 self.key.seek(SeekFrom::Start(self.position - self.points_bytes))?;
@@ -198,7 +179,7 @@ impl Read for Joined {
 
 impl Seek for Joined {
     fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
-        let end = self.key.metadata()?.len() + self.points_bytes;
+        let end = self.key.length + self.points_bytes;
         self.position = moved(self.position, end, to)?;
         Ok(self.position)
     }

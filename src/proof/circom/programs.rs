@@ -14,10 +14,10 @@ use zkpnet_export::snarkjs;
 use zkpnet_groth16::circom::{Proof, TestKeys, Verifier};
 use zkpnet_groth16::{MemoryBound, Stop};
 use zkpnet_programs::{Argument, Complaint, Ending, Limit, Program, Run};
-use zkpnet_prover::circuit::{CircomError, CircomProof};
 use zkpnet_prover::description::WitnessError;
-use zkpnet_prover::files::{Refusal, Sources, open_key};
+use zkpnet_prover::files::{LoadError, open_key};
 use zkpnet_prover::witness::WitnessMaker;
+use zkpnet_prover::{Loader, ProveError as CircomError};
 
 /// The default memory of a witness program. A `.wasm` may use as much.
 const WITNESS_MEMORY_BYTES: u64 = 2 << 30;
@@ -209,14 +209,11 @@ pub struct ExternalProver {
 
 impl ExternalProver {
     /// Reads only the verifying key from the `.zkey`, which a coordinator has checked.
-    pub(crate) fn open(
-        (sources, has_witness_program): (Sources, bool),
-        key: &Path,
-    ) -> Result<Self, Refusal> {
+    pub(crate) fn open(loader: Loader, key: &Path) -> Result<Self, LoadError> {
         let verifier = Verifier::from_zkey_with(&mut open_key(key)?, TestKeys::Allow);
-        let verifier = verifier.map_err(|error| Refusal::of_key(&error))?;
-        let maker = WitnessMaker::of_worker(sources, key, has_witness_program)?;
-        let unreadable = |error| Refusal::of_system("zkey", error);
+        let verifier = verifier.map_err(|error| LoadError::of_key(&error))?;
+        let maker = loader.witness_maker()?;
+        let unreadable = |error| LoadError::of_system("zkey", error);
         let key_bytes = key.metadata().map_err(unreadable)?.len();
         Ok(Self { maker, verifier, key: std::path::absolute(key).map_err(unreadable)?, key_bytes })
     }
@@ -237,13 +234,13 @@ impl ExternalProver {
     }
 
     /// Runs the program, and verifies its proof with the public signals of the witness. Those that
-    /// the program writes are not read.
+    /// the program writes are not read. Returns the proof, and then the signals.
     pub(crate) fn prove<E: From<CircomError> + From<ProgramError>>(
         &self,
         program: Option<&Program>,
         witness: Witness,
         stop: &Stop,
-    ) -> Result<CircomProof, E> {
+    ) -> Result<Vec<u8>, E> {
         let signals = witness.values().get(1..=self.verifier.public_signals());
         let signals = signals.filter(|_| self.maker.fits(&witness)).map(<[_]>::to_vec);
         let signals = signals.ok_or(CircomError::Witness(WitnessError::OtherCircuit))?;
@@ -255,7 +252,7 @@ impl ExternalProver {
             },
         );
         let proof = proof.map_err(|fault| ProgramError { step: Step::Prover, fault })?;
-        Ok(CircomProof { proof, signals, times: Default::default() })
+        Ok([&proof, signals.as_flattened()].concat())
     }
 
     fn run(&self, program: &Program, witness: Witness, stop: &Stop) -> Result<Proof, Fault> {

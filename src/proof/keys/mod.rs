@@ -131,6 +131,7 @@ impl ProvingKey {
             .map_err(|source| generated(SynthesisError::IoError(source)))
     }
 
+    #[doc(hidden)]
     pub fn new(
         circuit: &'static CircuitSpec,
         origin: KeyOrigin,
@@ -147,6 +148,7 @@ impl ProvingKey {
     }
 
     /// Reads the byte form of a key pair. The caller has checked its digest.
+    #[doc(hidden)]
     pub fn parse(
         circuit: &'static CircuitSpec,
         origin: KeyOrigin,
@@ -387,6 +389,7 @@ impl AnyVerifyingKey {
     }
 
     /// As [`Self::from_bytes`], and also reads a test key, which the ledger has only on request.
+    #[doc(hidden)]
     pub fn of_ledger(bytes: &[u8]) -> Result<Self, VerifyingKeyError> {
         // The variant with coordinates serves both curves.
         let test_key =

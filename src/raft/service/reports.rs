@@ -64,6 +64,7 @@ impl RaftService {
 
     /// Begins to watch these threads, the log's disk and the applying of entries. This node hangs
     /// while one of them has made no progress for `patience`.
+    #[doc(hidden)]
     pub fn watch_for_hangs(&self, pulses: Pulses, patience: Duration) {
         self.inner.local.elections.hangs.begin_watch(Watch { pulses, patience });
     }
@@ -78,6 +79,7 @@ impl RaftService {
     }
 
     /// Whether another member hangs, or did so too recently to get the leadership without need.
+    #[doc(hidden)]
     pub fn has_hung_recently(&self, id: NodeId) -> bool {
         self.inner.local.elections.hangs.has_hung_recently(id)
     }

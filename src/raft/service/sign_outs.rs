@@ -12,6 +12,7 @@ impl RaftService {
     ///
     /// # Errors
     /// Says why that is not certain. Repeating the request is harmless.
+    #[doc(hidden)]
     pub async fn sign_out_at_leader(&self, key: KeyId, ends_at: UnixMillis) -> Result<(), String> {
         let local = self.inner.local.clone();
         let asking = async move {

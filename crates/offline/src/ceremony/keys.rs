@@ -42,7 +42,8 @@ pub(crate) fn setup(args: &SetupArgs, console: &Console) -> anyhow::Result<Verdi
     let is_forgeable =
         |error: &anyhow::Error| error.downcast_ref().is_some_and(StepError::is_forgeable);
     say_hash("Circuit hash", &test_keys.admit("this key", write, is_forgeable)?);
-    say("INFO", "Anyone can forge proofs for this key until you run `zkpnet zkey contribute`.");
+    let next = crate::line("zkey contribute");
+    say("INFO", &format!("Anyone can forge proofs for this key until you run `{next}`."));
     Ok(Verdict::Done)
 }
 
@@ -67,9 +68,11 @@ fn add(
     })?;
     say_hash("Circuit Hash", &made.circuit_hash);
     say_hash("Contribution Hash", &made.hash);
-    say("INFO", "Check the new key with `zkpnet zkey verify` before you pass it on.");
+    let next = crate::line("zkey verify");
+    say("INFO", &format!("Check the new key with `{next}` before you pass it on."));
     if key.is_prepared() {
-        say("WARN", "The new key is not prepared: run `zkpnet zkey prepare` again.");
+        let next = crate::line("zkey prepare");
+        say("WARN", &format!("The new key is not prepared: run `{next}` again."));
     }
     if let Err(error) = check_secret(&mut open_key(new)?) {
         say("WARN", &format!("{} will be refused: {error}", new.display()));

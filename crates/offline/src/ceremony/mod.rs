@@ -12,7 +12,7 @@ use zkpnet_circom::Curve;
 #[derive(Debug, clap::Subcommand)]
 pub(super) enum PowersCommand {
     /// Begin the first phase of a ceremony, which all circuits up to a size can share
-    #[command(after_help = "Example:\n  zkpnet powersoftau new bls12-381 12 pot_0.ptau")]
+    #[command(after_help = format!("Example:\n  {}", crate::line("powersoftau new bls12-381 12 pot_0.ptau")))]
     New(NewArgs),
     /// Add a secret contribution, and print its hash
     Contribute(ContributeArgs),

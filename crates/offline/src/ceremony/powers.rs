@@ -44,9 +44,11 @@ fn contribute(
     // snarkjs' words, which scripts look for.
     say_hash("Contribution Response Hash imported", &response.contribution.hash);
     say_hash("Next Challenge Hash", &response.next_challenge);
-    say("INFO", "Check the new file with `zkpnet powersoftau verify` before you pass it on.");
+    let next = crate::line("powersoftau verify");
+    say("INFO", &format!("Check the new file with `{next}` before you pass it on."));
     if powers.is_prepared() {
-        say("WARN", "The new file is not prepared: run `zkpnet powersoftau prepare phase2` again.");
+        let next = crate::line("powersoftau prepare phase2");
+        say("WARN", &format!("The new file is not prepared: run `{next}` again."));
     }
     Ok(())
 }
@@ -85,7 +87,8 @@ fn verify(
         );
     }
     if !powers.is_prepared() {
-        say("WARN", "A setup needs a prepared file: run `zkpnet powersoftau prepare phase2`.");
+        let next = crate::line("powersoftau prepare phase2");
+        say("WARN", &format!("A setup needs a prepared file: run `{next}`."));
     }
     say("INFO", "Powers of Tau Ok!");
     Ok(())

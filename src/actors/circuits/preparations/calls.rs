@@ -43,6 +43,7 @@ pub struct PreparationReply {
 }
 
 impl CircuitService {
+    #[doc(hidden)]
     pub async fn answer_preparer(
         &self,
         call: PreparationCall,

@@ -13,7 +13,7 @@ use zkpnet_base::log;
 use zkpnet_base::telemetry::memory;
 use zkpnet_ledger::{BlobId, Digest, Preparation, PreparationCommand, PreparationJob};
 use zkpnet_proof::Stop;
-use zkpnet_proof::circom::{Refusal, check_points, require_memory_to_check_points};
+use zkpnet_proof::circom::{LoadError, check_points, require_memory_to_check_points};
 use zkpnet_store::Pin;
 
 const ROUND_PAUSE: Duration = Duration::from_millis(500);
@@ -31,6 +31,7 @@ const CHECK_PAUSE: Duration = Duration::from_secs(15);
 impl CircuitService {
     /// Runs until it is dropped. A check takes minutes, and a member may not answer, so neither
     /// delays the other work.
+    #[doc(hidden)]
     pub async fn look_after_preparations(self) {
         tokio::join!(self.end_abandoned(), self.check_received(), self.notice_losses());
     }
@@ -129,7 +130,7 @@ impl CircuitService {
         job: &PreparationJob,
         points: &Pin,
         thread: &CpuPool,
-    ) -> Result<Result<Option<String>, Refusal>, CircuitError> {
+    ) -> Result<Result<Option<String>, LoadError>, CircuitError> {
         let party = owner_of(&job.circuit);
         let peers = self.blobs.peers().acting_for(party);
         let key = peers.open(BlobId::file(job.key)).await?;
@@ -152,7 +153,7 @@ impl CircuitService {
             on_own_threads("points-check", party, 1, work).unwrap_or_else(|_| work()).map(|()| None)
         };
         match thread.run(check).await {
-            Err(JobError::Panicked(_)) => Ok(Err(Refusal::new("zkey", "their check has failed"))),
+            Err(JobError::Panicked(_)) => Ok(Err(LoadError::new("zkey", "their check has failed"))),
             checked => Ok(checked?),
         }
     }
@@ -161,7 +162,7 @@ impl CircuitService {
         &self,
         job: &PreparationJob,
         points: Digest,
-        checked: Result<Result<Option<String>, Refusal>, CircuitError>,
+        checked: Result<Result<Option<String>, LoadError>, CircuitError>,
     ) {
         match checked {
             Ok(Ok(None)) => {

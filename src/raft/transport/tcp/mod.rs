@@ -198,6 +198,7 @@ impl TcpTransport {
     }
 
     /// Waits until the port cannot be served any more, and returns the reason.
+    #[doc(hidden)]
     pub async fn failed(&self) -> String {
         let mut failure = self.shared.failure.subscribe();
         // `self` has the sender, so the channel stays open.

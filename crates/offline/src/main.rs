@@ -1,0 +1,36 @@
+//! The program `zkpnet-offline`: those commands of `zkpnet` that need no service.
+
+use clap::Parser as _;
+use mimalloc::MiMalloc;
+use std::process::ExitCode;
+use zkpnet_allocator::Wiping;
+use zkpnet_offline::{self as offline, Groth16Args, PowersArgs, R1csArgs, WtnsArgs, ZkeyArgs};
+
+#[global_allocator]
+static ALLOCATOR: Wiping<MiMalloc> = Wiping(MiMalloc);
+
+/// Makes and checks Groth16 keys and proofs of circom circuits, with the arguments of snarkjs
+#[derive(clap::Parser)]
+#[command(version, propagate_version = true, after_help = offline::EXIT_CODES)]
+enum Command {
+    Groth16(Groth16Args),
+    Wtns(WtnsArgs),
+    Zkey(ZkeyArgs),
+    Powersoftau(PowersArgs),
+    R1cs(R1csArgs),
+}
+
+fn main() -> ExitCode {
+    if let Some(code) = offline::run_as_link() {
+        return code;
+    }
+    let words: Vec<_> = std::env::args_os().collect();
+    let command = Command::try_parse_from(offline::canonical(&words).unwrap_or(words));
+    ExitCode::from(match command.unwrap_or_else(|error| offline::exit_with(&error)) {
+        Command::Groth16(args) => offline::run_groth16(&args),
+        Command::Wtns(args) => offline::run_wtns(&args),
+        Command::Zkey(args) => offline::run_zkey(&args),
+        Command::Powersoftau(args) => offline::run_powers(&args),
+        Command::R1cs(args) => offline::run_r1cs(&args),
+    } as u8)
+}

@@ -1,0 +1,123 @@
+//! Loads a circuit from its files. Programs, commands and workers all load here.
+
+use std::io::{Read, Seek};
+
+use zkpnet_circom::Zkey;
+use zkpnet_groth16::circom::{PointChecks, Prover, TestKeys};
+use zkpnet_witness::Limits;
+
+use crate::circuit::Circuit;
+use crate::files::{LoadError, Sources, open_key};
+use crate::source::Source;
+use crate::witness::{GENERATOR_LIMITS, WitnessMaker};
+
+impl Circuit {
+    /// Loads a witness generator and a proving key. A [`Loader`] takes more files, and options.
+    ///
+    /// # Errors
+    /// Names the file that cannot be used.
+    pub fn load(wasm: impl Into<Source>, zkey: impl Into<Source>) -> Result<Self, LoadError> {
+        Loader::new(zkey).wasm(wasm).load()
+    }
+}
+
+/// The files and options with which a [`Circuit`] is loaded.
+#[derive(Clone, Debug)]
+#[must_use]
+pub struct Loader {
+    key: Source,
+    sources: Sources,
+    test_keys: TestKeys,
+    limits: Limits,
+    checks: PointChecks,
+    has_witness_program: bool,
+}
+
+impl Loader {
+    /// Begins with the proving key, which alone proves finished witnesses.
+    pub fn new(zkey: impl Into<Source>) -> Self {
+        Self {
+            key: zkey.into(),
+            sources: Sources::default(),
+            test_keys: TestKeys::Refuse,
+            limits: GENERATOR_LIMITS,
+            // Every proof is verified, so a damaged point of the key cannot cause a wrong one.
+            checks: PointChecks::AlreadyDone,
+            has_witness_program: false,
+        }
+    }
+
+    /// Adds the witness generator, so that the circuit takes inputs in JSON.
+    pub fn wasm(mut self, wasm: impl Into<Source>) -> Self {
+        self.sources.wasm = Some(wasm.into());
+        self
+    }
+
+    /// Adds the constraints, so that errors name the one that a witness breaks.
+    pub fn r1cs(mut self, r1cs: impl Into<Source>) -> Self {
+        self.sources.r1cs = Some(r1cs.into());
+        self
+    }
+
+    /// Adds the names of the signals, for errors and for the circuit's description.
+    pub fn sym(mut self, sym: impl Into<Source>) -> Self {
+        self.sources.sym = Some(sym.into());
+        self
+    }
+
+    /// Decides about keys whose secrets are public. They are refused by default.
+    pub fn test_keys(self, test_keys: TestKeys) -> Self {
+        Self { test_keys, ..self }
+    }
+
+    /// Bounds the witness generator. By default, it may have 256 MiB and 2^24 wires, and each run
+    /// gets two minutes and 2 GiB.
+    pub fn limits(self, limits: Limits) -> Self {
+        Self { limits, ..self }
+    }
+
+    /// Reads the files, checks that they belong together, and compiles the generator.
+    ///
+    /// # Errors
+    /// Names the file that cannot be used.
+    pub fn load(self) -> Result<Circuit, LoadError> {
+        // A key of another kind is named before anything is compiled.
+        let key = open_key(&self.key)?;
+        self.load_from(key)
+    }
+}
+
+// For zkpnet's service.
+#[doc(hidden)]
+impl Loader {
+    pub fn sources(self, sources: Sources) -> Self {
+        Self { sources, ..self }
+    }
+
+    pub fn point_checks(self, checks: PointChecks) -> Self {
+        Self { checks, ..self }
+    }
+
+    pub fn witness_program(self, has_witness_program: bool) -> Self {
+        Self { has_witness_program, ..self }
+    }
+
+    /// Loads everything but the key's points.
+    pub fn witness_maker(self) -> Result<WitnessMaker, LoadError> {
+        match self.has_witness_program {
+            true => WitnessMaker::for_program(self.sources, &self.key, self.limits),
+            false => WitnessMaker::without_constraints(self.sources, &self.key, self.limits),
+        }
+    }
+
+    /// As [`Self::load`], with the key's content from `key`. That may have prepared points, too.
+    pub fn load_from(self, key: Zkey<impl Read + Seek>) -> Result<Circuit, LoadError> {
+        let (checks, test_keys) = (self.checks, self.test_keys);
+        let mut maker = self.witness_maker()?;
+        let r1cs = maker.read_constraints()?;
+        let prover = Prover::open(r1cs.as_ref(), key, checks, test_keys);
+        let prover = prover.map_err(|error| LoadError::of_key(&error))?;
+        maker.set_constraints(prover.constraints());
+        Ok(Circuit { maker, prover })
+    }
+}

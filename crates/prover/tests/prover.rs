@@ -1,0 +1,90 @@
+//! The library as an outside program uses it.
+
+#![allow(clippy::unwrap_used)]
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use zkpnet_prover::{
+    Circuit, Loader, ProveError, Source, Stop, VerifyError, VerifyingKey, WitnessError,
+};
+
+fn file(curve: &str, name: &str) -> PathBuf {
+    let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/fixtures/circom");
+    fixtures.join(curve).join("age_check").join(name)
+}
+
+fn text(curve: &str, name: &str) -> String {
+    fs::read_to_string(file(curve, name)).unwrap()
+}
+
+fn in_memory(name: &str) -> Source {
+    Source::bytes(fs::read(file("bn128", name)).unwrap())
+}
+
+#[test]
+fn threads_share_a_circuit_and_the_key_of_snarkjs_accepts_their_proofs() {
+    for curve in ["bn128", "bls12381"] {
+        let circuit = Circuit::load(file(curve, "own.wasm"), file(curve, "circuit.zkey")).unwrap();
+        let inputs = text(curve, "input.json");
+        let proofs = std::thread::scope(|scope| {
+            let other = scope.spawn(|| circuit.prove_witness(&circuit.witness(&inputs)?));
+            [circuit.prove(&inputs).unwrap(), other.join().unwrap().unwrap()]
+        });
+        assert_ne!(proofs[0].as_bytes(), proofs[1].as_bytes());
+        for key in [text(curve, "verification_key.json"), circuit.verification_key_json()] {
+            let key = VerifyingKey::from_json(&format!("\u{feff}{key}")).unwrap();
+            for proof in &proofs {
+                key.verify(&text(curve, "public.json"), &proof.to_json()).unwrap();
+                let other = proof.public_json().replace("\"18\"", "\"21\"");
+                assert!(matches!(
+                    key.verify(&other, &proof.to_json()),
+                    Err(VerifyError::DoesNotHold)
+                ));
+            }
+        }
+    }
+}
+
+#[test]
+fn errors_name_the_input_the_assertion_or_the_constraint() {
+    let loader = Loader::new(in_memory("circuit.zkey")).wasm(in_memory("own.wasm"));
+    let circuit =
+        loader.r1cs(in_memory("circuit.r1cs")).sym(in_memory("circuit.sym")).load().unwrap();
+    let inputs = text("bn128", "input.json");
+    let error = circuit.prove(inputs.replace("20261217", "\"secret\"")).unwrap_err();
+    assert_eq!((error.input(), error.assertion()), (Some("today"), None));
+    assert!(!format!("{error} {error:?}").contains("secret"));
+
+    let error = circuit.prove(text("bn128", "bad_input.json")).unwrap_err();
+    assert!(error.assertion().is_some() && error.input().is_none(), "{error}");
+
+    let error = circuit.prove(fs::read(file("bn128", "bad.wtns")).unwrap()).unwrap_err();
+    assert!(
+        matches!(&error, ProveError::Witness(WitnessError::Unsatisfied(it)) if it.contains("main.")),
+        "{error}"
+    );
+
+    let stop = Stop::new();
+    stop.stop();
+    assert!(matches!(circuit.prove_with(inputs.as_bytes(), &stop, None), Err(ProveError::Stopped)));
+}
+
+#[test]
+fn a_key_alone_proves_right_witnesses_only() {
+    let circuit = Loader::new(in_memory("circuit.zkey")).load().unwrap();
+    let prove = |name| circuit.prove(fs::read(file("bn128", name)).unwrap());
+    prove("circuit.wtns").unwrap();
+    assert!(matches!(prove("bad.wtns"), Err(ProveError::FalseProof)));
+    assert!(matches!(prove("input.json"), Err(ProveError::Witness(WitnessError::NoGenerator))));
+}
+
+#[test]
+fn a_file_that_cannot_be_used_is_named() {
+    let (wasm, zkey) = (in_memory("own.wasm"), in_memory("circuit.zkey"));
+    let swapped = Circuit::load(&zkey, &wasm).unwrap_err();
+    assert_eq!((swapped.file, swapped.is_of_system()), ("zkey", false));
+    let missing = Circuit::load("no such file", &zkey).unwrap_err();
+    assert_eq!((missing.file, missing.is_of_system()), ("wasm", true));
+    let other = Circuit::load(file("bls12381", "own.wasm"), &zkey).unwrap_err();
+    assert_eq!(other.to_string(), "wasm: is for BLS12-381, and the key for BN254");
+}
