@@ -284,7 +284,8 @@ impl<G: Groups, R: Reduction<Value = G::Value>> Key<G, R> {
 
     fn bound_with(&self, queries: &Queries<'_, G>) -> MemoryBound {
         let sums = [queries.a.bound(), queries.b.bound(), queries.c.bound()];
-        let phases = phases(self.reduction.sizes(), self.reduction.proof_bytes(), sums);
+        let (wires, domain) = self.reduction.sizes();
+        let phases = phases(wires, domain, self.reduction.proof_bytes(), sums);
         phases.into_iter().fold(MemoryBound::default(), MemoryBound::or)
     }
 
@@ -302,7 +303,8 @@ impl<G: Groups, R: Reduction<Value = G::Value>> Key<G, R> {
 
 /// The memory of each phase of a proof, with its witness. No two of them run at the same time.
 pub(crate) fn phases(
-    (wires, domain): (usize, usize),
+    wires: usize,
+    domain: usize,
     ProofBytes { transforms, scalars }: ProofBytes,
     [a, b, c]: [MemoryBound; 3],
 ) -> [MemoryBound; 4] {

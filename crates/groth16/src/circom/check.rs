@@ -121,10 +121,10 @@ pub(super) fn check_lists<E: Engine>(
         check_matrices::<E::ScalarField>(source.as_deref_mut(), file, &mut marks, watch)?;
     watch.progress.enter(KeygenPhase::Points);
     let factors = Some(ShortFactors::random());
-    check_list::<E::First>(file, Part::A, (&mut marks, HAS_A), None, watch)?;
-    let b1 = check_list::<E::First>(file, Part::B1, (&mut marks, HAS_B1), factors, watch)?;
-    let b2 = check_list::<E::Second>(file, Part::B2, (&mut marks, HAS_B2), factors, watch)?;
-    check_list::<E::First>(file, Part::L, (&mut marks[fixed.ic.len()..], HAS_L), None, watch)?;
+    check_list::<E::First>(file, Part::A, &mut marks, HAS_A, None, watch)?;
+    let b1 = check_list::<E::First>(file, Part::B1, &mut marks, HAS_B1, factors, watch)?;
+    let b2 = check_list::<E::Second>(file, Part::B2, &mut marks, HAS_B2, factors, watch)?;
+    check_list::<E::First>(file, Part::L, &mut marks[fixed.ic.len()..], HAS_L, None, watch)?;
     let mut has_gap = false;
     read_list::<E::First>(file, Part::H, PointChecks::Full, |_, points| {
         has_gap |= points.iter().any(AffineRepr::is_zero);
@@ -175,7 +175,8 @@ fn check_matrices<F: Element>(
 fn check_list<C: Bridge>(
     file: &mut KeyFile<'_>,
     part: Part,
-    (marks, mark): (&mut [u8], u8),
+    marks: &mut [u8],
+    mark: u8,
     factors: Option<ShortFactors>,
     watch: Watch<'_>,
 ) -> Result<C::Point, LoadError> {

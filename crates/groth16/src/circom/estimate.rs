@@ -101,7 +101,7 @@ impl Counts {
         let lists = 4 * (in_a + in_b + in_c + for_h) as u64;
         let tables = Domain::<E::Value>::TABLE_BYTES * domain as u64;
         let phases =
-            prover::phases((wires, domain), proof_bytes::<E>(domain, self.of_rows), [a, b, c]);
+            prover::phases(wires, domain, proof_bytes::<E>(domain, self.of_rows), [a, b, c]);
         let proof = phases.map(|phase| phase.on(threads)).into_iter();
         // While the key is loaded, the matrices are in memory once more, in vectors that grow.
         of_a + of_b

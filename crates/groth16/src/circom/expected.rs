@@ -30,7 +30,8 @@ pub(super) fn check<E: Engine>(
     source: &mut Source<'_>,
     file: &mut KeyFile<'_>,
     ptau: &mut PowersFile<'_>,
-    (fixed, powers): (&FixedPoints<E>, &Powers<E>),
+    fixed: &FixedPoints<E>,
+    powers: &Powers<E>,
     watch: Watch<'_>,
 ) -> Result<[u8; 64], SetupError> {
     let differs = |list| Err(SetupError::OtherConstraints { list });

@@ -177,7 +177,7 @@ impl<'a> KeyCheck<'a> {
         self.lists(&fixed)?;
         self.watch.progress.enter(KeygenPhase::Points);
         let source = self.source.as_mut().ok_or(SetupError::NoConstraints)?;
-        let hash = expected::check(source, &mut self.file, ptau, (&fixed, &powers), self.watch)?;
+        let hash = expected::check(source, &mut self.file, ptau, &fixed, &powers, self.watch)?;
         // No key of snarkjs has a domain of one element.
         let tau =
             powers.tau1.filter(|_| hash == setup.circuit_hash).ok_or(SetupError::CircuitHash)?;

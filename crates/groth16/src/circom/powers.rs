@@ -185,8 +185,8 @@ impl<E: Engine> Powers<E> {
         factors: impl Iterator<Item = E::ScalarField>,
         watch: Watch<'_>,
     ) -> Result<E::G1, SetupError> {
-        let (part, factors) = ((list, places), &mut factors.map(integer));
-        weighted::<E::First>(file, part, PointChecks::Full, factors, |first, points| {
+        let factors = &mut factors.map(integer);
+        weighted::<E::First>(file, list, places, PointChecks::Full, factors, |first, points| {
             if list == List::Tau1 {
                 self.check_unknown(first, points)?;
             }
@@ -199,13 +199,14 @@ impl<E: Engine> Powers<E> {
 /// first point.
 pub(super) fn weighted<C: Bridge>(
     file: &mut PowersFile<'_>,
-    (list, places): (List, Range<usize>),
+    list: List,
+    places: Range<usize>,
     checks: PointChecks,
     mut factors: &mut dyn Iterator<Item = Integer>,
     mut further: impl FnMut(usize, &[C::Point]) -> Result<(), SetupError>,
 ) -> Result<SumOf<C>, SetupError> {
     let mut total = SumOf::<C>::ZERO;
-    for_pieces_of::<C, SetupError>(WEIGHTED_LEN, file, (list, places), checks, |first, points| {
+    for_pieces_of::<C, SetupError>(WEIGHTED_LEN, file, list, places, checks, |first, points| {
         total += sum::<C>(points, &mut factors);
         further(first, points)
     })?;
@@ -264,14 +265,15 @@ pub(super) fn for_pieces<C: Bridge, X: From<SetupError>>(
     checks: impl Into<Required> + Copy,
     take: impl FnMut(usize, &mut [C::Point]) -> Result<(), X>,
 ) -> Result<(), X> {
-    for_pieces_of::<C, X>(piece_len(), file, (list, places), checks, take)
+    for_pieces_of::<C, X>(piece_len(), file, list, places, checks, take)
 }
 
 /// As [`for_pieces`], with pieces of `len` points in G1, and half as many in G2.
 pub(super) fn for_pieces_of<C: Bridge, X: From<SetupError>>(
     len: usize,
     file: &mut PowersFile<'_>,
-    (list, places): (List, Range<usize>),
+    list: List,
+    places: Range<usize>,
     checks: impl Into<Required> + Copy,
     mut take: impl FnMut(usize, &mut [C::Point]) -> Result<(), X>,
 ) -> Result<(), X> {

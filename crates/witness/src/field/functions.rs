@@ -36,9 +36,9 @@ const ELEMENT: [u64; 5] = [0, 8, 16, 24, 32];
 
 /// Each function with the number of its parameters.
 pub(super) const FUNCTIONS: &[(Slot, u32, Write)] = &[
-    (Slot::CopyNumber, 2, |code| copy(code, (1, 0), &[0, 8, 16, 24])),
+    (Slot::CopyNumber, 2, |code| copy(code, 1, 0, &[0, 8, 16, 24])),
     (Slot::ZeroNumber, 1, |code| code.store_number(R, 0, [ZERO; 4])),
-    (Slot::Copy, 2, |code| copy(code, (0, 1), &ELEMENT)),
+    (Slot::Copy, 2, |code| copy(code, 0, 1, &ELEMENT)),
     (Slot::CopyN, 3, copy_n),
     (Slot::IsTrue, 1, is_true),
     (Slot::ToInt, 1, to_int),
@@ -167,7 +167,7 @@ fn compare(
     code.op().end().i64_extend_i32_u().i64_store(after(0));
 }
 
-fn copy(code: &mut Code<'_>, (to, from): (u32, u32), offsets: &[u64]) {
+fn copy(code: &mut Code<'_>, to: u32, from: u32, offsets: &[u64]) {
     for offset in offsets {
         code.op().local_get(to).local_get(from).i64_load(after(*offset)).i64_store(after(*offset));
     }
@@ -176,7 +176,7 @@ fn copy(code: &mut Code<'_>, (to, from): (u32, u32), offsets: &[u64]) {
 fn copy_n(code: &mut Code<'_>) {
     // The third parameter counts down, and the first two move on.
     code.op().block(BlockType::Empty).loop_(BlockType::Empty).local_get(2).i32_eqz().br_if(1);
-    copy(code, (0, 1), &ELEMENT);
+    copy(code, 0, 1, &ELEMENT);
     for (parameter, step) in [(0, 40), (1, 40), (2, -1)] {
         code.op().local_get(parameter).i32_const(step).i32_add().local_set(parameter);
     }

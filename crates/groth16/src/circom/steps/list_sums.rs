@@ -57,7 +57,8 @@ impl ListSums {
     pub(super) fn of_pieces<C: Bridge>(
         &self,
         file: &mut PowersFile<'_>,
-        (list, places): (List, Range<usize>),
+        list: List,
+        places: Range<usize>,
         checks: PointChecks,
         watch: Watch<'_>,
     ) -> Result<Vec<C::Point>, SetupError> {
@@ -71,11 +72,17 @@ impl ListSums {
         let (mut totals, mut pieces) = (Vec::new(), pieces::<C>(len));
         for first in places.clone().step_by(len) {
             let piece = first..places.end.min(first + len);
-            let part = (list, piece.clone());
-            for_pieces_of::<C, SetupError>(read_len, file, part, required, |_, points| {
-                points.iter().for_each(|point| pieces.push(&C::from_ark(point)));
-                Ok(())
-            })?;
+            for_pieces_of::<C, SetupError>(
+                read_len,
+                file,
+                list,
+                piece.clone(),
+                required,
+                |_, points| {
+                    points.iter().for_each(|point| pieces.push(&C::from_ark(point)));
+                    Ok(())
+                },
+            )?;
             let sums = pieces.multiply(&self.factors);
             if by_windows && !is_each_in_subgroup::<C>(&sums.windows) {
                 // This names the point, unless the file has changed meanwhile.

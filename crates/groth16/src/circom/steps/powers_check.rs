@@ -125,7 +125,7 @@ impl<E: Engine> Check<'_, '_, E> {
         let (len, checked) = (ListSums::piece_len(self.file.power()), PointChecks::AlreadyDone);
         let (one1, one2) = (E::G1Affine::generator(), E::G2Affine::generator());
         let pieces =
-            self.sums.of_pieces::<E::First>(self.file, (List::Tau1, 0..n), checked, self.watch)?;
+            self.sums.of_pieces::<E::First>(self.file, List::Tau1, 0..n, checked, self.watch)?;
         // Up to tau^len, each point is tau times the one before.
         let shifted = self.sum::<E::First>(List::Tau1, 1..len + 1, checked)?;
         if !same_ratio::<E>([pieces[0], shifted], [one2, self.powers.tau2]) {
@@ -171,11 +171,19 @@ impl<E: Engine> Check<'_, '_, E> {
         let count = |_, points: &[E::G1Affine]| Ok(watch.advance(2 * points.len())?);
         // BN254 has no domain of 2^29 elements, and this program uses no key that needs one.
         for n in (0..=E::ScalarField::TWO_ADICITY.min(power + 1)).map(|log| 1 << log) {
-            let (part, checked) = ((List::Tau1, n / 2..len.min(n)), PointChecks::AlreadyDone);
-            whole += weighted::<E::First>(self.file, part, checked, &mut of_powers, count)?;
-            let part = (List::Lagrange, n - 1..2 * n - 1);
+            let (part, checked) = (n / 2..len.min(n), PointChecks::AlreadyDone);
+            whole +=
+                weighted::<E::First>(self.file, List::Tau1, part, checked, &mut of_powers, count)?;
+            let part = n - 1..2 * n - 1;
             let values = &mut on_domain(x, n).map(integer);
-            let found = weighted::<E::First>(self.file, part, PointChecks::Full, values, count)?;
+            let found = weighted::<E::First>(
+                self.file,
+                List::Lagrange,
+                part,
+                PointChecks::Full,
+                values,
+                count,
+            )?;
             // The largest domain needs one more power than the file has. Its polynomials count that
             // as zero, or have it from the larger file that this one was cut from.
             if found != whole && (n <= len || !self.is_next_power(found - whole, x)?) {
@@ -211,7 +219,7 @@ impl<E: Engine> Check<'_, '_, E> {
         places: Range<usize>,
         checks: PointChecks,
     ) -> Result<C::Point, SetupError> {
-        let pieces = self.sums.of_pieces::<C>(self.file, (list, places), checks, self.watch)?;
+        let pieces = self.sums.of_pieces::<C>(self.file, list, places, checks, self.watch)?;
         Ok(self.sums.join(&pieces))
     }
 }
