@@ -27,4 +27,4 @@ step "lints and types of Python, JavaScript and shell"
 ./scripts/lint.sh
 
 step "lints"
-cargo clippy --locked --all-targets --features criterion --quiet -- -D warnings
+cargo clippy --locked --all-targets --quiet -- -D warnings

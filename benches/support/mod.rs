@@ -1,7 +1,5 @@
 //! Commands that the benchmarks propose. Every number gives another task.
 
-#![allow(dead_code, reason = "each bench uses its part of this")]
-
 use zkpnet::ledger::{
     CacheUse, CircuitId, Command, Digest, NewTask, Priority, TaskId, TenantId, UnixMillis,
 };

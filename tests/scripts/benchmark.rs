@@ -118,8 +118,9 @@ fn a_chain_circuit_is_satisfied_and_can_be_compared_with_rapidsnark() {
     fs::rename(folder.join("chain.wtns"), folder.join("circuit.wtns")).unwrap();
     let program = program();
     write_script(&folder.join("prover"), &format!(r#"exec '{program}' groth16 prove "$@""#));
-    let words = [".", "--rapidsnark", "./prover", "--zkpnet", program.as_str(), "--rounds", "1"];
-    let table = said_with(0, &script("circom/compare.py", folder, &words));
+    let words =
+        [".", "--peer", "rapidsnark=./prover", "--zkpnet", program.as_str(), "--rounds", "1"];
+    let table = said_with(0, &script("provers/compare.py", folder, &words));
     assert!(table.contains("| CPU time over rapidsnark, and peak memory |"), "{table}");
 }
 

@@ -24,9 +24,8 @@ fn every_file_with_the_version_has_the_same() {
         ("clients/js/package.json", format!("\"version\": \"{VERSION}\"")),
         ("clients/python/pyproject.toml", format!("\nversion = \"{VERSION}\"")),
         ("config/kubernetes/kustomization.yaml", format!("newTag: \"{VERSION}\"")),
-        ("benches/circom/Cargo.lock", locked("zkpnet-circom")),
         ("benches/cores/Cargo.lock", locked("zkpnet-groth16")),
-        ("benches/peers/Cargo.lock", locked("zkpnet")),
+        ("benches/peers/Cargo.lock", locked("zkpnet-groth16")),
     ];
     files.retain(|(file, text)| !read(file).contains(text));
     assert!(files.is_empty(), "these files lack these texts: {files:#?}");

@@ -14,11 +14,10 @@ use ark_groth16::{Groth16, Proof, ProvingKey, VerifyingKey, prepare_verifying_ke
 use ark_serialize::{CanonicalDeserialize, CanonicalSerialize};
 use bellman::groth16::{Parameters, generate_random_parameters};
 use blstrs::{Bls12, G1Affine, G2Affine, Scalar};
-use ff::Field;
 use rand_chacha::ChaCha20Rng;
 use rand_core::{CryptoRng, Error, RngCore, SeedableRng};
-use zkpnet::proof::groth16::bls12_381::Prover;
-use zkpnet::proof::groth16::{Instructions, Stop};
+use zkpnet_groth16::bls12_381::Prover;
+use zkpnet_groth16::{Instructions, Stop};
 
 use crate::circuits::{AnyCircuit, Witness, boolean, field_heavy, merkle, sha256};
 use crate::provers::{Matrices, Replay};

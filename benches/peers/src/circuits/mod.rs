@@ -12,10 +12,10 @@ mod sha256;
 
 use anyhow::Context;
 use bellman::{Circuit, ConstraintSystem, SynthesisError};
-use zkpnet::proof::circuits::constraints::Shape;
-use zkpnet::proof::circuits::merkle_poseidon::MerklePoseidon;
-use zkpnet::proof::poseidon::ProofField;
-use zkpnet::proof::{Bytes32, MerkleWitness};
+use zkpnet_builtin::constraints::Shape;
+use zkpnet_builtin::merkle_poseidon::MerklePoseidon;
+use zkpnet_builtin::{Bytes32, MerkleWitness};
+use zkpnet_poseidon::ProofField;
 
 use boolean::Boolean;
 use field_heavy::FieldHeavy;

@@ -9,7 +9,7 @@ use anyhow::{Context, ensure};
 use ff::Field;
 use pairing::{Engine, MultiMillerLoop};
 use rand_core::OsRng;
-use zkpnet::proof::poseidon::ProofField;
+use zkpnet_poseidon::ProofField;
 
 use super::Prover;
 use crate::circuits::{AnyCircuit, Witness, Workload};

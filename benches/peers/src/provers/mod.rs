@@ -10,7 +10,7 @@ mod bellman;
 mod bellperson;
 mod zkpnet;
 
-use ::zkpnet::proof::groth16::Instructions;
+use zkpnet_groth16::Instructions;
 
 use crate::circuits::Workload;
 use crate::keys::Keys;

@@ -8,8 +8,8 @@ use anyhow::Context;
 use bellman::groth16::{Parameters, Proof};
 use blstrs::{Bls12, Scalar};
 use rand_core::OsRng;
-use zkpnet::proof::groth16::bls12_381::Prover as Groth16;
-use zkpnet::proof::groth16::{Instructions, Stop};
+use zkpnet_groth16::bls12_381::Prover as Groth16;
+use zkpnet_groth16::{Instructions, Stop};
 
 use super::Prover;
 use super::bellman::Statement;
