@@ -2,32 +2,30 @@
 
 use super::console::Console;
 use crate::output_file::{check_place_for_large_file, write_large_file};
-use anyhow::{Context as _, anyhow};
+use anyhow::anyhow;
 use std::fs::File;
 use std::path::Path;
-use zkpnet_circom::{FormatError, Ptau, R1csFile, Zkey};
+use zkpnet_circom::{Ptau, R1csFile, Zkey};
 use zkpnet_groth16::circom::steps::{Step, StepError};
+use zkpnet_prover::files::{self, LoadError, Reader};
 
-fn open<T>(path: &Path, read: fn(File) -> Result<T, FormatError>) -> anyhow::Result<T> {
-    let file = File::open(path).with_context(|| format!("cannot read {}", path.display()))?;
-    read(file).map_err(|error| match error {
-        _ if error.is_cut_short() => {
-            anyhow!("{} is cut short ({error}): download or copy it again", path.display())
-        }
-        _ => anyhow!("{} {error}", path.display()),
+fn named<T>(path: &Path, opened: Result<T, LoadError>) -> anyhow::Result<T> {
+    opened.map_err(|error| match error.is_of_system() {
+        true => anyhow!("cannot read {}: {}", path.display(), error.reason),
+        false => anyhow!("{} {}", path.display(), error.reason),
     })
 }
 
-pub(super) fn open_key(path: &Path) -> anyhow::Result<Zkey<File>> {
-    open(path, Zkey::open)
+pub(super) fn open_key(path: &Path) -> anyhow::Result<Zkey<Reader>> {
+    named(path, files::open_key(path))
 }
 
-pub(super) fn open_powers(path: &Path) -> anyhow::Result<Ptau<File>> {
-    open(path, Ptau::open)
+pub(super) fn open_powers(path: &Path) -> anyhow::Result<Ptau<Reader>> {
+    named(path, files::open_ptau(path))
 }
 
-pub(super) fn open_constraints(path: &Path) -> anyhow::Result<R1csFile<File>> {
-    open(path, R1csFile::open)
+pub(super) fn open_constraints(path: &Path) -> anyhow::Result<R1csFile<Reader>> {
+    named(path, files::open_r1cs(path))
 }
 
 pub(super) fn check_place_for_key(path: &Path) -> anyhow::Result<()> {

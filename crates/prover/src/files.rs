@@ -96,7 +96,7 @@ impl LoadError {
         match error {
             FormatError::Io(_) => Self::of_system(file, error),
             _ if error.is_cut_short() => {
-                Self::new(file, format!("{error}: download or copy it again"))
+                Self::new(file, format!("is cut short ({error}): download or copy it again"))
             }
             FormatError::Malformed(_) => Self::new(file, error),
         }
