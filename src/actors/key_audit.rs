@@ -7,7 +7,7 @@ use super::files::{BucketLink, Peers};
 use super::raft_node::RaftNodeHandle;
 use zkpnet_base::log;
 use zkpnet_groth16::circom::{LoadError, Verifier};
-use zkpnet_ledger::{BlobId, Circuit, Command, Digest, Ledger, RulesVersion};
+use zkpnet_ledger::{BlobId, BlobKind, Circuit, Command, Digest, Ledger, RulesVersion};
 use zkpnet_proof::circom::check_key_secret;
 use zkpnet_proof::{AnyVerifyingKey, KeyOrigin};
 use zkpnet_store::{Store, named};
@@ -38,14 +38,15 @@ pub(super) async fn audit_next(
         (key.id.clone(), key.proving_key, key.verifying_key);
     // The file of a replaced key may be gone.
     let is_current = raft.with_ledger(|ledger| ledger.circuit(&circuit) == Some(&key));
+    // Only a `.zkey` lists its contributions.
+    let is_zkey = circuit.conventions().key_format == BlobKind::File;
     // Keys reach a bucket long after the first leader of this release has read them. Downloading
     // them all would take gigabytes after every election.
-    let fetches =
-        is_current && circuit.is_users() && !peers.bucket().is_some_and(BucketLink::is_relied_on);
+    let fetches = is_current && is_zkey && !peers.bucket().is_some_and(BucketLink::is_relied_on);
     if fetches && peers.obtain(BlobId::file(proving_key)).await.is_err() {
         return Audit::Missing(proving_key);
     }
-    match peers.with_store(move |files| weakness(&key, files)).await {
+    match peers.with_store(move |files| weakness(&key, is_zkey.then_some(files))).await {
         Ok(Some(reason)) => {
             if raft.with_ledger(Ledger::rules) < RulesVersion(5) {
                 return Audit::NotNow;
@@ -62,12 +63,12 @@ pub(super) async fn audit_next(
     }
 }
 
-/// Why anyone can forge proofs with a key, if that is so. Blocks.
-fn weakness(key: &Circuit, files: &Store) -> Option<String> {
+/// Why anyone can forge proofs with a key, if that is so. Reads its `.zkey` in `files`. Blocks.
+fn weakness(key: &Circuit, files: Option<&Store>) -> Option<String> {
     let verifier = AnyVerifyingKey::read(&key.verifying_key_bytes).ok()?;
     let of_points = Verifier::from_points(verifier.points()).err().filter(LoadError::is_forgeable);
     of_points.map(|error| error.to_string()).or_else(|| {
-        let path = key.id.is_users().then(|| files.path(&named(key.proving_key)))?;
+        let path = files?.path(&named(key.proving_key));
         check_key_secret(&path).err().filter(|it| it.is_forgeable()).map(|refusal| refusal.reason)
     })
 }

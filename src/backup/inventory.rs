@@ -37,7 +37,8 @@ struct Records {
 
 /// Whether a task's sealed input can be a reference to a blob.
 pub(super) fn may_hide_input(task: &Task) -> bool {
-    task.circuit.is_users() && task.input_bytes <= InputFile::SEALED_REFERENCE_BYTES_MAX
+    task.circuit.conventions().input_may_be_blob
+        && task.input_bytes <= InputFile::SEALED_REFERENCE_BYTES_MAX
 }
 
 impl Records {

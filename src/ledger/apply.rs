@@ -58,7 +58,9 @@ impl Ledger {
                 // another one with the same name.
                 let constraints =
                     self.user_circuit(&circuit.id).map(|circuit| circuit.constraints.digest);
-                if circuit.id.is_users() && constraints != Some(circuit.constraint_digest) {
+                if circuit.id.conventions().has_files
+                    && constraints != Some(circuit.constraint_digest)
+                {
                     return Err(Rejection::CircuitUnknown);
                 }
                 self.register_circuit(circuit, effects)
@@ -422,16 +424,13 @@ impl Ledger {
             .iter()
             .find(|record| record.attempt == attempt && record.worker == *worker)
             .ok_or(Rejection::StaleAttempt { task: id, attempt })?;
-        let is_wanted = |circuit: &Circuit| {
-            circuit.verifying_key == result.verifying_key
-                && circuit.public_inputs as usize == result.public_inputs.len()
+        // Unless the signals come with the proof, the task has fixed their number.
+        let is_right = |key: &Circuit| {
+            key.verifying_key == result.verifying_key
+                && (key.public_inputs as usize == result.public_inputs.len()
+                    || !task.circuit.conventions().proof_has_signals)
         };
-        let is_key_right = match self.key_of(task) {
-            Some(circuit) if task.circuit.is_users() => is_wanted(circuit),
-            // Earlier versions of the rules do not compare the number of public inputs.
-            circuit => circuit.is_some_and(|known| known.verifying_key == result.verifying_key),
-        };
-        if !is_key_right || !task.is_about(&result.public_inputs) {
+        if !self.key_of(task).is_some_and(is_right) || !task.is_about(&result.public_inputs) {
             return Err(Rejection::ResultMismatch(id));
         }
         let timings = Timings {

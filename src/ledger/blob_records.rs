@@ -29,8 +29,7 @@ impl BlobId {
     /// The proving key of a circuit.
     #[must_use]
     pub fn key_of(circuit: &CircuitId, digest: Digest) -> Self {
-        let kind = if circuit.is_users() { BlobKind::File } else { BlobKind::BellmanKey };
-        Self { digest, kind }
+        Self { digest, kind: circuit.conventions().key_format }
     }
 }
 

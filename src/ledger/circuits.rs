@@ -22,7 +22,7 @@ impl Ledger {
         let is_key_right = key
             .is_none_or(|key| key.id == new.id && key.constraint_digest == new.constraints.digest);
         if self.rules < RulesVersion(3)
-            || !new.id.is_users()
+            || !new.id.conventions().has_files
             || !is_key_right
             || new.details.len() > UserCircuit::DETAILS_BYTES_MAX
         {
@@ -176,8 +176,9 @@ impl Ledger {
 
     /// Checks that there is room for one more former key of a circuit.
     pub(super) fn check_key_count(&self, id: &CircuitId) -> Result<(), Rejection> {
-        // Former keys of users' circuits must not prevent the replacement of other keys.
-        let is_alike = |known: &&Circuit| known.id.is_users() == id.is_users();
+        // Each format has its own limit, so users' keys cannot prevent the replacement of others.
+        let format = id.conventions().key_format;
+        let is_alike = |known: &&Circuit| known.id.conventions().key_format == format;
         let keys = self.circuits.values().chain(self.former_keys.values()).filter(is_alike);
         self.check_count(keys.map(|key| &key.id), id, Policy::CIRCUITS_MAX)
     }

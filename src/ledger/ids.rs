@@ -182,8 +182,8 @@ name!(
     |c| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-')
 );
 name!(
-    /// A circuit's name. That of a built-in circuit is a word such as `merkle-poseidon-4`. That of
-    /// a user's circuit has a tag, such as `age-check:latest`.
+    /// A circuit's name. That of a Merkle circuit is a word such as `merkle-poseidon-4`. That of a
+    /// circuit with files has a tag, such as `age-check:latest`.
     CircuitId,
     64,
     "letters, digits, '.', '_' and '-', and a tag after ':'",
@@ -205,10 +205,11 @@ impl CircuitId {
     /// with generators of every circom 2, with test keys, and from streamed witnesses.
     pub const USERS_AS_SHIPPED: &str = "circom-2";
 
-    /// Whether a user added the circuit, and it is not built into the service.
+    /// Whether the id has a tag. That is so for every circuit that a user adds, and for the built-in
+    /// circuits that have files, such as `range:latest`.
     #[must_use]
     pub fn is_users(&self) -> bool {
-        self.as_str().contains(':')
+        self.conventions().has_files
     }
 
     /// The name of a user's circuit. Without a tag, the tag is `latest`.

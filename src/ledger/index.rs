@@ -114,13 +114,13 @@ impl WideTasks {
     }
 }
 
-/// The sequence numbers of tasks of users' circuits.
+/// The sequence numbers of the tasks of circuits that have versions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Sequences(BTreeMap<CircuitId, BTreeSet<u64>>);
 
 impl Sequences {
     fn insert(&mut self, task: &Task) {
-        if task.circuit.is_users() {
+        if task.circuit.conventions().has_files {
             self.0.entry(task.circuit.clone()).or_default().insert(task.sequence);
         }
     }

@@ -20,6 +20,7 @@ mod candidates;
 mod circuits;
 mod claims;
 mod command;
+mod conventions;
 mod deleted;
 mod deliveries;
 mod fair_queue;
@@ -69,6 +70,8 @@ pub use command::{
     BlobCommand, CacheUse, Command, NewTask, PreparationCommand, ProvenResult, PutCircuit,
     Submission,
 };
+#[doc(hidden)]
+pub use conventions::Conventions;
 pub use history::ChangeId;
 pub use ids::{
     Attempt, CircuitId, Digest, IdError, IdempotencyKey, Incarnation, KeyId, LogIndex, LogPosition,

@@ -75,7 +75,7 @@ impl Ledger {
     pub fn tasks_with_unknown_inputs(&self) -> impl Iterator<Item = &Task> {
         let tasks = (!self.knows_all_blobs()).then(|| self.tasks.values()).into_iter().flatten();
         tasks.map(|task| &**task).filter(|task| {
-            task.circuit.is_users()
+            task.circuit.conventions().input_may_be_blob
                 && (task.is_open() || task.status() == TaskStatus::Failed)
                 && self.blobs.input(task.id).is_none()
         })

@@ -42,7 +42,8 @@ impl Task {
     /// The digest of the circuit's constraints, if the task needs a witness program for them.
     #[must_use]
     pub fn program(&self) -> Option<Digest> {
-        Some(self.fingerprint).filter(|it| *it != Digest::ZERO && self.circuit.is_users())
+        Some(self.fingerprint)
+            .filter(|it| *it != Digest::ZERO && self.circuit.conventions().has_files)
     }
 }
 

@@ -329,7 +329,7 @@ impl Ledger {
 
     /// The circuits that need a key: those of pending tasks, and those that users added.
     pub fn wanted_circuits(&self) -> impl Iterator<Item = &CircuitId> {
-        let ready = self.index.ready.keys().filter(|id| !id.is_users());
+        let ready = self.index.ready.keys().filter(|id| !id.conventions().has_files);
         ready.chain(self.user_circuits.keys()).filter(|id| !self.circuits.contains_key(*id))
     }
 

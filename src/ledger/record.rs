@@ -150,11 +150,10 @@ impl Worker {
         self.circuits.iter().any(|known| known.as_str() == CircuitId::USERS_AS_SHIPPED)
     }
 
-    /// Whether the worker can prove tasks of this circuit. Workers name the built-in circuits one
-    /// by one. [`CircuitId::USERS`] stands for all that users add.
+    /// Whether the worker can prove tasks of this circuit.
     #[must_use]
     pub fn can_prove(&self, circuit: &CircuitId) -> bool {
-        let capability = if circuit.is_users() { CircuitId::USERS } else { circuit.as_str() };
+        let capability = circuit.conventions().capability;
         self.circuits.iter().any(|known| known.as_str() == capability)
     }
 }

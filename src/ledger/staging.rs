@@ -2,7 +2,7 @@
 //! is released when nothing names it any more (`docs/decisions/0037`).
 
 use super::blob_records::{
-    BlobKey, BlobRecord, Purpose, StagedBlob, StagedKey, Staging, TaskInput,
+    BlobKey, BlobKind, BlobRecord, Purpose, StagedBlob, StagedKey, Staging, TaskInput,
 };
 use super::blob_table::Total;
 use super::command::{BlobCommand, Submission};
@@ -134,7 +134,8 @@ impl Ledger {
             let kept = [Purpose::Input, Purpose::FailedInput].map(|purpose| key(purpose, digest));
             let staged = kept.iter().find_map(|key| self.blobs.staged(*key));
             let staged = staged.ok_or(Rejection::BlobUnknown)?;
-            let new = all.iter().find(|new| new.task.id == task && new.task.circuit.is_users());
+            let mut with_id = all.iter().filter(|new| new.task.id == task);
+            let new = with_id.find(|new| new.task.circuit.conventions().input_may_be_blob);
             let new = new.ok_or(Rejection::Malformed("an input belongs to no task".into()))?;
             let blob = Staging { key: key(Purpose::Input, digest), ..staged.blob };
             taken.push(TaskInput { task, circuit: new.task.circuit.clone(), blob });
@@ -192,7 +193,7 @@ impl Ledger {
                     let key = StagedKey { purpose: Purpose::Used, ..key };
                     self.stage(Staging { key, ..blob }, term, effects);
                 }
-                if proving_key == Some(digest) && id.is_users() {
+                if proving_key == Some(digest) && id.conventions().key_format == BlobKind::File {
                     self.put_blob(BlobRecord::KeyBytes(digest, blob.bytes), effects);
                 }
             }

@@ -77,8 +77,8 @@ impl Ledger {
                 || self.rules >= RulesVersion(5) && circuit.fingerprint() == new.fingerprint
                 || self.program_for(new).is_some()
         };
-        let is_changed =
-            new.circuit.is_users() && !self.user_circuit(&new.circuit).is_some_and(is_same);
+        let is_changed = new.circuit.conventions().has_files
+            && !self.user_circuit(&new.circuit).is_some_and(is_same);
         // The operators' circuits include the built-in ones, which every tenant can use.
         let is_visible = [TenantId::DEFAULT, new.tenant].contains(&new.circuit.tenant());
         if is_changed || !is_visible {
@@ -117,13 +117,13 @@ impl Ledger {
 
     /// The fingerprint with which `new` must be proposed.
     ///
-    /// With version 2 of the rules it is always zero, except for users' circuits. The log stores
+    /// With version 2 of the rules it is always zero, unless the circuit has files. The log stores
     /// commands as they were proposed. Equal hashes in it would confirm a guess at an input to an
     /// attacker who reads a disk and submits tasks. With version 1, a repeated request carries the
     /// hash of the first request, so the reply does not depend on the input either.
     #[must_use]
     pub fn fingerprint_to_propose(&self, new: &NewTask) -> Digest {
-        if new.circuit.is_users() {
+        if new.circuit.conventions().has_files {
             // Earlier rules know a circuit by its constraints alone.
             let is_it = |circuit: &&UserCircuit| circuit.fingerprint() == new.fingerprint;
             let circuit = self.user_circuit(&new.circuit).filter(|_| self.rules < RulesVersion(5));
@@ -301,20 +301,11 @@ impl Ledger {
     }
 }
 
-/// A finished task may have more public inputs than its submission had.
-fn is_same_statement(task: &Task, new: &NewTask) -> bool {
-    if new.circuit.is_users() {
-        task.public_inputs.ends_with(&new.public_inputs)
-    } else {
-        task.public_inputs == new.public_inputs
-    }
-}
-
 /// Whether `new` matches everything that the list of tasks shows about `task`.
 pub(super) fn is_same_in_public(task: &Task, new: &NewTask) -> bool {
     task.tenant == new.tenant
         && task.circuit == new.circuit
-        && is_same_statement(task, new)
+        && new.circuit.conventions().signals_match(&task.public_inputs, &new.public_inputs)
         && task.summary == new.summary
         && task.priority == new.priority
         && task.deadline == new.deadline_ms.map(|deadline_ms| task.created_at.plus(deadline_ms))
@@ -325,7 +316,8 @@ pub(super) fn is_same_in_public(task: &Task, new: &NewTask) -> bool {
 /// exceeding a limit.
 pub(super) fn check_form(new: &NewTask, rules: RulesVersion) -> Result<(), Rejection> {
     let most = if rules < RulesVersion(5) { USUAL_SIGNALS_MAX } else { USERS_PUBLIC_INPUTS_MAX };
-    let public_inputs = if new.circuit.is_users() { 0..=most } else { 1..=PUBLIC_INPUTS_MAX };
+    let public_inputs =
+        if new.circuit.conventions().proof_has_signals { 0..=most } else { 1..=PUBLIC_INPUTS_MAX };
     let problem = if !public_inputs.contains(&new.public_inputs.len()) {
         "a task has 1 to 16 public inputs"
     } else if new.sealed_input.is_empty() || u32::try_from(new.sealed_input.len()).is_err() {

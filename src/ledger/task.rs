@@ -205,11 +205,7 @@ impl Task {
     /// Whether these public inputs are those of the task, as far as they are known.
     #[must_use]
     pub fn is_about(&self, public_inputs: &[Digest]) -> bool {
-        if self.circuit.is_users() {
-            public_inputs.ends_with(&self.public_inputs)
-        } else {
-            public_inputs == self.public_inputs
-        }
+        self.circuit.conventions().signals_match(public_inputs, &self.public_inputs)
     }
 
     #[must_use]

@@ -83,7 +83,7 @@ impl Ledger {
             key.id == circuit.id && key.constraint_digest == circuit.constraints.digest
         };
         if self.rules < RulesVersion(5)
-            || !circuit.id.is_users()
+            || !circuit.id.conventions().has_files
             || !key.as_ref().is_none_or(is_its_key)
             || circuit.details.len() > PutCircuit::DETAILS_BYTES_MAX
             || *public_signals as usize > USERS_PUBLIC_INPUTS_MAX

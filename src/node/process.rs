@@ -320,21 +320,18 @@ impl Queues {
                 queues.head_ages_seconds.push((circuit.clone(), age));
             }
         }
-        let (mut for_users, mut newer) = (0, 0);
-        for worker in ledger.workers().filter(|worker| worker.state == WorkerState::Active) {
-            for circuit in &worker.circuits {
-                // Only for circuits that the cluster knows, since a worker may name others.
-                if let Some(count) = queues.workers.get_mut(circuit) {
-                    *count += 1;
-                }
-                for_users += u64::from(circuit.as_str() == CircuitId::USERS);
-                newer += u64::from(circuit.as_str() == CircuitId::USERS_AS_SHIPPED);
-            }
+        let mut capable = BTreeMap::<&str, u64>::new();
+        let active = ledger.workers().filter(|worker| worker.state == WorkerState::Active);
+        for capability in active.flat_map(|worker| &worker.circuits) {
+            *capable.entry(capability.as_str()).or_default() += 1;
         }
-        for (circuit, count) in queues.workers.iter_mut().filter(|(circuit, _)| circuit.is_users())
-        {
+        for (circuit, count) in &mut queues.workers {
             let needs = ledger.needs_of(circuit);
-            let able = if needs.newer_worker { newer } else { for_users };
+            let capability = match needs.newer_worker {
+                true => CircuitId::USERS_AS_SHIPPED,
+                false => circuit.conventions().capability,
+            };
+            let able = capable.get(capability).copied().unwrap_or(0);
             *count =
                 if memory_max.is_some_and(|most| most < needs.memory_bytes) { 0 } else { able };
         }

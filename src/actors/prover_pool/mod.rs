@@ -377,7 +377,7 @@ impl Handler<Ask<TestSelf>> for ProverPool {
 /// The circuit as a metric's label. It is always a name of the catalog, because an order may name
 /// anything.
 fn circuit_label(circuit: &CircuitId) -> &'static str {
-    if circuit.is_users() {
+    if circuit.conventions().has_files {
         return USER_CIRCUIT;
     }
     catalog::find(circuit.as_str()).map_or("unknown", |spec| spec.name)

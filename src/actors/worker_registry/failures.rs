@@ -69,7 +69,9 @@ fn meant(reported: FailureKind, task: &Task) -> FailureKind {
         // a second worker agrees.
         FailureKind::InputUnreadable => FailureKind::WitnessUnsatisfied,
         // Older workers say this when a user's key does not fit its constraints.
-        FailureKind::InvalidProof if task.circuit.is_users() => FailureKind::CircuitUnusable,
+        FailureKind::InvalidProof if task.circuit.conventions().has_files => {
+            FailureKind::CircuitUnusable
+        }
         other => other,
     }
 }

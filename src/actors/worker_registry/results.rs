@@ -180,9 +180,9 @@ async fn judge(
 ) -> Result<Command, WorkerError> {
     let Statement { circuit, public_inputs, is_leased, .. } = statement;
     let Proven { worker, task, attempt, mut proof, proving, checked } = proven;
-    let public_inputs = if circuit.id.is_users() {
+    let public_inputs = if circuit.id.conventions().proof_has_signals {
         let claimed = split_signals(&mut proof, circuit.public_inputs as usize);
-        // Before the proof, the outputs of a user's circuit may be unknown.
+        // Before the proof, the outputs may be unknown.
         claimed.filter(|claimed| claimed.ends_with(&public_inputs)).unwrap_or(public_inputs)
     } else {
         public_inputs

@@ -78,5 +78,5 @@ fn earlier_rules_take_no_such_task() {
 fn the_longest_name_of_a_tenant_leaves_room_for_a_digest() {
     let tenant = TenantName::new(&"t".repeat(TenantName::LENGTH_MAX)).unwrap();
     let name = WitnessProgram::new(&tenant, Digest([0xab; 32])).capability().unwrap();
-    assert!(name.as_str().ends_with("t.abababababababa") && !name.is_users());
+    assert!(name.as_str().ends_with("t.abababababababa") && !name.conventions().has_files);
 }
