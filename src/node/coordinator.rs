@@ -46,7 +46,7 @@ pub fn run_coordinator(loaded: Loaded) -> anyhow::Result<ExitCode> {
             let exporter =
                 process::start_tracing(config, "coordinator", config.coordinator.id.as_str())?;
             let node = Coordinator::start(config, metrics).await?;
-            process::export_traces(&node.core.loops, exporter);
+            process::start_loops(&node.core.loops, exporter);
             process::watch_for_hangs(&node.core.loops, &node.core.raft);
             Ok(node)
         };

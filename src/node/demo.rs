@@ -167,7 +167,7 @@ pub(super) async fn start_node(loaded: &Loaded) -> Result<Node, NodeError> {
     let (config, metrics) = (&loaded.config, install_metrics()?);
     let exporter = start_tracing(config, "dev", config.coordinator.id.as_str())?;
     let node = Node::start(config, metrics).await?;
-    process::export_traces(&node.core.loops, exporter);
+    process::start_loops(&node.core.loops, exporter);
     process::watch_for_hangs(&node.core.loops, &node.core.raft);
     Ok(node)
 }

@@ -33,7 +33,7 @@ pub fn run_gateway(loaded: Loaded) -> anyhow::Result<ExitCode> {
         let instance = config.http.host.with_port(config.http.port);
         let (guardian, mut given_up) = Guardian::launch();
         let loops = Loops::new(&guardian);
-        process::export_traces(&loops, start_tracing(config, "gateway", &instance)?);
+        process::start_loops(&loops, start_tracing(config, "gateway", &instance)?);
         let options = options(config)?;
         let mut server = gateway::start(&options, readiness.clone(), metrics)?;
         process::watch_certificates(&loops, options.http.tls);

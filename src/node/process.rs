@@ -87,12 +87,6 @@ pub(super) fn within_system<T>(
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     let runtime =
         runtime.enable_all().on_thread_park(wipe_stack).build().context("cannot start tokio")?;
-    runtime.spawn(async {
-        loop {
-            tokio::time::sleep(SPARE_MEMORY_TIME).await;
-            drop(tokio::task::spawn_blocking(zkpnet_allocator::release_unneeded).await);
-        }
-    });
     let runtime = Arc::new(runtime);
     let result = actix_rt::System::with_tokio_rt(|| Arc::clone(&runtime)).block_on(future);
     if let Some(runtime) = Arc::into_inner(runtime) {
@@ -133,7 +127,7 @@ pub(super) fn install_metrics() -> Result<PrometheusHandle, NodeError> {
     telemetry::install().map_err(|error| NodeError::Config(format!("metrics: {error}")))
 }
 
-/// Starts to queue spans if the configuration names a collector. [`export_traces`] sends them. Must
+/// Starts to queue spans if the configuration names a collector. [`start_loops`] sends them. Must
 /// be called after [`install_metrics`].
 ///
 /// # Errors
@@ -160,11 +154,26 @@ pub(super) fn start_tracing(
     exporter.map(Some).map_err(NodeError::Threads)
 }
 
-/// Starts the exporter's thread. The queue of spans belongs to the process, and so the thread ends
-/// only with the process.
-pub(super) fn export_traces(loops: &Loops, exporter: Option<SpanExporter>) {
+/// Starts the loops that every role has. The queue of spans belongs to the process, and so the
+/// exporter's thread ends only with the process.
+pub(super) fn start_loops(loops: &Loops, exporter: Option<SpanExporter>) {
+    loops.spawn("release of spare memory", || async {
+        loop {
+            tokio::time::sleep(SPARE_MEMORY_TIME).await;
+            blocking(zkpnet_allocator::release_unneeded).await;
+        }
+    });
     if let Some(exporter) = exporter {
         loops.spawn_thread("otlp", move |_| exporter.run());
+    }
+}
+
+/// Runs a step of a loop that blocks, and passes its panic on to the supervisor. `None` if the
+/// runtime shuts down.
+async fn blocking<T: Send + 'static>(step: impl FnOnce() -> T + Send + 'static) -> Option<T> {
+    match tokio::task::spawn_blocking(step).await.map_err(JoinError::try_into_panic) {
+        Err(Ok(panic)) => std::panic::resume_unwind(panic),
+        result => result.ok(),
     }
 }
 
@@ -191,14 +200,7 @@ async fn watch(tls: TlsMaterial) {
     loop {
         let looked = tls.clone();
         // This reads files, which blocks.
-        let left = tokio::task::spawn_blocking(move || seconds_left(&looked)).await;
-        let left = match left.map_err(JoinError::try_into_panic) {
-            Ok(left) => left,
-            // The supervisor must learn of it.
-            Err(Ok(panic)) => std::panic::resume_unwind(panic),
-            // The runtime shuts down.
-            Err(Err(_)) => return,
-        };
+        let Some(left) = blocking(move || seconds_left(&looked)).await else { return };
         seconds.set(left as f64);
         let is_due = told.is_none_or(|told| told.elapsed() >= TELL_EVERY);
         if left < SOON_SECONDS && is_due {

@@ -48,7 +48,7 @@ pub fn run_worker(loaded: Loaded) -> anyhow::Result<ExitCode> {
             let (config, metrics) = (&loaded.config, process::install_metrics()?);
             let exporter = process::start_tracing(config, "worker", config.worker.id.as_str())?;
             let node = WorkerNode::start(config, metrics).await?;
-            process::export_traces(&node.loops, exporter);
+            process::start_loops(&node.loops, exporter);
             Ok(node)
         };
         process::run_until_ended(start, grace, |node: &WorkerNode| {
