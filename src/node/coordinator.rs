@@ -13,7 +13,7 @@ use zkpnet_actors::disk_room::{LOOK_EVERY, hand_over_when_low};
 use zkpnet_actors::runtime::Loops;
 use zkpnet_base::tls::{ClusterToken, TlsFiles, TlsMaterial};
 use zkpnet_config::{Config, Loaded, Peer};
-use zkpnet_http::{self as http, AppState, Readiness, RunningServer};
+use zkpnet_http::{self as http, Readiness, RunningServer};
 use zkpnet_ledger::LogIndex;
 use zkpnet_raft::{
     self as raft, InitialMembers, Joined, Member, MemberRole, MemberSettings, NodeAbout, NodeId,
@@ -89,17 +89,7 @@ impl Coordinator {
         let core = Core::start(config, files, raft.clone(), events, None).await?;
 
         let readiness = Readiness::starting();
-        let (tasks, cluster) = (core.tasks.clone(), core.cluster.clone());
-        let state =
-            AppState::new(tasks, cluster, parts::admin_gate(config)?, readiness.clone(), metrics)
-                .with_access(core.access.clone())
-                .with_backups(core.backups.clone())
-                .with_raft(core.raft_node.clone())
-                .with_keys(core.keys.clone())
-                .with_circuits(core.circuits.clone())
-                .with_webhooks(core.webhooks.clone())
-                .with_workers(core.registry.clone())
-                .with_sources(core.figures(config));
+        let state = core.app_state(config, readiness.clone(), metrics)?;
         let server = http::start_with(&options, config.http.witness_bytes_max.bytes(), state)?;
         let rpc = serve_workers(config, &core, &security).await?;
 

@@ -4,6 +4,7 @@
 
 use super::process::NodeFigures;
 use super::{NodeError, parts};
+use metrics_exporter_prometheus::PrometheusHandle;
 use std::path::Path;
 use std::sync::Arc;
 use tokio::sync::mpsc;
@@ -22,9 +23,8 @@ use zkpnet_actors::verifier::Verifier;
 use zkpnet_actors::webhooks::{Webhooks, WebhooksHandle};
 use zkpnet_actors::worker_registry::{WorkerRegistry, WorkerRegistryHandle};
 use zkpnet_backup::BackupService;
-use zkpnet_base::telemetry::Source;
 use zkpnet_config::Config;
-use zkpnet_http::{self as http, Access};
+use zkpnet_http::{self as http, Access, AppState, Readiness};
 use zkpnet_ledger::Policy;
 use zkpnet_raft::{EventStream, RaftService};
 use zkpnet_sealing::DataKey;
@@ -250,12 +250,25 @@ impl Core {
         })
     }
 
-    /// The sources of the node's metrics.
-    pub(super) fn figures(&self, config: &Config) -> Vec<Box<dyn Source>> {
-        vec![Box::new(NodeFigures {
-            raft: self.raft.clone(),
-            data_dir: config.raft.data_dir.clone(),
-        })]
+    /// What the HTTP API works with.
+    pub(super) fn app_state(
+        &self,
+        config: &Config,
+        readiness: Readiness,
+        metrics: PrometheusHandle,
+    ) -> Result<AppState, NodeError> {
+        let (tasks, cluster) = (self.tasks.clone(), self.cluster.clone());
+        let figures =
+            NodeFigures { raft: self.raft.clone(), data_dir: config.raft.data_dir.clone() };
+        Ok(AppState::new(tasks, cluster, parts::admin_gate(config)?, readiness, metrics)
+            .with_access(self.access.clone())
+            .with_backups(self.backups.clone())
+            .with_raft(self.raft_node.clone())
+            .with_keys(self.keys.clone())
+            .with_circuits(self.circuits.clone())
+            .with_webhooks(self.webhooks.clone())
+            .with_workers(self.registry.clone())
+            .with_sources(vec![Box::new(figures)]))
     }
 
     /// Waits until the node cannot continue, and returns the reason: an actor or a loop that failed

@@ -37,7 +37,7 @@ use zkpnet_actors::runtime::CpuPool;
 use zkpnet_actors::session::{Session, SessionHandle};
 use zkpnet_actors::tasks::TasksHandle;
 use zkpnet_config::{Config, is_mistake};
-use zkpnet_http::{self as http, AppState, Readiness, RunningServer};
+use zkpnet_http::{self as http, Readiness, RunningServer};
 use zkpnet_proof::KeyError;
 use zkpnet_raft::{
     AdminError, InProcessNetwork, Member, NodeId, RaftService, Refusal, StartError, UnjoinedError,
@@ -181,17 +181,7 @@ impl Node {
         Preparer { profile, session: session.clone(), prover, leader }.start(&core.loops);
 
         let readiness = Readiness::starting();
-        let (tasks, cluster) = (core.tasks.clone(), core.cluster.clone());
-        let state =
-            AppState::new(tasks, cluster, parts::admin_gate(config)?, readiness.clone(), metrics)
-                .with_access(core.access.clone())
-                .with_backups(core.backups.clone())
-                .with_raft(core.raft_node.clone())
-                .with_keys(core.keys.clone())
-                .with_circuits(core.circuits.clone())
-                .with_webhooks(core.webhooks.clone())
-                .with_workers(core.registry.clone())
-                .with_sources(core.figures(config));
+        let state = core.app_state(config, readiness.clone(), metrics)?;
         let server = http::start_with(&options, config.http.witness_bytes_max.bytes(), state)?;
         process::watch_certificates(&core.loops, options.tls);
         let node = Self { core, session, server, readiness };
