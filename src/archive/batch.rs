@@ -88,7 +88,7 @@ impl Content {
         for (position, task, labels, proof) in tasks.into_values() {
             content.tasks.add(position, task, proof.as_deref())?;
             task.attempts.iter().for_each(|attempt| content.attempts.add(task.id, attempt));
-            labels.iter().for_each(|label| content.labels.add(task, label));
+            labels.iter().for_each(|(name, value)| content.labels.add(task, name, value));
         }
         workers.into_values().for_each(|(position, worker)| content.workers.add(position, worker));
         circuits
@@ -489,7 +489,7 @@ columns! {
 }
 
 impl LabelColumns {
-    fn add(&mut self, task: &Task, (name, value): (&str, &str)) {
+    fn add(&mut self, task: &Task, name: &str, value: &str) {
         self.task_id.push(task.id.0);
         self.name.push(name.to_owned());
         self.value.push(form::text(value));

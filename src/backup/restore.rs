@@ -62,7 +62,7 @@ pub fn restore_listing(
     let begun = RestorePlan::begin(&request.raft_dir)?;
     let store = KeyStore::open(&request.keys_dir)
         .map_err(|error| io_error("opening", &request.keys_dir)(io::Error::other(error)))?;
-    let cluster = unpack(path, (&manifest, state_hash), request, &begun, &store)?;
+    let cluster = unpack(path, &manifest, state_hash, request, &begun, &store)?;
     let mut lost = [checked.lost, checked.missing].concat();
     lost.retain(|blob| !store.files().has_sound(blob.id));
     let listed = store.files().list_as_lost(&cluster, &lost);
@@ -79,7 +79,8 @@ pub fn restore_listing(
 /// Writes the ledger and the blobs of a checked backup. Returns the id of the new cluster.
 fn unpack(
     path: &Path,
-    (manifest, state_hash): (&Manifest, Digest),
+    manifest: &Manifest,
+    state_hash: Digest,
     request: &RestoreRequest,
     begun: &RestorePlan,
     store: &KeyStore,

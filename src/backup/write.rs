@@ -147,7 +147,7 @@ pub(super) fn write(
         let at_hand = sources.at_hand(blob.id, sources.on_loss == OnLoss::Accept)?;
         match at_hand.map_or_else(|| sources.fetched(blob.id), Ok) {
             Ok(source) => {
-                parts.push(copy((out, path), source, kind, blob.id.digest)?);
+                parts.push(copy(out, path, source, kind, blob.id.digest)?);
                 included.extend(blob.task.is_none().then_some((&blob.circuit, blob.id.digest)));
             }
             Err(_) if sources.on_loss == OnLoss::Accept => lost.push(named(blob.id.digest)),
@@ -158,7 +158,7 @@ pub(super) fn write(
     }
     for digest in spare(sources).map_err(failed())? {
         if let Some(source) = sources.at_hand(BlobId::file(digest), true)? {
-            parts.push(copy((out, path), source, PartKind::Input, digest)?);
+            parts.push(copy(out, path, source, PartKind::Input, digest)?);
         }
     }
     let entry = |(circuit, digest): &(CircuitId, Digest)| KeyEntry {
@@ -188,7 +188,8 @@ fn spare(sources: &Sources<'_>) -> io::Result<BTreeSet<Digest>> {
 }
 
 fn copy(
-    (out, path): (&mut dyn Write, &Path),
+    out: &mut dyn Write,
+    path: &Path,
     source: Source<'_>,
     kind: PartKind,
     digest: Digest,

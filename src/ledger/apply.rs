@@ -167,7 +167,7 @@ impl Ledger {
             }
             Command::SetArchive(policy) => self.set_archive(*policy, effects),
             Command::Archived { term: proposed, position } => {
-                self.archived((*proposed, term), *position, effects)?;
+                self.archived(*proposed, term, *position, effects)?;
                 self.forget_finished(effects);
                 if self.next_sweep_at() == Some(UnixMillis(0)) {
                     effects.events.push(Event::OutboxChanged);

@@ -160,7 +160,8 @@ impl Ledger {
 
     pub(super) fn archived(
         &mut self,
-        (proposed, current): (Term, Term),
+        proposed: Term,
+        current: Term,
         position: u64,
         effects: &mut Effects,
     ) -> Decision {

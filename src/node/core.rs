@@ -111,7 +111,8 @@ async fn start_key_keeper(
 async fn start_file_services(
     config: &Config,
     guardian: &GuardianHandle,
-    (raft, raft_node): (&RaftService, &RaftNodeHandle),
+    raft: &RaftService,
+    raft_node: &RaftNodeHandle,
     Files { data_key, store, bucket }: Files,
 ) -> (Blobs, Address<files::Files>, CircuitService) {
     let pool = CpuPool::fair("files", FILE_THREADS, FILE_QUEUE);
@@ -203,7 +204,7 @@ impl Core {
         let scheduler =
             Scheduler::launch(&guardian, raft_node.clone(), registry.clone(), policy).await;
         let (blobs, files, circuits) =
-            start_file_services(config, &guardian, (&raft, &raft_node), files).await;
+            start_file_services(config, &guardian, &raft, &raft_node, files).await;
         let (archivist, webhooks) =
             start_senders(config, &guardian, &raft, &raft_node, &data_key, &circuits).await?;
         let loops = Loops::new(&guardian);

@@ -259,7 +259,7 @@ pub(super) async fn start_preloading(
 ) -> Result<(), NodeError> {
     let names: Vec<String> = config.prover.preload.iter().map(CircuitName::to_string).collect();
     if !names.is_empty() {
-        Preloader::launch(guardian, (prover, super::pool("preload", 1, 1)?), names, find).await;
+        Preloader::launch(guardian, prover, super::pool("preload", 1, 1)?, names, find).await;
     }
     Ok(())
 }

@@ -232,7 +232,8 @@ impl LoadedCircuit {
     /// circuit was loaded.
     pub fn prove(
         &self,
-        (input, large): (&CircuitInput, Option<&[u8]>),
+        input: &CircuitInput,
+        large: Option<&[u8]>,
         programs: Programs<'_>,
         within: &MemoryBound,
         stop: &Stop,

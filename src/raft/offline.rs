@@ -297,9 +297,9 @@ impl LedgerImage {
         let mut writer = SnapshotWriter::new(out, self.frozen.path(), &meta)?;
         let mut seen = Seen::default();
         self.frozen.export(&mut writer, |key, value| seen.record(key, value))?;
-        let counts = writer.counts();
+        let (records, bodies) = writer.counts();
         writer.end()?;
-        Ok(seen.summary(self.applied, counts))
+        Ok(seen.summary(self.applied, records, bodies))
     }
 }
 
@@ -327,13 +327,13 @@ pub fn read_image_with(
             }
         }
     })?;
-    let counts = reader.counts();
+    let (records, bodies) = reader.counts();
     let refused = || StoreError::Snapshot {
         file: name.to_owned(),
         detail: "it has no applied entry".to_owned(),
     };
     let applied = reader.meta().last_log_id.ok_or_else(refused)?;
-    Ok((seen.summary(applied, counts), ledger))
+    Ok((seen.summary(applied, records, bodies), ledger))
 }
 
 /// Collects the summary while records are written or read.
@@ -373,7 +373,7 @@ impl Seen {
         }
     }
 
-    fn summary(self, applied: LogId, (records, bodies): (u64, u64)) -> ImageSummary {
+    fn summary(self, applied: LogId, records: u64, bodies: u64) -> ImageSummary {
         let (applied, state_hash) = (position(applied), self.hash.digest());
         ImageSummary { applied, state_hash, records, bodies, circuits: self.circuits }
     }

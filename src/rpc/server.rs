@@ -535,7 +535,7 @@ pub(super) async fn accept(
         let (place, sent_away) = strangers.admit(from.ip());
         let (tls, out, places) = (tls.clone(), out.clone(), Arc::clone(&places));
         tokio::spawn(async move {
-            match let_in(stream, tls, places, (place, sent_away)).await {
+            match let_in(stream, tls, places, place, sent_away).await {
                 Ok(accepted) => drop(out.send(accepted).await),
                 // A flood of unauthenticated connections must not flood the log as well.
                 Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => {
@@ -552,7 +552,8 @@ async fn let_in(
     stream: TcpStream,
     tls: Option<TlsMaterial>,
     places: Arc<Semaphore>,
-    (place, mut sent_away): (Place, Evicted),
+    place: Place,
+    mut sent_away: Evicted,
 ) -> io::Result<Accepted> {
     let time_limit = Box::pin(tokio::time::sleep(STRANGER_LIMIT));
     let (io, is_certified) = tokio::select! {

@@ -149,7 +149,7 @@ impl Groth16Prover {
     /// Loads a circuit before a task needs it.
     pub(super) fn load_ahead(&self, name: &CircuitId, def: CircuitDef) -> Result<(), FailureCause> {
         let def = def.with(self.installed.programs_for(name, &def));
-        self.open(&self.resources.ticket(), (name, def), &|| None, &Stop::new()).map(drop)
+        self.open(&self.resources.ticket(), name, def, &|| None, &Stop::new()).map(drop)
     }
 
     /// The circuits in memory, with their keys.
@@ -161,7 +161,8 @@ impl Groth16Prover {
     fn prove(
         &self,
         request: &Prove,
-        (def, programs): (CircuitDef, Programs<'_>),
+        def: CircuitDef,
+        programs: Programs<'_>,
         started: &dyn Fn(),
     ) -> Result<Made, FailureCause> {
         let Prove { circuit: name, input, stop, .. } = request;
@@ -174,15 +175,16 @@ impl Groth16Prover {
             Some(bytes.saturating_mul(INPUT_COPIES).saturating_add(of_programs))
         };
         let Opened { resident, bound, threads, tables_bytes_max, evicted } =
-            self.open(&ticket, (name, def), &own_bytes, stop)?;
+            self.open(&ticket, name, def, &own_bytes, stop)?;
         drop(evicted);
         let began = Instant::now();
         let threads = wait(&threads, stop).map_err(stopped)?;
         let waited = began.elapsed();
         started();
         let large = large.map(LargeInput::read).transpose()?;
-        let input = (input, large.as_ref().map(|content| content.as_slice()));
-        let prove = || resident.circuit.prove(input, programs, &bound, stop, &|| began.elapsed());
+        let large = large.as_ref().map(|content| content.as_slice());
+        let prove =
+            || resident.circuit.prove(input, large, programs, &bound, stop, &|| began.elapsed());
         let made = self.threads.run(threads, prove).map_err(no_threads)?;
         let (proof, times) = made.map_err(|error| failure(&error))?;
         let (made, check) = match proof {
@@ -207,15 +209,16 @@ impl Groth16Prover {
     fn open(
         &self,
         ticket: &Ticket,
-        circuit: (&CircuitId, CircuitDef),
+        name: &CircuitId,
+        def: CircuitDef,
         input_bytes: &dyn Fn() -> Option<u64>,
         stop: &Stop,
     ) -> Result<Opened, FailureCause> {
         let mut loaded = None;
         loop {
-            match ticket.open(circuit, loaded, input_bytes(), stop).map_err(stopped)? {
+            match ticket.open(name, def, loaded, input_bytes(), stop).map_err(stopped)? {
                 Some(opened) => return Ok(opened),
-                None => loaded = Some(self.load(ticket, &circuit.1, stop)?),
+                None => loaded = Some(self.load(ticket, &def, stop)?),
             }
         }
     }

@@ -67,7 +67,8 @@ pub struct Preloader {
 impl Preloader {
     pub async fn launch(
         guardian: &GuardianHandle,
-        (prover, thread): (Arc<Groth16Prover>, CpuPool),
+        prover: Arc<Groth16Prover>,
+        thread: CpuPool,
         names: Vec<String>,
         find: impl Fn(&str) -> Option<CurrentCircuit> + Send + Sync + 'static,
     ) {

@@ -295,7 +295,8 @@ impl Ticket {
     /// that this ticket must load the circuit, and ask again with it.
     pub(super) fn open(
         &self,
-        (name, def): (&CircuitId, CircuitDef),
+        name: &CircuitId,
+        def: CircuitDef,
         loaded: Option<Resident>,
         input_bytes: Option<u64>,
         stop: &Stop,
@@ -376,7 +377,7 @@ mod tests {
     fn must_load(ticket: &Ticket, key: u8, stop: &Stop) -> bool {
         let name = CircuitId::new("merkle-poseidon-4").unwrap();
         let def = CircuitDef::new(name.as_str(), Digest32::new([key; 32]), None).unwrap();
-        matches!(ticket.open((&name, def), None, None, stop), Ok(None))
+        matches!(ticket.open(&name, def, None, None, stop), Ok(None))
     }
 
     fn deferred(resources: &Resources) -> usize {

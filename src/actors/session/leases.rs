@@ -58,7 +58,8 @@ impl ProofJob {
     pub(super) async fn run(
         self,
         pool: ProverPoolHandle,
-        (assignment, points): (Assignment, Option<Digest>),
+        assignment: Assignment,
+        points: Option<Digest>,
         slot: OwnedSemaphorePermit,
         revoked: Arc<Notify>,
     ) {

@@ -388,7 +388,7 @@ impl Session {
                     slot = slots.acquire_owned() => slot,
                 };
                 match slot {
-                    Ok(slot) => proof_job.run(pool, (assignment, points), slot, revoked).await,
+                    Ok(slot) => proof_job.run(pool, assignment, points, slot, revoked).await,
                     // The drain has begun, so a lease that was not begun is returned.
                     Err(_) => proof_job.give_back().await,
                 }

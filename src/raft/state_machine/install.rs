@@ -48,11 +48,11 @@ impl Core {
             None => self.publish_received(meta, received)?,
         };
         let checked = lock(&self.received).take().filter(|(checked, _)| checked == meta);
-        let checked = match checked {
+        let (meta, ledger) = match checked {
             Some(checked) => checked,
             None => SnapshotReader::open(&path)?.validate()?,
         };
-        self.take_over(&path, checked)?;
+        self.take_over(&path, meta, ledger)?;
         self.times.install.record(began.elapsed());
         Ok(())
     }
@@ -62,7 +62,8 @@ impl Core {
     pub(super) fn take_over(
         &self,
         path: &Path,
-        (meta, ledger): (SnapshotMeta, Ledger),
+        meta: SnapshotMeta,
+        ledger: Ledger,
     ) -> Result<(), StoreError> {
         let progress = Progress { applied: meta.last_log_id, membership: meta.last_membership };
         let hash = StateHash::of(&ledger, progress.applied.map(|id| LogIndex(id.index)))?;

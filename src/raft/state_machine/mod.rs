@@ -156,13 +156,15 @@ impl StateMachine {
         snapshot_bytes_max: u64,
         events: EventSink,
     ) -> Result<Self, StoreError> {
-        let opened = LedgerStore::open(&directory.join("ledger.redb"))?;
-        Self::with_store(opened, directory, snapshot_bytes_max, events)
+        let (store, ledger, progress) = LedgerStore::open(&directory.join("ledger.redb"))?;
+        Self::with_store(store, ledger, progress, directory, snapshot_bytes_max, events)
     }
 
     /// Like [`Self::open`], for a store that is already open.
     pub(super) fn with_store(
-        (store, ledger, progress): (LedgerStore, Ledger, Progress),
+        store: LedgerStore,
+        ledger: Ledger,
+        progress: Progress,
         directory: &Path,
         snapshot_bytes_max: u64,
         events: EventSink,
@@ -190,7 +192,8 @@ impl StateMachine {
         if let Some((meta, path)) = machine.core.snapshots.current()
             && meta.last_log_id > machine.applied()
         {
-            machine.core.take_over(&path, SnapshotReader::open(&path)?.validate()?)?;
+            let (meta, ledger) = SnapshotReader::open(&path)?.validate()?;
+            machine.core.take_over(&path, meta, ledger)?;
         }
         Ok(machine)
     }

@@ -102,16 +102,17 @@ impl Groth16Prover {
     pub(super) fn prove_with_points(
         &self,
         request: &Prove,
-        original: (CircuitDef, Programs<'_>),
+        original: CircuitDef,
+        programs: Programs<'_>,
         points: Digest,
         started: &dyn Fn(),
     ) -> Result<Made, FailureCause> {
         if self.points.is_avoided(points) {
-            return self.prove(request, original, started);
+            return self.prove(request, original, programs, started);
         }
-        let prepared = (CircuitDef { points: Some(named(points)), ..original.0 }, original.1);
+        let prepared = CircuitDef { points: Some(named(points)), ..original };
         let past = self.points.past(points);
-        let cause = match self.prove(request, prepared, started) {
+        let cause = match self.prove(request, prepared, programs, started) {
             Ok(made) => {
                 self.points.note(points, Some(Past::Proven));
                 return Ok(made);
@@ -128,7 +129,7 @@ impl Groth16Prover {
             if let Some(Past::Failed(_, before)) = past { before.saturating_add(1) } else { 0 };
         // Tasks that begin meanwhile must not evict the original key again.
         self.points.note(points, Some(Past::Failed(Instant::now(), before)));
-        let made = self.prove(request, original, started);
+        let made = self.prove(request, original, programs, started);
         let (circuit, message) = (&request.circuit, cause.message());
         match &made {
             Err(again) if again.kind == cause.kind => self.points.note(points, past),
@@ -153,7 +154,7 @@ impl Groth16Prover {
         let def = CircuitDef { key, witness, constraints, symbols: None, points: None, external };
         // This counts as a load, so that no proof fetches the same files meanwhile.
         let ticket = self.resources.ticket();
-        drop(ticket.open((&job.circuit, def), None, None, stop).map_err(stopped).map_err(said)?);
+        drop(ticket.open(&job.circuit, def, None, None, stop).map_err(stopped).map_err(said)?);
         let files: Vec<_> = def.files().chain([key]).collect();
         let _pins = self.disk.files(&files, &ticket).map_err(said)?;
         let path = |file| self.disk.store.path(&file);

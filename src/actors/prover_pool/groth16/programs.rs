@@ -33,7 +33,7 @@ impl Groth16Prover {
         let def = definition(request)?;
         let programs = self.installed.programs_for(&request.circuit, &def);
         let has_programs = programs.witness.is_some() || programs.prover.is_some();
-        self.prove_with(request, (def, programs), points, started).inspect_err(|cause| {
+        self.prove_with(request, def, programs, points, started).inspect_err(|cause| {
             if has_programs && cause.kind == FailureKind::ProverError {
                 log::warn!(circuit = %request.circuit, reason = cause.message(), "an attempt failed");
             }
@@ -43,19 +43,20 @@ impl Groth16Prover {
     fn prove_with(
         &self,
         request: &Prove,
-        (def, programs): (CircuitDef, Programs<'_>),
+        def: CircuitDef,
+        programs: Programs<'_>,
         points: Option<Digest>,
         started: &dyn Fn(),
     ) -> Result<Made, FailureCause> {
-        let built_in = (def, Programs { prover: None, ..programs });
+        let built_in = Programs { prover: None, ..programs };
         let prove_here = || match points {
-            Some(points) => self.prove_with_points(request, built_in, points, started),
-            None => self.prove(request, built_in, started),
+            Some(points) => self.prove_with_points(request, def, built_in, points, started),
+            None => self.prove(request, def, built_in, started),
         };
         if programs.prover.is_none() {
             return prove_here();
         }
-        match self.prove(request, (def, programs), started) {
+        match self.prove(request, def, programs, started) {
             // Given a wrong witness, some provers fail and others write a false proof. Only our own
             // prover tells that from a defect. Otherwise wrong inputs would pause the worker.
             Err(cause) if cause.kind == DOUBTFUL => match prove_here() {

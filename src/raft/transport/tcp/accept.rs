@@ -43,8 +43,8 @@ pub(super) async fn listen(shared: Arc<Shared>, listener: TcpListener) {
         tokio::select! {
             Some(_) = connections.join_next() => {}
             (tcp, from) = next_connection(&listener, |error| cannot_accept(&shared, error)) => {
-                let place = shared.strangers.admit(from.ip());
-                connections.spawn(serve(shared.clone(), tcp, from, place));
+                let (place, sent_away) = shared.strangers.admit(from.ip());
+                connections.spawn(serve(shared.clone(), tcp, from, place, sent_away));
             }
         }
     }
@@ -77,7 +77,8 @@ async fn serve(
     shared: Arc<Shared>,
     tcp: TcpStream,
     from: SocketAddr,
-    (place, sent_away): (Place, Evicted),
+    place: Place,
+    sent_away: Evicted,
 ) {
     let visitor = tokio::select! {
         visitor = timeout(HANDSHAKE_TIME_LIMIT, let_in(&shared, tcp, from)) => visitor,
@@ -378,8 +379,8 @@ pub(super) async fn wait(
             }
             Some(_) = connections.join_next() => {}
             (tcp, from) = next_connection(&listener, |error| cannot_accept(&port.shared, error)) => {
-                let place = port.shared.strangers.admit(from.ip());
-                connections.spawn(port.clone().accept(tcp, from, place));
+                let (place, sent_away) = port.shared.strangers.admit(from.ip());
+                connections.spawn(port.clone().accept(tcp, from, place, sent_away));
             }
         }
     }
@@ -390,7 +391,8 @@ impl UnjoinedPort {
         self: Arc<Self>,
         tcp: TcpStream,
         from: SocketAddr,
-        (place, sent_away): (Place, Evicted),
+        place: Place,
+        sent_away: Evicted,
     ) {
         let served = tokio::select! {
             served = timeout(HANDSHAKE_TIME_LIMIT, self.serve(tcp)) => served,

@@ -186,8 +186,9 @@ impl Lane {
                 continue;
             }
             let dialled = match self.shared.this_node() {
-                Some(this) => {
-                    let dialled = dial_member(&self.shared, self.peer, &first.address, this).await;
+                Some((node, store)) => {
+                    let dialled =
+                        dial_member(&self.shared, self.peer, &first.address, node, store).await;
                     dialled.map_err(|error| error.to_string())
                 }
                 None => Err("this node has not started yet".to_owned()),
@@ -371,14 +372,14 @@ pub(super) enum DialError {
     Refused(Refusal),
 }
 
-/// Connects to a member. `this` is this node and its storage.
+/// Connects to a member. `node` and `store` identify this node.
 async fn dial_member(
     shared: &Shared,
     to: NodeId,
     address: &str,
-    this: (NodeId, StoreId),
+    node: NodeId,
+    store: StoreId,
 ) -> Result<(Stream, Arc<Contact>), DialError> {
-    let (node, store) = this;
     let purpose = Purpose::Member { node, store, expects: to };
     let result = dial(shared, address, purpose, async |welcome: Welcome| {
         let claim = Claim {
