@@ -1,7 +1,7 @@
 //! The archive: a PostgreSQL database for finished tasks and their audit trail, if one is
 //! configured.
 //!
-//! This module contains:
+//! This crate contains:
 //! - the connections and their limits ([`ArchiveStore::open`])
 //! - the schema ([`ArchiveStore::migrate`])
 //! - the claim, which stops a former leader from writing ([`ArchiveStore::claim`])

@@ -55,7 +55,7 @@ impl Target {
         let ([b'_', b'b', b'a', b's', b'e', b':', b':', rest @ ..]
         | [b'_', rest @ ..]
         | [b':', b':', rest @ ..]
-        | [rest @ ..]) = rest;
+        | rest) = rest;
         let mut bytes = [0; 64];
         let (head, tail) = bytes.split_at_mut(ROOT.len());
         head.copy_from_slice(ROOT);

@@ -1,10 +1,9 @@
 //! Decides when this node starts an election and when it stops leading, and transfers leadership.
 //!
-//! openraft 0.9 does none of this. openraft 0.10 does, so this file can then be deleted:
+//! openraft 0.9 does none of this. openraft 0.10 does, so this module can then be deleted:
 //!
 //! - **Pre-vote**: a node starts an election only if a majority would vote for it, and no election
-//!   of a
-//!   removed member disturbs the others. Replaced by `Config::enable_pre_vote`.
+//!   of a removed member disturbs the others. Replaced by `Config::enable_pre_vote`.
 //! - **Check-quorum**: a leader that has lost its majority stops leading and sends no heartbeats.
 //!   Replaced by the lease of openraft's leader, and by `Config::quorum_loss_probe_interval`.
 //! - **Transfer**: another voter takes over the leadership. Replaced by `Trigger::transfer_leader`.

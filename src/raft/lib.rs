@@ -1,6 +1,6 @@
-//! Consensus, with openraft on redb. No other module of zkpnet uses these two libraries.
+//! Consensus, with openraft on redb. No other crate of zkpnet uses these two libraries.
 //!
-//! This module contains the log and its durability ([`RaftService::propose`] returns when a
+//! This crate contains the log and its durability ([`RaftService::propose`] returns when a
 //! majority has fsynced the command), the applied ledger and its snapshots, leadership, and the
 //! communication between the members ([`PeerTransport`]). The ledger defines what a command means.
 //!

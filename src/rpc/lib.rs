@@ -1,7 +1,7 @@
 //! gRPC for workers: the coordinator's worker port, and the worker's connection to the current
 //! leader.
 //!
-//! This is the only module that uses tonic and prost. It decides nothing: it translates requests to
+//! This is the only crate that uses tonic and prost. It decides nothing: it translates requests to
 //! the worker registry's messages and back, and the ledger decides on them. Every message is
 //! bounded, and every call has a time limit. HTTP/2 pings detect dead connections.
 //!

@@ -18,7 +18,7 @@ thread_local! {
 }
 
 /// How much of the stack is wiped. Handlers and futures move whole messages through many frames,
-/// so they reach deeper than the jobs for which `proof::wipe_stack` is made.
+/// so they reach deeper than the jobs for which `zkpnet_proof::wipe_stack` is made.
 const STACK_BYTES: usize = 64 << 10;
 
 #[inline(never)]
