@@ -30,12 +30,12 @@ pub use sections::{
     HttpConfig, LogConfig, ProverConfig, RaftConfig, ShutdownConfig, StorageConfig, TasksConfig,
     VerifierConfig, WorkerConfig,
 };
+pub use values::parse_duration;
 pub use values::{
     Address, BucketUrl, ByteSize, CircuitName, CircuitPrograms, Host, HttpUrl, Id, KeyRequirement,
     LogFormat, LogLevel, Network, Peer, Secret, SecretHeaders, SslMode, SubjectGrant,
     VectorInstructions, WebOrigin,
 };
-pub use values::{Value, parse_duration};
 
 use layers::{Layers, Written};
 use std::collections::BTreeMap;

@@ -7,7 +7,8 @@
 
 mod names;
 
-pub use names::{OWN_NAMES, TENANTS_NAMES};
+pub use names::OWN_NAMES;
+pub(crate) use names::TENANTS_NAMES;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;

@@ -28,7 +28,7 @@ const ADDRESSES_MAX: usize = 16;
 pub static OWN_NAMES: Resolver = Resolver::new(32, ask_system);
 /// For the names that tenants have chosen. Their name servers may be slow on purpose, and must not
 /// take the threads that the cluster needs.
-pub static TENANTS_NAMES: Resolver = Resolver::new(64, ask_system);
+pub(crate) static TENANTS_NAMES: Resolver = Resolver::new(64, ask_system);
 
 /// The addresses with port 0, or the reason why there are none. `None` while the lookup runs.
 type Outcome = Option<Result<Vec<SocketAddr>, String>>;

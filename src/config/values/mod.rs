@@ -37,7 +37,7 @@ pub(crate) type Reason = String;
 
 /// An error inside a value of a file, with its path below the key (`[0].address`) and its position.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct NodeFault {
+pub(crate) struct NodeFault {
     pub(crate) below: String,
     pub(crate) at: Position,
     pub(crate) reason: Reason,
@@ -57,7 +57,7 @@ impl NodeFault {
 }
 
 /// A type that a configuration key may have.
-pub trait Value: Sized {
+pub(crate) trait Value: Sized {
     /// Description of a valid text, to follow the word "expected".
     const EXPECTED: &'static str;
     /// Whether a YAML scalar in quotes is refused, since quotes make it text. True for numbers and

@@ -39,7 +39,7 @@ pub fn memory_of_key(key: &Path) -> Result<u64, FileRefused> {
 }
 
 /// The memory for a circuit with all its files. `points` is a file of prepared points.
-pub fn memory_of_files(
+pub(crate) fn memory_of_files(
     sources: &Sources,
     key: &Path,
     points: Option<&Path>,
@@ -92,7 +92,7 @@ pub(super) fn memory_without_key(r1cs: &R1csHeader, sources: &Sources) -> Result
 
 /// The memory for loading a circuit whose key only a prover program reads. The program's own memory
 /// counts when it runs.
-pub fn memory_beside_program(sources: &Sources, key: &Path) -> Result<u64, LoadError> {
+pub(crate) fn memory_beside_program(sources: &Sources, key: &Path) -> Result<u64, LoadError> {
     let key = open_key(key)?;
     with_rest(32 * u64::from(key.header().wires), key.header(), sources)
 }

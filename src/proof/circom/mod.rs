@@ -15,8 +15,8 @@ mod scan;
 pub use self::inspection::{Inspection, inspect};
 pub use self::keys::{check_key_secret, compare_ceremony_headers, require_memory_to_check};
 pub use self::keys::{make_key, verifier_of_key, verify_ceremony};
-pub use self::memory::{memory_beside_program, memory_beyond_process, memory_of_files};
-pub use self::memory::{memory_of_circuit, memory_of_key};
+pub(crate) use self::memory::{memory_beside_program, memory_of_files};
+pub use self::memory::{memory_beyond_process, memory_of_circuit, memory_of_key};
 pub(crate) use self::points::open_with_points;
 pub use self::points::{
     POINTS_HEAD, check_points, make_points, points_cost, require_memory_to_check_points,
