@@ -10,20 +10,25 @@
 //! Reading order: `sections` (the keys), `keys` (how a key is declared), `values` (how text becomes
 //! a value), `layers` (where values come from), `rules` (conditions that involve several keys).
 
+mod error;
 mod keys;
 mod layers;
 mod programs;
 mod quoting;
 mod render;
+mod role;
 mod rules;
 mod sections;
 mod unencrypted;
 mod values;
 mod yaml;
 
+pub use error::{ConfigError, ConfigErrors, Notice, Origin};
 pub use layers::nearest;
 pub use quoting::REDACTED;
 pub use render::{commented_defaults, reference_markdown, render_effective};
+pub(crate) use role::Roles;
+pub use role::{Role, UnknownRole};
 pub use rules::{check_files, is_mistake};
 pub use sections::{
     AuthConfig, BucketConfig, Config, CoordinatorConfig, DatabaseConfig, GatewayConfig, GrpcConfig,
@@ -40,9 +45,8 @@ pub use values::{
 use layers::{Layers, Written};
 use std::collections::BTreeMap;
 use std::ffi::OsString;
+use std::fmt;
 use std::path::PathBuf;
-use std::str::FromStr;
-use std::{fmt, io};
 
 /// A value from a command line flag.
 #[derive(Clone)]
@@ -194,283 +198,6 @@ fn finish(hostname: Option<&str>, mut layers: Layers) -> Result<Loaded, ConfigEr
             Ok(Loaded { role: layers.role, config, notices: layers.notices, origins, effective })
         }
         _ => Err(ConfigErrors(layers.errors)),
-    }
-}
-
-// The roles of the binary, as far as the configuration needs them.
-//
-// A role determines the built-in defaults, the keys that have an effect, and the prefixed
-// variables that are read (`COORDINATOR_…`, `WORKER_…`, `API_GATEWAY_…`). The behaviour of the
-// roles is implemented elsewhere.
-
-/// The role of a process.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Role {
-    /// An all-in-one node that submits one example task, checks its proof and exits.
-    Demo,
-    /// An all-in-one node on the loopback interface, for development.
-    Dev,
-    /// A Raft member with the scheduler.
-    Coordinator,
-    /// A process that only proves.
-    Worker,
-    /// The stateless HTTP proxy in front of the coordinators.
-    Gateway,
-}
-
-impl Role {
-    /// All roles, in the order of the documentation.
-    pub const ALL: [Role; 5] =
-        [Role::Demo, Role::Dev, Role::Coordinator, Role::Worker, Role::Gateway];
-
-    /// The name of the subcommand that starts this role.
-    #[must_use]
-    pub fn name(self) -> &'static str {
-        match self {
-            Role::Demo => "demo",
-            Role::Dev => "dev",
-            Role::Coordinator => "coordinator",
-            Role::Worker => "worker",
-            Role::Gateway => "gateway",
-        }
-    }
-
-    /// Whether the whole service runs in this one process.
-    #[must_use]
-    pub fn is_all_in_one(self) -> bool {
-        matches!(self, Role::Demo | Role::Dev)
-    }
-}
-
-impl fmt::Display for Role {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
-    }
-}
-
-/// The name of an unknown role.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("unknown role {0:?}: expected demo, dev, coordinator, worker or gateway")]
-pub struct UnknownRole(String);
-
-impl FromStr for Role {
-    type Err = UnknownRole;
-
-    fn from_str(text: &str) -> Result<Self, Self::Err> {
-        Role::ALL
-            .into_iter()
-            .find(|role| role.name() == text)
-            .ok_or_else(|| UnknownRole(text.to_owned()))
-    }
-}
-
-/// A set of roles. `demo` and `dev` share one bit, since they differ only in defaults.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Roles(u8);
-
-impl Roles {
-    const ALL_IN_ONE: u8 = 1;
-    const COORDINATOR: u8 = 2;
-    const WORKER: u8 = 4;
-    const GATEWAY: u8 = 8;
-
-    pub(crate) const ALL: Roles = Roles(15);
-    /// `demo` and `dev`.
-    pub(crate) const DEV: Roles = Roles(Self::ALL_IN_ONE);
-    /// Roles that hold the ledger.
-    pub(crate) const LEDGER: Roles = Roles(Self::ALL_IN_ONE | Self::COORDINATOR);
-    /// Roles that make proofs.
-    pub(crate) const PROVING: Roles = Roles(Self::ALL_IN_ONE | Self::WORKER);
-    /// Roles that hold proving or verifying keys.
-    pub(crate) const KEYS: Roles = Roles(Self::ALL_IN_ONE | Self::COORDINATOR | Self::WORKER);
-    /// Roles that serve the task API.
-    pub(crate) const API: Roles = Roles(Self::ALL_IN_ONE | Self::COORDINATOR | Self::GATEWAY);
-    pub(crate) const CLUSTER: Roles = Roles(Self::COORDINATOR);
-    /// Worker processes, without `demo` and `dev`.
-    pub(crate) const REMOTE_WORKER: Roles = Roles(Self::WORKER);
-    /// Coordinators and worker processes.
-    pub(crate) const BUCKET: Roles = Roles(Self::COORDINATOR | Self::WORKER);
-    pub(crate) const DOOR: Roles = Roles(Self::GATEWAY);
-
-    pub(crate) fn contains(self, role: Role) -> bool {
-        let bit = match role {
-            Role::Demo | Role::Dev => Self::ALL_IN_ONE,
-            Role::Coordinator => Self::COORDINATOR,
-            Role::Worker => Self::WORKER,
-            Role::Gateway => Self::GATEWAY,
-        };
-        self.0 & bit != 0
-    }
-}
-
-// Origins of values, errors, and notices.
-//
-// Every message names the key and its source: file, line and column, or the variable, or the flag.
-// No message contains the text of a secret. All errors of a load are reported together.
-
-/// Where a value came from.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Origin {
-    Default,
-    /// Derived from the named source.
-    Derived(&'static str),
-    File {
-        file: String,
-        /// Counted from 1.
-        line: usize,
-        /// Counted from 1.
-        column: usize,
-    },
-    Variable(String),
-    Flag(String),
-}
-
-impl fmt::Display for Origin {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Origin::Default => f.write_str("default"),
-            Origin::Derived(from) => write!(f, "from {from}"),
-            Origin::File { file, line, column } => write!(f, "{file}:{line}:{column}"),
-            Origin::Variable(name) => write!(f, "variable {name}"),
-            Origin::Flag(name) => write!(f, "flag {name}"),
-        }
-    }
-}
-
-/// An error in the configuration.
-#[derive(Debug, thiserror::Error)]
-pub enum ConfigError {
-    #[error("cannot read the configuration file {file}: {source}")]
-    Unreadable {
-        file: String,
-        #[source]
-        source: io::Error,
-    },
-    #[error("the configuration file {file} is larger than {bytes_max} bytes")]
-    TooLarge { file: String, bytes_max: u64 },
-    #[error("the configuration file {file} is not UTF-8: byte {offset} is wrong")]
-    NotUtf8 { file: String, offset: usize },
-    /// The file is not valid YAML, or not a mapping of sections.
-    #[error("{at}: {reason}")]
-    Malformed { at: Origin, reason: String },
-    #[error("unknown key `{key}` ({origin}){}", hint(nearest.as_deref()))]
-    UnknownKey {
-        key: String,
-        origin: Origin,
-        /// The most similar known key.
-        nearest: Option<String>,
-    },
-    /// An unknown variable that begins with `ZKPNET_`.
-    #[error("unknown variable {name}{}", hint(nearest.as_deref()))]
-    UnknownVariable {
-        name: String,
-        /// The most similar known variable.
-        nearest: Option<String>,
-    },
-    #[error("the variable {name} is not UTF-8")]
-    VariableNotUtf8 {
-        /// The name, with invalid bytes replaced.
-        name: String,
-    },
-    #[error("`{key}` ({origin}): {reason}")]
-    Invalid { key: String, origin: Origin, reason: String },
-    /// The key is required, because it has no default for this role or host.
-    #[error("`{key}` is not set: {reason}")]
-    Missing {
-        key: String,
-        /// Why there is no default, and what to write.
-        reason: String,
-    },
-    /// Values that are valid on their own but contradict each other.
-    #[error("{}: {reason}", together(keys))]
-    Conflict { keys: Vec<(&'static str, Origin)>, reason: String },
-}
-
-fn hint(nearest: Option<&str>) -> String {
-    nearest.map(|nearest| format!("; did you mean `{nearest}`?")).unwrap_or_default()
-}
-
-fn together(keys: &[(&'static str, Origin)]) -> String {
-    keys.iter().map(|(key, origin)| format!("`{key}` ({origin})")).collect::<Vec<_>>().join(", ")
-}
-
-/// All errors of a configuration; never empty.
-#[derive(Debug)]
-pub struct ConfigErrors(pub(crate) Vec<ConfigError>);
-
-impl ConfigErrors {
-    /// Errors of the file come first, then those of variables, flags, and rules about several keys.
-    #[must_use]
-    pub fn errors(&self) -> &[ConfigError] {
-        &self.0
-    }
-}
-
-impl fmt::Display for ConfigErrors {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.0.as_slice() {
-            [only] => write!(f, "the configuration has an error: {only}"),
-            all => {
-                write!(f, "the configuration has {} errors:", all.len())?;
-                all.iter().try_for_each(|error| write!(f, "\n  {error}"))
-            }
-        }
-    }
-}
-
-impl std::error::Error for ConfigErrors {}
-
-/// Something that is accepted but deserves the operator's attention.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Notice {
-    /// Keys that have no effect for the role.
-    NotForRole {
-        role: &'static str,
-        keys: Vec<(&'static str, Origin)>,
-    },
-    /// A variable from earlier documents that no longer has an effect.
-    RetiredVariable {
-        name: &'static str,
-        reason: &'static str,
-    },
-    /// A variable that looks like one of zkpnet's but is not read.
-    IgnoredVariable {
-        name: String,
-        /// The correct name, if there is a similar one.
-        instead: Option<String>,
-    },
-    OverriddenVariable {
-        name: String,
-        by: String,
-    },
-    /// Any other advice about a value.
-    Advice {
-        key: &'static str,
-        origin: Origin,
-        text: String,
-    },
-}
-
-impl fmt::Display for Notice {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Notice::NotForRole { role, keys } => {
-                write!(f, "without meaning for the role {role}: {}", together(keys))
-            }
-            Notice::RetiredVariable { name, reason } => {
-                write!(f, "variable {name} is accepted and ignored: {reason}")
-            }
-            Notice::IgnoredVariable { name, instead: Some(instead) } => {
-                write!(f, "variable {name} is not read; did you mean {instead}?")
-            }
-            Notice::IgnoredVariable { name, instead: None } => {
-                write!(f, "variable {name} is not read")
-            }
-            Notice::OverriddenVariable { name, by } => {
-                write!(f, "variable {name} is overridden by {by}")
-            }
-            Notice::Advice { key, origin, text } => write!(f, "`{key}` ({origin}): {text}"),
-        }
     }
 }
 

@@ -70,7 +70,7 @@ pub(crate) enum Content {
     Map(Vec<(Key, Node)>),
 }
 
-pub struct Node {
+pub(crate) struct Node {
     pub(crate) at: Position,
     pub(crate) content: Content,
 }

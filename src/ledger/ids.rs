@@ -205,8 +205,8 @@ impl CircuitId {
     /// with generators of every circom 2, with test keys, and from streamed witnesses.
     pub const USERS_AS_SHIPPED: &str = "circom-2";
 
-    /// Whether the id has a tag. That is so for every circuit that a user adds, and for the built-in
-    /// circuits that have files, such as `range:latest`.
+    /// Whether the id has a tag. That is so for every circuit that a user adds, and for the
+    /// built-in circuits that have files, such as `range:latest`.
     #[must_use]
     pub fn is_users(&self) -> bool {
         self.conventions().has_files

@@ -2,7 +2,7 @@
 //! verifier and key keeper, on top of a running Raft. It makes no difference here whether the
 //! workers run in the same process or elsewhere.
 
-use super::process::NodeFigures;
+use super::figures::NodeFigures;
 use super::{NodeError, parts};
 use metrics_exporter_prometheus::PrometheusHandle;
 use std::path::Path;

@@ -6,6 +6,7 @@
 mod coordinator;
 mod core;
 mod demo;
+mod figures;
 mod gateway;
 mod logging;
 mod parts;

@@ -3,6 +3,7 @@
 //! Its only port is for its own health and metrics. On disk it stores only keys, which it can fetch
 //! again, and the proofs that no coordinator has acknowledged when the worker ends.
 
+use super::figures;
 use super::process::{self, RunningNode};
 use super::{NodeError, ended, logging, parts, pool};
 use actix_web::http::header::ContentType;
@@ -352,7 +353,7 @@ async fn metrics(state: web::Data<PageState>) -> HttpResponse {
         page.value(&table::WORKER_SLOTS, document.slots);
         page.value(&table::WORKER_LEASES, document.leases_held);
         page.value(&table::WORKER_UNACKNOWLEDGED, document.unacknowledged_results);
-        process::write_disk(page, &state.data_dir);
+        figures::write_disk(page, &state.data_dir);
     })
     .await
 }

@@ -9,8 +9,8 @@
 //! - `types`, with the errors, and `files`.
 //! - `log`: the log and the vote, in `raft.redb` and `raft.journal`. `copies` tells whether they
 //!   are up to date.
-//! - `snapshot`, `ledger_store` and `state_machine`: the applied state, in `ledger.redb` and
-//!   snapshot files.
+//! - `snapshot`, `ledger_store`, `state_hash` and `state_machine`: the applied state, in
+//!   `ledger.redb` and snapshot files.
 //! - `offline`: works on the files of a node that is not running, and makes backups.
 //! - `transport`: the messages between members, and the connections that carry them.
 //! - `addresses`: the transport's exceptions for a member that moves.
@@ -42,6 +42,7 @@ mod offline;
 mod old_names;
 mod service;
 mod snapshot;
+mod state_hash;
 mod state_machine;
 mod thread;
 mod transport;

@@ -8,9 +8,10 @@
 mod dispatch;
 mod failures;
 mod fleet;
+mod messages;
 mod results;
 
-pub use fleet::{
+pub use messages::{
     Assignment, Dispatch, Drain, GetFleet, Heartbeat, LeaseName, LeaseTimes, News, Order,
     OrderSink, Register, Registered, Report, WorkerError, WorkerLink, WorkerStanding,
 };

@@ -4,14 +4,21 @@
 //! The command line, the gateway, the exporter of traces and `zkpnet-bench` use the HTTP client.
 //! Workers, the command line and `zkpnet-bench` use [`Addresses`]. The gateway has a list of its
 //! own, because it knows more about each coordinator than its address.
+//!
+//! The HTTP client limits time and size, and follows no redirects.
+//!
+//! The most important result is the kind of failure. If no connection was made, the server has not
+//! received the request. After any other failure, the request may have had an effect.
 
+mod addresses;
 mod dial;
 mod upload;
 
-use self::dial::Dialler;
 pub use self::upload::BodySource;
+pub use addresses::{Addresses, ClusterPage, Member};
+
+use self::dial::Dialler;
 use self::upload::StreamedBody;
-use crate::common::is_usable_address;
 use crate::tls::{ServerCheck, remedy};
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Either, Full, LengthLimitError, Limited};
@@ -26,18 +33,12 @@ use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, Server
 use rustls::crypto::ring::default_provider;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
-use serde::Deserialize;
 use std::error::Error;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc2822;
-
-// An HTTP client with limits on time and size. It follows no redirects.
-//
-// The most important result is the kind of failure. If no connection was made, the server has not
-// received the request. After any other failure, the request may have had an effect.
 
 /// How long an idle connection is kept. zkpnet's servers keep theirs for 75 s, so the client always
 /// closes first.
@@ -327,78 +328,6 @@ fn causes(error: &dyn Error) -> String {
     if causes.is_empty() { error.to_string() } else { causes.join(": ") }
 }
 
-/// The most addresses that are learned from coordinators. A cluster has a handful.
-const LEARNED_MAX: usize = 32;
-
-#[derive(Debug)]
-pub struct Addresses {
-    given: Vec<String>,
-    learned: Vec<String>,
-}
-
-impl Addresses {
-    pub fn new(given: Vec<String>) -> Self {
-        Self { given, learned: Vec::new() }
-    }
-
-    /// All addresses without duplicates, the configured ones first.
-    pub fn all(&self) -> Vec<String> {
-        let learned = self.learned.iter().filter(|address| !self.given.contains(address));
-        self.given.iter().chain(learned).cloned().collect()
-    }
-
-    /// Replaces the learned addresses. An empty list changes nothing.
-    pub fn learn(&mut self, addresses: Vec<String>) {
-        let usable =
-            addresses.into_iter().filter(|address| is_usable_address(address)).take(LEARNED_MAX);
-        let usable: Vec<String> = usable.collect();
-        if !usable.is_empty() {
-            self.learned = usable;
-        }
-    }
-
-    /// The address to try after `failed`: the one that `failed` has named, or else the next one in
-    /// turn.
-    pub fn after(&self, failed: &str, named: Option<String>) -> Option<String> {
-        if let Some(named) = named.filter(|named| named != failed && is_usable_address(named)) {
-            return Some(named);
-        }
-        let all = self.all();
-        let place = all.iter().position(|address| address == failed);
-        let next = place.map_or(0, |place| (place + 1) % all.len().max(1));
-        all.get(next).cloned()
-    }
-}
-
-/// The answer of `/api/v1/cluster`, as far as it says where the members are.
-#[derive(Debug, Deserialize)]
-pub struct ClusterPage {
-    /// The leader's name.
-    leader: Option<String>,
-    pub members: Vec<Member>,
-}
-
-#[derive(Debug, Deserialize)]
-pub struct Member {
-    pub name: String,
-    http_address: Option<String>,
-}
-
-impl Member {
-    /// The address of the member's HTTP port. `None` if it is unknown or not usable.
-    pub fn http_address(&self) -> Option<&str> {
-        self.http_address.as_deref().filter(|address| is_usable_address(address))
-    }
-}
-
-impl ClusterPage {
-    /// The address of the leader's HTTP port, as far as the answering coordinator knows it.
-    pub fn leader_address(&self) -> Option<&str> {
-        let is_leader = |member: &&Member| Some(&member.name) == self.leader.as_ref();
-        self.members.iter().find(is_leader)?.http_address()
-    }
-}
-
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
@@ -484,45 +413,5 @@ mod tests {
             let headers = HeaderMap::from_iter([(RETRY_AFTER, text.parse().unwrap())]);
             assert_eq!(retry_after_ms(&headers, now), expected, "{text}");
         }
-    }
-
-    fn texts(texts: &[&str]) -> Vec<String> {
-        texts.iter().map(|text| (*text).to_owned()).collect()
-    }
-
-    #[test]
-    fn every_known_coordinator_is_tried_in_turn() {
-        let mut addresses = Addresses::new(texts(&["a:1"]));
-        addresses.learn(texts(&["b:1", "a:1", "c:1"]));
-        let mut tried = vec!["a:1".to_owned()];
-        for _ in 0..3 {
-            let last = tried.last().cloned().unwrap_or_default();
-            tried.extend(addresses.after(&last, None));
-        }
-        assert_eq!(tried, ["a:1", "b:1", "c:1", "a:1"]);
-    }
-
-    #[test]
-    fn whom_a_coordinator_names_is_tried_next_unless_that_is_itself_or_nonsense() {
-        let addresses = Addresses::new(texts(&["a:1", "b:1"]));
-        let after = |named: &str| addresses.after("a:1", Some(named.to_owned()));
-        assert_eq!(after("leader:9090").as_deref(), Some("leader:9090"));
-        for nonsense in ["a:1", "", "leader", "leader:0", ":9", "evil/path:80", "a b:1"] {
-            assert_eq!(after(nonsense).as_deref(), Some("b:1"), "{nonsense:?}");
-        }
-        assert_eq!(
-            addresses.after("leader:9090", None).as_deref(),
-            Some("a:1"),
-            "somebody who was only named"
-        );
-    }
-
-    #[test]
-    fn what_was_learned_is_bounded_and_not_forgotten_for_nothing() {
-        let mut addresses = Addresses::new(texts(&["a:1"]));
-        addresses.learn((1..1000).map(|port| format!("b:{port}")).collect());
-        assert_eq!(addresses.all().len(), 1 + LEARNED_MAX);
-        addresses.learn(Vec::new());
-        assert_eq!(addresses.all().len(), 1 + LEARNED_MAX);
     }
 }

@@ -10,13 +10,14 @@
 //! This module owns the ids, the spans, and the bounded queue to the exporter ([`export_to`]).
 //! Nothing here makes decisions, blocks, or holds any part of an input.
 
-use super::table;
-use crate::common::lock;
-use metrics::Counter;
-use std::collections::{HashMap, VecDeque};
+mod queue;
+mod tasks;
+
+pub use queue::{ExportQueue, export_to, is_exporting};
+pub use tasks::{forget_task, of_task, remember_task};
+
+use queue::{export, is_new_trace_sampled};
 use std::fmt;
-use std::sync::mpsc::{self, Receiver, SyncSender};
-use std::sync::{Mutex, MutexGuard, OnceLock};
 use std::time::{Duration, Instant, SystemTime};
 use uuid::Uuid;
 
@@ -255,108 +256,6 @@ impl Drop for Span {
     }
 }
 
-// The queue between the code that ends spans and the exporter. There is one per process, like the
-// recorder of metrics. Its size is limited and no sender waits. Spans that do not fit are dropped
-// and counted, because a slow collector must not slow down a proof.
-
-/// The most spans in the queue. Each takes some hundred bytes.
-const QUEUE_MAX: usize = 4096;
-
-static EXPORTER: OnceLock<Exporter> = OnceLock::new();
-
-struct Exporter {
-    queue: SyncSender<FinishedSpan>,
-    dropped: Counter,
-    /// One in this many of the traces that start here is sampled.
-    sample_one_in: u32,
-}
-
-/// The receiving end of the queue.
-pub struct ExportQueue(pub Receiver<FinishedSpan>);
-
-/// Starts recording and queueing spans. One in `sample_one_in` of the traces that start here is
-/// sampled. Returns `None` if the process already has an exporter.
-#[must_use]
-pub fn export_to(sample_one_in: u32) -> Option<ExportQueue> {
-    let (queue, spans) = mpsc::sync_channel(QUEUE_MAX);
-    let dropped = table::TRACE_SPANS.counter(&["dropped"]);
-    let exporter = Exporter { queue, dropped, sample_one_in: sample_one_in.max(1) };
-    EXPORTER.set(exporter).ok().map(|()| ExportQueue(spans))
-}
-
-#[must_use]
-pub fn is_exporting() -> bool {
-    EXPORTER.get().is_some()
-}
-
-/// Whether a trace that starts here is sampled. Always true in a process without an exporter, so
-/// that the other processes decide.
-fn is_new_trace_sampled(id: u128) -> bool {
-    // The lowest bits of an id are random, even if it is a task's id.
-    EXPORTER
-        .get()
-        .is_none_or(|exporter| (id as u64).is_multiple_of(u64::from(exporter.sample_one_in)))
-}
-
-fn export(span: FinishedSpan) {
-    if let Some(exporter) = EXPORTER.get()
-        && exporter.queue.try_send(span).is_err()
-    {
-        exporter.dropped.increment(1);
-    }
-}
-
-// The traces of open tasks that were submitted to this process. There is one map per process. The
-// task service writes to it and the registry of workers reads it, but the state of neither depends
-// on it. Its size is limited, and the oldest entries are removed first.
-
-/// The most traces that are kept. Together with the overhead of the map they take about six
-/// megabytes.
-const TASKS_MAX: usize = 65_536;
-
-#[derive(Default)]
-struct Known {
-    by_task: HashMap<u128, TraceContext>,
-    /// The tasks in the order of submission. Removed tasks stay here until they are the oldest.
-    order: VecDeque<u128>,
-}
-
-fn known() -> MutexGuard<'static, Known> {
-    static KNOWN: OnceLock<Mutex<Known>> = OnceLock::new();
-    lock(KNOWN.get_or_init(Mutex::default))
-}
-
-impl Known {
-    fn remember(&mut self, task: u128, context: TraceContext, max: usize) {
-        if self.by_task.insert(task, context).is_none() {
-            self.order.push_back(task);
-        }
-        while self.order.len() > max {
-            if let Some(oldest) = self.order.pop_front() {
-                self.by_task.remove(&oldest);
-            }
-        }
-    }
-}
-
-/// Stores the span of a task's submission.
-pub fn remember_task(task: u128, context: TraceContext) {
-    known().remember(task, context, TASKS_MAX);
-}
-
-/// Removes a task that has ended.
-pub fn forget_task(task: u128) {
-    known().by_task.remove(&task);
-}
-
-/// Returns the span of the task's submission. If it is not known, returns the trace derived from
-/// the task's id.
-#[must_use]
-pub fn of_task(task: u128) -> TraceContext {
-    let noted = known().by_task.get(&task).copied();
-    noted.unwrap_or_else(|| TraceContext::named_by(task))
-}
-
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
@@ -409,28 +308,5 @@ mod tests {
         let child = one.child();
         assert_eq!((child.trace(), child.is_sampled()), (one.trace(), one.is_sampled()));
         assert_ne!(child.span(), one.child().span());
-    }
-
-    #[test]
-    fn the_oldest_are_forgotten_first_and_what_was_forgotten_takes_no_room_for_long() {
-        let mut known = Known::default();
-        for task in 0..10 {
-            known.remember(task, TraceContext::new_trace(), 4);
-            known.by_task.remove(&7);
-        }
-        let mut left: Vec<u128> = known.by_task.keys().copied().collect();
-        left.sort_unstable();
-        assert_eq!((left, known.order.len()), (vec![6, 8, 9], 4));
-    }
-
-    #[test]
-    fn a_task_that_is_not_known_has_the_trace_of_its_id() {
-        let id = 0x0192_0000_0000_7000_8000_0000_0000_00ff;
-        assert_eq!(of_task(id).trace().to_string(), format!("{id:032x}"));
-        let context = TraceContext::new_trace();
-        remember_task(id, context);
-        assert_eq!(of_task(id), context);
-        forget_task(id);
-        assert_ne!(of_task(id), context);
     }
 }

@@ -52,7 +52,7 @@ fn load_as_it_is(
     flags: &[FlagOverride],
 ) -> Result<Loaded, ConfigErrors> {
     let mut layers = Layers::new(role);
-    super::layers::lay_yaml(yaml, "test.yaml", &mut layers);
+    super::layers::file::lay_yaml(yaml, "test.yaml", &mut layers);
     super::layers::lay_variables(&environment(variables), &mut layers);
     super::lay_flags(flags, &mut layers);
     super::finish(Some(HOSTNAME), layers)

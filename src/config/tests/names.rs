@@ -2,7 +2,7 @@
 //! programs.
 
 use super::*;
-use crate::layers::{prefixed, prefixed_table, prefixes};
+use crate::layers::environment::{prefixed, prefixed_table, prefixes};
 use crate::sections::{key, keys};
 use crate::{LoadRequest, Role, load};
 use std::collections::BTreeSet;

@@ -1,6 +1,7 @@
 //! HTTP headers that carry credentials, in the notation of `OTEL_EXPORTER_OTLP_HEADERS`.
 
-use super::{REDACTED, Reason, Value, check_text};
+use super::{Reason, Value, check_text};
+use crate::quoting::REDACTED;
 use hyper::header::{self, HeaderMap, HeaderName, HeaderValue};
 use percent_encoding::percent_decode_str;
 use std::fmt;

@@ -11,9 +11,11 @@
 //! cannot be wiped. So wiping reduces the risk, but does not remove it. Only a ceremony of several
 //! parties would.
 
+mod checked;
 mod manifest;
 mod parameters;
 
+pub use checked::CheckedProof;
 pub use manifest::{KeyError, KeyManifest};
 
 use super::catalog::CircuitSpec;
@@ -31,12 +33,12 @@ use std::sync::OnceLock;
 use std::time::Duration;
 use thiserror::Error;
 use zkpnet_circom::Curve;
+use zkpnet_groth16 as groth16;
 use zkpnet_groth16::bls12_381::{
     ProofBytes, Prover, ReferenceVerifier, Verifier, generate_parameters,
 };
-use zkpnet_groth16::circom;
 use zkpnet_groth16::{
-    self as groth16, KeygenProgress, MemoryBound, PhaseTimes, PrepareError, Stop, VerifyingKeyError,
+    KeygenProgress, MemoryBound, PhaseTimes, PrepareError, Stop, VerifyingKeyError, circom,
 };
 use zkpnet_planted::{Defect, is_planted};
 
@@ -563,68 +565,6 @@ pub fn verify_independently(
     let verifier = ReferenceVerifier::<bls12_381::Bls12>::from_bytes(key.as_bytes())?;
     let inputs = scalars(public_inputs, verifier.public_inputs())?;
     Ok(verifier.verify(proof, &inputs)?)
-}
-
-// A proof that this process has verified. Only the key code creates a `CheckedProof`, and it is
-// never received over a network. Other code in the process can therefore rely on it, and need not
-// compute the pairing again.
-
-/// A proof that this process has verified.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CheckedProof {
-    proof: ProofBytes,
-    key: Digest32,
-    public_inputs: Vec<Bytes32>,
-    took: Duration,
-}
-
-impl CheckedProof {
-    /// The caller has verified the proof with the verifying key of this digest, for these public
-    /// inputs. `took` is the duration of the check.
-    fn new(proof: ProofBytes, key: Digest32, public_inputs: Vec<Bytes32>, took: Duration) -> Self {
-        Self { proof, key, public_inputs, took }
-    }
-
-    #[must_use]
-    pub fn proof(&self) -> &ProofBytes {
-        &self.proof
-    }
-
-    /// The duration of the check, by the clock of the caller that requested the proof.
-    #[must_use]
-    pub fn took(&self) -> Duration {
-        self.took
-    }
-
-    /// Whether the check was about exactly these proof bytes, this key and these public inputs.
-    #[must_use]
-    pub fn shows(&self, proof: &[u8], key: &Digest32, public_inputs: &[Bytes32]) -> bool {
-        self.proof.as_bytes().as_slice() == proof
-            && self.key == *key
-            && self.public_inputs == public_inputs
-    }
-}
-
-#[cfg(test)]
-#[allow(clippy::unwrap_used)]
-mod checked_tests {
-    use super::*;
-
-    #[test]
-    fn a_check_shows_its_own_bytes_key_and_inputs_and_no_others() {
-        let proof = ProofBytes::try_from([7u8; 192].as_slice()).unwrap();
-        let (key, inputs) =
-            (Digest32::of(b"key"), vec![Bytes32::new([1; 32]), Bytes32::new([2; 32])]);
-        let checked = CheckedProof::new(proof, key, inputs.clone(), Duration::ZERO);
-        assert!(checked.shows(proof.as_bytes(), &key, &inputs));
-        let mut other = *proof.as_bytes();
-        other[191] ^= 1;
-        assert!(!checked.shows(&other, &key, &inputs));
-        assert!(!checked.shows(&other[..191], &key, &inputs));
-        assert!(!checked.shows(proof.as_bytes(), &Digest32::of(b"another key"), &inputs));
-        assert!(!checked.shows(proof.as_bytes(), &key, &inputs[..1]));
-        assert!(!checked.shows(proof.as_bytes(), &key, &[inputs[1], inputs[0]]));
-    }
 }
 
 #[cfg(test)]

@@ -39,13 +39,3 @@ async fn a_leader_that_is_gone_and_still_named_is_asked_once_a_round() {
     assert!(matches!(round, Round::NotYet(reason) if reason.contains("gone:7000")));
     assert_eq!(*asked.borrow(), ["a:7000", "gone:7000", "b:7000", "gone:7000"]);
 }
-
-#[test]
-fn a_node_is_left_out_when_others_hear_a_leader_that_it_does_not() {
-    let with_leader = PeerReport { leader: Some(NodeId(2)), ..PeerReport::default() };
-    let long = MISSED_MAX * 2;
-    assert!(is_left_out(long, &[PeerReport::default(), with_leader.clone()]));
-    assert!(!is_left_out(Duration::ZERO, &[with_leader]));
-    assert!(!is_left_out(long, &[PeerReport::default()]), "nobody leads: nobody is left out");
-    assert!(!is_left_out(long, &[]));
-}

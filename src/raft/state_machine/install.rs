@@ -2,8 +2,9 @@
 //! the process crashes in between, the next start installs it.
 
 use super::{Core, State};
-use crate::ledger_store::{Progress, StateHash};
+use crate::ledger_store::Progress;
 use crate::snapshot::SnapshotReader;
+use crate::state_hash::StateHash;
 use crate::types::{SnapshotMeta, StoreError};
 use std::fs::File;
 use std::path::{Path, PathBuf};

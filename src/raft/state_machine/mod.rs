@@ -18,8 +18,9 @@ pub use events::{AppliedEvents, AppliedNotice, EventStream};
 pub(super) use events::{EventSink, channel};
 pub(super) use reader::LedgerReader;
 
-use super::ledger_store::{ChangedRecords, LedgerStore, Progress, StateHash, WriteSet, frame_of};
+use super::ledger_store::{ChangedRecords, LedgerStore, Progress, WriteSet};
 use super::snapshot::{SnapshotDirectory, SnapshotReader, SnapshotWriter, file_error};
+use super::state_hash::{StateHash, frame_of};
 use super::types::{
     Applied, Entry, LogId, SnapshotMeta, StorageError, StoreError, StoredMembership, TypeConfig,
 };

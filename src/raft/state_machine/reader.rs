@@ -2,8 +2,8 @@
 //! bodies that are not in the file yet, and to the file.
 
 use super::{Core, FrozenLedger, Pending};
-use crate::ledger_store::StateHash;
 use crate::snapshot::file_error;
+use crate::state_hash::StateHash;
 use crate::types::{SnapshotMeta, StoreError, StoredMembership};
 use std::fs::File;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock, Weak};

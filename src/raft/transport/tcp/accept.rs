@@ -5,14 +5,17 @@
 //! many, this node reads at most one buffer more from it. An error on a connection ends that
 //! connection and nothing else.
 
+mod unjoined;
+
+pub(super) use unjoined::wait;
+
 use super::Shared;
-use super::handshake::{
-    self, Claim, Contact, Credentials, Failure, HandshakeError, Hello, Judge, Purpose, Refusal,
-    Stream, ToAcceptor, ToDialler, Welcome, WireError,
-};
+use super::contacts::Contact;
+use super::frames::{self, Failure, Stream, ToAcceptor, ToDialler, WireError};
+use super::handshake::{self, Claim, Credentials, HandshakeError, Hello, Judge, Purpose, Welcome};
 use super::lane::{AbortOnDrop, HANDSHAKE_TIME_LIMIT};
-use crate::copies::Shown;
-use crate::transport::{Identity, JoinReply, NodeAssignment, PeerReply, PeerRequest};
+use super::refusal::Refusal;
+use crate::transport::{PeerReply, PeerRequest};
 use crate::types::{ClusterId, NodeId};
 use std::io;
 use std::net::SocketAddr;
@@ -20,7 +23,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{BufReader, ReadHalf, WriteHalf};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{Semaphore, mpsc, watch};
+use tokio::sync::{Semaphore, mpsc};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
@@ -105,7 +108,7 @@ async fn serve(
         shared.reports.forget("places");
     }
     let (reader, writer) = tokio::io::split(stream);
-    let reader = BufReader::with_capacity(handshake::READ_BYTES, reader);
+    let reader = BufReader::with_capacity(frames::READ_BYTES, reader);
     let (replies, outbox) = mpsc::channel(IN_FLIGHT_MAX);
     let mut writing = AbortOnDrop(tokio::spawn(write_replies(writer, outbox)));
     let reason = tokio::select! {
@@ -253,7 +256,7 @@ async fn answer(
     let room = Arc::new(Semaphore::new(IN_FLIGHT_MAX));
     let mut handlers = JoinSet::new();
     loop {
-        let message = match timeout(IDLE_MAX, handshake::read(&mut reader, bytes_max)).await {
+        let message = match timeout(IDLE_MAX, frames::read(&mut reader, bytes_max)).await {
             Ok(Ok(message)) => message,
             Ok(Err(error)) => return error,
             Err(_) => return WireError::Io(std::io::ErrorKind::TimedOut.into()),
@@ -262,7 +265,7 @@ async fn answer(
         while handlers.try_join_next().is_some() {}
         match message {
             ToAcceptor::Ping => {
-                let Ok(pong) = handshake::encode(&ToDialler::Pong, bytes_max) else {
+                let Ok(pong) = frames::encode(&ToDialler::Pong, bytes_max) else {
                     return WireError::Closed;
                 };
                 if replies.send(pong).await.is_err() {
@@ -318,12 +321,12 @@ const fn may_be_asked_by_anybody(request: &PeerRequest) -> bool {
 }
 
 fn encode_reply(id: u64, reply: Result<PeerReply, Failure>, bytes_max: u32) -> Vec<u8> {
-    handshake::encode(&ToDialler::Reply { id, reply: Box::new(reply) }, bytes_max).unwrap_or_else(
+    frames::encode(&ToDialler::Reply { id, reply: Box::new(reply) }, bytes_max).unwrap_or_else(
         |error| {
             let failure = Failure::Failed(format!("the reply cannot be sent: {error}"));
             // This reply has some hundred bytes. If even that fails, an empty frame ends the
             // connection.
-            handshake::encode(&ToDialler::Reply { id, reply: Box::new(Err(failure)) }, bytes_max)
+            frames::encode(&ToDialler::Reply { id, reply: Box::new(Err(failure)) }, bytes_max)
                 .unwrap_or_default()
         },
     )
@@ -331,162 +334,9 @@ fn encode_reply(id: u64, reply: Result<PeerReply, Failure>, bytes_max: u32) -> V
 
 async fn write_replies(mut writer: WriteHalf<Stream>, mut outbox: mpsc::Receiver<Vec<u8>>) {
     while let Some(frame) = outbox.recv().await {
-        match timeout(WRITE_TIME_LIMIT, handshake::write(&mut writer, &frame)).await {
+        match timeout(WRITE_TIME_LIMIT, frames::write(&mut writer, &frame)).await {
             Ok(Ok(())) => {}
             Ok(Err(_)) | Err(_) => return,
-        }
-    }
-}
-
-// The port of a process that has no node id yet, and waits until an operator has it join.
-//
-// After the handshake a peer may ask this process to identify itself, and one leader may assign it
-// a node id. Everything else is refused, because no Raft runs here. A member that connects
-// receives the reason: the member that it expects here may have lost its disk. A connection
-// carries one short request, so connections are few and short.
-
-/// Used in place of a node id. No member has the id 0.
-const NO_NUMBER: NodeId = NodeId(0);
-/// Requests and replies are short here.
-const QUESTION_BYTES_MAX: u32 = 8 << 10;
-
-struct UnjoinedPort {
-    shared: Arc<Shared>,
-    identity: Identity,
-    assigned: watch::Sender<Option<NodeAssignment>>,
-}
-
-/// Serves the port until a leader has assigned a node id to this process.
-pub(super) async fn wait(
-    shared: Arc<Shared>,
-    listener: TcpListener,
-    identity: Identity,
-) -> NodeAssignment {
-    let port = Arc::new(UnjoinedPort { shared, identity, assigned: watch::Sender::new(None) });
-    let mut assigned = port.assigned.subscribe();
-    let mut connections = JoinSet::new();
-    loop {
-        tokio::select! {
-            Ok(assignment) = async {
-                assigned.wait_for(Option::is_some).await.map(|it| it.clone())
-            } => {
-                if let Some(assignment) = assignment {
-                    // A peer in the middle of a handshake still receives the reason why it is
-                    // refused. That takes a few seconds at most.
-                    connections.detach_all();
-                    return assignment;
-                }
-            }
-            Some(_) = connections.join_next() => {}
-            (tcp, from) = next_connection(&listener, |error| cannot_accept(&port.shared, error)) => {
-                let (place, sent_away) = port.shared.strangers.admit(from.ip());
-                connections.spawn(port.clone().accept(tcp, from, place, sent_away));
-            }
-        }
-    }
-}
-
-impl UnjoinedPort {
-    async fn accept(
-        self: Arc<Self>,
-        tcp: TcpStream,
-        from: SocketAddr,
-        place: Place,
-        sent_away: Evicted,
-    ) {
-        let served = tokio::select! {
-            served = timeout(HANDSHAKE_TIME_LIMIT, self.serve(tcp)) => served,
-            Ok(()) = sent_away => return,
-        };
-        drop(place);
-        let Ok(Err(cause)) = served else { return };
-        if self.shared.reports.is_new(&from.ip().to_string(), &cause) {
-            log::warn!(%from, "a connection to the Raft port is refused: {cause}");
-        }
-    }
-
-    /// Handles one handshake, one request and one reply.
-    async fn serve(&self, tcp: TcpStream) -> Result<(), String> {
-        let _ = tcp.set_nodelay(true);
-        let shared = &self.shared;
-        let (mut stream, credentials) = secure(shared, tcp).await?;
-        let welcome = Welcome {
-            node: self.identity.node.unwrap_or(NO_NUMBER),
-            store: self.identity.store,
-            name: shared.options.name.clone(),
-            cluster: None,
-            data_key_print: shared.options.data_key_print.clone(),
-            shown: Shown::default(),
-        };
-        let judge = async |hello: Hello| self.judge(&hello);
-        match handshake::accept(&mut stream, &credentials, welcome, judge).await {
-            Ok(_) => {}
-            // The port was only probed, or the peer was stopped meanwhile.
-            Err((_, HandshakeError::Wire(WireError::Closed | WireError::Io(_)))) => return Ok(()),
-            Err((_, error)) => return Err(error.to_string()),
-        }
-        let question = handshake::read(&mut stream, QUESTION_BYTES_MAX).await;
-        let (id, request) = match question {
-            Ok(ToAcceptor::Request { id, request }) => (id, *request),
-            Ok(ToAcceptor::Ping) | Err(WireError::Closed | WireError::Io(_)) => return Ok(()),
-            Err(error) => return Err(error.to_string()),
-        };
-        let assignment = match &request {
-            PeerRequest::Assign(assignment) => Some(assignment.clone()),
-            _ => None,
-        };
-        let reply = self.answer(request);
-        let is_confirmed = matches!(reply, Ok(PeerReply::Assigned(Ok(()))));
-        let frame = encode_reply(id, reply, shared.options.frame_bytes_max);
-        handshake::write(&mut stream, &frame).await.map_err(|error| error.to_string())?;
-        // This comes last, because the leader must first receive the confirmation.
-        if is_confirmed {
-            self.assigned.send_if_modified(|taken| {
-                let is_first = taken.is_none();
-                if is_first {
-                    *taken = assignment;
-                }
-                is_first
-            });
-        }
-        Ok(())
-    }
-
-    fn judge(&self, hello: &Hello) -> Result<(), Refusal> {
-        let claim = Claim {
-            identity: None,
-            expected: None,
-            name: &hello.name,
-            cluster: hello.cluster,
-            data_key_print: &hello.data_key_print,
-            recorded: None,
-        };
-        self.shared.judge(None, |judge: Judge<'_>| judge.judge(&claim))?;
-        match hello.purpose {
-            Purpose::Member { .. } => Err(Refusal::Waiting),
-            Purpose::NonMember => Ok(()),
-        }
-    }
-
-    fn answer(&self, request: PeerRequest) -> Result<PeerReply, Failure> {
-        match request {
-            PeerRequest::Identify => Ok(PeerReply::Identity(Box::new(self.identity.clone()))),
-            PeerRequest::Assign(assignment) if assignment.store != self.identity.store => {
-                Ok(PeerReply::Assigned(Err(format!("this is storage {}", self.identity.store))))
-            }
-            PeerRequest::Assign(assignment) => {
-                let taken = self.assigned.borrow().as_ref().map(|taken| taken.node);
-                Ok(PeerReply::Assigned(match taken {
-                    Some(taken) if taken != assignment.node => {
-                        Err(format!("this is already node {taken}"))
-                    }
-                    Some(_) | None => Ok(()),
-                }))
-            }
-            PeerRequest::Join(_) => {
-                Ok(PeerReply::Join(JoinReply::NotLeader { leader_address: None }))
-            }
-            _ => Err(Failure::Unreachable(Refusal::Waiting.to_string())),
         }
     }
 }

@@ -6,29 +6,28 @@
 //! not wait behind megabytes. A lane connects when there is a request to send. After a failed
 //! attempt it refuses requests for a moment. It pings a silent peer to detect a dead connection.
 
+mod connect;
+
+pub use connect::AddressError;
+pub(super) use connect::{HANDSHAKE_TIME_LIMIT, call, dial_as_non_member};
+
 use super::Shared;
-use super::handshake::{
-    self, Claim, Contact, Credentials, Failure, HandshakeError, Hello, Judge, Purpose, Refusal,
-    Stream, ToAcceptor, ToDialler, Welcome, WireError,
-};
+use super::contacts::Contact;
+use super::frames::{self, Failure, Stream, ToAcceptor, ToDialler, WireError};
 use crate::transport::{PeerReply, PeerRequest};
-use crate::types::{NodeId, StoreId};
-use rustls::pki_types::ServerName;
+use crate::types::NodeId;
+use connect::dial_member;
 use std::collections::HashMap;
 use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::io::{BufReader, ReadHalf, WriteHalf};
-use tokio::net::TcpStream;
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::task::JoinHandle;
-use tokio::time::{Instant, timeout, timeout_at};
-use tokio_rustls::TlsConnector;
+use tokio::time::{Instant, timeout};
 use zkpnet_base::common::{Pause, lock};
 use zkpnet_base::log;
-use zkpnet_base::net;
-use zkpnet_base::tls::role_of;
 
 /// Maximum number of unanswered requests on one connection. More requests wait. The acceptor allows
 /// more than this.
@@ -292,12 +291,12 @@ impl Lane {
     }
 
     async fn write(&self, writer: &mut WriteHalf<Stream>, frame: &[u8]) -> Result<(), WireError> {
-        let written = timeout(self.kind.silence_max(), handshake::write(writer, frame)).await;
+        let written = timeout(self.kind.silence_max(), frames::write(writer, frame)).await;
         written.unwrap_or_else(|_| Err(WireError::Io(std::io::ErrorKind::TimedOut.into())))
     }
 
     async fn ping(&self, writer: &mut WriteHalf<Stream>) -> Result<(), WireError> {
-        let ping = handshake::encode(&ToAcceptor::Ping, self.shared.options.frame_bytes_max)?;
+        let ping = frames::encode(&ToAcceptor::Ping, self.shared.options.frame_bytes_max)?;
         self.write(writer, &ping).await
     }
 
@@ -336,7 +335,7 @@ async fn read_replies(
     bytes_max: u32,
 ) -> WireError {
     loop {
-        match handshake::read(&mut reader, bytes_max).await {
+        match frames::read(&mut reader, bytes_max).await {
             Ok(message) => {
                 contact.was_heard();
                 pending.heard(message);
@@ -355,242 +354,6 @@ impl<T> Drop for AbortOnDrop<T> {
     }
 }
 
-// Opens a connection: name resolution, TCP, TLS and the handshake, with time limits.
-
-/// For name resolution and TCP. TCP repeats a lost first packet after a second, and then after ever
-/// longer pauses. A new attempt after two seconds finds a peer that has come back sooner.
-const CONNECT_TIME_LIMIT: Duration = Duration::from_secs(2);
-/// For TLS and the handshake, which take three to four round trips.
-pub(super) const HANDSHAKE_TIME_LIMIT: Duration = Duration::from_secs(5);
-
-/// No connection could be opened. The request was not sent.
-#[derive(Debug, thiserror::Error)]
-pub(super) enum DialError {
-    #[error("{0}")]
-    Unreachable(String),
-    #[error("refused: {0}")]
-    Refused(Refusal),
-}
-
-/// Connects to a member. `node` and `store` identify this node.
-async fn dial_member(
-    shared: &Shared,
-    to: NodeId,
-    address: &str,
-    node: NodeId,
-    store: StoreId,
-) -> Result<(Stream, Arc<Contact>), DialError> {
-    let purpose = Purpose::Member { node, store, expects: to };
-    let result = dial(shared, address, purpose, async |welcome: Welcome| {
-        let claim = Claim {
-            identity: Some((welcome.node, welcome.store)),
-            expected: Some((to, welcome.node)),
-            recorded: shared.recorded_store(welcome.node),
-            ..claim(&welcome)
-        };
-        shared.judge(Some(node), |judge: Judge<'_>| judge.judge(&claim))?;
-        shared.recognise(welcome.node, welcome.store, welcome.shown).await
-    });
-    let peer = format!("node {to}");
-    match result.await {
-        Ok((stream, welcome)) => {
-            let remembered = shared.remember(to, welcome.store, welcome.shown).await;
-            remembered.map_err(DialError::Refused)?;
-            shared.met(to, welcome.store);
-            Ok((stream, shared.contacts.open(to, welcome.shown.start.process)))
-        }
-        Err(Failed::Unreachable(reason)) => Err(DialError::Unreachable(reason)),
-        Err(Failed::Refused(refusal)) => {
-            if shared.reports.is_new(&peer, &refusal.to_string()) {
-                log::warn!(
-                    peer = %to,
-                    %address,
-                    "the connection to a member is refused: {refusal}"
-                );
-            }
-            Err(DialError::Refused(refusal))
-        }
-        // This node is not at fault. If the process there is just being added, this is over in a
-        // moment.
-        Err(Failed::RefusedByPeer(refusal @ Refusal::Waiting)) => {
-            if shared.reports.is_new(&peer, &refusal.to_string()) {
-                log::info!(peer = %to, %address, "{refusal}");
-            }
-            Err(DialError::Unreachable(refusal.to_string()))
-        }
-        Err(Failed::RefusedByPeer(refusal)) => {
-            if shared.reports.is_new(&peer, &refusal.to_string()) {
-                log::warn!(peer = %to, %address, "a member refuses this node: {refusal}");
-            }
-            shared.was_refused(to, refusal.clone());
-            Err(DialError::Refused(refusal))
-        }
-    }
-}
-
-/// Connects to an address as a non-member, to ask to join or to learn which node answers there.
-pub(super) async fn dial_as_non_member(
-    shared: &Shared,
-    address: &str,
-) -> Result<(Stream, Welcome), DialError> {
-    let result = dial(shared, address, Purpose::NonMember, async |welcome: Welcome| {
-        let claim = claim(&welcome);
-        shared.judge(None, |judge: Judge<'_>| judge.judge(&claim))
-    });
-    match result.await {
-        Ok(answered) => Ok(answered),
-        Err(Failed::Unreachable(reason)) => Err(DialError::Unreachable(reason)),
-        Err(Failed::Refused(refusal) | Failed::RefusedByPeer(refusal)) => {
-            Err(DialError::Refused(refusal))
-        }
-    }
-}
-
-/// The part of the claim that is checked for every process.
-fn claim(welcome: &Welcome) -> Claim<'_> {
-    Claim {
-        identity: None,
-        expected: None,
-        name: &welcome.name,
-        cluster: welcome.cluster,
-        data_key_print: &welcome.data_key_print,
-        recorded: None,
-    }
-}
-
-enum Failed {
-    Unreachable(String),
-    Refused(Refusal),
-    RefusedByPeer(Refusal),
-}
-
-async fn dial<J: Future<Output = Result<(), Refusal>>>(
-    shared: &Shared,
-    address: &str,
-    purpose: Purpose,
-    judge: impl FnOnce(Welcome) -> J,
-) -> Result<(Stream, Welcome), Failed> {
-    let connected = tokio::time::timeout(CONNECT_TIME_LIMIT, net::connect(address)).await;
-    let tcp = match connected {
-        Ok(Ok(tcp)) => tcp,
-        Ok(Err(error)) => return Err(Failed::Unreachable(format!("{address}: {error}"))),
-        Err(_) => {
-            let reason = format!("{address} did not answer within {CONNECT_TIME_LIMIT:?}");
-            return Err(Failed::Unreachable(reason));
-        }
-    };
-    let hello = Hello {
-        purpose,
-        name: shared.options.name.clone(),
-        cluster: shared.cluster(),
-        data_key_print: shared.options.data_key_print.clone(),
-        shown: shared.shown(),
-    };
-    let shaken = tokio::time::timeout(HANDSHAKE_TIME_LIMIT, async {
-        let (mut stream, credentials) =
-            secure(shared, tcp, address).await.map_err(Failed::Unreachable)?;
-        match handshake::dial(&mut stream, &credentials, &hello, judge).await {
-            Ok(welcome) => Ok((stream, welcome)),
-            Err(HandshakeError::Refused(refusal)) => Err(Failed::Refused(refusal)),
-            Err(HandshakeError::RefusedByPeer(refusal)) => Err(Failed::RefusedByPeer(refusal)),
-            Err(error) => Err(Failed::Unreachable(format!("{address}: {error}"))),
-        }
-    });
-    let late =
-        || Failed::Unreachable(format!("{address}: no handshake within {HANDSHAKE_TIME_LIMIT:?}"));
-    shaken.await.unwrap_or_else(|_| Err(late()))
-}
-
-/// Sets up TLS, if it is configured. Also returns how the other side is authenticated.
-async fn secure(
-    shared: &Shared,
-    tcp: TcpStream,
-    address: &str,
-) -> Result<(Stream, Credentials), String> {
-    let Some(material) = shared.options.tls.clone() else {
-        return Ok((Box::new(tcp), Credentials::of_token(shared.options.token.as_ref())));
-    };
-    // Checking the certificate files may block.
-    let config = tokio::task::spawn_blocking(move || material.client_config()).await;
-    let config = config.map_err(|error| error.to_string())?;
-    let host = host_of(address);
-    let name = ServerName::try_from(host.to_owned())
-        .map_err(|_| format!("{host:?} is neither a host name nor an IP address"))?;
-    let stream = TlsConnector::from(config).connect(name, tcp).await.map_err(|error| {
-        let text = format!("{address}: TLS: {error}");
-        if shared.reports.is_new(address, &text) {
-            log::warn!("no TLS with another member: {text}; see docs/tls.md");
-        }
-        text
-    })?;
-    shared.reports.forget(address);
-    let role = role_of(stream.get_ref().1.peer_certificates().unwrap_or_default());
-    Ok((Box::new(stream), Credentials::Certificate(role)))
-}
-
-/// The host in `host:port`, without the brackets of an IPv6 address.
-fn host_of(address: &str) -> &str {
-    net::without_brackets(address.rsplit_once(':').map_or(address, |(host, _)| host))
-}
-
-/// Why a request to an address got no reply.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum AddressError {
-    /// No node answers there. The request was not sent.
-    #[error("no member can be reached at {address}: {reason}")]
-    Unreachable { address: String, reason: String },
-    /// The two nodes do not belong together. The request was not sent.
-    #[error("the node at {address} and this one do not belong together: {refusal}")]
-    Refused { address: String, refusal: Refusal },
-    /// The request was sent, but its outcome is unknown.
-    #[error("the node at {address} did not reply: {reason}")]
-    OutcomeUnknown { address: String, reason: String },
-}
-
-/// Connects, sends the request and closes the connection. A running member answers
-/// [`PeerRequest::Join`], [`PeerRequest::Probe`], [`PeerRequest::Identify`] and
-/// [`PeerRequest::Assign`]. A process that waits for its node id answers these too, except for the
-/// probe.
-pub(super) async fn call(
-    shared: &Shared,
-    address: String,
-    request: PeerRequest,
-    time_limit: Duration,
-) -> Result<PeerReply, AddressError> {
-    let deadline = Instant::now() + time_limit;
-    let unreachable =
-        |reason: String| AddressError::Unreachable { address: address.clone(), reason };
-    let unknown =
-        |reason: String| AddressError::OutcomeUnknown { address: address.clone(), reason };
-    let bytes_max = shared.options.frame_bytes_max;
-    let message = ToAcceptor::Request { id: 0, request: Box::new(request) };
-    let message =
-        handshake::encode(&message, bytes_max).map_err(|error| unreachable(error.to_string()))?;
-    let dialled = timeout_at(deadline, dial_as_non_member(shared, &address)).await;
-    let mut stream = match dialled {
-        Ok(Ok((stream, _))) => stream,
-        Ok(Err(DialError::Refused(refusal))) => {
-            return Err(AddressError::Refused { address, refusal });
-        }
-        Ok(Err(DialError::Unreachable(reason))) => return Err(unreachable(reason)),
-        Err(_) => return Err(unreachable(format!("no connection within {time_limit:?}"))),
-    };
-    let asked = timeout_at(deadline, async {
-        handshake::write(&mut stream, &message).await?;
-        handshake::read::<ToDialler>(&mut stream, bytes_max).await
-    });
-    match asked.await {
-        Ok(Ok(ToDialler::Reply { id: 0, reply })) => match *reply {
-            Ok(reply) => Ok(reply),
-            Err(Failure::Unreachable(reason)) => Err(unreachable(reason)),
-            Err(Failure::Failed(reason)) => Err(unknown(reason)),
-        },
-        Ok(Ok(_)) => Err(unknown("it answered another question".to_owned())),
-        Ok(Err(error)) => Err(unknown(error.to_string())),
-        Err(_) => Err(unknown(format!("no answer within {time_limit:?}"))),
-    }
-}
-
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
@@ -602,7 +365,7 @@ mod tests {
 
     fn request(id: u64) -> (Outgoing, oneshot::Receiver<Result<PeerReply, Failure>>) {
         let request = Box::new(PeerRequest::ReadIndex);
-        let frame = handshake::encode(&ToAcceptor::Request { id, request }, BYTES_MAX).unwrap();
+        let frame = frames::encode(&ToAcceptor::Request { id, request }, BYTES_MAX).unwrap();
         let (reply, received) = oneshot::channel();
         (Outgoing { id, address: String::new(), frame, ticket: Arc::default(), reply }, received)
     }
@@ -613,15 +376,15 @@ mod tests {
         for _ in 0..100 {
             let mut asked = Vec::new();
             while asked.len() < IN_FLIGHT_MAX {
-                let message = handshake::read(&mut peer, BYTES_MAX).await.unwrap();
+                let message = frames::read(&mut peer, BYTES_MAX).await.unwrap();
                 if let ToAcceptor::Request { id, .. } = message {
                     asked.push(id);
                 }
             }
             for id in asked {
                 let reply = Box::new(Ok(PeerReply::ReadIndex(Err(String::new()))));
-                let reply = handshake::encode(&ToDialler::Reply { id, reply }, BYTES_MAX).unwrap();
-                handshake::write(&mut peer, &reply).await.unwrap();
+                let reply = frames::encode(&ToDialler::Reply { id, reply }, BYTES_MAX).unwrap();
+                frames::write(&mut peer, &reply).await.unwrap();
             }
         }
     }
@@ -672,17 +435,5 @@ mod tests {
         assert!(lock(&pending.waiting).replies.is_empty(), "a place is kept for one who gave up");
         pending.heard(ToDialler::Pong);
         assert_eq!(pending.silence(), None);
-    }
-
-    #[test]
-    fn a_host_is_what_precedes_the_port() {
-        for (address, host) in [
-            ("coordinator-1:7000", "coordinator-1"),
-            ("10.0.0.1:7000", "10.0.0.1"),
-            ("[::1]:7000", "::1"),
-            ("bare", "bare"),
-        ] {
-            assert_eq!(host_of(address), host);
-        }
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! It manages the port, the connections to the other members, their authentication ([`handshake`])
 //! and the limits. It decides nothing else: requests go to the node's [`PeerEndpoint`], and replies
-//! go back. In reading order: `handshake` (encoding and authentication), `lane` (outgoing
+//! go back. In reading order: `frames`, `refusal`, `handshake`, `contacts`, `lane` (outgoing
 //! requests), `accept` (incoming requests).
 //!
 //! Each pair of members has up to four connections. Each side opens two for its own requests: one
@@ -11,21 +11,27 @@
 //! once.
 
 mod accept;
+mod contacts;
+mod frames;
 mod handshake;
 mod lane;
+mod refusal;
 
-pub use handshake::{Refusal, Refused};
 pub use lane::AddressError;
+pub use refusal::{Refusal, Refused};
 
 use super::{
     Identity, NodeAssignment, PeerEndpoint, PeerReply, PeerRequest, PeerTransport, TransportError,
 };
 use crate::copies::{Outdated, Shown};
 use crate::types::{ClusterId, Member, NodeId, ProcessId, StoreId};
+use contacts::Contacts;
+use frames::{Failure, ToAcceptor};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use handshake::{Contacts, Failure, Judge, Reports, ToAcceptor};
+use handshake::Judge;
 use lane::{Lane, LaneKind, Outgoing, QUEUE_MAX, Ticket};
+use refusal::Reports;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{SocketAddr, TcpListener};
 use std::panic::AssertUnwindSafe;
@@ -277,7 +283,7 @@ impl PeerTransport for TcpTransport {
             let unreachable = |reason: String| TransportError::Unreachable { to, reason };
             let kind = LaneKind::of(&request);
             let id = shared.next_id.fetch_add(1, Ordering::Relaxed);
-            let message = handshake::encode(
+            let message = frames::encode(
                 &ToAcceptor::Request { id, request: Box::new(request) },
                 shared.options.frame_bytes_max,
             );

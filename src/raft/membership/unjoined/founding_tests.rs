@@ -1,5 +1,6 @@
-//! Tests of `raft::membership::unjoined`.
+//! Tests of which initial member creates the cluster.
 
+use super::super::InitialMembers;
 use super::*;
 
 fn list(names: &[&str]) -> InitialMembers {

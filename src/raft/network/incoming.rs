@@ -1,0 +1,214 @@
+//! Handles the requests of the other members to this node. It refuses:
+//!
+//! - a vote for a candidate that was removed from the cluster, because a node that has not yet
+//!   learnt of its removal must not disturb the leader;
+//! - a leadership transfer by a node that does not lead;
+//! - a snapshot that is damaged or exceeds the limit.
+
+use crate::copies::{Outdated, Shown};
+use crate::elections::may_be_elected;
+use crate::local_node::LocalNode;
+use crate::transport::{
+    Identity, KeyReply, NodeAssignment, PeerHandler, PeerReply, PeerRequest, TransportError,
+};
+use crate::types::{ClusterId, Member, NodeId, StoreId, TypeConfig};
+use crate::{membership, service};
+use futures_util::future::BoxFuture;
+use openraft::Snapshot;
+use openraft::error::RaftError;
+use openraft::network::snapshot_transport::{Chunked, SnapshotTransport as _};
+use openraft::raft::{
+    AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse,
+    VoteRequest,
+};
+use zkpnet_base::common::lock;
+use zkpnet_base::log;
+
+impl PeerHandler for LocalNode {
+    fn node(&self) -> NodeId {
+        self.node
+    }
+
+    fn member(&self, id: NodeId) -> Option<Member> {
+        self.membership().1.remove(&id)
+    }
+
+    fn cluster(&self) -> Option<ClusterId> {
+        self.membership().1.into_values().find_map(|member| member.cluster)
+    }
+
+    fn handle(
+        &self,
+        from: Option<NodeId>,
+        request: PeerRequest,
+    ) -> BoxFuture<'_, Result<PeerReply, TransportError>> {
+        Box::pin(self.answer(from, request))
+    }
+
+    fn shown(&self) -> Shown {
+        self.stores.log.shown()
+    }
+
+    fn is_new(&self, node: NodeId, store: StoreId, shown: &Shown) -> Result<bool, Outdated> {
+        membership::is_new(self, node, store, shown)
+    }
+
+    fn remember(
+        &self,
+        node: NodeId,
+        store: StoreId,
+        shown: Shown,
+    ) -> BoxFuture<'_, Result<(), Outdated>> {
+        Box::pin(membership::remember(self, node, store, shown))
+    }
+
+    fn was_found_outdated(
+        &self,
+        by: NodeId,
+        reason: Outdated,
+        refusal: String,
+    ) -> BoxFuture<'_, ()> {
+        Box::pin(membership::was_found_outdated(self, by, reason, refusal))
+    }
+}
+
+impl LocalNode {
+    async fn answer(
+        &self,
+        from: Option<NodeId>,
+        request: PeerRequest,
+    ) -> Result<PeerReply, TransportError> {
+        if from.is_some() {
+            // Members connect only to a recorded address, or to one that an operator has named.
+            self.addresses.end_waiting();
+        }
+        match request {
+            PeerRequest::AppendEntries(request) => self.append(request).await,
+            PeerRequest::Vote(request) => self.vote(request).await,
+            PeerRequest::InstallSnapshot(request) => self.install(request).await,
+            PeerRequest::Probe(probe) => {
+                self.elections.hangs.note_probe(from, &probe.sender);
+                let asked = probe.state_hash_at;
+                let hash = asked.and_then(|index| self.stores.ledger.state_hash_at(index));
+                Ok(PeerReply::Probe(Box::new(self.report()), hash))
+            }
+            PeerRequest::TakeOver { term } => {
+                Ok(PeerReply::TakeOver(self.elections.take_over(from, term).await))
+            }
+            PeerRequest::ReadIndex => Ok(PeerReply::ReadIndex(service::read_index(self).await)),
+            PeerRequest::SignOut { key, ends_at } => {
+                Ok(PeerReply::SignedOut(service::sign_out(self, from, key, ends_at).await))
+            }
+            PeerRequest::Key(request) => {
+                let Some(from) = from else {
+                    return Err(self.refused("only members may request keys"));
+                };
+                let handler = lock(&self.key_handler).clone();
+                Ok(PeerReply::Key(match handler {
+                    Some(handler) => handler.answer(from, request).await,
+                    None => KeyReply::Unavailable("this node keeps no keys".to_owned()),
+                }))
+            }
+            PeerRequest::Identify => Ok(PeerReply::Identity(Box::new(self.identity()))),
+            PeerRequest::Assign(assignment) => Ok(PeerReply::Assigned(self.confirm(&assignment))),
+            PeerRequest::Introduce(members) => Ok(membership::introduce(self, members).await),
+            PeerRequest::Join(request) => {
+                Ok(PeerReply::Join(membership::handle_request(self, request).await))
+            }
+        }
+    }
+
+    /// Identifies this node to a member that is to add or move the process at this address.
+    fn identity(&self) -> Identity {
+        let recorded = || self.member(self.node).map(|own| own.address);
+        Identity {
+            name: lock(&self.about).name.clone(),
+            address: self.addresses.advertised().or_else(recorded).unwrap_or_default(),
+            store: self.stores.log.store_id(),
+            node: Some(self.node),
+            cluster: self.stores.log.cluster(),
+        }
+    }
+
+    /// A process receives its node id once, before Raft runs. Receiving the same id again is
+    /// harmless. Another id is an error.
+    fn confirm(&self, assignment: &NodeAssignment) -> Result<(), String> {
+        let own = self.node;
+        if assignment.node == own && assignment.store == self.stores.log.store_id() {
+            return Ok(());
+        }
+        Err(format!("this is node {own}"))
+    }
+
+    async fn append(
+        &self,
+        request: AppendEntriesRequest<TypeConfig>,
+    ) -> Result<PeerReply, TransportError> {
+        // An uncommitted vote comes from a candidate, or from a leader that transfers its
+        // leadership. It does not show that a leader is active.
+        let is_leaders = request.vote.committed;
+        let reply =
+            self.raft.append_entries(request).await.map_err(|error| self.stopped(&error))?;
+        // A leader's message counts even if its entries do not fit the log. Only `HigherVote` means
+        // that the sender's term is over.
+        if is_leaders && !matches!(reply, AppendEntriesResponse::HigherVote(_)) {
+            self.elections.note_leader();
+        }
+        Ok(PeerReply::AppendEntries(reply))
+    }
+
+    async fn vote(&self, request: VoteRequest<NodeId>) -> Result<PeerReply, TransportError> {
+        if !may_be_elected(&self.newest_membership(), &request) {
+            return Err(self.refused("only a member may start an election"));
+        }
+        let reply = self.raft.vote(request).await;
+        reply.map(PeerReply::Vote).map_err(|error| self.stopped(&error))
+    }
+
+    async fn install(
+        &self,
+        request: InstallSnapshotRequest<TypeConfig>,
+    ) -> Result<PeerReply, TransportError> {
+        let bytes_max = self.snapshot_bytes_max;
+        let end = request.offset.saturating_add(request.data.len() as u64);
+        if end > bytes_max {
+            return Err(
+                self.refused(&format!("a snapshot of more than {bytes_max} bytes is refused"))
+            );
+        }
+        let vote = request.vote;
+        let own = self.raft.with_raft_state(|state| *state.vote_ref()).await;
+        let own = own.map_err(|error| self.stopped(&error))?;
+        let reply = |vote| Ok(PeerReply::InstallSnapshot(Ok(InstallSnapshotResponse { vote })));
+        if vote < own {
+            return reply(own);
+        }
+        // Held until the snapshot is installed, so that only one snapshot is received at a time.
+        let mut receiving = self.receiving.lock().await;
+        let received = match Chunked::receive_snapshot(&mut *receiving, &self.raft, request).await {
+            Ok(received) => received,
+            Err(RaftError::APIError(error)) => return Ok(PeerReply::InstallSnapshot(Err(error))),
+            Err(error @ RaftError::Fatal(_)) => return Err(self.stopped(&error)),
+        };
+        let Some(Snapshot { meta, snapshot }) = received else { return reply(own) };
+        // openraft drops the log that a snapshot replaces as soon as it learns of the snapshot,
+        // while the installation is still running. So the snapshot is written to disk first.
+        // Otherwise a crash in between would lose both.
+        let published = self.stores.ledger.publish(meta, snapshot.into_std().await).await;
+        let (meta, file) = published.map_err(|error| {
+            log::warn!(%error, "a snapshot from the leader is refused");
+            self.refused(&error.to_string())
+        })?;
+        let snapshot = Snapshot { meta, snapshot: Box::new(tokio::fs::File::from_std(file)) };
+        let installed = self.raft.install_full_snapshot(vote, snapshot).await;
+        reply(installed.map_err(|error| self.stopped(&error))?.vote)
+    }
+
+    fn stopped(&self, error: &dyn std::error::Error) -> TransportError {
+        TransportError::Unreachable { to: self.node, reason: error.to_string() }
+    }
+
+    fn refused(&self, reason: &str) -> TransportError {
+        TransportError::Failed { to: self.node, reason: reason.to_owned() }
+    }
+}
