@@ -7,10 +7,11 @@
 //! last to be replaced. There is no fixed limit for each address, because many workers may share
 //! one. With IPv6, the network with the most connections is chosen first, and then its address.
 
+use crate::common::lock;
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::oneshot;
@@ -93,7 +94,7 @@ impl UnauthenticatedSlots {
     }
 
     fn with_room<T>(&self, use_it: impl FnOnce(&mut Room) -> T) -> T {
-        use_it(&mut self.room.lock().unwrap_or_else(PoisonError::into_inner))
+        use_it(&mut lock(&self.room))
     }
 }
 

@@ -14,7 +14,7 @@
 
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
-use zkpnet_base::common::lock;
+use zkpnet_base::common::{lock, millis};
 use zkpnet_ledger::UnixMillis;
 
 /// How often a member compares its time with the other members' clocks.
@@ -33,10 +33,6 @@ pub(super) const EARLIEST: UnixMillis = UnixMillis(1_735_689_600_000);
 #[must_use]
 pub fn wall_clock() -> UnixMillis {
     UnixMillis(millis(SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()))
-}
-
-pub(super) fn millis(duration: Duration) -> u64 {
-    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
 /// A member's estimate of the cluster's time. Clones share it.

@@ -2,7 +2,7 @@
 //! other members, their latest reports, and the settings. Nothing here waits for the network.
 
 use super::addresses::Addresses;
-use super::clock::{millis, wall_clock};
+use super::clock::wall_clock;
 use super::log::LogView;
 use super::state_machine::LedgerReader;
 use super::transport::{PeerReport, PeerTransport};
@@ -15,7 +15,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
-use zkpnet_base::common::lock;
+use zkpnet_base::common::{lock, millis};
 use zkpnet_ledger::{LogIndex, RulesVersion, Term, UnixMillis};
 
 /// How often [`until`] checks its condition.

@@ -2,7 +2,7 @@
 //! ([`super::clock`]) and the version of its rules. The leader raises the version when the builds
 //! of all members support the newer rules.
 
-use super::clock::{self, Change, EARLIEST, SLEWED_MAX, Seen, millis};
+use super::clock::{self, Change, EARLIEST, SLEWED_MAX, Seen};
 use super::engine::{PeerReports, is_majority};
 use super::local_node::LocalNode;
 use super::transport::PeerReport;
@@ -10,6 +10,7 @@ use super::types::Batch;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+use zkpnet_base::common::millis;
 use zkpnet_base::log;
 use zkpnet_ledger::{Command, RulesVersion, UnixMillis};
 

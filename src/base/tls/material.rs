@@ -5,6 +5,7 @@
 //! without its certificate, is reported once. The old set stays in use until the new one is
 //! complete. Existing connections keep their certificates, and new connections use the new ones.
 
+use crate::common::lock;
 use crate::log;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -13,7 +14,7 @@ use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use std::error::Error;
 use std::fmt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, SystemTime};
 use x509_cert::Certificate;
 use x509_cert::der::Decode as _;
@@ -148,7 +149,7 @@ impl TlsMaterial {
     /// Like [`Self::ends_at`], as of the last check of the files. Does not read them.
     #[must_use]
     pub fn known_end(&self) -> i64 {
-        self.inner.state.lock().unwrap_or_else(PoisonError::into_inner).configs.ends_at
+        lock(&self.inner.state).configs.ends_at
     }
 
     #[must_use]
@@ -157,7 +158,7 @@ impl TlsMaterial {
     }
 
     fn current(&self, look_every: Duration) -> Configs {
-        let mut state = self.inner.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = lock(&self.inner.state);
         if state.looked.elapsed() < look_every {
             return state.configs.clone();
         }

@@ -9,6 +9,7 @@ use openraft::error::Fatal;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
+use zkpnet_base::common::millis;
 use zkpnet_base::log;
 use zkpnet_base::telemetry::table;
 use zkpnet_ledger::{LogIndex, Term};
@@ -82,9 +83,8 @@ impl RaftStatus {
     /// Whether this node leads, and a majority has confirmed that within `age`.
     #[must_use]
     pub fn is_confirmed_leader(&self, age: Duration) -> bool {
-        let age = u64::try_from(age.as_millis()).unwrap_or(u64::MAX);
         self.role == Role::Leader
-            && self.millis_since_quorum_ack.is_some_and(|millis| millis <= age)
+            && self.millis_since_quorum_ack.is_some_and(|since| since <= millis(age))
     }
 
     /// Whether the difference to `other` should be published at once.
@@ -143,9 +143,7 @@ pub(crate) fn status(
         applied: index(metrics.last_applied),
         snapshot: index(metrics.snapshot),
         purged: index(metrics.purged),
-        millis_since_quorum_ack: age
-            .filter(|_| role != Role::Stopped)
-            .map(|age| u64::try_from(age.as_millis()).unwrap_or(u64::MAX)),
+        millis_since_quorum_ack: age.filter(|_| role != Role::Stopped).map(millis),
         fatal,
     }
 }
