@@ -82,6 +82,7 @@ fn outline(key: &Circuit) -> KeyPoints {
 }
 
 fn forgery_warning(key: &Circuit) -> Option<String> {
-    let warning = "one machine made this key: anyone who controlled that machine can forge proofs";
+    let warning = "this is a dev key: anyone who controlled the machine that made it can forge \
+                   proofs, and with a test key, anyone can";
     (&*key.key_origin == KeyOrigin::Dev.as_str()).then(|| warning.to_owned())
 }

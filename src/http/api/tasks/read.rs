@@ -239,7 +239,8 @@ pub(crate) struct TaskDocument {
     /// The circuit's name.
     #[schema(example = "merkle-poseidon-4")]
     circuit: String,
-    /// The Groth16 proof in hexadecimal: A, B and C, compressed, 192 bytes. Absent in lists.
+    /// The Groth16 proof in hexadecimal: A, B and C, 256 bytes on BN254 and 192 on BLS12-381.
+    /// Absent in lists.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required = false, nullable = false)]
     proof: Option<String>,
