@@ -16,7 +16,9 @@
 //! ```
 //!
 //! - `Session` and `ProverPool` are the worker's side. In a cluster they are reached over gRPC.
-//! - `Circuits` adds users' circuits and checks inputs, before `Tasks` gets a submission.
+//! - `Circuits` adds users' circuits and checks inputs.
+//! - `Intake` is no actor. It takes a submission through `Circuits` to `Tasks`, and retries both if
+//!   the circuit was replaced in between.
 //! - A worker's `Preparer` asks `Circuits` for keys to prepare, and sends it the points.
 //! - `Files` fetches and deletes blobs by what the ledger names. No request waits for it.
 //! - `Archivist` writes to PostgreSQL. `Tasks` reads from it, too.
@@ -27,24 +29,31 @@
 //! - `RaftNode` takes control commands as `Propose`, and transfers of leadership and changes of
 //!   members as `Administer`. Submissions, leases, results and reads call Raft through its handle.
 //! - `ClusterService` is no actor. It serves operators, and sends their changes to `RaftNode`.
+//!   `accounts` does that for tenants, API keys and webhooks, and `key_replacement` passes a new
+//!   proving key to `Circuits` or `KeyKeeper`.
 //! - Periodic work without messages is a loop in `runtime::Loops`. One supervisor restarts both
 //!   actors and loops.
 //!
 //! Only the ledger (`zkpnet_ledger`) decides. What an actor assumes, for example who leads, only
 //! saves work.
 
+pub mod accounts;
 pub mod archivist;
+pub mod catch_up;
 pub mod circuits;
 pub mod cluster_service;
 pub mod disk_room;
 pub mod files;
 pub mod input_files;
+pub mod intake;
 mod key_audit;
 pub mod key_keeper;
+pub mod key_replacement;
 pub mod key_spread;
 pub mod preparer;
 pub mod prover_pool;
 pub mod raft_node;
+pub mod request_error;
 pub mod resealer;
 pub mod runtime;
 pub mod scheduler;

@@ -21,6 +21,7 @@ use std::fmt::Display;
 use std::future::{Ready, ready};
 use std::sync::Arc;
 use zeroize::Zeroizing;
+use zkpnet_actors::accounts::{Accounts, KeyIdentity};
 use zkpnet_actors::circuits::circuit_of;
 use zkpnet_actors::raft_node::RaftNodeHandle;
 use zkpnet_base::log;
@@ -172,6 +173,12 @@ impl Caller {
     /// The circuit that the caller's tenant calls by this name.
     pub(super) fn circuit(&self, name: &str) -> Result<CircuitId, IdError> {
         circuit_of(self.tenant, name)
+    }
+
+    pub(super) fn accounts(self, state: &AppState) -> Result<Accounts<'_>, Problem> {
+        let missing = || Problem::new(ProblemCode::Unavailable, "this node has no ledger");
+        let (raft, catch_up) = (state.raft.as_ref().ok_or_else(missing)?, &state.access.catch_up);
+        Ok(Accounts { raft, catch_up, tenant: self.tenant, is_operator: self.is_operator })
     }
 
     fn check(self, permission: Permission) -> Result<(), Problem> {
@@ -378,7 +385,7 @@ async fn owner_of(
     let found = find(state, raft, |ledger| ledger.api_key(id).cloned()).await?;
     let now = raft.now();
     let key = found.filter(|key| is_right(key, now) && key.is_valid(now)).ok_or_else(refused)?;
-    state.access.note_use(&key, now);
+    state.access.uses.note(&key, now);
     Ok(Caller { key: Some(id), ..identified(key.tenant, key.role) })
 }
 
@@ -427,10 +434,10 @@ async fn find<T>(
     if let Some(found) = raft.with_ledger(&look_up) {
         return Ok(Some(found));
     }
-    if !state.access.is_current(raft) {
+    if !state.access.catch_up.is_current(raft) {
         let busy = |_| Problem::new(ProblemCode::Overloaded, "too many unknown API keys at once");
         let _place = state.access.unknown_keys.try_acquire().map_err(busy)?;
-        if !state.access.catch_up(raft).await {
+        if !state.access.catch_up.wait(raft).await {
             return Err(no_leader());
         }
     }
@@ -458,9 +465,8 @@ pub(super) fn without_key(text: &str) -> String {
 
 /// An API key that was just made. Its text is shown once, and stored nowhere.
 pub(super) struct NewKey {
-    pub(super) id: KeyId,
     pub(super) text: Zeroizing<String>,
-    pub(super) digest: Digest,
+    pub(super) identity: KeyIdentity,
 }
 
 impl NewKey {
@@ -471,7 +477,7 @@ impl NewKey {
         let secret = Zeroizing::new(hex::encode(secret.as_ref()));
         let text = Zeroizing::new(format!("{PREFIX}{}_{}", id_text(id), *secret));
         let digest = Digest(*digest_of(&text).as_bytes());
-        Self { id, text, digest }
+        Self { text, identity: KeyIdentity { id, digest } }
     }
 }
 
@@ -508,7 +514,7 @@ pub(super) fn count_submissions(
         .as_ref()
         .and_then(|raft| raft.with_ledger(|ledger| ledger.tenant(caller.tenant)));
     let Some(tenant) = tenant else { return Ok(()) };
-    let limit = state.access.count(&tenant, count).map_err(|limit| {
+    let limit = state.access.submissions.count(&tenant, count).map_err(|limit| {
         let detail = format!("this tenant may submit {} tasks in a minute", limit.per_minute);
         let problem = Problem::new(ProblemCode::QuotaExceeded, detail);
         Problem { rate_limit: Some(Box::new(limit)), ..problem }
@@ -527,10 +533,10 @@ mod tests {
     #[test]
     fn a_key_has_one_form_and_another_secret_each_time() {
         let (one, other) = (NewKey::random(), NewKey::random());
-        assert_eq!(key_id(&one.text), Some(one.id));
+        assert_eq!(key_id(&one.text), Some(one.identity.id));
         assert_ne!(*one.text, *other.text);
         assert_eq!(one.text.len(), PREFIX.len() + 16 + 1 + 64);
-        assert!(digest_of(&one.text) == blake3::Hash::from_bytes(one.digest.0));
+        assert!(digest_of(&one.text) == blake3::Hash::from_bytes(one.identity.digest.0));
         assert_eq!(without_key(&format!("/keys/{}/rotate", *one.text)), "/keys/zkp_…");
         assert_eq!(without_key("/circuits/zkp_vote"), "/circuits/zkp_vote");
         for wrong in [

@@ -1,9 +1,8 @@
-//! The JSON API: a thin translation between HTTP and the messages of the task service.
+//! The JSON API and the dashboard: they translate between HTTP and the services in `zkpnet_actors`.
 //!
-//! This module owns the formats of requests and responses, their limits, their errors (one format,
-//! RFC 9457), and the metrics and log lines about them. It makes no decisions about tasks: the
-//! client gets what the task service answers. Bodies may hold secrets, so nothing here writes one
-//! to a log or an error.
+//! This crate authenticates and parses requests, limits what they cost, and renders responses and
+//! errors (one format, RFC 9457). It reads the ledger to show it, but proposes no command and
+//! retries nothing. Bodies may hold secrets, so nothing here writes one to a log or an error.
 //!
 //! Reading order: `server` (sockets, paths and the middleware), `access` (permissions), `auth`
 //! (tokens and logins), `cors` and `event_source` (web pages), `request` (strict parsing),

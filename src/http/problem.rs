@@ -6,7 +6,7 @@
 //! The middleware in `observe` adds the request's id and path to every error.
 
 use super::cors::CorsHeaders;
-use super::rate_limit::RateLimit;
+use super::rate_limit;
 use actix_web::http::StatusCode;
 use actix_web::http::header::{
     ALLOW, CONTENT_TYPE, HeaderName, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE,
@@ -15,9 +15,15 @@ use actix_web::{HttpResponse, ResponseError};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use utoipa::ToSchema;
-use zkpnet_actors::circuits::{AddPhase, AddProgress};
+use zkpnet_actors::accounts::RateLimit;
+use zkpnet_actors::catch_up::LookUpError;
+use zkpnet_actors::circuits::{AddPhase, AddProgress, CircuitError};
+use zkpnet_actors::key_keeper::ReplaceKeyError;
+use zkpnet_actors::request_error::RequestError;
 use zkpnet_actors::tasks::TaskError;
-use zkpnet_ledger::TaskId;
+use zkpnet_base::log;
+use zkpnet_ledger::{Rejection, TaskId};
+use zkpnet_store::FileError;
 
 pub(super) const PROBLEM_JSON: &str = "application/problem+json";
 /// Pages about errors have the problem's code in this header, for gateways.
@@ -399,7 +405,7 @@ impl Problem {
         if let Some(seconds) = reset.or_else(|| self.code.retry_after_seconds()) {
             answer.insert_header((RETRY_AFTER, seconds));
         }
-        for header in self.rate_limit.iter().flat_map(|limit| limit.headers()) {
+        for header in self.rate_limit.iter().flat_map(|limit| rate_limit::headers(limit)) {
             answer.insert_header(header);
         }
         if self.code == ProblemCode::Unauthorized {
@@ -524,6 +530,103 @@ impl From<TaskError> for Problem {
             }
             TaskError::Internal(cause) => Self::internal(cause),
         }
+    }
+}
+
+impl From<CircuitError> for Problem {
+    fn from(error: CircuitError) -> Self {
+        let text = error.to_string();
+        match error {
+            CircuitError::Inputs { input, reason } => {
+                let field = input.map_or("inputs".to_owned(), |input| format!("inputs.{input}"));
+                Self { field: Some(field), ..Self::new(ProblemCode::InvalidInputs, reason) }
+            }
+            CircuitError::Invalid { field, reason } => Self::field(field, reason),
+            CircuitError::Unknown(_) | CircuitError::NoFile { .. } => {
+                Self::new(ProblemCode::UnknownCircuit, text)
+            }
+            CircuitError::Conflict(_) => Self::new(ProblemCode::ChangeRefused, text),
+            CircuitError::File(FileError::Io { operation, source, .. }) => {
+                // Only the log gets the path.
+                log::error!(error = text, "the store of files has failed");
+                let detail = format!("a coordinator cannot {operation} the file: {source}");
+                Self::new(ProblemCode::Internal, detail)
+            }
+            CircuitError::File(FileError::NotFound(_) | FileError::Damaged(_)) => {
+                Self::new(ProblemCode::Unavailable, text)
+            }
+            CircuitError::File(FileError::NoRoom { .. }) => {
+                Self::new(ProblemCode::StorageLow, text)
+            }
+            CircuitError::File(_) => Self::field("digest", text),
+            CircuitError::NoLeader { .. } => Self::new(ProblemCode::NoLeader, text),
+            CircuitError::Quota(_) => Self::new(ProblemCode::QuotaExceeded, text),
+            CircuitError::NoRoom(_) => Self::new(ProblemCode::BodyTooLarge, text),
+            CircuitError::StorageLow(_) => Self::new(ProblemCode::StorageLow, text),
+            CircuitError::TryAgain(_) => Self::new(ProblemCode::Unavailable, text),
+            CircuitError::Overloaded(_) => Self::new(ProblemCode::Overloaded, text),
+            CircuitError::System(_) => {
+                log::error!(error = text, "a circuit cannot be used on this machine");
+                Self::new(ProblemCode::Internal, text)
+            }
+            CircuitError::OutcomeUnknown(_) => Self::new(ProblemCode::OutcomeUnknown, text),
+        }
+    }
+}
+
+impl From<ReplaceKeyError> for Problem {
+    fn from(error: ReplaceKeyError) -> Self {
+        let code = match &error {
+            ReplaceKeyError::NoKey(_) => ProblemCode::UnknownCircuit,
+            ReplaceKeyError::Refused(_) => ProblemCode::ChangeRefused,
+            ReplaceKeyError::NotLeader => ProblemCode::NoLeader,
+            ReplaceKeyError::Unavailable(_) => ProblemCode::Unavailable,
+            ReplaceKeyError::OutcomeUnknown(_) => ProblemCode::OutcomeUnknown,
+        };
+        Self::new(code, error.to_string())
+    }
+}
+
+impl From<Rejection> for Problem {
+    fn from(rejection: Rejection) -> Self {
+        let remedy = match rejection {
+            Rejection::TenantBusy { .. } => {
+                "; wait until they have ended, or cancel them with `zkpnet tenant delete \
+                 --cancel-tasks` (`?cancel_tasks=true`)"
+            }
+            _ => "",
+        };
+        let code = match rejection {
+            Rejection::UnknownTenant => ProblemCode::UnknownTenant,
+            Rejection::UnknownKey => ProblemCode::UnknownKey,
+            Rejection::UnknownWebhook => ProblemCode::UnknownWebhook,
+            Rejection::UnknownDelivery => ProblemCode::UnknownDelivery,
+            Rejection::LimitReached { .. } => ProblemCode::LimitReached,
+            _ => ProblemCode::ChangeRefused,
+        };
+        Self::new(code, format!("{rejection}{remedy}"))
+    }
+}
+
+impl From<RequestError> for Problem {
+    fn from(error: RequestError) -> Self {
+        let code = match error {
+            RequestError::Task(error) => return error.into(),
+            RequestError::Circuit(error) => return error.into(),
+            RequestError::Key(error) => return error.into(),
+            RequestError::Rejected(rejection) => return rejection.into(),
+            RequestError::Conflict(_) => ProblemCode::ChangeRefused,
+            RequestError::Forbidden(_) => ProblemCode::Forbidden,
+            RequestError::NoKeyKeeper => ProblemCode::UnknownPath,
+            RequestError::Unconfirmed(_) => ProblemCode::NoLeader,
+        };
+        Self::new(code, error.to_string())
+    }
+}
+
+impl LookUpError for Problem {
+    fn missing(&self) -> Option<&'static str> {
+        (self.code == ProblemCode::UnknownCircuit).then_some("circuit")
     }
 }
 

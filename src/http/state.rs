@@ -2,6 +2,7 @@
 //! limits of a request.
 
 use super::auth::clients::Access;
+use super::problem::Problem;
 use metrics_exporter_prometheus::PrometheusHandle;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,6 +10,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use zkpnet_actors::circuits::CircuitService;
 use zkpnet_actors::cluster_service::ClusterService;
+use zkpnet_actors::intake::Intake;
 use zkpnet_actors::key_keeper::KeyKeeperHandle;
 use zkpnet_actors::raft_node::RaftNodeHandle;
 use zkpnet_actors::runtime::{CpuPool, Precedence, Shares};
@@ -127,6 +129,19 @@ impl AppState {
     #[must_use]
     pub fn with_sources(self, sources: Vec<Box<dyn Source>>) -> Self {
         Self { sources: sources.into(), ..self }
+    }
+
+    pub(crate) fn intake(&self) -> Intake<'_> {
+        let (circuits, raft) = (self.circuits.as_ref(), self.raft.as_ref());
+        Intake { tasks: &self.tasks, circuits, raft, catch_up: &self.access.catch_up }
+    }
+
+    /// Runs `read` on a current copy of the ledger, if there is a leader.
+    pub(crate) async fn read_current<T>(
+        &self,
+        read: impl AsyncFn() -> Result<T, Problem>,
+    ) -> Result<T, Problem> {
+        self.access.catch_up.read(self.raft.as_ref(), read).await
     }
 }
 

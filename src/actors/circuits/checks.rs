@@ -67,8 +67,7 @@ impl CircuitService {
     }
 
     /// Like [`Self::check`], within a party's share of the threads. Waiting inputs are not copied.
-    #[doc(hidden)]
-    pub async fn check_for(
+    pub(crate) async fn check_for(
         &self,
         party: Party,
         id: &CircuitId,

@@ -26,7 +26,7 @@ pub use self::downloads::CircuitFile;
 pub use self::downloads::Piece;
 pub use self::errors::CircuitError;
 pub use self::preparations::{PreparationCall, PreparationNews, PreparationReply, PreparationView};
-pub use self::streamed::{ExpectedWitness, wrong_witness};
+pub(crate) use self::streamed::{ExpectedWitness, wrong_witness};
 pub use self::unused::delete_unused_files;
 pub(crate) use self::views::key_bytes;
 pub use self::views::{UserCircuitView, circuit_of, is_visible};

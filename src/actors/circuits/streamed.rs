@@ -8,20 +8,20 @@ use zkpnet_proof::UserInput;
 use zkpnet_proof::circom::{Details, WitnessError, WitnessScan};
 use zkpnet_store::named;
 
-pub struct ExpectedWitness {
+pub(crate) struct ExpectedWitness {
     pub(crate) scan: WitnessScan,
     /// Names the version's files. It has no inputs yet.
-    pub input: UserInput,
+    pub(crate) input: UserInput,
     /// Whether the circuit is so small that its witnesses count as checked against the constraints.
     /// The caller must then keep the witness, and have it checked before it becomes a task.
-    pub needs_full_check: bool,
+    pub(crate) needs_full_check: bool,
     /// Whether workers of an earlier release can get the task.
     pub(crate) suits_older_workers: bool,
 }
 
 impl ExpectedWitness {
     /// Fails if the circuit has no witness of so many bytes.
-    pub fn of(view: &UserCircuitView, bytes: u64) -> Result<Self, CircuitError> {
+    pub(crate) fn of(view: &UserCircuitView, bytes: u64) -> Result<Self, CircuitError> {
         let UserCircuitView { circuit, key, .. } = view;
         let details = details(circuit).ok_or_else(|| CircuitError::Unknown(circuit.id.clone()))?;
         let scan = WitnessScan::new(&details, bytes).map_err(wrong_witness)?;
@@ -43,6 +43,6 @@ impl ExpectedWitness {
     }
 }
 
-pub fn wrong_witness(error: WitnessError) -> CircuitError {
+pub(crate) fn wrong_witness(error: WitnessError) -> CircuitError {
     CircuitError::Inputs { input: None, reason: error.to_string() }
 }

@@ -2,7 +2,9 @@
 //! results of many tasks.
 
 use super::large_inputs::Next;
-use super::submit::{QUICK_LEAVES_MAX, Raw, Reduced, START_LIMIT, answered, reduce_all, weight};
+use super::submit::{
+    QUICK_LEAVES_MAX, Raw, Reduced, START_LIMIT, Stored, answered, reduce_all, weight,
+};
 use super::{
     AcceptedBatch, AwaitTask, REQUEST_LIMIT, Statement, TaskError, TaskOptions, TaskView,
     TasksHandle,
@@ -50,6 +52,13 @@ pub struct GetResults {
 impl TasksHandle {
     /// Submits several tasks. The answer comes when they are durable.
     pub async fn submit_batch(&self, request: SubmitBatch) -> Result<AcceptedBatch, BatchError> {
+        Ok(self.try_submit_batch(request).await?.map_err(TaskError::from)?)
+    }
+
+    pub(crate) async fn try_submit_batch(
+        &self,
+        request: SubmitBatch,
+    ) -> Result<Stored<AcceptedBatch>, BatchError> {
         let place = self.submission_slot(Party::Tenant(request.tenant))?;
         self.require_batches().await?;
         let SubmitBatch { tenant, tasks, mut idempotency_key } = request;
@@ -67,7 +76,7 @@ impl TasksHandle {
         let next = self.seal_user_inputs(&mut all, inputs).await;
         let staged = match next.map_err(|(place, error)| BatchError { place, error })? {
             Next::Store(staged) => staged,
-            Next::Repeat(accepted) => return Ok(accepted),
+            Next::Repeat(accepted) => return Ok(Ok(accepted)),
         };
         let (sender, answer) = oneshot::channel();
         self.propose(all, staged, move |accepted| {

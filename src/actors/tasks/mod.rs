@@ -42,6 +42,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 use submit::Reducer;
+pub(crate) use submit::{CircuitReplaced, Stored};
 use witness::Arriving;
 pub use witness::{SubmitWitness, WitnessSource};
 use zkpnet_base::log;
@@ -376,7 +377,7 @@ impl From<AskError> for TaskError {
     }
 }
 
-pub fn propose_error(error: ProposeError, task: Option<TaskId>) -> TaskError {
+pub(crate) fn propose_error(error: ProposeError, task: Option<TaskId>) -> TaskError {
     match error {
         ProposeError::NotLeader { leader } => {
             TaskError::NoLeader { leader_address: leader.map(|leader| leader.address) }
@@ -419,10 +420,6 @@ fn rejection_error(rejection: Rejection) -> TaskError {
         }
         Rejection::BlobLost(_) => {
             TaskError::Invalid { field: "circuit".into(), reason: rejection.to_string() }
-        }
-        // The coordinator found the circuit when it checked the inputs.
-        Rejection::CircuitUnknown => {
-            TaskError::Unavailable("the circuit has changed; nothing was stored".into())
         }
         Rejection::LimitReached {
             what: LimitedResource::TenantTasks | LimitedResource::TenantBytes,

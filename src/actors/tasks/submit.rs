@@ -28,7 +28,7 @@ use zkpnet_base::common::{lock, millis};
 use zkpnet_base::telemetry::table;
 use zkpnet_base::telemetry::trace::{self, Span, SpanKind, TraceContext};
 use zkpnet_ledger::{
-    BlobCommand, CacheUse, CircuitId, Command, Digest, IdempotencyKey, NewTask, Reply,
+    BlobCommand, CacheUse, CircuitId, Command, Digest, IdempotencyKey, NewTask, Rejection, Reply,
     RulesVersion, Submission, TaskId, TenantId, UserCircuit, WitnessProgram,
 };
 use zkpnet_proof::circom::is_witness;
@@ -49,6 +49,18 @@ pub(super) const QUICK_LEAVES_MAX: usize = 128;
 const LEAVES_AT_A_TIME_MAX: usize = 2 * QUICK_LEAVES_MAX;
 /// How many large inputs of one batch are stored at once.
 const STORED_AT_ONCE: usize = 4;
+
+/// The circuit was replaced or removed after the inputs were checked. Nothing was stored.
+pub(crate) struct CircuitReplaced;
+
+/// Keeps the one refusal that another check can overcome apart from the errors.
+pub(crate) type Stored<T> = Result<T, CircuitReplaced>;
+
+impl From<CircuitReplaced> for TaskError {
+    fn from(_: CircuitReplaced) -> Self {
+        Self::Unavailable("the circuit has changed; nothing was stored".into())
+    }
+}
 
 impl TasksHandle {
     /// Computes the root of a tree, and the path of the leaf at `leaf_index`. This counts as a
@@ -92,7 +104,7 @@ impl TasksHandle {
 
     /// Submits a task. The answer comes when the task is durable.
     pub async fn submit(&self, request: Submit) -> Result<Accepted, TaskError> {
-        self.submit_as(TaskId(uuid::Uuid::now_v7()), request).await
+        Ok(self.submit_as(TaskId(uuid::Uuid::now_v7()), request).await??)
     }
 
     /// Submits a task for a request that is part of a trace. The task continues the trace.
@@ -101,13 +113,21 @@ impl TasksHandle {
         request: Submit,
         request_span: TraceContext,
     ) -> Result<Accepted, TaskError> {
+        Ok(self.try_submit(request, request_span).await??)
+    }
+
+    pub(crate) async fn try_submit(
+        &self,
+        request: Submit,
+        request_span: TraceContext,
+    ) -> Result<Stored<Accepted>, TaskError> {
         let id = TaskId(uuid::Uuid::now_v7());
         traced(id, request_span, self.submit_as(id, request)).await
     }
 
     /// The caller chooses the id, so that a client that loses the answer can still ask for the
     /// task.
-    async fn submit_as(&self, id: TaskId, request: Submit) -> Result<Accepted, TaskError> {
+    async fn submit_as(&self, id: TaskId, request: Submit) -> Result<Stored<Accepted>, TaskError> {
         let place = self.submission_slot(Party::Tenant(request.tenant))?;
         let Submit { tenant, statement, options, idempotency_key } = request;
         if !options.labels.is_empty() {
@@ -116,7 +136,7 @@ impl TasksHandle {
         let reducer =
             if weight(&statement) <= QUICK_LEAVES_MAX { &self.reducer } else { &self.tree_builder };
         let (sender, answer) = oneshot::channel();
-        let answer_with = move |result: Result<AcceptedBatch, TaskError>| {
+        let answer_with = move |result: Result<Stored<AcceptedBatch>, TaskError>| {
             drop(place);
             // The client may have given up. The task remains valid.
             let _ = sender.send(result);
@@ -129,7 +149,7 @@ impl TasksHandle {
                 let mut all = vec![self.submission(id, tenant, reduced, options, idempotency_key)];
                 match self.seal_user_inputs(&mut all, vec![(0, input)]).await {
                     Ok(Next::Store(staged)) => self.propose(all, staged, answer_with),
-                    Ok(Next::Repeat(accepted)) => answer_with(Ok(accepted)),
+                    Ok(Next::Repeat(accepted)) => answer_with(Ok(Ok(accepted))),
                     Err((_, error)) => answer_with(Err(error)),
                 }
             }
@@ -226,7 +246,7 @@ impl TasksHandle {
         &self,
         mut all: Vec<Submission>,
         mut staged: Staged,
-        answer: impl FnOnce(Result<AcceptedBatch, TaskError>) + Send + 'static,
+        answer: impl FnOnce(Result<Stored<AcceptedBatch>, TaskError>) + Send + 'static,
     ) {
         let raft = &self.parts.raft;
         for Submission { task, .. } in &mut all {
@@ -249,7 +269,7 @@ impl TasksHandle {
         let inputs: Vec<_> = staged.inputs.iter().map(|(task, it)| (*task, it.digest())).collect();
         let take = move |decided| {
             let accepted = accepted(id, decided);
-            if accepted.is_ok() {
+            if matches!(accepted, Ok(Ok(_))) {
                 staged.inputs.iter_mut().for_each(|(_, input)| input.note_submitted());
             }
             drop(staged);
@@ -288,19 +308,19 @@ impl TasksHandle {
 pub(super) async fn traced(
     id: TaskId,
     request_span: TraceContext,
-    submit: impl Future<Output = Result<Accepted, TaskError>>,
-) -> Result<Accepted, TaskError> {
+    submit: impl Future<Output = Result<Stored<Accepted>, TaskError>>,
+) -> Result<Stored<Accepted>, TaskError> {
     let mut span = Span::begin("submit", SpanKind::Internal, &request_span);
     // This comes before the proposal, because the lease may be granted before the client is
     // answered.
     trace::remember_task(id.0.as_u128(), span.context());
     let result = submit.await;
     match &result {
-        Ok(accepted) => span.tell_text("zkpnet.task_id", accepted.task),
-        Err(_) => span.fail(),
+        Ok(Ok(accepted)) => span.tell_text("zkpnet.task_id", accepted.task),
+        Ok(Err(_)) | Err(_) => span.fail(),
     }
     let may_be_stored = match &result {
-        Ok(accepted) => accepted.task == id,
+        Ok(stored) => stored.as_ref().is_ok_and(|accepted| accepted.task == id),
         Err(error) => matches!(error, TaskError::OutcomeUnknown { .. }),
     };
     if !may_be_stored {
@@ -340,8 +360,11 @@ pub(super) async fn answered<T>(
 fn accepted(
     id: TaskId,
     decided: Result<Decided, ProposeError>,
-) -> Result<AcceptedBatch, TaskError> {
+) -> Result<Stored<AcceptedBatch>, TaskError> {
     let decided = decided.map_err(|error| propose_error(error, Some(id)))?;
+    if matches!(decided.reply, Err(Rejection::CircuitUnknown)) {
+        return Ok(Err(CircuitReplaced));
+    }
     let tasks = match decided.reply.map_err(rejection_error)? {
         Reply::Submitted { task } | Reply::Cached { task } | Reply::Replayed { task, .. } => {
             vec![task]
@@ -349,14 +372,13 @@ fn accepted(
         Reply::SubmittedAll(tasks) => tasks,
         _ => return Err(TaskError::Internal("the ledger returned no task id".into())),
     };
-    Ok(AcceptedBatch { tasks, commit_index: decided.index })
+    Ok(Ok(AcceptedBatch { tasks, commit_index: decided.index }))
 }
 
-pub(super) fn single(
-    AcceptedBatch { tasks, commit_index }: AcceptedBatch,
-) -> Result<Accepted, TaskError> {
+pub(super) fn single(stored: Stored<AcceptedBatch>) -> Result<Stored<Accepted>, TaskError> {
+    let Ok(AcceptedBatch { tasks, commit_index }) = stored else { return Ok(Err(CircuitReplaced)) };
     let missing = || TaskError::Internal("the ledger returned no task id".into());
-    Ok(Accepted { task: tasks.first().copied().ok_or_else(missing)?, commit_index })
+    Ok(Ok(Accepted { task: tasks.first().copied().ok_or_else(missing)?, commit_index }))
 }
 
 /// A submission, ready to be proposed.

@@ -3,18 +3,21 @@
 //! inputs (`large_inputs`).
 
 use super::large_inputs::{Next, Staged};
-use super::submit::{Reduced, answered, seal_user_input, single, traced};
+use super::submit::{CircuitReplaced, Reduced, Stored, answered, seal_user_input, single, traced};
 use super::{Accepted, TaskError, TaskOptions, TasksHandle};
-use crate::circuits::{CircuitError, ExpectedWitness, big_endian, wrong_witness};
+use crate::circuits::{
+    CircuitError, CircuitService, ExpectedWitness, UserCircuitView, big_endian, wrong_witness,
+};
 use crate::files::BlobError;
 use crate::runtime::{NoShare, Party, Share, Shares};
+use std::sync::Arc;
 use tokio::sync::oneshot;
 use zeroize::Zeroizing;
 use zkpnet_base::log;
 use zkpnet_base::telemetry::trace::TraceContext;
 use zkpnet_ledger::{
-    BlobId, CircuitId, Digest, IdempotencyKey, Ledger, NewTask, RulesVersion, Submission, TaskId,
-    TenantId, WorkerState,
+    BlobId, Digest, IdempotencyKey, Ledger, NewTask, RulesVersion, Submission, TaskId, TenantId,
+    UserCircuit, WorkerState,
 };
 use zkpnet_proof::UserInput;
 use zkpnet_proof::circom::WitnessScan;
@@ -28,8 +31,7 @@ const UPLOADS_PER_TENANT_MAX: usize = 8;
 /// A submission whose witness has not arrived yet.
 pub struct SubmitWitness {
     pub tenant: TenantId,
-    pub circuit: CircuitId,
-    pub expected: ExpectedWitness,
+    pub circuit: UserCircuitView,
     /// The announced size.
     pub bytes: u64,
     pub options: TaskOptions,
@@ -45,6 +47,40 @@ pub trait WitnessSource {
         &mut self,
         bytes: usize,
     ) -> impl Future<Output = Result<Zeroizing<Vec<u8>>, Self::Error>>;
+
+    /// Adds a chunk to a copy in memory, within the source's limit for that.
+    fn keep(&mut self, chunk: &[u8]) -> Result<(), Self::Error>;
+
+    /// The copy and its share of that limit. `None` if no chunk was kept.
+    fn take_kept(&mut self) -> Option<(Vec<u8>, Share)>;
+}
+
+/// Reads a witness. That of a small circuit is checked against the constraints with its last chunk.
+struct Reader<'a, S> {
+    source: &'a mut S,
+    bytes_left: u64,
+    circuits: &'a CircuitService,
+    party: Party,
+    to_satisfy: Option<&'a UserCircuit>,
+}
+
+impl<S: WitnessSource> Reader<'_, S> {
+    async fn read(&mut self, bytes: usize) -> Result<Zeroizing<Vec<u8>>, S::Error> {
+        let chunk = self.source.read(bytes).await?;
+        let Some(circuit) = self.to_satisfy else { return Ok(chunk) };
+        self.source.keep(&chunk)?;
+        self.bytes_left = self.bytes_left.saturating_sub(bytes as u64);
+        if self.bytes_left == 0
+            && let Some((witness, _room)) = self.source.take_kept()
+        {
+            let witness = Arc::new(Zeroizing::new(witness));
+            let (input, _) = self.circuits.check_for(self.party, &circuit.id, witness).await?;
+            if input.constraints != named(circuit.constraints.digest) {
+                return Err(TaskError::from(CircuitReplaced).into());
+            }
+        }
+        Ok(chunk)
+    }
 }
 
 /// The slots of the witnesses that are arriving. Clones share their state.
@@ -74,19 +110,26 @@ impl Arriving {
 impl TasksHandle {
     /// Submits a task whose witness comes from `source`. A refusal by the size reads nothing, and a
     /// retry reads only the first chunk.
+    ///
+    /// A stream cannot be read again, so only its client can retry after a replaced circuit.
     #[doc(hidden)]
     pub async fn submit_witness<S: WitnessSource>(
         &self,
+        circuits: &CircuitService,
         request: SubmitWitness,
         source: &mut S,
         request_span: TraceContext,
     ) -> Result<Accepted, S::Error> {
-        let SubmitWitness { tenant, circuit, expected, bytes, options, idempotency_key } = request;
-        let ExpectedWitness { mut scan, input, suits_older_workers, .. } = expected;
+        let SubmitWitness { tenant, circuit: view, bytes, options, idempotency_key } = request;
+        let ExpectedWitness { mut scan, input, needs_full_check, suits_older_workers } =
+            ExpectedWitness::of(&view, bytes)?;
+        let (party, to_satisfy) =
+            (Party::Tenant(tenant), needs_full_check.then_some(&view.circuit));
+        let mut source = Reader { source, bytes_left: bytes, circuits, party, to_satisfy };
         self.require_blobs().await?;
         let _place = self.arriving.enter(tenant)?;
         let id = TaskId(uuid::Uuid::now_v7());
-        let reduced = Reduced::unsealed(circuit, &input, Vec::new());
+        let reduced = Reduced::unsealed(view.circuit.id.clone(), &input, Vec::new());
         let mut new = self.submission(id, tenant, reduced, options, idempotency_key);
         let admitted = match self.admit_witness(&new.task, bytes, suits_older_workers).await {
             Ok(()) => Ok(()),
@@ -100,12 +143,13 @@ impl TasksHandle {
         let signals = scan.first(&first).map_err(wrong_witness)?;
         new.task.public_inputs = signals.iter().map(big_endian).collect();
         let staged = match self.before_storing(std::slice::from_ref(&new)).await? {
-            Next::Repeat(accepted) => return Ok(single(accepted)?),
+            Next::Repeat(accepted) => return Ok(single(Ok(accepted))?.map_err(TaskError::from)?),
             Next::Store(staged) => staged,
         };
         admitted?;
-        let file = self.receive_witness((tenant, id, bytes), scan, first, source).await?;
-        Ok(traced(id, request_span, self.store_witness(new, input, file, staged)).await?)
+        let file = self.receive_witness(id, bytes, scan, first, source).await?;
+        let stored = traced(id, request_span, self.store_witness(new, input, file, staged)).await?;
+        Ok(stored.map_err(TaskError::from)?)
     }
 
     async fn require_blobs(&self) -> Result<(), TaskError> {
@@ -147,12 +191,13 @@ impl TasksHandle {
     /// Writes the first chunk, which is checked, and all further ones. An error deletes the draft.
     async fn receive_witness<S: WitnessSource>(
         &self,
-        (tenant, task, bytes): (TenantId, TaskId, u64),
+        task: TaskId,
+        bytes: u64,
         mut scan: WitnessScan,
         mut first: Zeroizing<Vec<u8>>,
-        source: &mut S,
+        mut source: Reader<'_, S>,
     ) -> Result<InputWriter<Draft>, S::Error> {
-        let peers = self.parts.input_files.peers().acting_for(Party::Tenant(tenant));
+        let peers = self.parts.input_files.peers().acting_for(source.party);
         let not_run = |error| TaskError::from(BlobError::Job(error));
         let begin = move |store: &Store| {
             let draft = store.begin(InputFile::chunked_bytes(bytes)).map_err(BlobError::from)?;
@@ -180,7 +225,7 @@ impl TasksHandle {
         mut input: UserInput,
         file: InputWriter<Draft>,
         mut staged: Staged,
-    ) -> Result<Accepted, TaskError> {
+    ) -> Result<Stored<Accepted>, TaskError> {
         let (id, (key, draft)) = (new.task.id, file.finish());
         let blob = self.parts.input_files.store_input((new.task.tenant, id), draft, true).await?;
         input.inputs = InputFile::new(named(blob.digest()), key).reference();

@@ -1,8 +1,7 @@
 //! Several tasks in one request: `POST /api/v1/tasks/batch` submits them together, and
 //! `POST /api/v1/tasks/results` shows how they ended.
 
-use super::catch_up::current_circuit;
-use super::prove::{self, INPUTS, Inputs, decode_inputs, while_replaced};
+use super::prove::{INPUTS, decode_inputs};
 use super::tasks::read::TaskDocument;
 use super::tasks::{
     LEAVES_MAX, OPTIONS, SubmitStatus, commit_index_header, decode_merkle, decode_options,
@@ -17,19 +16,17 @@ use crate::request::{
 use crate::state::{AppState, Limits};
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, web};
-use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use serde::Serialize;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use utoipa::ToSchema;
-use zkpnet_actors::tasks::{BatchError, GetResults, Statement, SubmitBatch, TaskOptions};
+use zkpnet_actors::intake::{BatchRefusal, Wanted};
+use zkpnet_actors::tasks::{GetResults, Statement, TaskOptions};
 use zkpnet_config::parse_duration;
 use zkpnet_ledger::{Policy, TaskId};
 use zkpnet_proof::catalog;
 
-/// How many inputs of a batch are checked at once. Other requests need the threads too.
-const CHECKS_AT_ONCE: usize = 4;
 /// How many results one request can ask for.
 const RESULTS_MAX: usize = 100;
 
@@ -103,23 +100,11 @@ pub(crate) async fn submit(
     let idempotency_key = idempotency_key(request.headers())?;
     let (wanted, _room) = read_body(&request, payload, &limits, decode_batch).await?;
     count_submissions(&request, &state, &caller, wanted.len() as u64)?;
-    let (app, caller): (&AppState, &Caller) = (&state, &caller);
-    let accepted = while_replaced(async || {
-        let checked =
-            stream::iter((0..).zip(&wanted)).map(|(place, (wanted, options))| async move {
-                let statement =
-                    wanted.check(app, caller).await.map_err(|problem| at(place, problem))?;
-                Ok::<_, Problem>((statement, options.clone()))
-            });
-        let tasks: Vec<_> = checked.buffered(CHECKS_AT_ONCE).try_collect().await?;
-        let idempotency_key = idempotency_key.clone();
-        let batch = SubmitBatch { tenant: caller.tenant, tasks, idempotency_key };
-        app.tasks.submit_batch(batch).await.map_err(|BatchError { place, error }| match place {
-            Some(place) => at(place, error.into()),
-            None => error.into(),
-        })
-    });
-    let accepted = accepted.await?;
+    let accepted = state.intake().submit_batch(caller.tenant, &wanted, idempotency_key).await;
+    let accepted = accepted.map_err(|BatchRefusal { place, error }| match place {
+        Some(place) => at(place, error.into()),
+        None => error.into(),
+    })?;
     let header = commit_index_header(accepted.commit_index);
     Ok(HttpResponse::Accepted().insert_header(header).json(BatchAnswer {
         success: true,
@@ -130,46 +115,10 @@ pub(crate) async fn submit(
     }))
 }
 
-/// What to prove. The inputs of a circuit have not been checked yet.
-enum Wanted {
-    Merkle(Statement),
-    Circuit { name: String, inputs: Arc<Inputs> },
-}
-
-impl Wanted {
-    fn leaves(&self) -> usize {
-        match self {
-            Self::Merkle(Statement::MerkleLeaves { leaves, .. }) => leaves.len(),
-            _ => 0,
-        }
-    }
-
-    async fn check(&self, state: &AppState, caller: &Caller) -> Result<Statement, Problem> {
-        let (name, inputs) = match self {
-            Self::Merkle(statement) => return Ok(copy(statement)),
-            Self::Circuit { name, inputs } => (name, inputs),
-        };
-        let circuit = caller.circuit(name);
-        let circuit = circuit.map_err(|error| Problem::field("circuit", error.to_string()))?;
-        current_circuit(state, &circuit).await?;
-        prove::check(state, caller, &circuit, inputs).await
-    }
-}
-
-/// A batch is submitted again if one of its circuits is replaced meanwhile.
-fn copy(statement: &Statement) -> Statement {
-    match *statement {
-        Statement::MerkleLeaves { ref leaves, leaf_index } => {
-            Statement::MerkleLeaves { leaves: leaves.clone(), leaf_index }
-        }
-        Statement::MerklePath { leaf, leaf_index, ref path, root } => {
-            Statement::MerklePath { leaf, leaf_index, path: path.clone(), root }
-        }
-        Statement::User { ref circuit, ref input, ref public_inputs } => Statement::User {
-            circuit: circuit.clone(),
-            input: input.clone(),
-            public_inputs: public_inputs.clone(),
-        },
+fn leaves_of(wanted: &Wanted) -> usize {
+    match wanted {
+        Wanted::Merkle(Statement::MerkleLeaves { leaves, .. }) => leaves.len(),
+        _ => 0,
     }
 }
 
@@ -183,7 +132,7 @@ fn decode_batch(body: &[u8]) -> Result<Vec<(Wanted, TaskOptions)>, Problem> {
     }
     let decode = |(place, json)| decode_submission(json).map_err(|problem| at(place, problem));
     let wanted: Vec<_> = tasks.into_iter().enumerate().map(decode).collect::<Result<_, _>>()?;
-    let leaves: usize = wanted.iter().map(|(wanted, _)| wanted.leaves()).sum();
+    let leaves: usize = wanted.iter().map(|(wanted, _)| leaves_of(wanted)).sum();
     if leaves > LEAVES_MAX {
         let reason = format!("must have at most {LEAVES_MAX} leaves together, got {leaves}");
         return Err(Problem::field("tasks", reason));

@@ -1,6 +1,5 @@
 //! Lists circuits and shows their verifying keys.
 
-use super::catch_up::read_current;
 use super::formats::{Format, key_warning};
 use super::snarkjs::SnarkjsKey;
 use crate::access::Caller;
@@ -201,19 +200,21 @@ pub(crate) async fn known(
     state: &AppState,
     caller: &Caller,
 ) -> Result<Vec<CircuitDocument>, Problem> {
-    read_current(state, async || {
-        let mut circuits: Vec<_> =
-            state.tasks.circuits().await?.into_iter().map(CircuitDocument::from).collect();
-        if let Some(users) = &state.circuits {
-            circuits.extend(users.list(caller.tenant).into_iter().map(|view| {
-                let key = view.key.as_ref();
-                let preparation = key.and_then(|key| users.preparation(&key.id, key.proving_key));
-                CircuitDocument::from(view).with_preparation(preparation)
-            }));
-        }
-        Ok(circuits.into_iter().map(|circuit| circuit.with_key_requirement(state)).collect())
-    })
-    .await
+    state
+        .read_current(async || {
+            let mut circuits: Vec<_> =
+                state.tasks.circuits().await?.into_iter().map(CircuitDocument::from).collect();
+            if let Some(users) = &state.circuits {
+                circuits.extend(users.list(caller.tenant).into_iter().map(|view| {
+                    let key = view.key.as_ref();
+                    let preparation =
+                        key.and_then(|key| users.preparation(&key.id, key.proving_key));
+                    CircuitDocument::from(view).with_preparation(preparation)
+                }));
+            }
+            Ok(circuits.into_iter().map(|circuit| circuit.with_key_requirement(state)).collect())
+        })
+        .await
 }
 
 /// Get a circuit
@@ -263,7 +264,7 @@ pub(crate) async fn one(
             }
         })
     };
-    let (id, mut circuit): (CircuitId, CircuitDocument) = read_current(state, find).await?;
+    let (id, mut circuit): (CircuitId, CircuitDocument) = state.read_current(find).await?;
     let keys = state.keys.as_ref().filter(|_| !circuit.has_key);
     circuit.key_progress = keys.and_then(|keys| keys.progress(id.as_str()));
     Ok(circuit.with_key_requirement(state))
@@ -302,7 +303,7 @@ pub(crate) async fn verifying_key(
         "json" => Ok(None),
         other => Format::parse(other).map(Some),
     })?;
-    let registered = read_current(&state, async || key_named(&state, &caller, &path)).await?;
+    let registered = state.read_current(async || key_named(&state, &caller, &path)).await?;
     let public_inputs = names_of_key(&state, &registered);
     let format = format.flatten();
     // A key with thousands of public signals takes a good part of a second to read.

@@ -4,11 +4,10 @@
 //! Field names and statuses are Sindri's. This file translates them, and has no functions of its
 //! own. What zkpnet does not have is refused with the way to do it here.
 
-use super::catch_up::{current_circuit, read_current};
 use super::circuits::read_key;
 use super::formats::{contract, json};
 use super::proofs::FinishedProof;
-use super::prove::{Inputs, Order, submit};
+use super::prove::submit;
 use super::tasks::read::failure;
 use super::tasks::{decode_options, idempotency_key, task_id};
 use super::user_circuits::{circuit, service};
@@ -24,6 +23,7 @@ use std::collections::BTreeMap;
 use utoipa::ToSchema;
 use zeroize::Zeroizing;
 use zkpnet_actors::circuits::UserCircuitView;
+use zkpnet_actors::intake::{Inputs, Order};
 use zkpnet_actors::raft_node::{Consistency, RaftNodeHandle};
 use zkpnet_actors::tasks::{Cancel, GetTask, ListTasks, TaskError, TaskOptions, TaskView};
 use zkpnet_circom::{Curve, Signal};
@@ -349,7 +349,7 @@ async fn known_circuit(
     caller: &Caller,
     name: &str,
 ) -> Result<UserCircuitView, Problem> {
-    current_circuit(state, &circuit(caller, name)?).await
+    Ok(state.intake().circuit(&circuit(caller, name)?).await?)
 }
 
 /// Sindri's client for Python writes `True` and `False`.
@@ -387,7 +387,7 @@ pub(crate) async fn get_team(
     caller: Caller,
     state: web::Data<AppState>,
 ) -> Result<HttpResponse, Problem> {
-    let circuits = read_current(&state, async || Ok(service(&state)?.list(caller.tenant))).await?;
+    let circuits = state.read_current(async || Ok(service(&state)?.list(caller.tenant))).await?;
     let created_at = |raft: &RaftNodeHandle| {
         raft.with_ledger(|ledger| Some(ledger.tenant(caller.tenant)?.created_at))
     };
@@ -412,7 +412,7 @@ pub(crate) async fn list_circuits(
     caller: Caller,
     state: web::Data<AppState>,
 ) -> Result<HttpResponse, Problem> {
-    let circuits = read_current(&state, async || Ok(service(&state)?.list(caller.tenant))).await?;
+    let circuits = state.read_current(async || Ok(service(&state)?.list(caller.tenant))).await?;
     let team = Team::of(&state, &caller);
     let info = |view| CircuitInfo::of(view, team.clone(), false);
     Ok(HttpResponse::Ok().json(circuits.iter().map(info).collect::<Vec<_>>()))

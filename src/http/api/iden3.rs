@@ -3,8 +3,7 @@
 //! Requests and successful responses are those of prover-server. Errors are problem documents, as
 //! on every other path.
 
-use super::catch_up::{current_circuit, read_current};
-use super::prove::{self, Inputs, Order};
+use super::prove;
 use super::snarkjs::{SnarkjsProof, SnarkjsResult};
 use super::tasks::read::TaskDocument;
 use super::tasks::wait::{Wait, ended};
@@ -21,6 +20,7 @@ use serde::Serialize;
 use serde_json::Value;
 use std::time::Duration;
 use utoipa::ToSchema;
+use zkpnet_actors::intake::{Inputs, Order};
 use zkpnet_actors::tasks::{TaskError, TaskOptions, VerifyProof};
 use zkpnet_ledger::{CircuitId, TaskId};
 use zkpnet_proof::Bytes32;
@@ -108,7 +108,7 @@ pub(crate) async fn generate(
     let idempotency_key = idempotency_key(request.headers())?;
     let decode = move |body: &[u8]| decode_generation(&caller, body);
     let ((circuit, inputs), room) = read_body(&request, payload, &limits, decode).await?;
-    current_circuit(&state, &circuit).await.map_err(unknown_is_400)?;
+    state.intake().circuit(&circuit).await.map_err(unknown_is_400)?;
     let order = Order { circuit, inputs, options: TaskOptions::default(), idempotency_key };
     let accepted = prove::submit(&request, &state, caller, order).await.map_err(unknown_is_400)?;
     drop(room);
@@ -145,7 +145,8 @@ pub fn unfinished(task: TaskId) -> Problem {
 }
 
 /// The name is a field here, and prover-server answers an unknown one with 400.
-fn unknown_is_400(problem: Problem) -> Problem {
+fn unknown_is_400(error: impl Into<Problem>) -> Problem {
+    let problem = error.into();
     match problem.code {
         ProblemCode::UnknownCircuit => Problem::field("circuit_name", problem.detail),
         _ => problem,
@@ -211,7 +212,7 @@ pub(crate) async fn verify(
     let ((circuit, claim), _room) = read_body(&request, payload, &limits, decode).await?;
     let tenant = caller.tenant;
     let find = async || Ok(state.tasks.circuit_with_key(tenant, circuit.name())?);
-    let key = read_current(&state, find).await.map_err(unknown_is_400)?.verifying_key;
+    let key = state.read_current(find).await.map_err(unknown_is_400)?.verifying_key;
     let Some((proof, public_inputs)) = claim else {
         return Ok(HttpResponse::Ok().json(Verdict { valid: false }));
     };

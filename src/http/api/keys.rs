@@ -1,24 +1,22 @@
 //! API keys and tenants: `/api/v1/keys`, `/api/v1/tenants` and `/api/v1/usage`.
 
-use super::catch_up::read_current;
 use crate::access::{Caller, NewKey, id_text, parse_id};
-use crate::problem::{FieldError, Problem, ProblemCode};
+use crate::problem::{FieldError, Problem};
 use crate::request::{Fields, Json, Query, RequestId, read_json, rfc3339, text, whole_number};
 use crate::state::{AppState, Limits};
 use actix_web::{HttpRequest, HttpResponse, web};
 use serde::Serialize;
 use utoipa::ToSchema;
+use zkpnet_actors::accounts::WantedKey;
 use zkpnet_actors::raft_node::{Consistency, RaftNodeHandle};
-use zkpnet_actors::tasks::{propose_error, read_error};
+use zkpnet_actors::tasks::read_error;
 use zkpnet_ledger::{
-    ApiKey, Command, DeletedTenant, KeyId, KeyRole, Ledger, Quota, Rejection, Reply, RulesVersion,
-    Tenant, TenantId, TenantName, UnixMillis,
+    ApiKey, DeletedTenant, KeyId, KeyRole, Ledger, Quota, Rejection, Tenant, TenantId, TenantName,
+    UnixMillis,
 };
 
 /// A key can be valid for a hundred years at most.
 const SECONDS_MAX: u64 = 100 * 365 * 86_400;
-/// How long the old key stays valid during a rotation, if the request does not say it.
-const OVERLAP_SECONDS: u64 = 86_400;
 
 /// An API key. The key itself is not stored, so it cannot be shown again.
 #[derive(Serialize, ToSchema)]
@@ -91,57 +89,6 @@ pub(super) struct NewKeyAnswer {
     request_id: String,
 }
 
-fn raft(state: &AppState) -> Result<&RaftNodeHandle, Problem> {
-    let missing = || Problem::new(ProblemCode::Unavailable, "this node has no ledger");
-    state.raft.as_ref().ok_or_else(missing)
-}
-
-pub(super) async fn propose(raft: &RaftNodeHandle, command: Command) -> Result<Reply, Problem> {
-    if !raft.follows_rules(RulesVersion(4)).await {
-        let detail = "not all coordinators run a version that knows tenants, API keys and webhooks";
-        return Err(Problem::new(ProblemCode::ChangeRefused, detail));
-    }
-    let decided = raft.propose(command).await.map_err(|error| propose_error(error, None))?;
-    decided.reply.map_err(|rejection| {
-        let remedy = match rejection {
-            Rejection::TenantBusy { .. } => {
-                "; wait until they have ended, or cancel them with `zkpnet tenant delete \
-                 --cancel-tasks` (`?cancel_tasks=true`)"
-            }
-            _ => "",
-        };
-        let code = match rejection {
-            Rejection::UnknownTenant => ProblemCode::UnknownTenant,
-            Rejection::UnknownKey => ProblemCode::UnknownKey,
-            Rejection::UnknownWebhook => ProblemCode::UnknownWebhook,
-            Rejection::UnknownDelivery => ProblemCode::UnknownDelivery,
-            Rejection::LimitReached { .. } => ProblemCode::LimitReached,
-            _ => ProblemCode::ChangeRefused,
-        };
-        Problem::new(code, format!("{rejection}{remedy}"))
-    })
-}
-
-/// The tenant with this name. Without a name, that of the caller. Only operators can name another
-/// one.
-fn tenant_of(
-    raft: &RaftNodeHandle,
-    caller: &Caller,
-    name: Option<&str>,
-) -> Result<Tenant, Problem> {
-    let own = raft.with_ledger(|ledger| ledger.tenant(caller.tenant));
-    let found = match name {
-        Some(name) if caller.is_operator => raft.with_ledger(|ledger| ledger.tenant_named(name)),
-        Some(name) => own.filter(|own| own.name.as_str() == name),
-        None => own,
-    };
-    found.ok_or_else(unknown_tenant)
-}
-
-fn unknown_tenant() -> Problem {
-    Problem::new(ProblemCode::UnknownTenant, Rejection::UnknownTenant.to_string())
-}
-
 /// List the API keys
 ///
 /// The keys themselves are not stored, and cannot be shown.
@@ -165,13 +112,9 @@ pub(crate) async fn list(
     state: web::Data<AppState>,
 ) -> Result<HttpResponse, Problem> {
     let name = Query::of(&request, &["tenant"])?.take("tenant");
-    let raft = raft(&state)?;
-    // This also makes sure that a key which was just created is in the list.
-    raft.query(|_| (), Consistency::Linearizable).await.map_err(read_error)?;
-    let (tenant, now) = (tenant_of(raft, &caller, name.as_deref())?, raft.now());
-    let mut keys: Vec<ApiKey> =
-        raft.with_ledger(|ledger| ledger.api_keys_of(tenant.id).cloned().collect());
-    keys.sort_by_key(|key| (key.created_at, key.id));
+    let accounts = caller.accounts(&state)?;
+    let (keys, tenant) = accounts.keys(name.as_deref()).await?;
+    let now = accounts.raft.now();
     let keys = keys.iter().map(|key| KeyDocument::new(key, &tenant, now)).collect();
     Ok(HttpResponse::Ok().json(KeyListAnswer { success: true, keys, request_id: id.0 }))
 }
@@ -194,13 +137,6 @@ pub(super) struct NewKeyRequest {
     /// After how many seconds the key expires. Without it, the key does not expire.
     #[schema(required = false, nullable = false, minimum = 1, maximum = 3_153_600_000_u64)]
     expires_in_seconds: Option<u64>,
-}
-
-struct Wanted {
-    name: Box<str>,
-    role: KeyRole,
-    tenant: Option<String>,
-    expires_in_ms: Option<u64>,
 }
 
 /// Create an API key
@@ -227,41 +163,17 @@ pub(crate) async fn create(
     limits: web::Data<Limits>,
 ) -> Result<HttpResponse, Problem> {
     let wanted = read_json(&request, payload, &limits, decode_key).await?;
-    let raft = raft(&state)?;
-    let name = wanted.tenant.as_deref();
-    let tenant = read_current(&state, async || tenant_of(raft, &caller, name)).await?;
-    let now = raft.now();
-    let expires_at = wanted.expires_in_ms.map(|ms| now.plus(ms));
-    add_key(raft, &tenant, wanted.name, wanted.role, expires_at, id).await
+    let new = NewKey::random();
+    let (key, tenant) = caller.accounts(&state)?.add_key(wanted, new.identity).await?;
+    Ok(created(&new, &key, &tenant, id))
 }
 
-async fn add_key(
-    raft: &RaftNodeHandle,
-    tenant: &Tenant,
-    name: Box<str>,
-    role: KeyRole,
-    expires_at: Option<UnixMillis>,
-    RequestId(request_id): RequestId,
-) -> Result<HttpResponse, Problem> {
-    let (new, created_at) = (NewKey::random(), raft.now());
-    let key = ApiKey {
-        id: new.id,
-        tenant: tenant.id,
-        name,
-        role,
-        digest: new.digest,
-        created_at,
-        expires_at,
-        is_revoked: false,
-        last_used_at: None,
-    };
-    propose(raft, Command::AddKey(Box::new(key.clone()))).await?;
-    let document = KeyDocument::new(&key, tenant, created_at);
-    let key = new.text.to_string();
-    Ok(HttpResponse::Created().json(NewKeyAnswer { success: true, key, document, request_id }))
+fn created(new: &NewKey, key: &ApiKey, tenant: &Tenant, id: RequestId) -> HttpResponse {
+    let (key, document) = (new.text.to_string(), KeyDocument::new(key, tenant, key.created_at));
+    HttpResponse::Created().json(NewKeyAnswer { success: true, key, document, request_id: id.0 })
 }
 
-fn decode_key(body: Json) -> Result<Wanted, FieldError> {
+fn decode_key(body: Json) -> Result<WantedKey, FieldError> {
     let mut fields = Fields::of_body(body, &[&["name", "role", "tenant", "expires_in_seconds"]])?;
     let name = text("name", fields.required("name")?)?;
     let length = name.chars().count();
@@ -274,7 +186,7 @@ fn decode_key(body: Json) -> Result<Wanted, FieldError> {
     let role = role.ok_or_else(|| FieldError::new("role", "must be read, prove or admin"))?;
     let tenant = fields.optional("tenant").map(|json| text("tenant", json)).transpose()?;
     let expires_in_ms = seconds("expires_in_seconds", 1, &mut fields)?.map(|s| s * 1000);
-    Ok(Wanted { name: name.into(), role, tenant, expires_in_ms })
+    Ok(WantedKey { name: name.into(), role, tenant, expires_in_ms })
 }
 
 fn seconds(field: &str, min: u64, fields: &mut Fields) -> Result<Option<u64>, FieldError> {
@@ -282,15 +194,10 @@ fn seconds(field: &str, min: u64, fields: &mut Fields) -> Result<Option<u64>, Fi
     crate::request::whole_number_between(field, &json, min, SECONDS_MAX).map(Some)
 }
 
-/// The key with this number, if the caller may change it.
-fn key_of(raft: &RaftNodeHandle, caller: &Caller, text: &str) -> Result<ApiKey, Problem> {
-    let id: KeyId = parse_id(text).ok_or_else(|| {
+fn key_id(text: &str) -> Result<KeyId, Problem> {
+    parse_id(text).ok_or_else(|| {
         Problem::field("id", "must have 16 hex digits, as `zkpnet keys list` shows them")
-    })?;
-    let found = raft.with_ledger(|ledger| ledger.api_key(id).cloned());
-    let is_allowed = |key: &ApiKey| caller.is_operator || key.tenant == caller.tenant;
-    let unknown = || Problem::new(ProblemCode::UnknownKey, "there is no such API key");
-    found.filter(is_allowed).ok_or_else(unknown)
+    })
 }
 
 /// Revoke an API key
@@ -312,10 +219,7 @@ pub(crate) async fn revoke(
     caller: Caller,
     state: web::Data<AppState>,
 ) -> Result<HttpResponse, Problem> {
-    let raft = raft(&state)?;
-    let ApiKey { id: key, tenant, .. } =
-        read_current(&state, async || key_of(raft, &caller, &path)).await?;
-    propose(raft, Command::EndKey { tenant, key, at: None }).await?;
+    caller.accounts(&state)?.revoke_key(key_id(&path)?).await?;
     Ok(HttpResponse::NoContent().finish())
 }
 
@@ -359,38 +263,12 @@ pub(crate) async fn rotate(
 ) -> Result<HttpResponse, Problem> {
     let decode = |body| {
         let mut fields = Fields::of_body(body, &[&["overlap_seconds"]])?;
-        Ok(seconds("overlap_seconds", 0, &mut fields)?.unwrap_or(OVERLAP_SECONDS))
+        seconds("overlap_seconds", 0, &mut fields)
     };
     let overlap = read_json(&request, payload, &limits, decode).await?;
-    let raft = raft(&state)?;
-    let old = read_current(&state, async || key_of(raft, &caller, &path)).await?;
-    let now = raft.now();
-    if !old.is_valid(now) {
-        return Err(Problem::new(ProblemCode::ChangeRefused, "the key has expired or was revoked"));
-    }
-    // The new key expires with the old one. That would be too early if the old one is replaced.
-    let soon = now.plus(overlap.max(OVERLAP_SECONDS) * 1000);
-    let is_replaced =
-        |ledger: &Ledger| ledger.api_keys_of(old.tenant).any(|newer| has_replaced(newer, &old));
-    if old.expires_at.is_some_and(|at| at <= soon) || raft.with_ledger(is_replaced) {
-        let detail = "the key expires soon or was replaced: create a new one";
-        return Err(Problem::new(ProblemCode::ChangeRefused, detail));
-    }
-    let tenant = raft.with_ledger(|ledger| ledger.tenant(old.tenant)).ok_or_else(unknown_tenant)?;
-    // The new key comes first: if the second command fails, both are valid.
-    let answer = add_key(raft, &tenant, old.name, old.role, old.expires_at, id).await?;
-    let at = Some(now.plus(overlap * 1000));
-    propose(raft, Command::EndKey { tenant: old.tenant, key: old.id, at }).await?;
-    Ok(answer)
-}
-
-/// Whether `newer` looks like the key that replaced the old one. The ledger does not store this,
-/// but a rotation keeps the name and the role, and lets the old key expire first.
-fn has_replaced(newer: &ApiKey, old: &ApiKey) -> bool {
-    let is_valid_longer = |end| newer.expires_at.is_none_or(|at| at > end);
-    (&newer.name, newer.role) == (&old.name, old.role)
-        && newer.created_at >= old.created_at
-        && old.expires_at.is_some_and(is_valid_longer)
+    let (accounts, new) = (caller.accounts(&state)?, NewKey::random());
+    let (key, tenant) = accounts.rotate_key(key_id(&path)?, overlap, new.identity).await?;
+    Ok(created(&new, &key, &tenant, id))
 }
 
 /// What a tenant may use. Without a number, only the limits of the cluster apply.
@@ -514,9 +392,9 @@ pub(crate) async fn usage(
     caller: Caller,
     state: web::Data<AppState>,
 ) -> Result<HttpResponse, Problem> {
-    let raft = raft(&state)?;
-    let tenant = read_current(&state, async || tenant_of(raft, &caller, None)).await?;
-    let tenant = raft.with_ledger(|ledger| TenantDocument::new(&tenant, ledger));
+    let accounts = caller.accounts(&state)?;
+    let tenant = accounts.tenant_named(None).await?;
+    let tenant = accounts.raft.with_ledger(|ledger| TenantDocument::new(&tenant, ledger));
     // The number would tell how many tenants were there first.
     let tenant = TenantDocument { number: None, ..tenant };
     let role = caller.role.as_str();
@@ -545,6 +423,7 @@ pub(super) struct TenantListAnswer {
 )]
 pub(crate) async fn tenants(
     id: RequestId,
+    caller: Caller,
     state: web::Data<AppState>,
 ) -> Result<HttpResponse, Problem> {
     let read = |ledger: &Ledger| TenantListAnswer {
@@ -553,7 +432,7 @@ pub(crate) async fn tenants(
         deleted: ledger.deleted_tenants().map(DeletedTenantDocument::new).collect(),
         request_id: id.0,
     };
-    let answer = raft(&state)?.query(read, Consistency::Linearizable).await;
+    let answer = caller.accounts(&state)?.raft.query(read, Consistency::Linearizable).await;
     Ok(HttpResponse::Ok().json(answer.map_err(read_error)?.value))
 }
 
@@ -586,7 +465,7 @@ fn tenant_answer(
     RequestId(request_id): RequestId,
 ) -> Result<TenantAnswer, Problem> {
     let document = |ledger: &Ledger| Some(TenantDocument::new(&ledger.tenant(id)?, ledger));
-    let tenant = raft.with_ledger(document).ok_or_else(unknown_tenant)?;
+    let tenant = raft.with_ledger(document).ok_or(Rejection::UnknownTenant)?;
     Ok(TenantAnswer { success: true, tenant, request_id })
 }
 
@@ -610,6 +489,7 @@ pub(crate) async fn create_tenant(
     request: HttpRequest,
     payload: web::Payload,
     id: RequestId,
+    caller: Caller,
     state: web::Data<AppState>,
     limits: web::Data<Limits>,
 ) -> Result<HttpResponse, Problem> {
@@ -620,12 +500,9 @@ pub(crate) async fn create_tenant(
         Ok((name, decode_quota(&mut fields)?))
     };
     let (name, quota) = read_json(&request, payload, &limits, decode).await?;
-    let raft = raft(&state)?;
-    let add = Command::AddTenant { name, quota, at: raft.now() };
-    let Reply::TenantAdded(tenant) = propose(raft, add).await? else {
-        return Err(Problem::internal("the ledger returned no tenant"));
-    };
-    Ok(HttpResponse::Created().json(tenant_answer(raft, tenant, id)?))
+    let accounts = caller.accounts(&state)?;
+    let tenant = accounts.add_tenant(name, quota).await?;
+    Ok(HttpResponse::Created().json(tenant_answer(accounts.raft, tenant, id)?))
 }
 
 /// Change a tenant's quota
@@ -656,10 +533,9 @@ pub(crate) async fn change_tenant(
 ) -> Result<HttpResponse, Problem> {
     let decode = |body| decode_quota(&mut Fields::of_body(body, &[QUOTA])?);
     let quota = read_json(&request, payload, &limits, decode).await?;
-    let raft = raft(&state)?;
-    let tenant = read_current(&state, async || tenant_of(raft, &caller, Some(&path))).await?.id;
-    propose(raft, Command::SetQuota { tenant, quota }).await?;
-    Ok(HttpResponse::Ok().json(tenant_answer(raft, tenant, id)?))
+    let accounts = caller.accounts(&state)?;
+    let tenant = accounts.set_quota(&path, quota).await?;
+    Ok(HttpResponse::Ok().json(tenant_answer(accounts.raft, tenant, id)?))
 }
 
 /// A tenant that was deleted.
@@ -725,31 +601,18 @@ pub(crate) async fn delete_tenant(
     request: HttpRequest,
     path: web::Path<String>,
     RequestId(request_id): RequestId,
+    caller: Caller,
     state: web::Data<AppState>,
 ) -> Result<HttpResponse, Problem> {
     let cancel_tasks = Query::of(&request, &["cancel_tasks"])?.take("cancel_tasks");
     let cancel_tasks = cancel_tasks.map_or(Ok(false), |text| text.parse());
     let cancel_tasks =
         cancel_tasks.map_err(|_| Problem::field("cancel_tasks", "must be true or false"))?;
-    let (raft, name) = (raft(&state)?, path.as_str());
-    // A retry finds the tenant among the deleted ones.
-    let find = |ledger: &Ledger| {
-        let deleted = ledger.deleted_tenants().filter(|it| it.name.as_str() == name);
-        ledger.tenant_named(name).map(|it| it.id).or(deleted.map(|it| it.id).max())
-    };
-    let tenant =
-        read_current(&state, async || raft.with_ledger(find).ok_or_else(unknown_tenant)).await?;
-    let refused = |detail| Err(Problem::new(ProblemCode::ChangeRefused, detail));
-    if tenant == TenantId::DEFAULT {
-        return refused("the tenant `default` is that of the operators, and cannot be deleted");
-    }
-    if !raft.follows_rules(RulesVersion(6)).await {
-        return refused("not all coordinators run a version that can delete tenants");
-    }
-    propose(raft, Command::DeleteTenant { tenant, cancel_tasks, at: raft.now() }).await?;
+    let accounts = caller.accounts(&state)?;
+    let tenant = accounts.delete_tenant(&path, cancel_tasks).await?;
     let document = |ledger: &Ledger| {
         ledger.deleted_tenants().find(|it| it.id == tenant).map(DeletedTenantDocument::new)
     };
-    let tenant = raft.with_ledger(document).ok_or_else(unknown_tenant)?;
+    let tenant = accounts.raft.with_ledger(document).ok_or(Rejection::UnknownTenant)?;
     Ok(HttpResponse::Ok().json(DeletedTenantAnswer { success: true, tenant, request_id }))
 }

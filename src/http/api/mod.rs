@@ -3,7 +3,6 @@
 //! `hosted` is for clients of Sindri, and `iden3` for clients of its prover-server.
 
 pub(super) mod batch;
-pub(super) mod catch_up;
 pub(super) mod circuits;
 pub(super) mod cluster;
 pub(super) mod events;

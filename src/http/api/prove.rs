@@ -1,10 +1,8 @@
-//! `POST /api/v1/circuits/{id}/prove`, and the steps that every submission for a user's circuit
-//! takes: its inputs are checked, and it is stored for the version that they were checked with.
+//! `POST /api/v1/circuits/{id}/prove`, and the inputs of a task in a request.
 
-use super::catch_up::current_circuit;
 use super::tasks::wait::{Wait, answer_after};
 use super::tasks::{OPTIONS, decode_options, idempotency_key};
-use super::user_circuits::{circuit, service};
+use super::user_circuits::circuit;
 use super::witness;
 use crate::access::{Caller, count_submissions};
 use crate::problem::{Problem, ProblemCode};
@@ -16,31 +14,14 @@ use actix_web::{HttpRequest, HttpResponse, web};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use utoipa::ToSchema;
 use zeroize::Zeroizing;
-use zkpnet_actors::runtime::Party;
-use zkpnet_actors::tasks::{Accepted, Statement, Submit, TaskOptions};
-use zkpnet_ledger::{CircuitId, IdempotencyKey};
+use zkpnet_actors::intake::{Inputs, Order};
+use zkpnet_actors::tasks::{Accepted, TaskOptions};
 
 pub const PROVE_PATH: &str = "/api/v1/circuits/{id}/prove";
 /// The fields of which a task has exactly one.
 pub(super) const INPUTS: &[&str] = &["inputs", "witness"];
-/// How often one request is checked and submitted while its circuit is being replaced.
-const SUBMISSIONS_MAX: usize = 4;
-/// How the task service begins its refusal of inputs that were checked with another version.
-const CIRCUIT_CHANGED: &str = "the circuit has changed";
-
-/// JSON as the client wrote it, or a finished witness.
-pub(super) type Inputs = Zeroizing<Vec<u8>>;
-
-/// A request for one proof. Its inputs have not been checked yet.
-pub(super) struct Order {
-    pub(super) circuit: CircuitId,
-    pub(super) inputs: Inputs,
-    pub(super) options: TaskOptions,
-    pub(super) idempotency_key: Option<IdempotencyKey>,
-}
 
 /// The inputs of a task, and its options.
 #[derive(ToSchema)]
@@ -133,8 +114,9 @@ pub(crate) async fn prove(
     let circuit = circuit(&caller, &path)?;
     let idempotency_key = idempotency_key(request.headers())?;
     if streamed_bytes(request.headers(), &limits).is_some() {
-        let to = (circuit, idempotency_key);
-        let accepted = witness::stream(&request, payload, to, caller, &state, &limits).await?;
+        let accepted =
+            witness::stream(&request, payload, &circuit, idempotency_key, caller, &state, &limits)
+                .await?;
         let wait = wait.map(|wait| wait.restarted(&limits));
         return Ok(answer_after(wait, &state, caller, &accepted, id).await);
     }
@@ -146,7 +128,7 @@ pub(crate) async fn prove(
     };
     let read = read_body(&request, payload, &limits, decode).await;
     let (decoded, room) = read.map_err(|problem| witness::explained(&request, problem))?;
-    current_circuit(&state, &circuit).await?;
+    state.intake().circuit(&circuit).await?;
     let (inputs, options) = decoded?;
     let order = Order { circuit, inputs, options, idempotency_key };
     let accepted = submit(&request, &state, caller, order).await?;
@@ -154,7 +136,7 @@ pub(crate) async fn prove(
     Ok(answer_after(wait, &state, caller, &accepted, id).await)
 }
 
-/// Counts the submission, checks its inputs and stores its task.
+/// Counts the submission for the response's headers, and hands it over.
 pub(super) async fn submit(
     request: &HttpRequest,
     state: &AppState,
@@ -162,46 +144,7 @@ pub(super) async fn submit(
     order: Order,
 ) -> Result<Accepted, Problem> {
     count_submissions(request, state, &caller, 1)?;
-    let inputs = Arc::new(order.inputs);
-    while_replaced(async || {
-        let submit = Submit {
-            tenant: caller.tenant,
-            statement: check(state, &caller, &order.circuit, &inputs).await?,
-            options: order.options.clone(),
-            idempotency_key: order.idempotency_key.clone(),
-        };
-        Ok(state.tasks.submit_traced(submit, span_of(request)).await?)
-    })
-    .await
-}
-
-/// Checks the inputs with the circuit's current version.
-pub(super) async fn check(
-    state: &AppState,
-    caller: &Caller,
-    circuit: &CircuitId,
-    inputs: &Arc<Inputs>,
-) -> Result<Statement, Problem> {
-    let (party, inputs) = (Party::Tenant(caller.tenant), Arc::clone(inputs));
-    let (input, public_inputs) = service(state)?.check_for(party, circuit, inputs).await?;
-    Ok(Statement::User { circuit: circuit.clone(), input, public_inputs })
-}
-
-/// Repeats `check_and_submit` if a tag moved between its check and the ledger's decision. Nothing
-/// was stored then. If the circuit was removed instead, the next check says so.
-pub(super) async fn while_replaced<T>(
-    check_and_submit: impl AsyncFn() -> Result<T, Problem>,
-) -> Result<T, Problem> {
-    let is_replaced = |problem: &Problem| {
-        problem.code == ProblemCode::Unavailable && problem.detail.starts_with(CIRCUIT_CHANGED)
-    };
-    for _ in 1..SUBMISSIONS_MAX {
-        match check_and_submit().await {
-            Err(problem) if is_replaced(&problem) => {}
-            result => return result,
-        }
-    }
-    check_and_submit().await
+    Ok(state.intake().submit(caller.tenant, order, span_of(request)).await?)
 }
 
 fn decode_task(body: &[u8]) -> Result<(Inputs, TaskOptions), Problem> {
@@ -227,7 +170,6 @@ pub(super) fn decode_inputs(fields: &mut Fields) -> Result<Inputs, Problem> {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use std::cell::Cell;
 
     #[test]
     fn inputs_reach_their_own_parser_as_they_were_written() {
@@ -244,21 +186,5 @@ mod tests {
         for wrong in [r#"{"inputs": {"a": 1,}}"#, r#"{"inputs": {}, "inputs": {}}"#] {
             assert_eq!(decode_task(wrong.as_bytes()).unwrap_err().code, ProblemCode::InvalidJson);
         }
-    }
-
-    #[actix_rt::test]
-    async fn only_a_replaced_circuit_leads_to_another_submission_and_not_without_end() {
-        let submissions = async |code, detail: &str| {
-            let count = Cell::new(0);
-            let refuse = async || {
-                count.set(count.get() + 1);
-                Err::<(), _>(Problem::new(code, detail))
-            };
-            assert_eq!(while_replaced(refuse).await.unwrap_err().code, code);
-            count.get()
-        };
-        assert_eq!(submissions(ProblemCode::Unavailable, CIRCUIT_CHANGED).await, SUBMISSIONS_MAX);
-        assert_eq!(submissions(ProblemCode::Unavailable, "the node is stopping").await, 1);
-        assert_eq!(submissions(ProblemCode::OutcomeUnknown, CIRCUIT_CHANGED).await, 1);
     }
 }

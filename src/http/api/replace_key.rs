@@ -4,15 +4,15 @@
 use super::circuits::digest;
 use super::user_circuits::{checked, wait_for_check};
 use crate::access::Caller;
-use crate::problem::{FieldError, Problem, ProblemCode};
+use crate::problem::{FieldError, Problem};
 use crate::request::{Fields, Json, RequestId, read_json, text};
 use crate::state::{AppState, Limits};
 use actix_web::{HttpRequest, HttpResponse, web};
 use serde::Serialize;
+use std::time::Duration;
 use utoipa::ToSchema;
-use zkpnet_actors::circuits;
-use zkpnet_actors::key_keeper::{ReplaceKey, ReplaceKeyError};
-use zkpnet_ledger::{Circuit, CircuitId, Digest};
+use zkpnet_actors::key_replacement::{KeyReplacement, takes_zkey};
+use zkpnet_ledger::CircuitId;
 
 /// The key to replace.
 #[derive(Serialize, ToSchema)]
@@ -82,7 +82,7 @@ pub(crate) async fn replace(
 ) -> Result<HttpResponse, Problem> {
     let decode = move |body| decode_key_replacement(&caller, body);
     let new = read_json(&request, payload, &limits, decode).await?;
-    replace_with(new, &request, id, &caller, &state, &limits).await
+    replace_with(new, wait_for_check(&request, &limits), id, &caller, &state).await
 }
 
 /// A new key of snarkjs.
@@ -140,63 +140,35 @@ pub(crate) async fn replace_zkey(
         let mut fields = Fields::of_body(body, &[&["replaces", "key", "ptau"]])?;
         let circuit = caller.circuit(&name);
         let circuit = circuit.map_err(|error| FieldError::new("id", error.to_string()))?;
-        if !circuit.is_users() {
+        if !takes_zkey(&circuit) {
             let reason = "takes no .zkey; use /api/v1/cluster/replace-key at a coordinator";
             return Err(FieldError::new("id", reason));
         }
         decode_digests(circuit, &mut fields)
     };
     let new = read_json(&request, payload, &limits, decode).await?;
-    replace_with(new, &request, id, &caller, &state, &limits).await
+    replace_with(new, wait_for_check(&request, &limits), id, &caller, &state).await
 }
 
 async fn replace_with(
-    NewKey { circuit, replaces, key, ptau }: NewKey,
-    request: &HttpRequest,
-    id: RequestId,
+    new: KeyReplacement,
+    wait: Duration,
+    RequestId(request_id): RequestId,
     caller: &Caller,
     state: &AppState,
-    limits: &Limits,
 ) -> Result<HttpResponse, Problem> {
-    if circuit.tenant() != caller.tenant {
-        let detail = "only operators can replace the key of a built-in circuit";
-        return Err(Problem::new(ProblemCode::Forbidden, detail));
-    }
-    if let (true, Some(service)) = (circuit.is_users(), &state.circuits) {
-        let zkey = key.ok_or_else(|| Problem::field("key", "must name an uploaded .zkey"))?;
-        let new = circuits::NewKey { id: circuit, replaces, zkey, ptau };
-        let wait = wait_for_check(request, limits);
-        let key = checked(service.replace_key_within(new, wait).await?)?;
-        return Ok(replaced(&key, id));
-    }
-    let replaces = replaces.ok_or_else(|| Problem::field("replaces", "is missing"))?;
-    if ptau.is_some() {
-        return Err(Problem::field("ptau", "is only for circuits that users added"));
-    }
-    let Some(keys) = &state.keys else {
-        return Err(Problem::new(ProblemCode::UnknownPath, "this node keeps no keys"));
-    };
-    Ok(replaced(&keys.replace(ReplaceKey { circuit, replaces, key }).await?, id))
-}
-
-fn replaced(circuit: &Circuit, RequestId(request_id): RequestId) -> HttpResponse {
-    HttpResponse::Ok().json(ReplaceKeyAnswer {
+    let step = new.run(caller.tenant, state.circuits.as_ref(), state.keys.as_ref(), wait).await?;
+    let circuit = checked(step)?;
+    Ok(HttpResponse::Ok().json(ReplaceKeyAnswer {
         success: true,
         circuit: circuit.id.name().to_owned(),
         verifying_key: circuit.verifying_key.to_string(),
         message: "the circuit now uses this key, also for its open tasks",
         request_id,
-    })
+    }))
 }
 
-struct NewKey {
-    circuit: CircuitId,
-    replaces: Option<Digest>,
-    key: Option<Digest>,
-    ptau: Option<Digest>,
-}
-
-fn decode_key_replacement(caller: &Caller, body: Json) -> Result<NewKey, FieldError> {
+fn decode_key_replacement(caller: &Caller, body: Json) -> Result<KeyReplacement, FieldError> {
     let mut fields = Fields::of_body(body, &[&["circuit", "replaces", "key", "ptau"]])?;
     let circuit = text("circuit", fields.required("circuit")?)?;
     let circuit =
@@ -204,22 +176,9 @@ fn decode_key_replacement(caller: &Caller, body: Json) -> Result<NewKey, FieldEr
     decode_digests(circuit, &mut fields)
 }
 
-fn decode_digests(circuit: CircuitId, fields: &mut Fields) -> Result<NewKey, FieldError> {
+fn decode_digests(circuit: CircuitId, fields: &mut Fields) -> Result<KeyReplacement, FieldError> {
     let mut optional =
         |name: &'static str| fields.optional(name).map(|json| digest(name, json)).transpose();
     let (replaces, key, ptau) = (optional("replaces")?, optional("key")?, optional("ptau")?);
-    Ok(NewKey { circuit, replaces, key, ptau })
-}
-
-impl From<ReplaceKeyError> for Problem {
-    fn from(error: ReplaceKeyError) -> Self {
-        let code = match &error {
-            ReplaceKeyError::NoKey(_) => ProblemCode::UnknownCircuit,
-            ReplaceKeyError::Refused(_) => ProblemCode::ChangeRefused,
-            ReplaceKeyError::NotLeader => ProblemCode::NoLeader,
-            ReplaceKeyError::Unavailable(_) => ProblemCode::Unavailable,
-            ReplaceKeyError::OutcomeUnknown(_) => ProblemCode::OutcomeUnknown,
-        };
-        Self::new(code, error.to_string())
-    }
+    Ok(KeyReplacement { circuit, replaces, key, ptau })
 }

@@ -1,7 +1,6 @@
 //! `POST /api/v1/proofs/verify`: checks a proof with a key of the service, or with one that the
 //! request brings. Proof, signals and key can be the three files of snarkjs.
 
-use super::catch_up::read_current;
 use super::circuits::{digest, key_named, names_of_key, read_key};
 use super::proofs::key_of_task;
 use super::snarkjs::{self, decimal, little_endian, read_signal};
@@ -161,7 +160,7 @@ pub(crate) async fn verify(
         read_json(&request, payload, &limits, |body| Ok(decode_claim(body))).await??;
     let mut registered = None;
     if let Some(name) = circuit.clone().or_else(|| key_digest.map(|key| key.to_string())) {
-        registered = Some(read_current(&state, async || key_named(&state, &caller, &name)).await?);
+        registered = Some(state.read_current(async || key_named(&state, &caller, &name)).await?);
     }
     let task = match task {
         Some(task) => Some(completed(&state, &caller, task).await?),

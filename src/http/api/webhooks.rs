@@ -1,6 +1,5 @@
 //! Webhooks: `/api/v1/webhooks`, and the bodies of the messages to them.
 
-use super::keys::propose;
 use super::tasks::read::ended_task;
 use crate::access::{Caller, parse_id};
 use crate::problem::{FieldError, Problem, ProblemCode};
@@ -9,18 +8,17 @@ use crate::request::{
 };
 use crate::state::{AppState, Limits};
 use actix_web::{HttpRequest, HttpResponse, web};
-use rand_core::{OsRng, RngCore as _};
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::sync::Arc;
 use utoipa::ToSchema;
+use zkpnet_actors::accounts::TenantWebhooks;
 use zkpnet_actors::circuits::CircuitService;
-use zkpnet_actors::raft_node::{Consistency, RaftNodeHandle};
+use zkpnet_actors::raft_node::Consistency;
 use zkpnet_actors::tasks::read_error;
-use zkpnet_actors::webhooks::{EndedTask, NewSecret, WebhooksHandle, WriteBody};
+use zkpnet_actors::webhooks::{EndedTask, WriteBody};
 use zkpnet_ledger::{
-    Command, Delivery, DeliveryId, KeyId, Ledger, MessageId, Rejection, Reply, SendResult,
-    SigningSecret, TaskStatus, Webhook, WebhookCommand, WebhookId,
+    Delivery, KeyId, Ledger, MessageId, Rejection, SendResult, TaskStatus, Webhook, WebhookId,
 };
 
 /// The ends of tasks that can cause a message.
@@ -99,21 +97,15 @@ fn webhook_id(text: &str) -> Result<WebhookId, Problem> {
     })
 }
 
-fn parts(state: &AppState) -> Result<(&RaftNodeHandle, &WebhooksHandle), Problem> {
+fn webhooks_of(caller: Caller, state: &AppState) -> Result<TenantWebhooks<'_>, Problem> {
     let missing = || Problem::new(ProblemCode::Unavailable, "this node has no webhooks");
-    state.raft.as_ref().zip(state.webhooks.as_ref()).ok_or_else(missing)
+    let (raft, webhooks) = state.raft.as_ref().zip(state.webhooks.as_ref()).ok_or_else(missing)?;
+    Ok(TenantWebhooks { raft, webhooks, tenant: caller.tenant })
 }
 
-async fn change(raft: &RaftNodeHandle, change: WebhookCommand) -> Result<Reply, Problem> {
-    propose(raft, Command::Webhook(Box::new(change))).await
-}
-
-fn unknown_webhook() -> Problem {
-    Problem::new(ProblemCode::UnknownWebhook, Rejection::UnknownWebhook.to_string())
-}
-
-fn new_secret(webhooks: &WebhooksHandle, id: WebhookId) -> Result<NewSecret, Problem> {
-    webhooks.new_secret(id).map_err(|error| Problem::internal(error.to_string()))
+fn created(webhook: &Webhook, secret: &str, RequestId(request_id): RequestId) -> HttpResponse {
+    let (secret, document) = (secret.to_owned(), WebhookDocument::new(webhook));
+    HttpResponse::Created().json(NewWebhookAnswer { success: true, secret, document, request_id })
 }
 
 /// List the webhooks
@@ -133,7 +125,7 @@ pub(crate) async fn list(
     let read = |ledger: &Ledger| -> Vec<WebhookDocument> {
         ledger.webhooks_of(caller.tenant).map(WebhookDocument::new).collect()
     };
-    let answer = parts(&state)?.0.query(read, Consistency::Linearizable).await;
+    let answer = webhooks_of(caller, &state)?.raft.query(read, Consistency::Linearizable).await;
     let webhooks = answer.map_err(read_error)?.value;
     Ok(HttpResponse::Ok().json(WebhookListAnswer { success: true, webhooks, request_id: id.0 }))
 }
@@ -195,25 +187,8 @@ pub(crate) async fn add(
     limits: web::Data<Limits>,
 ) -> Result<HttpResponse, Problem> {
     let (url, events) = read_json(&request, payload, &limits, decode_webhook).await?;
-    let (raft, webhooks) = parts(&state)?;
-    webhooks.check_url(&url).map_err(|reason| Problem::field("url", reason))?;
-    let number = WebhookId(OsRng.next_u64());
-    let NewSecret { text, sealed } = new_secret(webhooks, number)?;
-    let webhook = Webhook {
-        id: number,
-        tenant: caller.tenant,
-        url: url.into(),
-        events,
-        secrets: vec![SigningSecret { sealed, valid_until: None }],
-        created_at: raft.now(),
-        is_disabled: false,
-        dropped: 0,
-    };
-    let document = WebhookDocument::new(&webhook);
-    change(raft, WebhookCommand::Add(webhook)).await?;
-    let secret = text.to_string();
-    let answer = NewWebhookAnswer { success: true, secret, document, request_id: id.0 };
-    Ok(HttpResponse::Created().json(answer))
+    let (webhook, secret) = webhooks_of(caller, &state)?.add(url, events).await?;
+    Ok(created(&webhook, &secret, id))
 }
 
 /// Remove a webhook
@@ -235,7 +210,7 @@ pub(crate) async fn remove(
     state: web::Data<AppState>,
 ) -> Result<HttpResponse, Problem> {
     let webhook = webhook_id(&path)?;
-    change(parts(&state)?.0, WebhookCommand::Remove { tenant: caller.tenant, webhook }).await?;
+    webhooks_of(caller, &state)?.remove(webhook).await?;
     Ok(HttpResponse::NoContent().finish())
 }
 
@@ -263,15 +238,9 @@ pub(crate) async fn rotate(
     limits: web::Data<Limits>,
 ) -> Result<HttpResponse, Problem> {
     read_nothing(&request, payload, &limits).await?;
-    let (webhook, (raft, webhooks)) = (webhook_id(&path)?, parts(&state)?);
-    let NewSecret { text, sealed } = new_secret(webhooks, webhook)?;
-    let (tenant, at) = (caller.tenant, raft.now());
-    change(raft, WebhookCommand::Rotate { tenant, webhook, sealed, at }).await?;
-    let document =
-        raft.with_ledger(|ledger| ledger.webhook(tenant, webhook).map(WebhookDocument::new));
-    let (secret, document) = (text.to_string(), document.ok_or_else(unknown_webhook)?);
-    let answer = NewWebhookAnswer { success: true, secret, document, request_id: id.0 };
-    Ok(HttpResponse::Created().json(answer))
+    let webhook = webhook_id(&path)?;
+    let (webhook, secret) = webhooks_of(caller, &state)?.rotate(webhook).await?;
+    Ok(created(&webhook, &secret, id))
 }
 
 /// A message to a webhook.
@@ -382,8 +351,9 @@ pub(crate) async fn deliveries(
         let shown = latest.filter(is_wanted).take(DELIVERIES_SHOWN_MAX);
         Some((shown.map(DeliveryDocument::new).collect::<Vec<_>>(), dropped))
     };
-    let answer = parts(&state)?.0.query(read, Consistency::Linearizable).await;
-    let (deliveries, dropped) = answer.map_err(read_error)?.value.ok_or_else(unknown_webhook)?;
+    let answer = webhooks_of(caller, &state)?.raft.query(read, Consistency::Linearizable).await;
+    let (deliveries, dropped) =
+        answer.map_err(read_error)?.value.ok_or(Rejection::UnknownWebhook)?;
     let answer = DeliveryListAnswer { success: true, deliveries, dropped, request_id: id.0 };
     Ok(HttpResponse::Ok().json(answer))
 }
@@ -428,13 +398,8 @@ pub(crate) async fn test(
     limits: web::Data<Limits>,
 ) -> Result<HttpResponse, Problem> {
     read_nothing(&request, payload, &limits).await?;
-    let (webhook, raft) = (webhook_id(&path)?, parts(&state)?.0);
-    let (subject, at) = (uuid::Uuid::new_v4(), raft.now());
-    let wanted = WebhookCommand::Test { tenant: caller.tenant, webhook, subject, at };
-    let Reply::MessageCreated(message) = change(raft, wanted).await? else {
-        return Err(Problem::internal("the ledger returned no message"));
-    };
-    Ok(accepted(message, id))
+    let webhook = webhook_id(&path)?;
+    Ok(accepted(webhooks_of(caller, &state)?.test(webhook).await?, id))
 }
 
 /// Send a message again
@@ -465,11 +430,10 @@ pub(crate) async fn redeliver(
 ) -> Result<HttpResponse, Problem> {
     read_nothing(&request, payload, &limits).await?;
     let (webhook, message) = path.into_inner();
-    let (tenant, webhook) = (caller.tenant, webhook_id(&webhook)?);
+    let webhook = webhook_id(&webhook)?;
     let wrong = || Problem::field("message", "must be the id of a message, msg_…");
     let message = MessageId::parse(&message).ok_or_else(wrong)?;
-    let (raft, delivery) = (parts(&state)?.0, DeliveryId { tenant, webhook, message });
-    change(raft, WebhookCommand::Redeliver { delivery, at: raft.now() }).await?;
+    webhooks_of(caller, &state)?.redeliver(webhook, message).await?;
     Ok(accepted(message, id))
 }
 

@@ -4,7 +4,6 @@
 //! A body within the limit of other bodies takes the path of a witness in JSON. A larger one is
 //! passed to the task service in chunks.
 
-use super::catch_up::current_circuit;
 use super::tasks::decode_options;
 use super::user_circuits::service;
 use crate::access::{self, Caller, count_submissions};
@@ -17,14 +16,11 @@ use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, web};
 use bytes::Bytes;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use tokio::time::Instant;
 use zeroize::Zeroizing;
-use zkpnet_actors::circuits::ExpectedWitness;
-use zkpnet_actors::runtime::Party;
+use zkpnet_actors::runtime::{Party, Share};
 use zkpnet_actors::tasks::{Accepted, SubmitWitness, TaskOptions, WitnessSource};
 use zkpnet_ledger::{CircuitId, IdempotencyKey};
-use zkpnet_proof::Digest32;
 
 /// The first bytes of a witness.
 pub(super) const MAGIC: &[u8] = b"wtns";
@@ -33,25 +29,19 @@ pub(super) const MAGIC: &[u8] = b"wtns";
 pub(super) async fn stream(
     request: &HttpRequest,
     payload: web::Payload,
-    (circuit, idempotency_key): (CircuitId, Option<IdempotencyKey>),
+    circuit: &CircuitId,
+    idempotency_key: Option<IdempotencyKey>,
     caller: Caller,
     state: &AppState,
     limits: &Limits,
 ) -> Result<Accepted, Problem> {
     let (bytes, options) = head(request, limits)?;
-    let view = current_circuit(state, &circuit).await?;
+    let circuit = state.intake().circuit(circuit).await?;
     count_submissions(request, state, &caller, 1)?;
-    let expected = ExpectedWitness::of(&view, bytes)?;
-    let whole = expected.needs_full_check.then(|| Whole {
-        received: Received::new(limits, Party::Tenant(caller.tenant), bytes as usize),
-        circuit: circuit.clone(),
-        constraints: expected.input.constraints,
-    });
-    let mut body =
-        Body { payload, unread: Bytes::new(), bytes_left: bytes, whole, caller, state, limits };
+    let mut body = Body { payload, unread: Bytes::new(), bytes, kept: None, caller, state, limits };
     let tenant = caller.tenant;
-    let witness = SubmitWitness { tenant, circuit, expected, bytes, options, idempotency_key };
-    state.tasks.submit_witness(witness, &mut body, span_of(request)).await
+    let witness = SubmitWitness { tenant, circuit, bytes, options, idempotency_key };
+    state.tasks.submit_witness(service(state)?, witness, &mut body, span_of(request)).await
 }
 
 /// What the request's head says about its witness: the size, and the options of its task.
@@ -98,18 +88,12 @@ struct Body<'a> {
     payload: web::Payload,
     /// What has arrived and was not passed on yet.
     unread: Bytes,
-    bytes_left: u64,
-    whole: Option<Whole>,
+    /// The announced size.
+    bytes: u64,
+    kept: Option<Received>,
     caller: Caller,
     state: &'a AppState,
     limits: &'a Limits,
-}
-
-/// The witness of a small circuit, which is kept for the check against its constraints.
-struct Whole {
-    received: Received,
-    circuit: CircuitId,
-    constraints: Digest32,
 }
 
 impl WitnessSource for Body<'_> {
@@ -129,28 +113,16 @@ impl WitnessSource for Body<'_> {
         }
         // A key that is revoked meanwhile ends the upload.
         access::recheck(self.state, self.caller)?;
-        self.bytes_left = self.bytes_left.saturating_sub(bytes as u64);
-        if let Some(whole) = &mut self.whole {
-            whole.received.append(&chunk)?;
-        }
-        if self.bytes_left == 0
-            && let Some(whole) = self.whole.take()
-        {
-            whole.check(self.state, self.caller).await?;
-        }
         Ok(chunk)
     }
-}
 
-impl Whole {
-    async fn check(mut self, state: &AppState, caller: Caller) -> Result<(), Problem> {
-        let witness = Arc::new(Zeroizing::new(self.received.take_bytes()));
-        let party = Party::Tenant(caller.tenant);
-        let (input, _) = service(state)?.check_for(party, &self.circuit, witness).await?;
-        if input.constraints != self.constraints {
-            let detail = "the circuit has changed; nothing was stored";
-            return Err(Problem::new(ProblemCode::Unavailable, detail));
-        }
-        Ok(())
+    fn keep(&mut self, chunk: &[u8]) -> Result<(), Problem> {
+        let party = Party::Tenant(self.caller.tenant);
+        let empty = || Received::new(self.limits, party, self.bytes as usize);
+        self.kept.get_or_insert_with(empty).append(chunk)
+    }
+
+    fn take_kept(&mut self) -> Option<(Vec<u8>, Share)> {
+        self.kept.take().map(Received::into_parts)
     }
 }

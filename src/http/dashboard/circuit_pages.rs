@@ -8,7 +8,6 @@ use super::{
     Section, Viewer, chosen_range, circuit_forms, download, page, parameter, times, value,
 };
 use crate::access::Caller;
-use crate::api::catch_up::read_current;
 use crate::api::circuits::{self, CircuitDocument};
 use crate::api::formats::contract;
 use crate::problem::{Problem, ProblemCode};
@@ -70,8 +69,7 @@ pub(crate) async fn list(
     state: web::Data<AppState>,
 ) -> Result<HttpResponse, Problem> {
     let viewer = Viewer::new(caller, &state);
-    let names =
-        read_current(&state, async || Ok(CircuitNames::read(&state, caller.tenant))).await?;
+    let names = state.read_current(async || Ok(CircuitNames::read(&state, caller.tenant))).await?;
     let after = parameter(&request, "after").unwrap_or_default();
     let rest = names.own.iter().filter(|id| id.name() > after.as_str());
     let shown: Vec<&CircuitId> = rest.take(PAGE_CIRCUITS).collect();

@@ -65,6 +65,10 @@ impl Received {
         }
     }
 
+    pub(crate) fn into_parts(self) -> (Vec<u8>, Share) {
+        (self.bytes, self.room)
+    }
+
     /// Takes the bytes out. Their share of the memory stays reserved while `self` lives.
     pub fn take_bytes(&mut self) -> Vec<u8> {
         std::mem::take(&mut self.bytes)

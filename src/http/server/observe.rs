@@ -16,14 +16,12 @@ use crate::api::prove::PROVE_PATH;
 use crate::api::tasks::read::requested_wait;
 use crate::auth::browser;
 use crate::cors::{self, Cors};
-use crate::dashboard;
-use crate::event_source;
 use crate::problem::{Context, Problem, ProblemCode, ProblemPage, X_REQUEST_ID};
-use crate::rate_limit::RateLimit;
 use crate::request::{
     RequestId, Slots, content_length, context_of, note_response, streamed_bytes, take_slots,
 };
 use crate::state::{AppState, Limits};
+use crate::{dashboard, event_source, rate_limit};
 use actix_web::body::{BoxBody, MessageBody};
 use actix_web::dev::{ServiceRequest, ServiceResponse};
 use actix_web::error::InternalError;
@@ -42,6 +40,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::panic::AssertUnwindSafe;
 use std::time::{Duration, Instant};
 use tracing::field::display;
+use zkpnet_actors::accounts::RateLimit;
 use zkpnet_actors::raft_node::RaftNodeHandle;
 use zkpnet_actors::runtime::wipe_soon;
 use zkpnet_base::log;
@@ -267,7 +266,7 @@ impl Seen {
             None => answer,
         };
         let limit = answer.request().extensions().get::<RateLimit>().copied();
-        for (name, value) in limit.iter().flat_map(RateLimit::headers) {
+        for (name, value) in limit.iter().flat_map(rate_limit::headers) {
             answer.headers_mut().insert(name, value);
         }
         self.common_headers(answer.headers_mut());

@@ -1,0 +1,48 @@
+//! Decides who may replace a circuit's key, and which service checks the new one.
+
+use crate::circuits::{CircuitService, NewKey, Step};
+use crate::key_keeper::{KeyKeeperHandle, ReplaceKey};
+use crate::request_error::RequestError;
+use std::time::Duration;
+use zkpnet_ledger::{BlobId, BlobKind, Circuit, CircuitId, Digest, TenantId};
+
+pub struct KeyReplacement {
+    pub circuit: CircuitId,
+    pub replaces: Option<Digest>,
+    pub key: Option<Digest>,
+    pub ptau: Option<Digest>,
+}
+
+/// Whether the circuit's proving key has the format of snarkjs, and not that of bellman.
+pub fn takes_zkey(circuit: &CircuitId) -> bool {
+    BlobId::key_of(circuit, Digest::ZERO).kind == BlobKind::File
+}
+
+impl KeyReplacement {
+    /// Returns the progress if the check of a `.zkey` takes longer than `wait`.
+    pub async fn run(
+        self,
+        tenant: TenantId,
+        circuits: Option<&CircuitService>,
+        keeper: Option<&KeyKeeperHandle>,
+        wait: Duration,
+    ) -> Result<Step<Circuit>, RequestError> {
+        let Self { circuit, replaces, key, ptau } = self;
+        let invalid = RequestError::invalid;
+        if circuit.tenant() != tenant {
+            let reason = "only operators can replace the key of a built-in circuit";
+            return Err(RequestError::Forbidden(reason));
+        }
+        if let Some(circuits) = circuits.filter(|_| takes_zkey(&circuit)) {
+            let zkey = key.ok_or_else(|| invalid("key", "must name an uploaded .zkey"))?;
+            let new = NewKey { id: circuit, replaces, zkey, ptau };
+            return Ok(circuits.replace_key_within(new, wait).await?);
+        }
+        let replaces = replaces.ok_or_else(|| invalid("replaces", "is missing"))?;
+        if ptau.is_some() {
+            return Err(invalid("ptau", "is only for circuits that users added"));
+        }
+        let keeper = keeper.ok_or(RequestError::NoKeyKeeper)?;
+        Ok(Step::Done(keeper.replace(ReplaceKey { circuit, replaces, key }).await?))
+    }
+}
