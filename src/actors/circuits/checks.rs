@@ -181,13 +181,11 @@ pub(super) fn is_small(circuit: &UserCircuit, key: Option<&Circuit>, details: &D
 
 /// Whether a coordinator has checked the task's witness against the constraints.
 pub(crate) fn is_witness_checked(ledger: &Ledger, task: &Task) -> bool {
-    if !task.circuit.is_users() {
-        return true;
-    }
     if task.program().is_some() {
         return false;
     }
-    ledger.circuit_of(task).is_some_and(|circuit| {
+    // Without files there is no generator: the coordinator has built the witness itself.
+    ledger.circuit_of(task).is_none_or(|circuit| {
         let key = ledger.key_of(task);
         has_r1cs(circuit, key) && details(circuit).is_some_and(|it| is_small(circuit, key, &it))
     })

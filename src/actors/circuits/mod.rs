@@ -43,7 +43,7 @@ use zkpnet_ledger::{
     UserCircuit,
 };
 use zkpnet_proof::circom::{CircuitPaths, Sources};
-use zkpnet_proof::{AnyVerifyingKey, Digest32, KeyOrigin};
+use zkpnet_proof::{AnyVerifyingKey, Digest32, KeyOrigin, catalog};
 use zkpnet_raft::ProposeError;
 use zkpnet_store::{Store, named};
 
@@ -180,10 +180,8 @@ impl CircuitService {
 
 /// The party that work on a circuit counts for. Built-in circuits serve all tenants.
 pub fn owner_of(id: &CircuitId) -> Party {
-    match id.is_users() && built_in_with(id).is_none() {
-        true => Party::Tenant(id.tenant()),
-        false => Party::Node,
-    }
+    let is_shared = catalog::find(id.as_str()).is_some() || built_in_with(id).is_some();
+    if is_shared { Party::Node } else { Party::Tenant(id.tenant()) }
 }
 
 /// The ledger has field elements as big-endian numbers, and circom as little-endian ones.

@@ -79,7 +79,7 @@ pub fn circuit_of(tenant: TenantId, name: &str) -> Result<CircuitId, IdError> {
 /// Whether a tenant knows the circuit: it is the tenant's own, or built in.
 #[must_use]
 pub fn is_visible(tenant: TenantId, id: &CircuitId) -> bool {
-    id.tenant() == tenant || !id.is_users() || exported_by(id).is_some()
+    id.tenant() == tenant || exported_by(id).is_some()
 }
 
 /// About the size of the key that is made for a circuit, and not less.

@@ -6,7 +6,8 @@
 use super::Viewer;
 use super::markup::{Html, html};
 use crate::state::AppState;
-use zkpnet_actors::circuits::is_visible;
+use zkpnet_actors::circuits::{is_visible, owner_of};
+use zkpnet_actors::runtime::Party;
 use zkpnet_builtin::built_in::BuiltIn;
 use zkpnet_ledger::{CircuitId, KeyRole, Ledger, TenantId};
 use zkpnet_proof::catalog;
@@ -38,9 +39,9 @@ impl CircuitNames {
     }
 }
 
-/// Whether a user added the circuit. Some built-in circuits have a tag, as those of users do.
+/// Whether the circuit belongs to one tenant, and does not serve all.
 pub(super) fn is_own(id: &CircuitId) -> bool {
-    id.is_users() && BuiltIn::find(id.as_str().trim_end_matches(":latest")).is_none()
+    owner_of(id) != Party::Node
 }
 
 /// What a tenant without circuits of its own can do.

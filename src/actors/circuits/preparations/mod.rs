@@ -11,9 +11,9 @@ mod upkeep;
 
 pub use self::calls::{PreparationCall, PreparationNews, PreparationReply};
 
-use super::built_ins::built_in_with;
 use super::views::has_r1cs;
 use super::{CircuitError, CircuitService, UserCircuitView, owner_of};
+use crate::runtime::Party;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -91,7 +91,7 @@ impl CircuitService {
 
     async fn preparable(&self, id: &CircuitId) -> Result<UserCircuitView, CircuitError> {
         self.require_leader().await?;
-        if !id.is_users() || built_in_with(id).is_some() {
+        if owner_of(id) == Party::Node {
             let reason = format!("circuit {} is built in and cannot be prepared", id.name());
             return Err(CircuitError::Conflict(reason));
         }
