@@ -5,7 +5,7 @@ use super::client::{CallError, is_exposed, url_of};
 use super::cluster_files::{FILES, describe_bucket, items, name, names};
 use super::context::{Access, GATEWAY, Place};
 use super::examination::{
-    Examination, HEALTH_LIMIT, complaints, examine, findings_in, is_of_members,
+    Complaint, Examination, HEALTH_LIMIT, complaints, examine, findings_in, is_of_members,
 };
 use super::leader::ANSWER_LIMIT;
 use super::node_args::{LoadArgs, check_secrets, load_whole};
@@ -416,8 +416,7 @@ fn check_cluster(place: &Place, report: &mut Report) -> Result<(), Failure> {
         report.ok("cluster", format!("members: {}, leader: {leader}", members.len()));
     }
     for complaint in complaints {
-        let advice = remedy(&complaint);
-        report.add(Status::Problem, "cluster", complaint, advice);
+        report.add(Status::Problem, "cluster", complaint.to_string(), remedy(&complaint));
     }
     // Without the right to the names, the complaints above still have the numbers.
     if let Ok(census) = client.get_within(FILES, HEALTH_LIMIT) {
@@ -501,27 +500,27 @@ fn check_files(census: &Value, report: &mut Report) {
 }
 
 /// What to do about a complaint of `zkpnet cluster status`.
-fn remedy(complaint: &str) -> &'static str {
-    let remedies = [
-        ("does not answer", "start it, and check that the members reach each other's Raft port"),
-        (
-            "does not follow the leader",
+const fn remedy(complaint: &Complaint) -> &'static str {
+    match complaint {
+        Complaint::NoCluster => "add it with `zkpnet cluster add`, or set raft.bootstrap",
+        Complaint::Silent { .. } => {
+            "start it, and check that the members reach each other's Raft port"
+        }
+        Complaint::NotFollowing { .. } => {
             "wait some seconds; if it lasts, ask the leader with --server: a member that it does \
-             not list was removed and must stay stopped, and any other needs a restart",
-        ),
-        ("committed entries", "wait until it has them; a slow disk or network delays it"),
-        (
-            "required files",
-            "`zkpnet cluster files` names them, and says whether a member has a copy",
-        ),
-        ("bucket is unavailable", "`zkpnet cluster files` shows the reason"),
-        ("could not be counted", "try again; `zkpnet cluster files` shows the reason"),
-        ("no leader", "start the coordinators that are down: a majority of them must run"),
-        ("states differ", "one has wrong data: see \"The node's data\" in docs/troubleshooting.md"),
-        ("belongs to no cluster", "add it with `zkpnet cluster add`, or set raft.bootstrap"),
-    ];
-    let found = remedies.iter().find(|(part, _)| complaint.contains(part));
-    found.map_or("see docs/troubleshooting.md", |(_, remedy)| *remedy)
+             not list was removed and must stay stopped, and any other needs a restart"
+        }
+        Complaint::Behind { .. } => "wait until it has them; a slow disk or network delays it",
+        Complaint::Uncounted { .. } => "try again; `zkpnet cluster files` shows the reason",
+        Complaint::LacksFiles { .. } => {
+            "`zkpnet cluster files` names them, and says whether a member has a copy"
+        }
+        Complaint::BucketUnavailable => "`zkpnet cluster files` shows the reason",
+        Complaint::NoLeader => "start the coordinators that are down: a majority of them must run",
+        Complaint::StatesDiffer => {
+            "one has wrong data: see \"The node's data\" in docs/troubleshooting.md"
+        }
+    }
 }
 
 fn report_health(finding: &HealthFinding, report: &mut Report) {
@@ -729,23 +728,6 @@ mod tests {
         assert_eq!([9, 10, 12, 13, 20].map(|time| clock_error(10, time, 12)), [-1, 0, 0, 1, 8]);
         // The own clock was set back meanwhile.
         assert_eq!(clock_error(10, 12, 5), 2);
-    }
-
-    #[test]
-    fn every_complaint_about_a_cluster_has_a_remedy() {
-        let silent = json!({"name": "a", "reachable": false});
-        let lost = json!({"name": "b", "reachable": true, "leader": "c", "commit_index": 9_000});
-        let late = json!({"name": "c", "reachable": true, "applied_index": 0});
-        let with = |leader: Value| {
-            let members = [silent.clone(), lost.clone(), late.clone()];
-            json!({"leader": leader, "state_hashes": "differ", "members": members})
-        };
-        let mut all = complaints(&with(json!("a")));
-        all.extend(complaints(&with(Value::Null)));
-        all.extend(complaints(&json!({})));
-        let remedies: BTreeSet<&str> = all.iter().map(|complaint| remedy(complaint)).collect();
-        assert_eq!(remedies.len(), 6, "{all:?}");
-        assert!(!remedies.contains("see docs/troubleshooting.md"));
     }
 
     #[test]

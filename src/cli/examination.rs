@@ -9,6 +9,7 @@ use super::context::Place;
 use super::{member, printable};
 use serde::Deserialize as _;
 use serde_json::Value;
+use std::fmt;
 use std::time::{Duration, Instant};
 use zkpnet_base::client::ClusterPage;
 use zkpnet_base::finding::Finding;
@@ -37,7 +38,8 @@ impl Examination {
     /// Why the members are not all well. While there is a reason, no member may be stopped.
     pub(super) fn faults_of_members(&self) -> Vec<String> {
         let found = self.findings.iter().filter(|finding| is_of_members(finding));
-        complaints(&self.page).into_iter().chain(found.map(sentence)).collect()
+        let complaints = complaints(&self.page);
+        complaints.iter().map(Complaint::to_string).chain(found.map(sentence)).collect()
     }
 
     /// The other findings: those that affect clients, or those that do not.
@@ -139,9 +141,41 @@ fn removal(name: &str, own: &Value, of_leader: &Value) -> Option<Finding> {
     is_removed.then(|| Finding::fault("removed", "it was removed from the cluster").of(name))
 }
 
-/// What the comparison of the members shows to be wrong. `answer` is a coordinator's description
-/// of the cluster.
-pub(super) fn complaints(answer: &Value) -> Vec<String> {
+/// What the comparison of the members shows to be wrong.
+pub(super) enum Complaint {
+    NoCluster,
+    Silent { name: String },
+    NotFollowing { name: String },
+    Behind { name: String },
+    Uncounted { name: String },
+    LacksFiles { name: String, count: u64 },
+    BucketUnavailable,
+    NoLeader,
+    StatesDiffer,
+}
+
+impl fmt::Display for Complaint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NoCluster => write!(f, "the coordinator belongs to no cluster"),
+            Self::Silent { name } => write!(f, "{name} does not answer"),
+            Self::NotFollowing { name } => write!(f, "{name} does not follow the leader"),
+            Self::Behind { name } => {
+                write!(f, "{name} lacks more than {LAG_MAX} committed entries")
+            }
+            Self::Uncounted { name } => write!(f, "the files of {name} could not be counted"),
+            Self::LacksFiles { name, count } => {
+                write!(f, "{name} lacks {count} of the required files")
+            }
+            Self::BucketUnavailable => write!(f, "the bucket is unavailable"),
+            Self::NoLeader => write!(f, "there is no leader"),
+            Self::StatesDiffer => write!(f, "the members' states differ"),
+        }
+    }
+}
+
+/// `answer` is a coordinator's description of the cluster.
+pub(super) fn complaints(answer: &Value) -> Vec<Complaint> {
     let members = answer.get("members").and_then(Value::as_array).map_or(&[][..], Vec::as_slice);
     let number = |one: &Value, name: &str| one.get(name).and_then(Value::as_u64).unwrap_or(0);
     let answers = |one: &&Value| one.get("reachable") == Some(&Value::Bool(true));
@@ -150,7 +184,7 @@ pub(super) fn complaints(answer: &Value) -> Vec<String> {
     let leader = answer.get("leader").and_then(Value::as_str);
     let mut found = Vec::new();
     if members.is_empty() {
-        found.push("the coordinator belongs to no cluster".to_owned());
+        found.push(Complaint::NoCluster);
     }
     for one in members {
         let name = printable(&member(one, "name"));
@@ -158,33 +192,33 @@ pub(super) fn complaints(answer: &Value) -> Vec<String> {
         // Version 0.1.0 does not report which leader a member follows.
         let follows = one.get("leader").map(Value::as_str);
         if !answers(&one) {
-            found.push(format!("{name} does not answer"));
+            found.push(Complaint::Silent { name });
         } else if leader.is_some() && follows.is_some_and(|follows| follows != leader) {
-            found.push(format!("{name} does not follow the leader"));
+            found.push(Complaint::NotFollowing { name });
         } else if lacks > LAG_MAX {
-            found.push(format!("{name} lacks more than {LAG_MAX} committed entries"));
+            found.push(Complaint::Behind { name });
         } else if let Some(files) = one.get("files") {
             match number(files, "missing") + number(files, "damaged") {
                 _ if files["counted"] != true => {
-                    found.push(format!("the files of {name} could not be counted"));
+                    found.push(Complaint::Uncounted { name });
                 }
                 0 => {}
-                count => found.push(format!("{name} lacks {count} of the required files")),
+                count => found.push(Complaint::LacksFiles { name, count }),
             }
         }
     }
     if let Some(bucket) = answer.get("bucket") {
         match number(bucket, "missing") {
-            _ if bucket["counted"] != true => found.push("the bucket is unavailable".to_owned()),
+            _ if bucket["counted"] != true => found.push(Complaint::BucketUnavailable),
             0 => {}
-            count => found.push(format!("the bucket lacks {count} of the required files")),
+            count => found.push(Complaint::LacksFiles { name: "the bucket".to_owned(), count }),
         }
     }
     if leader.is_none() {
-        found.push("there is no leader".to_owned());
+        found.push(Complaint::NoLeader);
     }
     if member(answer, "state_hashes") == "differ" {
-        found.push("the members' states differ".to_owned());
+        found.push(Complaint::StatesDiffer);
     }
     found
 }
@@ -193,6 +227,10 @@ pub(super) fn complaints(answer: &Value) -> Vec<String> {
 mod tests {
     use super::*;
     use serde_json::json;
+
+    fn complaints(answer: &Value) -> Vec<String> {
+        super::complaints(answer).iter().map(Complaint::to_string).collect()
+    }
 
     fn answer() -> Value {
         let member = |name: &str, applied: u64| json!({"name": name, "reachable": true, "leader": "a", "commit_index": 5_000, "applied_index": applied});

@@ -124,7 +124,8 @@ pub(super) fn upload(client: &Client, path: &Path) -> Result<String, Failure> {
     let usage = |error| file_failure("read", path, error);
     let mut file = File::open(path).map_err(usage)?;
     let mut progress = Progress::new(&format!("reading {}", path.display()), NOTE_EVERY);
-    let mut hash = Sha256::new();
+    let modified = || path.metadata().and_then(|it| it.modified()).ok();
+    let (mut hash, hashed_version) = (Sha256::new(), modified());
     let total = std::io::copy(&mut file, &mut HashWriter(&mut hash)).map_err(usage)?;
     let digest = hex::encode(hash.finalize());
     if total == 0 {
@@ -135,10 +136,9 @@ pub(super) fn upload(client: &Client, path: &Path) -> Result<String, Failure> {
     let mut state = client.get(&url, Duration::ZERO)?;
     let (mut advanced, mut gaps) = (Instant::now(), 0);
     while member(&state, "complete") != "true" {
-        let received = state.get("received").and_then(Value::as_u64).unwrap_or(0);
         // The service has all bytes, but not on a majority of the coordinators: send the last
         // again.
-        let first = received.min(total - 1);
+        let first = received(&state).min(total - 1);
         let length = PIECE_BYTES.min(total - first);
         let mut piece = vec![0; length as usize];
         file.seek(SeekFrom::Start(first)).map_err(usage)?;
@@ -148,31 +148,40 @@ pub(super) fn upload(client: &Client, path: &Path) -> Result<String, Failure> {
         let range = format!("bytes {first}-{}/{total}", first + length - 1);
         let headers =
             [("content-type", "application/octet-stream"), ("content-range", range.as_str())];
-        match client.send(Method::PUT, &url, &headers, Bytes::from(piece)) {
+        let mut error = match client.send(Method::PUT, &url, &headers, Bytes::from(piece)) {
             Ok(answer) => {
                 (state, advanced) = (answer, Instant::now());
                 continue;
             }
-            Err(error) if is_gap(&error) && gaps < GAPS_MAX => gaps += 1,
-            Err(error) if is_passing_at(client, &error) && advanced.elapsed() < PATIENCE => {
-                progress.pause_after(&error);
-            }
-            Err(mut error) => {
-                if let CallError::Problem { detail, .. } = &mut error {
-                    *detail = format!("cannot upload {}: {detail}", path.display());
-                }
-                return Err(error.into());
+            Err(error) => error,
+        };
+        let ask = || client.get(&url, Duration::ZERO);
+        if is_passing_at(client, &error) && advanced.elapsed() < PATIENCE {
+            progress.pause_after(&error);
+            state = repeated_while_leading(client, &mut progress, ask)?;
+            continue;
+        }
+        // A gap has no code of its own: it shows in that the service now expects another piece. A
+        // file that has changed since it was hashed would only be refused again.
+        let is_refused = matches!(error, CallError::Problem { status: 400, .. });
+        if is_refused && gaps < GAPS_MAX && modified() == hashed_version {
+            let current = repeated_while_leading(client, &mut progress, ask)?;
+            if received(&current) != first {
+                (state, gaps) = (current, gaps + 1);
+                continue;
             }
         }
-        state = repeated_while_leading(client, &mut progress, || client.get(&url, Duration::ZERO))?;
+        if let CallError::Problem { detail, .. } = &mut error {
+            *detail = format!("cannot upload {}: {detail}", path.display());
+        }
+        return Err(error.into());
     }
     Ok(digest)
 }
 
-/// Whether the service expects another piece. No code tells this from other refusals.
-fn is_gap(error: &CallError) -> bool {
-    matches!(error, CallError::Problem { status: 400, detail, .. }
-        if detail.contains("the piece begins at byte"))
+/// How many bytes of an upload the service has.
+fn received(state: &Value) -> u64 {
+    state["received"].as_u64().unwrap_or(0)
 }
 
 fn file_failure(operation: &str, path: &Path, error: std::io::Error) -> Failure {

@@ -499,16 +499,24 @@ pub(super) struct SaidOfRaft {
 
 impl Said {
     /// Removes what the coordinator says about circuits and tenants, because the gateway's
-    /// `/health` is public. Earlier releases name tenants, in sentences without a code.
+    /// `/health` is public.
     fn for_the_public(mut self) -> Self {
-        let details = self.findings.iter_mut().map(|finding| &mut finding.detail);
-        for sentence in details.chain(&mut self.problems) {
-            let Some((count, rest)) = sentence.split_once(' ') else { continue };
+        for finding in &mut self.findings {
+            let public = match finding.code.as_str() {
+                "no_worker" => Finding::SOME_LACK_A_WORKER,
+                "worker_memory" => Finding::SOME_LACK_MEMORY,
+                _ => continue,
+            };
+            let private = std::mem::replace(&mut finding.detail, public.to_owned());
+            for problem in self.problems.iter_mut().filter(|problem| **problem == private) {
+                public.clone_into(problem);
+            }
+        }
+        // Earlier releases name tenants in sentences without a code. Their wording is fixed.
+        for problem in &mut self.problems {
+            let Some((count, rest)) = problem.split_once(' ') else { continue };
             if count.parse::<u64>().is_ok() && rest.starts_with("task") {
-                *sentence = match rest.contains("MiB of memory") {
-                    true => Finding::SOME_LACK_MEMORY.to_owned(),
-                    false => Finding::SOME_LACK_A_WORKER.to_owned(),
-                };
+                Finding::SOME_LACK_A_WORKER.clone_into(problem);
             }
         }
         let (mut findings, mut problems) = (BTreeSet::new(), BTreeSet::new());

@@ -105,3 +105,13 @@ fn a_leader_that_refuses_is_none_until_it_says_so_again() {
     view.note(&all[0], says("c0", "c0", 4, "one"));
     assert_eq!(leader(&view), Some("c0:1"));
 }
+
+#[test]
+fn the_code_of_a_finding_decides_what_the_public_sees() {
+    let detail = "payroll:latest is too large";
+    let findings = [Finding::fault("worker_memory", detail)];
+    let health = json!({"status": "degraded", "problems": [detail], "findings": findings});
+    let said = serde_json::from_value::<Said>(health).unwrap().for_the_public();
+    assert_eq!(said.problems, [Finding::SOME_LACK_MEMORY]);
+    assert_eq!(said.findings, [Finding::fault("worker_memory", Finding::SOME_LACK_MEMORY)]);
+}
