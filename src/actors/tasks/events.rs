@@ -95,7 +95,7 @@ pub struct TaskChange {
 }
 
 impl TaskChange {
-    fn new((id, task): (ChangeId, &Task)) -> Self {
+    fn new(id: ChangeId, task: &Task) -> Self {
         Self {
             id,
             task: task.id,
@@ -175,7 +175,7 @@ impl TasksHandle {
             let consistency = Consistency::Stale;
             let view = self.get(GetTask { tenant, task: id, consistency }).await?;
             let is_new = after.is_none_or(|after| after < latest);
-            Subject::Archived(is_new.then(|| TaskChange::new((latest, &view.task))))
+            Subject::Archived(is_new.then(|| TaskChange::new(latest, &view.task)))
         };
         Ok(self.open(tenant, subject, place))
     }
@@ -219,7 +219,10 @@ impl Changes {
                 let (changes, end) = self.raft.with_ledger(|ledger| {
                     let changes = ledger.changes(tenant, *after);
                     let read = changes.map(|changes| {
-                        changes.take(CHANGES_MAX).map(TaskChange::new).collect::<Vec<_>>()
+                        changes
+                            .take(CHANGES_MAX)
+                            .map(|(id, task)| TaskChange::new(id, task))
+                            .collect::<Vec<_>>()
                     });
                     (read, ledger.end_of_history())
                 });
@@ -233,7 +236,7 @@ impl Changes {
             Subject::Task { id, after } => {
                 let found = self.raft.with_ledger(|ledger| {
                     let task = ledger.task_of(tenant, *id)?;
-                    Some(TaskChange::new((ledger.latest_change(tenant, *id), task)))
+                    Some(TaskChange::new(ledger.latest_change(tenant, *id), task))
                 });
                 // The ledger deletes a task only after its end. The client's next request finds it
                 // in the archive.

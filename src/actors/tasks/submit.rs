@@ -533,7 +533,10 @@ impl Reducer {
 /// 100,000 leaves.
 pub(super) fn reduce_all(data_key: &DataKey, all: &[Raw]) -> Vec<Result<Reduced, TaskError>> {
     let witnesses = witnesses(all.iter().map(|raw| &raw.statement));
-    witnesses.into_iter().zip(all).map(|(witness, raw)| seal(data_key, raw, witness?)).collect()
+    let pairs = witnesses.into_iter().zip(all);
+    pairs
+        .map(|(it, raw)| it.and_then(|(witness, root)| seal(data_key, raw, witness, root)))
+        .collect()
 }
 
 /// The size in bytes of a circuit's longest input. All inputs are padded to it, because the length
@@ -546,7 +549,8 @@ const fn room(circuit: &CircuitSpec) -> usize {
 fn seal(
     data_key: &DataKey,
     Raw { id, tenant, options, .. }: &Raw,
-    (witness, root): (MerkleWitness, Bytes32),
+    witness: MerkleWitness,
+    root: Bytes32,
 ) -> Result<Reduced, TaskError> {
     let input = CircuitInput::MerklePoseidon(witness);
     let spec = input
@@ -726,7 +730,7 @@ mod tests {
                 statement: Statement::MerkleLeaves { leaves: Vec::new(), leaf_index: 0 },
                 options: TaskOptions::default(),
             };
-            let reduced = seal(&key, &raw, (witness, Bytes32::ZERO)).unwrap();
+            let reduced = seal(&key, &raw, witness, Bytes32::ZERO).unwrap();
             (reduced.circuit.as_str().to_owned(), reduced.sealed_input.len())
         };
         let deepest = length(32, (1 << 32) - 1);

@@ -120,8 +120,9 @@ pub(super) struct VerifyAnswer {
 struct Claim {
     circuit: Option<String>,
     proof: Vec<u8>,
-    /// The public signals, and the name of their field.
-    signals: (&'static str, PublicInputs),
+    signals: PublicInputs,
+    /// The name under which the request has them.
+    signals_field: &'static str,
     key_digest: Option<Digest>,
     own_key: Option<KeyPoints>,
     task: Option<TaskId>,
@@ -156,7 +157,7 @@ pub(crate) async fn verify(
     state: web::Data<AppState>,
     limits: web::Data<Limits>,
 ) -> Result<HttpResponse, Problem> {
-    let Claim { circuit, proof, signals, key_digest, own_key, task } =
+    let Claim { circuit, proof, signals, signals_field, key_digest, own_key, task } =
         read_json(&request, payload, &limits, |body| Ok(decode_claim(body))).await??;
     let mut registered = None;
     if let Some(name) = circuit.clone().or_else(|| key_digest.map(|key| key.to_string())) {
@@ -172,7 +173,7 @@ pub(crate) async fn verify(
         }
         (_, key) => key.as_ref().map(|key| names_of_key(&state, key)),
     };
-    let signals = in_order(signals, names.as_deref())?;
+    let signals = in_order(signals_field, signals, names.as_deref())?;
     let key_of_task = task.as_ref().map(|(_, key)| key);
     let (other_key, failure) = match (own_key, &registered) {
         (Some(key), _) => {
@@ -292,7 +293,7 @@ fn decode_claim(body: Json) -> Result<Claim, Problem> {
         _ => {}
     }
     let proof = decode_proof(fields.required("proof")?)?;
-    let signals = decode_public(&mut fields)?;
+    let (signals_field, signals) = decode_public(&mut fields)?;
     let (key_digest, own_key) = match fields.optional("verifying_key") {
         None => (None, None),
         Some(json @ Json::Object(_)) => (None, Some(decode_key(json)?)),
@@ -301,7 +302,7 @@ fn decode_claim(body: Json) -> Result<Claim, Problem> {
     let task = fields.optional("task_id").map(|json| text("task_id", json)).transpose()?;
     let task = task.map(|id| task_id(&id)).transpose();
     let task = task.map_err(|_| FieldError::new("task_id", "must be a UUID"))?;
-    Ok(Claim { circuit, proof, signals, key_digest, own_key, task })
+    Ok(Claim { circuit, proof, signals, signals_field, key_digest, own_key, task })
 }
 
 /// Returns the bytes of a proof that is hexadecimal, or in the form of snarkjs.
@@ -381,7 +382,8 @@ fn signal_field(field: &str, name: &str) -> String {
 
 /// Returns the signals in the circuit's order. Fails if a named one is missing or unknown.
 fn in_order(
-    (field, signals): (&str, PublicInputs),
+    field: &str,
+    signals: PublicInputs,
     names: Option<&[String]>,
 ) -> Result<Vec<Bytes32>, FieldError> {
     let (mut named, names) = match (signals, names) {
@@ -459,7 +461,7 @@ mod tests {
         let named = |names: &[&str]| {
             let inputs = names.iter().map(|name| ((*name).to_owned(), Bytes32::ZERO)).collect();
             let own = ["merkle_root".to_owned()];
-            in_order(("public_inputs", PublicInputs::Named(inputs)), Some(&own))
+            in_order("public_inputs", PublicInputs::Named(inputs), Some(&own))
                 .map(|inputs| inputs.len())
                 .map_err(|error| error.to_string())
         };

@@ -51,7 +51,7 @@ impl TimeAxis {
             // A single failure must show among thousands of proofs.
             let upper = if failed > 0 { scale.height(failed) } else { 0 };
             let lower = if proved > 0 { scale.height(proved).min(WHOLE - upper) } else { 0 };
-            (proved + failed > 0).then(|| self.bar(place, &text, lower, ("bad", upper)))
+            (proved + failed > 0).then(|| self.bar(place, &text, lower, "bad", upper))
         };
         let bars = (0..).zip(counts()).filter_map(bar).collect();
         self.chart("Proved and failed tasks over time", &scale, bars)
@@ -71,7 +71,7 @@ impl TimeAxis {
             let Spread { median, high } = spread?;
             let text = format!("median {}, 95th percentile {}", duration(median), duration(high));
             let lower = scale.height(median);
-            Some(self.bar(place, &text, lower, ("high", scale.height(high) - lower)))
+            Some(self.bar(place, &text, lower, "high", scale.height(high) - lower))
         };
         self.chart(label, &scale, (0..).zip(spreads).filter_map(bar).collect())
     }
@@ -104,7 +104,7 @@ impl TimeAxis {
     }
 
     /// A bar of two parts, given by their heights. `text` appears under the pointer.
-    fn bar(&self, place: u64, text: &str, lower: u64, (class, upper): (&str, u64)) -> Html {
+    fn bar(&self, place: u64, text: &str, lower: u64, upper_class: &str, upper: u64) -> Html {
         let begin = self.start_ms() + place * self.range.column_ms;
         let (left, width) = (self.position(begin), WHOLE / self.column_count() * 3 / 4);
         let part = |class: &str, from: u64, height: u64| {
@@ -116,7 +116,7 @@ impl TimeAxis {
             _ if self.range.length_ms < DAY => time_of_day(begin),
             _ => format!("{} {}", weekday(begin), time_of_day(begin)),
         };
-        let parts = vec![part("low", 0, lower), part(class, lower, upper)];
+        let parts = vec![part("low", 0, lower), part(upper_class, lower, upper)];
         html!("<g><title>{} UTC: {}</title>{}</g>", when, text, parts)
     }
 

@@ -275,7 +275,7 @@ pub async fn receive(
     let party = party_of(request);
     let received = Received::new(limits, party, expected as usize);
     let announced = content_length(request.headers()).unwrap_or(0);
-    let reading = receive_chunks(payload, received, (party, announced), limits);
+    let reading = receive_chunks(payload, received, party, announced, limits);
     let reading = tokio::time::timeout(limits.request_timeout, reading);
     let mut received = reading.await.unwrap_or_else(|_| {
         Err(Problem::new(ProblemCode::RequestTimeout, "the body did not come in time"))
@@ -297,7 +297,8 @@ fn recheck(request: &HttpRequest) -> Result<(), Problem> {
 async fn receive_chunks(
     mut payload: web::Payload,
     mut received: Received,
-    (party, announced): (Party, u64),
+    party: Party,
+    announced: u64,
     limits: &Limits,
 ) -> Result<Received, Problem> {
     while let Some(chunk) = payload.next().await {

@@ -66,7 +66,7 @@ impl CircuitService {
             }
             Some(PreparationNews::Failed(cause)) => self.fail_attempt(&job, &cause, false).await,
             Some(PreparationNews::Piece { digest, offset, bytes }) => {
-                received = self.receive_points(&job, digest, (offset, total), bytes).await?;
+                received = self.receive_points(&job, digest, offset, total, bytes).await?;
             }
         }
         Ok(PreparationReply { job: Some(job), received })
@@ -97,7 +97,8 @@ impl CircuitService {
         &self,
         job: &PreparationJob,
         digest: Digest,
-        (offset, total): (u64, u64),
+        offset: u64,
+        total: u64,
         piece: Vec<u8>,
     ) -> Result<u64, CircuitError> {
         let (expected, is_received) = self.with_attempt(job, |attempt| {
