@@ -4,8 +4,8 @@ use super::examination::{Examination, HEALTH_LIMIT, examine};
 use super::leader::{ANSWER_LIMIT, MemberService, PAGE, change, transfer, with_name};
 use super::terminal::Consent;
 use super::{
-    Failure, Verdict, backup, cluster_files, mebibytes, member, print_error, print_note, printable,
-    table,
+    Client, Failure, Printer, Verdict, backup, cluster_files, mebibytes, member, print_error,
+    print_note, printable, table,
 };
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
@@ -121,7 +121,9 @@ pub(super) fn run(args: ClusterArgs) -> Result<Verdict, Failure> {
         ClusterCommand::Status(args) => status(&args),
         ClusterCommand::Wait(args) => wait(&args),
         ClusterCommand::Files(args) => cluster_files::run(&args),
-        ClusterCommand::Workers(args) => show_workers(&args),
+        ClusterCommand::Workers(args) => {
+            show_workers(&args.service.client()?, &args.service.printer())
+        }
         ClusterCommand::TransferLeader(args) => transfer(&args.service, args.to.as_deref()),
         ClusterCommand::Add(args) => {
             let body =
@@ -364,13 +366,12 @@ pub(super) struct WorkersArgs {
     service: MemberService,
 }
 
-fn show_workers(args: &WorkersArgs) -> Result<Verdict, Failure> {
-    let answer = args.service.client()?.get("/api/v1/workers", Duration::ZERO)?;
-    args.service.printer().print_table(&answer, describe_workers)?;
+pub(super) fn show_workers(client: &Client, printer: &Printer) -> Result<Verdict, Failure> {
+    printer.print_table(&client.get("/api/v1/workers", Duration::ZERO)?, describe_workers)?;
     Ok(Verdict::Done)
 }
 
-pub(super) fn describe_workers(answer: &Value) -> String {
+fn describe_workers(answer: &Value) -> String {
     let workers = answer.get("workers").and_then(Value::as_array);
     let rows: Vec<Vec<String>> = workers.into_iter().flatten().map(worker_row).collect();
     table(&["NAME", "STATE", "HELD", "CAPACITY", "VERSION", "PAUSED"], &rows)

@@ -134,14 +134,9 @@ impl WorkerArgs {
     #[must_use]
     pub fn answer(&self) -> Option<ExitCode> {
         let WorkersCommand::List(service) = self.question.as_ref()?;
-        Some(exit_code(list_workers(service)))
+        let show = |client| cluster::show_workers(&client, &service.printer());
+        Some(exit_code(service.client().and_then(show)))
     }
-}
-
-fn list_workers(service: &ServiceArgs) -> Result<Verdict, Failure> {
-    let answer = service.client()?.get("/api/v1/workers", std::time::Duration::ZERO)?;
-    service.printer().print_table(&answer, cluster::describe_workers)?;
-    Ok(Verdict::Done)
 }
 
 /// The commands that do not start a node.

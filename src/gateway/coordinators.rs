@@ -347,12 +347,9 @@ impl Coordinators {
         limit: Duration,
     ) -> Result<Reply, ExchangeError> {
         let cluster = self.view.borrow().cluster.clone();
-        let result = self.send(coordinator, outgoing, cluster.as_deref(), limit).await;
-        if let Err(error) = &result {
-            coordinator.does_badly();
-            log::warn!(coordinator = %coordinator.authority, %error, "a coordinator failed");
-        }
-        result
+        self.send(coordinator, outgoing, cluster.as_deref(), limit)
+            .await
+            .inspect_err(|error| coordinator.has_failed(error))
     }
 
     /// Sends one request and returns the head of the answer. The body is still arriving.
@@ -364,12 +361,7 @@ impl Coordinators {
     ) -> Result<Response<Incoming>, ExchangeError> {
         let cluster = self.view.borrow().cluster.clone();
         let request = outgoing.request_to(coordinator, &self.scheme, cluster.as_deref())?;
-        let result = self.http.begin(request, limit).await;
-        if let Err(error) = &result {
-            coordinator.does_badly();
-            log::warn!(coordinator = %coordinator.authority, %error, "a coordinator failed");
-        }
-        result
+        self.http.begin(request, limit).await.inspect_err(|error| coordinator.has_failed(error))
     }
 
     /// Sends one request whose body of so many bytes comes from `source`. The outer error is that
@@ -752,14 +744,7 @@ impl Coordinator {
 
     /// Reads do not prefer the coordinator until it has reported that it is healthy.
     fn learned(authority: Authority, name: &str) -> Self {
-        let learned_as = Some(name.to_owned());
-        Self {
-            authority,
-            learned_as,
-            is_well: AtomicBool::new(false),
-            is_asked: AtomicBool::new(false),
-            standing: Mutex::new(None),
-        }
+        Self { learned_as: Some(name.to_owned()), ..Self::configured(authority) }
     }
 
     /// Starts a request for `/health`. Returns `None` if one is open already.
@@ -778,6 +763,11 @@ impl Coordinator {
     /// Reads prefer other coordinators until this one is known to be healthy again.
     pub(super) fn does_badly(&self) {
         self.is_well.store(false, Ordering::Relaxed);
+    }
+
+    fn has_failed(&self, error: &ExchangeError) {
+        self.does_badly();
+        log::warn!(coordinator = %self.authority, %error, "a coordinator failed");
     }
 
     pub(super) const fn is_configured(&self) -> bool {

@@ -163,16 +163,12 @@ fn configure(config: &mut web::ServiceConfig) {
         .service(http::get("/api/v1/circuits/{id}/verifying-key", forward::get))
         .service(http::get("/api/v1/circuits/{id}/files/{kind}", forward::get))
         .service(http::post("/api/v1/circuits/{id}/replace-key", forward::idempotent_write))
-        .service(preparation_of_circuit())
+        .service(put_or_delete("/api/v1/circuits/{id}/preparation"))
         .service(http::get("/api/v1/usage", forward::get))
         .service(
             http::get("/api/v1/keys", forward::get).route(web::post().to(forward::single_write)),
         )
-        .service(
-            web::resource("/api/v1/keys/{id}")
-                .route(web::delete().to(forward::idempotent_write))
-                .default_service(web::to(http::unknown_path)),
-        )
+        .service(delete("/api/v1/keys/{id}"))
         .service(http::post("/api/v1/keys/{id}/rotate", forward::single_write))
         .configure(configure_webhooks)
         .configure(configure_hosted)
@@ -181,12 +177,7 @@ fn configure(config: &mut web::ServiceConfig) {
         .service(
             http::get("/api/v1/tenants", forward::get).route(web::post().to(forward::single_write)),
         )
-        .service(
-            web::resource("/api/v1/tenants/{name}")
-                .route(web::put().to(forward::idempotent_write))
-                .route(web::delete().to(forward::idempotent_write))
-                .default_service(web::to(http::unknown_path)),
-        )
+        .service(put_or_delete("/api/v1/tenants/{name}"))
         .service(http::get("/api/v1/workers", forward::get))
         .service(http::get("/api/v1/cluster", forward::get))
         .service(web::resource("/api/v1/cluster/{rest:.*}").default_service(web::to(not_here)))
@@ -199,11 +190,14 @@ fn configure(config: &mut web::ServiceConfig) {
         .default_service(web::to(http::unknown_path));
 }
 
-fn preparation_of_circuit() -> actix_web::Resource {
-    web::resource("/api/v1/circuits/{id}/preparation")
-        .route(web::put().to(forward::idempotent_write))
+fn delete(path: &str) -> actix_web::Resource {
+    web::resource(path)
         .route(web::delete().to(forward::idempotent_write))
         .default_service(web::to(http::unknown_path))
+}
+
+fn put_or_delete(path: &str) -> actix_web::Resource {
+    delete(path).route(web::put().to(forward::idempotent_write))
 }
 
 fn configure_webhooks(config: &mut web::ServiceConfig) {
@@ -212,11 +206,7 @@ fn configure_webhooks(config: &mut web::ServiceConfig) {
             http::get("/api/v1/webhooks", forward::get)
                 .route(web::post().to(forward::single_write)),
         )
-        .service(
-            web::resource("/api/v1/webhooks/{id}")
-                .route(web::delete().to(forward::idempotent_write))
-                .default_service(web::to(http::unknown_path)),
-        )
+        .service(delete("/api/v1/webhooks/{id}"))
         .service(http::post("/api/v1/webhooks/{id}/rotate", forward::single_write))
         .service(http::post("/api/v1/webhooks/{id}/test", forward::single_write))
         .service(http::get("/api/v1/webhooks/{id}/deliveries", forward::get))
@@ -257,11 +247,6 @@ async fn first_page(
 
 /// The paths for clients of Sindri.
 fn configure_hosted(config: &mut web::ServiceConfig) {
-    let delete = |path: &str| {
-        web::resource(path)
-            .route(web::delete().to(forward::idempotent_write))
-            .default_service(web::to(http::unknown_path))
-    };
     config
         .service(http::get("/api/v1/team/me", forward::get))
         .service(http::get("/api/v1/circuit/list", forward::get))

@@ -87,15 +87,7 @@ impl CircuitService {
             let rewritten = checker.rewritten(&inputs, has_older_workers).map_err(refused)?;
             let inputs = rewritten.as_ref().map_or(inputs.as_slice(), |text| text.as_bytes());
             let public_inputs = checker.check(inputs, has_program).map_err(refused)?;
-            let circuit = &checker.circuit;
-            let digest = |file: &FileRef| named(file.digest);
-            let input = UserInput {
-                constraints: digest(&circuit.constraints),
-                generator: circuit.generator.as_ref().map(digest),
-                symbols: circuit.symbols.as_ref().map(digest),
-                inputs: inputs.to_vec(),
-            };
-            Ok((input, public_inputs))
+            Ok((input_for(&checker.circuit, inputs.to_vec()), public_inputs))
         };
         self.checks.acting_for(party).run_soon(CHECK_WAIT, check).await?
     }
@@ -164,6 +156,13 @@ impl CircuitService {
             read => Ok(read.ok()),
         }
     }
+}
+
+/// Binds inputs to this version of a circuit.
+pub(super) fn input_for(circuit: &UserCircuit, inputs: Vec<u8>) -> UserInput {
+    let digest = |file: FileRef| named(file.digest);
+    let (generator, symbols) = (circuit.generator.map(digest), circuit.symbols.map(digest));
+    UserInput { constraints: digest(circuit.constraints), generator, symbols, inputs }
 }
 
 /// Whether a worker of an earlier release may get the task. It reads fewer spellings of inputs.

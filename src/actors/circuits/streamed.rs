@@ -1,12 +1,10 @@
 //! What a circuit's version expects of a witness that arrives as a stream.
 
-use super::checks::is_small;
+use super::checks::{input_for, is_small};
 use super::views::{details, has_r1cs};
 use super::{CircuitError, UserCircuitView};
-use zkpnet_ledger::FileRef;
 use zkpnet_proof::UserInput;
 use zkpnet_proof::circom::{Details, WitnessError, WitnessScan};
-use zkpnet_store::named;
 
 pub(crate) struct ExpectedWitness {
     pub(crate) scan: WitnessScan,
@@ -32,13 +30,7 @@ impl ExpectedWitness {
         if needs_full_check && !is_small(&Details { wires: Some(scan.wires()), ..details }) {
             return Err(wrong_witness(WitnessError::OtherCircuit));
         }
-        let digest = |file: &FileRef| named(file.digest);
-        let input = UserInput {
-            constraints: digest(&circuit.constraints),
-            generator: circuit.generator.as_ref().map(digest),
-            symbols: circuit.symbols.as_ref().map(digest),
-            inputs: Vec::new(),
-        };
+        let input = input_for(circuit, Vec::new());
         Ok(Self { scan, input, needs_full_check, suits_older_workers })
     }
 }

@@ -1,6 +1,6 @@
 //! Circuits that users add: adding and removing them, and downloading their files.
 
-use super::circuits::{CircuitAnswer, CircuitDocument};
+use super::circuits::{CircuitAnswer, CircuitDocument, digest};
 use super::tasks::read::requested_wait;
 use crate::access::Caller;
 use crate::problem::{FieldError, Problem, ProblemCode};
@@ -13,8 +13,7 @@ use utoipa::ToSchema;
 use zkpnet_actors::circuits::{AddOptions, CircuitFile, CircuitService, NewCircuit, Piece, Step};
 use zkpnet_actors::runtime::Party;
 use zkpnet_builtin::built_in::BuiltIn;
-use zkpnet_ledger::{CircuitId, Digest, TenantId};
-use zkpnet_proof::Digest32;
+use zkpnet_ledger::{CircuitId, TenantId};
 
 pub(super) fn service(state: &AppState) -> Result<&CircuitService, Problem> {
     let missing = || Problem::new(ProblemCode::UnknownPath, "this node keeps no circuits");
@@ -123,12 +122,7 @@ fn decode_circuit(tenant: TenantId, body: Json) -> Result<(NewCircuit, AddOption
     if BuiltIn::find(name.trim_end_matches(":latest")).is_some() {
         return Err(FieldError::new("name", "is the name of a built-in circuit"));
     }
-    let file = |field: &'static str, json: Json| {
-        let digest = text(field, json)?.parse::<Digest32>();
-        let digest = digest.map_err(|error| FieldError::new(field, error.to_string()))?;
-        Ok::<_, FieldError>(Digest(*digest.as_bytes()))
-    };
-    let mut optional = |field| fields.optional(field).map(|json| file(field, json)).transpose();
+    let mut optional = |field| fields.optional(field).map(|json| digest(field, json)).transpose();
     let (wasm, sym) = (optional("wasm")?, optional("sym")?);
     let (zkey, ptau) = (optional("zkey")?, optional("ptau")?);
     if ptau.is_some() && zkey.is_none() {
