@@ -77,8 +77,7 @@ impl CircuitService {
         finished(self.replace_key_within(new, Duration::MAX).await?)
     }
 
-    #[doc(hidden)]
-    pub async fn replace_key_within(
+    pub(crate) async fn replace_key_within(
         &self,
         new: NewKey,
         wait: Duration,
