@@ -22,7 +22,7 @@ mod server;
 mod state;
 
 pub use access::{PAGES, Permission, RULES};
-pub use api::webhooks::message_writer;
+pub use api::webhook_bodies::message_writer;
 pub use auth::clients::Access;
 pub use auth::jwt::{IdentityProvider, ProviderKeysError, TokenRules};
 pub use problem::{ProblemBody, ProblemCode};

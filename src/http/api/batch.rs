@@ -2,11 +2,9 @@
 //! `POST /api/v1/tasks/results` shows how they ended.
 
 use super::prove::{INPUTS, decode_inputs};
-use super::tasks::read::TaskDocument;
-use super::tasks::{
-    LEAVES_MAX, OPTIONS, SubmitStatus, commit_index_header, decode_merkle, decode_options,
-    idempotency_key, task_id,
-};
+use super::tasks::document::TaskDocument;
+use super::tasks::submission::{LEAVES_MAX, OPTIONS, decode_merkle, decode_options};
+use super::tasks::{SubmitStatus, commit_index_header, idempotency_key, task_id};
 use crate::access::{Caller, count_submissions};
 use crate::problem::{FieldError, Problem};
 use crate::request::{

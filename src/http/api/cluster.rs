@@ -6,22 +6,17 @@
 
 use super::files::LossDocument;
 use crate::problem::{FieldError, Problem, ProblemCode};
-use crate::request::{Fields, Json, Query, RequestId, boolean, read_json, rfc3339, text};
-use crate::state::{AppState, Limits, Readiness};
-use actix_web::http::header::{CACHE_CONTROL, CONTENT_DISPOSITION};
+use crate::request::{Fields, Json, RequestId, boolean, read_json, rfc3339, text};
+use crate::state::{AppState, Limits};
 use actix_web::{HttpRequest, HttpResponse, web};
-use bytes::Bytes;
 use serde::Serialize;
-use std::io;
 use utoipa::ToSchema;
 use zkpnet_actors::cluster_service::{
     ChangeCluster, ClusterError, ClusterView, MemberView, StateComparison,
 };
 use zkpnet_actors::files::Census;
-use zkpnet_actors::tasks::WorkerView;
-use zkpnet_backup::{BackupPieces, BackupRefusal, KeysIncluded, OnLoss};
-use zkpnet_ledger::{UnixMillis, WorkerState};
-use zkpnet_raft::{AdminError, ImageError, MemberRole, ReadError};
+use zkpnet_ledger::UnixMillis;
+use zkpnet_raft::{AdminError, MemberRole};
 
 /// The state of the cluster, as seen by the answering node.
 #[derive(Serialize, ToSchema)]
@@ -449,196 +444,6 @@ impl From<ClusterError> for Problem {
                 ProblemCode::OutcomeUnknown
             }
             ClusterError::Ask(_) => ProblemCode::Overloaded,
-        };
-        Self::new(code, text)
-    }
-}
-
-// `GET /api/v1/workers`: the workers in the ledger, the same on every coordinator.
-
-/// One worker.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Worker)]
-pub(super) struct WorkerDocument {
-    /// The worker's name.
-    worker_id: String,
-    /// `active`, `draining` (finishes its current tasks and takes no new ones) or `lost`.
-    state: &'static str,
-    /// How many tasks the worker can hold at once.
-    capacity: u32,
-    /// How many tasks the worker holds now.
-    held: u64,
-    /// The circuits that the worker can prove.
-    circuits: Vec<String>,
-    /// The version of the worker's software.
-    version: String,
-    /// When the worker registered.
-    registered_at: String,
-    /// When the worker was lost.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(required = false, nullable = false)]
-    lost_at: Option<String>,
-    /// Present while the leader assigns no tasks to the worker, because its attempts fail.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(required = false, nullable = false)]
-    paused: Option<PausedDocument>,
-}
-
-/// Why a worker gets no tasks for a while.
-#[derive(Serialize, ToSchema)]
-#[schema(as = PausedWorker)]
-pub(super) struct PausedDocument {
-    /// When the worker can get a task again.
-    until: String,
-    /// Failures since the worker's last valid proof.
-    failures: u32,
-    /// The latest failure: a `cause` as in a task's attempts, `given_back`, `self_test_failed` or
-    /// `attempt_too_long`.
-    reason: String,
-}
-
-/// All workers.
-#[derive(Serialize, ToSchema)]
-pub(super) struct WorkerListAnswer {
-    /// Always true.
-    success: bool,
-    /// The workers, ordered by name. Lost workers are listed until they are removed from the
-    /// ledger.
-    workers: Vec<WorkerDocument>,
-    /// The request's id.
-    request_id: String,
-}
-
-impl From<WorkerView> for WorkerDocument {
-    fn from(view: WorkerView) -> Self {
-        let WorkerView { worker, held, paused } = view;
-        Self {
-            worker_id: worker.id.to_string(),
-            state: match worker.state {
-                WorkerState::Active => "active",
-                WorkerState::Draining => "draining",
-                WorkerState::Lost => "lost",
-            },
-            capacity: worker.capacity,
-            held,
-            circuits: worker.circuits.iter().map(ToString::to_string).collect(),
-            version: worker.version.into(),
-            registered_at: rfc3339(worker.registered_at),
-            lost_at: worker.lost_at.map(rfc3339),
-            paused: paused.map(|paused| PausedDocument {
-                until: rfc3339(paused.until),
-                failures: paused.failures,
-                reason: paused.reason,
-            }),
-        }
-    }
-}
-
-/// List the workers
-#[utoipa::path(
-    get, path = "/api/v1/workers", tag = "cluster", operation_id = "listWorkers",
-    responses(
-        (status = 200, description = "The workers", body = WorkerListAnswer),
-        (status = 503, description = "Too much at once")
-    )
-)]
-pub(crate) async fn workers(
-    request: HttpRequest,
-    id: RequestId,
-    state: web::Data<AppState>,
-) -> Result<HttpResponse, Problem> {
-    Query::of(&request, &[])?;
-    let workers = state.tasks.workers().await?.into_iter().map(WorkerDocument::from).collect();
-    Ok(HttpResponse::Ok().json(WorkerListAnswer { success: true, workers, request_id: id.0 }))
-}
-
-// `GET /api/v1/cluster/backup`: streams a backup of the whole cluster from the node that receives
-// the request.
-//
-// A backup holds the tasks of all tenants. It is therefore for operators and needs the cluster's
-// token (`Authorization: Bearer …`), like changes of the cluster. The stream may take longer than
-// a request's time limit. It is aborted if the client reads too slowly or the node shuts down. An
-// aborted stream has neither HTTP's final chunk nor the end mark of the file.
-
-/// Take a backup
-///
-/// The backup holds everything that was acknowledged before the request, as of one log entry.
-/// `zkpnet cluster backup` stores and checks it. `zkpnet cluster restore` makes a new cluster from
-/// it. Inputs stay encrypted, and the data key is not included.
-#[utoipa::path(
-    get, path = "/api/v1/cluster/backup", tag = "cluster", operation_id = "takeBackup",
-    params(
-        ("keys" = Option<bool>, Query,
-            description = "Whether the files of the proving keys are in it; true when absent"),
-        ("accept_loss" = Option<bool>, Query,
-            description = "Whether a required file that no member can send is listed as lost, \
-                           instead of failing the backup; false when absent")
-    ),
-    responses(
-        (status = 200, description = "The backup",
-            body = Vec<u8>, content_type = "application/octet-stream"),
-        (status = 400, description = "A parameter is wrong"),
-        (status = 401, description = "The cluster's token is missing or wrong"),
-        (status = 503,
-            description = "There is no leader, another backup is under way, or no member can \
-                           send a required file")
-    )
-)]
-pub(crate) async fn take_backup(
-    request: HttpRequest,
-    state: web::Data<AppState>,
-) -> Result<HttpResponse, Problem> {
-    let mut query = Query::of(&request, &["keys", "accept_loss"])?;
-    let flag = |text: &str| text.parse::<bool>().map_err(|_| "expected true or false");
-    let keys = match query.take_as("keys", flag)? {
-        Some(false) => KeysIncluded::No,
-        _ => KeysIncluded::Yes,
-    };
-    let on_loss = match query.take_as("accept_loss", flag)? {
-        Some(true) => OnLoss::Accept,
-        _ => OnLoss::Fail,
-    };
-    let Some(backups) = &state.backups else {
-        return Err(Problem::new(ProblemCode::Unavailable, "this node takes no backups"));
-    };
-    let pieces = backups.begin_with(keys, on_loss).await?;
-    let stream = futures_util::stream::unfold((pieces, state.readiness.clone()), next_piece);
-    Ok(HttpResponse::Ok()
-        .content_type("application/octet-stream")
-        .insert_header((CACHE_CONTROL, "no-store"))
-        .insert_header((CONTENT_DISPOSITION, "attachment; filename=\"backup.zkpbak\""))
-        .streaming(stream))
-}
-
-type Source = (BackupPieces, Readiness);
-
-/// Returns the next piece. Aborts the stream when the node shuts down, because a slow client must
-/// not delay the shutdown.
-async fn next_piece((mut pieces, readiness): Source) -> Option<(io::Result<Bytes>, Source)> {
-    let piece = tokio::select! {
-        piece = pieces.next() => piece?,
-        () = readiness.until_draining() => {
-            pieces.give_up();
-            Err(io::Error::other("the node is shutting down"))
-        }
-    };
-    Some((piece.map(Bytes::from), (pieces, readiness)))
-}
-
-impl From<BackupRefusal> for Problem {
-    fn from(refusal: BackupRefusal) -> Self {
-        let text = refusal.to_string();
-        let code = match refusal {
-            BackupRefusal::Image(ImageError::Read(
-                ReadError::NotLeader { .. } | ReadError::Unconfirmed,
-            )) => ProblemCode::NoLeader,
-            BackupRefusal::Image(ImageError::Store(_)) => return Self::internal(text),
-            BackupRefusal::Busy
-            | BackupRefusal::NoKey(_)
-            | BackupRefusal::Incomplete(_)
-            | BackupRefusal::Image(ImageError::NoCluster | ImageError::Read(ReadError::Stopped)) => {
-                ProblemCode::Unavailable
-            }
         };
         Self::new(code, text)
     }

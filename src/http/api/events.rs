@@ -8,7 +8,7 @@
 //! when the node shuts down, and when the node has lost the cluster. The client then connects
 //! again.
 
-use super::tasks::read::StatusName;
+use super::tasks::document::StatusName;
 use super::tasks::task_id;
 use crate::access::{self, Caller};
 use crate::event_source::EVENT_STREAM;

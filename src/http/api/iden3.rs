@@ -5,7 +5,7 @@
 
 use super::prove;
 use super::snarkjs::{SnarkjsProof, SnarkjsResult};
-use super::tasks::read::TaskDocument;
+use super::tasks::document::TaskDocument;
 use super::tasks::wait::{Wait, ended};
 use super::tasks::{accepted_with, answer, idempotency_key};
 use super::verify::{decode_proof, decode_signals};

@@ -1,6 +1,6 @@
 //! `POST /api/v1/merkle/root`: computes the root of a client's tree.
 
-use super::tasks::{all_leaves, index_among};
+use super::tasks::submission::{all_leaves, index_among};
 use crate::problem::{FieldError, Problem};
 use crate::request::{Fields, Json, RequestId, party_of, read_json};
 use crate::state::{AppState, Limits};

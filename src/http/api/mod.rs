@@ -2,6 +2,7 @@
 //!
 //! `hosted` is for clients of Sindri, and `iden3` for clients of its prover-server.
 
+pub(super) mod backup;
 pub(super) mod batch;
 pub(super) mod circuits;
 pub(super) mod cluster;
@@ -16,11 +17,15 @@ pub(super) mod merkle;
 pub(super) mod preparation;
 pub(super) mod proofs;
 pub(super) mod prove;
+mod quotas;
 pub(super) mod replace_key;
 mod snarkjs;
 pub(super) mod tasks;
+pub(super) mod tenants;
 pub(super) mod uploads;
 pub(super) mod user_circuits;
 pub(super) mod verify;
+pub(super) mod webhook_bodies;
 pub(super) mod webhooks;
 mod witness;
+pub(super) mod workers;

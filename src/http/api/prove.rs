@@ -1,7 +1,8 @@
 //! `POST /api/v1/circuits/{id}/prove`, and the inputs of a task in a request.
 
+use super::tasks::idempotency_key;
+use super::tasks::submission::{OPTIONS, decode_options};
 use super::tasks::wait::{Wait, answer_after};
-use super::tasks::{OPTIONS, decode_options, idempotency_key};
 use super::user_circuits::circuit;
 use super::witness;
 use crate::access::{Caller, count_submissions};

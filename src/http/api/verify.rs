@@ -4,7 +4,7 @@
 use super::circuits::{digest, key_named, names_of_key, read_key};
 use super::proofs::key_of_task;
 use super::snarkjs::{self, decimal, little_endian, read_signal};
-use super::tasks::read::{input_names, named_inputs};
+use super::tasks::document::{input_names, named_inputs};
 use super::tasks::task_id;
 use crate::access::Caller;
 use crate::problem::{FieldError, Problem, ProblemCode};

@@ -1,6 +1,6 @@
-//! Webhooks: `/api/v1/webhooks`, and the bodies of the messages to them.
+//! Webhooks: `/api/v1/webhooks`.
 
-use super::tasks::read::ended_task;
+use super::webhook_bodies::kind;
 use crate::access::{Caller, parse_id};
 use crate::problem::{FieldError, Problem, ProblemCode};
 use crate::request::{
@@ -9,14 +9,10 @@ use crate::request::{
 use crate::state::{AppState, Limits};
 use actix_web::{HttpRequest, HttpResponse, web};
 use serde::Serialize;
-use serde_json::{Value, json};
-use std::sync::Arc;
 use utoipa::ToSchema;
 use zkpnet_actors::accounts::TenantWebhooks;
-use zkpnet_actors::circuits::CircuitService;
 use zkpnet_actors::raft_node::Consistency;
 use zkpnet_actors::tasks::read_error;
-use zkpnet_actors::webhooks::{EndedTask, WriteBody};
 use zkpnet_ledger::{
     Delivery, KeyId, Ledger, MessageId, Rejection, SendResult, TaskStatus, Webhook, WebhookId,
 };
@@ -27,8 +23,6 @@ const EVENTS: [TaskStatus; 3] = [TaskStatus::Completed, TaskStatus::Failed, Task
 const DELIVERIES_SHOWN_MAX: usize = 100;
 /// How many messages are examined for one answer. The ledger waits meanwhile.
 const DELIVERIES_SCANNED_MAX: usize = 10_000;
-/// Bodies are smaller than this, as Standard Webhooks 1.0.0 recommends.
-const BODY_BYTES_MAX: usize = 20_000;
 
 /// A server that is told when tasks end.
 #[derive(Serialize, ToSchema)]
@@ -435,42 +429,4 @@ pub(crate) async fn redeliver(
     let message = MessageId::parse(&message).ok_or_else(wrong)?;
     webhooks_of(caller, &state)?.redeliver(webhook, message).await?;
     Ok(accepted(message, id))
-}
-
-// The bodies of messages.
-
-fn kind(delivery: &Delivery) -> String {
-    let end = delivery.about.as_ref();
-    end.map_or("webhook.test".to_owned(), |end| format!("task.{}", end.status.as_str()))
-}
-
-/// Writes the bodies of messages. `data` is the task, as a request for it shows it. If that is too
-/// large, `snarkjs` is left out. If it is still too large, or the ledger has deleted the task,
-/// `data` has only its id, status and circuit.
-#[must_use]
-pub fn message_writer(circuits: CircuitService) -> Arc<WriteBody> {
-    Arc::new(move |delivery: &Delivery, ended: Option<&EndedTask>| {
-        let fitting =
-            |data: &Value| Some(message(delivery, data)).filter(|body| body.len() < BODY_BYTES_MAX);
-        let whole = ended.and_then(|ended| {
-            let mut task = ended_task(&circuits, ended);
-            fitting(&task).or_else(|| {
-                task.as_object_mut()?.remove("snarkjs")?;
-                fitting(&task)
-            })
-        });
-        whole.unwrap_or_else(|| message(delivery, &essence(delivery)))
-    })
-}
-
-fn message(delivery: &Delivery, data: &Value) -> String {
-    let timestamp = rfc3339(delivery.created_at);
-    json!({"type": kind(delivery), "timestamp": timestamp, "data": data}).to_string()
-}
-
-/// What the delivery itself has.
-fn essence(delivery: &Delivery) -> Value {
-    let Some(end) = &delivery.about else { return json!({}) };
-    let (status, circuit) = (end.status.as_str(), end.circuit.name());
-    json!({"task_id": end.task.to_string(), "status": status, "circuit": circuit})
 }

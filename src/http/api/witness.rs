@@ -4,7 +4,7 @@
 //! A body within the limit of other bodies takes the path of a witness in JSON. A larger one is
 //! passed to the task service in chunks.
 
-use super::tasks::decode_options;
+use super::tasks::submission::decode_options;
 use super::user_circuits::service;
 use crate::access::{self, Caller, count_submissions};
 use crate::problem::{Problem, ProblemCode};

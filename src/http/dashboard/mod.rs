@@ -13,32 +13,33 @@ mod circuit_names;
 mod circuit_pages;
 mod headline;
 mod history;
+mod login;
 mod markup;
 mod overview;
 mod plot;
-mod task_pages;
+mod task_list;
+mod task_page;
 mod time_range;
 mod times;
 mod words;
 
 pub(super) use circuit_pages::{file as circuit_file, list as circuits, one as circuit};
-pub(super) use task_pages::{file as task_file, list as tasks, one as task};
+pub(super) use login::{log_in, log_out, login, refusal};
+pub(super) use task_list::list as tasks;
+pub(super) use task_page::{file as task_file, one as task};
 
-use super::access::{self, Caller};
-use super::auth::browser::{login_cookie, logout_cookie};
-use super::problem::{PROBLEM_CODE_HEADER, Problem, ProblemCode};
-use super::request::receive;
-use super::state::{AppState, BODY_FREE_BYTES, Limits};
+use super::access::Caller;
+use super::problem::{Problem, ProblemCode};
+use super::state::AppState;
 use actix_web::http::StatusCode;
 use actix_web::http::header::{
-    CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_SECURITY_POLICY, HeaderName, HeaderValue, LOCATION,
-    REFERRER_POLICY, SET_COOKIE, VARY, X_CONTENT_TYPE_OPTIONS,
+    CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_SECURITY_POLICY, REFERRER_POLICY, VARY,
+    X_CONTENT_TYPE_OPTIONS,
 };
 use actix_web::{HttpMessage, HttpRequest, HttpResponse, web};
 use markup::{Html, html};
 use std::sync::LazyLock;
 use time_range::TimeRange;
-use words::sentence;
 use zkpnet_ledger::{KeyRole, TenantId};
 
 /// What a page may load: nothing but its own files.
@@ -235,139 +236,15 @@ pub(super) async fn start(
     Ok(page("Overview", Section::Overview, &viewer, main))
 }
 
-// Errors and the login. Both are pages at the address that was asked for.
-
-/// Shows a person why there is no page. If a key is missing, that is the login.
-pub(super) fn refusal(problem: &Problem) -> HttpResponse {
-    let status = problem.status();
-    if problem.code == ProblemCode::Unauthorized {
-        let next = problem.context.as_ref().map_or("/", |context| context.instance.as_str());
-        return login_page(next, None);
-    }
-    let (title, is_temporary) = match status {
-        StatusCode::NOT_FOUND => ("There is nothing here", false),
-        StatusCode::FORBIDDEN => ("Your key does not permit this", false),
-        status if status.is_server_error() => ("No answer at the moment", true),
-        _ => ("This does not work", false),
-    };
-    // The script tries again by itself.
-    let again = is_temporary.then(|| html!(" data-again"));
-    // The log has it, too.
-    let request = problem.context.as_ref().filter(|_| is_temporary);
-    let request = request.map(|context| html!("<p>Request {}</p>", context.request_id));
-    let main = html!(
-        "<div class='alone'{}><h1>{}</h1><p>{}.</p>{}<p><a href='/'>To the overview</a></p></div>",
-        again,
-        title,
-        sentence(&problem.detail),
-        request
-    );
-    let mut page = whole(status, title, None, main);
-    if let Ok(code) = HeaderValue::from_str(&problem.code.as_str()) {
-        page.headers_mut().insert(HeaderName::from_static(PROBLEM_CODE_HEADER), code);
-    }
-    page
-}
-
-fn login_page(next: &str, refusal: Option<&str>) -> HttpResponse {
-    let refusal = refusal.map(|why| html!("<p class='said bad' role='alert'>{}.</p>", why));
-    let main = html!(
-        "<form class='alone' method='post' action='/login'><h1>Sign in</h1>\
-         <input type='hidden' name='next' value='{}'><label class='field'><span>API key</span>\
-         <input type='password' name='key' autocomplete='current-password' placeholder='zkp_…' \
-         required autofocus></label>{}<button class='main'>Sign in</button>\
-         <p>An operator can make a key that only reads:</p><div class='command'>\
-         <code>zkpnet keys create dashboard --role read</code></div></form>",
-        next,
-        refusal
-    );
-    whole(StatusCode::UNAUTHORIZED, "Sign in", None, main)
-}
-
-/// The login of people who need no key, but have one that permits more.
-pub(super) async fn login() -> HttpResponse {
-    let mut page = login_page("/", None);
-    *page.status_mut() = StatusCode::OK;
-    page
-}
-
-/// Logs in with an API key. The cookie is that of `browser`.
-pub(super) async fn log_in(
-    request: HttpRequest,
-    payload: web::Payload,
-    state: web::Data<AppState>,
-    limits: web::Data<Limits>,
-) -> Result<HttpResponse, Problem> {
-    // Anyone may send this form. A larger one would take memory from requests with a key.
-    let body_bytes_max = limits.body_bytes_max.min(BODY_FREE_BYTES);
-    let limits = Limits { body_bytes_max, ..limits.get_ref().clone() };
-    let form = receive(&request, payload, &limits).await?.take_bytes();
-    let form = std::str::from_utf8(&form).unwrap_or_default();
-    let fields = web::Query::<Vec<(String, String)>>::from_query(form);
-    let fields = fields.map_err(|_| Problem::field("body", "must be a form"))?.into_inner();
-    let field = |wanted: &str| {
-        let found = fields.iter().find(|(name, _)| name == wanted);
-        found.map(|(_, value)| value.trim()).unwrap_or_default()
-    };
-    let next = own_path(field("next"));
-    let caller = match access::of_key(&state, field("key")).await {
-        Ok(caller) => caller,
-        Err(problem) if problem.code == ProblemCode::Unauthorized => {
-            return Ok(login_page(next, Some(&sentence(&problem.detail))));
-        }
-        Err(problem) => return Err(problem),
-    };
-    let key = caller.key.zip(state.raft.as_ref()).and_then(|(id, raft)| {
-        let now = raft.now();
-        raft.with_ledger(|ledger| ledger.api_key(id).cloned()).map(|key| (key, now))
-    });
-    let (key, now) = key.ok_or_else(|| Problem::internal("the key that was checked is gone"))?;
-    let cookie = login_cookie(&key, &state.access.login_secret, now);
-    Ok(redirect(next, cookie))
-}
-
-pub(super) async fn log_out(
-    request: HttpRequest,
-    state: web::Data<AppState>,
-) -> Result<HttpResponse, Problem> {
-    access::sign_out(&state, request.headers()).await?;
-    Ok(redirect("/", logout_cookie()))
-}
-
-fn redirect(to: &str, cookie: String) -> HttpResponse {
-    let to = HeaderValue::from_str(to).unwrap_or(HeaderValue::from_static("/"));
-    HttpResponse::SeeOther()
-        .insert_header((LOCATION, to))
-        .insert_header((SET_COOKIE, cookie))
-        .finish()
-}
-
-/// The path if it leads to this service. A link to the login could contain any address.
-fn own_path(text: &str) -> &str {
-    let is_own = text.starts_with('/')
-        && !text.starts_with("//")
-        && text.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'\\');
-    if is_own { text } else { "/" }
-}
-
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
+    use crate::problem::PROBLEM_CODE_HEADER;
     use actix_web::body::to_bytes;
 
     async fn text(page: HttpResponse) -> String {
         String::from_utf8(to_bytes(page.into_body()).await.unwrap().to_vec()).unwrap()
-    }
-
-    #[test]
-    fn after_the_login_people_stay_on_this_service() {
-        for own in ["/", "/tasks?status=failed&find=a%20b", "/circuits/age-check:latest"] {
-            assert_eq!(own_path(own), own);
-        }
-        for other in ["", "tasks", "//evil.example", "/\\evil.example", "https://evil.example"] {
-            assert_eq!(own_path(other), "/", "{other}");
-        }
     }
 
     #[actix_rt::test]
@@ -385,7 +262,7 @@ mod tests {
 
     #[actix_rt::test]
     async fn a_page_loads_only_files_that_exist() {
-        let page = text(login_page("/", None)).await;
+        let page = text(login().await).await;
         let names = page.split("/assets/").skip(1).filter_map(|rest| rest.split('\'').next());
         let names: Vec<&str> = names.collect();
         assert_eq!(names.len(), 3);
@@ -405,7 +282,9 @@ mod tests {
         for source in [
             include_str!("mod.rs"),
             include_str!("overview.rs"),
-            include_str!("task_pages.rs"),
+            include_str!("task_list.rs"),
+            include_str!("task_page.rs"),
+            include_str!("login.rs"),
             include_str!("circuit_pages.rs"),
             include_str!("circuit_forms.rs"),
             include_str!("circuit_names.rs"),

@@ -8,7 +8,7 @@ use super::markup::{Html, html};
 use super::time_range::TimeRange;
 use super::words::{ago, count, duration, failure_text, number, sentence};
 use super::{Viewer, times};
-use crate::api::tasks::read::waiting_for_text;
+use crate::api::tasks::document::waiting_for_text;
 use crate::problem::Problem;
 use crate::state::AppState;
 use std::cmp::Reverse;

@@ -2,12 +2,14 @@
 //!
 //! `routes` has the paths, and `openapi` describes them. `connection` limits what a connection may
 //! cost, `observe` is the middleware around every request, and `forwarded` finds clients behind
-//! proxies.
+//! proxies. `hosts` refuses other sites' pages, and `request_metrics` counts the requests.
 
 mod connection;
 mod forwarded;
+mod hosts;
 mod observe;
 mod openapi;
+mod request_metrics;
 mod routes;
 
 pub use openapi::openapi_json;
@@ -31,8 +33,9 @@ use actix_web::{App, middleware, web};
 use connection::{ConnectionSlots, LimitedStream};
 use forwarded::TrustedProxies;
 use futures_util::FutureExt as _;
+use hosts::HostNames;
 use metrics_exporter_prometheus::PrometheusHandle;
-use observe::{HostNames, observe};
+use observe::observe;
 use routes::configure;
 use std::io;
 use std::net::{SocketAddr, TcpListener};

@@ -10,6 +10,8 @@
 
 use super::connection::Serving;
 use super::forwarded::client_address;
+use super::hosts::HostNames;
+use super::request_metrics::{InFlight, record};
 use crate::access::{self, Caller, Subject, id_text, is_administrative};
 use crate::api::iden3::GENERATE_PATH;
 use crate::api::prove::PROVE_PATH;
@@ -26,17 +28,13 @@ use actix_web::body::{BoxBody, MessageBody};
 use actix_web::dev::{ServiceRequest, ServiceResponse};
 use actix_web::error::InternalError;
 use actix_web::http::header::{
-    CACHE_CONTROL, HOST, HeaderMap, HeaderName, HeaderValue, ORIGIN, REFERRER_POLICY,
-    X_CONTENT_TYPE_OPTIONS,
+    CACHE_CONTROL, HeaderMap, HeaderName, HeaderValue, REFERRER_POLICY, X_CONTENT_TYPE_OPTIONS,
 };
 use actix_web::http::{Method, Uri};
 use actix_web::middleware::Next;
 use actix_web::{Error, HttpMessage, web};
 use futures_util::FutureExt;
-use metrics::{Counter, Gauge, Histogram};
-use std::cell::{LazyCell, RefCell};
-use std::collections::{BTreeSet, HashMap};
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::IpAddr;
 use std::panic::AssertUnwindSafe;
 use std::time::{Duration, Instant};
 use tracing::field::display;
@@ -44,7 +42,6 @@ use zkpnet_actors::accounts::RateLimit;
 use zkpnet_actors::raft_node::RaftNodeHandle;
 use zkpnet_actors::runtime::wipe_soon;
 use zkpnet_base::log;
-use zkpnet_base::telemetry::table;
 use zkpnet_base::telemetry::trace::{Attribute, Span, SpanKind};
 
 /// The header in which a gateway names its cluster.
@@ -494,245 +491,6 @@ fn method_label(method: &Method) -> &'static str {
         Method::PATCH => "PATCH",
         Method::OPTIONS => "OPTIONS",
         _ => "other",
-    }
-}
-
-// Metrics of requests. Each serving thread keeps its metric handles, because every request uses
-// them. A look-up in the recorder allocates labels and takes a lock. That would noticeably slow
-// down a submission, which takes some tens of microseconds.
-thread_local! {
-    /// Keyed by the route's pattern, so there are as many entries as routes.
-    static ROUTES: RefCell<HashMap<String, Route>> = RefCell::default();
-    static IN_FLIGHT: LazyCell<Gauge> = LazyCell::new(|| table::HTTP_IN_FLIGHT.gauge(&[]));
-}
-
-/// The metric handles of one route. There are few methods and statuses, so a linear search is
-/// fastest.
-#[derive(Default)]
-struct Route {
-    durations: Vec<(&'static str, Histogram)>,
-    requests: Vec<((&'static str, u16), Counter)>,
-}
-
-/// Records an answered request.
-fn record(method: &'static str, route: &str, status: u16, elapsed: Duration) {
-    ROUTES.with_borrow_mut(|routes| {
-        if let Some(known) = routes.get_mut(route) {
-            known.record(method, route, status, elapsed);
-        } else {
-            routes.entry(route.to_owned()).or_default().record(method, route, status, elapsed);
-        }
-    });
-}
-
-impl Route {
-    fn record(&mut self, method: &'static str, route: &str, status: u16, elapsed: Duration) {
-        match self.durations.iter().find(|(of, _)| *of == method) {
-            Some((_, duration)) => duration.record(elapsed),
-            None => {
-                let duration = table::HTTP_DURATION.histogram(&[method, route]);
-                duration.record(elapsed);
-                self.durations.push((method, duration));
-            }
-        }
-        match self.requests.iter().find(|(of, _)| *of == (method, status)) {
-            Some((_, requests)) => requests.increment(1),
-            None => {
-                let requests = table::HTTP_REQUESTS.counter(&[method, route, &status.to_string()]);
-                requests.increment(1);
-                self.requests.push(((method, status), requests));
-            }
-        }
-    }
-}
-
-/// Counts a request while it is served. Works also if the client disconnects and the handler is
-/// dropped.
-struct InFlight;
-
-impl InFlight {
-    fn enter() -> Self {
-        IN_FLIGHT.with(|gauge| gauge.increment(1.0));
-        Self
-    }
-}
-
-impl Drop for InFlight {
-    fn drop(&mut self) {
-        // When a thread ends, the gauge may be destroyed before the last handlers.
-        let _ = IN_FLIGHT.try_with(|gauge| gauge.decrement(1.0));
-    }
-}
-
-// Protects a node that requires no token from the web pages that its users visit.
-//
-// A web page can let its own host name resolve to a node in its visitor's network or on the
-// visitor's machine. It could then read that node's answers (DNS rebinding). The browser still
-// sends the name that the page used. The node therefore answers only to its own names.
-//
-// A page can also send a POST to the node's real name. The browser hides the answer from the page,
-// but asks for permission in advance only if the request has unusual headers. The browser names
-// the page's origin in `Origin`. The node therefore refuses changes from pages of other hosts.
-
-/// Browsers send this header. It says how the page's site relates to the site of the request.
-const SEC_FETCH_SITE: &str = "sec-fetch-site";
-
-/// The host names that requests may use for this node.
-pub(super) struct HostNames(Option<BTreeSet<String>>);
-
-impl HostNames {
-    /// Allows these names, or any name if `names` is `None`.
-    pub(super) fn new(names: Option<&[String]>) -> Self {
-        Self(names.map(|names| names.iter().map(|name| normal(name)).collect()))
-    }
-
-    /// Refuses a request for another host, and a change that a page of another host requests. A
-    /// request without a host name does not come from a browser and is allowed.
-    pub(super) fn check(&self, method: &Method, headers: &HeaderMap) -> Result<(), Problem> {
-        let Some(names) = &self.0 else { return Ok(()) };
-        let Some(host) = headers.get(HOST).filter(|host| !host.is_empty()) else { return Ok(()) };
-        let host = host_name(host);
-        if !(is_local(&host) || is_address(&host) || names.contains(&host)) {
-            return Err(Problem::new(
-                ProblemCode::UnknownHost,
-                "this development node answers to its own names only, so that no web page can \
-                 read it; name the host of the request in http.allowed_hosts, or use \
-                 http://localhost",
-            ));
-        }
-        let is_own_page = match (headers.get(ORIGIN), headers.get(SEC_FETCH_SITE)) {
-            // Any page may have an address as its host, so only the node's own address counts.
-            (Some(origin), _) => {
-                let page = host_name(origin);
-                page == host || is_local(&page) || names.contains(&page)
-            }
-            (None, Some(site)) => site == "same-origin" || site == "none",
-            // Programs send neither header.
-            (None, None) => true,
-        };
-        if method.is_safe() || is_own_page {
-            return Ok(());
-        }
-        Err(Problem::new(
-            ProblemCode::UnknownHost,
-            "this development node accepts no changes from web pages of other hosts; name the \
-             page's host in http.allowed_hosts",
-        ))
-    }
-}
-
-/// Normalises a host name: case and a dot at the end do not matter.
-fn normal(name: &str) -> String {
-    name.strip_suffix('.').unwrap_or(name).to_ascii_lowercase()
-}
-
-/// Returns the host name of a `Host` or `Origin` header, without scheme and port. Empty if the
-/// header is not text.
-fn host_name(header: &HeaderValue) -> String {
-    let text = header.to_str().unwrap_or_default();
-    let host = text.split_once("://").map_or(text, |(_, host)| host);
-    normal(match host.rsplit_once(':') {
-        Some((name, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => name,
-        _ => host,
-    })
-}
-
-fn is_local(host: &str) -> bool {
-    host == "localhost" || host.ends_with(".localhost")
-}
-
-fn is_address(host: &str) -> bool {
-    let is_ipv6 = || {
-        let address = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
-        address.is_some_and(|address| address.parse::<Ipv6Addr>().is_ok())
-    };
-    host.parse::<Ipv4Addr>().is_ok() || is_ipv6()
-}
-
-#[cfg(test)]
-#[allow(clippy::unwrap_used)]
-mod hosts_tests {
-    use super::*;
-    use actix_web::http::header::HeaderName;
-
-    fn is_allowed(names: Option<&[String]>, host: &'static str) -> bool {
-        let mut headers = HeaderMap::new();
-        headers.insert(HOST, HeaderValue::from_static(host));
-        HostNames::new(names).check(&Method::GET, &headers).is_ok()
-    }
-
-    #[test]
-    fn a_node_answers_to_its_own_names_to_addresses_and_to_localhost() {
-        let names = ["Coordinator-Local".to_owned()];
-        for host in [
-            "",
-            "localhost",
-            "LocalHost:8080",
-            "zkp.localhost:8080",
-            "127.0.0.1",
-            "192.168.1.7:8080",
-            "[::1]",
-            "[fe80::1]:8080",
-            "coordinator-local:8080",
-            "coordinator-local.",
-        ] {
-            assert!(is_allowed(Some(&names), host), "{host:?}");
-        }
-        for host in [
-            "evil.example",
-            "evil.example:8080",
-            "localhost.evil.example",
-            "127.0.0.1.evil.example",
-            "evillocalhost",
-            "coordinator-local.evil.example",
-            "[::1].evil.example",
-            "::1",
-            "evil.example:80:80",
-            " localhost",
-        ] {
-            assert!(!is_allowed(Some(&names), host), "{host:?}");
-            assert!(is_allowed(None, host), "{host:?}");
-        }
-        assert!(
-            HostNames::new(Some(&names)).check(&Method::GET, &HeaderMap::new()).is_ok(),
-            "HTTP/1.0 needs no host"
-        );
-    }
-
-    #[test]
-    fn only_programs_and_pages_of_the_nodes_own_hosts_may_change_anything() {
-        let names = HostNames::new(Some(&["coordinator-local".to_owned()]));
-        let is_allowed = |method: Method, sent: &[(&'static str, &'static str)]| {
-            let mut headers = HeaderMap::new();
-            headers.insert(HOST, HeaderValue::from_static("192.168.1.7:8080"));
-            for (name, value) in sent {
-                headers.insert(HeaderName::from_static(name), HeaderValue::from_static(value));
-            }
-            names.check(&method, &headers).is_ok()
-        };
-        for own in [
-            &[][..],
-            &[("origin", "http://192.168.1.7:8080"), ("sec-fetch-site", "same-origin")],
-            &[("origin", "http://localhost:3000"), ("sec-fetch-site", "cross-site")],
-            &[("origin", "https://Coordinator-Local")],
-            &[("sec-fetch-site", "same-origin")],
-            &[("sec-fetch-site", "none")],
-        ] {
-            assert!(is_allowed(Method::POST, own), "{own:?}");
-        }
-        for foreign in [
-            &[("origin", "https://evil.example"), ("sec-fetch-site", "cross-site")][..],
-            &[("origin", "https://evil.example")],
-            &[("origin", "http://203.0.113.5")],
-            &[("origin", "null")],
-            &[("origin", "")],
-            &[("sec-fetch-site", "cross-site")],
-            &[("sec-fetch-site", "same-site")],
-        ] {
-            assert!(!is_allowed(Method::POST, foreign), "{foreign:?}");
-            assert!(!is_allowed(Method::DELETE, foreign), "{foreign:?}");
-            assert!(is_allowed(Method::GET, foreign), "{foreign:?}");
-        }
     }
 }
 

@@ -6,8 +6,9 @@
 
 use crate::access::{Permission, rule};
 use crate::api::{
-    batch, circuits, cluster, events, files, health, hosted, iden3, keys, merkle, preparation,
-    proofs, prove, replace_key, tasks, uploads, user_circuits, verify, webhooks,
+    backup, batch, circuits, cluster, events, files, health, hosted, iden3, keys, merkle,
+    preparation, proofs, prove, replace_key, tasks, tenants, uploads, user_circuits, verify,
+    webhooks, workers,
 };
 use crate::auth::browser::wants_page;
 use crate::dashboard;
@@ -67,15 +68,15 @@ use utoipa::{Modify, OpenApi};
         iden3::status,
         iden3::generate,
         iden3::verify,
-        keys::usage,
+        tenants::usage,
         keys::list,
         keys::create,
         keys::revoke,
         keys::rotate,
-        keys::tenants,
-        keys::create_tenant,
-        keys::change_tenant,
-        keys::delete_tenant,
+        tenants::list,
+        tenants::create,
+        tenants::change,
+        tenants::delete,
         webhooks::list,
         webhooks::add,
         webhooks::remove,
@@ -87,10 +88,10 @@ use utoipa::{Modify, OpenApi};
         cluster::change,
         replace_key::replace,
         replace_key::replace_zkey,
-        cluster::take_backup,
+        backup::take,
         files::census,
         files::accept_loss,
-        cluster::workers,
+        workers::list,
         health::health,
         health::livez,
         health::readyz,

@@ -5,8 +5,9 @@
 
 use super::openapi::{first_page, openapi};
 use crate::api::{
-    batch, circuits, cluster, events, files, health, hosted, iden3, keys, merkle, preparation,
-    proofs, prove, replace_key, tasks, uploads, user_circuits, verify, webhooks,
+    backup, batch, circuits, cluster, events, files, health, hosted, iden3, keys, merkle,
+    preparation, proofs, prove, replace_key, tasks, tenants, uploads, user_circuits, verify,
+    webhooks, workers,
 };
 use crate::dashboard;
 use crate::problem::{Problem, ProblemCode};
@@ -42,7 +43,7 @@ pub(super) fn configure(config: &mut web::ServiceConfig) {
         .service(get("/api/v1/circuits/{id}/files/{kind}", user_circuits::file))
         .service(post("/api/v1/circuits/{id}/replace-key", replace_key::replace_zkey))
         .service(preparation_of_circuit())
-        .service(get("/api/v1/usage", keys::usage))
+        .service(get("/api/v1/usage", tenants::usage))
         .service(
             get("/api/v1/keys", keys::list)
                 .route(web::post().to(keys::create))
@@ -55,23 +56,23 @@ pub(super) fn configure(config: &mut web::ServiceConfig) {
         )
         .service(post("/api/v1/keys/{id}/rotate", keys::rotate))
         .service(
-            get("/api/v1/tenants", keys::tenants)
-                .route(web::post().to(keys::create_tenant))
+            get("/api/v1/tenants", tenants::list)
+                .route(web::post().to(tenants::create))
                 .default_service(web::to(only_get_or_post)),
         )
         .service(
             web::resource("/api/v1/tenants/{name}")
-                .route(web::put().to(keys::change_tenant))
-                .route(web::delete().to(keys::delete_tenant))
+                .route(web::put().to(tenants::change))
+                .route(web::delete().to(tenants::delete))
                 .default_service(web::to(only_put_or_delete)),
         )
         .service(get("/api/v1/cluster", cluster::get))
-        .service(get("/api/v1/cluster/backup", cluster::take_backup))
+        .service(get("/api/v1/cluster/backup", backup::take))
         .service(get("/api/v1/cluster/files", files::census))
         .service(post("/api/v1/cluster/files/accept-loss", files::accept_loss))
         .service(post("/api/v1/cluster/replace-key", replace_key::replace))
         .service(post("/api/v1/cluster/{action}", cluster::change))
-        .service(get("/api/v1/workers", cluster::workers))
+        .service(get("/api/v1/workers", workers::list))
         .service(get("/health", health::health))
         .service(get("/livez", health::livez))
         .service(get("/readyz", health::readyz))

@@ -3,7 +3,7 @@
 //! `/health` needs no credentials. So no finding names a tenant or a worker, or says anything about
 //! the circuits of a tenant.
 
-use crate::api::tasks::read::waiting_for_text;
+use crate::api::tasks::document::waiting_for_text;
 use serde::Serialize;
 use utoipa::ToSchema;
 use zkpnet_actors::tasks::{Condition, HealthView, Refusal, TaskError};

@@ -1,7 +1,7 @@
 //! `GET /api/v1/tasks/{id}/explain`: what happened to a task, what it waits for, and when it will
 //! probably be proved.
 
-use super::read::{AttemptDocument, StatusName, attempt, waiting_for_text};
+use super::document::{AttemptDocument, StatusName, attempt, waiting_for_text};
 use super::task_id;
 use crate::access::Caller;
 use crate::problem::Problem;

@@ -2,8 +2,7 @@
 
 use super::*;
 use actix_web::test::TestRequest;
-use proptest::prelude::*;
-use zkpnet_ledger::{CircuitId, KeyRole, TaskStatus, TenantId, UnixMillis};
+use zkpnet_ledger::{KeyRole, TenantId, UnixMillis};
 
 fn asked(request: &HttpRequest) -> Result<ListTasks, Problem> {
     let (tenant, role) = (TenantId::DEFAULT, KeyRole::Read);
@@ -14,12 +13,6 @@ fn asked(request: &HttpRequest) -> Result<ListTasks, Problem> {
 
 fn listed(uri: &str) -> Result<ListTasks, String> {
     asked(&TestRequest::with_uri(uri).to_http_request()).map_err(|problem| problem.detail)
-}
-
-fn labels(all: &[(&str, &str)]) -> Labels {
-    let mut labels = Labels::default();
-    all.iter().for_each(|(name, value)| labels.insert(name, value).unwrap());
-    labels
 }
 
 #[test]
@@ -55,7 +48,7 @@ fn each_wrong_parameter_is_named() {
 #[test]
 fn labels_are_parameters_of_a_list() {
     let filter = listed("/?meta.order=a%3Db&until=1970-01-01T00:00:01Z&meta.b.c=").unwrap().filter;
-    assert_eq!(filter.labels, labels(&[("order", "a=b"), ("b.c", "")]));
+    assert_eq!(filter.labels.iter().collect::<Vec<_>>(), [("b.c", ""), ("order", "a=b")]);
     assert_eq!((filter.since, filter.until), (None, Some(UnixMillis(1_000))));
 }
 
@@ -74,60 +67,4 @@ fn the_time_limit_follows_what_wait_asks_for() {
     assert_eq!(requested_wait("consistency=stale&wait=30s"), Some(Duration::from_secs(30)));
     assert_eq!(requested_wait("await=30s"), None);
     assert_eq!(requested_wait("wait=long"), None);
-}
-
-fn filters() -> Vec<TaskFilter> {
-    vec![
-        TaskFilter::default(),
-        TaskFilter { status: Some(TaskStatus::Pending), ..TaskFilter::default() },
-        TaskFilter { circuit: Some(CircuitId::new("pending").unwrap()), ..TaskFilter::default() },
-        TaskFilter { since: Some(UnixMillis(0)), ..TaskFilter::default() },
-        TaskFilter { until: Some(UnixMillis(0)), ..TaskFilter::default() },
-        TaskFilter { labels: labels(&[("a", "b")]), ..TaskFilter::default() },
-        TaskFilter { labels: labels(&[("a", "b"), ("c", "")]), ..TaskFilter::default() },
-    ]
-}
-
-fn place() -> impl Strategy<Value = ListPlace> {
-    (prop::option::of(1..i64::MAX), any::<u64>())
-        .prop_map(|(epoch, sequence)| ListPlace { epoch, sequence: Some(sequence) })
-}
-
-proptest! {
-    #[test]
-    fn a_cursor_is_good_for_its_own_filters_only(
-        before in place(),
-        own in 0_usize..4,
-        other in 0_usize..4,
-    ) {
-        let filters = filters();
-        let text = encode(before, &filters[own]);
-        prop_assert_eq!(decode(&text, &filters[other]).ok(), (own == other).then_some(before));
-    }
-
-    #[test]
-    fn a_changed_character_is_noticed(
-        before in place(),
-        place in 0_usize..34,
-        to in "[A-Za-z0-9_-]",
-    ) {
-        let text = encode(before, &TaskFilter::default());
-        let mut changed = text.clone();
-        changed.replace_range(place..=place, &to);
-        prop_assume!(changed != text);
-        prop_assert_eq!(decode(&changed, &TaskFilter::default()), Err(CursorError));
-    }
-
-    #[test]
-    fn no_text_makes_it_panic(text: String) {
-        prop_assert!(decode(&text, &TaskFilter::default()).is_err());
-    }
-}
-
-#[test]
-fn a_cut_or_padded_cursor_is_refused() {
-    let text = encode(ListPlace { epoch: None, sequence: Some(7) }, &TaskFilter::default());
-    assert!(decode(&text[..text.len() - 1], &TaskFilter::default()).is_err());
-    assert!(decode(&format!("{text}="), &TaskFilter::default()).is_err());
-    assert!(decode("", &TaskFilter::default()).is_err());
 }

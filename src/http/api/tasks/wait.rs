@@ -3,7 +3,8 @@
 //! The task is durable before the wait begins. Whatever interrupts the wait, the client therefore
 //! gets 202 with the task's id, and never an error that would make it submit again.
 
-use super::read::{TaskDocument, requested_wait};
+use super::document::TaskDocument;
+use super::read::requested_wait;
 use super::{accepted_with, answer};
 use crate::access::{self, Caller};
 use crate::departure;

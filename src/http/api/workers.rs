@@ -1,0 +1,106 @@
+//! `GET /api/v1/workers`: the workers in the ledger, the same on every coordinator.
+
+use crate::problem::Problem;
+use crate::request::{Query, RequestId, rfc3339};
+use crate::state::AppState;
+use actix_web::{HttpRequest, HttpResponse, web};
+use serde::Serialize;
+use utoipa::ToSchema;
+use zkpnet_actors::tasks::WorkerView;
+use zkpnet_ledger::WorkerState;
+
+/// One worker.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Worker)]
+pub(super) struct WorkerDocument {
+    /// The worker's name.
+    worker_id: String,
+    /// `active`, `draining` (finishes its current tasks and takes no new ones) or `lost`.
+    state: &'static str,
+    /// How many tasks the worker can hold at once.
+    capacity: u32,
+    /// How many tasks the worker holds now.
+    held: u64,
+    /// The circuits that the worker can prove.
+    circuits: Vec<String>,
+    /// The version of the worker's software.
+    version: String,
+    /// When the worker registered.
+    registered_at: String,
+    /// When the worker was lost.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    lost_at: Option<String>,
+    /// Present while the leader assigns no tasks to the worker, because its attempts fail.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    paused: Option<PausedDocument>,
+}
+
+/// Why a worker gets no tasks for a while.
+#[derive(Serialize, ToSchema)]
+#[schema(as = PausedWorker)]
+pub(super) struct PausedDocument {
+    /// When the worker can get a task again.
+    until: String,
+    /// Failures since the worker's last valid proof.
+    failures: u32,
+    /// The latest failure: a `cause` as in a task's attempts, `given_back`, `self_test_failed` or
+    /// `attempt_too_long`.
+    reason: String,
+}
+
+/// All workers.
+#[derive(Serialize, ToSchema)]
+pub(super) struct WorkerListAnswer {
+    /// Always true.
+    success: bool,
+    /// The workers, ordered by name. Lost workers are listed until they are removed from the
+    /// ledger.
+    workers: Vec<WorkerDocument>,
+    /// The request's id.
+    request_id: String,
+}
+
+impl From<WorkerView> for WorkerDocument {
+    fn from(view: WorkerView) -> Self {
+        let WorkerView { worker, held, paused } = view;
+        Self {
+            worker_id: worker.id.to_string(),
+            state: match worker.state {
+                WorkerState::Active => "active",
+                WorkerState::Draining => "draining",
+                WorkerState::Lost => "lost",
+            },
+            capacity: worker.capacity,
+            held,
+            circuits: worker.circuits.iter().map(ToString::to_string).collect(),
+            version: worker.version.into(),
+            registered_at: rfc3339(worker.registered_at),
+            lost_at: worker.lost_at.map(rfc3339),
+            paused: paused.map(|paused| PausedDocument {
+                until: rfc3339(paused.until),
+                failures: paused.failures,
+                reason: paused.reason,
+            }),
+        }
+    }
+}
+
+/// List the workers
+#[utoipa::path(
+    get, path = "/api/v1/workers", tag = "cluster", operation_id = "listWorkers",
+    responses(
+        (status = 200, description = "The workers", body = WorkerListAnswer),
+        (status = 503, description = "Too much at once")
+    )
+)]
+pub(crate) async fn list(
+    request: HttpRequest,
+    id: RequestId,
+    state: web::Data<AppState>,
+) -> Result<HttpResponse, Problem> {
+    Query::of(&request, &[])?;
+    let workers = state.tasks.workers().await?.into_iter().map(WorkerDocument::from).collect();
+    Ok(HttpResponse::Ok().json(WorkerListAnswer { success: true, workers, request_id: id.0 }))
+}
