@@ -1,4 +1,4 @@
-//! Tests of `gateway::coordinators`.
+//! Tests which coordinators the members page adds and removes.
 
 use super::*;
 use serde_json::{Value, json};

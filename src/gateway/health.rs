@@ -1,0 +1,140 @@
+//! The gateway's own endpoints: `/health`, `/livez`, `/readyz`, `/metrics`.
+//!
+//! The gateway is as healthy as the coordinators that it can reach. All of these endpoints except
+//! `/livez` therefore ask the coordinators, at most twice a second.
+
+use super::coordinators::{Answer, Said, View};
+use super::findings::{findings, lacks_leader};
+use super::{GatewayState, view};
+use actix_web::{HttpRequest, HttpResponse, web};
+use serde::Serialize;
+use zkpnet_base::finding::Finding;
+use zkpnet_base::telemetry::table;
+use zkpnet_http::{self as http, Check, Phase, Problem};
+
+#[derive(Serialize)]
+struct HealthDocument<'a> {
+    status: Status,
+    /// What is wrong, one sentence for each finding. Both are absent if nothing is.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    problems: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    findings: Vec<Finding>,
+    /// The leader's address, as configured or learned.
+    leader: Option<&'a str>,
+    /// The id of the cluster that the gateway serves. Absent while it is unknown.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cluster_id: Option<&'a str>,
+    coordinators: Vec<CoordinatorDocument<'a>>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+enum Status {
+    /// There is a leader, and every coordinator is healthy.
+    Healthy,
+    /// There is a leader, but a coordinator is unreachable or not healthy.
+    Degraded,
+    /// No leader can be reached, or the leader hangs.
+    Unhealthy,
+}
+
+#[derive(Serialize)]
+struct CoordinatorDocument<'a> {
+    address: &'a str,
+    reachable: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    coordinator_id: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    status: Option<&'a str>,
+    /// Why the coordinator is not healthy, as it reports itself.
+    #[serde(skip_serializing_if = "<[String]>::is_empty")]
+    problems: &'a [String],
+    #[serde(skip_serializing_if = "Option::is_none")]
+    is_leader: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    term: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    commit_index: Option<u64>,
+    /// The coordinator's cluster if it is not the one that the gateway serves. Such a coordinator
+    /// gets no requests.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    other_cluster_id: Option<&'a str>,
+    /// Why the coordinator cannot be reached.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    error: Option<&'a str>,
+}
+
+fn judge(view: &View) -> Status {
+    let is_well = |answer: &Answer| {
+        !view.is_stranger(answer) && answer.said.as_ref().is_ok_and(|said| said.status == "healthy")
+    };
+    let all_well = view.answers.iter().all(is_well);
+    match view.leader {
+        None => Status::Unhealthy,
+        Some(_) if all_well => Status::Healthy,
+        Some(_) => Status::Degraded,
+    }
+}
+
+/// Reports the gateway's health. The status is 200 whenever the gateway serves.
+pub(super) async fn health(state: web::Data<GatewayState>) -> HttpResponse {
+    let view = view(&state).await;
+    let coordinators = view.answers.iter().map(|answer| {
+        let (error, said) = match &answer.said {
+            Ok(said) => (None, Some(said)),
+            Err(error) => (Some(error.as_str()), None),
+        };
+        let raft = said.and_then(|said| said.raft.as_ref());
+        CoordinatorDocument {
+            address: answer.of.address(),
+            reachable: said.is_some(),
+            coordinator_id: said.and_then(|said| said.coordinator_id.as_deref()),
+            status: said.map(|said| said.status.as_str()),
+            problems: said.map_or(&[], |said| said.problems.as_slice()),
+            is_leader: raft.map(|raft| raft.is_leader),
+            term: raft.map(|raft| raft.term),
+            commit_index: raft.map(|raft| raft.commit_index),
+            other_cluster_id: said.and_then(Said::cluster).filter(|_| view.is_stranger(answer)),
+            error,
+        }
+    });
+    let findings = findings(&view);
+    HttpResponse::Ok().json(HealthDocument {
+        status: if lacks_leader(&findings) { Status::Unhealthy } else { judge(&view) },
+        problems: findings.iter().map(Finding::to_string).collect(),
+        findings,
+        leader: view.leader.as_ref().map(|leader| leader.address()),
+        cluster_id: view.cluster.as_deref(),
+        coordinators: coordinators.collect(),
+    })
+}
+
+/// Reports whether the gateway takes requests.
+pub(super) async fn readyz(
+    request: HttpRequest,
+    state: web::Data<GatewayState>,
+) -> Result<HttpResponse, Problem> {
+    let life = match state.readiness.phase() {
+        Phase::Ready => None,
+        Phase::Starting => Some("the gateway is starting"),
+        Phase::Draining => Some("the gateway is shutting down"),
+    };
+    let leader = view(&state).await.leader.is_none().then_some("no leader can be reached");
+    let checks = [("life", life), ("leader", leader)]
+        .map(|(name, failure)| Check { name, failure: failure.map(str::to_owned) });
+    http::answer_readiness(&request, &state.readiness, &checks)
+}
+
+pub(super) async fn metrics(state: web::Data<GatewayState>) -> HttpResponse {
+    let recorded = state.metrics.render();
+    let view = view(&state).await;
+    http::metrics_page(recorded, move |page| {
+        page.value(&table::UP, 1);
+        page.value(&table::GATEWAY_HAS_LEADER, u64::from(view.leader.is_some()));
+        let reachable =
+            |answer: &Answer| (answer.of.address().to_owned(), u64::from(answer.said.is_ok()));
+        page.by_label(&table::GATEWAY_COORDINATOR_REACHABLE, view.answers.iter().map(reachable));
+    })
+    .await
+}
