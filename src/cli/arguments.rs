@@ -2,7 +2,7 @@
 //! name the service may also come before the command, snarkjs' commands have its spellings and its
 //! exit code, and only similar names are suggested.
 
-use super::tree::option_of;
+use super::completion::option_of;
 use super::{Cli, offline};
 use clap::error::{ContextKind, ContextValue};
 use clap::{CommandFactory as _, Parser as _};

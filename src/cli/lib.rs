@@ -27,22 +27,28 @@ mod client;
 mod cluster;
 mod cluster_files;
 mod cluster_move;
+mod cluster_status;
+mod completion;
 mod context;
 mod doctor;
 mod examination;
 mod follow;
+mod healthcheck;
 mod keys;
 mod leader;
 mod leaves;
 mod list;
+mod man;
 mod merkle;
 mod node_args;
+mod output;
 mod own_node;
 mod proof;
 mod raft;
 mod service_user;
 mod setup;
 mod signals;
+mod stored_contexts;
 mod task;
 mod terminal;
 mod tls;
@@ -51,6 +57,7 @@ mod tree;
 mod version;
 mod webhook;
 mod witness;
+mod workers;
 
 pub use arguments::parse;
 pub use bench::MovedArgs;
@@ -58,17 +65,16 @@ pub use client::Client;
 pub use node_args::{
     CoordinatorArgs, DemoArgs, DemoLoaded, DevArgs, GatewayArgs, TemporaryFolder, WorkerArgs,
 };
+pub use output::{Format, Printer, print_note};
 pub use transfer::add_small_circuit;
 pub use zkpnet_offline::print::printable;
 
 use client::CallError;
 use context::Access;
-use serde_json::Value;
-use std::io::{self, IsTerminal as _, Write};
+use output::{mebibytes, member, print_text, table};
+use std::io::{self, Write};
 use std::process::ExitCode;
-use zkpnet_offline::print::{
-    error_label, has_colours, in_words, print_error, print_line, print_warning,
-};
+use zkpnet_offline::print::{error_label, in_words, print_error, print_line, print_warning};
 use zkpnet_offline::{self as offline, Verdict};
 
 /// Environment variable with the service's address, for the client commands.
@@ -134,7 +140,7 @@ impl WorkerArgs {
     #[must_use]
     pub fn answer(&self) -> Option<ExitCode> {
         let WorkersCommand::List(service) = self.question.as_ref()?;
-        let show = |client| cluster::show_workers(&client, &service.printer());
+        let show = |client| workers::show_workers(&client, &service.printer());
         Some(exit_code(service.client().and_then(show)))
     }
 }
@@ -172,18 +178,18 @@ pub enum ClientCommand {
     /// Check a configuration
     Config(node_args::ConfigArgs),
     /// Check whether a node is alive; for containers
-    Healthcheck(client::HealthcheckArgs),
+    Healthcheck(healthcheck::HealthcheckArgs),
     /// Make certificates, a token, or a data key for a cluster
     Tls(tls::TlsArgs),
     /// Store the addresses of several clusters, and choose one
-    Context(context::ContextArgs),
+    Context(stored_contexts::ContextArgs),
     /// Print a script that completes commands in your shell
-    Completion(tree::CompletionArgs),
+    Completion(completion::CompletionArgs),
     /// Print the words that can come next; the scripts of `completion` ask for them
     #[command(hide = true)]
-    Complete(tree::CompleteArgs),
+    Complete(completion::CompleteArgs),
     /// Print or write man pages
-    Man(tree::ManArgs),
+    Man(man::ManArgs),
     Groth16(offline::Groth16Args),
     Wtns(offline::WtnsArgs),
     Zkey(offline::ZkeyArgs),
@@ -246,13 +252,13 @@ pub fn run(command: ClientCommand) -> ExitCode {
         ClientCommand::Cluster(args) => cluster::run(args),
         ClientCommand::Install(args) => setup::install(&args),
         ClientCommand::Config(args) => node_args::check_config(&args),
-        ClientCommand::Healthcheck(args) => client::check_health(&args),
+        ClientCommand::Healthcheck(args) => healthcheck::check_health(&args),
         ClientCommand::Tls(args) => tls::run(&args),
         ClientCommand::Doctor(args) => doctor::run(&args),
-        ClientCommand::Context(args) => context::run(args),
-        ClientCommand::Completion(args) => tree::completion(&args),
-        ClientCommand::Complete(args) => tree::complete(&args),
-        ClientCommand::Man(args) => tree::man(&args),
+        ClientCommand::Context(args) => stored_contexts::run(args),
+        ClientCommand::Completion(args) => completion::completion(&args),
+        ClientCommand::Complete(args) => completion::complete(&args),
+        ClientCommand::Man(args) => man::man(&args),
         ClientCommand::Groth16(args) => Ok(offline::run_groth16(&args)),
         ClientCommand::Wtns(args) => Ok(offline::run_wtns(&args)),
         ClientCommand::Zkey(args) => Ok(offline::run_zkey(&args)),
@@ -330,89 +336,6 @@ impl ServiceArgs {
 /// Reads a duration such as `500ms`, `30s` or `7d`.
 pub fn duration(text: &str) -> Result<std::time::Duration, String> {
     zkpnet_config::parse_duration(text).map_err(|error| error.to_string())
-}
-
-// Output as text or JSON. Nothing here panics if the output is closed.
-
-/// The output format.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub enum Format {
-    // With help texts for the values, clap would fill a page with three options.
-    Text,
-    Json,
-}
-
-pub struct Printer {
-    format: Format,
-}
-
-impl Printer {
-    pub const fn new(format: Format) -> Self {
-        Self { format }
-    }
-
-    /// Prints an answer as JSON, or as the text that `text` makes of it.
-    pub fn print(&self, answer: &Value, text: impl FnOnce(&Value) -> String) -> io::Result<()> {
-        match self.format {
-            Format::Json => print_line(&format!("{answer:#}")),
-            Format::Text => print_text(&text(answer)),
-        }
-    }
-
-    /// Like [`Self::print`], but on a terminal the text shows ages instead of times.
-    fn print_table(&self, answer: &Value, text: impl FnOnce(&Value) -> String) -> io::Result<()> {
-        if self.format == Format::Text && io::stdout().is_terminal() {
-            let now = time::OffsetDateTime::now_utc().unix_timestamp();
-            return print_text(&text(&terminal::with_ages(answer, now)));
-        }
-        self.print(answer, text)
-    }
-}
-
-/// Prints text for people, with colours if the terminal has them.
-fn print_text(text: &str) -> io::Result<()> {
-    if has_colours(&io::stdout()) {
-        return print_line(&terminal::coloured(text));
-    }
-    print_line(text)
-}
-
-/// Prints `note: …` to standard error and ignores failures.
-pub fn print_note(text: &str) {
-    let _ = writeln!(io::stderr().lock(), "note: {text}");
-}
-
-/// A member of a JSON object as text. Empty if it is absent.
-fn member(value: &Value, name: &str) -> String {
-    match value.get(name) {
-        None | Some(Value::Null) => String::new(),
-        Some(Value::String(text)) => text.clone(),
-        Some(other) => other.to_string(),
-    }
-}
-
-/// Formats rows as a table. Each column is as wide as its widest cell.
-fn table(header: &[&str], rows: &[Vec<String>]) -> String {
-    let width = |column: usize| {
-        let cells = rows.iter().filter_map(|row| row.get(column)).map(|cell| cell.chars().count());
-        cells.chain(header.get(column).map(|cell| cell.chars().count())).max().unwrap_or(0)
-    };
-    let line = |cells: Vec<&str>| {
-        let padded: Vec<String> = cells
-            .iter()
-            .enumerate()
-            .map(|(column, cell)| format!("{cell:<0$}", width(column)))
-            .collect();
-        padded.join("  ").trim_end().to_owned()
-    };
-    let mut lines = vec![line(header.to_vec())];
-    lines.extend(rows.iter().map(|row| line(row.iter().map(String::as_str).collect())));
-    lines.join("\n")
-}
-
-fn mebibytes(bytes: u64) -> String {
-    let tenths = bytes.saturating_mul(10) >> 20;
-    format!("{}.{} MiB", tenths / 10, tenths % 10)
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use super::folder::{Folder, bundle_file, credentials, keys_folder, read_plan};
 use super::host::{Host, Node, Role};
 use super::plan::Plan;
 use super::system::BACKUP_TIMER;
-use crate::{Failure, Verdict, context, print_line, print_warning, table};
+use crate::{Failure, Verdict, print_line, print_warning, stored_contexts, table};
 use anyhow::{Context as _, ensure};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -69,7 +69,7 @@ fn write_all(args: &InitArgs) -> anyhow::Result<String> {
     let old = read_plan(&args.out)?;
     let plan = changed(old.as_ref(), args)?;
     let [token, ca] = credentials(&args.out)?;
-    context::check_free(&plan.name, &token)?;
+    stored_contexts::check_free(&plan.name, &token)?;
     let folder = Folder::open(&args.out, old.as_ref())?;
     folder.write_plan(&plan)?;
     let mut written = Vec::new();
@@ -90,7 +90,7 @@ fn write_all(args: &InitArgs) -> anyhow::Result<String> {
             }
         }
     }
-    if let Err(error) = context::store_cluster(&plan.name, &servers(&plan), &token, &ca) {
+    if let Err(error) = stored_contexts::store_cluster(&plan.name, &servers(&plan), &token, &ca) {
         print_warning(&format!("no context is stored: {error:#}"));
     }
     let coordinators = plan.of_role(Role::Coordinator).count();

@@ -1,0 +1,204 @@
+//! `zkpnet cluster status` shows how the members are, and `zkpnet cluster wait` repeats its check.
+
+use super::examination::{Examination, HEALTH_LIMIT, examine};
+use super::leader::MemberService;
+use super::{Failure, Verdict, mebibytes, member, print_error, print_note, printable, table};
+use serde_json::{Value, json};
+use std::time::{Duration, Instant};
+use zkpnet_offline::waiting::Waiting;
+
+#[derive(Debug, clap::Args)]
+pub(super) struct StatusArgs {
+    /// Also exit with 1 while submissions are refused or tasks are not proved
+    #[arg(long)]
+    strict: bool,
+    #[command(flatten)]
+    service: MemberService,
+}
+
+pub(super) fn status(args: &StatusArgs) -> Result<Verdict, Failure> {
+    let service = &args.service;
+    let examination = examine(&service.place()?, &service.client()?, HEALTH_LIMIT)?;
+    let of_members = examination.faults_of_members();
+    let faults = [of_members.clone(), examination.others(true)].concat();
+    show(service, &examination, &examination.others(false), &faults)?;
+    // Scripts restart the next member when this succeeds. A full queue must not stop them.
+    let decisive = if args.strict { faults } else { of_members };
+    Ok(if decisive.is_empty() { Verdict::Done } else { Verdict::No })
+}
+
+fn show(
+    service: &MemberService,
+    Examination { page, findings }: &Examination,
+    warnings: &[String],
+    faults: &[String],
+) -> Result<(), Failure> {
+    let mut answer = page.clone();
+    if let Some(answer) = answer.as_object_mut() {
+        answer.insert("findings".to_owned(), json!(findings));
+    }
+    let mut lines: Vec<String> = warnings.iter().map(|it| format!("\nwarning: {it}")).collect();
+    lines.extend((!faults.is_empty()).then(|| format!("\nNOT HEALTHY: {}", faults.join("; "))));
+    service.printer().print(&answer, |answer| describe(answer) + &lines.concat())?;
+    Ok(())
+}
+
+fn describe(answer: &Value) -> String {
+    let header = [
+        "ID",
+        "NAME",
+        "KIND",
+        "STATE",
+        "TERM",
+        "COMMIT",
+        "APPLIED",
+        "LAG",
+        "STORE",
+        "VERSION",
+        "STATE HASH",
+        "RAFT",
+    ];
+    let members = answer.get("members").and_then(Value::as_array);
+    let rows: Vec<Vec<String>> = members.into_iter().flatten().map(row).collect();
+    let compared = member(answer, "compared_at_index");
+    let states = match member(answer, "state_hashes").as_str() {
+        "agree" => format!("state hashes agree after entry {compared}"),
+        "differ" => format!("STATE HASHES DIFFER after entry {compared}: a replica is wrong"),
+        _ => "state hashes could not be compared".to_owned(),
+    };
+    let or_none = |text: String| if text.is_empty() { "none".to_owned() } else { text };
+    let first_to_end = members.into_iter().flatten().filter_map(|one| {
+        // Timestamps of this form sort correctly as text.
+        Some((one.get("certificate_ends_at")?.as_str()?, member(one, "name")))
+    });
+    let certificate = first_to_end.min().map_or_else(String::new, |(end, of)| {
+        let day = end.split('T').next().unwrap_or_default();
+        format!(
+            "\nthe first certificate to end is that of {}, on {}",
+            printable(&of),
+            printable(day)
+        )
+    });
+    format!(
+        "{}\n\ncluster {}, leader {}, term {}, ledger's rules {}\n{states}{certificate}",
+        table(&header, &rows),
+        printable(&or_none(member(answer, "cluster_id"))),
+        printable(&or_none(member(answer, "leader"))),
+        member(answer, "term"),
+        member(answer, "ledger_rules"),
+    )
+}
+
+fn row(one: &Value) -> Vec<String> {
+    let text = |name: &str| {
+        let text = member(one, name);
+        if text.is_empty() { "-".to_owned() } else { text }
+    };
+    let is_reachable = one.get("reachable") == Some(&Value::Bool(true));
+    let state = if is_reachable { printable(&text("state")) } else { "unreachable".to_owned() };
+    let store =
+        one.get("store_bytes").and_then(Value::as_u64).map_or_else(|| "-".to_owned(), mebibytes);
+    let hash: String = text("state_hash").chars().take(12).collect();
+    vec![
+        text("id"),
+        printable(&text("name")),
+        text("kind"),
+        state,
+        text("term"),
+        text("commit_index"),
+        text("applied_index"),
+        text("lag"),
+        store,
+        printable(&text("version")),
+        printable(&hash),
+        printable(&text("raft_address")),
+    ]
+}
+
+/// The pause between two requests.
+const ASK_EVERY: Duration = Duration::from_millis(250);
+
+#[derive(Debug, clap::Args)]
+#[command(group(clap::ArgGroup::new("condition").required(true)))]
+pub(super) struct WaitArgs {
+    /// Wait until all members answer, follow the same leader, and have nearly all entries and all
+    /// required files
+    #[arg(long, group = "condition")]
+    healthy: bool,
+    /// Give up after this time, and exit with 3
+    #[arg(long, value_name = "TIME", default_value = "5m", value_parser = super::duration)]
+    timeout: Duration,
+    /// How long the cluster must stay healthy without a break; this detects a process that exits
+    /// soon after its start
+    #[arg(long, value_name = "TIME", default_value = "5s", value_parser = super::duration)]
+    stable_for: Duration,
+    #[command(flatten)]
+    service: MemberService,
+}
+
+/// Polls until the cluster has been healthy for long enough, or the time limit is reached.
+pub(super) fn wait(args: &WaitArgs) -> Result<Verdict, Failure> {
+    if args.timeout <= args.stable_for {
+        return Err(Failure::Usage(anyhow::anyhow!("--timeout must be longer than --stable-for")));
+    }
+    let service = &args.service;
+    let (place, client) = (service.place()?, service.client()?);
+    let (began, waiting) = (Instant::now(), Waiting::new("asking the cluster"));
+    let mut healthy_since = None;
+    let mut told = String::new();
+    loop {
+        let asked = Instant::now();
+        let left = args.timeout.saturating_sub(began.elapsed());
+        let answer = examine(&place, &client, left.clamp(ASK_EVERY, HEALTH_LIMIT));
+        let reason = match &answer {
+            // A full queue or a paused worker must not hold up the restart that may cure it.
+            Ok(answer) => answer.faults_of_members().join("; "),
+            Err(error) if error.is_no() => String::new(),
+            // The end of the wait has cut this request short, which is not the reason to report.
+            Err(_) if began.elapsed() >= args.timeout && !told.is_empty() => told.clone(),
+            // The coordinator may be restarting and answer later.
+            Err(error) => error.to_string(),
+        };
+        if reason.is_empty() {
+            let answer = answer?;
+            told.clear();
+            waiting.say("healthy so far".to_owned());
+            if healthy_since.get_or_insert(asked).elapsed() >= args.stable_for {
+                drop(waiting);
+                show(service, &answer, &[answer.others(true), answer.others(false)].concat(), &[])?;
+                return Ok(Verdict::Done);
+            }
+        } else {
+            healthy_since = None;
+            if reason != told && !waiting.is_shown() {
+                print_note(&format!("waiting: {reason}"));
+            }
+            waiting.say(reason.clone());
+            told = reason;
+        }
+        if began.elapsed() >= args.timeout {
+            drop(waiting);
+            let reason = if told.is_empty() { told } else { format!(": {told}") };
+            print_error(&format!("the cluster was not healthy in time{reason}"));
+            return Ok(Verdict::NoAnswer);
+        }
+        std::thread::sleep(ASK_EVERY);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_certificate_that_ends_first_is_shown_with_its_day() {
+        let member = |name: &str, end: Option<&str>| json!({"name": name, "reachable": true, "certificate_ends_at": end});
+        let members = |ends: [Option<&str>; 2]| json!({"members": [member("a", ends[0]), member("b", ends[1])]});
+        let told = describe(&members([Some("2031-01-02T03:04:05Z"), Some("2029-11-30T00:00:00Z")]));
+        assert!(
+            told.contains("the first certificate to end is that of b, on 2029-11-30"),
+            "{told}"
+        );
+        assert!(!describe(&members([None, None])).contains("certificate"));
+    }
+}

@@ -1,0 +1,319 @@
+//! Checks a running cluster: its members, their files and clocks, and the workers.
+
+use super::{BUCKET_ADVICE, PROBE_LIMIT, Report, Status, check_certificate, now};
+use crate::client::{CallError, is_exposed, url_of};
+use crate::cluster_files::{FILES, describe_bucket, items, name, names};
+use crate::context::Place;
+use crate::examination::{
+    Complaint, Examination, HEALTH_LIMIT, complaints, examine, findings_in, is_of_members,
+};
+use crate::leader::ANSWER_LIMIT;
+use crate::{Failure, member};
+use serde_json::Value;
+use std::collections::BTreeSet;
+use time::OffsetDateTime;
+use zkpnet_base::finding::Finding as HealthFinding;
+use zkpnet_base::net::accepts;
+
+pub(super) fn check_cluster(place: &Place, report: &mut Report) -> Result<(), Failure> {
+    let client = place.client(&place.server)?;
+    let Examination { page: cluster, findings } = match examine(place, &client, HEALTH_LIMIT) {
+        Ok(examination) => examination,
+        Err(error) => {
+            let advice = if matches!(error, CallError::Problem { status: 401 | 403, .. }) {
+                "set ZKPNET_API_KEY to a key with the role admin, or use --token-file"
+            } else {
+                "start the service there, or name another one with --server or --context"
+            };
+            report.add(Status::Problem, "cluster", error.to_string(), advice);
+            return Ok(());
+        }
+    };
+    let members = cluster.get("members").and_then(Value::as_array).cloned().unwrap_or_default();
+    check_entrance(&place.server, &members, report);
+    // What a removed member says about files and workers is out of date.
+    if let Some(removed) = findings.iter().find(|finding| finding.code == "removed") {
+        report_health(removed, report);
+        return Ok(());
+    }
+    let complaints = complaints(&cluster);
+    if complaints.is_empty() {
+        let leader = member(&cluster, "leader");
+        report.ok("cluster", format!("members: {}, leader: {leader}", members.len()));
+    }
+    for complaint in complaints {
+        report.add(Status::Problem, "cluster", complaint.to_string(), remedy(&complaint));
+    }
+    // Without the right to the names, the complaints above still have the numbers.
+    if let Ok(census) = client.get_within(FILES, HEALTH_LIMIT) {
+        check_files(&census, report);
+    }
+    let ends = members.iter().filter_map(|one| {
+        let end = one.get("certificate_ends_at")?.as_str()?;
+        let end = OffsetDateTime::parse(end, &time::format_description::well_known::Rfc3339);
+        Some((member(one, "name"), end.ok()?.unix_timestamp()))
+    });
+    for (name, end) in ends {
+        check_certificate(&format!("that of {name}"), end, now(), report);
+    }
+    let reachable = |one: &&Value| one.get("reachable") == Some(&Value::Bool(true));
+    let mut reports = vec![findings];
+    for one in members.iter().filter(reachable) {
+        reports.push(check_member(one, place, report)?);
+    }
+    HealthFinding::merge(reports).iter().for_each(|finding| report_health(finding, report));
+    let workers = match client.get_within("/api/v1/workers", ANSWER_LIMIT) {
+        Ok(answer) => answer.get("workers").and_then(Value::as_array).cloned().unwrap_or_default(),
+        Err(error) => {
+            let advice = "set ZKPNET_API_KEY, or use --token-file";
+            report.add(Status::Warning, "workers", error.to_string(), advice);
+            Vec::new()
+        }
+    };
+    check_workers(&workers, report);
+    check_versions(&members, &workers, report);
+    Ok(())
+}
+
+/// Warns if the service was asked without TLS. [`check_member`] does so for a member's own address.
+fn check_entrance(server: &str, members: &[Value], report: &mut Report) {
+    let is_member = |one: &Value| server == format!("http://{}", member(one, "http_address"));
+    if is_exposed(server) && !members.iter().any(is_member) {
+        let found = format!("private inputs and API keys reach {server} unencrypted");
+        let advice = "set http.tls_cert_file and http.tls_key_file there";
+        report.add(Status::Warning, "encryption", found, advice);
+    }
+}
+
+/// Names the files that members lack.
+fn check_files(census: &Value, report: &mut Report) {
+    if let Some(bucket) = census.get("bucket") {
+        let (status, advice) = match (bucket["unused"].is_null(), bucket["error"].is_null()) {
+            (false, _) => {
+                (Status::Warning, "give all coordinators the same bucket settings, or none")
+            }
+            (true, false) => (Status::Problem, BUCKET_ADVICE),
+            (true, true) => (Status::Ok, ""),
+        };
+        report.add(status, "bucket", describe_bucket(bucket), advice);
+        for file in names(&bucket["missing"]) {
+            let advice = "the leader uploads a member's copy; if that lasts, read its log";
+            report.add(Status::Problem, "files", format!("not in the bucket: {file}"), advice);
+        }
+    }
+    let nowhere = names(&census["nowhere"]);
+    for one in items(&census["members"]) {
+        for state in ["missing", "damaged"] {
+            for file in names(&one[state]) {
+                let found = format!("{state} on {}: {file}", member(one, "name"));
+                let advice = match nowhere.contains(&file) {
+                    true => "no reachable member has a copy; see below",
+                    false => "it fetches a copy from another member; if that lasts, read its log",
+                };
+                report.add(Status::Problem, "files", found, advice);
+            }
+        }
+    }
+    for file in nowhere {
+        let advice = "bring a copy back, or run `zkpnet cluster files --accept-loss`";
+        report.add(Status::Problem, "files", format!("on no reachable member: {file}"), advice);
+    }
+    // The task of a lost input has failed, which leaves nothing to do.
+    for file in items(&census["lost"]["files"]).iter().filter(|file| file["task_id"].is_null()) {
+        let advice = "the circuit takes no tasks: add it again, or replace its key";
+        report.add(Status::Warning, "files", format!("lost: {}", name(file)), advice);
+    }
+}
+
+/// What to do about a complaint of `zkpnet cluster status`.
+const fn remedy(complaint: &Complaint) -> &'static str {
+    match complaint {
+        Complaint::NoCluster => "add it with `zkpnet cluster add`, or set raft.bootstrap",
+        Complaint::Silent { .. } => {
+            "start it, and check that the members reach each other's Raft port"
+        }
+        Complaint::NotFollowing { .. } => {
+            "wait some seconds; if it lasts, ask the leader with --server: a member that it does \
+             not list was removed and must stay stopped, and any other needs a restart"
+        }
+        Complaint::Behind { .. } => "wait until it has them; a slow disk or network delays it",
+        Complaint::Uncounted { .. } => "try again; `zkpnet cluster files` shows the reason",
+        Complaint::LacksFiles { .. } => {
+            "`zkpnet cluster files` names them, and says whether a member has a copy"
+        }
+        Complaint::BucketUnavailable => "`zkpnet cluster files` shows the reason",
+        Complaint::NoLeader => "start the coordinators that are down: a majority of them must run",
+        Complaint::StatesDiffer => {
+            "one has wrong data: see \"The node's data\" in docs/troubleshooting.md"
+        }
+    }
+}
+
+fn report_health(finding: &HealthFinding, report: &mut Report) {
+    let advice = match finding.code.as_str() {
+        "removed" => {
+            "stop it for good, and ask another coordinator; to join again, it needs an empty \
+             raft.data_dir, a new raft.node_id and raft.join"
+        }
+        "leader_hangs" | "member_hangs" => "read its log; if this lasts, restart it",
+        "leader_unreachable" => "check the leader's HTTP port; if its process hangs, restart it",
+        "workers_paused" => "`zkpnet worker list` shows which, and each worker's log says why",
+        "bucket" => BUCKET_ADVICE,
+        "no_worker" => "start a worker that proves the circuit",
+        "worker_memory" => "start a worker with more memory",
+        "queue_full" | "inputs_full" => "add workers, cancel tasks, or raise this setting",
+        "results_full" => "raise this setting, or lower tasks.retention_min",
+        "storage_low" | "disk_low" => "free some space, or move the folder to a larger disk",
+        _ => "search docs/troubleshooting.md for it",
+    };
+    // The exit code judges the members, like that of `cluster status`.
+    let status = if is_of_members(finding) { Status::Problem } else { Status::Warning };
+    report.add(status, "health", finding.to_string(), advice);
+}
+
+/// A clock that is wrong by more seconds than this is reported.
+const CLOCK_ERROR_MAX: u64 = 2;
+
+/// Asks a member itself for its time, and returns its findings.
+fn check_member(
+    one: &Value,
+    place: &Place,
+    report: &mut Report,
+) -> Result<Vec<HealthFinding>, Failure> {
+    let (name, address) = (member(one, "name"), member(one, "http_address"));
+    let ask = |server: &str| -> Result<_, Failure> {
+        let (before, client) = (now(), place.client_without_credentials(server)?);
+        Ok(client.get_with_time("/health", PROBE_LIMIT).map(|answer| (before, answer)))
+    };
+    let scheme = place.server.split_once("://").map_or("http", |(scheme, _)| scheme);
+    // The only member of `zkpnet dev` has no address for others.
+    let mut server =
+        if address.is_empty() { place.server.clone() } else { format!("{scheme}://{address}") };
+    let mut answer = ask(&server)?;
+    // A gateway or a proxy need not have the scheme of the members behind it.
+    let is_open = answer.is_err() && accepts(&address, PROBE_LIMIT);
+    if is_open && let Some(other) = Some(url_of(&address)).filter(|other| *other != server) {
+        answer = ask(&other)?;
+        server = other;
+    }
+    let (before, (health, time)) = match answer {
+        Ok(answer) => answer,
+        Err(error) => {
+            let advice = if is_open && server.starts_with("https:") {
+                "name the members' CA with --ca-file, or run this command on a coordinator"
+            } else {
+                "open its HTTP port for this machine, or run this command on a coordinator"
+            };
+            report.add(Status::Warning, "reachability", format!("{name}: {error}"), advice);
+            return Ok(Vec::new());
+        }
+    };
+    if !address.is_empty() && is_exposed(&server) {
+        let found = format!("private inputs and API keys reach {name} unencrypted, at {server}");
+        let advice = "set http.tls_cert_file and http.tls_key_file there, and gateway.ca_file on \
+                      gateways";
+        report.add(Status::Warning, "encryption", found, advice);
+    }
+    if let Some(time) = time {
+        judge_clock(&name, clock_error(before, time, now()), report);
+    }
+    Ok(findings_in(&health))
+}
+
+/// By how many seconds the clock of a server is ahead of the own one, which showed `before` and
+/// `after` around the request.
+fn clock_error(before: i64, time: i64, after: i64) -> i64 {
+    time.saturating_sub(time.clamp(before, after.max(before)))
+}
+
+fn judge_clock(name: &str, error: i64, report: &mut Report) {
+    if error.unsigned_abs() <= CLOCK_ERROR_MAX {
+        report.ok("clock", format!("{name} and this machine agree"));
+        return;
+    }
+    let direction = if error > 0 { "ahead of" } else { "behind" };
+    let found = format!("that of {name} is {} s {direction} this machine's", error.unsigned_abs());
+    report.add(Status::Warning, "clock", found, "let NTP set both clocks, such as with chrony");
+}
+
+fn check_workers(workers: &[Value], report: &mut Report) {
+    let active = workers.iter().filter(|worker| member(worker, "state") == "active");
+    let (paused, working): (Vec<&Value>, Vec<&Value>) =
+        active.partition(|worker| worker.get("paused").is_some());
+    if !working.is_empty() {
+        report.ok("workers", format!("active: {}", working.len()));
+    } else if paused.is_empty() {
+        let advice =
+            "start one with `zkpnet worker`; if one runs, its log says why it is not listed";
+        report.add(Status::Problem, "workers", "none is active", advice);
+    }
+    for worker in paused {
+        let (cause, advice) = match worker["paused"]["reason"] == "given_back" {
+            true => (
+                "it returns its tasks",
+                "its log says why; check its disk, its memory and `zkpnet cluster files`",
+            ),
+            false => (
+                "its attempts fail",
+                "`zkpnet worker list` shows the cause, and docs/troubleshooting.md explains it",
+            ),
+        };
+        let found = format!("{} is paused, because {cause}", member(worker, "worker_id"));
+        report.add(Status::Warning, "workers", found, advice);
+    }
+}
+
+fn check_versions(members: &[Value], workers: &[Value], report: &mut Report) {
+    let versions: BTreeSet<String> =
+        members.iter().chain(workers).map(|one| member(one, "version")).collect();
+    let versions: Vec<String> = versions.into_iter().filter(|it| !it.is_empty()).collect();
+    match versions.as_slice() {
+        [] => {}
+        [version] => report.ok("versions", format!("all processes have {version}")),
+        _ => report.add(
+            Status::Warning,
+            "versions",
+            format!("the processes have {}", versions.join(", ")),
+            "finish the upgrade: coordinators first, one after the other, then the workers",
+        ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::doctor::tests::found;
+    use serde_json::json;
+
+    #[test]
+    fn a_service_that_another_host_serves_without_tls_is_a_warning() {
+        let members = [json!({"http_address": "member:8090"})];
+        let mut report = Report::default();
+        for host in ["gateway", "member", "localhost", "127.0.0.2", "[::1]"] {
+            for scheme in ["http", "https"] {
+                check_entrance(&format!("{scheme}://{host}:8090"), &members, &mut report);
+            }
+        }
+        let expected = "private inputs and API keys reach http://gateway:8090 unencrypted";
+        assert_eq!(found(&report), [(Status::Warning, expected)]);
+    }
+
+    #[test]
+    fn a_clock_is_compared_with_the_time_around_the_request() {
+        assert_eq!([9, 10, 12, 13, 20].map(|time| clock_error(10, time, 12)), [-1, 0, 0, 1, 8]);
+        // The own clock was set back meanwhile.
+        assert_eq!(clock_error(10, 12, 5), 2);
+    }
+
+    #[test]
+    fn findings_are_lines_with_the_advice_below() {
+        let mut report = Report::default();
+        report.ok("clock", "fine");
+        check_workers(&[], &mut report);
+        let expected = "ok       clock          fine\n\
+                        problem  workers        none is active\n                        \
+                        -> start one with `zkpnet worker`; if one runs, its log says why it is not \
+                        listed\n\nproblems: 1, warnings: 0";
+        assert_eq!(report.text(), expected);
+    }
+}

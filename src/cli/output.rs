@@ -1,0 +1,91 @@
+//! Output as text or JSON. Nothing here panics if the output is closed.
+
+use super::terminal;
+use serde_json::Value;
+use std::io::{self, IsTerminal as _, Write};
+use zkpnet_offline::print::{has_colours, print_line};
+
+/// The output format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub enum Format {
+    // With help texts for the values, clap would fill a page with three options.
+    Text,
+    Json,
+}
+
+pub struct Printer {
+    format: Format,
+}
+
+impl Printer {
+    pub const fn new(format: Format) -> Self {
+        Self { format }
+    }
+
+    /// Prints an answer as JSON, or as the text that `text` makes of it.
+    pub fn print(&self, answer: &Value, text: impl FnOnce(&Value) -> String) -> io::Result<()> {
+        match self.format {
+            Format::Json => print_line(&format!("{answer:#}")),
+            Format::Text => print_text(&text(answer)),
+        }
+    }
+
+    /// Like [`Self::print`], but on a terminal the text shows ages instead of times.
+    pub(super) fn print_table(
+        &self,
+        answer: &Value,
+        text: impl FnOnce(&Value) -> String,
+    ) -> io::Result<()> {
+        if self.format == Format::Text && io::stdout().is_terminal() {
+            let now = time::OffsetDateTime::now_utc().unix_timestamp();
+            return print_text(&text(&terminal::with_ages(answer, now)));
+        }
+        self.print(answer, text)
+    }
+}
+
+/// Prints text for people, with colours if the terminal has them.
+pub(super) fn print_text(text: &str) -> io::Result<()> {
+    if has_colours(&io::stdout()) {
+        return print_line(&terminal::coloured(text));
+    }
+    print_line(text)
+}
+
+/// Prints `note: …` to standard error and ignores failures.
+pub fn print_note(text: &str) {
+    let _ = writeln!(io::stderr().lock(), "note: {text}");
+}
+
+/// A member of a JSON object as text. Empty if it is absent.
+pub(super) fn member(value: &Value, name: &str) -> String {
+    match value.get(name) {
+        None | Some(Value::Null) => String::new(),
+        Some(Value::String(text)) => text.clone(),
+        Some(other) => other.to_string(),
+    }
+}
+
+/// Formats rows as a table. Each column is as wide as its widest cell.
+pub(super) fn table(header: &[&str], rows: &[Vec<String>]) -> String {
+    let width = |column: usize| {
+        let cells = rows.iter().filter_map(|row| row.get(column)).map(|cell| cell.chars().count());
+        cells.chain(header.get(column).map(|cell| cell.chars().count())).max().unwrap_or(0)
+    };
+    let line = |cells: Vec<&str>| {
+        let padded: Vec<String> = cells
+            .iter()
+            .enumerate()
+            .map(|(column, cell)| format!("{cell:<0$}", width(column)))
+            .collect();
+        padded.join("  ").trim_end().to_owned()
+    };
+    let mut lines = vec![line(header.to_vec())];
+    lines.extend(rows.iter().map(|row| line(row.iter().map(String::as_str).collect())));
+    lines.join("\n")
+}
+
+pub(super) fn mebibytes(bytes: u64) -> String {
+    let tenths = bytes.saturating_mul(10) >> 20;
+    format!("{}.{} MiB", tenths / 10, tenths % 10)
+}
