@@ -37,15 +37,17 @@ pub fn take_from_stopped(
     part: &Path,
     work: &Path,
 ) -> Result<(Manifest, Option<LogIndex>), BackupError> {
-    take_from_stopped_with(node, (part, work), (None, None), OnLoss::Fail)
+    take_from_stopped_with(node, part, work, None, None, OnLoss::Fail)
 }
 
 /// Like [`take_from_stopped`]. Under earlier rules, only the data key in `key_file` tells which
 /// inputs are required. A node that keeps its files in a bucket needs that `bucket`.
 pub fn take_from_stopped_with(
     node: &StoppedNode,
-    (part, work): (&Path, &Path),
-    (key_file, bucket): (Option<&Path>, Option<&Bucket>),
+    part: &Path,
+    work: &Path,
+    key_file: Option<&Path>,
+    bucket: Option<&Bucket>,
     on_loss: OnLoss,
 ) -> Result<(Manifest, Option<LogIndex>), BackupError> {
     let print = stored_print(&node.raft_dir.join("data-key.id"))?;

@@ -254,8 +254,8 @@ fn from_stopped(
     let node = StoppedNode { raft_dir: directory.to_owned(), keys_dir, keys };
     let on_loss = if args.accept_loss { OnLoss::Accept } else { OnLoss::Fail };
     let bucket = bucket_of(args)?;
-    let extras = (args.key_file.as_deref(), bucket.as_ref());
-    let taken = backup::take_from_stopped_with(&node, (part, work.as_path()), extras, on_loss);
+    let (key_file, bucket) = (args.key_file.as_deref(), bucket.as_ref());
+    let taken = backup::take_from_stopped_with(&node, part, &work, key_file, bucket, on_loss);
     let removed = fs::remove_dir_all(&work);
     let (manifest, committed) = taken?;
     removed.with_context(|| format!("cannot remove {}", work.display()))?;

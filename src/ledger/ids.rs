@@ -208,6 +208,7 @@ impl CircuitId {
     /// Whether the id has a tag. That is so for every circuit that a user adds, and for the
     /// built-in circuits that have files, such as `range:latest`.
     #[must_use]
+    #[deprecated(note = "this is also true for some built-in circuits")]
     pub fn is_users(&self) -> bool {
         self.conventions().has_files
     }

@@ -166,7 +166,7 @@ pub(super) async fn collect_into(
         let rest = usize::try_from(from - begin).ok().and_then(|known| bytes.get(known..));
         let rest = rest.unwrap_or_default();
         if let Progress::Complete(_) =
-            store.receive(id, TenantId::DEFAULT, (from, bytes_total), rest)?
+            store.receive(id, TenantId::DEFAULT, from, bytes_total, rest)?
         {
             return Ok(None);
         }

@@ -71,7 +71,8 @@ impl Store {
         &self,
         id: BlobId,
         from: TenantId,
-        (offset, total): (u64, u64),
+        offset: u64,
+        total: u64,
         piece: &[u8],
     ) -> Result<Progress, FileError> {
         let bytes_max = if id.kind == BlobKind::File { FILE_BYTES_MAX } else { BUNDLE_BYTES_MAX };

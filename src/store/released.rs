@@ -112,7 +112,7 @@ impl Store {
             return Ok(complete);
         }
         let (id, from) = (BlobId::file(digest_of(digest)), TenantId(self.tenant));
-        let progress = self.receive(id, from, (offset, total), piece)?;
+        let progress = self.receive(id, from, offset, total, piece)?;
         if matches!(progress, Progress::Complete(_)) && self.tenant != 0 {
             self.store(&mut self.claim_text(digest).as_bytes())?;
         }

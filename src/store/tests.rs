@@ -28,7 +28,7 @@ fn a_damaged_file_is_set_aside_until_a_sound_copy_arrives() {
     flip_a_bit(&store.open(id).unwrap().path());
     assert!(matches!(store.open(id), Err(FileError::Damaged(_))));
     assert_eq!(store.holding(id), Holding::Damaged);
-    store.receive(id, TenantId::DEFAULT, (0, 11), b"constraints").unwrap();
+    store.receive(id, TenantId::DEFAULT, 0, 11, b"constraints").unwrap();
     assert_eq!(store.holding(id), Holding::Here(11));
     assert_eq!(store.entries().unwrap().len(), 1);
 }
@@ -72,8 +72,8 @@ fn a_file_keeps_no_room_that_a_larger_announced_size_has_reserved() {
     let folder = tempfile::tempdir().unwrap();
     let store = Store::at(folder.path());
     let id = BlobId::file(digest_of(&sha256(&b"ab"[..]).unwrap()));
-    store.receive(id, TenantId(1), (0, 16 << 20), b"a").unwrap();
-    assert_eq!(store.receive(id, TenantId(1), (1, 2), b"b").unwrap(), Progress::Complete(2));
+    store.receive(id, TenantId(1), 0, 16 << 20, b"a").unwrap();
+    assert_eq!(store.receive(id, TenantId(1), 1, 2, b"b").unwrap(), Progress::Complete(2));
     assert!(store.open(id).unwrap().path().metadata().unwrap().blocks() * 512 < 1 << 20);
 }
 
@@ -87,8 +87,8 @@ fn a_key_in_bellmans_format_is_repaired_in_the_same_way() {
     let (first, rest) = bundle.split_at(1_000);
     for damaged in ["params", "json"] {
         let store = hurt.files();
-        store.receive(id, TenantId::DEFAULT, (0, total), first).unwrap();
-        store.receive(id, TenantId::DEFAULT, (1_000, total), rest).unwrap();
+        store.receive(id, TenantId::DEFAULT, 0, total, first).unwrap();
+        store.receive(id, TenantId::DEFAULT, 1_000, total, rest).unwrap();
         store.open(id).unwrap();
         flip_a_bit(&hurt.path(&name, damaged));
         assert!(matches!(store.open(id), Err(FileError::Damaged(_))), "{damaged}");
@@ -122,12 +122,12 @@ fn a_file_that_cannot_fit_is_refused_by_its_announced_size_and_leaves_nothing() 
     let (kept, id) = (put(&store, b"kept"), BlobId::file(Digest([1; 32])));
     let left_over = store.part(&Digest32::new([2; 32]), 7);
     fs::write(&left_over, b"from before a restart").unwrap();
-    store.receive(BlobId::file(Digest([3; 32])), TenantId(7), (0, 9), b"sent").unwrap();
+    store.receive(BlobId::file(Digest([3; 32])), TenantId(7), 0, 9, b"sent").unwrap();
     store.keep_free(1, u64::MAX / 2);
     assert!(matches!(store.make_room_for_upload(5), Err(FileError::NoRoom { bytes: 5, .. })));
     store.begin(5).unwrap();
     store.keep_free(u64::MAX, 0);
-    let refused = store.receive(id, TenantId(7), (0, 1 << 30), b"x").unwrap_err();
+    let refused = store.receive(id, TenantId(7), 0, 1 << 30, b"x").unwrap_err();
     assert!(refused.to_string().contains("storage.free_bytes_min"), "{refused}");
     assert!(matches!(store.begin(1), Err(FileError::NoRoom { .. })));
     let mut names: Vec<_> = store.entries().unwrap().iter().map(|it| it.name.digest()).collect();
@@ -142,7 +142,7 @@ fn a_cache_evicts_before_it_takes_a_file() {
     let [pinned, unused] = [b"first", b"other"].map(|content| put(&store, content));
     let _pin = store.pin(pinned.digest);
     store.limit_as_cache(12);
-    store.receive(BlobId::file(Digest([1; 32])), TenantId::DEFAULT, (0, 5), b"x").unwrap();
+    store.receive(BlobId::file(Digest([1; 32])), TenantId::DEFAULT, 0, 5, b"x").unwrap();
     assert_eq!([pinned, unused].map(|it| store.holding(it)), [Holding::Here(5), Holding::Missing]);
 }
 

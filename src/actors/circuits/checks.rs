@@ -184,10 +184,11 @@ pub(crate) fn is_witness_checked(ledger: &Ledger, task: &Task) -> bool {
         return false;
     }
     // Without files there is no generator: the coordinator has built the witness itself.
-    ledger.circuit_of(task).is_none_or(|circuit| {
-        let key = ledger.key_of(task);
-        has_r1cs(circuit, key) && details(circuit).is_some_and(|it| is_small(circuit, key, &it))
-    })
+    !task.circuit.conventions().has_files
+        || ledger.circuit_of(task).is_some_and(|circuit| {
+            let key = ledger.key_of(task);
+            has_r1cs(circuit, key) && details(circuit).is_some_and(|it| is_small(circuit, key, &it))
+        })
 }
 
 impl Checker {

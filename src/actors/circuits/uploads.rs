@@ -53,7 +53,7 @@ impl CircuitService {
                 self.admit(staging(Purpose::Upload, tenant, id.digest, total), offset).await?;
                 let is_recorded = self.blobs.are_recorded();
                 let write = move |store: &Store| match is_recorded {
-                    true => store.receive(id, tenant, (offset, total), &piece),
+                    true => store.receive(id, tenant, offset, total, &piece),
                     false => store.of_tenant(tenant.0).write(&digest, offset, total, &piece),
                 };
                 match peers.with_store(write).await? {

@@ -177,7 +177,8 @@ impl Blobs {
     /// Stores a task's encrypted input on a majority of the coordinators.
     pub(crate) async fn store_input(
         &self,
-        (tenant, task): (TenantId, TaskId),
+        tenant: TenantId,
+        task: TaskId,
         draft: Draft,
         is_streamed: bool,
     ) -> Result<StagedInput, BlobError> {
@@ -199,7 +200,8 @@ impl Blobs {
     /// Stages the input of a failed task for a new one. `None` if the ledger has released it.
     pub(crate) async fn stage_again(
         &self,
-        (tenant, task): (TenantId, TaskId),
+        tenant: TenantId,
+        task: TaskId,
         digest: Digest,
     ) -> Result<Option<StagedInput>, BlobError> {
         let failed = StagedKey { purpose: Purpose::FailedInput, tenant, digest };

@@ -390,8 +390,9 @@ impl Peers {
                 return Err(nowhere("the file is incomplete".to_owned()));
             }
             // A damaged copy may have been longer than this one. The store then begins again.
-            let place = (offset.min(total), total);
-            let write = move |store: &Store| store.receive(id, TenantId::DEFAULT, place, &bytes);
+            let start = offset.min(total);
+            let write =
+                move |store: &Store| store.receive(id, TenantId::DEFAULT, start, total, &bytes);
             let written = self.for_size(total).with_store(write).await;
             offset = match written.map_err(|error| nowhere(error.to_string()))? {
                 Ok(Progress::Complete(_)) => break,

@@ -30,7 +30,7 @@ pub trait KeySource: Send + Sync + 'static {
             return self.fetch_file(&name, store).map_err(FetchError::Source);
         }
         let bundle = self.fetch(&name).map_err(FetchError::Source)?;
-        store.receive(id, TenantId::DEFAULT, (0, bundle.len() as u64), &bundle)?;
+        store.receive(id, TenantId::DEFAULT, 0, bundle.len() as u64, &bundle)?;
         Ok(())
     }
 }

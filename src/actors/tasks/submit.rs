@@ -263,7 +263,8 @@ impl TasksHandle {
         }
         let (id, circuit) = (first.id, first.circuit.clone());
         // The worker that is free for the circuit may lack the task's witness program.
-        let is_usual = raft.with_ledger(|it| it.program_for(first)).is_none();
+        let is_usual = !circuit.conventions().has_files
+            || raft.with_ledger(|it| it.program_for(first)).is_none();
         let lease = is_usual.then(|| self.parts.scheduler.lease_for_submission(raft, id, &circuit));
         let inputs: Vec<_> = staged.inputs.iter().map(|(task, it)| (*task, it.digest())).collect();
         let take = move |decided| {

@@ -227,7 +227,7 @@ impl TasksHandle {
         mut staged: Staged,
     ) -> Result<Stored<Accepted>, TaskError> {
         let (id, (key, draft)) = (new.task.id, file.finish());
-        let blob = self.parts.input_files.store_input((new.task.tenant, id), draft, true).await?;
+        let blob = self.parts.input_files.store_input(new.task.tenant, id, draft, true).await?;
         input.inputs = InputFile::new(named(blob.digest()), key).reference();
         staged.inputs.push((id, blob));
         new.task.sealed_input = seal_user_input(&self.parts.data_key, id, input)?;

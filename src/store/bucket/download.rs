@@ -102,7 +102,7 @@ impl Downloader {
             if let Holding::Here(_) = store.holding(id) {
                 return Ok(());
             }
-            match store.receive(id, TenantId::DEFAULT, (offset, total), &piece)? {
+            match store.receive(id, TenantId::DEFAULT, offset, total, &piece)? {
                 Progress::Complete(_) => return Ok(()),
                 Progress::Partial(received) => offset = received,
             }

@@ -124,7 +124,7 @@ impl CircuitService {
             if files.received(digest, TenantId::DEFAULT) == 0 {
                 files.make_room_for_upload(total)?;
             }
-            files.receive(BlobId::file(digest), TenantId::DEFAULT, (offset, total), &piece)
+            files.receive(BlobId::file(digest), TenantId::DEFAULT, offset, total, &piece)
         };
         let (cause, is_final) =
             match self.pool.acting_for(owner_of(&job.circuit)).run(write).await? {
