@@ -14,7 +14,6 @@ pub use restore::{Founder, RestorePlan};
 
 use super::log::LogLimits;
 use super::types::LogId;
-use openraft::LogIdOptionExt as _;
 use zkpnet_ledger::{LogIndex, LogPosition, Term};
 
 /// An operator may restore a snapshot of any size.

@@ -8,7 +8,6 @@
 //! failing disk. It is not collision-proof against an attacker who can choose records, and it
 //! authenticates nothing.
 
-use redb::ReadableTable as _;
 use std::collections::{BTreeMap, VecDeque};
 use zkpnet_base::codec::{self, CodecError};
 use zkpnet_ledger::{Digest, Ledger, LogIndex, Record, RecordKey};

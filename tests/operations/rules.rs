@@ -3,7 +3,7 @@
 //! Each version of the rules applies a long history of valid and invalid commands. The replies, and
 //! the resulting tasks, workers and circuits, must match a file.
 //!
-//! A changed decision needs a new version of the rules (`src/ledger/rules.rs`,
+//! A changed decision needs a new version of the rules (`src/ledger/ids.rs`,
 //! `docs/decisions/0011`). While the newest version is in no release,
 //! `REGENERATE=1 cargo test --test operations rules` rewrites its file.
 

@@ -3,7 +3,6 @@
 //! Reads go directly to the connection pool and not through the actor's mailbox. They wait neither
 //! for each other nor for writes.
 
-use actix::ActorFutureExt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use tokio::sync::watch;

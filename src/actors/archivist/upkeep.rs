@@ -6,7 +6,6 @@
 //! connection, interval and error. Batches neither wait for it nor shrink when it fails.
 
 use super::{ArchiveParts, Parts};
-use actix::ActorFutureExt;
 use std::time::{Duration, Instant};
 use zkpnet_archive::{ArchiveError, ArchiveStore, CoordinatorRow};
 use zkpnet_base::log;

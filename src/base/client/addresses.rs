@@ -1,7 +1,6 @@
 //! The addresses of the coordinators, and the way to the leader.
 
 use crate::common::is_usable_address;
-use http_body_util::BodyExt as _;
 use serde::Deserialize;
 
 /// The most addresses that are learned from coordinators. A cluster has a handful.

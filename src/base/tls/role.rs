@@ -6,7 +6,6 @@
 
 use rustls::pki_types::CertificateDer;
 use std::fmt;
-use std::io::Write as _;
 use x509_cert::Certificate;
 use x509_cert::der::Decode as _;
 use x509_cert::ext::pkix::SubjectAltName;

@@ -13,8 +13,7 @@ pub use warnings::warn_of_differences;
 use crate::log::StoreIdentity;
 use crate::service::RaftService;
 use crate::transport::{
-    AddressError, BindError, Identity, JoinReply, JoinRequest, PeerReply, PeerRequest,
-    PeerTransport as _, TcpTransport,
+    AddressError, BindError, Identity, JoinReply, JoinRequest, PeerReply, PeerRequest, TcpTransport,
 };
 use crate::types::{Member, MemberRole, NodeId, StartError, StoreId};
 use std::collections::BTreeMap;

@@ -14,7 +14,6 @@ use crate::snapshot::{
 use crate::state_hash::StreamingStateHash;
 use crate::state_machine::FrozenLedger;
 use crate::types::{ClusterId, LogId, ReadError, SnapshotMeta, StoreError};
-use openraft::LogIdOptionExt as _;
 use std::io::{Read, Write};
 use std::path::Path;
 use zkpnet_base::codec;

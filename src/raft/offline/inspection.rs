@@ -11,7 +11,6 @@ use crate::log::{self, LogContents};
 use crate::snapshot::{SnapshotReader, file_error};
 use crate::state_hash::StateHash;
 use crate::types::{ClusterId, MemberRole, NodeId, StoreError, StoreId, StoredMembership};
-use openraft::LogIdOptionExt as _;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use zkpnet_ledger::{Digest, LogPosition, Record, RulesVersion, TaskStatus, Term};

@@ -19,10 +19,10 @@ use crate::types::{
     ClusterId, Member, NodeId, SnapshotMeta, StartError, StoreError, StoredMembership,
 };
 use openraft::storage::RaftLogStorage as _;
-use openraft::{LogIdOptionExt as _, Membership, Vote};
+use openraft::{Membership, Vote};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::io::{Read, Write};
+use std::io::Read;
 use std::path::{Path, PathBuf};
 use zkpnet_ledger::Digest;
 

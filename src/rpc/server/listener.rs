@@ -9,7 +9,6 @@
 //! therefore cannot take the places of workers.
 
 use crate::CONNECT_LIMIT;
-use futures_util::stream::StreamExt as _;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
