@@ -86,5 +86,5 @@ fn a_file_that_cannot_be_used_is_named() {
     let missing = Circuit::load("no such file", &zkey).unwrap_err();
     assert_eq!((missing.file, missing.is_of_system()), ("wasm", true));
     let other = Circuit::load(file("bls12381", "own.wasm"), &zkey).unwrap_err();
-    assert_eq!(other.to_string(), "wasm: is for BLS12-381, and the key for BN254");
+    assert_eq!(other.to_string(), "wasm: is for bls12-381, and the key for bn254");
 }
