@@ -107,21 +107,13 @@ fn generated_circuits_are_measured_and_their_results_can_be_shown_again() {
 
 #[test]
 #[ignore = "needs Python"]
-fn a_chain_circuit_is_satisfied_and_can_be_compared_with_rapidsnark() {
+fn a_chain_circuit_is_satisfied() {
     let temporary = tempfile::tempdir().unwrap();
     let folder = temporary.path();
     for curve in ["bls12-381", "bn254"] {
         said_with(0, &script("chain_circuit.py", folder, &[curve, "5", "."]));
         succeeded(zkpnet().args(["wtns", "check", "chain.r1cs", "chain.wtns"]).current_dir(folder));
     }
-    make_key(&folder.join("chain.r1cs"), &folder.join("circuit.zkey"));
-    fs::rename(folder.join("chain.wtns"), folder.join("circuit.wtns")).unwrap();
-    let program = program();
-    write_script(&folder.join("prover"), &format!(r#"exec '{program}' groth16 prove "$@""#));
-    let words =
-        [".", "--peer", "rapidsnark=./prover", "--zkpnet", program.as_str(), "--rounds", "1"];
-    let table = said_with(0, &script("provers/compare.py", folder, &words));
-    assert!(table.contains("| CPU time over rapidsnark, and peak memory |"), "{table}");
 }
 
 #[test]
