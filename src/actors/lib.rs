@@ -34,8 +34,8 @@
 //! - Periodic work without messages is a loop in `runtime::Loops`. One supervisor restarts both
 //!   actors and loops.
 //!
-//! Only the ledger (`zkpnet_ledger`) decides. What an actor assumes, for example who leads, only
-//! saves work.
+//! Only the ledger (`zkpnet_ledger`) decides. An actor's assumptions, such as which node leads,
+//! only save work.
 
 pub mod accounts;
 pub mod archivist;

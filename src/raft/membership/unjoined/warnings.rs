@@ -1,7 +1,10 @@
-//! Warns the operator about problems that a running member notices: peers with a different list of
-//! first members, a name or address in the cluster that differs from this node's settings, and
-//! members that continue without this node. It only logs. The cluster itself decides about its
-//! members.
+//! Warns the operator about problems that a running member notices:
+//!
+//! - A peer has a different list of first members.
+//! - This node's name or address in the cluster differs from its settings.
+//! - The members continue without this node.
+//!
+//! It only logs. The cluster itself decides about its members.
 
 use super::MemberSettings;
 use super::founding::OtherLists;
