@@ -44,6 +44,7 @@ mod matrices;
 mod memory;
 mod miller;
 mod msm;
+mod parallel;
 #[cfg(test)]
 mod pinned_tests;
 mod progress;

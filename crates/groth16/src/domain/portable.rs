@@ -10,6 +10,7 @@ use super::roots::{Roots, exponent};
 use super::{CYCLIC, NEGACYCLIC, Scalar, Scales, Transforms};
 use crate::domain::Products;
 use crate::msm::Integer;
+use crate::parallel;
 use crate::wiped::Wiped;
 
 /// A subtree with fewer than this many values in each half is one task.
@@ -31,7 +32,7 @@ impl<F: Scalar> Transforms<F> for Portable<F> {
     fn quotient(&self, products: Products<F>) -> Wiped<Integer> {
         let Products { mut a, mut b, mut c } = products;
         let multiplied_modulo_plus = || {
-            rayon::join(|| self.to_odd_roots(&mut a), || self.to_odd_roots(&mut b));
+            parallel::each([&mut a, &mut b], |values| self.to_odd_roots(values));
             multiply(&mut a, &b);
             self.up(&mut a, NEGACYCLIC);
         };
@@ -50,7 +51,7 @@ impl<F: Scalar> Transforms<F> for Portable<F> {
     fn on_odd_roots(&self, [mut a, mut b]: [Wiped<F>; 2]) -> Wiped<Integer> {
         let mut c = a.clone();
         multiply(&mut c, &b);
-        [&mut a, &mut b, &mut c].into_par_iter().for_each(|values| self.to_odd_roots(values));
+        parallel::each([&mut a, &mut b, &mut c], |values| self.to_odd_roots(values));
         multiply(&mut a, &b);
         drop(b);
         let inverse = self.scales.c + self.scales.c;
@@ -58,7 +59,7 @@ impl<F: Scalar> Transforms<F> for Portable<F> {
     }
 
     fn on_own_roots(&self, [mut a, mut b]: [Wiped<F>; 2]) -> Wiped<Integer> {
-        rayon::join(|| self.order_of_leaves(&mut a), || self.order_of_leaves(&mut b));
+        parallel::each([&mut a, &mut b], |values| self.order_of_leaves(values));
         let mut first = a.clone();
         self.derive(&mut first);
         multiply(&mut first, &b);
@@ -141,9 +142,10 @@ impl<F: Scalar> Portable<F> {
             self.down(right, 2 * node + 1);
             return;
         }
-        let tasks = left.par_chunks_mut(TASK_LEN).zip(right.par_chunks_mut(TASK_LEN));
-        tasks.for_each(|(left, right)| pairs_down(left, right, root, node));
-        rayon::join(|| self.down(left, 2 * node), || self.down(right, 2 * node + 1));
+        let tasks = left.chunks_mut(TASK_LEN).zip(right.chunks_mut(TASK_LEN));
+        parallel::each(tasks, |(left, right)| pairs_down(left, right, root, node));
+        let children = [(&mut *left, 2 * node), (&mut *right, 2 * node + 1)];
+        parallel::each(children, |(half, node)| self.down(half, node));
     }
 
     /// Turns values into coefficients in the subtree of a node. The result is multiplied by the
@@ -160,9 +162,10 @@ impl<F: Scalar> Portable<F> {
             pairs_up(left, right, negated_inverse, node);
             return;
         }
-        rayon::join(|| self.up(left, 2 * node), || self.up(right, 2 * node + 1));
-        let tasks = left.par_chunks_mut(TASK_LEN).zip(right.par_chunks_mut(TASK_LEN));
-        tasks.for_each(|(left, right)| pairs_up(left, right, negated_inverse, node));
+        let children = [(&mut *left, 2 * node), (&mut *right, 2 * node + 1)];
+        parallel::each(children, |(half, node)| self.up(half, node));
+        let tasks = left.chunks_mut(TASK_LEN).zip(right.chunks_mut(TASK_LEN));
+        parallel::each(tasks, |(left, right)| pairs_up(left, right, negated_inverse, node));
     }
 }
 

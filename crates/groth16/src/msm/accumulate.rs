@@ -13,6 +13,7 @@ use super::parts::Parts;
 use super::sum::Rooms;
 use super::{At, ForAdder, Instructions, MsmCurve, scale};
 use crate::arith::curve::Affine;
+use crate::parallel;
 
 /// The most rungs and operands that are in memory at once, apart from those of one point. In tests,
 /// small matrices have several portions.
@@ -118,7 +119,7 @@ type Member = (u32, Operand);
 impl<C: MsmCurve> Accumulate<'_, C> {
     fn add<A: Adder<C>>(&mut self, adder: A, rooms: &Rooms<C, A>, mut portion: Portion<'_>) {
         // Ladders of similar height are doubled together, which keeps the batches full.
-        portion.ladders.sort_by_key(|(_, rungs)| std::cmp::Reverse(*rungs));
+        sort_highest_first(&mut portion.ladders);
         let mut sources = self.rungs(adder, &portion.ladders);
         let (mut members, mut first) = (Vec::<Member>::new(), 0);
         for (terms, rungs) in &portion.ladders {
@@ -138,7 +139,7 @@ impl<C: MsmCurve> Accumulate<'_, C> {
         scale::<C>(&mut products, &scalars, self.instructions);
         let singles = portion.singles.iter().zip(&products);
         members.extend(singles.filter_map(|(term, product)| append(term.sum, product)));
-        members.par_sort_unstable_by_key(|(sum, _)| *sum);
+        sort_by_sum(&mut members);
         let mut tasks = vec![Task::default()];
         for members in members.chunk_by(|a, b| a.0 == b.0) {
             let (sum, last) = (members[0].0, tasks.len() - 1);
@@ -153,7 +154,7 @@ impl<C: MsmCurve> Accumulate<'_, C> {
             rooms.enter(|room| room.sum_groups(adder, &sources, operands, counts, &mut sums));
             sums.iter().map(A::unpack_any).collect::<Vec<_>>()
         };
-        let made: Vec<_> = tasks.par_iter().with_max_len(1).map(summed).collect();
+        let made: Vec<_> = parallel::map(tasks.iter(), summed).collect();
         for (sum, point) in tasks.iter().flat_map(|task| &task.sums).zip(made.iter().flatten()) {
             self.sums[*sum as usize] = *point;
         }
@@ -167,7 +168,7 @@ impl<C: MsmCurve> Accumulate<'_, C> {
         let tasks = ladders.chunks(A::BATCH / 2).map_while(|ladders| {
             rest.split_off_mut(..height(ladders)).map(|rungs| (ladders, rungs))
         });
-        tasks.collect::<Vec<_>>().into_par_iter().with_max_len(1).for_each(|(ladders, rungs)| {
+        parallel::each(tasks, |(ladders, rungs)| {
             let (mut pairs, mut first) = (Vec::with_capacity(ladders.len()), 0);
             for (out, (terms, height)) in (0..).zip(ladders) {
                 rungs[first] = A::pack(&point(terms[0].point as usize));
@@ -190,6 +191,15 @@ impl<C: MsmCurve> Accumulate<'_, C> {
         });
         all
     }
+}
+
+// Inside a generic function, these sorts would be compiled for each group and adder.
+fn sort_by_sum(members: &mut [(u32, Operand)]) {
+    members.par_sort_unstable_by_key(|(sum, _)| *sum);
+}
+
+fn sort_highest_first(ladders: &mut [(&[Term], usize)]) {
+    ladders.sort_by_key(|(_, rungs)| std::cmp::Reverse(*rungs));
 }
 
 /// The sums that one task computes.

@@ -1,10 +1,9 @@
 //! The sums and differences of an NTT over points.
 
-use rayon::prelude::*;
-
 use super::adder::{Adder, Operand, Pair};
 use super::{ForAdder, Instructions, MsmCurve};
 use crate::arith::curve::Affine;
+use crate::parallel;
 
 /// Replaces each pair (x, y) by (x + y, x − y).
 pub(crate) fn butterflies<C: MsmCurve>(
@@ -21,8 +20,8 @@ impl<C: MsmCurve> ForAdder<C> for Butterflies<'_, C> {
     type Made = ();
 
     fn make<A: Adder<C> + 'static>(self, adder: A) {
-        let batches = self.0.par_chunks_mut(A::BATCH / 2).zip(self.1.par_chunks_mut(A::BATCH / 2));
-        batches.for_each(|(xs, ys)| {
+        let batches = self.0.chunks_mut(A::BATCH / 2).zip(self.1.chunks_mut(A::BATCH / 2));
+        parallel::each(batches, |(xs, ys)| {
             let both = xs.iter().zip(&*ys).flat_map(|(x, y)| [x, y]);
             let sources: Vec<A::Point> = both.map(A::pack_any).collect();
             let (mut sums, mut pairs) = (sources.clone(), Vec::with_capacity(sources.len()));

@@ -13,11 +13,8 @@ use super::portable::add_points;
 use super::reduce::{groups, weighted_sums};
 use super::scalars::Scalars;
 use super::sum::{Room, Rooms};
+use crate::parallel;
 use crate::wiped::Wiped;
-use rayon::prelude::{
-    IndexedParallelIterator, IntoParallelIterator, IntoParallelRefIterator, ParallelExtend,
-    ParallelIterator, ParallelSlice, ParallelSliceMut,
-};
 use std::mem::size_of;
 use std::ops::Range;
 
@@ -97,8 +94,8 @@ impl<C: Endomorphic, A: Adder<C>> Tables<C, A> {
                 std::mem::replace(&mut points, Vec::with_capacity(parts.count() as usize * bases));
             points.extend_from_slice(&own);
             for part in 1..parts.count() {
-                let image = |point| A::pack(&C::image_for(parts, part, &A::unpack(point)));
-                points.par_extend(own.par_iter().with_min_len(1024).map(image));
+                let image = |i| A::pack(&C::image_for(parts, part, &A::unpack(&own[i])));
+                parallel::extend(&mut points, bases, &image);
             }
         }
         let bound = MemoryBound::default();
@@ -141,7 +138,7 @@ impl<C: Endomorphic, A: Adder<C>> Tables<C, A> {
         let mut shifted: Vec<Affine<C::Field>> = (0..len).map(base).collect();
         for _ in 1..table_count(&layout) {
             for piece in shifted.chunks_mut(TASK_MULTIPLES * rayon::current_num_threads()) {
-                piece.par_chunks_mut(TASK_MULTIPLES).for_each(|bases| shift(bases, &layout));
+                parallel::each(piece.chunks_mut(TASK_MULTIPLES), |bases| shift(bases, &layout));
                 pause();
             }
             tables.append(shifted.len(), &|i| shifted[i], layout.parts, 1);
@@ -168,7 +165,7 @@ impl<C: Endomorphic, A: Adder<C>> Tables<C, A> {
         self.points.reserve_exact((tables * parts.count()) as usize * len);
         for part in 0..parts.count() {
             let image = |i| A::pack(&C::image_for(parts, part, &point(i)));
-            self.points.par_extend((0..len).into_par_iter().with_min_len(1024).map(image));
+            parallel::extend(&mut self.points, len, &image);
         }
     }
 
@@ -303,16 +300,12 @@ impl<C: Endomorphic, A: Adder<C>> Tables<C, A> {
         rooms: &Rooms<C, A>,
         append: &mut dyn FnMut(&Sum<C::Field>),
     ) {
-        let sums: Vec<Wiped<Sum<C::Field>>> = buckets
-            .par_chunks(buckets_per_task(layout))
-            .map(|buckets| {
-                let sums = |room: &mut _| {
-                    weighted_sums(self.adder, room, buckets, layout.buckets_per_set())
-                };
-                rooms.enter(sums)
-            })
-            .collect();
-        sums.iter().flat_map(|sums| sums.iter()).rev().for_each(append);
+        let sums = parallel::map(buckets.chunks(buckets_per_task(layout)), |buckets| {
+            rooms.enter(|room| weighted_sums(self.adder, room, buckets, layout.buckets_per_set()))
+        });
+        for sums in sums.rev() {
+            sums.iter().rev().for_each(&mut *append);
+        }
     }
 
     /// Sums the members of every bucket.
@@ -335,7 +328,7 @@ impl<C: Endomorphic, A: Adder<C>> Tables<C, A> {
             };
             tasks.push((part, sums));
         }
-        tasks.into_par_iter().with_max_len(1).for_each(|(part, sums)| {
+        parallel::each(tasks, |(part, sums)| {
             let operands = &sorted.operands[part.operands.clone()];
             let counts = if part.piece {
                 &[operands.len() as u32]

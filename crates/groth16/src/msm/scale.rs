@@ -6,13 +6,12 @@
 //! Digits and intermediate points are wiped, because a contribution to a ceremony has secret
 //! scalars. The time and the memory accesses depend on the digits.
 
-use rayon::prelude::*;
-
 use super::adder::{Adder, Operand, Pair};
 use super::digits::{Cutter, Integer, Signed, window_count};
 use super::parts::Parts;
 use super::{ForAdder, Instructions, MsmCurve};
 use crate::arith::curve::Affine;
+use crate::parallel;
 use crate::wiped::{Wiped, wipe_room};
 
 /// Wider digits save fewer additions than their tables cost.
@@ -28,32 +27,29 @@ pub(crate) fn scale<C: MsmCurve>(
     scalars: &[Integer],
     instructions: Instructions,
 ) {
-    C::with_adder(instructions, Scale::<C> { points, scalars });
+    let mut work = Vec::new();
+    for (point, scalar) in points.iter_mut().zip(scalars) {
+        let signed = Signed::new::<C>(scalar);
+        match signed.bits() {
+            _ if point.is_infinity() => {}
+            0 => *point = Affine::INFINITY,
+            1 if signed.negative => *point = point.neg(),
+            1 => {}
+            bits => work.push((point, scalar, bits / 32)),
+        }
+    }
+    // Scalars of similar length begin doubling together, which keeps the batches full.
+    work.sort_by_key(|(.., length)| *length);
+    C::with_adder(instructions, Scale::<C>(work));
 }
 
-struct Scale<'a, C: MsmCurve> {
-    points: &'a mut [Affine<C::Field>],
-    scalars: &'a [Integer],
-}
+struct Scale<'a, C: MsmCurve>(Vec<Product<'a, C::Field>>);
 
 impl<C: MsmCurve> ForAdder<C> for Scale<'_, C> {
     type Made = ();
 
-    fn make<A: Adder<C> + 'static>(self, adder: A) {
-        let mut work = Vec::new();
-        for (point, scalar) in self.points.iter_mut().zip(self.scalars) {
-            let signed = Signed::new::<C>(scalar);
-            match signed.bits() {
-                _ if point.is_infinity() => {}
-                0 => *point = Affine::INFINITY,
-                1 if signed.negative => *point = point.neg(),
-                1 => {}
-                bits => work.push((point, scalar, bits / 32)),
-            }
-        }
-        // Scalars of similar length begin doubling together, which keeps the batches full.
-        work.sort_by_key(|(.., length)| *length);
-        work.par_chunks_mut(A::BATCH).for_each(|work| multiply(adder, work));
+    fn make<A: Adder<C> + 'static>(mut self, adder: A) {
+        parallel::each(self.0.chunks_mut(A::BATCH), |work| multiply(adder, work));
     }
 }
 

@@ -6,12 +6,12 @@
 
 use rand_chacha::ChaCha20Rng;
 use rand_core::{OsRng, RngCore, SeedableRng};
-use rayon::prelude::*;
 
 use super::adder::{Adder, Operand};
 use super::sum::{Room, Rooms};
 use super::{At, ForAdder, Instructions, MsmCurve};
 use crate::arith::curve::{Affine, Sum};
+use crate::parallel;
 
 /// Each round makes five sums, and a point outside of the subgroup escapes a sum with a probability
 /// of at most 1/3: together 2^-126.
@@ -56,9 +56,8 @@ impl<C: MsmCurve> ForAdder<C> for RandomSums<'_, C> {
         let finite = (0..self.len).map(self.point).filter(|point| !point.is_infinity());
         let points: Vec<A::Point> = finite.map(|point| A::pack(&point)).collect();
         let rooms = Rooms::<C, A>::default();
-        let rounds = (0..ROUNDS).into_par_iter();
-        let sums = rounds.flat_map_iter(|_| rooms.enter(|room| round(adder, room, &points)));
-        sums.map(|sum| A::unpack_any(&sum)).collect()
+        let sums = parallel::map(0..ROUNDS, |_| rooms.enter(|room| round(adder, room, &points)));
+        sums.flatten().map(|sum| A::unpack_any(&sum)).collect()
     }
 }
 

@@ -24,6 +24,7 @@ use crate::arith::packed::Packed;
 use crate::arith::simd::Lazy;
 use crate::domain::Products;
 use crate::msm::Integer;
+use crate::parallel;
 use crate::wiped::Wiped;
 
 /// Values in a leaf. This is also the size of the smallest domain.
@@ -73,9 +74,9 @@ impl<F: Scalar, S: Lazy<Element: Packed<Field = F::Prime>>> Transforms<F> for Ve
         };
         let (product, c) = rayon::join(multiplied, modulo_minus);
         let mut coefficients = Wiped::blanks([0; 4], (1 << self.log) - 1);
-        let tasks = coefficients.par_chunks_mut(8 * TASK_LEN);
-        let tasks = tasks.zip(c.par_chunks(TASK_LEN)).zip(product.par_chunks(TASK_LEN));
-        tasks.for_each(|((out, c), product)| {
+        let tasks = coefficients.chunks_mut(8 * TASK_LEN);
+        let tasks = tasks.zip(c.chunks(TASK_LEN)).zip(product.chunks(TASK_LEN));
+        parallel::each(tasks, |((out, c), product)| {
             let scales = &self.tables.scales;
             self.simd.with_instructions(Scaled { simd: self.simd, c, product, scales, out });
         });
@@ -86,7 +87,7 @@ impl<F: Scalar, S: Lazy<Element: Packed<Field = F::Prime>>> Transforms<F> for Ve
         let [mut a, mut b] = factors.map(|values| self.blocks_of(&values));
         let mut c = self.copy_of(&a);
         self.multiply(&mut c, &b);
-        [&mut a, &mut b, &mut c].into_par_iter().for_each(|blocks| self.to_odd_roots(blocks));
+        parallel::each([&mut a, &mut b, &mut c], |blocks| self.to_odd_roots(blocks));
         self.multiply(&mut a, &b);
         drop(b);
         let mut values = Wiped::blanks([0; 4], 1 << self.log);
@@ -160,7 +161,7 @@ impl<S: Lazy> Vectorised<S> {
         let simd = self.simd;
         self.up(blocks, CYCLIC);
         let number = |number: usize| S::Element::pack(&P::from(number as u64).mul(&scale));
-        blocks.par_chunks_mut(TASK_LEN).enumerate().for_each(|(task, blocks)| {
+        parallel::each(blocks.chunks_mut(TASK_LEN).enumerate(), |(task, blocks)| {
             let first = &std::array::from_fn(|lane| number(8 * TASK_LEN * task + lane));
             simd.with_instructions(TimesDegree { simd, blocks, first, eight: &number(8) });
         });
@@ -182,8 +183,10 @@ impl<S: Lazy> Vectorised<S> {
     }
 
     fn multiply(&self, a: &mut [S::Lanes], b: &[S::Lanes]) {
-        let tasks = a.par_chunks_mut(TASK_LEN).zip(b.par_chunks(TASK_LEN));
-        tasks.for_each(|(a, b)| self.simd.with_instructions(Multiply { simd: self.simd, a, b }));
+        let tasks = a.chunks_mut(TASK_LEN).zip(b.chunks(TASK_LEN));
+        parallel::each(tasks, |(a, b)| {
+            self.simd.with_instructions(Multiply { simd: self.simd, a, b })
+        });
     }
 
     /// Copies values into blocks, in the order of the tree's leaves and transposed as [`LeafUp`]
@@ -223,12 +226,10 @@ impl<S: Lazy> Vectorised<S> {
             self.down(right, 2 * node + 1, depth + 1);
             return;
         }
-        let tasks = left.par_chunks_mut(TASK_LEN).zip(right.par_chunks_mut(TASK_LEN));
-        tasks.for_each(|(left, right)| pass(left, right));
-        rayon::join(
-            || self.down(left, 2 * node, depth + 1),
-            || self.down(right, 2 * node + 1, depth + 1),
-        );
+        let tasks = left.chunks_mut(TASK_LEN).zip(right.chunks_mut(TASK_LEN));
+        parallel::each(tasks, |(left, right)| pass(left, right));
+        let children = [(&mut *left, 2 * node), (&mut *right, 2 * node + 1)];
+        parallel::each(children, |(half, node)| self.down(half, node, depth + 1));
     }
 
     /// Turns values below 2 r into coefficients in the subtree of a node. The result is multiplied
@@ -252,8 +253,9 @@ impl<S: Lazy> Vectorised<S> {
             self.up(right, 2 * node + 1);
             return pass(left, right);
         }
-        rayon::join(|| self.up(left, 2 * node), || self.up(right, 2 * node + 1));
-        let tasks = left.par_chunks_mut(TASK_LEN).zip(right.par_chunks_mut(TASK_LEN));
-        tasks.for_each(|(left, right)| pass(left, right));
+        let children = [(&mut *left, 2 * node), (&mut *right, 2 * node + 1)];
+        parallel::each(children, |(half, node)| self.up(half, node));
+        let tasks = left.chunks_mut(TASK_LEN).zip(right.chunks_mut(TASK_LEN));
+        parallel::each(tasks, |(left, right)| pass(left, right));
     }
 }
