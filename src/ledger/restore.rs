@@ -111,6 +111,11 @@ impl Ledger {
     /// Fails if a record appears twice, if the meta record is missing, if this build does not know
     /// the version of the rules, or if the records break an invariant.
     pub fn restore(records: impl IntoIterator<Item = Record>) -> Result<Self, RestoreError> {
+        Self::restore_from(&mut records.into_iter())
+    }
+
+    /// Not generic, so that each caller does not compile the code of all maps again.
+    fn restore_from(records: &mut dyn Iterator<Item = Record>) -> Result<Self, RestoreError> {
         let mut ledger = Self::default();
         let mut has_meta = false;
         for record in records {
