@@ -167,7 +167,9 @@ pub(super) fn upload(client: &Client, path: &Path) -> Result<String, Failure> {
         if is_refused && gaps < GAPS_MAX && modified() == hashed_version {
             let current = repeated_while_leading(client, &mut progress, ask)?;
             if received(&current) != first {
-                (state, gaps) = (current, gaps + 1);
+                // A wrong digest looks the same at the last piece, so that gets only one more try.
+                let is_discarded = first + length == total && received(&current) == 0;
+                (state, gaps) = (current, if is_discarded { GAPS_MAX } else { gaps + 1 });
                 continue;
             }
         }

@@ -6,6 +6,7 @@ use super::*;
 use std::cell::Cell;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpListener;
+use std::sync::mpsc;
 use zkpnet_test_support::said;
 
 /// Starts a server that answers each request by its first line: with a status, headers and a body.
@@ -39,6 +40,32 @@ fn a_lack_of_room_ends_an_upload_at_once_with_its_reason() {
             add_files(&client, "a", &[age_check("bn128", "circuit.zkey")]).output().unwrap();
         let said = said(&output);
         assert!(!output.status.success() && said.contains("circuit.zkey: no room"), "{said}");
+    }
+}
+
+#[test]
+fn an_upload_that_the_service_discards_begins_again_a_limited_number_of_times() {
+    const PIECE: usize = 4 << 20;
+    let folder = tempfile::tempdir().unwrap();
+    // The second piece is refused. If it is the last one, the cause may be a wrong digest.
+    for (bytes, tries) in [(PIECE + 1, 2), (2 * PIECE + 1, 9)] {
+        let (has_first, (refused, refusals)) = (Cell::new(false), mpsc::channel());
+        let client = scripted(move |request| {
+            if request.starts_with("PUT") && has_first.replace(!has_first.get()) {
+                refused.send(()).unwrap();
+                let problem = json!({"code": "invalid_request", "detail": "discarded"});
+                return (400, String::new(), problem.to_string());
+            }
+            let received = if has_first.get() { PIECE } else { 0 };
+            (200, String::new(), json!({"received": received, "complete": false}).to_string())
+        });
+        let mut key = std::fs::read(age_check("bn128", "circuit.zkey")).unwrap();
+        key.resize(bytes, 0);
+        let path = folder.path().join("large.zkey");
+        std::fs::write(&path, key).unwrap();
+        let said = said(&add_files(&client, "a", &[path]).output().unwrap());
+        assert!(said.contains("large.zkey: discarded"), "{said}");
+        assert_eq!(refusals.try_iter().count(), tries);
     }
 }
 
