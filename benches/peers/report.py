@@ -2,9 +2,9 @@
 """Turns the lines of `peers measure` into a table and a plot.
 
     ./report.py target/peers.jsonl                            the table, to standard output
-    ./report.py target/peers.jsonl --svg ../../docs/peers.svg
+    ./report.py target/peers.jsonl --svg peers.svg
 
-`--svg` draws the plot, `--page` replaces what stands between the page's two `peers` marks. Several files count as one run's.
+`--svg` draws the plot. Several files count as one run's.
 Python 3.9 or later, nothing else.
 
 What counts is each proof's time divided by arkworks' of the same round; of these ratios the medians and quartiles are
@@ -21,7 +21,6 @@ import statistics
 import sys
 
 BASE = "arkworks"
-MARKS = ("<!-- peers: begin -->", "<!-- peers: end -->")
 NAMES = {
     "bellman-bls12_381": "bellman 0.14, bls12_381",
     "bellman-blstrs": "bellman 0.14, blstrs",
@@ -241,31 +240,16 @@ def plot(results):
     return "\n".join(out) + "\n"
 
 
-def replace_in_page(path, words):
-    with open(path, encoding="utf-8") as page:
-        old = page.read()
-    if not all(old.count(mark) == 1 for mark in MARKS) or old.index(MARKS[0]) > old.index(MARKS[1]):
-        sys.exit(f"{path} needs the marks {MARKS[0]} and {MARKS[1]}, each once")
-    before, rest = old.split(MARKS[0])
-    after = rest.split(MARKS[1])[1]
-    with open(path, "w", encoding="utf-8") as page:
-        page.write(f"{before}{MARKS[0]}\n{words.strip()}\n{MARKS[1]}{after}")
-
-
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("files", nargs="+", help="what `peers measure` wrote")
     parser.add_argument("--svg", help="draw the plot into this file")
-    parser.add_argument("--page", help="replace the figures in this page")
     args = parser.parse_args()
     results = Results(args.files)
     if args.svg:
         with open(args.svg, "w", encoding="utf-8") as svg:
             svg.write(plot(results))
-    if args.page:
-        replace_in_page(args.page, f"{head(results)}\n\n{overview(results)}\n<details><summary>Times, spread, memory</summary>\n\n"
-                        + table(results).split("\n", 2)[2] + "\n</details>")
-    if not args.svg and not args.page:
+    else:
         print(overview(results))
         print(table(results), end="")
 
