@@ -17,13 +17,11 @@ use std::fmt;
 use utoipa::ToSchema;
 use zkpnet_actors::accounts::RateLimit;
 use zkpnet_actors::catch_up::LookUpError;
-use zkpnet_actors::circuits::{AddPhase, AddProgress, CircuitError};
+use zkpnet_actors::circuits::{AddPhase, AddProgress};
 use zkpnet_actors::key_keeper::ReplaceKeyError;
 use zkpnet_actors::request_error::RequestError;
 use zkpnet_actors::tasks::TaskError;
-use zkpnet_base::log;
 use zkpnet_ledger::{Rejection, TaskId};
-use zkpnet_store::FileError;
 
 pub(super) const PROBLEM_JSON: &str = "application/problem+json";
 /// Pages about errors have the problem's code in this header, for gateways.
@@ -529,47 +527,6 @@ impl From<TaskError> for Problem {
                 Self { task, ..Self::new(ProblemCode::OutcomeUnknown, detail) }
             }
             TaskError::Internal(cause) => Self::internal(cause),
-        }
-    }
-}
-
-impl From<CircuitError> for Problem {
-    fn from(error: CircuitError) -> Self {
-        let text = error.to_string();
-        match error {
-            CircuitError::Inputs { input, reason } => {
-                let field = input.map_or("inputs".to_owned(), |input| format!("inputs.{input}"));
-                Self { field: Some(field), ..Self::new(ProblemCode::InvalidInputs, reason) }
-            }
-            CircuitError::Invalid { field, reason } => Self::field(field, reason),
-            CircuitError::Unknown(_) | CircuitError::NoFile { .. } => {
-                Self::new(ProblemCode::UnknownCircuit, text)
-            }
-            CircuitError::Conflict(_) => Self::new(ProblemCode::ChangeRefused, text),
-            CircuitError::File(FileError::Io { operation, source, .. }) => {
-                // Only the log gets the path.
-                log::error!(error = text, "the store of files has failed");
-                let detail = format!("a coordinator cannot {operation} the file: {source}");
-                Self::new(ProblemCode::Internal, detail)
-            }
-            CircuitError::File(FileError::NotFound(_) | FileError::Damaged(_)) => {
-                Self::new(ProblemCode::Unavailable, text)
-            }
-            CircuitError::File(FileError::NoRoom { .. }) => {
-                Self::new(ProblemCode::StorageLow, text)
-            }
-            CircuitError::File(_) => Self::field("digest", text),
-            CircuitError::NoLeader { .. } => Self::new(ProblemCode::NoLeader, text),
-            CircuitError::Quota(_) => Self::new(ProblemCode::QuotaExceeded, text),
-            CircuitError::NoRoom(_) => Self::new(ProblemCode::BodyTooLarge, text),
-            CircuitError::StorageLow(_) => Self::new(ProblemCode::StorageLow, text),
-            CircuitError::TryAgain(_) => Self::new(ProblemCode::Unavailable, text),
-            CircuitError::Overloaded(_) => Self::new(ProblemCode::Overloaded, text),
-            CircuitError::System(_) => {
-                log::error!(error = text, "a circuit cannot be used on this machine");
-                Self::new(ProblemCode::Internal, text)
-            }
-            CircuitError::OutcomeUnknown(_) => Self::new(ProblemCode::OutcomeUnknown, text),
         }
     }
 }

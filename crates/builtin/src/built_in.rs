@@ -102,6 +102,12 @@ impl BuiltIn {
         other.or_else(|| catalog::find(name).map(Self::Merkle))
     }
 
+    /// As [`Self::find`], for a name that may have the default tag.
+    #[doc(hidden)]
+    pub fn find_tagged(name: &str) -> Option<Self> {
+        Self::find(name.trim_end_matches(":latest"))
+    }
+
     /// The circuit that a witness generator names, if it is not a WebAssembly module.
     pub fn of_generator(file: &[u8]) -> Option<Self> {
         Self::find(str::from_utf8(file.strip_prefix(MARK)?).ok()?)

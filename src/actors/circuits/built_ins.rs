@@ -42,7 +42,7 @@ impl CircuitService {
 
 /// The built-in circuit whose files have this name.
 pub(super) fn exported_by(id: &CircuitId) -> Option<BuiltIn> {
-    BuiltIn::find(id.as_str().trim_end_matches(":latest"))
+    BuiltIn::find_tagged(id.as_str())
 }
 
 /// The built-in circuit that every service has under this name.

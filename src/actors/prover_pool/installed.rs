@@ -45,8 +45,8 @@ impl Installed {
     pub(super) fn programs_for(&self, circuit: &CircuitId, def: &CircuitDef) -> Programs<'_> {
         let (digest, mut programs) = (def.constraints.unwrap_or(def.key), Programs::default());
         // All tenants share the built-in circuits, although the operators' tenant owns them.
-        let is_shared = !circuit.conventions().has_files
-            || BuiltIn::find(circuit.as_str().trim_end_matches(":latest")).is_some();
+        let is_shared =
+            !circuit.conventions().has_files || BuiltIn::find_tagged(circuit.as_str()).is_some();
         let fitting = self.bindings.iter().filter(|it| it.digest == digest && !is_shared);
         for binding in fitting.filter(|binding| self.owns(&binding.tenant, circuit)) {
             programs.witness = programs.witness.or(binding.witness.as_ref());

@@ -423,7 +423,7 @@ impl From<UserCircuitView> for CircuitDocument {
                 "{signal} belongs to a component of circomlib that is only secure on bn254"
             ));
         }
-        let built_in = BuiltIn::find(circuit.id.as_str().trim_end_matches(":latest"));
+        let built_in = BuiltIn::find_tagged(circuit.id.as_str());
         let (circuit_type, about) = built_in
             .map_or(("circom", "A circuit that a user added"), |it| (it.name(), it.description()));
         let inputs = description.schema.as_ref().map(|schema| {

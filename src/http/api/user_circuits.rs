@@ -10,10 +10,14 @@ use actix_web::http::header::{CONTENT_RANGE, ETAG};
 use actix_web::{HttpRequest, HttpResponse, web};
 use std::time::Duration;
 use utoipa::ToSchema;
-use zkpnet_actors::circuits::{AddOptions, CircuitFile, CircuitService, NewCircuit, Piece, Step};
+use zkpnet_actors::circuits::{
+    AddOptions, CircuitError, CircuitFile, CircuitService, NewCircuit, Piece, Step,
+};
 use zkpnet_actors::runtime::Party;
+use zkpnet_base::log;
 use zkpnet_builtin::built_in::BuiltIn;
 use zkpnet_ledger::{CircuitId, TenantId};
+use zkpnet_store::FileError;
 
 pub(super) fn service(state: &AppState) -> Result<&CircuitService, Problem> {
     let missing = || Problem::new(ProblemCode::UnknownPath, "this node keeps no circuits");
@@ -119,7 +123,7 @@ fn decode_circuit(tenant: TenantId, body: Json) -> Result<(NewCircuit, AddOption
     let name = text("name", fields.required("name")?)?;
     let id = CircuitId::of_tenant(tenant, &name);
     let id = id.map_err(|error| FieldError::new("name", error.to_string()))?;
-    if BuiltIn::find(name.trim_end_matches(":latest")).is_some() {
+    if BuiltIn::find_tagged(&name).is_some() {
         return Err(FieldError::new("name", "is the name of a built-in circuit"));
     }
     let mut optional = |field| fields.optional(field).map(|json| digest(field, json)).transpose();
@@ -206,4 +210,46 @@ pub(crate) async fn remove(
 ) -> Result<HttpResponse, Problem> {
     service(&state)?.remove(circuit(&caller, &path)?).await?;
     Ok(HttpResponse::NoContent().finish())
+}
+
+// Log filters select these two errors by the name of this module.
+impl From<CircuitError> for Problem {
+    fn from(error: CircuitError) -> Self {
+        let text = error.to_string();
+        match error {
+            CircuitError::Inputs { input, reason } => {
+                let field = input.map_or("inputs".to_owned(), |input| format!("inputs.{input}"));
+                Self { field: Some(field), ..Self::new(ProblemCode::InvalidInputs, reason) }
+            }
+            CircuitError::Invalid { field, reason } => Self::field(field, reason),
+            CircuitError::Unknown(_) | CircuitError::NoFile { .. } => {
+                Self::new(ProblemCode::UnknownCircuit, text)
+            }
+            CircuitError::Conflict(_) => Self::new(ProblemCode::ChangeRefused, text),
+            CircuitError::File(FileError::Io { operation, source, .. }) => {
+                // Only the log gets the path.
+                log::error!(error = text, "the store of files has failed");
+                let detail = format!("a coordinator cannot {operation} the file: {source}");
+                Self::new(ProblemCode::Internal, detail)
+            }
+            CircuitError::File(FileError::NotFound(_) | FileError::Damaged(_)) => {
+                Self::new(ProblemCode::Unavailable, text)
+            }
+            CircuitError::File(FileError::NoRoom { .. }) => {
+                Self::new(ProblemCode::StorageLow, text)
+            }
+            CircuitError::File(_) => Self::field("digest", text),
+            CircuitError::NoLeader { .. } => Self::new(ProblemCode::NoLeader, text),
+            CircuitError::Quota(_) => Self::new(ProblemCode::QuotaExceeded, text),
+            CircuitError::NoRoom(_) => Self::new(ProblemCode::BodyTooLarge, text),
+            CircuitError::StorageLow(_) => Self::new(ProblemCode::StorageLow, text),
+            CircuitError::TryAgain(_) => Self::new(ProblemCode::Unavailable, text),
+            CircuitError::Overloaded(_) => Self::new(ProblemCode::Overloaded, text),
+            CircuitError::System(_) => {
+                log::error!(error = text, "a circuit cannot be used on this machine");
+                Self::new(ProblemCode::Internal, text)
+            }
+            CircuitError::OutcomeUnknown(_) => Self::new(ProblemCode::OutcomeUnknown, text),
+        }
+    }
 }

@@ -119,7 +119,7 @@ pub(crate) async fn one(
     let stored = stored.and_then(|(circuits, id)| circuits.find(&id));
     let has_generator = stored.is_some_and(|view| view.circuit.generator.is_some());
     let form = viewer.may(KeyRole::Prove).then(|| circuit_forms::try_it(&circuit, has_generator));
-    let is_added = BuiltIn::find(circuit.circuit.trim_end_matches(":latest")).is_none();
+    let is_added = BuiltIn::find_tagged(&circuit.circuit).is_none();
     let remove = (is_added && viewer.may(KeyRole::Admin)).then(|| {
         html!(
             "<button class='danger needs-js' data-do='remove' data-circuit='{}'>Remove</button>",

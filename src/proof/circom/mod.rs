@@ -23,12 +23,11 @@ pub use self::points::{
 };
 pub use self::programs::{ExternalProver, Fault, ProgramError, Programs, Step};
 pub use self::scan::WitnessScan;
+
+// The rest of the service reaches the prover through this module.
 pub use zkpnet_prover::ProveError as CircomError;
-pub use zkpnet_prover::description::Description;
-pub use zkpnet_prover::description::WitnessError;
-pub use zkpnet_prover::description::{Details, is_witness};
-pub use zkpnet_prover::files::{CircuitPaths, FileRefused, read_constraints};
-pub use zkpnet_prover::files::{LoadError, Sources};
+pub use zkpnet_prover::description::{Description, Details, WitnessError, is_witness};
+pub use zkpnet_prover::files::{CircuitPaths, FileRefused, LoadError, Sources, read_constraints};
 pub use zkpnet_prover::input_names::InputNames;
 pub use zkpnet_prover::witness::WitnessMaker;
 pub use zkpnet_prover::witness::{COMPILED_BYTES_MAX, GENERATOR_LIMITS, check_generator_size};
