@@ -1,9 +1,7 @@
 //! The worker registry: which workers are alive, which leases they hold, and which late reports
 //! count.
 
-use crate::support::{
-    LONG_LEASE, Options, Rig, SHORT_LEASE, Worker, members, poll_until, real_prover,
-};
+use crate::support::{LONG_LEASE, Options, Rig, Worker, members, poll_until, real_prover};
 use crate::workers::{Hand, lease_of, proof_of};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -18,6 +16,9 @@ use zkpnet::ledger::{
 };
 use zkpnet::raft::{InProcessNetwork, NodeId};
 
+/// A `Hand` sends no heartbeat by itself. Its lease must outlast a few commits on a busy machine.
+const HAND_LEASE: Duration = Duration::from_secs(2);
+
 fn end_of(task: &Task, attempt: u32) -> Option<&AttemptEnd> {
     let record = task.attempts.iter().find(|record| record.attempt == Attempt(attempt))?;
     record.end.as_ref().map(|(_, end)| end)
@@ -30,9 +31,9 @@ fn failure() -> News {
 #[actix_rt::test]
 async fn a_silent_workers_task_goes_to_another_and_its_late_failure_undoes_nothing() {
     let folder = tempfile::tempdir().unwrap();
-    let rig = Rig::single(folder.path(), Worker::None, SHORT_LEASE).await;
-    let mut silent = Hand::join(&rig, "silent", 1).await;
+    let rig = Rig::single(folder.path(), Worker::None, HAND_LEASE).await;
     let task = rig.submit(1).await;
+    let mut silent = Hand::join(&rig, "silent", 1).await;
     let assignment = silent.assignment().await;
     silent.report(lease_of(&assignment), News::Started).await.unwrap();
     let _session = rig.employ("other", real_prover()).await;
@@ -54,9 +55,9 @@ async fn a_silent_workers_task_goes_to_another_and_its_late_failure_undoes_nothi
 #[actix_rt::test]
 async fn the_late_proof_of_a_lost_worker_counts_while_the_task_is_open() {
     let folder = tempfile::tempdir().unwrap();
-    let rig = Rig::single(folder.path(), Worker::None, SHORT_LEASE).await;
-    let mut silent = Hand::join(&rig, "silent", 1).await;
+    let rig = Rig::single(folder.path(), Worker::None, HAND_LEASE).await;
     let task = rig.submit(1).await;
+    let mut silent = Hand::join(&rig, "silent", 1).await;
     let assignment = silent.assignment().await;
     rig.ledger_says("the worker is lost", |ledger| {
         (ledger.worker(&silent.name)?.state == WorkerState::Lost).then_some(())
@@ -100,9 +101,9 @@ async fn a_late_proof_that_wins_revokes_the_lease_of_who_works_on_it() {
 #[actix_rt::test]
 async fn heartbeats_keep_a_lease_while_a_silent_worker_of_the_same_age_is_lost() {
     let folder = tempfile::tempdir().unwrap();
-    let rig = Rig::single(folder.path(), Worker::None, SHORT_LEASE).await;
-    let mut steady = Hand::join(&rig, "steady", 1).await;
+    let rig = Rig::single(folder.path(), Worker::None, HAND_LEASE).await;
     let task = rig.submit(1).await;
+    let mut steady = Hand::join(&rig, "steady", 1).await;
     let lease = lease_of(&steady.assignment().await);
     for round in 0..2 {
         let silent = Hand::join(&rig, &format!("silent-{round}"), 1).await;
@@ -180,9 +181,9 @@ async fn time_in_which_the_leader_did_not_run_costs_no_worker_its_lease() {
 #[actix_rt::test]
 async fn a_lease_that_its_holders_heartbeats_do_not_speak_of_expires() {
     let folder = tempfile::tempdir().unwrap();
-    let rig = Rig::single(folder.path(), Worker::None, SHORT_LEASE).await;
-    let mut hand = Hand::join(&rig, "hand", 2).await;
+    let rig = Rig::single(folder.path(), Worker::None, HAND_LEASE).await;
     let (spoken_of, lost_on_the_way) = (rig.submit(1).await, rig.submit(2).await);
+    let mut hand = Hand::join(&rig, "hand", 2).await;
     let leases = [lease_of(&hand.assignment().await), lease_of(&hand.assignment().await)];
     let spoken = *leases.iter().find(|(task, _)| *task == spoken_of).unwrap();
     poll_until("the other lease expires", async || {

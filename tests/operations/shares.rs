@@ -69,7 +69,8 @@ fn a_fifth_tenants_task_does_not_wait_for_the_backlogs_of_four() {
     let quiet = Tenant::add(&lab, &places[0], "quiet");
     let backlogs = busy.each_ref().map(|tenant| [(); 8].map(|()| tenant.submit()));
     let single = quiet.submit();
-    let _workers = ["worker-1", "worker-2"].map(|name| lab.worker_with(name, &places, &[]));
+    // Behind slow proofs, the task reserves one worker. A second one could get other leases first.
+    let _worker = lab.worker_with("worker-1", &places, &[]);
     quiet.completed(&single);
     let explained = quiet.get(&format!("{single}/explain"));
     let granted = time(&explained["attempts"][0], "granted_at").unwrap();
