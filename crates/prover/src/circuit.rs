@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use rand_core::OsRng;
 use thiserror::Error;
-use zkpnet_circom::Witness;
+use zkpnet_circom::{InputError, Witness};
 use zkpnet_export::snarkjs;
 use zkpnet_groth16::circom::{self, Prover, Verifier};
 use zkpnet_groth16::{MemoryBound, Stop};
@@ -43,11 +43,17 @@ pub enum ProveError {
 }
 
 impl ProveError {
-    /// The input that is wrong, if it is a single one of the circuit.
+    /// The input that is wrong, if it is a single one. The circuit may lack it.
     #[must_use]
     pub fn input(&self) -> Option<&str> {
         let Self::Witness(error) = self else { return None };
-        error.input()
+        match error {
+            WitnessError::Inputs(InputError::Unknown { name, .. })
+            | WitnessError::Generator(GeneratorError::Inputs(InputError::Unknown {
+                name, ..
+            })) => Some(name),
+            _ => error.input(),
+        }
     }
 
     /// If an assertion failed: its place, and then those of its callers. The list is empty if the

@@ -55,6 +55,12 @@ fn errors_name_the_input_the_assertion_or_the_constraint() {
     assert_eq!((error.input(), error.assertion()), (Some("today"), None));
     assert!(!format!("{error} {error:?}").contains("secret"));
 
+    let without_sym = Circuit::load(in_memory("own.wasm"), in_memory("circuit.zkey")).unwrap();
+    for circuit in [&circuit, &without_sym] {
+        let error = circuit.prove(inputs.replace("today", "tonight")).unwrap_err();
+        assert_eq!(error.input(), Some("tonight"), "{error}");
+    }
+
     let error = circuit.prove(text("bn128", "bad_input.json")).unwrap_err();
     assert!(error.assertion().is_some() && error.input().is_none(), "{error}");
 
