@@ -134,7 +134,7 @@ pub(super) fn upload(client: &Client, path: &Path) -> Result<String, Failure> {
     let url = format!("/api/v1/uploads/{digest}");
     // Also an unreachable service is reported at once here, and not after an hour.
     let mut state = client.get(&url, Duration::ZERO)?;
-    let (mut advanced, mut gaps) = (Instant::now(), 0);
+    let (mut advanced, mut gaps, mut discards) = (Instant::now(), 0, 0);
     while member(&state, "complete") != "true" {
         // The service has all bytes, but not on a majority of the coordinators: send the last
         // again.
@@ -166,10 +166,10 @@ pub(super) fn upload(client: &Client, path: &Path) -> Result<String, Failure> {
         let is_refused = matches!(error, CallError::Problem { status: 400, .. });
         if is_refused && gaps < GAPS_MAX && modified() == hashed_version {
             let current = repeated_while_leading(client, &mut progress, ask)?;
-            if received(&current) != first {
-                // A wrong digest looks the same at the last piece, so that gets only one more try.
-                let is_discarded = first + length == total && received(&current) == 0;
-                (state, gaps) = (current, if is_discarded { GAPS_MAX } else { gaps + 1 });
+            // A wrong digest looks the same at the last piece, so that gets only one more try.
+            discards += usize::from(first + length == total && received(&current) == 0);
+            if received(&current) != first && discards < 2 {
+                (state, gaps) = (current, gaps + 1);
                 continue;
             }
         }
