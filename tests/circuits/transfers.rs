@@ -47,20 +47,24 @@ fn a_lack_of_room_ends_an_upload_at_once_with_its_reason() {
 fn an_upload_that_the_service_discards_begins_again_a_limited_number_of_times() {
     const PIECE: usize = 4 << 20;
     let folder = tempfile::tempdir().unwrap();
-    // The second piece is refused. If it is the last one, the cause may be a wrong digest.
-    for (bytes, tries) in [(PIECE + 1, 2), (2 * PIECE + 1, 9)] {
-        let (has_first, (refused, refusals)) = (Cell::new(false), mpsc::channel());
+    // Each case names the piece that is refused first, and the one that is refused from then on. If
+    // that is the last piece, the cause may be a wrong digest.
+    for (pieces, [first, later], tries) in [(2, [2, 2], 2), (3, [2, 2], 9), (3, [3, 2], 9)] {
+        let (stored, bad, (refused, refusals)) = (Cell::new(0), Cell::new(first), mpsc::channel());
         let client = scripted(move |request| {
-            if request.starts_with("PUT") && has_first.replace(!has_first.get()) {
+            stored.set(stored.get() + usize::from(request.starts_with("PUT")));
+            if stored.get() == bad.get() {
+                stored.set(0);
+                bad.set(later);
                 refused.send(()).unwrap();
                 let problem = json!({"code": "invalid_request", "detail": "discarded"});
                 return (400, String::new(), problem.to_string());
             }
-            let received = if has_first.get() { PIECE } else { 0 };
+            let received = stored.get() * PIECE;
             (200, String::new(), json!({"received": received, "complete": false}).to_string())
         });
         let mut key = std::fs::read(age_check("bn128", "circuit.zkey")).unwrap();
-        key.resize(bytes, 0);
+        key.resize((pieces - 1) * PIECE + 1, 0);
         let path = folder.path().join("large.zkey");
         std::fs::write(&path, key).unwrap();
         let said = said(&add_files(&client, "a", &[path]).output().unwrap());
