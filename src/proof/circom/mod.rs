@@ -24,7 +24,7 @@ pub use self::points::{
 pub use self::programs::{ExternalProver, Fault, ProgramError, Programs, Step};
 pub use self::scan::WitnessScan;
 
-// The rest of the service reaches the prover through this module.
+// Coordinators and workers reach the prover through this module.
 pub use zkpnet_prover::ProveError as CircomError;
 pub use zkpnet_prover::description::{Description, Details, WitnessError, is_witness};
 pub use zkpnet_prover::files::{CircuitPaths, FileRefused, LoadError, Sources, read_constraints};
