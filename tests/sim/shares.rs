@@ -12,6 +12,8 @@ use zkpnet::ledger::*;
 const TERM: Term = Term(1);
 /// A wait that the ledger does not shorten by a recall.
 const SHORT_WAIT_MS: u64 = 100;
+/// How often in a row the ledger recalls a task.
+const RECALLS_MAX: usize = 2;
 /// What a tenant may be ahead or behind when it joins: its credit, and a first estimate.
 const HEAD_START_MS: u64 = 3_000;
 
@@ -225,6 +227,14 @@ impl Site {
         used.iter().max().unwrap() - used.iter().min().unwrap()
     }
 
+    /// The time of the leases that wait for the next free slot, and can no longer be recalled.
+    fn unrecallable_ms(&self) -> u64 {
+        let (.., place) = *self.running.first().unwrap();
+        let held = self.held[place].iter().map(|task| self.task(*task));
+        let kept = held.filter(|task| task.attempts.len() > RECALLS_MAX);
+        kept.map(|task| self.scenario.tenants[task.tenant.0 as usize].0).sum()
+    }
+
     /// Submits a task at some time before the next proof ends. Returns how long after that end the
     /// task starts.
     fn delay_of_one_task(&mut self, tenant: usize, per_mille: u64) -> u64 {
@@ -280,8 +290,9 @@ fn a_quiet_tenants_task_gets_the_next_free_slot() {
         site.warm_up(busy, 20);
         for (quiet, (attempts, per_mille)) in (busy..).zip(arrivals) {
             site.run(attempts);
+            let delay_ms_max = SHORT_WAIT_MS + site.unrecallable_ms();
             let delay_ms = site.delay_of_one_task(quiet, per_mille);
-            prop_assert!(delay_ms <= SHORT_WAIT_MS, "it started {} ms late", delay_ms);
+            prop_assert!(delay_ms <= delay_ms_max, "it started {} ms late", delay_ms);
             // The length of this proof is not known, and so neither is the next free slot.
             while site.used_ms[quiet] == 0 {
                 site.run(1);
