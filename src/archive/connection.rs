@@ -12,8 +12,9 @@ use super::dial::Dialler;
 use super::tls::connector;
 use super::{ArchiveError, ArchiveSettings, ArchiveSslMode};
 use deadpool_postgres::{
-    Hook, HookError, Manager, ManagerConfig, Object, Pool, RecyclingMethod, Runtime,
+    Connect as _, Hook, HookError, Manager, ManagerConfig, Object, Pool, RecyclingMethod, Runtime,
 };
+use futures_util::future::BoxFuture;
 use std::fmt;
 use std::time::Duration;
 use tokio_postgres::config::SslMode;
@@ -98,16 +99,18 @@ impl Connections {
     }
 
     /// A connection from the pool for this purpose.
-    pub(super) async fn get(
+    pub(super) fn get(
         &self,
         purpose: Purpose,
         operation: &'static str,
-    ) -> Result<Object, ArchiveError> {
-        let pool = match purpose {
-            Purpose::Read => &self.readers,
-            Purpose::Write => &self.writers,
-        };
-        pool.get().await.map_err(|error| ArchiveError::of_pool(operation, &error))
+    ) -> BoxFuture<'_, Result<Object, ArchiveError>> {
+        Box::pin(async move {
+            let pool = match purpose {
+                Purpose::Read => &self.readers,
+                Purpose::Write => &self.writers,
+            };
+            pool.get().await.map_err(|error| ArchiveError::of_pool(operation, &error))
+        })
     }
 
     /// A connection outside the pools, for operations that hold session locks.
@@ -117,7 +120,7 @@ impl Connections {
     ) -> Result<tokio_postgres::Client, ArchiveError> {
         let failed = |error| ArchiveError::of(operation, &error);
         self.bounded_by(operation, self.connect_timeout, async {
-            let (client, _) = self.dialler.dial(&self.config).await.map_err(failed)?;
+            let (client, _) = self.dialler.connect(&self.config).await.map_err(failed)?;
             client.batch_execute(&introduction(self.statement_timeout)).await.map_err(failed)?;
             Ok(client)
         })

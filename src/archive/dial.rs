@@ -38,7 +38,7 @@ impl Dialler {
         }
     }
 
-    pub(super) async fn dial(&self, config: &Config) -> Result<Connected, Error> {
+    async fn dial(&self, config: &Config) -> Result<Connected, Error> {
         if self.is_socket {
             let (client, connection) = config.connect(self.tls.clone()).await?;
             return Ok((client, tokio::spawn(run(connection))));

@@ -121,7 +121,7 @@ pub fn start(
         config.app_data(web::Data::clone(&state));
         configure(config);
     };
-    Ok(http::serve(&options.http, limits, &metrics, routes)?)
+    Ok(http::serve(&options.http, limits, &metrics, Arc::new(routes))?)
 }
 
 /// The greatest age of the view that an answer may use.

@@ -9,6 +9,7 @@ use super::signals::Signals;
 use super::{NodeError, parts};
 use anyhow::Context as _;
 use metrics_exporter_prometheus::PrometheusHandle;
+use std::pin::Pin;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
@@ -88,6 +89,8 @@ pub(super) fn within_system<T>(
     let runtime =
         runtime.enable_all().on_thread_park(wipe_stack).build().context("cannot start tokio")?;
     let runtime = Arc::new(runtime);
+    // tokio has several ways to poll a future, and each would get a copy of its code.
+    let future: Pin<Box<dyn Future<Output = _>>> = Box::pin(future);
     let result = actix_rt::System::with_tokio_rt(|| Arc::clone(&runtime)).block_on(future);
     if let Some(runtime) = Arc::into_inner(runtime) {
         runtime.shutdown_timeout(THREADS_LIMIT);

@@ -139,7 +139,7 @@ impl WorkerNode {
             config.app_data(web::Data::clone(&state));
             configure(config);
         };
-        let server = http::serve(&options, http::limits(&options), &metrics, routes)?;
+        let server = http::serve(&options, http::limits(&options), &metrics, Arc::new(routes))?;
         readiness.set_ready();
         process::watch_certificates(&loops, tls.into_iter().chain(options.tls));
         Ok(Self { session, spool, guardian, given_up, server, readiness, loops })

@@ -14,6 +14,7 @@ use super::transport::{PeerEndpoint, PeerTransport};
 use super::types::{AdminError, LogId, NodeId, Raft, StartError, StorageError, StoreError};
 use super::{ledger_upkeep, membership, watchdog};
 use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use openraft::RaftLogReader as _;
 use openraft::error::Fatal;
 use openraft::storage::RaftLogStorage as _;
@@ -136,6 +137,10 @@ impl Vital {
         name: &'static str,
         work: impl Future<Output = ()> + Send + 'static,
     ) -> JoinHandle<()> {
+        self.spawn_boxed(name, work.boxed())
+    }
+
+    fn spawn_boxed(&self, name: &'static str, work: BoxFuture<'static, ()>) -> JoinHandle<()> {
         let (raft, log) = (self.raft.clone(), self.log.clone());
         tokio::spawn(async move {
             if AssertUnwindSafe(work).catch_unwind().await.is_err() {
@@ -160,7 +165,7 @@ impl RaftThread {
                 return;
             }
         };
-        let result = runtime.block_on(self.start(runtime.handle().clone()));
+        let result = runtime.block_on(self.start(runtime.handle().clone()).boxed_local());
         let (running, ledger) = match result {
             Ok((running, handed_out)) => {
                 let ledger = handed_out.local.stores.ledger.clone();
@@ -176,7 +181,7 @@ impl RaftThread {
             }
         };
         let deadline = runtime.block_on(async {
-            self.serve(&running).await;
+            self.serve(&running).boxed_local().await;
             Instant::now() + self.config.shutdown_time_limit
         });
         let flushed = runtime.block_on(self.stop(running, deadline));

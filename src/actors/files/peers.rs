@@ -212,20 +212,22 @@ impl Peers {
         self.majority(holds).await
     }
 
-    pub(super) async fn keep_in_bucket(
-        &self,
-        link: &BucketLink,
+    pub(super) fn keep_in_bucket<'a>(
+        &'a self,
+        link: &'a BucketLink,
         id: BlobId,
-    ) -> Result<(), SpreadError> {
-        match link.keep(id.digest).await {
-            Ok(()) => Ok(()),
-            Err(BucketError::Local(_)) => {
-                // This replaces a damaged copy, if a member has a sound one.
-                let _pin = self.open(id).await?;
-                link.keep(id.digest).await.map_err(|_| SpreadError::Bucket)
+    ) -> BoxFuture<'a, Result<(), SpreadError>> {
+        Box::pin(async move {
+            match link.keep(id.digest).await {
+                Ok(()) => Ok(()),
+                Err(BucketError::Local(_)) => {
+                    // This replaces a damaged copy, if a member has a sound one.
+                    let _pin = self.open(id).await?;
+                    link.keep(id.digest).await.map_err(|_| SpreadError::Bucket)
+                }
+                Err(_) => Err(SpreadError::Bucket),
             }
-            Err(_) => Err(SpreadError::Bucket),
-        }
+        })
     }
 
     /// Fails if too many voters say that they have no room for a blob. This node is not asked.
@@ -323,55 +325,57 @@ impl Peers {
         sources
     }
 
-    async fn provide(
+    fn provide(
         &self,
         id: BlobId,
         check: Option<Check>,
         sources: Vec<Source>,
-    ) -> Result<Pin, SpreadError> {
-        let nowhere = |last: String| SpreadError::Nowhere { digest: id.digest, last };
-        let pin = self.store.pin(id.digest);
-        let bytes = match self.with_store(move |store| store.holding(id)).await? {
-            // Downloads take no turn, because another tenant may need the same file.
-            Holding::Here(_) if check.is_none() => return Ok(pin),
-            Holding::Here(bytes) => bytes,
-            Holding::Missing | Holding::Damaged => 0,
-        };
-        let turn = self.fetching.take(id.digest).await;
-        let look = move |store: &Store| match (store.holding(id), check) {
-            (Holding::Here(bytes), Some(check)) => match check(store, id) {
-                Ok(_) => Ok(Holding::Here(bytes)),
-                Err(FileError::Damaged(_) | FileError::NotFound(_)) => Ok(store.holding(id)),
-                Err(error) => Err(error.to_string()),
-            },
-            (other, _) => Ok(other),
-        };
-        // The job keeps the turn, because it continues when the client leaves.
-        let look = move |store: &Store| (look(store), turn);
-        let (holding, _turn) = self.for_size(bytes).with_store(look).await?;
-        let holding = holding.map_err(nowhere)?;
-        if let Holding::Here(_) = holding {
-            return Ok(pin);
-        }
-        let mut failure = nowhere("there is no other member".to_owned());
-        for source in sources {
-            match self.fetch_from(source, id).await {
-                Ok(()) if holding == Holding::Damaged => {
-                    log::info!(file = %id.digest, from = %source, "repaired a damaged file");
-                    table::FILES_REPAIRED.counter(&[]).increment(1);
-                    return Ok(pin);
-                }
-                Ok(()) => return Ok(pin),
-                // The bucket may have the blob, whatever the members say.
-                Err(_) if failure == SpreadError::Bucket => {}
-                Err(error) => failure = error,
+    ) -> BoxFuture<'_, Result<Pin, SpreadError>> {
+        Box::pin(async move {
+            let nowhere = |last: String| SpreadError::Nowhere { digest: id.digest, last };
+            let pin = self.store.pin(id.digest);
+            let bytes = match self.with_store(move |store| store.holding(id)).await? {
+                // Downloads take no turn, because another tenant may need the same file.
+                Holding::Here(_) if check.is_none() => return Ok(pin),
+                Holding::Here(bytes) => bytes,
+                Holding::Missing | Holding::Damaged => 0,
+            };
+            let turn = self.fetching.take(id.digest).await;
+            let look = move |store: &Store| match (store.holding(id), check) {
+                (Holding::Here(bytes), Some(check)) => match check(store, id) {
+                    Ok(_) => Ok(Holding::Here(bytes)),
+                    Err(FileError::Damaged(_) | FileError::NotFound(_)) => Ok(store.holding(id)),
+                    Err(error) => Err(error.to_string()),
+                },
+                (other, _) => Ok(other),
+            };
+            // The job keeps the turn, because it continues when the client leaves.
+            let look = move |store: &Store| (look(store), turn);
+            let (holding, _turn) = self.for_size(bytes).with_store(look).await?;
+            let holding = holding.map_err(nowhere)?;
+            if let Holding::Here(_) = holding {
+                return Ok(pin);
             }
-        }
-        let reconsider = move |store: &Store| store.reconsider(id);
-        match holding == Holding::Damaged && self.with_store(reconsider).await == Ok(true) {
-            true => Ok(pin),
-            false => Err(failure),
-        }
+            let mut failure = nowhere("there is no other member".to_owned());
+            for source in sources {
+                match self.fetch_from(source, id).await {
+                    Ok(()) if holding == Holding::Damaged => {
+                        log::info!(file = %id.digest, from = %source, "repaired a damaged file");
+                        table::FILES_REPAIRED.counter(&[]).increment(1);
+                        return Ok(pin);
+                    }
+                    Ok(()) => return Ok(pin),
+                    // The bucket may have the blob, whatever the members say.
+                    Err(_) if failure == SpreadError::Bucket => {}
+                    Err(error) => failure = error,
+                }
+            }
+            let reconsider = move |store: &Store| store.reconsider(id);
+            match holding == Holding::Damaged && self.with_store(reconsider).await == Ok(true) {
+                true => Ok(pin),
+                false => Err(failure),
+            }
+        })
     }
 
     /// Continues the blob where an earlier transfer stopped.

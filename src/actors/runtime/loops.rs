@@ -3,6 +3,7 @@
 
 use super::guardian::{GuardianHandle, Notice};
 use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use std::io;
 use std::panic::AssertUnwindSafe;
 use tokio::runtime::Handle;
@@ -79,18 +80,18 @@ impl Loops {
             // A runtime that shuts down drops its tasks. That is no failure.
             notice.is_failure = false;
             let (factory, is_stopped) = parts.clone();
-            runtime.spawn(run(factory, is_stopped, notice));
+            // The task calls the factory, so that a panic does not reach the supervisor's thread.
+            runtime.spawn(run(async move { factory().await }.boxed(), is_stopped, notice));
         });
     }
 }
 
-async fn run<F: Future<Output = bool>>(
-    factory: impl FnOnce() -> F,
+async fn run(
+    work: BoxFuture<'static, bool>,
     mut is_stopped: watch::Receiver<bool>,
     mut notice: Notice,
 ) {
-    // The factory is called here, so that its panic does not reach the supervisor's thread.
-    let work = AssertUnwindSafe(async move { factory().await }).catch_unwind();
+    let work = AssertUnwindSafe(work).catch_unwind();
     notice.is_failure = tokio::select! {
         biased;
         // An error means that the `Loops` are dropped.

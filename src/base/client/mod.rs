@@ -21,6 +21,7 @@ use self::dial::Dialler;
 use self::upload::StreamedBody;
 use crate::tls::{ServerCheck, remedy};
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use http_body_util::{BodyExt as _, Either, Full, LengthLimitError, Limited};
 use hyper::body::Incoming;
 use hyper::header::{HeaderMap, RETRY_AFTER};
@@ -269,15 +270,20 @@ impl HttpClient {
         }
     }
 
-    async fn send_body(&self, request: Request<Body>) -> Result<Response<Incoming>, ExchangeError> {
-        self.client.request(request).await.map_err(|error| {
-            let text = causes(&error);
-            if !error.is_connect() {
-                return ExchangeError::Unknown(text);
-            }
-            ExchangeError::NotSent(match remedy(&text).filter(|_| self.names_remedies) {
-                Some(remedy) => format!("{text}; {remedy}"),
-                None => text,
+    fn send_body(
+        &self,
+        request: Request<Body>,
+    ) -> BoxFuture<'_, Result<Response<Incoming>, ExchangeError>> {
+        Box::pin(async move {
+            self.client.request(request).await.map_err(|error| {
+                let text = causes(&error);
+                if !error.is_connect() {
+                    return ExchangeError::Unknown(text);
+                }
+                ExchangeError::NotSent(match remedy(&text).filter(|_| self.names_remedies) {
+                    Some(remedy) => format!("{text}; {remedy}"),
+                    None => text,
+                })
             })
         })
     }

@@ -11,6 +11,7 @@ pub use names::OWN_NAMES;
 pub(crate) use names::TENANTS_NAMES;
 
 use futures_util::StreamExt as _;
+use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use hyper_util::client::legacy::connect::HttpConnector;
 use std::error::Error;
@@ -49,23 +50,27 @@ pub async fn connect_to_any(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
     }
 }
 
-async fn open(address: SocketAddr) -> io::Result<TcpStream> {
-    let mut connector = HttpConnector::new();
-    // Small messages, such as heartbeats, must not wait for others.
-    connector.set_nodelay(true);
-    // With keepalives the kernel notices a lost server even if nothing is being sent.
-    connector.set_keepalive(Some(Duration::from_secs(30)));
-    connector.set_keepalive_interval(Some(Duration::from_secs(10)));
-    connector.set_keepalive_retries(Some(3));
-    let uri = format!("http://{address}").parse().map_err(io::Error::other)?;
-    match connector.call(uri).await {
-        Ok(stream) => Ok(stream.into_inner()),
-        // The connector's own text says only in which step it failed.
-        Err(error) => Err(match error.source().and_then(<dyn Error>::downcast_ref::<io::Error>) {
-            Some(cause) => io::Error::new(cause.kind(), cause.to_string()),
-            None => io::Error::other(error.to_string()),
-        }),
-    }
+fn open(address: SocketAddr) -> BoxFuture<'static, io::Result<TcpStream>> {
+    Box::pin(async move {
+        let mut connector = HttpConnector::new();
+        // Small messages, such as heartbeats, must not wait for others.
+        connector.set_nodelay(true);
+        // With keepalives the kernel notices a lost server even if nothing is being sent.
+        connector.set_keepalive(Some(Duration::from_secs(30)));
+        connector.set_keepalive_interval(Some(Duration::from_secs(10)));
+        connector.set_keepalive_retries(Some(3));
+        let uri = format!("http://{address}").parse().map_err(io::Error::other)?;
+        match connector.call(uri).await {
+            Ok(stream) => Ok(stream.into_inner()),
+            // The connector's own text says only in which step it failed.
+            Err(error) => {
+                Err(match error.source().and_then(<dyn Error>::downcast_ref::<io::Error>) {
+                    Some(cause) => io::Error::new(cause.kind(), cause.to_string()),
+                    None => io::Error::other(error.to_string()),
+                })
+            }
+        }
+    })
 }
 
 /// Limits the time for making a connection.

@@ -41,6 +41,7 @@ use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::panic::AssertUnwindSafe;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::sync::mpsc;
@@ -151,7 +152,7 @@ pub fn start_with(
         config.app_data(web::Data::clone(&state));
         configure(config);
     };
-    serve(options, Limits { witness_bytes_max, ..limits(options) }, &metrics, routes)
+    serve(options, Limits { witness_bytes_max, ..limits(options) }, &metrics, Arc::new(routes))
 }
 
 pub fn limits(options: &HttpOptions) -> Limits {
@@ -160,6 +161,9 @@ pub fn limits(options: &HttpOptions) -> Limits {
     Limits::new(body_bytes_max, options.wait_max, options.request_timeout)
         .with_connections(connections)
 }
+
+/// Adds the routes on each serving thread. With one type for all, the server is compiled once.
+type Routes = Arc<dyn Fn(&mut web::ServiceConfig) + Send + Sync>;
 
 /// Starts to serve any routes, with the middleware around every request and errors in the common
 /// format.
@@ -172,7 +176,7 @@ pub fn serve(
     options: &HttpOptions,
     limits: Limits,
     metrics: &PrometheusHandle,
-    routes: impl FnOnce(&mut web::ServiceConfig) + Clone + Send + 'static,
+    routes: Routes,
 ) -> Result<RunningServer, HttpError> {
     let (panics, panicked) = mpsc::channel(1);
     let (addr, server) = bind(options, limits, routes, &panics).map_err(|source| {
@@ -188,7 +192,7 @@ pub fn serve(
 fn bind(
     options: &HttpOptions,
     limits: Limits,
-    routes: impl FnOnce(&mut web::ServiceConfig) + Clone + Send + 'static,
+    routes: Routes,
     panics: &mpsc::Sender<&'static str>,
 ) -> io::Result<(SocketAddr, Server)> {
     let listeners = listen(&options.host, options.port)?;
@@ -213,10 +217,11 @@ fn bind(
         host_names: web::Data::new(HostNames::new(options.host_names.as_deref())),
         cors: web::Data::new(Cors::new(&options.cors_origins)),
         proxies: web::Data::new(TrustedProxies(options.trusted_proxies.clone())),
+        routes,
     };
     for listener in listeners {
-        let (connections, routes) = (connections.clone(), routes.clone());
-        server = server.listen("http", listener, move || connections.serve(routes.clone()))?;
+        let connections = connections.clone();
+        server = server.listen("http", listener, move || connections.serve())?;
     }
     Ok((addr, server.run()))
 }
@@ -254,29 +259,29 @@ struct Connections {
     host_names: web::Data<HostNames>,
     cors: web::Data<Cors>,
     proxies: web::Data<TrustedProxies>,
+    routes: Routes,
 }
 
 impl Connections {
     /// Builds the service for the connections of one thread and runs on that thread. It does what
     /// actix-web's `HttpServer` does, but over [`LimitedStream`] streams that limit the cost of a
     /// client.
-    fn serve<R: FnOnce(&mut web::ServiceConfig) + 'static>(
+    fn serve(
         &self,
-        routes: R,
     ) -> impl ServiceFactory<
         TcpStream,
         Config = (),
         Response = (),
         Error = DispatchError,
         InitError = (),
-    > + use<R> {
+    > + use<> {
         let app = App::new()
             .app_data(web::Data::clone(&self.limits))
             .app_data(web::Data::clone(&self.host_names))
             .app_data(web::Data::clone(&self.cors))
             .app_data(web::Data::clone(&self.proxies))
             .wrap(middleware::from_fn(observe))
-            .configure(routes)
+            .configure(&*self.routes)
             .into_factory();
         let closing = self.closing.clone();
         let http = HttpServiceBuilder::default()

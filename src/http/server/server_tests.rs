@@ -46,7 +46,8 @@ impl Served {
         let (seen, release) = (Arc::new(AtomicUsize::new(0)), Arc::new(Semaphore::new(0)));
         let (of_routes, gate) = (Arc::clone(&seen), Arc::clone(&release));
         let routes = move |config: &mut web::ServiceConfig| {
-            let (waits, reads) = (Arc::clone(&of_routes), of_routes);
+            let (waits, reads) = (Arc::clone(&of_routes), Arc::clone(&of_routes));
+            let gate = Arc::clone(&gate);
             let wait = move || {
                 waits.fetch_add(1, Ordering::SeqCst);
                 let gate = Arc::clone(&gate);
@@ -69,7 +70,7 @@ impl Served {
                 );
         };
         let metrics = PrometheusBuilder::new().build_recorder().handle();
-        let server = serve(&options, limits(&options), &metrics, routes).unwrap();
+        let server = serve(&options, limits(&options), &metrics, Arc::new(routes)).unwrap();
         Self { server, seen, release }
     }
 

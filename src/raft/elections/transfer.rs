@@ -16,6 +16,7 @@ use crate::engine::{Engine, is_majority, until};
 use crate::hangs::Hangs;
 use crate::transport::{PeerReply, PeerRequest};
 use crate::types::{AdminError, LogId, Member, NodeId, TypeConfig};
+use futures_util::future::BoxFuture;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
 use openraft::{CommittedLeaderId, Vote};
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,53 +47,59 @@ impl Elections {
     }
 
     /// Like [`Self::transfer`], for a caller that already holds the lock on changes.
-    pub(crate) async fn transfer_locked(
+    pub(crate) fn transfer_locked(
         &self,
         to: Option<NodeId>,
         deadline: Instant,
-    ) -> Result<NodeId, AdminError> {
-        let engine = &*self.engine;
-        if !engine.is_openraft_leader() {
-            return Err(AdminError::NotLeader { leader: engine.leader_info() });
-        }
-        let term = engine.term();
-        let (voters, members) = engine.membership();
-        // A leader that was elected a moment ago may not have all members' reports yet.
-        let soon = deadline.min(Instant::now() + engine.timing.heartbeat * 3);
-        let choose = || successor(engine, &self.hangs, &voters, to);
-        until(soon, || !matches!(choose(), Err(AdminError::Unavailable(_)))).await;
-        let successor = choose()?;
-        let _transferring = Transferring::begin(&self.is_transferring);
-        // Half of the time is for the proposals in progress. The rest is for the election.
-        let half = Instant::now() + deadline.saturating_duration_since(Instant::now()) / 2;
-        let began = Instant::now();
-        let is_given_up = || self.hangs.is_own() && began.elapsed() >= HANGING_DRAIN_LIMIT;
-        let is_ready = || {
-            (engine.proposal_room.is_unused() || is_given_up()) && has_everything(engine, successor)
-        };
-        if !until(half, is_ready).await {
-            return Err(AdminError::Unavailable(format!(
-                "node {successor} has not caught up in time"
-            )));
-        }
-        // This stores a vote, and the disk may hang.
-        let freed = free_voters(engine, &voters, &members, successor, term);
-        let late = |_| AdminError::OutcomeUnknown("no new leader was elected in time".to_owned());
-        tokio::time::timeout_at(deadline.into(), freed).await.map_err(late)??;
-        let Some(member) = members.get(&successor) else {
-            return Err(AdminError::Refused(format!("node {successor} is no member")));
-        };
-        ask_to_take_over(engine, successor, member, term).await?;
-        let new_leader =
-            || engine.leader().map(|(leader, _)| leader).filter(|_| engine.term() > term);
-        until(deadline, || new_leader().is_some()).await;
-        match new_leader() {
-            Some(leader) if to.is_none_or(|to| to == leader) => Ok(leader),
-            Some(leader) => {
-                Err(AdminError::Unavailable(format!("node {leader} was elected instead")))
+    ) -> BoxFuture<'_, Result<NodeId, AdminError>> {
+        Box::pin(async move {
+            let engine = &*self.engine;
+            if !engine.is_openraft_leader() {
+                return Err(AdminError::NotLeader { leader: engine.leader_info() });
             }
-            None => Err(AdminError::OutcomeUnknown("no new leader was elected in time".to_owned())),
-        }
+            let term = engine.term();
+            let (voters, members) = engine.membership();
+            // A leader that was elected a moment ago may not have all members' reports yet.
+            let soon = deadline.min(Instant::now() + engine.timing.heartbeat * 3);
+            let choose = || successor(engine, &self.hangs, &voters, to);
+            until(soon, || !matches!(choose(), Err(AdminError::Unavailable(_)))).await;
+            let successor = choose()?;
+            let _transferring = Transferring::begin(&self.is_transferring);
+            // Half of the time is for the proposals in progress. The rest is for the election.
+            let half = Instant::now() + deadline.saturating_duration_since(Instant::now()) / 2;
+            let began = Instant::now();
+            let is_given_up = || self.hangs.is_own() && began.elapsed() >= HANGING_DRAIN_LIMIT;
+            let is_ready = || {
+                (engine.proposal_room.is_unused() || is_given_up())
+                    && has_everything(engine, successor)
+            };
+            if !until(half, is_ready).await {
+                return Err(AdminError::Unavailable(format!(
+                    "node {successor} has not caught up in time"
+                )));
+            }
+            // This stores a vote, and the disk may hang.
+            let freed = free_voters(engine, &voters, &members, successor, term);
+            let late =
+                |_| AdminError::OutcomeUnknown("no new leader was elected in time".to_owned());
+            tokio::time::timeout_at(deadline.into(), freed).await.map_err(late)??;
+            let Some(member) = members.get(&successor) else {
+                return Err(AdminError::Refused(format!("node {successor} is no member")));
+            };
+            ask_to_take_over(engine, successor, member, term).await?;
+            let new_leader =
+                || engine.leader().map(|(leader, _)| leader).filter(|_| engine.term() > term);
+            until(deadline, || new_leader().is_some()).await;
+            match new_leader() {
+                Some(leader) if to.is_none_or(|to| to == leader) => Ok(leader),
+                Some(leader) => {
+                    Err(AdminError::Unavailable(format!("node {leader} was elected instead")))
+                }
+                None => {
+                    Err(AdminError::OutcomeUnknown("no new leader was elected in time".to_owned()))
+                }
+            }
+        })
     }
 
     /// Starts an election in the next term, if the sender leads the current term `term`.

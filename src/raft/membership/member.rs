@@ -26,6 +26,7 @@ use super::{
 use crate::local_node::LocalNode;
 use crate::transport::{Identity, JoinReply, JoinRequest, NodeAssignment, PeerReply, PeerRequest};
 use crate::types::{AdminError, ClusterId, Member, MemberRole, NodeId, StoreId};
+use futures_util::future::BoxFuture;
 use openraft::ChangeMembers;
 use std::collections::BTreeMap;
 use zkpnet_base::common::lock;
@@ -161,31 +162,33 @@ pub(crate) async fn handle_request(local: &LocalNode, request: JoinRequest) -> J
 
 /// Lets the process at `address` join, as an operator has asked. See
 /// [`RaftService::join_address`](crate::RaftService::join_address).
-pub(super) async fn join_address(
+pub(super) fn join_address(
     local: &LocalNode,
     name: String,
     address: String,
     role: MemberRole,
-) -> Result<NodeId, JoinError> {
-    // Only the leader can let a process join. Another node returns the leader's address.
-    if !local.is_openraft_leader() {
-        return Err(AdminError::NotLeader { leader: local.leader_info() }.into());
-    }
-    let cluster = local.stores.log.cluster();
-    let unnamed = || AdminError::Unavailable("the cluster has no id yet; try again".to_owned());
-    let cluster = cluster.ok_or_else(unnamed)?;
-    let identity = identify(local, &address).await?;
-    let (_, members) = local.membership();
-    judge_identity(&identity, &name, &address, cluster, &members)?;
-    let store = identity.store;
-    let id = join(local, name, identity.address, store, Asker::Operator).await?;
-    if role == MemberRole::Voter && is_learner(local, id) {
-        lock(&local.future_voters).insert(id);
-    }
-    if identity.node.is_none() {
-        tell(local, &address, NodeAssignment { node: id, cluster, store, aim: role }).await?;
-    }
-    Ok(id)
+) -> BoxFuture<'_, Result<NodeId, JoinError>> {
+    Box::pin(async move {
+        // Only the leader can let a process join. Another node returns the leader's address.
+        if !local.is_openraft_leader() {
+            return Err(AdminError::NotLeader { leader: local.leader_info() }.into());
+        }
+        let cluster = local.stores.log.cluster();
+        let unnamed = || AdminError::Unavailable("the cluster has no id yet; try again".to_owned());
+        let cluster = cluster.ok_or_else(unnamed)?;
+        let identity = identify(local, &address).await?;
+        let (_, members) = local.membership();
+        judge_identity(&identity, &name, &address, cluster, &members)?;
+        let store = identity.store;
+        let id = join(local, name, identity.address, store, Asker::Operator).await?;
+        if role == MemberRole::Voter && is_learner(local, id) {
+            lock(&local.future_voters).insert(id);
+        }
+        if identity.node.is_none() {
+            tell(local, &address, NodeAssignment { node: id, cluster, store, aim: role }).await?;
+        }
+        Ok(id)
+    })
 }
 
 fn is_learner(local: &LocalNode, id: NodeId) -> bool {

@@ -52,6 +52,7 @@ use super::local_node::LocalNode;
 use super::service::RaftService;
 use super::transport::{Identity, PeerReply, PeerRequest};
 use super::types::{AdminError, Member, MemberRole, NodeId, StoreId};
+use futures_util::future::BoxFuture;
 use member::Asker;
 use openraft::ChangeMembers;
 use openraft::error::{ChangeMembershipError, ClientWriteError, RaftError};
@@ -251,26 +252,31 @@ async fn begin(local: &LocalNode) -> Result<tokio::sync::MutexGuard<'_, ()>, Adm
         .map_err(|_| AdminError::Unavailable("another change of members is under way".to_owned()))
 }
 
-async fn change(
+fn change(
     local: &LocalNode,
     members: ChangeMembers<NodeId, Member>,
     retain: bool,
-) -> Result<(), AdminError> {
-    let changed = local.raft.change_membership(members, retain);
-    match tokio::time::timeout(local.timing.proposal_time_limit, changed).await {
-        Ok(Ok(_)) => Ok(()),
-        Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_)))) => {
-            // It may have been appended before another node became leader.
-            Err(AdminError::OutcomeUnknown("leadership moved meanwhile".to_owned()))
-        }
-        Ok(Err(RaftError::APIError(ClientWriteError::ChangeMembershipError(error)))) => match error
-        {
-            ChangeMembershipError::InProgress(_) => {
-                Err(AdminError::Unavailable("another change of members is under way".to_owned()))
+) -> BoxFuture<'_, Result<(), AdminError>> {
+    Box::pin(async move {
+        let changed = local.raft.change_membership(members, retain);
+        match tokio::time::timeout(local.timing.proposal_time_limit, changed).await {
+            Ok(Ok(_)) => Ok(()),
+            Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_)))) => {
+                // It may have been appended before another node became leader.
+                Err(AdminError::OutcomeUnknown("leadership moved meanwhile".to_owned()))
             }
-            error => Err(AdminError::Refused(error.to_string())),
-        },
-        Ok(Err(RaftError::Fatal(_))) => Err(AdminError::Stopped),
-        Err(_) => Err(AdminError::OutcomeUnknown("no majority confirmed it in time".to_owned())),
-    }
+            Ok(Err(RaftError::APIError(ClientWriteError::ChangeMembershipError(error)))) => {
+                match error {
+                    ChangeMembershipError::InProgress(_) => Err(AdminError::Unavailable(
+                        "another change of members is under way".to_owned(),
+                    )),
+                    error => Err(AdminError::Refused(error.to_string())),
+                }
+            }
+            Ok(Err(RaftError::Fatal(_))) => Err(AdminError::Stopped),
+            Err(_) => {
+                Err(AdminError::OutcomeUnknown("no majority confirmed it in time".to_owned()))
+            }
+        }
+    })
 }

@@ -21,6 +21,7 @@ use crate::engine::{is_majority, until};
 use crate::local_node::{LocalNode, Role};
 use crate::transport::{Identity, PeerReply, PeerReport, PeerRequest};
 use crate::types::{AdminError, ClusterId, Member, NodeId, StoreId};
+use futures_util::future::BoxFuture;
 use futures_util::future::join_all;
 use openraft::ChangeMembers;
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,33 +42,36 @@ struct Move<'a> {
 }
 
 /// See [`RaftService::move_member`](crate::RaftService::move_member).
-pub(super) async fn move_member(
-    local: &LocalNode,
+pub(super) fn move_member<'a>(
+    local: &'a LocalNode,
     id: NodeId,
-    address: &str,
+    address: &'a str,
     is_forced: bool,
-) -> Result<(), JoinError> {
-    if !local.status().is_leading() && knows_leader(local) {
-        return Err(AdminError::NotLeader { leader: local.leader_info() }.into());
-    }
-    let (voters, members) = local.membership();
-    let member = members.get(&id).ok_or_else(|| no_member(id))?;
-    if member.address == address {
-        return Ok(record(local, id, address, None).await?);
-    }
-    refuse_taken_address(&members, address).map_err(wrong_address)?;
-    let wanted = Move { local, id, member, address, is_forced, voters: &voters, members: &members };
-    let (others, at_old_address) = tokio::join!(wanted.ask_others(), wanted.ask_old_address());
-    if !local.status().is_leading() && others.values().any(|report| report.leader.is_some()) {
-        return Err(AdminError::NotLeader { leader: None }.into());
-    }
-    let (store, report) = wanted.check_process(at_old_address).await?;
-    wanted.check_voters(&others)?;
-    wanted.introduce_process(&others).await?;
-    if !local.status().is_leading() {
-        wanted.await_leader(others, report).await?;
-    }
-    Ok(record(local, id, address, Some(store)).await?)
+) -> BoxFuture<'a, Result<(), JoinError>> {
+    Box::pin(async move {
+        if !local.status().is_leading() && knows_leader(local) {
+            return Err(AdminError::NotLeader { leader: local.leader_info() }.into());
+        }
+        let (voters, members) = local.membership();
+        let member = members.get(&id).ok_or_else(|| no_member(id))?;
+        if member.address == address {
+            return Ok(record(local, id, address, None).await?);
+        }
+        refuse_taken_address(&members, address).map_err(wrong_address)?;
+        let wanted =
+            Move { local, id, member, address, is_forced, voters: &voters, members: &members };
+        let (others, at_old_address) = tokio::join!(wanted.ask_others(), wanted.ask_old_address());
+        if !local.status().is_leading() && others.values().any(|report| report.leader.is_some()) {
+            return Err(AdminError::NotLeader { leader: None }.into());
+        }
+        let (store, report) = wanted.check_process(at_old_address).await?;
+        wanted.check_voters(&others)?;
+        wanted.introduce_process(&others).await?;
+        if !local.status().is_leading() {
+            wanted.await_leader(others, report).await?;
+        }
+        Ok(record(local, id, address, Some(store)).await?)
+    })
 }
 
 fn knows_leader(local: &LocalNode) -> bool {

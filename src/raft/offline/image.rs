@@ -121,15 +121,18 @@ impl LedgerImage {
 ///
 /// # Errors
 /// The image is damaged, or its records do not form a valid ledger.
-pub fn read_image(source: impl Read, name: &Path) -> Result<(ImageSummary, Ledger), StoreError> {
-    read_image_with(source, name, |_, _| {})
+pub fn read_image(
+    mut source: impl Read,
+    name: &Path,
+) -> Result<(ImageSummary, Ledger), StoreError> {
+    read_image_with(&mut source, name, &mut |_, _| {})
 }
 
 /// Like [`read_image`], and passes on the sealed input of each task.
 pub fn read_image_with(
-    source: impl Read,
+    source: &mut dyn Read,
     name: &Path,
-    mut each_input: impl FnMut(TaskId, &[u8]),
+    each_input: &mut dyn FnMut(TaskId, &[u8]),
 ) -> Result<(ImageSummary, Ledger), StoreError> {
     let mut reader = SnapshotReader::new(source, name)?;
     let mut seen = Seen::default();

@@ -82,7 +82,7 @@ impl RestorePlan {
     /// The ledger in the image does not have the hash `state_hash`, or the disk fails.
     pub fn write(
         &self,
-        image: impl Read,
+        mut image: impl Read,
         state_hash: Digest,
         founder: &Founder,
     ) -> Result<ClusterId, StartError> {
@@ -100,7 +100,7 @@ impl RestorePlan {
             cluster: Some(cluster),
             store: Some(log.store_id()),
         };
-        let meta = publish(directory, image, founder.node, member)?;
+        let meta = publish(directory, &mut image, founder.node, member)?;
         let Some(last) = meta.last_log_id else {
             return Err(StoreError::Inconsistent {
                 file: directory.clone(),
@@ -147,7 +147,7 @@ impl RestorePlan {
 /// installs it when it is opened.
 fn publish(
     directory: &Path,
-    image: impl Read,
+    image: &mut dyn Read,
     node: NodeId,
     member: Member,
 ) -> Result<SnapshotMeta, StoreError> {

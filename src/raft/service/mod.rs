@@ -21,6 +21,7 @@ use super::types::{
     AdminError, ClusterId, Member, NodeId, ProposeError, ReadError, StoreError, StoreId,
 };
 use batcher::Answer;
+use futures_util::FutureExt as _;
 use reads::barrier;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -359,7 +360,7 @@ impl RaftService {
         &self,
         future: impl Future<Output = T> + Send + 'static,
     ) -> Option<T> {
-        self.inner.runtime.spawn(future).await.ok()
+        self.inner.runtime.spawn(future.boxed()).await.ok()
     }
 }
 

@@ -5,6 +5,7 @@ use crate::engine::Engine;
 use crate::local_node::LocalNode;
 use crate::transport::{PeerReply, PeerRequest};
 use crate::types::{LeaderInfo, Member, Metrics, NodeId, ReadError};
+use futures_util::future::BoxFuture;
 use openraft::error::{CheckIsLeaderError, RaftError};
 use std::sync::Arc;
 use tokio::time::Instant;
@@ -12,35 +13,37 @@ use zkpnet_ledger::LogIndex;
 use zkpnet_planted::{Defect, is_planted};
 
 /// Waits until this node's ledger holds everything that was committed when this was called.
-pub(super) async fn barrier(local: Arc<LocalNode>) -> Result<LogIndex, ReadError> {
-    if is_planted(Defect::StaleRead) {
-        return Ok(LogIndex(local.metrics.borrow().last_applied.map_or(0, |id| id.index)));
-    }
-    let deadline = Instant::now() + local.timing.read_time_limit;
-    let mut refusal = ReadError::NotLeader { leader: None };
-    // While leadership changes there is no leader to ask. Usually a new one is elected within this
-    // time limit.
-    while Instant::now() < deadline {
-        let attempt = async {
-            if local.is_openraft_leader() {
-                return lead(&local).await;
-            }
-            match local.leader() {
-                Some((leader, member)) => follow(&local, leader, &member, deadline).await,
-                None => Err(ReadError::NotLeader { leader: None }),
-            }
-        };
-        match tokio::time::timeout_at(deadline, attempt).await {
-            Ok(Ok(index)) => return Ok(index),
-            Ok(Err(ReadError::Stopped)) => return Err(ReadError::Stopped),
-            Ok(Err(error)) => refusal = error,
-            Err(_) if local.leader().is_some() => return Err(ReadError::Unconfirmed),
-            Err(_) => return Err(refusal),
+pub(super) fn barrier(local: Arc<LocalNode>) -> BoxFuture<'static, Result<LogIndex, ReadError>> {
+    Box::pin(async move {
+        if is_planted(Defect::StaleRead) {
+            return Ok(LogIndex(local.metrics.borrow().last_applied.map_or(0, |id| id.index)));
         }
-        let pause = tokio::time::sleep(local.timing.heartbeat / 2);
-        let _ = tokio::time::timeout_at(deadline, pause).await;
-    }
-    Err(refusal)
+        let deadline = Instant::now() + local.timing.read_time_limit;
+        let mut refusal = ReadError::NotLeader { leader: None };
+        // While leadership changes there is no leader to ask. Usually a new one is elected within
+        // this time limit.
+        while Instant::now() < deadline {
+            let attempt = async {
+                if local.is_openraft_leader() {
+                    return lead(&local).await;
+                }
+                match local.leader() {
+                    Some((leader, member)) => follow(&local, leader, &member, deadline).await,
+                    None => Err(ReadError::NotLeader { leader: None }),
+                }
+            };
+            match tokio::time::timeout_at(deadline, attempt).await {
+                Ok(Ok(index)) => return Ok(index),
+                Ok(Err(ReadError::Stopped)) => return Err(ReadError::Stopped),
+                Ok(Err(error)) => refusal = error,
+                Err(_) if local.leader().is_some() => return Err(ReadError::Unconfirmed),
+                Err(_) => return Err(refusal),
+            }
+            let pause = tokio::time::sleep(local.timing.heartbeat / 2);
+            let _ = tokio::time::timeout_at(deadline, pause).await;
+        }
+        Err(refusal)
+    })
 }
 
 async fn lead(engine: &Engine) -> Result<LogIndex, ReadError> {

@@ -2,6 +2,7 @@
 
 use super::{Bucket, BucketError, PIECE_LIMIT, QUICK_LIMIT};
 use crate::{FILE_BYTES_MAX, PIECE_BYTES_MAX, digest_of};
+use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use object_store::path::Path;
 use object_store::signer::Signer as _;
@@ -21,6 +22,9 @@ const FORMAT: u32 = 1;
 const LIST_LIMIT: Duration = Duration::from_secs(300);
 /// How long a signed URL is valid. A download that has begun by then may continue.
 const URL_LIFETIME: Duration = Duration::from_secs(3600);
+
+/// Some bytes of a blob, and the size of the whole.
+type Piece = (Vec<u8>, u64);
 
 #[derive(Debug, Serialize, Deserialize)]
 struct Marker {
@@ -83,20 +87,22 @@ impl Prefix {
 
     /// The marker's stamp. `None` if there is no marker. Another cluster's marker is an error.
     /// An empty one is an operator's permission to take the prefix.
-    pub async fn stamp(&self) -> Result<Option<String>, BucketError> {
-        let path = self.path(MARKER);
-        let read = self
-            .bucket
-            .request(QUICK_LIMIT, |s3| async move { s3.get(&path).await?.bytes().await });
-        let Some(content) = found(read.await)? else { return Ok(None) };
-        let fault = match serde_json::from_slice::<Marker>(&content) {
-            _ if content.is_empty() => return Ok(Some(String::new())),
-            Ok(marker) if marker.format > FORMAT => "is that of a later release",
-            Ok(marker) if marker.cluster == self.cluster => return Ok(Some(marker.stamp)),
-            Ok(_) => "names another cluster: empty it if it was copied there",
-            Err(_) => "cannot be read: empty it if this cluster owns the prefix",
-        };
-        Err(BucketError::Failed(format!("the marker {}/{MARKER} {fault}", self.url())))
+    pub fn stamp(&self) -> BoxFuture<'_, Result<Option<String>, BucketError>> {
+        Box::pin(async move {
+            let path = self.path(MARKER);
+            let read = self
+                .bucket
+                .request(QUICK_LIMIT, |s3| async move { s3.get(&path).await?.bytes().await });
+            let Some(content) = found(read.await)? else { return Ok(None) };
+            let fault = match serde_json::from_slice::<Marker>(&content) {
+                _ if content.is_empty() => return Ok(Some(String::new())),
+                Ok(marker) if marker.format > FORMAT => "is that of a later release",
+                Ok(marker) if marker.cluster == self.cluster => return Ok(Some(marker.stamp)),
+                Ok(_) => "names another cluster: empty it if it was copied there",
+                Err(_) => "cannot be read: empty it if this cluster owns the prefix",
+            };
+            Err(BucketError::Failed(format!("the marker {}/{MARKER} {fault}", self.url())))
+        })
     }
 
     /// Fails unless the marker is there. A wrong server or a proxy also responds with 404, so only
@@ -143,13 +149,13 @@ impl Prefix {
             .await
     }
 
-    /// Reads a piece of a blob. Also returns the size of the whole. `None` if it is missing.
+    /// Reads a piece of a blob. `None` if it is missing.
     pub async fn read(
         &self,
         digest: Digest,
         offset: u64,
         bytes_max: usize,
-    ) -> Result<Option<(Vec<u8>, u64)>, BucketError> {
+    ) -> Result<Option<Piece>, BucketError> {
         let piece = match self.read_range(digest, offset, bytes_max).await {
             // The piece begins at the end or beyond it.
             Err(BucketError::Failed(text)) if text.contains("416 Range Not Satisfiable") => None,
@@ -162,25 +168,28 @@ impl Prefix {
         }
     }
 
-    async fn read_range(
+    fn read_range(
         &self,
         digest: Digest,
         offset: u64,
         bytes_max: usize,
-    ) -> Result<Option<(Vec<u8>, u64)>, BucketError> {
-        if offset >= FILE_BYTES_MAX {
-            return Ok(None);
-        }
-        let (path, end) = (self.path_of(digest), offset + bytes_max.min(PIECE_BYTES_MAX) as u64);
-        let read = self.bucket.request(PIECE_LIMIT, |s3| async move {
-            let answer =
-                s3.get_opts(&path, GetOptions::new().with_range(Some(offset..end))).await?;
-            let total = answer.meta.size;
-            Ok((Vec::from(answer.bytes().await?), total))
-        });
-        let (bytes, total) = read.await?;
-        table::BUCKET_READ_BYTES.counter(&[]).increment(bytes.len() as u64);
-        Ok(Some((bytes, total)))
+    ) -> BoxFuture<'_, Result<Option<Piece>, BucketError>> {
+        Box::pin(async move {
+            if offset >= FILE_BYTES_MAX {
+                return Ok(None);
+            }
+            let (path, end) =
+                (self.path_of(digest), offset + bytes_max.min(PIECE_BYTES_MAX) as u64);
+            let read = self.bucket.request(PIECE_LIMIT, |s3| async move {
+                let answer =
+                    s3.get_opts(&path, GetOptions::new().with_range(Some(offset..end))).await?;
+                let total = answer.meta.size;
+                Ok((Vec::from(answer.bytes().await?), total))
+            });
+            let (bytes, total) = read.await?;
+            table::BUCKET_READ_BYTES.counter(&[]).increment(bytes.len() as u64);
+            Ok(Some((bytes, total)))
+        })
     }
 
     /// Hands a whole blob to `take`, in pieces. Returns whether it was there and had its digest.

@@ -14,6 +14,7 @@ use super::{cannot_accept, encode_reply, secure};
 use crate::copies::Shown;
 use crate::transport::{Identity, JoinReply, NodeAssignment, PeerReply, PeerRequest};
 use crate::types::NodeId;
+use futures_util::future::BoxFuture;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use tokio::net::{TcpListener, TcpStream};
@@ -35,33 +36,36 @@ struct UnjoinedPort {
 }
 
 /// Serves the port until a leader has assigned a node id to this process.
-pub(in crate::transport::tcp) async fn wait(
+pub(in crate::transport::tcp) fn wait(
     shared: Arc<Shared>,
     listener: TcpListener,
     identity: Identity,
-) -> NodeAssignment {
-    let port = Arc::new(UnjoinedPort { shared, identity, assigned: watch::Sender::new(None) });
-    let mut assigned = port.assigned.subscribe();
-    let mut connections = JoinSet::new();
-    loop {
-        tokio::select! {
-            Ok(assignment) = async {
-                assigned.wait_for(Option::is_some).await.map(|it| it.clone())
-            } => {
-                if let Some(assignment) = assignment {
-                    // A peer in the middle of a handshake still receives the reason why it is
-                    // refused. That takes a few seconds at most.
-                    connections.detach_all();
-                    return assignment;
+) -> BoxFuture<'static, NodeAssignment> {
+    Box::pin(async move {
+        let port = Arc::new(UnjoinedPort { shared, identity, assigned: watch::Sender::new(None) });
+        let mut assigned = port.assigned.subscribe();
+        let mut connections = JoinSet::new();
+        loop {
+            let next = next_connection(&listener, |error| cannot_accept(&port.shared, error));
+            tokio::select! {
+                Ok(assignment) = async {
+                    assigned.wait_for(Option::is_some).await.map(|it| it.clone())
+                } => {
+                    if let Some(assignment) = assignment {
+                        // A peer in the middle of a handshake still receives the reason why it is
+                        // refused. That takes a few seconds at most.
+                        connections.detach_all();
+                        return assignment;
+                    }
+                }
+                Some(_) = connections.join_next() => {}
+                (tcp, from) = next => {
+                    let (place, sent_away) = port.shared.strangers.admit(from.ip());
+                    connections.spawn(port.clone().accept(tcp, from, place, sent_away));
                 }
             }
-            Some(_) = connections.join_next() => {}
-            (tcp, from) = next_connection(&listener, |error| cannot_accept(&port.shared, error)) => {
-                let (place, sent_away) = port.shared.strangers.admit(from.ip());
-                connections.spawn(port.clone().accept(tcp, from, place, sent_away));
-            }
         }
-    }
+    })
 }
 
 impl UnjoinedPort {

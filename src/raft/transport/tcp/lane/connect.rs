@@ -9,6 +9,7 @@ use super::super::handshake::{
 use super::super::refusal::Refusal;
 use crate::transport::{PeerReply, PeerRequest};
 use crate::types::{NodeId, StoreId};
+use futures_util::future::BoxFuture;
 use rustls::pki_types::ServerName;
 use std::sync::Arc;
 use std::time::Duration;
@@ -212,44 +213,46 @@ pub enum AddressError {
 /// [`PeerRequest::Join`], [`PeerRequest::Probe`], [`PeerRequest::Identify`] and
 /// [`PeerRequest::Assign`]. A process that waits for its node id answers these too, except for the
 /// probe.
-pub(in crate::transport::tcp) async fn call(
+pub(in crate::transport::tcp) fn call(
     shared: &Shared,
     address: String,
     request: PeerRequest,
     time_limit: Duration,
-) -> Result<PeerReply, AddressError> {
-    let deadline = Instant::now() + time_limit;
-    let unreachable =
-        |reason: String| AddressError::Unreachable { address: address.clone(), reason };
-    let unknown =
-        |reason: String| AddressError::OutcomeUnknown { address: address.clone(), reason };
-    let bytes_max = shared.options.frame_bytes_max;
-    let message = ToAcceptor::Request { id: 0, request: Box::new(request) };
-    let message =
-        frames::encode(&message, bytes_max).map_err(|error| unreachable(error.to_string()))?;
-    let dialled = timeout_at(deadline, dial_as_non_member(shared, &address)).await;
-    let mut stream = match dialled {
-        Ok(Ok((stream, _))) => stream,
-        Ok(Err(DialError::Refused(refusal))) => {
-            return Err(AddressError::Refused { address, refusal });
+) -> BoxFuture<'_, Result<PeerReply, AddressError>> {
+    Box::pin(async move {
+        let deadline = Instant::now() + time_limit;
+        let unreachable =
+            |reason: String| AddressError::Unreachable { address: address.clone(), reason };
+        let unknown =
+            |reason: String| AddressError::OutcomeUnknown { address: address.clone(), reason };
+        let bytes_max = shared.options.frame_bytes_max;
+        let message = ToAcceptor::Request { id: 0, request: Box::new(request) };
+        let message =
+            frames::encode(&message, bytes_max).map_err(|error| unreachable(error.to_string()))?;
+        let dialled = timeout_at(deadline, dial_as_non_member(shared, &address)).await;
+        let mut stream = match dialled {
+            Ok(Ok((stream, _))) => stream,
+            Ok(Err(DialError::Refused(refusal))) => {
+                return Err(AddressError::Refused { address, refusal });
+            }
+            Ok(Err(DialError::Unreachable(reason))) => return Err(unreachable(reason)),
+            Err(_) => return Err(unreachable(format!("no connection within {time_limit:?}"))),
+        };
+        let asked = timeout_at(deadline, async {
+            frames::write(&mut stream, &message).await?;
+            frames::read::<ToDialler>(&mut stream, bytes_max).await
+        });
+        match asked.await {
+            Ok(Ok(ToDialler::Reply { id: 0, reply })) => match *reply {
+                Ok(reply) => Ok(reply),
+                Err(Failure::Unreachable(reason)) => Err(unreachable(reason)),
+                Err(Failure::Failed(reason)) => Err(unknown(reason)),
+            },
+            Ok(Ok(_)) => Err(unknown("it answered another question".to_owned())),
+            Ok(Err(error)) => Err(unknown(error.to_string())),
+            Err(_) => Err(unknown(format!("no answer within {time_limit:?}"))),
         }
-        Ok(Err(DialError::Unreachable(reason))) => return Err(unreachable(reason)),
-        Err(_) => return Err(unreachable(format!("no connection within {time_limit:?}"))),
-    };
-    let asked = timeout_at(deadline, async {
-        frames::write(&mut stream, &message).await?;
-        frames::read::<ToDialler>(&mut stream, bytes_max).await
-    });
-    match asked.await {
-        Ok(Ok(ToDialler::Reply { id: 0, reply })) => match *reply {
-            Ok(reply) => Ok(reply),
-            Err(Failure::Unreachable(reason)) => Err(unreachable(reason)),
-            Err(Failure::Failed(reason)) => Err(unknown(reason)),
-        },
-        Ok(Ok(_)) => Err(unknown("it answered another question".to_owned())),
-        Ok(Err(error)) => Err(unknown(error.to_string())),
-        Err(_) => Err(unknown(format!("no answer within {time_limit:?}"))),
-    }
+    })
 }
 
 #[cfg(test)]
