@@ -18,8 +18,9 @@ thread_local! {
 }
 
 /// How much of the stack is wiped. Handlers and futures move whole messages through many frames,
-/// so they reach deeper than the jobs for which `zkpnet_proof::wipe_stack` is made.
-const STACK_BYTES: usize = 64 << 10;
+/// so they reach deeper than the jobs for which `zkpnet_proof::wipe_stack` is made: an HTTP
+/// worker uses about 90 KiB, and over 600 KiB in an unoptimised build.
+const STACK_BYTES: usize = if cfg!(debug_assertions) { 768 << 10 } else { 128 << 10 };
 
 #[inline(never)]
 fn wipe_stack() {
