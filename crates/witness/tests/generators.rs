@@ -15,9 +15,14 @@ fn fixture(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/fixtures/circom").join(name)
 }
 
-/// Little time and memory, so that hostile modules are stopped soon.
+/// Little memory, so that hostile modules are stopped soon.
 fn limits() -> Limits {
-    Limits { time: Duration::from_millis(500), memory: 16 << 20, ..Limits::default() }
+    Limits { memory: 16 << 20, ..Limits::default() }
+}
+
+/// Only for endless modules: on a busy machine, any other could exceed this time too.
+fn little_time() -> Limits {
+    Limits { time: Duration::from_millis(500), ..limits() }
 }
 
 fn schema(folder: &str) -> Schema {
@@ -102,7 +107,8 @@ fn hostile_files_are_refused_or_stopped() {
     assert_eq!(import, GeneratorError::ForeignImport(random.into()));
     let memory = compile("huge_memory.wasm").unwrap_err().to_string();
     assert_eq!(memory, "the witness generator was stopped: it needs more than 16 MiB of memory");
-    let endless = compile("endless_loop.wasm").unwrap();
+    let endless = fs::read(fixture("bad/endless_loop.wasm")).unwrap();
+    let endless = Generator::compile(&endless, little_time()).unwrap();
     let inputs = inputs("bn128/age_check", "input.json", endless.curve());
     let time = endless.witness(&inputs).unwrap_err().to_string();
     assert_eq!(time, "the witness generator was stopped: it ran for more than 500ms");
@@ -147,12 +153,16 @@ fn module(set: &str, more: &str) -> Vec<u8> {
 
 /// Runs a module with `x = 35`, which is the letter `#`.
 fn run(set: &str, more: &str) -> Result<[u8; 32], GeneratorError> {
+    run_within(limits(), set, more)
+}
+
+fn run_within(limits: Limits, set: &str, more: &str) -> Result<[u8; 32], GeneratorError> {
     let schema = Schema {
         outputs: vec![],
         inputs: vec![Signal { name: "x".into(), dimensions: vec![], public: false }],
     };
     let inputs = Inputs::parse(r#"{"x": 35}"#, &schema, Curve::Bn254).unwrap();
-    let generator = Generator::compile(&module(set, more), limits())?;
+    let generator = Generator::compile(&module(set, more), limits)?;
     generator.witness(&inputs).map(|witness| witness.values()[1])
 }
 
@@ -172,7 +182,8 @@ fn a_module_is_stopped_whatever_it_does() {
         ),
         ("", "(table 2000000 funcref)", "it needs more than 16 MiB of memory"),
     ] {
-        assert_eq!(run(set, more), Err(GeneratorError::Limit(reason.into())), "{set}{more}");
+        let ended = run_within(if reason == time { little_time() } else { limits() }, set, more);
+        assert_eq!(ended, Err(GeneratorError::Limit(reason.into())), "{set}{more}");
     }
     for set in [
         "(unreachable)",
