@@ -1,7 +1,11 @@
 //! Compares the field functions with exact arithmetic, for operands in all forms.
 //!
+//! `ZKPNET_LONG` draws more operands, from a new seed. `PROPTEST_RNG_SEED` replays one.
+//!
 //! `CIRCOM_MODULE=FILE` names a module that circom made. Its own functions then go through the same
 //! comparison, before and after they are replaced.
+
+use std::hash::{BuildHasher, RandomState};
 
 use num_bigint::BigUint;
 use wasm_encoder::{
@@ -187,6 +191,11 @@ impl Functions {
         assert_eq!(ended, expected.is_none(), "{}", context());
         let Some(expected) = expected else { return };
         assert_eq!(self.element(places[0]), expected, "{}", context());
+        // The next function relies on this, and the value of a Montgomery form does not show it.
+        let result = &self.memory.data(&self.store)[places[0] as usize..][..40];
+        let is_reduced =
+            result[7] >> 6 == 0 || BigUint::from_bytes_le(&result[8..]) < self.field.prime;
+        assert!(is_reduced, "{}", context());
         for (place, value) in places[1..].iter().zip([&a, &b]) {
             assert!(*place == places[0] || self.element(*place) == *value, "{}", context());
         }
@@ -332,6 +341,73 @@ fn all_functions_compute_what_circom_defines() {
     for curve in Curve::ALL {
         let module = module(functions(curve, 0), Slot::Add, &exports(0));
         compare(Functions::new(&module, curve), true);
+    }
+}
+
+/// Draws operands from a seed.
+struct Operands(blake3::OutputReader);
+
+impl Operands {
+    fn word(&mut self) -> u64 {
+        let mut bytes = [0; 8];
+        self.0.fill(&mut bytes);
+        u64::from_le_bytes(bytes)
+    }
+
+    fn pick<T: Clone>(&mut self, choices: &[T]) -> T {
+        choices[self.word() as usize % choices.len()].clone()
+    }
+
+    /// Carries fail at limbs that are empty or full, in the number or in its Montgomery form.
+    fn number(&mut self, field: &Field) -> BigUint {
+        let ends = [0, 1, u32::MAX.into(), 1 << 63, u64::MAX, u64::MAX, self.word(), self.word()];
+        let limbs = (0..4).fold(BigUint::ZERO, |high, _| (high << 64) + self.pick(&ends));
+        let number = match self.word() % 6 {
+            // All distances of shifts.
+            0 => BigUint::from(self.word() % 260),
+            1 => BigUint::from(1u8) << (self.word() % 256),
+            2 => limbs >> (self.word() % 256),
+            3 => limbs >> self.pick(&[64, 128, 192, 224, 225]),
+            4 => limbs % (BigUint::from(1u8) << 253),
+            _ => limbs % (BigUint::from(1u8) << 253) * &field.montgomery[1],
+        } % &field.prime;
+        self.pick(&[&field.prime - &number, number.clone(), number]) % &field.prime
+    }
+
+    /// Often the sum, the difference or the remainder of the two is next to zero.
+    fn pair(&mut self, field: &Field) -> [BigUint; 2] {
+        let (prime, a, b) = (&field.prime, self.number(field), self.number(field));
+        let near = match self.word() % 8 {
+            0 => b.clone(),
+            1 => prime - &b,
+            2 if b != BigUint::ZERO => a / &b * &b,
+            // The quotient has empty or full limbs.
+            3 => a * &b,
+            _ => return [a, b],
+        };
+        [(near + prime + self.word() % 3 - 1u8) % prime, b]
+    }
+}
+
+#[test]
+fn drawn_operands_give_what_circom_defines() {
+    let (count, seed) = match std::env::var_os("ZKPNET_LONG") {
+        Some(_) => (100_000, RandomState::new().hash_one(())),
+        None => (2000, 1),
+    };
+    let seed = std::env::var("PROPTEST_RNG_SEED").unwrap_or(seed.to_string());
+    println!("PROPTEST_RNG_SEED={seed}");
+    let mut operands = Operands(blake3::Hasher::new().update(seed.as_bytes()).finalize_xof());
+    for curve in Curve::ALL {
+        let module = module(functions(curve, 0), Slot::Add, &exports(0));
+        let mut functions = Functions::new(&module, curve);
+        for _ in 0..count {
+            let forms = operands.pair(&functions.field).map(|it| functions.field.forms(&it));
+            for slot in OPERATORS {
+                let [a, b] = forms.each_ref().map(|forms| operands.pick(forms));
+                functions.compare(slot, [operands.pick(&PLACES), PLACES[1], PLACES[2]], [&a, &b]);
+            }
+        }
     }
 }
 
