@@ -35,7 +35,9 @@ pub(crate) mod packed;
 #[cfg(target_arch = "x86_64")]
 pub(crate) mod simd;
 
-#[cfg(all(test, target_arch = "x86_64"))]
-mod simd254_tests;
+#[cfg(test)]
+pub(crate) mod cases;
+#[cfg(test)]
+mod field_tests;
 #[cfg(all(test, target_arch = "x86_64"))]
 mod simd_tests;

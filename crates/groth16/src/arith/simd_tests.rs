@@ -1,29 +1,25 @@
-//! Compares the operations on eight elements with `blst`, element by element.
+//! Compares the operations on eight elements with arkworks, element by element.
 //!
 //! A test cannot skip itself while it runs. So each kernel's tests are ignored, and
 //! `scripts/test.sh` runs those whose instructions the processor has.
 
 #![allow(clippy::unwrap_used, clippy::expect_used)]
 
+use super::bn254::Prime254;
+use super::cases::{self, Reference};
+use super::field::BaseField;
 use super::packed::{Limbs, Packed, multiple_of_p};
-use super::simd::Simd;
-use crate::arith::field::BaseField;
+use super::simd::{Lazy, Simd};
+use super::{fma, fma254, ifma, ifma254};
 use blst::blst_fp;
-use blstrs::G1Affine;
-use group::Group;
-use group::prime::PrimeCurveAffine;
-use proptest::prelude::{any, prop_assert_eq, proptest};
-use proptest::test_runner::TestCaseResult;
+use std::array::from_fn;
 
-/// Field elements without a pattern: coordinates of points.
-fn elements(seed: u64) -> [blst_fp; 8] {
-    let mut point = G1Affine::generator() * blstrs::Scalar::from(seed | 1);
-    std::array::from_fn(|_| {
-        point = point.double();
-        let affine = G1Affine::from(point);
-        let raw: &blst::blst_p1_affine = affine.as_ref();
-        raw.x
-    })
+fn for_cases<F: Reference>(check: impl Fn([F; 8], [F; 8])) {
+    let mut rng = cases::rng(3);
+    for _ in 0..cases::count(1000) {
+        let elements = cases::elements::<F>(&mut rng, 16);
+        check(from_fn(|i| elements[i]), from_fn(|i| elements[8 + i]));
+    }
 }
 
 fn zip(
@@ -31,139 +27,127 @@ fn zip(
     b: &[blst_fp; 8],
     op: impl Fn(&blst_fp, &blst_fp) -> blst_fp,
 ) -> [blst_fp; 8] {
-    std::array::from_fn(|i| op(&a[i], &b[i]))
+    from_fn(|i| op(&a[i], &b[i]))
 }
 
-fn gathered<S: Simd<Element: Packed<Field = blst_fp>>>(
+fn gathered<F: Reference, S: Simd<Element: Packed<Field = F::Ours>>>(
     simd: S,
-    elements: &[blst_fp; 8],
+    elements: [F; 8],
 ) -> S::Lanes {
-    simd.gather(elements.each_ref().map(S::Element::pack).each_ref())
+    simd.gather(elements.map(|element| S::Element::pack(&element.ours())).each_ref())
 }
 
-fn scattered<S: Simd<Element: Packed<Field = blst_fp>>>(simd: S, lanes: &S::Lanes) -> [blst_fp; 8] {
+fn scattered<S: Simd>(simd: S, lanes: &S::Lanes) -> [<S::Element as Packed>::Field; 8] {
     simd.scattered(lanes).map(|element| element.unpack())
 }
 
-/// Compares each operation on lanes with the same operation on elements.
-fn assert_is_blst<S: Simd<Element: Looked>>(
+/// Compares the operations of [`Simd`]. `factor` prepares a difference for a product.
+fn assert_is_arkworks<F: Reference, S: Simd<Element: Packed<Field = F::Ours>>>(
     simd: S,
-    x: &[blst_fp; 8],
-    y: &[blst_fp; 8],
-) -> TestCaseResult {
-    let (a, b) = (gathered(simd, x), gathered(simd, y));
-    let is = |lanes: S::Lanes, expected: &dyn Fn(&blst_fp, &blst_fp) -> blst_fp| {
-        prop_assert_eq!(scattered(simd, &lanes), zip(x, y, expected));
-        Ok(())
-    };
-    let reduced = |lanes: &S::Lanes| simd.weakly_reduced(lanes);
-    is(a, &|x, _| *x)?;
-    is(simd.mul(&a, &b), &|x, y| x.mul(y))?;
-    is(simd.mul_add(&a, &b, &b, &b), &|x, y| x.mul(y).add(&y.square()))?;
-    is(reduced(&simd.add(&a, &b)), &|x, y| x.add(y))?;
-    is(reduced(&simd.sub::<2>(&a, &b)), &|x, y| x.sub(y))?;
-    is(reduced(&simd.sub_twice::<6>(&a, &b, &a)), &|_, y| y.add(y).neg())?;
-    is(reduced(&simd.negate_where::<2>(&a, 0xff)), &|x, _| x.neg())?;
-    is(reduced(&simd.negate_where::<2>(&a, 0)), &|x, _| *x)?;
-    for bounded in [
-        reduced(&simd.sub::<1000>(&a, &b)),
-        reduced(&simd.sub::<1>(&a, &a)),
-        simd.mul(&simd.sub::<250>(&a, &b), &simd.sub::<250>(&b, &a)),
-        simd.mul_add(&a, &b, &simd.sub::<100>(&a, &b), &b),
-    ] {
-        assert_bounded(simd, &bounded);
-    }
-    is(reduced(&simd.sub::<1000>(&a, &b)), &|x, y| x.sub(y))?;
-    // Products of unreduced values, as large as they occur anywhere.
-    let wide = simd.sub::<250>(&a, &b);
-    is(simd.mul(&wide, &wide), &|x, y| x.sub(y).square())?;
-    let wide = simd.sub::<100>(&a, &b);
-    is(simd.mul_add(&wide, &wide, &wide, &wide), &|x, y| {
-        let square = x.sub(y).square();
-        square.add(&square)
-    })?;
-    let one_by_one = |mask: u8| {
-        let negated = scattered(simd, &reduced(&simd.negate_where::<2>(&a, mask)));
-        let expected = std::array::from_fn(|i| if mask >> i & 1 == 1 { x[i].neg() } else { x[i] });
-        prop_assert_eq!(negated, expected);
-        Ok(())
-    };
-    (0..8).try_for_each(|lane| one_by_one(1 << lane))?;
-    let turned = |by: usize, lanes: &S::Lanes| {
-        prop_assert_eq!(scattered(simd, lanes), std::array::from_fn(|i| x[(i + by) % 8]));
-        Ok(())
-    };
-    turned(1, &simd.rotated::<1>(&a))?;
-    turned(2, &simd.rotated::<2>(&a))?;
-    turned(4, &simd.rotated::<4>(&a))?;
-    let inverses = simd.inverses(&a).map(|lanes| scattered(simd, &lanes));
-    let has_zero = x.iter().any(BaseField::is_zero);
-    prop_assert_eq!(inverses, (!has_zero).then(|| x.map(|element| element.invert())));
-    Ok(())
-}
-
-/// An element in memory whose limbs a test can inspect.
-trait Looked: Packed<Field = blst_fp> + std::fmt::Debug {
-    /// Whether the limbs are carried and the element is below 1.001 p.
-    fn is_bounded(&self) -> bool;
-}
-
-impl<const BITS: u32> Looked for Limbs<BITS> {
-    fn is_bounded(&self) -> bool {
-        // The top limb of p has 24 or 17 bits. That is precise enough to check for an excess of a
-        // thousandth.
-        let top = multiple_of_p::<BITS>(1)[7];
-        self.0.iter().all(|limb| limb >> BITS == 0) && self.0[7] <= top + top / 1000
-    }
-}
-
-fn assert_bounded<S: Simd<Element: Looked>>(simd: S, lanes: &S::Lanes) {
-    for element in simd.scattered(lanes) {
-        assert!(element.is_bounded(), "{element:?}");
-    }
-}
-
-fn packing_keeps<E: Packed<Field = blst_fp>>(element: &blst_fp) {
-    let packed = E::pack(element);
-    assert_eq!(packed.unpack(), *element);
-    assert_eq!(packed.negated().unpack(), element.neg());
-    assert_eq!(packed.is_blank(), element.is_zero());
-}
-
-proptest! {
-    #[test]
-    fn packing_keeps_the_element(seed in any::<u64>()) {
-        for element in elements(seed) {
-            packing_keeps::<Limbs<51>>(&element);
-            packing_keeps::<Limbs<52>>(&element);
+    factor: impl Fn(&S::Lanes) -> S::Lanes,
+) {
+    for_cases::<F>(|x, y| {
+        let (a, b) = (&gathered(simd, x), &gathered(simd, y));
+        let is = |lanes: S::Lanes, expected: &dyn Fn(usize) -> F| {
+            assert_eq!(scattered(simd, &lanes), from_fn(|i| expected(i).ours()), "{x:?}, {y:?}");
+        };
+        let reduced = |lanes: S::Lanes| simd.weakly_reduced(&lanes);
+        let (difference, other) = (simd.sub::<2>(a, b), simd.sub::<2>(b, a));
+        is(*a, &|i| x[i]);
+        is(simd.mul(a, b), &|i| x[i] * y[i]);
+        is(simd.mul_add(a, b, b, b), &|i| (x[i] + y[i]) * y[i]);
+        is(reduced(simd.add(a, b)), &|i| x[i] + y[i]);
+        is(reduced(difference), &|i| x[i] - y[i]);
+        is(reduced(simd.sub::<1>(a, a)), &|_| F::ZERO);
+        is(reduced(simd.sub_twice::<6>(a, b, &other)), &|i| (x[i] - y[i]).double() - y[i]);
+        let (c, d) = (&factor(&difference), &factor(&other));
+        is(simd.mul(c, c), &|i| (x[i] - y[i]).square());
+        is(simd.mul_add(c, d, c, d), &|i| -(x[i] - y[i]).square().double());
+        let mut out = *a;
+        simd.mul_assign(&mut out, b);
+        is(out, &|i| x[i] * y[i]);
+        simd.set_square(&mut out, a);
+        is(out, &|i| x[i].square());
+        for mask in [0, 0x0f, 0x33, 0x55, 0xff] {
+            let expected = |i: usize| if mask >> i & 1 == 1 { -x[i] } else { x[i] };
+            is(reduced(simd.negate_where::<2>(a, mask)), &expected);
         }
+        is(simd.rotated::<1>(a), &|i| x[(i + 1) % 8]);
+        is(simd.rotated::<2>(a), &|i| x[(i + 2) % 8]);
+        is(simd.rotated::<4>(a), &|i| x[(i + 4) % 8]);
+    });
+}
+
+/// Only fields of coordinates have room for [`Simd::inverses`].
+fn assert_inverts<F: Reference, S: Simd<Element: Packed<Field = F::Ours>>>(simd: S) {
+    for_cases::<F>(|x, _| {
+        let inverses = simd.inverses(&gathered(simd, x)).map(|lanes| scattered(simd, &lanes));
+        let has_zero = x.contains(&F::ZERO);
+        assert_eq!(inverses, (!has_zero).then(|| x.map(|it| it.inverse().unwrap().ours())));
+    });
+}
+
+fn assert_lazy_is_arkworks<F, S>(simd: S)
+where
+    F: Reference<Ours = F> + Prime254,
+    S: Lazy<Element: Packed<Field = F>>,
+{
+    assert_is_arkworks::<F, S>(simd, |difference| simd.carried(difference));
+    for_cases::<F>(|x, y| {
+        let [a, b] = [x, y].map(|it| simd.lanes_of(it.map(|it| it.words()).each_ref()));
+        let is = |lanes: S::Lanes, expected: &dyn Fn(usize) -> F| {
+            assert_eq!(simd.numbers_of(&lanes), from_fn(|i| expected(i).words()), "{x:?}, {y:?}");
+        };
+        let (difference, mut out) = (simd.lazy_sub::<16>(&a, &b), S::ZERO);
+        is(a, &|i| x[i]);
+        is(simd.weakly_reduced(&simd.lazy_add(&difference, &b)), &|i| x[i]);
+        simd.set_lazy_product(&mut out, &difference, &gathered(simd, y));
+        is(out, &|i| (x[i] - y[i]) * y[i]);
+        simd.set_fixed_product(&mut out, &difference, &simd.fixed(&S::Element::pack(&y[0])));
+        is(out, &|i| (x[i] - y[i]) * y[0]);
+    });
+}
+
+/// The limbs are carried, and the elements are below 1.001 p.
+fn assert_bounded<const BITS: u32, S: Simd<Element = Limbs<BITS>>>(simd: S, lanes: &S::Lanes) {
+    // The top limb of p has 24 or 17 bits. That is precise enough to check for an excess of a
+    // thousandth.
+    let top = multiple_of_p::<BITS>(1)[7];
+    for Limbs(limbs) in simd.scattered(lanes) {
+        assert!(
+            limbs.iter().all(|it| it >> BITS == 0) && limbs[7] <= top + top / 1000,
+            "{limbs:?}"
+        );
     }
+}
+
+/// `is_reduced` checks what the tests of the bounds assume of a packed element.
+fn assert_packs<F: Reference, E: Packed<Field = F::Ours>>(is_reduced: impl Fn(&E) -> bool) {
+    for_cases::<F>(|elements, _| {
+        for element in elements {
+            let packed = E::pack(&element.ours());
+            assert_eq!(packed.unpack(), element.ours());
+            assert_eq!(packed.negated().unpack(), (-element).ours());
+            assert!(is_reduced(&packed) && (element == F::ZERO || !packed.is_blank()), "{element}");
+        }
+    });
+}
+
+fn assert_packs_254<F: Reference<Ours = F> + Prime254>() {
+    let top = F::MODULUS[3];
+    assert_packs::<F, ifma254::memory::Element<F>>(|it| it.words()[3] <= top);
+    assert_packs::<F, fma254::memory::Element<F>>(|it| {
+        it.words()[3].abs_diff(fma254::memory::OFFSET[3]) <= top / 2 + 1
+    });
 }
 
 #[test]
-fn packing_keeps_the_extremes_of_the_field() {
-    let [one, ..] = elements(3).map(|element| element.mul(&element.invert()));
-    for extreme in [blst_fp::ZERO, one, one.neg()] {
-        packing_keeps::<Limbs<51>>(&extreme);
-        packing_keeps::<Limbs<52>>(&extreme);
-    }
-}
-
-fn assert_extremes_are_blst<S: Simd<Element: Looked>>(simd: S) {
-    let [one, ..] = elements(3).map(|element| element.mul(&element.invert()));
-    let minus_one = one.neg();
-    let half = one.add(&one).invert();
-    let extremes = [one, minus_one, minus_one, half, one.add(&one), half.neg(), one, minus_one];
-    let zeros =
-        [blst_fp::ZERO, one, minus_one, minus_one, blst_fp::ZERO, minus_one, one, blst_fp::ZERO];
-    for shift in 0..8 {
-        for (left, mut right) in
-            [(extremes, extremes), (extremes, zeros), (zeros, extremes), (zeros, zeros)]
-        {
-            right.rotate_left(shift);
-            assert_is_blst(simd, &left, &right).unwrap();
-        }
-    }
+fn packing_keeps_the_element_and_reduces_it() {
+    assert_packs::<ark_bls12_381::Fq, Limbs<51>>(|it| it.0[7] <= multiple_of_p::<51>(1)[7]);
+    assert_packs::<ark_bls12_381::Fq, Limbs<52>>(|it| it.0[7] <= multiple_of_p::<52>(1)[7]);
+    assert_packs_254::<ark_bn254::Fq>();
+    assert_packs_254::<ark_bn254::Fr>();
+    assert_packs_254::<ark_bls12_381::Fr>();
 }
 
 /// The element with the given limbs, which need not be reduced: Σ limb · 2^(BITS · i), in the
@@ -228,7 +212,7 @@ fn assert_reduces_at_multiples<const BITS: u32, S: Simd<Element = Limbs<BITS>>>(
         let reduced = simd.weakly_reduced(&simd.gather(numbers.each_ref()));
         assert_bounded(simd, &reduced);
         let expected = [unit.neg(), blst_fp::ZERO, unit];
-        assert_eq!(scattered(simd, &reduced), std::array::from_fn(|i| expected[i % 3]), "{n} p");
+        assert_eq!(scattered(simd, &reduced), from_fn(|i| expected[i % 3]), "{n} p");
     }
 }
 
@@ -239,7 +223,7 @@ fn assert_zero_has_no_inverse<const BITS: u32, S: Simd<Element = Limbs<BITS>>>(s
 }
 
 macro_rules! kernel_tests {
-    ($module:ident, $simd:ty, $bits:literal, $needs:literal) => {
+    ($module:ident, $simd:ty, $simd254:ty, $bits:literal, $needs:literal) => {
         mod $module {
             use super::*;
 
@@ -247,19 +231,23 @@ macro_rules! kernel_tests {
                 <$simd>::detect().expect($needs)
             }
 
-            proptest! {
-                #[test]
-                #[ignore = $needs]
-                fn eight_at_a_time_give_what_blst_gives(seeds in any::<[u64; 2]>()) {
-                    let [left, right] = seeds.map(elements);
-                    assert_is_blst(simd(), &left, &right)?;
-                }
+            #[test]
+            #[ignore = $needs]
+            fn fields_of_381_bits_compute_what_arkworks_does() {
+                let simd = simd();
+                // Factors are nearly as large as a sum of two products allows.
+                let enlarged = |it: &_| simd.sub::<170>(it, &<$simd>::ZERO);
+                assert_is_arkworks::<ark_bls12_381::Fq, _>(simd, enlarged);
+                assert_inverts::<ark_bls12_381::Fq, _>(simd);
             }
 
             #[test]
             #[ignore = $needs]
-            fn the_extremes_of_the_field_are_those_of_blst() {
-                assert_extremes_are_blst(simd());
+            fn fields_of_254_and_255_bits_compute_what_arkworks_does() {
+                assert_inverts::<ark_bn254::Fq, _>(<$simd254>::detect().unwrap());
+                assert_lazy_is_arkworks::<ark_bn254::Fq, _>(<$simd254>::detect().unwrap());
+                assert_lazy_is_arkworks::<ark_bn254::Fr, _>(<$simd254>::detect().unwrap());
+                assert_lazy_is_arkworks::<ark_bls12_381::Fr, _>(<$simd254>::detect().unwrap());
             }
 
             #[test]
@@ -283,5 +271,5 @@ macro_rules! kernel_tests {
     };
 }
 
-kernel_tests!(with_avx2, crate::arith::fma::Fma, 51, "needs AVX2 and FMA");
-kernel_tests!(with_ifma, crate::arith::ifma::Ifma, 52, "needs AVX-512 IFMA");
+kernel_tests!(with_avx2, fma::Fma, fma254::Fma254<_>, 51, "needs AVX2 and FMA");
+kernel_tests!(with_ifma, ifma::Ifma, ifma254::Ifma254<_>, 52, "needs AVX-512 IFMA");

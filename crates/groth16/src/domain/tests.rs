@@ -1,30 +1,89 @@
-//! The quotient equals its definition, in every size and with every implementation.
+//! The transforms give what arkworks and bellman compute, with every implementation.
 
 #![allow(clippy::unwrap_used)]
 
+use ark_ff::PrimeField;
+use ark_poly::{EvaluationDomain as _, Radix2EvaluationDomain};
 use bellman::domain::{EvaluationDomain, Scalar as Element};
 use bellman::multicore::Worker;
-use ff::{Field, PrimeField};
-use rand_chacha::ChaCha20Rng;
-use rand_core::{RngCore, SeedableRng};
+use ff::PrimeField as _;
+use rand_chacha::ChaCha8Rng;
+use rand_core::RngCore;
 
 use super::Scalar as _;
 use super::*;
-use crate::wiped::Wiped;
+use crate::arith::cases;
 use blstrs::Scalar;
 
-const ZERO: Scalar = <Scalar as Field>::ZERO;
-const ONE: Scalar = <Scalar as Field>::ONE;
+/// Edge values that repeat with the period. A short period makes the terms of butterflies equal, so
+/// that sums grow fastest and differences are multiples of the modulus.
+fn values<P: PrimeField>(rng: &mut ChaCha8Rng, size: usize, period: usize) -> Vec<P> {
+    cases::elements(rng, period.min(size)).into_iter().cycle().take(size).collect()
+}
 
-fn random(rng: &mut impl RngCore, len: usize) -> Vec<Scalar> {
-    // Witnesses contain many zeros and ones. Carries fail most easily at the ends of the range.
-    let edges = [ZERO, ONE, -ONE, Scalar::TWO_INV];
-    (0..len)
-        .map(|_| match rng.next_u32() % 8 {
-            edge @ 0..4 => edges[edge as usize],
-            _ => Scalar::random(&mut *rng),
-        })
-        .collect()
+fn wiped<F: super::Scalar>(values: &[F::Prime]) -> Wiped<F> {
+    Wiped::of(values.iter().copied().map(F::of_prime).collect(), F::ZERO)
+}
+
+/// The results of all transforms, from their definitions.
+fn by_arkworks<P: PrimeField>(a: &[P], b: &[P], c: &[P]) -> [Vec<P>; 5] {
+    let (size, n) = (a.len(), P::from(a.len() as u64));
+    let [own, twice] = [size, 2 * size].map(|it| Radix2EvaluationDomain::<P>::new(it).unwrap());
+    let coefficients = [a, b, c].map(|values| own.ifft(values));
+    let [x, y, z] = coefficients.each_ref().map(|it| twice.fft(it));
+    let product: Vec<P> = x.iter().zip(&y).map(|(x, y)| *x * y).collect();
+    let [da, db] = [0, 1].map(|i| {
+        let terms = (0u64..).zip(&coefficients[i]).map(|(degree, it)| n * P::from(degree) * it);
+        own.fft(&terms.collect::<Vec<P>>())
+    });
+    let by_leaf =
+        |at: &dyn Fn(usize) -> P| (0..size).map(|it| at(exponent(it, size.ilog2()))).collect();
+    [
+        twice.ifft(&product)[size..2 * size - 1].to_vec(),
+        by_leaf(&|i| product[2 * i + 1] - z[2 * i + 1]),
+        by_leaf(&|i| da[i] * b[i] + a[i] * db[i]),
+        by_leaf(&|i| da[i]),
+        by_leaf(&|i| n * x[2 * i + 1]),
+    ]
+}
+
+fn assert_is_arkworks<F: super::Scalar<Prime: PrimeField>>(a: &[F::Prime], b: &[F::Prime]) {
+    let c: Vec<_> = a.iter().zip(b).map(|(a, b)| *a * b).collect();
+    let integers = |values: Wiped<F>| values.iter().map(F::integer).collect::<Vec<_>>();
+    let expected = by_arkworks(a, b, &c).map(|values| integers(wiped(&values)));
+    for instructions in [Instructions::Portable, Instructions::Avx2, Instructions::Best] {
+        let domain = Domain::<F>::for_rows(a.len(), instructions).unwrap();
+        let products = Products { a: wiped(a), b: wiped(b), c: wiped(&c) };
+        let found = [
+            ("quotient", domain.quotient(products).to_vec()),
+            ("odd roots", domain.on_odd_roots([a, b].map(wiped)).to_vec()),
+            ("own roots", domain.on_own_roots([a, b].map(wiped)).to_vec()),
+            ("derivative", integers(domain.derivative(&wiped(a)))),
+            ("extended", integers(domain.extended(&wiped(a)))),
+        ];
+        for ((name, found), expected) in found.iter().zip(&expected) {
+            assert!(found == expected, "{name} of {} values, {instructions:?}", a.len());
+        }
+    }
+}
+
+fn assert_sizes_are_arkworks<F: super::Scalar<Prime: PrimeField>>() {
+    let mut rng = cases::rng(11);
+    for size in (0..=cases::usual_or_long(13, 18)).map(|log| 1 << log) {
+        assert_is_arkworks::<F>(&values(&mut rng, size, size), &values(&mut rng, size, size));
+    }
+    for _ in 0..cases::count(24) {
+        let size = 32 << (rng.next_u32() % 6);
+        let periods = [(); 2].map(|()| [1, 2, 8, size][rng.next_u32() as usize % 4]);
+        let [a, b] = periods.map(|period| values(&mut rng, size, period));
+        assert_is_arkworks::<F>(&a, &b);
+    }
+}
+
+#[test]
+fn all_transforms_give_what_arkworks_gives_on_both_curves() {
+    assert_sizes_are_arkworks::<ark_bn254::Fr>();
+    assert_sizes_are_arkworks::<Scalar>();
 }
 
 fn products(a: &[Scalar], b: &[Scalar]) -> Products {
@@ -45,34 +104,6 @@ fn quotient(a: &[Scalar], b: &[Scalar]) -> Vec<Integer> {
     let portable = by(Instructions::Portable);
     assert!(portable == by(Instructions::Best), "the fast quotient of {} values differs", a.len());
     portable
-}
-
-fn power(base: Scalar, exponent: usize) -> Scalar {
-    base.pow_vartime([exponent as u64])
-}
-
-/// Coefficients from values, computed one by one from the definition.
-fn naive_coefficients(values: &[Scalar]) -> Vec<Scalar> {
-    let n = values.len();
-    let inverse = Scalar::from(n as u64).invert().unwrap();
-    let omega = Scalar::psi(n.ilog2()).square();
-    let at = |j: usize| {
-        (0..n).map(|i| values[i] * power(omega, (n - i) * j % n)).sum::<Scalar>() * inverse
-    };
-    (0..n).map(at).collect()
-}
-
-/// The upper half of a·b, by plain multiplication of the polynomials.
-fn naive_quotient(a: &[Scalar], b: &[Scalar]) -> Vec<Integer> {
-    let n = a.len();
-    let (a, b) = (naive_coefficients(a), naive_coefficients(b));
-    let mut product = vec![ZERO; 2 * n];
-    for i in 0..n {
-        for j in 0..n {
-            product[i + j] += a[i] * b[j];
-        }
-    }
-    product[n..2 * n - 1].iter().map(super::Scalar::integer).collect()
 }
 
 /// The quotient as bellman's prover computes it.
@@ -96,28 +127,11 @@ fn bellmans_quotient(a: &[Scalar], b: &[Scalar]) -> Vec<Integer> {
 }
 
 #[test]
-fn the_quotient_is_the_upper_half_of_the_product_in_small_sizes() {
-    let mut rng = ChaCha20Rng::seed_from_u64(11);
-    for log in 0..8 {
-        let (a, b) = (random(&mut rng, 1 << log), random(&mut rng, 1 << log));
-        assert_eq!(quotient(&a, &b), naive_quotient(&a, &b), "2^{log}");
-    }
-}
-
-#[test]
 fn the_quotient_is_bellmans_in_all_sizes_up_to_65536() {
-    let mut rng = ChaCha20Rng::seed_from_u64(12);
+    let mut rng = cases::rng(12);
     for log in 0..=16 {
-        let (a, b) = (random(&mut rng, 1 << log), random(&mut rng, 1 << log));
+        let [a, b] = [(); 2].map(|()| wiped(&cases::elements(&mut rng, 1 << log)));
         assert!(quotient(&a, &b) == bellmans_quotient(&a, &b), "2^{log}");
-    }
-}
-
-#[test]
-fn the_largest_values_everywhere_give_the_right_quotient() {
-    for log in [1, 6, 9, 13] {
-        let largest = vec![-ONE; 1 << log];
-        assert!(quotient(&largest, &largest) == bellmans_quotient(&largest, &largest));
     }
 }
 
@@ -138,84 +152,15 @@ fn a_domain_beyond_the_fields_roots_of_unity_is_refused() {
 
 #[test]
 fn an_integer_is_the_canonical_one() {
-    assert_eq!(ZERO.integer(), [0; 4]);
+    assert_eq!(Scalar::ZERO.integer(), [0; 4]);
     assert_eq!(Scalar::from(7).integer(), [7, 0, 0, 0]);
-    let largest: Vec<u8> = (-ONE).integer().iter().flat_map(|word| word.to_le_bytes()).collect();
-    assert_eq!(largest, (-ONE).to_repr());
-}
-
-/// The value of the polynomial that has these values on the n-th roots of unity, from the
-/// definition of the Lagrange polynomials.
-fn value_at<F: super::Scalar>(values: &[F], root: F) -> F {
-    let power = |base: F, exponent: usize| (0..exponent).fold(F::ONE, |power, _| power * base);
-    let n = values.len();
-    let omega = F::psi(n.ilog2()) * F::psi(n.ilog2());
-    let inverse = (0..n.ilog2()).fold(F::ONE, |power, _| power * F::half());
-    // Σ_i v_i Σ_j (root / ω^i)^j / n.
-    (0..n).fold(F::ZERO, |sum, i| {
-        let quotient = root * power(omega, (n - i) % n);
-        let powers = (0..n).fold(F::ZERO, |sum, j| sum + power(quotient, j));
-        sum + values[i] * powers * inverse
-    })
-}
-
-fn values_at_odd_roots_are_right<F: super::Scalar>(scalar: impl Fn(u64) -> F) {
-    let mut rng = ChaCha20Rng::seed_from_u64(4);
-    for log in [0, 1, 3, 5, 6, 7, 9, 12, 15] {
-        let size = 1 << log;
-        let [a, b] = [(); 2].map(|()| {
-            let mut values = Wiped::with_capacity(F::ZERO, size);
-            (0..size).for_each(|_| values.push(scalar(rng.next_u64())));
-            values
-        });
-        let mut c = a.clone();
-        c.iter_mut().zip(&*b).for_each(|(c, b)| *c *= *b);
-        let by = |instructions| {
-            let domain = Domain::<F>::for_rows(size, instructions).unwrap();
-            domain.on_odd_roots([a.clone(), b.clone()]).to_vec()
-        };
-        let portable = by(Instructions::Portable);
-        for instructions in [Instructions::Avx2, Instructions::Best] {
-            assert!(portable == by(instructions), "{size} odd roots, {instructions:?}");
-        }
-        for instructions in [Instructions::Portable, Instructions::Avx2, Instructions::Best] {
-            let domain = Domain::<F>::for_rows(size, instructions).unwrap();
-            let [x, y, z] = [&a, &b, &c].map(|values| domain.extended(values));
-            let inverse = (0..log).fold(F::ONE, |power, _| power * F::half());
-            let odd = (0..size).map(|it| ((x[it] * y[it] * inverse - z[it]) * inverse).integer());
-            assert!(odd.eq(portable.iter().copied()), "{size} extended, {instructions:?}");
-            let [x, y] = [&a, &b].map(|values| domain.derivative(values));
-            let own = |leaf| x[leaf] * b[exponent(leaf, log)] + a[exponent(leaf, log)] * y[leaf];
-            let found = domain.on_own_roots([a.clone(), b.clone()]);
-            let expected = (0..size).map(|leaf| own(leaf).integer());
-            assert!(expected.eq(found.iter().copied()), "{size} own roots, {instructions:?}");
-        }
-        for (place, value) in portable.iter().enumerate().take(if log > 6 { 0 } else { size }) {
-            let odd = 2 * exponent(place, log) + 1;
-            let root = (0..odd).fold(F::ONE, |root, _| root * F::psi(log));
-            let [a, b, c] = [&a, &b, &c].map(|values| value_at(values, root));
-            assert_eq!(*value, (a * b - c).integer());
-        }
-    }
-}
-
-#[test]
-fn the_values_at_odd_roots_are_those_of_the_polynomials_on_both_curves() {
-    // Every fourth value is at an end of the range.
-    values_at_odd_roots_are_right(|seed| match seed % 8 {
-        0 => ZERO,
-        1 => -ONE,
-        _ => Scalar::from(seed).square().square(),
-    });
-    values_at_odd_roots_are_right(|seed| match seed % 8 {
-        0 => ark_bn254::Fr::from(0u64),
-        1 => ark_bn254::Fr::from(-1i64),
-        _ => ark_ff::Field::pow(&ark_bn254::Fr::from(seed), [5]),
-    });
+    let largest: Vec<u8> =
+        (-Scalar::ONE).integer().iter().flat_map(|word| word.to_le_bytes()).collect();
+    assert_eq!(largest, (-Scalar::ONE).to_repr());
 }
 
 fn derivatives_are_right<F: super::Scalar>(scalar: impl Fn(u64) -> F) {
-    let mut rng = ChaCha20Rng::seed_from_u64(5);
+    let mut rng = cases::rng(5);
     for log in [0, 1, 5, 6, 7, 12, 17] {
         // The polynomial has three terms, so that its values are cheap in every size.
         let size = 1usize << log;
@@ -239,6 +184,6 @@ fn derivatives_are_right<F: super::Scalar>(scalar: impl Fn(u64) -> F) {
 
 #[test]
 fn the_derivative_multiplies_each_coefficient_by_its_degree_on_both_curves() {
-    derivatives_are_right(|seed| -Scalar::from(seed).square().square());
+    derivatives_are_right(|seed| -ff::Field::pow(&Scalar::from(seed), [4]));
     derivatives_are_right(|seed| ark_ff::Field::pow(&ark_bn254::Fr::from(seed), [5]));
 }

@@ -4,13 +4,13 @@
 #![allow(clippy::unwrap_used)]
 
 use super::*;
+use crate::arith::cases;
 use crate::arith::curve::Curve;
 use crate::msm::{Bases, Instructions, Integer, MsmCurve};
 use ark_bn254::{Fr, G1Affine, G1Projective, G2Affine, G2Projective};
 use ark_ec::{AffineRepr, CurveGroup};
 use ark_ff::{AdditiveGroup, Field, PrimeField};
 use proptest::prelude::{Just, Strategy, any, prop, prop_oneof, proptest};
-use proptest::test_runner::Config;
 use rand_chacha::ChaCha8Rng;
 use rand_core::SeedableRng;
 
@@ -92,7 +92,7 @@ fn assert_is_naive<P: CurveGroup<ScalarField = Fr>, C: MsmCurve<Affine = P::Affi
 }
 
 proptest! {
-    #![proptest_config(Config::with_cases(24))]
+    #![proptest_config(cases::config(24))]
 
     #[test]
     fn edge_scalars_in_g1(scalars in prop::collection::vec(edge_scalar(), 0..70)) {

@@ -318,4 +318,6 @@ impl<C: MsmCurve> Held<'_, C> {
 }
 
 #[cfg(test)]
+mod adder_tests;
+#[cfg(test)]
 mod tests;

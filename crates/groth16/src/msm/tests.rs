@@ -4,13 +4,13 @@
 #![allow(clippy::unwrap_used)]
 
 use super::{Bases, Instructions, Integer, MsmCurve, Term};
+use crate::arith::cases;
 use crate::arith::curve::{BlstCurve, Curve as _, G1, G2};
 use blstrs::{G1Projective, Scalar};
 use ff::{Field, PrimeField};
 use group::prime::PrimeCurveAffine;
 use group::{Curve as _, Group};
 use proptest::prelude::{Just, Strategy, any, prop, prop_oneof, proptest};
-use proptest::test_runner::{Config, RngSeed};
 use rand_chacha::ChaCha8Rng;
 use rand_core::SeedableRng;
 
@@ -108,7 +108,7 @@ fn colliding<C: BlstCurve>(choices: &[u8]) -> Vec<C::Affine> {
 }
 
 proptest! {
-    #![proptest_config(Config::with_cases(24))]
+    #![proptest_config(cases::config(24))]
 
     #[test]
     fn edge_scalars_in_g1(scalars in prop::collection::vec(edge_scalar(), 0..70)) {
@@ -217,7 +217,7 @@ fn tables_stay_within_their_bytes_and_can_be_dropped() {
 }
 
 proptest! {
-    #![proptest_config(Config::with_cases(8))]
+    #![proptest_config(cases::config(8))]
 
     #[test]
     fn each_point_is_multiplied_by_its_own_scalar(
@@ -237,7 +237,7 @@ proptest! {
 }
 
 proptest! {
-    #![proptest_config(Config { rng_seed: RngSeed::Fixed(33), ..Config::with_cases(16) })]
+    #![proptest_config(cases::config(16))]
 
     /// Runs of powers of two make ladders, and repeated or opposite points collide in the sums.
     #[test]

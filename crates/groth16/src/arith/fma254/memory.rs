@@ -33,7 +33,7 @@ impl<F> Default for Element<F> {
 }
 
 /// Half of the range in each limb.
-pub(super) const OFFSET: [u64; 4] = {
+pub(in crate::arith) const OFFSET: [u64; 4] = {
     let mut words = [0u64; 4];
     let mut limb = 0;
     while limb < LIMBS {
@@ -58,7 +58,7 @@ impl<F> Element<F> {
 
 /// The number below the modulus that [`Element`] keeps as `words`. Its magnitude must be below 1.5
 /// p, and below 2^255.
-pub(super) fn reduced<F: Prime254>(words: &[u64; 4]) -> [u64; 4] {
+pub(in crate::arith) fn reduced<F: Prime254>(words: &[u64; 4]) -> [u64; 4] {
     let (number, _) = difference(words, &OFFSET);
     // Twice, because a number between -1.5 p and -p is still negative after the first time.
     let number = (0..2).fold(number, |number, _| {

@@ -30,11 +30,11 @@ impl<F> Default for Element<F> {
 impl<F: Prime254> DefaultIsZeroes for Element<F> {}
 
 impl<F> Element<F> {
-    pub(super) fn words(&self) -> &[u64; 4] {
+    pub(in crate::arith) fn words(&self) -> &[u64; 4] {
         &self.0
     }
 
-    pub(super) fn of_words(words: [u64; 4]) -> Self {
+    pub(in crate::arith) fn of_words(words: [u64; 4]) -> Self {
         Element(words, PhantomData)
     }
 }
