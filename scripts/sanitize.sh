@@ -26,6 +26,7 @@ RUSTC_BOOTSTRAP=1 RUSTFLAGS="-Zsanitizer=address" cargo test --locked --release 
 
 triple="${host^^}"
 export "CARGO_TARGET_${triple//-/_}_RUNNER=valgrind --quiet --error-exitcode=9"
-# Valgrind is a hundred times slower, so this leaves out tests with thousands of points.
+# Valgrind is a hundred times slower, so this leaves out tests with thousands of points, and
+# those of the bounds, which run no assembly.
 PROPTEST_CASES=2 cargo test --locked -p zkpnet-groth16 --lib -- --include-ignored --skip with_ifma \
-    arith:: scalars:: msm::endomorphism msm::tests::edge msm::tests::repeated
+    --skip ::bounds arith:: scalars:: msm::endomorphism msm::tests::edge msm::tests::repeated

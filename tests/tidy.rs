@@ -78,7 +78,10 @@ fn is_test_file(file: &Path) -> bool {
 fn crates() -> Vec<PathBuf> {
     let manifests =
         ["crates", "src"].into_iter().flat_map(|it| files_with(&root().join(it), "toml"));
-    manifests.map(|manifest| manifest.parent().unwrap().to_owned()).collect()
+    manifests
+        .filter(|it| !is_test_file(it))
+        .map(|manifest| manifest.parent().unwrap().to_owned())
+        .collect()
 }
 
 #[test]
@@ -90,7 +93,7 @@ fn each_crate_imports_what_the_architecture_allows() {
         let manifest = fs::read_to_string(root().join(folder).join("Cargo.toml")).unwrap();
         let own = manifest.lines().filter_map(|line| line.strip_prefix("zkpnet-"));
         let mut imported: BTreeSet<_> = own.filter_map(|it| it.split(['.', ' ']).next()).collect();
-        imported.remove("test-support");
+        imported.retain(|name| !name.starts_with("test-"));
         let mut below = BTreeSet::new();
         for name in listed.split([',', ' ']).filter(|name| !name.is_empty()) {
             assert!(imported.contains(name), "{folder} does not import {name}");
@@ -447,6 +450,9 @@ const UNSAFE: &[&str] = &[
     "crates/groth16/src/arith/fma254/mod.rs",
     // Prefetching.
     "crates/groth16/src/arith/memory.rs",
+    // Only in tests: the kernels, compiled against a model of the processor.
+    "crates/groth16/src/arith/bounds/assembly.rs",
+    "crates/groth16/src/arith/bounds/kernels.rs",
 ];
 
 #[test]

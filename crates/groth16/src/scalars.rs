@@ -125,6 +125,10 @@ impl<S: Lazy<Lanes: 'static, Element: Packed<Field = Prime>>> ScalarSimd for Ope
     }
 }
 
+#[cfg(all(test, target_arch = "x86_64"))]
+#[path = "scalars_bounds_tests.rs"]
+mod bounds_tests;
+
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {

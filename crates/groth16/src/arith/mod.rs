@@ -35,6 +35,8 @@ pub(crate) mod packed;
 #[cfg(target_arch = "x86_64")]
 pub(crate) mod simd;
 
+#[cfg(all(test, target_arch = "x86_64"))]
+pub(crate) mod bounds;
 #[cfg(test)]
 pub(crate) mod cases;
 #[cfg(test)]

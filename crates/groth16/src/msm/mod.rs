@@ -319,5 +319,7 @@ impl<C: MsmCurve> Held<'_, C> {
 
 #[cfg(test)]
 mod adder_tests;
+#[cfg(all(test, target_arch = "x86_64"))]
+mod bounds_tests;
 #[cfg(test)]
 mod tests;

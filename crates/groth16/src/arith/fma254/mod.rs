@@ -11,7 +11,8 @@
 //! - Limbs need not be converted before they are multiplied.
 //!
 //! *Normalised* limbs are between -2^50 and 2^50, except for the topmost one. A sum or difference
-//! of two of them may be multiplied as it is.
+//! of two of them may be multiplied as it is. A product of two such limbs reaches 2^102, which is
+//! exactly the most that the multiply-adds can split.
 //!
 //! [`Fma254::detect`] checks the processor. The kernels can be called only with the [`Fma254`] that
 //! it returns.
@@ -246,6 +247,3 @@ impl<F: Prime254> Lazy for Fma254<F> {
         unsafe { memory::transpose(blocks) }
     }
 }
-
-#[cfg(test)]
-mod tests;

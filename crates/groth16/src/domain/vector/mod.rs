@@ -259,3 +259,6 @@ impl<S: Lazy> Vectorised<S> {
         parallel::each(tasks, |(left, right)| pass(left, right));
     }
 }
+
+#[cfg(test)]
+mod bounds_tests;

@@ -1,0 +1,142 @@
+//! Replaces `std::arch::x86_64` in the recompiled kernels. A mask selects all lanes or none.
+
+use super::integer::{Integer, power};
+use super::register::{Float, Register};
+
+pub(super) use super::register::{Register as __m256d, Register as __m256i, Register as __m512i};
+pub(super) use std::convert::{identity as _mm256_castpd_si256, identity as _mm256_castsi256_pd};
+pub(super) use {
+    _mm256_add_epi64 as _mm512_add_epi64, _mm256_and_si256 as _mm512_and_si512,
+    _mm256_set1_epi64x as _mm512_set1_epi64, _mm256_setzero_si256 as _mm256_setzero_pd,
+    _mm256_setzero_si256 as _mm512_setzero_si512, _mm256_slli_epi64 as _mm512_slli_epi64,
+    _mm256_sub_epi64 as _mm512_sub_epi64,
+};
+
+pub(super) fn _mm256_setzero_si256() -> Register {
+    Register([0; 4])
+}
+
+pub(super) fn _mm256_set1_epi64x(lane: i64) -> Register {
+    Register([lane as u64; 4])
+}
+
+pub(super) fn _mm256_set1_pd(lane: f64) -> Register {
+    Register([lane.to_bits(); 4])
+}
+
+pub(super) fn _mm256_set_epi64x(d: i64, c: i64, b: i64, a: i64) -> Register {
+    Register([a, b, c, d].map(i64::cast_unsigned))
+}
+
+pub(super) fn _mm256_set_pd(d: f64, c: f64, b: f64, a: f64) -> Register {
+    Register([a, b, c, d].map(f64::to_bits))
+}
+
+pub(super) fn _mm256_add_epi64(a: Register, b: Register) -> Register {
+    a.wrapping().plus(1, b.wrapping()).into()
+}
+
+pub(super) fn _mm256_sub_epi64(a: Register, b: Register) -> Register {
+    a.wrapping().plus(-1, b.wrapping()).into()
+}
+
+pub(super) fn _mm256_and_si256(a: Register, mask: Register) -> Register {
+    assert!((mask.constant() + 1).is_power_of_two());
+    a.signed().low_bits(mask.constant().count_ones().into()).into()
+}
+
+pub(super) fn _mm256_or_si256(a: Register, high: Register) -> Register {
+    a.unsigned(high.constant().trailing_zeros().into()).offset(high.constant().into()).into()
+}
+
+pub(super) fn _mm256_slli_epi64<const BY: u64>(a: Register) -> Register {
+    a.wrapping().scaled(power(BY)).into()
+}
+
+pub(super) fn _mm256_srli_epi64<const BY: i32>(a: Register) -> Register {
+    a.unsigned(64).high_bits(BY as u64).into()
+}
+
+pub(super) fn _mm512_srli_epi64<const BY: u32>(a: Register) -> Register {
+    a.unsigned(64).high_bits(BY.into()).into()
+}
+
+pub(super) fn _mm512_srai_epi64<const BY: u32>(a: Register) -> Register {
+    a.signed().high_bits(BY.into()).into()
+}
+
+pub(super) fn _mm256_mul_epu32(a: Register, b: Register) -> Register {
+    a.wrapping().low_bits(32).times(b.unsigned(32)).into()
+}
+
+/// Upper bits of `a` do no harm here. Montgomery's reduction relies on that.
+pub(super) fn _mm512_madd52lo_epu64(sum: Register, a: Register, b: Register) -> Register {
+    sum.wrapping().plus(1, a.signed().low_bits(52).times(b.unsigned(52)).low_bits(52)).into()
+}
+
+pub(super) fn _mm512_madd52hi_epu64(sum: Register, a: Register, b: Register) -> Register {
+    sum.wrapping().plus(1, a.unsigned(52).times(b.unsigned(52)).high_bits(52)).into()
+}
+
+pub(super) fn _mm512_cmplt_epi64_mask(a: Register, b: Register) -> u8 {
+    let (a, b) = (a.signed().range(), b.signed().range());
+    assert!(a.max < b.min || a.min >= b.max, "the model needs one case for each outcome");
+    if a.max < b.min { u8::MAX } else { 0 }
+}
+
+pub(super) fn _mm512_mask_blend_epi64(mask: u8, a: Register, b: Register) -> Register {
+    if mask == 0 { a } else { b }
+}
+
+pub(super) fn _mm256_blendv_epi8(a: Register, b: Register, mask: Register) -> Register {
+    if mask.constant() == 0 { a } else { b }
+}
+
+pub(super) fn _mm256_xor_pd(a: Register, sign: Register) -> Register {
+    assert_eq!(sign.constant() << 1, 0);
+    if sign.constant() == 0 { a } else { _mm256_sub_pd(sign, a) }
+}
+
+pub(super) fn _mm256_add_pd(a: Register, b: Register) -> Register {
+    a.float().plus(1, b.float()).into()
+}
+
+pub(super) fn _mm256_sub_pd(a: Register, b: Register) -> Register {
+    a.float().plus(-1, b.float()).into()
+}
+
+pub(super) fn _mm256_fmadd_pd(a: Register, b: Register, c: Register) -> Register {
+    a.float().times(b.float()).plus(1, c.float()).into()
+}
+
+pub(super) fn _mm256_fmsub_pd(a: Register, b: Register, c: Register) -> Register {
+    a.float().times(b.float()).plus(-1, c.float()).into()
+}
+
+pub(super) fn _mm256_fnmadd_pd(a: Register, b: Register, c: Register) -> Register {
+    c.float().plus(-1, a.float().times(b.float())).into()
+}
+
+/// Another lane has the same range, but an unrelated value.
+pub(super) fn _mm256_permute4x64_pd<const ORDER: i32>(a: Register) -> Register {
+    let Float(digits, exponent) = a.float();
+    Float(Integer::within(digits.range()), exponent).into()
+}
+
+// Only `rotated` names the rest. It changes no bound, so it is never called.
+pub(super) use {
+    _mm256_shuffle_pd as _mm256_alignr_epi8, _mm256_shuffle_pd as _mm256_permute2f128_pd,
+    _mm256_shuffle_pd as _mm256_permute2x128_si256,
+};
+
+pub(super) fn _mm256_shuffle_pd<const ORDER: i32>(_: Register, _: Register) -> Register {
+    unreachable!()
+}
+
+pub(super) fn _mm512_permutexvar_epi64(_: Register, _: Register) -> Register {
+    unreachable!()
+}
+
+#[allow(non_upper_case_globals, clippy::type_complexity)]
+pub(super) const _mm512_set_epi64: fn(i64, i64, i64, i64, i64, i64, i64, i64) -> Register =
+    |_, _, _, _, _, _, _, _| unreachable!();

@@ -1,0 +1,118 @@
+//! The source of the four kernels, compiled against the model.
+
+// The kernels' own `unsafe` blocks come with their source. Their reasons hold here, too.
+#![allow(unsafe_code)]
+#![allow(unused_unsafe, dead_code)]
+
+use super::register::Register;
+use crate::arith::{bn254, field, packed, simd};
+use std::cell::RefCell;
+
+pub(crate) use self::{fma::Fma, fma254::Fma254, ifma::Ifma, ifma254::Ifma254};
+
+pub(crate) trait Kernel: simd::Simd + 'static {
+    const NEW: Self;
+    const MODULUS: &[u64];
+    const LIMBS: usize;
+    const LIMB_BITS: u64;
+    /// Whether limbs are floating-point numbers, and elements have signs.
+    const IS_SIGNED: bool = false;
+
+    /// All limbs. With AVX2, those of the second half follow those of the first.
+    fn registers(lanes: &mut Self::Lanes) -> &mut [Register];
+}
+
+thread_local! {
+    /// What a kernel loads next, or has stored last.
+    pub(super) static MEMORY: RefCell<Vec<Register>> = RefCell::default();
+}
+
+/// Replaces a kernel's loads and stores. They only move bits, which the model cannot follow.
+macro_rules! memory {
+    ($registers:ident, $stored:ty $(, $kept:item)?) => {
+        mod memory {
+            use super::{super::MEMORY, kernel::Lanes};
+            $($kept)?
+
+            pub(super) fn gather(_: [&$stored; 8]) -> Lanes {
+                let mut lanes = Lanes::default();
+                lanes.$registers().copy_from_slice(&MEMORY.take());
+                lanes
+            }
+
+            pub(super) fn scattered(lanes: &Lanes) -> [$stored; 8] {
+                MEMORY.set({ *lanes }.$registers().to_vec());
+                Default::default()
+            }
+
+            pub(super) fn transpose(_: &mut [Lanes; 8]) {
+                unreachable!()
+            }
+        }
+    };
+}
+
+mod fma {
+    zkpnet_test_recompile::recompile!("src/arith/fma/mod.rs");
+    memory!(as_flattened_mut, super::Packed);
+
+    impl super::Kernel for Fma {
+        const NEW: Self = Self(());
+        const MODULUS: &[u64] = &super::field::MODULUS;
+        const LIMBS: usize = 8;
+        const LIMB_BITS: u64 = 51;
+
+        fn registers(lanes: &mut Self::Lanes) -> &mut [super::Register] {
+            lanes.as_flattened_mut()
+        }
+    }
+}
+
+mod ifma {
+    zkpnet_test_recompile::recompile!("src/arith/ifma/mod.rs");
+    memory!(as_mut_slice, super::Packed);
+
+    impl super::Kernel for Ifma {
+        const NEW: Self = Self(());
+        const MODULUS: &[u64] = &super::field::MODULUS;
+        const LIMBS: usize = 8;
+        const LIMB_BITS: u64 = 52;
+
+        fn registers(lanes: &mut Self::Lanes) -> &mut [super::Register] {
+            lanes
+        }
+    }
+}
+
+mod fma254 {
+    zkpnet_test_recompile::recompile!("src/arith/fma254/mod.rs");
+    memory!(as_flattened_mut, [u64; 4], pub(super) use crate::arith::fma254::memory::*;);
+
+    impl<F: Prime254> super::Kernel for Fma254<F> {
+        const NEW: Self = Self(PhantomData);
+        const MODULUS: &[u64] = &F::MODULUS;
+        const LIMBS: usize = 5;
+        const LIMB_BITS: u64 = 51;
+        const IS_SIGNED: bool = true;
+
+        fn registers(lanes: &mut Self::Lanes) -> &mut [super::Register] {
+            lanes.as_flattened_mut()
+        }
+    }
+}
+
+mod ifma254 {
+    zkpnet_test_recompile::recompile!("src/arith/ifma254/mod.rs");
+    memory!(as_mut_slice, [u64; 4], pub(super) use crate::arith::ifma254::memory::*;);
+
+    impl<F: Prime254> super::Kernel for Ifma254<F> {
+        const NEW: Self = Self(PhantomData);
+        const MODULUS: &[u64] = &F::MODULUS;
+        const LIMBS: usize = 5;
+        const LIMB_BITS: u64 = 52;
+
+        fn registers(lanes: &mut Self::Lanes) -> &mut [super::Register] {
+            lanes
+        }
+    }
+}

@@ -1,0 +1,57 @@
+//! Remembers the bounds of operations. A transform repeats a few of them millions of times.
+
+use super::bound::Bound;
+use super::integer::Range;
+use super::kernels::Kernel;
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+
+/// One more than an index into [`BOUNDS`]. 0 stands for the number zero.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+pub(crate) struct Known(pub(super) u16);
+
+/// The inputs, the multiple of p that is added, and the name.
+type Operation = ([Known; 4], u64, &'static str);
+
+thread_local! {
+    static BOUNDS: RefCell<Vec<Bound>> = RefCell::default();
+    static RESULTS: RefCell<BTreeMap<Operation, Known>> = RefCell::default();
+}
+
+impl Known {
+    /// Prints each new operation, so the line before a panic names the one that failed.
+    #[inline(never)]
+    pub(super) fn result<S: Kernel>(
+        (name, multiple): (&'static str, u64),
+        inputs: &[&Known],
+        compute: &dyn Fn(&[Bound]) -> Bound,
+    ) -> Known {
+        let padded = std::array::from_fn(|i| inputs.get(i).map_or(Known(0), |it| **it));
+        let operation = (padded, multiple, name);
+        RESULTS.with_borrow_mut(|results| {
+            *results.entry(operation).or_insert_with(|| {
+                let inputs: Vec<_> = inputs.iter().map(|it| it.bound::<S>()).collect();
+                println!("{name} {}", inputs.iter().map(Bound::text::<S>).collect::<String>());
+                Known::new(compute(&inputs))
+            })
+        })
+    }
+
+    fn new(bound: Bound) -> Self {
+        BOUNDS.with_borrow_mut(|bounds| {
+            let index = bounds.iter().position(|it| *it == bound).unwrap_or_else(|| {
+                bounds.push(bound);
+                bounds.len() - 1
+            });
+            Known((index + 1).try_into().unwrap())
+        })
+    }
+
+    fn bound<S: Kernel>(self) -> Bound {
+        let zero = Range::new(0, 0);
+        match usize::from(self.0) {
+            0 => Bound { limbs: vec![zero.clone(); S::LIMBS - 1], number: zero },
+            place => BOUNDS.with_borrow(|bounds| bounds[place - 1].clone()),
+        }
+    }
+}

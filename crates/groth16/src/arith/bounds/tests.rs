@@ -1,0 +1,79 @@
+//! The model computes what the kernels should, and it notices overflows.
+
+use super::bound::{Bound, modulus};
+use super::integer::{Range, power};
+use super::*;
+use crate::arith::cases;
+use crate::arith::simd::{Lazy, Simd};
+use ark_bn254::{Fq, Fr};
+use num_bigint::{BigInt, BigUint};
+
+/// The bound that only this number has.
+fn exactly<S: Kernel>(number: &BigInt) -> Bound {
+    let half = if S::IS_SIGNED { power(S::LIMB_BITS - 1) } else { BigInt::ZERO };
+    let mut rest = number.clone();
+    let limbs = (1..S::LIMBS).map(|_| {
+        let limb = ((&rest + &half) & (power(S::LIMB_BITS) - 1u8)) - &half;
+        rest = (&rest - &limb) >> S::LIMB_BITS;
+        Range::new(limb.clone(), limb)
+    });
+    Bound { limbs: limbs.collect(), number: Range::new(number.clone(), number.clone()) }
+}
+
+/// For single numbers, the model is an emulator. So this also tests IFMA on any processor.
+fn assert_emulates<S: Kernel, F: ark_ff::PrimeField>() {
+    let formula = |s: S, it: &mut [S::Lanes]| {
+        let (negative, difference) = (s.negate_where::<2>(&it[1], 255), s.sub::<2>(&it[0], &it[1]));
+        let products = s.mul_add(&it[0], &negative, &it[1], &it[1]);
+        s.weakly_reduced(&s.sub_twice::<6>(&products, &it[0], &s.mul(&difference, &it[0])))
+    };
+    let worst = Bound::after(&[Bound::reduced::<S>(), Bound::reduced::<S>()], formula);
+    let (p, radix) = (modulus::<S>(), power(S::LIMB_BITS * S::LIMBS as u64));
+    let mut rng = cases::rng(1);
+    for _ in 0..cases::count(8) {
+        let [a, b] = [(); 2].map(|()| {
+            let number = BigInt::from(Into::<BigUint>::into(cases::number::<F>(&mut rng)));
+            if S::IS_SIGNED && number > &p / 2 { number - &p } else { number }
+        });
+        let found = Bound::after(&[exactly::<S>(&a), exactly::<S>(&b)], formula);
+        found.widened_to::<S>(worst.clone());
+        assert_eq!(found.number.min, found.number.max);
+        let error = (found.number.min + 2 * &a) * &radix + &a * &a - &b * &b;
+        assert_eq!(error % &p, BigInt::ZERO, "{a:x}, {b:x}");
+    }
+}
+
+#[test]
+fn single_numbers_give_exact_results_within_the_worst_case() {
+    assert_emulates::<Fma, ark_bls12_381::Fq>();
+    assert_emulates::<Ifma, ark_bls12_381::Fq>();
+    assert_emulates::<Fma254<Fq>, Fq>();
+    assert_emulates::<Ifma254<Fq>, Fq>();
+    assert_emulates::<Fma254<Fr>, Fr>();
+    assert_emulates::<Ifma254<Fr>, Fr>();
+    assert_emulates::<Fma254<ark_bls12_381::Fr>, ark_bls12_381::Fr>();
+    assert_emulates::<Ifma254<ark_bls12_381::Fr>, ark_bls12_381::Fr>();
+}
+
+fn square<S: Kernel>(factor: fn(S, &mut [S::Lanes]) -> S::Lanes) {
+    let factor = Bound::after(&vec![Bound::reduced::<S>(); 2], factor);
+    Bound::after::<S>(&[factor], |s, it| s.mul(&it[0], &it[0]));
+}
+
+#[test]
+#[should_panic = "overflows"]
+fn a_factor_without_its_carries_is_noticed() {
+    square::<Ifma254<Fq>>(|s, it| s.lazy_add(&it[0], &it[1]));
+}
+
+#[test]
+#[should_panic = "overflows"]
+fn a_factor_that_may_be_negative_is_noticed() {
+    square::<Fma>(|s, it| s.sub::<1>(&it[0], &it[1]));
+}
+
+#[test]
+#[should_panic = "neither exact nor rounded at a fixed bit"]
+fn a_product_that_changes_the_exponent_is_noticed() {
+    square::<Fma254<Fq>>(|s, it| s.add(&s.add(&it[0], &it[1]), &it[1]));
+}

@@ -1,0 +1,226 @@
+//! The operations of a kernel on bounds instead of elements.
+
+use super::bound::{Bound, modulus};
+use super::integer::{Range, power};
+use super::kernels::{Kernel, MEMORY};
+use super::known::Known;
+use crate::arith::field::BaseField;
+use crate::arith::packed::Packed;
+use crate::arith::simd::{Lazy, Simd, Work};
+use std::marker::PhantomData;
+
+/// Each operation panics unless `S` computes it without overflow for all elements in the bounds.
+#[derive(Clone, Copy)]
+pub(crate) struct WorstCase<S>(PhantomData<S>);
+
+type Run<S> = fn(S, &mut [<S as Simd>::Lanes]) -> <S as Simd>::Lanes;
+
+impl<S: Kernel> WorstCase<S> {
+    /// Runs formulas on one new thread, because the model keeps its state in the thread.
+    pub(crate) fn check(formulas: impl FnOnce(Self) + Send) {
+        println!("{}", std::any::type_name::<S>());
+        let pool = rayon::ThreadPoolBuilder::new().num_threads(1).build().unwrap();
+        pool.install(|| formulas(Self(PhantomData)));
+    }
+
+    fn linear(name: (&'static str, u64), inputs: &[&Known], run: Run<S>) -> Known {
+        Known::result::<S>(name, inputs, &|inputs| Bound::after(inputs, run))
+    }
+
+    fn product(name: &'static str, inputs: &[&Known], run: Run<S>) -> Known {
+        Known::result::<S>((name, 0), inputs, &|inputs| Bound::after(inputs, run).coarse::<S>())
+    }
+
+    /// With delayed carries, each path through a transform would have its own bounds. So these
+    /// products are widened to what the kernel promises.
+    fn lazy_product(name: &'static str, inputs: &[&Known], run: Run<S>) -> Known {
+        if S::IS_SIGNED {
+            return Self::product(name, inputs, run);
+        }
+        Known::result::<S>((name, 0), inputs, &|inputs| {
+            let limbs = vec![Range::new(0, power(57)); S::LIMBS - 1];
+            let promise = Bound { number: Range::new(0, modulus::<S>() * 2), limbs };
+            Bound::after(inputs, run).widened_to::<S>(promise)
+        })
+    }
+
+    fn any_of(lanes: [Known; 8]) -> Known {
+        let or =
+            |a, b| Known::result::<S>(("or", 0), &[&a, &b], &|it| it[0].clone().or(it[1].clone()));
+        lanes.into_iter().reduce(|a, b| if a == b { a } else { or(a, b) }).unwrap()
+    }
+}
+
+/// The result of an operation that writes to its place.
+fn written<S: Simd>(write: impl FnOnce(&mut S::Lanes)) -> S::Lanes {
+    let mut out = S::ZERO;
+    write(&mut out);
+    out
+}
+
+impl<S: Kernel> Simd for WorstCase<S> {
+    type Element = Stored<S>;
+    type Lanes = Known;
+
+    const ZERO: Known = Known(0);
+
+    fn with_instructions<W: Work>(self, work: W) -> W::Made {
+        work.run()
+    }
+
+    fn gather(self, elements: [&Stored<S>; 8]) -> Known {
+        Self::any_of(elements.map(|element| element.0))
+    }
+
+    fn scattered(self, a: &Known) -> [Stored<S>; 8] {
+        Known::result::<S>(("scattered", 0), &[a], &|it| {
+            it[0].widened_to::<S>(Bound::storable::<S>())
+        });
+        [Stored(*a, PhantomData); 8]
+    }
+
+    fn mul(self, a: &Known, b: &Known) -> Known {
+        Self::product("mul", &[a, b], |s, it| s.mul(&it[0], &it[1]))
+    }
+
+    fn mul_add(self, a: &Known, b: &Known, c: &Known, d: &Known) -> Known {
+        Self::product("mul_add", &[a, b, c, d], |s, it| s.mul_add(&it[0], &it[1], &it[2], &it[3]))
+    }
+
+    fn set_square(self, out: &mut Known, a: &Known) {
+        *out = Self::product("square", &[a], |s, it| written::<S>(|out| s.set_square(out, &it[0])));
+    }
+
+    fn add(self, a: &Known, b: &Known) -> Known {
+        Self::linear(("add", 0), &[a, b], |s, it| s.add(&it[0], &it[1]))
+    }
+
+    fn sub<const K: u64>(self, a: &Known, b: &Known) -> Known {
+        Self::linear(("sub", K), &[a, b], |s, it| s.sub::<K>(&it[0], &it[1]))
+    }
+
+    fn sub_twice<const K: u64>(self, a: &Known, b: &Known, c: &Known) -> Known {
+        Self::linear(("sub_twice", K), &[a, b, c], |s, it| s.sub_twice::<K>(&it[0], &it[1], &it[2]))
+    }
+
+    fn negate_where<const K: u64>(self, a: &Known, _: u8) -> Known {
+        Known::result::<S>(("negate_where", K), &[a], &|a| {
+            let kept = Bound::after::<S>(a, |s, it| s.negate_where::<K>(&it[0], 0));
+            kept.or(Bound::after::<S>(a, |s, it| s.negate_where::<K>(&it[0], u8::MAX)))
+        })
+    }
+
+    fn weakly_reduced(self, a: &Known) -> Known {
+        Known::result::<S>(("weakly_reduced", 0), &[a], &|it| {
+            it[0].assert_is_reducible::<S>();
+            Bound::reduced::<S>()
+        })
+    }
+
+    fn rotated<const BY: i64>(self, a: &Known) -> Known {
+        *a
+    }
+}
+
+impl<S: Kernel + Lazy> Lazy for WorstCase<S> {
+    const RADIX_BITS: i32 = S::RADIX_BITS;
+    const IS_TIGHT: bool = S::IS_TIGHT;
+    type Fixed = Known;
+
+    fn fixed(self, factor: &Stored<S>) -> Known {
+        factor.0
+    }
+
+    fn set_fixed_product(self, out: &mut Known, a: &Known, factor: &Known) {
+        *out = Self::lazy_product("fixed_product", &[a, factor], |s, it| {
+            MEMORY.set(S::registers(&mut it[1]).to_vec());
+            written::<S>(|out| s.set_fixed_product(out, &it[0], &s.fixed(&Packed::BLANK)))
+        });
+    }
+
+    fn set_lazy_product(self, out: &mut Known, a: &Known, factor: &Known) {
+        *out = Self::lazy_product("lazy_product", &[a, factor], |s, it| {
+            written::<S>(|out| s.set_lazy_product(out, &it[0], &it[1]))
+        });
+    }
+
+    fn lanes_of(self, _: [&[u64; 4]; 8]) -> Known {
+        Known::result::<S>(("lanes_of", 0), &[], &|_| Bound::below_modulus::<S>())
+    }
+
+    fn numbers_of(self, a: &Known) -> [[u64; 4]; 8] {
+        let stored: Run<S> = |s, it| {
+            s.numbers_of(&it[0]);
+            written::<S>(|out| S::registers(out).copy_from_slice(&MEMORY.take()))
+        };
+        // Numbers with signs are reduced after they are stored, and the others before.
+        let limit = if S::IS_SIGNED { Bound::storable::<S> } else { Bound::below_modulus::<S> };
+        Known::result::<S>(("numbers_of", 0), &[a], &|it| {
+            let cases = it[0].split(modulus::<S>()).map(|case| Bound::after(&[case], stored));
+            cases.reduce(Bound::or).unwrap().widened_to::<S>(limit())
+        });
+        [[0; 4]; 8]
+    }
+
+    fn lazy_mul(self, a: &Known, b: &Known) -> Known {
+        Self::lazy_product("lazy_mul", &[a, b], |s, it| s.lazy_mul(&it[0], &it[1]))
+    }
+
+    fn lazy_add(self, a: &Known, b: &Known) -> Known {
+        Self::linear(("lazy_add", 0), &[a, b], |s, it| s.lazy_add(&it[0], &it[1]))
+    }
+
+    fn lazy_sub<const K: u64>(self, a: &Known, b: &Known) -> Known {
+        Self::linear(("lazy_sub", K), &[a, b], |s, it| s.lazy_sub::<K>(&it[0], &it[1]))
+    }
+
+    fn carried(self, a: &Known) -> Known {
+        Self::linear(("carried", 0), &[a], |s, it| s.carried(&it[0]))
+    }
+
+    fn transpose(self, blocks: &mut [Known; 8]) {
+        *blocks = [Self::any_of(*blocks); 8];
+    }
+}
+
+/// The bound of an element in memory.
+#[derive(Clone, Copy)]
+pub(crate) struct Stored<S>(Known, PhantomData<S>);
+
+impl<S> PartialEq for Stored<S> {
+    fn eq(&self, other: &Self) -> bool {
+        self.0 == other.0
+    }
+}
+
+impl<S: Kernel> Default for Stored<S> {
+    fn default() -> Self {
+        Self::BLANK
+    }
+}
+
+impl<S: Kernel> zeroize::DefaultIsZeroes for Stored<S> {}
+
+impl<S: Kernel> Packed for Stored<S> {
+    type Field = <S::Element as Packed>::Field;
+
+    const BLANK: Self = Stored(Known(0), PhantomData);
+
+    fn pack(_: &Self::Field) -> Self {
+        Stored(Known::result::<S>(("pack", 0), &[], &|_| Bound::reduced::<S>()), PhantomData)
+    }
+
+    /// Zero would end a batch of additions early.
+    fn unpack(&self) -> Self::Field {
+        BaseField::ONE
+    }
+
+    /// Covers the element and its negative.
+    fn negated(&self) -> Self {
+        Stored(WorstCase::<S>(PhantomData).negate_where::<2>(&self.0, u8::MAX), PhantomData)
+    }
+
+    fn is_blank(&self) -> bool {
+        *self == Self::BLANK
+    }
+}

@@ -1,0 +1,38 @@
+//! No limb overflows in the vectorised transforms, whatever the values are.
+
+use super::*;
+use crate::arith::bounds::{Fma254, Ifma254, Kernel, WorstCase};
+use crate::arith::cases::usual_or_long;
+
+/// The model asserts the bounds of each operation, and of each number that is stored.
+fn assert_has_room<F: Scalar, S: Kernel + Lazy<Element: Packed<Field = F::Prime>>>() {
+    // Layers above the leaves. The way up repeats after four. On the way down, delayed reductions
+    // have their longest run, and then one layer more.
+    let mut layers = vec![0, 1, 2, 3, 4, 5, 6, 7];
+    if !S::IS_TIGHT {
+        layers.extend([LAYERS_DOWN, LAYERS_DOWN + 1]);
+    }
+    WorstCase::<S>::check(|simd| {
+        for size in usual_or_long(layers, (0..=14).collect()).iter().map(|it| SIZE_MIN << it) {
+            let domain = Vectorised::new::<F>(size, simd);
+            let any = || Wiped::blanks(F::ZERO, size);
+            domain.quotient(Products { a: any(), b: any(), c: any() });
+            domain.on_odd_roots([any(), any()]);
+            domain.on_own_roots([any(), any()]);
+            domain.derivative(&any());
+            domain.extended(&any());
+        }
+    });
+}
+
+#[test]
+fn avx2_has_room_on_both_curves() {
+    assert_has_room::<ark_bn254::Fr, Fma254<_>>();
+    assert_has_room::<blstrs::Scalar, Fma254<_>>();
+}
+
+#[test]
+fn ifma_has_room_on_both_curves() {
+    assert_has_room::<ark_bn254::Fr, Ifma254<_>>();
+    assert_has_room::<blstrs::Scalar, Ifma254<_>>();
+}

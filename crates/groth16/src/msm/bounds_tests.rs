@@ -1,0 +1,40 @@
+//! No limb overflows in the vectorised adder, whatever the points are.
+
+use super::adder::{Adder, Operand, Pair};
+use super::vector::Vectorised;
+use crate::arith::bounds::{Fma, Fma254, Ifma, Ifma254, WorstCase};
+use crate::arith::curve::{Affine, Curve};
+use crate::arith::{bn254, curve};
+use ark_bn254::Fq;
+
+/// Sums have the bounds of packed points. By induction, this covers sums of sums.
+fn assert_sums_keep_the_bounds<C: Curve, A: Adder<C, Point: PartialEq>>(adder: A) {
+    let packed = A::pack(&Affine::default());
+    let (sources, operand) = ([A::neg(&packed)], Operand::new(0, true));
+    let pairs = (0..A::BATCH as u32).map(|out| Pair { a: operand, b: operand, out });
+    let pairs: Vec<_> = pairs.collect();
+    for len in (8..=A::BATCH).step_by(8) {
+        for operation in [A::add, A::double] {
+            let mut sums = vec![A::INFINITY; len];
+            operation(adder, &mut A::scratch(), &sources, &pairs[..len], &mut sums);
+            assert!(sums.iter().all(|sum| *sum == packed), "a sum is not reduced");
+        }
+    }
+}
+
+macro_rules! both_groups {
+    ($name:ident, $curve:ident, $kernel:ty) => {
+        #[test]
+        fn $name() {
+            WorstCase::<$kernel>::check(|simd| {
+                assert_sums_keep_the_bounds::<$curve::G1, _>(Vectorised::<_, 1>(simd));
+                assert_sums_keep_the_bounds::<$curve::G2, _>(Vectorised::<_, 2>(simd));
+            });
+        }
+    };
+}
+
+both_groups!(avx2_has_room_on_bls12_381, curve, Fma);
+both_groups!(ifma_has_room_on_bls12_381, curve, Ifma);
+both_groups!(avx2_has_room_on_bn254, bn254, Fma254<Fq>);
+both_groups!(ifma_has_room_on_bn254, bn254, Ifma254<Fq>);
