@@ -8,6 +8,9 @@
 //! of the differences is zero. The portable adder then repeats the batch, because it can double
 //! points and handles the point at infinity. This does not happen in sums of points that were not
 //! chosen to collide.
+//!
+//! The bounds in the comments are those of BLS12-381. Products on BN254 can be larger, because its
+//! kernels have fewer spare bits. `bounds_tests.rs` checks both.
 
 use super::super::arith::curve::{Affine, Curve};
 use super::super::arith::field::{BaseField, Components};

@@ -53,7 +53,7 @@ pub(super) fn negate_where(a: &Lanes, mask: u8) -> Lanes {
 }
 
 /// Reduces an element to one between -0.501 p and 0.501 p with normalised limbs. Its magnitude must
-/// be below 4.4 p, and that of its limbs at most 4 · 2^50.
+/// be below 4.4 p, and that of its lower limbs at most 5 · 2^50.
 #[inline]
 #[target_feature(enable = "avx2,fma")]
 pub(super) fn weakly_reduced(a: &Lanes, constants: &Constants) -> Lanes {
@@ -62,8 +62,8 @@ pub(super) fn weakly_reduced(a: &Lanes, constants: &Constants) -> Lanes {
     let factor = _mm256_set1_pd(constants.quotient_factor);
     let quotients = [0, 1]
         .map(|half| _mm256_sub_pd(_mm256_fmadd_pd(a[half][LIMBS - 1], factor, rounding), rounding));
-    // The quotient is at most 4, and the limbs of p are below 2^51 here. So nothing exceeds 2^53,
-    // up to which integers are exact.
+    // The quotient is at most 4, and the lower limbs of our three moduli are below 0.55 · 2^50. So
+    // nothing exceeds 2^53, up to which integers are exact. Another modulus may not have this room.
     let lanes = limb_by_limb(|half, i| {
         _mm256_fnmadd_pd(quotients[half], _mm256_set1_pd(constants.normalised_p[i]), a[half][i])
     });
