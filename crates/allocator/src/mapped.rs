@@ -79,9 +79,10 @@ fn bytes_of(spares: &[Range<usize>]) -> usize {
 /// The block is a result of [`zeros`] for this size, and nothing uses it any more.
 pub(super) unsafe fn wipe_and_free(pointer: *mut u8, size: usize) {
     static ZEROS: [u8; PAGE] = [0; PAGE];
-    // Padding is uninitialised to the compiler. With this, it must assume that others have written
-    // every byte.
-    let pointer = std::hint::black_box(pointer);
+    // Padding is uninitialised to the compiler, and reading that is undefined. Assembly that gets
+    // the pointer may have written every byte. `black_box` gives no such guarantee.
+    // SAFETY: there is no instruction.
+    unsafe { std::arch::asm!("/* {} */", in(reg) pointer, options(nostack, preserves_flags)) };
     // SAFETY: the caller gives up the block.
     let block = unsafe { std::slice::from_raw_parts_mut(pointer, size) };
     // The prover wipes its own buffers, and writing to an unused page would allocate it.
