@@ -137,10 +137,10 @@ storage:
 
 # Which proving keys the service accepts.
 keys:
-  # The weakest accepted origin of a circuit's proving key. Tasks for other circuits are refused
-  # (409). `any` also accepts development keys, whose toxic waste one machine knew: an attacker who
-  # controlled it can forge proofs. For `ceremony`, add circuits with `--ptau`. It must be the same
-  # on every coordinator.
+  # The weakest accepted origin of a circuit's proving key. Other keys prove nothing, verify
+  # nothing, and replace no accepted key (409). `any` also accepts development keys, whose toxic
+  # waste one machine knew: an attacker who controlled it can forge proofs. For `ceremony`, add
+  # circuits with `--ptau`. It must be the same on every coordinator.
   require: any
 
 # Limits, retries and retention of tasks.

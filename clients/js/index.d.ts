@@ -223,6 +223,7 @@ export interface Circuit {
   has_key: boolean;
   /** `dev` keys only suit development. */
   key_origin?: string;
+  key_problem?: string;
   /** How much of the key is made, in percent. */
   key_progress?: number;
   /** `waiting`, `preparing`, `checking`, `ready`, `failed` or `included`, for a prepared key. */

@@ -562,6 +562,9 @@ pub struct ReplaceKey {
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReplaceKeyError {
+    /// *Refused*: the origin of the new key does not suffice.
+    #[error("the new key is not of the origin that this service demands (keys.require)")]
+    NotAccepted,
     /// *Refused*: the circuit is unknown, or has no key yet.
     #[error("circuit {0} has no key that could be replaced")]
     NoKey(CircuitId),
@@ -660,6 +663,9 @@ impl Parts {
                           all are upgraded";
             return Err(ReplaceKeyError::Refused(reason.into()));
         }
+        if key.is_none() && !self.raft.accepts(None) {
+            return Err(ReplaceKeyError::NotAccepted);
+        }
         let _pin = self.upload_from_bucket(key).await.map_err(|error| unavailable(&error))?;
         let provided = self.watched(&id, move |store, workshop, progress| match key {
             Some(digest) => {
@@ -678,13 +684,24 @@ impl Parts {
         let circuit = circuit.ok_or_else(|| {
             ReplaceKeyError::Refused(format!("key {} is not for {id}", manifest.proving_key))
         })?;
+        self.install(replaces, circuit).await
+    }
+
+    async fn install(
+        &self,
+        replaces: Digest,
+        circuit: Circuit,
+    ) -> Result<Circuit, ReplaceKeyError> {
+        if !self.raft.accepts(Some(&circuit)) {
+            return Err(ReplaceKeyError::NotAccepted);
+        }
         self.publish(&circuit).await.map_err(ReplaceKeyError::Unavailable)?;
         let command =
             Command::ReplaceKey { replaced: replaces, circuit: Box::new(circuit.clone()) };
         match self.raft.propose(command).await.map(|decided| decided.reply) {
             Ok(Ok(_)) => {
                 log::info!(
-                    circuit = %id,
+                    circuit = %circuit.id,
                     key = %circuit.proving_key,
                     "the circuit has another key"
                 );
@@ -698,7 +715,7 @@ impl Parts {
             Err(error @ ProposeError::OutcomeUnknown { .. }) => {
                 Err(ReplaceKeyError::OutcomeUnknown(error.to_string()))
             }
-            Err(error) => Err(unavailable(&error)),
+            Err(error) => Err(ReplaceKeyError::Unavailable(error.to_string())),
         }
     }
 }

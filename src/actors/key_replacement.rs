@@ -1,6 +1,6 @@
-//! Decides who may replace a circuit's key, and which service checks the new one.
+//! Decides who may replace or check a circuit's key, and which service checks the new one.
 
-use crate::circuits::{CircuitService, NewKey, Step};
+use crate::circuits::{CircuitService, NewKey, Step, UserCircuitView};
 use crate::key_keeper::{KeyKeeperHandle, ReplaceKey};
 use crate::request_error::RequestError;
 use std::time::Duration;
@@ -45,4 +45,19 @@ impl KeyReplacement {
         let keeper = keeper.ok_or(RequestError::NoKeyKeeper)?;
         Ok(Step::Done(keeper.replace(ReplaceKey { circuit, replaces, key }).await?))
     }
+}
+
+/// Checks a circuit's key again, which can change its origin.
+pub async fn check_again(
+    circuits: &CircuitService,
+    tenant: TenantId,
+    circuit: CircuitId,
+    ptau: Option<Digest>,
+    wait: Duration,
+) -> Result<Step<UserCircuitView>, RequestError> {
+    if circuit.tenant() != tenant {
+        let reason = "only operators can check the key of a built-in circuit";
+        return Err(RequestError::Forbidden(reason));
+    }
+    Ok(circuits.check_again(circuit, ptau, wait).await?)
 }

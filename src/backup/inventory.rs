@@ -72,7 +72,7 @@ impl Records {
             }
             BlobRecord::Complete => self.knows_all_blobs = true,
             // A restored cluster makes prepared points again.
-            BlobRecord::KeyBytes(..) | BlobRecord::Preparation(_) => {}
+            BlobRecord::KeyBytes(..) | BlobRecord::Preparation(_) | BlobRecord::KeyCheck(_) => {}
         }
     }
 

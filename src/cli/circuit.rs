@@ -1,6 +1,7 @@
 //! `zkpnet circuit`: the circuits of a service, and how users add their own. `zkpnet task prove`
 //! and `zkpnet proof export` use them.
 
+mod check;
 mod prepare;
 
 use super::circuit_files::{CircuitFiles, check_powers};
@@ -50,13 +51,17 @@ enum CircuitCommand {
     #[command(after_help = "Example:
   zkpnet circuit export membership
   zkpnet groth16 setup membership.r1cs final.ptau membership_0.zkey
-  zkpnet zkey contribute membership_0.zkey membership_1.zkey
+  zkpnet zkey contribute membership_0.zkey membership_1.zkey --r1cs membership.r1cs --ptau final.ptau
   zkpnet circuit replace-key membership --zkey membership_1.zkey --ptau final.ptau")]
     Export(ExportFilesArgs),
     /// Have an idle worker prepare a circuit's key, so that proofs take less time
     #[command(after_help = "This takes minutes to hours. Tasks continue meanwhile, and `zkpnet \
                             circuit show` tells the progress.")]
     Prepare(prepare::PrepareArgs),
+    /// Check stored keys again, and give each the origin that it earns
+    #[command(after_help = "Tasks continue meanwhile. Exits with 1 if a check fails, or if a key \
+                            does not get the origin `ceremony` with --ptau.")]
+    Check(check::CheckArgs),
     /// Remove a circuit that a user added and no open task needs
     Remove(RemoveArgs),
     /// Print a circuit's verifying key, for `proof verify`
@@ -108,7 +113,7 @@ pub struct SetupArgs {
 
 #[derive(Debug, clap::Subcommand)]
 enum SetupCommand {
-    /// Check the ceremony of a key, as `snarkjs zkey verify` does, and list its contributions
+    /// Check the ceremony of a key, as `zkey verify` does, and list its contributions
     Verify(VerifySetupArgs),
 }
 
@@ -247,6 +252,7 @@ pub(super) fn run(args: CircuitArgs) -> Result<Verdict, Failure> {
         CircuitCommand::Show(args) => show_circuit(&args),
         CircuitCommand::Export(args) => export_files(&args),
         CircuitCommand::Prepare(args) => prepare::run(&args),
+        CircuitCommand::Check(args) => check::run(&args),
         CircuitCommand::Remove(args) => remove(&args),
         CircuitCommand::VerifyingKey(args) => verifying_key(&args),
         CircuitCommand::ReplaceKey(args) => replace_key(&args),
@@ -548,18 +554,23 @@ fn list_circuits(service: &ServiceArgs) -> Result<Verdict, Failure> {
     service.printer().print(&answer, |answer| {
         let circuits =
             answer.get("circuits").and_then(Value::as_array).map_or(&[][..], Vec::as_slice);
-        let rows: Vec<Vec<String>> = circuits
-            .iter()
-            .map(|circuit| {
-                let mut row = ["circuit", "circuit_type", "curve", "key_origin", "verifying_key"]
-                    .map(|name| printable(&member(circuit, name)));
-                if row[3].is_empty() {
-                    row[3] = "no key yet".to_owned();
-                }
-                row.to_vec()
-            })
-            .collect();
-        table(&["CIRCUIT", "TYPE", "CURVE", "KEY", "VERIFYING KEY"], &rows)
+        let row = |circuit: &Value| {
+            let mut row = ["circuit", "circuit_type", "curve", "key_origin", "verifying_key"]
+                .map(|name| printable(&member(circuit, name)))
+                .to_vec();
+            if row[3].is_empty() {
+                row[3] = "no key yet".to_owned();
+            }
+            match &*member(circuit, "key_problem") {
+                "refused" => row.push("refused by keys.require".to_owned()),
+                "unchecked" => row.push("needs `circuit check`".to_owned()),
+                _ => {}
+            }
+            row
+        };
+        let rows: Vec<Vec<String>> = circuits.iter().map(row).collect();
+        let header = ["CIRCUIT", "TYPE", "CURVE", "KEY", "VERIFYING KEY", "PROBLEM"];
+        table(&header[..rows.iter().map(Vec::len).fold(5, usize::max)], &rows)
     })?;
     Ok(Verdict::Done)
 }

@@ -16,8 +16,8 @@ use zkpnet_base::finding::Finding;
 use zkpnet_base::net::accepts;
 
 /// The page with all that [`complaints`] reads. It needs no credentials, and a coordinator of an
-/// earlier release ignores the parameter.
-const HEALTH_PAGE: &str = "/api/v1/cluster?files=true";
+/// earlier release ignores the parameters.
+const HEALTH_PAGE: &str = "/api/v1/cluster?files=true&keys=true";
 /// Time limit of a request for it. It is longer than a coordinator counts the files.
 pub(super) const HEALTH_LIMIT: Duration = Duration::from_secs(15);
 /// A member that lacks more committed entries than this is not healthy yet. Under load a healthy
@@ -67,6 +67,7 @@ pub(super) fn examine(
     let health = health_of(client, limit)?;
     let mut page = client.get_within(HEALTH_PAGE, limit)?;
     let mut findings = findings_in(&health);
+    findings.extend(Vec::<Finding>::deserialize(&page["keys"]).unwrap_or_default());
     // A gateway checks the leader itself, and so has no `raft`.
     let is_follower = health["raft"]["is_leader"] == false;
     let Some(leader) = is_follower.then(|| leader_of(place, &page)).flatten() else {

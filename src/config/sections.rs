@@ -235,10 +235,10 @@ section! {
 section! {
     /// Which proving keys the service accepts.
     KeysConfig = "keys"
-    /// The weakest accepted origin of a circuit's proving key. Tasks for other circuits are refused
-    /// (409). `any` also accepts development keys, whose toxic waste one machine knew: an attacker
-    /// who controlled it can forge proofs. For `ceremony`, add circuits with `--ptau`. It must be
-    /// the same on every coordinator.
+    /// The weakest accepted origin of a circuit's proving key. Other keys prove nothing, verify
+    /// nothing, and replace no accepted key (409). `any` also accepts development keys, whose toxic
+    /// waste one machine knew: an attacker who controlled it can forge proofs. For `ceremony`, add
+    /// circuits with `--ptau`. It must be the same on every coordinator.
     require: KeyRequirement = Same("any"), Type, Roles::LEDGER;
 }
 

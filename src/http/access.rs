@@ -81,6 +81,7 @@ pub const RULES: &[(&str, &str, Permission)] = &[
     ("GET", "/api/v1/circuits/{id}/files/{kind}", READ),
     ("POST", "/api/v1/circuits/{id}/prove", PROVE),
     ("POST", "/api/v1/circuits/{id}/replace-key", ADMIN),
+    ("POST", "/api/v1/circuits/{id}/check", ADMIN),
     ("PUT", "/api/v1/circuits/{id}/preparation", ADMIN),
     ("DELETE", "/api/v1/circuits/{id}/preparation", ADMIN),
     ("GET", "/api/v1/uploads/{digest}", ADMIN),
@@ -256,6 +257,12 @@ pub(super) async fn admit(
 pub(super) fn is_administrative(method: &Method, route: &str) -> bool {
     let permission = rule(method.as_str(), route).unwrap_or(Permission::Operator);
     !method.is_safe() && matches!(permission, Permission::Operator | ADMIN)
+}
+
+/// Whether an operator has sent a request that needs no credentials.
+pub(super) async fn is_from_operator(state: &AppState, request: &HttpRequest) -> bool {
+    let request = ServiceRequest::from_request(request.clone());
+    authenticate(state, &request, false).await.is_ok_and(|caller| caller.is_operator)
 }
 
 async fn authenticate(

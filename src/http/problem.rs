@@ -536,6 +536,7 @@ impl From<ReplaceKeyError> for Problem {
         let code = match &error {
             ReplaceKeyError::NoKey(_) => ProblemCode::UnknownCircuit,
             ReplaceKeyError::Refused(_) => ProblemCode::ChangeRefused,
+            ReplaceKeyError::NotAccepted => ProblemCode::KeyNotAccepted,
             ReplaceKeyError::NotLeader => ProblemCode::NoLeader,
             ReplaceKeyError::Unavailable(_) => ProblemCode::Unavailable,
             ReplaceKeyError::OutcomeUnknown(_) => ProblemCode::OutcomeUnknown,

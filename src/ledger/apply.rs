@@ -53,18 +53,7 @@ impl Ledger {
                 self.meta.policy = policy.clone();
                 Ok(Reply::Done)
             }
-            Command::RegisterCircuit(circuit) => {
-                // A user may have removed the circuit while its key was made, and may have added
-                // another one with the same name.
-                let constraints =
-                    self.user_circuit(&circuit.id).map(|circuit| circuit.constraints.digest);
-                if circuit.id.conventions().has_files
-                    && constraints != Some(circuit.constraint_digest)
-                {
-                    return Err(Rejection::CircuitUnknown);
-                }
-                self.register_circuit(circuit, effects)
-            }
+            Command::RegisterCircuit(circuit) => self.give_first_key(circuit, effects),
             Command::SubmitTask(new) => {
                 self.advance_now(new.at);
                 if is_planted(Defect::ForgottenKey) && planted::is_another_term(term.0) {
@@ -193,6 +182,7 @@ impl Ledger {
                 self.add_circuit(circuit, key.as_deref(), effects)
             }
             Command::PutCircuit(put) => self.put_circuit(put, effects),
+            Command::CheckedKey(checked) => self.take_checked_key(checked, effects),
             Command::DemoteKey { verifying_key } => self.demote_key(*verifying_key, effects),
             Command::RemoveCircuit(circuit) => self.remove_circuit(circuit, effects),
             Command::AddTenant { name, quota, at } => {
@@ -591,6 +581,7 @@ fn changed_circuit(command: &Command) -> Option<&CircuitId> {
         }
         Command::AddCircuit { circuit, .. } => Some(&circuit.id),
         Command::PutCircuit(put) => Some(&put.circuit.id),
+        Command::CheckedKey(checked) => Some(&checked.change.key()?.id),
         Command::RemoveCircuit(id) => Some(id),
         _ => None,
     }

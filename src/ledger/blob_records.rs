@@ -187,6 +187,25 @@ impl Preparation {
     }
 }
 
+/// What the check of a key has found, besides its origin.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeyReport {
+    /// Whether the file has prepared points. They have passed the check.
+    pub is_prepared: bool,
+    /// Why the key did not get a better origin.
+    pub remark: Option<Box<str>>,
+}
+
+/// A leader has checked a circuit's current key, as `docs/decisions/0040` demands.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeyCheck {
+    pub circuit: CircuitId,
+    pub key: Digest,
+    pub constraints: Digest,
+    pub origin: Box<str>,
+    pub report: KeyReport,
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BlobRecord {
     Staged(StagedBlob),
@@ -197,6 +216,7 @@ pub enum BlobRecord {
     /// The ledger names every blob that is needed. Until then, no blob counts as released.
     Complete,
     Preparation(Box<Preparation>),
+    KeyCheck(Box<KeyCheck>),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -207,6 +227,7 @@ pub enum BlobKey {
     Lost(Digest),
     Complete,
     Preparation(CircuitId),
+    KeyCheck(CircuitId),
 }
 
 impl BlobRecord {
@@ -219,6 +240,7 @@ impl BlobRecord {
             Self::Lost(lost) => BlobKey::Lost(lost.id.digest),
             Self::Complete => BlobKey::Complete,
             Self::Preparation(it) => BlobKey::Preparation(it.job.circuit.clone()),
+            Self::KeyCheck(it) => BlobKey::KeyCheck(it.circuit.clone()),
         }
     }
 }

@@ -1,7 +1,8 @@
 //! The records of blobs, with the indices that follow from them.
 
 use super::blob_records::{
-    BlobKey, BlobRecord, LostBlob, Preparation, Purpose, StagedBlob, StagedKey, Staging, TaskInput,
+    BlobKey, BlobRecord, KeyCheck, LostBlob, Preparation, Purpose, StagedBlob, StagedKey, Staging,
+    TaskInput,
 };
 use super::ids::{CircuitId, Digest, TaskId, TenantId, UnixMillis};
 use std::collections::{BTreeMap, BTreeSet};
@@ -79,7 +80,8 @@ impl BlobTable {
             BlobRecord::KeyBytes(..)
             | BlobRecord::Lost(_)
             | BlobRecord::Complete
-            | BlobRecord::Preparation(_) => return,
+            | BlobRecord::Preparation(_)
+            | BlobRecord::KeyCheck(_) => return,
         };
         let place = (blob.key.purpose, blob.key.tenant);
         let total = self.totals.entry(place).or_default();
@@ -184,6 +186,13 @@ impl BlobTable {
     pub(super) fn preparations(&self) -> impl Iterator<Item = &Preparation> {
         self.records.range(BlobKey::Complete..).filter_map(|(_, record)| match record {
             BlobRecord::Preparation(preparation) => Some(&**preparation),
+            _ => None,
+        })
+    }
+
+    pub(super) fn key_checks(&self) -> impl Iterator<Item = &KeyCheck> {
+        self.records.range(BlobKey::Complete..).filter_map(|(_, record)| match record {
+            BlobRecord::KeyCheck(check) => Some(&**check),
             _ => None,
         })
     }

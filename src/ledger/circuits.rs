@@ -108,6 +108,16 @@ impl Ledger {
         self.user_circuits.get(id)
     }
 
+    pub(super) fn give_first_key(&mut self, key: &Circuit, effects: &mut Effects) -> Decision {
+        // A user may have removed the circuit while its key was made, and may have added another
+        // one with the same name.
+        let constraints = self.user_circuit(&key.id).map(|circuit| circuit.constraints.digest);
+        if key.id.conventions().has_files && constraints != Some(key.constraint_digest) {
+            return Err(Rejection::CircuitUnknown);
+        }
+        self.register_circuit(key, effects)
+    }
+
     pub(super) fn register_circuit(
         &mut self,
         circuit: &Circuit,

@@ -3,7 +3,7 @@
 //! `at` is the leader's clock when it proposed the command. `term`, where present, is the term in
 //! which the proposer decided. The ledger rejects the command if its log entry is of another term.
 
-use super::blob_records::{PreparationJob, StagedKey, Staging};
+use super::blob_records::{KeyReport, PreparationJob, StagedKey, Staging};
 use super::ids::{
     Attempt, CircuitId, Digest, IdempotencyKey, Incarnation, KeyId, RulesVersion, TaskId, TenantId,
     TenantName, Term, UnixMillis, WorkerId,
@@ -216,6 +216,28 @@ pub enum Command {
         /// When the login expires. This tells it from the key's other logins.
         ends_at: UnixMillis,
     },
+    /// Changes a circuit's key, and records that the leader has checked it. Needs version 7 of the
+    /// rules.
+    CheckedKey(Box<CheckedKey>),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CheckedKey {
+    pub change: KeyChange,
+    pub report: KeyReport,
+}
+
+/// What happens with a key that was checked.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum KeyChange {
+    /// As [`Command::RegisterCircuit`].
+    Register(Box<Circuit>),
+    /// As [`Command::PutCircuit`], with a key.
+    Put(Box<PutCircuit>),
+    /// As [`Command::ReplaceKey`].
+    Replace { replaced: Digest, circuit: Box<Circuit> },
+    /// The circuit has this key already, and it gets this origin.
+    Relabel(Box<Circuit>),
 }
 
 /// A command about blobs: keys, the files of circuits, and large inputs. Repeating one is harmless.

@@ -316,11 +316,13 @@ impl RulesVersion {
     /// The rules of 0.1.0. A ledger without a stored version uses them.
     pub const FIRST: Self = Self(1);
     /// The newest rules that this build knows.
-    pub const NEWEST: Self = Self(6);
+    pub const NEWEST: Self = Self(7);
     /// The first rules that record blobs.
     pub const BLOBS: Self = Self(6);
     /// The first rules that know tasks which need a witness program.
     pub const PROGRAMS: Self = Self(6);
+    /// The first rules that record the checks of keys.
+    pub const KEY_CHECKS: Self = Self(7);
 }
 
 impl Default for RulesVersion {

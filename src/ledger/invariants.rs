@@ -107,6 +107,9 @@ impl Ledger {
         if !self.blobs.inputs().all(|input| self.task(input.task).is_some_and(Task::is_open)) {
             return Err(InvariantViolation::Identity("an input belongs to no open task"));
         }
+        if !self.blobs.key_checks().all(|check| self.is_current(check)) {
+            return Err(InvariantViolation::Identity("a check belongs to no current key"));
+        }
         if !self.preparations().all(|it| self.has_files_of(&it.job)) {
             return Err(InvariantViolation::Identity("a preparation belongs to no current key"));
         }

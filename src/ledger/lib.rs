@@ -28,6 +28,7 @@ mod history;
 mod ids;
 mod index;
 mod invariants;
+mod key_checks;
 mod labels;
 mod loss;
 mod metering;
@@ -61,14 +62,14 @@ pub use activity::Queue;
 pub use archive::{ArchiveStatus, OutboxContent};
 pub use blame::{Evidence, Owner, Ruling, SelfTest};
 pub use blob_records::{
-    BlobId, BlobKey, BlobKind, BlobRecord, LostBlob, Preparation, PreparationJob, PreparationState,
-    Purpose, StagedBlob, StagedKey, Staging, TaskInput,
+    BlobId, BlobKey, BlobKind, BlobRecord, KeyCheck, KeyReport, LostBlob, Preparation,
+    PreparationJob, PreparationState, Purpose, StagedBlob, StagedKey, Staging, TaskInput,
 };
 pub use candidates::FleetMember;
 pub use claims::Recall;
 pub use command::{
-    BlobCommand, CacheUse, Command, NewTask, PreparationCommand, ProvenResult, PutCircuit,
-    Submission,
+    BlobCommand, CacheUse, CheckedKey, Command, KeyChange, NewTask, PreparationCommand,
+    ProvenResult, PutCircuit, Submission,
 };
 #[doc(hidden)]
 pub use conventions::Conventions;

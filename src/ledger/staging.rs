@@ -201,9 +201,10 @@ impl Ledger {
         self.forget_unused_blobs(effects);
     }
 
-    /// Deletes the sizes, losses and preparations of blobs that no circuit uses.
+    /// Deletes the sizes, losses, checks and preparations of blobs that no circuit uses.
     pub(super) fn forget_unused_blobs(&mut self, effects: &mut Effects) {
         self.forget_outdated_preparations(effects);
+        self.forget_outdated_checks(effects);
         let used: BTreeSet<Digest> = self.circuit_blobs().map(|blob| blob.id.digest).collect();
         let sizes = self.blobs.sized_keys().filter(|it| !used.contains(it)).map(BlobKey::KeyBytes);
         let lost =

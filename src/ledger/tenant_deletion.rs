@@ -256,6 +256,7 @@ fn owner_of(command: &Command) -> Option<TenantId> {
         },
         Command::AddCircuit { circuit, .. } => Some(circuit.id.tenant()),
         Command::PutCircuit(put) => Some(put.circuit.id.tenant()),
+        Command::CheckedKey(checked) => Some(checked.change.key()?.id.tenant()),
         Command::ReplaceKey { circuit, .. } => Some(circuit.id.tenant()),
         _ => None,
     }

@@ -5,7 +5,7 @@
 //! while it has open tasks, and its description while any task may be read.
 
 use super::command::PutCircuit;
-use super::ids::{CircuitId, Digest, RulesVersion};
+use super::ids::{CircuitId, RulesVersion};
 use super::outcome::{Decision, Effects, Event, LimitedResource, Rejection, Reply};
 use super::programs::WitnessProgram;
 use super::record::{
@@ -203,37 +203,6 @@ impl Ledger {
     fn store_version(&mut self, version: CircuitVersion, effects: &mut Effects) {
         effects.touched.insert(RecordKey::CircuitVersion(version.id.clone(), version.after));
         self.versions.entry(version.id.clone()).or_default().insert(version.after, version);
-    }
-
-    /// Gives the origin `dev` to every circuit with this verifying key.
-    pub(super) fn demote_key(&mut self, verifying_key: Digest, effects: &mut Effects) -> Decision {
-        if self.rules < RulesVersion(5) {
-            return Err(Rejection::Malformed("demoting a key needs version 5 of the rules".into()));
-        }
-        let demote = |key: &mut Circuit| {
-            let is_changed = key.verifying_key == verifying_key && &*key.key_origin != Circuit::DEV;
-            if is_changed {
-                key.key_origin = Circuit::DEV.into();
-            }
-            is_changed
-        };
-        for (place, key) in &mut self.former_keys {
-            if demote(key) {
-                effects.touched.insert(RecordKey::FormerKey(*place));
-            }
-        }
-        for version in self.versions.values_mut().flat_map(BTreeMap::values_mut) {
-            if version.former.as_mut().and_then(|former| former.key.as_mut()).is_some_and(demote) {
-                effects
-                    .touched
-                    .insert(RecordKey::CircuitVersion(version.id.clone(), version.after));
-            }
-        }
-        let current = self.circuits.values_mut().filter_map(|key| demote(key).then(|| key.clone()));
-        for key in current.collect::<Vec<_>>() {
-            self.put_in_force(&key, effects);
-        }
-        Ok(Reply::Done)
     }
 
     fn all_versions(&self) -> impl Iterator<Item = &CircuitVersion> {

@@ -190,16 +190,13 @@ impl Core {
         let (data_key, store) = (files.data_key.clone(), files.store.clone());
         let (guardian, given_up) = Guardian::launch();
         let raft_node = RaftNode::launch(&guardian, raft.clone(), events).await;
+        let raft_node = raft_node.requiring(parts::key_origin_min(config));
         let (threads, queue) = (config.verifier.threads as usize, config.verifier.queue as usize);
         let verifier = Verifier::launch(&guardian, CpuPool::fair("verifier", threads, queue)).await;
-        let registry = WorkerRegistry::launch(
-            &guardian,
-            raft_node.clone(),
-            verifier.clone(),
-            data_key.clone(),
-            parts::lease_times(config),
-        )
-        .await;
+        let (key, times) = (data_key.clone(), parts::lease_times(config));
+        let registry =
+            WorkerRegistry::launch(&guardian, raft_node.clone(), verifier.clone(), key, times)
+                .await;
         let policy = parts::policy(config);
         let scheduler =
             Scheduler::launch(&guardian, raft_node.clone(), registry.clone(), policy).await;

@@ -355,6 +355,7 @@ fn blob_key(key: &BlobKey) -> Vec<u8> {
         BlobKey::Lost(digest) => [&[3], &digest.0[..]].concat(),
         BlobKey::Complete => vec![4],
         BlobKey::Preparation(id) => [&[5], id.as_str().as_bytes()].concat(),
+        BlobKey::KeyCheck(id) => [&[6], id.as_str().as_bytes()].concat(),
     }
 }
 

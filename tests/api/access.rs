@@ -465,6 +465,9 @@ fn a_tenant_learns_nothing_of_anothers_circuits_and_files_and_cannot_use_them() 
     for method in ["PUT", "DELETE"] {
         is_as_unknown(&stranger, method, &preparation, &|_| Value::Null);
     }
+    let check = |circuit: &str| format!("{CIRCUITS}/{circuit}/check");
+    is_as_unknown(&stranger, "POST", &check, &|_| json!({}));
+    assert_eq!(stranger.post(&check("range"), &json!({})).status, 403);
     let prove = |circuit: &str| format!("{CIRCUITS}/{circuit}/prove");
     is_as_unknown(&stranger, "POST", &prove, &|_| json!({"inputs": {}}));
     is_as_unknown(

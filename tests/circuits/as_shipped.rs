@@ -143,7 +143,7 @@ fn a_key_with_a_public_secret_works_only_on_request_and_as_a_dev_key() {
         }
         let mut allowed = add_files(client, &format!("beacon-{curve}"), &beacon);
         assert!(succeeded(allowed.arg("--allow-test-key")).contains("key dev"));
-        let sound = [ceremony("-bellman.zkey"), ceremony(".r1cs"), ceremony(".ptau")];
+        let sound = [ceremony(".zkey"), ceremony(".r1cs"), ceremony(".ptau")];
         for (count, origin) in [(1, "key imported"), (3, "key ceremony")] {
             let mut add = add_files(client, &format!("sound-{count}-{curve}"), &sound[..count]);
             assert!(succeeded(add.arg("--allow-test-key")).contains(origin));
@@ -165,7 +165,7 @@ fn a_key_with_a_public_secret_works_only_on_request_and_as_a_dev_key() {
 #[test]
 fn a_ceremony_shows_its_beacon_and_needs_powers_of_its_own_curve() {
     let file = |name: &str| fixture("ceremony").join(name);
-    let (r1cs, zkey) = (file("bn128.r1cs"), file("bn128-bellman.zkey"));
+    let (r1cs, zkey) = (file("bn128.r1cs"), file("bn128.zkey"));
     let mut verify = zkpnet();
     verify.args(["key", "verify", "--r1cs"]).arg(&r1cs).arg("--zkey").arg(&zkey);
     let said = succeeded(verify.arg("--ptau").arg(file("bn128.ptau")));

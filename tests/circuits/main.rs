@@ -12,6 +12,7 @@ mod hosted;
 mod large_generators;
 mod main_job;
 mod offline;
+mod origins;
 mod preparation;
 mod programs;
 mod prover_settings;

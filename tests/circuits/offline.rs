@@ -3,6 +3,7 @@
 mod ceremony;
 mod ceremony_mistakes;
 mod manual;
+mod planted_points;
 mod prepared;
 mod rapidsnark;
 mod released;

@@ -13,11 +13,11 @@ use std::fmt::Write as _;
 use std::path::Path;
 use zkpnet::codec;
 use zkpnet::ledger::{
-    ApiKey, ArchivePolicy, Attempt, BlobCommand, CacheUse, Circuit, CircuitId, Command, Digest,
-    FailureCause, FailureKind, FileRef, IdempotencyKey, Incarnation, KeyId, KeyRole, Labels,
-    Ledger, LogIndex, LogPosition, NewTask, Policy, Priority, ProvenResult, Purpose, PutCircuit,
-    Quota, Record, RulesVersion, StagedKey, Staging, Submission, TaskId, TenantId, TenantName,
-    Term, UnixMillis, UserCircuit, WorkerId,
+    ApiKey, ArchivePolicy, Attempt, BlobCommand, CacheUse, CheckedKey, Circuit, CircuitId, Command,
+    Digest, FailureCause, FailureKind, FileRef, IdempotencyKey, Incarnation, KeyChange, KeyId,
+    KeyReport, KeyRole, Labels, Ledger, LogIndex, LogPosition, NewTask, Policy, Priority,
+    ProvenResult, Purpose, PutCircuit, Quota, Record, RulesVersion, StagedKey, Staging, Submission,
+    TaskId, TenantId, TenantName, Term, UnixMillis, UserCircuit, WorkerId,
 };
 
 const ENTRIES: u64 = 6_000;
@@ -146,13 +146,27 @@ impl History {
         if self.below(10) == 0 {
             return Command::DemoteKey { verifying_key: pinned_circuit().verifying_key };
         }
-        Command::PutCircuit(Box::new(PutCircuit {
+        let put = Box::new(PutCircuit {
             circuit: UserCircuit { memory_bytes: self.below(2), ..circuit },
             key: key.map(|key| Circuit { key_origin: "imported".into(), ..key }),
             public_signals: 1,
             needs_newer_worker: self.below(8) == 0,
             replace: self.below(3) > 0,
-        }))
+        });
+        if self.rules < RulesVersion(7) {
+            return Command::PutCircuit(put);
+        }
+        let key =
+            put.key.clone().map(|key| Box::new(Circuit { key_origin: "ceremony".into(), ..key }));
+        let change = match (self.below(6), key) {
+            (0, _) => return Command::PutCircuit(put),
+            (1, Some(key)) => KeyChange::Relabel(key),
+            (2, Some(key)) => KeyChange::Register(key),
+            (3, Some(circuit)) => KeyChange::Replace { replaced: circuit.verifying_key, circuit },
+            _ => KeyChange::Put(put),
+        };
+        let report = KeyReport { is_prepared: self.below(2) == 0, remark: None };
+        Command::CheckedKey(Box::new(CheckedKey { change, report }))
     }
 
     /// Commands about tenants, their quotas and their API keys, and leases that are recalled.
@@ -401,8 +415,13 @@ fn the_fifth_rules_decide_as_pinned() {
 }
 
 #[test]
+fn the_sixth_rules_decide_as_pinned() {
+    compare(RulesVersion(6), "rules-6.txt");
+}
+
+#[test]
 fn the_newest_rules_decide_as_pinned() {
-    compare(RulesVersion::NEWEST, "rules-6.txt");
+    compare(RulesVersion::NEWEST, "rules-7.txt");
 }
 
 fn compare(rules: RulesVersion, file: &str) {

@@ -399,6 +399,29 @@ fn preparation_commands(ledger: &Ledger) -> Vec<(&'static str, Command)> {
     [("register worker", register)].into_iter().chain(steps).collect()
 }
 
+/// Commands of version 7 of the rules.
+fn key_check_commands() -> Vec<(&'static str, Command)> {
+    use zkpnet::ledger::{CheckedKey, KeyChange, KeyReport};
+    let Some((_, Command::PutCircuit(put))) = version_commands().drain(2..).next() else {
+        unreachable!()
+    };
+    let key = Box::new(put.key.clone().unwrap());
+    let changes = [
+        KeyChange::Relabel(key.clone()),
+        KeyChange::Put(put),
+        KeyChange::Register(key.clone()),
+        KeyChange::Replace { replaced: key.verifying_key, circuit: key },
+    ];
+    let checked = changes.map(|change| {
+        let report = KeyReport { is_prepared: true, remark: Some("why".into()) };
+        ("checked key", Command::CheckedKey(Box::new(CheckedKey { change, report })))
+    });
+    [("raise rules", Command::RaiseRules { to: RulesVersion(7) })]
+        .into_iter()
+        .chain(checked)
+        .collect()
+}
+
 #[test]
 fn the_bytes_of_commands_and_records_are_those_of_the_file() {
     let mut ledger = Ledger::default();
@@ -435,6 +458,10 @@ fn the_bytes_of_commands_and_records_are_those_of_the_file() {
     let is_preparation =
         |key: &RecordKey| matches!(key, RecordKey::Blob(zkpnet::ledger::BlobKey::Preparation(_)));
     write_records(&ledger, is_preparation, &mut text);
+    key_check_commands().into_iter().for_each(|it| apply(&mut ledger, it, &mut text));
+    let is_check =
+        |key: &RecordKey| matches!(key, RecordKey::Blob(zkpnet::ledger::BlobKey::KeyCheck(_)));
+    write_records(&ledger, is_check, &mut text);
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/formats.txt");
     if std::env::var_os("REGENERATE").is_some() {
         std::fs::write(&file, &text).unwrap();

@@ -232,6 +232,7 @@ class Circuit(TypedDict):
     verifying_key: NotRequired[str]
     has_key: bool
     key_origin: NotRequired[str]
+    key_problem: NotRequired[str]
     """`dev` keys only suit development."""
     key_progress: NotRequired[int]
     """How much of the key is made, in percent."""

@@ -6,6 +6,7 @@
 
 use std::io::{self, Read, Seek, Write};
 
+use crate::zkey::CONTRIBUTIONS;
 use crate::{FormatError, Section, Writer, Zkey};
 
 const HEAD: u32 = 100;
@@ -40,6 +41,17 @@ impl<R: Read + Seek> Zkey<R> {
     #[must_use]
     pub fn is_prepared(&self) -> bool {
         self.sections.numbers().any(|number| number == HEAD)
+    }
+
+    /// The sections that no check reads.
+    #[doc(hidden)]
+    pub fn unknown_sections(&mut self) -> Vec<u32> {
+        let is_prepared = matches!(self.preparation(), Ok(Some(_)));
+        let is_known = |number: &u32| {
+            (1..=CONTRIBUTIONS).contains(number)
+                || (is_prepared && (HEAD..=PreparedPart::Products as u32).contains(number))
+        };
+        self.sections.numbers().filter(|number| !is_known(number)).collect()
     }
 
     /// How the key was prepared. Returns `None` if it was not, or in a format of a later version.

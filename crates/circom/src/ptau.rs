@@ -168,6 +168,18 @@ impl<R: Read + Seek> Ptau<R> {
         })
     }
 
+    /// The sections that no check reads.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn unknown_sections(&self) -> Vec<u32> {
+        let prepared = PowersList::PREPARED.map(|(_, list)| list as u32);
+        let is_known = |number: &u32| {
+            (HEADER..=CONTRIBUTIONS).contains(number)
+                || (self.is_prepared() && prepared.contains(number))
+        };
+        self.sections.numbers().filter(|number| !is_known(number)).collect()
+    }
+
     /// Whether the file has Lagrange polynomials.
     #[must_use]
     pub fn is_prepared(&self) -> bool {

@@ -1,6 +1,6 @@
 //! The large files of the offline commands: opens them, and writes new ones.
 
-use super::console::Console;
+use super::console::{Console, say};
 use crate::output_file::{check_place_for_large_file, write_large_file};
 use anyhow::anyhow;
 use std::fs::File;
@@ -26,6 +26,15 @@ pub(super) fn open_powers(path: &Path) -> anyhow::Result<Ptau<Reader>> {
 
 pub(super) fn open_constraints(path: &Path) -> anyhow::Result<R1csFile<Reader>> {
     named(path, files::open_r1cs(path))
+}
+
+pub(super) fn say_unchecked(path: &Path, unknown_sections: &[u32]) {
+    for number in unknown_sections {
+        say(
+            "WARN",
+            &format!("Section {number} of {} is unknown, and was not checked.", path.display()),
+        );
+    }
 }
 
 pub(super) fn check_place_for_key(path: &Path) -> anyhow::Result<()> {

@@ -196,8 +196,8 @@ pub struct ZkeyArgs {
 
 #[derive(Debug, clap::Subcommand)]
 enum ZkeyCommand {
-    /// Add a secret contribution to a proving key, and print its hash
-    Contribute(ceremony::ContributeArgs),
+    /// Verify a key against --r1cs and --ptau, add a secret contribution, and print its hash
+    Contribute(ceremony::ContributeKeyArgs),
     /// Add a contribution that follows from a public random value
     Beacon(ceremony::BeaconArgs),
     /// Check a key's ceremony, and list its contributions; exits with 0 if valid and with 1 if not

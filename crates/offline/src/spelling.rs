@@ -46,7 +46,7 @@ pub fn canonical(line: &[OsString]) -> Option<Vec<OsString>> {
     let (line, files) = line.split_at(line.iter().take_while(|word| *word != "--").count());
     let (options, words): (Vec<&OsString>, Vec<&OsString>) =
         line.iter().partition(|word| is_option(word));
-    // This command is our own, and has an option with a value, which must stay behind it.
+    // This command is our own, so clap reads its options as they are.
     if words.starts_with(&[&"zkey".into(), &"prepare".into()]) {
         let (leading, line) = line.split_at(line.iter().take_while(|it| is_option(it)).count());
         let line = line.iter().chain(leading).chain(files);
@@ -102,6 +102,8 @@ fn with_value(name: &str) -> Option<&'static str> {
     match name {
         "n" | "name" => Some("--name"),
         "e" | "entropy" => Some("--entropy"),
+        "r1cs" => Some("--r1cs"),
+        "ptau" => Some("--ptau"),
         _ => None,
     }
 }
@@ -148,7 +150,7 @@ mod tests {
             ),
             ("--allow-test-key verify - -- -a", "groth16 verify - --allow-test-key -- -a"),
             ("verify --allow-test-key=false", "groth16 verify --allow-test-key=false"),
-            ("-v zkey prepare --r1cs c a -- b", "zkey prepare --r1cs c a -v -- b"),
+            ("-v zkey prepare --r1cs c a -- b", "zkey prepare --r1cs=c a -v -- b"),
             ("ZKEY contribute a", "zkey contribute a"),
             ("-e=x=y zkc a -n Ann b -v", "zkey contribute a b --entropy=x=y --name=Ann --verbose"),
             ("ptc a b --name -- -n c", "powersoftau contribute a b --name= -- -n c"),

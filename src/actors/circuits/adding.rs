@@ -2,31 +2,26 @@
 
 use super::actor::{Delivered, Join};
 use super::additions::{AddOptions, AddPhase, Job, NewKey, Outcome, Request, Step};
+use super::inspected::{Inspected, inspect, with_report};
 use super::views::has_r1cs;
-use super::{
-    CircuitError, CircuitService, NewCircuit, UserCircuitView, owner_of, paths, registration,
-};
+use super::{CircuitError, CircuitService, NewCircuit, UserCircuitView, owner_of};
 use crate::raft_node::leading_term;
 use crate::runtime::{JobError, on_own_threads};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use zkpnet_base::codec;
 use zkpnet_base::log;
-use zkpnet_base::telemetry::memory;
 use zkpnet_groth16::circom::TestKeys;
 use zkpnet_groth16::{KeygenProgress, Stop};
 use zkpnet_ledger::{
-    BlobId, Circuit, CircuitId, Command, Digest, FileRef, PutCircuit, RulesVersion, TenantId,
-    USERS_PUBLIC_INPUTS_MAX, UserCircuit, Worker, WorkerState,
+    BlobId, Circuit, CircuitId, Command, Digest, FileRef, KeyReport, RulesVersion, TenantId,
+    UserCircuit, Worker, WorkerState,
 };
 use zkpnet_proof::KeyOrigin;
-use zkpnet_proof::circom::{self, Details, GENERATOR_LIMITS, Inspection, LoadError};
-use zkpnet_store::{FileError, Holding, Pin, Progress, Store, named};
+use zkpnet_proof::circom::{self, GENERATOR_LIMITS};
+use zkpnet_store::{Holding, Pin, Store};
 
-/// The most public signals before version 5 of the ledger's rules.
-const EARLIER_SIGNALS_MAX: u32 = 128;
 /// How long the actor may take to attach a request to its addition.
 const JOIN_LIMIT: Duration = Duration::from_secs(5);
 /// How often a running addition looks whether this node still leads.
@@ -88,7 +83,7 @@ impl CircuitService {
         })
     }
 
-    async fn follow(
+    pub(super) async fn follow(
         &self,
         request: Request,
         wait: Duration,
@@ -124,7 +119,7 @@ impl CircuitService {
                 let zkey = new.zkey.and(key);
                 *new == NewCircuit { zkey, ptau: new.ptau, ..files_of(&known.circuit) }
             }
-            Request::Key(new) => key == Some(new.zkey),
+            Request::Key(new) | Request::Check(new) => key == Some(new.zkey),
         };
         is_same.then_some(known)
     }
@@ -140,6 +135,7 @@ impl CircuitService {
                 new.ptau.is_none() || (options.allow_test_key && has_origin(KeyOrigin::Dev))
             }
             Request::Key(new) => new.ptau.is_none() && has_origin(KeyOrigin::Imported),
+            Request::Check(_) => return None,
         };
         (is_enough || has_origin(KeyOrigin::Ceremony)).then_some(known)
     }
@@ -157,30 +153,39 @@ impl CircuitService {
         };
         let prepared = async {
             match request {
-                Request::Circuit(new, options) => self.prepare_circuit(new, *options, job).await,
+                Request::Circuit(new, options) => {
+                    self.prepare_circuit(new, *options, false, job).await
+                }
                 Request::Key(new) => self.prepare_key(new, job).await,
+                Request::Check(key) => self.prepare_check(key, job).await,
             }
         };
         let (command, _pins) = tokio::select! {
             prepared = prepared => prepared?,
             () = deposed => return Err(self.not_leading()),
         };
-        let replaces_key = matches!(command, Command::ReplaceKey { .. });
-        self.propose(command, request.id()).await.map_err(|error| match error {
-            CircuitError::Conflict(_) if replaces_key => CircuitError::Conflict(
+        let conflict = match request {
+            Request::Key(NewKey { replaces: Some(_), .. }) => {
                 "this key is or was that of a circuit, or the circuit's key was replaced meanwhile; \
                  to use an earlier key, remove the circuit and add it again; to add a .ptau to the \
-                 current key, add all files again with `zkpnet circuit add --replace`"
-                    .to_owned(),
-            ),
+                 current key, run `zkpnet circuit check`"
+            }
+            Request::Check(_) => "the circuit's key was replaced meanwhile",
+            _ => return self.propose(command, request.id()).await,
+        };
+        self.propose(command, request.id()).await.map_err(|error| match error {
+            CircuitError::Conflict(_) => CircuitError::Conflict(conflict.to_owned()),
             error => error,
         })
     }
 
+    /// Without `needs_accepted_key`, a circuit that takes no tasks may get a key that
+    /// `keys.require` refuses. Its files are then there for a ceremony.
     async fn prepare_circuit(
         &self,
         new: &NewCircuit,
         options: AddOptions,
+        needs_accepted_key: bool,
         job: &Job,
     ) -> Result<(Command, Vec<Pin>), CircuitError> {
         let uploaded = [
@@ -199,10 +204,16 @@ impl CircuitService {
         }
         let known = self.added(&new.id);
         let replace = options.replace && known.is_some();
+        let takes_tasks = known.as_ref().is_some_and(|it| self.raft.accepts(it.key.as_ref()));
+        if needs_accepted_key || (replace && takes_tasks) {
+            self.require_accepted(&inspected)?;
+        }
         if replace {
             self.require_worker_for(&inspected)?;
         }
-        let lacks_only_key = known.filter(|_| !inspected.is_prepared).is_some_and(|known| {
+        let report = inspected.report.clone();
+        // A prepared key can need more memory than the record of an existing version says.
+        let lacks_only_key = known.filter(|_| !report.is_prepared).is_some_and(|known| {
             known.key.is_none() && known.circuit.fingerprint() == inspected.circuit.fingerprint()
         });
         // A test key needs a version of its own, which says that it needs a newer worker.
@@ -214,7 +225,7 @@ impl CircuitService {
             }
             None => inspected.add_under_earlier_rules(replace)?,
         };
-        Ok((command, pins))
+        Ok((self.recorded(command, report).await, pins))
     }
 
     async fn prepare_key(
@@ -236,7 +247,7 @@ impl CircuitService {
             (Some(replaces), Some(_)) => *replaces,
             (None, None) => {
                 self.store_built_in(id).await?;
-                return self.prepare_circuit(&new, AddOptions::default(), job).await;
+                return self.prepare_circuit(&new, AddOptions::default(), true, job).await;
             }
             (None, Some(_)) => {
                 let reason = "is missing: the circuit has a key".to_owned();
@@ -251,7 +262,8 @@ impl CircuitService {
         let stored: Vec<FileRef> = view.circuit.files().collect();
         let (inspected, pins) =
             self.inspected(&new, &uploaded, &stored, TestKeys::Refuse, job).await?;
-        if inspected.is_prepared {
+        self.require_accepted(&inspected)?;
+        if inspected.report.is_prepared {
             return Err(CircuitError::Conflict(format!(
                 "a prepared key needs a new version of {}; add the circuit again with this key, and \
                  replace it (`circuit add --replace`)",
@@ -260,11 +272,29 @@ impl CircuitService {
         }
         let circuit = Box::new(inspected.key.ok_or_else(unknown)?);
         self.replicate(*zkey).await?;
-        Ok((Command::ReplaceKey { replaced, circuit }, pins))
+        let command = Command::ReplaceKey { replaced, circuit };
+        Ok((self.recorded(command, inspected.report).await, pins))
     }
 
-    /// Waits for a turn, and checks the files: those that the tenant has uploaded, and those that
-    /// the circuit has already.
+    fn require_accepted(&self, new: &Inspected) -> Result<(), CircuitError> {
+        if self.raft.accepts(new.key.as_ref()) {
+            return Ok(());
+        }
+        let advice = "the origin `ceremony` needs a ceremony's .zkey with its .r1cs and .ptau";
+        Err(CircuitError::KeyNotAccepted(new.report.remark.as_deref().unwrap_or(advice).to_owned()))
+    }
+
+    /// During an upgrade, a key is added without the record of its check.
+    async fn recorded(&self, command: Command, report: KeyReport) -> Command {
+        if let Some(reason) = report.remark.as_deref() {
+            log::warn!(reason, "a key does not get the origin ceremony");
+        }
+        match self.raft.follows_rules(RulesVersion::KEY_CHECKS).await {
+            true => with_report(command, report),
+            false => command,
+        }
+    }
+
     async fn inspected(
         &self,
         new: &NewCircuit,
@@ -273,21 +303,38 @@ impl CircuitService {
         test_keys: TestKeys,
         job: &Job,
     ) -> Result<(Inspected, Vec<Pin>), CircuitError> {
+        let own = new.clone();
+        self.checked(&new.id, uploaded, stored, job, move |files, progress, stop| {
+            inspect(files, &own, test_keys, progress, stop)
+        })
+        .await
+    }
+
+    /// Waits for a turn, and checks the files: those that the tenant has uploaded, and those that
+    /// the circuit has already.
+    pub(super) async fn checked<T: Send + 'static>(
+        &self,
+        id: &CircuitId,
+        uploaded: Fields<'_>,
+        stored: &[FileRef],
+        job: &Job,
+        work: impl FnOnce(&Store, &KeygenProgress, &Stop) -> Result<T, CircuitError> + Send + 'static,
+    ) -> Result<(T, Vec<Pin>), CircuitError> {
         let stored_bytes: u64 = stored.iter().map(|file| file.bytes).sum();
-        let pool = job.pool(stored_bytes + self.measure(new.id.tenant(), uploaded).await?);
-        let mut pins = self.require_uploaded(new.id.tenant(), uploaded).await?;
+        let pool = job.pool(stored_bytes + self.measure(id.tenant(), uploaded).await?);
+        let mut pins = self.require_uploaded(id.tenant(), uploaded).await?;
         for file in stored {
             pins.push(self.blobs.peers().open(BlobId::file(file.digest)).await?);
         }
-        let (files, new) = (self.files.clone(), new.clone());
+        let (files, id) = (self.files.clone(), id.clone());
         let (report, stop) = (Arc::clone(&job.report), job.stop.clone());
         // A check that was stopped keeps its thread until it has freed its memory.
         let check = move || {
-            log::info!(circuit = %new.id, "checks the files of a circuit");
+            log::info!(circuit = %id, "checks the files of a circuit");
             report.phase.send_replace(AddPhase::Files);
             let threads = num_cpus::get().min(CHECK_THREADS_MAX);
-            let work = || inspect(&files, &new, test_keys, &report.key, &stop);
-            on_own_threads("key-check", owner_of(&new.id), threads, work)
+            let work = || work(&files, &report.key, &stop);
+            on_own_threads("key-check", owner_of(&id), threads, work)
                 .map_err(|error| CircuitError::System(format!("it has no threads: {error}")))?
         };
         let inspected = pool.run(check).await.map_err(|error| match error {
@@ -374,94 +421,4 @@ fn files_of(circuit: &UserCircuit) -> NewCircuit {
     let (id, r1cs) = (circuit.id.clone(), circuit.constraints.digest);
     let (wasm, sym) = (digest(&circuit.generator), digest(&circuit.symbols));
     NewCircuit { id, r1cs, wasm, sym, zkey: None, ptau: None }
-}
-
-/// A circuit whose files were checked. Its record lacks the encoded details.
-struct Inspected {
-    circuit: UserCircuit,
-    details: Details,
-    key: Option<Circuit>,
-    /// A prepared key can need more memory than the record of an existing version says.
-    is_prepared: bool,
-}
-
-impl Inspected {
-    fn put(self, replace: bool) -> Result<Command, CircuitError> {
-        let Self { circuit, details, key, .. } = self;
-        let encoded = encoded(&details, PutCircuit::DETAILS_BYTES_MAX)?;
-        Ok(Command::PutCircuit(Box::new(PutCircuit {
-            circuit: UserCircuit { details: encoded, ..circuit },
-            key,
-            public_signals: details.description.public_signals,
-            needs_newer_worker: details.needs_newer_worker,
-            replace,
-        })))
-    }
-
-    /// During an upgrade, the circuits that the earlier release takes can still be added.
-    fn add_under_earlier_rules(self, replace: bool) -> Result<Command, CircuitError> {
-        let Self { circuit, details, key, .. } = self;
-        let Details { description, needs_newer_worker, .. } = details;
-        let fits =
-            !replace && !needs_newer_worker && description.public_signals <= EARLIER_SIGNALS_MAX;
-        let details = encoded(&description, UserCircuit::DETAILS_BYTES_MAX).ok().filter(|_| fits);
-        let details = details.ok_or_else(|| {
-            let reason = "this needs version 5 of the ledger's rules: upgrade all coordinators, \
-                          and check `raft.ledger_rules_max`";
-            CircuitError::Conflict(reason.to_owned())
-        })?;
-        let circuit = Box::new(UserCircuit { details, ..circuit });
-        Ok(Command::AddCircuit { circuit, key: key.map(Box::new) })
-    }
-}
-
-fn encoded(details: &impl serde::Serialize, bytes_max: usize) -> Result<Vec<u8>, CircuitError> {
-    let encoded =
-        codec::encode(details).map_err(|error| CircuitError::System(error.to_string()))?;
-    if encoded.len() > bytes_max {
-        return Err(LoadError::new("sym", "has too many names of inputs and outputs").into());
-    }
-    Ok(encoded)
-}
-
-/// Reads and checks all files of a circuit. Blocks.
-fn inspect(
-    files: &Store,
-    new: &NewCircuit,
-    test_keys: TestKeys,
-    progress: &KeygenProgress,
-    stop: &Stop,
-) -> Result<Inspected, CircuitError> {
-    let size = |digest: Digest| match files.progress(&named(digest)) {
-        Progress::Complete(bytes) => Ok(FileRef { digest, bytes }),
-        Progress::Partial(_) => Err(FileError::NotFound(named(digest))),
-    };
-    let mut circuit = UserCircuit {
-        id: new.id.clone(),
-        constraints: size(new.r1cs)?,
-        generator: new.wasm.map(size).transpose()?,
-        symbols: new.sym.map(size).transpose()?,
-        memory_bytes: 0,
-        details: Vec::new(),
-    };
-    let (sources, key) = paths(files, &circuit, new.zkey);
-    let file = if sources.r1cs.is_some() { "r1cs" } else { "zkey" };
-    let ptau = new.ptau.map(|ptau| files.path(&named(ptau)));
-    if let Some((key, memory)) = key.as_deref().zip(memory()) {
-        circom::require_memory_to_check(key, memory.free_bytes)?;
-    }
-    let Inspection { details, memory_bytes, key, is_prepared } =
-        circom::inspect(sources, key.as_deref(), ptau.as_deref(), test_keys, progress, stop)?;
-    circuit.memory_bytes = memory_bytes;
-    let key = new.zkey.zip(key).map(|(digest, (verifier, origin))| {
-        registration(&new.id, new.r1cs, digest, &verifier, origin)
-    });
-    let count = details.description.public_signals;
-    if count as usize > USERS_PUBLIC_INPUTS_MAX {
-        let reason = format!(
-            "has {count} public signals, and at most {USERS_PUBLIC_INPUTS_MAX} are allowed"
-        );
-        return Err(LoadError::new(file, reason).into());
-    }
-    Ok(Inspected { circuit, details, key, is_prepared })
 }

@@ -54,13 +54,15 @@ pub struct NewKey {
 pub(super) enum Request {
     Circuit(NewCircuit, AddOptions),
     Key(NewKey),
+    /// Another check of the key that the circuit has.
+    Check(NewKey),
 }
 
 impl Request {
     pub(super) const fn id(&self) -> &CircuitId {
         match self {
             Self::Circuit(new, _) => &new.id,
-            Self::Key(new) => &new.id,
+            Self::Key(new) | Self::Check(new) => &new.id,
         }
     }
 }
@@ -218,7 +220,10 @@ impl Additions {
 
     pub(super) fn end(&mut self, request: &Request, outcome: Outcome, now: Instant) {
         let circuit = request.id();
+        let is_check = matches!(request, Request::Check(_));
         match &outcome {
+            Ok(()) if is_check => log::info!(%circuit, "checked a key again"),
+            Err(error) if is_check => log::warn!(%circuit, %error, "a key was not checked again"),
             Ok(()) => log::info!(%circuit, "added a circuit or its key"),
             Err(error) => log::warn!(%circuit, %error, "a circuit or its key was not added"),
         }

@@ -52,6 +52,9 @@ pub enum CircuitError {
     /// coordinator would not help.
     #[error("{0}; repeat the request")]
     Overloaded(String),
+    /// *Refused*: the origin of the new key does not suffice.
+    #[error("the new key is not of the origin that this service demands (keys.require): {0}")]
+    KeyNotAccepted(String),
 }
 
 impl From<BlobError> for CircuitError {
@@ -133,6 +136,7 @@ impl CircuitError {
             Self::StorageLow(text) => Self::StorageLow(text.clone()),
             Self::OutcomeUnknown(text) => Self::OutcomeUnknown(text.clone()),
             Self::System(text) => Self::System(text.clone()),
+            Self::KeyNotAccepted(text) => Self::KeyNotAccepted(text.clone()),
             Self::NoRoom(text) => Self::NoRoom(text.clone()),
             Self::Overloaded(text) => Self::Overloaded(text.clone()),
         }

@@ -43,6 +43,7 @@ const fn is_control(command: &Command) -> bool {
             | Command::RemoveCircuit(_)
             | Command::ReplaceKey { .. }
             | Command::DemoteKey { .. }
+            | Command::CheckedKey(_)
             | Command::AddTenant { .. }
             | Command::SetQuota { .. }
             | Command::AddKey(_)

@@ -22,9 +22,10 @@ use zkpnet_base::common::lock;
 use zkpnet_base::log;
 use zkpnet_base::telemetry::table;
 use zkpnet_ledger::{
-    BodyKey, Command, Digest, Event, Ledger, LogIndex, NewTask, Rejection, Reply, RulesVersion,
-    Term, UnixMillis,
+    BodyKey, Circuit, Command, Digest, Event, Ledger, LogIndex, NewTask, Rejection, Reply,
+    RulesVersion, Term, UnixMillis,
 };
+use zkpnet_proof::KeyOrigin;
 use zkpnet_raft::{
     AppliedNotice, ClusterId, Deliver, EventStream, FleetFacts, ProposeError, RaftService,
     RaftStatus, ReadError, Role, StoreError, UnknownReason, until,
@@ -177,9 +178,22 @@ pub struct RaftNodeHandle {
     status: watch::Receiver<RaftStatus>,
     service: RaftService,
     queued: Queued,
+    key_origin_min: KeyOrigin,
 }
 
 impl RaftNodeHandle {
+    /// Sets `keys.require` for all that use or replace the ledger's keys through this handle.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn requiring(self, key_origin_min: KeyOrigin) -> Self {
+        Self { key_origin_min, ..self }
+    }
+
+    /// Whether `keys.require` allows the key. `None` stands for one that the leader would make.
+    pub(crate) fn accepts(&self, key: Option<&Circuit>) -> bool {
+        self.key_origin_min.is_met_by(key.map(|key| &*key.key_origin))
+    }
+
     /// Proposes a command and waits for the ledger's decision.
     ///
     /// # Errors
@@ -379,7 +393,8 @@ impl RaftNode {
             admission: admission.clone(),
         };
         let address = guardian.supervise(factory).await;
-        RaftNodeHandle { address, status, service: own_service, queued: Queued::default() }
+        let (queued, key_origin_min) = (Queued::default(), KeyOrigin::Dev);
+        RaftNodeHandle { address, status, service: own_service, queued, key_origin_min }
     }
 
     fn broadcast(&self, index: LogIndex, events: &Arc<[Event]>, is_after_gap: bool) {

@@ -8,6 +8,7 @@ mod activity;
 mod batch;
 mod condition;
 mod events;
+mod key_standing;
 mod large_inputs;
 #[doc(hidden)]
 #[deprecated(note = "use `zkpnet::actors::tasks`")]
@@ -235,7 +236,9 @@ impl TasksHandle {
                 let is_it = |circuit: &&Circuit| {
                     circuit.verifying_key == key && is_visible(tenant, &circuit.id)
                 };
-                ledger.circuits().chain(ledger.former_keys()).find(is_it)
+                let all = ledger.circuits().chain(ledger.former_keys());
+                // One circuit may have the key with its ceremony, and another without.
+                all.filter(is_it).min_by_key(|key| !self.accepts(Some(key)))
             };
             by_name.or_else(by_key).cloned()
         };
@@ -259,6 +262,7 @@ impl TasksHandle {
 
     async fn check_proof(&self, request: VerifyProof) -> Result<bool, TaskError> {
         let circuit = self.circuit_with_key(request.tenant, &request.circuit)?;
+        self.require_accepted(&circuit)?;
         let check = CheckProof {
             key: circuit.verifying_key,
             key_bytes: circuit.verifying_key_bytes,
@@ -340,24 +344,6 @@ impl TasksHandle {
             return Err(propose_error(ProposeError::NotLeader { leader }, None));
         }
         Ok(())
-    }
-
-    /// Whether `keys.require` allows tasks for a key of this origin. `None` stands for no key.
-    #[doc(hidden)]
-    pub fn accepts_origin(&self, origin: Option<&str>) -> bool {
-        let accepted: &[KeyOrigin] = match self.parts.key_origin_min {
-            KeyOrigin::Dev => return true,
-            KeyOrigin::Imported => &[KeyOrigin::Imported, KeyOrigin::Ceremony],
-            KeyOrigin::Ceremony => &[KeyOrigin::Ceremony],
-        };
-        accepted.iter().any(|it| Some(it.as_str()) == origin)
-    }
-
-    fn accepts_key_of(&self, circuit: &CircuitId) -> bool {
-        let is_accepted = |key: &Circuit| self.accepts_origin(Some(&key.key_origin));
-        // Without a requirement, a submission need not lock the ledger for this.
-        self.accepts_origin(None)
-            || self.parts.raft.with_ledger(|it| it.circuit(circuit).is_some_and(is_accepted))
     }
 
     /// Reads this node's copy of the ledger.

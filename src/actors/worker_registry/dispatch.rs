@@ -9,7 +9,7 @@ use tokio::sync::oneshot;
 use zkpnet_base::log;
 use zkpnet_base::telemetry::trace::{self, Span, SpanKind, TraceContext};
 use zkpnet_ledger::{
-    Attempt, BodyKey, Command, FailureCause, FailureKind, Ledger, Placement, TaskId,
+    Attempt, BodyKey, Command, FailureCause, FailureKind, Ledger, Placement, RulesVersion, TaskId,
 };
 use zkpnet_sealing::{OpenError, OpenInputError};
 
@@ -108,6 +108,11 @@ async fn dispatch(
             let cause = FailureCause::new(FailureKind::InputUnreadable, &reason);
             Command::FailAttempt { task, attempt, worker, cause, at: parts.raft.now() }
         }
+        Err(DispatchError::KeyNotAccepted) => {
+            let reason = "the circuit's key is not of the origin that keys.require demands";
+            let cause = FailureCause::new(FailureKind::CircuitUnusable, reason);
+            Command::FailTask { task, attempt, worker, cause, at: parts.raft.now() }
+        }
         Err(DispatchError::NotNow(reason)) => {
             log::warn!(%task, reason, "a task could not be sent to its worker");
             // The cause will not be gone at once. While the lease lasts, the task is not assigned
@@ -122,6 +127,8 @@ async fn dispatch(
 
 enum DispatchError {
     Unreadable(String),
+    /// The key or the setting has changed since the submission.
+    KeyNotAccepted,
     NotNow(String),
 }
 
@@ -136,9 +143,13 @@ async fn order(
             .task(task)
             .filter(|t| t.lease().is_some_and(|lease| lease.attempt == attempt))?;
         let circuit = ledger.key_of(record)?;
-        Some((record.circuit.clone(), circuit.proving_key, ledger.points_for(record)))
+        // Earlier rules cannot fail a task for its circuit.
+        if ledger.rules() >= RulesVersion(5) && !parts.raft.accepts(Some(circuit)) {
+            return Some(Err(DispatchError::KeyNotAccepted));
+        }
+        Some(Ok((record.circuit.clone(), circuit.proving_key, ledger.points_for(record))))
     };
-    let Some((circuit, proving_key, points)) = parts.raft.with_ledger(find) else {
+    let Some((circuit, proving_key, points)) = parts.raft.with_ledger(find).transpose()? else {
         return Ok(None);
     };
     let not_now = |error: &dyn std::error::Error| DispatchError::NotNow(error.to_string());

@@ -79,6 +79,11 @@ pub(crate) struct CircuitDocument {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required = false, nullable = false, example = "dev")]
     pub(crate) key_origin: Option<String>,
+    /// `refused` if `keys.require` refuses the key, or else `unchecked` if it needs another check.
+    /// `warnings` says more.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false, example = "refused")]
+    key_problem: Option<&'static str>,
     /// The state of the key's preparation: `waiting`, `preparing`, `checking`, `ready` or `failed`.
     /// It is `included` for a key that was added with its points; lists leave that out.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -95,18 +100,40 @@ pub(crate) struct CircuitDocument {
 }
 
 impl CircuitDocument {
-    fn with_preparation(self, view: Option<PreparationView>) -> Self {
-        let Some(PreparationView { state, percent, failure }) = view else { return self };
-        let preparation = Some(state);
-        Self { preparation, preparation_progress: percent, preparation_error: failure, ..self }
+    pub(super) fn of_user(
+        view: UserCircuitView,
+        preparation: Option<PreparationView>,
+        state: &AppState,
+    ) -> Self {
+        let key = view.key.clone();
+        let mut own = Self::from(view);
+        if let Some(PreparationView { state, percent, failure }) = preparation {
+            own.preparation = Some(state);
+            (own.preparation_progress, own.preparation_error) = (percent, failure);
+        }
+        own.with_standing(key.as_ref(), state)
     }
 
-    /// Warns of `keys.require`, which would otherwise show only with the first task.
-    pub(super) fn with_key_requirement(mut self, state: &AppState) -> Self {
-        if !state.tasks.accepts_origin(self.key_origin.as_deref()) {
+    fn of_catalog(view: CircuitView, state: &AppState) -> Self {
+        let key = view.registered.clone();
+        Self::from(view).with_standing(key.as_ref(), state)
+    }
+
+    fn with_standing(mut self, key: Option<&Circuit>, state: &AppState) -> Self {
+        let standing = state.tasks.key_standing(key, self.preparation == Some("included"));
+        self.warnings
+            .extend(standing.remark.map(|it| format!("the origin is not `ceremony`: {it}")));
+        if standing.needs_check {
+            let warning = "the key was added under an earlier release, whose check had gaps: run \
+                           `zkpnet circuit check`";
+            self.warnings.push(warning.to_owned());
+            self.key_problem = Some("unchecked");
+        }
+        if standing.is_refused {
             let warning = "tasks are refused until the key has the origin that keys.require \
                            demands; the origin `ceremony` needs the .zkey, .r1cs and .ptau";
             self.warnings.push(warning.to_owned());
+            self.key_problem = key.map(|_| "refused");
         }
         self
     }
@@ -202,17 +229,18 @@ pub(crate) async fn known(
 ) -> Result<Vec<CircuitDocument>, Problem> {
     state
         .read_current(async || {
+            let catalog = state.tasks.circuits().await?.into_iter();
             let mut circuits: Vec<_> =
-                state.tasks.circuits().await?.into_iter().map(CircuitDocument::from).collect();
+                catalog.map(|it| CircuitDocument::of_catalog(it, state)).collect();
             if let Some(users) = &state.circuits {
                 circuits.extend(users.list(caller.tenant).into_iter().map(|view| {
                     let key = view.key.as_ref();
                     let preparation =
                         key.and_then(|key| users.preparation(&key.id, key.proving_key));
-                    CircuitDocument::from(view).with_preparation(preparation)
+                    CircuitDocument::of_user(view, preparation, state)
                 }));
             }
-            Ok(circuits.into_iter().map(|circuit| circuit.with_key_requirement(state)).collect())
+            Ok(circuits)
         })
         .await
 }
@@ -251,23 +279,21 @@ pub(crate) async fn one(
         Ok(match user_circuit(state, caller, name) {
             Some(view) => {
                 let preparation = match state.circuits.as_ref().zip(view.key.as_ref()) {
-                    Some((users, key)) => {
-                        users.preparation_or_included(&key.id, key.proving_key).await
-                    }
+                    Some((users, key)) => users.preparation_or_included(key).await,
                     None => None,
                 };
-                (view.circuit.id.clone(), CircuitDocument::from(view).with_preparation(preparation))
+                (view.circuit.id.clone(), CircuitDocument::of_user(view, preparation, state))
             }
             None => {
                 let view = found(state, name).await?;
-                (view.id.clone(), view.into())
+                (view.id.clone(), CircuitDocument::of_catalog(view, state))
             }
         })
     };
     let (id, mut circuit): (CircuitId, CircuitDocument) = state.read_current(find).await?;
     let keys = state.keys.as_ref().filter(|_| !circuit.has_key);
     circuit.key_progress = keys.and_then(|keys| keys.progress(id.as_str()));
-    Ok(circuit.with_key_requirement(state))
+    Ok(circuit)
 }
 
 /// Get a circuit's verifying key
@@ -450,6 +476,7 @@ impl From<UserCircuitView> for CircuitDocument {
             proving_key: registered.map(|key| key.proving_key.to_string()),
             verifying_key: registered.map(|key| key.verifying_key.to_string()),
             key_origin: registered.map(|key| key.key_origin.to_string()),
+            key_problem: None,
             preparation: None,
             preparation_progress: None,
             preparation_error: None,
@@ -476,6 +503,7 @@ impl From<CircuitView> for CircuitDocument {
             proving_key: registered.map(|circuit| circuit.proving_key.to_string()),
             verifying_key: registered.map(|circuit| circuit.verifying_key.to_string()),
             key_origin: registered.map(|circuit| circuit.key_origin.to_string()),
+            key_problem: None,
             preparation: None,
             preparation_progress: None,
             preparation_error: None,

@@ -5,6 +5,7 @@
 //! the leader makes them. Other nodes refuse them, and `GET /api/v1/cluster` names the leader.
 
 use super::files::LossDocument;
+use crate::access::is_from_operator;
 use crate::problem::{FieldError, Problem, ProblemCode};
 use crate::request::{Fields, Json, RequestId, boolean, read_json, rfc3339, text};
 use crate::state::{AppState, Limits};
@@ -15,6 +16,7 @@ use zkpnet_actors::cluster_service::{
     ChangeCluster, ClusterError, ClusterView, MemberView, StateComparison,
 };
 use zkpnet_actors::files::Census;
+use zkpnet_base::finding::Finding;
 use zkpnet_ledger::UnixMillis;
 use zkpnet_raft::{AdminError, MemberRole};
 
@@ -38,6 +40,11 @@ pub(super) struct ClusterAnswer {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required = false, nullable = false)]
     bucket: Option<FileCounts>,
+    /// The proving keys that need attention, with the codes `key_refused`, `built_in_key_refused`
+    /// and `key_unchecked`. Only with `keys=true`. Only operators see the circuits' names.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    keys: Vec<Finding>,
     /// Whether the replicas are equal: `agree`, `differ` (some replica is wrong) or `unknown`
     /// (fewer than two could be compared).
     state_hashes: &'static str,
@@ -163,6 +170,7 @@ impl ClusterAnswer {
             ledger_rules: view.rules.0,
             members: view.members.into_iter().map(MemberDocument::from).collect(),
             bucket: None,
+            keys: Vec::new(),
             state_hashes,
             compared_at_index,
             request_id,
@@ -177,7 +185,9 @@ impl ClusterAnswer {
     get, path = "/api/v1/cluster", tag = "cluster", operation_id = "getCluster",
     params(
         ("files" = Option<bool>, Query,
-            description = "Whether to count the files that each member lacks; false when absent")
+            description = "Whether to count the files that each member lacks; false when absent"),
+        ("keys" = Option<bool>, Query,
+            description = "Whether to list proving keys that need attention; false when absent")
     ),
     responses(
         (status = 200, description = "The members", body = ClusterAnswer),
@@ -193,8 +203,12 @@ pub(crate) async fn get(
         state.cluster.view().await.map_err(|error| Problem::from(ClusterError::from(error)))?;
     let mut answer = ClusterAnswer::new(view, id.0);
     // This route ignores other parameters, as it does in every release.
-    let counts_files = request.query_string().split('&').any(|pair| pair == "files=true");
-    if counts_files
+    let has = |wanted: &str| request.query_string().split('&').any(|pair| pair == wanted);
+    // Authentication can wait for a leader, so it is left out unless there are names to show.
+    if has("keys=true") && !state.tasks.key_findings(false).is_empty() {
+        answer.keys = state.tasks.key_findings(is_from_operator(&state, &request).await);
+    }
+    if has("files=true")
         && answer.leader.is_some()
         && let Some(census) = state.cluster.files().await.transpose()
     {

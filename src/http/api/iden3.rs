@@ -193,7 +193,7 @@ pub(super) struct Verdict {
     responses(
         (status = 200, description = "It was checked", body = Verdict),
         (status = 400, description = "A field is wrong, or there is no such circuit"),
-        (status = 409, description = "The circuit has no key yet"),
+        (status = 409, description = "The circuit has no key yet, or `keys.require` refuses it"),
         (status = 503, description = "Too much at once, or there is no leader")
     )
 )]
@@ -212,11 +212,13 @@ pub(crate) async fn verify(
     let ((circuit, claim), _room) = read_body(&request, payload, &limits, decode).await?;
     let tenant = caller.tenant;
     let find = async || Ok(state.tasks.circuit_with_key(tenant, circuit.name())?);
-    let key = state.read_current(find).await.map_err(unknown_is_400)?.verifying_key;
+    let key = state.read_current(find).await.map_err(unknown_is_400)?;
+    state.tasks.require_accepted(&key)?;
     let Some((proof, public_inputs)) = claim else {
         return Ok(HttpResponse::Ok().json(Verdict { valid: false }));
     };
-    let check = VerifyProof { tenant, circuit: key.to_string(), proof, public_inputs };
+    let check =
+        VerifyProof { tenant, circuit: key.verifying_key.to_string(), proof, public_inputs };
     let valid = match state.tasks.verify(check).await {
         Err(TaskError::BadProof(_)) => false,
         verdict => verdict?,

@@ -12,6 +12,7 @@ pub(super) mod formats;
 pub(super) mod health;
 pub(super) mod hosted;
 pub mod iden3;
+pub(super) mod key_check;
 pub(super) mod keys;
 pub(super) mod merkle;
 pub(super) mod preparation;

@@ -95,7 +95,7 @@ pub(super) struct AddCircuitRequest {
         (status = 201, description = "The circuit can be used", body = CircuitAnswer),
         (status = 400, description = "A file or a field is wrong"),
         (status = 401, description = "The API key is missing or wrong"),
-        (status = 409, description = "There is another circuit with this name"),
+        (status = 409, description = "The name is taken, or `keys.require` refuses the change"),
         (status = 503, description = "Ask the leader, or repeat the request")
     )
 )]
@@ -111,7 +111,7 @@ pub(crate) async fn add(
     let (new, options) = read_json(&request, payload, &limits, decode).await?;
     let wait = wait_for_check(&request, &limits);
     let circuit = checked(service(&state)?.add_within(new, options, wait).await?)?;
-    let circuit = CircuitDocument::from(circuit).with_key_requirement(&state);
+    let circuit = CircuitDocument::of_user(circuit, None, &state);
     Ok(HttpResponse::Created().json(CircuitAnswer::of(circuit, id)))
 }
 
@@ -225,6 +225,7 @@ impl From<CircuitError> for Problem {
             CircuitError::Unknown(_) | CircuitError::NoFile { .. } => {
                 Self::new(ProblemCode::UnknownCircuit, text)
             }
+            CircuitError::KeyNotAccepted(_) => Self::new(ProblemCode::KeyNotAccepted, text),
             CircuitError::Conflict(_) => Self::new(ProblemCode::ChangeRefused, text),
             CircuitError::File(FileError::Io { operation, source, .. }) => {
                 // Only the log gets the path.

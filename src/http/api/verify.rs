@@ -142,8 +142,8 @@ struct Claim {
         (status = 400, description = "It is no encoding of a proof, of its inputs or of a sound key"),
         (status = 404, description = "There is no such circuit or task"),
         (status = 409,
-            description = "The circuit has no key yet, so that there can be no proof of it, or the \
-                           task has no proof"),
+            description = "The circuit has no key yet, `keys.require` refuses its key, or the task \
+                           has no proof"),
         (status = 413, description = "The body is too large"),
         (status = 415, description = "The body is not application/json"),
         (status = 503, description = "Too much at once, or the task cannot be read")
@@ -175,6 +175,7 @@ pub(crate) async fn verify(
     };
     let signals = in_order(signals_field, signals, names.as_deref())?;
     let key_of_task = task.as_ref().map(|(_, key)| key);
+    registered.iter().chain(key_of_task).try_for_each(|key| state.tasks.require_accepted(key))?;
     let (other_key, failure) = match (own_key, &registered) {
         (Some(key), _) => {
             let expected = registered.iter().chain(key_of_task).cloned().collect();

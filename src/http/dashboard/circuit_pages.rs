@@ -54,7 +54,7 @@ fn key(circuit: &CircuitDocument) -> Html {
         Some(origin) if origin == KeyOrigin::Dev.as_str() => {
             html!("<span class='tag wait'>dev</span> made by one machine")
         }
-        Some(origin) if origin == KeyOrigin::Ceremony.as_str() => html!("from a checked ceremony"),
+        Some(origin) if origin == KeyOrigin::Ceremony.as_str() => html!("from a ceremony"),
         Some(origin) => html!("{}", origin),
         None => match circuit.key_progress {
             Some(percent) => html!("<span class='quiet'>{} % made</span>", u64::from(percent)),

@@ -6,9 +6,9 @@
 
 use crate::access::{Permission, rule};
 use crate::api::{
-    backup, batch, circuits, cluster, events, files, health, hosted, iden3, keys, merkle,
-    preparation, proofs, prove, replace_key, tasks, tenants, uploads, user_circuits, verify,
-    webhooks, workers,
+    backup, batch, circuits, cluster, events, files, health, hosted, iden3, key_check, keys,
+    merkle, preparation, proofs, prove, replace_key, tasks, tenants, uploads, user_circuits,
+    verify, webhooks, workers,
 };
 use crate::auth::browser::wants_page;
 use crate::dashboard;
@@ -88,6 +88,7 @@ use utoipa::{Modify, OpenApi};
         cluster::change,
         replace_key::replace,
         replace_key::replace_zkey,
+        key_check::check,
         backup::take,
         files::census,
         files::accept_loss,

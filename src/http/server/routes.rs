@@ -5,9 +5,9 @@
 
 use super::openapi::{first_page, openapi};
 use crate::api::{
-    backup, batch, circuits, cluster, events, files, health, hosted, iden3, keys, merkle,
-    preparation, proofs, prove, replace_key, tasks, tenants, uploads, user_circuits, verify,
-    webhooks, workers,
+    backup, batch, circuits, cluster, events, files, health, hosted, iden3, key_check, keys,
+    merkle, preparation, proofs, prove, replace_key, tasks, tenants, uploads, user_circuits,
+    verify, webhooks, workers,
 };
 use crate::dashboard;
 use crate::problem::{Problem, ProblemCode};
@@ -42,6 +42,7 @@ pub(super) fn configure(config: &mut web::ServiceConfig) {
         .service(get("/api/v1/circuits/{id}/verifying-key", circuits::verifying_key))
         .service(get("/api/v1/circuits/{id}/files/{kind}", user_circuits::file))
         .service(post("/api/v1/circuits/{id}/replace-key", replace_key::replace_zkey))
+        .service(post("/api/v1/circuits/{id}/check", key_check::check))
         .service(preparation_of_circuit())
         .service(get("/api/v1/usage", tenants::usage))
         .service(

@@ -9,6 +9,7 @@ mod blobs;
 mod circuits;
 mod deleted;
 mod history;
+mod key_checks;
 mod keys;
 mod leases;
 mod outlook;

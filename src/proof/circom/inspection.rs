@@ -5,6 +5,7 @@ use std::path::Path;
 
 use super::keys::check_key_secret;
 use super::memory::{memory_of_files, memory_without_key};
+use super::origin::{Standing, of_ceremony};
 use crate::KeyOrigin;
 use zkpnet_groth16::circom::{self, KeyCheck, TestKeys, Verifier};
 use zkpnet_groth16::{KeygenProgress, Stop};
@@ -19,8 +20,7 @@ pub struct Inspection {
     /// estimate with its memory before it loads the key.
     pub memory_bytes: u64,
     /// The verifying key, and how far it can be trusted. `None` without a key.
-    pub key: Option<(Verifier, KeyOrigin)>,
-    pub is_prepared: bool,
+    pub key: Option<(Verifier, Standing)>,
 }
 
 /// Checks the files of a circuit, on the caller's rayon pool. With `ptau`, it also checks the
@@ -52,18 +52,17 @@ pub fn inspect(
     }
     let mut details = WitnessMaker::inspect(sources, header, Some(&path.into()))?;
     let checked = check.key(test_keys).map_err(|error| LoadError::of_key(&error))?;
+    let (mut origin, mut remark) = (KeyOrigin::Imported, None);
     if let Some(ptau) = ptau.as_mut().filter(|_| !is_dev) {
-        is_dev = is_test_key(check.setup(ptau).map(drop).map_err(LoadError::of_setup), test_keys)?;
+        let judged = of_ceremony(&mut check, ptau).map(|found| (origin, remark) = found);
+        is_dev = is_test_key(judged.map_err(LoadError::of_setup), test_keys)?;
     }
-    let origin = match ptau {
-        _ if is_dev => KeyOrigin::Dev,
-        Some(_) => KeyOrigin::Ceremony,
-        None => KeyOrigin::Imported,
-    };
+    let origin = if is_dev { KeyOrigin::Dev } else { origin };
     details.description.constraints = checked.constraints as u32;
     // Workers without the capability refuse test keys.
     details.needs_newer_worker |= is_dev;
-    Ok(Inspection { details, memory_bytes, key: Some((checked.verifier, origin)), is_prepared })
+    let key = Some((checked.verifier, Standing { origin, remark, is_prepared }));
+    Ok(Inspection { details, memory_bytes, key })
 }
 
 fn inspect_without_key(sources: Sources, stop: &Stop) -> Result<Inspection, LoadError> {
@@ -76,7 +75,7 @@ fn inspect_without_key(sources: Sources, stop: &Stop) -> Result<Inspection, Load
     read.unwrap_or_else(|error| Err(circom::LoadError::Constraints(error)))
         .map_err(|error| LoadError::of_key(&error))?;
     let details = WitnessMaker::inspect(sources, Some(*r1cs.header()), None)?;
-    Ok(Inspection { details, memory_bytes, key: None, is_prepared: false })
+    Ok(Inspection { details, memory_bytes, key: None })
 }
 
 /// Whether a check failed only because the key's secrets are public, and such keys are allowed.

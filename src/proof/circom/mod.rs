@@ -8,6 +8,7 @@
 mod inspection;
 mod keys;
 mod memory;
+mod origin;
 mod points;
 mod programs;
 mod scan;
@@ -17,6 +18,7 @@ pub use self::keys::{check_key_secret, compare_ceremony_headers, require_memory_
 pub use self::keys::{make_key, verifier_of_key, verify_ceremony};
 pub(crate) use self::memory::{memory_beside_program, memory_of_files};
 pub use self::memory::{memory_beyond_process, memory_of_circuit, memory_of_key};
+pub use self::origin::{Standing, recheck};
 pub(crate) use self::points::open_with_points;
 pub use self::points::{
     POINTS_HEAD, check_points, make_points, points_cost, require_memory_to_check_points,

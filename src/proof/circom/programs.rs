@@ -233,8 +233,8 @@ impl ExternalProver {
         MemoryBound { whole: witness.max(self.maker.run_bytes()), each_thread: 0 }
     }
 
-    /// Runs the program, and verifies its proof with the public signals of the witness. Those that
-    /// the program writes are not read. Returns the proof, and then the signals.
+    /// Runs the program, re-randomises its proof, and verifies that with the public signals of the
+    /// witness. Those that the program writes are not read. Returns the proof and the signals.
     pub(crate) fn prove<E: From<CircomError> + From<ProgramError>>(
         &self,
         program: Option<&Program>,
@@ -272,6 +272,7 @@ impl ExternalProver {
         let text = file.split(|byte| *byte == 0).next().unwrap_or_default();
         let points = snarkjs::read_proof_on(text, self.verifier.curve()).ok();
         let proof = points.and_then(|points| Proof::from_points(&points).ok());
+        let proof = proof.and_then(|proof| self.verifier.rerandomized(&proof));
         proof.ok_or_else(|| Fault::Failed("wrote no valid proof.json".to_owned()))
     }
 }

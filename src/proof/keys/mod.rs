@@ -64,6 +64,14 @@ impl KeyOrigin {
             KeyOrigin::Ceremony => "ceremony",
         }
     }
+
+    /// Whether a key with this label has at least this origin. `None` stands for no key.
+    #[doc(hidden)]
+    pub fn is_met_by(self, label: Option<&str>) -> bool {
+        let known =
+            [Self::Imported, Self::Ceremony].into_iter().find(|it| Some(it.as_str()) == label);
+        known.unwrap_or(Self::Dev) >= self
+    }
 }
 
 /// Why no proof was made.

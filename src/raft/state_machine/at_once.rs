@@ -52,6 +52,7 @@ const fn is_of_one_task(command: &Command) -> bool {
         | Command::AddCircuit { .. }
         | Command::PutCircuit(_)
         | Command::DemoteKey { .. }
+        | Command::CheckedKey(_)
         | Command::RemoveCircuit(_)
         | Command::AddTenant { .. }
         | Command::SetQuota { .. }

@@ -108,8 +108,11 @@ fn contribute_in_turns(
     kind: &str,
 ) -> Vec<String> {
     let contribute = |(turn, tool): (usize, Tool)| {
-        let line =
+        let mut line =
             format!("{command} contribute {turn}.{kind} {}.{kind} -n=p{turn} -e=a", turn + 1);
+        if matches!((tool, kind), (Tool::Zkpnet, "zkey")) {
+            line += " --r1cs circuit.r1cs --ptau pot.ptau";
+        }
         hashes_in(&tool.run(folder, &line))
     };
     tools.into_iter().cycle().take(3).enumerate().flat_map(contribute).collect()

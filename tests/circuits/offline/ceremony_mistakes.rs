@@ -26,7 +26,7 @@ fn powers_that_do_not_suit_are_refused_with_the_remedy_and_change_no_file() {
     for name in ["bls12381.ptau", "bn128-beacon.ptau"] {
         folder.copy(&fixture(name), name);
     }
-    folder.copy(&fixture("bn128-bellman.zkey"), "key.zkey");
+    folder.copy(&fixture("bn128.zkey"), "key.zkey");
     folder.ends(0, "powersoftau new bn128 3");
     folder.ends(0, "powersoftau new BN-254 4 new.ptau");
     let whole = std::fs::read(folder.path("powersoftau.ptau")).unwrap();
@@ -69,7 +69,7 @@ fn powers_that_do_not_suit_are_refused_with_the_remedy_and_change_no_file() {
 fn powers_that_do_not_suit_the_key_are_refused_before_any_upload() {
     let (folder, data) = (with_powers(), tempfile::tempdir().unwrap());
     folder.copy(&fixture("bls12381.ptau"), "other.ptau");
-    folder.copy(&fixture("bn128-bellman.zkey"), "key.zkey");
+    folder.copy(&fixture("bn128.zkey"), "key.zkey");
     folder.ends(0, "powersoftau new bn128 3 small.ptau");
     folder.ends(0, "powersoftau new bn128 4 new.ptau");
     let whole = std::fs::read(folder.path("powersoftau.ptau")).unwrap();

@@ -112,6 +112,18 @@ impl Site {
 }
 
 #[test]
+fn no_point_of_a_programs_proof_leaves_the_worker() {
+    let site = Site::start("");
+    let [first, second] = [(); 2].map(|()| site.prove(&age("input.json")));
+    [&first, &second].into_iter().for_each(|task| assert_signals(task, "bn128"));
+    let fixed = crate::as_shipped::read_json(&age("proof.json"));
+    for point in ["pi_a", "pi_b", "pi_c"] {
+        let [first, second] = [&first, &second].map(|task| &task["snarkjs"]["proof"][point]);
+        assert!(first != second && ![first, second].contains(&&fixed[point]), "{point}");
+    }
+}
+
+#[test]
 fn a_program_that_crashes_or_lies_is_the_workers_fault_and_its_output_is_in_no_log() {
     let site = Site::start("");
     let (spill, genuine) =

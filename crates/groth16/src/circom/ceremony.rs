@@ -1,4 +1,4 @@
-//! Checks the trusted setup in which a key was made, as `snarkjs zkey verify` does.
+//! Checks the trusted setup in which a key was made (`docs/decisions/0040-sound-keys.md`).
 //!
 //! The constraints and the powers of tau of the first phase determine the key up to delta. In the
 //! second phase, each contributor multiplies delta by a secret, and divides the lists L and H by
@@ -25,14 +25,14 @@ use super::{LoadError, TestKeys};
 use crate::progress::KeygenProgress;
 use crate::prover::Stop;
 
-/// How often the values of all beacons of a key may be hashed together. This takes seconds. Usual
+/// How often the values of all beacons of a phase may be hashed together. This takes seconds. Usual
 /// beacons need 2^10 hashes.
 pub(super) const BEACON_HASHES_MAX: u64 = 1 << 26;
 
 /// What the record of a verified setup says.
 ///
-/// The setup is safe if at least one contributor of each phase has forgotten their secret. Compare
-/// the hashes with those that the contributors published.
+/// The setup is safe if at least one contributor of each phase has checked the file that they got,
+/// and has forgotten their secret. Compare the hashes with those that the contributors published.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Setup {
     /// The hash of the key before the first contribution, as snarkjs shows it.
@@ -167,6 +167,32 @@ pub enum SetupError {
     /// Only the constraints show what a key should be.
     #[error("the setup of a key cannot be checked without its constraints")]
     NoConstraints,
+    /// The key looks like one from which a planted point was taken out.
+    #[error(
+        "the spare point of the key's list H is zero, so whoever passed the key on may be able to \
+         forge proofs: repeat the second phase, without a contribution in bellman's format"
+    )]
+    SpareIsZero,
+    /// Nothing shows where the secrets of the first phase come from.
+    #[error(
+        "the .ptau file records no contribution, so its secrets may be known: use a file with the \
+         record of its ceremony"
+    )]
+    NoPowersRecord,
+    /// A contribution to the first phase is invalid.
+    #[error("contribution {number} to the .ptau file {defect}")]
+    PowersContribution {
+        /// The number of the contribution, from 1 on.
+        number: usize,
+        /// What is wrong with it.
+        defect: &'static str,
+    },
+    /// The beacons of the first phase were not computed again.
+    #[error(
+        "the beacons of the .ptau file take more than 2^26 hashes, so only `zkpnet powersoftau \
+         verify` checks them"
+    )]
+    SlowBeacons,
 }
 
 impl SetupError {
@@ -178,6 +204,19 @@ impl SetupError {
             Self::NoPowers | Self::OnlyBeacons | Self::PublicPowers | Self::ForeignRecord => true,
             _ => false,
         }
+    }
+
+    /// Whether the key follows from its files, but they do not show that it is sound. Such a key
+    /// makes valid proofs.
+    #[must_use]
+    pub const fn is_unproven(&self) -> bool {
+        matches!(
+            self,
+            Self::SpareIsZero
+                | Self::NoPowersRecord
+                | Self::PowersContribution { .. }
+                | Self::SlowBeacons
+        )
     }
 
     pub(super) fn key_file(error: FormatError) -> Self {
@@ -192,27 +231,42 @@ pub(super) struct Claimed<E: Engine> {
     pub(super) setup: Setup,
 }
 
+/// Whether the secrets of each phase may be public.
+#[derive(Clone, Copy)]
+pub(super) struct Secrecy {
+    pub(super) powers: TestKeys,
+    pub(super) key: TestKeys,
+}
+
+impl From<TestKeys> for Secrecy {
+    fn from(both: TestKeys) -> Self {
+        Self { powers: both, key: both }
+    }
+}
+
 /// Makes all checks whose time does not depend on the size of the circuit.
 pub(super) fn claimed<E: Engine>(
     file: &mut KeyFile<'_>,
     ptau: &mut PowersFile<'_>,
-    test_keys: TestKeys,
+    secrecy: Secrecy,
 ) -> Result<Claimed<E>, SetupError> {
     if ptau.curve() != E::CURVE {
         return Err(SetupError::Curve { powers: ptau.curve(), constraints: E::CURVE });
     }
     // The record comes later, so that a changed contribution is named.
-    let fixed = fixed_points::<E>(file, test_keys)?;
+    let fixed = fixed_points::<E>(file, secrecy.key)?;
     check_generators(&fixed)?;
     let record = file.setup_record().map_err(SetupError::key_file)?;
     let (delta1, contributions) = check_contributions::<E>(&record)?;
     if delta1 != fixed.delta1 {
         return Err(SetupError::Delta);
     }
-    if test_keys == TestKeys::Refuse {
+    if secrecy.key == TestKeys::Refuse {
         check_record(&fixed, file)?;
     }
-    let powers = Powers::<E>::read(ptau, file.header().domain as usize, test_keys)?;
+    // Public secrets in another key's file must not make this key a test key.
+    let domain = file.header().domain as usize;
+    let powers = Powers::<E>::read(ptau, domain, TestKeys::Allow)?;
     let others = [
         ("alpha", fixed.alpha1 != powers.alpha1),
         ("beta", fixed.beta1 != powers.beta1),
@@ -221,6 +275,7 @@ pub(super) fn claimed<E: Engine>(
     if let Some((point, _)) = others.into_iter().find(|(_, differs)| *differs) {
         return Err(SetupError::OtherPowers { point });
     }
+    let powers = Powers::<E>::read(ptau, domain, secrecy.powers)?;
     Ok(Claimed { fixed, powers, setup: Setup { circuit_hash: record.circuit_hash, contributions } })
 }
 

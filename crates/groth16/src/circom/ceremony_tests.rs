@@ -7,7 +7,7 @@ use std::io::Cursor;
 use std::path::PathBuf;
 
 use serde_json::Value;
-use zkpnet_circom::{Curve, Part, Powers, Ptau, R1cs, Zkey};
+use zkpnet_circom::{Curve, Powers, Ptau, R1cs, Zkey};
 
 use super::tests::{own_key, section};
 use super::{Setup, SetupError, verify_setup};
@@ -192,40 +192,6 @@ fn a_key_for_other_constraints_is_refused() {
 }
 
 #[test]
-fn contributions_to_the_key_of_another_circuit_are_refused() {
-    for curve in Curve::ALL {
-        // Its contribution is valid for a circuit hash that is not that of the key.
-        let key = file(curve, "other_hash.zkey");
-        let result = verify(&r1cs(curve), &file(curve, "powers.ptau"), &key);
-        assert!(matches!(result, Err(SetupError::CircuitHash)), "{result:?}");
-    }
-}
-
-#[test]
-fn changed_points_of_a_key_are_refused() {
-    for curve in Curve::ALL {
-        let (g1, g2) = (curve.g1_bytes(), curve.g2_bytes());
-        // Swaps the first two finite points of the lists.
-        let swapped = |parts: &[(Part, usize)]| {
-            refused_key(curve, |key| {
-                for (part, bytes) in parts {
-                    let places = section(key, *part as u32).step_by(*bytes);
-                    let mut finite =
-                        places.filter(|at| key[*at..at + bytes].iter().any(|byte| *byte != 0));
-                    let [a, b] = [finite.next().unwrap(), finite.next().unwrap()];
-                    (0..*bytes).for_each(|i| key.swap(a + i, b + i));
-                }
-            })
-        };
-        assert!(swapped(&[(Part::Ic, g1)]).contains("its list IC does not follow"));
-        assert!(swapped(&[(Part::A, g1)]).contains("its list A does not follow"));
-        assert!(swapped(&[(Part::B1, g1), (Part::B2, g2)]).contains("its list B1 does not follow"));
-        assert!(swapped(&[(Part::L, g1)]).contains("its list L does not follow"));
-        assert!(swapped(&[(Part::H, g1)]).contains("its list H does not follow"));
-    }
-}
-
-#[test]
 fn other_powers_of_tau_are_refused() {
     for curve in Curve::ALL {
         let other = refused_powers(curve, |powers| *powers = file(curve, "other.ptau"));
@@ -237,36 +203,14 @@ fn other_powers_of_tau_are_refused() {
 }
 
 #[test]
-fn powers_of_tau_that_contradict_each_other_are_refused() {
+fn powers_of_tau_with_a_trivial_point_are_refused() {
     for curve in Curve::ALL {
         let (g1, g2) = (curve.g1_bytes(), curve.g2_bytes());
-        // Copies a point over the next one.
-        let repeated = |list: Powers, place: usize, bytes: usize| {
-            refused_powers(curve, |powers| {
-                let from = section(powers, list as u32).start + place * bytes;
-                powers.copy_within(from..from + bytes, from + bytes);
-            })
-        };
-        let lists = [
-            (Powers::Tau1, 30 - 1),
-            (Powers::Alpha1, 14),
-            (Powers::Beta1, 14),
-            // After the polynomials on smaller domains.
-            (Powers::Lagrange, 15 + 3),
-            (Powers::LagrangeAlpha, 15),
-            (Powers::LagrangeBeta, 15 + 14),
-        ];
-        for (list, place) in lists {
-            let expected = format!("section {} of the .ptau file does not follow", list as u32);
-            assert!(repeated(list, place, g1).starts_with(&expected), "{curve}, {list:?}");
-        }
-        assert!(repeated(Powers::Tau2, 0, g2).contains("nobody has contributed"));
-        let beta = refused_powers(curve, |powers| {
+        let one = refused_powers(curve, |powers| {
             let from = section(powers, Powers::Tau2 as u32).start;
-            let to = section(powers, Powers::Beta2 as u32).start;
-            powers.copy_within(from..from + g2, to);
+            powers.copy_within(from..from + g2, from + g2);
         });
-        assert!(beta.starts_with("section 6 of the .ptau file does not follow"), "{beta}");
+        assert!(one.contains("nobody has contributed"), "{one}");
         let infinite = refused_powers(curve, |powers| {
             let start = section(powers, Powers::Alpha1 as u32).start;
             powers[start + 3 * g1..start + 4 * g1].fill(0);

@@ -29,6 +29,11 @@ impl Derived {
         ((1 << beacon.iterations_log.min(63)) / HASHES_PER_POINT) as usize
     }
 
+    /// The hashes that these beacons take together.
+    pub(super) fn hashes_of<'a>(beacons: impl Iterator<Item = &'a Beacon>) -> u64 {
+        beacons.map(|beacon| 1 << beacon.iterations_log.min(63)).fold(0, u64::saturating_add)
+    }
+
     /// Hashes the beacon's value, at most 2^63 times.
     pub(super) fn of_beacon(beacon: &Beacon, watch: Watch<'_>) -> Result<Self, LoadError> {
         let mut hash: [u8; 32] = Sha256::digest(&beacon.value).into();

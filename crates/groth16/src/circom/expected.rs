@@ -14,7 +14,7 @@ use super::columns::{COMBINED, Columns, Factors, OF_A, OF_B1};
 use super::engine::{Engine, FixedPoints, integer, same_ratio};
 use super::lists::{Required, ShortFactors, Watch, read_list, sum};
 use super::points::to_zkey;
-use super::powers::{Powers, PowersFile, on_odd_roots};
+use super::powers::{Powers, PowersFile, Spare, on_odd_roots};
 use super::terms::Source;
 use super::{PointChecks, SetupError};
 use crate::msm::Integer;
@@ -25,7 +25,7 @@ pub(super) const fn points_to_check(key: &ZkeyHeader) -> usize {
 }
 
 /// Checks the powers, and the lists of a key whose points are valid. B2 has been compared with B1
-/// before. Returns the hash of the key before the first contribution.
+/// before. Returns the hash of the key before the first contribution, and the spare point.
 pub(super) fn check<E: Engine>(
     source: &mut Source<'_>,
     file: &mut KeyFile<'_>,
@@ -33,7 +33,7 @@ pub(super) fn check<E: Engine>(
     fixed: &FixedPoints<E>,
     powers: &Powers<E>,
     watch: Watch<'_>,
-) -> Result<[u8; 64], SetupError> {
+) -> Result<([u8; 64], Spare), SetupError> {
     let differs = |list| Err(SetupError::OtherConstraints { list });
     let [wires, domain] = [file.header().wires as usize, file.header().domain as usize];
     let x = E::ScalarField::rand(&mut OsRng);
@@ -63,10 +63,11 @@ pub(super) fn check<E: Engine>(
         return differs("L");
     }
     let in_key = list_sum::<E>(file, Part::H, on_odd_roots(x, domain).map(integer), watch)?;
-    if !quotients.contains(&E::pairing(in_key, fixed.delta2)) {
+    let in_key = E::pairing(in_key, fixed.delta2);
+    let Some((_, spare)) = quotients.into_iter().find(|(sum, _)| *sum == in_key) else {
         return differs("H");
-    }
-    Ok(hash.finish::<E>(file, watch)?)
+    };
+    Ok((hash.finish::<E>(file, watch)?, spare))
 }
 
 /// Whether a list has exactly the points that a setup computes.

@@ -6,13 +6,13 @@ use ark_bls12_381::Bls12_381;
 use ark_bn254::Bn254;
 use zkpnet_circom::{Curve, Ptau, R1cs, R1csFile, Zkey};
 
-use super::ceremony::{Claimed, claimed};
+use super::ceremony::{Claimed, Secrecy, claimed};
 use super::check::{self, KeyFile, check_curve, check_lists, compare_sizes};
 use super::engine::{Engine, FixedPoints};
 use super::fixed::admitted_points;
 use super::lists::Watch;
-use super::powers::{Powers, PowersFile};
-use super::secret::check_powers_record;
+use super::powers::{Powers, PowersFile, Spare};
+use super::steps::first_phase;
 use super::terms::Source;
 use super::verifier::Known;
 use super::{LoadError, Setup, SetupError, TestKeys, Verifier, expected, prepared};
@@ -83,18 +83,18 @@ impl<'a> KeyCheck<'a> {
     #[inline(never)]
     fn compare(&mut self, ptau: &mut PowersFile<'_>) -> Result<(), SetupError> {
         match self.file.header().curve {
-            Curve::Bls12_381 => self.claimed::<Bls12_381>(ptau, TestKeys::Refuse).map(drop),
-            Curve::Bn254 => self.claimed::<Bn254>(ptau, TestKeys::Refuse).map(drop),
+            Curve::Bls12_381 => self.claimed::<Bls12_381>(ptau, TestKeys::Refuse.into()).map(drop),
+            Curve::Bn254 => self.claimed::<Bn254>(ptau, TestKeys::Refuse.into()).map(drop),
         }
     }
 
     fn claimed<E: Engine>(
         &mut self,
         ptau: &mut PowersFile<'_>,
-        test_keys: TestKeys,
+        secrecy: Secrecy,
     ) -> Result<Claimed<E>, SetupError> {
         self.source.as_ref().ok_or(SetupError::NoConstraints)?;
-        let claimed = claimed::<E>(&mut self.file, ptau, test_keys)?;
+        let claimed = claimed::<E>(&mut self.file, ptau, secrecy)?;
         let (of_lists, key) = (points_to_check(&mut self.file)?, self.file.header());
         let of_key = of_lists + expected::points_to_check(key);
         self.watch.progress.expect(of_key + Powers::<E>::points_to_check(key.domain as usize));
@@ -152,40 +152,54 @@ impl<'a> KeyCheck<'a> {
         ptau: &mut Ptau<impl Read + Seek>,
         test_keys: TestKeys,
     ) -> Result<Setup, SetupError> {
-        self.verify(&mut ptau.as_any_file(), test_keys)
+        self.verify(&mut ptau.as_any_file(), test_keys.into())
+    }
+
+    /// The check that a participant needs before they contribute to this key. It is
+    /// [`Self::setup_with`], except that the key needs no secret contribution yet.
+    ///
+    /// # Errors
+    /// As [`Self::setup`].
+    pub fn before_contribution(
+        &mut self,
+        ptau: &mut Ptau<impl Read + Seek>,
+        test_keys: TestKeys,
+    ) -> Result<Setup, SetupError> {
+        self.verify(&mut ptau.as_any_file(), Secrecy { powers: test_keys, key: TestKeys::Allow })
     }
 
     /// See [`Self::compare`].
     #[inline(never)]
-    fn verify(
-        &mut self,
-        ptau: &mut PowersFile<'_>,
-        test_keys: TestKeys,
-    ) -> Result<Setup, SetupError> {
+    fn verify(&mut self, ptau: &mut PowersFile<'_>, secrecy: Secrecy) -> Result<Setup, SetupError> {
         match self.file.header().curve {
-            Curve::Bls12_381 => self.verify_on::<Bls12_381>(ptau, test_keys),
-            Curve::Bn254 => self.verify_on::<Bn254>(ptau, test_keys),
+            Curve::Bls12_381 => self.verify_on::<Bls12_381>(ptau, secrecy),
+            Curve::Bn254 => self.verify_on::<Bn254>(ptau, secrecy),
         }
     }
 
     fn verify_on<E: Engine>(
         &mut self,
         ptau: &mut PowersFile<'_>,
-        test_keys: TestKeys,
+        secrecy: Secrecy,
     ) -> Result<Setup, SetupError> {
-        let Claimed { fixed, powers, setup } = self.claimed::<E>(ptau, test_keys)?;
+        let Claimed { fixed, powers, setup } = self.claimed::<E>(ptau, secrecy)?;
         self.lists(&fixed)?;
         self.watch.progress.enter(KeygenPhase::Points);
         let source = self.source.as_mut().ok_or(SetupError::NoConstraints)?;
-        let hash = expected::check(source, &mut self.file, ptau, &fixed, &powers, self.watch)?;
+        let (hash, spare) =
+            expected::check(source, &mut self.file, ptau, &fixed, &powers, self.watch)?;
         // No key of snarkjs has a domain of one element.
         let tau =
             powers.tau1.filter(|_| hash == setup.circuit_hash).ok_or(SetupError::CircuitHash)?;
-        if test_keys == TestKeys::Refuse {
-            check_powers_record::<E>([tau, powers.alpha1, powers.beta1], ptau)?;
+        // The errors that leave a key usable come last, so that they hide no other.
+        if secrecy.powers == TestKeys::Refuse {
+            first_phase::check(tau, &powers, ptau, self.watch.stop)?;
         }
         self.watch.progress.enter(KeygenPhase::Finished);
-        Ok(setup)
+        match spare {
+            Spare::Intact => Ok(setup),
+            Spare::Zero => Err(SetupError::SpareIsZero),
+        }
     }
 }
 
@@ -196,16 +210,17 @@ fn points_to_check(file: &mut KeyFile<'_>) -> Result<usize, LoadError> {
     Ok(check::points_to_check(file.header()) + preparation.map_or(0, of_prepared))
 }
 
-/// Checks that a key was made from exactly these constraints and powers of tau, and that its record
-/// of contributions is complete and valid.
+/// Checks that a key was made from exactly these constraints and powers of tau, and that the
+/// records of both phases are complete and valid.
 ///
-/// `ptau` must be the prepared file with which the key was made. This function checks that it has
-/// powers of one tau, and that no secret of either phase follows from public data. It does not
-/// check who contributed to `ptau`. For that, compare the file's own hash with the published one,
-/// or use [`Step::verify_powers`](super::steps::Step::verify_powers).
+/// `ptau` must be the prepared file with which the key was made. This function checks the powers
+/// that the key needs, and that no secret of either phase follows from public data.
+/// [`check_beacon_work`](super::check_beacon_work) tells whether it computes the first phase's
+/// beacons again. [`Step::verify_powers`](super::steps::Step::verify_powers) lists who contributed
+/// to that phase.
 ///
 /// # Errors
-/// Fails if a check fails, or if a file is damaged. The work is bounded by the sizes of the files.
+/// Fails if a check fails, or if a file is damaged.
 pub fn verify_setup(
     r1cs: &R1cs,
     mut ptau: Ptau<impl Read + Seek>,

@@ -16,6 +16,7 @@
 //! the prover needs only the values of a·b − c there, and no coefficients of the quotient.
 
 mod batched;
+mod blinding;
 mod bls12_381;
 mod bn254;
 mod ceremony;
@@ -46,6 +47,8 @@ mod row_products;
 mod secret;
 #[cfg(test)]
 mod secret_tests;
+#[cfg(test)]
+mod soundness_tests;
 pub mod steps;
 #[cfg(test)]
 mod subgroup_tests;
@@ -72,6 +75,7 @@ use self::key::Key;
 pub use self::key_check::{CheckedKey, KeyCheck, verify_setup};
 use self::lists::Watch;
 pub use self::prepared::convert::{PreparedPoints, prepare};
+pub use self::steps::first_phase::check_beacon_work;
 use self::terms::Source;
 use self::verifier::Known;
 pub use self::verifier::{Claim, Proof, ProofError, Verifier, VerifyError};
@@ -156,7 +160,7 @@ pub enum LoadError {
     /// Delta is the generator or gamma.
     #[error(
         "the key has no phase-2 contribution, so anyone could forge proofs for it: run `zkpnet \
-         zkey contribute`"
+         zkey contribute` with --r1cs and --ptau"
     )]
     NoContribution,
     /// Proofs would not bind a public signal.
@@ -177,13 +181,13 @@ pub enum LoadError {
     /// All contributions to the second phase are beacons.
     #[error(
         "the only phase-2 contributions to the key are beacons, whose secrets are public, so \
-         anyone could forge proofs for it: run `zkpnet zkey contribute`"
+         anyone could forge proofs for it: run `zkpnet zkey contribute` with --r1cs and --ptau"
     )]
     OnlyBeacons,
     /// Delta is a small number, a small multiple of another secret, or a product of public factors.
     #[error(
         "the key's secret delta follows from public data, so anyone could forge proofs for it: run \
-         `zkpnet zkey contribute`"
+         `zkpnet zkey contribute` with --r1cs and --ptau"
     )]
     PublicDelta,
     /// Alpha or beta is a small number, or a small multiple of the other or of gamma.

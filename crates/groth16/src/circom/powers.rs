@@ -48,6 +48,15 @@ pub(super) struct Powers<E: Engine> {
     test_keys: TestKeys,
 }
 
+/// The point that list H encodes and no proof uses (`docs/decisions/0040-sound-keys.md`).
+#[derive(Clone, Copy)]
+pub(super) enum Spare {
+    /// Its first value, divided by delta. Nobody can restore that without delta.
+    Intact,
+    /// bellman's format leaves it so. So does a forger who has taken a planted point out.
+    Zero,
+}
+
 pub(super) fn contradicts<T>(section: List) -> Result<T, SetupError> {
     Err(SetupError::Powers { section: section as u32 })
 }
@@ -118,14 +127,14 @@ impl<E: Engine> Powers<E> {
     /// Returns what list H may sum to with the factors of [`on_odd_roots`], paired with delta. That
     /// is h·(X^n − 1) at tau, for the polynomial h whose n coefficients are the powers of `x`.
     ///
-    /// No honest proof needs the last coefficient, and snarkjs has three points for it. Any other
-    /// point there would be a back door, because the contributors divide it by delta.
+    /// No honest proof needs the last coefficient, whose point is the [`Spare`]. Any value that is
+    /// not listed here would be a back door, because the contributors divide it by delta.
     pub(super) fn check(
         &self,
         file: &mut PowersFile<'_>,
         x: E::ScalarField,
         watch: Watch<'_>,
-    ) -> Result<[PairingOutput<E>; 3], SetupError> {
+    ) -> Result<[(PairingOutput<E>, Spare); 3], SetupError> {
         let (n, one) = (self.domain, E::ScalarField::ONE);
         let power = |exponent: usize| x.pow([exponent as u64]);
         let mut low = [E::G1::ZERO; 3];
@@ -155,11 +164,10 @@ impl<E: Engine> Powers<E> {
         let without_top = E::pairing(high - low[0], one2);
         Ok([
             // τ^(2n − 1) − τ^(n − 1), if the ceremony had further powers.
-            without_top + E::pairing(last(2 * n - 2)?, self.tau2),
+            (without_top + E::pairing(last(2 * n - 2)?, self.tau2), Spare::Intact),
             // −τ^(n − 1), if it had not.
-            without_top,
-            // 0, after a contribution in bellman's format.
-            without_top + E::pairing(last(n - 1)?, one2),
+            (without_top, Spare::Intact),
+            (without_top + E::pairing(last(n - 1)?, one2), Spare::Zero),
         ])
     }
 

@@ -22,7 +22,7 @@ use super::*;
 
 const CONTRIBUTIONS: u32 = 10;
 
-fn file(curve: Curve, end: &str) -> Vec<u8> {
+pub(super) fn file(curve: Curve, end: &str) -> Vec<u8> {
     let start = match curve {
         Curve::Bls12_381 => "bls12381",
         Curve::Bn254 => "bn128",
@@ -31,7 +31,7 @@ fn file(curve: Curve, end: &str) -> Vec<u8> {
     fs::read(fixtures.join(format!("{start}{end}"))).unwrap()
 }
 
-fn r1cs(curve: Curve) -> R1cs {
+pub(super) fn r1cs(curve: Curve) -> R1cs {
     R1cs::read(Cursor::new(file(curve, ".r1cs"))).unwrap()
 }
 
@@ -67,7 +67,7 @@ fn a_key_with_only_beacons_is_refused_with_and_without_its_powers() {
 #[test]
 fn sound_keys_are_accepted() {
     for curve in Curve::ALL {
-        let key = file(curve, "-bellman.zkey");
+        let key = file(curve, ".zkey");
         check_secret(&mut open(&key)).unwrap();
         assert_eq!(verify(curve, &file(curve, ".ptau"), &key).unwrap().contributions.len(), 3);
         let mut own = own_key(&r1cs(curve));
@@ -239,7 +239,7 @@ fn a_record_needs_a_factor_that_is_not_public() {
 #[test]
 fn the_record_of_another_key_vouches_for_nothing() {
     for curve in Curve::ALL {
-        let (mut key, sound) = (file(curve, "-beacon.zkey"), file(curve, "-bellman.zkey"));
+        let (mut key, sound) = (file(curve, "-beacon.zkey"), file(curve, ".zkey"));
         key.truncate(section(&key, CONTRIBUTIONS).start - 12);
         let record = section(&sound, CONTRIBUTIONS);
         key.extend(&sound[record.start - 12..record.end]);
@@ -267,22 +267,11 @@ fn powers_of_tau_with_only_beacons_are_refused() {
         let error = verify(curve, &powers, &key).unwrap_err();
         assert!(error.is_forgeable() && matches!(error, SetupError::OnlyBeacons), "{error}");
         // A sound key with the wrong file is not forgeable.
-        assert!(!verify(curve, &powers, &file(curve, "-bellman.zkey")).unwrap_err().is_forgeable());
+        assert!(!verify(curve, &powers, &file(curve, ".zkey")).unwrap_err().is_forgeable());
         let sound = file(curve, ".ptau");
         let (own, other) = (section(&powers, 7), section(&sound, 7));
         powers.splice(own.start - 12..own.end, sound[other.start - 12..other.end].iter().copied());
         assert!(matches!(verify(curve, &powers, &key), Err(SetupError::ForeignRecord)));
-    }
-}
-
-#[test]
-fn powers_of_tau_without_a_record_are_accepted() {
-    for curve in Curve::ALL {
-        let mut powers = file(curve, ".ptau");
-        let record = section(&powers, 7);
-        powers.drain(record.start - 12..record.end);
-        powers[8] -= 1;
-        verify(curve, &powers, &file(curve, "-bellman.zkey")).unwrap();
     }
 }
 

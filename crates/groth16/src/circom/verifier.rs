@@ -71,7 +71,7 @@ pub enum ProofError {
 #[derive(Clone, PartialEq, Eq)]
 pub struct Proof {
     bytes: Vec<u8>,
-    points: Points,
+    pub(super) points: Points,
 }
 
 /// The points of a proof on either curve.

@@ -14,7 +14,7 @@ pub(super) enum PowersCommand {
     /// Begin the first phase of a ceremony, which all circuits up to a size can share
     #[command(after_help = format!("Example:\n  {}", crate::line("powersoftau new bls12-381 12 pot_0.ptau")))]
     New(NewArgs),
-    /// Add a secret contribution, and print its hash
+    /// Check the points, add a secret contribution, and print its hash
     Contribute(ContributeArgs),
     /// Add a contribution that follows from a public random value
     Beacon(BeaconArgs),
@@ -67,6 +67,20 @@ pub(super) struct ContributeArgs {
     /// Text to mix with the operating system's randomness, which is always used
     #[arg(long, short, value_name = "TEXT")]
     entropy: Option<std::ffi::OsString>,
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct ContributeKeyArgs {
+    #[command(flatten)]
+    contribution: ContributeArgs,
+    /// The constraints, as you compiled them; the key is verified before your secret is used
+    #[arg(long, value_name = "FILE", requires = "ptau")]
+    r1cs: Option<PathBuf>,
+    /// The prepared powers of tau that the key was made from
+    #[arg(long, value_name = "FILE", requires = "r1cs")]
+    ptau: Option<PathBuf>,
+    #[command(flatten)]
+    test_keys: TestKeyOption,
 }
 
 #[derive(Debug, clap::Args)]

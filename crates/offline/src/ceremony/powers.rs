@@ -3,7 +3,7 @@
 use super::contributor::say_beacon;
 use super::{Files, NewArgs, PowersCommand, PrepareCommand, VerifyPowersArgs};
 use crate::console::{Console, say, say_hash};
-use crate::files::{check_place_for_powers, open_powers, write_step};
+use crate::files::{check_place_for_powers, open_powers, say_unchecked, write_step};
 use crate::instructions;
 use crate::{Verdict, printable};
 use anyhow::Context as _;
@@ -44,8 +44,6 @@ fn contribute(
     // snarkjs' words, which scripts look for.
     say_hash("Contribution Response Hash imported", &response.contribution.hash);
     say_hash("Next Challenge Hash", &response.next_challenge);
-    let next = crate::line("powersoftau verify");
-    say("INFO", &format!("Check the new file with `{next}` before you pass it on."));
     if powers.is_prepared() {
         let next = crate::line("powersoftau prepare phase2");
         say("WARN", &format!("The new file is not prepared: run `{next}` again."));
@@ -90,6 +88,7 @@ fn verify(
         let next = crate::line("powersoftau prepare phase2");
         say("WARN", &format!("A setup needs a prepared file: run `{next}`."));
     }
+    say_unchecked(ptau, &powers.unknown_sections());
     say("INFO", "Powers of Tau Ok!");
     Ok(())
 }

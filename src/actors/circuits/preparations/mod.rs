@@ -20,7 +20,7 @@ use std::time::{Duration, Instant};
 use zkpnet_base::common::lock;
 use zkpnet_base::log;
 use zkpnet_ledger::{
-    BlobCommand, BlobId, CircuitId, Command, Digest, Preparation, PreparationCommand,
+    BlobCommand, BlobId, Circuit, CircuitId, Command, Digest, Preparation, PreparationCommand,
     PreparationJob, PreparationState, RulesVersion,
 };
 use zkpnet_proof::circom::points_cost;
@@ -119,24 +119,23 @@ impl CircuitService {
         Some(PreparationView { state, percent, failure: failure.map(String::from) })
     }
 
-    /// Like [`Self::preparation`], and also tells of a key that was added with its points. That is
-    /// left out if the key cannot be read at once.
+    /// Like [`Self::preparation`], and also tells of a key that was added with its points. Without
+    /// the record of a check, that is left out if the key cannot be read at once.
     #[doc(hidden)]
-    pub async fn preparation_or_included(
-        &self,
-        id: &CircuitId,
-        key: Digest,
-    ) -> Option<PreparationView> {
-        if let Some(view) = self.preparation(id, key) {
+    pub async fn preparation_or_included(&self, key: &Circuit) -> Option<PreparationView> {
+        if let Some(view) = self.preparation(&key.id, key.proving_key) {
             return Some(view);
         }
-        let (path, pool) = (self.files.path(&named(key)), self.pool.acting_for(owner_of(id)));
-        let cost = pool.run_soon(LOOK_LIMIT, move || points_cost(&path, None)).await.ok()?.ok()?;
-        cost.is_none().then_some(PreparationView {
-            state: "included",
-            percent: None,
-            failure: None,
-        })
+        let is_prepared = match self.raft.with_ledger(|it| Some(it.key_report(key)?.is_prepared)) {
+            Some(is_prepared) => is_prepared,
+            None => {
+                let path = self.files.path(&named(key.proving_key));
+                let pool = self.pool.acting_for(owner_of(&key.id));
+                let cost = pool.run_soon(LOOK_LIMIT, move || points_cost(&path, None)).await;
+                cost.ok()?.ok()?.is_none()
+            }
+        };
+        is_prepared.then_some(PreparationView { state: "included", percent: None, failure: None })
     }
 
     /// Reads or changes what the leader knows about a running attempt.

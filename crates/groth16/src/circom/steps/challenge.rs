@@ -6,6 +6,7 @@ use blake2::{Blake2b512, Digest};
 use zkpnet_circom::{POWER_MAX, PowersList as List, PtauWriter};
 
 use super::{Output, StepError};
+use crate::circom::LoadError;
 use crate::circom::engine::Engine;
 use crate::circom::lists::Watch;
 use crate::circom::points::{all_to_be, to_zkey};
@@ -34,12 +35,13 @@ pub(super) fn new_powers<E: Engine>(
     ];
     let mut writer = PtauWriter::new(file, E::CURVE, [power; 2], false)?;
     for list in List::CONTRIBUTED {
-        writer
-            .list(list, |file| repeat(&pieces, list, power, watch, |it| Ok(file.write_all(it)?)))?;
+        writer.list(list, |file| {
+            repeat::<StepError>(&pieces, list, power, watch, |it| Ok(file.write_all(it)?))
+        })?;
     }
     writer.record(PtauWriter::<&mut dyn Output>::EMPTY_RECORD)?;
     writer.file().flush()?;
-    first_challenge::<E>(power, watch)
+    Ok(first_challenge::<E>(power, watch)?)
 }
 
 /// What [`first_challenge`] counts as progress.
@@ -51,14 +53,14 @@ pub(super) fn points_to_hash(power: u32) -> usize {
 pub(super) fn first_challenge<E: Engine>(
     power: u32,
     watch: Watch<'_>,
-) -> Result<[u8; 64], StepError> {
+) -> Result<[u8; 64], LoadError> {
     let pieces = [
         all_to_be(&[E::G1Affine::generator()]).repeat(PIECE),
         all_to_be(&[E::G2Affine::generator()]).repeat(PIECE),
     ];
     let mut hash = Blake2b512::new_with_prefix(Blake2b512::digest([]));
     for list in List::CONTRIBUTED {
-        repeat(&pieces, list, power, watch, |bytes| {
+        repeat::<LoadError>(&pieces, list, power, watch, |bytes| {
             hash.update(bytes);
             Ok(())
         })?;
@@ -67,13 +69,13 @@ pub(super) fn first_challenge<E: Engine>(
 }
 
 /// Gives the bytes of a list of generators. `pieces` has [`PIECE`] of them for each group.
-fn repeat(
+fn repeat<X: From<LoadError>>(
     pieces: &[Vec<u8>; 2],
     list: List,
     power: u32,
     watch: Watch<'_>,
-    mut take: impl FnMut(&[u8]) -> Result<(), StepError>,
-) -> Result<(), StepError> {
+    mut take: impl FnMut(&[u8]) -> Result<(), X>,
+) -> Result<(), X> {
     let (piece, len) = (&pieces[usize::from(list.is_in_g2())], list.points(power));
     for count in (0..len).step_by(PIECE).map(|first| PIECE.min(len - first)) {
         take(&piece[..piece.len() / PIECE * count])?;

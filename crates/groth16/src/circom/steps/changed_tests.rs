@@ -174,11 +174,13 @@ fn double<A: Point>(ptau: &mut [u8], list: List, places: impl IntoIterator<Item 
     }
 }
 
-/// A dishonest contributor writes hashes that match. So the refusal must come from the sums.
+/// A dishonest contributor writes hashes that match. So the refusal must come from the sums. The
+/// next participant must not apply a secret to such points.
 fn assert_contradicts(ptau: &[u8], list: List, case: impl std::fmt::Debug) {
-    let error = verified(ptau).unwrap_err().to_string();
     let expected = format!("section {} of the .ptau file does not follow", list as u32);
-    assert!(error.contains(&expected), "{list:?}, {case:?}: {error}");
+    for error in [verified(ptau).unwrap_err(), with_contribution(ptau, RANDOM).unwrap_err()] {
+        assert!(error.to_string().contains(&expected), "{list:?}, {case:?}: {error}");
+    }
 }
 
 #[test]

@@ -99,8 +99,7 @@ fn history<E: Engine>(record: &SetupRecord, delta1: E::G1Affine) -> Result<Blake
 /// Refuses a beacon with which the check of the key would fail.
 fn check_beacons(record: &SetupRecord, new: Option<&Beacon>) -> Result<(), StepError> {
     let beacons = record.contributions.iter().filter_map(|it| it.beacon.as_ref()).chain(new);
-    let hashes =
-        beacons.map(|beacon| 1 << beacon.iterations_log.min(63)).fold(0, u64::saturating_add);
+    let hashes = Derived::hashes_of(beacons);
     if new.is_none() || hashes <= BEACON_HASHES_MAX { Ok(()) } else { Err(StepError::SlowBeacon) }
 }
 

@@ -12,6 +12,7 @@ mod challenge;
 #[cfg(test)]
 mod changed_tests;
 mod error;
+pub(super) mod first_phase;
 mod key_contribution;
 mod lagrange;
 mod list_sums;
@@ -19,6 +20,7 @@ mod new_key;
 mod powers_check;
 mod powers_contribution;
 mod powers_record;
+mod published;
 mod resumable;
 mod secrets;
 #[cfg(test)]
@@ -118,7 +120,8 @@ impl<'a> Step<'a> {
     }
 
     /// Multiplies tau, alpha and beta by new secrets, which are wiped afterwards. The new file is
-    /// not prepared. This checks the group of each point, but not the earlier contributions.
+    /// not prepared. A random secret is used only after a check that all points are powers of one
+    /// tau. The earlier contributions are not checked.
     ///
     /// # Errors
     /// Fails if the old file is damaged or truncated, or if the new one cannot be written.
@@ -175,7 +178,9 @@ impl<'a> Step<'a> {
     }
 
     /// Multiplies delta by a new secret, which is wiped afterwards. The new key is not prepared.
-    /// This checks the points that it changes, but not the earlier contributions.
+    ///
+    /// Call [`KeyCheck::before_contribution`](super::KeyCheck::before_contribution) first. This
+    /// step applies the secret to any point of the group, also to one that a forger has planted.
     ///
     /// # Errors
     /// Fails if the old key is damaged, or if the new one cannot be written.

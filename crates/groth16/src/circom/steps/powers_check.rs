@@ -1,4 +1,4 @@
-//! Checks the first phase, as `snarkjs powersoftau verify` does.
+//! Checks the first phase.
 //!
 //! The record must lead from the generators to the first points of the lists. The other points are
 //! compared by sums with random factors: the powers in G1 with each other, the powers in G2 with
@@ -11,14 +11,14 @@ use ark_ec::{AffineRepr, CurveGroup};
 use ark_ff::{AdditiveGroup, FftField, Field, UniformRand};
 use blake2::{Blake2b512, Digest};
 use rand_core::OsRng;
-use zkpnet_circom::PowersList as List;
+use zkpnet_circom::{Beacon, PowersList as List};
 
 use super::challenge::{first_challenge, points_to_hash};
 use super::list_sums::ListSums;
-use super::powers_contribution::weighted_points;
 use super::powers_record::{self, Reached};
 use super::{Response, StepError};
 use crate::circom::batched::WEIGHT_IN_G2;
+use crate::circom::derived::Derived;
 use crate::circom::engine::{Bridge, Engine, integer, same_ratio};
 use crate::circom::lists::{Required, Watch, geometric};
 use crate::circom::points::all_to_be;
@@ -48,17 +48,18 @@ pub(super) fn verify<E: Engine>(
         Err(error @ SetupError::ForeignRecord) => Err(error),
         other => Ok(other?),
     };
-    let sums = if file.is_prepared() { 22 + 3 * WEIGHT_IN_G2 } else { 4 + WEIGHT_IN_G2 };
-    let summed = (sums << power) + ListSums::piece_len(power);
-    let of_lists = points_to_hash(ceremony_power) + weighted_points(power) + summed;
+    let of_lagrange = usize::from(file.is_prepared()) * ((18 + 2 * WEIGHT_IN_G2) << power);
+    let of_lists = points_to_hash(ceremony_power) + points_to_check(power) + of_lagrange;
     watch.progress.expect(powers_record::points_to_verify(&records).saturating_add(of_lists));
     let challenge = first_challenge::<E>(ceremony_power, watch)?;
-    let (reached, responses) = powers_record::verify::<E>(&records, challenge, watch)?;
-    let number = responses.len();
-    if reached != (Reached { in_g1: [tau1, alpha1, beta1], tau2, beta2 }) {
-        let defect = "is missing, or the powers were changed";
-        return Err(StepError::Contribution { number: number + 1, defect });
-    }
+    let end = Reached::<E> { in_g1: [tau1, alpha1, beta1], tau2, beta2 };
+    let derive = |beacon: &Beacon| Derived::of_beacon(beacon, watch).map(Some);
+    let responses = match powers_record::verify(&records, challenge, &end, &derive, watch) {
+        Err(SetupError::PowersContribution { number, defect }) => {
+            return Err(StepError::Contribution { number, defect });
+        }
+        other => other?,
+    };
     later?;
     let last = responses.last();
     let mut check = Check { file, powers, sums: ListSums::random::<E>(power), watch };
@@ -70,9 +71,33 @@ pub(super) fn verify<E: Engine>(
     // A truncated file lacks points that the hash covers.
     if power == ceremony_power && last.is_some_and(|last| last.next_challenge != hash) {
         let defect = "has hashes that do not match the points of the file";
-        return Err(StepError::Contribution { number, defect });
+        return Err(StepError::Contribution { number: responses.len(), defect });
     }
     Ok(responses)
+}
+
+/// Checks that all points that a contribution changes are powers of one tau. Otherwise the sender
+/// could have the secrets applied to a point of their choice.
+pub(super) fn check_input<E: Engine>(
+    file: &mut PowersFile<'_>,
+    watch: Watch<'_>,
+) -> Result<(), SetupError> {
+    let power = file.power();
+    let powers = Powers::<E>::first_points(file, 1 << power, TestKeys::Allow)?;
+    let mut check = Check { file, powers, sums: ListSums::random::<E>(power), watch };
+    check.points([0; 64])?;
+    check.powers()
+}
+
+/// What [`check_input`] counts as progress.
+pub(super) fn points_to_check(power: u32) -> usize {
+    weighted_points(power) + ((4 + WEIGHT_IN_G2) << power) + ListSums::piece_len(power)
+}
+
+/// The points that contributions change, as progress counts them.
+pub(super) fn weighted_points(power: u32) -> usize {
+    let weight = |list: List| if list.is_in_g2() { WEIGHT_IN_G2 } else { 1 };
+    List::CONTRIBUTED.into_iter().map(|list| weight(list) * list.points(power)).sum()
 }
 
 /// Checks the lengths of all lists that the file should have.
@@ -87,7 +112,7 @@ pub(super) fn check_lengths(file: &PowersFile<'_>) -> Result<(), StepError> {
 
 struct Check<'a, 'b, E: Engine> {
     file: &'a mut PowersFile<'b>,
-    /// The first points, which agree with the record.
+    /// The first points of the lists.
     powers: Powers<E>,
     sums: ListSums,
     watch: Watch<'a>,

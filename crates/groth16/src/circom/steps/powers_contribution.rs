@@ -12,10 +12,11 @@ use blake2::{Blake2b512, Digest};
 use zkpnet_circom::{PowersContribution, PowersList as List, Ptau, PtauWriter};
 
 use super::challenge::{first_challenge, points_to_hash};
+use super::powers_check::{check_input, points_to_check, weighted_points};
 use super::powers_record::Proofs;
 use super::resumable::Resumable;
 use super::{Contributor, Output, Response, StepError};
-use crate::circom::batched::{Batched, WEIGHT_IN_G2, weight};
+use crate::circom::batched::{Batched, weight};
 use crate::circom::engine::{Bridge, Engine, integer};
 use crate::circom::lists::{Watch, geometric};
 use crate::circom::points::{Point, all_compressed, all_to_be, to_zkey};
@@ -42,7 +43,13 @@ pub(super) fn contribute<E: Engine>(
     }
     let last = old.contributions().map_err(StepError::powers_file)?.pop();
     let of_challenge = if last.is_some() { 0 } else { points_to_hash(power) };
-    watch.progress.expect(by.secret.points() + of_challenge + weighted_points(power));
+    // Anyone can apply a beacon's secrets to any point.
+    let is_secret = by.secret.beacon().is_none();
+    let of_secret = if is_secret { points_to_check(power) } else { by.secret.points() };
+    watch.progress.expect(of_secret + of_challenge + weighted_points(power));
+    if is_secret {
+        check_input::<E>(old, watch)?;
+    }
     let mut derived = by.secret.derived(watch)?;
     let challenge =
         last.map_or_else(|| first_challenge::<E>(power, watch), |it| Ok(it.next_challenge))?;
@@ -70,12 +77,6 @@ pub(super) fn contribute<E: Engine>(
     writer.file().flush()?;
     let contribution = Contribution { name, hash, beacon };
     Ok(Response { contribution, next_challenge: record.next_challenge })
-}
-
-/// The points that contributions change, as progress counts them.
-pub(super) fn weighted_points(power: u32) -> usize {
-    let weight = |list: List| if list.is_in_g2() { WEIGHT_IN_G2 } else { 1 };
-    List::CONTRIBUTED.into_iter().map(|list| weight(list) * list.points(power)).sum()
 }
 
 struct Lists<'a, 'b, F> {

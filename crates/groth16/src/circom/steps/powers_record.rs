@@ -4,16 +4,16 @@
 use ark_ec::AffineRepr;
 use ark_ff::AdditiveGroup;
 use blake2::{Blake2b512, Digest};
-use zkpnet_circom::PowersContribution;
+use zkpnet_circom::{Beacon, PowersContribution};
 
+use super::Response;
 use super::resumable::Resumable;
 use super::secrets::{draw, times};
-use super::{Response, StepError};
 use crate::circom::derived::Derived;
 use crate::circom::engine::{Engine, same_ratio};
 use crate::circom::lists::Watch;
 use crate::circom::points::{all_to_be, in_group, to_zkey};
-use crate::circom::{Contribution, LoadError};
+use crate::circom::{Contribution, LoadError, SetupError};
 use crate::wiped::Wiped;
 
 /// The secrets after some contributions, times the generators.
@@ -120,16 +120,19 @@ pub(super) fn points_to_verify(records: &[PowersContribution]) -> usize {
     beacons.map(Derived::points_of).fold(0, usize::saturating_add)
 }
 
-/// Checks all contributions. Returns the secrets that they lead to.
+/// Checks all contributions, and that they lead to `end`. A beacon for which `derive` gives nothing
+/// is checked like any other contribution.
 pub(super) fn verify<E: Engine>(
     records: &[PowersContribution],
     mut challenge: [u8; 64],
+    end: &Reached<E>,
+    derive: &dyn Fn(&Beacon) -> Result<Option<Derived>, LoadError>,
     watch: Watch<'_>,
-) -> Result<(Reached<E>, Vec<Response>), StepError> {
+) -> Result<Vec<Response>, SetupError> {
     let (mut reached, mut responses) = (Reached::ones(), Vec::new());
     for (number, record) in (1..).zip(records) {
         watch.check()?;
-        let refused = |defect| StepError::Contribution { number, defect };
+        let refused = |defect| SetupError::PowersContribution { number, defect };
         let points = Proofs::<E>::read(record).zip(Reached::read(record));
         let (proofs, after) = points.ok_or(refused("has a point that is not in its group"))?;
         proofs.check(&challenge, [&reached, &after]).map_err(refused)?;
@@ -137,16 +140,20 @@ pub(super) fn verify<E: Engine>(
             && record.beacon.as_ref().is_none_or(|beacon| beacon.iterations_log < 64);
         let partial = Resumable::resume(&record.partial_hash).filter(|_| is_whole);
         let hash = proofs.response(partial.ok_or(refused("has a damaged record"))?);
-        if let Some(beacon) = &record.beacon {
-            let derived = &mut Derived::of_beacon(beacon, watch)?;
-            if Proofs::draw(derived, &challenge, watch)?.1 != proofs {
-                return Err(refused("does not have the secrets that follow from its beacon"));
-            }
+        if let Some(beacon) = &record.beacon
+            && let Some(mut derived) = derive(beacon)?
+            && Proofs::draw(&mut derived, &challenge, watch)?.1 != proofs
+        {
+            return Err(refused("does not have the secrets that follow from its beacon"));
         }
         (reached, challenge) = (after, record.next_challenge);
         let (name, beacon) = (record.name.clone(), record.beacon.clone());
         let contribution = Contribution { name, hash, beacon };
         responses.push(Response { contribution, next_challenge: challenge });
     }
-    Ok((reached, responses))
+    if reached != *end {
+        let defect = "is missing, or the powers were changed";
+        return Err(SetupError::PowersContribution { number: records.len() + 1, defect });
+    }
+    Ok(responses)
 }

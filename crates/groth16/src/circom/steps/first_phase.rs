@@ -1,0 +1,101 @@
+//! Verifies the record of the first phase for the check of a key, with bounded work.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::io::{Read, Seek};
+use std::sync::{Mutex, PoisonError};
+
+use blake2::{Blake2b512, Digest};
+use zkpnet_circom::{Beacon, PowersContribution, Ptau};
+
+use super::challenge::first_challenge;
+use super::powers_record::{self, Reached};
+use super::published;
+use crate::circom::SetupError;
+use crate::circom::ceremony::BEACON_HASHES_MAX;
+use crate::circom::derived::Derived;
+use crate::circom::engine::Engine;
+use crate::circom::lists::Watch;
+use crate::circom::points::all_to_be;
+use crate::circom::powers::{Powers, PowersFile};
+use crate::circom::secret::check_powers_record;
+use crate::progress::KeygenProgress;
+use crate::prover::Stop;
+
+/// The digests of the latest records that this process has verified. Many keys share a first phase.
+static VERIFIED: Mutex<VecDeque<[u8; 64]>> = Mutex::new(VecDeque::new());
+const VERIFIED_MAX: usize = 256;
+
+/// Tells whether the check of a key computes the beacons of this file again. If it does not, it
+/// still checks their proofs, as those of any contribution.
+///
+/// # Errors
+/// Fails with [`SetupError::SlowBeacons`] if it does not, and if the record is damaged.
+pub fn check_beacon_work(file: &mut Ptau<impl Read + Seek>) -> Result<(), SetupError> {
+    let records = file.contributions().map_err(SetupError::PowersFile)?;
+    if has_quick_beacons(&records) { Ok(()) } else { Err(SetupError::SlowBeacons) }
+}
+
+fn has_quick_beacons(records: &[PowersContribution]) -> bool {
+    let beacons = records.iter().filter_map(|record| record.beacon.as_ref());
+    Derived::hashes_of(beacons.filter(|it| published::hashed(it).is_none())) <= BEACON_HASHES_MAX
+}
+
+/// Checks that valid contributions lead from the generators to the first points of the file, and
+/// that one of them has secret factors.
+pub(in crate::circom) fn check<E: Engine>(
+    tau1: E::G1Affine,
+    powers: &Powers<E>,
+    file: &mut PowersFile<'_>,
+    stop: &Stop,
+) -> Result<(), SetupError> {
+    let Powers { alpha1, beta1, tau2, beta2, .. } = *powers;
+    let end = Reached::<E> { in_g1: [tau1, alpha1, beta1], tau2, beta2 };
+    check_powers_record::<E>(end.in_g1, file)?;
+    let records = file.contributions().map_err(SetupError::PowersFile)?;
+    if records.is_empty() {
+        return Err(SetupError::NoPowersRecord);
+    }
+    // This bounds the ceremony's power, and so the work for its first challenge.
+    file.check_lengths(&[]).map_err(SetupError::PowersFile)?;
+    let digest = Blake2b512::new_with_prefix([E::CURVE as u8, file.ceremony_power() as u8])
+        .chain_update(all_to_be(&end.in_g1))
+        .chain_update(all_to_be(&[tau2, beta2]))
+        .chain_update(file.record_with(None).map_err(SetupError::PowersFile)?);
+    let digest = digest.finalize().into();
+    let verified = || VERIFIED.lock().unwrap_or_else(PoisonError::into_inner);
+    if !verified().contains(&digest) {
+        verify(&records, file.ceremony_power(), &end, stop)?;
+        let mut verified = verified();
+        verified.push_front(digest);
+        verified.truncate(VERIFIED_MAX);
+    }
+    Ok(())
+}
+
+fn verify<E: Engine>(
+    records: &[PowersContribution],
+    power: u32,
+    end: &Reached<E>,
+    stop: &Stop,
+) -> Result<(), SetupError> {
+    // The caller's progress counts only the points of the key.
+    let watch = Watch { progress: &KeygenProgress::default(), stop };
+    let challenge = remembered_challenge::<E>(power, watch)?;
+    let is_quick = has_quick_beacons(records);
+    let derive = |beacon: &Beacon| match published::hashed(beacon) {
+        Some(hash) => Ok(Some(Derived::of(&hash))),
+        None => is_quick.then(|| Derived::of_beacon(beacon, watch)).transpose(),
+    };
+    powers_record::verify(records, challenge, end, &derive, watch).map(drop)
+}
+
+/// A small file can claim a power whose first challenge takes minutes. There are only 56 of them.
+fn remembered_challenge<E: Engine>(power: u32, watch: Watch<'_>) -> Result<[u8; 64], SetupError> {
+    static KNOWN: Mutex<BTreeMap<(u8, u32), [u8; 64]>> = Mutex::new(BTreeMap::new());
+    let (place, all) =
+        ((E::CURVE as u8, power), || KNOWN.lock().unwrap_or_else(PoisonError::into_inner));
+    let known = published::first_challenge(E::CURVE, power).or_else(|| all().get(&place).copied());
+    let challenge = known.map_or_else(|| first_challenge::<E>(power, watch), Ok)?;
+    all().insert(place, challenge);
+    Ok(challenge)
+}

@@ -1,0 +1,124 @@
+//! Reads the files of a circuit, and turns what they say into a command of the ledger.
+
+use super::{CircuitError, NewCircuit, paths, registration};
+use std::path::Path;
+use zkpnet_base::codec;
+use zkpnet_base::telemetry::memory;
+use zkpnet_groth16::circom::TestKeys;
+use zkpnet_groth16::{KeygenProgress, Stop};
+use zkpnet_ledger::{
+    CheckedKey, Circuit, Command, Digest, FileRef, KeyChange, KeyReport, PutCircuit,
+    USERS_PUBLIC_INPUTS_MAX, UserCircuit,
+};
+use zkpnet_proof::circom::{self, Details, Inspection, LoadError, Standing};
+use zkpnet_store::{FileError, Progress, Store, named};
+
+/// The most public signals before version 5 of the ledger's rules.
+const EARLIER_SIGNALS_MAX: u32 = 128;
+
+/// A circuit whose files were checked. Its record lacks the encoded details.
+pub(super) struct Inspected {
+    pub(super) circuit: UserCircuit,
+    pub(super) details: Details,
+    pub(super) key: Option<Circuit>,
+    pub(super) report: KeyReport,
+}
+
+impl Inspected {
+    pub(super) fn put(self, replace: bool) -> Result<Command, CircuitError> {
+        let Self { circuit, details, key, .. } = self;
+        let encoded = encoded(&details, PutCircuit::DETAILS_BYTES_MAX)?;
+        Ok(Command::PutCircuit(Box::new(PutCircuit {
+            circuit: UserCircuit { details: encoded, ..circuit },
+            key,
+            public_signals: details.description.public_signals,
+            needs_newer_worker: details.needs_newer_worker,
+            replace,
+        })))
+    }
+
+    /// During an upgrade, the circuits that the earlier release takes can still be added.
+    pub(super) fn add_under_earlier_rules(self, replace: bool) -> Result<Command, CircuitError> {
+        let Self { circuit, details, key, .. } = self;
+        let Details { description, needs_newer_worker, .. } = details;
+        let fits =
+            !replace && !needs_newer_worker && description.public_signals <= EARLIER_SIGNALS_MAX;
+        let details = encoded(&description, UserCircuit::DETAILS_BYTES_MAX).ok().filter(|_| fits);
+        let details = details.ok_or_else(|| {
+            let reason = "this needs version 5 of the ledger's rules: upgrade all coordinators, \
+                          and check `raft.ledger_rules_max`";
+            CircuitError::Conflict(reason.to_owned())
+        })?;
+        let circuit = Box::new(UserCircuit { details, ..circuit });
+        Ok(Command::AddCircuit { circuit, key: key.map(Box::new) })
+    }
+}
+
+fn encoded(details: &impl serde::Serialize, bytes_max: usize) -> Result<Vec<u8>, CircuitError> {
+    let encoded =
+        codec::encode(details).map_err(|error| CircuitError::System(error.to_string()))?;
+    if encoded.len() > bytes_max {
+        return Err(LoadError::new("sym", "has too many names of inputs and outputs").into());
+    }
+    Ok(encoded)
+}
+
+/// Reads and checks all files of a circuit. Blocks.
+pub(super) fn inspect(
+    files: &Store,
+    new: &NewCircuit,
+    test_keys: TestKeys,
+    progress: &KeygenProgress,
+    stop: &Stop,
+) -> Result<Inspected, CircuitError> {
+    let size = |digest: Digest| match files.progress(&named(digest)) {
+        Progress::Complete(bytes) => Ok(FileRef { digest, bytes }),
+        Progress::Partial(_) => Err(FileError::NotFound(named(digest))),
+    };
+    let mut circuit = UserCircuit {
+        id: new.id.clone(),
+        constraints: size(new.r1cs)?,
+        generator: new.wasm.map(size).transpose()?,
+        symbols: new.sym.map(size).transpose()?,
+        memory_bytes: 0,
+        details: Vec::new(),
+    };
+    let (sources, key) = paths(files, &circuit, new.zkey);
+    let file = if sources.r1cs.is_some() { "r1cs" } else { "zkey" };
+    let ptau = new.ptau.map(|ptau| files.path(&named(ptau)));
+    key.as_deref().map_or(Ok(()), require_memory_to_check)?;
+    let Inspection { details, memory_bytes, key } =
+        circom::inspect(sources, key.as_deref(), ptau.as_deref(), test_keys, progress, stop)?;
+    circuit.memory_bytes = memory_bytes;
+    let report = key.as_ref().map(|(_, standing)| report_of(standing)).unwrap_or_default();
+    let key = new.zkey.zip(key).map(|(digest, (verifier, standing))| {
+        registration(&new.id, new.r1cs, digest, &verifier, standing.origin)
+    });
+    let count = details.description.public_signals;
+    if count as usize > USERS_PUBLIC_INPUTS_MAX {
+        let reason = format!(
+            "has {count} public signals, and at most {USERS_PUBLIC_INPUTS_MAX} are allowed"
+        );
+        return Err(LoadError::new(file, reason).into());
+    }
+    Ok(Inspected { circuit, details, key, report })
+}
+
+pub(super) fn require_memory_to_check(key: &Path) -> Result<(), LoadError> {
+    memory().map_or(Ok(()), |memory| circom::require_memory_to_check(key, memory.free_bytes))
+}
+
+pub(super) fn report_of(Standing { remark, is_prepared, .. }: &Standing) -> KeyReport {
+    KeyReport { is_prepared: *is_prepared, remark: remark.as_deref().map(Box::from) }
+}
+
+/// The same command, which also records the check of its key if it has one.
+pub(super) fn with_report(command: Command, report: KeyReport) -> Command {
+    let change = match command {
+        Command::RegisterCircuit(key) => KeyChange::Register(key),
+        Command::PutCircuit(put) if put.key.is_some() => KeyChange::Put(put),
+        Command::ReplaceKey { replaced, circuit } => KeyChange::Replace { replaced, circuit },
+        other => return other,
+    };
+    Command::CheckedKey(Box::new(CheckedKey { change, report }))
+}

@@ -1,0 +1,95 @@
+//! Which keys `keys.require` refuses, and which need another check.
+
+use super::{TaskError, TasksHandle};
+use crate::circuits::owner_of;
+use crate::runtime::Party;
+use zkpnet_base::finding::Finding;
+use zkpnet_ledger::{Circuit, CircuitId, Ledger, TenantId};
+use zkpnet_proof::KeyOrigin;
+
+/// The most circuits that a finding names.
+const NAMED_MAX: usize = 20;
+
+/// What users should know about a circuit's key.
+pub struct KeyStanding {
+    pub is_refused: bool,
+    pub needs_check: bool,
+    /// Why the key has no better origin.
+    pub remark: Option<Box<str>>,
+}
+
+impl TasksHandle {
+    /// Whether `keys.require` allows the key. `None` stands for one that the leader would make.
+    pub(super) fn accepts(&self, key: Option<&Circuit>) -> bool {
+        self.parts.key_origin_min.is_met_by(key.map(|key| &*key.key_origin))
+    }
+
+    pub(super) fn accepts_key_of(&self, circuit: &CircuitId) -> bool {
+        // Without a requirement, a submission need not lock the ledger for this.
+        self.accepts(None) || self.parts.raft.with_ledger(|it| self.accepts(it.circuit(circuit)))
+    }
+
+    #[doc(hidden)]
+    pub fn require_accepted(&self, key: &Circuit) -> Result<(), TaskError> {
+        self.accepts(Some(key))
+            .then_some(())
+            .ok_or_else(|| TaskError::KeyNotAccepted(key.id.clone()))
+    }
+
+    /// `has_points` says that the key's file is known to have prepared points.
+    #[doc(hidden)]
+    pub fn key_standing(&self, key: Option<&Circuit>, has_points: bool) -> KeyStanding {
+        self.parts.raft.with_ledger(|ledger| KeyStanding {
+            is_refused: !self.accepts(key),
+            needs_check: key.is_some_and(|key| needs_check(ledger, key, has_points)),
+            remark: key.and_then(|key| ledger.key_report(key)?.remark.clone()),
+        })
+    }
+
+    /// The findings about the keys of all tenants. Only operators may get the circuits' names.
+    #[doc(hidden)]
+    pub fn key_findings(&self, with_names: bool) -> Vec<Finding> {
+        self.parts.raft.with_ledger(|ledger| {
+            let list = |what: &str, is_it: &dyn Fn(&Circuit) -> bool| {
+                let all: Vec<_> = ledger.circuits().filter(|key| is_it(key)).collect();
+                let whose = if with_names { names(ledger, &all) } else { "some circuits".into() };
+                (!all.is_empty()).then(|| format!("{what} of {whose}"))
+            };
+            let refused = |what, is_built_in: bool| {
+                let is_of_kind = |key: &Circuit| (owner_of(&key.id) == Party::Node) == is_built_in;
+                list(what, &|key| !self.accepts(Some(key)) && is_of_kind(key))
+            };
+            let unchecked = "only an earlier release has checked the ceremony";
+            let findings = [
+                refused("keys.require refuses the key", false)
+                    .map(|detail| Finding::fault("key_refused", detail)),
+                // These cannot be removed, and most services do not use them.
+                refused("keys.require refuses the built-in key", true)
+                    .map(|detail| Finding::warning("built_in_key_refused", detail)),
+                list(unchecked, &|key| needs_check(ledger, key, false))
+                    .map(|detail| Finding::warning("key_unchecked", detail)),
+            ];
+            findings.into_iter().flatten().collect()
+        })
+    }
+}
+
+/// Whether a current key claims something that no recorded check supports.
+fn needs_check(ledger: &Ledger, key: &Circuit, has_points: bool) -> bool {
+    (has_points || &*key.key_origin == KeyOrigin::Ceremony.as_str())
+        && ledger.key_report(key).is_none()
+        && ledger.circuit(&key.id) == Some(key)
+}
+
+fn names(ledger: &Ledger, keys: &[&Circuit]) -> String {
+    let name = |id: &CircuitId| match ledger
+        .tenant(id.tenant())
+        .filter(|_| id.tenant() != TenantId::DEFAULT)
+    {
+        Some(tenant) => format!("{} (tenant {})", id.name(), tenant.name),
+        None => id.name().to_owned(),
+    };
+    let mut names: Vec<_> = keys.iter().take(NAMED_MAX).map(|key| name(&key.id)).collect();
+    names.extend((keys.len() > NAMED_MAX).then(|| format!("and {} more", keys.len() - NAMED_MAX)));
+    names.join(", ")
+}
