@@ -489,6 +489,12 @@ fn replace_key(args: &ReplaceKeyArgs) -> Result<Verdict, Failure> {
     if let (Some(key), Some(ptau)) = (&args.zkey, &args.ptau) {
         check_powers(ptau, key)?;
     }
+    if present["key_problem"] == "unchecked" {
+        print_note(
+            "warning: the present key needs `zkpnet circuit check`; once replaced, it cannot be \
+             checked, and still verifies proofs for clients that name its digest",
+        );
+    }
     let replaces = member(&present, "verifying_key");
     let mut body = json!({});
     match replaces.is_empty() {

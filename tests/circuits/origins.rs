@@ -190,14 +190,18 @@ fn stored_keys_keep_proving_until_one_command_gives_them_their_origins() {
         client,
         1,
         "circuit check --ptau square.ptau",
-        &["spare point", "no-record:latest is unchanged"],
+        &["spare point", "no-record:latest is unchanged", "2, weaker origin: 1, not checked: 1"],
     );
-    says(client, 1, "circuit check --ptau no-record.ptau", &["records no contribution"]);
+    let add = "circuit add --name no-record square.r1cs known-powers.zkey no-record.ptau";
+    says(client, 0, add, &["key ceremony", "circuit check"]);
+    says(client, 1, "circuit replace-key no-record --zkey planted.zkey", &["it cannot be checked"]);
+    says(client, 0, &format!("{add} --replace"), &["key imported", "records no contribution"]);
     node.kill();
 
     let node = DevNode::start(folder.path(), &[REQUIRE]);
     let client = &node.client;
     says(client, 0, "task prove prepared square.wtns --wait 60s", &["completed"]);
+    says(client, 2, "circuit check --ptau none", &["cannot read none"]);
     says(client, 0, "circuit check", &["no key is marked"]);
     let origins = ["erased", "no-record", "late"].map(|it| shown(client, it)["key_origin"].take());
     assert_eq!(origins, ["imported", "imported", "ceremony"]);

@@ -124,9 +124,25 @@ impl CircuitService {
         is_same.then_some(known)
     }
 
+    /// A request that replaces an unchecked `ceremony` key by itself, with a `.ptau`, asks for its
+    /// check. A plain addition does not, because deployments repeat those after an upgrade.
+    fn as_check(&self, request: &Request) -> Option<NewKey> {
+        let ptau = match request {
+            Request::Circuit(new, options) => new.ptau.filter(|_| options.replace),
+            Request::Key(new) => new.ptau,
+            Request::Check(_) => None,
+        }?;
+        let key = self.with_files_of(request)?.key?;
+        let is_unchecked = self.raft.with_ledger(|ledger| {
+            ledger.rules() >= RulesVersion::KEY_CHECKS && ledger.key_report(&key).is_none()
+        });
+        let check = NewKey { id: key.id, replaces: None, zkey: key.proving_key, ptau: Some(ptau) };
+        (is_unchecked && &*key.key_origin == KeyOrigin::Ceremony.as_str()).then_some(check)
+    }
+
     /// The circuit, if the request would change nothing.
     fn needs_no_check(&self, request: &Request) -> Option<UserCircuitView> {
-        let known = self.with_files_of(request)?;
+        let known = self.with_files_of(request).filter(|_| self.as_check(request).is_none())?;
         let has_origin = |origin: KeyOrigin| {
             known.key.as_ref().is_some_and(|key| &*key.key_origin == origin.as_str())
         };
@@ -145,6 +161,8 @@ impl CircuitService {
         if self.needs_no_check(request).is_some() {
             return Ok(());
         }
+        let check = self.as_check(request).map(Request::Check);
+        let request = check.as_ref().unwrap_or(request);
         let term = leading_term(&self.raft.leadership());
         let deposed = async {
             while term.is_some() && leading_term(&self.raft.leadership()) == term {

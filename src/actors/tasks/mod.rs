@@ -773,8 +773,9 @@ pub enum TaskError {
     /// *Refused*: the origin of the circuit's key does not suffice.
     #[error(
         "the key of circuit {} is not of the origin that this service demands (keys.require): \
-         add all of its files again with `zkpnet circuit add --replace`, including the .r1cs and a \
-         ceremony's .zkey and .ptau; for a built-in circuit, see docs/keys-and-trust.md",
+         `zkpnet circuit show` says more; to change the key, add all of its files again with \
+         `zkpnet circuit add --replace`, including the .r1cs and a ceremony's .zkey and .ptau; for \
+         a built-in circuit, see docs/keys-and-trust.md",
         .0.name()
     )]
     KeyNotAccepted(CircuitId),

@@ -4,6 +4,7 @@ use super::{at_leader, circuit_path, describe};
 use crate::client::{CallError, Client};
 use crate::transfer::{Progress, WITH_PROGRESS, repeated_while_leading, upload};
 use crate::{Failure, ServiceArgs, Verdict, member, print_error, print_note, printable};
+use anyhow::Context as _;
 use serde_json::{Value, json};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -21,6 +22,10 @@ pub(super) struct CheckArgs {
 }
 
 pub(super) fn run(args: &CheckArgs) -> Result<Verdict, Failure> {
+    if let Some(ptau) = &args.ptau {
+        let unreadable = || format!("cannot read {}", ptau.display());
+        std::fs::File::open(ptau).with_context(unreadable).map_err(Failure::Usage)?;
+    }
     let mut names = args.circuits.clone();
     if names.is_empty() {
         let answer = args.service.client()?.get("/api/v1/circuits", Duration::ZERO)?;
@@ -29,23 +34,36 @@ pub(super) fn run(args: &CheckArgs) -> Result<Verdict, Failure> {
         names.extend(unchecked.map(|circuit| member(circuit, "circuit")));
     }
     if names.is_empty() {
-        print_note("no key is marked for another check; name a circuit to check its key anyway");
+        print_note(
+            "no key is marked in this tenant; `zkpnet doctor` names those of all tenants, once all \
+             coordinators are upgraded",
+        );
     }
-    let mut has_passed = true;
+    let mut checked = Vec::new();
     for name in &names {
         match at_leader(&args.service, |client| check(args, name, client)) {
-            Ok(circuit) => {
-                args.service.printer().print(&circuit, describe)?;
-                has_passed &= args.ptau.is_none() || circuit["key_origin"] == "ceremony";
-            }
+            Ok(circuit) => checked.push(circuit),
             // The next key may be one that was made from this file.
-            Err(Failure::Call(error @ CallError::Problem { status: 400 | 403, .. })) => {
+            Err(Failure::Call(error @ CallError::Problem { status: 400 | 403 | 404, .. })) => {
                 print_error(&format!("{} is unchanged: {error}", printable(name)));
-                has_passed = false;
             }
-            Err(failure) => return Err(failure),
+            Err(failure) => {
+                report(args, &checked, names.len())?;
+                return Err(failure);
+            }
         }
     }
+    report(args, &checked, names.len())
+}
+
+fn report(args: &CheckArgs, checked: &[Value], wanted: usize) -> Result<Verdict, Failure> {
+    let weaker = checked.iter().filter(|circuit| circuit["key_origin"] != "ceremony").count();
+    let (sound, left) = (checked.len() - weaker, wanted - checked.len());
+    args.service.printer().print(&json!({"circuits": checked}), |_| {
+        let sum = format!("origin ceremony: {sound}, weaker origin: {weaker}, not checked: {left}");
+        checked.iter().map(describe).chain([sum]).collect::<Vec<_>>().join("\n")
+    })?;
+    let has_passed = left == 0 && (weaker == 0 || args.ptau.is_none());
     Ok(if has_passed { Verdict::Done } else { Verdict::No })
 }
 

@@ -160,7 +160,10 @@ fn report_health(finding: &HealthFinding, report: &mut Report) {
         "workers_paused" => "`zkpnet worker list` shows which, and each worker's log says why",
         "key_refused" => "`zkpnet circuit show` says why; replace the key, or remove the circuit",
         "built_in_key_refused" => "if you use such a circuit, see docs/keys-and-trust.md",
-        "key_unchecked" => "run `zkpnet circuit check --ptau FILE`, with each tenant's API key",
+        "key_unchecked" => {
+            "when all coordinators are upgraded, run `zkpnet circuit check --ptau FILE` with each \
+             tenant's admin key"
+        }
         "bucket" => BUCKET_ADVICE,
         "no_worker" => "start a worker that proves the circuit",
         "worker_memory" => "start a worker with more memory",

@@ -121,18 +121,22 @@ impl CircuitDocument {
 
     fn with_standing(mut self, key: Option<&Circuit>, state: &AppState) -> Self {
         let standing = state.tasks.key_standing(key, self.preparation == Some("included"));
-        self.warnings
-            .extend(standing.remark.map(|it| format!("the origin is not `ceremony`: {it}")));
+        self.warnings.extend(
+            standing.remark.as_ref().map(|it| format!("the origin is not `ceremony`: {it}")),
+        );
         if standing.needs_check {
             let warning = "the key was added under an earlier release, whose check had gaps: run \
-                           `zkpnet circuit check`";
+                           `zkpnet circuit check NAME --ptau FILE`";
             self.warnings.push(warning.to_owned());
             self.key_problem = Some("unchecked");
         }
         if standing.is_refused {
-            let warning = "tasks are refused until the key has the origin that keys.require \
-                           demands; the origin `ceremony` needs the .zkey, .r1cs and .ptau";
-            self.warnings.push(warning.to_owned());
+            let warning =
+                "tasks are refused until the key has the origin that keys.require demands";
+            let advice = "; the origin `ceremony` needs the .zkey, .r1cs and .ptau, and `zkpnet \
+                          circuit check NAME --ptau FILE` checks the present key";
+            self.warnings
+                .push([warning, if standing.remark.is_none() { advice } else { "" }].concat());
             self.key_problem = key.map(|_| "refused");
         }
         self
