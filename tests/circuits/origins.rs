@@ -56,6 +56,22 @@ fn a_key_that_may_be_forgeable_proves_as_imported_and_says_why() {
 }
 
 #[test]
+fn a_beacon_above_the_bound_gives_imported_and_a_warning() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = DevNode::start(folder.path(), &[]);
+    let sound = "../../../crates/groth16/fixtures/ceremony/bn128";
+    let mut ptau = std::fs::read(fixture(&format!("trust/{sound}/powers.ptau"))).unwrap();
+    let name = ptau.windows(8).position(|it| it == b"beacon\x02\x0a").unwrap();
+    ptau[name + 7] = 63;
+    let slow = folder.path().join("slow.ptau");
+    std::fs::write(&slow, ptau).unwrap();
+    let files = format!("{sound}/circuit.r1cs {} {sound}/circuit.zkey", slow.display());
+    for (command, verdict) in [("circuit add", "key imported"), ("zkey verify", "ZKey Ok!")] {
+        says(&node.client, 0, &format!("{command} {files}"), &[verdict, "more than 2^26 hashes"]);
+    }
+}
+
+#[test]
 fn a_refused_key_verifies_nothing_replaces_nothing_and_is_shown() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[REQUIRE]);

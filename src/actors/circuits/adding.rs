@@ -3,7 +3,7 @@
 use super::actor::{Delivered, Join};
 use super::additions::{AddOptions, AddPhase, Job, NewKey, Outcome, Request, Step};
 use super::inspected::{Inspected, inspect, with_report};
-use super::views::has_r1cs;
+use super::views::{has_r1cs, needs_check};
 use super::{CircuitError, CircuitService, NewCircuit, UserCircuitView, owner_of};
 use crate::raft_node::leading_term;
 use crate::runtime::{JobError, on_own_threads};
@@ -134,10 +134,10 @@ impl CircuitService {
         }?;
         let key = self.with_files_of(request)?.key?;
         let is_unchecked = self.raft.with_ledger(|ledger| {
-            ledger.rules() >= RulesVersion::KEY_CHECKS && ledger.key_report(&key).is_none()
+            ledger.rules() >= RulesVersion::KEY_CHECKS && needs_check(ledger, &key, false)
         });
         let check = NewKey { id: key.id, replaces: None, zkey: key.proving_key, ptau: Some(ptau) };
-        (is_unchecked && &*key.key_origin == KeyOrigin::Ceremony.as_str()).then_some(check)
+        is_unchecked.then_some(check)
     }
 
     /// The circuit, if the request would change nothing.

@@ -30,8 +30,8 @@ pub use self::errors::CircuitError;
 pub use self::preparations::{PreparationCall, PreparationNews, PreparationReply, PreparationView};
 pub(crate) use self::streamed::{ExpectedWitness, wrong_witness};
 pub use self::unused::delete_unused_files;
-pub(crate) use self::views::key_bytes;
 pub use self::views::{UserCircuitView, circuit_of, is_visible};
+pub(crate) use self::views::{key_bytes, needs_check};
 
 use self::actor::{Circuits, Loaded};
 use self::built_ins::built_in_with;

@@ -4,8 +4,8 @@ use super::CircuitService;
 use super::built_ins::{built_in_views, exported_by};
 use zkpnet_base::codec;
 use zkpnet_ledger::{Circuit, CircuitId, Digest, IdError, Ledger, Task, TenantId, UserCircuit};
-use zkpnet_proof::catalog;
 use zkpnet_proof::circom::{Description, Details};
+use zkpnet_proof::{KeyOrigin, catalog};
 
 /// A circuit that a user added.
 #[derive(Clone, Debug)]
@@ -104,4 +104,11 @@ fn view(ledger: &Ledger, circuit: &UserCircuit) -> Option<UserCircuitView> {
 /// Whether a circuit with this key has an `.r1cs`. Without one, the key stands in for it.
 pub(super) fn has_r1cs(circuit: &UserCircuit, key: Option<&Circuit>) -> bool {
     key.is_none_or(|key| key.proving_key != circuit.constraints.digest)
+}
+
+/// Whether a current key claims something that no recorded check supports.
+pub(crate) fn needs_check(ledger: &Ledger, key: &Circuit, has_points: bool) -> bool {
+    (has_points || &*key.key_origin == KeyOrigin::Ceremony.as_str())
+        && ledger.key_report(key).is_none()
+        && ledger.circuit(&key.id) == Some(key)
 }

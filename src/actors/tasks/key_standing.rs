@@ -1,11 +1,10 @@
 //! Which keys `keys.require` refuses, and which need another check.
 
 use super::{TaskError, TasksHandle};
-use crate::circuits::owner_of;
+use crate::circuits::{needs_check, owner_of};
 use crate::runtime::Party;
 use zkpnet_base::finding::Finding;
 use zkpnet_ledger::{Circuit, CircuitId, Ledger, TenantId};
-use zkpnet_proof::KeyOrigin;
 
 /// The most circuits that a finding names.
 const NAMED_MAX: usize = 20;
@@ -19,28 +18,23 @@ pub struct KeyStanding {
 }
 
 impl TasksHandle {
-    /// Whether `keys.require` allows the key. `None` stands for one that the leader would make.
-    pub(super) fn accepts(&self, key: Option<&Circuit>) -> bool {
-        self.parts.key_origin_min.is_met_by(key.map(|key| &*key.key_origin))
-    }
-
     pub(super) fn accepts_key_of(&self, circuit: &CircuitId) -> bool {
+        let raft = &self.parts.raft;
         // Without a requirement, a submission need not lock the ledger for this.
-        self.accepts(None) || self.parts.raft.with_ledger(|it| self.accepts(it.circuit(circuit)))
+        raft.accepts(None) || raft.with_ledger(|it| raft.accepts(it.circuit(circuit)))
     }
 
     #[doc(hidden)]
     pub fn require_accepted(&self, key: &Circuit) -> Result<(), TaskError> {
-        self.accepts(Some(key))
-            .then_some(())
-            .ok_or_else(|| TaskError::KeyNotAccepted(key.id.clone()))
+        let is_accepted = self.parts.raft.accepts(Some(key));
+        if is_accepted { Ok(()) } else { Err(TaskError::KeyNotAccepted(key.id.clone())) }
     }
 
     /// `has_points` says that the key's file is known to have prepared points.
     #[doc(hidden)]
     pub fn key_standing(&self, key: Option<&Circuit>, has_points: bool) -> KeyStanding {
         self.parts.raft.with_ledger(|ledger| KeyStanding {
-            is_refused: !self.accepts(key),
+            is_refused: !self.parts.raft.accepts(key),
             needs_check: key.is_some_and(|key| needs_check(ledger, key, has_points)),
             remark: key.and_then(|key| ledger.key_report(key)?.remark.clone()),
         })
@@ -57,7 +51,7 @@ impl TasksHandle {
             };
             let refused = |what, is_built_in: bool| {
                 let is_of_kind = |key: &Circuit| (owner_of(&key.id) == Party::Node) == is_built_in;
-                list(what, &|key| !self.accepts(Some(key)) && is_of_kind(key))
+                list(what, &|key| !self.parts.raft.accepts(Some(key)) && is_of_kind(key))
             };
             let unchecked = "only an earlier release has checked the ceremony";
             let findings = [
@@ -72,13 +66,6 @@ impl TasksHandle {
             findings.into_iter().flatten().collect()
         })
     }
-}
-
-/// Whether a current key claims something that no recorded check supports.
-fn needs_check(ledger: &Ledger, key: &Circuit, has_points: bool) -> bool {
-    (has_points || &*key.key_origin == KeyOrigin::Ceremony.as_str())
-        && ledger.key_report(key).is_none()
-        && ledger.circuit(&key.id) == Some(key)
 }
 
 fn names(ledger: &Ledger, keys: &[&Circuit]) -> String {

@@ -114,6 +114,7 @@ pub struct TasksParts {
 
 impl Tasks {
     pub async fn launch(guardian: &GuardianHandle, parts: TasksParts) -> TasksHandle {
+        let parts = TasksParts { raft: parts.raft.requiring(parts.key_origin_min), ..parts };
         parts.raft.tell_of_disk(parts.room.clone());
         let waiters = Waiters::default();
         let own_waiters = waiters.clone();
@@ -238,7 +239,7 @@ impl TasksHandle {
                 };
                 let all = ledger.circuits().chain(ledger.former_keys());
                 // One circuit may have the key with its ceremony, and another without.
-                all.filter(is_it).min_by_key(|key| !self.accepts(Some(key)))
+                all.filter(is_it).min_by_key(|key| !self.parts.raft.accepts(Some(key)))
             };
             by_name.or_else(by_key).cloned()
         };

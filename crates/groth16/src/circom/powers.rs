@@ -51,9 +51,9 @@ pub(super) struct Powers<E: Engine> {
 /// The point that list H encodes and no proof uses (`docs/decisions/0040-sound-keys.md`).
 #[derive(Clone, Copy)]
 pub(super) enum Spare {
-    /// Its first value, divided by delta. Nobody can restore that without delta.
+    /// Its first value, divided by delta. Restoring it needs delta.
     Intact,
-    /// bellman's format leaves it so. So does a forger who has taken a planted point out.
+    /// The result of bellman's format, or of removing a planted point.
     Zero,
 }
 
