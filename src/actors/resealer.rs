@@ -9,7 +9,9 @@ use super::raft_node::{RaftNodeHandle, leading_term};
 use super::webhooks::sealing_id;
 use std::time::Duration;
 use zkpnet_base::log;
-use zkpnet_ledger::{BodyKey, Command, Rejection, TaskId, Webhook, WebhookCommand};
+use zkpnet_ledger::{
+    BodyKey, Command, Rejection, TaskId, TenantId, Webhook, WebhookCommand, WebhookId,
+};
 use zkpnet_raft::RaftService;
 use zkpnet_sealing::{DataKey, OpenError};
 
@@ -20,31 +22,95 @@ const TASKS_AT_ONCE: usize = 64;
 /// The pause between them.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// Runs until it is aborted. Returns at once if this node has no earlier key.
+/// Runs while this node has an earlier key.
 pub async fn run(raft: RaftNodeHandle, service: RaftService, data_key: DataKey) {
-    if !data_key.has_earlier() {
-        return;
-    }
     let resealer = Resealer { raft, service, data_key };
-    loop {
+    let mut done = None;
+    while resealer.data_key.has_earlier() {
+        // The pause lets submissions arrive that were sealed just before the key changed.
+        let print = resealer.data_key.key_fingerprint();
         tokio::time::sleep(LOOK_EVERY).await;
-        if !resealer.may_reseal() {
-            continue;
-        }
-        if let Some(resealed) = resealer.pass().await {
+        if !resealer.may_reseal(&print) {
+            // Another leader may seal inputs with an earlier key. So this node checks again when it
+            // next becomes the leader.
+            done = None;
+        } else if done.as_ref() != Some(&print)
+            && let Some(resealed) = resealer.pass().await
+            && resealer.may_reseal(&print)
+        {
             log::info!(
                 resealed,
-                data_key = resealer.data_key.key_fingerprint(),
+                data_key = print,
                 "every open task's input is sealed with the first key in storage.key_file; no open \
                  task needs the other ones"
             );
-            // Another leader may seal inputs with an earlier key. So this node checks again when it
-            // next becomes the leader.
-            while resealer.may_reseal() {
-                tokio::time::sleep(LOOK_EVERY).await;
-            }
+            done = Some(print);
         }
     }
+}
+
+/// Checks that a running node can change from the `old` keys to the `new` ones: every member must
+/// open what the others seal, and what waits in the ledger.
+pub async fn check_change(
+    raft: &RaftNodeHandle,
+    service: &RaftService,
+    old: &DataKey,
+    new: &DataKey,
+) -> Result<(), String> {
+    let (reports, first) = (service.reports(), new.key_fingerprint());
+    for member in service.members() {
+        let facts = reports.get(&member.id).map(|(report, _)| report.facts.clone());
+        let (name, facts) = (member.name, facts.unwrap_or_default());
+        if facts.sealing_key.is_some_and(|print| !new.has(&print)) {
+            return Err(format!("storage.key_file lacks the key with which {name} seals"));
+        }
+        let has_first = facts.data_keys.is_some_and(|all| all.split(',').any(|it| it == first));
+        if !has_first && member.id != service.node() && first != old.key_fingerprint() {
+            return Err(format!(
+                "{name} has not reported the first key of storage.key_file; a new key must be the \
+                 second line on every coordinator before it becomes the first"
+            ));
+        }
+    }
+    let drops_one = old.key_fingerprints().split(',').any(|print| !new.has(print));
+    if !new.has(&old.key_fingerprint()) || drops_one && is_still_needed(raft, old, new).await? {
+        return Err("storage.key_file lacks a key that open tasks or webhooks need".to_owned());
+    }
+    Ok(())
+}
+
+/// Whether only the `old` keys open an input or a webhook's secret.
+async fn is_still_needed(
+    raft: &RaftNodeHandle,
+    old: &DataKey,
+    new: &DataKey,
+) -> Result<bool, String> {
+    let is_lost = |id, sealed: &[u8]| new.open(id, sealed).is_err() && old.open(id, sealed).is_ok();
+    let mut after = None;
+    loop {
+        let (tasks, last) = raft.with_ledger(|it| it.open_tasks_after(after, TASKS_AT_ONCE));
+        for task in tasks {
+            let sealed = raft.body(BodyKey::Input(task)).await.map_err(|it| it.to_string())?;
+            if sealed.is_some_and(|sealed| is_lost(task, &sealed)) {
+                return Ok(true);
+            }
+        }
+        if last.is_none() {
+            let secrets = webhook_secrets(raft);
+            return Ok(secrets.iter().any(|(_, id, sealed)| is_lost(sealing_id(*id), sealed)));
+        }
+        after = last;
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
+/// There are few.
+fn webhook_secrets(raft: &RaftNodeHandle) -> Vec<(TenantId, WebhookId, Vec<u8>)> {
+    let secrets = |webhook: &Webhook| {
+        let (tenant, id) = (webhook.tenant, webhook.id);
+        webhook.secrets.iter().map(move |it| (tenant, id, it.sealed.clone())).collect::<Vec<_>>()
+    };
+    raft.with_ledger(|ledger| ledger.webhooks().flat_map(secrets).collect())
 }
 
 struct Resealer {
@@ -54,19 +120,19 @@ struct Resealer {
 }
 
 impl Resealer {
-    /// Whether this node leads, and all members seal with this node's key. Otherwise two leaders
+    /// Whether this node leads, and all members seal with this key. Otherwise two leaders
     /// would undo each other's work.
-    fn may_reseal(&self) -> bool {
-        let print = self.data_key.key_fingerprint();
+    fn may_reseal(&self, print: &str) -> bool {
         let reports = self.service.peer_reports();
         let seals_alike = |id| {
             reports.get(&id).is_some_and(|(report, age)| {
                 *age <= RaftService::REPORT_AGE_MAX
-                    && report.facts.sealing_key.as_deref() == Some(&print)
+                    && report.facts.sealing_key.as_deref() == Some(print)
             })
         };
         let own = self.service.node();
         leading_term(&self.raft.leadership()).is_some()
+            && self.data_key.key_fingerprint() == print
             && self
                 .service
                 .members()
@@ -105,17 +171,10 @@ impl Resealer {
         }
     }
 
-    /// Returns whether all secrets of webhooks are sealed with the present key. There are few.
+    /// Returns whether all secrets of webhooks are sealed with the present key.
     async fn reseal_webhooks(&self) -> Option<bool> {
-        let secrets = |webhook: &Webhook| {
-            let (tenant, id) = (webhook.tenant, webhook.id);
-            let secrets = webhook.secrets.iter().map(move |it| (tenant, id, it.sealed.clone()));
-            secrets.collect::<Vec<_>>()
-        };
-        let all: Vec<_> =
-            self.raft.with_ledger(|ledger| ledger.webhooks().flat_map(secrets).collect());
         let mut are_all_open = true;
-        for (tenant, webhook, former) in all {
+        for (tenant, webhook, former) in webhook_secrets(&self.raft) {
             match self.data_key.reseal(sealing_id(webhook), &former) {
                 Ok(None) => {}
                 Ok(Some(sealed)) => {

@@ -19,7 +19,6 @@ use hmac::{Hmac, KeyInit as _, Mac as _};
 use hyper::header::{CONTENT_TYPE, USER_AGENT};
 use hyper::{Request, Uri};
 use rand_core::{OsRng, RngCore as _};
-use rustls::RootCertStore;
 use sha2::Sha256;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -29,6 +28,7 @@ use zeroize::Zeroizing;
 use zkpnet_base::client::{HttpClient, HttpOptions, retry_after_ms};
 use zkpnet_base::log;
 use zkpnet_base::telemetry::table;
+use zkpnet_base::tls::Authorities;
 use zkpnet_ledger::{
     BodyKey, Command, Delivery, DeliveryId, Event, Labels, Ledger, SendReport, SendResult, Task,
     TaskId, TaskStatus, TenantId, Term, UnixMillis, Webhook, WebhookCommand, WebhookId,
@@ -163,7 +163,7 @@ impl Webhooks {
     /// The same, with `authorities` trusted in addition to those of browsers.
     #[doc(hidden)]
     pub async fn launch_trusting(
-        authorities: Option<RootCertStore>,
+        authorities: Option<Authorities>,
         guardian: &GuardianHandle,
         raft: RaftNodeHandle,
         data_key: DataKey,

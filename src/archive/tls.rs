@@ -7,17 +7,15 @@
 //! certificate is trusted if the CA file contains it, and if it has not expired.
 
 use super::{ArchiveError, ArchiveSettings, ArchiveSslMode};
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject as _;
-use rustls::{ClientConfig, RootCertStore};
+use rustls::ClientConfig;
 use std::path::Path;
 use std::sync::Arc;
 use tokio_postgres_rustls::MakeRustlsConnect;
-use zkpnet_base::tls::ServerCheck;
+use zkpnet_base::tls::{Authorities, ServerCheck, follow_authorities};
 
 const SET_UP_TLS: &str = "set up TLS";
 
-/// Creates a connector for the configured mode. Reads the CA file once.
+/// Creates a connector for the configured mode.
 ///
 /// # Errors
 /// If a verifying mode has no CA file, or an invalid one.
@@ -48,15 +46,6 @@ fn tls_rejected(detail: String) -> ArchiveError {
     ArchiveError::Rejected { operation: SET_UP_TLS, detail }
 }
 
-fn authorities(path: &Path) -> Result<RootCertStore, ArchiveError> {
-    let unusable = |detail: String| tls_rejected(format!("CA file {}: {detail}", path.display()));
-    let certificates: Vec<_> = CertificateDer::pem_file_iter(path)
-        .and_then(Iterator::collect)
-        .map_err(|error| unusable(error.to_string()))?;
-    let mut authorities = RootCertStore::empty();
-    let (added, ignored) = authorities.add_parsable_certificates(certificates);
-    if added == 0 || ignored > 0 {
-        return Err(unusable("does not hold certificates alone, in PEM".to_owned()));
-    }
-    Ok(authorities)
+fn authorities(path: &Path) -> Result<Authorities, ArchiveError> {
+    follow_authorities(path).map_err(|error| tls_rejected(format!("CA file: {error}")))
 }

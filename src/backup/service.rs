@@ -323,7 +323,10 @@ impl Work {
             store: Some(&service.store),
             fetch: &fetch,
             on_loss: self.on_loss,
-            data_key_print: service.data_key_print.clone(),
+            data_key_print: service
+                .data_key
+                .as_ref()
+                .map_or_else(|| service.data_key_print.clone(), DataKey::key_fingerprints),
         };
         // `Piece::End` is sent last. Without it the receiver does not treat the stream as a
         // complete backup.

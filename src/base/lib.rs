@@ -7,6 +7,7 @@ pub mod common;
 pub mod finding;
 pub mod log;
 pub mod net;
+pub mod reload;
 pub mod strangers;
 pub mod telemetry;
 pub mod tls;

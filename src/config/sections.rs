@@ -29,6 +29,7 @@ section! {
     /// File with the cluster token, at least 16 characters. A process with the token can connect as
     /// a member or a worker, and can use the admin routes. Certificates (`raft.tls_enabled`,
     /// `worker.tls_enabled`) are the alternative.
+    /// Further lines hold other tokens that are accepted, too.
     token_file: Option<PathBuf> = Unset, Type, Roles::ALL;
     /// Start even if others on the network can reach this process without a token or certificate.
     insecure: bool = Same("false"), Type, Roles::ALL;

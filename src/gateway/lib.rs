@@ -27,6 +27,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 use zkpnet_base::telemetry::table;
+use zkpnet_base::tls::Authorities;
 use zkpnet_http::{self as http, HttpError, HttpOptions, Readiness, RunningServer, Shares};
 
 /// The most writes of a lone credential in progress at once. Each holds a body in memory.
@@ -95,7 +96,17 @@ pub fn start(
     readiness: Readiness,
     metrics: PrometheusHandle,
 ) -> Result<RunningServer, GatewayError> {
-    let coordinators = Coordinators::new(&options.coordinators, options.coordinators_ca.clone())?;
+    start_trusting(options.coordinators_ca.clone().map(Into::into), options, readiness, metrics)
+}
+
+/// Like [`start`], with `authorities` that may change in place of those in the options.
+pub fn start_trusting(
+    authorities: Option<Authorities>,
+    options: &GatewayOptions,
+    readiness: Readiness,
+    metrics: PrometheusHandle,
+) -> Result<RunningServer, GatewayError> {
+    let coordinators = Coordinators::new(&options.coordinators, authorities)?;
     for kind in ["write", "read", "wait"] {
         // Creates the counters with 0, so that the first retry is visible as an increase.
         table::GATEWAY_REPETITIONS.counter(&[kind]).increment(0);

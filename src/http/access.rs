@@ -377,7 +377,7 @@ pub(super) async fn of_key(state: &AppState, text: &str) -> Result<Caller, Probl
 
 async fn of_login(state: &AppState, login: &Login) -> Result<Caller, Problem> {
     let is_right =
-        |key: &ApiKey, now: UnixMillis| login.is_for(key, &state.access.login_secret, now);
+        |key: &ApiKey, now: UnixMillis| login.is_for(key, &(state.access.login_secret)(), now);
     let owner = owner_of(state, login.key, is_right).await?;
     let caller = Caller { login: Some(login.ends_at), ..owner };
     recheck(state, caller).map(|()| caller)

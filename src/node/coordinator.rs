@@ -83,13 +83,13 @@ impl Coordinator {
         let (raft, events) = RaftService::start_at(raft_config, transport.clone(), address).await?;
         raft.set_about(about(config, &settings));
         if let Some(tls) = security.tls.clone() {
-            raft.add_facts(move |facts| facts.certificate_ends_at = Some(tls.known_end()));
+            raft.add_facts(move |facts| facts.certificate_ends_at = Some(tls.ends_at()));
         }
         transport.set_store(raft.store_id());
         let core = Core::start(config, files, raft.clone(), events, None).await?;
 
         let readiness = Readiness::starting();
-        let state = core.app_state(config, readiness.clone(), metrics)?;
+        let state = core.app_state(config, security.token.clone(), readiness.clone(), metrics)?;
         let server = http::start_with(&options, config.http.witness_bytes_max.bytes(), state)?;
         let rpc = serve_workers(config, &core, &security).await?;
 
@@ -223,11 +223,14 @@ fn bind(
     security: &Security,
 ) -> Result<Arc<TcpTransport>, NodeError> {
     let listen = config.raft.host.with_port(config.raft.raft_port);
+    let keys = files.key_file.keys.clone();
     let mut options =
-        TcpOptions::new(listen, config.raft.node_id.as_str(), files.data_key.key_fingerprints());
+        TcpOptions::new(listen, config.raft.node_id.as_str(), keys.key_fingerprints());
     options.tls = security.tls.clone();
     options.token = security.token.clone();
-    Ok(TcpTransport::bind(options)?)
+    let transport = TcpTransport::bind(options)?;
+    transport.follow_data_key(move || keys.key_fingerprints());
+    Ok(transport)
 }
 
 /// The file in `storage.data_dir` with the id of this node's cluster.

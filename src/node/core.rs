@@ -2,6 +2,7 @@
 //! verifier and key keeper, on top of a running Raft. It makes no difference here whether the
 //! workers run in the same process or elsewhere.
 
+use super::data_key::KeyFile;
 use super::figures::NodeFigures;
 use super::{NodeError, parts};
 use metrics_exporter_prometheus::PrometheusHandle;
@@ -15,7 +16,6 @@ use zkpnet_actors::disk_room::enough_room;
 use zkpnet_actors::files::{self, Blobs, BucketLink, BucketParts, Peers};
 use zkpnet_actors::key_keeper::{KeyKeeper, KeyKeeperHandle, KeyMaker, KeygenExecutor};
 use zkpnet_actors::raft_node::{RaftNode, RaftNodeHandle};
-use zkpnet_actors::resealer;
 use zkpnet_actors::runtime::{Address, CpuPool, GivenUp, Guardian, GuardianHandle, Loops};
 use zkpnet_actors::scheduler::Scheduler;
 use zkpnet_actors::tasks::{Tasks, TasksHandle, TasksParts};
@@ -23,6 +23,7 @@ use zkpnet_actors::verifier::Verifier;
 use zkpnet_actors::webhooks::{Webhooks, WebhooksHandle};
 use zkpnet_actors::worker_registry::{WorkerRegistry, WorkerRegistryHandle};
 use zkpnet_backup::BackupService;
+use zkpnet_base::tls::ClusterToken;
 use zkpnet_config::Config;
 use zkpnet_http::{self as http, Access, AppState, Readiness};
 use zkpnet_ledger::Policy;
@@ -49,7 +50,7 @@ const KEY_QUEUE: usize = Policy::TENANTS_MAX;
 /// Files that are opened before Raft starts. A node that lacks one of them fails before it takes
 /// part in the cluster.
 pub(super) struct Files {
-    pub(super) data_key: DataKey,
+    pub(super) key_file: KeyFile,
     pub(super) store: KeyStore,
     bucket: Option<BucketParts>,
 }
@@ -57,17 +58,15 @@ pub(super) struct Files {
 impl Files {
     /// Creates the folders. Opens or creates the data key and the folder of proving keys.
     pub(super) fn open(config: &Config) -> Result<Self, NodeError> {
-        let data_dir = &config.storage.data_dir;
-        make_folder(data_dir)?;
+        make_folder(&config.storage.data_dir)?;
         parts::raise_file_limit();
-        let key_file = config.storage.key_file.clone().unwrap_or_else(|| data_dir.join("data.key"));
         make_folder(&config.raft.data_dir)?;
-        let data_key = DataKey::for_store(&key_file, &config.raft.data_dir.join("data-key.id"))?;
+        let key_file = KeyFile::open(config)?;
         let store = KeyStore::open(&config.storage.keys_dir)?;
         let least = config.storage.free_bytes_min.bytes();
         store.files().keep_free(least, enough_room(least) - least);
         let bucket = BucketParts::open(&config.bucket, Note::in_folder(&config.raft.data_dir));
-        Ok(Self { data_key, store, bucket: bucket.map_err(NodeError::Config)? })
+        Ok(Self { key_file, store, bucket: bucket.map_err(NodeError::Config)? })
     }
 }
 
@@ -113,31 +112,18 @@ async fn start_file_services(
     guardian: &GuardianHandle,
     raft: &RaftService,
     raft_node: &RaftNodeHandle,
-    Files { data_key, store, bucket }: Files,
+    Files { key_file, store, bucket }: Files,
 ) -> (Blobs, Address<files::Files>, CircuitService) {
     let pool = CpuPool::fair("files", FILE_THREADS, FILE_QUEUE);
     let bucket = BucketLink::new(raft, store.files(), bucket);
     let peers = Peers::new(raft.clone(), store, pool).with_bucket(bucket);
     raft.answer_key_requests(Arc::new(peers.clone()));
     let blobs = Blobs::new(raft_node.clone(), peers.clone())
-        .configured(data_key, config.tasks.tenant_input_bytes_max.bytes());
+        .configured(key_file.keys, config.tasks.tenant_input_bytes_max.bytes());
     let actor = files::Files::launch(guardian, blobs.clone(), config.storage.scrub_interval).await;
     let checks = CpuPool::fair("inputs", INPUT_THREADS, INPUT_QUEUE);
     let circuits = CircuitService::launch(guardian, raft_node.clone(), peers, checks).await;
     (blobs, actor, circuits)
-}
-
-/// Starts the loop that seals inputs again after the data key was replaced.
-fn start_resealer(
-    loops: &Loops,
-    raft: &RaftService,
-    raft_node: &RaftNodeHandle,
-    data_key: &DataKey,
-) {
-    let sealing_key = data_key.key_fingerprint();
-    raft.add_facts(move |facts| facts.sealing_key = Some(sealing_key.clone()));
-    let (raft_node, raft, data_key) = (raft_node.clone(), raft.clone(), data_key.clone());
-    loops.spawn("resealer", move || resealer::run(raft_node, raft, data_key));
 }
 
 /// Starts what sends data to other servers while this node leads.
@@ -187,7 +173,8 @@ impl Core {
         events: EventStream,
         workshop: Option<Arc<dyn KeygenExecutor>>,
     ) -> Result<Self, NodeError> {
-        let (data_key, store) = (files.data_key.clone(), files.store.clone());
+        let (key_file, store) = (files.key_file.clone(), files.store.clone());
+        let (data_key, logins) = (key_file.keys.clone(), key_file.keys.clone());
         let (guardian, given_up) = Guardian::launch();
         let raft_node = RaftNode::launch(&guardian, raft.clone(), events).await;
         let raft_node = raft_node.requiring(parts::key_origin_min(config));
@@ -205,11 +192,11 @@ impl Core {
         let (archivist, webhooks) =
             start_senders(config, &guardian, &raft, &raft_node, &data_key, &circuits).await?;
         let loops = Loops::new(&guardian);
-        start_resealer(&loops, &raft, &raft_node, &data_key);
+        key_file.start(&loops, &raft, &raft_node);
         let service = circuits.clone();
         loops.spawn("preparations", move || service.look_after_preparations());
-        let access =
-            parts::access(config, &raft_node, &loops)?.with_login_secret(data_key.login_secret());
+        let access = parts::access(config, &raft_node, &loops)?
+            .with_login_secret_of(move || logins.login_secret());
         let backups = backups(&raft, &store, &data_key, blobs.peers().clone());
         let parts = TasksParts {
             coordinator_id: config.coordinator.id.as_str().to_owned(),
@@ -252,13 +239,14 @@ impl Core {
     pub(super) fn app_state(
         &self,
         config: &Config,
+        token: Option<ClusterToken>,
         readiness: Readiness,
         metrics: PrometheusHandle,
     ) -> Result<AppState, NodeError> {
         let (tasks, cluster) = (self.tasks.clone(), self.cluster.clone());
         let figures =
             NodeFigures { raft: self.raft.clone(), data_dir: config.raft.data_dir.clone() };
-        Ok(AppState::new(tasks, cluster, parts::admin_gate(config)?, readiness, metrics)
+        Ok(AppState::new(tasks, cluster, parts::admin_gate(config, token)?, readiness, metrics)
             .with_access(self.access.clone())
             .with_backups(self.backups.clone())
             .with_raft(self.raft_node.clone())

@@ -8,7 +8,6 @@ use anyhow::Context as _;
 use std::process::ExitCode;
 use std::time::Duration;
 use zkpnet_actors::runtime::{Guardian, Loops};
-use zkpnet_base::tls::read_authorities;
 use zkpnet_config::{Config, Loaded};
 use zkpnet_gateway::{self as gateway, GatewayOptions};
 use zkpnet_http::Readiness;
@@ -35,7 +34,8 @@ pub fn run_gateway(loaded: Loaded) -> anyhow::Result<ExitCode> {
         let loops = Loops::new(&guardian);
         process::start_loops(&loops, start_tracing(config, "gateway", &instance)?);
         let options = options(config)?;
-        let mut server = gateway::start(&options, readiness.clone(), metrics)?;
+        let own = parts::authorities("gateway.ca_file", config.gateway.ca_file.as_deref())?;
+        let mut server = gateway::start_trusting(own, &options, readiness.clone(), metrics)?;
         process::watch_certificates(&loops, options.http.tls);
         readiness.set_ready();
         // With port 0 this message shows the actual port.
@@ -72,12 +72,11 @@ pub fn run_gateway(loaded: Loaded) -> anyhow::Result<ExitCode> {
 }
 
 fn options(config: &Config) -> Result<GatewayOptions, NodeError> {
-    let authorities = config.gateway.ca_file.as_deref().map(read_authorities).transpose();
     Ok(GatewayOptions {
         http: parts::http_options(config)?,
         coordinators: config.gateway.coordinators.iter().map(ToString::to_string).collect(),
         failover_wait: config.gateway.failover_wait,
         requires_keys: config.auth.required,
-        coordinators_ca: authorities.map_err(|error| NodeError::Config(error.to_string()))?,
+        coordinators_ca: None,
     })
 }

@@ -5,6 +5,7 @@
 
 mod coordinator;
 mod core;
+mod data_key;
 mod demo;
 mod figures;
 mod gateway;
@@ -182,7 +183,7 @@ impl Node {
         Preparer { profile, session: session.clone(), prover, leader }.start(&core.loops);
 
         let readiness = Readiness::starting();
-        let state = core.app_state(config, readiness.clone(), metrics)?;
+        let state = core.app_state(config, parts::token(config)?, readiness.clone(), metrics)?;
         let server = http::start_with(&options, config.http.witness_bytes_max.bytes(), state)?;
         process::watch_certificates(&core.loops, options.tls);
         let node = Self { core, session, server, readiness };

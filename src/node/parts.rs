@@ -103,8 +103,8 @@ pub(super) fn archive(config: &Config) -> Result<Option<ArchiveParts>, NodeError
 pub(super) fn authorities(
     key: &str,
     file: Option<&std::path::Path>,
-) -> Result<Option<rustls::RootCertStore>, NodeError> {
-    let read = file.map(zkpnet_base::tls::read_authorities).transpose();
+) -> Result<Option<zkpnet_base::tls::Authorities>, NodeError> {
+    let read = file.map(zkpnet_base::tls::follow_authorities).transpose();
     read.map_err(|error| NodeError::Config(format!("`{key}`: {error}")))
 }
 
@@ -316,7 +316,7 @@ pub(super) fn dev_http_options(config: &Config) -> Result<HttpOptions, NodeError
 /// The cluster's token, if there is one.
 pub(super) fn token(config: &Config) -> Result<Option<ClusterToken>, NodeError> {
     let read =
-        |path| ClusterToken::read(path).map_err(|error| NodeError::Config(error.to_string()));
+        |path| ClusterToken::follow(path).map_err(|error| NodeError::Config(error.to_string()));
     config.cluster.token_file.as_deref().map(read).transpose()
 }
 
@@ -327,9 +327,6 @@ pub(super) fn access(
     loops: &Loops,
 ) -> Result<Access, NodeError> {
     let provider = identity_provider(&config.auth)?;
-    if let Some(provider) = provider.clone() {
-        loops.spawn("JWKS reload", move || provider.follow_file());
-    }
     let access = Access::new(config.auth.required, provider);
     let (uses, raft) = (access.clone(), raft.clone());
     loops.spawn("record of API key uses", move || uses.store_uses(raft));
@@ -363,8 +360,11 @@ pub(super) fn admin_token_file(config: &Config) -> PathBuf {
 /// Decides who may change the cluster. With a token, only its holders may. A node that requires API
 /// keys and has no token creates one in `storage.data_dir`, so that its operator can create the
 /// first key. Otherwise everyone who can reach the HTTP port may change the cluster.
-pub(super) fn admin_gate(config: &Config) -> Result<AdminGate, NodeError> {
-    let token = match token(config)? {
+pub(super) fn admin_gate(
+    config: &Config,
+    token: Option<ClusterToken>,
+) -> Result<AdminGate, NodeError> {
+    let token = match token {
         Some(token) => token,
         None if config.auth.required => own_token(&admin_token_file(config))?,
         None => return Ok(AdminGate::open()),
@@ -380,7 +380,7 @@ fn own_token(path: &Path) -> Result<ClusterToken, NodeError> {
         written.map_err(|error| wrong(&format!("cannot write {}: {error}", path.display())))?;
         tracing::info!(file = %path.display(), "created a token, with which to create API keys");
     }
-    ClusterToken::read(path).map_err(|error| wrong(&error))
+    ClusterToken::follow(path).map_err(|error| wrong(&error))
 }
 
 #[cfg(test)]

@@ -173,7 +173,9 @@ pub(super) fn start_loops(loops: &Loops, exporter: Option<SpanExporter>) {
 
 /// Runs a step of a loop that blocks, and passes its panic on to the supervisor. `None` if the
 /// runtime shuts down.
-async fn blocking<T: Send + 'static>(step: impl FnOnce() -> T + Send + 'static) -> Option<T> {
+pub(super) async fn blocking<T: Send + 'static>(
+    step: impl FnOnce() -> T + Send + 'static,
+) -> Option<T> {
     match tokio::task::spawn_blocking(step).await.map_err(JoinError::try_into_panic) {
         Err(Ok(panic)) => std::panic::resume_unwind(panic),
         result => result.ok(),

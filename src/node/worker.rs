@@ -22,7 +22,7 @@ use zkpnet_actors::prover_pool::{Groth16Prover, ProverPool, ProverPoolHandle};
 use zkpnet_actors::runtime::{GivenUp, Guardian, GuardianHandle, Loops};
 use zkpnet_actors::session::{Session, SessionHandle, Spool};
 use zkpnet_base::telemetry::table;
-use zkpnet_base::tls::{ClusterToken, TlsFiles, TlsMaterial};
+use zkpnet_base::tls::{TlsFiles, TlsMaterial};
 use zkpnet_config::{Config, Loaded};
 use zkpnet_http::{self as http, Phase, Problem, ProblemCode, Readiness, RunningServer};
 use zkpnet_proof::catalog;
@@ -237,10 +237,9 @@ fn tls(config: &Config) -> Result<Option<TlsMaterial>, NodeError> {
 
 fn coordinator(config: &Config, tls: Option<TlsMaterial>) -> Result<RemoteCoordinator, NodeError> {
     let worker = &config.worker;
-    let token = config.cluster.token_file.as_deref().map(ClusterToken::read).transpose();
     let options = ClientOptions {
         coordinators: worker.coordinator_address.iter().map(ToString::to_string).collect(),
-        token: token.map_err(|error| invalid(&error))?,
+        token: parts::token(config)?,
         tls,
     };
     let coordinator = RemoteCoordinator::new(options).map_err(|error| invalid(&error))?;

@@ -84,7 +84,7 @@ pub enum ClientError {
 pub struct RemoteCoordinator(Arc<Shared>);
 
 struct Shared {
-    token: Option<MetadataValue<Ascii>>,
+    token: Option<ClusterToken>,
     tls: Option<TlsMaterial>,
     addresses: Mutex<Addresses>,
     current: Mutex<Arc<Connection>>,
@@ -111,15 +111,9 @@ impl RemoteCoordinator {
     /// Connects at the first call. Must be called within a tokio runtime.
     pub fn new(options: ClientOptions) -> Result<Self, ClientError> {
         let first = options.coordinators.first().ok_or(ClientError::NoAddress)?;
-        let token = options.token.map(|token| {
-            let text = Zeroizing::new(format!("Bearer {}", token.expose()));
-            let mut value: MetadataValue<Ascii> = text.parse().map_err(|_| ClientError::Token)?;
-            value.set_sensitive(true);
-            Ok(value)
-        });
         let current = connect(first, options.tls.as_ref()).ok_or(ClientError::NoAddress)?;
         Ok(Self(Arc::new(Shared {
-            token: token.transpose()?,
+            token: options.token,
             tls: options.tls,
             current: Mutex::new(current),
             addresses: Mutex::new(Addresses::new(options.coordinators)),
@@ -295,8 +289,13 @@ impl Shared {
 
     fn request<T>(&self, message: T) -> Request<T> {
         let mut request = Request::new(message);
-        if let Some(token) = &self.token {
-            request.metadata_mut().insert("authorization", token.clone());
+        if let Some(token) = self.token.iter().flat_map(ClusterToken::current).next() {
+            let text = Zeroizing::new(format!("Bearer {}", token.expose()));
+            // A token has only characters that a header can carry.
+            if let Ok(mut value) = text.parse::<MetadataValue<Ascii>>() {
+                value.set_sensitive(true);
+                request.metadata_mut().insert("authorization", value);
+            }
         }
         request
     }

@@ -11,17 +11,17 @@ use bytes::Bytes;
 use hyper::Request;
 use hyper::header::{CONTENT_TYPE, HeaderMap};
 use prost::Message;
-use rustls::RootCertStore;
 use std::io;
 use std::sync::mpsc::RecvTimeoutError;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, UNIX_EPOCH};
 use tokio::runtime::Runtime;
-use zkpnet_base::client::{HttpClient, HttpOptions, Trust, retry_after_ms};
+use zkpnet_base::client::{HttpClient, HttpOptions, retry_after_ms};
 use zkpnet_base::common::{Pause, lock, millis};
 use zkpnet_base::log;
 use zkpnet_base::telemetry::table;
 use zkpnet_base::telemetry::trace::{Attribute, ExportQueue, FinishedSpan, SpanKind};
+use zkpnet_base::tls::Authorities;
 
 /// The most spans in one request.
 const BATCH_MAX: usize = 512;
@@ -90,12 +90,11 @@ impl SpanExporter {
     /// Without `authorities`, those of browsers are trusted. Each request gets the `headers`.
     pub fn new(
         options: OtlpOptions,
-        authorities: Option<RootCertStore>,
+        authorities: Option<Authorities>,
         headers: HeaderMap,
         queue: ExportQueue,
     ) -> io::Result<Self> {
-        let trust = authorities.map_or(Trust::Browsers, Trust::Authorities);
-        let http = Arc::new(HttpClient::trusting(trust, &HTTP).map_err(io::Error::other)?);
+        let http = Arc::new(HttpClient::following(authorities, &HTTP).map_err(io::Error::other)?);
         Ok(Self { options, http, headers, queue: Arc::new(Mutex::new(queue)) })
     }
 

@@ -22,6 +22,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use zeroize::Zeroizing;
 use zkpnet_base::codec;
+use zkpnet_base::reload::Reloaded;
 use zkpnet_base::tls::write_private;
 use zkpnet_cipher::{Cipher, KEY_BYTES, NONCE_BYTES};
 use zkpnet_ledger::{Digest, TaskId, TenantId};
@@ -35,9 +36,12 @@ const NUMBER_BYTES: usize = 8;
 const KEYS_MAX: usize = 8;
 
 /// The cluster's data key, and earlier keys that may still be needed for waiting inputs. All
-/// coordinators have the same keys.
+/// coordinators have the same keys. Clones share them.
 #[derive(Clone)]
-pub struct DataKey {
+pub struct DataKey(Reloaded<Keys>);
+
+#[derive(Clone)]
+struct Keys {
     /// The current key, which encrypts.
     first: OneKey,
     earlier: Vec<OneKey>,
@@ -148,7 +152,7 @@ pub struct SealError;
 impl DataKey {
     #[must_use]
     pub fn from_bytes(bytes: &[u8; KEY_BYTES]) -> Self {
-        Self { first: OneKey::new(bytes), earlier: Vec::new() }
+        Self(Keys { first: OneKey::new(bytes), earlier: Vec::new() }.into())
     }
 
     /// Reads the keys from a file with 64 hexadecimal digits on each line. The first line is the
@@ -190,7 +194,7 @@ impl DataKey {
                     return Err(malformed());
                 }
                 let first = keys.remove(0);
-                Ok(Some(Self { first, earlier: keys }))
+                Ok(Some(Self(Keys { first, earlier: keys }.into())))
             }
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
             Err(source) => Err(DataKeyError::Io { path: path.into(), source }),
@@ -226,6 +230,15 @@ impl DataKey {
         }
     }
 
+    /// Gives all clones the keys of `new`, after the store's `marker` names its first one. Blocks.
+    #[doc(hidden)]
+    pub fn replace(&self, new: &Self, marker: &Path) -> Result<(), DataKeyError> {
+        write_private(marker, new.key_fingerprint().as_bytes())
+            .map_err(|source| DataKeyError::Io { path: marker.into(), source })?;
+        self.0.set(Keys::clone(&new.0.get()));
+        Ok(())
+    }
+
     /// Encrypts the input of a task. All inputs of up to `room` bytes have the same encrypted
     /// length.
     ///
@@ -238,7 +251,7 @@ impl DataKey {
         filled.extend_from_slice(&length);
         filled.extend_from_slice(input);
         filled.resize(size, 0);
-        self.first.encrypt(task, &filled)
+        self.0.get().first.encrypt(task, &filled)
     }
 
     /// Decrypts the input of a task.
@@ -282,18 +295,19 @@ impl DataKey {
     /// # Errors
     /// Like [`Self::open`].
     pub fn reseal(&self, task: TaskId, sealed: &[u8]) -> Result<Option<Vec<u8>>, OpenError> {
-        if number_of(sealed).is_some_and(|(number, _)| *number == self.first.number) {
+        if number_of(sealed).is_some_and(|(number, _)| *number == self.0.get().first.number) {
             return Ok(None);
         }
         let resealed = match self.decrypt(task, sealed)? {
-            Opened::Filled(filled) => self.first.encrypt(task, &filled),
+            Opened::Filled(filled) => self.0.get().first.encrypt(task, &filled),
             Opened::Bare(input) => self.seal(task, &input, 0),
         };
         resealed.map(Some).map_err(|_| OpenError::Unreadable)
     }
 
     fn decrypt(&self, task: TaskId, sealed: &[u8]) -> Result<Opened, OpenError> {
-        let keys = || std::iter::once(&self.first).chain(&self.earlier);
+        let all = self.0.get();
+        let keys = || std::iter::once(&all.first).chain(&all.earlier);
         let numbered = number_of(sealed);
         let named = numbered
             .and_then(|(number, rest)| Some((keys().find(|key| key.number == *number)?, rest)));
@@ -309,13 +323,14 @@ impl DataKey {
     /// same on every coordinator that has this key.
     #[must_use]
     pub fn key_fingerprint(&self) -> String {
-        self.first.key_fingerprint()
+        self.0.get().first.key_fingerprint()
     }
 
     /// Returns the fingerprints of all keys, separated by commas. The current key comes first.
     #[must_use]
     pub fn key_fingerprints(&self) -> String {
-        let keys = std::iter::once(&self.first).chain(&self.earlier);
+        let all = self.0.get();
+        let keys = std::iter::once(&all.first).chain(&all.earlier);
         keys.map(OneKey::key_fingerprint).collect::<Vec<_>>().join(",")
     }
 
@@ -333,15 +348,15 @@ impl DataKey {
     }
 
     #[must_use]
-    pub const fn has_earlier(&self) -> bool {
-        !self.earlier.is_empty()
+    pub fn has_earlier(&self) -> bool {
+        !self.0.get().earlier.is_empty()
     }
 
     /// Returns the keyed hash of a request. Version 1 of the ledger's rules uses it to recognise
     /// equal requests of one tenant. Without the key the hash reveals nothing about the request.
     #[must_use]
     pub fn fingerprint(&self, tenant: TenantId, request: &[u8]) -> Digest {
-        self.first.fingerprint(tenant, request)
+        self.0.get().first.fingerprint(tenant, request)
     }
 }
 

@@ -46,11 +46,14 @@ pub fn read_json(file: &Path) -> anyhow::Result<Value> {
     serde_json::from_str(&text).with_context(|| format!("{} is not JSON", file.display()))
 }
 
-/// Reads a token or an API key, without the white space around it.
+/// Reads a token or an API key, without the white space around it. Of several tokens, the first
+/// one counts.
 pub fn read_token(file: &Path) -> anyhow::Result<String> {
     let text = read_text(file, TOKEN_BYTES_MAX).context("cannot read the token file")?;
     let token = text.trim();
     ensure!(!token.is_empty(), "the token file is empty: {}", file.display());
-    ensure!(token.lines().count() == 1, "the token file has several lines: {}", file.display());
-    Ok(token.to_owned())
+    let mut lines = token.lines().map(str::trim);
+    let are_tokens = lines.clone().count() == 1 || lines.clone().all(|line| !line.contains(' '));
+    ensure!(are_tokens, "the token file has several lines that are no tokens: {}", file.display());
+    Ok(lines.next().unwrap_or_default().to_owned())
 }

@@ -19,7 +19,7 @@ pub use addresses::{Addresses, ClusterPage, Member};
 
 use self::dial::Dialler;
 use self::upload::StreamedBody;
-use crate::tls::{ServerCheck, remedy};
+use crate::tls::{Authorities, ServerCheck, remedy};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use http_body_util::{BodyExt as _, Either, Full, LengthLimitError, Limited};
@@ -165,7 +165,21 @@ impl HttpClient {
     /// # Errors
     /// If TLS cannot be set up.
     pub fn trusting(trust: Trust, options: &HttpOptions) -> Result<Self, rustls::Error> {
-        Self::build(trust, options, None)
+        match trust {
+            Trust::Browsers => Self::following(None, options),
+            Trust::Authorities(roots) => Self::following(Some(roots.into()), options),
+            Trust::Everyone => Self::build(Some(Arc::new(AnyCertificate)), options, None),
+        }
+    }
+
+    /// Checks each new connection with the authorities of that moment. Without any, those of
+    /// browsers are trusted.
+    #[doc(hidden)]
+    pub fn following(
+        authorities: Option<Authorities>,
+        options: &HttpOptions,
+    ) -> Result<Self, rustls::Error> {
+        Self::build(authorities.map(|own| Arc::new(ServerCheck::full(own)) as _), options, None)
     }
 
     /// A client for URLs that strangers have chosen. It connects only to addresses that
@@ -177,7 +191,7 @@ impl HttpClient {
         options: &HttpOptions,
         is_allowed: fn(IpAddr) -> bool,
     ) -> Result<Self, rustls::Error> {
-        Self::build(Trust::Browsers, options, Some(is_allowed))
+        Self::build(None, options, Some(is_allowed))
     }
 
     /// A restricted client that trusts these authorities in addition to those of browsers.
@@ -185,34 +199,36 @@ impl HttpClient {
     /// handshake.
     #[doc(hidden)]
     pub fn restricted_also_trusting(
-        authorities: RootCertStore,
+        authorities: Authorities,
         options: &HttpOptions,
         is_allowed: fn(IpAddr) -> bool,
     ) -> Result<Self, rustls::Error> {
         let fallback = Some(Box::new(Self::restricted(options, is_allowed)?));
-        let own = Self::build(Trust::Authorities(authorities), options, Some(is_allowed))?;
+        let own =
+            Self::build(Some(Arc::new(ServerCheck::full(authorities))), options, Some(is_allowed))?;
         Ok(Self { fallback, ..own })
     }
 
     fn build(
-        trust: Trust,
+        check: Option<Arc<dyn ServerCertVerifier>>,
         options: &HttpOptions,
         is_allowed: Option<fn(IpAddr) -> bool>,
     ) -> Result<Self, rustls::Error> {
         let proxies = options.uses_proxy.then(|| Arc::new(Matcher::from_env()));
         let tls = ClientConfig::builder_with_provider(Arc::new(default_provider()))
             .with_safe_default_protocol_versions()?;
-        let tls = match trust {
-            Trust::Browsers => tls.with_webpki_roots(),
-            Trust::Authorities(roots) => {
-                tls.dangerous().with_custom_certificate_verifier(Arc::new(ServerCheck::full(roots)))
-            }
-            Trust::Everyone => {
-                tls.dangerous().with_custom_certificate_verifier(Arc::new(AnyCertificate))
+        let tls = match check {
+            None => tls.with_webpki_roots().with_no_client_auth(),
+            Some(check) => {
+                let tls = tls.dangerous().with_custom_certificate_verifier(check);
+                let mut tls = tls.with_no_client_auth();
+                // A resumed session would outlive its authority.
+                tls.resumption = rustls::client::Resumption::disabled();
+                tls
             }
         };
         let connector = HttpsConnectorBuilder::new()
-            .with_tls_config(tls.with_no_client_auth())
+            .with_tls_config(tls)
             .https_or_http()
             .enable_http1()
             .wrap_connector(Dialler::new(options.connect_timeout, proxies, is_allowed));

@@ -1,12 +1,9 @@
 //! Loads the certificate, key and authorities from their files into rustls configurations. Reloads
 //! them when the files change.
 //!
-//! A renewal replaces several files, and not all at once. A set that does not match, such as a key
-//! without its certificate, is reported once. The old set stays in use until the new one is
-//! complete. Existing connections keep their certificates, and new connections use the new ones.
+//! Existing connections keep their certificates, and new connections use the new ones.
 
-use crate::common::lock;
-use crate::log;
+use crate::reload::{Reloaded, Watch};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::WebPkiClientVerifier;
@@ -14,14 +11,9 @@ use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use std::error::Error;
 use std::fmt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant, SystemTime};
+use std::sync::Arc;
 use x509_cert::Certificate;
 use x509_cert::der::Decode as _;
-
-/// How often the files are checked for changes at most. A check reads the modification times of
-/// three files.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 /// The paths of the certificate, its key and the trusted authorities. All files are PEM.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -74,37 +66,19 @@ pub enum TlsError {
 /// The loaded certificates and their key. Clones share them.
 #[derive(Clone)]
 pub struct TlsMaterial {
-    inner: Arc<Inner>,
+    files: Arc<TlsFiles>,
+    configs: Reloaded<Configs>,
 }
 
-struct Inner {
-    files: TlsFiles,
-    state: Mutex<State>,
-}
-
-struct State {
-    configs: Configs,
-    /// The state of the files when `configs` was read.
-    stamps: Stamps,
-    /// The state of the last files that could not be used, so that each error is reported only
-    /// once.
-    broken: Option<Stamps>,
-    looked: Instant,
-}
-
-#[derive(Clone)]
 struct Configs {
     server: Arc<ServerConfig>,
     client: Arc<ClientConfig>,
     ends_at: i64,
 }
 
-/// Modification time and length of each file. `None` if they cannot be read.
-type Stamps = [Option<(SystemTime, u64)>; 3];
-
 impl fmt::Debug for TlsMaterial {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("TlsMaterial").field("files", &self.inner.files).finish_non_exhaustive()
+        f.debug_struct("TlsMaterial").field("files", &self.files).finish_non_exhaustive()
     }
 }
 
@@ -114,85 +88,48 @@ impl TlsMaterial {
     /// # Errors
     /// Fails if a file cannot be read or the files do not match.
     pub fn open(files: TlsFiles) -> Result<Self, TlsError> {
-        // Taken before reading, so that a change during reading causes another read.
-        let stamps = files.stamps();
-        let configs = files.read()?;
-        let state = State { configs, stamps, broken: None, looked: Instant::now() };
-        Ok(Self { inner: Arc::new(Inner { files, state: Mutex::new(state) }) })
+        let paths = [&files.cert, &files.key].into_iter().chain(&files.ca).cloned().collect();
+        let own = files.clone();
+        let configs = Reloaded::open(Watch::new("certificates", paths), move || own.read())?;
+        Ok(Self { files: Arc::new(files), configs })
     }
 
     /// The configuration for servers: TLS 1.3, and every client must have a certificate from a
     /// trusted authority. ALPN is not set. Without authorities, it is the configuration for HTTPS.
-    /// Reads the files if they changed, so do not call it on an actor's thread.
     #[must_use]
     pub fn server_config(&self) -> Arc<ServerConfig> {
-        self.current(LOOK_EVERY).server
+        Arc::clone(&self.configs.get().server)
     }
 
     /// The configuration for clients: TLS 1.3, the server's name is checked against its
     /// certificate, and the own certificate is sent. ALPN is not set. Without authorities, it
-    /// accepts no server. Reads the files if they changed, so do not call it on an actor's thread.
+    /// accepts no server.
     #[must_use]
     pub fn client_config(&self) -> Arc<ClientConfig> {
-        self.current(LOOK_EVERY).client
+        Arc::clone(&self.configs.get().client)
     }
 
     /// When the first certificate of the own chain expires, in seconds since 1970. Existing
     /// connections continue after that, but new ones fail. The expiry of an authority does not
-    /// matter, because it is never checked. Reads the files if they changed, so do not call it on
-    /// an actor's thread.
+    /// matter, because it is never checked.
     #[must_use]
     pub fn ends_at(&self) -> i64 {
-        self.current(LOOK_EVERY).ends_at
+        self.configs.get().ends_at
     }
 
-    /// Like [`Self::ends_at`], as of the last check of the files. Does not read them.
+    /// The same as [`Self::ends_at`].
     #[must_use]
     pub fn known_end(&self) -> i64 {
-        lock(&self.inner.state).configs.ends_at
+        self.ends_at()
     }
 
     #[must_use]
     pub fn files(&self) -> &TlsFiles {
-        &self.inner.files
-    }
-
-    fn current(&self, look_every: Duration) -> Configs {
-        let mut state = lock(&self.inner.state);
-        if state.looked.elapsed() < look_every {
-            return state.configs.clone();
-        }
-        state.looked = Instant::now();
-        let stamps = self.inner.files.stamps();
-        if stamps == state.stamps {
-            return state.configs.clone();
-        }
-        match self.inner.files.read() {
-            Ok(configs) => {
-                log::info!(
-                    certificate = %self.inner.files.cert.display(),
-                    "new certificates are in use"
-                );
-                (state.configs, state.stamps, state.broken) = (configs, stamps, None);
-            }
-            Err(error) if state.broken != Some(stamps) => {
-                log::warn!(%error, "the new certificates cannot be used, the old ones stay");
-                state.broken = Some(stamps);
-            }
-            Err(_) => {}
-        }
-        state.configs.clone()
+        &self.files
     }
 }
 
 impl TlsFiles {
-    fn stamps(&self) -> Stamps {
-        [Some(&self.cert), Some(&self.key), self.ca.as_ref()].map(|path| {
-            let metadata = std::fs::metadata(path?).ok()?;
-            Some((metadata.modified().ok()?, metadata.len()))
-        })
-    }
-
     fn read(&self) -> Result<Configs, TlsError> {
         let chain = certificates("certificate", &self.cert)?;
         let key = read_pem(&self.key)
@@ -270,6 +207,15 @@ pub fn read_authorities(path: &Path) -> Result<RootCertStore, TlsError> {
         })?;
     }
     Ok(roots)
+}
+
+/// Trusted authorities.
+pub type Authorities = Reloaded<RootCertStore>;
+
+/// Like [`read_authorities`], and reads the file again when it changes.
+pub fn follow_authorities(path: &Path) -> Result<Authorities, TlsError> {
+    let path = path.to_owned();
+    Reloaded::open(Watch::new("authorities", vec![path.clone()]), move || read_authorities(&path))
 }
 
 /// Returns when a certificate expires. One that cannot be parsed counts as expired, because peers
@@ -361,37 +307,8 @@ mod tests {
     fn it_is_known_when_the_certificate_ends() {
         let folder = tempfile::tempdir().unwrap();
         let files = write(folder.path(), &DevelopmentCertificates::new().unwrap());
-        let now = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs();
+        let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs();
         let left = TlsMaterial::open(files).unwrap().ends_at() - i64::try_from(now).unwrap();
         assert_eq!((left + 3600) / 86_400, 825, "days");
-    }
-
-    #[test]
-    fn replaced_files_are_used_and_broken_ones_leave_the_old_in_use() {
-        let folder = tempfile::tempdir().unwrap();
-        let files = write(folder.path(), &DevelopmentCertificates::new().unwrap());
-        let material = TlsMaterial::open(files.clone()).unwrap();
-        let first = material.current(Duration::ZERO);
-        assert!(
-            Arc::ptr_eq(&first.server, &material.current(Duration::ZERO).server),
-            "read without need"
-        );
-        // A renewal in progress. The file has another length, so that the change is detected
-        // whatever the resolution of the file times.
-        std::fs::write(&files.key, "half a key").unwrap();
-        let during = material.current(Duration::ZERO);
-        assert!(
-            Arc::ptr_eq(&first.server, &during.server)
-                && Arc::ptr_eq(&first.client, &during.client)
-        );
-        write(folder.path(), &DevelopmentCertificates::new().unwrap());
-        let after = material.current(Duration::ZERO);
-        assert!(
-            !Arc::ptr_eq(&first.server, &after.server)
-                && !Arc::ptr_eq(&first.client, &after.client)
-        );
-        // The files are not read between two checks.
-        std::fs::write(&files.cert, "something else").unwrap();
-        assert!(Arc::ptr_eq(&after.server, &material.current(Duration::from_secs(3600)).server));
     }
 }

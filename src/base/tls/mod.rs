@@ -18,7 +18,9 @@ mod token;
 mod trust;
 
 pub use issue::{DevelopmentCertificates, IssueError, PemPair};
-pub use material::{TlsError, TlsFiles, TlsMaterial, read_authorities};
+pub use material::{
+    Authorities, TlsError, TlsFiles, TlsMaterial, follow_authorities, read_authorities,
+};
 pub use role::{CertRole, RoleError, role_of};
 pub use token::{ClusterToken, TokenError};
 pub use trust::{ServerCheck, remedy};

@@ -8,6 +8,7 @@
 //! rustls cannot read a certificate of X.509 version 1, which `openssl x509 -req` makes before
 //! OpenSSL 3.2. Where any certificate is accepted, this module reads its key itself.
 
+use super::material::Authorities;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
 use rustls::crypto::{
@@ -25,19 +26,19 @@ use x509_cert::spki::SubjectPublicKeyInfoOwned;
 #[derive(Debug)]
 pub struct ServerCheck {
     /// `None` accepts every certificate.
-    authorities: Option<RootCertStore>,
+    authorities: Option<Authorities>,
     is_name_checked: bool,
     algorithms: WebPkiSupportedAlgorithms,
 }
 
 impl ServerCheck {
     /// Accepts certificates for the server's name that these authorities have issued, or have.
-    pub fn full(authorities: RootCertStore) -> Self {
+    pub fn full(authorities: Authorities) -> Self {
         Self { is_name_checked: true, ..Self::without_name(authorities) }
     }
 
     /// The same for any name.
-    pub fn without_name(authorities: RootCertStore) -> Self {
+    pub fn without_name(authorities: Authorities) -> Self {
         Self { authorities: Some(authorities), ..Self::any_certificate() }
     }
 
@@ -88,7 +89,7 @@ impl ServerCertVerifier for ServerCheck {
         _ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        let Some(authorities) = &self.authorities else {
+        let Some(authorities) = &self.authorities.as_ref().map(Authorities::get) else {
             return Ok(ServerCertVerified::assertion());
         };
         let (parsed, algorithms) = (ParsedCertificate::try_from(shown)?, self.algorithms.all);

@@ -20,7 +20,6 @@ use hyper::http::uri::{Authority, PathAndQuery, Scheme};
 use hyper::{Method, Request, Response, StatusCode, Uri};
 pub(super) use members::Coordinator;
 use members::{after_page, on_page};
-use rustls::RootCertStore;
 use std::cmp::Reverse;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -28,9 +27,10 @@ use std::time::Duration;
 use tokio::sync::{Mutex, watch};
 use tokio::time::{Instant, timeout_at};
 pub(super) use view::{Answer, Said, View};
-use zkpnet_base::client::{BodySource, ExchangeError, HttpClient, HttpOptions, Trust};
+use zkpnet_base::client::{BodySource, ExchangeError, HttpClient, HttpOptions};
 use zkpnet_base::common::lock;
 use zkpnet_base::log;
+use zkpnet_base::tls::Authorities;
 use zkpnet_http::CLUSTER_HEADER;
 
 /// A live coordinator answers `/health` well within this time.
@@ -121,7 +121,7 @@ impl Coordinators {
     /// The coordinators serve HTTPS if there are `authorities`.
     pub(super) fn new(
         addresses: &[String],
-        authorities: Option<RootCertStore>,
+        authorities: Option<Authorities>,
     ) -> Result<Self, GatewayError> {
         let configured = |address: &String| {
             let authority = address.parse::<Authority>().map_err(|error| {
@@ -130,12 +130,9 @@ impl Coordinators {
             Ok(Arc::new(Coordinator::configured(authority)))
         };
         let known = addresses.iter().map(configured).collect::<Result<Vec<_>, GatewayError>>()?;
-        let (scheme, trust) = match authorities {
-            Some(authorities) => (Scheme::HTTPS, Trust::Authorities(authorities)),
-            None => (Scheme::HTTP, Trust::Browsers),
-        };
+        let scheme = if authorities.is_some() { Scheme::HTTPS } else { Scheme::HTTP };
         Ok(Self {
-            http: HttpClient::trusting(trust, &HTTP)?,
+            http: HttpClient::following(authorities, &HTTP)?,
             scheme,
             view: watch::Sender::new(View::new(known)),
             asked: std::sync::Mutex::default(),

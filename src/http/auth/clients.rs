@@ -22,7 +22,7 @@ pub struct Access {
     /// Checks tokens, if there is an identity provider.
     pub(crate) identity_provider: Option<IdentityProvider>,
     /// Seals the logins of people. All coordinators of a cluster have the same.
-    pub(crate) login_secret: Arc<Zeroizing<[u8; 32]>>,
+    pub(crate) login_secret: Arc<dyn Fn() -> [u8; 32] + Send + Sync>,
     pub(crate) uses: KeyUses,
     pub(crate) submissions: SubmissionCounts,
     pub(crate) catch_up: CatchUp,
@@ -35,7 +35,7 @@ impl Access {
         let (uses, submissions) = Default::default();
         let mut login_secret = Zeroizing::new([0; 32]);
         OsRng.fill_bytes(login_secret.as_mut());
-        let login_secret = Arc::new(login_secret);
+        let login_secret = Arc::new(move || *login_secret);
         Self {
             requires_keys,
             unknown_keys,
@@ -50,7 +50,14 @@ impl Access {
     /// Without this, logins end when the process does, and count for this node only.
     #[must_use]
     pub fn with_login_secret(self, secret: [u8; 32]) -> Self {
-        Self { login_secret: Arc::new(Zeroizing::new(secret)), ..self }
+        let secret = Zeroizing::new(secret);
+        self.with_login_secret_of(move || *secret)
+    }
+
+    /// The same for a secret that can change.
+    #[doc(hidden)]
+    pub fn with_login_secret_of(self, now: impl Fn() -> [u8; 32] + Send + Sync + 'static) -> Self {
+        Self { login_secret: Arc::new(now), ..self }
     }
 
     /// Stores when keys were used, while this node leads. Runs until it is aborted.

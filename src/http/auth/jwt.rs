@@ -19,20 +19,18 @@ use std::fs::File;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 use x509_cert::der::Decode as _;
 use x509_cert::der::asn1::UintRef;
 use x509_cert::spki::SubjectPublicKeyInfoRef;
 use zkpnet_base::common::lock;
 use zkpnet_base::log;
+use zkpnet_base::reload::{Reloaded, Watch};
 use zkpnet_ledger::{KeyRole, UnixMillis};
 
 /// The longest token, in bytes.
 const TOKEN_BYTES_MAX: usize = 8 << 10;
 /// The largest file of keys, in bytes.
 const FILE_BYTES_MAX: u64 = 1 << 20;
-/// How often the file is read again.
-const READ_EVERY: Duration = Duration::from_secs(5);
 /// How many seconds the provider's clock may differ from the cluster's.
 const LEEWAY: f64 = 60.0;
 /// How many characters of a token's subject are kept.
@@ -66,7 +64,7 @@ pub struct ProviderKeysError {
 #[derive(Clone)]
 pub struct IdentityProvider {
     rules: Arc<TokenRules>,
-    keys: Arc<Mutex<Vec<Key>>>,
+    keys: Reloaded<Vec<Key>>,
     subjects: Arc<Subjects>,
     /// When the log last had a warning about an unknown key.
     warned_at: Arc<Mutex<Option<UnixMillis>>>,
@@ -173,17 +171,18 @@ pub(crate) fn is_token(text: &str) -> bool {
 }
 
 impl IdentityProvider {
-    /// Reads the keys.
+    /// Reads the keys, now and when their file changes.
     ///
     /// # Errors
     /// Says why the file has no keys that can be used.
     pub fn open(rules: TokenRules) -> Result<Self, ProviderKeysError> {
-        let keys = read_keys(&rules.key_file)?;
-        Ok(Self::new(rules, keys))
+        let file = rules.key_file.clone();
+        let watch = Watch::new("keys of the identity provider", vec![file.clone()]);
+        Ok(Self::new(rules, Reloaded::open(watch, move || read_keys(&file))?))
     }
 
-    fn new(rules: TokenRules, keys: Vec<Key>) -> Self {
-        let (rules, keys) = (Arc::new(rules), Arc::new(Mutex::new(keys)));
+    fn new(rules: TokenRules, keys: Reloaded<Vec<Key>>) -> Self {
+        let rules = Arc::new(rules);
         Self { rules, keys, subjects: Arc::default(), warned_at: Arc::default() }
     }
 
@@ -193,28 +192,9 @@ impl IdentityProvider {
         Self { subjects: Arc::new(subjects), ..self }
     }
 
-    /// Uses new keys when the file changes. Runs until it is aborted.
+    /// Runs until it is aborted. The keys follow their file without this, too.
     pub async fn follow_file(self) {
-        let mut told = None;
-        loop {
-            tokio::time::sleep(READ_EVERY).await;
-            let rules = Arc::clone(&self.rules);
-            match tokio::task::spawn_blocking(move || read_keys(&rules.key_file)).await {
-                Ok(Ok(keys)) => {
-                    told = None;
-                    let mut current = lock(&self.keys);
-                    if *current != keys {
-                        log::info!(keys = keys.len(), "new keys of the identity provider");
-                        *current = keys;
-                    }
-                }
-                Ok(Err(error)) if told.as_ref() != Some(&error) => {
-                    log::warn!(%error, "the earlier keys of the identity provider stay");
-                    told = Some(error);
-                }
-                Ok(Err(_)) | Err(_) => {}
-            }
-        }
+        std::future::pending().await
     }
 
     pub(crate) fn identify(&self, token: &str, now: UnixMillis) -> Result<Identity, Refusal> {
@@ -224,7 +204,7 @@ impl IdentityProvider {
         let (signed, signature) = token.rsplit_once('.').ok_or(Refusal::Malformed)?;
         let (header, claims) = signed.split_once('.').ok_or(Refusal::Malformed)?;
         let Header { alg, kid, crit } = decode(header)?;
-        let key = key_of(&lock(&self.keys), kid.as_deref()).cloned();
+        let key = key_of(&self.keys.get(), kid.as_deref()).cloned();
         let Some(key) = key else {
             self.warn_of_unknown_key(kid.as_deref().unwrap_or_default(), now);
             return Err(Refusal::UnknownKey);

@@ -46,7 +46,7 @@ fn provider(keys: &[u8]) -> IdentityProvider {
         tenant_claim: "zkpnet_tenant".to_owned(),
         role_claim: "zkpnet_role".to_owned(),
     };
-    IdentityProvider::new(rules, parse_keys(keys).unwrap())
+    IdentityProvider::new(rules, parse_keys(keys).unwrap().into())
 }
 
 fn part(json: &Value) -> String {

@@ -97,7 +97,7 @@ pub(crate) async fn log_in(
         raft.with_ledger(|ledger| ledger.api_key(id).cloned()).map(|key| (key, now))
     });
     let (key, now) = key.ok_or_else(|| Problem::internal("the key that was checked is gone"))?;
-    let cookie = login_cookie(&key, &state.access.login_secret, now);
+    let cookie = login_cookie(&key, &(state.access.login_secret)(), now);
     Ok(redirect(next, cookie))
 }
 

@@ -1,13 +1,11 @@
 //! Reports an expiring certificate in the log and in `/metrics` while there is time to replace it.
 
-use super::blocking;
 use std::time::{Duration, SystemTime};
 use zkpnet_actors::runtime::Loops;
 use zkpnet_base::telemetry::table;
 use zkpnet_base::tls::TlsMaterial;
 
-/// The interval between checks. A check also finds a replaced certificate while no connections are
-/// made.
+/// The interval between checks.
 const LOOK_EVERY: Duration = Duration::from_secs(60);
 /// The interval between log messages.
 const TELL_EVERY: Duration = Duration::from_secs(24 * 3600);
@@ -28,9 +26,7 @@ async fn watch(tls: TlsMaterial) {
     let seconds = table::CERTIFICATE_LEFT.gauge(&[&tls.files().cert.display().to_string()]);
     let mut told: Option<tokio::time::Instant> = None;
     loop {
-        let looked = tls.clone();
-        // This reads files, which blocks.
-        let Some(left) = blocking(move || seconds_left(&looked)).await else { return };
+        let left = seconds_left(&tls);
         seconds.set(left as f64);
         let is_due = told.is_none_or(|told| told.elapsed() >= TELL_EVERY);
         if left < SOON_SECONDS && is_due {

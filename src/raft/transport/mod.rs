@@ -126,6 +126,9 @@ pub struct PeerFacts {
     pub last_log: Option<openraft::LogId<NodeId>>,
     /// The fingerprint of the data key with which it seals inputs.
     pub sealing_key: Option<String>,
+    /// The fingerprints of all its data keys, separated by commas.
+    #[doc(hidden)]
+    pub data_keys: Option<String>,
     /// Where it wants the cluster's files: the URL of a bucket, or `disks`.
     pub files_home: Option<String>,
     /// Whether its requests to the bucket fail.

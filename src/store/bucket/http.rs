@@ -8,8 +8,8 @@ use object_store::client::{
     self, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
 };
 use std::time::Duration;
-use zkpnet_base::client::{ExchangeError, HttpClient, HttpOptions, Trust};
-use zkpnet_base::tls::read_authorities;
+use zkpnet_base::client::{ExchangeError, HttpClient, HttpOptions};
+use zkpnet_base::tls::follow_authorities;
 use zkpnet_config::BucketConfig;
 
 const OPTIONS: HttpOptions = HttpOptions {
@@ -24,10 +24,9 @@ pub(super) const HEAD_LIMIT: Duration = Duration::from_secs(10);
 const BYTES_PER_SECOND_MIN: u64 = 200 << 10;
 
 pub(super) fn client(config: &BucketConfig) -> Result<HttpClient, String> {
-    let own = config.ca_file.as_deref().map(read_authorities).transpose();
+    let own = config.ca_file.as_deref().map(follow_authorities).transpose();
     let own = own.map_err(|error| format!("`bucket.ca_file`: {error}"))?;
-    HttpClient::trusting(own.map_or(Trust::Browsers, Trust::Authorities), &OPTIONS)
-        .map_err(|error| format!("cannot set up TLS: {error}"))
+    HttpClient::following(own, &OPTIONS).map_err(|error| format!("cannot set up TLS: {error}"))
 }
 
 #[derive(Clone)]

@@ -74,7 +74,7 @@ pub(crate) async fn run(args: &TurnsArgs) -> anyhow::Result<Outcome> {
         None => std::env::var(API_KEY_VARIABLE)
             .with_context(|| format!("name --token-file, or set {API_KEY_VARIABLE}"))?,
     };
-    let operator = Tenant::new(&args.server, token.trim())?;
+    let operator = Tenant::new(&args.server, token.split_whitespace().next().unwrap_or_default())?;
     let fixtures = Fixtures::read(&args.fixtures)?;
     let bodies = [0, LARGE_BYTES].map(|padding| fixtures.submission(padding));
     let quiet = Quiet { tenant: operator.create("quiet").await?, bodies };

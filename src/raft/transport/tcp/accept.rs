@@ -148,7 +148,7 @@ async fn let_in(shared: &Shared, tcp: TcpStream, from: SocketAddr) -> Option<Aut
         store,
         name: shared.options.name.clone(),
         cluster: shared.cluster(),
-        data_key_print: shared.options.data_key_print.clone(),
+        data_key_print: shared.data_key_print(),
         shown: shared.shown(),
     };
     let judge = async |hello: Hello| {

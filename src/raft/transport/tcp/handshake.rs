@@ -78,15 +78,16 @@ pub(super) struct Welcome {
 pub(super) enum Credentials {
     /// It is not authenticated.
     Open,
-    /// It must prove that it knows the token.
-    Token(Zeroizing<[u8; 32]>),
+    /// It must prove that it knows one of the tokens. The dialler uses its first one.
+    Token(Vec<Zeroizing<[u8; 32]>>),
     /// TLS has verified its certificate, which has this role.
     Certificate(Result<CertRole, RoleError>),
 }
 
 impl Credentials {
     pub(super) fn of_token(token: Option<&ClusterToken>) -> Self {
-        token.map_or(Self::Open, |token| Self::Token(token.derive_key(PURPOSE)))
+        let Some(token) = token else { return Self::Open };
+        Self::Token(token.current().iter().map(|one| one.derive_key(PURPOSE)).collect())
     }
 }
 
@@ -188,21 +189,21 @@ struct Envelope {
 struct Exchange<'a> {
     stream: &'a mut Stream,
     said: blake3::Hasher,
-    credentials: &'a Credentials,
+    /// The keys that the other side may still have. `None` if no proof is needed.
+    keys: Option<Vec<&'a [u8; 32]>>,
 }
 
 impl<'a> Exchange<'a> {
     fn new(stream: &'a mut Stream, credentials: &'a Credentials) -> Self {
-        Self { stream, said: blake3::Hasher::new(), credentials }
+        let keys = match credentials {
+            Credentials::Token(keys) => Some(keys.iter().map(|key| &**key).collect()),
+            Credentials::Open | Credentials::Certificate(_) => None,
+        };
+        Self { stream, said: blake3::Hasher::new(), keys }
     }
 
     fn proof(&self) -> Option<blake3::Hash> {
-        match self.credentials {
-            Credentials::Token(key) => {
-                Some(blake3::keyed_hash(key, self.said.finalize().as_bytes()))
-            }
-            Credentials::Open | Credentials::Certificate(_) => None,
-        }
+        Some(blake3::keyed_hash(self.keys.as_ref()?.first()?, self.said.finalize().as_bytes()))
     }
 
     /// The hash includes the number of the message. So no message can pass for another one, or for
@@ -228,11 +229,16 @@ impl<'a> Exchange<'a> {
     ) -> Result<(T, Proven), WireError> {
         let envelope: Envelope = read(self.stream, MESSAGE_BYTES_MAX).await?;
         self.note(step, &envelope.body);
-        let proven = match self.proof() {
+        let said = self.said.finalize();
+        let proven = match &mut self.keys {
             None => Proven::Yes,
-            // blake3 compares hashes in constant time.
-            Some(proof) if envelope.proof.is_some_and(|shown| proof == shown) => Proven::Yes,
-            Some(_) => Proven::No,
+            Some(_) if step < FIRST_PROOF => Proven::No,
+            Some(keys) => {
+                // blake3 compares hashes in constant time.
+                let shown = envelope.proof.map(blake3::Hash::from);
+                keys.retain(|key| Some(blake3::keyed_hash(key, said.as_bytes())) == shown);
+                if keys.is_empty() { Proven::No } else { Proven::Yes }
+            }
         };
         Ok((serde_json::from_slice(&envelope.body)?, proven))
     }

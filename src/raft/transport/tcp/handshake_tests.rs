@@ -173,6 +173,39 @@ async fn two_that_share_a_token_or_use_none_come_together() {
 }
 
 #[tokio::test]
+async fn neighbouring_steps_of_a_rotation_come_together() {
+    let keys = |of: &[u8]| Credentials::Token(of.iter().map(|it| [*it; 32].into()).collect());
+    let steps: [&[u8]; 4] = [&[1], &[1, 2], &[2, 1], &[2]];
+    for pair in steps.windows(2) {
+        for (dialler, acceptor) in [(pair[0], pair[1]), (pair[1], pair[0])] {
+            let (dialled, accepted) =
+                shake((keys(dialler), Ok(())), (keys(acceptor), Ok(()))).await;
+            assert!(dialled.is_ok() && accepted.is_ok(), "{dialler:?} to {acceptor:?}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_stranger_gets_no_hash_from_which_to_guess_the_token() {
+    let (left, right) = tokio::io::duplex(1 << 16);
+    let (mut left, mut right): (Stream, Stream) = (Box::new(left), Box::new(right));
+    let stranger = async {
+        write_preamble(&mut left).await.unwrap();
+        let mut exchange = Exchange::new(&mut left, &Credentials::Open);
+        exchange.send(1, &(hello(), [0u8; 32])).await.unwrap();
+        exchange.send(3, &Answer {}).await.unwrap();
+        read_preamble(&mut left).await.unwrap();
+        for step in [2, 4] {
+            let envelope: Envelope = read(&mut left, MESSAGE_BYTES_MAX).await.unwrap();
+            assert_eq!(envelope.proof, None, "message {step}");
+        }
+    };
+    let key = token(TOKEN);
+    let accepting = accept(&mut right, &key, welcome(), async |_| Ok(()));
+    assert!(tokio::join!(stranger, accepting).1.is_err());
+}
+
+#[tokio::test]
 async fn another_token_or_none_is_refused_on_both_sides_and_nothing_is_believed() {
     let pairs = [
         (token(TOKEN), token("another-good-token")),

@@ -119,6 +119,8 @@ pub struct TcpTransport {
 /// The state that the connections' tasks share.
 struct Shared {
     options: TcpOptions,
+    /// See [`TcpTransport::follow_data_key`].
+    data_key_print: OnceLock<Box<dyn Fn() -> String + Send + Sync>>,
     endpoint: Mutex<Option<PeerEndpoint>>,
     store: watch::Sender<Option<StoreId>>,
     runtime: OnceLock<Handle>,
@@ -154,6 +156,7 @@ impl TcpTransport {
         listener.set_nonblocking(true).map_err(failed)?;
         let address = listener.local_addr().map_err(failed)?;
         let shared = Shared {
+            data_key_print: OnceLock::new(),
             endpoint: Mutex::default(),
             store: watch::Sender::new(None),
             runtime: OnceLock::new(),
@@ -187,6 +190,12 @@ impl TcpTransport {
     /// once it is known. From then on this node communicates with the other members.
     pub fn set_store(&self, store: StoreId) {
         self.shared.store.send_replace(Some(store));
+    }
+
+    /// Takes the digest for each handshake from `print`, instead of the options.
+    #[doc(hidden)]
+    pub fn follow_data_key(&self, print: impl Fn() -> String + Send + Sync + 'static) {
+        self.shared.data_key_print.get_or_init(|| Box::new(print));
     }
 
     /// The storage that each member was first seen with since this process started. It can be
@@ -401,7 +410,11 @@ impl Shared {
     }
 
     fn judge<R>(&self, node: Option<NodeId>, judge: impl FnOnce(Judge<'_>) -> R) -> R {
-        judge(Judge { node, cluster: self.cluster(), data_key_print: &self.options.data_key_print })
+        judge(Judge { node, cluster: self.cluster(), data_key_print: &self.data_key_print() })
+    }
+
+    fn data_key_print(&self) -> String {
+        self.data_key_print.get().map_or_else(|| self.options.data_key_print.clone(), |now| now())
     }
 
     /// The process start and the progress that this node presents to other members, once Raft runs.

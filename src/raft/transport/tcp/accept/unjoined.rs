@@ -97,7 +97,7 @@ impl UnjoinedPort {
             store: self.identity.store,
             name: shared.options.name.clone(),
             cluster: None,
-            data_key_print: shared.options.data_key_print.clone(),
+            data_key_print: shared.data_key_print(),
             shown: Shown::default(),
         };
         let judge = async |hello: Hello| self.judge(&hello);

@@ -145,7 +145,7 @@ async fn dial<J: Future<Output = Result<(), Refusal>>>(
         purpose,
         name: shared.options.name.clone(),
         cluster: shared.cluster(),
-        data_key_print: shared.options.data_key_print.clone(),
+        data_key_print: shared.data_key_print(),
         shown: shared.shown(),
     };
     let shaken = tokio::time::timeout(HANDSHAKE_TIME_LIMIT, async {

@@ -1,0 +1,74 @@
+//! Follows the file of the data key. Unlike other secrets, new keys must fit the other members and
+//! the stored inputs, so they wait until they do.
+
+use super::process::blocking;
+use anyhow::Context as _;
+use std::path::PathBuf;
+use zkpnet_actors::raft_node::RaftNodeHandle;
+use zkpnet_actors::resealer;
+use zkpnet_actors::runtime::Loops;
+use zkpnet_base::reload::{LOOK_EVERY, Watch};
+use zkpnet_config::Config;
+use zkpnet_raft::RaftService;
+use zkpnet_sealing::{DataKey, DataKeyError};
+
+#[derive(Clone)]
+pub(super) struct KeyFile {
+    pub(super) keys: DataKey,
+    path: PathBuf,
+    marker: PathBuf,
+    watch: Watch,
+}
+
+impl KeyFile {
+    /// Opens or creates the file.
+    pub(super) fn open(config: &Config) -> Result<Self, DataKeyError> {
+        let storage = &config.storage;
+        let path = storage.key_file.clone().unwrap_or_else(|| storage.data_dir.join("data.key"));
+        let marker = config.raft.data_dir.join("data-key.id");
+        if !path.exists() {
+            // Its creation is no change to report.
+            DataKey::for_store(&path, &marker)?;
+        }
+        let watch = Watch::new("data keys", vec![path.clone()]);
+        Ok(Self { keys: DataKey::for_store(&path, &marker)?, path, marker, watch })
+    }
+
+    /// Starts the loops that take up new keys, and seal the inputs again.
+    pub(super) fn start(self, loops: &Loops, raft: &RaftService, node: &RaftNodeHandle) {
+        let keys = self.keys.clone();
+        raft.add_facts(move |facts| {
+            facts.sealing_key = Some(keys.key_fingerprint());
+            facts.data_keys = Some(keys.key_fingerprints());
+        });
+        let (own_node, own_raft, keys) = (node.clone(), raft.clone(), self.keys.clone());
+        loops.spawn("resealer", move || async move {
+            loop {
+                resealer::run(own_node.clone(), own_raft.clone(), keys.clone()).await;
+                tokio::time::sleep(LOOK_EVERY).await;
+            }
+        });
+        let (node, raft) = (node.clone(), raft.clone());
+        loops.spawn("data key reload", move || self.follow(raft, node));
+    }
+
+    async fn follow(self, raft: RaftService, node: RaftNodeHandle) {
+        let mut watch = self.watch.clone();
+        while let Some((is_new, back)) = blocking(move || (watch.has_changed(), watch)).await {
+            watch = back;
+            if is_new {
+                watch.report(self.take_up(&raft, &node).await);
+            }
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+    }
+
+    async fn take_up(&self, raft: &RaftService, node: &RaftNodeHandle) -> anyhow::Result<()> {
+        const STOPS: &str = "the node stops";
+        let Self { keys, path, marker, .. } = self.clone();
+        let new = blocking(move || DataKey::load(&path)).await.context(STOPS)??;
+        let new = new.with_context(|| format!("{} is missing", self.path.display()))?;
+        resealer::check_change(node, raft, &keys, &new).await.map_err(anyhow::Error::msg)?;
+        Ok(blocking(move || keys.replace(&new, &marker)).await.context(STOPS)??)
+    }
+}
