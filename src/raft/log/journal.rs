@@ -145,6 +145,24 @@ impl Journal {
         committed: Option<LogId>,
         entries: &[(u64, Vec<u8>)],
     ) -> Result<bool, StoreError> {
+        let Some(bytes) = self.write(committed, entries)? else { return Ok(false) };
+        self.file.sync_data().map_err(self.failed("writing"))?;
+        self.end += bytes;
+        Ok(true)
+    }
+
+    /// Writes a record without entries, which the next one overwrites. It gets no fsync, so it
+    /// outlives the process, but not always the machine.
+    pub(super) fn note(&self, committed: Option<LogId>) -> Result<(), StoreError> {
+        self.write(committed, &[]).map(drop)
+    }
+
+    /// Returns the record's size, if there is room for it.
+    fn write(
+        &self,
+        committed: Option<LogId>,
+        entries: &[(u64, Vec<u8>)],
+    ) -> Result<Option<usize>, StoreError> {
         let entry_bytes = entries.iter().map(|(_, entry)| entry.len() as u32).collect();
         let head = codec::encode(&Head { round: self.round, committed, entry_bytes })?;
         let bytes: usize = entries.iter().map(|(_, entry)| entry.len()).sum();
@@ -154,12 +172,10 @@ impl Journal {
         entries.iter().for_each(|(_, entry)| record.extend_from_slice(entry));
         record.resize(record.len().next_multiple_of(BLOCK), 0);
         if self.end + record.len() > self.round.begin() + HALF_BYTES {
-            return Ok(false);
+            return Ok(None);
         }
         self.file.write(self.end as u64, &record).map_err(self.failed("writing"))?;
-        self.file.sync_data().map_err(self.failed("writing"))?;
-        self.end += record.len();
-        Ok(true)
+        Ok(Some(record.len()))
     }
 
     fn failed(&self, doing: &'static str) -> impl FnOnce(io::Error) -> StoreError + use<'_> {

@@ -347,6 +347,12 @@ impl LogView {
         lock(&self.keep).committed
     }
 
+    /// The newest committed entry, if the leader with this vote must have it.
+    pub(super) fn committed_before(&self, leader: &Vote<NodeId>) -> Option<LogId> {
+        let keep = lock(&self.keep);
+        keep.committed.filter(|_| leader.committed && keep.vote.is_some_and(|own| own <= *leader))
+    }
+
     /// The newest entry, even if it was purged.
     pub(super) fn last(&self) -> Option<LogId> {
         let keep = lock(&self.keep);
@@ -428,9 +434,10 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), StorageError> {
-        // This is written with the next append. It may be lost, because the leader sends it again.
+        // Raft does not need this on disk, so nothing waits for it. It lets a restarted node notice
+        // a leader that lacks acknowledged entries.
         lock(&self.inner.keep).committed = committed;
-        Ok(())
+        self.queue(Job::Committed).await.map_err(StoreError::writing_logs)
     }
 
     async fn read_committed(&mut self) -> Result<Option<LogId>, StorageError> {
@@ -468,6 +475,15 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     async fn truncate(&mut self, log_id: LogId) -> Result<(), StorageError> {
         let from = log_id.index;
+        let entries = lock(&self.inner.keep).tail.end().saturating_sub(from);
+        if entries > 0 {
+            zkpnet_base::log::warn!(
+                from,
+                entries,
+                "dropping log entries that the leader lacks; they were never acknowledged, unless \
+                 a member was started from a copy or an older disk image"
+            );
+        }
         let before = from.saturating_sub(1);
         let previous = self.entries(before, from).await.map_err(StoreError::reading_logs)?;
         lock(&self.inner.keep).tail.truncate(from, previous.last().map(|entry| entry.log_id));

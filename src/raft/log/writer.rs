@@ -28,6 +28,8 @@ pub(super) const QUEUE_MAX: usize = 256;
 pub(super) enum Job {
     /// Encoded entries by index. openraft's callback `flushed` is called once they are on disk.
     Append { entries: Vec<(u64, Vec<u8>)>, flushed: LogFlushed<TypeConfig> },
+    /// More entries are committed. Every other job records that, too.
+    Committed,
     /// Records of the meta table, by key.
     Meta { records: Vec<(&'static str, Vec<u8>)>, done: Done },
     /// Drop the entries from this index on.
@@ -43,6 +45,7 @@ impl Job {
             Self::Append { entries, .. } => {
                 Some(entries.iter().map(|(_, frame)| frame.len()).sum())
             }
+            Self::Committed => Some(0),
             _ => None,
         }
     }
@@ -88,8 +91,7 @@ impl Writer {
         if has_failed {
             return;
         }
-        // The committed index only saves work after a restart, so it gets no fsync of its own. A
-        // clean shutdown still saves the exact index.
+        // A clean shutdown saves the exact committed index.
         let complete = || commit(&self.file, &self.keep, &self.journaled, &[], None);
         if let Err(error) = copied.and_then(|()| complete()) {
             log::warn!(%error, "the journal was not copied to the log");
@@ -102,6 +104,10 @@ impl Writer {
             self.await_copy()?;
         }
         let may_use_journal = lock(&self.keep).may_use_journal;
+        if jobs.iter().all(|job| matches!(job, Job::Committed)) {
+            let committed = lock(&self.keep).committed;
+            return if may_use_journal { self.journal.note(committed) } else { Ok(()) };
+        }
         let bytes: Option<usize> = jobs.iter().map(Job::entry_bytes).sum();
         if !may_use_journal || bytes.is_none_or(|bytes| bytes > ENTRY_BYTES_MAX) {
             return self.commit(jobs);
@@ -177,6 +183,7 @@ impl Writer {
                 Job::Append { flushed, .. } => {
                     flushed.log_io_completed(result.clone().map_err(std::io::Error::other));
                 }
+                Job::Committed => {}
                 Job::Meta { done, .. } | Job::Truncate { done, .. } | Job::Purge { done, .. } => {
                     // The caller may have been cancelled. The write remains valid.
                     let _ = done.send(result.clone());
@@ -212,6 +219,7 @@ fn commit(
         for job in jobs {
             match job {
                 Job::Append { entries, .. } => insert(&mut log, entries)?,
+                Job::Committed => {}
                 Job::Meta { records: changed, .. } => {
                     for (key, value) in changed {
                         records.insert(*key, value.as_slice()).map_err(file.failed("writing"))?;

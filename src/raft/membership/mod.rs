@@ -40,7 +40,9 @@ mod unjoined;
 
 pub(super) use member::handle_request;
 pub(super) use misplaced::introduce;
-pub(super) use outdated::{compare_ledgers, is_new, remember, was_found_outdated};
+pub(super) use outdated::{
+    compare_ledgers, is_new, remember, stops_for_lost_entries, was_found_outdated,
+};
 pub use unjoined::{
     InitialMembers, Joined, MemberSettings, UnjoinedError, become_voter, create_or_await_cluster,
     join, warn_of_differences,

@@ -5,13 +5,16 @@
 //! - **A ledger that differs.** The ledgers are identical by construction, but a defect in the
 //!   software, the memory or the disk can make one differ. A node whose ledger differs from that of
 //!   a majority stops.
+//! - **Committed entries that the leader lacks.** An outdated member has then helped to elect it.
+//!   The node stops and keeps its log, which may have the only copy of acknowledged tasks.
 
 use crate::copies::{Outdated, Progress, Shown, judge_progress, judge_start};
 use crate::engine::is_majority;
 use crate::local_node::LocalNode;
 use crate::transport::{PeerReply, PeerRequest, Probe};
-use crate::types::{NodeId, StoreError, StoreId};
+use crate::types::{LogId, NodeId, StoreError, StoreId};
 use futures_util::future::join_all;
+use openraft::Vote;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -65,6 +68,32 @@ pub(crate) async fn was_found_outdated(
         let text = format!("member {by} refuses this node: {refusal}");
         stop(local, text, reason.is_final()).await;
     }
+}
+
+/// Stops this node if one of these entries of a leader shows that it lacks a committed one.
+/// openraft would take its own committed entries for the leader's, without comparing them.
+pub(crate) async fn stops_for_lost_entries(
+    local: &LocalNode,
+    leader: &Vote<NodeId>,
+    mut entries: impl Iterator<Item = LogId>,
+) -> bool {
+    let Some(own) = local.stores.log.committed_before(leader) else { return false };
+    let Some(other) = entries.find(|entry| excludes(*entry, own)) else { return false };
+    let reason = format!(
+        "the cluster has lost acknowledged entries: this node has committed its log up to entry {}, \
+         and the leader has another entry {}. A member was probably started from a copy or an older \
+         disk image. Keep this data directory, which still has the lost tasks (docs/cluster.md, \
+         \"Lost entries\")",
+        own.index, other.index
+    );
+    stop(local, reason, true).await;
+    true
+}
+
+/// Whether no log can have both entries. Terms never decrease along a log.
+fn excludes(one: LogId, other: LogId) -> bool {
+    one.leader_id != other.leader_id
+        && one.leader_id.cmp(&other.leader_id) != one.index.cmp(&other.index)
 }
 
 /// Stops this node's Raft. If `is_final`, the node also refuses to start on these files again.
@@ -173,6 +202,13 @@ fn is_outvoted(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn entries_exclude_each_other_if_term_and_index_disagree() {
+        let id = |term, index| LogId::new(openraft::LeaderId::new(term, NodeId(1)), index);
+        let found = [1, 2, 3].map(|term| [4, 5, 6].map(|at| excludes(id(term, at), id(2, 5))));
+        assert_eq!(found, [[false, true, true], [false; 3], [true, true, false]]);
+    }
 
     #[test]
     fn a_node_is_outvoted_by_a_majority_that_agrees() {

@@ -11,7 +11,7 @@ use crate::local_node::LocalNode;
 use crate::transport::{
     Identity, KeyReply, NodeAssignment, PeerHandler, PeerReply, PeerRequest, TransportError,
 };
-use crate::types::{ClusterId, Member, NodeId, StoreId, TypeConfig};
+use crate::types::{ClusterId, LogId, Member, NodeId, StoreId, TypeConfig};
 use crate::{membership, service};
 use futures_util::future::BoxFuture;
 use openraft::Snapshot;
@@ -147,6 +147,8 @@ impl LocalNode {
         // An uncommitted vote comes from a candidate, or from a leader that transfers its
         // leadership. It does not show that a leader is active.
         let is_leaders = request.vote.committed;
+        let ids: Vec<LogId> = request.entries.iter().map(|entry| entry.log_id).collect();
+        self.check_leader(&request.vote, request.prev_log_id.into_iter().chain(ids)).await?;
         let reply =
             self.raft.append_entries(request).await.map_err(|error| self.stopped(&error))?;
         // A leader's message counts even if its entries do not fit the log. Only `HigherVote` means
@@ -183,6 +185,7 @@ impl LocalNode {
         if vote < own {
             return reply(own);
         }
+        self.check_leader(&vote, request.meta.last_log_id.into_iter()).await?;
         // Held until the snapshot is installed, so that only one snapshot is received at a time.
         let mut receiving = self.receiving.lock().await;
         let received = match Chunked::receive_snapshot(&mut *receiving, &self.raft, request).await {
@@ -202,6 +205,17 @@ impl LocalNode {
         let snapshot = Snapshot { meta, snapshot: Box::new(tokio::fs::File::from_std(file)) };
         let installed = self.raft.install_full_snapshot(vote, snapshot).await;
         reply(installed.map_err(|error| self.stopped(&error))?.vote)
+    }
+
+    async fn check_leader(
+        &self,
+        vote: &openraft::Vote<NodeId>,
+        entries: impl Iterator<Item = LogId>,
+    ) -> Result<(), TransportError> {
+        if membership::stops_for_lost_entries(self, vote, entries).await {
+            return Err(self.refused("it has acknowledged entries that the leader lacks"));
+        }
+        Ok(())
     }
 
     fn stopped(&self, error: &dyn std::error::Error) -> TransportError {

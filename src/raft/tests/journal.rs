@@ -54,6 +54,22 @@ async fn acknowledged_entries_survive_several_crashes() {
 }
 
 #[tokio::test]
+async fn a_killed_process_knows_its_last_commit_and_the_note_displaces_no_entry() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut log = open_log(directory.path());
+    for index in 0..4 {
+        append(&mut log, entries(index..=index, 2 * BLOCK)).await;
+        log.save_committed(Some(log_id(1, index))).await.unwrap();
+        while log.progress().writes_if_waiting().is_some() {
+            tokio::task::yield_now().await;
+        }
+        let crashed = crash_copy(directory.path());
+        assert_eq!(open_log(crashed.path()).progress().committed(), Some(log_id(1, index)));
+        assert_eq!(ids(crashed.path()).await, expected(index + 1));
+    }
+}
+
+#[tokio::test]
 async fn a_record_that_was_cut_short_is_left_out_and_its_place_is_used_again() {
     let directory = killed().await;
     // The first two entries take one block each, and the last one takes three.
