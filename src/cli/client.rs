@@ -32,7 +32,7 @@ const HTTP: HttpOptions = HttpOptions {
     uses_proxy: true,
 };
 /// Time limit of a whole request, not counting the time that the server is asked to wait.
-const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(60);
+pub(super) const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Services send something at least every 15 seconds to those that follow events.
 const SILENCE_MAX: Duration = Duration::from_secs(40);
 
@@ -87,6 +87,12 @@ impl CallError {
         matches!(self, Self::Problem { code, .. } if code == wanted)
     }
 
+    /// hyper says this about the TLS alert that answers a plain request.
+    pub(super) fn is_of_https_port(&self) -> bool {
+        matches!(self, Self::NoAnswer { base, reason }
+            if base.starts_with("http:") && reason.contains("invalid HTTP version"))
+    }
+
     const fn is_limit(&self) -> bool {
         matches!(self, Self::Problem { status: 429, .. })
     }
@@ -107,8 +113,7 @@ impl fmt::Display for CallError {
             }
             Self::NoAnswer { base, reason } => {
                 write!(f, "no answer from {base}: {}", printable(reason))?;
-                // hyper says this about the TLS alert that answers a plain request.
-                if base.starts_with("http:") && reason.contains("invalid HTTP version") {
+                if self.is_of_https_port() {
                     f.write_str(
                         "; the port may serve HTTPS: begin the address with https://, or name the \
                          node's configuration with --config instead",
@@ -231,11 +236,25 @@ impl Client {
             Ok(request) => request,
             Err(error) => return Ok(Uploaded::NotSent(error)),
         };
-        Ok(match self.runtime.block_on(self.http.upload(request, bytes, source))? {
+        Ok(self.uploaded(self.runtime.block_on(self.http.upload(request, bytes, source))?))
+    }
+
+    /// The same for JSON.
+    pub(super) fn submit(&self, path: &str, idempotency_key: &str, body: Bytes) -> Uploaded {
+        let request = Request::post(self.url(path))
+            .header(CONTENT_TYPE, "application/json")
+            .header("idempotency-key", idempotency_key);
+        self.finish(request, body).map_or_else(Uploaded::NotSent, |request| {
+            self.uploaded(self.runtime.block_on(self.http.exchange(request, EXCHANGE_TIMEOUT)))
+        })
+    }
+
+    fn uploaded(&self, outcome: Result<Response<Bytes>, ExchangeError>) -> Uploaded {
+        match outcome {
             Ok(response) => Uploaded::Sent(self.answer(&response)),
             Err(ExchangeError::NotSent(reason)) => Uploaded::NotSent(self.lost(&reason)),
             Err(error) => Uploaded::Sent(Err(self.lost(&error.reason()))),
-        })
+        }
     }
 
     /// Checks only whether a page answers with success.

@@ -164,7 +164,7 @@ fn coordinator_behind(health: &Value) -> Option<String> {
 /// because its clients may not reach the coordinators.
 pub(super) fn at_leader_or_gateway<T>(
     place: &Place,
-    send: impl Fn(&Client) -> Result<T, Failure>,
+    mut send: impl FnMut(&Client) -> Result<T, Failure>,
 ) -> Result<T, Failure> {
     let ask = |server: &str| {
         let client = place.client(server)?;
@@ -197,7 +197,7 @@ fn coordinators_health(client: &Client) -> Option<Value> {
 /// `no_leader`.
 fn follow_leader<T>(
     server: &str,
-    ask: impl Fn(&str) -> Result<Result<T, CallError>, Failure>,
+    mut ask: impl FnMut(&str) -> Result<Result<T, CallError>, Failure>,
     leader_by: impl Fn(&str) -> Result<Option<String>, Failure>,
     pause: Duration,
 ) -> Result<T, Failure> {

@@ -49,6 +49,7 @@ mod service_user;
 mod setup;
 mod signals;
 mod stored_contexts;
+mod submission;
 mod task;
 mod terminal;
 mod tls;
@@ -310,10 +311,9 @@ fn report(failure: &Failure) -> u8 {
             "set ZKPNET_API_KEY to your API key; an operator can use --token-file instead, with \
              the file of cluster.token_file, or admin.token in the coordinator's data folder",
         ),
-        Failure::Call(error) if error.has_code("no_leader") => print_note(
-            "a follower responds like this, too; `zkpnet cluster status` shows the leader, if there \
-             is one",
-        ),
+        Failure::Call(error) if error.has_code("no_leader") => {
+            print_note("`zkpnet cluster status` shows which coordinators are missing")
+        }
         Failure::Call(CallError::NoAnswer { .. }) => print_note(
             "--server names another address; `zkpnet dev` and gateways use port 8080, coordinators \
              8090",
@@ -326,6 +326,15 @@ fn report(failure: &Failure) -> u8 {
 impl ServiceArgs {
     fn client(&self) -> Result<Client, Failure> {
         self.access.client(context::GATEWAY)
+    }
+
+    /// Sends a change. If the address is a follower's, follows it to the leader.
+    fn at_leader<T>(&self, send: impl FnMut(&Client) -> Result<T, Failure>) -> Result<T, Failure> {
+        leader::at_leader_or_gateway(&self.access.place(context::GATEWAY)?, send)
+    }
+
+    fn post(&self, path: &str, body: &serde_json::Value) -> Result<serde_json::Value, Failure> {
+        self.at_leader(|client| Ok(client.post(path, &[], body)?))
     }
 
     fn printer(&self) -> Printer {

@@ -2,29 +2,22 @@
 //! explain.
 
 use super::circuit::circuit_path;
-use super::client::{Client, percent_encode};
 use super::follow::{self, ExplainArgs, WatchArgs};
 use super::leaves::{parse_leaf, read_leaves};
 use super::list::{self, ListArgs, label};
+use super::submission::{submit_json, task_path, wait_for};
 use super::witness::WitnessFile;
-use super::{Failure, ServiceArgs, Verdict, duration, member, printable, signals};
+use super::{Failure, ServiceArgs, Verdict, duration, member, print_note, printable, signals};
 use anyhow::{Context, bail};
-use bytes::Bytes;
-use hyper::Method;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use zkpnet_offline::typed_file::{decode, is_witness, read_bytes, read_json};
-use zkpnet_offline::waiting::Waiting;
 
 /// Maximum size of inputs that are read into memory. A witness of this size has 1 GiB in base64,
 /// and services accept no larger JSON.
 const FILE_BYTES_MAX: u64 = 768 << 20;
-/// Longest `wait` of one request. The server's own limit may be shorter.
-const WAIT_STEP_MAX: Duration = Duration::from_secs(30);
-/// The same while a terminal shows the task's place in the queue.
-const SHOWN_STEP_MAX: Duration = Duration::from_secs(1);
 
 /// Arguments of `zkpnet task`.
 #[derive(Debug, clap::Args)]
@@ -188,34 +181,37 @@ pub(super) fn run(args: TaskArgs) -> Result<Verdict, Failure> {
 
 fn submit(args: &MerkleArgs) -> Result<Verdict, Failure> {
     let body = merkle_body(args).map_err(Failure::Usage)?;
-    let headers = key_header(args.idempotency_key.as_deref());
-    let client = args.service.client()?;
-    let answer = client.post("/api/v1/tasks/merkle", &headers, &body)?;
-    show_new(&client, &answer, args.wait, &args.service)
+    let key = args.idempotency_key.as_deref();
+    let answer = submit_json(&args.service, key, "/api/v1/tasks/merkle", body.to_string())?;
+    show_new(&answer, args.wait, &args.service)
 }
 
 fn retry(args: &RetryArgs) -> Result<Verdict, Failure> {
-    let path = format!("/api/v1/tasks/{}/retry", percent_encode(&args.id));
-    let headers = key_header(args.idempotency_key.as_deref());
-    let client = args.service.client()?;
-    let answer = client.post(&path, &headers, &json!({}))?;
-    show_new(&client, &answer, args.wait, &args.service)
-}
-
-fn key_header(key: Option<&str>) -> Vec<(&str, &str)> {
-    key.into_iter().map(|key| ("Idempotency-Key", key)).collect()
+    let (path, key) = (task_path(&args.id) + "/retry", args.idempotency_key.as_deref());
+    show_new(&submit_json(&args.service, key, &path, "{}".to_owned())?, args.wait, &args.service)
 }
 
 /// Shows the answer to a submission, or waits and shows the task.
 fn show_new(
-    client: &Client,
     answer: &Value,
     wait: Option<Duration>,
     service: &ServiceArgs,
 ) -> Result<Verdict, Failure> {
-    if wait.is_some() {
-        return show(client, &member(answer, "task_id"), wait, service);
+    let Some(wait) = wait else { return show_briefly(answer, service) };
+    let id = member(answer, "task_id");
+    // The command may be interrupted while it waits.
+    print_note(&format!("task {} is stored", printable(&id)));
+    match wait_for(&service.client()?, &id, wait, true) {
+        Ok(task) => show(&task, true, service),
+        Err(error) => {
+            // A closed output must not hide the error.
+            let _ = show_briefly(answer, service);
+            Err(error.into())
+        }
     }
+}
+
+fn show_briefly(answer: &Value, service: &ServiceArgs) -> Result<Verdict, Failure> {
     service.printer().print(answer, |answer| {
         format!("{} {}", member(answer, "task_id"), member(answer, "status"))
     })?;
@@ -241,10 +237,9 @@ fn prove(args: &ProveArgs) -> Result<Verdict, Failure> {
 }
 
 fn prove_witness(args: &ProveArgs, mut witness: WitnessFile) -> Result<Verdict, Failure> {
-    let client = args.service.client()?;
     let path = format!("{}/prove", circuit_path(&args.circuit));
-    match witness.submit(&client, &path, &args.meta, args.idempotency_key.as_deref())? {
-        Some(answer) => show_new(&client, &answer, args.wait, &args.service),
+    match witness.submit(&args.service, &path, &args.meta, args.idempotency_key.as_deref())? {
+        Some(answer) => show_new(&answer, args.wait, &args.service),
         None => {
             let witness = witness.in_base64(FILE_BYTES_MAX)?;
             prove_json(args, json!({"witness": witness, "meta": labels(&args.meta)}).to_string())
@@ -253,11 +248,9 @@ fn prove_witness(args: &ProveArgs, mut witness: WitnessFile) -> Result<Verdict, 
 }
 
 fn prove_json(args: &ProveArgs, body: String) -> Result<Verdict, Failure> {
-    let headers = key_header(args.idempotency_key.as_deref());
-    let client = args.service.client()?;
     let path = format!("{}/prove", circuit_path(&args.circuit));
-    let answer = client.send(Method::POST, &path, &headers, Bytes::from(body))?;
-    show_new(&client, &answer, args.wait, &args.service)
+    let answer = submit_json(&args.service, args.idempotency_key.as_deref(), &path, body)?;
+    show_new(&answer, args.wait, &args.service)
 }
 
 fn merkle_body(args: &MerkleArgs) -> anyhow::Result<Value> {
@@ -311,53 +304,22 @@ fn in_hexadecimal(value: Value) -> Value {
 }
 
 fn get(args: &GetArgs) -> Result<Verdict, Failure> {
-    show(&args.service.client()?, &args.id, args.wait, &args.service)
+    let client = args.service.client()?;
+    let task = match args.wait {
+        Some(wait) => wait_for(&client, &args.id, wait, false)?,
+        None => client.get(&task_path(&args.id), Duration::ZERO)?,
+    };
+    show(&task, args.wait.is_some(), &args.service)
 }
 
-/// Shows a task when it has ended, or when `wait` has passed.
-fn show(
-    client: &Client,
-    id: &str,
-    wait: Option<Duration>,
-    service: &ServiceArgs,
-) -> Result<Verdict, Failure> {
-    let path = format!("/api/v1/tasks/{}", percent_encode(id));
-    let until = wait.map(|wait| Instant::now() + wait);
-    let waiting = Waiting::new("waiting for the task");
-    let step_max = if waiting.is_shown() { SHOWN_STEP_MAX } else { WAIT_STEP_MAX };
-    let task = loop {
-        let left =
-            until.map(|until| until.saturating_duration_since(Instant::now())).unwrap_or_default();
-        let step = left.min(step_max);
-        let query =
-            if step.is_zero() { String::new() } else { format!("?wait={}ms", step.as_millis()) };
-        let task = client.get(&format!("{path}{query}"), step)?;
-        if step.is_zero() || has_ended(&task) {
-            break task;
-        }
-        waiting.say(progress(&task));
-    };
-    drop(waiting);
-    service.printer().print_table(&task, describe)?;
-    Ok(match member(&task, "status").as_str() {
+fn show(task: &Value, has_waited: bool, service: &ServiceArgs) -> Result<Verdict, Failure> {
+    service.printer().print_table(task, describe)?;
+    Ok(match member(task, "status").as_str() {
         "failed" | "cancelled" => Verdict::No,
         "completed" => Verdict::Done,
-        _ if wait.is_some() => Verdict::NoAnswer,
+        _ if has_waited => Verdict::NoAnswer,
         _ => Verdict::Done,
     })
-}
-
-/// How far an open task is, such as `pending, tasks ahead: 3, waits for: a free worker`.
-fn progress(task: &Value) -> String {
-    let [status, ahead, reason] =
-        ["status", "queue_position", "waiting_for"].map(|name| printable(&member(task, name)));
-    let ahead = (!ahead.is_empty()).then(|| format!("tasks ahead: {ahead}"));
-    let reason = (!reason.is_empty()).then(|| format!("waits for: {reason}"));
-    [Some(status), ahead, reason].into_iter().flatten().collect::<Vec<_>>().join(", ")
-}
-
-fn has_ended(task: &Value) -> bool {
-    matches!(member(task, "status").as_str(), "completed" | "failed" | "cancelled")
 }
 
 fn describe(task: &Value) -> String {
@@ -414,23 +376,5 @@ fn describe(task: &Value) -> String {
 }
 
 fn cancel(args: &CancelArgs) -> Result<Verdict, Failure> {
-    let path = format!("/api/v1/tasks/{}/cancel", percent_encode(&args.id));
-    let answer = args.service.client()?.post(&path, &[], &json!({}))?;
-    args.service.printer().print(&answer, |answer| {
-        format!("{} {}", member(answer, "task_id"), member(answer, "status"))
-    })?;
-    Ok(Verdict::Done)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_task_that_waits_says_for_what() {
-        let pending =
-            json!({"status": "pending", "queue_position": 3, "waiting_for": "a free worker"});
-        assert_eq!(progress(&pending), "pending, tasks ahead: 3, waits for: a free worker");
-        assert_eq!(progress(&json!({"status": "in_progress"})), "in_progress");
-    }
+    show_briefly(&args.service.post(&(task_path(&args.id) + "/cancel"), &json!({}))?, &args.service)
 }

@@ -233,7 +233,7 @@ fn data_key(args: &SecretArgs) -> Result<Verdict, Failure> {
     if let Some(old) = old {
         print_note(&format!(
             "the old key is in {}; to open the inputs of open tasks, add its line to the new file \
-             (docs/production.md, \"The data key\")",
+             (docs/rotation.md, \"The data key\")",
             old.display()
         ));
     }

@@ -97,8 +97,7 @@ fn path(id: &str, rest: &str) -> String {
 pub(super) fn run(args: &WebhookArgs) -> Result<Verdict, Failure> {
     match &args.command {
         WebhookCommand::Add(AddArgs { url, on, service }) => {
-            let answer =
-                service.client()?.post(WEBHOOKS, &[], &json!({"url": url, "events": on}))?;
+            let answer = service.post(WEBHOOKS, &json!({"url": url, "events": on}))?;
             service.printer().print(&answer, secret)?;
         }
         WebhookCommand::List(ListArgs { service }) => {
@@ -118,16 +117,17 @@ pub(super) fn run(args: &WebhookArgs) -> Result<Verdict, Failure> {
             if !consent.is_given(question)? {
                 return Ok(Verdict::No);
             }
-            let client = service.client()?;
-            let answer = client.send(Method::DELETE, &path(id, ""), &[], Bytes::new())?;
+            let answer = service.at_leader(|client| {
+                Ok(client.send(Method::DELETE, &path(id, ""), &[], Bytes::new())?)
+            })?;
             service.printer().print(&answer, |_| format!("{id} removed"))?;
         }
         WebhookCommand::Rotate(IdArgs { id, service }) => {
-            let answer = service.client()?.post(&path(id, "/rotate"), &[], &json!({}))?;
+            let answer = service.post(&path(id, "/rotate"), &json!({}))?;
             service.printer().print(&answer, secret)?;
         }
         WebhookCommand::Test(IdArgs { id, service }) => {
-            let answer = service.client()?.post(&path(id, "/test"), &[], &json!({}))?;
+            let answer = service.post(&path(id, "/test"), &json!({}))?;
             service.printer().print(&answer, |answer| member(answer, "message_id"))?;
         }
         WebhookCommand::Deliveries(DeliveriesArgs { id, status, service }) => {
@@ -138,7 +138,7 @@ pub(super) fn run(args: &WebhookArgs) -> Result<Verdict, Failure> {
         }
         WebhookCommand::Redeliver(RedeliverArgs { id, message, service }) => {
             let path = path(id, &format!("/deliveries/{}/redeliver", percent_encode(message)));
-            let answer = service.client()?.post(&path, &[], &json!({}))?;
+            let answer = service.post(&path, &json!({}))?;
             service.printer().print(&answer, |answer| member(answer, "message_id"))?;
         }
     }

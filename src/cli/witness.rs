@@ -1,13 +1,13 @@
 //! Submits a finished witness as binary, straight from its file.
 
-use super::client::{CallError, Client, Uploaded, percent_encode};
-use super::{Failure, mebibytes};
+use super::client::{CallError, percent_encode};
+use super::submission::submit;
+use super::{Failure, ServiceArgs, mebibytes};
 use bytes::Bytes;
 use serde_json::Value;
 use std::fs::File;
 use std::io::{self, Cursor, Read as _, Seek as _};
 use std::path::Path;
-use std::time::Duration;
 use zeroize::Zeroizing;
 use zkpnet_base::client::BodySource;
 use zkpnet_circom::AnyFile;
@@ -15,8 +15,6 @@ use zkpnet_offline::typed_file::is_witness;
 use zkpnet_offline::waiting::Waiting;
 
 const PIECE_BYTES: u64 = 256 << 10;
-/// The pause before each further attempt. Together they outlast an election.
-const PAUSES_MS: [u64; 5] = [500, 1_000, 2_000, 4_000, 8_000];
 
 /// A witness that can be read more than once.
 pub(super) struct WitnessFile {
@@ -41,47 +39,31 @@ impl WitnessFile {
         Self { name: "the witness".to_owned(), content: Box::new(Cursor::new(content)), bytes }
     }
 
-    /// Submits the witness. All attempts have the same idempotency key. Returns `None` if the
-    /// service is of an earlier release, which takes only JSON.
+    /// Submits the witness. Returns `None` if the service is of an earlier release, which takes
+    /// only JSON.
     pub(super) fn submit(
         &mut self,
-        client: &Client,
+        service: &ServiceArgs,
         path: &str,
         labels: &[(String, String)],
         idempotency_key: Option<&str>,
     ) -> Result<Option<Value>, Failure> {
-        let key = idempotency_key.map_or_else(|| uuid::Uuid::new_v4().to_string(), str::to_owned);
-        let (url, waiting) = (with_labels(path, labels), Waiting::new("sending the witness"));
-        let mut attempts = 0;
-        loop {
-            let bytes = self.bytes;
-            let sent = self.content.rewind().and_then(|()| {
-                client.upload(
-                    &url,
-                    &key,
-                    bytes,
-                    &mut Sending { of: self, sent: 0, waiting: &waiting },
-                )
-            });
-            let error = match sent.map_err(|error| self.unreadable(error))? {
-                Uploaded::Sent(Ok(answer)) => return Ok(Some(answer)),
-                Uploaded::Sent(Err(CallError::Problem { code, .. })) if code == "invalid_json" => {
-                    return Ok(None);
-                }
-                // A wrong address is reported at once.
-                Uploaded::NotSent(error) if attempts == 0 => return Err(error.into()),
-                Uploaded::Sent(Err(error)) | Uploaded::NotSent(error) => error,
-            };
-            let may_pass = matches!(
+        let (url, bytes) = (with_labels(path, labels), self.bytes);
+        let may_pass = |error: &CallError| {
+            matches!(
                 error,
                 CallError::Problem { status: 408 | 503, .. } | CallError::NoAnswer { .. }
-            );
-            let Some(pause) = PAUSES_MS.get(attempts).filter(|_| may_pass) else {
-                return Err(error.into());
-            };
-            waiting.say(format!("trying again after: {error}"));
-            std::thread::sleep(Duration::from_millis(*pause));
-            attempts += 1;
+            )
+        };
+        let sent = submit(service, idempotency_key, may_pass, |client, key, waiting| {
+            let sent = self.content.rewind().and_then(|()| {
+                client.upload(&url, key, bytes, &mut Sending { of: self, sent: 0, waiting })
+            });
+            sent.map_err(|error| self.unreadable(error))
+        });
+        match sent {
+            Err(Failure::Call(error)) if error.has_code("invalid_json") => Ok(None),
+            sent => sent.map(Some),
         }
     }
 

@@ -265,7 +265,7 @@ fn the_command_repeats_a_witness_under_one_key_and_sends_base64_to_an_earlier_re
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let client = Client::new(&listener.local_addr().unwrap().to_string());
     let server = std::thread::spawn(move || {
-        [(503, "no_leader"), (400, "invalid_json"), (202, "")].map(|(status, code)| {
+        [(503, "unavailable"), (400, "invalid_json"), (202, "")].map(|(status, code)| {
             let mut stream = listener.accept().unwrap().0;
             let seen = Seen::read(&mut BufReader::new(&stream)).unwrap();
             let body = json!({"code": code, "task_id": "1", "status": "pending"}).to_string();

@@ -5,6 +5,7 @@ use crate::fake::{Deed, Fake, answer, problem};
 use serde_json::json;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
+use zkpnet_test_support::{said_with, zkpnet};
 
 const TASK: &str = "01890a5d-ac96-774b-bcce-b302099a8057";
 const PROVE: &str = "/api/v1/circuits/age/prove";
@@ -80,5 +81,66 @@ fn a_gateway_that_shuts_down_tells_its_waiting_clients_their_tasks() {
             waiting.join().unwrap()
         });
         assert_eq!((stored.status, &stored.json()["task_id"]), (status, &json!(TASK)));
+    }
+}
+
+#[test]
+fn a_gateway_that_stops_answers_a_waiting_read_with_the_open_task() {
+    let leader = Fake::start(true, |seen| match seen.target.ends_with("wait=0ms") {
+        true => task("pending"),
+        false => Deed::Hang,
+    });
+    let door = Door::before(&[leader.addr]);
+    let read = std::thread::scope(|scope| {
+        let waiting = scope.spawn(|| door.get(&format!("/api/v1/tasks/{TASK}?wait=1m")));
+        leader.wait_for(1);
+        door.readiness.set_draining();
+        waiting.join().unwrap()
+    });
+    assert_eq!((read.status, &read.json()["status"]), (200, &json!("pending")));
+    assert_eq!(leader.seen().len(), 2);
+}
+
+fn command(server: &Fake, line: &str) -> std::process::Output {
+    let server = ["--server", &server.addr.to_string()];
+    zkpnet().args(line.split(' ')).args(server).output().unwrap()
+}
+
+#[test]
+fn the_commands_wait_survives_broken_connections() {
+    for line in ["task retry 1 --wait 1m", "task get 1 --wait 1m"] {
+        let leader = leader(|read| match read {
+            0 => task("pending"),
+            1 => Deed::Break,
+            2 => problem(503, "no_leader"),
+            _ => task("completed"),
+        });
+        assert!(said_with(0, &command(&leader, line)).contains("completed"));
+    }
+}
+
+#[test]
+fn a_command_whose_wait_fails_tells_the_id() {
+    for (code, read) in [(3, Deed::Break), (3, Deed::Hang), (1, problem(401, "unauthorized"))] {
+        let output = command(&leader(move |_| read.clone()), "task retry 1 --wait 200ms -o json");
+        assert!(said_with(code, &output).contains(&format!("task {TASK} is stored")));
+        let printed: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+        assert_eq!(printed["task_id"], TASK);
+    }
+}
+
+#[test]
+fn the_command_repeats_a_submission_whose_response_was_lost() {
+    for (code, last) in [(0, task("pending")), (3, problem(503, "overloaded"))] {
+        let tries = AtomicUsize::new(0);
+        let leader = Fake::start(true, move |_| match tries.fetch_add(1, Ordering::SeqCst) {
+            0 => Deed::Break,
+            _ => last.clone(),
+        });
+        let said = said_with(code, &command(&leader, "task retry 1"));
+        let seen = leader.seen();
+        let key = seen[0].header("idempotency-key").unwrap();
+        assert_eq!((seen.len(), seen[1].header("idempotency-key")), (2, Some(key)));
+        assert!(said.contains(if code == 0 { TASK } else { key }), "{said}");
     }
 }

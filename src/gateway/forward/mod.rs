@@ -216,12 +216,19 @@ async fn put_read<H: Send + 'static>(
     let (retries, limit) =
         (RetryPolicy::new(state.failover_wait), state.request_timeout + state.failover_wait);
     let wait = waits(&outgoing.target).map(|wait| wait.min(state.wait_max));
+    let readiness = state.readiness.clone();
     let mut work = EndsWithClient(state.runtime.spawn(async move {
-        let _held = held;
-        match wait {
-            Some(wait) => read_waiting(&coordinators, &outgoing, &retries, wait, limit).await,
-            None => read(&coordinators, &outgoing, retries, limit).await,
+        let (_held, mut outgoing) = (held, outgoing);
+        if let Some(wait) = wait {
+            tokio::select! {
+                biased;
+                // The wait could outlast this process, so the client gets the task as it is now.
+                () = readiness.until_draining() => {}
+                reply = read_waiting(&coordinators, &outgoing, &retries, wait, limit) => return reply,
+            }
+            outgoing.target = with_wait(&outgoing.target, std::time::Duration::ZERO)?;
         }
+        read(&coordinators, &outgoing, retries, limit).await
     }));
     (&mut work.0).await.map_err(|error| lost(&error))?
 }

@@ -1,0 +1,131 @@
+//! Submits a task and waits for it. Neither a broken connection nor a follower's address loses it.
+
+use super::client::{CallError, Client, EXCHANGE_TIMEOUT, Uploaded, percent_encode};
+use super::leader::ANSWER_LIMIT;
+use super::{Failure, ServiceArgs, member, print_note, printable};
+use bytes::Bytes;
+use serde_json::Value;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+use zkpnet_base::common::Pause;
+use zkpnet_offline::waiting::Waiting;
+
+/// The pause before each further attempt of a submission. Together they outlast an election.
+const PAUSES_MS: [u64; 5] = [500, 1_000, 2_000, 4_000, 8_000];
+/// Longest `wait` of one request. The server's own limit may be shorter.
+const WAIT_STEP_MAX: Duration = Duration::from_secs(30);
+/// The same while a terminal shows the task's place in the queue.
+const SHOWN_STEP_MAX: Duration = Duration::from_secs(1);
+/// The least time between two reads. A server that stops responds without waiting.
+const READ_PAUSE: Pause = Pause::new(Duration::from_millis(100), Duration::from_secs(1));
+
+/// Submits JSON. It is retried only if it may have been stored.
+pub(super) fn submit_json(
+    service: &ServiceArgs,
+    key: Option<&str>,
+    path: &str,
+    body: String,
+) -> Result<Value, Failure> {
+    let (body, began) = (Bytes::from(body), Instant::now());
+    let may_pass = |error: &CallError| is_unknown(error) && began.elapsed() < EXCHANGE_TIMEOUT;
+    submit(service, key, may_pass, |client, key, _| Ok(client.submit(path, key, body.clone())))
+}
+
+/// Repeats `send` at the leader or a gateway while its error `may_pass`. All attempts have the same
+/// idempotency key.
+pub(super) fn submit(
+    service: &ServiceArgs,
+    key: Option<&str>,
+    may_pass: impl Fn(&CallError) -> bool,
+    mut send: impl FnMut(&Client, &str, &Waiting) -> Result<Uploaded, Failure>,
+) -> Result<Value, Failure> {
+    let key = key.map_or_else(|| uuid::Uuid::new_v4().to_string(), str::to_owned);
+    let (waiting, mut pauses) = (Waiting::new("submitting the task"), PAUSES_MS.into_iter());
+    let (mut has_connected, mut may_be_stored) = (false, false);
+    loop {
+        let sent = service.at_leader(|client| match send(client, &key, &waiting)? {
+            Uploaded::NotSent(error) => Err(error.into()),
+            Uploaded::Sent(answer) => {
+                has_connected = true;
+                may_be_stored |= answer.as_ref().is_err_and(is_unknown);
+                Ok(answer?)
+            }
+        });
+        let Err(Failure::Call(error)) = sent else { return sent };
+        // A wrong address is reported at once.
+        let Some(pause) = pauses.next().filter(|_| has_connected && may_pass(&error)) else {
+            drop(waiting);
+            if may_be_stored {
+                print_note(&format!(
+                    "the task may be stored: repeat the command with `--idempotency-key {key}`"
+                ));
+            }
+            return Err(error.into());
+        };
+        waiting.say(format!("trying again after: {error}"));
+        sleep(Duration::from_millis(pause));
+    }
+}
+
+fn is_unknown(error: &CallError) -> bool {
+    error.has_code("outcome_unknown")
+        || matches!(error, CallError::NoAnswer { .. }) && !error.is_of_https_port()
+}
+
+/// Returns a task when it has ended, or after `wait`. `has_answered` says that the address is known
+/// to be right; a wrong one is reported at once.
+pub(super) fn wait_for(
+    client: &Client,
+    id: &str,
+    wait: Duration,
+    mut has_answered: bool,
+) -> Result<Value, CallError> {
+    let (began, waiting) = (Instant::now(), Waiting::new("waiting for the task"));
+    let step_max = if waiting.is_shown() { SHOWN_STEP_MAX } else { WAIT_STEP_MAX };
+    let (left, mut pause) = (|| wait.saturating_sub(began.elapsed()), READ_PAUSE);
+    loop {
+        let (asked, step) = (Instant::now(), left().min(step_max) * u32::from(has_answered));
+        let path = format!("{}?wait={}ms", task_path(id), step.as_millis());
+        match client.get_within(&path, (step + EXCHANGE_TIMEOUT).min(left() + ANSWER_LIMIT)) {
+            Ok(task) if has_ended(&task) || left().is_zero() => return Ok(task),
+            Ok(task) => waiting.say(progress(&task)),
+            Err(error) if error.is_no() || left().is_zero() => return Err(error),
+            Err(error @ CallError::NoAnswer { .. }) if !has_answered => return Err(error),
+            Err(error) => waiting.say(format!("trying again after: {error}")),
+        }
+        if std::mem::replace(&mut has_answered, true) {
+            sleep(pause.next_length().saturating_sub(asked.elapsed()).min(left()));
+        }
+    }
+}
+
+pub(super) fn task_path(id: &str) -> String {
+    format!("/api/v1/tasks/{}", percent_encode(id))
+}
+
+/// How far an open task is, such as `pending, tasks ahead: 3, waits for: a free worker`.
+fn progress(task: &Value) -> String {
+    let [status, ahead, reason] =
+        ["status", "queue_position", "waiting_for"].map(|name| printable(&member(task, name)));
+    let ahead = (!ahead.is_empty()).then(|| format!("tasks ahead: {ahead}"));
+    let reason = (!reason.is_empty()).then(|| format!("waits for: {reason}"));
+    [Some(status), ahead, reason].into_iter().flatten().collect::<Vec<_>>().join(", ")
+}
+
+fn has_ended(task: &Value) -> bool {
+    matches!(member(task, "status").as_str(), "completed" | "failed" | "cancelled")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn a_task_that_waits_says_for_what() {
+        let pending =
+            json!({"status": "pending", "queue_position": 3, "waiting_for": "a free worker"});
+        assert_eq!(progress(&pending), "pending, tasks ahead: 3, waits for: a free worker");
+        assert_eq!(progress(&json!({"status": "in_progress"})), "in_progress");
+    }
+}
