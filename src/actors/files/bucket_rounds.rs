@@ -71,7 +71,7 @@ impl Blobs {
         let stamp = stamp.map_err(|error| error.to_string())?;
         match reign.as_deref_mut() {
             Some(reign) if stamp.as_ref() != Some(&reign.stamp) => {
-                Self::restamp(link, reign).await?
+                self.restamp(link, reign).await?
             }
             None if stamp.is_none() => return Err("the leader has not marked it".to_owned()),
             _ => {}
@@ -105,7 +105,13 @@ impl Blobs {
 
     /// A running copy of the cluster has the same id and another ledger. Both leaders then keep
     /// finding each other's stamp, so neither sees a grace period end.
-    async fn restamp(link: &BucketLink, reign: &mut Reign) -> Result<(), String> {
+    async fn restamp(&self, link: &BucketLink, reign: &mut Reign) -> Result<(), String> {
+        // A leader that was frozen finds its successor's stamp before it learns of the election.
+        let current = self.raft.query(|_| (), Consistency::Linearizable).await;
+        current.map_err(|error| error.to_string())?;
+        if leading_term(&self.raft.leadership()) != Some(reign.term) {
+            return Err("this node no longer leads".to_owned());
+        }
         if reign.has_stamped {
             log::warn!(
                 "something else has changed the bucket's marker, so nothing is deleted there; does \
