@@ -74,6 +74,12 @@ pub async fn check_change(
     }
     let drops_one = old.key_fingerprints().split(',').any(|print| !new.has(print));
     if !new.has(&old.key_fingerprint()) || drops_one && is_still_needed(raft, old, new).await? {
+        // A slow submission may have arrived after the leader's pass.
+        let (raft, service, data_key) = (raft.clone(), service.clone(), old.clone());
+        let resealer = Resealer { raft, service, data_key };
+        if resealer.may_reseal(&first) {
+            resealer.pass().await;
+        }
         return Err("storage.key_file lacks a key that open tasks or webhooks need".to_owned());
     }
     Ok(())

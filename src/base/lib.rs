@@ -1,5 +1,5 @@
-//! What every part of the service may use: connections, TLS, the HTTP client, the encoding of
-//! stored values, the log and metrics. It knows nothing of tasks and proofs.
+//! What every part of the service may use: connections, TLS, reloaded secrets, the HTTP client, the
+//! encoding of stored values, the log and metrics. It knows nothing of tasks and proofs.
 
 pub mod client;
 pub mod codec;

@@ -75,7 +75,8 @@ async fn inputs_of_open_tasks_are_sealed_anew_when_the_data_key_is_replaced() {
     let file = folder.path().join("data.key");
     std::fs::write(&file, format!("{}\n{}\n", hex::encode([2; 32]), hex::encode([1; 32]))).unwrap();
     let both = DataKey::load(&file).unwrap().unwrap();
-    let resealing = actix_rt::spawn(resealer::run(rig.node.clone(), rig.raft.clone(), both));
+    let resealing =
+        actix_rt::spawn(resealer::run(rig.node.clone(), rig.raft.clone(), both.clone()));
     let new = DataKey::from_bytes(&[2; 32]);
     for task in tasks {
         poll_until("the input is sealed with the new key", async || {
@@ -85,6 +86,11 @@ async fn inputs_of_open_tasks_are_sealed_anew_when_the_data_key_is_replaced() {
         .await;
     }
     resealing.abort();
+    // An input that arrives after the pass keeps its key, until it is sealed anew, too.
+    let tasks = [tasks[0], rig.submit(3).await];
+    let dropping = || zkpnet_actors::resealer::check_change(&rig.node, &rig.raft, &both, &new);
+    assert!(dropping().await.unwrap_err().contains("open tasks"));
+    dropping().await.unwrap();
     rig.stop().await;
     // A node that has only the new key proves the tasks.
     let options = Options { data_key: [2; 32], ..options() };

@@ -7,7 +7,7 @@ mod manual;
 use crate::acceptance::{CANARY, Service, main_job};
 use crate::package;
 use crate::shell::poll_until;
-use crate::support::said;
+use crate::support::{said, succeeded, zkpnet};
 use hosts::{Machine, Site};
 use serde_json::{Value, json};
 use std::path::Path;
@@ -43,7 +43,20 @@ fn the_manual_leads_from_bare_hosts_to_an_encrypted_cluster_that_survives_reboot
         ("the token", &token),
     ];
     capture::assert_hidden(&site, &secrets);
+    go_live(&site);
     the_timers_backup_is_restored(&site, &first_task);
+}
+
+/// Replaces the token, and follows the go-live list.
+fn go_live(site: &Site) {
+    let steps = ["## Preparation", "## The token"].map(|it| manual::blocks("rotation.md", it));
+    site.operator.run(&site.addressed(&steps.concat().join("\n")));
+    for host in &site.hosts[..3] {
+        host.run("echo ZKPNET_KEYS__REQUIRE=ceremony >> /etc/zkp/coordinator.env");
+        host.run("systemctl restart zkpnet-coordinator");
+        site.operator.run(HEALTHY);
+    }
+    prove(&site.operator, 22);
 }
 
 /// Returns the API key that the commands print last.
@@ -51,7 +64,17 @@ fn follow_the_manual(site: &Site) -> String {
     let folder = &site.operator.folder;
     package::make(folder);
     let circuit = Path::new(env!("CARGO_MANIFEST_DIR")).join(CIRCUIT);
-    std::fs::copy(circuit.join("circuit.zkey"), folder.join("circuit.zkey")).unwrap();
+    std::fs::copy(circuit.join("circuit.r1cs"), folder.join("circuit.r1cs")).unwrap();
+    for step in [
+        "powersoftau new bn128 9 0.ptau",
+        "powersoftau contribute 0.ptau 1.ptau",
+        "powersoftau prepare phase2 1.ptau pot.ptau",
+        "groth16 setup circuit.r1cs pot.ptau 0.zkey",
+        "zkey contribute 0.zkey circuit.zkey",
+        "zkey export verificationkey circuit.zkey key.json",
+    ] {
+        succeeded(zkpnet().args(step.split(' ')).current_dir(folder));
+    }
     std::fs::copy(circuit.join("own.wasm"), folder.join("circuit.wasm")).unwrap();
     write_input(&site.operator, 18);
     let output = site.operator.run(&site.addressed(&manual::first_proof()));
@@ -77,10 +100,8 @@ fn the_only_task(operator: &Machine) -> String {
     task.to_owned()
 }
 
-/// Verifies the task's proof with the key that snarkjs made.
+/// Verifies the task's proof with the ceremony's verifying key.
 fn assert_proved(operator: &Machine, task: &str) {
-    let key = Path::new(env!("CARGO_MANIFEST_DIR")).join(CIRCUIT).join("verification_key.json");
-    std::fs::copy(key, operator.folder.join("key.json")).unwrap();
     operator.run(&format!(
         "rm -rf proof; zkpnet proof export {task} --to proof
          zkpnet proof verify key.json proof/public.json proof/proof.json"

@@ -77,11 +77,7 @@ impl LimitedStream {
     ) -> io::Result<Self> {
         let connection = Rc::new(Slot(places.admit()));
         connection.is_in_handshake.set(true);
-        let mut handshake = pin!(async move {
-            // This may read the certificate's files, which blocks.
-            let config = tokio::task::spawn_blocking(move || tls.server_config()).await;
-            TlsAcceptor::from(config.map_err(io::Error::other)?).accept(io).await
-        });
+        let mut handshake = pin!(TlsAcceptor::from(tls.server_config()).accept(io));
         let secured = poll_fn(|cx| {
             connection.remember(cx.waker());
             if connection.is_closed.get() {

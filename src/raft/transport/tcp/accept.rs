@@ -236,8 +236,7 @@ pub(super) async fn secure(
     let Some(material) = shared.options.tls.clone() else {
         return Ok((Box::new(tcp), Credentials::of_token(shared.options.token.as_ref())));
     };
-    let config = tokio::task::spawn_blocking(move || material.server_config()).await;
-    let config = config.map_err(|error| error.to_string())?;
+    let config = material.server_config();
     let stream =
         TlsAcceptor::from(config).accept(tcp).await.map_err(|error| format!("TLS: {error}"))?;
     let role = role_of(stream.get_ref().1.peer_certificates().unwrap_or_default());

@@ -172,9 +172,7 @@ async fn secure(
     let Some(material) = shared.options.tls.clone() else {
         return Ok((Box::new(tcp), Credentials::of_token(shared.options.token.as_ref())));
     };
-    // Checking the certificate files may block.
-    let config = tokio::task::spawn_blocking(move || material.client_config()).await;
-    let config = config.map_err(|error| error.to_string())?;
+    let config = material.client_config();
     let host = host_of(address);
     let name = ServerName::try_from(host.to_owned())
         .map_err(|_| format!("{host:?} is neither a host name nor an IP address"))?;
