@@ -18,6 +18,7 @@ pub(super) fn this_process(file_bytes_max: u64) -> io::Result<()> {
     // memory. A kernel without core dumps lacks the file.
     let _ = fs::write("/proc/self/coredump_filter", "0");
     // If the machine runs out of memory, the system should kill the program and not the worker.
+    // systemd and Kubernetes each need a setting to spare the worker then (`docs/programs.md`).
     let _ = fs::write("/proc/self/oom_score_adj", "1000");
     close_on_exec()
 }

@@ -14,7 +14,8 @@ use std::time::{Duration, Instant};
 /// How often the memory is measured.
 const MEASURE_EVERY: Duration = Duration::from_millis(100);
 const PATH: &str = "/usr/local/bin:/usr/bin:/bin";
-/// The variables with which rayon and OpenMP limit their threads.
+/// The variables with which rayon and OpenMP limit their threads. A program with a pool of its own,
+/// such as rapidsnark, ignores them.
 const THREADS: [&str; 2] = ["RAYON_NUM_THREADS", "OMP_NUM_THREADS"];
 
 enum Event {

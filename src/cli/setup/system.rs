@@ -188,7 +188,8 @@ mod tests {
         let unit = root.path().join("etc/systemd/system/zkpnet-worker.service");
         let named = Path::new("/").join(program.strip_prefix(root.path()).unwrap());
         let start = format!("ExecStart={} worker", named.display());
-        assert!(fs::read_to_string(&unit).unwrap().contains(&start));
+        let written = fs::read_to_string(&unit).unwrap();
+        assert!(written.contains(&start) && written.contains("\nOOMPolicy=continue\n"));
         fs::write(&unit, "edited").unwrap();
         fs::write(&running, "second").unwrap();
         provide_units(root.path(), &running).unwrap();
