@@ -3,7 +3,9 @@
 
 mod check;
 mod prepare;
+mod replacement;
 
+use self::replacement::{Replaced, warn_if_unchecked};
 use super::circuit_files::{CircuitFiles, check_powers};
 use super::client::{CallError, Client, percent_encode};
 use super::context::GATEWAY;
@@ -20,6 +22,7 @@ use anyhow::{Context as _, anyhow};
 use bytes::Bytes;
 use hyper::Method;
 use serde_json::{Value, json};
+use std::cell::OnceCell;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::thread::sleep;
@@ -94,7 +97,10 @@ struct AddArgs {
     /// The powers of tau that the key was made from; the service then checks the key's ceremony
     #[arg(long, value_name = "FILE")]
     ptau: Option<PathBuf>,
-    /// Move the name to these files; open tasks finish with their own version
+    /// All inputs of a circuit that has only a .zkey and a .sym, with commas between them
+    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+    inputs: Vec<String>,
+    /// Move the name to these files, and keep no others; open tasks finish with their own version
     #[arg(long)]
     replace: bool,
     /// Accept a key with which anyone can forge proofs; its origin is then `dev`
@@ -278,7 +284,13 @@ fn add(args: &AddArgs) -> Result<Verdict, Failure> {
     if let [.., Some(key), Some(ptau)] = &files.0 {
         check_powers(ptau, key)?;
     }
-    at_leader(&args.service, |client| add_files(args, &files, client))
+    let name = args.name.clone().unwrap_or_else(|| files.name());
+    // After a change of the leader, the name may have moved already. So this is read only once.
+    let replaced = OnceCell::new();
+    at_leader(&args.service, |client| {
+        let read = || args.replace.then(|| Replaced::read(client, &name));
+        add_files(args, &name, &files, replaced.get_or_init(read).as_ref(), client)
+    })
 }
 
 fn at_leader<T>(
@@ -288,8 +300,13 @@ fn at_leader<T>(
     at_leader_or_gateway(&service.access.place(GATEWAY)?, send)
 }
 
-fn add_files(args: &AddArgs, files: &CircuitFiles, client: &Client) -> Result<Verdict, Failure> {
-    let name = args.name.clone().unwrap_or_else(|| files.name());
+fn add_files(
+    args: &AddArgs,
+    name: &str,
+    files: &CircuitFiles,
+    replaced: Option<&Replaced>,
+    client: &Client,
+) -> Result<Verdict, Failure> {
     let mut body = json!({"name": name});
     // Options that are not set are left out, because a service of an earlier release refuses them.
     for (option, is_set) in [("replace", args.replace), ("allow_test_key", args.allow_test_key)] {
@@ -297,19 +314,28 @@ fn add_files(args: &AddArgs, files: &CircuitFiles, client: &Client) -> Result<Ve
             body[option] = true.into();
         }
     }
+    if !args.inputs.is_empty() {
+        body["inputs"] = args.inputs.iter().map(|name| name.trim()).collect();
+    }
     for (kind, path) in files.named() {
         body[kind] = upload(client, path)?.into();
+    }
+    if let Some(replaced) = replaced {
+        replaced.warn_before(&body["zkey"]);
     }
     let mut progress = Progress::new("the service checks the files", Duration::ZERO);
     let path = format!("/api/v1/circuits{WITH_PROGRESS}");
     let add = || client.post(&path, &[], &body);
     let mut circuit = repeated_while_leading(client, &mut progress, add)?;
     drop(progress);
+    if let Some(replaced) = replaced {
+        replaced.warn_after(client, &circuit);
+    }
     if member(&circuit, "has_key") == "false" {
         print_note(
             "one machine makes a key for development; anyone who controls that machine can forge proofs",
         );
-        circuit = wait_for_key(client, &circuit_path(&name), circuit)?;
+        circuit = wait_for_key(client, &circuit_path(name), circuit)?;
     }
     args.service.printer().print(&circuit, describe)?;
     Ok(Verdict::Done)
@@ -489,12 +515,7 @@ fn replace_key(args: &ReplaceKeyArgs) -> Result<Verdict, Failure> {
     if let (Some(key), Some(ptau)) = (&args.zkey, &args.ptau) {
         check_powers(ptau, key)?;
     }
-    if present["key_problem"] == "unchecked" {
-        print_note(
-            "warning: the present key needs `zkpnet circuit check`; once replaced, it cannot be \
-             checked, and still verifies proofs for clients that name its digest",
-        );
-    }
+    warn_if_unchecked(&present);
     let replaces = member(&present, "verifying_key");
     let mut body = json!({});
     match replaces.is_empty() {

@@ -2,7 +2,10 @@
 
 use super::Failure;
 use anyhow::{Context as _, anyhow, bail};
+use std::fs::File;
+use std::io::Read as _;
 use std::path::{Path, PathBuf};
+use zkpnet_circom::foreign_kind;
 use zkpnet_proof::circom::compare_ceremony_headers;
 
 /// The kinds of files, as the API and their extensions name them.
@@ -13,13 +16,12 @@ const KINDS: [&str; 5] = ["r1cs", "wasm", "sym", "zkey", "ptau"];
 pub(super) struct CircuitFiles(pub(super) [Option<PathBuf>; 5]);
 
 impl CircuitFiles {
-    /// Adds files by their extensions, and the files in circom's output folders. A file that was
-    /// named wins over one in a folder.
+    /// Adds files by their extensions or else their first bytes, and the files in circom's output
+    /// folders. A file that was named wins over one in a folder.
     pub(super) fn with(mut self, paths: &[PathBuf]) -> anyhow::Result<Self> {
         let (folders, files): (Vec<_>, Vec<_>) = paths.iter().partition(|path| path.is_dir());
         for file in files {
-            // Constraints need no extension.
-            let kind = kind_of(file).unwrap_or(0);
+            let kind = kind_of(file).map_or_else(|| kind_of_content(file), Ok)?;
             if let Some(other) = self.0[kind].replace(file.clone()) {
                 bail!("{} and {} are both a .{}", other.display(), file.display(), KINDS[kind]);
             }
@@ -83,6 +85,23 @@ pub(super) fn check_powers(ptau: &Path, key: &Path) -> Result<(), Failure> {
 fn kind_of(file: &Path) -> Option<usize> {
     let extension = file.extension()?;
     KINDS.iter().position(|kind| extension.eq_ignore_ascii_case(kind))
+}
+
+fn kind_of_content(file: &Path) -> anyhow::Result<usize> {
+    let (mut head, shown) = (Vec::new(), file.display());
+    let unreadable = || format!("cannot read {shown}");
+    // A pipe can be read only once, so it is taken for the constraints.
+    if !file.metadata().with_context(unreadable)?.is_file() {
+        return Ok(0);
+    }
+    File::open(file).and_then(|it| it.take(256).read_to_end(&mut head)).with_context(unreadable)?;
+    let content = foreign_kind(&head).unwrap_or("of an unknown kind");
+    KINDS.iter().position(|kind| content.ends_with(&format!("(.{kind})"))).with_context(|| {
+        format!(
+            "{shown} is {content}; a circuit takes only the files of --r1cs, --wasm, --sym, --zkey \
+             and --ptau"
+        )
+    })
 }
 
 /// The files in a folder, and in its folders `NAME_js`, where circom puts generators.

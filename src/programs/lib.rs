@@ -18,9 +18,11 @@ mod launch;
 mod output;
 #[cfg(target_os = "linux")]
 mod processes;
+mod read_mark;
 #[cfg(target_os = "linux")]
 mod supervisor;
 
+pub use read_mark::ReadMark;
 #[cfg(target_os = "linux")]
 pub use {folder::prepare, supervisor::run_as_supervisor};
 

@@ -8,6 +8,7 @@ mod answers;
 mod as_shipped;
 mod cases;
 mod failures;
+mod given_files;
 mod hosted;
 mod large_generators;
 mod main_job;

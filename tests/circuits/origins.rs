@@ -14,7 +14,7 @@ fn run(client: &Client, line: &str) -> Output {
 }
 
 #[track_caller]
-fn says(client: &Client, code: i32, line: &str, expected: &[&str]) -> String {
+pub(super) fn says(client: &Client, code: i32, line: &str, expected: &[&str]) -> String {
     let said = said_with(code, &run(client, line));
     assert!(expected.iter().all(|part| said.contains(part)), "{line}: {said}");
     said
@@ -211,7 +211,11 @@ fn stored_keys_keep_proving_until_one_command_gives_them_their_origins() {
     let add = "circuit add --name no-record square.r1cs known-powers.zkey no-record.ptau";
     says(client, 0, add, &["key ceremony", "circuit check"]);
     says(client, 1, "circuit replace-key no-record --zkey planted.zkey", &["it cannot be checked"]);
-    says(client, 0, &format!("{add} --replace"), &["key imported", "records no contribution"]);
+    let other = "circuit add --name no-record --replace square.r1cs planted.zkey";
+    says(client, 1, other, &["it cannot be checked"]);
+    let same =
+        says(client, 0, &format!("{add} --replace"), &["key imported", "records no contribution"]);
+    assert!(!same.contains("it cannot be checked"), "{same}");
     node.kill();
 
     let node = DevNode::start(folder.path(), &[REQUIRE]);

@@ -1,6 +1,7 @@
 //! Programs that the operator installs on a worker: which tasks they get, and what they prove.
 
 mod faults;
+mod listed_inputs;
 mod settings;
 
 use super::as_shipped::add_files;
@@ -231,8 +232,9 @@ fn a_generator_in_cpp_computes_witnesses_with_circom() {
     let file = |name: &str| folder.path().join(name);
     let source = "pragma circom 2.0.0;
         template Split() {
-            signal input sum, parts[2];
+            signal input sum, parts[2], place;
             signal output product, share;
+            signal pick <-- parts[place];
             sum === parts[0] + parts[1];
             product <== parts[0] * parts[1];
             share <-- sum \\ parts[0];
@@ -253,14 +255,16 @@ fn a_generator_in_cpp_computes_witnesses_with_circom() {
         ended(client, &submit(client, "split", &file("input.json")))
     };
     // The generator itself would round the first number, and refuse the second.
-    let task = result(r#"{"sum": 9007199254740992, "parts": [9007199254740993, "-1"]}"#);
+    let task =
+        result(r#"{"sum": 9007199254740992, "parts": [9007199254740993, "-1"], "place": 0}"#);
     assert_eq!(task["snarkjs"]["publicSignals"][2], "9007199254740992", "{task}");
-    for (inputs, reason) in [
-        (r#"{"sum": 4, "parts": [1, 2]}"#, "an assertion failed"),
-        (r#"{"sum": 2, "parts": [0, 2]}"#, "a division by zero"),
+    for (parts, place, code, reason) in [
+        ([1, 2], 0, "witness_unsatisfied", "an assertion failed"),
+        ([0, 2], 0, "witness_unsatisfied", "a division by zero"),
+        ([1, 1], 2_000_000_000, "generator_failed", "signal 11"),
     ] {
-        let task = result(inputs);
-        assert_eq!(task["error_code"], "witness_unsatisfied", "{task}");
+        let task = result(&json!({"sum": 2, "parts": parts, "place": place}).to_string());
+        assert_eq!(task["error_code"], code, "{task}");
         assert!(task["error"].as_str().unwrap().contains(reason), "{task}");
     }
 }

@@ -116,6 +116,16 @@ impl LoadError {
         match &error {
             SetupError::Key(error) => Self::of_key(error),
             SetupError::PowersFile(FormatError::Io(_)) => Self::of_system("ptau", error),
+            SetupError::PowersFile(_)
+            | SetupError::PowersPoint { .. }
+            | SetupError::Powers { .. }
+            | SetupError::PowersContribution { .. }
+            | SetupError::ForeignRecord
+            | SetupError::Curve { .. }
+            | SetupError::TooFewPowers { .. }
+            | SetupError::NotPrepared => {
+                Self::new("ptau", &error).forgeable_if(error.is_forgeable())
+            }
             _ => Self::new("zkey", &error).forgeable_if(error.is_forgeable()),
         }
     }

@@ -22,7 +22,7 @@ const NO_WIRE: u32 = 0;
 
 /// The inputs of a circuit.
 pub enum InputNames {
-    /// An `.r1cs` or a generator has told which signals are inputs.
+    /// An `.r1cs`, a generator or the operator has told which signals are inputs.
     Listed(Schema),
     /// All signals of the main component, in their order. A key and a `.sym` do not tell where the
     /// outputs end, nor where the inputs end. The names that a client gives decide that.
@@ -45,6 +45,16 @@ impl InputNames {
         let Schema { outputs, inputs } =
             read.map_err(|it| LoadError::of_format("sym", &it))?.schema;
         Ok(Self::OfMain([outputs, inputs].concat()))
+    }
+
+    /// The inputs are all signals from the first to the last known one. They always reach the
+    /// border between public and private signals. That is because circom puts the public inputs
+    /// just before it, and the private inputs just after it.
+    pub fn spanning(signals: &[Signal], is_input: impl Fn(&Signal) -> bool) -> Schema {
+        let border = signals.partition_point(|signal| signal.public);
+        let first = signals.iter().position(&is_input).map_or(border, |first| first.min(border));
+        let end = signals.iter().rposition(is_input).map_or(border, |last| border.max(last + 1));
+        Schema { outputs: signals[..first].to_vec(), inputs: signals[first..end].to_vec() }
     }
 
     /// About the memory that the names take.
@@ -76,19 +86,14 @@ impl InputNames {
     }
 }
 
-/// The inputs are all signals from the first to the last one that the JSON names. They always reach
-/// the border between public and private signals. That is because circom puts the public inputs
-/// just before it, and the private inputs just after it.
+/// Takes the signals that the JSON names for inputs.
 fn schema_for(signals: &[Signal], json: &str) -> Result<Schema, InputError> {
     let given: BTreeSet<u64> = InputTable::hashes_in(json)?.into_iter().collect();
     let is_given = |signal: &Signal| {
         let bus = signal.name.split(['.', '[']).next().unwrap_or_default();
         [&signal.name, bus].iter().any(|name| given.contains(&name_hash(name.as_bytes())))
     };
-    let border = signals.partition_point(|signal| signal.public);
-    let first = signals.iter().position(is_given).map_or(border, |first| first.min(border));
-    let end = signals.iter().rposition(is_given).map_or(border, |last| border.max(last + 1));
-    Ok(Schema { outputs: signals[..first].to_vec(), inputs: signals[first..end].to_vec() })
+    Ok(InputNames::spanning(signals, is_given))
 }
 
 /// The wire of each signal of the main component.

@@ -12,7 +12,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use zkpnet_base::log;
-use zkpnet_groth16::circom::TestKeys;
 use zkpnet_groth16::{KeygenProgress, Stop};
 use zkpnet_ledger::{
     BlobId, Circuit, CircuitId, Command, Digest, FileRef, KeyReport, RulesVersion, TenantId,
@@ -110,14 +109,18 @@ impl CircuitService {
         Err(CircuitError::Conflict("another request has changed the circuit meanwhile".to_owned()))
     }
 
-    /// The circuit, if it has the files that the request names.
+    /// The circuit, if it has the files and the inputs that the request names.
     fn with_files_of(&self, request: &Request) -> Option<UserCircuitView> {
         let known = self.added(request.id())?;
         let key = known.key.as_ref().map(|key| key.proving_key);
         let is_same = match request {
-            Request::Circuit(new, _) => {
-                let zkey = new.zkey.and(key);
+            Request::Circuit(new, options) => {
+                let (zkey, schema) = (new.zkey.and(key), known.description.schema.as_ref());
                 *new == NewCircuit { zkey, ptau: new.ptau, ..files_of(&known.circuit) }
+                    && options
+                        .inputs
+                        .as_ref()
+                        .is_none_or(|list| schema.is_some_and(|it| list.describes(it)))
             }
             Request::Key(new) | Request::Check(new) => key == Some(new.zkey),
         };
@@ -172,7 +175,7 @@ impl CircuitService {
         let prepared = async {
             match request {
                 Request::Circuit(new, options) => {
-                    self.prepare_circuit(new, *options, false, job).await
+                    self.prepare_circuit(new, options, false, job).await
                 }
                 Request::Key(new) => self.prepare_key(new, job).await,
                 Request::Check(key) => self.prepare_check(key, job).await,
@@ -202,7 +205,7 @@ impl CircuitService {
     async fn prepare_circuit(
         &self,
         new: &NewCircuit,
-        options: AddOptions,
+        options: &AddOptions,
         needs_accepted_key: bool,
         job: &Job,
     ) -> Result<(Command, Vec<Pin>), CircuitError> {
@@ -213,8 +216,7 @@ impl CircuitService {
             ("sym", new.sym),
             ("ptau", new.ptau),
         ];
-        let test_keys = if options.allow_test_key { TestKeys::Allow } else { TestKeys::Refuse };
-        let (inspected, pins) = self.inspected(new, &uploaded, &[], test_keys, job).await?;
+        let (inspected, pins) = self.inspected(new, &uploaded, &[], options, job).await?;
         // The files may have been uploaded long ago, and deleted on other coordinators since.
         let files = inspected.circuit.files().map(|file| file.digest);
         for file in files.chain(new.zkey).collect::<BTreeSet<_>>() {
@@ -265,7 +267,7 @@ impl CircuitService {
             (Some(replaces), Some(_)) => *replaces,
             (None, None) => {
                 self.store_built_in(id).await?;
-                return self.prepare_circuit(&new, AddOptions::default(), true, job).await;
+                return self.prepare_circuit(&new, &AddOptions::default(), true, job).await;
             }
             (None, Some(_)) => {
                 let reason = "is missing: the circuit has a key".to_owned();
@@ -279,7 +281,7 @@ impl CircuitService {
         let uploaded = [("key", new.zkey), ("ptau", new.ptau)];
         let stored: Vec<FileRef> = view.circuit.files().collect();
         let (inspected, pins) =
-            self.inspected(&new, &uploaded, &stored, TestKeys::Refuse, job).await?;
+            self.inspected(&new, &uploaded, &stored, &AddOptions::default(), job).await?;
         self.require_accepted(&inspected)?;
         if inspected.report.is_prepared {
             return Err(CircuitError::Conflict(format!(
@@ -318,12 +320,12 @@ impl CircuitService {
         new: &NewCircuit,
         uploaded: Fields<'_>,
         stored: &[FileRef],
-        test_keys: TestKeys,
+        options: &AddOptions,
         job: &Job,
     ) -> Result<(Inspected, Vec<Pin>), CircuitError> {
-        let own = new.clone();
+        let (own, options) = (new.clone(), options.clone());
         self.checked(&new.id, uploaded, stored, job, move |files, progress, stop| {
-            inspect(files, &own, test_keys, progress, stop)
+            inspect(files, &own, &options, progress, stop)
         })
         .await
     }

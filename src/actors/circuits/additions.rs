@@ -14,6 +14,7 @@ use tokio::sync::watch;
 use zkpnet_base::log;
 use zkpnet_groth16::{KeygenPhase, KeygenProgress, Stop};
 use zkpnet_ledger::{CircuitId, Digest, TenantId};
+use zkpnet_proof::circom::InputList;
 
 /// How many additions run or wait, in all and for a lone tenant.
 const OPEN_MAX: usize = 64;
@@ -32,12 +33,14 @@ const RESULTS_MAX: usize = 1_024;
 const REFUSAL_KEPT: Duration = Duration::from_secs(60);
 
 /// How a circuit is added.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct AddOptions {
     /// Whether it may take the name of another circuit. Open tasks finish with that one.
     pub replace: bool,
     /// Whether a key with which anyone can forge proofs is accepted, with the origin `dev`.
     pub allow_test_key: bool,
+    /// The inputs of a circuit that has only a key and a `.sym`.
+    pub inputs: Option<InputList>,
 }
 
 /// Another key for a circuit, as files that were uploaded before.

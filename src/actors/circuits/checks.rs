@@ -1,6 +1,7 @@
 //! Checks the inputs of a task before it is accepted, and finds the public inputs that bind its
 //! proof to it.
 
+use super::programs::{has_program, replaces_generator};
 use super::views::{details, has_r1cs};
 use super::{CircuitError, CircuitService, UserCircuitView, big_endian, owner_of, paths};
 use crate::runtime::{Party, Usage};
@@ -10,8 +11,7 @@ use zeroize::Zeroizing;
 use zkpnet_base::log;
 use zkpnet_circom::R1cs;
 use zkpnet_ledger::{
-    BlobId, Circuit, CircuitId, Digest, FileRef, Ledger, RulesVersion, Task, UserCircuit,
-    WitnessProgram,
+    BlobId, Circuit, CircuitId, Digest, FileRef, Ledger, RulesVersion, Task, UserCircuit, WorkerId,
 };
 use zkpnet_proof::UserInput;
 use zkpnet_proof::circom::{
@@ -144,8 +144,9 @@ impl CircuitService {
         details: &Details,
     ) -> Result<Option<InputNames>, CircuitError> {
         let (None, Some(sym)) = (circuit.generator, circuit.symbols) else { return Ok(None) };
-        if has_r1cs(circuit, key) {
-            return Ok(details.description.schema.clone().map(InputNames::Listed));
+        let schema = details.description.schema.as_ref();
+        if has_r1cs(circuit, key) || schema.is_some_and(|listed| !listed.inputs.is_empty()) {
+            return Ok(schema.cloned().map(InputNames::Listed));
         }
         let pin = self.blobs.peers().open(BlobId::file(sym.digest)).await?;
         let description = details.description.clone();
@@ -178,9 +179,9 @@ pub(super) fn is_small(circuit: &UserCircuit, key: Option<&Circuit>, details: &D
         && details.wires.is_none_or(|wires| wires <= CHECK_LIMITS.wires)
 }
 
-/// Whether a coordinator has checked the task's witness against the constraints.
-pub(crate) fn is_witness_checked(ledger: &Ledger, task: &Task) -> bool {
-    if task.program().is_some() {
+/// Whether a coordinator has checked the witness that this worker should get for the task.
+pub(crate) fn is_witness_checked(ledger: &Ledger, task: &Task, worker: &WorkerId) -> bool {
+    if task.program().is_some() || replaces_generator(ledger, task, worker) {
         return false;
     }
     // Without files there is no generator: the coordinator has built the witness itself.
@@ -248,15 +249,11 @@ impl Checker {
         Ok(self.details.for_any_worker(inputs)?.or(reduced))
     }
 
-    /// Whether JSON goes to a witness program. A lost worker counts until the ledger forgets it, so
-    /// tasks can wait for a fleet that is turned off. Without any, a missing `.wasm` is a mistake.
+    /// Whether JSON goes to a witness program. Without one, a missing `.wasm` is a mistake.
     fn has_program(&self, ledger: &Ledger) -> bool {
-        let takes_json = self.names.is_some() && ledger.rules() >= RulesVersion::PROGRAMS;
-        let tenant = ledger.tenant(self.circuit.id.tenant()).filter(|_| takes_json);
-        let program =
-            tenant.map(|it| WitnessProgram::new(&it.name, self.circuit.constraints.digest));
-        let capability = program.and_then(|program| program.capability());
-        capability.is_some_and(|it| ledger.workers().any(|worker| worker.circuits.contains(&it)))
+        self.names.is_some()
+            && ledger.rules() >= RulesVersion::PROGRAMS
+            && has_program(ledger, &self.circuit)
     }
 
     fn check(&self, inputs: &[u8], has_program: bool) -> Result<Vec<Digest>, WitnessError> {

@@ -1,6 +1,6 @@
 //! Reads the files of a circuit, and turns what they say into a command of the ledger.
 
-use super::{CircuitError, NewCircuit, paths, registration};
+use super::{AddOptions, CircuitError, NewCircuit, paths, registration};
 use std::path::Path;
 use zkpnet_base::codec;
 use zkpnet_base::telemetry::memory;
@@ -67,7 +67,7 @@ fn encoded(details: &impl serde::Serialize, bytes_max: usize) -> Result<Vec<u8>,
 pub(super) fn inspect(
     files: &Store,
     new: &NewCircuit,
-    test_keys: TestKeys,
+    options: &AddOptions,
     progress: &KeygenProgress,
     stop: &Stop,
 ) -> Result<Inspected, CircuitError> {
@@ -87,8 +87,13 @@ pub(super) fn inspect(
     let file = if sources.r1cs.is_some() { "r1cs" } else { "zkey" };
     let ptau = new.ptau.map(|ptau| files.path(&named(ptau)));
     key.as_deref().map_or(Ok(()), require_memory_to_check)?;
-    let Inspection { details, memory_bytes, key } =
+    let test_keys = if options.allow_test_key { TestKeys::Allow } else { TestKeys::Refuse };
+    let Inspection { mut details, memory_bytes, key } =
         circom::inspect(sources, key.as_deref(), ptau.as_deref(), test_keys, progress, stop)?;
+    if let Some((list, sym)) = options.inputs.as_ref().zip(new.sym) {
+        let schema = list.schema(&files.path(&named(sym)), &details.description)?;
+        details.description.schema = Some(schema);
+    }
     circuit.memory_bytes = memory_bytes;
     let report = key.as_ref().map(|(_, standing)| report_of(standing)).unwrap_or_default();
     let key = new.zkey.zip(key).map(|(digest, (verifier, standing))| {

@@ -16,6 +16,7 @@ mod downloads;
 mod errors;
 mod inspected;
 mod preparations;
+mod programs;
 mod recheck;
 mod streamed;
 mod unused;
@@ -28,6 +29,7 @@ pub use self::downloads::CircuitFile;
 pub use self::downloads::Piece;
 pub use self::errors::CircuitError;
 pub use self::preparations::{PreparationCall, PreparationNews, PreparationReply, PreparationView};
+pub(crate) use self::programs::{needs_input_list, replaces_generator};
 pub(crate) use self::streamed::{ExpectedWitness, wrong_witness};
 pub use self::unused::delete_unused_files;
 pub use self::views::{UserCircuitView, circuit_of, is_visible};
@@ -169,7 +171,7 @@ impl CircuitService {
             Ok(_) => Ok(()),
             Err(Rejection::CircuitUnknown) => Err(CircuitError::Unknown(id.clone())),
             Err(Rejection::CircuitConflict) => Err(CircuitError::Conflict(format!(
-                "circuit {} has other files or another key; use another tag, or replace it (`--replace`)",
+                "circuit {} has other files or another key, or lists other inputs; use another tag, or replace it (`--replace`)",
                 id.name()
             ))),
             Err(rejection @ Rejection::LimitReached { what: LimitedResource::TenantBytes, .. }) => {

@@ -1,7 +1,7 @@
 //! Which keys `keys.require` refuses, and which need another check.
 
 use super::{TaskError, TasksHandle};
-use crate::circuits::{needs_check, owner_of};
+use crate::circuits::{needs_check, needs_input_list, owner_of};
 use crate::runtime::Party;
 use zkpnet_base::finding::Finding;
 use zkpnet_ledger::{Circuit, CircuitId, Ledger, TenantId};
@@ -40,7 +40,7 @@ impl TasksHandle {
         })
     }
 
-    /// The findings about the keys of all tenants. Only operators may get the circuits' names.
+    /// The findings about the keys and circuits of all tenants. Only operators may get their names.
     #[doc(hidden)]
     pub fn key_findings(&self, with_names: bool) -> Vec<Finding> {
         self.parts.raft.with_ledger(|ledger| {
@@ -62,6 +62,8 @@ impl TasksHandle {
                     .map(|detail| Finding::warning("built_in_key_refused", detail)),
                 list(unchecked, &|key| needs_check(ledger, key, false))
                     .map(|detail| Finding::warning("key_unchecked", detail)),
+                list("nothing lists the inputs", &|key| needs_input_list(ledger, key))
+                    .map(|detail| Finding::warning("inputs_unlisted", detail)),
             ];
             findings.into_iter().flatten().collect()
         })

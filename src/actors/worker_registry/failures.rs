@@ -3,7 +3,7 @@
 
 use super::fleet::Ended;
 use super::{Counted, Parts, WorkerError, propose, settled};
-use crate::circuits::{big_endian, is_witness_checked};
+use crate::circuits::{big_endian, is_witness_checked, replaces_generator};
 use crate::prover_pool::SelfTestProof;
 use crate::prover_pool::self_test::{CURVES, challenge, element};
 use crate::verifier::{CheckError, CheckProof};
@@ -41,7 +41,7 @@ pub(super) async fn record(
     let rule = |ledger: &Ledger| {
         let record = ledger.task(task).ok_or(Rejection::UnknownTask(task))?;
         let kind = meant(cause.kind, record).known_to(ledger.rules());
-        let is_witness_checked = is_witness_checked(ledger, record);
+        let is_witness_checked = is_witness_checked(ledger, record, &worker);
         let evidence = Evidence { kind, is_witness_checked, self_test };
         Ok((evidence, ledger.ruling(record, &worker, evidence, &fleet)))
     };
@@ -101,7 +101,11 @@ async fn check_self_test(
 pub(super) fn disproved(ledger: &Ledger, task: TaskId, prover: &WorkerId) -> Vec<Counted> {
     let failed = |record: &&Task| record.attempts.len() > 1;
     let Some(record) = ledger.task(task).filter(failed) else { return Vec::new() };
-    let excuses = record.excuses(is_witness_checked(ledger, record));
+    let has_program = |worker: &WorkerId| replaces_generator(ledger, record, worker);
+    // A proof refutes only the verdicts of workers that compute the witness in the same way.
+    let excuses = record
+        .excuses(is_witness_checked(ledger, record, prover))
+        .filter(|(it, kind)| !kind.is_verdict() || has_program(&it.worker) == has_program(prover));
     let blamed = excuses.filter_map(|(attempt, kind)| {
         // A process that has started since then is not to blame.
         let worker = ledger.worker(&attempt.worker)?;

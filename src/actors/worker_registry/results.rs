@@ -6,7 +6,7 @@ use super::fleet::{Ended, GIVEN_BACK, Speaker};
 use super::{
     Counted, News, Parts, Report, WorkerError, WorkerRegistry, check_speaker, propose, settled,
 };
-use crate::circuits::big_endian;
+use crate::circuits::{big_endian, replaces_generator};
 use crate::raft_node::RaftNodeHandle;
 use crate::runtime::Ask;
 use crate::verifier::{CheckError, CheckProof, Verdict};
@@ -74,7 +74,7 @@ async fn report(
         News::Proven { proof, proving, checked: by_maker } => {
             let proven = Proven { worker, task, attempt, proof, proving, checked: by_maker };
             let parent = trace.unwrap_or_else(|| trace::of_task(task.0.as_u128()));
-            return complete(parts, proven, checked, &parent).await.map(Some);
+            return complete(parts, proven, checked, &parent).await;
         }
         _ if checked.is_err() => return checked.map(|()| None),
         News::Started => (Command::StartAttempt { task, attempt, worker, at }, None),
@@ -110,6 +110,8 @@ struct Statement {
     submitted_at: UnixMillis,
     /// Whether the proof's attempt still holds the lease.
     is_leased: bool,
+    /// Whether the worker has a witness program in place of the `.wasm`.
+    has_program: bool,
 }
 
 /// Verifies a proof, and records the result in the ledger. A valid proof counts even if an earlier
@@ -120,15 +122,20 @@ async fn complete(
     proven: Proven,
     is_own: Result<(), WorkerError>,
     parent: &TraceContext,
-) -> Result<Ended, WorkerError> {
+) -> Result<Option<Ended>, WorkerError> {
     let (task, attempt, worker) = (proven.task, proven.attempt, proven.worker.clone());
-    let statement = statement(&parts.raft, task, attempt).await?;
+    let statement = statement(&parts.raft, task, attempt, &worker).await?;
     let (circuit, submitted_at) = (statement.circuit.id.clone(), statement.submitted_at);
     let mut verifying = Span::begin("verify", SpanKind::Internal, parent);
     verifying.tell_text("zkpnet.task_id", task);
     verifying.tell_text("zkpnet.worker_id", &worker);
     let command = judge(parts, statement, proven).await.inspect_err(|_| verifying.fail())?;
-    let completes = matches!(command, Command::CompleteTask { .. });
+    let ended = match &command {
+        Command::FailAttempt { cause, .. } if cause.kind.is_verdict() => None,
+        Command::FailAttempt { cause, .. } => Some(Ended::Badly(cause.kind.as_str())),
+        _ => Some(Ended::Well),
+    };
+    let completes = ended == Some(Ended::Well);
     drop(verifying);
     if !completes {
         is_own?;
@@ -150,7 +157,7 @@ async fn complete(
             "completed a task"
         );
     }
-    Ok(if completes { Ended::Well } else { Ended::Badly(FailureKind::InvalidProof.as_str()) })
+    Ok(ended)
 }
 
 /// The key and the public inputs of an open task.
@@ -158,6 +165,7 @@ async fn statement(
     raft: &RaftNodeHandle,
     task: TaskId,
     attempt: Attempt,
+    worker: &WorkerId,
 ) -> Result<Statement, WorkerError> {
     let question = move |ledger: &Ledger| -> Result<Statement, Rejection> {
         let record = ledger.task(task).ok_or(Rejection::UnknownTask(task))?;
@@ -167,7 +175,14 @@ async fn statement(
         let circuit = ledger.key_of(record).ok_or(Rejection::CircuitUnknown)?;
         let (public_inputs, submitted_at) = (record.public_inputs.clone(), record.created_at);
         let is_leased = record.lease().is_some_and(|lease| lease.attempt == attempt);
-        Ok(Statement { circuit: circuit.clone(), public_inputs, submitted_at, is_leased })
+        let has_program = replaces_generator(ledger, record, worker);
+        Ok(Statement {
+            circuit: circuit.clone(),
+            public_inputs,
+            submitted_at,
+            is_leased,
+            has_program,
+        })
     };
     settled(raft, question).await
 }
@@ -178,10 +193,16 @@ async fn judge(
     statement: Statement,
     proven: Proven,
 ) -> Result<Command, WorkerError> {
-    let Statement { circuit, public_inputs, is_leased, .. } = statement;
+    let Statement { circuit, public_inputs, is_leased, has_program, .. } = statement;
     let Proven { worker, task, attempt, mut proof, proving, checked } = proven;
     let public_inputs = if circuit.id.conventions().proof_has_signals {
         let claimed = split_signals(&mut proof, circuit.public_inputs as usize);
+        if has_program && claimed.as_ref().is_some_and(|it| !it.ends_with(&public_inputs)) {
+            // Some inputs make a sound program disagree with the coordinator's `.wasm`.
+            let reason = "the witness program computes other outputs than the circuit's .wasm";
+            let cause = FailureCause::new(FailureKind::GeneratorFailed, reason);
+            return Ok(Command::FailAttempt { task, attempt, worker, cause, at: parts.raft.now() });
+        }
         // Before the proof, the outputs may be unknown.
         claimed.filter(|claimed| claimed.ends_with(&public_inputs)).unwrap_or(public_inputs)
     } else {

@@ -164,6 +164,10 @@ fn report_health(finding: &HealthFinding, report: &mut Report) {
             "when all coordinators are upgraded, run `zkpnet circuit check --ptau FILE` with each \
              tenant's admin key"
         }
+        "inputs_unlisted" => {
+            "a witness program may take a missing input for zero: run `zkpnet circuit add \
+             --replace` with the same files and --inputs"
+        }
         "bucket" => BUCKET_ADVICE,
         "no_worker" => "start a worker that proves the circuit",
         "worker_memory" => "start a worker with more memory",

@@ -50,6 +50,14 @@ pub(crate) struct CircuitDocument {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required = false, nullable = false)]
     pub(crate) inputs: Option<Vec<InputDocument>>,
+    /// The files of a user's circuit: `r1cs`, `wasm`, `sym` and `zkey`, as far as it has them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    files: Vec<&'static str>,
+    /// True if a worker has a witness program for the circuit, and otherwise absent.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    has_witness_program: bool,
     /// What users should know about the circuit or its key.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
@@ -106,7 +114,9 @@ impl CircuitDocument {
         state: &AppState,
     ) -> Self {
         let key = view.key.clone();
-        let mut own = Self::from(view);
+        let has_witness_program =
+            state.circuits.as_ref().is_some_and(|it| it.has_witness_program(&view.circuit));
+        let mut own = Self { has_witness_program, ..Self::from(view) };
         if let Some(PreparationView { state, percent, failure }) = preparation {
             own.preparation = Some(state);
             (own.preparation_progress, own.preparation_error) = (percent, failure);
@@ -464,6 +474,12 @@ impl From<UserCircuitView> for CircuitDocument {
             };
             schema.inputs.iter().map(input).collect()
         });
+        let files = [
+            ("r1cs", registered.is_none_or(|key| key.proving_key != circuit.constraints.digest)),
+            ("wasm", circuit.generator.is_some()),
+            ("sym", circuit.symbols.is_some()),
+            ("zkey", registered.is_some()),
+        ];
         Self {
             circuit: circuit.id.name().to_owned(),
             circuit_type,
@@ -472,6 +488,8 @@ impl From<UserCircuitView> for CircuitDocument {
             depth: None,
             constraints: Some(description.constraints),
             inputs,
+            files: files.into_iter().filter_map(|(kind, has)| has.then_some(kind)).collect(),
+            has_witness_program: false,
             warnings,
             public_inputs: description.public_names(),
             has_key: registered.is_some(),
@@ -499,6 +517,8 @@ impl From<CircuitView> for CircuitDocument {
             depth: Some(view.spec.depth),
             constraints: None,
             inputs: None,
+            files: Vec::new(),
+            has_witness_program: false,
             warnings: key_warning(registered),
             public_inputs: names(view.spec.public_inputs),
             has_key: registered.is_some(),

@@ -40,8 +40,9 @@ pub(super) struct ClusterAnswer {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required = false, nullable = false)]
     bucket: Option<FileCounts>,
-    /// The proving keys that need attention, with the codes `key_refused`, `built_in_key_refused`
-    /// and `key_unchecked`. Only with `keys=true`. Only operators see the circuits' names.
+    /// The proving keys and circuits that need attention, with the codes `key_refused`,
+    /// `built_in_key_refused`, `key_unchecked` and `inputs_unlisted`. Only with `keys=true`. Only
+    /// operators see the circuits' names.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     keys: Vec<Finding>,

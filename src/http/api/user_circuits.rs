@@ -4,7 +4,7 @@ use super::circuits::{CircuitAnswer, CircuitDocument, digest};
 use super::tasks::read::requested_wait;
 use crate::access::Caller;
 use crate::problem::{FieldError, Problem, ProblemCode};
-use crate::request::{Fields, Json, Query, RequestId, boolean, read_json, text};
+use crate::request::{Fields, Json, Query, RequestId, array, boolean, read_json, text};
 use crate::state::{AppState, Limits};
 use actix_web::http::header::{CONTENT_RANGE, ETAG};
 use actix_web::{HttpRequest, HttpResponse, web};
@@ -17,7 +17,12 @@ use zkpnet_actors::runtime::Party;
 use zkpnet_base::log;
 use zkpnet_builtin::built_in::BuiltIn;
 use zkpnet_ledger::{CircuitId, TenantId};
+use zkpnet_proof::circom::InputList;
 use zkpnet_store::FileError;
+
+/// The most names in a list of inputs, and the longest one.
+const INPUTS_MAX: usize = 1024;
+const INPUT_BYTES_MAX: usize = 128;
 
 pub(super) fn service(state: &AppState) -> Result<&CircuitService, Problem> {
     let missing = || Problem::new(ProblemCode::UnknownPath, "this node keeps no circuits");
@@ -75,6 +80,10 @@ pub(super) struct AddCircuitRequest {
     /// Whether a key with which anyone can forge proofs is accepted. Its origin is then `dev`.
     #[schema(required = false, nullable = false)]
     allow_test_key: Option<bool>,
+    /// All inputs of a circuit that has only a `zkey` and a `sym`, such as `salt` or `birth[3]`.
+    /// Without them, a witness program may take a missing input for zero.
+    #[schema(required = false, nullable = false)]
+    inputs: Option<Vec<String>>,
 }
 
 /// Add a circuit
@@ -117,9 +126,11 @@ pub(crate) async fn add(
 
 fn decode_circuit(tenant: TenantId, body: Json) -> Result<(NewCircuit, AddOptions), FieldError> {
     let files = ["name", "r1cs", "wasm", "sym", "zkey", "ptau"];
-    let mut fields = Fields::of_body(body, &[&files, &["replace", "allow_test_key"]])?;
+    let mut fields = Fields::of_body(body, &[&files, &["replace", "allow_test_key", "inputs"]])?;
+    let inputs = fields.optional("inputs").map(decode_inputs).transpose()?;
     let mut flag = |name| fields.optional(name).map_or(Ok(false), |json| boolean(name, &json));
-    let options = AddOptions { replace: flag("replace")?, allow_test_key: flag("allow_test_key")? };
+    let options =
+        AddOptions { replace: flag("replace")?, allow_test_key: flag("allow_test_key")?, inputs };
     let name = text("name", fields.required("name")?)?;
     let id = CircuitId::of_tenant(tenant, &name);
     let id = id.map_err(|error| FieldError::new("name", error.to_string()))?;
@@ -134,7 +145,32 @@ fn decode_circuit(tenant: TenantId, body: Json) -> Result<(NewCircuit, AddOption
     }
     let r1cs = optional("r1cs")?.or(zkey);
     let r1cs = r1cs.ok_or_else(|| FieldError::new("r1cs", "is missing, and so is `zkey`"))?;
+    if options.inputs.is_some() && (wasm.is_some() || zkey != Some(r1cs)) {
+        return Err(FieldError::new(
+            "inputs",
+            "must be left out: an `r1cs` or a `wasm` tells them",
+        ));
+    }
+    if options.inputs.is_some() && sym.is_none() {
+        return Err(FieldError::new("inputs", "needs a `sym`"));
+    }
     Ok((NewCircuit { id, r1cs, wasm, sym, zkey, ptau }, options))
+}
+
+fn decode_inputs(json: Json) -> Result<InputList, FieldError> {
+    let names = array("inputs", json)?.into_iter().map(|name| text("inputs", name));
+    let list = InputList(names.collect::<Result<_, _>>()?);
+    let is_name = |name: &String| {
+        (1..=INPUT_BYTES_MAX).contains(&name.len()) && name.bytes().all(|it| it.is_ascii_graphic())
+    };
+    if (1..=INPUTS_MAX).contains(&list.0.len()) && list.0.iter().all(is_name) {
+        return Ok(list);
+    }
+    let reason = format!(
+        "must have 1 to {INPUTS_MAX} names, each of 1 to {INPUT_BYTES_MAX} ASCII characters \
+         without spaces"
+    );
+    Err(FieldError::new("inputs", reason))
 }
 
 /// Get a file of a circuit

@@ -5,6 +5,7 @@
 //! witnesses. All files come from users, so everything in them is checked before the circuit is
 //! added.
 
+mod input_list;
 mod inspection;
 mod keys;
 mod memory;
@@ -13,6 +14,7 @@ mod points;
 mod programs;
 mod scan;
 
+pub use self::input_list::InputList;
 pub use self::inspection::{Inspection, inspect};
 pub use self::keys::{check_key_secret, compare_ceremony_headers, require_memory_to_check};
 pub use self::keys::{make_key, verifier_of_key, verify_ceremony};

@@ -13,7 +13,7 @@ use zkpnet_export::snarkjs;
 
 use zkpnet_groth16::circom::{Proof, TestKeys, Verifier};
 use zkpnet_groth16::{MemoryBound, Stop};
-use zkpnet_programs::{Argument, Complaint, Ending, Limit, Program, Run};
+use zkpnet_programs::{Argument, Complaint, Ending, Program, ReadMark, Run};
 use zkpnet_prover::description::WitnessError;
 use zkpnet_prover::files::{LoadError, open_key};
 use zkpnet_prover::witness::WitnessMaker;
@@ -71,11 +71,12 @@ pub enum Fault {
     NotRun(String),
     #[error("was stopped")]
     Stopped,
-    #[error("{0}")]
-    Limit(Limit),
-    /// It has crashed, or its result is wrong.
+    /// It has crashed or exceeded a limit, or its result is wrong. The inputs may be the cause.
     #[error("{0}")]
     Failed(String),
+    /// The same, but the inputs cannot be the cause.
+    #[error("{0}, without reading its inputs")]
+    Broken(String),
 }
 
 impl From<Ending> for Fault {
@@ -83,7 +84,7 @@ impl From<Ending> for Fault {
         match ending {
             Ending::Exited(code) => Self::Failed(format!("exited with code {code}")),
             Ending::Killed(signal) => Self::Failed(format!("was ended by signal {signal}")),
-            Ending::Exceeded(limit) => Self::Limit(limit),
+            Ending::Exceeded(limit) => Self::Failed(limit.to_string()),
             Ending::Stopped => Self::Stopped,
             Ending::NotRun(reason) => Self::NotRun(reason),
         }
@@ -116,14 +117,22 @@ impl Programs<'_> {
         let Some((program, (inputs, expected))) = self.witness.zip(checked) else {
             return Ok(maker.witness(inputs).map_err(CircomError::from)?);
         };
-        let witness = compute_witness(program, maker, &inputs, stop).and_then(|witness| {
-            let other = || match maker.knows_its_inputs() {
-                true => Fault::Failed("wrote a witness for other inputs".to_owned()),
-                false => {
-                    Fault::Names("wrote a witness for other inputs: a given signal may be no input")
-                }
-            };
-            expected.is_in(&witness).then_some(witness).ok_or_else(other)
+        let mut mark = None;
+        let witness =
+            compute_witness(program, maker, &inputs, &mut mark, stop).and_then(|witness| {
+                let other = || match maker.knows_its_inputs() {
+                    true => Fault::Failed("wrote a witness for other inputs".to_owned()),
+                    false => Fault::Names(
+                        "wrote a witness for other inputs: a given signal may be no input",
+                    ),
+                };
+                expected.is_in(&witness).then_some(witness).ok_or_else(other)
+            });
+        let witness = witness.map_err(|fault| match fault {
+            Fault::Failed(how) if mark.as_ref().is_some_and(ReadMark::is_unread) => {
+                Fault::Broken(how)
+            }
+            fault => fault,
         });
         Ok(witness.map_err(|fault| ProgramError { step: Step::Witness, fault })?)
     }
@@ -137,14 +146,18 @@ fn prover_memory(program: &Program, key_bytes: u64) -> u64 {
     program.memory_bytes_max.unwrap_or(PROVER_MEMORY_BYTES + PROVER_MEMORY_PER_KEY_BYTE * key_bytes)
 }
 
+/// Sets `mark` on the file of the inputs.
 fn compute_witness(
     program: &Program,
     maker: &WitnessMaker,
     inputs: &Inputs,
+    mark: &mut Option<ReadMark>,
     stop: &Stop,
 ) -> Result<Witness, Fault> {
     let json = encode(inputs);
-    let write = |file: &mut std::fs::File| io::Write::write_all(file, json.as_bytes());
+    let write = |file: &mut std::fs::File| {
+        io::Write::write_all(file, json.as_bytes()).map(|()| *mark = ReadMark::set(file))
+    };
     let bytes_max = 32 * u64::from(maker.wires()) + WITNESS_HEAD_BYTES;
     let run = Run {
         arguments: vec![

@@ -6,6 +6,9 @@ use super::*;
 const FORK: &str = "(setsid sleep 1000 & echo $! >> $LAB/pids); sleep 1000 & echo $! >> $LAB/pids
     echo $$ >> $LAB/pids; pwd > $LAB/folder; touch $LAB/forked";
 
+/// After this, the inputs may be the cause of a failure.
+const READ: &str = r#"cat "$1" > /dev/null"#;
+
 /// A coordinator with `age_check` and no generator, and a worker whose programs the test writes.
 struct Site {
     client: Client,
@@ -90,6 +93,25 @@ impl Site {
         assert_signals(&self.prove(&age("input.json")), "bn128");
     }
 
+    /// Checks that the task fails if the witness program reads its inputs and then does this, and
+    /// that the worker is not paused.
+    fn fails_on_inputs(&self, circuit: &str, commands: &str, reason: &str) {
+        self.write("witness", &format!("{READ}; {commands}"));
+        let task = ended(&self.client, &submit(&self.client, circuit, &age("input.json")));
+        let attempt = &task["attempt_history"][0];
+        assert_eq!([&task["status"], &attempt["cause"]], ["failed", "generator_failed"], "{task}");
+        assert!(attempt["message"].as_str().unwrap().contains(reason), "{commands}: {task}");
+        assert!(!task.to_string().contains(SECRET), "{task}");
+        assert!(!self.coordinator.said().contains("is paused"), "{commands}");
+    }
+
+    /// Adds the circuit `checked`, whose witnesses the coordinator computes, too.
+    fn add_with_generator(&self) {
+        let files = ["circuit.r1cs", "own.wasm", "circuit.zkey"].map(age);
+        let mut add = add_files(&self.client, "checked", &files);
+        succeeded(add.arg("--token-file").arg(self.lab.path("token")));
+    }
+
     fn read(&self, name: &str) -> String {
         fs::read_to_string(self.lab.path(name)).unwrap()
     }
@@ -124,15 +146,14 @@ fn no_point_of_a_programs_proof_leaves_the_worker() {
 }
 
 #[test]
-fn a_program_that_crashes_or_lies_is_the_workers_fault_and_its_output_is_in_no_log() {
+fn a_failure_that_no_input_explains_is_the_workers_fault_and_no_output_is_in_a_log() {
     let site = Site::start("");
     let (spill, genuine) =
         (r#"cat "$1"; cat "$1" >&2"#, fs::read_to_string(age("input.json")).unwrap());
-    site.fails("witness", &format!("{spill}; exit 3"), "exited with code 3");
-    site.fails("witness", &format!("{spill}; kill -SEGV $$"), "was ended by signal 11");
+    site.fails("witness", "exit 3", "exited with code 3, without reading its inputs");
+    site.fails_on_inputs("age", &format!("{spill}; kill -SEGV $$"), "was ended by signal 11");
     site.fails("witness", "kill -KILL 0", "was ended by signal 9");
     site.fails("witness", "true", "wrote no valid .wtns file");
-    site.fails("witness", r#"cat "$1" > "$2""#, "wrote no valid .wtns file");
     site.fails("witness", r#"rm "$2"; mkfifo "$2""#, "wrote no valid .wtns file");
     site.fails("witness", r#"head -c 1000000 /dev/zero > "$2""#, "wrote a file of more than");
     let other_curve = r#"cat $AGE/../../bls12381/age_check/circuit.wtns > "$2""#;
@@ -182,11 +203,72 @@ fn wrong_inputs_fail_their_task_at_once_and_pause_no_worker() {
     };
     let inputs = json!({"today": value(2), "years": value(3), "birth": ([4, 5, 6].map(value)), "salt": value(7)});
     fs::write(site.lab.path("wrong.json"), inputs.to_string()).unwrap();
-    site.write("prover", r#"echo {} > "$3""#);
-    let task = site.prove(&site.lab.path("wrong.json"));
-    assert_eq!(task["error_code"], "witness_unsatisfied", "{task}");
-    assert!(task["error"].as_str().unwrap().contains("constraint 406"), "{task}");
+    for commands in [r#"echo {} > "$3""#, r#"head -c 100000 /dev/zero > "$3""#] {
+        site.write("prover", commands);
+        let task = site.prove(&site.lab.path("wrong.json"));
+        assert_eq!(task["error_code"], "witness_unsatisfied", "{task}");
+        assert!(task["error"].as_str().unwrap().contains("constraint 406"), "{task}");
+    }
     assert!(!site.coordinator.said().contains("is paused"));
+}
+
+#[test]
+fn nothing_that_inputs_make_a_witness_program_do_pauses_its_worker() {
+    let site = Site::start("memory_bytes_max=32MiB");
+    site.add_with_generator();
+    for circuit in ["age", "checked"] {
+        for (commands, reason) in [
+            ("kill -SEGV $$", "was ended by signal 11"),
+            ("kill -KILL $$", "was ended by signal 9"),
+            ("exit 101", "exited with code 101"),
+            (r#"cat "$1" > "$2""#, "wrote no valid .wtns file"),
+            (r#"exec cat /dev/zero > "$2""#, "used more than its memory_bytes_max"),
+        ] {
+            site.fails_on_inputs(circuit, commands, reason);
+        }
+    }
+}
+
+#[test]
+fn a_program_that_disagrees_with_the_generator_pauses_no_worker() {
+    let site = Site::start("");
+    site.add_with_generator();
+    let other = fs::read_to_string(age("input.json")).unwrap().replace("2004", "2003");
+    fs::write(site.lab.path("other.json"), other).unwrap();
+    site.write("prover", r#"$PROGRAM groth16 prove "$@""#);
+    let witness = r#"$PROGRAM wtns calculate $AGE/own.wasm $LAB/other.json "$2""#;
+    for _ in 0..3 {
+        site.fails_on_inputs("checked", witness, "computes other outputs");
+    }
+}
+
+#[test]
+fn a_broken_program_loses_no_task_and_only_a_sound_program_refutes_it() {
+    let site = Site::start("");
+    site.add_with_generator();
+    let mut sound = Programs::new(&site.lab.path("sound"), &executable());
+    sound.bind("default", &age("circuit.r1cs"), Some(&age("own.wasm")));
+    let file = [("ZKPNET_CONFIG", sound.write_configuration().display().to_string())];
+    // The first worker has the key in memory, and its name comes first. So it gets each task first.
+    site.fails_on_inputs("checked", "kill -SEGV $$", "signal 11");
+    let prove_beside = |name, settings: &[(&'static str, String)], crashes| {
+        let (mut second, pages) = site.lab.worker_with(name, &site.places, settings);
+        second.until_ready(&pages);
+        for _ in 0..crashes {
+            poll_until("a task that the first worker fails", || {
+                let task =
+                    ended(&site.client, &submit(&site.client, "checked", &age("input.json")));
+                assert_signals(&task, "bn128");
+                (task["attempt_history"][0]["cause"] == "generator_failed").then_some(())
+            });
+        }
+        second.stop();
+    };
+    let is_paused = || site.coordinator.said().contains("is paused");
+    prove_beside("x-generator", &[], 4);
+    assert!(!is_paused());
+    prove_beside("y-program", &file, 3);
+    poll_until("the pause", || is_paused().then_some(()));
 }
 
 #[test]
@@ -206,15 +288,15 @@ fn memory_and_output_are_limited() {
 #[test]
 fn a_program_that_hangs_is_ended_and_its_task_can_be_retried() {
     let mut site = Site::start("time_max=200ms");
-    site.write("witness", "sleep 1000");
+    site.write("witness", &format!("{READ}; sleep 1000"));
     // The task's input is too long for the log.
     let padded =
         fs::read_to_string(age("input.json")).unwrap().replace(',', &(" ".repeat(20_000) + ","));
     let body = format!(r#"{{"inputs": {padded}}}"#);
     let task = site.client.send("POST", "/api/v1/circuits/age/prove", &[], body.as_bytes());
     let task = ended(&site.client, task.unwrap().body["task_id"].as_str().unwrap());
-    let message = &task["attempt_history"][0]["message"];
-    assert_eq!(message, "the witness program ran for longer than its time_max of 200ms", "{task}");
+    let message = task["attempt_history"][0]["message"].as_str().unwrap();
+    assert!(message.starts_with("the witness program ran for longer than its time_max of 200ms"));
 
     site.worker.take().unwrap().stop();
     let path = format!("/api/v1/tasks/{}", task["task_id"].as_str().unwrap());

@@ -14,11 +14,12 @@ const DOUBTFUL: FailureKind = FailureKind::InvalidProof;
 pub(super) const fn failure_kind(error: &ProgramError) -> FailureKind {
     match (&error.fault, error.step) {
         (Fault::WrongInputs(_), _) => FailureKind::WitnessUnsatisfied,
-        (Fault::Names(_), _) => FailureKind::GeneratorFailed,
+        // circom's C++ generators check no index, so an input can make them do anything.
+        (Fault::Names(_), _) | (Fault::Failed(_), Step::Witness) => FailureKind::GeneratorFailed,
         // The task waits for a worker whose program runs, and loses no attempt.
         (Fault::NotRun(_), _) => FailureKind::KeyUnavailable,
         (Fault::Failed(_), Step::Prover) => DOUBTFUL,
-        (Fault::Failed(_) | Fault::Limit(_) | Fault::Stopped, _) => FailureKind::ProverError,
+        (Fault::Broken(_) | Fault::Stopped, _) => FailureKind::ProverError,
     }
 }
 
@@ -34,7 +35,7 @@ impl Groth16Prover {
         let programs = self.installed.programs_for(&request.circuit, &def);
         let has_programs = programs.witness.is_some() || programs.prover.is_some();
         self.prove_with(request, def, programs, points, started).inspect_err(|cause| {
-            if has_programs && cause.kind == FailureKind::ProverError {
+            if has_programs && matches!(cause.kind, FailureKind::ProverError | FailureKind::GeneratorFailed) {
                 log::warn!(circuit = %request.circuit, reason = cause.message(), "an attempt failed");
             }
         })
