@@ -7,15 +7,16 @@ use super::{Cli, offline};
 use clap::error::{ContextKind, ContextValue};
 use clap::{CommandFactory as _, Parser as _};
 use std::ffi::OsString;
+use zkpnet_offline::print::exit_with;
 
 /// Reads the arguments. Prints help or an error and ends the process if there is nothing to run.
 #[must_use]
 pub fn parse() -> Cli {
     let words: Vec<OsString> = std::env::args_os().collect();
     let Some(words) = offline::canonical(&words) else {
-        return parse_from(words).unwrap_or_else(|error| error.exit());
+        return parse_from(words).unwrap_or_else(|error| exit_with(&error, error.exit_code()));
     };
-    parse_from(words).unwrap_or_else(|error| offline::exit_with(&error))
+    parse_from(words).unwrap_or_else(|error| exit_with(&error, offline::USAGE_EXIT_CODE))
 }
 
 pub(super) fn parse_from(words: Vec<OsString>) -> Result<Cli, clap::Error> {

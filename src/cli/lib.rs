@@ -75,7 +75,9 @@ use context::Access;
 use output::{mebibytes, member, print_text, table};
 use std::io::{self, Write};
 use std::process::ExitCode;
-use zkpnet_offline::print::{error_label, in_words, print_error, print_line, print_warning};
+use zkpnet_offline::print::{
+    as_text, error_label, in_words, print_error, print_line, print_warning,
+};
 use zkpnet_offline::{self as offline, Verdict};
 
 /// Environment variable with the service's address, for the client commands.
@@ -294,8 +296,8 @@ pub fn fail(error: &anyhow::Error, wants_a_person: bool) -> ExitCode {
 
 /// The line that [`fail`] prints, and its exit code.
 pub fn describe_failure(error: &anyhow::Error, wants_a_person: bool) -> (String, ExitCode) {
-    let label = error_label();
-    (format!("{label} {}\n", in_words(error)), ExitCode::from(if wants_a_person { 2 } else { 1 }))
+    let (label, text) = (error_label(), as_text(&in_words(error)));
+    (format!("{label} {text}\n"), ExitCode::from(if wants_a_person { 2 } else { 1 }))
 }
 
 fn report(failure: &Failure) -> u8 {

@@ -2,8 +2,8 @@
 
 use super::terminal;
 use serde_json::Value;
-use std::io::{self, IsTerminal as _, Write};
-use zkpnet_offline::print::{has_colours, print_line};
+use std::io::{self, IsTerminal as _};
+use zkpnet_offline::print::{has_colours, print_line, print_painted, tell};
 
 /// The output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -47,14 +47,14 @@ impl Printer {
 /// Prints text for people, with colours if the terminal has them.
 pub(super) fn print_text(text: &str) -> io::Result<()> {
     if has_colours(&io::stdout()) {
-        return print_line(&terminal::coloured(text));
+        return print_painted(text, terminal::coloured);
     }
     print_line(text)
 }
 
 /// Prints `note: …` to standard error and ignores failures.
 pub fn print_note(text: &str) {
-    let _ = writeln!(io::stderr().lock(), "note: {text}");
+    tell(&format!("note: {text}"));
 }
 
 /// A member of a JSON object as text. Empty if it is absent.

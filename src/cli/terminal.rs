@@ -1,7 +1,7 @@
 //! What commands do only on a terminal: colours, ages instead of times, and questions before they
 //! destroy something. Scripts get plain text with exact times, and no questions.
 
-use super::print_note;
+use super::{as_text, print_note};
 use serde_json::Value;
 use std::io::{self, BufRead, IsTerminal, Read as _, Write};
 use time::OffsetDateTime;
@@ -125,7 +125,7 @@ impl Consent {
 const ANSWER_BYTES_MAX: u64 = 64;
 
 fn ask(input: &mut impl BufRead, output: &mut impl Write, question: &str) -> io::Result<bool> {
-    write!(output, "{question} [y/N] ")?;
+    write!(output, "{} [y/N] ", as_text(question))?;
     output.flush()?;
     let mut answer = String::new();
     input.take(ANSWER_BYTES_MAX).read_line(&mut answer)?;

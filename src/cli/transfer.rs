@@ -13,6 +13,7 @@ use std::io::{Read as _, Seek as _, SeekFrom, Write as _};
 use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
+use zkpnet_offline::output_file::check_places;
 use zkpnet_offline::waiting::Waiting;
 use zkpnet_store::DOWNLOAD_BYTES_MAX;
 
@@ -226,6 +227,8 @@ impl std::io::Write for HashWriter<'_> {
 
 /// Downloads a file in pieces. It gets its name only if it is complete and has its digest.
 pub(super) fn download(client: &Client, url: &str, path: &Path) -> Result<(), Failure> {
+    let kind = path.extension().unwrap_or_default().to_string_lossy();
+    check_places(&[path], &kind, &[]).map_err(Failure::Usage)?;
     let part = path.with_added_extension("part");
     let written = download_to(client, url, &part).and_then(|()| {
         std::fs::rename(&part, path).map_err(|error| file_failure("write", path, error))

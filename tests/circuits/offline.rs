@@ -2,7 +2,10 @@
 
 mod ceremony;
 mod ceremony_mistakes;
+mod contents;
+mod file_names;
 mod manual;
+mod options;
 mod planted_points;
 mod prepared;
 mod rapidsnark;

@@ -13,7 +13,12 @@ use zkpnet_prover::witness::Log;
 
 /// Prints a line in the form of snarkjs' log, in which scripts look for words such as `OK!`.
 pub(super) fn say(level: &str, text: &str) {
-    let _ = print_line(&format!("{:7} zkpnet: {text}", format!("[{level}]")));
+    let _ = try_to_say(level, text);
+}
+
+/// As [`say`], for lines that are the result of a command.
+pub(super) fn try_to_say(level: &str, text: &str) -> io::Result<()> {
+    print_line(&format!("{:7} zkpnet: {text}", format!("[{level}]")))
 }
 
 /// Prints a hash in snarkjs' form, so that participants can compare the output of both programs.
@@ -68,6 +73,5 @@ fn log(text: &str, has_progress_line: bool) {
     if has_progress_line {
         let _ = write!(progress, "\r\u{1b}[K");
     }
-    // The sandbox has removed control characters.
     let _ = print_line(text);
 }

@@ -4,20 +4,18 @@ use super::console::{Console, say};
 use super::wtns::read_witness;
 use super::zkey::verifier_of;
 use super::{FullProveArgs, LIMITS, ProofFiles, ProveArgs, VerifyArgs};
-use crate::output_file::{Readers, check_place, write_files};
+use crate::output_file::{Readers, check_places, write_files};
 use crate::test_keys::{self, TestKeyOption};
 use crate::typed_file::{read_bytes, read_json};
 use crate::{Verdict, in_words};
-use anyhow::{Context as _, anyhow, ensure};
+use anyhow::{Context as _, anyhow};
 use std::path::Path;
 use std::time::Instant;
 use zkpnet_prover::{Circuit, Loader, Proof, Stop, TestKeys};
 
 impl ProofFiles {
-    pub(super) fn check(&self) -> anyhow::Result<()> {
-        let is_one_file = self.proof == self.public && !self.proof.starts_with("/dev");
-        ensure!(!is_one_file, "the proof and the public signals need a file each");
-        check_place(&self.proof).and_then(|()| check_place(&self.public))
+    fn check(&self, inputs: &[&Path]) -> anyhow::Result<()> {
+        check_places(&[&self.proof, &self.public], "json", inputs)
     }
 
     pub(super) fn write(&self, proof: &str, public: &str) -> anyhow::Result<()> {
@@ -32,7 +30,7 @@ impl ProofFiles {
 }
 
 pub(super) fn full_prove(args: &FullProveArgs, console: &Console) -> anyhow::Result<Verdict> {
-    args.out.check()?;
+    args.out.check(&[&args.input, &args.wasm, &args.zkey])?;
     let inputs = read_bytes(&args.input, u64::MAX)?;
     let prover = load(Some(&args.wasm), &args.zkey, args.test_keys, console)?;
     let proved = run(&prover, &inputs, console);
@@ -44,7 +42,7 @@ pub(super) fn prove(args: &ProveArgs, console: &Console) -> anyhow::Result<Verdi
 }
 
 pub(super) fn prove_witness(args: &ProveArgs, console: &Console) -> anyhow::Result<Proof> {
-    args.out.check()?;
+    args.out.check(&[&args.zkey, &args.witness])?;
     let witness = read_witness(&args.witness)?;
     let prover = load(None, &args.zkey, args.test_keys, console)?;
     run(&prover, &witness, console).with_context(|| no_proof_for(&args.witness))

@@ -1,12 +1,13 @@
 //! The commands of snarkjs and rapidsnark. They make keys, prove and verify on this machine,
 //! without a service, and with the code that workers use.
 //!
-//! This file has their arguments, except for those of a `ceremony`. `spelling` translates snarkjs'
-//! aliases and options to them. Arguments, default names and exit codes are those of snarkjs: 0
-//! done, 1 invalid or failed, 99 wrong usage.
+//! This file has their arguments, except for those in `ceremony` and `contents`. `spelling`
+//! translates snarkjs' aliases and options to them. Arguments, default names and exit codes are
+//! those of snarkjs: 0 done, 1 invalid or failed, 99 wrong usage.
 
 mod ceremony;
 mod console;
+mod contents;
 mod files;
 mod groth16;
 mod instructions;
@@ -33,7 +34,7 @@ use test_keys::TestKeyOption;
 use zkpnet_witness::Limits;
 
 /// The exit code of snarkjs for wrong usage.
-const USAGE_EXIT_CODE: i32 = 99;
+pub const USAGE_EXIT_CODE: i32 = 99;
 
 pub const EXIT_CODES: &str = "Arguments and aliases are those of snarkjs.
 Exit codes: 0 done, 1 invalid or failed, 99 wrong usage";
@@ -159,6 +160,16 @@ enum WtnsCommand {
     Calculate(CalculateArgs),
     /// Check a witness against the constraints; exits with 0 if it is correct and with 1 if not
     Check(CheckArgs),
+    /// The same as `wtns calculate`, which makes all checks anyway
+    Debug {
+        #[command(flatten)]
+        files: CalculateArgs,
+        /// The names of the signals; a generator of circom 2 does not need them
+        sym: Option<PathBuf>,
+    },
+    /// Write a witness in another format
+    #[command(subcommand)]
+    Export(contents::WitnessExport),
 }
 
 #[derive(Debug, clap::Args)]
@@ -202,7 +213,7 @@ enum ZkeyCommand {
     Beacon(ceremony::BeaconArgs),
     /// Check a key's ceremony, and list its contributions; exits with 0 if valid and with 1 if not
     Verify(ceremony::VerifyKeyArgs),
-    /// Write what a verifier needs
+    /// Write what a verifier needs, or the whole key
     #[command(subcommand)]
     Export(ExportCommand),
     /// Write a copy of a proving key that makes the same proofs in less time
@@ -236,6 +247,8 @@ enum ExportCommand {
     Solidityverifier(ContractArgs),
     /// Print the arguments of the contract's verifyProof
     Soliditycalldata(CalldataArgs),
+    /// Write the whole proving key as JSON
+    Json(contents::KeyArgs),
 }
 
 #[derive(Debug, clap::Args)]
@@ -282,14 +295,25 @@ pub struct PowersArgs {
     verbosity: Verbosity,
 }
 
-/// Show the sizes of a circuit, as snarkjs does
+/// Show the sizes and the constraints of a circuit, as snarkjs does
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXIT_CODES)]
 pub struct R1csArgs {
     #[command(subcommand)]
-    command: ceremony::R1csCommand,
+    command: R1csCommand,
     #[command(flatten)]
     verbosity: Verbosity,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum R1csCommand {
+    /// Print the curve and the sizes of a circuit, and the power that its .ptau file needs
+    Info(ceremony::InfoArgs),
+    /// Print each constraint with the names of its signals
+    Print(contents::PrintArgs),
+    /// Write the constraints in another format
+    #[command(subcommand)]
+    Export(contents::ConstraintsExport),
 }
 
 pub fn run_powers(args: &PowersArgs) -> Verdict {
@@ -297,8 +321,11 @@ pub fn run_powers(args: &PowersArgs) -> Verdict {
 }
 
 pub fn run_r1cs(args: &R1csArgs) -> Verdict {
-    let ceremony::R1csCommand::Info(args) = &args.command;
-    verdict(ceremony::keys::info(args))
+    verdict(match &args.command {
+        R1csCommand::Info(args) => ceremony::keys::info(args),
+        R1csCommand::Print(args) => contents::constraints::print(args),
+        R1csCommand::Export(export) => export.run(),
+    })
 }
 
 pub fn run_groth16(args: &Groth16Args) -> Verdict {
@@ -314,7 +341,10 @@ pub fn run_groth16(args: &Groth16Args) -> Verdict {
 pub fn run_wtns(args: &WtnsArgs) -> Verdict {
     let console = Console::new(args.verbosity.verbose);
     verdict(match &args.command {
-        WtnsCommand::Calculate(args) => wtns::calculate(args, &console),
+        WtnsCommand::Calculate(files) | WtnsCommand::Debug { files, .. } => {
+            wtns::calculate(files, &console)
+        }
+        WtnsCommand::Export(export) => export.run(),
         WtnsCommand::Check(args) => wtns::check(args, &console),
     })
 }
@@ -329,15 +359,10 @@ pub fn run_zkey(args: &ZkeyArgs) -> Verdict {
             ExportCommand::Verificationkey(args) => zkey::export_key(args, &console),
             ExportCommand::Solidityverifier(args) => zkey::export_contract(args, &console),
             ExportCommand::Soliditycalldata(args) => zkey::print_calldata(args),
+            ExportCommand::Json(export) => export.run(),
         },
         ZkeyCommand::Prepare(args) => prepare::prepare_key(args, &console),
     })
-}
-
-/// Prints the help or the wrong usage, and ends the process.
-pub fn exit_with(error: &clap::Error) -> ! {
-    let _ = error.print();
-    std::process::exit(if error.use_stderr() { USAGE_EXIT_CODE } else { 0 })
 }
 
 /// A command line for hints and examples. It names the program that the user has.

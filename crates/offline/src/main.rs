@@ -4,6 +4,7 @@ use clap::Parser as _;
 use mimalloc::MiMalloc;
 use std::process::ExitCode;
 use zkpnet_allocator::Wiping;
+use zkpnet_offline::print::exit_with;
 use zkpnet_offline::{self as offline, Groth16Args, PowersArgs, R1csArgs, WtnsArgs, ZkeyArgs};
 
 #[global_allocator]
@@ -26,7 +27,8 @@ fn main() -> ExitCode {
     }
     let words: Vec<_> = std::env::args_os().collect();
     let command = Command::try_parse_from(offline::canonical(&words).unwrap_or(words));
-    ExitCode::from(match command.unwrap_or_else(|error| offline::exit_with(&error)) {
+    let command = command.unwrap_or_else(|error| exit_with(&error, offline::USAGE_EXIT_CODE));
+    ExitCode::from(match command {
         Command::Groth16(args) => offline::run_groth16(&args),
         Command::Wtns(args) => offline::run_wtns(&args),
         Command::Zkey(args) => offline::run_zkey(&args),

@@ -1,9 +1,11 @@
 //! Writes the files that commands produce. A reader sees the old file or the whole new one, never
-//! a part of it.
+//! a part of it. A command checks the places before its work, so that wrong arguments destroy
+//! nothing.
 
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, bail, ensure};
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, BufWriter, Read as _, Write};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 /// Who may read a new file.
@@ -15,25 +17,66 @@ pub(super) enum Readers {
     Owner,
 }
 
-/// Fails if a small file cannot be at this path. A command checks this before it works for minutes.
-pub(super) fn check_place(path: &Path) -> anyhow::Result<()> {
-    check_folder(path)?;
-    // The files of a ceremony cannot be made again, because its secrets are gone.
-    let head = if is_stream(path) { Vec::new() } else { head_of(path).unwrap_or_default() };
-    ensure!(
-        head != b"zkey" && head != b"ptau",
-        "cannot write {}: it exists, and is a .{} file",
-        path.display(),
-        head.escape_ascii()
-    );
+/// The first bytes and the extensions of binary files. A witness graph begins like a witness.
+const BINARY_KINDS: [(&[u8], &str); 6] = [
+    (b"zkey", "zkey"),
+    (b"ptau", "ptau"),
+    (b"r1cs", "r1cs"),
+    (b"\0asm", "wasm"),
+    (b"wtns.graph", "graph"),
+    (b"wtns", "wtns"),
+];
+/// Only their extension tells these files.
+const TEXT_KINDS: [&str; 2] = ["circom", "sym"];
+
+/// Fails if an output would replace an input, another output, or a circuit's file of another kind.
+/// `kind` is the usual extension of the outputs.
+pub fn check_places(outputs: &[&Path], kind: &str, inputs: &[&Path]) -> anyhow::Result<()> {
+    let mut targets = Vec::new();
+    for path in outputs {
+        check_folder(path)?;
+        if is_stream(path) {
+            continue;
+        }
+        let (name, target) = (path.display(), target_of(path));
+        if let Some(found) = kind_of(&target).filter(|found| *found != kind) {
+            bail!("cannot write {name}: it exists, and is a .{found} file");
+        }
+        if let Some(input) = inputs.iter().find(|input| is_read_as(path, input)) {
+            bail!("cannot write {name}: it is the input {}", input.display());
+        }
+        ensure!(!targets.contains(&target), "cannot write {name}: the outputs need a file each");
+        targets.push(target);
+    }
     Ok(())
 }
 
-/// The first four bytes of a file, which tell its format.
+fn kind_of(path: &Path) -> Option<&'static str> {
+    let head = head_of(path).ok().filter(|head| !head.is_empty())?;
+    let binary = BINARY_KINDS.into_iter().find(|(magic, _)| head.starts_with(magic));
+    let text = TEXT_KINDS.into_iter().find(|kind| path.extension().is_some_and(|it| it == *kind));
+    binary.map(|(_, kind)| kind).or(text)
+}
+
+/// Whether both lead to one file. The input `-` is standard input.
+fn is_read_as(path: &Path, input: &Path) -> bool {
+    let input = if input == Path::new("-") { Path::new("/dev/stdin") } else { input };
+    let [output, input] =
+        [path, input].map(|it| fs::metadata(it).ok().map(|file| (file.dev(), file.ino())));
+    output.is_some() && output == input
+}
+
+/// The one spelling of the file that is written. A symbolic link stays, and its file is replaced.
+fn target_of(path: &Path) -> PathBuf {
+    let new = || Some(fs::canonicalize(path.with_file_name(".")).ok()?.join(path.file_name()?));
+    fs::canonicalize(path).ok().or_else(new).unwrap_or_else(|| path.to_owned())
+}
+
+/// The first bytes of a file, which tell its format.
 fn head_of(path: &Path) -> io::Result<Vec<u8>> {
     let mut head = Vec::new();
     if path.exists() {
-        File::open(path)?.take(4).read_to_end(&mut head)?;
+        File::open(path)?.take(10).read_to_end(&mut head)?;
     }
     Ok(head)
 }
@@ -41,7 +84,10 @@ fn head_of(path: &Path) -> io::Result<Vec<u8>> {
 fn check_folder(path: &Path) -> anyhow::Result<()> {
     let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
     ensure!(folder.is_none_or(Path::is_dir), "cannot write {}: no such folder", path.display());
-    ensure!(!path.is_dir(), "cannot write {}: it is a folder", path.display());
+    // Without this, `a.zkey/` would pass for a new file, and then replace `a.zkey`.
+    let bytes = path.as_os_str().as_encoded_bytes();
+    let is_folder = path.is_dir() || bytes.ends_with(b"/") || bytes.ends_with(b"/.");
+    ensure!(!is_folder, "cannot write {}: it is a folder", path.display());
     Ok(())
 }
 
@@ -50,7 +96,6 @@ pub(super) fn write_files(files: &[(&Path, &[u8])], readers: Readers) -> anyhow:
     let failed = |path: &Path| format!("cannot write {}", path.display());
     let mut drafts = Vec::new();
     for (path, content) in files {
-        check_place(path)?;
         let draft = (!is_stream(path)).then(|| Draft::write(path, content, readers));
         drafts.push(draft.transpose().with_context(|| failed(path))?);
     }
@@ -67,7 +112,26 @@ pub(super) fn write_files(files: &[(&Path, &[u8])], readers: Readers) -> anyhow:
     Ok(())
 }
 
-/// As [`check_place`], for [`write_large_file`]. It also tries whether the folder can be written.
+/// Writes a text of any size from its beginning to its end.
+pub(super) fn write_text(
+    path: &Path,
+    readers: Readers,
+    write: impl FnOnce(&mut dyn Write) -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    let fill = |file: &File| {
+        let mut buffered = BufWriter::new(file);
+        write(&mut buffered)?;
+        Ok(buffered.flush()?)
+    };
+    if is_stream(path) {
+        return fill(&OpenOptions::new().append(true).open(path)?);
+    }
+    let draft = Draft::new(path, readers)?;
+    fill(&draft.file)?;
+    Ok(draft.complete().and_then(|()| draft.rename())?)
+}
+
+/// As [`check_places`], for [`write_large_file`]. It also tries whether the folder can be written.
 ///
 /// A file that exists must be empty, or begin with `magic` as a `kind` does. So arguments in the
 /// wrong order destroy nothing.
@@ -83,7 +147,7 @@ pub(super) fn check_place_for_large_file(
     let head =
         head.with_context(|| format!("cannot tell whether {} is a {kind}", path.display()))?;
     ensure!(
-        magic.starts_with(&head),
+        head.starts_with(magic) || magic.starts_with(&head),
         "cannot write {}: it exists, and is no {kind}",
         path.display()
     );
@@ -120,8 +184,7 @@ struct Draft {
 
 impl Draft {
     fn new(path: &Path, readers: Readers) -> io::Result<Self> {
-        // A symbolic link stays, and its file is replaced.
-        let target = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
+        let target = target_of(path);
         let temporary = target.with_file_name(format!(".zkpnet-{}", uuid::Uuid::new_v4()));
         let mut options = OpenOptions::new();
         options.read(true).write(true);

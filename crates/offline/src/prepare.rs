@@ -6,21 +6,26 @@ use super::files::{check_place_for_key, open_key};
 use super::zkey::verifier_of;
 use crate::Verdict;
 use crate::output_file::write_large_file;
-use anyhow::{Context as _, anyhow};
+use anyhow::{Context as _, anyhow, ensure};
 use std::io::BufWriter;
+use std::path::Path;
+use zkpnet_circom::{FormatError, Part, Zkey, ZkeyHeader};
 use zkpnet_groth16::circom::prepare;
-use zkpnet_prover::files::read_constraints;
+use zkpnet_prover::files::{Reader, read_constraints};
 
 pub(super) fn prepare_key(args: &PrepareArgs, console: &Console) -> anyhow::Result<Verdict> {
     let PrepareArgs { zkey, prepared, r1cs, test_keys } = args;
     check_place_for_key(prepared)?;
+    let mut key = open_key(zkey)?;
+    check_replaced(prepared, &mut key).with_context(|| {
+        format!("cannot write {} unless you remove it first", prepared.display())
+    })?;
     super::instructions::choose()?;
     verifier_of(zkey, *test_keys)?;
     let read = |path: &std::path::PathBuf| {
         read_constraints(path).map_err(|refused| anyhow!("{}: {}", path.display(), refused.reason))
     };
     let r1cs = r1cs.as_ref().map(read).transpose()?;
-    let mut key = open_key(zkey)?;
     let points = console.long_step("preparing the key", |progress, stop| {
         prepare(r1cs.as_ref(), &mut key, test_keys.choice(), progress, stop)
     });
@@ -33,4 +38,33 @@ pub(super) fn prepare_key(args: &PrepareArgs, console: &Console) -> anyhow::Resu
     let uses = "Prove with it, or give it to `zkpnet circuit add --replace`.";
     say("INFO", &format!("Wrote {}. {uses}", prepared.display()));
     Ok(Verdict::Done)
+}
+
+/// The new file may replace the key itself, or what an earlier run prepared for the same circuit.
+/// Any other key may be the only result of a ceremony.
+fn check_replaced(path: &Path, key: &mut Zkey<Reader>) -> anyhow::Result<()> {
+    if !path.metadata().is_ok_and(|file| file.len() > 0) {
+        return Ok(());
+    }
+    let mut old = open_key(path)?;
+    ensure!(is_same_circuit(&mut old, key)?, "it is the key of another circuit");
+    ensure!(old.is_prepared() || old.header() == key.header(), "it is another key of this circuit");
+    Ok(())
+}
+
+fn is_same_circuit(old: &mut Zkey<Reader>, new: &mut Zkey<Reader>) -> Result<bool, FormatError> {
+    let sizes = |key: &ZkeyHeader| (key.curve, key.wires, key.public_signals, key.domain);
+    let hash = |key: &mut Zkey<Reader>| key.setup_record().ok().map(|it| it.circuit_hash);
+    // Only the hash covers the matrix C, but it also depends on the powers of tau.
+    let has_same_powers = old.header().alpha1 == new.header().alpha1;
+    if sizes(old.header()) != sizes(new.header()) || (has_same_powers && hash(old) != hash(new)) {
+        return Ok(false);
+    }
+    let (mut old, mut new) = (old.part(Part::Coefficients)?, new.part(Part::Coefficients)?);
+    let mut is_same = old.u32()? == new.u32()?;
+    while is_same && old.left() > 0 {
+        // An entry has a matrix, a constraint, a wire and a value.
+        is_same = old.bytes::<{ 3 * 4 + 32 }>()? == new.bytes()?;
+    }
+    Ok(is_same)
 }

@@ -1,7 +1,7 @@
 //! Tells on standard error how far a long step is, and how long it will still take.
 
+use crate::print::tell;
 use crate::waiting::Waiting;
-use std::io::{self, Write as _};
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::{Duration, Instant};
 use zkpnet_groth16::{KeygenProgress, KeygenStatus};
@@ -28,7 +28,7 @@ pub(super) fn with_progress<T>(name: &str, work: impl FnOnce(&KeygenProgress) ->
                 waiting.say(text);
             } else if began.elapsed() >= next_line {
                 next_line = began.elapsed() + FIRST_LINE.max(began.elapsed() / 4);
-                let _ = writeln!(io::stderr().lock(), "{text}");
+                tell(&text);
             }
         }
     };

@@ -4,11 +4,10 @@
 use super::console::Console;
 use super::groth16::{prove_witness, refusal};
 use super::{ProofFiles, ProveArgs, VerifyArgs};
-use crate::in_words;
+use crate::print::{in_words, tell};
 use crate::test_keys::TestKeyOption;
 use anyhow::anyhow;
 use serde_json::{Map, Value};
-use std::io::{self, Write as _};
 use std::path::PathBuf;
 use std::process::ExitCode;
 use zkpnet_prover::Proof;
@@ -26,10 +25,6 @@ pub fn run_as_link() -> Option<ExitCode> {
         tell(&format!("Error: {}", in_words(&error)));
         ExitCode::FAILURE
     }))
-}
-
-fn tell(text: &str) {
-    let _ = writeln!(io::stderr().lock(), "{text}");
 }
 
 fn usage(line: &str) -> anyhow::Error {

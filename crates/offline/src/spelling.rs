@@ -3,13 +3,16 @@
 //! snarkjs ignores the case of commands, has aliases of one or two words, and takes options
 //! anywhere, with any number of dashes.
 
+use crate::print::{print_error, print_warning};
 use std::ffi::OsString;
 
-/// Each command with its aliases. `proof` is one of `groth16 prove` too, but it is our own command.
+/// A command with its aliases.
+type Spellings = (&'static str, &'static [&'static str]);
+
 /// The last lines are incomplete commands, for which clap prints the help.
-const COMMANDS: [(&str, &[&str]); 25] = [
+const COMMANDS: [Spellings; 31] = [
     ("groth16 fullprove", &["g16f", "g16i"]),
-    ("groth16 prove", &["g16p", "zpw", "zksnark proof"]),
+    ("groth16 prove", &["g16p", "zpw", "zksnark proof", "proof"]),
     ("groth16 verify", &["g16v", "verify"]),
     ("groth16 setup", &["g16s", "zkn", "zkey new"]),
     ("wtns calculate", &["wc", "calculatewitness"]),
@@ -26,6 +29,12 @@ const COMMANDS: [(&str, &[&str]); 25] = [
     ("powersoftau prepare phase2", &["pt2"]),
     ("powersoftau verify", &["ptv"]),
     ("r1cs info", &["ri", "info"]),
+    ("r1cs print", &["rp", "print"]),
+    ("r1cs export json", &["rej"]),
+    ("wtns debug", &["wd"]),
+    ("wtns export json", &["wej"]),
+    ("zkey export json", &["zkej"]),
+    ("powersoftau export json", &["ptej"]),
     ("powersoftau prepare", &[]),
     ("powersoftau", &[]),
     ("r1cs", &[]),
@@ -35,8 +44,46 @@ const COMMANDS: [(&str, &[&str]); 25] = [
     ("zkey", &[]),
 ];
 
+/// The other commands of snarkjs.
+const LACKING: [Spellings; 20] = [
+    ("powersoftau export challenge", &["ptec"]),
+    ("powersoftau challenge contribute", &["ptcc"]),
+    ("powersoftau import response", &["ptir"]),
+    ("powersoftau convert", &["ptcv"]),
+    ("powersoftau truncate", &["ptt"]),
+    ("zkey export bellman", &["zkeb"]),
+    ("zkey bellman contribute", &["zkbc"]),
+    ("zkey import bellman", &["zkib"]),
+    ("zkey verify init", &["zkvi"]),
+    ("plonk setup", &["pks"]),
+    ("plonk prove", &["pkp"]),
+    ("plonk fullprove", &["pkf"]),
+    ("plonk verify", &["pkv"]),
+    ("fflonk setup", &["ffs"]),
+    ("fflonk prove", &["ffp"]),
+    ("fflonk fullprove", &["fff"]),
+    ("fflonk verify", &["ffv"]),
+    ("file info", &["fi"]),
+    ("plonk", &[]),
+    ("fflonk", &[]),
+];
+
 /// The command line in its canonical spelling. `None` if it is not a command of snarkjs.
+///
+/// Warns of options without effect. Ends the process if only snarkjs has the command.
 pub fn canonical(line: &[OsString]) -> Option<Vec<OsString>> {
+    let translated = translate(line, &mut print_warning)?;
+    Some(translated.unwrap_or_else(|command| {
+        print_error(&format!("zkpnet does not have `{command}`: use snarkjs for this command"));
+        std::process::exit(crate::USAGE_EXIT_CODE)
+    }))
+}
+
+/// The error is the name of a command that we lack.
+fn translate(
+    line: &[OsString],
+    warn: &mut dyn FnMut(&str),
+) -> Option<Result<Vec<OsString>, &'static str>> {
     let (program, line) = line.split_first()?;
     let line = &with_joined_values(line);
     // This is the beginning of `--context verify task list`.
@@ -44,23 +91,30 @@ pub fn canonical(line: &[OsString]) -> Option<Vec<OsString>> {
         return None;
     }
     let (line, files) = line.split_at(line.iter().take_while(|word| *word != "--").count());
-    let (options, words): (Vec<&OsString>, Vec<&OsString>) =
-        line.iter().partition(|word| is_option(word));
+    let words: Vec<&OsString> = line.iter().filter(|word| !is_option(word)).collect();
     // This command is our own, so clap reads its options as they are.
     if words.starts_with(&[&"zkey".into(), &"prepare".into()]) {
         let (leading, line) = line.split_at(line.iter().take_while(|it| is_option(it)).count());
         let line = line.iter().chain(leading).chain(files);
-        return Some(std::iter::once(program).chain(line).cloned().collect());
+        return Some(Ok(std::iter::once(program).chain(line).cloned().collect()));
     }
-    let (command, length) = COMMANDS.iter().find_map(|(command, aliases)| {
-        let mut spellings = aliases.iter().chain([command]);
-        let spelling = spellings.find(|spelling| begins_with(&words, spelling))?;
-        Some((command, spelling.split(' ').count()))
-    })?;
+    if let Some((command, _)) = find(&LACKING, &words) {
+        return Some(Err(command));
+    }
+    let (command, length) = find(&COMMANDS, &words)?;
+    let (arguments, options) = arguments_and_options(command, length, line);
+    // `proof` is also a command of our own, which never has a proving key as its next word.
+    let has_key = arguments.first().is_some_and(|it| it.as_encoded_bytes().ends_with(b".zkey"));
+    if begins_with(&words, "proof") && !has_key {
+        return None;
+    }
     let mut canonical = vec![program.clone()];
-    canonical.extend(command.split(' ').map(OsString::from));
-    canonical.extend(words.into_iter().skip(length).cloned());
+    canonical.extend(command.split(' ').map(OsString::from).chain(arguments));
     for option in options {
+        if let Some(name) = without_effect(command, option) {
+            warn(&format!("--{name} has no effect on `{command}`"));
+            continue;
+        }
         match known_option(option) {
             Some(Some(name)) if !canonical.contains(&name) => canonical.push(name),
             Some(_) => {}
@@ -69,7 +123,94 @@ pub fn canonical(line: &[OsString]) -> Option<Vec<OsString>> {
         }
     }
     canonical.extend_from_slice(files);
-    Some(canonical)
+    Some(Ok(canonical))
+}
+
+/// The command with which the words begin, and the number of words that spell it.
+fn find(commands: &[Spellings], words: &[&OsString]) -> Option<(&'static str, usize)> {
+    commands.iter().find_map(|(command, aliases)| {
+        let mut spellings = aliases.iter().chain([command]);
+        let spelling = spellings.find(|spelling| begins_with(words, spelling))?;
+        Some((*command, spelling.split(' ').count()))
+    })
+}
+
+/// For each argument of a command: its default, and the options that can give it.
+fn file_options(command: &str) -> &'static [Spellings] {
+    // `-c` is from early versions of snarkjs, and many scripts still have it.
+    const R1CS: Spellings = ("circuit.r1cs", &["r", "r1cs", "c", "circuit"]);
+    const WITNESS: Spellings = ("witness.wtns", &["wt", "witness"]);
+    const PUBLIC: Spellings = ("public.json", &["pub", "public"]);
+    const PROOF: Spellings = ("proof.json", &["p", "proof"]);
+    const KEY: &[&str] = &["vk", "verificationkey"];
+    match command {
+        "r1cs info" => &[R1CS],
+        "r1cs print" => &[R1CS, ("circuit.sym", &["s", "sym"])],
+        "wtns calculate" => {
+            &[("circuit.wasm", &["ws", "wasm"]), ("input.json", &["i", "input"]), WITNESS]
+        }
+        "groth16 prove" => &[("circuit_final.zkey", &["pk", "provingkey"]), WITNESS, PROOF, PUBLIC],
+        "groth16 verify" => &[("verification_key.json", KEY), PUBLIC, PROOF],
+        "zkey export solidityverifier" => {
+            &[("circuit_final.zkey", KEY), ("verifier.sol", &["v", "verifier"])]
+        }
+        "zkey export soliditycalldata" => &[PUBLIC, PROOF],
+        _ => &[],
+    }
+}
+
+/// Splits a line whose first `length` words are the command. A file that an option gives becomes
+/// the argument in its place, and the other arguments fill the free places.
+fn arguments_and_options<'a>(
+    command: &str,
+    length: usize,
+    line: &'a [OsString],
+) -> (Vec<OsString>, Vec<&'a OsString>) {
+    let places = file_options(command);
+    let mut given: Vec<Option<OsString>> = vec![None; places.len()];
+    let (mut words, mut options, mut line) = (Vec::new(), Vec::new(), line.iter().peekable());
+    while let Some(word) = line.next() {
+        if !is_option(word) {
+            words.push(word.clone());
+            continue;
+        }
+        let (name, value) = name_and_value(word).unwrap_or_default();
+        let place = places.iter().zip(&mut given).find(|((_, names), _)| names.contains(&name));
+        match (place, value) {
+            // A bare `-v` always means `--verbose`.
+            (Some((_, file @ None)), "") if name != "v" => {
+                *file = line.next_if(|it| !is_option(it)).cloned()
+            }
+            (Some((_, file @ None)), _) if !value.is_empty() => *file = Some(value.into()),
+            _ => options.push(word),
+        }
+    }
+    given.truncate(given.iter().rposition(Option::is_some).map_or(0, |last| last + 1));
+    let (mut words, mut arguments) = (words.into_iter().skip(length), Vec::new());
+    for (file, (default, _)) in given.into_iter().zip(places) {
+        arguments.push(file.or_else(|| words.next()).unwrap_or_else(|| default.into()));
+    }
+    arguments.extend(words);
+    (arguments, options)
+}
+
+/// The name of an option that scripts give to this command, although it changes nothing.
+fn without_effect(command: &str, option: &OsString) -> Option<&'static str> {
+    match (name_and_value(option)?.0, command.rsplit(' ').next()?) {
+        (_, "contribute") | ("n" | "name", "beacon") => None,
+        ("e" | "entropy", _) => Some("entropy"),
+        ("n" | "name", _) => Some("name"),
+        // A generator of circom 2 does not report these events.
+        ("g" | "get", "debug") => Some("get"),
+        ("s" | "set", "debug") => Some("set"),
+        ("t" | "trigger", "debug") => Some("trigger"),
+        _ => None,
+    }
+}
+
+fn name_and_value(option: &OsString) -> Option<(&str, &str)> {
+    let option = option.to_str()?.trim_start_matches('-');
+    Some(option.split_once('=').unwrap_or((option, "")))
 }
 
 fn begins_with(words: &[&OsString], spelling: &str) -> bool {
@@ -83,12 +224,11 @@ fn is_option(word: &OsString) -> bool {
 
 /// The canonical form of an option. It has none if snarkjs accepts the option and ignores it.
 fn known_option(word: &OsString) -> Option<Option<OsString>> {
-    let option = word.to_str()?.trim_start_matches('-');
     // `--allow-test-key=false` must not allow anything.
-    if option == "allow-test-key" {
+    if word.to_str()?.trim_start_matches('-') == "allow-test-key" {
         return Some(Some("--allow-test-key".into()));
     }
-    let (name, value) = option.split_once('=').unwrap_or((option, ""));
+    let (name, value) = name_and_value(word)?;
     match name {
         "v" | "verbose" => Some(Some("--verbose".into())),
         "h" | "help" => Some(Some("--help".into())),
@@ -134,7 +274,7 @@ mod tests {
 
     fn spelled(line: &str) -> Option<String> {
         let words: Vec<OsString> = format!("zkpnet {line}").split(' ').map(Into::into).collect();
-        let words = canonical(&words)?;
+        let words = translate(&words, &mut |_| ())?.ok()?;
         Some(words[1..].join(" ".as_ref()).to_string_lossy().into_owned())
     }
 

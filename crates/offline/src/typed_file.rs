@@ -41,9 +41,11 @@ pub fn read_text(file: &Path, bytes_max: u64) -> anyhow::Result<Zeroizing<String
 
 pub fn read_json(file: &Path) -> anyhow::Result<Value> {
     let text = read_text(file, JSON_BYTES_MAX)?;
+    // Some builds of rapidsnark write their whole buffer.
+    let text = text.trim_end_matches(['\0', '\n', '\r']);
     ensure!(!text.trim().is_empty(), "{} is empty", file.display());
     // A syntax error has a line and a column, and none of the text.
-    serde_json::from_str(&text).with_context(|| format!("{} is not JSON", file.display()))
+    serde_json::from_str(text).with_context(|| format!("{} is not JSON", file.display()))
 }
 
 /// Reads a token or an API key, without the white space around it. Of several tokens, the first

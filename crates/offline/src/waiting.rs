@@ -1,7 +1,7 @@
 //! A line on standard error that tells what a command is waiting for, and for how long. It is
 //! rewritten, and disappears when the command goes on. Only terminals get it.
 
-use super::print::is_screen;
+use super::print::{escaped, is_screen};
 use std::io::{self, Write};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -61,7 +61,7 @@ fn rewrite(mut stream: impl Write, text: &Mutex<String>, ended: &Receiver<()>) {
     let began = Instant::now();
     let mut last = String::new();
     while ended.recv_timeout(EVERY) == Err(RecvTimeoutError::Timeout) {
-        let text = text.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let text = escaped(&text.lock().unwrap_or_else(PoisonError::into_inner), &[]);
         let line = format!("{text}, {}", so_far(began.elapsed()));
         if line != last {
             // A narrow window cuts the line off (`?7l`). If the line wrapped, only its last row
@@ -121,8 +121,8 @@ mod tests {
         let screen = Screen::default();
         let waiting = Waiting::on(screen.clone(), "pending");
         screen.until_it_has("\r\u{1b}[?7lpending, ");
-        waiting.say("in_progress".to_owned());
-        screen.until_it_has("\r\u{1b}[?7lin_progress, ");
+        waiting.say("a\u{7}\n.zkey".to_owned());
+        screen.until_it_has("\r\u{1b}[?7la\\u0007\\u000a.zkey, ");
         drop(waiting);
         assert!(screen.text().ends_with("\u{1b}[?7h\r\u{1b}[K"), "{:?}", screen.text());
         assert!(!screen.text().contains('\n'));

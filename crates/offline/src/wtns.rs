@@ -3,7 +3,7 @@
 use super::console::{Console, say};
 use super::{CalculateArgs, CheckArgs, LIMITS};
 use crate::Verdict;
-use crate::output_file::{Readers, check_place, write_files};
+use crate::output_file::{Readers, check_places, write_files};
 use crate::typed_file::{is_witness, read_bytes};
 use anyhow::{anyhow, ensure};
 use std::io::Cursor;
@@ -25,8 +25,13 @@ pub(super) fn read_witness(file: &Path) -> anyhow::Result<Zeroizing<Vec<u8>>> {
     Ok(bytes)
 }
 
+pub(super) fn read_values(file: &Path) -> anyhow::Result<Witness> {
+    Witness::read(Cursor::new(&*read_witness(file)?))
+        .map_err(|error| anyhow!("{} {error}", file.display()))
+}
+
 pub(super) fn calculate(args: &CalculateArgs, console: &Console) -> anyhow::Result<Verdict> {
-    check_place(&args.witness)?;
+    check_places(&[&args.witness], "wtns", &[&args.wasm, &args.input])?;
     let inputs = read_bytes(&args.input, u64::MAX)?;
     let witness = console.step("computing the witness", |log| {
         calculate_witness(&(&args.wasm).into(), &inputs, LIMITS, log)
@@ -43,8 +48,7 @@ pub(super) fn calculate(args: &CalculateArgs, console: &Console) -> anyhow::Resu
 pub(super) fn check(args: &CheckArgs, console: &Console) -> anyhow::Result<Verdict> {
     let r1cs = console.step("reading the constraints", |_| read_constraints(&args.r1cs));
     let r1cs = r1cs.map_err(|refused| anyhow!("{}: {}", args.r1cs.display(), refused.reason))?;
-    let witness = Witness::read(Cursor::new(&*read_witness(&args.witness)?))
-        .map_err(|error| anyhow!("{} {error}", args.witness.display()))?;
+    let witness = read_values(&args.witness)?;
     Ok(match console.step("checking the witness", |_| check_witness(&r1cs, &witness)) {
         Ok(()) => {
             say("INFO", "WITNESS IS CORRECT");

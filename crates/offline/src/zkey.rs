@@ -3,7 +3,7 @@
 use super::console::Console;
 use super::files::open_key;
 use super::{CalldataArgs, ContractArgs, KeyArgs};
-use crate::output_file::{Readers, write_files};
+use crate::output_file::{Readers, check_places, write_files};
 use crate::test_keys::TestKeyOption;
 use crate::typed_file::read_json;
 use crate::{Verdict, print_line, print_warning};
@@ -29,6 +29,7 @@ pub(super) fn verifier_of(path: &Path, option: TestKeyOption) -> anyhow::Result<
 }
 
 pub(super) fn export_key(args: &KeyArgs, console: &Console) -> anyhow::Result<Verdict> {
+    check_places(&[&args.key], "json", &[&args.zkey])?;
     let began = Instant::now();
     let (verifier, _) = verifier_of(&args.zkey, args.test_keys)?;
     console.took("reading the key", began.elapsed());
@@ -38,6 +39,7 @@ pub(super) fn export_key(args: &KeyArgs, console: &Console) -> anyhow::Result<Ve
 }
 
 pub(super) fn export_contract(args: &ContractArgs, console: &Console) -> anyhow::Result<Verdict> {
+    check_places(&[&args.contract], "sol", &[&args.zkey])?;
     let began = Instant::now();
     let (verifier, is_test_key) = verifier_of(&args.zkey, args.test_keys)?;
     console.took("reading the key", began.elapsed());

@@ -8,14 +8,14 @@ use zkpnet_test_support::programs::digest;
 use zkpnet_test_support::{DevNode, Process, poll_until, said_with, succeeded};
 
 /// With a small circuit and its powers of tau, under snarkjs' default names.
-fn with_powers() -> Folder {
+pub(super) fn with_powers() -> Folder {
     let folder = Folder::new();
     folder.copy(&fixture("bn128.r1cs"), "circuit.r1cs");
     folder.copy(&fixture("bn128.ptau"), "powersoftau.ptau");
     folder
 }
 
-fn files_in(folder: &Folder) -> BTreeMap<std::ffi::OsString, Vec<u8>> {
+pub(super) fn files_in(folder: &Folder) -> BTreeMap<std::ffi::OsString, Vec<u8>> {
     let entries = std::fs::read_dir(folder.path("")).unwrap().map(Result::unwrap);
     entries.map(|it| (it.file_name(), std::fs::read(it.path()).unwrap())).collect()
 }

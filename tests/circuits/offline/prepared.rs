@@ -1,8 +1,11 @@
 //! Prepared keys, from `zkpnet zkey prepare` to proofs with and without a service.
 
 use super::Folder;
+use super::ceremony_mistakes::{files_in, with_powers};
 use crate::as_shipped::{add_files, proves};
 use crate::{CURVES, DevNode, age_check, command, prove, succeeded};
+use std::fs::File;
+use zkpnet_circom::{Matrix, R1cs};
 use zkpnet_test_support::{said, said_with};
 
 #[test]
@@ -41,6 +44,41 @@ fn mistakes_are_named_and_change_no_file() {
     // A key can take its own place.
     folder.ends(0, "zkey prepare circuit_final.zkey circuit_final.zkey");
     folder.ends(0, "groth16 fullprove");
+}
+
+#[test]
+fn a_prepared_key_replaces_that_of_an_earlier_run_and_no_other_key() {
+    let folder = with_powers();
+    let build = |circuit: &str, ptau: &str| {
+        folder.ends(0, &format!("g16s {circuit}.r1cs {ptau} {circuit}.zkey"));
+        folder.ends(0, &format!("zkc {circuit}.zkey {circuit}.zkey"));
+        folder.ends(0, &format!("zkey prepare {circuit}.zkey {circuit}-prepared.zkey"));
+    };
+    for line in ["ptn bn128 4 own.ptau", "ptc own.ptau own.ptau", "pt2 own.ptau own.ptau"] {
+        folder.ends(0, line);
+    }
+    for ptau in ["powersoftau.ptau", "own.ptau", "own.ptau"] {
+        build("circuit", ptau);
+    }
+    // These circuits have the same sizes, and differ in one matrix.
+    for (name, matrix, ptau) in [("a", 0, "powersoftau.ptau"), ("c", 2, "own.ptau")] {
+        let mut r1cs = R1cs::read(File::open(folder.path("circuit.r1cs")).unwrap()).unwrap();
+        let mut reversed = Matrix::default();
+        for row in (0..r1cs.constraints()).rev() {
+            reversed.push(r1cs.matrices[matrix].row(row).to_vec());
+        }
+        r1cs.matrices[matrix] = reversed;
+        r1cs.write(File::create(folder.path(&format!("{name}.r1cs"))).unwrap()).unwrap();
+        build(name, ptau);
+    }
+    folder.copy(&age_check("bn128", "circuit.zkey"), "age.zkey");
+    folder.ends(0, "zkc circuit.zkey later.zkey");
+    let before = files_in(&folder);
+    for other in ["age.zkey", "a-prepared.zkey", "c-prepared.zkey"] {
+        folder.says(1, &format!("zkey prepare circuit.zkey {other}"), "key of another circuit");
+    }
+    folder.says(1, "zkey prepare circuit.zkey later.zkey", "another key of this circuit");
+    assert!(files_in(&folder) == before);
 }
 
 #[test]

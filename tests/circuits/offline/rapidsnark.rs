@@ -41,6 +41,11 @@ fn the_links_write_and_check_the_files_of_rapidsnark() {
         assert_eq!(folder.text("proof.json"), proof.to_string());
         assert_eq!(proof["protocol"], "groth16");
         assert_eq!(proof.get("curve").is_none(), curve == "bn128");
+        // Some builds of rapidsnark write their whole buffer.
+        for name in ["proof.json", "public.json"] {
+            folder.write(name, folder.text(name) + "\0\0\0");
+        }
+        folder.ends(0, "proof verify verification_key.json public.json proof.json");
         assert_eq!(ends(0, &mut link(&folder, VERIFY)), "Result: Valid proof\n");
         folder.says(0, "groth16 verify", "OK!");
         folder.write("public.json", public.replace("\"18\"", "\"19\""));
@@ -52,9 +57,18 @@ fn the_links_write_and_check_the_files_of_rapidsnark() {
 fn the_links_fail_with_1_and_write_no_invalid_proof() {
     let folder = with_links("bn128");
     let wrong = PROVE.replace("good", "bad");
-    for line in [&wrong, "prover", "prover --help", "verifier a b", VERIFY] {
+    let over_witness = PROVE.replace("proof.json", "good.wtns");
+    for line in [
+        &wrong,
+        &over_witness,
+        "verifier \u{1b}[2J b c",
+        "prover",
+        "prover --help",
+        "verifier a b",
+        VERIFY,
+    ] {
         let said = ends(1, &mut link(&folder, line));
-        assert!(said.starts_with("Error: "), "{line}: {said}");
+        assert!(said.starts_with("Error: ") && !said.contains('\u{1b}'), "{line}: {said}");
     }
     folder.copy(&fixtures().join("bad/no_contribution_bn128.zkey"), "circuit_final.zkey");
     assert!(ends(1, &mut link(&folder, PROVE)).contains("ZKPNET_ALLOW_TEST_KEY=1"));

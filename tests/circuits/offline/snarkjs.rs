@@ -82,8 +82,6 @@ fn a_failure_names_its_cause_and_leaves_the_files_as_they_are() {
         folder.says(99, line, "Usage:");
     }
     folder.says(0, "G16F -h", "[default: circuit_final.zkey]");
-    // This alias is a command of our own.
-    folder.says(2, "proof circuit_final.zkey", "zkpnet proof");
 }
 
 #[test]

@@ -23,18 +23,15 @@ pub(super) enum PowersCommand {
     Prepare(PrepareCommand),
     /// Check every contribution and every point; exits with 0 if they are valid and with 1 if not
     Verify(VerifyPowersArgs),
+    /// Write the powers in another format
+    #[command(subcommand)]
+    Export(crate::contents::PowersExport),
 }
 
 #[derive(Debug, clap::Subcommand)]
 pub(super) enum PrepareCommand {
     /// Write a copy from which `groth16 setup` can make keys
     Phase2(Files),
-}
-
-#[derive(Debug, clap::Subcommand)]
-pub(super) enum R1csCommand {
-    /// Print the curve and the sizes of a circuit, and the power that its .ptau file needs
-    Info(InfoArgs),
 }
 
 #[derive(Debug, clap::Args)]

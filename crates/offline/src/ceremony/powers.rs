@@ -17,6 +17,7 @@ pub(crate) fn run(command: &PowersCommand, console: &Console) -> anyhow::Result<
         PowersCommand::Beacon(args) => args.with(|files, by| contribute(files, by, console)),
         PowersCommand::Prepare(PrepareCommand::Phase2(files)) => prepare(files, console),
         PowersCommand::Verify(args) => verify(args, console),
+        PowersCommand::Export(export) => return export.run(console),
     }?;
     Ok(Verdict::Done)
 }

@@ -1,0 +1,108 @@
+//! The contents of an `.r1cs` file.
+
+use super::PrintArgs;
+use super::json::Json;
+use super::numbers::decimal;
+use crate::Verdict;
+use crate::console::try_to_say;
+use crate::files::open_constraints;
+use crate::typed_file::read_text;
+use anyhow::{Context as _, Result, ensure};
+use num_bigint::BigUint;
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io;
+use std::path::Path;
+use zkpnet_circom::{R1csFile, Sections};
+use zkpnet_prover::files::Reader;
+
+/// The section that has the number of each wire's signal.
+const LABELS: u32 = 3;
+
+/// The coefficient of each wire.
+type Sum = BTreeMap<u32, BigUint>;
+
+/// Gives A, B and C of each constraint to `take`.
+fn each_constraint(
+    file: &mut R1csFile<Reader>,
+    mut take: impl FnMut([Sum; 3]) -> Result<()>,
+) -> Result<()> {
+    let modulus = BigUint::from_bytes_le(file.header().curve.scalar_modulus());
+    let (mut sums, mut next) = (<[Sum; 3]>::default(), 0);
+    let mut end_before = |constraint: u32, sums: &mut [Sum; 3]| {
+        let first = std::mem::replace(&mut next, constraint);
+        (first..constraint).try_for_each(|_| take(std::mem::take(sums)))
+    };
+    file.terms(|constraint, matrix, wire, coefficient| {
+        end_before(constraint, &mut sums)?;
+        let total = sums[matrix].entry(wire).or_default();
+        *total = (&*total + BigUint::from_bytes_le(coefficient)) % &modulus;
+        anyhow::Ok(())
+    })??;
+    end_before(file.header().constraints, &mut sums)
+}
+
+pub(super) fn write(path: &Path, json: &mut Json<'_>) -> Result<()> {
+    let mut file = open_constraints(path)?;
+    let header = *file.header();
+    json.member("n8").value(header.curve.scalar_modulus().len())?;
+    json.member("prime").value(decimal(header.curve.scalar_modulus()))?;
+    json.member("nVars").value(header.wires)?;
+    json.member("nOutputs").value(header.public_outputs)?;
+    json.member("nPubInputs").value(header.public_inputs)?;
+    json.member("nPrvInputs").value(header.private_inputs)?;
+    json.member("nLabels").value(file.labels())?;
+    json.member("nConstraints").value(header.constraints)?;
+    // A file with custom gates does not open.
+    json.member("useCustomGates").value(false)?;
+    json.member("constraints")
+        .array(|json| each_constraint(&mut file, |it| json.list(it, write_sum)))?;
+    let mut sections = Sections::open(File::open(path)?, *b"r1cs", &[1])?;
+    let mut labels = sections.section(LABELS)?;
+    json.member("map").list(0..header.wires, |json, _| json.value(labels.u64()?))?;
+    json.member("customGates").array(|_| Ok(()))?;
+    json.member("customGatesUses").array(|_| Ok(()))
+}
+
+fn write_sum(json: &mut Json<'_>, sum: Sum) -> Result<()> {
+    json.object(|json| {
+        sum.iter().try_for_each(|(wire, it)| json.member(&wire.to_string()).value(it.to_string()))
+    })
+}
+
+pub(crate) fn print(PrintArgs { r1cs, sym }: &PrintArgs) -> Result<Verdict> {
+    let mut file = open_constraints(r1cs)?;
+    let sym = sym.clone().unwrap_or_else(|| r1cs.with_extension("sym"));
+    let names = names_of_wires(&sym, file.header().wires)?;
+    let term = |(wire, coefficient): (u32, BigUint)| {
+        let factor = Some(coefficient.to_string()).filter(|it| it != "1");
+        factor.unwrap_or_default() + &names[wire as usize]
+    };
+    let printed = each_constraint(&mut file, |sums| {
+        let [a, b, c] = sums.map(|sum| sum.into_iter().map(term).collect::<Vec<_>>().join(" +"));
+        Ok(try_to_say("INFO", &format!("[ {a} ] * [ {b} ] - [ {c} ] = 0"))?)
+    });
+    // A reader such as `head` closes the output when it has enough.
+    let is_closed = |error: &io::Error| error.kind() == io::ErrorKind::BrokenPipe;
+    match printed {
+        Err(error) if error.downcast_ref().is_some_and(is_closed) => {}
+        other => other.with_context(|| format!("cannot print {}", r1cs.display()))?,
+    }
+    Ok(Verdict::Done)
+}
+
+/// If several signals share a wire, their names are joined by `|`.
+fn names_of_wires(sym: &Path, wires: u32) -> Result<Vec<String>> {
+    let mut names = vec!["1".to_owned()];
+    names.resize(wires as usize, String::new());
+    for line in read_text(sym, u64::MAX)?.lines() {
+        if let [_, wire, _, name] = line.split(',').collect::<Vec<_>>()[..]
+            && let Some(known) = wire.parse().ok().and_then(|wire: usize| names.get_mut(wire))
+        {
+            known.extend([if known.is_empty() { "" } else { "|" }, name]);
+        }
+    }
+    let is_whole = names.iter().all(|name| !name.is_empty());
+    ensure!(is_whole, "{} does not name all wires: give this circuit's .sym", sym.display());
+    Ok(names)
+}
