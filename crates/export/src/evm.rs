@@ -5,7 +5,7 @@
 
 use zkpnet_circom::{Curve, G1Point, G2Point, KeyPoints, ProofPoints};
 
-use crate::number::{is_zero, negative, padded};
+use crate::number::{negative, padded};
 
 /// The contract for all circuits of the curve.
 #[must_use]
@@ -44,27 +44,63 @@ pub fn calldata(proof: &ProofPoints, signals: &[[u8; 32]]) -> Vec<u8> {
     call
 }
 
-/// A contract that verifies the proofs of one circuit, ready to deploy.
+/// The functions that the contract for one circuit exports.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Interface {
+    /// `verifyProof(bytes,uint256[])`. On BN254, also the function of [`Self::Snarkjs`].
+    #[default]
+    Full,
+    /// Only the public `verifyProof(a, b, c, signals)`, as in the contracts of snarkjs.
+    ///
+    /// The points are the words of [`proof`], so a coordinate of BLS12-381 takes two. Without public
+    /// signals, the last argument is an empty `uint256[]`, because Solidity has no `uint256[0]`.
+    Snarkjs,
+}
+
+/// A contract that verifies the proofs of one circuit, ready to deploy. It has [`Interface::Full`].
 ///
-/// `name` is the name of the circuit. `age-check` gives the contract `AgeCheckVerifier`. On BN254,
-/// it also has the function of the contracts that snarkjs makes, and can replace one of them.
+/// `name` is the name of the circuit. `age-check` gives the contract `AgeCheckVerifier`.
 #[must_use]
 pub fn solidity(key: &KeyPoints, name: &str) -> String {
-    let source = contract(key.curve)
+    solidity_with(key, name, Interface::Full)
+}
+
+/// As [`solidity`], with a choice of the exported functions.
+#[must_use]
+pub fn solidity_with(key: &KeyPoints, name: &str, interface: Interface) -> String {
+    let (curve, signals) = (key.curve, key.ic.len().saturating_sub(1));
+    let (head, _) = contract(curve).split_once("    // The key: begin.").unwrap_or_default();
+    let head = head
         .replace("for any circuit. `zkpnet` encodes the key and the proofs.", "for one circuit.")
-        .replace(general_name(key.curve), &contract_name(name));
-    let source = replace(&source, "key", &for_snarkjs(key));
-    replace(&source, "copy", &constants(key)).replace("\n\n\n", "\n\n")
+        .replace(general_name(curve), &contract_name(name));
+    let check = check(key, signals);
+    let source = match (interface, curve) {
+        // Build scripts search for snarkjs' pragma. The mark of the assembly needs Solidity 0.8.13.
+        (Interface::Snarkjs, _) => (head + &function_of_points(curve, signals, &check))
+            .replace("^0.8.20", ">=0.7.0 <0.9.0")
+            .replace(" (\"memory-safe\")", ""),
+        // A second function of this name would take `contract.verifyProof` from users of ethers 5.
+        (Interface::Full, Curve::Bls12_381) => head + &function_of_bytes(curve, signals, &check),
+        (Interface::Full, Curve::Bn254) => format!(
+            "{head}{}\n{}\n    function groth16Holds(uint256[{}] memory words) private view \
+             returns (bool) {{\n        {check}\n    }}\n",
+            function_of_points(curve, signals, "return groth16Holds(words);"),
+            function_of_bytes(curve, signals, "return groth16Holds(words);"),
+            proof_words(curve) + signals
+        ),
+    };
+    source + "}\n"
 }
 
 /// The bytes that the code of a contract may have (EIP-170).
 const CODE_BYTES_MAX: usize = 24_576;
 
-/// The code of the contract of [`solidity`] without its signals. `solar` needs a little less.
-const FIXED_CODE_BYTES: usize = 2_000;
+/// The code of the contract of [`solidity`] without its signals. `solar` needs up to 600 less.
+const FIXED_CODE_BYTES: usize = 2_850;
 
 /// The code that each public signal adds: the digits of its point, and 9 bytes of instructions for
-/// each of the point's words.
+/// each of the point's words. `solar` needs about 20 more to decode an array of fixed length.
 const fn signal_code_bytes(curve: Curve) -> usize {
     curve.g1_bytes() + 9 * (2 * coordinate(curve) / 32)
 }
@@ -81,24 +117,6 @@ pub fn size_warning(key: &KeyPoints) -> Option<String> {
             key.curve
         )
     })
-}
-
-/// Replaces the lines from `// The PART: begin.` to `// The PART: end.`
-fn replace(source: &str, part: &str, with: &str) -> String {
-    let lines = source.split_inclusive('\n');
-    let (begin, end) = (format!("// The {part}: begin."), format!("// The {part}: end."));
-    let (mut replaced, mut inside) = (String::new(), false);
-    for line in lines {
-        if line.trim() == begin {
-            inside = true;
-            replaced.push_str(with);
-        } else if line.trim() == end {
-            inside = false;
-        } else if !inside {
-            replaced.push_str(line);
-        }
-    }
-    replaced
 }
 
 const fn general_name(curve: Curve) -> &'static str {
@@ -124,67 +142,98 @@ fn contract_name(circuit: &str) -> String {
     name + "Verifier"
 }
 
-/// Writes the key to memory, as numbers in the code.
+/// The function of snarkjs' contracts. Its head is one line, because build scripts edit it with
+/// `sed`. It reads its arguments by name, because an heir can have them anywhere in the calldata.
+fn function_of_points(curve: Curve, signals: usize, check: &str) -> String {
+    let proof = proof_words(curve);
+    let (point, all) = (proof / 4, proof + signals);
+    let (length, of_signals) = match signals {
+        0 => (String::new(), "if (signals.length != 0) return false;".to_owned()),
+        _ => (
+            signals.to_string(),
+            format!("for (uint256 i = 0; i < {signals}; i++) words[{proof} + i] = signals[i];"),
+        ),
+    };
+    let mut of_points = String::new();
+    for word in 0..proof {
+        let name = ["a", "b[0]", "b[1]", "c"][word / point];
+        of_points += &format!("        words[{word}] = {name}[{}];\n", word % point);
+    }
+    format!(
+        "    /// True if the proof is valid for these public signals.
+    function verifyProof(uint256[{point}] calldata a, uint256[{point}][2] calldata b, \
+         uint256[{point}] calldata c, uint256[{length}] calldata signals) public view returns (bool) {{
+        uint256[{all}] memory words;
+{of_points}        {of_signals}
+        {check}
+    }}
+"
+    )
+}
+
+/// The function that answers [`calldata`].
+fn function_of_bytes(curve: Curve, signals: usize, check: &str) -> String {
+    let (bytes, all) = (32 * proof_words(curve), proof_words(curve) + signals);
+    format!(
+        r#"    /// True if the proof is valid for these public signals. `proof` is A, B and C: {bytes} bytes.
+    function verifyProof(bytes calldata proof, uint256[] calldata signals) external view returns (bool) {{
+        if (proof.length != {bytes} || signals.length != {signals}) return false;
+        uint256[{all}] memory words;
+        assembly ("memory-safe") {{
+            calldatacopy(words, proof.offset, {bytes})
+            calldatacopy(add(words, {bytes}), signals.offset, mul({signals}, 32))
+        }}
+        {check}
+    }}
+"#
+    )
+}
+
+/// The statements that return the verdict on `words`. Their arithmetic is that of the contract for
+/// all circuits, but reads memory instead of calldata.
+fn check(key: &KeyPoints, signals: usize) -> String {
+    let (proof, constants) = (proof_words(key.curve), constants(key));
+    let all = proof + signals;
+    let (_, rest) = contract(key.curve).split_once("// The copy: end.\n").unwrap_or_default();
+    let lines = rest.split_inclusive('\n').take_while(|line| *line != "    }\n");
+    let arithmetic = String::from_iter(lines.filter(|line| !line.contains("proof.offset")))
+        .replace("calldataload", "mload")
+        .replace("signals.offset", &format!("add(words, {})", 32 * proof))
+        .replace("signals.length", &signals.to_string());
+    format!(
+        r#"// `words` has A, B, C and the signals.
+        for (uint256 i = {proof}; i < {all}; i++) {{
+            if (words[i] >= ORDER) return false;
+        }}
+        bool valid;
+        // Each precompile works in place, and its output stands where the next one needs it.
+        assembly ("memory-safe") {{
+            let key := mload(0x40)
+{constants}{arithmetic}        return valid;"#
+    )
+}
+
+/// Writes the template to memory, with the proof. The arithmetic fills in the signals.
 fn constants(key: &KeyPoints) -> String {
-    let mut source = format!(
-        "        if (signals.length != {}) return false;\n        \
-         assembly (\"memory-safe\") {{\n            let key := mload(0x40)\n",
-        key.ic.len().saturating_sub(1)
-    );
-    let mut place = 0;
+    let (mut source, mut place) = (String::new(), 0);
     for (name, bytes) in template(key) {
-        source.push_str(&format!("            // {name}\n"));
-        for word in bytes.chunks(32) {
-            // What comes with the call needs no zeros.
-            if !is_zero(word) || !name.contains(CALLER) {
-                let word = hex::encode(word);
-                source.push_str(&format!("            mstore(add(key, {place}), 0x{word})\n"));
-            }
-            place += 32;
+        source += &format!("            // {name}\n");
+        for (at, word) in (0..).step_by(32).zip(bytes.chunks(32)) {
+            let value = match name.as_str() {
+                SIGNAL => continue,
+                PROOF => format!("mload(add(words, {at}))"),
+                _ => format!("0x{}", hex::encode(word)),
+            };
+            source += &format!("            mstore(add(key, {}), {value})\n", place + at);
         }
+        place += bytes.len();
     }
     source
 }
 
-/// On BN254, a function for callers of the contracts that snarkjs makes.
-fn for_snarkjs(key: &KeyPoints) -> String {
-    let signals = key.ic.len().saturating_sub(1);
-    if key.curve != Curve::Bn254 || signals == 0 {
-        return String::new();
-    }
-    SNARKJS
-        .replace("SIGNALS", &signals.to_string())
-        .replace("SIGNAL_BYTES", &(32 * signals).to_string())
-        .replace("CALL_BYTES", &(388 + 32 * signals).to_string())
-}
-
-/// The contract calls itself. The arguments have fixed lengths, so they stand one after the other.
-/// `solar` 0.2.0 accepts the contract's own address in a call only if it comes from memory.
-const SNARKJS: &str = r#"    /// The same as `verifyProof(bytes,uint256[])`, for callers of a contract that snarkjs made.
-    function verifyProof(
-        uint256[2] calldata,
-        uint256[2][2] calldata,
-        uint256[2] calldata,
-        uint256[SIGNALS] calldata
-    ) external view returns (bool valid) {
-        assembly ("memory-safe") {
-            let data := mload(0x40)
-            mstore(data, shl(224, 0x1e8e1e13))
-            mstore(add(data, 4), 64)
-            mstore(add(data, 36), 352)
-            mstore(add(data, 68), 256)
-            calldatacopy(add(data, 100), 4, 256)
-            mstore(add(data, 356), SIGNALS)
-            calldatacopy(add(data, 388), 260, SIGNAL_BYTES)
-            mstore(0, address())
-            let ok := staticcall(gas(), mload(0), data, CALL_BYTES, 0, 32)
-            valid := and(ok, eq(mload(0), 1))
-        }
-    }
-"#;
-
-/// Marks the parts of the template that come with the call.
-const CALLER: &str = "from the caller";
+/// The names of the template's parts that come with the call.
+const SIGNAL: &str = "room for its signal";
+const PROOF: &str = "A, B and C";
 
 /// The input of the precompiles, with zeros for what comes with a call. The contracts describe it.
 fn template(key: &KeyPoints) -> Vec<(String, Vec<u8>)> {
@@ -199,7 +248,7 @@ fn template(key: &KeyPoints) -> Vec<(String, Vec<u8>)> {
     let mut parts: Vec<(String, Vec<u8>)> = Vec::new();
     for (index, point) in key.ic.iter().enumerate().skip(1) {
         parts.push((format!("IC[{index}]"), g1(curve, point)));
-        parts.push((format!("signal {index}, {CALLER}"), word(0)));
+        parts.push((SIGNAL.to_owned(), word(0)));
     }
     if let Some(constant) = key.ic.first() {
         let place = if curve == Curve::Bn254 { 0 } else { parts.len() };
@@ -208,7 +257,7 @@ fn template(key: &KeyPoints) -> Vec<(String, Vec<u8>)> {
     parts.push(("-gamma".to_owned(), minus(&key.gamma)));
     parts.push(("-alpha".to_owned(), g1(curve, &alpha)));
     parts.push(("beta".to_owned(), g2(curve, &key.beta)));
-    parts.push((format!("A, B and C, {CALLER}"), vec![0; 8 * size]));
+    parts.push((PROOF.to_owned(), vec![0; 8 * size]));
     parts.push(("-delta".to_owned(), minus(&key.delta)));
     parts
 }
@@ -219,6 +268,10 @@ const fn coordinate(curve: Curve) -> usize {
         Curve::Bls12_381 => 64,
         Curve::Bn254 => 32,
     }
+}
+
+const fn proof_words(curve: Curve) -> usize {
+    8 * coordinate(curve) / 32
 }
 
 fn g1(curve: Curve, point: &G1Point) -> Vec<u8> {

@@ -98,14 +98,69 @@ fn plus(number: &[u8], modulus: &[u8], width: usize) -> Vec<u8> {
     padded(&sum.to_bytes_be(), width)
 }
 
+/// Takes a proof that it ignores, and then another one, with the arguments in reverse. Its answer
+/// comes from memory that it wrote before the call.
+const HEIR: &str = "
+contract Heir is Groth16Verifier {
+    function claim(
+        uint256[ALL] calldata ignored,
+        uint256[3] calldata signals,
+        uint256[POINT] calldata c,
+        uint256[POINT][2] calldata b,
+        uint256[POINT] calldata a
+    ) external view returns (uint256) {
+        uint256[2] memory answers;
+        answers[0] = 40;
+        answers[1] = 41;
+        if (verifyProof(a, b, c, signals)) return answers[1];
+        return answers[0];
+    }
+}
+";
+
+const HEIRS: [(&str, Curve, Interface); 3] = [
+    ("heir-full-bn254", Curve::Bn254, Interface::Full),
+    ("heir-snarkjs-bn254", Curve::Bn254, Interface::Snarkjs),
+    ("heir-snarkjs-bls12-381", Curve::Bls12_381, Interface::Snarkjs),
+];
+
+/// Fills in the lengths of the arrays for a proof with three signals.
+fn sized(text: &str, curve: Curve) -> String {
+    let words = proof_words(curve);
+    text.replace("ALL", &(words + 3).to_string()).replace("POINT", &(words / 4).to_string())
+}
+
+/// `solar` 0.2.0 decodes an argument that is a nested array as one word. So it gets B as a flat
+/// array. That changes the selector, but no other byte of a call.
+fn with_flat_b(text: &str) -> String {
+    let row = if text.contains("uint256[4][2]") { 4 } else { 2 };
+    text.replace(&format!("uint256[{row}][2]"), &format!("uint256[{}]", 2 * row))
+        .replace("b[0][", "b[")
+        .replace("b[1][", &format!("b[{row} + "))
+}
+
+fn selector(signature: &str) -> Vec<u8> {
+    keccak256(with_flat_b(signature))[..4].to_vec()
+}
+
+fn without_signals() -> Example {
+    simulated::<ark_bn254::Bn254>(Curve::Bn254, 0)
+}
+
 /// The name and the source of each contract in `contracts/compiled/`.
-fn sources() -> impl Iterator<Item = (String, String)> {
-    Curve::ALL.into_iter().flat_map(|curve| {
-        [
+fn sources() -> Vec<(String, String)> {
+    let mut sources = vec![("no-signals".to_owned(), solidity(&without_signals().key, ""))];
+    for curve in Curve::ALL {
+        sources.extend([
             (general_name(curve).to_owned(), contract(curve).to_owned()),
             (format!("age-check-{curve}"), solidity(&fixtures::example(curve).key, "age-check")),
-        ]
-    })
+        ]);
+    }
+    for (name, curve, interface) in HEIRS {
+        let base = solidity_with(&fixtures::example(curve).key, "groth16", interface);
+        sources.push((name.to_owned(), base + &sized(HEIR, curve)));
+    }
+    sources
 }
 
 /// The text of a `.digests` file, which ties compiled code to its source.
@@ -133,13 +188,14 @@ fn with_solar_the_compiled_contracts_are_those_in_the_source() {
     let folder = tempfile::tempdir().unwrap();
     for (name, source) in sources() {
         let file = folder.path().join("contract.sol");
-        fs::write(&file, &source).unwrap();
+        fs::write(&file, with_flat_b(&source)).unwrap();
         let output = Command::new(&solar).args(["-Zcodegen", "--emit", "bin"]).arg(&file).output();
         let output = output.unwrap_or_else(|error| panic!("{solar:?}: {error}"));
         let stderr = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "{name}: {stderr}");
         let json: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
-        let contract = json["contracts"].as_object().unwrap().values().next().unwrap();
+        let contracts = json["contracts"].as_object().unwrap();
+        let (_, contract) = contracts.iter().max_by_key(|(it, _)| it.ends_with(":Heir")).unwrap();
         let code = contract["bin"].as_str().unwrap();
         if env::var_os("REGENERATE").is_some() {
             fs::write(path(&name, "hex"), format!("{code}\n")).unwrap();
@@ -261,8 +317,7 @@ fn the_contracts_refuse_other_lengths() {
 fn a_contract_on_bn254_answers_callers_of_snarkjs() {
     let Example { proof, signals, .. } = fixtures::example(Curve::Bn254);
     let [_, mut chain] = contracts(Curve::Bn254);
-    let mut call =
-        keccak256("verifyProof(uint256[2],uint256[2][2],uint256[2],uint256[3])")[..4].to_vec();
+    let mut call = selector("verifyProof(uint256[2],uint256[2][2],uint256[2],uint256[3])");
     let arguments = crate::snarkjs::solidity_calldata(&proof, &signals);
     // Arrays of a fixed length are encoded as their words, one after the other.
     call.extend(arguments.split("0x").skip(1).flat_map(|word| hex::decode(&word[..64]).unwrap()));
@@ -271,6 +326,70 @@ fn a_contract_on_bn254_answers_callers_of_snarkjs() {
     assert!(!chain.accepts(call.clone()));
     call.pop();
     assert!(!chain.accepts(call));
+}
+
+#[test]
+#[ignore = "needs ZKPNET_EVM"]
+fn an_heir_gets_the_verdict_on_the_proof_that_it_passes() {
+    let claim = "claim(uint256[ALL],uint256[3],uint256[POINT],uint256[POINT][2],uint256[POINT])";
+    let verify = "verifyProof(uint256[POINT],uint256[POINT][2],uint256[POINT],uint256[3])";
+    for (name, curve, interface) in HEIRS {
+        let Example { proof, signals, .. } = fixtures::example(curve);
+        let mut chain = Chain::new(compiled(name), "Prague").unwrap();
+        assert_eq!(chain.accepts(calldata(&proof, &signals)), interface == Interface::Full);
+        let [claim, verify] = [claim, verify].map(|it| selector(&sized(it, curve)));
+        let signals = signals.iter().flat_map(|signal| signal.iter().rev().copied()).collect();
+        let good = [g1(curve, &proof.a), g2(curve, &proof.b), g1(curve, &proof.c), signals];
+        let mut check = |ignored: &[Vec<u8>], passed: &[Vec<u8>], is_valid: bool| {
+            let mut call = [claim.clone(), ignored.concat()].concat();
+            call.extend(passed.iter().rev().flatten());
+            assert_eq!(chain.call(call).0, Some(word(40 + usize::from(is_valid))), "{name}");
+            assert_eq!(chain.accepts([verify.clone(), passed.concat()].concat()), is_valid);
+        };
+        for (argument, wrong) in [
+            (0, good[2].clone()),
+            (1, vec![0; good[1].len()]),
+            (2, good[0].clone()),
+            (2, vec![1; good[2].len()]),
+            (3, plus(&good[3], &[1], 96)),
+            (3, plus(&good[3], curve.scalar_modulus(), 96)),
+        ] {
+            let mut bad = good.clone();
+            bad[argument] = wrong;
+            check(&good, &bad, false);
+            check(&bad, &good, true);
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs ZKPNET_EVM"]
+fn without_public_signals_the_last_argument_is_an_empty_list() {
+    let Example { proof, .. } = without_signals();
+    let mut chain = Chain::new(compiled("no-signals"), "Prague").unwrap();
+    let selector = selector("verifyProof(uint256[2],uint256[2][2],uint256[2],uint256[])");
+    let call = |proof: &ProofPoints, signals: usize| {
+        let list = [word(9 * 32), word(signals), vec![0; 32 * signals]].concat();
+        [selector.clone(), super::proof(proof), list].concat()
+    };
+    assert!(chain.accepts(call(&proof, 0)) && chain.accepts(calldata(&proof, &[])));
+    assert!(!chain.accepts(call(&proof, 1)));
+    assert!(!chain.accepts(call(&ProofPoints { a: proof.c.clone(), ..proof }, 0)));
+}
+
+#[test]
+fn the_interface_of_snarkjs_has_the_lines_that_build_scripts_edit() {
+    for curve in Curve::ALL {
+        let source = solidity_with(&fixtures::example(curve).key, "groth16", Interface::Snarkjs);
+        assert!(source.contains("\npragma solidity >=0.7.0 <0.9.0;\n"));
+        let heads: Vec<_> = source.lines().filter(|it| it.contains("verifyProof")).collect();
+        let head = "    function verifyProof(uint256[POINT] calldata a, uint256[POINT][2] calldata b, \
+            uint256[POINT] calldata c, uint256[3] calldata signals) public view returns (bool) {";
+        assert_eq!(heads, [sized(head, curve)]);
+        for absent in ["calldataload", "calldatacopy", "memory-safe"] {
+            assert!(!source.contains(absent), "{absent}");
+        }
+    }
 }
 
 /// There, a call of a precompile succeeds and returns nothing.
@@ -370,7 +489,7 @@ fn the_estimate_of_a_contracts_size_follows_the_compiled_code() {
     for curve in Curve::ALL {
         let (key, code) = (fixtures::example(curve).key, compiled(&format!("age-check-{curve}")));
         let estimate = FIXED_CODE_BYTES + 3 * signal_code_bytes(curve);
-        assert!((estimate - 500..=estimate).contains(&code.len()), "{curve}: {}", code.len());
+        assert!((estimate - 600..=estimate).contains(&code.len()), "{curve}: {}", code.len());
         let [second, third] = [2, 3].map(|signal| {
             let end = &key.ic[signal].y[16..];
             code.windows(end.len()).position(|bytes| bytes == end).unwrap()
@@ -383,7 +502,7 @@ fn the_estimate_of_a_contracts_size_follows_the_compiled_code() {
 
 #[test]
 fn a_contract_that_is_too_large_gets_a_warning() {
-    for (curve, max) in [(Curve::Bls12_381, 171), (Curve::Bn254, 275)] {
+    for (curve, max) in [(Curve::Bls12_381, 164), (Curve::Bn254, 264)] {
         let mut key = fixtures::example(curve).key;
         key.ic.resize(1 + max, key.alpha.clone());
         assert_eq!(size_warning(&key), None);
