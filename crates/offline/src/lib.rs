@@ -271,8 +271,17 @@ struct ContractArgs {
     /// Where to write the contract
     #[arg(default_value = "verifier.sol")]
     contract: PathBuf,
+    /// With `snarkjs`, the only function is verifyProof(a, b, c, signals)
+    #[arg(long, value_enum, default_value_t = Interface::Full)]
+    interface: Interface,
     #[command(flatten)]
     test_keys: TestKeyOption,
+}
+
+#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+enum Interface {
+    Full,
+    Snarkjs,
 }
 
 #[derive(Debug, clap::Args)]

@@ -244,6 +244,7 @@ fn with_value(name: &str) -> Option<&'static str> {
         "e" | "entropy" => Some("--entropy"),
         "r1cs" => Some("--r1cs"),
         "ptau" => Some("--ptau"),
+        "interface" => Some("--interface"),
         _ => None,
     }
 }

@@ -2,7 +2,7 @@
 
 use super::console::Console;
 use super::files::open_key;
-use super::{CalldataArgs, ContractArgs, KeyArgs};
+use super::{CalldataArgs, ContractArgs, Interface, KeyArgs};
 use crate::output_file::{Readers, check_places, write_files};
 use crate::test_keys::TestKeyOption;
 use crate::typed_file::read_json;
@@ -43,7 +43,11 @@ pub(super) fn export_contract(args: &ContractArgs, console: &Console) -> anyhow:
     let began = Instant::now();
     let (verifier, is_test_key) = verifier_of(&args.zkey, args.test_keys)?;
     console.took("reading the key", began.elapsed());
-    let mut source = evm::solidity(verifier.points(), CONTRACT_NAME);
+    let interface = match args.interface {
+        Interface::Full => evm::Interface::Full,
+        Interface::Snarkjs => evm::Interface::Snarkjs,
+    };
+    let mut source = evm::solidity_with(verifier.points(), CONTRACT_NAME, interface);
     if is_test_key {
         source.insert_str(0, "// FOR TESTS ONLY: anyone can forge proofs for this contract.\n");
     }
@@ -60,7 +64,9 @@ pub(super) fn print_calldata(args: &CalldataArgs) -> anyhow::Result<Verdict> {
     let signals = zkpnet_prover::read_signals(&read_json(&args.public)?.to_string(), proof.curve)
         .with_context(|| args.public.display().to_string())?;
     if proof.curve == Curve::Bls12_381 {
-        print_warning("a contract for BLS12-381 takes the proof as bytes, and not in this form");
+        print_warning(
+            "a contract for BLS12-381 takes two words for each coordinate, and not this form",
+        );
     }
     print_line(&snarkjs::solidity_calldata(&proof, &signals)).context("cannot write the output")?;
     Ok(Verdict::Done)

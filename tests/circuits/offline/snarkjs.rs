@@ -123,6 +123,20 @@ fn the_key_the_contract_and_its_arguments_are_exported() {
 }
 
 #[test]
+fn the_interface_of_snarkjs_is_one_public_function() {
+    let folder = Folder::with_circuit("bn128");
+    for (option, count) in [("", 2), (" --interface snarkjs circuit_final.zkey", 1)] {
+        folder.ends(0, &format!("zkey export solidityverifier{option}"));
+        let source = folder.text("verifier.sol");
+        let heads: Vec<_> =
+            source.lines().filter(|it| it.contains("function verifyProof(")).collect();
+        assert_eq!(heads.len(), count, "{source}");
+        assert!(heads[0].contains("(uint256[2] ") && heads[0].contains(") public "), "{source}");
+    }
+    folder.says(99, "zkesv --interface other", "full, snarkjs");
+}
+
+#[test]
 fn a_key_that_anyone_can_forge_with_needs_consent_and_gets_a_warning() {
     let folder = Folder::with_circuit("bn128");
     folder.copy(&fixtures().join("bad/no_contribution_bn128.zkey"), "circuit_final.zkey");
