@@ -474,6 +474,9 @@ pub(super) fn export(args: &ExportArgs) -> Result<Verdict, Failure> {
         ],
     };
     create_folder(&args.to)?;
+    let paths = files.map(|(file, _)| args.to.join(file));
+    zkpnet_offline::output_file::check_places(&paths.each_ref().map(PathBuf::as_path), "json", &[])
+        .map_err(Failure::Usage)?;
     let written = files.map(|(file, field)| -> anyhow::Result<String> {
         let content = match answer.get(field) {
             Some(Value::String(text)) if file.ends_with(".bin") => hex::decode(text)?,

@@ -34,7 +34,8 @@ impl CircuitFiles {
                 let mut of_kind = found.iter().filter(|file| kind_of(file) == Some(kind));
                 *slot = of_kind.next().cloned();
                 if let Some((first, second)) = slot.as_ref().zip(of_kind.next()) {
-                    let (first, second, kind) = (first.display(), second.display(), KINDS[kind]);
+                    let shown = |file: &Path| super::printable(&file.to_string_lossy());
+                    let (first, second, kind) = (shown(first), shown(second), KINDS[kind]);
                     bail!(
                         "there are several .{kind} files, such as {first} and {second}: name one"
                     );
