@@ -51,7 +51,7 @@ export async function aboutTask(taskId, request) {
     return await request;
   } catch (error) {
     if (error instanceof ZkpnetError) throw Object.assign(error, { taskId });
-    if (!(error instanceof DOMException) || error.name !== "TimeoutError") throw error;
+    if (!(error instanceof DOMException)) throw error;
     // All calls with the same signal share its reason, so each needs a copy for its own id.
     throw Object.assign(new DOMException(error.message, error.name), { taskId, cause: error });
   }

@@ -22,12 +22,12 @@ export function snarkjsKey(given) {
     key = typeof inner === "string" ? decodedKey(String(key.encoding), inner) : inner;
   }
   if (!isRecord(key)) throw new TypeError("the verifying key must be an object, or JSON as bytes");
-  for (const name of ["protocol", "curve", ...(key.protocol === "groth16" ? KEY_POINTS : [])]) {
-    if (!key[name]) throw new TypeError(`the verifying key has no \`${name}\``);
+  for (const name of ["curve", ...KEY_POINTS]) {
+    if (!key[name]) throw new TypeError(`the verifying key has no \`${name}\`, which Groth16 needs`);
   }
   const name = String(key.curve).toLowerCase().replace(/[^a-z0-9]/g, "");
   const curve = ["bn254", "altbn128"].includes(name) ? "bn128" : name;
-  return { ...points(key, KEY_POINTS), protocol: key.protocol, curve };
+  return { ...points(key, KEY_POINTS), curve };
 }
 
 /**
@@ -121,7 +121,6 @@ function decodedKey(encoding, digits) {
   /** @param {number} at */
   const secondGroup = (at) => [pair(at), pair(at + 2), [1, 0]];
   return {
-    protocol: "groth16",
     curve,
     vk_alpha_1: firstGroup(0),
     vk_beta_2: secondGroup(4),

@@ -17,6 +17,12 @@ function number(text, modulus) {
   return value;
 }
 
+/** Reads a number of a point. Unlike a signal, it may have hex digits or leading zeros. */
+function coordinate(text, modulus) {
+  const isNumber = typeof text === "string" && /^(0x[0-9a-fA-F]{1,999}|[0-9]{1,999})$/.test(text);
+  return number(isNumber ? String(BigInt(text)) : text, modulus);
+}
+
 /** The remainder, which is never negative. */
 const modulo = (value, p) => ((value % p) + p) % p;
 
@@ -43,12 +49,15 @@ class Curve {
     Object.assign(this, { p, r, loop, b, twistedB, xi, line });
   }
 
-  /** Reads a point. Throws if it is not on the curve y² = x³ + b. */
+  /** Reads [x, y] or the Jacobian [x, y, z]. Throws unless y² = x³ + b. */
   point(coordinates, b) {
     const pairs = coordinates.map((it) => (Array.isArray(it) ? it : [it, "0"]));
-    const [x, y, z] = pairs.map((pair) => pair.map((text) => number(text, this.p)));
-    const cube = this.times(x, this.times(x, x));
-    if (!equal(z, [1n, 0n]) || !equal(this.minus(this.times(y, y), cube), b)) {
+    const [u, v, z = [1n, 0n]] = pairs.map((pair) => pair.map((it) => coordinate(it, this.p)));
+    // The point at infinity becomes (0, 0), which is on no curve.
+    const factor = this.inverse(z) ?? [0n, 0n];
+    const square = this.times(factor, factor);
+    const [x, y] = [this.times(u, square), this.times(v, this.times(factor, square))];
+    if (!equal(this.minus(this.times(y, y), this.times(x, this.times(x, x))), b)) {
       throw new TypeError("a point is not on its curve");
     }
     return [x, y];
@@ -62,6 +71,11 @@ class Curve {
     return [modulo(a - c, this.p), modulo(b - d, this.p)];
   }
 
+  inverse([a, b]) {
+    const norm = (a ** 2n + b ** 2n) % this.p;
+    return norm ? this.times([a, -b], [inverse(norm, this.p), 0n]) : null;
+  }
+
   /** The slope of the line through two points. Null if it is vertical. */
   slope(s, t) {
     const [[x, y], [x2, y2]] = [s, t];
@@ -69,10 +83,8 @@ class Curve {
     if (equal(x, x2) && equal(y, y2)) {
       [above, below] = [this.times([3n, 0n], this.times(x, x)), this.times([2n, 0n], y)];
     }
-    const norm = (below[0] ** 2n + below[1] ** 2n) % this.p;
-    if (norm === 0n) return null;
-    const factor = inverse(norm, this.p);
-    return this.times(above, [below[0] * factor, -below[1] * factor]);
+    const factor = this.inverse(below);
+    return factor && this.times(above, factor);
   }
 
   add(s, t) {
@@ -179,7 +191,7 @@ export function verifyProof(givenKey, givenSignals, givenProof) {
   const verifyingKey = snarkjsKey(givenKey);
   const [publicSignals, proof] = [snarkjsSignals(givenSignals), snarkjsProof(givenProof)];
   const curve = curves.get(verifyingKey.curve);
-  if (!curve || verifyingKey.protocol !== "groth16") {
+  if (!curve) {
     throw new TypeError("the verifying key is not for Groth16 on BN254 or BLS12-381");
   }
   const { vk_alpha_1, vk_beta_2, vk_gamma_2, vk_delta_2, IC } = verifyingKey;

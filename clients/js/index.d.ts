@@ -294,7 +294,7 @@ export interface ClientOptions {
 }
 
 export interface WaitOptions {
-  /** Ends the wait, for example `AbortSignal.timeout(60_000)`. The task goes on. */
+  /** Ends the whole call, for example `AbortSignal.timeout(60_000)`. The task goes on. */
   signal?: AbortSignal;
 }
 
@@ -343,7 +343,7 @@ export class Client {
 
   /**
    * Submits a task and waits for its proof. Throws TaskFailed if there is none. Once the task is
-   * stored, this package's errors and a TimeoutError have its id as `taskId`.
+   * stored, this package's errors, a TimeoutError and an AbortError have its id as `taskId`.
    */
   prove(task: Submission, options?: SubmitOptions): Promise<Task>;
 
@@ -353,7 +353,7 @@ export class Client {
   /** Returns a task as it is now. */
   task(taskId: string): Promise<Task>;
 
-  /** Waits until a task is completed, has failed or was cancelled. */
+  /** Waits until a task is completed, has failed or was cancelled. Errors are as for `prove`. */
   wait(taskId: string, options?: WaitOptions): Promise<Task>;
 
   /** Waits until all of up to 100 tasks have ended. */
@@ -375,7 +375,7 @@ export class Client {
   retry(taskId: string, options?: SubmitOptions): Promise<string>;
 
   /** Returns a proof in the format of another program, for example for `verifyProof`. */
-  proof(taskId: string, format?: Format): Promise<ExportAnswer>;
+  proof(taskId: string, format?: Format, options?: WaitOptions): Promise<ExportAnswer>;
 
   /** Lists the circuits with their inputs. */
   circuits(): Promise<Circuit[]>;
@@ -404,7 +404,7 @@ export class Client {
  * as bytes. The key may also be the output of `zkpnet circuit verifying-key`. It must come from a
  * source that you trust. A key that comes with the proof shows nothing.
  *
- * Numbers are integers, or decimal strings without leading zeros. Other strings make the proof
+ * Signals are integers, or decimal strings without leading zeros. Other strings make the proof
  * invalid, so that a nullifier has only one spelling.
  *
  * Throws TypeError if an argument has the wrong type, or if the key is wrong.

@@ -4,6 +4,7 @@ import { fetchTrusting } from "./authority.js";
 import { addCircuit } from "./circuits.js";
 import { ApiError, ConnectionFailed, InvalidMessage, TaskFailed, aboutTask } from "./errors.js";
 import { nodeModule } from "./files.js";
+import { findLeader } from "./leader.js";
 import { hasBinaryWitness, inBase64, submitWitness } from "./witnesses.js";
 
 export { ApiError, ConnectionFailed, InvalidMessage, TaskFailed, ZkpnetError } from "./errors.js";
@@ -23,6 +24,7 @@ const MESSAGE_AGE_MAX_SECONDS = 300;
 
 export class Client {
   #server;
+  #leader;
   #headers;
   #retryMs;
   #caFile;
@@ -60,7 +62,7 @@ export class Client {
 
   async prove(task, { idempotencyKey, signal } = {}) {
     const taskId = await this.submit(task, { idempotencyKey, signal });
-    const proved = await aboutTask(taskId, this.wait(taskId, { signal }));
+    const proved = await this.wait(taskId, { signal });
     if (proved.status !== "completed") throw new TaskFailed(proved);
     return proved;
   }
@@ -72,7 +74,7 @@ export class Client {
     const { task_id: taskId, snarkjs } = await this.prove({ circuit, inputs }, options);
     if (snarkjs) return snarkjs;
     // Older services have this form only as an export.
-    const exported = await aboutTask(taskId, this.proof(taskId));
+    const exported = await aboutTask(taskId, this.proof(taskId, "snarkjs", options));
     return { proof: exported.proof, publicSignals: exported.public_signals };
   }
 
@@ -81,13 +83,13 @@ export class Client {
   }
 
   wait(taskId, { signal } = {}) {
-    const path = `tasks/${segment(taskId)}?wait=30s`;
-    return this.#poll("GET", path, undefined, signal, (task) => ENDED.includes(task.status));
+    const [path, isOver] = [`tasks/${segment(taskId)}`, (task) => ENDED.includes(task.status)];
+    return aboutTask(taskId, this.#poll("GET", path, undefined, signal, isOver));
   }
 
   waitAll(taskIds, { signal } = {}) {
     const isOver = (answer) => answer.status === "finished";
-    return this.#poll("POST", "tasks/results?wait=30s", { task_ids: taskIds }, signal, isOver);
+    return this.#poll("POST", "tasks/results", { task_ids: taskIds }, signal, isOver);
   }
 
   async *tasks({ meta = {}, since, until, ...filters } = {}) {
@@ -110,8 +112,9 @@ export class Client {
     return (await this.#submit(path, undefined, idempotencyKey, signal)).task_id;
   }
 
-  proof(taskId, format = "snarkjs") {
-    return this.#call("GET", `tasks/${segment(taskId)}/proof?format=${segment(format)}`);
+  proof(taskId, format = "snarkjs", { signal } = {}) {
+    const path = `tasks/${segment(taskId)}/proof?format=${segment(format)}`;
+    return this.#call("GET", path, undefined, signal);
   }
 
   async circuits() {
@@ -171,8 +174,11 @@ export class Client {
   }
 
   async #poll(method, path, body, signal, isOver) {
+    // A repetition does not wait. Its answer ends the outage, so that the next broken connection
+    // gets `retrySeconds` of its own.
+    const [waiting, again] = [`${path}?wait=30s`, `${path}?wait=0ms`];
     for (;;) {
-      const answer = await this.#call(method, path, body, signal);
+      const answer = await this.#call(method, waiting, body, signal, {}, again);
       if (isOver(answer)) return answer;
       // The service may allow only short waits.
       await pause(50, signal);
@@ -180,16 +186,18 @@ export class Client {
   }
 
   /** Sends a request until there is an answer. It must be harmless to repeat. */
-  async #call(method, path, body, signal, extraHeaders) {
+  async #call(method, path, body, signal, extraHeaders, pathAgain = path) {
     const isRaw = body instanceof Uint8Array || body instanceof Blob;
     const sent = isRaw ? body : body && JSON.stringify(body, exact);
     const headers = this.#with(extraHeaders);
     const recover = this.#recovery(signal);
-    for (;;) {
+    for (let taskId; ; path = pathAgain) {
       try {
         return JSON.parse(await whole(this.#open(method, path, headers, sent, signal)));
       } catch (error) {
-        await recover(error);
+        // An earlier attempt may have named the task, with `outcome_unknown`.
+        taskId = error?.taskId ?? taskId;
+        await (taskId ? aboutTask(taskId, recover(error)) : recover(error));
       }
     }
   }
@@ -206,10 +214,11 @@ export class Client {
     let deadline;
     let longest = 100;
     return async (error) => {
+      const isRefused = error instanceof ApiError;
+      if (!isRefused) this.#leader = undefined;
       signal?.throwIfAborted();
       // A wrong CA file is thrown here, because no repetition corrects it.
       await this.#trusting;
-      const isRefused = error instanceof ApiError;
       if (isRefused && !BUSY.includes(error.status)) throw error;
       deadline ??= Date.now() + this.#retryMs;
       const wait = Math.max(longest * (0.5 + Math.random() / 2), (error.retryAfter ?? 0) * 1000);
@@ -223,9 +232,21 @@ export class Client {
     };
   }
 
-  /** Sends a request once, and yields the text of its answer in pieces. */
+  /** Sends a request. If a follower refuses it, this and later ones go to the leader. */
   async *#open(method, path, headers, body, signal) {
     const send = this.#caFile ? await (this.#trusting ??= fetchTrusting(this.#caFile)) : fetch;
+    try {
+      yield* this.#once(send, method, path, headers, body, signal);
+    } catch (error) {
+      if (error?.code !== "no_leader") throw error;
+      this.#leader = await findLeader(send, this.#server, signal);
+      if (!this.#leader) throw error;
+      yield* this.#once(send, method, path, headers, body, signal);
+    }
+  }
+
+  /** Sends a request once, and yields the text of its answer in pieces. */
+  async *#once(send, method, path, headers, body, signal) {
     signal?.throwIfAborted();
     const controller = new AbortController();
     const stop = () => controller.abort(signal?.reason);
@@ -234,7 +255,7 @@ export class Client {
     let timer = setTimeout(stop, SILENCE_MAX_MS + sending);
     try {
       const options = { method, headers, body, signal: controller.signal, redirect: "error" };
-      const answer = await send(`${this.#server}/api/v1/${path}`, options);
+      const answer = await send(`${this.#leader ?? this.#server}/api/v1/${path}`, options);
       if (!answer.ok) throw await refusal(answer);
       const reader = answer.body?.getReader();
       const decoder = new TextDecoder();
@@ -308,7 +329,16 @@ async function whole(pieces) {
 }
 
 async function pause(milliseconds, signal) {
-  await new Promise((resolve) => setTimeout(resolve, milliseconds));
+  signal?.throwIfAborted();
+  await new Promise((resolve) => {
+    const end = () => {
+      clearTimeout(timer);
+      signal?.removeEventListener("abort", end);
+      resolve();
+    };
+    const timer = setTimeout(end, milliseconds);
+    signal?.addEventListener("abort", end);
+  });
   signal?.throwIfAborted();
 }
 

@@ -25,6 +25,13 @@ function proofsAreCheckedInTheFormsThatPeopleHave() {
   const bls = names.slice(1).map((name) => fixture(`circom/bls12381/age_check/${name}.json`));
   assert(verifyProof(readFileSync("bls-key.json"), ...bls));
   assert(!verifyProof(readFileSync("bls-key.json"), signals, proof));
+  const forms = JSON.parse(readFileSync(`${process.argv[2]}/forms/age_check.json`));
+  assert(verifyProof(forms.bn128.key, signals, forms.bn128.proof));
+  assert(verifyProof(forms.bls12381.key, bls[0], forms.bls12381.proof));
+  assert(!verifyProof(key, [signals[0], signals[1], "0x12"], proof));
+  for (const z of [0, 2]) {
+    assert(!verifyProof(key, signals, { ...proof, pi_a: [...proof.pi_a.slice(0, 2), z] }));
+  }
 
   const damaged = { ...ownKey, verifying_key: ownKey.verifying_key.slice(2) };
   for (const [given, message] of [

@@ -39,6 +39,12 @@ def proofs_are_checked_in_the_forms_that_people_have():
     bls = FIXTURES / "circom/bls12381/age_check"
     assert verify_proof(Path("bls-key.json"), bls / "public.json", bls / "proof.json")
     assert not verify_proof(Path("bls-key.json"), PUBLIC, PROOF)
+    for curve, other in json.loads((FIXTURES / "forms/age_check.json").read_text()).items():
+        public = FIXTURES / f"circom/{curve}/age_check/public.json"
+        assert verify_proof(other["key"], public, other["proof"])
+    assert not verify_proof(KEY, [hex(int(it)) for it in PUBLIC], PROOF)
+    for z in (0, 2, zkpnet.groth16.BN254.p + 1):
+        assert not verify_proof(KEY, PUBLIC, PROOF | {"pi_a": [*PROOF["pi_a"][:2], z]})
 
     for signals, proof in [(PUBLIC, "0x12"), ({"years": "18"}, PROOF), ([1.0, 2, 3], PROOF)]:
         with pytest.raises(TypeError, match="must be"):

@@ -130,3 +130,16 @@ fn our_clients_prove_each_task_once_although_answers_are_lost() {
         assert!(printed.contains("150") && printed.trim().ends_with("true"), "{printed}");
     }
 }
+
+#[test]
+#[ignore = "needs Python and Node.js"]
+fn our_clients_keep_their_timeouts_and_find_the_leader() {
+    let folder = tempfile::tempdir().unwrap();
+    install(folder.path());
+    fs::copy(file("outages.mjs"), folder.path().join("outages.mjs")).unwrap();
+    let programs = [(python(), file("outages.py")), ("node".into(), "outages.mjs".into())];
+    for (language, script) in programs {
+        let mut servers = program(python(), folder.path());
+        succeeded(servers.arg(file("bad_servers.py")).arg(language).arg(script));
+    }
+}

@@ -12,14 +12,17 @@ from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator, Mappi
 from contextlib import aclosing, contextmanager
 from datetime import datetime
 from functools import partial, update_wrapper
+from itertools import chain, repeat
 from typing import Any, Concatenate, ParamSpec, TypeVar, cast
 from urllib.parse import quote, urlencode
 
 from .circuits import Uploader
 from .connections import LOST, Answer, Asyncio, Blocking, Body, Connections, Server, Upload
+from .deadline import seconds_left, within
 from .errors import ApiError, ConnectionFailed, TaskFailed, WaitTimedOut, ZkpnetError
 from .files import File
 from .forms import as_json
+from .leader import find_leader
 from .types import (
     Circuit,
     ExportAnswer,
@@ -39,6 +42,7 @@ T = TypeVar("T")
 
 _BUSY = (429, 502, 503, 504)
 _ENDED = ("completed", "failed", "cancelled")
+_TOO_LATE = "there was no result within the timeout"
 
 
 class AsyncClient:
@@ -63,6 +67,7 @@ class AsyncClient:
         server = server or os.environ.get("ZKPNET_SERVER") or "http://127.0.0.1:8080"
         ca_file = ca_file or os.environ.get("ZKPNET_CA_FILE") or None
         self._connections: Connections = Asyncio(Server(server, ca_file))
+        self._leader: Connections | None = None
         self._server = server
         api_key = api_key or os.environ.get("ZKPNET_API_KEY") or ""
         # A key that was read from a file may begin with a byte order mark.
@@ -94,10 +99,15 @@ class AsyncClient:
         """Submits a task and waits for its proof. Raises TaskFailed if there is none.
 
         A repeated call with the same `idempotency_key` waits for the same task. Once the task is
-        stored, errors have its id as `task_id`.
+        stored, errors have its id as `task_id`. `timeout` includes the submission.
         """
-        task_id = await self.submit(task, idempotency_key=idempotency_key)
-        proved = await self.wait(task_id, timeout=timeout)
+        with within(timeout):
+            try:
+                task_id = await self.submit(task, idempotency_key=idempotency_key)
+            except WaitTimedOut as late:
+                late.add_note("the submission was not confirmed, and may have been stored")
+                raise
+            proved = await self.wait(task_id, timeout=timeout)
         if proved["status"] != "completed":
             raise TaskFailed(proved)
         return proved
@@ -112,12 +122,13 @@ class AsyncClient:
     ) -> SnarkjsResult:
         """Proves like `prove`, and returns what `groth16.fullProve` of snarkjs does."""
         request: Submission = {"circuit": circuit, "inputs": dict(inputs)}
-        task = await self.prove(request, timeout=timeout, idempotency_key=idempotency_key)
-        if "snarkjs" in task:
-            return task["snarkjs"]
-        # Older services have this form only as an export.
-        with _about(task["task_id"]):
-            exported = await self.proof(task["task_id"])
+        with within(timeout):
+            task = await self.prove(request, timeout=timeout, idempotency_key=idempotency_key)
+            if "snarkjs" in task:
+                return task["snarkjs"]
+            # Older services have this form only as an export.
+            with _about(task["task_id"]):
+                exported = await self.proof(task["task_id"])
         return {"proof": exported["proof"], "publicSignals": exported["public_signals"]}
 
     async def task(self, task_id: str) -> Task:
@@ -215,7 +226,7 @@ class AsyncClient:
             nonlocal attempts
             attempts += 1
             try:
-                await _read(await self._open("DELETE", path, self._headers({}), None))
+                await (await self._open("DELETE", path, self._headers({}), None)).read()
             except ApiError as refused:
                 # An attempt whose response was lost may have removed it.
                 if attempts == 1 or refused.code != "unknown_circuit":
@@ -264,28 +275,39 @@ class AsyncClient:
         timeout: float | None,
         is_over: Callable[[dict[str, Any]], bool],
     ) -> dict[str, Any]:
-        deadline = time.monotonic() + (math.inf if timeout is None else timeout)
-        while True:
-            wait = max(0, min(30, deadline - time.monotonic()))
-            answer = await self._call(method, f"{path}?wait={round(wait * 1000)}ms", body)
-            if is_over(answer):
-                return answer
-            if time.monotonic() >= deadline:
-                raise WaitTimedOut(f"there was no result within {timeout} seconds")
-            # The service may allow only short waits.
-            await self._connections.sleep(0.05)
+        is_single_look = timeout is not None and timeout <= 0
+        with within(timeout):
+            while True:
+                wait = 0 if is_single_look else round(seconds_left(30) * 1000)
+                # A repetition does not wait. Its answer ends the outage, so that the next broken
+                # connection gets `retry_seconds` of its own.
+                answer = await self._call(
+                    method, f"{path}?wait={wait}ms", body, path_again=f"{path}?wait=0ms"
+                )
+                if is_over(answer):
+                    return answer
+                if is_single_look:
+                    raise WaitTimedOut(_TOO_LATE)
+                # The service may allow only short waits.
+                await self._connections.sleep(seconds_left(0.05))
 
     async def _call(
-        self, method: str, path: str, body: Any = None, headers: Mapping[str, str] | None = None
+        self,
+        method: str,
+        path: str,
+        body: Any = None,
+        headers: Mapping[str, str] | None = None,
+        path_again: str | None = None,
     ) -> dict[str, Any]:
         """Sends a request until there is an answer. It must be harmless to repeat."""
         is_raw = body is None or isinstance(body, bytes | Upload)
         data = body if is_raw else json.dumps(body, default=as_json).encode()
         all_headers = self._headers(headers or {})
+        paths = chain([path], repeat(path_again or path))
 
         async def call() -> dict[str, Any]:
-            answer = await self._open(method, path, all_headers, data)
-            return cast(dict[str, Any], json.loads(await _read(answer)))
+            answer = await self._open(method, next(paths), all_headers, data)
+            return cast(dict[str, Any], json.loads(await answer.read()))
 
         return await self._repeat(call)
 
@@ -300,9 +322,9 @@ class AsyncClient:
 
     async def _repeat(self, action: Callable[[], Coroutine[Any, Any, T]]) -> T:
         """Repeats an action that fails because the service is busy or does not answer."""
-        deadline, pause = math.inf, 0.1
-        while True:
-            error: ApiError | ConnectionFailed
+        deadline, pause, task_id = math.inf, 0.1, None
+        error: ApiError | ConnectionFailed | None = None
+        while seconds_left():
             wait = pause * random.uniform(0.5, 1)
             try:
                 return await action()
@@ -311,19 +333,40 @@ class AsyncClient:
                     raise
                 error, wait = refused, max(wait, refused.retry_after)
             except LOST as lost:
+                self._leader = None
+                if not seconds_left():
+                    break
                 error = ConnectionFailed(f"{self._server} does not answer: {lost!r}")
+            # An earlier attempt may have named the task, with `outcome_unknown`.
+            task_id = error.task_id = error.task_id or task_id
             deadline = min(deadline, time.monotonic() + self._retry_seconds)
             if time.monotonic() + wait > deadline:
                 raise error
-            await self._connections.sleep(wait)
+            await self._connections.sleep(seconds_left(wait))
             pause *= 2
+        late = WaitTimedOut(f"{_TOO_LATE}: {error}" if error else _TOO_LATE)
+        late.task_id = task_id
+        raise late from error
 
     async def _open(self, method: str, path: str, headers: dict[str, str], body: Body) -> Answer:
+        """Sends a request. If a follower refuses it, this and later ones go to the leader."""
+        try:
+            return await self._send(method, path, headers, body)
+        except ApiError as refused:
+            if refused.code != "no_leader":
+                raise
+            self._leader = await find_leader(self._connections)
+            if not self._leader:
+                raise
+        return await self._send(method, path, headers, body)
+
+    async def _send(self, method: str, path: str, headers: dict[str, str], body: Body) -> Answer:
         """Sends a request once. Raises ApiError if the service refuses it."""
-        answer = await self._connections.send(method, f"/api/v1/{path}", headers, body)
+        node = self._leader or self._connections
+        answer = await node.send(method, f"/api/v1/{path}", headers, body)
         if answer.status < 300:
             return answer
-        text = await _read(answer)
+        text = await answer.read()
         is_problem = answer.headers.get("content-type", "").startswith("application/problem+json")
         retry_after = answer.headers.get("retry-after", "")
         raise ApiError(
@@ -338,14 +381,11 @@ def _about(task_id: str) -> Iterator[None]:
     """Adds a task's id to errors, so that the caller can wait for the task again."""
     try:
         yield
-    except (ZkpnetError, WaitTimedOut) as error:
-        error.task_id = task_id
+    except BaseException as error:
+        if isinstance(error, ZkpnetError):
+            error.task_id = task_id
         error.add_note(f"task {task_id}")
         raise
-
-
-async def _read(answer: Answer) -> bytes:
-    return b"".join([piece async for piece in answer.body])
 
 
 async def _events(answer: Answer) -> AsyncGenerator[tuple[str, str, str], None]:

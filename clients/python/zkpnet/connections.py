@@ -10,12 +10,16 @@ import asyncio
 import http.client
 import os
 import selectors
+import socket
+import threading
 import time
 from collections.abc import AsyncGenerator, Awaitable, Iterator, Mapping
-from contextlib import closing, suppress
+from concurrent.futures import Future
+from contextlib import ExitStack, suppress
 from typing import BinaryIO, NamedTuple, Protocol, TypeVar
 from urllib.parse import urlsplit
 
+from .deadline import seconds_left
 from .files import tls_context
 
 SILENCE_MAX = 60
@@ -57,6 +61,9 @@ class Answer(NamedTuple):
     body: AsyncGenerator[bytes, None]
     """The body in pieces. Closing the generator closes the connection."""
 
+    async def read(self) -> bytes:
+        return b"".join([piece async for piece in self.body])
+
 
 class Connections(Protocol):
     server: Server
@@ -81,6 +88,40 @@ class Server:
         self.tls = tls_context(ca_file) if parts.scheme == "https" else None
         self.port = parts.port or (443 if self.tls else 80)
 
+    def at(self, address: str) -> Server:
+        """Another node at HOST:PORT, with the same scheme and authorities."""
+        other = Server(f"http://{address}", None)
+        other.tls = self.tls
+        return other
+
+
+def _connect_until_deadline(connection: http.client.HTTPConnection) -> threading.Timer:
+    """Connects, and starts a timer that cuts the connection at the deadline.
+
+    A socket's timeout is not enough. It begins again with each byte, and ignores name lookups.
+    """
+    connected: Future[socket.socket] = Future()
+
+    def connect() -> None:
+        try:
+            connection.connect()
+            connected.set_result(connection.sock)
+        except Exception as error:
+            connected.set_exception(error)
+
+    threading.Thread(target=connect, daemon=True).start()
+    opened = connected.result(seconds_left())
+
+    def cut() -> None:
+        # The method of a TLS socket would drop its encryption while the caller still writes.
+        with suppress(OSError):
+            socket.socket.shutdown(opened, socket.SHUT_RDWR)
+
+    timer = threading.Timer(seconds_left(), cut)
+    timer.daemon = True
+    timer.start()
+    return timer
+
 
 class Blocking:
     def __init__(self, server: Server) -> None:
@@ -93,7 +134,10 @@ class Blocking:
             connection = http.client.HTTPSConnection(
                 server.host, server.port, timeout=SILENCE_MAX, context=server.tls
             )
-        try:
+        with ExitStack() as cleanup:
+            cleanup.callback(connection.close)
+            if seconds_left() < threading.TIMEOUT_MAX:
+                cleanup.callback(_connect_until_deadline(connection).cancel)
             if isinstance(body, Upload):
                 headers = {**headers, "Content-Length": str(body.size)}
                 connection.request(method, server.folder + path, None, headers)
@@ -101,11 +145,8 @@ class Blocking:
             else:
                 connection.request(method, server.folder + path, body, headers)
             answer = connection.getresponse()
-        except BaseException:
-            connection.close()
-            raise
-        names = {name.lower(): value for name, value in answer.headers.items()}
-        return Answer(answer.status, names, self._pieces(connection, answer))
+            names = {name.lower(): value for name, value in answer.headers.items()}
+            return Answer(answer.status, names, self._pieces(cleanup.pop_all(), answer))
 
     def _upload(self, connection: http.client.HTTPConnection, body: Upload) -> None:
         # The service may answer before it has the whole body. That answer is read in any case.
@@ -119,9 +160,9 @@ class Blocking:
         connection.sock.settimeout(STORING_MAX)
 
     async def _pieces(
-        self, connection: http.client.HTTPConnection, answer: http.client.HTTPResponse
+        self, cleanup: ExitStack, answer: http.client.HTTPResponse
     ) -> AsyncGenerator[bytes, None]:
-        with closing(connection), answer:
+        with cleanup, answer:
             while piece := answer.read1(65536):
                 yield piece
             if answer.length:
@@ -135,7 +176,7 @@ T = TypeVar("T")
 
 
 async def _soon(waiting: Awaitable[T]) -> T:
-    return await asyncio.wait_for(waiting, SILENCE_MAX)
+    return await asyncio.wait_for(waiting, seconds_left(SILENCE_MAX))
 
 
 class Asyncio:
@@ -163,7 +204,8 @@ class Asyncio:
             pairs = (field.partition(":") for field in fields)
             names = {name.lower(): value.strip() for name, _, value in pairs}
         except BaseException:
-            writer.close()
+            # `close` would go on sending the rest of the request.
+            writer.transport.abort()
             raise
         return Answer(status, names, self._pieces(reader, writer, names))
 
@@ -179,7 +221,7 @@ class Asyncio:
                         break
                     writer.write(piece)
                     await _soon(writer.drain())
-            return await asyncio.wait_for(head, STORING_MAX)
+            return await asyncio.wait_for(head, seconds_left(STORING_MAX))
         finally:
             head.cancel()
 

@@ -59,11 +59,8 @@ class TaskFailed(ZkpnetError):
         super().__init__(task.get("error", f"the task was {task['status']}"))
 
 
-class WaitTimedOut(TimeoutError):
-    """A wait ended before its tasks did. They go on."""
-
-    task_id: str | None = None
-    """The task, unless the wait was for several."""
+class WaitTimedOut(ZkpnetError, TimeoutError):
+    """The `timeout` of a call is over. Its tasks go on."""
 
 
 class InvalidMessage(ZkpnetError):

@@ -38,14 +38,12 @@ def snarkjs_key(given: object) -> Mapping[str, Any]:
         key = _decoded_key(str(key["encoding"]), inner) if isinstance(inner, str) else inner
     if not isinstance(key, Mapping):
         raise TypeError("the verifying key must be a dictionary, or a JSON file as Path or bytes")
-    for name in ("protocol", "curve"):
+    for name in ("curve", *_KEY_POINTS):
         if name not in key:
-            raise ValueError(f"the verifying key has no `{name}`")
-    if key["protocol"] == "groth16" and (missing := [it for it in _KEY_POINTS if it not in key]):
-        raise ValueError(f"the verifying key has no `{missing[0]}`")
+            raise ValueError(f"the verifying key has no `{name}`, which Groth16 needs")
     curve = re.sub("[^a-z0-9]", "", str(key["curve"]).lower())
     points = {name: _as_text(key.get(name)) for name in _KEY_POINTS}
-    return {**points, "protocol": key["protocol"], "curve": _CURVE_NAMES.get(curve, curve)}
+    return {**points, "curve": _CURVE_NAMES.get(curve, curve)}
 
 
 def snarkjs_signals(given: object) -> list[str]:
@@ -102,7 +100,6 @@ def _decoded_key(encoding: str, digits: str) -> dict[str, object]:
         return [[numbers[at + 1], numbers[at]], [numbers[at + 3], numbers[at + 2]], [1, 0]]
 
     return {
-        "protocol": "groth16",
         "curve": curve,
         "vk_alpha_1": first_group(0),
         "vk_beta_2": second_group(4),

@@ -9,6 +9,7 @@ pairs: the coefficients of a polynomial in w, with w⁶ = xi + i.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
@@ -23,6 +24,13 @@ def number(text: object, modulus: int) -> int:
     if not isinstance(text, str) or str(int(text)) != text or not 0 <= int(text) < modulus:
         raise ValueError("not a decimal number below the modulus, as text")
     return int(text)
+
+
+def coordinate(text: object, modulus: int) -> int:
+    """Reads a number of a point. Unlike a signal, it may have hex digits or leading zeros."""
+    if isinstance(text, str) and re.fullmatch("0x[0-9a-fA-F]+|[0-9]+", text):
+        text = str(int(text, 16 if "x" in text else 10))
+    return number(text, modulus)
 
 
 class Curve(NamedTuple):
@@ -41,10 +49,17 @@ class Curve(NamedTuple):
     """The powers of w that a line has, which depend on the kind of the twist."""
 
     def point(self, coordinates: Sequence[Any], b: Fp2) -> Point:
-        """Reads a point. Raises ValueError if it is not on the curve y² = x³ + b."""
-        pairs = [it if isinstance(it, list) else [it, "0"] for it in coordinates]
-        x, y, z = ((number(first, self.p), number(second, self.p)) for first, second in pairs)
-        if z != (1, 0) or self.minus(self.times(y, y), self.times(x, self.times(x, x))) != b:
+        """Reads [x, y] or the Jacobian [x, y, z]. Raises ValueError unless y² = x³ + b."""
+        if not isinstance(coordinates, list):
+            raise ValueError("a point is not a list")
+        three = [*coordinates, "1"] if len(coordinates) == 2 else coordinates
+        pairs = [it if isinstance(it, list) else [it, "0"] for it in three]
+        x, y, z = ((coordinate(c0, self.p), coordinate(c1, self.p)) for c0, c1 in pairs)
+        # The point at infinity becomes (0, 0), which is on no curve.
+        inverse = self.inverse(z) or (0, 0)
+        square = self.times(inverse, inverse)
+        x, y = self.times(x, square), self.times(y, self.times(inverse, square))
+        if self.minus(self.times(y, y), self.times(x, self.times(x, x))) != b:
             raise ValueError("a point is not on its curve")
         return x, y
 
@@ -55,6 +70,10 @@ class Curve(NamedTuple):
     def minus(self, s: Fp2, t: Fp2) -> Fp2:
         return (s[0] - t[0]) % self.p, (s[1] - t[1]) % self.p
 
+    def inverse(self, s: Fp2) -> Fp2 | None:
+        norm = (s[0] ** 2 + s[1] ** 2) % self.p
+        return self.times((s[0], -s[1]), (pow(norm, -1, self.p), 0)) if norm else None
+
     def slope(self, s: Point, t: Point) -> Fp2 | None:
         """The slope of the line through two points. None if it is vertical."""
         (x, y), (x2, y2) = s, t
@@ -63,11 +82,8 @@ class Curve(NamedTuple):
             above, below = (3 * square[0], 3 * square[1]), (2 * y[0], 2 * y[1])
         else:
             above, below = self.minus(y2, y), self.minus(x2, x)
-        norm = (below[0] ** 2 + below[1] ** 2) % self.p
-        if norm == 0:
-            return None
-        inverse = pow(norm, -1, self.p)
-        return self.times(above, (below[0] * inverse, -below[1] * inverse))
+        inverse = self.inverse(below)
+        return None if inverse is None else self.times(above, inverse)
 
     def add(self, s: Point | None, t: Point | None) -> Point | None:
         """Adds two points. None is the point at infinity."""
@@ -173,7 +189,7 @@ def verify_proof(
     `Path` or as bytes. The key may also be the output of `zkpnet circuit verifying-key`. It must
     come from a source that you trust. A key that comes with the proof shows nothing.
 
-    Numbers are integers, or decimal strings without leading zeros. Other strings make the proof
+    Signals are integers, or decimal strings without leading zeros. Other strings make the proof
     invalid, so that a nullifier has only one spelling.
 
     Raises TypeError if an argument has the wrong type, and ValueError if the key is wrong.
@@ -181,7 +197,7 @@ def verify_proof(
     verifying_key = snarkjs_key(verifying_key)
     signals, proof = snarkjs_signals(public_signals), snarkjs_proof(proof)
     curve = _CURVES.get(verifying_key["curve"])
-    if curve is None or verifying_key["protocol"] != "groth16":
+    if curve is None:
         raise ValueError("the verifying key is not for Groth16 on BN254 or BLS12-381")
     alpha, *bases = (
         curve.point(it, curve.b) for it in (verifying_key["vk_alpha_1"], *verifying_key["IC"])
