@@ -151,6 +151,8 @@ export interface ResultsAnswer {
   status: "in_progress" | "finished";
   /** The tasks in the order of the request. */
   tasks: Task[];
+  /** Absent after `waitAll`, which reads all pages. */
+  next_cursor?: string;
   /** The ids of tasks that do not exist. */
   unknown: string[];
   success: boolean;

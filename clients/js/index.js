@@ -87,9 +87,10 @@ export class Client {
     return aboutTask(taskId, this.#poll("GET", path, undefined, signal, isOver));
   }
 
-  waitAll(taskIds, { signal } = {}) {
+  async waitAll(taskIds, { signal } = {}) {
     const isOver = (answer) => answer.status === "finished";
-    return this.#poll("POST", "tasks/results", { task_ids: taskIds }, signal, isOver);
+    const request = ["POST", "tasks/results", { task_ids: taskIds }, signal];
+    return this.#allPages(await this.#poll(...request, isOver), "tasks", ...request);
   }
 
   async *tasks({ meta = {}, since, until, ...filters } = {}) {
@@ -118,7 +119,8 @@ export class Client {
   }
 
   async circuits() {
-    return (await this.#call("GET", "circuits")).circuits;
+    const first = await this.#call("GET", "circuits");
+    return (await this.#allPages(first, "circuits", "GET", "circuits")).circuits;
   }
 
   addCircuit(name, files, { signal, ...options } = {}) {
@@ -171,6 +173,16 @@ export class Client {
     const post = (path, body, headers) =>
       this.#call("POST", path, body, signal, { "Idempotency-Key": idempotencyKey, ...headers });
     return hasBinaryWitness(body) ? submitWitness(post, path, body) : post(path, body);
+  }
+
+  /** Reads the pages after this one, and joins their lists in `field`. */
+  async #allPages(page, field, method, path, body, signal) {
+    let items = page[field];
+    while (page.next_cursor) {
+      page = await this.#call(method, `${path}?cursor=${segment(page.next_cursor)}`, body, signal);
+      items = items.concat(page[field]);
+    }
+    return { ...page, [field]: items };
   }
 
   async #poll(method, path, body, signal, isOver) {

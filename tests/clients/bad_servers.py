@@ -61,8 +61,9 @@ class Servers(BaseHTTPRequestHandler):
                     self.answer({"status": "pending"})
                 else:
                     cuts[path] += 1
-            case ["pages", "tasks"]:
-                self.answer(PAGES[query.removeprefix("cursor=")])
+            case ["pages", *_]:
+                page = PAGES[query.partition("cursor=")[2]]
+                self.answer(page | {"circuits": page["tasks"], "status": "finished"})
             case ["gateway", "health"]:
                 self.answer({"coordinators": []})
             case [cluster, "health"]:

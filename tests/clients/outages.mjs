@@ -30,3 +30,5 @@ for (const server of ["other-cluster", "gateway"]) {
 const listed = [];
 for await (const it of at("pages").tasks()) listed.push(it);
 assert.equal(listed.length, 2);
+assert.deepEqual(await at("pages").circuits(), listed);
+assert.deepEqual((await at("pages").waitAll([])).tasks, listed);

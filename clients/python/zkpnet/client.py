@@ -150,9 +150,11 @@ class AsyncClient:
     ) -> ResultsAnswer:
         """Waits until all of up to 100 tasks have ended."""
         body = {"task_ids": task_ids}
-        answer = await self._poll(
-            "POST", "tasks/results", body, timeout, lambda it: it["status"] == "finished"
-        )
+        with within(timeout):
+            first = await self._poll(
+                "POST", "tasks/results", body, timeout, lambda it: it["status"] == "finished"
+            )
+            answer = await self._all_pages(first, "tasks", "POST", "tasks/results", body)
         return cast(ResultsAnswer, answer)
 
     async def tasks(
@@ -195,7 +197,9 @@ class AsyncClient:
 
     async def circuits(self) -> list[Circuit]:
         """Lists the circuits with their inputs."""
-        return cast(list[Circuit], (await self._call("GET", "circuits"))["circuits"])
+        first = await self._call("GET", "circuits")
+        answer = await self._all_pages(first, "circuits", "GET", "circuits")
+        return cast(list[Circuit], answer["circuits"])
 
     async def add_circuit(
         self,
@@ -266,6 +270,16 @@ class AsyncClient:
         if body and has_binary_witness(body):
             return await submit_witness(partial(self._call, "POST"), path, body, headers)
         return await self._call("POST", path, body, headers)
+
+    async def _all_pages(
+        self, page: dict[str, Any], field: str, method: str, path: str, body: Any = None
+    ) -> dict[str, Any]:
+        """Reads the pages after this one, and joins their lists in `field`."""
+        items = page[field]
+        while cursor := page.get("next_cursor"):
+            page = await self._call(method, f"{path}?{urlencode({'cursor': cursor})}", body)
+            items += page[field]
+        return page | {field: items}
 
     async def _poll(
         self,

@@ -155,6 +155,8 @@ class ResultsAnswer(TypedDict):
     status: Literal["in_progress", "finished"]
     tasks: list[Task]
     """The tasks in the order of the request."""
+    next_cursor: NotRequired[str]
+    """Absent after `wait_all`, which reads all pages."""
     unknown: list[str]
     """The ids of tasks that do not exist."""
     success: bool
