@@ -19,7 +19,11 @@ use crate::msm::Instructions;
 const PIECE: usize = 1 << 14;
 
 /// The hash of a key as it was before the first contribution.
-pub(super) struct CircuitHash(Blake2b512);
+pub(super) struct CircuitHash {
+    state: Blake2b512,
+    /// The first byte of the point at infinity. Its other bytes are zero.
+    infinity: u8,
+}
 
 impl CircuitHash {
     /// Hashes what comes before list L. `ic` has the points of the public signals.
@@ -31,7 +35,7 @@ impl CircuitHash {
         watch: Watch<'_>,
     ) -> Result<Self, SetupError> {
         let (one1, one2) = (E::G1Affine::generator(), E::G2Affine::generator());
-        let mut hash = Self(Blake2b512::new());
+        let mut hash = Self { state: Blake2b512::new(), infinity: 0 };
         hash.add(&[powers.alpha1, powers.beta1]);
         // beta, gamma and delta.
         hash.add(&[powers.beta2, one2]);
@@ -46,7 +50,19 @@ impl CircuitHash {
 
     /// Hashes points. After [`Self::begin`], these are list L before its division by delta.
     pub(super) fn add<A: Point>(&mut self, points: &[A]) {
-        points.chunks(1 << 10).for_each(|points| self.0.update(all_to_be(points)));
+        for points in points.chunks(1 << 10) {
+            let mut bytes = all_to_be(points);
+            for (place, _) in points.iter().enumerate().filter(|(_, point)| point.is_zero()) {
+                bytes[place * A::BYTES] = self.infinity;
+            }
+            self.state.update(bytes);
+        }
+    }
+
+    /// A copy that continues as snarkjs did up to 0.6.11. No finite point begins with this byte, so
+    /// no key has the hash of another key in either form.
+    pub(super) fn old_form(&self) -> Self {
+        Self { state: self.state.clone(), infinity: 0x40 }
     }
 
     /// Hashes what comes after list L.
@@ -63,12 +79,12 @@ impl CircuitHash {
 
     /// The hash, after the last list.
     pub(super) fn end(self) -> [u8; 64] {
-        self.0.finalize().into()
+        self.state.finalize().into()
     }
 
     /// Hashes the length of the list that follows.
     pub(super) fn count(&mut self, count: usize) {
-        self.0.update((count as u32).to_be_bytes());
+        self.state.update((count as u32).to_be_bytes());
     }
 
     fn list<C: Bridge>(

@@ -25,15 +25,17 @@ pub(super) const fn points_to_check(key: &ZkeyHeader) -> usize {
 }
 
 /// Checks the powers, and the lists of a key whose points are valid. B2 has been compared with B1
-/// before. Returns the hash of the key before the first contribution, and the spare point.
+/// before. `circuit_hash` must be that of the key before the first contribution. Returns the spare
+/// point.
 pub(super) fn check<E: Engine>(
     source: &mut Source<'_>,
     file: &mut KeyFile<'_>,
     ptau: &mut PowersFile<'_>,
     fixed: &FixedPoints<E>,
     powers: &Powers<E>,
+    circuit_hash: [u8; 64],
     watch: Watch<'_>,
-) -> Result<([u8; 64], Spare), SetupError> {
+) -> Result<Spare, SetupError> {
     let differs = |list| Err(SetupError::OtherConstraints { list });
     let [wires, domain] = [file.header().wires as usize, file.header().domain as usize];
     let x = E::ScalarField::rand(&mut OsRng);
@@ -47,12 +49,17 @@ pub(super) fn check<E: Engine>(
     }
     let factors = ShortFactors::random();
     let (mut l, mut of_l) = (E::G1::ZERO, factors.iter());
+    // The forms of the hash agree up to the first point at infinity. A sound key has none before L.
+    let mut old_hash = None;
     for wires in columns.windows(COMBINED) {
         let mut window = columns.window::<E::First>(COMBINED, wires.clone())?;
         if wires.start == 0 && window.take_first(fixed.ic.len()) != fixed.ic {
             return differs("IC");
         }
         for points in window.pieces() {
+            if old_hash.is_some() || points.iter().any(AffineRepr::is_zero) {
+                old_hash.get_or_insert_with(|| hash.old_form()).add(&points);
+            }
             hash.add(&points);
             l += sum::<E::First>(&points, &mut of_l);
         }
@@ -67,7 +74,13 @@ pub(super) fn check<E: Engine>(
     let Some((_, spare)) = quotients.into_iter().find(|(sum, _)| *sum == in_key) else {
         return differs("H");
     };
-    Ok((hash.finish::<E>(file, watch)?, spare))
+    let old_hash = old_hash.unwrap_or_else(|| hash.old_form());
+    for hash in [hash, old_hash] {
+        if hash.finish::<E>(file, watch)? == circuit_hash {
+            return Ok(spare);
+        }
+    }
+    Err(SetupError::CircuitHash)
 }
 
 /// Whether a list has exactly the points that a setup computes.

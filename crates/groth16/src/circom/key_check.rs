@@ -186,11 +186,11 @@ impl<'a> KeyCheck<'a> {
         self.lists(&fixed)?;
         self.watch.progress.enter(KeygenPhase::Points);
         let source = self.source.as_mut().ok_or(SetupError::NoConstraints)?;
-        let (hash, spare) =
-            expected::check(source, &mut self.file, ptau, &fixed, &powers, self.watch)?;
+        let hash = setup.circuit_hash;
+        let spare =
+            expected::check(source, &mut self.file, ptau, &fixed, &powers, hash, self.watch)?;
         // No key of snarkjs has a domain of one element.
-        let tau =
-            powers.tau1.filter(|_| hash == setup.circuit_hash).ok_or(SetupError::CircuitHash)?;
+        let tau = powers.tau1.ok_or(SetupError::CircuitHash)?;
         // The errors that leave a key usable come last, so that they hide no other.
         if secrecy.powers == TestKeys::Refuse {
             first_phase::check(tau, &powers, ptau, self.watch.stop)?;

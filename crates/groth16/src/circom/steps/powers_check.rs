@@ -16,7 +16,7 @@ use zkpnet_circom::{Beacon, PowersList as List};
 use super::challenge::{first_challenge, points_to_hash};
 use super::list_sums::ListSums;
 use super::powers_record::{self, Reached};
-use super::{Response, StepError};
+use super::{Response, StepError, published};
 use crate::circom::batched::WEIGHT_IN_G2;
 use crate::circom::derived::Derived;
 use crate::circom::engine::{Bridge, Engine, integer, same_ratio};
@@ -49,11 +49,16 @@ pub(super) fn verify<E: Engine>(
         other => Ok(other?),
     };
     let of_lagrange = usize::from(file.is_prepared()) * ((18 + 2 * WEIGHT_IN_G2) << power);
-    let of_lists = points_to_hash(ceremony_power) + points_to_check(power) + of_lagrange;
+    let known = published::first_challenge(E::CURVE, ceremony_power);
+    let of_challenge = if known.is_some() { 0 } else { points_to_hash(ceremony_power) };
+    let of_lists = of_challenge + points_to_check(power) + of_lagrange;
     watch.progress.expect(powers_record::points_to_verify(&records).saturating_add(of_lists));
-    let challenge = first_challenge::<E>(ceremony_power, watch)?;
+    let challenge = known.map_or_else(|| first_challenge::<E>(ceremony_power, watch), Ok)?;
     let end = Reached::<E> { in_g1: [tau1, alpha1, beta1], tau2, beta2 };
-    let derive = |beacon: &Beacon| Derived::of_beacon(beacon, watch).map(Some);
+    let derive = |beacon: &Beacon| match published::hashed(beacon) {
+        Some(hash) => Ok(Some(Derived::of(&hash))),
+        None => Derived::of_beacon(beacon, watch).map(Some),
+    };
     let responses = match powers_record::verify(&records, challenge, &end, &derive, watch) {
         Err(SetupError::PowersContribution { number, defect }) => {
             return Err(StepError::Contribution { number, defect });

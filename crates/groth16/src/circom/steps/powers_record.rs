@@ -6,9 +6,9 @@ use ark_ff::AdditiveGroup;
 use blake2::{Blake2b512, Digest};
 use zkpnet_circom::{Beacon, PowersContribution};
 
-use super::Response;
 use super::resumable::Resumable;
 use super::secrets::{draw, times};
+use super::{Response, published};
 use crate::circom::derived::Derived;
 use crate::circom::engine::{Engine, same_ratio};
 use crate::circom::lists::Watch;
@@ -117,7 +117,8 @@ impl<E: Engine> Proofs<E> {
 /// What [`verify`] counts as progress.
 pub(super) fn points_to_verify(records: &[PowersContribution]) -> usize {
     let beacons = records.iter().filter_map(|record| record.beacon.as_ref());
-    beacons.map(Derived::points_of).fold(0, usize::saturating_add)
+    let unknown = beacons.filter(|beacon| published::hashed(beacon).is_none());
+    unknown.map(Derived::points_of).fold(0, usize::saturating_add)
 }
 
 /// Checks all contributions, and that they lead to `end`. A beacon for which `derive` gives nothing

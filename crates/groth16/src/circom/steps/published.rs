@@ -1,5 +1,5 @@
-//! Hashes of public ceremonies that take minutes to compute. `powersoftau verify` computes them
-//! again, and the test `with_public_ptau` compares them with the published files.
+//! Hashes of public ceremonies that take minutes to compute. The test `with_public_ptau` compares
+//! them with the published files.
 
 use zkpnet_circom::{Beacon, Curve};
 

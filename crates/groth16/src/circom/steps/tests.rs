@@ -6,7 +6,7 @@ use std::io::Cursor;
 
 use ark_ec::CurveGroup;
 use serde_json::Value;
-use zkpnet_circom::{Beacon, Curve, Part, PowersList as List, Ptau, R1csFile, Zkey};
+use zkpnet_circom::{Beacon, Curve, Part, PowersList as List, Ptau, R1cs, R1csFile, Zkey};
 
 use super::{Contributor, Response, Secret, Step, StepError};
 use crate::circom::ceremony_tests::{file, r1cs, verify};
@@ -102,6 +102,22 @@ fn both_phases_of_snarkjs_are_continued_and_show_the_hashes_that_contributors_sa
         let (hash, longer) = key_with_contribution(&key, RANDOM).unwrap();
         let contributions = verify(&r1cs(curve), &ptau, &longer).unwrap().contributions;
         assert_eq!((contributions.len(), contributions[3].hash), (4, hash));
+    }
+}
+
+#[test]
+fn a_ceremony_of_snarkjs_0_6_11_is_verified_and_continued() {
+    for curve in Curve::ALL {
+        let ptau = file(curve, "powers.ptau");
+        for name in ["circuit", "unused_wire"] {
+            let r1cs = R1cs::read(Cursor::new(file(curve, &format!("{name}.r1cs")))).unwrap();
+            let old = file(curve, &format!("{name}_0_6_11.zkey"));
+            let (_, continued) = key_with_contribution(&old, RANDOM).unwrap();
+            for (key, contributions) in [(old, 1), (continued, 2)] {
+                let setup = verify(&r1cs, &ptau, &key).unwrap();
+                assert_eq!(setup.contributions.len(), contributions, "{curve}, {name}");
+            }
+        }
     }
 }
 
