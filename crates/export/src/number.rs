@@ -15,6 +15,20 @@ pub(crate) fn negative(curve: Curve, number: &[u8]) -> Vec<u8> {
     padded(&negative.to_bytes_be(), number.len())
 }
 
+/// `x / z²` and `y / z³`, for numbers of Fp2. Both are 0 for the point at infinity, whose `z` is 0.
+pub(crate) fn from_jacobian(curve: Curve, point: [[Vec<u8>; 2]; 3]) -> [[Vec<u8>; 2]; 2] {
+    let q = &BigUint::from_bytes_le(curve.base_modulus());
+    let times = |[a, b]: &[BigUint; 2], [c, d]: &[BigUint; 2]| {
+        [(a * c + (q - b) * d) % q, (a * d + b * c) % q]
+    };
+    let [x, y, [c0, c1]] = point.map(|pair| pair.map(|part| BigUint::from_bytes_be(&part)));
+    let by_norm = (&c0 * &c0 + &c1 * &c1).modinv(q).unwrap_or_default();
+    let inverse = [c0, q - c1].map(|part| part * &by_norm % q);
+    let square = times(&inverse, &inverse);
+    [times(&x, &square), times(&times(&y, &inverse), &square)]
+        .map(|pair| pair.map(|part| padded(&part.to_bytes_be(), width(curve))))
+}
+
 /// The big-endian number with zeros before it, or without some. The result has `width` bytes.
 pub(crate) fn padded(number: &[u8], width: usize) -> Vec<u8> {
     let digits = &number[number.len().saturating_sub(width)..];

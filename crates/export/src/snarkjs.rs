@@ -1,8 +1,8 @@
 //! The JSON files of snarkjs: `verification_key.json`, `proof.json` and `public.json`.
 //!
-//! What this module reads may come from a stranger. It accepts the spellings of numbers that
-//! snarkjs accepts, but none at or above the modulus, and says which field is wrong. It does not
-//! check that points are on the curve: the verifier does.
+//! What this module reads may come from a stranger. It accepts the forms of numbers and points that
+//! snarkjs accepts, but no number at or above the modulus, and says which field is wrong. It does
+//! not check that points are on the curve: the verifier does.
 
 use num_bigint::BigUint;
 use serde::Serialize;
@@ -11,7 +11,7 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 use zkpnet_circom::{Coordinate, Curve, G1Point, G2Point, KeyPoints, ProofPoints};
 
-use crate::number::{is_zero, padded, width};
+use crate::number::{from_jacobian, is_zero, padded, width};
 use crate::pairing::{Target, alpha_beta};
 
 /// The largest file that is read: a key with about 16,000 public signals on BLS12-381.
@@ -127,14 +127,14 @@ pub fn read_proof(json: &[u8]) -> Result<ProofPoints, ReadError> {
     read_proof_on(json, Curve::Bn254)
 }
 
-/// Reads `proof.json` for a key on `curve`. A file that names its curve is read on that one, and
-/// the verifier then reports that the curves differ.
+/// Reads `proof.json` for a key on `curve`. A file that names a known curve is read on that one,
+/// and the verifier then reports that the curves differ.
 ///
 /// # Errors
 /// As [`read_proof`].
 pub fn read_proof_on(json: &[u8], curve: Curve) -> Result<ProofPoints, ReadError> {
-    let file = File::open(json)?;
-    let curve = if file.0.get("curve").is_some() { file.curve()? } else { curve };
+    let file = File(parse(json)?);
+    let curve = file.curve().unwrap_or(curve);
     Ok(ProofPoints {
         curve,
         a: file.field("pi_a")?.g1(curve)?,
@@ -180,15 +180,21 @@ fn integer_digits(json: &str) -> Option<String> {
 /// # Errors
 /// If the file is too large, no JSON, or a field is missing or wrong.
 pub fn read_verification_key(json: &[u8]) -> Result<KeyPoints, ReadError> {
-    let file = File::open(json)?;
+    let file = File(parse(json)?);
     let curve = file.curve()?;
-    let ic: Vec<G1Point> =
-        file.field("IC")?.elements()?.map(|point| point.g1(curve)).collect::<Result<_, _>>()?;
+    // snarkjs needs affine points for the signals, too. This bounds the inversions for a file.
+    let read = |(place, point): (usize, Field<'_>)| match place {
+        0 => point.g1(curve),
+        _ => point.affine_g1(curve),
+    };
+    let ic: Vec<_> =
+        file.field("IC")?.elements()?.enumerate().map(read).collect::<Result<_, _>>()?;
     if ic.is_empty() {
         return Err(wrong("IC", "is empty: it must have a point for the constant 1"));
     }
-    let public = file.0.get("nPublic");
-    if public.is_some_and(|public| public.as_u64() != Some(ic.len() as u64 - 1)) {
+    let public = &file.0["nPublic"];
+    let public = public.as_u64().or_else(|| public.as_str()?.parse().ok());
+    if public.is_some_and(|public| public != ic.len() as u64 - 1) {
         return Err(wrong("nPublic", "is not the number of points in IC minus 1"));
     }
     Ok(KeyPoints {
@@ -249,18 +255,12 @@ fn parse<T: DeserializeOwned>(json: &[u8]) -> Result<T, ReadError> {
 struct File(Value);
 
 impl File {
-    fn open(json: &[u8]) -> Result<Self, ReadError> {
-        let file = File(parse(json)?);
-        match file.0.get("protocol").map(Value::as_str) {
-            None | Some(Some("groth16")) => Ok(file),
-            Some(_) => Err(wrong("protocol", "is not groth16")),
-        }
-    }
-
+    /// As in snarkjs, the fields decide what a file is. `protocol` only explains a missing one.
     fn field(&self, name: &str) -> Result<Field<'_>, ReadError> {
-        match self.0.get(name) {
-            Some(value) => Ok(Field { name: name.to_owned(), value }),
-            None => Err(wrong(name, "is missing")),
+        match (self.0.get(name), self.0["protocol"].as_str()) {
+            (Some(value), _) => Ok(Field { name: name.to_owned(), value }),
+            (None, None | Some("groth16" | "groth")) => Err(wrong(name, "is missing")),
+            (None, Some(_)) => Err(wrong("protocol", "is not groth16")),
         }
     }
 
@@ -289,12 +289,6 @@ impl<'a> Field<'a> {
             let name = format!("{}[{index}]", self.name);
             Field { name, value }
         }))
-    }
-
-    fn tuple<const N: usize>(&self, problem: &'static str) -> Result<[Field<'a>; N], ReadError> {
-        // One more than needed is enough to see that the list is too long.
-        let elements: Vec<_> = self.elements()?.take(N + 1).collect();
-        elements.try_into().map_err(|_| wrong(&self.name, problem))
     }
 
     /// A number below the modulus, as little-endian bytes.
@@ -334,34 +328,45 @@ impl<'a> Field<'a> {
     }
 
     fn pair(&self, curve: Curve) -> Result<[Coordinate; 2], ReadError> {
-        let [c0, c1] = self.tuple("has not 2 coefficients")?;
-        Ok([c0.coordinate(curve)?, c1.coordinate(curve)?])
+        match &self.elements()?.take(3).collect::<Vec<_>>()[..] {
+            [c0, c1] => Ok([c0.coordinate(curve)?, c1.coordinate(curve)?]),
+            _ => Err(wrong(&self.name, "has not 2 coefficients")),
+        }
+    }
+
+    /// The affine coordinates of `[x, y]`, or of the Jacobian `[x, y, z]`. `read` gives a number of Fp2.
+    fn point(
+        &self,
+        curve: Curve,
+        read: impl Fn(&Self) -> Result<[Coordinate; 2], ReadError>,
+    ) -> Result<[[Coordinate; 2]; 2], ReadError> {
+        match &self.elements()?.take(4).collect::<Vec<_>>()[..] {
+            [x, y] => Ok([read(x)?, read(y)?]),
+            [x, y, z] => Ok(match [read(x)?, read(y)?, read(z)?] {
+                [x, y, [c0, c1]] if c0 == padded(&[1], c0.len()) && is_zero(&c1) => [x, y],
+                point => from_jacobian(curve, point),
+            }),
+            _ => Err(wrong(&self.name, "has neither 2 nor 3 coordinates")),
+        }
     }
 
     fn g1(&self, curve: Curve) -> Result<G1Point, ReadError> {
-        let [x, y, z] = self.tuple("has not 3 coordinates")?;
-        let infinity = z.is_infinite(&z.coordinate(curve)?)?;
-        let (x, y) = (x.coordinate(curve)?, y.coordinate(curve)?);
-        let zero = vec![0; width(curve)];
-        Ok(if infinity { G1Point { x: zero.clone(), y: zero } } else { G1Point { x, y } })
+        let [[x, _], [y, _]] = self.point(curve, |it| Ok([it.coordinate(curve)?, Vec::new()]))?;
+        Ok(G1Point { x, y })
+    }
+
+    fn affine_g1(&self, curve: Curve) -> Result<G1Point, ReadError> {
+        match self.elements()?.nth(2) {
+            Some(z) if z.coordinate(curve)? > padded(&[1], width(curve)) => {
+                Err(wrong(&z.name, "is not 1: the point is not in affine form"))
+            }
+            _ => self.g1(curve),
+        }
     }
 
     fn g2(&self, curve: Curve) -> Result<G2Point, ReadError> {
-        let [x, y, z] = self.tuple("has not 3 coordinates")?;
-        let [c0, c1] = z.pair(curve)?;
-        let infinity = z.is_infinite(&[c1, c0].concat())?;
-        let (x, y) = (x.pair(curve)?, y.pair(curve)?);
-        let zero = || [vec![0; width(curve)], vec![0; width(curve)]];
-        Ok(if infinity { G2Point { x: zero(), y: zero() } } else { G2Point { x, y } })
-    }
-
-    /// For `z`, as one big-endian number.
-    fn is_infinite(&self, z: &[u8]) -> Result<bool, ReadError> {
-        match z {
-            _ if is_zero(z) => Ok(true),
-            _ if z == padded(&[1], z.len()) => Ok(false),
-            _ => Err(wrong(&self.name, "is not 1: the point is not in affine form")),
-        }
+        let [x, y] = self.point(curve, |it| it.pair(curve))?;
+        Ok(G2Point { x, y })
     }
 }
 
@@ -380,6 +385,18 @@ mod tests {
             let json = verification_key_json(&key);
             assert_eq!(json, file(curve, "verification_key.json").trim_end());
             assert_eq!(read_verification_key(json.as_bytes()).unwrap(), key);
+        }
+    }
+
+    #[test]
+    fn the_other_forms_that_snarkjs_accepts_give_the_same_points() {
+        let forms = include_str!("../../../tests/fixtures/forms/age_check.json");
+        let forms: Value = serde_json::from_str(forms).unwrap();
+        for curve in Curve::ALL {
+            let Example { proof, key, .. } = fixtures::example(curve);
+            let other = |name: &str| forms[curve_name(curve)][name].to_string().into_bytes();
+            assert_eq!(read_proof_on(&other("proof"), curve), Ok(proof));
+            assert_eq!(read_verification_key(&other("key")), Ok(key));
         }
     }
 
@@ -479,13 +496,14 @@ mod tests {
         refused("/pi_b/1/0", "q", &format!("pi_b[1][0] {modulus}"));
         refused("/pi_b/1/0", "7.5", "pi_b[1][0] is no string");
         refused("/pi_b/1", r#"["1"]"#, "pi_b[1] has not 2 coefficients");
-        refused("/pi_c", r#"["1", "2", "1", "1"]"#, "pi_c has not 3 coordinates");
+        refused("/pi_c", r#"["1", "2", "1", "1"]"#, "pi_c has neither 2 nor 3 coordinates");
         refused("/pi_c/1", r#""-1""#, "pi_c[1] is no decimal number");
         refused("/pi_c/1", r#""""#, "pi_c[1] is no decimal number");
         refused("/pi_c/1", r#""0x""#, "pi_c[1] is no decimal number");
-        refused("/pi_c/2", r#""2""#, "pi_c[2] is not 1: the point is not in affine form");
+        refused("/IC/1/2", r#""2""#, "IC[1][2] is not 1: the point is not in affine form");
         refused("/curve", r#""secp256k1""#, "curve is neither bn128 nor bls12381");
-        refused("/protocol", r#""plonk""#, "protocol is not groth16");
+        refused("", r#"{"protocol": "plonk", "curve": "bn128"}"#, "protocol is not groth16");
+        refused("/nPublic", r#""4""#, "nPublic is not the number of points in IC minus 1");
         refused("/nPublic", "4", "nPublic is not the number of points in IC minus 1");
         refused("/IC", "[]", "IC is empty: it must have a point for the constant 1");
         refused("/IC/3/1", "null", "IC[3][1] is no string");

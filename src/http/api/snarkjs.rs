@@ -108,17 +108,11 @@ pub(super) fn read_signal(field: &str, json: &Json) -> Result<Bytes32, FieldErro
 
 /// Reads the content of `proof.json`.
 pub(super) fn read_proof(field: &str, json: Json) -> Result<ProofPoints, FieldError> {
-    let mut proof = value(json);
-    let read = snarkjs::read_proof(proof.to_string().as_bytes());
+    let proof = value(json).to_string();
+    let read = |curve| snarkjs::read_proof_on(proof.as_bytes(), curve);
     // rapidsnark and iden3's clients leave out the curve. Coordinates of BLS12-381 are too large
     // for BN254.
-    if let (Err(_), Some(fields)) = (&read, proof.as_object_mut())
-        && fields.insert("curve".to_owned(), "bls12381".into()).is_none()
-        && let Ok(points) = snarkjs::read_proof(proof.to_string().as_bytes())
-    {
-        return Ok(points);
-    }
-    read.map_err(|error| refusal(field, &error))
+    read(Curve::Bn254).or_else(|error| read(Curve::Bls12_381).map_err(|_| refusal(field, &error)))
 }
 
 /// Reads the content of `verification_key.json`.
