@@ -53,7 +53,7 @@ pub enum Interface {
     Full,
     /// Only the public `verifyProof(a, b, c, signals)`, as in the contracts of snarkjs.
     ///
-    /// The points are the words of [`proof`], so a coordinate of BLS12-381 takes two. Without public
+    /// The points are the words of [`proof`], so a coordinate of BLS12-381 takes two. Without
     /// signals, the last argument is an empty `uint256[]`, because Solidity has no `uint256[0]`.
     Snarkjs,
 }

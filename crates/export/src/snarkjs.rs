@@ -334,7 +334,7 @@ impl<'a> Field<'a> {
         }
     }
 
-    /// The affine coordinates of `[x, y]`, or of the Jacobian `[x, y, z]`. `read` gives a number of Fp2.
+    /// The affine form of `[x, y]`, or of the Jacobian `[x, y, z]`. `read` gives a number of Fp2.
     fn point(
         &self,
         curve: Curve,
