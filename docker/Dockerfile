@@ -11,6 +11,15 @@ ARG BASE_IMAGE=debian:bookworm-slim
 # Everything except the binary. This stage comes first, so that `--target runtime` builds only this
 # stage. An existing binary can then be added to it.
 FROM ${BASE_IMAGE} AS runtime
+# A base image is older than Debian's latest security updates. Docker caches this step until UPDATED
+# gets another value, such as today's date.
+ARG UPDATED
+RUN if command -v apt-get; then \
+        apt-get update -o APT::Update::Error-Mode=any \
+     && DEBIAN_FRONTEND=noninteractive apt-get upgrade --yes --with-new-pkgs --no-install-recommends \
+     && apt-get clean \
+     && rm -rf /var/lib/apt/lists/*; \
+    fi
 # The id is above those of a distribution's own users. It must never change, because files in
 # volumes belong to it.
 RUN groupadd --gid 10001 zkp \

@@ -15,11 +15,13 @@
 #
 # What is there and was made by these same files is not made again. The Debian itself is also kept as an archive outside the tree,
 # ${XDG_CACHE_HOME:-~/.cache}/zkpnet/images, for an engine that has forgotten its images. ZKP_CI_SUITE names another release than
-# bookworm, ZKP_CI_MIRROR another mirror than deb.debian.org.
+# bookworm, ZKP_CI_MIRROR another mirror than deb.debian.org, and ZKP_CI_SECURITY_MIRROR that of the security updates.
+# zkp-coordinator is made anew each day, with that day's updates.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 suite=${ZKP_CI_SUITE:-bookworm}
 mirror=${ZKP_CI_MIRROR:-http://deb.debian.org/debian}
+security_mirror=${ZKP_CI_SECURITY_MIRROR:-${mirror%/}-security}
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/zkpnet/images
 binary='' tag=ci rust=''
 case ${1:-} in
@@ -70,6 +72,9 @@ make() {
 
 bootstrap() {
     debootstrap --variant=minbase "$suite" "$temporary/root" "$mirror"
+    # debootstrap reads only one suite. docker/Dockerfile installs the updates of these.
+    printf 'deb %s %s main\n' "$mirror" "$suite-updates" "$security_mirror" "$suite-security" \
+        >> "$temporary/root/etc/apt/sources.list"
     # What the slim images of Debian leave out too.
     rm -rf "$temporary"/root/usr/share/{doc,info,locale,man}/* "$temporary"/root/var/cache/apt/*.bin \
         "$temporary"/root/var/cache/apt/archives/*.deb "$temporary"/root/var/lib/apt/lists/* "$temporary"/root/var/log/*.log
@@ -82,7 +87,7 @@ bootstrap() {
     rm -rf --one-file-system "$temporary/root"
 }
 
-key=$suite-$(declare -f bootstrap | digest)
+key=$suite-$(digest <<< "$(declare -f bootstrap) $mirror $security_mirror")
 archive=$cache/debian-$key.tar
 if ! is_made zkp-ci/debian "$key"; then
     if [ ! -f "$archive" ]; then
@@ -123,10 +128,12 @@ programs=("$binary")
 bench=$(dirname "$binary")/zkpnet-bench
 if [ -x "$bench" ]; then programs+=("$bench"); else echo "images: $bench is missing, so the image has no \`zkpnet bench\`" >&2; fi
 configs=$(find config -type f | sort)
+today=$(date -u +%F)
 # shellcheck disable=SC2086 # one word for each file
-own=$(digest "${programs[@]}" docker/Dockerfile docker/entrypoint.sh docker/ci/zkpnet.Dockerfile $configs <<< "$base $configs")
+own=$(digest "${programs[@]}" docker/Dockerfile docker/entrypoint.sh docker/ci/zkpnet.Dockerfile $configs <<< "$base $today $configs")
 is_made "zkp-coordinator:$tag" "$own" && exit 0
-make zkp-ci/runtime docker build --build-arg BASE_IMAGE=zkp-ci/debian --target runtime -t zkp-ci/runtime -f docker/Dockerfile .
+make zkp-ci/runtime docker build --network host --build-arg BASE_IMAGE=zkp-ci/debian --build-arg "UPDATED=$today" \
+    --target runtime -t zkp-ci/runtime -f docker/Dockerfile .
 mkdir "$temporary/image"
 cp docker/ci/zkpnet.Dockerfile "$temporary/image/Dockerfile"
 # Without what is for debuggers alone, which is most of a debug build.
