@@ -152,9 +152,11 @@ deb() {
     cat LICENSE-MIT LICENSE-APACHE > "$root/usr/share/doc/zkpnet/copyright"
     gzip -9nc CHANGELOG.md > "$root/usr/share/doc/zkpnet/changelog.gz"
 
+    # dpkg ranks 1.0.0~rc.1 below 1.0.0, but 1.0.0-rc.1 above it. The file's name keeps the hyphen,
+    # because GitHub renames a file with a tilde.
     cat > "$root/DEBIAN/control" << EOF
 Package: zkpnet
-Version: $version
+Version: $(tr - '~' <<< "$version")
 Architecture: $architecture
 Maintainer: The zkpnet developers
 Installed-Size: $(du -sk "$root/usr" | cut -f 1)

@@ -110,12 +110,12 @@ fn on_aarch64_the_provers_tests_gate_the_build_and_other_processors_are_refused(
 
 /// Runs the whole of `release.sh` with stand-ins for the programs, the clients' tools and Docker.
 /// The folder `target/release-files` of the result has the files.
-fn released_on(machine: &str) -> TempDir {
+fn released_on(machine: &str, version: &str) -> TempDir {
     let copy = copy_with_stand_ins(machine, "none");
     let folder = copy.path();
     let sources = ["config", "clients", "CHANGELOG.md", "LICENSE-MIT", "LICENSE-APACHE"];
     succeeded(Command::new("cp").current_dir(root()).arg("-r").args(sources).arg(folder));
-    let program = format!("echo zkpnet {VERSION}; [ \"$1\" != man ] || touch \"$3/zkpnet.1\"");
+    let program = format!("echo zkpnet {version}; [ \"$1\" != man ] || touch \"$3/zkpnet.1\"");
     let stand_ins = [
         ("target/portable/dist/zkpnet", &*program),
         ("target/portable/dist/zkpnet-bench", ""),
@@ -139,7 +139,7 @@ fn released_on(machine: &str) -> TempDir {
 #[test]
 #[ignore = "needs dpkg-deb"]
 fn the_files_of_both_architectures_are_published_together_with_one_list_of_checksums() {
-    let [x86, arm] = ["x86_64", "aarch64"].map(released_on);
+    let [x86, arm] = ["x86_64", "aarch64"].map(|machine| released_on(machine, VERSION));
     let out = x86.path().join("target/release-files");
     let publish = format!("scripts/publish.sh v{VERSION}");
     assert!(!run_in(x86.path(), &publish, 1).contains("ran gh"), "aarch64 is missing");
@@ -176,6 +176,16 @@ fn the_files_of_both_architectures_are_published_together_with_one_list_of_check
     }
     fs::write(out.join(format!("zkpnet_{VERSION}_arm64.deb")), "damaged").unwrap();
     assert!(!run_in(x86.path(), &publish, 1).contains("ran gh"), "a file is damaged");
+}
+
+#[test]
+#[ignore = "needs dpkg-deb"]
+fn a_release_upgrades_the_package_of_its_prerelease() {
+    let copy = released_on("x86_64", "1.0.0-rc.1");
+    let package = copy.path().join("target/release-files/zkpnet_1.0.0-rc.1_amd64.deb");
+    let version = succeeded(Command::new("dpkg-deb").arg("-f").arg(package).arg("Version"));
+    assert_eq!(version.trim(), "1.0.0~rc.1");
+    succeeded(Command::new("dpkg").args(["--compare-versions", version.trim(), "lt", "1.0.0"]));
 }
 
 #[test]
