@@ -7,9 +7,9 @@ use super::keys::BuiltIn::{Derived, PerRole, Same, Unset};
 use super::keys::Limits::{Between, Type};
 use super::keys::{KeySpec, Source, section};
 use super::values::{
-    Address, BucketUrl, ByteSize, CircuitName, CircuitPrograms, DatabaseHost, Host, HttpUrl, Id,
-    KeyRequirement, LogFormat, LogLevel, Network, Peer, Secret, SecretHeaders, SslMode,
-    SubjectGrant, VectorInstructions, WebOrigin,
+    Address, BucketEndpoint, BucketUrl, ByteSize, CircuitName, CircuitPrograms, DatabaseHost, Host,
+    HttpUrl, Id, KeyRequirement, LogFormat, LogLevel, Network, Peer, Secret, SecretHeaders,
+    SslMode, SubjectGrant, VectorInstructions, WebOrigin,
 };
 use std::path::PathBuf;
 use std::time::Duration;
@@ -87,8 +87,8 @@ section! {
     /// Origins of the web pages that may use the API (CORS). `*` allows all, but without the
     /// browser's credentials. If not set, no other origin can read a response.
     cors_origins: Vec<WebOrigin> = Unset, Type, Roles::API;
-    /// Proxies whose `X-Forwarded-For` is trusted for the client address in the logs. On a
-    /// coordinator, list the gateways.
+    /// Proxies whose `X-Forwarded-For` is trusted for the client address in the logs, and whose
+    /// `X-Forwarded-Prefix` is added to `Location`. On a coordinator, list the gateways.
     trusted_proxies: Vec<Network> = Unset, Type, Roles::API;
     /// Additional host names that a development node accepts, such as `host.docker.internal`. It
     /// refuses other names, to prevent DNS rebinding. IP addresses and `localhost` are always
@@ -212,8 +212,9 @@ section! {
     /// The bucket, with an optional prefix: `s3://BUCKET/PREFIX`. The cluster adds its id to the
     /// prefix. The bucket is used once every coordinator has the same URL.
     url: Option<BucketUrl> = Unset, Type, Roles::CLUSTER;
-    /// URL of the server. Workers download from it, too. If not set: Amazon S3.
-    endpoint: Option<HttpUrl> = Unset, Type, Roles::CLUSTER;
+    /// URL of the server. Workers download from it, too. For virtual-hosted addresses, begin the
+    /// host with `{bucket}.`, as in `https://{bucket}.s3.example.com`. If not set: Amazon S3.
+    endpoint: Option<HttpUrl> as Option<BucketEndpoint> = Unset, Type, Roles::CLUSTER;
     /// The bucket's region. If not set: us-east-1.
     region: Option<Id> = Unset, Type, Roles::CLUSTER;
     /// Id of the access key. If not set, the variables that begin with `AWS_` are read, and then

@@ -1,21 +1,74 @@
-//! Wrong settings, and a server with a certificate of its own.
+//! Wrong settings, addresses, versioning, and a server with a certificate of its own.
 
+use crate::mock::{Mock, config};
 use crate::site::{Site, read_from_bucket, with};
 use std::process::Command;
+use zkpnet_ledger::Digest;
+use zkpnet_store::bucket::Bucket;
 use zkpnet_test_support::s3::S3Server;
 use zkpnet_test_support::{free_port, poll_until, said, succeeded, zkpnet};
+
+fn doctor(settings: &[(&str, String)]) -> String {
+    let (mut doctor, folder) = (zkpnet(), tempfile::tempdir().unwrap());
+    doctor.args(["doctor", "--role", "coordinator"]).envs(settings.iter().cloned());
+    doctor.env("ZKPNET_STORAGE__DATA_DIR", folder.path());
+    doctor.env("ZKPNET_RAFT__ADVERTISE_ADDRESS", "127.0.0.1:7000");
+    said(&doctor.env("ZKPNET_HTTP__PORT", free_port().to_string()).output().unwrap())
+}
+
+/// The mock is the proxy, so the endpoint's host is never looked up.
+fn doctor_at(mock: &Mock, endpoint: &str) -> String {
+    let settings = [
+        ("ZKPNET_BUCKET__URL", "s3://keys/zk"),
+        ("ZKPNET_BUCKET__ENDPOINT", endpoint),
+        ("ZKPNET_BUCKET__ACCESS_KEY_ID", "id"),
+        ("ZKPNET_BUCKET__SECRET_ACCESS_KEY", "secret"),
+        ("HTTP_PROXY", &mock.url),
+        ("NO_PROXY", "localhost"),
+    ];
+    let said = doctor(&settings.map(|(name, value)| (name, value.to_owned())));
+    assert!(said.contains("this machine can use s3://keys/zk"), "{said}");
+    said
+}
+
+#[test]
+fn doctor_warns_if_the_bucket_keeps_versions() {
+    let mock = Mock::start(&[]);
+    for (version, warns) in [(None, false), (Some("null"), false), (Some("3HL4kq"), true)] {
+        mock.state.lock().unwrap().version = version;
+        let said = doctor_at(&mock, &mock.url);
+        assert_eq!(said.contains("versioning is on"), warns, "{said}");
+    }
+}
+
+#[test]
+fn only_the_placeholder_moves_the_buckets_name_into_the_host() {
+    for (endpoint, base) in [
+        ("http://{bucket}.s3.test:9000/", "keys.s3.test:9000/"),
+        ("http://keys.s3.test:9000", "keys.s3.test:9000/keys/"),
+    ] {
+        let mock = Mock::start(&[]);
+        doctor_at(&mock, endpoint);
+        for (_, address) in &mock.state.lock().unwrap().seen {
+            let rest = address.strip_prefix(base.trim_end_matches('/')).unwrap();
+            let is_list = rest.trim_start_matches('/').starts_with('?');
+            assert!(is_list || rest.starts_with("/zk/doctor-"), "{address}");
+        }
+        let bucket = Bucket::open(&config(endpoint).unwrap()).unwrap().unwrap();
+        let url = bucket.block_on(bucket.prefix_of(&"id").signed_url(Digest::ZERO)).unwrap();
+        assert!(url.starts_with(&format!("http://{base}zk/id/files/00")), "{url}");
+    }
+    for wrong in ["{bucket}", "s3.{bucket}.test", "s3.test/{bucket}", "{bucket}.127.0.0.1"] {
+        let error = config(&format!("http://{wrong}")).unwrap_err();
+        assert!(error.contains("https://{bucket}.s3.example.com"), "{error}");
+    }
+    assert!(!config("http://id:hunter2@{bucket}.s3.test").unwrap_err().contains("hunter2"));
+}
 
 #[test]
 #[ignore = "needs SeaweedFS"]
 fn doctor_names_the_wrong_setting_and_nothing_shows_the_secret() {
     let mut site = Site::prepare(1, |_| S3Server::start());
-    let doctor = |settings: &[(&str, String)]| {
-        let mut doctor = zkpnet();
-        doctor.args(["doctor", "--role", "coordinator"]).envs(settings.iter().cloned());
-        doctor.env("ZKPNET_STORAGE__DATA_DIR", site.lab.path("data"));
-        doctor.env("ZKPNET_RAFT__ADVERTISE_ADDRESS", "127.0.0.1:7000");
-        said(&doctor.env("ZKPNET_HTTP__PORT", free_port().to_string()).output().unwrap())
-    };
     let sound = doctor(&site.s3.settings());
     assert!(sound.contains("this machine can use s3://keys/teams/zk"), "{sound}");
     let wrong_secret = with(site.s3.settings(), "ZKPNET_BUCKET__SECRET_ACCESS_KEY", "hunter2");

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use zkpnet_base::net::accepts;
 use zkpnet_base::telemetry::disk_space;
 use zkpnet_config::{Config, Loaded, Role};
-use zkpnet_store::bucket::{Bucket, Note};
+use zkpnet_store::bucket::{Bucket, Note, Versioning};
 
 /// Loads the configuration, and checks this machine for it. Returns the node if it runs and serves
 /// the API.
@@ -90,7 +90,15 @@ fn check_bucket(config: &Config, report: &mut Report) {
     // `check_secrets` has reported settings that cannot be used.
     let Ok(Some(bucket)) = Bucket::open(&config.bucket) else { return };
     match bucket.try_out() {
-        Ok(()) => report.ok("bucket", format!("this machine can use {}", bucket.url())),
+        Ok(versioning) => {
+            report.ok("bucket", format!("this machine can use {}", bucket.url()));
+            if versioning == Versioning::On {
+                let found = "versioning is on, so deleted private inputs stay in the bucket";
+                let advice = "turn it off, or make sure that a lifecycle rule expires noncurrent \
+                              versions; see docs/buckets.md";
+                report.add(Status::Warning, "bucket", found.to_owned(), advice);
+            }
+        }
         Err((step, error)) => {
             let found = format!("cannot {step} {}: {error}", bucket.url());
             report.add(Status::Problem, "bucket", found, BUCKET_ADVICE);

@@ -1,10 +1,13 @@
 //! The place of a cluster's files in object storage.
 
-use super::{Reason, Value, check_text, expected};
+use super::{HttpUrl, Reason, Value, check_text, expected};
 use std::fmt;
 
 /// S3 allows 1,024 bytes in a name, and zkpnet adds about a hundred.
 const BYTES_MAX: usize = 256;
+/// It stands for the bucket's name in an endpoint. The name itself would be ambiguous, because the
+/// server `minio.example.com` may have a bucket `minio`.
+const PLACEHOLDER: &str = "{bucket}";
 
 /// `s3://BUCKET` or `s3://BUCKET/PREFIX`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,6 +26,13 @@ impl BucketUrl {
     #[doc(hidden)]
     pub fn prefix(&self) -> &str {
         &self.prefix
+    }
+
+    /// The bucket's own address, if the endpoint is virtual-hosted.
+    #[doc(hidden)]
+    pub fn virtual_host(&self, endpoint: &HttpUrl) -> Option<String> {
+        let (scheme, rest) = endpoint.as_str().split_once(PLACEHOLDER)?;
+        Some(format!("{scheme}{}{}", self.bucket, rest.trim_end_matches('/')))
     }
 }
 
@@ -52,6 +62,35 @@ impl Value for BucketUrl {
 
     fn render(&self) -> Option<String> {
         Some(self.to_string())
+    }
+}
+
+/// A server's URL, whose host may begin with [`PLACEHOLDER`].
+#[derive(Debug, Clone)]
+pub(crate) struct BucketEndpoint(HttpUrl);
+
+impl From<BucketEndpoint> for HttpUrl {
+    fn from(endpoint: BucketEndpoint) -> Self {
+        endpoint.0
+    }
+}
+
+impl Value for BucketEndpoint {
+    const EXPECTED: &'static str =
+        "a URL such as `https://s3.example.com` or `https://{bucket}.s3.example.com`";
+
+    fn from_text(text: &str) -> Result<Self, Reason> {
+        let plain = text.replacen(&format!("://{PLACEHOLDER}."), "://bucket.", 1);
+        match HttpUrl::from_text(&plain) {
+            Ok(_) if !plain.contains(PLACEHOLDER) => Ok(Self(HttpUrl(text.to_owned()))),
+            // This reason does not quote the password.
+            Err(reason) if text.contains('@') => Err(reason),
+            _ => Err(expected::<Self>(text)),
+        }
+    }
+
+    fn render(&self) -> Option<String> {
+        self.0.render()
     }
 }
 

@@ -14,6 +14,7 @@ mod scalars;
 mod subject;
 mod units;
 
+pub(crate) use bucket::BucketEndpoint;
 pub use bucket::BucketUrl;
 pub use headers::SecretHeaders;
 pub(crate) use network::DatabaseHost;

@@ -217,7 +217,7 @@ impl Value for Address {
 
 /// The URL of an HTTP service. It must not contain a user or a password, because it is printed.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct HttpUrl(String);
+pub struct HttpUrl(pub(super) String);
 
 impl HttpUrl {
     #[must_use]

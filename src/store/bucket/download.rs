@@ -7,7 +7,7 @@ use bytes::Bytes;
 use http_body_util::BodyExt as _;
 use hyper::body::{Body as _, Incoming};
 use hyper::header::RANGE;
-use hyper::{Request, StatusCode};
+use hyper::{Request, Response, StatusCode};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 use zkpnet_base::client::HttpClient;
@@ -22,6 +22,9 @@ const PIECE_BYTES: usize = 1 << 20;
 const PIECE_LIMIT: Duration = Duration::from_secs(10);
 /// How long a bucket that has failed is left alone. Each try could delay a task by seconds.
 const PAUSE: Duration = Duration::from_secs(60);
+/// The pauses between the requests to a busy server. They are few, because a coordinator can send
+/// the rest of the blob.
+const RETRY_PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(3)];
 
 #[derive(Debug, thiserror::Error)]
 pub enum DownloadError {
@@ -71,6 +74,21 @@ impl Downloader {
         }
     }
 
+    async fn begin(&self, url: &str, offset: u64) -> Result<Response<Incoming>, DownloadError> {
+        let request =
+            Request::get(url).header(RANGE, format!("bytes={offset}-")).body(Bytes::new());
+        let request = request.map_err(|_| failed(&"the URL is not valid"))?;
+        let mut pauses = RETRY_PAUSES.into_iter();
+        loop {
+            let answer = self.client.begin(request.clone(), HEAD_LIMIT).await;
+            let answer = answer.map_err(|it| failed(&it))?;
+            match (answer.status().as_u16(), pauses.next()) {
+                (408 | 429 | 500.., Some(pause)) => tokio::time::sleep(pause).await,
+                _ => return Ok(answer),
+            }
+        }
+    }
+
     async fn download_from(
         &self,
         url: &str,
@@ -78,11 +96,7 @@ impl Downloader {
         mut offset: u64,
         store: &Store,
     ) -> Result<(), DownloadError> {
-        let failed = |reason: &dyn ToString| DownloadError::Failed(reason.to_string());
-        let request =
-            Request::get(url).header(RANGE, format!("bytes={offset}-")).body(Bytes::new());
-        let request = request.map_err(|_| failed(&"the URL is not valid"))?;
-        let answer = self.client.begin(request, HEAD_LIMIT).await.map_err(|it| failed(&it))?;
+        let answer = self.begin(url, offset).await?;
         match answer.status() {
             StatusCode::PARTIAL_CONTENT => {}
             StatusCode::OK if offset == 0 => {}
@@ -108,6 +122,10 @@ impl Downloader {
             }
         }
     }
+}
+
+fn failed(reason: &dyn ToString) -> DownloadError {
+    DownloadError::Failed(reason.to_string())
 }
 
 /// `None` if the body has ended or is cut off.

@@ -2,7 +2,7 @@
 
 use crate::PIECE_BYTES_MAX;
 use http_body_util::BodyExt as _;
-use hyper::Request;
+use hyper::{Request, StatusCode};
 use object_store::ClientOptions;
 use object_store::client::{
     self, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
@@ -20,6 +20,8 @@ const OPTIONS: HttpOptions = HttpOptions {
 };
 /// How long a server may take to begin its response, after the request has had time to arrive.
 pub(super) const HEAD_LIMIT: Duration = Duration::from_secs(10);
+/// How long a server may take to join the parts of an upload.
+pub(super) const COMPLETE_LIMIT: Duration = Duration::from_secs(600);
 /// The slowest transfer that does not count as a failure.
 const BYTES_PER_SECOND_MIN: u64 = 200 << 10;
 
@@ -49,13 +51,20 @@ impl HttpService for Connector {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let (parts, body) = request.into_parts();
         let body = body.collect().await?.to_bytes();
-        // A server may take minutes to join the parts of a large upload. The caller limits that.
-        let limit = match parts.method == hyper::Method::POST {
-            true => super::upload::COMPLETE_LIMIT,
+        // Only the request that completes an upload posts a body.
+        let limit = match parts.method == hyper::Method::POST && !body.is_empty() {
+            true => COMPLETE_LIMIT,
             false => HEAD_LIMIT + time_for(body.len()),
         };
         let head = self.0.begin(Request::from_parts(parts, body), limit).await.map_err(failure)?;
-        let whole = self.0.read(head, limit + time_for(PIECE_BYTES_MAX)).await.map_err(failure)?;
+        let mut whole =
+            self.0.read(head, limit + time_for(PIECE_BYTES_MAX)).await.map_err(failure)?;
+        // S3 responds to a stalled body with 400, which `object_store` does not retry.
+        if whole.status() == StatusCode::BAD_REQUEST
+            && String::from_utf8_lossy(whole.body()).contains("<Code>RequestTimeout</Code>")
+        {
+            *whole.status_mut() = StatusCode::REQUEST_TIMEOUT;
+        }
         Ok(whole.map(Into::into))
     }
 }

@@ -13,6 +13,7 @@ mod error;
 mod http;
 mod note;
 mod prefix;
+mod requests;
 mod trial;
 mod upload;
 
@@ -20,20 +21,16 @@ pub use self::download::{DownloadError, Downloader};
 pub use self::error::BucketError;
 pub use self::note::Note;
 pub use self::prefix::{Object, Prefix};
+pub use self::trial::Versioning;
 
-use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey};
+use self::requests::Clients;
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
 use object_store::path::Path;
-use object_store::{BackoffConfig, RetryConfig};
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::runtime::{Handle, Runtime};
 use tokio::sync::Semaphore;
 use zkpnet_config::{BucketConfig, BucketUrl};
 
-/// How long a request without much content may take, with its retries. An outage shows after this.
-const QUICK_LIMIT: Duration = Duration::from_secs(6);
-/// The same for a request with a piece of a blob.
-const PIECE_LIMIT: Duration = Duration::from_secs(60);
 /// How many parts of all uploads are in memory.
 const PARTS_MAX: usize = 16;
 const THREADS: usize = 2;
@@ -41,7 +38,7 @@ const THREADS: usize = 2;
 /// Clones share their connections and threads.
 #[derive(Clone)]
 pub struct Bucket {
-    s3: AmazonS3,
+    clients: Arc<Clients>,
     url: BucketUrl,
     threads: Arc<Threads>,
     parts: Arc<Semaphore>,
@@ -74,19 +71,22 @@ impl Bucket {
         };
         if let Some(endpoint) = &config.endpoint {
             // This key also replaces the variables for an endpoint.
-            builder = builder.with_config(AmazonS3ConfigKey::S3Endpoint, endpoint.as_str());
+            let key = AmazonS3ConfigKey::S3Endpoint;
+            builder = match url.virtual_host(endpoint) {
+                Some(own) => builder.with_config(key, own).with_virtual_hosted_style_request(true),
+                None => builder.with_config(key, endpoint.as_str()),
+            };
         }
         if let Some(region) = &config.region {
             builder = builder.with_region(region.as_str());
         }
-        let backoff = BackoffConfig { max_backoff: Duration::from_secs(1), ..Default::default() };
         let builder = builder
             .with_bucket_name(url.bucket())
             .with_http_connector(http::Connector(http::client(config)?))
-            .with_retry(RetryConfig { backoff, max_retries: 3, retry_timeout: QUICK_LIMIT })
             // Some servers have no request that deletes several objects.
             .with_disable_bulk_delete(true);
-        let s3 = builder.build().map_err(|error| format!("`bucket`: {error}"))?;
+        let clients =
+            Clients::new(builder).map(Arc::new).map_err(|error| format!("`bucket`: {error}"))?;
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(THREADS)
             .max_blocking_threads(PARTS_MAX)
@@ -96,7 +96,7 @@ impl Bucket {
             .map_err(|error| format!("cannot start the threads for the bucket: {error}"))?;
         let threads =
             Arc::new(Threads { handle: runtime.handle().clone(), runtime: Some(runtime) });
-        Ok(Some(Self { s3, url, threads, parts: Arc::new(Semaphore::new(PARTS_MAX)) }))
+        Ok(Some(Self { clients, url, threads, parts: Arc::new(Semaphore::new(PARTS_MAX)) }))
     }
 
     pub const fn url(&self) -> &BucketUrl {
@@ -114,23 +114,6 @@ impl Bucket {
         work: impl Future<Output = Result<T, BucketError>> + Send + 'static,
     ) -> Result<T, BucketError> {
         self.threads.handle.spawn(work).await?
-    }
-
-    async fn request<T: Send + 'static, F>(
-        &self,
-        limit: Duration,
-        send: impl FnOnce(AmazonS3) -> F,
-    ) -> Result<T, BucketError>
-    where
-        F: Future<Output = object_store::Result<T>> + Send + 'static,
-    {
-        let request = send(self.s3.clone());
-        self.detach(async move {
-            let answer = tokio::time::timeout(limit, request).await;
-            Ok(answer
-                .map_err(|_| BucketError::Failed(format!("no response within {limit:?}")))??)
-        })
-        .await
     }
 
     fn path(&self, below: &str) -> Path {

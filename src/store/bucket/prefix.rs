@@ -1,6 +1,7 @@
 //! One cluster's part of a bucket: its marker and its blobs.
 
-use super::{Bucket, BucketError, PIECE_LIMIT, QUICK_LIMIT};
+use super::requests::{QUICK_LIMIT, TRANSFER_LIMIT};
+use super::{Bucket, BucketError};
 use crate::{FILE_BYTES_MAX, PIECE_BYTES_MAX, digest_of};
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, TryStreamExt as _};
@@ -180,7 +181,7 @@ impl Prefix {
             }
             let (path, end) =
                 (self.path_of(digest), offset + bytes_max.min(PIECE_BYTES_MAX) as u64);
-            let read = self.bucket.request(PIECE_LIMIT, |s3| async move {
+            let read = self.bucket.transfer(TRANSFER_LIMIT, |s3| async move {
                 let answer =
                     s3.get_opts(&path, GetOptions::new().with_range(Some(offset..end))).await?;
                 let total = answer.meta.size;

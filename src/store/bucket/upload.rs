@@ -1,7 +1,9 @@
 //! Sends a blob from the disk to the bucket. It is hashed on the way, and the last request is sent
 //! only if it has its digest. So a damaged copy never becomes an object.
 
-use super::{BucketError, PIECE_LIMIT, Prefix, QUICK_LIMIT};
+use super::http::COMPLETE_LIMIT;
+use super::requests::{QUICK_LIMIT, TRANSFER_LIMIT};
+use super::{BucketError, Prefix};
 use crate::{PIECE_BYTES_MAX, Pin};
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use object_store::multipart::{MultipartStore as _, PartId};
@@ -10,7 +12,6 @@ use sha2::{Digest as _, Sha256};
 use std::fs::File;
 use std::io::{self, Read as _};
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::OwnedSemaphorePermit;
 use zkpnet_ledger::Digest;
 
@@ -18,8 +19,6 @@ use zkpnet_ledger::Digest;
 const PART_BYTES: u64 = PIECE_BYTES_MAX as u64;
 /// How many parts of one blob are sent at once. The other places stay free for inputs.
 const PARTS_AT_ONCE: usize = 4;
-/// How long a server may take to join the parts.
-pub(super) const COMPLETE_LIMIT: Duration = Duration::from_secs(600);
 
 /// A blob's file, and the hash of what was read of it.
 struct Source {
@@ -62,11 +61,12 @@ impl Prefix {
             let (Part(bytes, _permit), _) = self.next_part(source).await?;
             let put =
                 |s3: object_store::aws::AmazonS3| async move { s3.put(&path, bytes.into()).await };
-            return self.bucket.request(PIECE_LIMIT, put).await.map(drop);
+            return self.bucket.transfer(TRANSFER_LIMIT, put).await.map(drop);
         }
         let at = path.clone();
-        let begun =
-            self.bucket.request(QUICK_LIMIT, |s3| async move { s3.create_multipart(&at).await });
+        let begun = self
+            .bucket
+            .transfer(TRANSFER_LIMIT, |s3| async move { s3.create_multipart(&at).await });
         let id = begun.await?;
         let sent = self.send_parts(source, &id).await;
         if sent.is_err() {
@@ -80,7 +80,7 @@ impl Prefix {
     }
 
     async fn send_parts(&self, source: Source, id: &MultipartId) -> Result<(), BucketError> {
-        let path = self.path_of(source.digest);
+        let (digest, path) = (source.digest, self.path_of(source.digest));
         let parts = futures_util::stream::try_unfold(source, |source| async move {
             match source.bytes_left {
                 0 => Ok(None),
@@ -90,8 +90,10 @@ impl Prefix {
         let send = |(number, part): (usize, Result<Part, BucketError>)| {
             let (path, id) = (path.clone(), id.clone());
             async move {
-                let Part(bytes, _permit) = part?;
-                let put = self.bucket.request(PIECE_LIMIT, |s3| async move {
+                let Part(bytes, permit) = part?;
+                let put = self.bucket.transfer(TRANSFER_LIMIT, |s3| async move {
+                    // The request goes on after another part has failed.
+                    let _permit = permit;
                     s3.put_part(&path, &id, number, bytes.into()).await
                 });
                 put.await
@@ -100,16 +102,19 @@ impl Prefix {
         let sent: Vec<PartId> =
             parts.enumerate().map(send).buffered(PARTS_AT_ONCE).boxed().try_collect().await?;
         let id = id.clone();
-        self.bucket
-            .request(COMPLETE_LIMIT, |s3| async move {
-                s3.complete_multipart(&path, &id, sent).await.map(drop)
-            })
-            .await
+        let completed = self.bucket.transfer(2 * COMPLETE_LIMIT, |s3| async move {
+            s3.complete_multipart(&path, &id, sent).await.map(drop)
+        });
+        match completed.await {
+            // A try whose response was lost has ended the upload, so its retry finds none.
+            Err(BucketError::NotFound) if self.has_sound(digest).await? => Ok(()),
+            completed => completed,
+        }
     }
 
     async fn next_part(&self, mut source: Source) -> Result<(Part, Source), BucketError> {
         let permit = Arc::clone(&self.bucket.parts).acquire_owned();
-        let Ok(Ok(permit)) = tokio::time::timeout(PIECE_LIMIT, permit).await else {
+        let Ok(Ok(permit)) = tokio::time::timeout(TRANSFER_LIMIT, permit).await else {
             return Err(BucketError::Failed("other uploads take too long".to_owned()));
         };
         self.on_disk(move || Ok((Part(source.read_part()?, permit), source))).await
