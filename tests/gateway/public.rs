@@ -7,6 +7,7 @@ use crate::support::{DevNode, poll_until};
 use serde_json::json;
 use zkpnet::gateway::GatewayOptions;
 use zkpnet::http::{HttpOptions, PAGES, Permission, RULES};
+use zkpnet_test_support::http::HttpClient;
 
 const PAGE: &str = "https://app.example";
 
@@ -112,6 +113,33 @@ fn the_audit_log_of_a_coordinator_has_the_address_of_the_gateways_client() {
             |line: &str| line.contains("zkpnet::audit") && line.contains("client=203.0.113.9");
         node.said().lines().any(is_it).then_some(())
     });
+}
+
+#[test]
+fn a_location_has_the_path_prefix_of_a_trusted_proxy_once() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = DevNode::start(folder.path(), &[("ZKPNET_HTTP__TRUSTED_PROXIES", "127.0.0.1")]);
+    let [trusting, wary] = ["127.0.0.1", "127.0.0.2"].map(|proxy| {
+        let usual = options(&[node.client.address().parse().unwrap()]);
+        let trusted_proxies = vec![proxy.parse().unwrap()];
+        let http = HttpOptions { trusted_proxies, ..usual.http.clone() };
+        Door::start(GatewayOptions { http, ..usual })
+    });
+    let (path, body) = ("/api/v1/tasks/merkle", r#"{"leaves": ["0x1"], "leaf_index": 0}"#);
+    let ignored = ["/", "zk", "//host", "/\\host", "/a/../b", "/a?b"].map(|sent| (sent, ""));
+    for (sent, added) in [("/zk", "/zk"), ("/a/zk/", "/a/zk")].into_iter().chain(ignored) {
+        let headers = [("x-forwarded-prefix", sent), ("idempotency-key", "one")];
+        let direct = HttpClient::new(node.client.address().parse().unwrap());
+        for (answer, prefix) in [
+            (direct.post(path, &headers, body), added),
+            (trusting.post(path, &headers, body), added),
+            (wary.post(path, &headers, body), ""),
+        ] {
+            let task = answer.body["task_id"].as_str().unwrap();
+            let expected = format!("{prefix}/api/v1/tasks/{task}");
+            assert_eq!(answer.header("location"), Some(&*expected), "{sent}");
+        }
+    }
 }
 
 #[test]

@@ -1,14 +1,17 @@
-//! Finds out who sent a request that came through proxies.
+//! Finds out who sent a request that came through proxies, and under which path.
 //!
 //! Every client can send `X-Forwarded-For`. So the header counts only if the request comes from a
 //! proxy of `http.trusted_proxies`. Each proxy adds the address that it got the request from at the
 //! end of the list. The client is therefore the last address that is not one of these proxies.
 
+use actix_web::dev::ServiceResponse;
+use actix_web::http::header::{HeaderValue, LOCATION};
 use actix_web::{HttpRequest, web};
 use std::net::{IpAddr, SocketAddr};
 use zkpnet_config::Network;
 
 const X_FORWARDED_FOR: &str = "x-forwarded-for";
+const X_FORWARDED_PREFIX: &str = "x-forwarded-prefix";
 
 pub(super) struct TrustedProxies(pub(super) Vec<Network>);
 
@@ -32,6 +35,31 @@ pub fn client_address(request: &HttpRequest) -> Option<IpAddr> {
         client = address;
     }
     Some(client)
+}
+
+/// Adds the prefix that a proxy has stripped to a `Location` in the API. A gateway does not forward
+/// the header, so the prefix is added once.
+pub(super) fn prefix_location(answer: &mut ServiceResponse) {
+    let path = answer.headers().get(LOCATION).and_then(|path| path.to_str().ok());
+    let Some(path) = path.filter(|path| path.starts_with("/api/")) else { return };
+    if let Some(prefix) = path_prefix(answer.request())
+        && let Ok(whole) = HeaderValue::try_from(format!("{prefix}{path}"))
+    {
+        answer.headers_mut().insert(LOCATION, whole);
+    }
+}
+
+/// Only a plain path counts. A proxy may pass on a client's header, and `//host` is another site.
+fn path_prefix(request: &HttpRequest) -> Option<&str> {
+    let proxies = request.app_data::<web::Data<TrustedProxies>>()?;
+    let prefix = request.headers().get_all(X_FORWARDED_PREFIX).next_back()?;
+    let prefix = prefix.to_str().ok()?.trim_end_matches('/');
+    let is_plain = |part: &str| {
+        !matches!(part, "" | "." | "..")
+            && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._~%".contains(&byte))
+    };
+    let is_trusted = proxies.include(request.peer_addr()?.ip().to_canonical());
+    (is_trusted && prefix.strip_prefix('/')?.split('/').all(is_plain)).then_some(prefix)
 }
 
 /// Some proxies add the client's port to the address.

@@ -9,7 +9,7 @@
 //! Bodies and query strings are never logged.
 
 use super::connection::Serving;
-use super::forwarded::client_address;
+use super::forwarded::{client_address, prefix_location};
 use super::hosts::HostNames;
 use super::request_metrics::{InFlight, record};
 use crate::access::{self, Caller, Subject, id_text, is_administrative};
@@ -267,6 +267,7 @@ impl Seen {
             answer.headers_mut().insert(name, value);
         }
         self.common_headers(answer.headers_mut());
+        prefix_location(&mut answer);
         if self.is_over_https {
             browser::secure_login(answer.headers_mut());
         }
