@@ -33,6 +33,8 @@ const HTTP: HttpOptions = HttpOptions {
 };
 /// Time limit of a whole request, not counting the time that the server is asked to wait.
 pub(super) const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(60);
+/// The ledger's limits keep every list of circuits or workers within so many pages.
+const LIST_PAGES_MAX: usize = 2_000;
 /// Services send something at least every 15 seconds to those that follow events.
 const SILENCE_MAX: Duration = Duration::from_secs(40);
 
@@ -167,6 +169,28 @@ impl Client {
     /// Requests a page. The service may take `wait` longer to answer.
     pub fn get(&self, path_and_query: &str, wait: Duration) -> Result<Value, CallError> {
         self.get_within(path_and_query, EXCHANGE_TIMEOUT + wait)
+    }
+
+    /// Requests all pages of `/api/v1/NAME`, and joins their arrays `NAME`.
+    pub(super) fn list(&self, name: &str) -> Result<Value, CallError> {
+        self.list_within(name, EXCHANGE_TIMEOUT)
+    }
+
+    /// The same with a time limit for each page.
+    pub(super) fn list_within(&self, name: &str, limit: Duration) -> Result<Value, CallError> {
+        let (mut items, mut query) = (Vec::new(), String::new());
+        for _ in 0..LIST_PAGES_MAX {
+            let mut page = self.get_within(&format!("/api/v1/{name}{query}"), limit)?;
+            let cursor = page.get("next_cursor").and_then(Value::as_str).map(percent_encode);
+            let Some(Value::Array(own)) = page.get_mut(name) else { return Ok(page) };
+            items.append(own);
+            let Some(cursor) = cursor else {
+                *own = items;
+                return Ok(page);
+            };
+            query = format!("?cursor={cursor}");
+        }
+        Err(self.strange(format!("more than {LIST_PAGES_MAX} pages of {name}")))
     }
 
     /// Requests a page with the given time limit.

@@ -2,10 +2,9 @@
 
 use super::{Client, Failure, Printer, Verdict, member, printable, table};
 use serde_json::Value;
-use std::time::Duration;
 
 pub(super) fn show_workers(client: &Client, printer: &Printer) -> Result<Verdict, Failure> {
-    printer.print_table(&client.get("/api/v1/workers", Duration::ZERO)?, describe_workers)?;
+    printer.print_table(&client.list("workers")?, describe_workers)?;
     Ok(Verdict::Done)
 }
 

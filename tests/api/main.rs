@@ -14,6 +14,7 @@ mod events;
 mod jwt;
 mod lists;
 mod merkle;
+mod pages;
 mod protocol;
 mod repetition;
 mod service;

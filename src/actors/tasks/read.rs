@@ -32,6 +32,8 @@ const SEQUENCE_MAX: u64 = i64::MAX as u64;
 /// progress. The lower limit keeps waiting clients from blocking others.
 const WAITING_MAX: usize = REQUESTS_MAX / 4;
 
+type PlacedList = (TaskList, Vec<ListPlace>);
+
 /// A task with its prospects.
 pub struct Explanation {
     pub task: Task,
@@ -89,6 +91,12 @@ impl TasksHandle {
     /// A page of a list. It comes from the ledger as far as that is sufficient, then from both,
     /// then from the archive.
     pub async fn list(&self, request: ListTasks) -> Result<TaskList, TaskError> {
+        Ok(self.list_with_places(request).await?.0)
+    }
+
+    /// Also returns for each task the `before` of a page that begins with it.
+    #[doc(hidden)]
+    pub async fn list_with_places(&self, request: ListTasks) -> Result<PlacedList, TaskError> {
         self.run(REQUEST_LIMIT, self.page(request)).await
     }
 
@@ -179,7 +187,7 @@ impl TasksHandle {
         Ok(())
     }
 
-    async fn page(&self, request: ListTasks) -> Result<TaskList, TaskError> {
+    async fn page(&self, request: ListTasks) -> Result<PlacedList, TaskError> {
         let ListTasks { tenant, filter, before, limit, consistency } = request;
         let place = before.unwrap_or_default();
         let sequence = place.sequence.filter(|_| place.epoch.is_none());
@@ -204,13 +212,15 @@ impl TasksHandle {
         if !self.parts.archivist.is_configured() || is_enough {
             let next_before =
                 page.next_before.map(|before| ListPlace { epoch: None, sequence: Some(before) });
-            return Ok(TaskList { tasks: page.tasks, labels, next_before, as_of });
+            return Ok(in_own_epoch(TaskList { tasks: page.tasks, labels, next_before, as_of }));
         }
         match self.archived_page(tenant, &filter, place, limit).await {
             Ok((own, rows)) => {
                 labels.extend(rows.iter().map(|row| (row.task.id, row.labels.clone())));
-                let (tasks, next_before) = merge(own, page, rows, usize::from(limit));
-                Ok(TaskList { tasks, labels, next_before, as_of })
+                let restored = self.restored(own, &rows);
+                let (merged, next_before) = merge(own, page, rows, restored, usize::from(limit));
+                let (places, tasks) = merged.into_iter().unzip();
+                Ok((TaskList { tasks, labels, next_before, as_of }, places))
             }
             Err(error) => {
                 // Tasks that are newer than every deleted one are known without the archive.
@@ -221,9 +231,18 @@ impl TasksHandle {
                 }
                 let next_before =
                     Some(ListPlace { epoch: None, sequence: Some(newest_forgotten + 1) });
-                Ok(TaskList { tasks, labels, next_before, as_of })
+                Ok(in_own_epoch(TaskList { tasks, labels, next_before, as_of }))
             }
         }
+    }
+
+    /// The archived tasks of earlier clusters that the ledger has from a backup. A list shows them
+    /// at their place in the ledger, which may be on another page.
+    fn restored(&self, own_epoch: i64, rows: &[ArchivedTask]) -> BTreeSet<TaskId> {
+        let earlier = rows.iter().filter(|row| row.place.epoch != own_epoch).map(|row| row.task.id);
+        self.parts
+            .raft
+            .with_ledger(|ledger| earlier.filter(|id| ledger.task(*id).is_some()).collect())
     }
 
     /// A page of the archive, and this cluster's epoch in it.
@@ -281,14 +300,22 @@ fn unreadable(error: &ReadingError) -> TaskError {
     TaskError::ArchiveUnavailable(reason.to_owned())
 }
 
+fn in_own_epoch(list: TaskList) -> PlacedList {
+    let place = |task: &Task| ListPlace { epoch: None, sequence: Some(task.sequence + 1) };
+    let places = list.tasks.iter().map(place).collect();
+    (list, places)
+}
+
 /// Merges a page of the ledger and a page of the archive, newest first. Each page is complete only
 /// down to some position. The next page has the tasks below the higher of the two positions.
+/// Rows that the ledger's page or `known` has are left out.
 fn merge(
     own_epoch: i64,
     page: TaskPage,
     rows: Vec<ArchivedTask>,
+    mut known: BTreeSet<TaskId>,
     limit: usize,
-) -> (Vec<Task>, Option<ListPlace>) {
+) -> (Vec<(ListPlace, Task)>, Option<ListPlace>) {
     let of_ledger = page.next_before.map(|floor| (own_epoch, floor));
     // If the archive's page is full, more tasks may follow directly after its last row.
     let of_archive = rows
@@ -296,8 +323,8 @@ fn merge(
         .filter(|_| rows.len() >= limit)
         .map(|row| (row.place.epoch, row.place.sequence));
     let floor = of_ledger.max(of_archive);
+    known.extend(page.tasks.iter().map(|task| task.id));
     let kept = page.tasks.into_iter().map(|task| ((own_epoch, task.sequence), task));
-    let known: BTreeSet<TaskId> = kept.clone().map(|(_, task)| task.id).collect();
     let rows = rows.into_iter().filter(|row| !known.contains(&row.task.id));
     let rows = rows.map(|row| ((row.place.epoch, row.place.sequence), row.task));
     let mut all: Vec<((i64, u64), Task)> =
@@ -306,11 +333,13 @@ fn merge(
     let is_cut = all.len() > limit;
     all.truncate(limit);
     let next = if is_cut { all.last().map(|(place, _)| *place) } else { floor };
-    let next = next.map(|(epoch, sequence)| ListPlace {
+    let below = |(epoch, sequence): (i64, u64)| ListPlace {
         epoch: Some(epoch).filter(|epoch| *epoch != own_epoch),
         sequence: Some(sequence),
-    });
-    (all.into_iter().map(|(_, task)| task).collect(), next)
+    };
+    let placed =
+        all.into_iter().map(|((epoch, sequence), task)| (below((epoch, sequence + 1)), task));
+    (placed.collect(), next.map(below))
 }
 
 /// Requests that wait for a task to end. When they are woken, they read the ledger themselves.

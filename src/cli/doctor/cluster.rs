@@ -62,7 +62,7 @@ pub(super) fn check_cluster(place: &Place, report: &mut Report) -> Result<(), Fa
         reports.push(check_member(one, place, report)?);
     }
     HealthFinding::merge(reports).iter().for_each(|finding| report_health(finding, report));
-    let workers = match client.get_within("/api/v1/workers", ANSWER_LIMIT) {
+    let workers = match client.list_within("workers", ANSWER_LIMIT) {
         Ok(answer) => answer.get("workers").and_then(Value::as_array).cloned().unwrap_or_default(),
         Err(error) => {
             let advice = "set ZKPNET_API_KEY, or use --token-file";

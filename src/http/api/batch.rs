@@ -1,6 +1,7 @@
 //! Several tasks in one request: `POST /api/v1/tasks/batch` submits them together, and
 //! `POST /api/v1/tasks/results` shows how they ended.
 
+use super::page::{LONG_BYTES, Page};
 use super::prove::{INPUTS, decode_inputs};
 use super::tasks::document::TaskDocument;
 use super::tasks::submission::{LEAVES_MAX, OPTIONS, decode_merkle, decode_options};
@@ -15,7 +16,7 @@ use crate::state::{AppState, Limits};
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, web};
 use serde::Serialize;
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use utoipa::ToSchema;
@@ -194,6 +195,10 @@ pub(super) struct ResultsAnswer {
     status: ResultsStatus,
     /// The tasks in the order of the request, with their proofs.
     tasks: Vec<TaskDocument>,
+    /// Send this as `cursor` to get the next page. Absent on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    next_cursor: Option<String>,
     /// The ids of tasks that do not exist, or belong to another tenant.
     #[schema(format = Uuid)]
     unknown: Vec<String>,
@@ -219,7 +224,10 @@ pub(super) enum ResultsStatus {
         ("wait" = Option<String>, Query,
             description = "Hold the request until all tasks have ended, for at most this long: \
                            `500ms`, `30s`, `1m`. Cut to the server's limit",
-            example = "30s")
+            example = "30s"),
+        ("cursor" = Option<String>, Query,
+            description = "`next_cursor` of the previous page, with the same ids. `status` and \
+                           `unknown` cover all ids on every page")
     ),
     responses(
         (status = 200, description = "The tasks that are known", body = ResultsAnswer),
@@ -237,9 +245,14 @@ pub(crate) async fn results(
     state: web::Data<AppState>,
     limits: web::Data<Limits>,
 ) -> Result<HttpResponse, Problem> {
-    let wait = Query::of(&request, &["wait"])?.take_as("wait", parse_duration)?;
+    let mut query = Query::of(&request, &["wait", "cursor"])?;
+    let wait = query.take_as("wait", parse_duration)?;
     let limit = wait.unwrap_or_default().min(limits.wait_max);
     let tasks = read_json(&request, payload, &limits, decode_ids).await?;
+    let first = query.take_as("cursor", |text| {
+        let place = text.parse().ok().filter(|place| *place < tasks.len());
+        place.ok_or("is not a cursor of these ids; begin again without one")
+    })?;
     let get = |limit| GetResults { tenant: caller.tenant, tasks: tasks.clone(), limit };
     let views = tokio::select! {
         biased;
@@ -247,17 +260,25 @@ pub(crate) async fn results(
         // Waiting requests must not delay the shutdown.
         () = state.readiness.until_draining() => state.tasks.results(get(Duration::ZERO)).await?,
     };
-    let known: BTreeSet<TaskId> = views.iter().map(|view| view.task.id).collect();
-    let unknown = tasks.iter().filter(|task| !known.contains(*task));
-    let has_open = views.iter().any(|view| view.task.is_open());
+    let known: BTreeMap<_, _> = views.into_iter().map(|view| (view.task.id, view)).collect();
+    let unknown = tasks.iter().filter(|task| !known.contains_key(*task));
+    let unknown = unknown.map(TaskId::to_string).collect();
+    let has_open = known.values().any(|view| view.task.is_open());
     // Decoding a hundred proofs would delay the other clients of this thread.
-    let show = move || views.iter().map(|view| TaskDocument::of_result(&state, view)).collect();
-    let documents = run_apart(&limits, party_of(&request), show).await?;
+    let show = move || {
+        let document = |(place, id)| Some((place, TaskDocument::of_result(&state, known.get(id)?)));
+        let rest = tasks.iter().enumerate().skip(first.unwrap_or(0));
+        let mut page = Page::new(LONG_BYTES);
+        let next = page.fill(rest.filter_map(document));
+        (page.items, next)
+    };
+    let (documents, next) = run_apart(&limits, party_of(&request), show).await?;
     Ok(HttpResponse::Ok().json(ResultsAnswer {
         success: true,
         status: if has_open { ResultsStatus::InProgress } else { ResultsStatus::Finished },
         tasks: documents,
-        unknown: unknown.map(TaskId::to_string).collect(),
+        next_cursor: next.map(|place| place.to_string()),
+        unknown,
         request_id: id.0,
     }))
 }

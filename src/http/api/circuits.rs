@@ -1,6 +1,7 @@
 //! Lists circuits and shows their verifying keys.
 
 use super::formats::{Format, key_warning};
+use super::page::{LONG_BYTES, Page};
 use super::snarkjs::SnarkjsKey;
 use crate::access::Caller;
 use crate::problem::{FieldError, Problem, ProblemCode};
@@ -10,7 +11,7 @@ use actix_web::{HttpRequest, HttpResponse, web};
 use serde::Serialize;
 use std::sync::Arc;
 use utoipa::ToSchema;
-use zkpnet_actors::circuits::{PreparationView, UserCircuitView, owner_of};
+use zkpnet_actors::circuits::{PreparationView, UserCircuitView, is_visible, owner_of};
 use zkpnet_actors::runtime::{Cache, Party};
 use zkpnet_actors::tasks::{CircuitView, TaskError};
 use zkpnet_builtin::built_in::BuiltIn;
@@ -167,13 +168,17 @@ pub(crate) struct InputDocument {
     pub(crate) public: bool,
 }
 
-/// All circuits.
+/// One page of the circuits.
 #[derive(Serialize, ToSchema)]
 pub(super) struct CircuitListAnswer {
     /// Always true.
     success: bool,
     /// The circuits of this version.
     circuits: Vec<CircuitDocument>,
+    /// Send this as `cursor` to get the next page. Absent on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    next_cursor: Option<String>,
     /// The request's id.
     request_id: String,
 }
@@ -220,6 +225,7 @@ pub(super) struct VerifyingKeyAnswer {
 /// List the circuits
 #[utoipa::path(
     get, path = "/api/v1/circuits", tag = "circuits", operation_id = "listCircuits",
+    params(("cursor" = Option<String>, Query, description = "`next_cursor` of the previous page")),
     responses(
         (status = 200, description = "The circuits of this version", body = CircuitListAnswer),
         (status = 503, description = "Too much at once")
@@ -231,32 +237,50 @@ pub(crate) async fn list(
     caller: Caller,
     state: web::Data<AppState>,
 ) -> Result<HttpResponse, Problem> {
-    Query::of(&request, &[])?;
-    let circuits = known(&state, &caller).await?;
-    Ok(HttpResponse::Ok().json(CircuitListAnswer { success: true, circuits, request_id: id.0 }))
+    let first = Query::of(&request, &["cursor"])?.take("cursor");
+    let read = async || read_page(&state, &caller, first.as_deref()).await;
+    let (circuits, next_cursor) = state.read_current(read).await?;
+    Ok(HttpResponse::Ok().json(CircuitListAnswer {
+        success: true,
+        circuits,
+        next_cursor,
+        request_id: id.0,
+    }))
 }
 
-/// All circuits that the caller's tenant can use.
-pub(crate) async fn known(
+/// A page of the circuits that the caller's tenant can use, and the name that begins the next one.
+/// The built-in circuits are small, so they are all on the first page. The others follow by name.
+async fn read_page(
     state: &AppState,
     caller: &Caller,
-) -> Result<Vec<CircuitDocument>, Problem> {
-    state
-        .read_current(async || {
-            let catalog = state.tasks.circuits().await?.into_iter();
-            let mut circuits: Vec<_> =
-                catalog.map(|it| CircuitDocument::of_catalog(it, state)).collect();
-            if let Some(users) = &state.circuits {
-                circuits.extend(users.list(caller.tenant).into_iter().map(|view| {
-                    let key = view.key.as_ref();
-                    let preparation =
-                        key.and_then(|key| users.preparation(&key.id, key.proving_key));
-                    CircuitDocument::of_user(view, preparation, state)
-                }));
-            }
-            Ok(circuits)
+    first: Option<&str>,
+) -> Result<(Vec<CircuitDocument>, Option<String>), Problem> {
+    let built_in: Vec<_> = BuiltIn::ALL.iter().flat_map(|it| CircuitId::users(it.name())).collect();
+    let is_listed = |id: &&CircuitId| {
+        is_visible(caller.tenant, id) && !built_in.contains(id) && Some(id.name()) >= first
+    };
+    // Only the ids are read at once, because a description can have hundreds of kilobytes.
+    let mut ids: Vec<CircuitId> = state.raft.as_ref().map_or_else(Vec::new, |raft| {
+        raft.with_ledger(|it| {
+            it.user_circuits().map(|it| &it.id).filter(is_listed).cloned().collect()
         })
-        .await
+    });
+    ids.sort_by(|a, b| a.name().cmp(b.name()));
+    let mut catalog = Vec::new();
+    if first.is_none() {
+        catalog = state.tasks.circuits().await?;
+        ids.splice(0..0, built_in);
+    }
+    let catalog = catalog.into_iter().map(|it| CircuitDocument::of_catalog(it, state));
+    let others = ids.iter().filter_map(|id| {
+        let users = state.circuits.as_ref()?;
+        let view = users.find(id)?;
+        let preparation = view.key.as_ref().and_then(|key| users.preparation(id, key.proving_key));
+        Some(CircuitDocument::of_user(view, preparation, state))
+    });
+    let mut page = Page::new(LONG_BYTES);
+    let next = page.fill(catalog.chain(others).map(|it| (it.circuit.clone(), it)));
+    Ok((page.items, next))
 }
 
 /// Get a circuit

@@ -15,6 +15,7 @@ pub mod iden3;
 pub(super) mod key_check;
 pub(super) mod keys;
 pub(super) mod merkle;
+mod page;
 pub(super) mod preparation;
 pub(super) mod proofs;
 pub(super) mod prove;

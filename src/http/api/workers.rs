@@ -1,5 +1,6 @@
 //! `GET /api/v1/workers`: the workers in the ledger, the same on every coordinator.
 
+use super::page::{LONG_BYTES, Page};
 use crate::problem::Problem;
 use crate::request::{Query, RequestId, rfc3339};
 use crate::state::AppState;
@@ -50,7 +51,7 @@ pub(super) struct PausedDocument {
     reason: String,
 }
 
-/// All workers.
+/// One page of the workers.
 #[derive(Serialize, ToSchema)]
 pub(super) struct WorkerListAnswer {
     /// Always true.
@@ -58,6 +59,10 @@ pub(super) struct WorkerListAnswer {
     /// The workers, ordered by name. Lost workers are listed until they are removed from the
     /// ledger.
     workers: Vec<WorkerDocument>,
+    /// Send this as `cursor` to get the next page. Absent on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    next_cursor: Option<String>,
     /// The request's id.
     request_id: String,
 }
@@ -90,6 +95,7 @@ impl From<WorkerView> for WorkerDocument {
 /// List the workers
 #[utoipa::path(
     get, path = "/api/v1/workers", tag = "cluster", operation_id = "listWorkers",
+    params(("cursor" = Option<String>, Query, description = "`next_cursor` of the previous page")),
     responses(
         (status = 200, description = "The workers", body = WorkerListAnswer),
         (status = 503, description = "Too much at once")
@@ -100,7 +106,16 @@ pub(crate) async fn list(
     id: RequestId,
     state: web::Data<AppState>,
 ) -> Result<HttpResponse, Problem> {
-    Query::of(&request, &[])?;
-    let workers = state.tasks.workers().await?.into_iter().map(WorkerDocument::from).collect();
-    Ok(HttpResponse::Ok().json(WorkerListAnswer { success: true, workers, request_id: id.0 }))
+    let first = Query::of(&request, &["cursor"])?.take("cursor").unwrap_or_default();
+    let all = state.tasks.workers().await?.into_iter();
+    let rest = all.filter(|view| view.worker.id.as_str() >= first.as_str());
+    let mut page = Page::new(LONG_BYTES);
+    let next_cursor = page.fill(rest.map(|view| (view.worker.id.to_string(), view.into())));
+    let workers = page.items;
+    Ok(HttpResponse::Ok().json(WorkerListAnswer {
+        success: true,
+        workers,
+        next_cursor,
+        request_id: id.0,
+    }))
 }

@@ -233,12 +233,12 @@ pub(crate) enum StatusName {
 }
 
 impl TaskDocument {
-    pub(super) fn of_list(state: &AppState, list: &TaskList) -> Vec<Self> {
+    pub(super) fn of_list(state: &AppState, list: &TaskList) -> impl Iterator<Item = Self> {
         let document = |task: &Task| Self {
             meta: list.labels.get(&task.id).map(meta).unwrap_or_default(),
             ..Self::of_record(task, &input_names(state.circuits.as_ref(), task))
         };
-        list.tasks.iter().map(document).collect()
+        list.tasks.iter().map(document)
     }
 
     /// A single task, for an answer of its own.

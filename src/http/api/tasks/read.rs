@@ -4,6 +4,7 @@ use super::cursor::{decode, encode};
 use super::document::{AsOfDocument, TaskDocument, input_names};
 use super::{X_COMMIT_INDEX, task_id};
 use crate::access::Caller;
+use crate::api::page::{Page, SHORT_BYTES};
 use crate::problem::Problem;
 use crate::request::{Query, RequestId, parse_rfc3339};
 use crate::state::{AppState, Limits};
@@ -13,14 +14,16 @@ use serde::Serialize;
 use std::pin::pin;
 use std::time::Duration;
 use utoipa::ToSchema;
-use zkpnet_actors::raft_node::Consistency;
-use zkpnet_actors::tasks::{AwaitTask, GetTask, ListTasks, TaskView};
+use zkpnet_actors::raft_node::{AsOf, Consistency};
+use zkpnet_actors::tasks::{AwaitTask, GetTask, ListPlace, ListTasks, TaskView};
 use zkpnet_config::parse_duration;
 use zkpnet_ledger::{Labels, LogIndex, TaskFilter, TaskStatus};
 
 /// Tasks on a page if the request has no `limit`.
 const LIMIT_DEFAULT: u16 = 50;
 const LIMIT_MAX: u16 = 500;
+/// How many tasks of a page are read at once. Each can have 64 KiB of signals.
+const STEP_TASKS: u16 = 100;
 
 /// One page of a list of tasks.
 #[derive(Serialize, ToSchema)]
@@ -116,8 +119,8 @@ pub fn requested_wait(query: &str) -> Option<Duration> {
 
 /// List tasks
 ///
-/// The newest tasks come first. A page may hold fewer tasks than `limit` and still have a
-/// `next_cursor`. The last page has none.
+/// The newest tasks come first. A page ends at 4 MiB. It may hold fewer tasks than `limit` and
+/// still have a `next_cursor`. The last page has none.
 #[utoipa::path(
     get, path = "/api/v1/tasks", tag = "tasks", operation_id = "listTasks",
     params(
@@ -154,14 +157,44 @@ pub(crate) async fn list(
 ) -> Result<HttpResponse, Problem> {
     let list = list_request(&request, &caller)?;
     let filter = list.filter.clone();
-    let answer = state.tasks.list(list).await?;
+    let (tasks, next, as_of) = read_page(&state, list).await?;
     Ok(HttpResponse::Ok().json(TaskListAnswer {
         success: true,
-        tasks: TaskDocument::of_list(&state, &answer),
-        next_cursor: answer.next_before.map(|before| encode(before, &filter)),
-        as_of: AsOfDocument::of(&answer.as_of),
+        tasks,
+        next_cursor: next.map(|before| encode(before, &filter)),
+        as_of: AsOfDocument::of(&as_of),
         request_id: id.0,
     }))
+}
+
+/// Reads in steps until the page is full. Also returns where the next page begins.
+async fn read_page(
+    state: &AppState,
+    mut rest: ListTasks,
+) -> Result<(Vec<TaskDocument>, Option<ListPlace>, AsOf), Problem> {
+    let step = |rest: &ListTasks| {
+        state
+            .tasks
+            .list_with_places(ListTasks { limit: rest.limit.min(STEP_TASKS), ..rest.clone() })
+    };
+    let (mut found, mut places) = step(&rest).await?;
+    let (mut page, as_of) = (Page::new(SHORT_BYTES), found.as_of);
+    // This node's copy is now as current as the request demands.
+    rest.consistency = Consistency::Stale;
+    loop {
+        let left_out = page.fill(places.into_iter().zip(TaskDocument::of_list(state, &found)));
+        rest.before = left_out.or(found.next_before);
+        rest.limit = rest.limit.saturating_sub(STEP_TASKS);
+        // A short step has searched as far as one request may.
+        let is_short = found.tasks.len() < usize::from(STEP_TASKS);
+        if left_out.is_some() || is_short || rest.before.is_none() || rest.limit == 0 {
+            break;
+        }
+        // The request for the next page reports an error that lasts.
+        let Ok(next) = step(&rest).await else { break };
+        (found, places) = next;
+    }
+    Ok((page.items, rest.before, as_of))
 }
 
 fn list_request(request: &HttpRequest, caller: &Caller) -> Result<ListTasks, Problem> {
