@@ -13,7 +13,7 @@ use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 use std::path::PathBuf;
 use std::time::Duration;
-use zkpnet_offline::typed_file::{decode, is_witness, read_bytes, read_json};
+use zkpnet_offline::typed_file::{decode, is_witness, read_inputs, read_json};
 
 /// Maximum size of inputs that are read into memory. A witness of this size has 1 GiB in base64,
 /// and services accept no larger JSON.
@@ -222,7 +222,7 @@ fn prove(args: &ProveArgs) -> Result<Verdict, Failure> {
     if let Some(witness) = WitnessFile::open(&args.inputs) {
         return prove_witness(args, witness);
     }
-    let inputs = read_bytes(&args.inputs, FILE_BYTES_MAX).map_err(Failure::Usage)?;
+    let inputs = read_inputs(&args.inputs, FILE_BYTES_MAX).map_err(Failure::Usage)?;
     if is_witness(&inputs) {
         return prove_witness(args, WitnessFile::in_memory(inputs));
     }

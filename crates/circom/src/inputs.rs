@@ -21,7 +21,7 @@ const NAME_MAX: usize = 512;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum InputError {
-    /// The text is no JSON, for another cause than [`Self::Empty`] or [`Self::Syntax`].
+    /// The text is no JSON.
     #[error("the inputs are no valid JSON: line {line}, column {column}")]
     NotJson {
         /// The line, from 1 on.
@@ -94,19 +94,6 @@ pub enum InputError {
         /// How many the circuit has.
         expected: usize,
     },
-    /// The text has at most white space.
-    #[error("the text of the inputs is empty: write a JSON object, such as {{\"a\": 1}}")]
-    Empty,
-    /// The text breaks a rule of JSON.
-    #[error("the inputs are no valid JSON: {cause} at line {line}, column {column}")]
-    Syntax {
-        /// What is wrong, such as `trailing comma`.
-        cause: String,
-        /// The line, from 1 on.
-        line: usize,
-        /// The column, from 1 on.
-        column: usize,
-    },
 }
 
 impl InputError {
@@ -122,8 +109,6 @@ impl InputError {
             | Self::Rounded(name)
             | Self::NotAnInteger(name) => Some(name),
             Self::NotJson { .. }
-            | Self::Empty
-            | Self::Syntax { .. }
             | Self::NotAnObject
             | Self::Unknown { .. }
             | Self::Count { .. }
@@ -400,29 +385,11 @@ mod tests {
             (r#"{"salt": 1, "salt": 2}"#, "the input `salt` is given twice"),
             ("[1, 2]", "the inputs must be a JSON object"),
             ("\"secret\"", "the inputs must be a JSON object"),
+            ("{\n\"salt\": secret}", "the inputs are no valid JSON: line 2, column 9"),
         ] {
             assert!(error(json).starts_with(expected), "{json}: {}", error(json));
         }
         assert!(error(r#"{"birth": [1, 2, 3]}"#).ends_with("birth[3], salt, m[2][2]"));
-    }
-
-    #[test]
-    fn syntax_errors_name_their_cause_and_quote_nothing() {
-        for empty in ["", " \r\n", "\u{feff}"] {
-            assert_eq!(parse(empty), Err(InputError::Empty));
-        }
-        for (json, cause) in [
-            ("{\n\"salt\": secret}", "expected value at line 2, column 9"),
-            ("{\"é\": 77,\r\n}", "trailing comma at line 2, column 1"),
-            (r#"{"m": [77, ]}"#, "trailing comma at line 1, column 12"),
-            (r#"{"m": [77 77]}"#, "expected `,` or `]` at line 1, column 11"),
-            ("{salt: 77}", "key must be a string at line 1, column 2"),
-            (r#"{"salt": 077}"#, "invalid number at line 1, column 11"),
-            (r#"{"salt": "77,]"#, "EOF while parsing a string at line 1, column 14"),
-            ("{} 77", "trailing characters at line 1, column 4"),
-        ] {
-            assert_eq!(error(json), format!("the inputs are no valid JSON: {cause}"));
-        }
     }
 
     #[test]

@@ -44,31 +44,13 @@ pub(crate) fn entries(
     each: impl FnMut(Entry<'_>) -> Result<(), InputError>,
 ) -> Result<(), InputError> {
     let json = json.strip_prefix('\u{feff}').unwrap_or(json);
-    let object: &RawValue = serde_json::from_str(json).map_err(|error| not_json(json, &error))?;
+    // Errors of `serde_json` could quote a value, so only the place is kept.
+    let object: &RawValue = serde_json::from_str(json)
+        .map_err(|error| InputError::NotJson { line: error.line(), column: error.column() })?;
     if !object.get().starts_with('{') {
         return Err(InputError::NotAnObject);
     }
     Walk { tokens: Tokens(object.get()), name: String::new(), each }.value(name_hash(b""), 0)
-}
-
-fn not_json(json: &str, error: &serde_json::Error) -> InputError {
-    let (line, column) = (error.line(), error.column());
-    if json.trim_ascii().is_empty() {
-        return InputError::Empty;
-    }
-    // Only these errors of `serde_json` can quote a value. The others have fixed texts.
-    if error.is_data() {
-        return InputError::NotJson { line, column };
-    }
-    let start: usize = json.split_inclusive('\n').take(line.saturating_sub(1)).map(str::len).sum();
-    let before_bracket = json.get(..start + column).and_then(|it| it.strip_suffix([']', '}']));
-    let message = error.to_string();
-    let cause = match before_bracket {
-        // In a raw value, `serde_json` only says what it expected instead of the bracket.
-        Some(text) if error.is_syntax() && text.trim_ascii_end().ends_with(',') => "trailing comma",
-        _ => message.split(" at line ").next().unwrap_or_default(),
-    };
-    InputError::Syntax { cause: cause.to_owned(), line, column }
 }
 
 struct Walk<'a, F> {

@@ -6,7 +6,7 @@ use super::zkey::verifier_of;
 use super::{FullProveArgs, LIMITS, ProofFiles, ProveArgs, VerifyArgs};
 use crate::output_file::{Readers, check_places, write_files};
 use crate::test_keys::{self, TestKeyOption};
-use crate::typed_file::{read_bytes, read_json};
+use crate::typed_file::{read_inputs, read_json};
 use crate::{Verdict, in_words};
 use anyhow::{Context as _, anyhow};
 use std::path::Path;
@@ -31,7 +31,7 @@ impl ProofFiles {
 
 pub(super) fn full_prove(args: &FullProveArgs, console: &Console) -> anyhow::Result<Verdict> {
     args.out.check(&[&args.input, &args.wasm, &args.zkey])?;
-    let inputs = read_bytes(&args.input, u64::MAX)?;
+    let inputs = read_inputs(&args.input, u64::MAX)?;
     let prover = load(Some(&args.wasm), &args.zkey, args.test_keys, console)?;
     let proved = run(&prover, &inputs, console);
     args.out.write_for_snarkjs(&proved.with_context(|| no_proof_for(&args.input))?)

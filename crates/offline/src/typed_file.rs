@@ -6,6 +6,7 @@
 
 use anyhow::{Context as _, anyhow, ensure};
 use serde_json::Value;
+use serde_json::value::RawValue;
 use std::fs::File;
 use std::io::{self, Read as _};
 use std::path::Path;
@@ -39,6 +40,21 @@ pub fn read_text(file: &Path, bytes_max: u64) -> anyhow::Result<Zeroizing<String
     decode(file, &read_bytes(file, bytes_max)?)
 }
 
+/// Reads a circuit's inputs or its witness, and names the cause of a syntax error.
+pub fn read_inputs(file: &Path, bytes_max: u64) -> anyhow::Result<Zeroizing<Vec<u8>>> {
+    let bytes = read_bytes(file, bytes_max)?;
+    // The caller reports bytes that are no text.
+    let Some(text) = (!is_witness(&bytes)).then(|| decode(file, &bytes).ok()).flatten() else {
+        return Ok(bytes);
+    };
+    ensure!(!text.trim().is_empty(), "{} is empty", file.display());
+    // Skipping the values allows numbers of any size, but only reading them finds a trailing comma.
+    let Err(skipped) = serde_json::from_str::<&RawValue>(&text) else { return Ok(bytes) };
+    let read = serde_json::from_str::<Value>(&text).err();
+    let error = read.filter(|it| it.to_string().starts_with("trailing comma")).unwrap_or(skipped);
+    Err(anyhow!("{} is not JSON: {error}", file.display()))
+}
+
 pub fn read_json(file: &Path) -> anyhow::Result<Value> {
     let text = read_text(file, JSON_BYTES_MAX)?;
     // Some builds of rapidsnark write their whole buffer.
@@ -58,4 +74,26 @@ pub fn read_token(file: &Path) -> anyhow::Result<String> {
     let are_tokens = lines.clone().count() == 1 || lines.clone().all(|line| !line.contains(' '));
     ensure!(are_tokens, "the token file has several lines that are no tokens: {}", file.display());
     Ok(lines.next().unwrap_or_default().to_owned())
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn syntax_errors_in_inputs_name_their_cause_and_quote_nothing() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        for (json, cause) in [
+            ("\u{feff} \r\n", "is empty"),
+            ("{\n\"salt\": secret}", "is not JSON: expected value at line 2 column 9"),
+            ("{\"m\": 77,\r\n}", "is not JSON: trailing comma at line 2 column 1"),
+            ("{\"m\": [77, ]}", "is not JSON: trailing comma at line 1 column 12"),
+            ("{salt: 77}", "is not JSON: key must be a string at line 1 column 2"),
+        ] {
+            std::fs::write(&file, json).unwrap();
+            let error = read_inputs(file.path(), 100).unwrap_err().to_string();
+            assert_eq!(error, format!("{} {cause}", file.path().display()));
+        }
+    }
 }

@@ -1,6 +1,7 @@
 //! `zkpnet wtns`: computes and checks witnesses.
 
 use super::console::{Console, say};
+use super::typed_file::read_inputs;
 use super::{CalculateArgs, CheckArgs, LIMITS};
 use crate::Verdict;
 use crate::output_file::{Readers, check_places, write_files};
@@ -32,7 +33,7 @@ pub(super) fn read_values(file: &Path) -> anyhow::Result<Witness> {
 
 pub(super) fn calculate(args: &CalculateArgs, console: &Console) -> anyhow::Result<Verdict> {
     check_places(&[&args.witness], "wtns", &[&args.wasm, &args.input])?;
-    let inputs = read_bytes(&args.input, u64::MAX)?;
+    let inputs = read_inputs(&args.input, u64::MAX)?;
     let witness = console.step("computing the witness", |log| {
         calculate_witness(&(&args.wasm).into(), &inputs, LIMITS, log)
     });
