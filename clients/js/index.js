@@ -201,7 +201,7 @@ export class Client {
   async #call(method, path, body, signal, extraHeaders, pathAgain = path) {
     const isRaw = body instanceof Uint8Array || body instanceof Blob;
     const sent = isRaw ? body : body && JSON.stringify(body, exact);
-    const headers = this.#with(extraHeaders);
+    const headers = this.#with({ Accept: "application/json; pages=true", ...extraHeaders });
     const recover = this.#recovery(signal);
     for (let taskId; ; path = pathAgain) {
       try {

@@ -580,7 +580,7 @@ fn wait_for_replacement(
 }
 
 fn list_circuits(service: &ServiceArgs) -> Result<Verdict, Failure> {
-    let answer = service.client()?.get("/api/v1/circuits", Duration::ZERO)?;
+    let answer = service.client()?.list("circuits")?;
     service.printer().print(&answer, |answer| {
         let circuits =
             answer.get("circuits").and_then(Value::as_array).map_or(&[][..], Vec::as_slice);

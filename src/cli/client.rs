@@ -5,7 +5,7 @@ use anyhow::{Context, bail};
 use bytes::{Buf as _, Bytes};
 use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
-use hyper::header::{AUTHORIZATION, CONTENT_TYPE, DATE, ETAG, HeaderValue, USER_AGENT};
+use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, DATE, ETAG, HeaderValue, USER_AGENT};
 use hyper::http::request::Builder;
 use hyper::{Method, Request, Response, Uri};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
@@ -34,7 +34,7 @@ const HTTP: HttpOptions = HttpOptions {
 /// Time limit of a whole request, not counting the time that the server is asked to wait.
 pub(super) const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The ledger's limits keep every list of circuits or workers within so many pages.
-const LIST_PAGES_MAX: usize = 2_000;
+const LIST_PAGES_MAX: usize = 8_000;
 /// Services send something at least every 15 seconds to those that follow events.
 const SILENCE_MAX: Duration = Duration::from_secs(40);
 
@@ -180,7 +180,9 @@ impl Client {
     pub(super) fn list_within(&self, name: &str, limit: Duration) -> Result<Value, CallError> {
         let (mut items, mut query) = (Vec::new(), String::new());
         for _ in 0..LIST_PAGES_MAX {
-            let mut page = self.get_within(&format!("/api/v1/{name}{query}"), limit)?;
+            let request = Request::get(self.url(&format!("/api/v1/{name}{query}")));
+            let request = request.header(ACCEPT, "application/json; pages=true");
+            let mut page = self.call(request, Bytes::new(), limit)?;
             let cursor = page.get("next_cursor").and_then(Value::as_str).map(percent_encode);
             let Some(Value::Array(own)) = page.get_mut(name) else { return Ok(page) };
             items.append(own);

@@ -89,7 +89,8 @@ impl Node {
         let method = if body.is_empty() { "GET" } else { "POST" };
         let mark = if path.contains('?') { '&' } else { '?' };
         while let Some(target) = next {
-            let headers = [("content-type", "application/json")];
+            let headers =
+                [("content-type", "application/json"), ("accept", "application/json; pages=true")];
             let page = self.node.client.send(method, &target, &headers, body.as_bytes()).unwrap();
             assert_eq!(page.status, 200, "{}", page.text);
             assert!(page.text.len() <= 16 * MIB, "a gateway refuses {} bytes", page.text.len());
@@ -133,15 +134,15 @@ fn a_page_of_tasks_ends_at_its_size_or_its_limit_and_has_at_least_one() {
 #[test]
 fn results_come_in_pages_that_a_gateway_accepts() {
     let node = Node::start(&[]);
-    let (known, unknown) = (node.submit(18, 125), vec![json!(uuid::Uuid::nil().to_string())]);
+    let (known, unknown) = (node.submit(6, 125), vec![json!(uuid::Uuid::nil().to_string())]);
     let asked = [unknown.clone(), known.clone()].concat();
     let body = json!({"task_ids": asked}).to_string();
     let pages = node.pages("tasks/results?wait=60s", &body);
-    assert_eq!(tasks(&pages), (known, vec![16, 2]));
+    assert_eq!(tasks(&pages), (known, vec![4, 2]));
     assert!(pages.iter().all(|page| page["unknown"] == json!(unknown)));
 
     let (path, headers) =
-        ("/api/v1/tasks/results?cursor=19", [("content-type", "application/json")]);
+        ("/api/v1/tasks/results?cursor=7", [("content-type", "application/json")]);
     let beyond = node.node.client.send("POST", path, &headers, body.as_bytes()).unwrap();
     assert_eq!((beyond.status, &beyond.body["field"]), (400, &json!("cursor")));
 }
@@ -152,10 +153,14 @@ fn circuits_come_in_pages_that_a_gateway_accepts() {
     let circuits = || listed(&node.pages("circuits", ""), "circuits", "circuit");
     let (mut all, _) = circuits();
     for name in ["a:1", "b:1", "c:1"] {
-        node.add(name, 750);
+        node.add(name, 190);
         all.push(json!(name));
     }
     assert_eq!(circuits(), (all.clone(), vec![all.len() - 1, 1]));
+    assert!(node.run("circuit list").contains("c:1"));
+    // Released clients know no cursor here.
+    let whole = node.node.client.get("/api/v1/circuits").unwrap().body;
+    assert_eq!(listed(&[whole], "circuits", "circuit").0, all);
 }
 
 #[test]

@@ -316,7 +316,7 @@ class AsyncClient:
         """Sends a request until there is an answer. It must be harmless to repeat."""
         is_raw = body is None or isinstance(body, bytes | Upload)
         data = body if is_raw else json.dumps(body, default=as_json).encode()
-        all_headers = self._headers(headers or {})
+        all_headers = self._headers({"Accept": "application/json; pages=true", **(headers or {})})
         paths = chain([path], repeat(path_again or path))
 
         async def call() -> dict[str, Any]:

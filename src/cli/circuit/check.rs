@@ -28,7 +28,7 @@ pub(super) fn run(args: &CheckArgs) -> Result<Verdict, Failure> {
     }
     let mut names = args.circuits.clone();
     if names.is_empty() {
-        let answer = args.service.client()?.get("/api/v1/circuits", Duration::ZERO)?;
+        let answer = args.service.client()?.list("circuits")?;
         let all = answer["circuits"].as_array().into_iter().flatten();
         let unchecked = all.filter(|circuit| circuit["key_problem"] == "unchecked");
         names.extend(unchecked.map(|circuit| member(circuit, "circuit")));

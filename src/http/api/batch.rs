@@ -1,7 +1,7 @@
 //! Several tasks in one request: `POST /api/v1/tasks/batch` submits them together, and
 //! `POST /api/v1/tasks/results` shows how they ended.
 
-use super::page::{LONG_BYTES, Page};
+use super::page::{Page, requested_bytes};
 use super::prove::{INPUTS, decode_inputs};
 use super::tasks::document::TaskDocument;
 use super::tasks::submission::{LEAVES_MAX, OPTIONS, decode_merkle, decode_options};
@@ -195,7 +195,8 @@ pub(super) struct ResultsAnswer {
     status: ResultsStatus,
     /// The tasks in the order of the request, with their proofs.
     tasks: Vec<TaskDocument>,
-    /// Send this as `cursor` to get the next page. Absent on the last page.
+    /// Send this as `cursor` to get the next page. Absent on the last page. Only requests with
+    /// `Accept: application/json; pages=true` get pages.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required = false, nullable = false)]
     next_cursor: Option<String>,
@@ -264,11 +265,12 @@ pub(crate) async fn results(
     let unknown = tasks.iter().filter(|task| !known.contains_key(*task));
     let unknown = unknown.map(TaskId::to_string).collect();
     let has_open = known.values().any(|view| view.task.is_open());
+    let bytes_max = requested_bytes(&request);
     // Decoding a hundred proofs would delay the other clients of this thread.
     let show = move || {
         let document = |(place, id)| Some((place, TaskDocument::of_result(&state, known.get(id)?)));
         let rest = tasks.iter().enumerate().skip(first.unwrap_or(0));
-        let mut page = Page::new(LONG_BYTES);
+        let mut page = Page::new(bytes_max);
         let next = page.fill(rest.filter_map(document));
         (page.items, next)
     };

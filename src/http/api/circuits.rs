@@ -1,7 +1,7 @@
 //! Lists circuits and shows their verifying keys.
 
 use super::formats::{Format, key_warning};
-use super::page::{LONG_BYTES, Page};
+use super::page::{Page, requested_bytes};
 use super::snarkjs::SnarkjsKey;
 use crate::access::Caller;
 use crate::problem::{FieldError, Problem, ProblemCode};
@@ -175,7 +175,8 @@ pub(super) struct CircuitListAnswer {
     success: bool,
     /// The circuits of this version.
     circuits: Vec<CircuitDocument>,
-    /// Send this as `cursor` to get the next page. Absent on the last page.
+    /// Send this as `cursor` to get the next page. Absent on the last page. Only requests with
+    /// `Accept: application/json; pages=true` get pages.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required = false, nullable = false)]
     next_cursor: Option<String>,
@@ -238,7 +239,8 @@ pub(crate) async fn list(
     state: web::Data<AppState>,
 ) -> Result<HttpResponse, Problem> {
     let first = Query::of(&request, &["cursor"])?.take("cursor");
-    let read = async || read_page(&state, &caller, first.as_deref()).await;
+    let read =
+        async || read_page(&state, &caller, first.as_deref(), requested_bytes(&request)).await;
     let (circuits, next_cursor) = state.read_current(read).await?;
     Ok(HttpResponse::Ok().json(CircuitListAnswer {
         success: true,
@@ -254,6 +256,7 @@ async fn read_page(
     state: &AppState,
     caller: &Caller,
     first: Option<&str>,
+    bytes_max: usize,
 ) -> Result<(Vec<CircuitDocument>, Option<String>), Problem> {
     let built_in: Vec<_> = BuiltIn::ALL.iter().flat_map(|it| CircuitId::users(it.name())).collect();
     let is_listed = |id: &&CircuitId| {
@@ -278,7 +281,7 @@ async fn read_page(
         let preparation = view.key.as_ref().and_then(|key| users.preparation(id, key.proving_key));
         Some(CircuitDocument::of_user(view, preparation, state))
     });
-    let mut page = Page::new(LONG_BYTES);
+    let mut page = Page::new(bytes_max);
     let next = page.fill(catalog.chain(others).map(|it| (it.circuit.clone(), it)));
     Ok((page.items, next))
 }

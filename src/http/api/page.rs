@@ -1,13 +1,19 @@
 //! Ends a page of a list at a size in bytes. A number of items is no limit, because one task or
 //! circuit can have thousands of signals.
 
+use actix_web::HttpRequest;
+use actix_web::http::header::ACCEPT;
 use serde::Serialize;
 
-/// For the list of tasks, whose clients all expect pages.
-pub(super) const SHORT_BYTES: usize = 4 << 20;
-/// For lists that clients often take for complete. It is just below the 16 MiB that a gateway
-/// accepts.
-pub(super) const LONG_BYTES: usize = (16 << 20) - (64 << 10);
+/// A quarter of what a gateway accepts.
+pub(super) const PAGE_BYTES: usize = 4 << 20;
+
+/// The size of a page for lists that released programs take for complete. Clients ask with a header,
+/// because released servers refuse an unknown query.
+pub(super) fn requested_bytes(request: &HttpRequest) -> usize {
+    let mut accepted = request.headers().get_all(ACCEPT).filter_map(|value| value.to_str().ok());
+    if accepted.any(|value| value.contains("pages=true")) { PAGE_BYTES } else { usize::MAX }
+}
 
 pub(super) struct Page<T> {
     pub(super) items: Vec<T>,

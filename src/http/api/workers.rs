@@ -1,6 +1,6 @@
 //! `GET /api/v1/workers`: the workers in the ledger, the same on every coordinator.
 
-use super::page::{LONG_BYTES, Page};
+use super::page::{Page, requested_bytes};
 use crate::problem::Problem;
 use crate::request::{Query, RequestId, rfc3339};
 use crate::state::AppState;
@@ -59,7 +59,8 @@ pub(super) struct WorkerListAnswer {
     /// The workers, ordered by name. Lost workers are listed until they are removed from the
     /// ledger.
     workers: Vec<WorkerDocument>,
-    /// Send this as `cursor` to get the next page. Absent on the last page.
+    /// Send this as `cursor` to get the next page. Absent on the last page. Only requests with
+    /// `Accept: application/json; pages=true` get pages.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required = false, nullable = false)]
     next_cursor: Option<String>,
@@ -109,7 +110,7 @@ pub(crate) async fn list(
     let first = Query::of(&request, &["cursor"])?.take("cursor").unwrap_or_default();
     let all = state.tasks.workers().await?.into_iter();
     let rest = all.filter(|view| view.worker.id.as_str() >= first.as_str());
-    let mut page = Page::new(LONG_BYTES);
+    let mut page = Page::new(requested_bytes(&request));
     let next_cursor = page.fill(rest.map(|view| (view.worker.id.to_string(), view.into())));
     let workers = page.items;
     Ok(HttpResponse::Ok().json(WorkerListAnswer {

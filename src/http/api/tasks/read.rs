@@ -4,7 +4,7 @@ use super::cursor::{decode, encode};
 use super::document::{AsOfDocument, TaskDocument, input_names};
 use super::{X_COMMIT_INDEX, task_id};
 use crate::access::Caller;
-use crate::api::page::{Page, SHORT_BYTES};
+use crate::api::page::{PAGE_BYTES, Page};
 use crate::problem::Problem;
 use crate::request::{Query, RequestId, parse_rfc3339};
 use crate::state::{AppState, Limits};
@@ -178,7 +178,7 @@ async fn read_page(
             .list_with_places(ListTasks { limit: rest.limit.min(STEP_TASKS), ..rest.clone() })
     };
     let (mut found, mut places) = step(&rest).await?;
-    let (mut page, as_of) = (Page::new(SHORT_BYTES), found.as_of);
+    let (mut page, as_of) = (Page::new(PAGE_BYTES), found.as_of);
     // This node's copy is now as current as the request demands.
     rest.consistency = Consistency::Stale;
     loop {
