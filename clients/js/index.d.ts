@@ -234,6 +234,10 @@ export interface Circuit {
   preparation_progress?: number;
   /** Why the latest attempt at the preparation failed. */
   preparation_error?: string;
+  /** The kinds of files that a user's circuit has. */
+  files?: string[];
+  /** Whether a worker has a witness program for it. */
+  has_witness_program?: boolean;
   /** What users should know about the circuit or its key. */
   warnings?: string[];
 }

@@ -8,7 +8,6 @@ mod replacement;
 use self::replacement::{Replaced, warn_if_unchecked};
 use super::circuit_files::{CircuitFiles, check_powers};
 use super::client::{CallError, Client, percent_encode};
-use super::context::GATEWAY;
 use super::leader::{MemberService, at_leader_or_gateway, change, naming_coordinator};
 use super::terminal::Consent;
 use super::transfer::{
@@ -287,17 +286,10 @@ fn add(args: &AddArgs) -> Result<Verdict, Failure> {
     let name = args.name.clone().unwrap_or_else(|| files.name());
     // After a change of the leader, the name may have moved already. So this is read only once.
     let replaced = OnceCell::new();
-    at_leader(&args.service, |client| {
+    args.service.at_leader(|client| {
         let read = || args.replace.then(|| Replaced::read(client, &name));
         add_files(args, &name, &files, replaced.get_or_init(read).as_ref(), client)
     })
-}
-
-fn at_leader<T>(
-    service: &ServiceArgs,
-    send: impl Fn(&Client) -> Result<T, Failure>,
-) -> Result<T, Failure> {
-    at_leader_or_gateway(&service.access.place(GATEWAY)?, send)
 }
 
 fn add_files(
@@ -440,9 +432,8 @@ fn remove(args: &RemoveArgs) -> Result<Verdict, Failure> {
         return Ok(Verdict::No);
     }
     let path = circuit_path(&args.circuit);
-    at_leader(&args.service, |client| {
-        Ok(client.send(Method::DELETE, &path, &[], Bytes::new())?)
-    })?;
+    args.service
+        .at_leader(|client| Ok(client.send(Method::DELETE, &path, &[], Bytes::new())?))?;
     print_line(&format!("{} removed", args.circuit))?;
     Ok(Verdict::Done)
 }

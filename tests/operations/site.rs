@@ -2,7 +2,7 @@
 //! of its own.
 
 use crate::support::process::Process;
-use crate::support::{said_with, zkpnet};
+use crate::support::{NO_PRELOAD, said_with, zkpnet};
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -64,7 +64,7 @@ impl Site {
         for port in ports {
             command.env(format!("ZKPNET_{port}__HOST"), self.expand(host));
         }
-        Process::start(&mut command, &self.path(&format!("{host}-{role}.log")))
+        Process::start(command.envs([NO_PRELOAD]), &self.path(&format!("{host}-{role}.log")))
     }
 
     /// Waits for the cluster, and adds the circuit `first`. Its inputs are in `input.json`.

@@ -244,6 +244,10 @@ class Circuit(TypedDict):
     """How much of the preparation is done, in percent."""
     preparation_error: NotRequired[str]
     """Why the latest attempt at the preparation failed."""
+    files: NotRequired[list[str]]
+    """The kinds of files that a user's circuit has."""
+    has_witness_program: NotRequired[bool]
+    """Whether a worker has a witness program for it."""
     warnings: NotRequired[list[str]]
     """What users should know about the circuit or its key."""
 

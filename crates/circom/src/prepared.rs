@@ -1,5 +1,5 @@
-//! The sections that zkpnet appends to a `.zkey` when it prepares the key. Other programs skip
-//! them, so the file is still an ordinary key.
+//! The sections that zkpnet appends to a `.zkey` when it prepares the key. Most other programs
+//! skip them, so the file is still an ordinary key.
 //!
 //! Section 100 has a version and the flags of [`Preparation`], as two numbers of 32 bits. The
 //! others are lists of points of G1, in the form of the key's own.

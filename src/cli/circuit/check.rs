@@ -1,6 +1,6 @@
 //! `zkpnet circuit check`: makes the service check stored keys again.
 
-use super::{at_leader, circuit_path, describe};
+use super::{circuit_path, describe};
 use crate::client::{CallError, Client};
 use crate::transfer::{Progress, WITH_PROGRESS, repeated_while_leading, upload};
 use crate::{Failure, ServiceArgs, Verdict, member, print_error, print_note, printable};
@@ -41,7 +41,7 @@ pub(super) fn run(args: &CheckArgs) -> Result<Verdict, Failure> {
     }
     let mut checked = Vec::new();
     for name in &names {
-        match at_leader(&args.service, |client| check(args, name, client)) {
+        match args.service.at_leader(|client| check(args, name, client)) {
             Ok(circuit) => checked.push(circuit),
             // The next key may be one that was made from this file.
             Err(Failure::Call(error @ CallError::Problem { status: 400 | 403 | 404, .. })) => {

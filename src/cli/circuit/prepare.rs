@@ -1,6 +1,6 @@
 //! `zkpnet circuit prepare`: makes the service prepare a circuit's key, or go back to the original.
 
-use super::{at_leader, circuit_path, describe};
+use super::{circuit_path, describe};
 use crate::transfer::{PAUSE, Progress, repeated};
 use crate::{Failure, ServiceArgs, Verdict, member, print_note, printable};
 use bytes::Bytes;
@@ -25,7 +25,7 @@ pub(super) struct PrepareArgs {
 pub(super) fn run(args: &PrepareArgs) -> Result<Verdict, Failure> {
     let path = circuit_path(&args.circuit);
     let method = if args.off { Method::DELETE } else { Method::PUT };
-    let mut circuit = at_leader(&args.service, |client| {
+    let mut circuit = args.service.at_leader(|client| {
         Ok(client.send(method.clone(), &format!("{path}/preparation"), &[], Bytes::new())?)
     })?;
     let state = |circuit: &Value| member(circuit, "preparation");
