@@ -1,5 +1,5 @@
-//! A server with just enough of the API of S3, and with the faults that a test chooses. It checks no
-//! signature. It is also a proxy that leads every host to itself.
+//! A server with just enough of the API of S3, and with the faults that a test chooses. It checks
+//! no signature. It is also a proxy that leads every host to itself.
 
 use std::collections::BTreeMap;
 use std::io::{BufReader, Write as _};
