@@ -49,6 +49,8 @@ type FindBucket = Arc<dyn Fn() -> Option<Prefix> + Send + Sync>;
 
 /// What a backup is written from.
 struct Prepared {
+    /// The data keys when the image was taken. They can change while blobs are fetched.
+    data_key_print: String,
     image: LedgerImage,
     inventory: Inventory,
     bucket: Option<Listed>,
@@ -226,6 +228,8 @@ impl BackupService {
         loop {
             images += 1;
             let (image, service) = (self.raft.image().await?, self.clone());
+            let current = self.data_key.as_ref().map(DataKey::key_fingerprints);
+            let data_key_print = current.unwrap_or_else(|| self.data_key_print.clone());
             let look = move || -> Result<_, ImageError> {
                 let inventory = Inventory::of(&image, service.data_key.as_ref(), keys)?;
                 let lacks = lacks(service.store.files(), &inventory);
@@ -259,7 +263,7 @@ impl BackupService {
             if !gone.is_empty() && on_loss == OnLoss::Fail {
                 return Err(BackupRefusal::Incomplete(lacking(&gone, &reason)));
             }
-            return Ok(Prepared { image, inventory, bucket });
+            return Ok(Prepared { image, inventory, bucket, data_key_print });
         }
     }
 
@@ -302,7 +306,7 @@ struct Work {
 
 impl Work {
     fn run(self) {
-        let Prepared { image, inventory, bucket } = &self.prepared;
+        let Prepared { image, inventory, bucket, data_key_print } = &self.prepared;
         let applied = image.applied().index;
         let receiver = self.sender.clone();
         let mut out =
@@ -323,10 +327,7 @@ impl Work {
             store: Some(&service.store),
             fetch: &fetch,
             on_loss: self.on_loss,
-            data_key_print: service
-                .data_key
-                .as_ref()
-                .map_or_else(|| service.data_key_print.clone(), DataKey::key_fingerprints),
+            data_key_print: data_key_print.clone(),
         };
         // `Piece::End` is sent last. Without it the receiver does not treat the stream as a
         // complete backup.

@@ -13,6 +13,7 @@ use super::{API_KEY_VARIABLE, CA_VARIABLE, Failure, SERVER_VARIABLE};
 use anyhow::Context as _;
 use std::fmt;
 use std::path::PathBuf;
+use std::sync::OnceLock;
 use zkpnet_base::client::Trust;
 use zkpnet_base::tls::read_authorities;
 use zkpnet_config::Role;
@@ -74,6 +75,9 @@ pub(super) struct Access {
     /// For https: the authorities to trust, PEM; by default those of browsers [env: ZKPNET_CA_FILE]
     #[arg(long, value_name = "FILE", help_heading = "Connection")]
     ca_file: Option<PathBuf>,
+    /// A command keeps its service. Its token may also be in a pipe, which can be read only once.
+    #[arg(skip)]
+    found: OnceLock<Box<Place>>,
 }
 
 impl fmt::Debug for Access {
@@ -85,6 +89,9 @@ impl fmt::Debug for Access {
 impl Access {
     /// Finds the service. `usual` is the address if nothing names one.
     pub(super) fn place(&self, usual: &str) -> Result<Place, Failure> {
+        if let Some(place) = self.found.get() {
+            return Ok(Place::clone(place));
+        }
         let mut choice = self.choice()?;
         let node = match (&self.config, &choice.server) {
             (Some(file), _) => Some(OwnNode::read(file).map_err(Failure::Usage)?),
@@ -95,7 +102,8 @@ impl Access {
                 node
             }
         };
-        choice.open(node.as_ref()).map_err(Failure::Usage)
+        let place = choice.open(node.as_ref()).map_err(Failure::Usage)?;
+        Ok(Place::clone(self.found.get_or_init(|| Box::new(place))))
     }
 
     /// The service that an option other than `--config`, a variable or a context names.
@@ -187,32 +195,41 @@ impl Choice {
             Some(server) => with_scheme(&server),
             None => node.context("nothing names a service: add --server")?.url()?,
         };
-        let bearer = match (self.api_key, self.token_file.or(own_token)) {
+        let token_file = self.token_file.or(own_token).filter(|_| self.api_key.is_none());
+        let bearer = match (self.api_key, &token_file) {
             (Some(key), _) => Some(key.trim().to_owned()),
-            (None, Some(path)) => Some(read_token(&path)?),
+            (None, Some(path)) => Some(read_token(path)?),
             (None, None) => None,
         };
-        let trust = match (self.ca_file, node) {
-            (Some(file), _) => Trust::Authorities(read_authorities(&file)?),
+        let trust = match (&self.ca_file, node) {
+            (Some(file), _) => Trust::Authorities(read_authorities(file)?),
             (None, Some(node)) => node.trust()?,
             (None, None) => Trust::Browsers,
         };
-        Ok(Place { server, bearer, trust })
+        Ok(Place { server, bearer, trust, token_file, ca_file: self.ca_file })
     }
 }
 
 /// A service that can be called.
+#[derive(Clone)]
 pub(super) struct Place {
     pub(super) server: String,
     bearer: Option<String>,
     trust: Trust,
+    token_file: Option<PathBuf>,
+    ca_file: Option<PathBuf>,
 }
 
 impl Place {
     /// A client with the same credentials for another server of the same cluster.
     pub(super) fn client(&self, server: &str) -> Result<Client, Failure> {
-        let client = Client::trusting(self.trust.clone(), server).map_err(Failure::Usage)?;
-        client.with_bearer(self.bearer.as_deref()).map_err(Failure::Usage)
+        // The token and the CA may be replaced while a command waits.
+        let again = |file: &Option<PathBuf>| file.clone().filter(|file| file.is_file());
+        let token = again(&self.token_file).and_then(|file| read_token(&file).ok());
+        let roots = again(&self.ca_file).and_then(|file| read_authorities(&file).ok());
+        let trust = roots.map_or_else(|| self.trust.clone(), Trust::Authorities);
+        let client = Client::trusting(trust, server).map_err(Failure::Usage)?;
+        client.with_bearer(token.as_deref().or(self.bearer.as_deref())).map_err(Failure::Usage)
     }
 
     /// A client that shows no credentials.

@@ -35,14 +35,13 @@ pub(super) struct ExplainArgs {
 
 /// Shows the events of a task until it has ended, or those of all tasks.
 pub(super) fn watch(args: &WatchArgs) -> Result<Verdict, Failure> {
-    let client = args.service.client()?;
     let path = match &args.id {
         Some(id) => format!("/api/v1/tasks/{}/events", percent_encode(id)),
         None => "/api/v1/events".to_owned(),
     };
     let (mut last_id, mut heard_at, mut pause) = (String::new(), None, RECONNECT_PAUSE);
     loop {
-        match client.events(&path, &last_id) {
+        match args.service.client()?.events(&path, &last_id) {
             Ok(Some(stream)) => {
                 let mut stream = BufReader::new(stream);
                 while let Some(event) = next_event(&mut stream) {

@@ -27,16 +27,16 @@ pub(super) fn submit_json(
     body: String,
 ) -> Result<Value, Failure> {
     let (body, began) = (Bytes::from(body), Instant::now());
-    let may_pass = |error: &CallError| is_unknown(error) && began.elapsed() < EXCHANGE_TIMEOUT;
-    submit(service, key, may_pass, |client, key, _| Ok(client.submit(path, key, body.clone())))
+    let goes_on = |may_be_stored| may_be_stored && began.elapsed() < EXCHANGE_TIMEOUT;
+    submit(service, key, goes_on, |client, key, _| Ok(client.submit(path, key, body.clone())))
 }
 
-/// Repeats `send` at the leader or a gateway while its error `may_pass`. All attempts have the same
-/// idempotency key.
+/// Repeats `send` at the leader or a gateway after errors that may pass, under one idempotency
+/// key. `goes_on` decides, and is told whether the task may be stored.
 pub(super) fn submit(
     service: &ServiceArgs,
     key: Option<&str>,
-    may_pass: impl Fn(&CallError) -> bool,
+    goes_on: impl Fn(bool) -> bool,
     mut send: impl FnMut(&Client, &str, &Waiting) -> Result<Uploaded, Failure>,
 ) -> Result<Value, Failure> {
     let key = key.map_or_else(|| uuid::Uuid::new_v4().to_string(), str::to_owned);
@@ -52,10 +52,14 @@ pub(super) fn submit(
             }
         });
         let Err(Failure::Call(error)) = sent else { return sent };
+        let may_pass =
+            is_unknown(&error) || matches!(error, CallError::Problem { status: 408 | 503, .. });
         // A wrong address is reported at once.
-        let Some(pause) = pauses.next().filter(|_| has_connected && may_pass(&error)) else {
+        let is_retried = has_connected && may_pass && goes_on(may_be_stored);
+        let Some(pause) = pauses.next().filter(|_| is_retried) else {
             drop(waiting);
-            if may_be_stored {
+            // A service that cannot parse the request has stored no attempt of it.
+            if may_be_stored && !error.has_code("invalid_json") {
                 print_note(&format!(
                     "the task may be stored: repeat the command with `--idempotency-key {key}`"
                 ));
@@ -75,22 +79,28 @@ fn is_unknown(error: &CallError) -> bool {
 /// Returns a task when it has ended, or after `wait`. `has_answered` says that the address is known
 /// to be right; a wrong one is reported at once.
 pub(super) fn wait_for(
-    client: &Client,
+    service: &ServiceArgs,
     id: &str,
     wait: Duration,
     mut has_answered: bool,
-) -> Result<Value, CallError> {
+) -> Result<Value, Failure> {
     let (began, waiting) = (Instant::now(), Waiting::new("waiting for the task"));
     let step_max = if waiting.is_shown() { SHOWN_STEP_MAX } else { WAIT_STEP_MAX };
     let (left, mut pause) = (|| wait.saturating_sub(began.elapsed()), READ_PAUSE);
     loop {
         let (asked, step) = (Instant::now(), left().min(step_max) * u32::from(has_answered));
         let path = format!("{}?wait={}ms", task_path(id), step.as_millis());
-        match client.get_within(&path, (step + EXCHANGE_TIMEOUT).min(left() + ANSWER_LIMIT)) {
+        let limit = (step + EXCHANGE_TIMEOUT).min(left() + ANSWER_LIMIT);
+        let mut read = service.client()?.get_within(&path, limit);
+        if matches!(read, Err(CallError::Problem { status: 401, .. })) && has_answered {
+            // The token's file may have changed during the request.
+            read = service.client()?.get_within(&task_path(id), ANSWER_LIMIT);
+        }
+        match read {
             Ok(task) if has_ended(&task) || left().is_zero() => return Ok(task),
             Ok(task) => waiting.say(progress(&task)),
-            Err(error) if error.is_no() || left().is_zero() => return Err(error),
-            Err(error @ CallError::NoAnswer { .. }) if !has_answered => return Err(error),
+            Err(error) if error.is_no() || left().is_zero() => return Err(error.into()),
+            Err(error @ CallError::NoAnswer { .. }) if !has_answered => return Err(error.into()),
             Err(error) => waiting.say(format!("trying again after: {error}")),
         }
         if std::mem::replace(&mut has_answered, true) {

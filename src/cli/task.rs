@@ -201,12 +201,12 @@ fn show_new(
     let id = member(answer, "task_id");
     // The command may be interrupted while it waits.
     print_note(&format!("task {} is stored", printable(&id)));
-    match wait_for(&service.client()?, &id, wait, true) {
+    match wait_for(service, &id, wait, true) {
         Ok(task) => show(&task, true, service),
         Err(error) => {
             // A closed output must not hide the error.
             let _ = show_briefly(answer, service);
-            Err(error.into())
+            Err(error)
         }
     }
 }
@@ -304,10 +304,9 @@ fn in_hexadecimal(value: Value) -> Value {
 }
 
 fn get(args: &GetArgs) -> Result<Verdict, Failure> {
-    let client = args.service.client()?;
     let task = match args.wait {
-        Some(wait) => wait_for(&client, &args.id, wait, false)?,
-        None => client.get(&task_path(&args.id), Duration::ZERO)?,
+        Some(wait) => wait_for(&args.service, &args.id, wait, false)?,
+        None => args.service.client()?.get(&task_path(&args.id), Duration::ZERO)?,
     };
     show(&task, args.wait.is_some(), &args.service)
 }

@@ -1,6 +1,6 @@
 //! Submits a finished witness as binary, straight from its file.
 
-use super::client::{CallError, percent_encode};
+use super::client::percent_encode;
 use super::submission::submit;
 use super::{Failure, ServiceArgs, mebibytes};
 use bytes::Bytes;
@@ -49,18 +49,17 @@ impl WitnessFile {
         idempotency_key: Option<&str>,
     ) -> Result<Option<Value>, Failure> {
         let (url, bytes) = (with_labels(path, labels), self.bytes);
-        let may_pass = |error: &CallError| {
-            matches!(
-                error,
-                CallError::Problem { status: 408 | 503, .. } | CallError::NoAnswer { .. }
-            )
-        };
-        let sent = submit(service, idempotency_key, may_pass, |client, key, waiting| {
-            let sent = self.content.rewind().and_then(|()| {
-                client.upload(&url, key, bytes, &mut Sending { of: self, sent: 0, waiting })
-            });
-            sent.map_err(|error| self.unreadable(error))
-        });
+        let sent = submit(
+            service,
+            idempotency_key,
+            |_| true,
+            |client, key, waiting| {
+                let sent = self.content.rewind().and_then(|()| {
+                    client.upload(&url, key, bytes, &mut Sending { of: self, sent: 0, waiting })
+                });
+                sent.map_err(|error| self.unreadable(error))
+            },
+        );
         match sent {
             Err(Failure::Call(error)) if error.has_code("invalid_json") => Ok(None),
             sent => sent.map(Some),

@@ -131,7 +131,7 @@ fn a_command_whose_wait_fails_tells_the_id() {
 
 #[test]
 fn the_command_repeats_a_submission_whose_response_was_lost() {
-    for (code, last) in [(0, task("pending")), (3, problem(503, "overloaded"))] {
+    for (code, last) in [(0, task("pending")), (3, problem(500, "internal"))] {
         let tries = AtomicUsize::new(0);
         let leader = Fake::start(true, move |_| match tries.fetch_add(1, Ordering::SeqCst) {
             0 => Deed::Break,
@@ -143,4 +143,21 @@ fn the_command_repeats_a_submission_whose_response_was_lost() {
         assert_eq!((seen.len(), seen[1].header("idempotency-key")), (2, Some(key)));
         assert!(said.contains(if code == 0 { TASK } else { key }), "{said}");
     }
+}
+
+#[test]
+fn a_waiting_command_follows_its_token_file_and_reads_a_pipe_once() {
+    let file = tempfile::NamedTempFile::new().unwrap().into_temp_path();
+    std::fs::write(&file, "old").unwrap();
+    let path = file.to_path_buf();
+    let server = leader(move |read| {
+        std::fs::write(&path, "new\nold").unwrap();
+        if read == 0 { problem(401, "unauthorized") } else { task("completed") }
+    });
+    let line = "task retry 1 --wait 1m --token-file";
+    said_with(0, &command(&server, &format!("{line} {}", file.display())));
+    assert_eq!(server.seen()[2].header("authorization"), Some("Bearer new"));
+    let mut piped = zkpnet();
+    piped.args(line.split(' ')).args(["-", "--server", &server.addr.to_string()]);
+    said_with(0, &piped.stdin(std::fs::File::open(&file).unwrap()).output().unwrap());
 }

@@ -1,6 +1,6 @@
 //! A member returns with an older disk image while no member that knows better is running.
 
-use crate::support::lab::{Entrance, Lab, Place, submit};
+use crate::support::lab::{Entrance, Lab, Place, submit, submit_to_leader};
 use crate::support::{LIMIT, Process, poll_until, said_with, succeeded, zkpnet};
 use std::process::Command;
 
@@ -24,7 +24,8 @@ fn the_coordinator_with_the_lost_task_stops_and_keeps_it() {
         let status = || place.client().get(&task).ok().map(|answer| answer.status);
         poll_until("a read", || status().filter(|status| *status != 503))
     };
-    assert_eq!(status(&places[0]), 200);
+    // The next entry makes the commit durable. The journal's own note would race with the kill.
+    submit_to_leader(&places[..2], 2);
     let term = raft(0).unwrap()["term"].as_u64().unwrap();
     all.into_iter().for_each(Process::kill);
 

@@ -78,6 +78,7 @@ impl Application {
 }
 
 #[test]
+#[ignore = "is slow; scripts/test.sh runs it"]
 fn the_manuals_steps_replace_everything_and_fail_no_request() {
     let site = Site::planned();
     let roles = [

@@ -1,11 +1,10 @@
 //! `zkpnet wtns`: computes and checks witnesses.
 
 use super::console::{Console, say};
-use super::typed_file::read_inputs;
 use super::{CalculateArgs, CheckArgs, LIMITS};
 use crate::Verdict;
 use crate::output_file::{Readers, check_places, write_files};
-use crate::typed_file::{is_witness, read_bytes};
+use crate::typed_file::{is_witness, read_bytes, read_inputs};
 use anyhow::{anyhow, ensure};
 use std::io::Cursor;
 use std::path::Path;

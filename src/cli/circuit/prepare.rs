@@ -30,13 +30,13 @@ pub(super) fn run(args: &PrepareArgs) -> Result<Verdict, Failure> {
     })?;
     let state = |circuit: &Value| member(circuit, "preparation");
     if args.wait {
-        let client = args.service.client()?;
         let mut progress = Progress::new("the service prepares the key", Duration::from_secs(10));
         // A follower may not know of the request yet.
         let mut unknown = 0;
         while unknown < 5 && !matches!(&*state(&circuit), "ready" | "included" | "failed") {
             progress.say(summary(&circuit).unwrap_or_default());
             std::thread::sleep(PAUSE);
+            let client = args.service.client()?;
             circuit = repeated(&mut progress, || client.get(&path, Duration::ZERO))?;
             unknown = if state(&circuit).is_empty() { unknown + 1 } else { 0 };
         }

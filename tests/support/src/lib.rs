@@ -30,7 +30,7 @@ pub fn usual_or_long<T>(usual: T, long: T) -> T {
 
 /// Making and loading the Merkle key takes a second of CPU time. With this setting, only the nodes
 /// that get a Merkle task do that.
-const NO_PRELOAD: (&str, &str) = ("ZKPNET_PROVER__PRELOAD", "");
+pub const NO_PRELOAD: (&str, &str) = ("ZKPNET_PROVER__PRELOAD", "");
 
 /// Polls until `probe` finds something, for [`LIMIT`] at most.
 pub fn poll_until<T>(what: &str, probe: impl FnMut() -> Option<T>) -> T {
