@@ -17,7 +17,8 @@ coordinator:
 cluster:
   # File with the cluster token, at least 16 characters. A process with the token can connect as a
   # member or a worker, and can use the admin routes. Certificates (`raft.tls_enabled`,
-  # `worker.tls_enabled`) are the alternative.
+  # `worker.tls_enabled`) are the alternative. Further lines hold other tokens that are accepted,
+  # too.
   # token_file:
   # Start even if others on the network can reach this process without a token or certificate.
   insecure: false
@@ -62,8 +63,8 @@ http:
   # Origins of the web pages that may use the API (CORS). `*` allows all, but without the browser's
   # credentials. If not set, no other origin can read a response.
   # cors_origins:
-  # Proxies whose `X-Forwarded-For` is trusted for the client address in the logs. On a coordinator,
-  # list the gateways.
+  # Proxies whose `X-Forwarded-For` is trusted for the client address in the logs, and whose
+  # `X-Forwarded-Prefix` is added to `Location`. On a coordinator, list the gateways.
   # trusted_proxies:
   # Additional host names that a development node accepts, such as `host.docker.internal`. It
   # refuses other names, to prevent DNS rebinding. IP addresses and `localhost` are always accepted.
