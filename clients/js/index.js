@@ -17,6 +17,8 @@ const webCrypto = async () => globalThis.crypto ?? (await nodeModule("crypto")).
 const SILENCE_MAX_MS = 60_000;
 /** A witness gets further time to be sent: as much as it takes at this speed, and to be stored. */
 const [UPLOAD_BYTES_PER_MS, STORING_MAX_MS] = [100, 240_000];
+/** How long a leader's address is used without a check. It may pass to another service. */
+const LEADER_MS = 10_000;
 const BUSY = [429, 502, 503, 504];
 const ENDED = ["completed", "failed", "cancelled"];
 /** How old a message to a webhook may be. Older ones may be copies that somebody sends again. */
@@ -25,6 +27,7 @@ const MESSAGE_AGE_MAX_SECONDS = 300;
 export class Client {
   #server;
   #leader;
+  #leaderUntil = 0;
   #headers;
   #retryMs;
   #caFile;
@@ -247,11 +250,13 @@ export class Client {
   /** Sends a request. If a follower refuses it, this and later ones go to the leader. */
   async *#open(method, path, headers, body, signal) {
     const send = this.#caFile ? await (this.#trusting ??= fetchTrusting(this.#caFile)) : fetch;
+    if (Date.now() > this.#leaderUntil) this.#leader = undefined;
     try {
       yield* this.#once(send, method, path, headers, body, signal);
     } catch (error) {
       if (error?.code !== "no_leader") throw error;
       this.#leader = await findLeader(send, this.#server, signal);
+      this.#leaderUntil = Date.now() + LEADER_MS;
       if (!this.#leader) throw error;
       yield* this.#once(send, method, path, headers, body, signal);
     }

@@ -60,7 +60,7 @@ impl MemberService {
             |server| Ok(send(place.client(server)?)),
             |server| {
                 let client = place.client(server)?;
-                Ok(leaders_address(client.get(PAGE, Duration::ZERO)?))
+                checked_leader(&place, server, leaders_address(client.get(PAGE, Duration::ZERO)?))
             },
             ASK_AGAIN_AFTER,
         )
@@ -177,8 +177,28 @@ pub(super) fn at_leader_or_gateway<T>(
             result => result.map(Ok),
         }
     };
-    let leader_by = |server: &str| Ok(leader_of_follower(&place.client(server)?));
+    let leader_by =
+        |server: &str| checked_leader(place, server, leader_of_follower(&place.client(server)?));
     follow_leader(&place.server, ask, leader_by, ASK_AGAIN_AFTER)
+}
+
+/// Behind a tunnel or a proxy, the address that `server` names may belong to another service. So it
+/// gets no credentials and no inputs before it has responded as a member of the same cluster.
+fn checked_leader(
+    place: &Place,
+    server: &str,
+    leader: Option<String>,
+) -> Result<Option<String>, Failure> {
+    let Some(leader) = leader else { return Ok(None) };
+    let scheme = server.split_once("://").map_or("http", |(scheme, _)| scheme);
+    let named = place.client_without_credentials(&format!("{scheme}://{leader}"))?;
+    let theirs = named.get_within("/health", ANSWER_LIMIT)?;
+    let ours = place.client(server)?.get_within(PAGE, ANSWER_LIMIT)?;
+    if theirs["raft"]["cluster_id"] != ours["cluster_id"] {
+        let reason = format!("{server} names it as the leader, but it is not of that cluster");
+        return Err(named.strange(reason).into());
+    }
+    Ok(Some(leader))
 }
 
 /// `None` for a gateway, for the leader itself, and during an election.

@@ -75,19 +75,37 @@ fn an_upload_that_the_service_discards_begins_again_a_limited_number_of_times() 
 
 /// A coordinator that loses its leadership to `leader` at the first request with this method.
 fn deposed_at(method: &'static str, leader: &Client) -> Client {
+    let cluster = leader.get("/api/v1/cluster").unwrap().body["cluster_id"].clone();
+    deposed_in(cluster, method, leader)
+}
+
+fn deposed_in(cluster: Value, method: &'static str, leader: &Client) -> Client {
     let members = json!([{"name": "next", "http_address": leader.address()}]);
     let (leader, is_deposed) = (leader.clone(), Cell::new(false));
     scripted(move |request| {
         is_deposed.set(is_deposed.get() || request.starts_with(method));
         let (status, body) = match request.split(' ').nth(1).unwrap() {
             "/health" => (200, json!({"raft": {"is_leader": !is_deposed.get()}})),
-            "/api/v1/cluster" => (200, json!({"leader": "next", "members": members})),
+            "/api/v1/cluster" => {
+                (200, json!({"cluster_id": cluster, "leader": "next", "members": members}))
+            }
             _ if is_deposed.get() => (503, json!({"code": "no_leader", "detail": "no leader"})),
             "/api/v1/circuits/age" => (200, leader.get("/api/v1/circuits/age").unwrap().body),
             _ => (200, json!({"received": 0, "complete": request.starts_with("PUT")})),
         };
         (status, String::new(), body.to_string())
     })
+}
+
+#[test]
+fn a_command_sends_nothing_to_the_leader_of_another_cluster() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = DevNode::start(folder.path(), &[]);
+    let follower = deposed_in(json!("another"), "POST", &node.client);
+    for line in [["task", "retry", "1"], ["tenant", "create", "a"]] {
+        let said = said_with(1, &command(&follower, &line).output().unwrap());
+        assert!(said.contains("not of that cluster"), "{said}");
+    }
 }
 
 #[test]

@@ -41,6 +41,8 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 _BUSY = (429, 502, 503, 504)
+_LEADER_SECONDS = 10
+"""How long a leader's address is used without a check. It may pass to another service."""
 _ENDED = ("completed", "failed", "cancelled")
 _TOO_LATE = "there was no result within the timeout"
 
@@ -68,6 +70,7 @@ class AsyncClient:
         ca_file = ca_file or os.environ.get("ZKPNET_CA_FILE") or None
         self._connections: Connections = Asyncio(Server(server, ca_file))
         self._leader: Connections | None = None
+        self._leader_until = 0.0
         self._server = server
         api_key = api_key or os.environ.get("ZKPNET_API_KEY") or ""
         # A key that was read from a file may begin with a byte order mark.
@@ -364,12 +367,15 @@ class AsyncClient:
 
     async def _open(self, method: str, path: str, headers: dict[str, str], body: Body) -> Answer:
         """Sends a request. If a follower refuses it, this and later ones go to the leader."""
+        if time.monotonic() > self._leader_until:
+            self._leader = None
         try:
             return await self._send(method, path, headers, body)
         except ApiError as refused:
             if refused.code != "no_leader":
                 raise
             self._leader = await find_leader(self._connections)
+            self._leader_until = time.monotonic() + _LEADER_SECONDS
             if not self._leader:
                 raise
         return await self._send(method, path, headers, body)
