@@ -74,7 +74,10 @@ function isRecord(value) {
  */
 function parsed(value) {
   const bytes = asBytes(value);
-  return bytes ? JSON.parse(asText(bytes)) : value;
+  if (!bytes) return value;
+  // Some builds of rapidsnark write their whole buffer.
+  const text = asText(bytes);
+  return JSON.parse(text.slice(0, text.replaceAll("\0", " ").trimEnd().length));
 }
 
 /**

@@ -26,6 +26,7 @@ function proofsAreCheckedInTheFormsThatPeopleHave() {
   assert(verifyProof(readFileSync("bls-key.json"), ...bls));
   assert(!verifyProof(readFileSync("bls-key.json"), signals, proof));
   const forms = JSON.parse(readFileSync(`${process.argv[2]}/forms/age_check.json`));
+  assert(verifyProof(key, signals, Buffer.from(`${JSON.stringify(proof)}\0\0`)));
   assert(verifyProof(forms.bn128.key, signals, forms.bn128.proof));
   assert(verifyProof(forms.bls12381.key, bls[0], forms.bls12381.proof));
   assert(!verifyProof(key, [signals[0], signals[1], "0x12"], proof));

@@ -42,6 +42,7 @@ def proofs_are_checked_in_the_forms_that_people_have():
     for curve, other in json.loads((FIXTURES / "forms/age_check.json").read_text()).items():
         public = FIXTURES / f"circom/{curve}/age_check/public.json"
         assert verify_proof(other["key"], public, other["proof"])
+    assert verify_proof(KEY, PUBLIC, FILES[2].read_bytes() + bytes(9))
     assert not verify_proof(KEY, [hex(int(it)) for it in PUBLIC], PROOF)
     for z in (0, 2, zkpnet.groth16.BN254.p + 1):
         assert not verify_proof(KEY, PUBLIC, PROOF | {"pi_a": [*PROOF["pi_a"][:2], z]})

@@ -69,7 +69,10 @@ def snarkjs_proof(given: object) -> Mapping[str, Any]:
 
 
 def _parsed(value: object) -> object:
-    return json.loads(read_text(value)) if isinstance(value, os.PathLike | bytes) else value
+    if not isinstance(value, os.PathLike | bytes):
+        return value
+    # Some builds of rapidsnark write their whole buffer.
+    return json.loads(read_text(value).rstrip("\0\r\n"))
 
 
 def _as_text(value: object, depth: int = 3) -> object:

@@ -48,7 +48,10 @@ fn check_replaced(path: &Path, key: &mut Zkey<Reader>) -> anyhow::Result<()> {
     }
     let mut old = open_key(path)?;
     ensure!(is_same_circuit(&mut old, key)?, "it is the key of another circuit");
-    ensure!(old.is_prepared() || old.header() == key.header(), "it is another key of this circuit");
+    if old.header() != key.header() {
+        ensure!(old.is_prepared(), "it is another key of this circuit");
+        say("WARN", &format!("Replacing {}, which was prepared from another key.", path.display()));
+    }
     Ok(())
 }
 

@@ -177,9 +177,12 @@ fn arguments_and_options<'a>(
         let (name, value) = name_and_value(word).unwrap_or_default();
         let place = places.iter().zip(&mut given).find(|((_, names), _)| names.contains(&name));
         match (place, value) {
-            // A bare `-v` always means `--verbose`.
-            (Some((_, file @ None)), "") if name != "v" => {
-                *file = line.next_if(|it| !is_option(it)).cloned()
+            // `-v` means `--verbose`, unless it names a contract.
+            _ if name == "v" && !value.ends_with(".sol") => options.push(word),
+            // An empty variable in a script must not select the default file, which may be stale.
+            (Some((_, file @ None)), "") if !word.as_encoded_bytes().contains(&b'=') => {
+                *file = line.next_if(|it| !is_option(it)).cloned();
+                options.extend((file.is_none() && !command.starts_with("r1cs")).then_some(word));
             }
             (Some((_, file @ None)), _) if !value.is_empty() => *file = Some(value.into()),
             _ => options.push(word),

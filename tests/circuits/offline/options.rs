@@ -22,11 +22,14 @@ fn the_options_of_aliases_give_files_in_any_order() {
         ("--vk circuit_final.zkey -v a.sol", "a.sol"),
         ("-v circuit_final.zkey b.sol", "b.sol"),
         ("--verifier c.sol", "c.sol"),
+        ("circuit_final.zkey d.sol -v=true", "d.sol"),
     ] {
         folder.ends(0, &format!("generateverifier {line}"));
         assert!(folder.text(file).contains("contract "));
     }
-    for line in ["info -r r -r r", "info -r r r", "info --wasm r"] {
+    for line in
+        ["info -r r -r r", "info -r r r", "info --wasm r", "verify --proof=", "verify --proof"]
+    {
         folder.says(99, line, "Usage:");
     }
     folder.says(2, "proof verfy", "'verify'");
