@@ -51,6 +51,11 @@ impl CircuitService {
         options: AddOptions,
         wait: Duration,
     ) -> Result<Step<UserCircuitView>, CircuitError> {
+        if options.inputs.is_some() {
+            // An older coordinator would ignore the list when it leads.
+            self.require_leader().await?;
+            self.require_rules_7().await?;
+        }
         self.follow(Request::Circuit(new, options), wait).await
     }
 

@@ -29,7 +29,7 @@ pub use self::downloads::CircuitFile;
 pub use self::downloads::Piece;
 pub use self::errors::CircuitError;
 pub use self::preparations::{PreparationCall, PreparationNews, PreparationReply, PreparationView};
-pub(crate) use self::programs::{needs_input_list, replaces_generator};
+pub(crate) use self::programs::{check_listed, needs_input_list, replaces_generator};
 pub(crate) use self::streamed::{ExpectedWitness, wrong_witness};
 pub use self::unused::delete_unused_files;
 pub use self::views::{UserCircuitView, circuit_of, is_visible};

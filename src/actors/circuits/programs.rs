@@ -3,6 +3,7 @@
 use super::CircuitService;
 use super::views::{details, has_r1cs};
 use zkpnet_ledger::{Circuit, CircuitId, Ledger, Task, UserCircuit, WitnessProgram, WorkerId};
+use zkpnet_proof::circom::{Details, InputNames, WitnessError};
 
 impl CircuitService {
     #[doc(hidden)]
@@ -40,4 +41,13 @@ pub(crate) fn needs_input_list(ledger: &Ledger, key: &Circuit) -> bool {
             && has_program(ledger, circuit)
             && schema().is_some_and(|schema| schema.inputs.is_empty())
     })
+}
+
+/// Checks the inputs of an earlier task, which may be older than the circuit's list.
+pub(crate) fn check_listed(circuit: &UserCircuit, inputs: &[u8]) -> Result<(), WitnessError> {
+    let Some(Details { description, .. }) = details(circuit) else { return Ok(()) };
+    match description.schema.clone().filter(|schema| !schema.inputs.is_empty()) {
+        Some(schema) => InputNames::Listed(schema).public_inputs(inputs, &description).map(drop),
+        None => Ok(()),
+    }
 }

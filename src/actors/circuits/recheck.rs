@@ -20,6 +20,12 @@ impl CircuitService {
         wait: Duration,
     ) -> Result<Step<UserCircuitView>, CircuitError> {
         self.require_leader().await?;
+        self.require_rules_7().await?;
+        let zkey = self.with_zkey(&id)?.1.proving_key;
+        self.follow(Request::Check(NewKey { id, replaces: None, zkey, ptau }), wait).await
+    }
+
+    pub(super) async fn require_rules_7(&self) -> Result<(), CircuitError> {
         if !self.raft.follows_rules(RulesVersion::KEY_CHECKS).await {
             return Err(CircuitError::Conflict(
                 "this needs version 7 of the ledger's rules: upgrade all coordinators, and check \
@@ -27,8 +33,7 @@ impl CircuitService {
                     .to_owned(),
             ));
         }
-        let zkey = self.with_zkey(&id)?.1.proving_key;
-        self.follow(Request::Check(NewKey { id, replaces: None, zkey, ptau }), wait).await
+        Ok(())
     }
 
     fn with_zkey(&self, id: &CircuitId) -> Result<(UserCircuit, Circuit), CircuitError> {

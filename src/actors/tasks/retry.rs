@@ -9,12 +9,12 @@ use super::submit::fingerprint_of_files;
 use super::{
     Accepted, GetTask, REQUEST_LIMIT, Statement, Submit, TaskError, TaskOptions, TasksHandle,
 };
+use crate::circuits::check_listed;
 use crate::raft_node::Consistency;
+use crate::runtime::Party;
 use std::time::Duration;
 use zkpnet_base::telemetry::trace::TraceContext;
-use zkpnet_ledger::{
-    BodyKey, IdempotencyKey, Ledger, Task, TaskId, TaskStatus, TenantId, UserCircuit,
-};
+use zkpnet_ledger::{BodyKey, IdempotencyKey, Ledger, Task, TaskId, TaskStatus, TenantId};
 use zkpnet_proof::{Bytes32, CircuitInput, UserInput};
 use zkpnet_sealing::InputFile;
 
@@ -91,11 +91,12 @@ impl TasksHandle {
         input: &UserInput,
     ) -> Result<Statement, TaskError> {
         let circuit = task.circuit.clone();
-        let find = |ledger: &Ledger| ledger.user_circuit(&circuit).map(UserCircuit::fingerprint);
-        if self.parts.raft.with_ledger(find) != Some(fingerprint_of_files(input)) {
+        let current = self.parts.raft.with_ledger(|it| it.user_circuit(&circuit).cloned());
+        let Some(current) = current.filter(|it| it.fingerprint() == fingerprint_of_files(input))
+        else {
             let reason = "its circuit was removed or replaced; submit it anew with its input";
             return Err(TaskError::NotRetryable(reason.to_owned()));
-        }
+        };
         let mut input = input.clone();
         // Earlier rules tie a blob to one task, so the new task needs a blob of its own. And
         // only the content of an input shows that it needs a witness program.
@@ -106,6 +107,13 @@ impl TasksHandle {
                 TaskError::NotRetryable(format!("its input cannot be read any more: {error}"))
             })?;
             input.inputs = read.to_vec();
+        }
+        if task.program().is_some() {
+            let pool = self.parts.tree_builder.acting_for(Party::Tenant(task.tenant));
+            let checked =
+                pool.run(move || check_listed(&current, &input.inputs).map(|()| input)).await;
+            let checked = checked.map_err(|error| TaskError::Unavailable(error.to_string()))?;
+            input = checked.map_err(|error| TaskError::NotRetryable(error.to_string()))?;
         }
         Ok(Statement::User { circuit, input, public_inputs: task.public_inputs.clone() })
     }

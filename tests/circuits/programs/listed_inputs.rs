@@ -23,6 +23,11 @@ fn doctor_warns_until_the_inputs_are_listed_and_then_no_program_gets_others() {
     };
     said_with(0, &add_age(client, "bn128", &[]));
     assert!(warns());
+    let inputs = folder.path().join("inputs.json");
+    fs::write(&inputs, r#"{"years":1,"today":1,"birth":[1,2,3]}"#).unwrap();
+    let early = submit(client, "age", &inputs);
+    assert_eq!(ended(client, &early)["status"], "failed");
+    let runs = programs.runs();
     assert!(said_with(1, &add_age(client, "bn128", &["--inputs", LIST])).contains("--replace"));
     // Repetitions keep the list.
     for options in [&["--inputs", LIST, "--replace"][..], &["--inputs", LIST], &["--replace"]] {
@@ -31,7 +36,8 @@ fn doctor_warns_until_the_inputs_are_listed_and_then_no_program_gets_others() {
     }
     assert!(!warns());
 
-    let inputs = folder.path().join("inputs.json");
+    let retried = said_with(1, &command(client, &["task", "retry", &early]).output().unwrap());
+    assert!(retried.contains("`salt` is missing"), "{retried}");
     for (others, reason) in [
         (r#""today":1,"birth":[1,2,3]"#, "`salt` is missing"),
         (r#""salt":1,"birth":[1,2,3]"#, "`today` is missing"),
@@ -43,7 +49,7 @@ fn doctor_warns_until_the_inputs_are_listed_and_then_no_program_gets_others() {
         let said = said_with(1, &prove(client, "age", &inputs));
         assert!(said.contains(reason) && said.contains("422"), "{said}");
     }
-    assert_eq!(programs.runs(), [0, 0]);
+    assert_eq!(programs.runs(), runs);
     for inputs in ["input.json", "circuit.wtns"] {
         assert_signals(&proved(client, &submit(client, "age", &age(inputs))), "bn128");
     }
@@ -76,4 +82,12 @@ fn a_list_that_contradicts_the_files_is_refused() {
         let mut add = add_files(&node.client, "age", &[age(file)]);
         refused(add.args(["--inputs", LIST]).output().unwrap(), reason);
     }
+}
+
+#[test]
+fn a_list_needs_coordinators_that_all_obey_it() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = DevNode::start(folder.path(), &[("ZKPNET_RAFT__LEDGER_RULES_MAX", "6")]);
+    let said = said_with(1, &add_age(&node.client, "bn128", &["--inputs", LIST]));
+    assert!(said.contains("upgrade all coordinators"), "{said}");
 }
