@@ -430,7 +430,7 @@ impl Read for Download {
 
 /// The runtime of all clients. It is never dropped, so a name that is still being resolved does not
 /// delay the end of a command.
-fn runtime() -> io::Result<&'static Runtime> {
+pub(super) fn runtime() -> io::Result<&'static Runtime> {
     static RUNTIME: OnceLock<Runtime> = OnceLock::new();
     if let Some(runtime) = RUNTIME.get() {
         return Ok(runtime);

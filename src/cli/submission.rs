@@ -5,6 +5,7 @@ use super::leader::ANSWER_LIMIT;
 use super::{Failure, ServiceArgs, member, print_note, printable};
 use bytes::Bytes;
 use serde_json::Value;
+use std::io::IsTerminal as _;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 use zkpnet_base::common::Pause;
@@ -106,6 +107,28 @@ pub(super) fn wait_for(
         if std::mem::replace(&mut has_answered, true) {
             sleep(pause.next_length().saturating_sub(asked.elapsed()).min(left()));
         }
+    }
+}
+
+/// A terminal gets the note at once. A script gets it at SIGTERM, which `timeout` and CI systems
+/// send, because it may take any other text on standard error for a failure.
+pub(super) fn note_if_interrupted(note: String) {
+    if std::io::stderr().is_terminal() {
+        return print_note(&note);
+    }
+    #[cfg(unix)]
+    if let Ok(runtime) = super::client::runtime() {
+        use tokio::signal::unix::{SignalKind, signal};
+        // This runs while a request is open, so at most a pause later.
+        runtime.spawn(async move {
+            let kind = SignalKind::terminate();
+            if let Ok(mut signal) = signal(kind)
+                && signal.recv().await.is_some()
+            {
+                print_note(&note);
+                std::process::exit(128 + kind.as_raw_value());
+            }
+        });
     }
 }
 

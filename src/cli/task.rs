@@ -5,7 +5,7 @@ use super::circuit::circuit_path;
 use super::follow::{self, ExplainArgs, WatchArgs};
 use super::leaves::{parse_leaf, read_leaves};
 use super::list::{self, ListArgs, label};
-use super::submission::{submit_json, task_path, wait_for};
+use super::submission::{note_if_interrupted, submit_json, task_path, wait_for};
 use super::witness::WitnessFile;
 use super::{Failure, ServiceArgs, Verdict, duration, member, print_note, printable, signals};
 use anyhow::{Context, bail};
@@ -199,11 +199,12 @@ fn show_new(
 ) -> Result<Verdict, Failure> {
     let Some(wait) = wait else { return show_briefly(answer, service) };
     let id = member(answer, "task_id");
-    // The command may be interrupted while it waits.
-    print_note(&format!("task {} is stored", printable(&id)));
+    let note = format!("task {} is stored", printable(&id));
+    note_if_interrupted(note.clone());
     match wait_for(service, &id, wait, true) {
         Ok(task) => show(&task, true, service),
         Err(error) => {
+            print_note(&note);
             // A closed output must not hide the error.
             let _ = show_briefly(answer, service);
             Err(error)

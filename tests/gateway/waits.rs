@@ -5,7 +5,7 @@ use crate::fake::{Deed, Fake, answer, problem};
 use serde_json::json;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
-use zkpnet_test_support::{said_with, zkpnet};
+use zkpnet_test_support::{LIMIT, Process, said_with, zkpnet};
 
 const TASK: &str = "01890a5d-ac96-774b-bcce-b302099a8057";
 const PROVE: &str = "/api/v1/circuits/age/prove";
@@ -127,6 +127,13 @@ fn a_command_whose_wait_fails_tells_the_id() {
         let printed: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
         assert_eq!(printed["task_id"], TASK);
     }
+    let (server, log) = (leader(|_| Deed::Hang), tempfile::NamedTempFile::new().unwrap());
+    let line = format!("task retry 1 --wait 5m --server {}", server.addr);
+    let mut waiting = Process::start(zkpnet().args(line.split(' ')), log.path());
+    server.wait_for(2);
+    waiting.signal("TERM");
+    assert_eq!(waiting.wait(LIMIT).code(), Some(143));
+    assert!(waiting.said().contains(TASK));
 }
 
 #[test]
