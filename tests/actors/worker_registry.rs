@@ -19,6 +19,14 @@ use zkpnet::raft::{InProcessNetwork, NodeId};
 /// A `Hand` sends no heartbeat by itself. Its lease must outlast a few commits on a busy machine.
 const HAND_LEASE: Duration = Duration::from_secs(2);
 
+/// A silent worker that joined earlier could be lost before there is a key for its task.
+async fn with_key(folder: &std::path::Path) -> Rig {
+    let rig = Rig::single(folder, Worker::None, HAND_LEASE).await;
+    let circuit = zkpnet::ledger::CircuitId::new(Options::default().preload[0]).unwrap();
+    rig.ledger_says("there is a key", |ledger| ledger.circuit(&circuit).map(drop)).await;
+    rig
+}
+
 fn end_of(task: &Task, attempt: u32) -> Option<&AttemptEnd> {
     let record = task.attempts.iter().find(|record| record.attempt == Attempt(attempt))?;
     record.end.as_ref().map(|(_, end)| end)
@@ -31,7 +39,7 @@ fn failure() -> News {
 #[actix_rt::test]
 async fn a_silent_workers_task_goes_to_another_and_its_late_failure_undoes_nothing() {
     let folder = tempfile::tempdir().unwrap();
-    let rig = Rig::single(folder.path(), Worker::None, HAND_LEASE).await;
+    let rig = with_key(folder.path()).await;
     let task = rig.submit(1).await;
     let mut silent = Hand::join(&rig, "silent", 1).await;
     let assignment = silent.assignment().await;
@@ -55,7 +63,7 @@ async fn a_silent_workers_task_goes_to_another_and_its_late_failure_undoes_nothi
 #[actix_rt::test]
 async fn the_late_proof_of_a_lost_worker_counts_while_the_task_is_open() {
     let folder = tempfile::tempdir().unwrap();
-    let rig = Rig::single(folder.path(), Worker::None, HAND_LEASE).await;
+    let rig = with_key(folder.path()).await;
     let task = rig.submit(1).await;
     let mut silent = Hand::join(&rig, "silent", 1).await;
     let assignment = silent.assignment().await;
@@ -101,7 +109,7 @@ async fn a_late_proof_that_wins_revokes_the_lease_of_who_works_on_it() {
 #[actix_rt::test]
 async fn heartbeats_keep_a_lease_while_a_silent_worker_of_the_same_age_is_lost() {
     let folder = tempfile::tempdir().unwrap();
-    let rig = Rig::single(folder.path(), Worker::None, HAND_LEASE).await;
+    let rig = with_key(folder.path()).await;
     let task = rig.submit(1).await;
     let mut steady = Hand::join(&rig, "steady", 1).await;
     let lease = lease_of(&steady.assignment().await);
@@ -151,8 +159,7 @@ async fn a_worker_silent_for_half_its_lease_is_a_suspect_until_it_is_heard_or_lo
 #[actix_rt::test]
 async fn time_in_which_the_leader_did_not_run_costs_no_worker_its_lease() {
     let folder = tempfile::tempdir().unwrap();
-    let lease = Duration::from_secs(2);
-    let rig = Rig::single(folder.path(), Worker::None, lease).await;
+    let (lease, rig) = (HAND_LEASE, with_key(folder.path()).await);
     let (sender, orders) = mpsc::unbounded_channel();
     let link: WorkerLink = Arc::new(move |order: Order| {
         if matches!(order, Order::Assign(_)) {
@@ -181,7 +188,7 @@ async fn time_in_which_the_leader_did_not_run_costs_no_worker_its_lease() {
 #[actix_rt::test]
 async fn a_lease_that_its_holders_heartbeats_do_not_speak_of_expires() {
     let folder = tempfile::tempdir().unwrap();
-    let rig = Rig::single(folder.path(), Worker::None, HAND_LEASE).await;
+    let rig = with_key(folder.path()).await;
     let (spoken_of, lost_on_the_way) = (rig.submit(1).await, rig.submit(2).await);
     let mut hand = Hand::join(&rig, "hand", 2).await;
     let leases = [lease_of(&hand.assignment().await), lease_of(&hand.assignment().await)];

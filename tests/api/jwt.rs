@@ -145,7 +145,7 @@ fn a_new_file_of_keys_replaces_the_earlier_keys() {
     assert_eq!((status(&first), status(&second)), (200, 401));
     // A file that is only half written changes nothing.
     std::fs::write(&key_file, "{\"keys\": [").unwrap();
-    poll_until("the warning", || node.said().contains("the earlier keys").then_some(()));
+    poll_until("the warning", || node.said().contains("the old ones stay").then_some(()));
     assert_eq!(status(&first), 200);
     std::fs::write(&key_file, second.key_set()).unwrap();
     poll_until("the new key", || (status(&second) == 200).then_some(()));

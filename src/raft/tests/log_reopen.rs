@@ -102,7 +102,9 @@ async fn the_committed_index_is_exact_after_a_clean_end_and_never_ahead_after_a_
     append(&mut log, entries(4..=4, 10)).await;
     log.save_committed(Some(log_id(1, 4))).await.unwrap();
     let crashed = crash_copy(directory.path());
-    assert_eq!(open_log(crashed.path()).read_committed().await.unwrap(), Some(log_id(1, 2)));
+    // Nothing waits for the journal's note of the last commit.
+    let found = open_log(crashed.path()).read_committed().await.unwrap().unwrap();
+    assert!([log_id(1, 2), log_id(1, 4)].contains(&found), "{found}");
     drop(log);
     assert_eq!(open_log(directory.path()).read_committed().await.unwrap(), Some(log_id(1, 4)));
 }
