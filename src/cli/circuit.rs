@@ -15,7 +15,8 @@ use super::transfer::{
     repeated_while_leading, upload,
 };
 use super::{
-    Failure, Format, ServiceArgs, Verdict, member, print_line, print_note, printable, table,
+    Failure, Format, ServiceArgs, Verdict, member, print_line, print_note, print_warning,
+    printable, table,
 };
 use anyhow::{Context as _, anyhow};
 use bytes::Bytes;
@@ -485,7 +486,7 @@ pub(super) fn export(args: &ExportArgs) -> Result<Verdict, Failure> {
     print_line(&written.join("\n"))?;
     let warnings = answer.get("warnings").and_then(Value::as_array).into_iter().flatten();
     for warning in warnings.filter_map(Value::as_str) {
-        print_note(&format!("warning: {}", printable(warning)));
+        print_warning(&printable(warning));
     }
     Ok(Verdict::Done)
 }
@@ -510,6 +511,9 @@ fn replace_key(args: &ReplaceKeyArgs) -> Result<Verdict, Failure> {
         check_powers(ptau, key)?;
     }
     warn_if_unchecked(&present);
+    if present["key_origin"] == "ceremony" && args.ptau.is_none() {
+        print_warning("without --ptau, the new key does not get the origin `ceremony`");
+    }
     let replaces = member(&present, "verifying_key");
     let mut body = json!({});
     match replaces.is_empty() {

@@ -192,9 +192,15 @@ fn checked_leader(
     let Some(leader) = leader else { return Ok(None) };
     let scheme = server.split_once("://").map_or("http", |(scheme, _)| scheme);
     let named = place.client_without_credentials(&format!("{scheme}://{leader}"))?;
-    let theirs = named.get_within("/health", ANSWER_LIMIT)?;
-    let ours = place.client(server)?.get_within(PAGE, ANSWER_LIMIT)?;
-    if theirs["raft"]["cluster_id"] != ours["cluster_id"] {
+    let cluster_of = |node: &Client| {
+        let health = node.get_within("/health", ANSWER_LIMIT).unwrap_or_default();
+        match &health["raft"]["cluster_id"] {
+            // The first release has it only on this slower page.
+            Value::Null => node.get_within(PAGE, ANSWER_LIMIT).map(|it| it["cluster_id"].clone()),
+            id => Ok(id.clone()),
+        }
+    };
+    if cluster_of(&named)? != cluster_of(&place.client(server)?)? {
         let reason = format!("{server} names it as the leader, but it is not of that cluster");
         return Err(named.strange(reason).into());
     }

@@ -314,7 +314,14 @@ fn report(failure: &Failure) -> u8 {
              the file of cluster.token_file, or admin.token in the coordinator's data folder",
         ),
         Failure::Call(error) if error.has_code("no_leader") => {
-            print_note("`zkpnet cluster status` shows which coordinators are missing")
+            print_note("`zkpnet cluster status` shows the leader, if there is one")
+        }
+        Failure::Call(CallError::NoAnswer { reason, .. })
+            if reason.contains("peer certificate") =>
+        {
+            print_note(
+                "--ca-file needs the service's current CA, and --server a name in its certificate",
+            );
         }
         Failure::Call(CallError::NoAnswer { .. }) => print_note(
             "--server names another address; `zkpnet dev` and gateways use port 8080, coordinators \

@@ -127,7 +127,7 @@ fn the_manuals_steps_replace_everything_and_fail_no_request() {
     for task in application.into_inner().unwrap().tasks {
         site.run(0, &format!("task get {task} --wait 3m"));
     }
-    assert!(site.run(3, "task list --ca-file ca.pem").contains("certificate"));
+    assert!(site.run(3, "task list --ca-file ca.pem").contains("current CA"));
 }
 
 fn rotate(site: &Site, all: &mut Vec<Process>, worker: impl Fn() -> Process, update: impl Fn()) {

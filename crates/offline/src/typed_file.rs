@@ -70,7 +70,7 @@ pub fn read_token(file: &Path) -> anyhow::Result<String> {
     let text = read_text(file, TOKEN_BYTES_MAX).context("cannot read the token file")?;
     let token = text.trim();
     ensure!(!token.is_empty(), "the token file is empty: {}", file.display());
-    let mut lines = token.lines().map(str::trim);
+    let mut lines = token.split(['\r', '\n']).map(str::trim);
     let are_tokens = lines.clone().count() == 1 || lines.clone().all(|line| !line.contains(' '));
     ensure!(are_tokens, "the token file has several lines that are no tokens: {}", file.display());
     Ok(lines.next().unwrap_or_default().to_owned())

@@ -29,7 +29,7 @@ pub enum CircuitError {
     #[error(transparent)]
     File(#[from] FileError),
     /// *Unavailable*: only the leader stores files and adds circuits.
-    #[error("there is no leader to take it")]
+    #[error("this coordinator does not lead, or reaches no leader")]
     NoLeader { leader_address: Option<String> },
     /// *Unavailable*: the work continues. The client should repeat the request.
     #[error("{0}; repeat the request")]

@@ -814,7 +814,7 @@ pub enum TaskError {
     #[error("{0}")]
     Overloaded(String),
     /// *Unavailable*: this node does not lead; nothing was stored.
-    #[error("there is no leader to take it")]
+    #[error("this coordinator does not lead, or reaches no leader")]
     NoLeader {
         /// The leader's address, if known.
         leader_address: Option<String>,

@@ -121,7 +121,8 @@ fn read_tokens(path: &Path) -> Result<Vec<Token>, TokenError> {
     }
     let bytes = Zeroizing::new(std::fs::read(path).map_err(io)?);
     let text = zkpnet_circom::decode_text(&bytes).map_err(|_| malformed())?;
-    let lines: Vec<&str> = text.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
+    let lines: Vec<&str> =
+        text.split(['\r', '\n']).map(str::trim).filter(|line| !line.is_empty()).collect();
     // A token that was commented out must not stay valid.
     let has_comment = lines.len() > 1 && lines.iter().any(|line| line.starts_with('#'));
     let all: Option<Vec<Token>> = lines.into_iter().map(parse).collect();

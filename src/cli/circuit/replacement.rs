@@ -3,7 +3,7 @@
 
 use super::circuit_path;
 use crate::client::{CallError, Client};
-use crate::{member, print_note, printable};
+use crate::{member, print_warning, printable};
 use serde_json::Value;
 use std::time::Duration;
 
@@ -34,7 +34,7 @@ impl Replaced {
 
     /// `added` is the response to the addition.
     pub(super) fn warn_after(&self, client: &Client, added: &Value) {
-        let warn = |text: String| print_note(&format!("warning: {}", printable(&text)));
+        let warn = |text: String| print_warning(&printable(&text));
         match &self.circuit {
             Ok(old) => {
                 // That response does not tell of prepared points.
@@ -53,8 +53,8 @@ impl Replaced {
 
 pub(super) fn warn_if_unchecked(circuit: &Value) {
     if circuit["key_problem"] == "unchecked" {
-        print_note(
-            "warning: the present key needs `zkpnet circuit check`; once replaced, it cannot be \
+        print_warning(
+            "the present key needs `zkpnet circuit check`; once replaced, it cannot be \
              checked, and still verifies proofs for clients that name its digest",
         );
     }
