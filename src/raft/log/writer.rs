@@ -106,7 +106,8 @@ impl Writer {
         let may_use_journal = lock(&self.keep).may_use_journal;
         if jobs.iter().all(|job| matches!(job, Job::Committed)) {
             let committed = lock(&self.keep).committed;
-            return if may_use_journal { self.journal.note(committed) } else { Ok(()) };
+            let has_entries = may_use_journal && !is_planted(Defect::AcknowledgeBeforeDisk);
+            return if has_entries { self.journal.note(committed) } else { Ok(()) };
         }
         let bytes: Option<usize> = jobs.iter().map(Job::entry_bytes).sum();
         if !may_use_journal || bytes.is_none_or(|bytes| bytes > ENTRY_BYTES_MAX) {
