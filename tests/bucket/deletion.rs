@@ -72,3 +72,20 @@ fn a_prefix_that_another_cluster_has_marked_or_a_copy_keeps_marking_is_left_alon
         (!site.in_bucket().contains(&stranger)).then_some(())
     });
 }
+
+#[test]
+#[ignore = "needs SeaweedFS"]
+fn a_leader_that_was_frozen_takes_its_successor_for_no_copy() {
+    let site = Site::start(3, |_, usual| usual);
+    let path = format!("{}/zkpnet.json", site.cluster_id());
+    for _ in 0..4 {
+        let name = &site.leader().name;
+        let number = site.places.iter().position(|place| place.name == *name).unwrap();
+        let (leader, marker) = (site.coordinators[number].as_ref().unwrap(), site.s3.read(&path));
+        leader.signal("STOP");
+        poll_until("the successor's stamp", || (site.s3.read(&path) != marker).then_some(()));
+        leader.signal("CONT");
+        site.until_healthy();
+    }
+    assert!((0..3).all(|number| !site.log(number).contains("does a copy of this cluster run?")));
+}
