@@ -104,9 +104,10 @@ fn health_of(client: &Client, limit: Duration) -> Result<Value, CallError> {
     }
 }
 
-/// Fails if the node hangs. A change that was sent to it would time out with an unknown outcome.
-pub(super) fn require_answer(client: &Client) -> Result<(), CallError> {
-    health_of(client, SILENCE_MAX).map(drop).map_err(|error| match error {
+/// Returns its `/health`, and fails if the node hangs. A change that was sent to it would time out
+/// with an unknown outcome.
+pub(super) fn require_answer(client: &Client) -> Result<Value, CallError> {
+    health_of(client, SILENCE_MAX).map_err(|error| match error {
         CallError::NoAnswer { base, reason } => {
             CallError::NoAnswer { base, reason: format!("{reason}; the change was not sent") }
         }

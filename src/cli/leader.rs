@@ -193,7 +193,7 @@ fn checked_leader(
     let scheme = server.split_once("://").map_or("http", |(scheme, _)| scheme);
     let named = place.client_without_credentials(&format!("{scheme}://{leader}"))?;
     let cluster_of = |node: &Client| {
-        let health = node.get_within("/health", ANSWER_LIMIT).unwrap_or_default();
+        let health = require_answer(node)?;
         match &health["raft"]["cluster_id"] {
             // The first release has it only on this slower page.
             Value::Null => node.get_within(PAGE, ANSWER_LIMIT).map(|it| it["cluster_id"].clone()),

@@ -108,7 +108,7 @@ fn a_gateway_passes_the_progress_on_and_an_addition_ends_with_the_leadership() {
     let end = poll_until("the addition to end", || {
         said(leader).lines().find(|line| line.contains(NOT_ADDED)).map(str::to_owned)
     });
-    assert!(end.contains("there is no leader"), "{end}");
+    assert!(end.contains("does not lead"), "{end}");
     // The next leader makes the check.
     assert_eq!(adding.wait(LIMIT).code(), Some(1));
     assert!(adding.said().contains("it ran for more than 10s"), "{}", adding.said());

@@ -102,7 +102,7 @@ fn a_command_sends_nothing_to_the_leader_of_another_cluster() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);
     let follower = deposed_in(json!("another"), "POST", &node.client);
-    for line in [["task", "retry", "1"], ["tenant", "create", "a"]] {
+    for line in [["task", "retry", "1"], ["tenant", "add", "a"]] {
         let said = said_with(1, &command(&follower, &line).output().unwrap());
         assert!(said.contains("not of that cluster"), "{said}");
     }
