@@ -30,6 +30,7 @@ fn upload(mock: &Mock, prefix: &Prefix, bytes: usize) -> Result<Digest, BucketEr
 }
 
 #[test]
+#[ignore = "is slow; scripts/test.sh runs it"]
 fn only_the_parts_that_failed_are_sent_again() {
     // A stall takes longer than a quick request may take with all its retries.
     let (mock, prefix) = bucket_with(&[
@@ -57,6 +58,7 @@ fn a_completion_without_a_response_counts_only_if_the_object_is_sound() {
 }
 
 #[test]
+#[ignore = "is slow; scripts/test.sh runs it"]
 fn a_small_object_is_written_and_read_again() {
     let (mock, prefix) = bucket_with(&[(Put, TIMEOUT), (Get, Stall)]);
     let digest = upload(&mock, &prefix, 10).unwrap();
@@ -65,6 +67,7 @@ fn a_small_object_is_written_and_read_again() {
 }
 
 #[test]
+#[ignore = "is slow; scripts/test.sh runs it"]
 fn retries_end_and_are_fewer_during_an_outage() {
     let (mock, prefix) = bucket_with(&[(Put, SLOW_DOWN); 20]);
     for sent in [6, 6 + 4] {

@@ -153,6 +153,7 @@ fn rotate(site: &Site, all: &mut Vec<Process>, worker: impl Fn() -> Process, upd
 }
 
 #[test]
+#[ignore = "is slow; scripts/test.sh runs it"]
 fn a_cluster_without_certificates_changes_its_token_and_refuses_a_hasty_data_key() {
     let lab = Lab::new();
     let places = lab.places(3, "node");
