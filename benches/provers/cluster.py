@@ -114,13 +114,13 @@ class Cluster:
 
     def task(self, inputs: Path, folder: Path) -> Cost:
         """Proves to `proof.json` and `public.json` in the folder. The peak is the worker's since its start."""
-        before = self.seconds()
+        before, begin = self.seconds(), time.monotonic()
         task = self.ask("task", "prove", CIRCUIT, inputs, "--wait", "1h")
-        seconds = self.seconds() - before
+        seconds, wall_seconds = self.seconds() - before, time.monotonic() - begin
         for name, content in (("proof", "proof"), ("public", "publicSignals")):
             (folder / f"{name}.json").write_text(json.dumps(task["snarkjs"][content]))
         status = Path(f"/proc/{self.processes['worker'].pid}/status").read_text()
-        return Cost(seconds, int(re.findall(r"VmHWM:\s*(\d+)", status)[0]) / 1024)
+        return Cost(seconds, int(re.findall(r"VmHWM:\s*(\d+)", status)[0]) / 1024, wall_seconds)
 
 
 @contextmanager

@@ -10,6 +10,7 @@ Each folder in FOLDER is a circuit with these files:
     circuit.zkey               if it is missing, a key for development is made from circuit.r1cs
     circuit.r1cs               optional
     prepared.zkey              optional; --prepare makes it
+    native, native.dat         optional: circom's C++ generator
 
 Without FOLDER, circuits are generated. `dense` has large values, like Poseidon. `bits` has 90 % bits,
 like RSA and zkEmail. The number in `bits:18` says that the domain has 2^18 elements.
@@ -18,11 +19,15 @@ A peer starts cold, and is given the witness. Put its version into its name. Its
 rapidsnark's four arguments, unless it places them itself: {zkey} {witness} {proof} {public}.
 The first peer is the baseline.
 
+With circuit.wasm, further rows begin with the JSON inputs and use circuit.zkey: `groth16 fullprove`
+with an empty cache and with a filled one, and the baseline after the generator in Node or in C++.
+
 A task runs on a coordinator and a worker. Its CPU time is that of both, and its peak is the worker's.
-The first task after a restart of both is measured once.
+Its wall time is that of `zkpnet task prove --wait`. The first task after a restart of both processes
+is the median of three restarts.
 
 All provers take turns in shuffled rounds, and every proof is verified. The table has the median and
-the range of the rounds' ratios.
+the range of the rounds' ratios. Peaks below about 25 MiB show only if GNU time is installed.
 """
 
 import argparse
@@ -36,10 +41,10 @@ import sys
 import tempfile
 from pathlib import Path
 
-from circuits import CARGO_KEY_MAKER, ROOT, ensure_key, ensure_prepared_key, generate, lack
-from measure import Peers, measure
+from circuits import CARGO_KEY_MAKER, ROOT, ensure_key, ensure_prepared_key, generate, has_generator, lack
+from measure import NODE, Peers, measure
 from picture import picture
-from programs import run
+from programs import GNU_TIME, run
 from results import Results, joined, load, save
 from synthetic import SHAPES
 from table import table
@@ -130,6 +135,8 @@ def setup(zkpnet: str, peers: Peers) -> list[str]:
     for name, command in {version: [zkpnet], **peers}.items():
         with open(command[0], "rb") as program:
             lines.append(f"{name}: SHA-256 {hashlib.file_digest(program, 'sha256').hexdigest()}")
+    if not GNU_TIME:
+        lines.append("GNU time is not installed, so peaks below about 25 MiB may be this script's own.")
     return lines
 
 
@@ -141,6 +148,8 @@ def compare(options: argparse.Namespace, scratch: Path) -> Results:
         parent = (options.keep or scratch).absolute()
         circuits = [generate(shape, power, parent) for shape, power in options.sizes or sizes(SIZES)]
     results = Results(next(iter(peers)), setup(options.zkpnet, peers), {})
+    if NODE and any(map(has_generator, circuits)):
+        results.setup.append(f"Node {run([NODE, '--version'], ROOT).strip()}")
     for circuit in circuits:
         ensure_key(circuit, [options.key_maker] if options.key_maker else CARGO_KEY_MAKER)
         if options.prepare:

@@ -2,9 +2,10 @@
 
 from html import escape
 from itertools import cycle
+from math import ceil
 from statistics import median
 
-from results import Results, command_with, task_with
+from results import FIRST_FULLPROVE, SECOND_FULLPROVE, Results, command_with, task_with
 
 # The picture has no background. So its colours must suit both light and dark pages.
 INK = "#767f89"
@@ -13,9 +14,11 @@ OUR_COLOURS = {
     task_with("prepared key"): "#1a9850",
     command_with("key as imported"): "#7fb2ea",
     command_with("prepared key"): "#7cc795",
+    FIRST_FULLPROVE: "#5fd0d6",
+    SECOND_FULLPROVE: "#12838c",
 }
 PEER_COLOURS = ("#d9822b", "#a572c9", "#d1605e", "#a89a32")
-WIDTH_MIN, MARGIN, LINE, BAR, GAP, PLOT_HEIGHT = 640, 16, 20, 28, 32, 200
+WIDTH_MIN, WIDTH_MAX, MARGIN, LINE, BAR, GAP, PLOT_HEIGHT = 640, 1000, 16, 20, 28, 32, 200
 
 
 def text(x: float, y: float, words: str, attributes: str = "") -> str:
@@ -34,19 +37,27 @@ def picture(results: Results) -> str:
         name: {prover: median(circuit.ratios(prover, baseline)) for prover in colours if prover in circuit.rounds}
         for name, circuit in results.circuits.items()
     }
-    width = max(WIDTH_MIN, 2 * MARGIN + len(groups) * (len(colours) * BAR + GAP))
+    # A page shrinks a wide picture until nobody can read it. So the groups wrap into rows.
+    group_width = len(colours) * BAR + GAP
+    rows = ceil(len(groups) / max(1, (WIDTH_MAX - 2 * MARGIN) // group_width))
+    per_row = ceil(len(groups) / rows)
+    width = max(WIDTH_MIN, 2 * MARGIN + per_row * group_width)
     title = f"CPU time of a proof over {baseline} (lower is better)"
     parts = [text(MARGIN, 24, title, ' font-size="15" font-weight="600"')]
 
-    columns = (width - 2 * MARGIN) // 300
+    column_width = max(300, 24 + 7 * max(map(len, colours)))
+    columns = max(1, (width - 2 * MARGIN) // column_width)
     for place, (prover, colour) in enumerate(colours.items()):
-        x, y = MARGIN + 300 * (place % columns), 50 + LINE * (place // columns)
+        x, y = MARGIN + column_width * (place % columns), 50 + LINE * (place // columns)
         parts += [box(x, y - 11, 12, 12, colour), text(x + 18, y, prover)]
 
-    ground = y + 2 * LINE + PLOT_HEIGHT
+    ground = y - LINE
     scale = PLOT_HEIGHT / max(ratio for bars in groups.values() for ratio in bars.values())
     for place, (name, bars) in enumerate(groups.items()):
-        middle = MARGIN + (width - 2 * MARGIN) * (place + 0.5) / len(groups)
+        if place % per_row == 0:
+            ground += 3 * LINE + PLOT_HEIGHT
+            parts.append(f'<path d="M{MARGIN} {ground}H{width - MARGIN}" stroke="{INK}"/>')
+        middle = MARGIN + (width - 2 * MARGIN) * (place % per_row + 0.5) / per_row
         for number, (prover, ratio) in enumerate(bars.items()):
             left, top = middle + BAR * (number - len(bars) / 2), ground - scale * ratio
             parts.append(box(left + 2, top, BAR - 4, ground - top, colours[prover]))
@@ -54,7 +65,6 @@ def picture(results: Results) -> str:
         size = f"{results.circuits[name].constraints:,} constraints"
         parts.append(text(middle, ground + LINE, name, ' font-weight="600" text-anchor="middle"'))
         parts.append(text(middle, ground + LINE + 16, size, ' font-size="11" text-anchor="middle"'))
-    parts.append(f'<path d="M{MARGIN} {ground}H{width - MARGIN}" stroke="{INK}"/>')
 
     height = ground + 2 * LINE + 8
     head = (

@@ -1,6 +1,7 @@
 """Runs programs to their end, and measures what that costs."""
 
 import os
+import shutil
 import subprocess
 import tempfile
 from collections.abc import Sequence
@@ -11,6 +12,7 @@ from results import Cost
 # The keys of a benchmark may come without a ceremony. Other settings would name another service.
 ENVIRONMENT = {"PATH": os.environ.get("PATH", ""), "ZKPNET_ALLOW_TEST_KEY": "1"}
 PLACEHOLDERS = ("{zkey}", "{witness}", "{proof}", "{public}")
+GNU_TIME = shutil.which("time")
 
 Command = Sequence[str | Path]
 
@@ -24,19 +26,22 @@ def run(command: Command, folder: Path) -> str:
     return ended.stdout
 
 
-def cost_of(command: Command, folder: Path) -> Cost:
-    """Like `run`, but returns the cost.
+def cost_of(command: Command, folder: Path, **variables: str) -> Cost:
+    """Like `run`, but returns the cost. The program has no home, so it has a cache only if the variables name one.
 
-    A child's peak begins at this script's own. So the script never reads a large file at once.
+    A child's peak begins at its parent's, and this script needs more than a small prover. So GNU time
+    is the parent, if it is installed. The script also never reads a large file at once.
     """
-    with tempfile.TemporaryFile("w+", errors="replace") as log:
-        process = subprocess.Popen(command, cwd=folder, env=ENVIRONMENT, stdout=log, stderr=log)
+    with tempfile.TemporaryFile("w+", errors="replace") as log, tempfile.NamedTemporaryFile("r") as peak:
+        parent = [GNU_TIME, "-f", "%M", "-o", peak.name] if GNU_TIME else []
+        process = subprocess.Popen([*parent, *command], cwd=folder, env=ENVIRONMENT | variables, stdout=log, stderr=log)
         _, status, usage = os.wait4(process.pid, 0)
         process.returncode = os.waitstatus_to_exitcode(status)
         if process.returncode != 0:
             log.seek(0)
             raise SystemExit(f"{' '.join(map(str, command))} failed with {process.returncode}:\n{log.read()}")
-    return Cost(usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1024)
+        peak_kib = int(peak.read()) if GNU_TIME else usage.ru_maxrss
+    return Cost(usage.ru_utime + usage.ru_stime, peak_kib / 1024)
 
 
 def whole_process(prover: Sequence[str], key: Path, witness: Path, folder: Path) -> Cost:

@@ -5,17 +5,22 @@ from collections.abc import Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
+FIRST_FULLPROVE = "zkpnet groth16 fullprove, first run ever"
+SECOND_FULLPROVE = "zkpnet groth16 fullprove, second run"
+
 
 @dataclass(frozen=True)
 class Cost:
     seconds: float
     """CPU time of all threads."""
     peak_mib: float
+    wall_seconds: float | None = None
+    """Only tasks have it, and older files of results lack it."""
 
 
 @dataclass(frozen=True)
 class Start:
-    """What a cluster shows once, before the rounds."""
+    """What a cluster shows before the rounds."""
 
     first_task_seconds: float
     estimate_mib: int

@@ -25,6 +25,12 @@ def first_task(kind: str, circuit: Measured) -> str:
     return f"{circuit.starts[kind].first_task_seconds / warm:.2f}"
 
 
+def latency(kind: str, circuit: Measured) -> str:
+    tasks = circuit.rounds.get(task_with(kind), [])
+    ratios = [task.wall_seconds / task.seconds for task in tasks if task.wall_seconds is not None]
+    return f"{median(ratios):.2f}" if ratios else ""
+
+
 def estimate(kind: str, circuit: Measured) -> str:
     if kind not in circuit.starts:
         return ""
@@ -40,6 +46,7 @@ def table(results: Results) -> str:
         "rounds": lambda circuit: str(len(circuit.rounds[baseline])),
         **{prover: partial(cost, prover, baseline) for prover in results.provers()},
         **{f"first task over a warm one, {kind}": partial(first_task, kind) for kind in kinds},
+        **{f"a warm task's wall time over its CPU time, {kind}": partial(latency, kind) for kind in kinds},
         **{f"memory estimate over the worker's peak, {kind}": partial(estimate, kind) for kind in kinds},
     }
     rows = [[f"CPU time over {baseline}, and peak memory", *results.circuits], ["---"] * (1 + len(circuits))]

@@ -14,8 +14,9 @@ because Node compiles the code while it runs. Every witness is compared with `ci
 The first form compares zkpnet with Node. Each loads the module before the clock starts.
 
 The second form compares `zkpnet wtns calculate` with an installed native generator of the same
-circuit, which has its `.dat` file beside it. Both are timed as whole processes. zkpnet compiles the
-module in that time, which a worker does only once. So the times of the two forms cannot be compared.
+circuit, which has its `.dat` file beside it. Both are timed as whole processes. zkpnet loads the
+module in that time, and compiles it unless its cache has it. So the times of the two forms cannot be
+compared.
 """
 
 import argparse

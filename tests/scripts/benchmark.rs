@@ -54,12 +54,23 @@ fn the_comparison_of_provers_fills_its_table_and_verifies_the_proofs_of_peers() 
     let refusal = said_with(1, &followed_by("true"));
     assert!(refusal.contains("needs witness.wtns, or circuit.wasm and input.json"), "{refusal}");
     fs::copy(from.join("input.json"), to.join("input.json")).unwrap();
+    fs::copy(from.join("circuit.wtns"), to.join("native.dat")).unwrap();
+    write_script(&to.join("native"), r#"cp "$0.dat" "$2""#);
 
     let table = said_with(0, &followed_by("true"));
     assert!(table.contains("| CPU time over other 1.0, and peak memory | age |"), "{table}");
-    assert_eq!(table.lines().filter(|row| row.ends_with(" MiB |")).count(), 5, "{table}");
+    let has_node = Command::new("node").arg("--version").output().is_ok();
+    let provers = table.lines().filter(|row| row.ends_with(" MiB |")).count();
+    assert_eq!(provers, 8 + usize::from(has_node), "{table}");
+    for row in ["fullprove, first run ever", "fullprove, second run", "C++ generator, then other"] {
+        assert!(table.contains(row), "{table}");
+    }
     assert!(table.contains("\nother 1.0: SHA-256 "), "{table}");
-    for row in ["first task over a warm one", "memory estimate over the worker's peak"] {
+    for row in [
+        "first task over a warm one",
+        "a warm task's wall time over its CPU time",
+        "memory estimate over the worker's peak",
+    ] {
         for key in ["key as imported", "prepared key"] {
             assert!(figures(&table, &format!("{row}, {key}"))[0] > 0.0, "{table}");
         }
