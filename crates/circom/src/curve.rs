@@ -55,8 +55,11 @@ impl Curve {
 
     /// Whether the little-endian number is below the scalar field's modulus.
     #[must_use]
+    #[inline]
     pub fn is_scalar(self, number: &[u8; 32]) -> bool {
-        number.iter().rev().lt(self.scalar_modulus().iter().rev())
+        let modulus = self.scalar_modulus();
+        // The highest byte nearly always decides.
+        number[31] < modulus[31] || number.iter().rev().lt(modulus.iter().rev())
     }
 }
 

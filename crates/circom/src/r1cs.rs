@@ -64,6 +64,7 @@ impl Matrix {
 
     /// The terms of a row. A wire can occur several times in it.
     #[must_use]
+    #[inline]
     pub fn row(&self, row: usize) -> &[Term] {
         let begin = row.checked_sub(1).map_or(0, |before| self.ends[before]);
         &self.terms[begin as usize..self.ends[row] as usize]

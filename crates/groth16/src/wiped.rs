@@ -11,6 +11,12 @@ use std::ops::{Deref, DerefMut};
 
 use blstrs::Scalar;
 use ff::Field;
+use rayon::prelude::*;
+
+use crate::parallel;
+
+/// The bytes of a large vector that one task writes.
+const TASK_BYTES: usize = 256 << 10;
 
 /// How many bytes of its stack a thread's loop uses in the calls that it makes, except for rare
 /// ones.
@@ -41,6 +47,7 @@ pub struct Wiped<T: Copy = Scalar> {
     values: Vec<T>,
     /// The value that overwrites the secrets.
     blank: T,
+    wipe: fn(&mut [T], T),
 }
 
 impl<F: Field> Wiped<F> {
@@ -53,17 +60,17 @@ impl<F: Field> Wiped<F> {
 impl<T: Copy> Wiped<T> {
     /// `len` times `blank`.
     pub fn blanks(blank: T, len: usize) -> Wiped<T> {
-        Wiped { values: vec![blank; len], blank }
+        Wiped::of(vec![blank; len], blank)
     }
 
     /// An empty vector with room for `capacity` values.
     pub fn with_capacity(blank: T, capacity: usize) -> Wiped<T> {
-        Wiped { values: Vec::with_capacity(capacity), blank }
+        Wiped::of(Vec::with_capacity(capacity), blank)
     }
 
     /// Takes ownership of the values.
     pub fn of(values: Vec<T>, blank: T) -> Wiped<T> {
-        Wiped { values, blank }
+        Wiped { values, blank, wipe }
     }
 
     /// Appends a value.
@@ -80,9 +87,27 @@ impl<T: Copy> Wiped<T> {
     }
 }
 
+/// With many cores, one thread would take longer to fill and wipe a proof's lists than all take to
+/// compute them.
+impl<T: Copy + Send + Sync> Wiped<T> {
+    /// As [`Self::blanks`], written and wiped by all threads of the pool.
+    pub(crate) fn large_blanks(blank: T, len: usize) -> Wiped<T> {
+        let blanks = rayon::iter::repeat_n(blank, len).with_min_len(TASK_BYTES / size_of::<T>());
+        Self::large(blanks.collect(), blank)
+    }
+
+    /// As [`Self::of`], wiped by all threads of the pool.
+    pub(crate) fn large(values: Vec<T>, blank: T) -> Wiped<T> {
+        let wipe = |values: &mut [T], blank| {
+            parallel::each(values.chunks_mut(TASK_BYTES / size_of::<T>()), |it| wipe(it, blank));
+        };
+        Wiped { values, blank, wipe }
+    }
+}
+
 impl<T: Copy> Clone for Wiped<T> {
     fn clone(&self) -> Wiped<T> {
-        Wiped { values: self.values.clone(), blank: self.blank }
+        Wiped { values: self.values.clone(), ..*self }
     }
 }
 
@@ -102,7 +127,7 @@ impl<T: Copy> DerefMut for Wiped<T> {
 
 impl<T: Copy> Drop for Wiped<T> {
     fn drop(&mut self) {
-        wipe(&mut self.values, self.blank);
+        (self.wipe)(&mut self.values, self.blank);
     }
 }
 
@@ -118,6 +143,17 @@ pub(super) fn wipe_room<T: Copy>(values: &mut Vec<T>, blank: T) {
     values.resize(values.capacity(), blank);
     std::hint::black_box(&mut *values);
     values.clear();
+}
+
+/// Makes sure that the vector has room for `len` values. If it is too small, it is wiped and
+/// replaced. Growing it would leave a copy in freed memory that is never wiped, and might reserve
+/// twice the size.
+pub(super) fn make_room<T: Copy>(values: &mut Vec<T>, len: usize, blank: T) {
+    if values.capacity() < len {
+        wipe_room(values, blank);
+        *values = Vec::new();
+        values.reserve_exact(len);
+    }
 }
 
 #[cfg(test)]

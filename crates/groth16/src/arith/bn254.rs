@@ -22,6 +22,7 @@ pub(crate) trait Prime254: BaseField<Prime = Self> {
     fn of_words(words: [u64; 4]) -> Self;
 
     /// Half of the element.
+    #[inline]
     fn halved(&self) -> Self {
         let words = self.words();
         let odd = mask(words[0] & 1 == 1);

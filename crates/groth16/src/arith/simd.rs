@@ -227,8 +227,10 @@ pub(super) use simd_by_kernel;
 pub(crate) trait Lazy: Simd {
     /// Base-2 logarithm of R in the Montgomery form.
     const RADIX_BITS: i32;
-    /// Whether sums must be reduced at once, because the limbs have no room for larger numbers.
+    /// Whether the limbs have room only for sums of a few elements.
     const IS_TIGHT: bool;
+    /// Whether each sum must even be reduced before more is added.
+    const IS_FULL: bool = false;
 
     /// A factor that is prepared for many products.
     type Fixed;

@@ -94,6 +94,7 @@ struct Distinct {
 impl Distinct {
     const RECENT: usize = 1 << 12;
 
+    #[inline]
     fn place(&mut self, value: &[u8; 32]) -> u32 {
         let slot = usize::from(u16::from_le_bytes([value[0], value[1]])) % Self::RECENT;
         let recent = &mut self.recent[slot];
@@ -114,7 +115,9 @@ pub(super) fn read<F: Element>(
 ) -> Result<Constraints<F>, LoadError> {
     let recent = vec![0; Distinct::RECENT];
     let mut distinct = Distinct { values: Vec::new(), places: HashMap::new(), recent };
-    let mut entries = [Vec::new(), Vec::new()];
+    // A list that grows is copied to fresh memory. The system backs only the used part of these.
+    let most = file.part(Part::Coefficients)?.left() as usize / ENTRY_BYTES;
+    let mut entries = [(); 2].map(|()| Vec::with_capacity(most));
     read_entries(file, |Stored { matrix, row, wire, value }| {
         entries[matrix].push((row, Term { wire, coefficient: distinct.place(value) }));
         Ok(())

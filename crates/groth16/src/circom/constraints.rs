@@ -135,7 +135,7 @@ impl<F: Element> Constraints<F> {
             (values, !self.has_c || of(2) == values[2])
         };
         let lens = [true, true, wants_c].map(|is_wanted| usize::from(is_wanted) * domain.size());
-        let mut rows = lens.map(|len| Wiped::blanks(V::ZERO, len));
+        let mut rows = lens.map(|len| Wiped::large_blanks(V::ZERO, len));
         let mut pieces = rows.each_mut().map(|values| values.chunks_mut(TASK_LEN));
         let task = |first| (first, pieces.each_mut().map(|it| it.next().unwrap_or_default()));
         let tasks: Vec<_> = (0..domain.size()).step_by(TASK_LEN).map(task).collect();

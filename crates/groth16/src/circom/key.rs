@@ -141,7 +141,7 @@ fn read_l_and_h<E: Engine>(
     let listed = read_finite(file.part(Part::L)?, first_private, &mut points)?;
     points.append_infinite(domain.size());
     read_unchecked::<E::First>(file.part(Part::H)?, |odd_root, point| {
-        points.set(listed.len() + domain.place_of(odd_root), point);
+        points.set([odd_root, odd_root + 8].map(|it| listed.len() + domain.place_of(it)), point);
     })?;
     Ok(Query { run: 0..0, listed, bases: points.finish() })
 }

@@ -16,6 +16,17 @@ pub(crate) struct Pair {
     pub(crate) out: u32,
 }
 
+/// Consecutive operands, and the place of their sum.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Run {
+    pub(crate) out: u32,
+    pub(crate) start: u32,
+    pub(crate) len: u32,
+}
+
+/// The longest run. Each further point costs an inversion, however few runs are that long.
+pub(crate) const RUN_MAX: usize = 48;
+
 /// The index of a source times two, plus one if its negative is meant.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Operand(pub(super) u32);
@@ -60,6 +71,8 @@ pub(crate) trait Adder<C: Curve>: Copy + Send + Sync {
     const BATCH: usize;
     /// Size of [`Self::Scratch`] in bytes.
     const SCRATCH_BYTES: usize;
+    /// Whether [`Self::sum_runs`] is worth an attempt.
+    const SUMS_RUNS: bool = false;
 
     fn pack(point: &Affine<C::Field>) -> Self::Point;
     fn unpack(point: &Self::Point) -> Affine<C::Field>;
@@ -91,7 +104,21 @@ pub(crate) trait Adder<C: Curve>: Copy + Send + Sync {
         self.add(scratch, sources, pairs, sums)
     }
 
+    /// Sums at most [`Self::BATCH`] runs of two or more finite points. The longest come first.
+    /// Returns `false` if it meets equal or opposite points, and `sums` must not be used then.
+    fn sum_runs(
+        self,
+        _scratch: &mut Self::Scratch,
+        _sources: &[Self::Point],
+        _operands: &[Operand],
+        _runs: &[Run],
+        _sums: &mut [Self::Point],
+    ) -> bool {
+        false
+    }
+
     /// As [`Self::pack`], also for the point at infinity.
+    #[inline]
     fn pack_any(point: &Affine<C::Field>) -> Self::Point {
         if point.is_infinity() { Self::INFINITY } else { Self::pack(point) }
     }

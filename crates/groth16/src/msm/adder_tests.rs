@@ -3,7 +3,7 @@
 //! The formulas do not contain the curve's constant. So the coordinates can be edge values, which
 //! those of real points never are.
 
-use super::adder::{Adder, Operand, Pair};
+use super::adder::{Adder, Operand, Pair, Run};
 use super::{ForAdder, Instructions, MsmCurve};
 use crate::arith::cases::{self, Reference};
 use crate::arith::curve::Affine;
@@ -38,22 +38,44 @@ impl<F: Reference, C: MsmCurve<Field = F::Ours>> ForAdder<C> for Batch<'_, F> {
     }
 }
 
-fn sum<F: Reference>(points: &[[F; 2]], pair: &Pair) -> Affine<F::Ours> {
-    let [[x1, y1], [x2, y2]] = [pair.a, pair.b].map(|operand| {
-        let [x, y] = points[operand.index()];
-        [x, if operand.is_negative() { -y } else { y }]
-    });
+/// Sums runs of points. `None` if the adder declines.
+struct Runs<'a, F>(&'a [[F; 2]], &'a [Operand], &'a [Run]);
+
+impl<F: Reference, C: MsmCurve<Field = F::Ours>> ForAdder<C> for Runs<'_, F> {
+    type Made = Option<Vec<Affine<F::Ours>>>;
+
+    fn make<A: Adder<C>>(self, adder: A) -> Self::Made {
+        let Self(points, operands, runs) = self;
+        let sources: Vec<_> = points.iter().map(|point| A::pack(&ours(*point))).collect();
+        let mut sums = vec![A::INFINITY; runs.len()];
+        let is_done = adder.sum_runs(&mut A::scratch(), &sources, operands, runs, &mut sums);
+        is_done.then(|| sums.iter().map(A::unpack).collect())
+    }
+}
+
+fn signed<F: Reference>(points: &[[F; 2]], operand: Operand) -> [F; 2] {
+    let [x, y] = points[operand.index()];
+    [x, if operand.is_negative() { -y } else { y }]
+}
+
+fn sum<F: Reference>(points: &[[F; 2]], operands: &[Operand]) -> Affine<F::Ours> {
+    let mut rest = operands[1..].iter().map(|operand| signed(points, *operand));
+    rest.try_fold(signed(points, operands[0]), add).map_or(Affine::INFINITY, ours)
+}
+
+fn add<F: Reference>([x1, y1]: [F; 2], [x2, y2]: [F; 2]) -> Option<[F; 2]> {
     let slope = match (x1 == x2, y1 == y2) {
         (false, _) => (y2 - y1) / (x2 - x1),
         (true, true) => F::from(3u8) * x1 * x1 / (y1 + y1),
-        (true, false) => return Affine::INFINITY,
+        (true, false) => return None,
     };
     let x = slope * slope - x1 - x2;
-    ours([x, slope * (x1 - x) - y1])
+    Some([x, slope * (x1 - x) - y1])
 }
 
 fn assert_is_arkworks<F: Reference, C: MsmCurve<Field = F::Ours>>() {
     let mut rng = cases::rng(4);
+    let mut summed = 0;
     for case in 0..cases::count(200) {
         // As on our curves, no y is zero, and x determines y up to its sign.
         let mut points = cases::elements::<F>(&mut rng, 64).as_chunks::<2>().0.to_vec();
@@ -67,7 +89,7 @@ fn assert_is_arkworks<F: Reference, C: MsmCurve<Field = F::Ours>>() {
             Pair { a, b: if doubles { a } else { b }, out }
         });
         let pairs: Vec<_> = pairs.collect();
-        let expected: Vec<_> = pairs.iter().map(|pair| sum(&points, pair)).collect();
+        let expected: Vec<_> = pairs.iter().map(|pair| sum(&points, &[pair.a, pair.b])).collect();
         for instructions in [Instructions::Best, Instructions::Avx2, Instructions::Portable] {
             let batch = Batch { points: &points, pairs: &pairs, doubles };
             assert!(
@@ -75,7 +97,21 @@ fn assert_is_arkworks<F: Reference, C: MsmCurve<Field = F::Ours>>() {
                 "case {case}, {instructions:?}"
             );
         }
+        let operands = (0..points.len() as u32).map(|i| Operand::new(i, rng.next_u32() % 2 == 1));
+        let (operands, count) = (Vec::from_iter(operands), pairs.len() as u32);
+        let starts = operands.len() as u32 - 6;
+        let run = |out| Run { out, start: rng.next_u32() % starts, len: 6 - 5 * out / count };
+        let runs: Vec<_> = (0..count).map(run).collect();
+        let of_run = |run: &Run| sum(&points, &operands[run.start as usize..][..run.len as usize]);
+        let expected: Vec<_> = runs.iter().map(of_run).collect();
+        for instructions in [Instructions::Best, Instructions::Avx2] {
+            if let Some(sums) = C::with_adder(instructions, Runs(&points, &operands, &runs)) {
+                assert!(sums == expected, "runs of case {case}, {instructions:?}");
+                summed += 1;
+            }
+        }
     }
+    assert!(summed > 100 || Instructions::best_name().starts_with("no"), "{summed}");
 }
 
 #[test]

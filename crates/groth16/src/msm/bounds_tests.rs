@@ -1,6 +1,6 @@
 //! No limb overflows in the vectorised adder, whatever the points are.
 
-use super::adder::{Adder, Operand, Pair};
+use super::adder::{Adder, Operand, Pair, RUN_MAX, Run};
 use super::vector::Vectorised;
 use crate::arith::bounds::{Fma, Fma254, Ifma, Ifma254, WorstCase};
 use crate::arith::curve::{Affine, Curve};
@@ -19,6 +19,14 @@ fn assert_sums_keep_the_bounds<C: Curve, A: Adder<C, Point: PartialEq>>(adder: A
             operation(adder, &mut A::scratch(), &sources, &pairs[..len], &mut sums);
             assert!(sums.iter().all(|sum| *sum == packed), "a sum is not reduced");
         }
+    }
+    for count in [8, 16, 24, A::BATCH as u32] {
+        let run =
+            |out| Run { out, start: 0, len: RUN_MAX as u32 - out * (RUN_MAX as u32 - 1) / count };
+        let (runs, mut sums) =
+            (Vec::from_iter((0..count).map(run)), vec![A::INFINITY; count as usize]);
+        assert!(adder.sum_runs(&mut A::scratch(), &sources, &[operand; RUN_MAX], &runs, &mut sums));
+        assert!(sums.iter().all(|sum| *sum == packed), "the sum of a run is not reduced");
     }
 }
 

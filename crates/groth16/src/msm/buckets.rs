@@ -10,16 +10,19 @@
 
 use super::super::memory::MemoryBound;
 use super::adder::Operand;
-use super::digits::Cutter;
+use super::digits::{Biased, Cutter, Signed};
 use super::endomorphism::Endomorphic;
 use super::parts::Parts;
 use super::scalars::{Picked, Scalars};
+use crate::parallel;
 use crate::wiped::Wiped;
 use rayon::prelude::{IndexedParallelIterator, ParallelIterator, ParallelSlice};
 use std::sync::atomic::{AtomicU32, Ordering};
 
 /// Minimum number of scalars in the chunk of a task. Smaller chunks are not worth a task.
 const CHUNK_SCALARS_MIN: usize = 1024;
+/// Scalars whose digits are written together, window by window.
+const BLOCK: usize = 64;
 
 /// How digits are assigned to buckets and tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -121,7 +124,9 @@ pub(super) fn sort_bound(layout: &Layout, scalars: usize) -> MemoryBound {
     let of_digit = size_of::<i32>() + size_of::<Operand>();
     let whole =
         scalars * (of_scalar + layout.digits() * of_digit) + layout.buckets() * size_of::<u32>();
-    MemoryBound { whole: whole as u64, each_thread: (layout.buckets() * size_of::<u32>()) as u64 }
+    let block = layout.parts.count() as usize * BLOCK * size_of::<Biased>();
+    let each_thread = layout.buckets() * size_of::<u32>() + block;
+    MemoryBound { whole: whole as u64, each_thread: each_thread as u64 }
 }
 
 /// Sorts the digits of as many windows as the layout has, from the window `lowest` on.
@@ -142,22 +147,13 @@ pub(super) fn sort<C: Endomorphic>(layout: &Layout, lowest: u32, scalars: &Scala
     let total: u32 = counts.iter().sum();
     // Every chunk writes to its own positions. Atomics allow this without `unsafe` and cost no more
     // than plain stores.
-    let operands: Vec<AtomicU32> = (0..total).map(|_| AtomicU32::new(0)).collect();
-    rayon::scope(|scope| {
-        let operands = &operands;
-        let mut rest = chunks.iter_mut();
-        let own = rest.next();
-        for chunk in rest {
-            scope.spawn(move |_| chunk.scatter(layout, operands));
-        }
-        if let Some(chunk) = own {
-            chunk.scatter(layout, operands);
-        }
-    });
+    let operands: Vec<AtomicU32> =
+        vec![0; total as usize].into_iter().map(AtomicU32::new).collect();
+    parallel::each(chunks, |chunk| chunk.scatter(layout, &operands));
     // The conversion reuses the memory of the vector, so no copy stays behind. `tests/wiping.rs`
     // would find one.
     let operands = operands.into_iter().map(|word| Operand(word.into_inner())).collect();
-    Sorted { operands: Wiped::of(operands, Operand::default()), counts }
+    Sorted { operands: Wiped::large(operands, Operand::default()), counts }
 }
 
 /// The most chunks that are worth their cost. Threads share the work on digits, but one thread
@@ -183,14 +179,26 @@ fn assign_positions(layout: &Layout, chunks: &mut [Chunk]) -> Wiped<u32> {
     counts
 }
 
-/// Counts in bytes, which the compiler does many at a time.
-fn count(bits: &[u8], is_counted: impl Fn(&u8) -> bool) -> usize {
-    let of_piece = |bits: &[u8]| bits.iter().map(|bits| u8::from(is_counted(bits))).sum::<u8>();
-    bits.chunks(128).map(|bits| usize::from(of_piece(bits))).sum()
+/// The bases whose scalars have certain lengths. `bits` belong to those from `first` on.
+fn chosen(first: u32, bits: &[u8], is_chosen: impl Fn(&u8) -> bool) -> Wiped<u32> {
+    // This counts in bytes, which the compiler does many at a time.
+    let count =
+        |bits: &[u8]| usize::from(bits.iter().map(|it| u8::from(is_chosen(it))).sum::<u8>());
+    let (mut bases, mut len) = (Wiped::blanks(0, bits.chunks(128).map(count).sum()), 0);
+    let pieces = (first..).step_by(128).zip(bits.chunks(128));
+    for (first, bits) in pieces.filter(|(_, bits)| count(bits) > 0) {
+        // Bits of a witness are unpredictable, so each base is written, and some are kept.
+        for (base, bits) in (first..).zip(bits) {
+            let Some(place) = bases.get_mut(len) else { break };
+            *place = base;
+            len += usize::from(is_chosen(bits));
+        }
+    }
+    bases
 }
 
 impl Chunk {
-    fn scatter(&mut self, layout: &Layout, operands: &[AtomicU32]) {
+    fn scatter(mut self, layout: &Layout, operands: &[AtomicU32]) {
         let (members, positions) = (&self.members, &mut *self.positions);
         members.for_each(layout, |bucket, operand| {
             let position = positions[bucket];
@@ -218,31 +226,33 @@ impl Members {
         let is_short = |bits: &u8| bits.wrapping_sub(1) < shorts;
         // All vectors have their final size from the start, because growing would leave copies
         // behind.
-        let len = count(bits, is_long);
-        let mut short = Wiped::with_capacity((0, 0), count(bits, is_short));
-        let mut long = Wiped::with_capacity(0, len);
-        let mut digits = Wiped::blanks(0, len * layout.digits());
-        let cutter = Cutter::new(layout.digit_bits, lowest..lowest + layout.windows);
-        for (base, bits) in (first..).zip(bits) {
-            if is_short(bits) {
-                let scalar = scalars.signed::<C>(base as usize);
-                let digit = scalar.magnitude[0] as i32;
-                short.push((base, if scalar.negative { -digit } else { digit }));
-            } else if is_long(bits) {
-                let (scalar, digits) =
-                    (scalars.signed::<C>(base as usize), &mut digits[long.len()..]);
-                let mut put = |part: u32, window: u32, digit: i32| {
-                    digits[(part * layout.windows + window - lowest) as usize * len] = digit;
-                };
-                // The frequent case is apart, so that it is inlined.
-                if layout.parts == Parts::One {
-                    cutter.cut(&scalar, |window, digit| put(0, window, digit));
-                } else {
+        let (long, ones) = (chosen(first, bits, is_long), chosen(first, bits, is_short));
+        let digit = |base: &u32| {
+            let scalar = scalars.signed::<C>(*base as usize);
+            (*base, scalar.magnitude[0] as i32 * if scalar.negative { -1 } else { 1 })
+        };
+        let short = Wiped::of(ones.iter().map(digit).collect(), (0, 0));
+        drop(ones);
+        let mut digits = Wiped::blanks(0, long.len() * layout.digits());
+        let cutter = Cutter::new(layout.digit_bits, lowest + layout.windows);
+        let mut block = Wiped::blanks([Biased::default(); BLOCK], layout.parts.count() as usize);
+        for (done, bases) in (0..).step_by(BLOCK).zip(long.chunks(BLOCK)) {
+            let signed = bases.iter().map(|base| scalars.signed::<C>(*base as usize));
+            // The frequent case is apart, so that it is inlined.
+            if layout.parts == Parts::One {
+                signed.zip(&mut block[0]).for_each(|(scalar, it)| *it = cutter.biased(&scalar));
+            } else {
+                // Parts that are zero are left out.
+                block.as_flattened_mut().fill(cutter.biased(&Signed::of(0, false)));
+                for (place, scalar) in signed.enumerate() {
                     C::split(layout.parts, &scalar, |part, scalar| {
-                        cutter.cut(scalar, |window, digit| put(part, window, digit));
+                        block[part as usize][place] = cutter.biased(scalar);
                     });
                 }
-                long.push(base);
+            }
+            for (column, digits) in (0..).zip(digits.chunks_mut(long.len())) {
+                let (part, window) = (column / layout.windows, lowest + column % layout.windows);
+                cutter.digits(&block[part as usize], window, &mut digits[done..]);
             }
         }
         Members { long, digits, short }

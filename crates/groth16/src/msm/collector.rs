@@ -6,6 +6,7 @@ use super::adder::Adder;
 use super::multiply::Tables;
 use super::{Bases, ForAdder, Form, Instructions, MsmCurve};
 use crate::arith::curve::Affine;
+use crate::arith::memory::prefetch_at;
 
 /// Points that become [`Bases`].
 pub(crate) struct Collector<C: MsmCurve> {
@@ -17,7 +18,7 @@ pub(crate) struct Collector<C: MsmCurve> {
 trait Points<C: MsmCurve> {
     fn push(&mut self, point: &Affine<C::Field>);
     fn resize(&mut self, len: usize);
-    fn set(&mut self, number: usize, point: &Affine<C::Field>);
+    fn set(&mut self, numbers: [usize; 2], point: &Affine<C::Field>);
     fn finish(self: Box<Self>, wants_images: bool) -> Box<dyn Form<C>>;
 }
 
@@ -32,7 +33,8 @@ impl<C: MsmCurve, A: Adder<C> + 'static> Points<C> for Packed<C, A> {
         self.1.resize(len, A::INFINITY);
     }
 
-    fn set(&mut self, number: usize, point: &Affine<C::Field>) {
+    fn set(&mut self, [number, later]: [usize; 2], point: &Affine<C::Field>) {
+        prefetch_at(&self.1, later);
         self.1[number] = A::pack_any(point);
     }
 
@@ -72,8 +74,9 @@ impl<C: MsmCurve> Collector<C> {
         self.points.resize(self.len);
     }
 
-    pub(crate) fn set(&mut self, number: usize, point: &Affine<C::Field>) {
-        self.points.set(number, point);
+    /// `later` is a number that will be set soon, and whose place is fetched meanwhile.
+    pub(crate) fn set(&mut self, [number, later]: [usize; 2], point: &Affine<C::Field>) {
+        self.points.set([number, later], point);
     }
 
     /// # Panics

@@ -11,7 +11,6 @@ use super::parts::Parts;
 use crate::arith::curve::Curve;
 use crate::arith::field::{difference, select};
 use rayon::prelude::{ParallelIterator, ParallelSlice};
-use std::ops::Range;
 
 /// A scalar as a canonical little-endian integer below the order r.
 pub(crate) type Integer = [u64; 4];
@@ -169,48 +168,50 @@ pub(super) const fn full_windows(parts: Parts, digit_bits: u32) -> u32 {
     (parts.bits() + 1).div_ceil(digit_bits)
 }
 
-/// Splits magnitudes into digits. It first adds `Σ 2^(c-1) 2^(c w)` to the magnitude, and then
-/// subtracts 2^(c-1) from every group of c bits. This needs no carry from digit to digit.
+/// Splits scalars into digits. It first adds `Σ 2^(c-1) 2^(c w)` to the scalar, and then subtracts
+/// 2^(c-1) from every group of c bits. This needs no carry from digit to digit.
 pub(super) struct Cutter {
     digit_bits: u32,
-    windows: Range<u32>,
     offset: [u64; 5],
 }
 
+/// A scalar with the offset of a [`Cutter`], little-endian.
+pub(super) type Biased = [[u8; 8]; 5];
+
 impl Cutter {
-    /// Gives only the digits of these windows. Those above them do not change them.
-    pub(super) fn new(digit_bits: u32, windows: Range<u32>) -> Cutter {
+    /// Gives the digits of the lowest `windows`. Those above them do not change them.
+    pub(super) fn new(digit_bits: u32, windows: u32) -> Cutter {
         let mut offset = [0u64; 5];
-        for window in 0..windows.end {
+        for window in 0..windows {
             let bit = window * digit_bits + digit_bits - 1;
             offset[(bit / 64) as usize] |= 1 << (bit % 64);
         }
-        Cutter { digit_bits, windows, offset }
+        Cutter { digit_bits, offset }
     }
 
-    /// Calls `put(window, digit)` for each window, lowest first. The magnitude of a digit is at
-    /// most 2^(c-1).
     #[inline(always)]
-    pub(super) fn cut(&self, scalar: &Signed, mut put: impl FnMut(u32, i32)) {
+    pub(super) fn biased(&self, scalar: &Signed) -> Biased {
         let [a, b, c, d] = scalar.magnitude;
-        let mut words = [a, b, c, d, 0, 0];
-        let mut carry = false;
+        let (sign, mut carry) = (u64::from(scalar.negative).wrapping_neg(), scalar.negative);
+        let mut words = [a ^ sign, b ^ sign, c ^ sign, d ^ sign, sign];
         for (word, offset) in words.iter_mut().zip(self.offset) {
-            let (sum, over) = word.overflowing_add(offset);
-            let (sum, over_too) = sum.overflowing_add(u64::from(carry));
-            *word = sum;
-            carry = over || over_too;
+            (*word, carry) = word.carrying_add(offset, carry);
         }
-        let half = 1i32 << (self.digit_bits - 1);
-        let mask = (1u64 << self.digit_bits) - 1;
-        let sign = -i32::from(scalar.negative);
-        for window in self.windows.clone() {
-            let bit = window * self.digit_bits;
-            let (word, shift) = ((bit / 64) as usize, bit % 64);
-            // Two adjacent words contain the whole digit, wherever it begins.
-            let wide = u128::from(words[word + 1]) << 64 | u128::from(words[word]);
-            let digit = ((wide >> shift) as u64 & mask) as i32 - half;
-            put(window, (digit ^ sign) - sign);
-        }
+        words.map(u64::to_le_bytes)
+    }
+
+    /// The magnitude of a digit is at most 2^(c-1).
+    #[inline(always)]
+    pub(super) fn digit(&self, scalar: &Biased, window: u32) -> i32 {
+        let (bit, mut bytes) = (window * self.digit_bits, [0; 4]);
+        bytes.copy_from_slice(&scalar.as_flattened()[bit as usize / 8..][..4]);
+        let bits = i32::from_le_bytes(bytes) >> (bit % 8) & ((1 << self.digit_bits) - 1);
+        bits - (1 << (self.digit_bits - 1))
+    }
+
+    /// Writes the digit of each scalar.
+    #[inline(never)]
+    pub(super) fn digits(&self, scalars: &[Biased], window: u32, digits: &mut [i32]) {
+        digits.iter_mut().zip(scalars).for_each(|(digit, it)| *digit = self.digit(it, window));
     }
 }

@@ -20,7 +20,7 @@ use std::ops::Range;
 
 /// Number of operands that one task sums. There are enough for full batches in every round, and few
 /// enough for the second-level cache.
-const TASK_OPERANDS: usize = 16 << 10;
+const TASK_OPERANDS: usize = 32 << 10;
 
 /// Minimum number of buckets that one task sums by rows and columns, for the same reason.
 const TASK_BUCKETS: usize = 4 << 10;
@@ -311,7 +311,7 @@ impl<C: Endomorphic, A: Adder<C>> Tables<C, A> {
     /// Sums the members of every bucket.
     pub(super) fn fill(&self, sorted: &Sorted, rooms: &Rooms<C, A>) -> Wiped<A::Point> {
         let parts = parts(&sorted.counts);
-        let mut buckets = Wiped::blanks(A::INFINITY, sorted.counts.len());
+        let mut buckets = Wiped::large_blanks(A::INFINITY, sorted.counts.len());
         let mut pieces = Wiped::blanks(A::INFINITY, parts.iter().filter(|part| part.piece).count());
         let mut tasks = Vec::with_capacity(parts.len());
         let (mut rest, mut rest_of_pieces, mut done) = (&mut buckets[..], &mut pieces[..], 0);

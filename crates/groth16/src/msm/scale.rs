@@ -57,13 +57,15 @@ impl<C: MsmCurve> ForAdder<C> for Scale<'_, C> {
 type Product<'a, F> = (&'a mut Affine<F>, &'a Integer, u32);
 
 fn multiply<C: MsmCurve, A: Adder<C>>(adder: A, work: &mut [Product<'_, C::Field>]) {
-    let (len, cutter) = (work.len(), Cutter::new(DIGIT_BITS, 0..WINDOWS as u32));
+    let (len, cutter) = (work.len(), Cutter::new(DIGIT_BITS, WINDOWS as u32));
     let mut digits = Wiped::blanks(0i8, WINDOWS * 2 * len);
     let mut has_second_half = false;
     for (i, (_, scalar, _)) in work.iter().enumerate() {
         C::split(Parts::Two, &Signed::new::<C>(scalar), |half, scalar| {
             has_second_half |= half == 1;
-            cutter.cut(scalar, |window, digit| {
+            let biased = cutter.biased(scalar);
+            (0..WINDOWS as u32).for_each(|window| {
+                let digit = cutter.digit(&biased, window);
                 digits[(2 * window + half) as usize * len + i] = digit as i8;
             });
         });

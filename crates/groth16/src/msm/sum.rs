@@ -3,10 +3,12 @@
 //! Every group is summed as a tree. Each round adds neighbours in all groups at once. The additions
 //! of a round are therefore independent, and the adder gets full batches. Rounds read one array and
 //! write another, both in order. Only the first round reads its sources in random order.
+//!
+//! An adder that can sum whole runs does that in the first round, which leaves little for the others.
 
 use super::super::arith::curve::Curve;
-use super::adder::{Adder, Operand, Pair, Sums};
-use crate::wiped::wipe_room;
+use super::adder::{Adder, Operand, Pair, RUN_MAX, Run, Sums};
+use crate::wiped::{make_room, wipe_room};
 use std::sync::{Mutex, PoisonError};
 
 /// Buffers that are reused for sums of groups.
@@ -15,28 +17,13 @@ pub(super) struct Room<C: Curve, A: Adder<C>> {
     pairs: Vec<Pair>,
     current: Vec<A::Point>,
     next: Vec<A::Point>,
-    groups: Vec<Group>,
+    /// The groups that have more than one point left.
+    groups: Vec<Run>,
+    runs: Vec<Run>,
 }
 
-/// A group that has more than one point left.
-#[derive(Clone, Copy, Default)]
-struct Group {
-    /// Index of its sum in the results.
-    out: u32,
-    start: u32,
-    len: u32,
-}
-
-/// Makes sure that the vector has room for `len` values. If it is too small, it is wiped and
-/// replaced. Growing it would leave a copy in freed memory that is never wiped, and might reserve
-/// twice the size.
-fn make_room<T: Copy>(values: &mut Vec<T>, len: usize, blank: T) {
-    if values.capacity() < len {
-        wipe_room(values, blank);
-        *values = Vec::new();
-        values.reserve_exact(len);
-    }
-}
+/// Runs are so short that they could fill this many lanes.
+const RUNS_MIN: usize = 640;
 
 impl<C: Curve, A: Adder<C>> Drop for Room<C, A> {
     /// Partial sums and the order of additions reveal information about the scalars, so they are
@@ -45,7 +32,8 @@ impl<C: Curve, A: Adder<C>> Drop for Room<C, A> {
         wipe_room(&mut self.current, A::INFINITY);
         wipe_room(&mut self.next, A::INFINITY);
         wipe_room(&mut self.pairs, Pair::default());
-        wipe_room(&mut self.groups, Group::default());
+        wipe_room(&mut self.groups, Run::default());
+        wipe_room(&mut self.runs, Run::default());
     }
 }
 
@@ -57,6 +45,7 @@ impl<C: Curve, A: Adder<C>> Room<C, A> {
             current: Vec::new(),
             next: Vec::new(),
             groups: Vec::new(),
+            runs: Vec::new(),
         }
     }
 
@@ -64,7 +53,7 @@ impl<C: Curve, A: Adder<C>> Room<C, A> {
     pub(super) const fn bytes_max(points: usize, groups: usize) -> u64 {
         let bytes = points * size_of::<A::Point>()
             + points.div_ceil(2) * size_of::<Pair>()
-            + groups * size_of::<Group>()
+            + (groups + points.div_ceil(2)) * size_of::<Run>()
             + A::SCRATCH_BYTES;
         bytes as u64
     }
@@ -99,7 +88,7 @@ impl<C: Curve, A: Adder<C>> Room<C, A> {
         make_room(
             &mut self.groups,
             counts.iter().filter(|count| **count > 1).count(),
-            Group::default(),
+            Run::default(),
         );
         let (mut start, mut halves) = (0u32, 0usize);
         for (out, (count, sum)) in counts.iter().zip(sums.iter_mut()).enumerate() {
@@ -107,31 +96,68 @@ impl<C: Curve, A: Adder<C>> Room<C, A> {
                 0 => *sum = A::INFINITY,
                 1 => *sum = A::fetch(sources, operands[start as usize]),
                 len => {
-                    self.groups.push(Group { out: out as u32, start, len });
+                    self.groups.push(Run { out: out as u32, start, len });
                     halves += len.div_ceil(2) as usize;
                 }
             }
             start += count;
         }
         assert_eq!(start as usize, operands.len());
-        let later = halves.div_ceil(2) + self.groups.len();
-        for (points, len) in [(&mut self.current, halves), (&mut self.next, later)] {
-            make_room(points, len, A::INFINITY);
-            points.resize(len.max(points.len()), A::INFINITY);
+        let mut finite = Sums::AllFinite;
+        if !(A::SUMS_RUNS && self.round_of_runs(adder, sources, operands)) {
+            self.make_room_for(halves);
+            finite = self.first_round(adder, sources, operands);
         }
-        make_room(&mut self.pairs, halves, Pair::default());
-        let mut finite = self.first_round(adder, sources, operands);
         while !self.groups.is_empty() {
             self.collect(sums);
             finite = self.later_round(adder, finite);
         }
     }
 
+    /// Makes room for a first round with so many results, and for the later rounds.
+    fn make_room_for(&mut self, results: usize) {
+        let later = results.div_ceil(2) + self.groups.len();
+        for (points, len) in [(&mut self.current, results), (&mut self.next, later)] {
+            make_room(points, len, A::INFINITY);
+            points.resize(len.max(points.len()), A::INFINITY);
+        }
+        make_room(&mut self.pairs, results, Pair::default());
+    }
+
+    /// Sums the operands in runs, from the sources to `current`. If that fails, no group changes.
+    fn round_of_runs(&mut self, adder: A, sources: &[A::Point], operands: &[Operand]) -> bool {
+        let len_max = (operands.len() / RUNS_MIN).clamp(4, RUN_MAX) as u32;
+        // A counting sort, which puts the longest first.
+        let (mut places, mut count) = ([0; RUN_MAX + 1], 0);
+        for_runs(&self.groups, len_max, |run| places[run.len as usize] += 1);
+        for place in places.iter_mut().rev() {
+            count += std::mem::replace(place, count);
+        }
+        self.make_room_for(count);
+        make_room(&mut self.runs, count, Run::default());
+        self.runs.resize(count, Run::default());
+        for_runs(&self.groups, len_max, |run| {
+            self.runs[places[run.len as usize]] = run;
+            places[run.len as usize] += 1;
+        });
+        let sum =
+            |runs| adder.sum_runs(&mut self.scratch, sources, operands, runs, &mut self.current);
+        if !self.runs.chunks(A::BATCH).all(sum) {
+            return false;
+        }
+        let mut position = 0;
+        for group in &mut self.groups {
+            (group.start, group.len) = (position, group.len.div_ceil(len_max));
+            position += group.len;
+        }
+        true
+    }
+
     /// Adds the operands in pairs. Reads from the sources and writes to `current`.
     fn first_round(&mut self, adder: A, sources: &[A::Point], operands: &[Operand]) -> Sums {
         let mut position = 0u32;
         // In a loop of their own, the cache misses of the members without a partner overlap.
-        for Group { start, len, .. } in &self.groups {
+        for Run { start, len, .. } in &self.groups {
             position += len.div_ceil(2);
             if len % 2 == 1 {
                 let single = operands[(start + len - 1) as usize];
@@ -171,7 +197,7 @@ impl<C: Curve, A: Adder<C>> Room<C, A> {
         let (current, next) = (&self.current, &mut self.next);
         let mut position = 0u32;
         for group in &mut self.groups {
-            let Group { start, len, .. } = *group;
+            let Run { start, len, .. } = *group;
             // If the last member has a partner, their sum replaces it. A branch would cost more.
             next[(position + (len - 1) / 2) as usize] = current[(start + len - 1) as usize];
             let member = |number: u32| Operand::new(start + number, false);
@@ -191,6 +217,18 @@ impl<C: Curve, A: Adder<C>> Room<C, A> {
         let new = add_all(adder, &mut self.scratch, current, &mut self.pairs, next);
         std::mem::swap(&mut self.current, &mut self.next);
         if new == Sums::AllFinite { sums } else { new }
+    }
+}
+
+/// Divides each group into runs of nearly equal length, and numbers all runs.
+fn for_runs(groups: &[Run], len_max: u32, mut take: impl FnMut(Run)) {
+    let mut out = 0;
+    for &Run { mut start, len: mut left, .. } in groups {
+        while left > 0 {
+            let len = if left <= len_max { left } else { left.div_ceil(left.div_ceil(len_max)) };
+            take(Run { out, start, len });
+            (out, start, left) = (out + 1, start + len, left - len);
+        }
     }
 }
 

@@ -125,6 +125,7 @@ impl<S: Kernel> Simd for WorstCase<S> {
 impl<S: Kernel + Lazy> Lazy for WorstCase<S> {
     const RADIX_BITS: i32 = S::RADIX_BITS;
     const IS_TIGHT: bool = S::IS_TIGHT;
+    const IS_FULL: bool = S::IS_FULL;
     type Fixed = Known;
 
     fn fixed(self, factor: &Stored<S>) -> Known {

@@ -74,13 +74,19 @@ impl<F: Prime254> Packed for Element<F> {
 
     const BLANK: Self = Element([0; 4], PhantomData);
 
+    #[inline(always)]
     fn pack(element: &F) -> Self {
-        // Half of the element has R = 2^255 instead of 2^256.
-        let half = element.halved().words();
-        // The number with the smaller magnitude: this one, or that minus the modulus.
-        let (_, is_low) = difference(&half, &difference(&F::MODULUS, &half).0);
-        let number = select(is_low, &half, &difference(&half, &F::MODULUS).0);
-        Self::of_words(sum(&number, &OFFSET))
+        // Half of the element has R = 2^255 instead of 2^256. An odd one first loses the modulus,
+        // so the magnitude of each half is below p/2.
+        let words = element.words();
+        // The compiler would turn a mask into a branch, which is mispredicted half of the time.
+        let subtrahend = &const { &[[0; 4], F::MODULUS] }[words[0] as usize & 1];
+        let ([a, b, c, d], _) = difference(&words, subtrahend);
+        let highest = (d.cast_signed() >> 1).cast_unsigned();
+        Self::of_words(sum(
+            &[a >> 1 | b << 63, b >> 1 | c << 63, c >> 1 | d << 63, highest],
+            &OFFSET,
+        ))
     }
 
     fn unpack(&self) -> F {

@@ -184,6 +184,7 @@ impl<F: Prime254> Simd for Fma254<F> {
 impl<F: Prime254> Lazy for Fma254<F> {
     const RADIX_BITS: i32 = 255;
     const IS_TIGHT: bool = true;
+    const IS_FULL: bool = Self::IS_WIDE;
     type Fixed = product::Fixed;
 
     #[inline(always)]

@@ -92,11 +92,11 @@ impl Prepared {
             value if value.words() == [0; 4] => [0; 4],
             value => value.integer(),
         });
-        let of_products = Wiped::of(of_products.collect(), [0; 4]);
+        let of_products = Wiped::large(of_products.collect(), [0; 4]);
         drop(c);
         let values = domain.on_own_roots([a, b]);
         let of_rows =
             self.rows.par_iter().with_min_len(TASK_LEN).map(|leaf| values[*leaf as usize]);
-        Wiped::of(of_rows.chain(of_products.par_iter().copied()).collect(), [0; 4])
+        Wiped::large(of_rows.chain(of_products.par_iter().copied()).collect(), [0; 4])
     }
 }

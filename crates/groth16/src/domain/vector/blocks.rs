@@ -2,39 +2,37 @@
 
 use super::{LEAF, SIZE_MIN};
 use crate::arith::bn254::Prime254;
-use crate::arith::memory::prefetch_at;
 use crate::arith::simd::{Lazy, Work};
 use crate::domain::Scalar;
-use crate::domain::roots::exponent;
 use crate::msm::Integer;
 
 /// The numbers of three bits, with their bits reversed.
 const REVERSED: [usize; 8] = [0, 4, 2, 6, 1, 5, 3, 7];
 
-/// Fills the blocks of a leaf with values.
-pub(super) struct Fill<'a, S: Lazy, F> {
+/// Fills the blocks of some leaves with values. Those of one leaf are evenly spread over the list.
+/// So the leaves are such that their values are neighbours, from `first` on.
+pub(super) struct Fill<'a, 'b, S: Lazy, F> {
     pub(super) simd: S,
-    pub(super) blocks: &'a mut [S::Lanes],
-    pub(super) leaf: usize,
+    pub(super) leaves: &'a mut [&'b mut [S::Lanes]],
+    pub(super) first: usize,
     pub(super) values: &'a [F],
-    pub(super) log: u32,
 }
 
-impl<S: Lazy, F: Scalar> Work for Fill<'_, S, F> {
+impl<S: Lazy, F: Scalar> Work for Fill<'_, '_, S, F> {
     type Made = ();
 
     #[inline(always)]
     fn run(self) {
-        let Self { simd, blocks, leaf, values, log } = self;
-        // The values of a leaf are evenly spread over the list, so each is a miss of the cache.
-        let (first, next) = (exponent(SIZE_MIN * leaf, log), exponent(SIZE_MIN * (leaf + 1), log));
+        let Self { simd, leaves, first, values } = self;
         let apart = values.len() / SIZE_MIN;
-        for (place, block) in blocks.iter_mut().enumerate() {
-            let offset = |lane: usize| apart * (8 * REVERSED[place] + REVERSED[lane]);
-            (0..8).for_each(|lane| prefetch_at(values, next + offset(lane)));
-            let numbers: [[u64; 4]; 8] =
-                std::array::from_fn(|lane| values[first + offset(lane)].words());
-            *block = simd.lanes_of(numbers.each_ref());
+        for (place, reversed) in REVERSED.into_iter().enumerate() {
+            for (first, blocks) in (first + 8 * reversed * apart..).zip(&mut *leaves) {
+                let mut numbers = [[0; 4]; 8];
+                for (number, lane) in numbers.iter_mut().zip(REVERSED) {
+                    *number = values[first + lane * apart].words();
+                }
+                blocks[place] = simd.lanes_of(numbers.each_ref());
+            }
         }
     }
 }

@@ -3,7 +3,7 @@
 //! Going down, a pair (x, y) becomes (x + t y, x − t y). Its bound grows by 2 r in each layer.
 //! Going up, (x, y) becomes (x + y, (y − x) · (−1/t)). The bound of the sum doubles, so every
 //! fourth layer reduces it, and so does the layer of a root. Instructions with tight limbs reduce
-//! it in every layer.
+//! in every third layer down and every second one up, and those with full limbs in every layer.
 
 use super::LEAF;
 use super::tables::Leaf;
@@ -30,14 +30,16 @@ fn pair_down<S: Lazy>(
     root: &Factor<'_, S>,
     reduce: bool,
 ) {
+    // The product then runs while the carries wait for each other.
+    if S::IS_FULL || reduce {
+        *x = simd.weakly_reduced(x);
+    }
     match root {
         Factor::Trivial => *turned = simd.weakly_reduced(y),
         Factor::Fixed(root) => simd.set_fixed_product(turned, y, root),
         Factor::Lanes(root) => simd.set_lazy_product(turned, y, root),
     }
-    let kept = if S::IS_TIGHT || reduce { simd.weakly_reduced(x) } else { *x };
-    *x = simd.lazy_add(&kept, turned);
-    *y = simd.lazy_sub::<2>(&kept, turned);
+    (*x, *y) = (simd.lazy_add(x, turned), simd.lazy_sub::<2>(x, turned));
 }
 
 /// `x` and `y` are below K r. With `reduce`, their sum is reduced below 2 r.
@@ -53,7 +55,7 @@ fn pair_up<const K: u64, S: Lazy>(
         Factor::Trivial => simd.lazy_sub::<K>(x, y),
         _ => simd.lazy_sub::<K>(y, x),
     };
-    *x = if S::IS_TIGHT || reduce { simd.weakly_reduced(&sum) } else { sum };
+    *x = if S::IS_FULL || reduce { simd.weakly_reduced(&sum) } else { sum };
     match factor {
         Factor::Trivial => *y = simd.weakly_reduced(&difference),
         Factor::Fixed(factor) => simd.set_fixed_product(y, &difference, factor),
@@ -129,7 +131,7 @@ impl<S: Lazy> Work for PassUp<'_, S> {
         let is_root = self.is_root;
         match self.layer % LAYERS_UP {
             // Tight limbs have no multiples of the modulus, so one copy of the code is enough.
-            _ if S::IS_TIGHT => self.pass_from::<2>(true),
+            layer if S::IS_TIGHT => self.pass_from::<2>(is_root || layer % 2 == 1),
             0 => self.pass_from::<2>(is_root),
             1 => self.pass_from::<4>(is_root),
             2 => self.pass_from::<8>(is_root),
@@ -191,8 +193,9 @@ fn node_down<S: Lazy>(
     root: &S::Lanes,
     turned: &mut S::Lanes,
 ) {
+    let reduce = S::IS_TIGHT && left.len() == LEAF / 2;
     for (x, y) in left.iter_mut().zip(right) {
-        pair_down(simd, [x, y, turned], &Factor::Lanes(root), false);
+        pair_down(simd, [x, y, turned], &Factor::Lanes(root), reduce);
     }
 }
 
@@ -246,7 +249,7 @@ fn layer_up<const K: u64, const IS_TRANSPOSED: bool, S: Lazy>(
         };
         let (left, right) = of_node(blocks, layers, node);
         for (x, y) in left.iter_mut().zip(right) {
-            pair_up::<K, S>(simd, [x, y], &Factor::Lanes(&factor), false);
+            pair_up::<K, S>(simd, [x, y], &Factor::Lanes(&factor), S::IS_TIGHT && layers != 1);
         }
     }
 }

@@ -18,7 +18,7 @@ use rayon::prelude::*;
 use self::blocks::{Added, Empty, Fill, Multiply, Reduce, Scaled, TimesDegree};
 use self::leaf::{LeafDown, LeafUp, PassDown, PassUp};
 use self::tables::{Leaf, Tables};
-use super::{CYCLIC, NEGACYCLIC, Scalar, Transforms};
+use super::{CYCLIC, NEGACYCLIC, Scalar, Transforms, exponent};
 use crate::arith::field::BaseField;
 use crate::arith::packed::Packed;
 use crate::arith::simd::Lazy;
@@ -90,7 +90,7 @@ impl<F: Scalar, S: Lazy<Element: Packed<Field = F::Prime>>> Transforms<F> for Ve
         parallel::each([&mut a, &mut b, &mut c], |blocks| self.to_odd_roots(blocks));
         self.multiply(&mut a, &b);
         drop(b);
-        let mut values = Wiped::blanks([0; 4], 1 << self.log);
+        let mut values = Wiped::large(vec![[0; 4]; 1 << self.log], [0; 4]);
         let leaves = values.par_chunks_mut(SIZE_MIN).zip(a.par_chunks(LEAF));
         let leaves = leaves.zip(c.par_chunks_mut(LEAF));
         leaves.with_min_len(TASK_LEN / LEAF).for_each(|((values, a), c)| {
@@ -114,7 +114,7 @@ impl<F: Scalar, S: Lazy<Element: Packed<Field = F::Prime>>> Transforms<F> for Ve
         self.derive(&mut b, scale);
         self.multiply(&mut b, &a);
         drop(a);
-        let (simd, mut values) = (self.simd, Wiped::blanks([0; 4], 1 << self.log));
+        let (simd, mut values) = (self.simd, Wiped::large(vec![[0; 4]; 1 << self.log], [0; 4]));
         let leaves = values.par_chunks_mut(SIZE_MIN).zip(first.par_chunks(LEAF));
         let leaves = leaves.zip(b.par_chunks(LEAF)).with_min_len(TASK_LEN / LEAF);
         leaves.for_each(|((out, first), second)| {
@@ -169,7 +169,7 @@ impl<S: Lazy> Vectorised<S> {
     }
 
     fn copy_of(&self, blocks: &[S::Lanes]) -> Blocks<S> {
-        Wiped::of(blocks.par_iter().with_min_len(TASK_LEN).copied().collect(), S::ZERO)
+        Wiped::large(blocks.par_iter().with_min_len(TASK_LEN).copied().collect(), S::ZERO)
     }
 
     /// The values of transposed blocks, in the order of the leaves.
@@ -192,16 +192,13 @@ impl<S: Lazy> Vectorised<S> {
     /// Copies values into blocks, in the order of the tree's leaves and transposed as [`LeafUp`]
     /// needs them.
     fn blocks_of<F: Scalar>(&self, values: &[F]) -> Blocks<S> {
-        let mut blocks = Wiped::blanks(S::ZERO, values.len() / 8);
-        let leaves = blocks.par_chunks_mut(LEAF).enumerate().with_min_len(TASK_LEN / LEAF);
-        leaves.for_each(|(leaf, blocks)| {
-            self.simd.with_instructions(Fill {
-                simd: self.simd,
-                blocks,
-                leaf,
-                values,
-                log: self.log,
-            });
+        let mut blocks = Wiped::large_blanks(S::ZERO, values.len() / 8);
+        let mut in_order: Vec<_> = blocks.chunks_mut(LEAF).collect();
+        let leaf = |first| std::mem::take(&mut in_order[exponent(first, self.log) / SIZE_MIN]);
+        let mut leaves: Vec<_> = (0..values.len() / SIZE_MIN).map(leaf).collect();
+        let tasks = (0..).step_by(TASK_LEN / LEAF).zip(leaves.chunks_mut(TASK_LEN / LEAF));
+        parallel::each(tasks, |(first, leaves)| {
+            self.simd.with_instructions(Fill { simd: self.simd, leaves, first, values });
         });
         blocks
     }
@@ -215,7 +212,7 @@ impl<S: Lazy> Vectorised<S> {
             return simd.with_instructions(LeafDown { simd, blocks, leaf });
         }
         let root = (node != CYCLIC).then(|| self.tables.down(node));
-        let reduce = depth > 0 && depth.is_multiple_of(LAYERS_DOWN);
+        let reduce = depth > 0 && depth.is_multiple_of(if S::IS_TIGHT { 3 } else { LAYERS_DOWN });
         let (left, right) = blocks.split_at_mut(blocks.len() / 2);
         let pass = |left: &mut [S::Lanes], right: &mut [S::Lanes]| {
             simd.with_instructions(PassDown { simd, left, right, root, reduce });

@@ -103,6 +103,10 @@ impl<S: Lazy, const IS_UP: bool> Leaf<'_, S, IS_UP> {
     #[inline(always)]
     pub(super) fn lanes(&self, simd: S, layers: u32, descendant: usize) -> S::Lanes {
         let node = |lane: usize| ((8 * self.node + lane) << layers) + descendant;
-        simd.gather(std::array::from_fn(|lane| self.factor(node(lane))))
+        let mut factors = [&self.tables.minus_one; 8];
+        for (lane, factor) in factors.iter_mut().enumerate() {
+            *factor = self.factor(node(lane));
+        }
+        simd.gather(factors)
     }
 }

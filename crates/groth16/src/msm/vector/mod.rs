@@ -12,12 +12,15 @@
 //! The bounds in the comments are those of BLS12-381. Products on BN254 can be larger, because its
 //! kernels have fewer spare bits. `bounds_tests.rs` checks both.
 
+mod runs;
+
+use self::runs::Runs;
 use super::super::arith::curve::{Affine, Curve};
 use super::super::arith::field::{BaseField, Components};
 use super::super::arith::memory::prefetch_at;
 use super::super::arith::packed::Packed;
 use super::super::arith::simd::{Simd, Work};
-use super::adder::{Adder, Operand, Pair, Sums};
+use super::adder::{Adder, Operand, Pair, RUN_MAX, Run, Sums};
 use super::portable;
 use crate::wiped::wipe_room;
 use zeroize::DefaultIsZeroes;
@@ -79,12 +82,13 @@ impl<L: Copy, const K: usize> Step<L, K> {
     }
 }
 
-/// Buffer for the steps of a batch.
-pub(crate) struct Steps<S: Simd, const K: usize>(Vec<Step<S::Lanes, K>>);
+/// Buffers for the steps of a batch, and for the operands of its runs.
+pub(crate) struct Steps<S: Simd, const K: usize>(Vec<Step<S::Lanes, K>>, Vec<[Operand; LANES]>);
 
 impl<S: Simd, const K: usize> Drop for Steps<S, K> {
     fn drop(&mut self) {
         wipe_room(&mut self.0, Step::blank(S::ZERO));
+        wipe_room(&mut self.1, Default::default());
     }
 }
 
@@ -104,11 +108,18 @@ where
     /// large. The scratch buffer still fits into the second-level cache.
     const BATCH: usize = 1024 / K;
     const SCRATCH_BYTES: usize = <Self as Adder<C>>::BATCH / LANES * size_of::<Step<S::Lanes, K>>()
+        + <Self as Adder<C>>::BATCH * RUN_MAX * size_of::<Operand>()
         + portable::add_points_bytes::<C::Field>(<Self as Adder<C>>::BATCH);
+    const SUMS_RUNS: bool = true;
 
+    #[inline]
     fn pack(point: &Affine<C::Field>) -> Self::Point {
-        let packed = |coordinate: &C::Field| coordinate.components().map(S::Element::pack);
-        PackedPoint { x: packed(&point.x), y: packed(&point.y) }
+        let (mut packed, x, y) =
+            (PackedPoint::default(), point.x.components(), point.y.components());
+        for k in 0..K {
+            (packed.x[k], packed.y[k]) = (S::Element::pack(x[k]), S::Element::pack(y[k]));
+        }
+        packed
     }
 
     fn unpack(point: &Self::Point) -> Affine<C::Field> {
@@ -127,7 +138,7 @@ where
     }
 
     fn scratch() -> Self::Scratch {
-        Steps(Vec::with_capacity(<Self as Adder<C>>::BATCH / LANES))
+        Steps(Vec::with_capacity(<Self as Adder<C>>::BATCH / LANES), Vec::new())
     }
 
     fn add(
@@ -162,6 +173,19 @@ where
                 <Self as Adder<C>>::pack(&sum)
             };
         })
+    }
+
+    fn sum_runs(
+        self,
+        scratch: &mut Self::Scratch,
+        sources: &[Self::Point],
+        operands: &[Operand],
+        runs: &[Run],
+        sums: &mut [Self::Point],
+    ) -> bool {
+        let (simd, Steps(steps, members)) = (self.0, scratch);
+        runs::transpose(operands, runs, members);
+        simd.with_instructions(Runs { simd, steps, sources, members, runs, sums })
     }
 
     fn double(
@@ -265,6 +289,15 @@ fn begin<S: Simd, const K: usize, const DOUBLES: bool>(
             step.rise[k] = simd.sub::<2>(other, &step.y[k]);
         }
     }
+    multiply_norms(simd, step, before);
+}
+
+#[inline(always)]
+fn multiply_norms<S: Simd, const K: usize>(
+    simd: S,
+    step: &mut Step<S::Lanes, K>,
+    before: Option<&Step<S::Lanes, K>>,
+) {
     let (d, (product, rest)) = (&step.difference, step.norms.split_at_mut(1));
     let norm = match rest.first_mut() {
         Some(norm) => {

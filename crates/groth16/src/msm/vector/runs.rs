@@ -1,0 +1,210 @@
+//! Sums runs of points. Each lane adds one point after the other to its sum.
+//!
+//! A sum stays in its lane until its run ends. So an addition loads one point and stores none,
+//! where that of a pair loads two and stores one. A sweep over the groups of lanes finishes one
+//! addition and begins the next. The inverses come in the reverse order of the products, so sweeps
+//! go back and forth.
+
+use super::{
+    Coordinate, LANES, PackedPoint, Step, multiply_norms, set_product, set_quotient, set_square,
+};
+use crate::arith::memory::prefetch_at;
+use crate::arith::simd::{Simd, Work};
+use crate::msm::adder::{Operand, Run};
+use crate::wiped::make_room;
+
+/// See [`Adder::sum_runs`](super::Adder::sum_runs).
+pub(super) struct Runs<'a, S: Simd, const K: usize> {
+    pub(super) simd: S,
+    pub(super) steps: &'a mut Vec<Step<S::Lanes, K>>,
+    pub(super) sources: &'a [PackedPoint<S::Element, K>],
+    /// The result of [`transpose`].
+    pub(super) members: &'a [[Operand; LANES]],
+    pub(super) runs: &'a [Run],
+    pub(super) sums: &'a mut [PackedPoint<S::Element, K>],
+}
+
+impl<S: Simd, const K: usize> Work for Runs<'_, S, K> {
+    type Made = bool;
+
+    #[inline(always)]
+    fn run(self) -> bool {
+        let Self { simd, steps, sources, members, runs, sums } = self;
+        let Some(longest) = runs.first() else { return true };
+        let row = |i: usize, place: u32| {
+            i.wrapping_mul(longest.len as usize).wrapping_add(place as usize)
+        };
+        let none = [Operand::default(); LANES];
+        let members_of = |i: usize, place: u32| members.get(row(i, place)).unwrap_or(&none);
+        let mut groups = runs.len().div_ceil(LANES);
+        steps.resize(groups.max(steps.len()), Step::blank(S::ZERO));
+        let (mut inverse, mut reciprocal) = (S::ZERO, S::ZERO);
+        let [mut x, mut y, mut slope, mut run] = [[S::ZERO; K]; 4];
+        // After its additions, this sweep has the sums of `summed` points.
+        for summed in 1.. {
+            let (mut i, stride) = if summed % 2 == 1 { (0, 1) } else { (groups - 1, -1) };
+            let (mut begun, mut latest) = (0, None);
+            while i < groups {
+                let group = &runs[LANES * i..runs.len().min(LANES * (i + 1))];
+                let next = i.wrapping_add_signed(stride);
+                let ahead = members_of(next, summed);
+                prefetch_at(members, row(next.wrapping_add_signed(stride), summed));
+                if summed == 1 {
+                    prefetch(sources, members_of(i + 2, 0));
+                    load(simd, [&mut x, &mut y], sources, members_of(i, 0));
+                    prefetch(sources, members_of(i + 2, 1));
+                } else {
+                    let step = &steps[i];
+                    match steps[..groups].get(next) {
+                        Some(next) => simd.set_product(&mut reciprocal, &inverse, &next.norms[0]),
+                        None => reciprocal = inverse,
+                    }
+                    set_quotient(simd, &mut slope, &step.rise, &step.difference, &reciprocal);
+                    // Prefetches may miss the TLB. Together, they wait only once.
+                    prefetch(sources, ahead);
+                    set_x(simd, [&mut x, &mut run], step, &slope);
+                    // This product does not wait for the carries of x.
+                    simd.mul_assign(&mut inverse, step.norm());
+                    set_y(simd, &mut y, step, [&slope, &run]);
+                    if group[group.len() - 1].len <= summed {
+                        store(simd, [&x, &y], group, summed, sums);
+                    }
+                }
+                if group[0].len > summed {
+                    begin(simd, &mut steps[i], [&x, &y], sources, members_of(i, summed));
+                    match latest.and_then(|latest| steps.get_disjoint_mut([i, latest]).ok()) {
+                        Some([step, before]) => multiply_norms(simd, step, Some(before)),
+                        None => multiply_norms(simd, &mut steps[i], None),
+                    }
+                    (begun, latest) = (begun + 1, Some(i));
+                }
+                i = next;
+            }
+            let Some(latest) = latest else { break };
+            let Some(of_all) = simd.inverses(&steps[latest].norms[0]) else { return false };
+            (inverse, groups) = (of_all, begun);
+        }
+        true
+    }
+}
+
+/// Lists the first operands of eight runs, then their second ones, and so on. Each group gets room
+/// for the longest run. Unused lanes repeat the last run, and a run that has ended its last point.
+pub(super) fn transpose(operands: &[Operand], runs: &[Run], members: &mut Vec<[Operand; LANES]>) {
+    let longest = runs.first().map_or(1, |run| run.len as usize);
+    let len = longest * runs.len().div_ceil(LANES);
+    make_room(members, len, Default::default());
+    members.resize(len.max(members.len()), Default::default());
+    for (i, (group, members)) in runs.chunks(LANES).zip(members.chunks_mut(longest)).enumerate() {
+        for run in runs.iter().skip(LANES * (i + 2)).take(LANES) {
+            prefetch_at(operands, run.start as usize);
+            prefetch_at(operands, (run.start + run.len) as usize - 1);
+        }
+        let own: [&[Operand]; LANES] = std::array::from_fn(|lane| {
+            let run = group[lane.min(group.len() - 1)];
+            &operands[run.start as usize..][..run.len as usize]
+        });
+        let (common, rest) = members[..own[0].len()].split_at_mut(own[LANES - 1].len());
+        let heads = own.map(|own| &own[..common.len()]);
+        for (place, members) in common.iter_mut().enumerate() {
+            *members = std::array::from_fn(|lane| heads[lane][place]);
+        }
+        for (place, members) in (common.len()..).zip(rest) {
+            *members = own.map(|own| own[place.min(own.len() - 1)]);
+        }
+    }
+}
+
+#[inline(always)]
+fn prefetch<P>(sources: &[P], operands: &[Operand]) {
+    for operand in operands {
+        prefetch_at(sources, operand.index());
+    }
+}
+
+/// Loads eight operands with their signs. `y` is at most 2 p.
+#[inline(always)]
+fn load<S: Simd, const K: usize>(
+    simd: S,
+    [x, y]: [&mut Coordinate<S, K>; 2],
+    sources: &[PackedPoint<S::Element, K>],
+    operands: &[Operand; LANES],
+) {
+    let (mut points, mut mask) = ([&sources[0]; LANES], 0);
+    for (lane, operand) in operands.iter().enumerate() {
+        points[lane] = &sources[operand.index()];
+        mask |= u8::from(operand.is_negative()) << lane;
+    }
+    for k in 0..K {
+        x[k] = simd.gather(std::array::from_fn(|lane| &points[lane].x[k]));
+        let unsigned = simd.gather(std::array::from_fn(|lane| &points[lane].y[k]));
+        y[k] = simd.negate_where::<2>(&unsigned, mask);
+    }
+}
+
+/// Begins to add the points (x, y) to the operands.
+#[inline(always)]
+fn begin<S: Simd, const K: usize>(
+    simd: S,
+    step: &mut Step<S::Lanes, K>,
+    [x, y]: [&Coordinate<S, K>; 2],
+    sources: &[PackedPoint<S::Element, K>],
+    operands: &[Operand; LANES],
+) {
+    load(simd, [&mut step.x, &mut step.y], sources, operands);
+    for k in 0..K {
+        step.difference[k] = simd.sub::<2>(&x[k], &step.x[k]);
+        step.rise[k] = simd.sub::<2>(&y[k], &step.y[k]);
+    }
+}
+
+/// The x of the sum, and how much larger that of the step's point is.
+#[inline(always)]
+fn set_x<S: Simd, const K: usize>(
+    simd: S,
+    [x, run]: [&mut Coordinate<S, K>; 2],
+    step: &Step<S::Lanes, K>,
+    slope: &Coordinate<S, K>,
+) {
+    set_square(simd, x, slope);
+    for k in 0..K {
+        // x1 + x2 = 2 x1 + (x2 - x1), and the difference is below 3.01 p.
+        x[k] = simd.weakly_reduced(&simd.sub_twice::<6>(&x[k], &step.x[k], &step.difference[k]));
+        run[k] = simd.sub::<2>(&step.x[k], &x[k]);
+    }
+}
+
+/// The y of the sum. It does not grow along a run, because the step's point comes from memory. So
+/// in G1, whose formulas have more room, it is not reduced.
+#[inline(always)]
+fn set_y<S: Simd, const K: usize>(
+    simd: S,
+    y: &mut Coordinate<S, K>,
+    step: &Step<S::Lanes, K>,
+    [slope, run]: [&Coordinate<S, K>; 2],
+) {
+    set_product(simd, y, slope, run);
+    for (y, first) in y.iter_mut().zip(&step.y) {
+        let difference = simd.sub::<2>(y, first);
+        *y = if K == 1 { difference } else { simd.weakly_reduced(&difference) };
+    }
+}
+
+/// Stores the sums of the runs with this length.
+#[inline(always)]
+fn store<S: Simd, const K: usize>(
+    simd: S,
+    [x, y]: [&Coordinate<S, K>; 2],
+    group: &[Run],
+    len: u32,
+    sums: &mut [PackedPoint<S::Element, K>],
+) {
+    for k in 0..K {
+        let y = if K == 1 { simd.weakly_reduced(&y[k]) } else { y[k] };
+        let (x, y) = (simd.scattered(&x[k]), simd.scattered(&y));
+        for (lane, run) in group.iter().enumerate().filter(|(_, run)| run.len == len) {
+            let sum = &mut sums[run.out as usize];
+            (sum.x[k], sum.y[k]) = (x[lane], y[lane]);
+        }
+    }
+}
