@@ -6,8 +6,8 @@
 //!
 //! All work runs on the rayon pool in which [`Key::prove`] is called, on all its threads. Nothing
 //! here claims to run in constant time: the duration of a proof reveals how many values of the
-//! witness are zero, one or small. Witness values, products, coefficients, blinding factors and the
-//! intermediate values of the multiplications are overwritten when they are dropped.
+//! witness are zero, one, small or equal. Witness values, products, coefficients, blinding factors
+//! and the intermediate values of the multiplications are overwritten when they are dropped.
 
 use std::ops::{Deref, Range};
 use std::sync::Arc;

@@ -124,15 +124,14 @@ impl<F: Element> Constraints<F> {
                     true,
                 );
             }
-            let of = |matrix: usize| products.of(self.matrices[matrix].row(row));
-            let mut values = [of(0), of(1), F::ZERO];
-            if self.has_c || wants_c {
-                values[2] = values[0] * values[1];
+            let terms = |matrix: usize| self.matrices[matrix].row(row);
+            let (a, b) = (products.of(terms(0)), products.of(terms(1)));
+            let c = if self.has_c || wants_c { products.product(&a, &b) } else { F::ZERO };
+            let mut values = [a, b, c];
+            for matrix in (0..2).filter(|matrix| without_constants[*matrix]) {
+                products.remove_constants(&mut values[matrix], terms(matrix));
             }
-            for matrix in [0, 1].into_iter().filter(|matrix| without_constants[*matrix]) {
-                values[matrix] -= self.constant(matrix, row);
-            }
-            (values, !self.has_c || of(2) == values[2])
+            (values, !self.has_c || products.of(terms(2)) == c)
         };
         let lens = [true, true, wants_c].map(|is_wanted| usize::from(is_wanted) * domain.size());
         let mut rows = lens.map(|len| Wiped::large_blanks(V::ZERO, len));

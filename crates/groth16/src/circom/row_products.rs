@@ -26,6 +26,22 @@ impl<'a, V: Scalar> RowProducts<'a, V> {
         V::Prime::of_words(integer_of(&self.witness[wire])).mul(&self.radix)
     }
 
+    /// In the constraint of a bit, one of the factors is zero.
+    #[inline]
+    pub(super) fn product(&self, a: &V::Prime, b: &V::Prime) -> V::Prime {
+        let any = |value: &V::Prime| value.words().iter().fold(0, |all, word| all | word);
+        // Which one is unpredictable, so there is one branch for both.
+        if std::hint::black_box(any(a).min(any(b))) == 0 { V::Prime::ZERO } else { a.mul(b) }
+    }
+
+    /// Subtracts the terms of the constant 1 from the value of a row.
+    #[inline]
+    pub(super) fn remove_constants(&self, value: &mut V::Prime, terms: &[Term]) {
+        for term in terms.iter().filter(|term| term.wire == 0) {
+            *value = value.sub(&self.coefficients[term.coefficient as usize]);
+        }
+    }
+
     #[inline]
     pub(super) fn of(&self, terms: &[Term]) -> V::Prime {
         let (mut of_bits, mut of_others) = (V::Prime::ZERO, V::Prime::ZERO);

@@ -11,6 +11,7 @@ use super::parts::Parts;
 use crate::arith::curve::Curve;
 use crate::arith::field::{difference, select};
 use rayon::prelude::{ParallelIterator, ParallelSlice};
+use std::hint::select_unpredictable;
 
 /// A scalar as a canonical little-endian integer below the order r.
 pub(crate) type Integer = [u64; 4];
@@ -54,9 +55,12 @@ impl Signed {
     /// Number of bits of the magnitude, from 0 (for zero) to 254.
     #[inline]
     pub(super) fn bits(&self) -> u32 {
-        let [a, b, c, d] = self.magnitude.map(u128::from);
-        let (low, high) = (b << 64 | a, d << 64 | c);
-        if high == 0 { 128 - low.leading_zeros() } else { 256 - high.leading_zeros() }
+        // Zeros are unpredictable, so this has no branch.
+        let mut highest = (self.magnitude[0], 0);
+        for (word, below) in self.magnitude[1..].iter().zip([64, 128, 192]) {
+            highest = select_unpredictable(*word != 0, (*word, below), highest);
+        }
+        highest.1 + (highest.0 | 1).ilog2() + u32::from(highest.0 != 0)
     }
 }
 

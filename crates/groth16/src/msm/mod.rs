@@ -6,7 +6,7 @@
 //! 1. Scalars are split into parts. Each part belongs to a multiple of the point that is cheap to
 //!    compute, and all parts share the same buckets ([`endomorphism`]).
 //! 2. A counting sort fills the buckets ([`buckets`]).
-//! 3. Each bucket is summed as a tree of affine additions that share inversions ([`sum`]). The
+//! 3. Each bucket is summed with affine additions that share inversions ([`sum`]). The
 //!    adder takes eight additions at a time where the processor has suitable vector instructions
 //!    (`vector`), and one at a time elsewhere ([`portable`]).
 //! 4. Each set of buckets is summed by rows and columns, again in batches ([`reduce`]).
@@ -17,8 +17,8 @@
 //! [`subgroup`] and [`windows`].
 //!
 //! The work runs on the threads of the rayon pool in which it is called. The running time depends
-//! on how many scalars are zero, small or large. This makes boolean witnesses cheap, and it is why
-//! this code does not claim to run in constant time.
+//! on how many scalars are zero, small or [`repeated`]. This makes boolean witnesses cheap, and it
+//! is why this code does not claim to run in constant time.
 
 mod accumulate;
 mod adder;
@@ -32,6 +32,7 @@ mod multiply;
 mod parts;
 mod portable;
 mod reduce;
+mod repeated;
 mod scalars;
 mod scale;
 mod subgroup;
@@ -133,6 +134,8 @@ trait Form<C: MsmCurve>: Send + Sync {
     /// Cost of a multiplication in additions.
     fn cost(&self, lengths: &Lengths) -> u64;
     fn multiply(&self, lengths: &Lengths, scalars: &Scalars<'_>) -> Sum<C::Field>;
+    /// See [`repeated::take`].
+    fn take_repeated(&self, scalars: &mut Scalars<'_>) -> Option<Sum<C::Field>>;
 }
 
 impl<C: MsmCurve, A: Adder<C>> Form<C> for Tables<C, A> {
@@ -166,6 +169,10 @@ impl<C: MsmCurve, A: Adder<C>> Form<C> for Tables<C, A> {
 
     fn multiply(&self, lengths: &Lengths, scalars: &Scalars<'_>) -> Sum<C::Field> {
         self.multiply(&self.plan(lengths).0, scalars)
+    }
+
+    fn take_repeated(&self, scalars: &mut Scalars<'_>) -> Option<Sum<C::Field>> {
+        repeated::take(self, scalars)
     }
 }
 
@@ -305,15 +312,16 @@ impl<C: MsmCurve> Held<'_, C> {
     pub(crate) fn multiply_picked(&self, scalars: &Picked<'_>) -> C::Affine {
         let Bases { plain, len, .. } = self.bases;
         assert!(scalars.len() <= *len, "{} scalars for {len} points", scalars.len());
-        let scalars = &Scalars::new::<C>(scalars, plain.infinite());
+        let scalars = &mut Scalars::new::<C>(scalars, plain.infinite());
+        let of_repeated = plain.take_repeated(scalars).unwrap_or(Sum::INFINITY);
         let lengths = Lengths::of(&scalars.bits);
         if lengths.are_all_zero() {
-            return C::point(&Affine::INFINITY);
+            return C::point(&of_repeated.to_affine());
         }
         let tables =
             self.tables.as_deref().filter(|tables| tables.cost(&lengths) < plain.cost(&lengths));
         let sum = tables.unwrap_or(plain.as_ref()).multiply(&lengths, scalars);
-        C::point(&sum.to_affine())
+        C::point(&sum.add(&of_repeated).to_affine())
     }
 }
 

@@ -65,7 +65,7 @@ const SAVING_ONE_IN: u64 = 32;
 /// Bases in the form that one adder needs: tables of `2^(c S j)` times the bases for j = 0, 1, ….
 /// Often there is only the first table. Each table contains the images for the parts of scalars.
 pub(super) struct Tables<C: Endomorphic, A: Adder<C>> {
-    adder: A,
+    pub(super) adder: A,
     points: Vec<A::Point>,
     bases: usize,
     /// The parts for which the first table has images, if there is no other.

@@ -43,11 +43,16 @@ impl Picked<'_> {
     #[inline(always)]
     pub(super) fn signed<C: Curve>(&self, place: usize) -> Signed {
         let (run, listed) = (self.run.len(), self.listed.len());
-        Signed::new::<C>(&match place.checked_sub(run + listed) {
-            Some(place) => self.rest[place],
+        let value = match place.checked_sub(run + listed) {
+            Some(place) => return Signed::new::<C>(&self.rest[place]),
             None if place < run => integer_of(&self.witness[self.run.start + place]),
             None => integer_of(&self.witness[self.listed[place - run] as usize]),
-        })
+        };
+        // Neighbouring wires are of one kind, so this branch is predicted.
+        match value[1] | value[2] | value[3] {
+            0 => Signed { magnitude: [value[0], 0, 0, 0], negative: false },
+            _ => Signed::new::<C>(&value),
+        }
     }
 }
 

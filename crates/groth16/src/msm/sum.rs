@@ -4,7 +4,7 @@
 //! of a round are therefore independent, and the adder gets full batches. Rounds read one array and
 //! write another, both in order. Only the first round reads its sources in random order.
 //!
-//! An adder that can sum whole runs does that in the first round, which leaves little for the others.
+//! An adder that can sum whole runs does that in the first round. Little is left then.
 
 use super::super::arith::curve::Curve;
 use super::adder::{Adder, Operand, Pair, RUN_MAX, Run, Sums};

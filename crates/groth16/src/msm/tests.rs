@@ -306,6 +306,32 @@ fn many_bases_are_summed_a_few_windows_at_a_time() {
 }
 
 #[test]
+fn repeated_long_values_of_wires_give_the_same_sum() {
+    let mut points = points::<G1>(12_000, 8);
+    // The first group cancels, and another has a point at infinity.
+    (points[10], points[20]) = (points[0], PrimeCurveAffine::identity());
+    let bases = Bases::<G1>::new(&points, Instructions::Best);
+    for (distinct, others, is_taken) in [(7, 1, true), (41, 0, true), (1999, 1, false)] {
+        let value = |i: u64| {
+            let number = if i < 20 { 5000 } else { 3 + i / 10 % distinct };
+            match i % 20 {
+                0 => Scalar::from(number).invert().unwrap(),
+                10 => -Scalar::from(number).invert().unwrap(),
+                _ => Scalar::from(i % 2 * others),
+            }
+        };
+        let scalars = integers(&Vec::from_iter((0..12_000).map(value)));
+        let witness: Vec<_> = scalars.iter().map(super::bytes_of).collect();
+        let rest = &scalars[11_990..11_990 + 10 * others as usize];
+        let picked = super::Picked { witness: &witness, run: 0..11_990, listed: &[], rest };
+        let expected = bases.of_now().multiply(&scalars[..picked.len()]);
+        assert!(bases.of_now().multiply_picked(&picked) == expected, "{distinct}");
+        let mut scalars = super::Scalars::new::<G1>(&picked, bases.plain.infinite());
+        assert_eq!(bases.plain.take_repeated(&mut scalars).is_some(), is_taken);
+    }
+}
+
+#[test]
 fn more_bases_never_take_less_memory_although_fewer_have_images() {
     let sizes =
         [1 << 16, (1 << 16) + 1, 1 << 18].map(|it| Bases::<G2>::sizes(it, Instructions::Best));

@@ -58,6 +58,7 @@ impl<F> Element<F> {
 
 /// The number below the modulus that [`Element`] keeps as `words`. Its magnitude must be below 1.5
 /// p, and below 2^255.
+#[inline]
 pub(in crate::arith) fn reduced<F: Prime254>(words: &[u64; 4]) -> [u64; 4] {
     let (number, _) = difference(words, &OFFSET);
     // Twice, because a number between -1.5 p and -p is still negative after the first time.
