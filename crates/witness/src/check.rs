@@ -26,8 +26,7 @@ const WORK_PER_BYTE: u64 = 4;
 const WORK_ALWAYS: u64 = 1 << 18;
 
 /// Checks the imports of a module, and that it can be compiled in a time proportional to its size.
-/// Returns the names of all templates in its error messages.
-pub(crate) fn check(wasm: &[u8]) -> Result<Vec<String>, GeneratorError> {
+pub(crate) fn check(wasm: &[u8]) -> Result<(), GeneratorError> {
     let malformed = |error: wasmparser::BinaryReaderError| {
         // Later lines are dumps of bytes.
         let (reason, offset) = (error.message().lines().next().unwrap_or_default(), error.offset());
@@ -60,15 +59,7 @@ pub(crate) fn check(wasm: &[u8]) -> Result<Vec<String>, GeneratorError> {
                     variables += u64::from(locals.map_err(malformed)?.0);
                 }
                 for operator in body.get_operators_reader().map_err(malformed)? {
-                    branches += match operator.map_err(malformed)? {
-                        Operator::Block { .. }
-                        | Operator::Loop { .. }
-                        | Operator::If { .. }
-                        | Operator::Else
-                        | Operator::BrIf { .. } => 1,
-                        Operator::BrTable { targets } => u64::from(targets.len()) + 1,
-                        _ => 0,
-                    };
+                    branches += self::branches(&operator.map_err(malformed)?);
                 }
                 work = work.saturating_add(variables.saturating_mul(branches));
             }
@@ -79,16 +70,27 @@ pub(crate) fn check(wasm: &[u8]) -> Result<Vec<String>, GeneratorError> {
         let reason = "its functions have far more variables and branches than circom makes";
         return Err(GeneratorError::NotCircom(reason.into()));
     }
-    Ok(templates(wasm))
+    Ok(())
+}
+
+pub(crate) fn branches(operator: &Operator<'_>) -> u64 {
+    match operator {
+        Operator::Block { .. }
+        | Operator::Loop { .. }
+        | Operator::If { .. }
+        | Operator::Else
+        | Operator::BrIf { .. } => 1,
+        Operator::BrTable { targets } => u64::from(targets.len()) + 1,
+        _ => 0,
+    }
 }
 
 /// The template names in circom's error messages, each of which begins with the same words.
-fn templates(wasm: &[u8]) -> Vec<String> {
+pub(crate) fn templates(wasm: &[u8]) -> Vec<String> {
     let begin = b"Error in template ";
     let mut names = BTreeSet::new();
-    let mut rest = wasm;
-    while let Some(place) = rest.windows(begin.len()).position(|window| window == begin) {
-        rest = &rest[place + begin.len()..];
+    for place in memchr::memmem::find_iter(wasm, begin) {
+        let rest = &wasm[place + begin.len()..];
         let is_part = |letter: &u8| letter.is_ascii_alphanumeric() || matches!(letter, b'_' | b'$');
         let length = rest.iter().take(256).take_while(|letter| is_part(letter)).count();
         names.insert(String::from_utf8_lossy(&rest[..length]).into_owned());

@@ -98,7 +98,7 @@ impl Generator {
                     let set = (slot.start..slot.end()).filter(|signal| *signal != held_back);
                     sandbox.set_input(slot.hash, set.map(|it| (it - slot.start, marker(it))))?;
                 }
-                sandbox.values(public_signals + 1)
+                sandbox.values(public_signals + 1, self.places)
             });
             let wires = wires.map_err(|error| match error.is_of_inputs() {
                 true => no_layout("it fails before it has all inputs"),

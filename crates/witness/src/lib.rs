@@ -29,6 +29,7 @@ use zkpnet_circom::{Curve, InputError, InputTable, Inputs, Schema, Witness};
 
 pub use self::cache::CodeCache;
 use self::cache::Name;
+use self::field::Wires;
 use self::log::Log;
 use self::sandbox::{Host, INPUT_SIZE, Sandbox};
 
@@ -174,6 +175,7 @@ pub struct Generator {
     limits: Limits,
     curve: Curve,
     wires: u32,
+    places: Option<Wires>,
     /// The number of all input values.
     values: u32,
     /// The module's table of inputs. A module that circom did not make may keep none.
@@ -211,16 +213,16 @@ impl Generator {
                 "its module has {size} bytes, and {most} are allowed"
             )));
         }
-        let templates = check::check(wasm)?;
         let module = compile_within(limits.compilation, wasm, cache.cloned())?;
-        let linker = sandbox::linker(&module, templates.into())
+        let linker = sandbox::linker(&module, check::templates(wasm).into())
             .map(Box::new)
             .map_err(|error| failed(&error))?;
         // The module only has to return constants, so a short limit is enough.
         let brief = Limits { time: limits.time.min(DESCRIPTION), ..limits };
         let (curve, wires, values, table) = (Curve::Bn254, 0, 0, None);
+        let places = Wires::of(wasm);
         let mut generator =
-            Generator { module, linker, limits: brief, curve, wires, values, table };
+            Generator { module, linker, limits: brief, curve, wires, places, values, table };
         ((generator.curve, generator.wires), (generator.values, generator.table)) =
             generator.run(None, |sandbox| Ok((sandbox.describe()?, table::read(sandbox)?)))?;
         generator.limits = limits;
@@ -313,7 +315,7 @@ impl Generator {
     ) -> Result<Witness, GeneratorError> {
         let values = self.run(log, |sandbox| {
             sandbox.set(inputs, self.table.as_ref(), self.values)?;
-            sandbox.values(self.wires)
+            sandbox.values(self.wires, self.places)
         })?;
         Witness::new(self.curve, values)
             .map_err(|error| GeneratorError::Failed(format!("its witness {error}")))
@@ -383,6 +385,11 @@ fn config() -> Config {
     config.async_stack_size(STACK);
     config.max_wasm_stack(STACK);
     config.epoch_interruption(true);
+    // An image of the memory would span all signals, and have no huge pages.
+    config.memory_init_cow(false);
+    // These only serve backtraces.
+    config.generate_address_map(false);
+    config.native_unwind_info(cfg!(windows));
     config.wasm_backtrace_max_frames(None);
     config
 }
@@ -400,19 +407,20 @@ fn compile_within(
             .map_err(|error| GeneratorError::System(brief(&error)))
     });
     let (strict, engine) = (strict?, engine?);
+    let entry = cache.map(|cache| (cache, Name::of(&engine, wasm)));
+    // Only a module that has passed the checks below gets an entry.
+    if let Some(module) = entry.as_ref().and_then(|(cache, name)| cache.load(&engine, *name)) {
+        return Ok(module);
+    }
+    check::check(wasm)?;
     let caller = Arc::new(());
     let (wasm, waiting) = (wasm.to_vec(), Arc::downgrade(&caller));
     let (send, receive) = mpsc::sync_channel(1);
     let compile = move || {
-        let accelerated = Module::validate(&strict, &wasm).map(|()| field::accelerate(&wasm));
-        let module = accelerated.and_then(|accelerated| {
-            let entry = cache.map(|cache| (cache, Name::of(&engine, [&wasm, &accelerated])));
-            if let Some(module) = entry.as_ref().and_then(|(it, name)| it.load(&engine, *name)) {
-                return Ok(module);
-            }
+        let module = Module::validate(&strict, &wasm).and_then(|()| {
             let turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
             wasmtime::ensure!(waiting.upgrade().is_some(), "the caller has left");
-            let module = Module::from_binary(&engine, &accelerated)?;
+            let module = Module::from_binary(&engine, &field::accelerate(&wasm))?;
             drop(turn);
             // Without an entry, the next start compiles the module again.
             drop(entry.map(|(cache, name)| cache.store(name, &module)));

@@ -13,6 +13,7 @@ use wasmtime::{
 use zeroize::Zeroizing;
 use zkpnet_circom::{Curve, InputTable, Inputs, name_hash};
 
+use crate::field::Wires;
 use crate::log::Log;
 use crate::pages;
 use crate::{GeneratorError, Limits, ON_INPUTS, Place, check};
@@ -324,16 +325,24 @@ impl Sandbox {
     }
 
     /// Reads the values of the first wires.
-    pub(crate) fn values(&mut self, wires: u32) -> Result<Vec<[u8; 32]>, GeneratorError> {
+    pub(crate) fn values(
+        &mut self,
+        wires: u32,
+        known: Option<Wires>,
+    ) -> Result<Vec<[u8; 32]>, GeneratorError> {
         let (show, shared) = (self.function::<u32, ()>("getWitness")?, self.shared()?);
         let mut values = Zeroizing::new(Vec::new());
         values
             .try_reserve_exact(wires as usize)
             .map_err(|_| GeneratorError::System("it has no memory for the witness".into()))?;
         values.resize(wires as usize, [0; 32]);
+        let mut memory = self.memory();
         for (wire, value) in (0..).zip(values.iter_mut()) {
-            self.call(&show, wire)?;
-            self.read(shared, value)?;
+            if known.and_then(|known| known.read(memory, wire, value)).is_none() {
+                self.call(&show, wire)?;
+                self.read(shared, value)?;
+                memory = self.memory();
+            }
         }
         Ok(std::mem::take(&mut *values))
     }

@@ -27,6 +27,8 @@ pub(super) enum Place {
     Parameter(u32),
     Fixed(u32),
     Computed(Value),
+    /// So many bytes after the address in a local of 32 bits.
+    After(u32, u32),
 }
 
 /// The access to an address and what follows it.
@@ -39,21 +41,33 @@ pub(super) struct Code<'a> {
     pub(super) field: &'a Constants,
     /// The index of the first field function in the module.
     first: u32,
+    /// The number of parameters and of other locals that come before the variables.
     parameters: u32,
     variables: u32,
-    instructions: Vec<u8>,
+    pub(super) variables_max: u32,
+    /// The set of the slots that it calls.
+    pub(super) called: u128,
+    pub(super) instructions: Vec<u8>,
 }
 
 impl<'a> Code<'a> {
     pub(super) fn new(field: &'a Constants, first: u32, parameters: u32) -> Self {
-        Code { field, first, parameters, variables: 0, instructions: Vec::new() }
+        let instructions = Vec::new();
+        Code { field, first, parameters, variables: 0, variables_max: 0, called: 0, instructions }
     }
 
-    pub(super) fn finish(mut self) -> Function {
-        self.op().end();
-        let mut function = Function::new([(self.variables, ValType::I64)]);
+    /// `locals` of 32 bits are declared before the variables.
+    pub(super) fn finish(mut self, locals: u32) -> Function {
+        self.reuse_variables();
+        let mut function =
+            Function::new([(locals, ValType::I32), (self.variables_max, ValType::I64)]);
         function.raw(self.instructions);
         function
+    }
+
+    /// Ends the life of all values. The compiler's work grows with the number of variables.
+    pub(super) fn reuse_variables(&mut self) {
+        self.variables_max = self.variables_max.max(std::mem::take(&mut self.variables));
     }
 
     pub(super) fn op(&mut self) -> InstructionSink<'_> {
@@ -68,6 +82,7 @@ impl<'a> Code<'a> {
     /// Calls another field function.
     pub(super) fn call(&mut self, function: Slot) {
         let index = self.first + function as u32;
+        self.called |= function.bit();
         self.op().call(index);
     }
 
@@ -92,8 +107,22 @@ impl<'a> Code<'a> {
             Place::Parameter(index) => _ = self.op().local_get(index),
             Place::Fixed(address) => _ = self.op().i32_const(address.cast_signed()),
             Place::Computed(value) => _ = self.push(value).op().i32_wrap_i64(),
+            Place::After(local, 0) => _ = self.op().local_get(local),
+            Place::After(local, bytes) => {
+                self.op().local_get(local).i32_const(bytes.cast_signed()).i32_add();
+            }
         }
         self
+    }
+
+    /// Pushes an address for a load or a store, which adds the constant part itself.
+    fn access(&mut self, place: Place, offset: u64) -> MemArg {
+        let (base, bytes) = match place {
+            Place::After(local, bytes) => (Place::After(local, 0), bytes),
+            _ => (place, 0),
+        };
+        self.push_place(base);
+        after(offset + u64::from(bytes))
     }
 
     /// Takes the number on the stack.
@@ -128,12 +157,14 @@ impl<'a> Code<'a> {
     }
 
     pub(super) fn load(&mut self, place: Place, offset: u64) -> Value {
-        self.push_place(place).op().i64_load(after(offset));
+        let access = self.access(place, offset);
+        self.op().i64_load(access);
         self.pop()
     }
 
     pub(super) fn store(&mut self, place: Place, offset: u64, value: Value) {
-        self.push_place(place).push(value).op().i64_store(after(offset));
+        let access = self.access(place, offset);
+        self.push(value).op().i64_store(access);
     }
 
     pub(super) fn load_number(&mut self, place: Place, offset: u64) -> Number {

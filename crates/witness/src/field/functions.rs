@@ -25,20 +25,21 @@ pub(super) const R: Place = Place::Parameter(0);
 pub(super) const A: Place = Place::Parameter(1);
 pub(super) const B: Place = Place::Parameter(2);
 
-/// Places for two numbers, in memory that only the field functions use.
+/// Places for numbers, in memory that only the field functions use.
 pub(super) const X: Place = Place::Fixed(1024);
 pub(super) const Y: Place = Place::Fixed(1056);
+const FACTOR: Place = Place::Fixed(992);
 
 pub(super) type Write = fn(&mut Code<'_>);
 
 /// The offsets of the 64-bit numbers in an element.
-const ELEMENT: [u64; 5] = [0, 8, 16, 24, 32];
+pub(super) const ELEMENT: [u64; 5] = [0, 8, 16, 24, 32];
 
 /// Each function with the number of its parameters.
 pub(super) const FUNCTIONS: &[(Slot, u32, Write)] = &[
-    (Slot::CopyNumber, 2, |code| copy(code, 1, 0, &[0, 8, 16, 24])),
+    (Slot::CopyNumber, 2, |code| copy(code, A, R, &[0, 8, 16, 24])),
     (Slot::ZeroNumber, 1, |code| code.store_number(R, 0, [ZERO; 4])),
-    (Slot::Copy, 2, |code| copy(code, 0, 1, &ELEMENT)),
+    (Slot::Copy, 2, |code| copy(code, R, A, &ELEMENT)),
     (Slot::CopyN, 3, copy_n),
     (Slot::IsTrue, 1, is_true),
     (Slot::ToInt, 1, to_int),
@@ -46,7 +47,7 @@ pub(super) const FUNCTIONS: &[(Slot, u32, Write)] = &[
     (Slot::Neg, 2, negate),
     (Slot::Add, 3, |code| short_or(code, &Instruction::I64Add, Slot::LongAdd)),
     (Slot::Sub, 3, |code| short_or(code, &Instruction::I64Sub, Slot::LongSub)),
-    (Slot::Mul, 3, |code| short_or(code, &Instruction::I64Mul, Slot::LongMul)),
+    (Slot::Mul, 3, product),
     (Slot::EqR, 2, equal),
     (Slot::GtR, 2, greater),
     (Slot::Eq, 3, |code| compare(code, &Instruction::I32Eq, Slot::EqR, (A, B), true)),
@@ -74,6 +75,11 @@ pub(super) const FUNCTIONS: &[(Slot, u32, Write)] = &[
     }),
     (Slot::LongSub, 3, |code| long_sum(code, |code, x, y| code.subtract_modulo(x, y))),
     (Slot::LongMul, 3, long_product),
+    (Slot::Product, 3, |code| {
+        let (x, y) = (code.load_number(R, 0), code.load_number(A, 0));
+        let product = code.product(x, y);
+        code.store_number(B, 0, product);
+    }),
     (Slot::LongAnd, 3, |code| long_bits(code, &Instruction::I64And)),
     (Slot::LongOr, 3, |code| long_bits(code, &Instruction::I64Or)),
     (Slot::LongXor, 3, |code| long_bits(code, &Instruction::I64Xor)),
@@ -167,16 +173,17 @@ fn compare(
     code.op().end().i64_extend_i32_u().i64_store(after(0));
 }
 
-fn copy(code: &mut Code<'_>, to: u32, from: u32, offsets: &[u64]) {
+pub(super) fn copy(code: &mut Code<'_>, to: Place, from: Place, offsets: &[u64]) {
     for offset in offsets {
-        code.op().local_get(to).local_get(from).i64_load(after(*offset)).i64_store(after(*offset));
+        let word = code.load(from, *offset);
+        code.store(to, *offset, word);
     }
 }
 
 fn copy_n(code: &mut Code<'_>) {
     // The third parameter counts down, and the first two move on.
     code.op().block(BlockType::Empty).loop_(BlockType::Empty).local_get(2).i32_eqz().br_if(1);
-    copy(code, 0, 1, &ELEMENT);
+    copy(code, R, A, &ELEMENT);
     for (parameter, step) in [(0, 40), (1, 40), (2, -1)] {
         code.op().local_get(parameter).i32_const(step).i32_add().local_set(parameter);
     }
@@ -327,9 +334,8 @@ fn montgomery(code: &mut Code<'_>) {
     let value = code.scaled(one, number);
     code.store_number(A, 0, value);
     code.op().else_();
-    let value = code.load_number(R, 8);
-    let value = code.product(value, square);
-    code.store_number(A, 0, value);
+    code.store_number(FACTOR, 0, square);
+    code.pass(&[Place::After(0, 8), FACTOR, A]).call(Slot::Product);
     code.op().end().else_();
     let value = code.load_number(R, 8);
     code.store_number(A, 0, value);
@@ -348,6 +354,9 @@ fn scale(code: &mut Code<'_>) {
 /// The sum has the Montgomery form if one of the operands has no other form.
 fn long_sum(code: &mut Code<'_>, operation: fn(&mut Code<'_>, Number, Number) -> Number) {
     let (a, b, _) = operands(code);
+    code.push(b).op().i64_eqz().if_(BlockType::Empty);
+    copy(code, R, A, &ELEMENT);
+    code.op().return_().end();
     code.push(a).push(LONG_MONTGOMERY).op().i64_ge_u();
     code.push(b).push(LONG_MONTGOMERY).op().i64_ge_u().i32_or().i64_extend_i32_u();
     let form = code.pop();
@@ -369,14 +378,32 @@ fn long_sum(code: &mut Code<'_>, operation: fn(&mut Code<'_>, Number, Number) ->
     write_as(code, flag, R, sum);
 }
 
-fn long_product(code: &mut Code<'_>) {
+fn product(code: &mut Code<'_>) {
     let (a, b, both) = operands(code);
+    code.push(both).push(ZERO).op().i64_ge_s().if_(BlockType::Empty);
+    let numbers = (short(code, a), short(code, b));
+    let result = code.with(numbers, &Instruction::I64Mul);
+    write_signed(code, R, result);
+    code.op().return_().end();
     for (element, other) in [(a, B), (b, A)] {
         code.push(element).push(ZERO).op().i64_ge_s().if_(BlockType::Empty);
         let factor = short(code, element);
+        code.push(factor).op().i64_const(2).i64_lt_u().if_(BlockType::Empty);
+        // Bits are unpredictable, so they take no branch.
+        let (flags, mask) = (code.load(other, 0), code.with((ZERO, factor), &Instruction::I64Sub));
+        let flags = code.with((flags, mask), &Instruction::I64And);
+        copy(code, R, other, &ELEMENT[1..]);
+        code.store(R, 0, flags);
+        code.op().else_();
         code.push_place(other).push(factor).push_place(R).call(Slot::Scale);
-        code.op().return_().end();
+        code.op().end().return_().end();
     }
+    code.pass(&[R, A, B]).call(Slot::LongMul);
+}
+
+/// Both operands are long.
+fn long_product(code: &mut Code<'_>) {
+    let (a, b, both) = operands(code);
     let (x, y) = (code.load_number(A, 8), code.load_number(B, 8));
     // Two normal values below 2^128, whose product is often below the prime.
     let flags = code.with((both, MONTGOMERY), &Instruction::I64And);
@@ -390,15 +417,22 @@ fn long_product(code: &mut Code<'_>) {
     write(code, R, product);
     code.op().return_().end().end();
 
-    let product = code.product(x, y);
+    code.pass(&[1, 2, 0].map(|element| Place::After(element, 8))).call(Slot::Product);
+    let product = code.load_number(R, 8);
     // Of two normal values, this is the product divided by 2^256. Otherwise one of the two factors
     // of 2^256 or both are in it, and it has the normal or the Montgomery form.
     code.push(flags).op().i64_eqz().if_(BlockType::Empty);
-    let montgomery = code.product(product, Code::constant(code.field.powers[2]));
-    code.store_number(R, 8, montgomery);
-    code.store(R, 0, LONG_MONTGOMERY);
+    write_times_radix_squared(code, product);
     code.op().else_();
     let form = code.with((a, b), &Instruction::I64And);
     write_as(code, form, R, product);
     code.op().end();
+}
+
+/// Writes `number * 2^512` as the Montgomery form of the result.
+pub(super) fn write_times_radix_squared(code: &mut Code<'_>, number: Number) {
+    code.store_number(R, 8, number);
+    code.store_number(FACTOR, 0, Code::constant(code.field.powers[2]));
+    code.pass(&[Place::After(0, 8), FACTOR, Place::After(0, 8)]).call(Slot::Product);
+    code.store(R, 0, LONG_MONTGOMERY);
 }

@@ -27,6 +27,7 @@ pub(super) const FUNCTIONS: &[(Slot, u32, Write)] = &[
     (Slot::Shift, 3, shift),
     (Slot::Shl, 3, shift_left),
     (Slot::Shr, 3, shift_right),
+    (Slot::Bit, 3, bit),
     (Slot::IntDiv, 3, |code| divide_short_or(code, &Instruction::I64DivU, QUOTIENT)),
     (Slot::Mod, 3, |code| divide_short_or(code, &Instruction::I64RemU, REST)),
     (Slot::Divide, 4, divide),
@@ -107,6 +108,26 @@ fn shift_right(code: &mut Code<'_>) {
     code.pass(&[B]).call(Slot::Distance);
     code.op().i32_sub();
     code.call(Slot::Shift);
+    code.op().end();
+}
+
+fn bit(code: &mut Code<'_>) {
+    let (a, b, _) = operands(code);
+    let place = short(code, b);
+    code.push(a).push(ZERO).op().i64_lt_s();
+    code.push(b).push(ZERO).op().i64_ge_s().i32_and();
+    code.push(place).op().i64_const(256).i64_lt_u().i32_and().if_(BlockType::Empty);
+    // The operand keeps the normal form, because its other bits are usually next.
+    code.push(a).push(LONG_MONTGOMERY).op().i64_ge_u().if_(BlockType::Empty);
+    code.push_place(A).call(Slot::ToLongNormal);
+    code.op().end();
+    code.pass(&[R, A]).push(place).op().i32_wrap_i64().i32_const(3).i32_shr_u().i32_add();
+    code.op().i64_load8_u(after(8));
+    code.push(place).op().i64_const(7).i64_and().i64_shr_u().i64_const(1).i64_and();
+    code.op().i64_store(after(0)).else_();
+    code.pass(&[R, A, B]).call(Slot::Shr);
+    code.store(BASE, 0, Value::Constant(1));
+    code.pass(&[R, R, BASE]).call(Slot::And);
     code.op().end();
 }
 

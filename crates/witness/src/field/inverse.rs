@@ -9,7 +9,9 @@
 use wasm_encoder::{BlockType, Instruction};
 
 use super::code::{Code, Number, Value, ZERO};
-use super::functions::{A, LONG_MONTGOMERY, R, X, short, write, write_signed};
+use super::functions::{
+    A, LONG_MONTGOMERY, R, short, write, write_signed, write_times_radix_squared,
+};
 
 /// The steps of a batch. The numbers of a matrix are at most 2^60.
 const STEPS: u64 = 60;
@@ -26,29 +28,67 @@ pub(super) fn invert(code: &mut Code<'_>) {
     code.op().if_(BlockType::Empty);
     write_signed(code, R, number);
     code.op().return_().end();
-    let value = code.signed(number);
-    code.store_number(X, 0, value);
-    code.op().else_();
-    let value = code.load_number(A, 8);
-    code.store_number(X, 0, value);
-    code.op().end();
+    let of_short = short_inverse(code, number);
+    write(code, R, of_short);
+    code.op().return_().end();
 
     let inverse = inverse(code);
     // The inverse of a long Montgomery form lacks two factors.
     code.push(element).push(LONG_MONTGOMERY).op().i64_ge_u().if_(BlockType::Empty);
-    let montgomery = code.product(inverse, Code::constant(code.field.powers[2]));
-    code.store_number(R, 8, montgomery);
-    code.store(R, 0, LONG_MONTGOMERY);
+    write_times_radix_squared(code, inverse);
     code.op().else_();
     write(code, R, inverse);
     code.op().end();
 }
 
-/// The inverse of the number at `X`.
+/// The inverse of a short number n, with which circuits compare bytes. It is (1 + t p) / |n| or its
+/// negation, for the t that leaves no remainder.
+fn short_inverse(code: &mut Code<'_>, number: Value) -> Number {
+    let modulus @ [a, b, c, d] = Code::constant(code.field.modulus);
+    let sign = code.with((number, Value::Constant(63)), &Instruction::I64ShrS);
+    let flipped = code.with((number, sign), &Instruction::I64Xor);
+    let size = code.with((flipped, sign), &Instruction::I64Sub);
+    let (_, rest) = divide_short(code, &[a, b, c, d, ZERO], size);
+    // Euclid's algorithm. Each remainder is -p times its factor, modulo |n|.
+    let remainders = [size, rest].map(|it| code.variable(it));
+    let factors = [ZERO, Value::Constant(u64::MAX)].map(|it| code.variable(it));
+    code.op().loop_(BlockType::Empty);
+    let quotient = code.with((remainders[0], remainders[1]), &Instruction::I64DivU);
+    for [old, new] in [remainders, factors] {
+        code.push(new).push(old).push(new).push(quotient).op().i64_mul().i64_sub();
+        code.set(new);
+        code.set(old);
+    }
+    code.push(remainders[1]).push(ZERO).op().i64_ne().br_if(0).end();
+    let positive = code.with((factors[0], size), &Instruction::I64Add);
+    let factor = code.with((positive, size), &Instruction::I64RemU);
+    let multiple = code.row(&[Value::Constant(1), ZERO, ZERO, ZERO], &modulus, factor);
+    let (inverse, _) = divide_short(code, &multiple, size);
+    let (negated, _) = code.subtract(modulus, inverse);
+    code.choose(sign, negated, inverse)
+}
+
+/// The quotient and the remainder of five limbs. The divisor is short, and exceeds the last one.
+fn divide_short(code: &mut Code<'_>, limbs: &[Value], divisor: Value) -> (Number, Value) {
+    let (mut quotient, mut rest) = ([ZERO; 4], limbs[4]);
+    for (limb, shift) in (0..4).rev().flat_map(|limb| [(limb, 32), (limb, 0)]) {
+        code.push(limbs[limb]).op().i64_const(shift).i64_shr_u().i32_wrap_i64().i64_extend_i32_u();
+        code.push(rest).op().i64_const(32).i64_shl().i64_or();
+        let part = code.pop();
+        let digit = code.with((part, divisor), &Instruction::I64DivU);
+        code.push(part).push(digit).push(divisor).op().i64_mul().i64_sub();
+        rest = code.pop();
+        code.push(quotient[limb]).push(digit).op().i64_const(shift).i64_shl().i64_or();
+        quotient[limb] = code.pop();
+    }
+    (quotient, rest)
+}
+
+/// The inverse of the operand's 256 bits.
 fn inverse(code: &mut Code<'_>) -> Number {
     let [a, b, c, d] = Code::constant(code.field.modulus);
     let f = [a, b, c, d, ZERO].map(|limb| code.variable(limb));
-    let [a, b, c, d] = code.load_number(X, 0);
+    let [a, b, c, d] = code.load_number(A, 8);
     let g = [a, b, c, d, ZERO].map(|limb| code.variable(limb));
     let d = [ZERO; 5].map(|limb| code.variable(limb));
     let e = [Value::Constant(1), ZERO, ZERO, ZERO, ZERO].map(|limb| code.variable(limb));

@@ -4,7 +4,7 @@
 ///
 /// Those in the first part are our own. Each takes the place of a function with the same parameters
 /// that only circom's own field functions call. The others do what their names say in circom.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Slot {
     /// Writes a signed number of 64 bits into an element.
     Set = 36,
@@ -22,6 +22,11 @@ pub(super) enum Slot {
     Divide = 29,
     /// Raises an element to a power that is at a fixed place.
     Raise = 26,
+    /// `(a >> b) & 1`, with which circuits split a number into bits.
+    Bit = 67,
+    /// Writes the Montgomery product of two numbers of 256 bits. It is slow to compile, so there
+    /// is one copy.
+    Product = 9,
     // The operators for operands that are not both short.
     LongAdd = 16,
     LongSub = 17,
@@ -65,11 +70,33 @@ pub(super) enum Slot {
     LogicalNot = 80,
 }
 
+impl Slot {
+    /// The function at this place, if the rest of a module may call it.
+    pub(super) fn called_at(place: u32) -> Option<Self> {
+        CALLED.into_iter().find(|slot| *slot as u32 == place)
+    }
+
+    /// Its bit in a set of slots.
+    pub(super) const fn bit(self) -> u128 {
+        1 << self as u32
+    }
+
+    /// The number of operands, if this is an operator of circom's language.
+    pub(super) const fn operands(self) -> Option<usize> {
+        match self {
+            Self::Neg | Self::Not | Self::LogicalNot | Self::Inv => Some(1),
+            Self::EqR | Self::GtR => None,
+            _ if self as u32 >= Self::Add as u32 => Some(2),
+            _ => None,
+        }
+    }
+}
+
 /// How many field functions a module of circom has.
 pub(super) const COUNT: u32 = 81;
 
 /// What the rest of a module calls.
-pub(super) const CALLED: [Slot; 33] = [
+const CALLED: [Slot; 33] = [
     Slot::CopyNumber,
     Slot::ZeroNumber,
     Slot::Copy,

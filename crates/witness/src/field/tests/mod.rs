@@ -3,17 +3,20 @@
 //! `ZKPNET_LONG` draws more operands, from a new seed. `PROPTEST_RNG_SEED` replays one.
 //!
 //! `CIRCOM_MODULE=FILE` names a module that circom made. Its own functions then go through the same
-//! comparison, before and after they are replaced.
+//! comparison.
+
+mod statements;
 
 use std::hash::{BuildHasher, RandomState};
 
 use num_bigint::BigUint;
 use wasm_encoder::{
-    ExportKind, ExportSection, FunctionSection, MemorySection, MemoryType, TypeSection, ValType,
+    ExportKind, ExportSection, FunctionSection, MemorySection, MemoryType, Module, RawSection,
+    SectionId, TypeSection, ValType,
 };
+use wasmparser::Parser;
 use wasmtime::{Engine, Func, Instance, Memory, Store, Val};
 
-use super::slots::Slot;
 use super::*;
 
 /// Where the result and the operands are.
@@ -83,6 +86,7 @@ impl Field {
             Slot::Mod => a % b,
             Slot::Shl => self.shift(a, b, true),
             Slot::Shr => self.shift(a, b, false),
+            Slot::Bit => self.shift(a, b, false) % 2u8,
             Slot::And => a & b,
             Slot::Or => self.cut(a | b),
             Slot::Xor => self.cut(a ^ b),
@@ -137,7 +141,7 @@ impl Field {
 }
 
 impl Functions {
-    /// The field functions of a module, which it exports with their indices as names.
+    /// The functions that a module exports with numbers as names.
     fn new(wasm: &[u8], curve: Curve) -> Self {
         let engine = Engine::new(&crate::config()).unwrap();
         let module = wasmtime::Module::new(&engine, wasm).unwrap();
@@ -151,8 +155,8 @@ impl Functions {
             .collect();
         let instance = Instance::new(&mut store, &module, &imports).unwrap();
         let memory = instance.get_memory(&mut store, "memory").unwrap();
-        let functions = (0..COUNT)
-            .map(|slot| instance.get_func(&mut store, &slot.to_string()).unwrap())
+        let functions = (0..)
+            .map_while(|index: u32| instance.get_func(&mut store, &index.to_string()))
             .collect();
         Functions { store, memory, functions, field: Field::new(curve) }
     }
@@ -202,8 +206,24 @@ impl Functions {
     }
 }
 
+fn all_functions(curve: Curve) -> CodeSection {
+    functions(&Constants::of(curve), 0, u128::MAX)
+}
+
 /// A module with the field functions in `code`, and a function that calls one of them.
-fn module(mut code: CodeSection, called: Slot, exports: &ExportSection) -> Vec<u8> {
+fn module(code: CodeSection, called: Slot, exports: &ExportSection) -> Vec<u8> {
+    let mut caller = Function::new([]);
+    caller.instructions().local_get(0).local_get(1).local_get(2).call(called as u32).end();
+    module_with(code, &[caller], Slot::Add, exports).finish()
+}
+
+/// The `others` have the type of the field function `like`.
+fn module_with(
+    mut code: CodeSection,
+    others: &[Function],
+    like: Slot,
+    exports: &ExportSection,
+) -> Module {
     let (mut types, mut functions) = (TypeSection::new(), FunctionSection::new());
     for index in 0..COUNT {
         let mut new = functions::FUNCTIONS.iter().chain(integers::FUNCTIONS);
@@ -217,16 +237,16 @@ fn module(mut code: CodeSection, called: Slot, exports: &ExportSection) -> Vec<u
         functions.function(types.len());
         types.ty().function(parameters, answers.contains(&slot).then_some(ValType::I32));
     }
-    functions.function(Slot::Add as u32);
-    let mut caller = Function::new([]);
-    caller.instructions().local_get(0).local_get(1).local_get(2).call(called as u32).end();
-    code.function(&caller);
+    for other in others {
+        functions.function(like as u32);
+        code.function(other);
+    }
     let mut memories = MemorySection::new();
     let (minimum, maximum, memory64, shared, page_size_log2) = (1, None, false, false, None);
     memories.memory(MemoryType { minimum, maximum, memory64, shared, page_size_log2 });
     let mut module = Module::new();
     module.section(&types).section(&functions).section(&memories).section(exports).section(&code);
-    module.finish()
+    module
 }
 
 /// Exports the memory and all field functions. The first one has the index `first`.
@@ -339,7 +359,7 @@ fn compare(mut functions: Functions, aliases: bool) {
 #[test]
 fn all_functions_compute_what_circom_defines() {
     for curve in Curve::ALL {
-        let module = module(functions(curve, 0), Slot::Add, &exports(0));
+        let module = module(all_functions(curve), Slot::Add, &exports(0));
         compare(Functions::new(&module, curve), true);
     }
 }
@@ -389,23 +409,31 @@ impl Operands {
     }
 }
 
-#[test]
-fn drawn_operands_give_what_circom_defines() {
+/// How many cases to draw, and their source.
+fn drawn(usually: usize) -> (usize, Operands) {
     let (count, seed) = match std::env::var_os("ZKPNET_LONG") {
-        Some(_) => (100_000, RandomState::new().hash_one(())),
-        None => (2000, 1),
+        Some(_) => (50 * usually, RandomState::new().hash_one(())),
+        None => (usually, 1),
     };
     let seed = std::env::var("PROPTEST_RNG_SEED").unwrap_or(seed.to_string());
     println!("PROPTEST_RNG_SEED={seed}");
-    let mut operands = Operands(blake3::Hasher::new().update(seed.as_bytes()).finalize_xof());
+    (count, Operands(blake3::Hasher::new().update(seed.as_bytes()).finalize_xof()))
+}
+
+#[test]
+fn drawn_operands_give_what_circom_defines() {
+    let (count, mut operands) = drawn(2000);
     for curve in Curve::ALL {
-        let module = module(functions(curve, 0), Slot::Add, &exports(0));
+        let module = module(all_functions(curve), Slot::Add, &exports(0));
         let mut functions = Functions::new(&module, curve);
         for _ in 0..count {
             let forms = operands.pair(&functions.field).map(|it| functions.field.forms(&it));
-            for slot in OPERATORS {
+            for slot in OPERATORS.into_iter().chain([Slot::Bit]) {
                 let [a, b] = forms.each_ref().map(|forms| operands.pick(forms));
                 functions.compare(slot, [operands.pick(&PLACES), PLACES[1], PLACES[2]], [&a, &b]);
+                if slot != Slot::Pow {
+                    functions.compare(slot, [PLACES[0]; 3], [&a, &a]);
+                }
             }
         }
     }
@@ -413,22 +441,19 @@ fn drawn_operands_give_what_circom_defines() {
 
 #[test]
 #[ignore = "needs a module that circom made, whose path is in CIRCOM_MODULE"]
-fn with_module_its_functions_compute_the_same_before_and_after() {
+fn with_module_its_functions_are_known_and_compute_the_same() {
     let wasm = std::fs::read(std::env::var("CIRCOM_MODULE").unwrap()).unwrap();
     let curve = crate::Generator::compile(&wasm, crate::Limits::default()).unwrap().curve();
-    let faster = accelerate(&wasm);
-    assert!(matches!(faster, Cow::Owned(_)));
-    for (wasm, aliases) in [(&wasm[..], false), (&faster, true)] {
-        let mut module = Module::new();
-        for payload in Parser::new(0).parse_all(wasm) {
-            match payload.unwrap().as_section() {
-                Some((id, _)) if id == SectionId::Export as u8 => _ = module.section(&exports(4)),
-                Some((id, range)) => _ = module.section(&RawSection { id, data: &wasm[range] }),
-                None => {}
-            }
+    assert!(matches!(accelerate(&wasm), Cow::Owned(_)) && Wires::of(&wasm).is_some());
+    let mut module = Module::new();
+    for payload in Parser::new(0).parse_all(&wasm) {
+        match payload.unwrap().as_section() {
+            Some((id, _)) if id == SectionId::Export as u8 => _ = module.section(&exports(4)),
+            Some((id, range)) => _ = module.section(&RawSection { id, data: &wasm[range] }),
+            None => {}
         }
-        compare(Functions::new(&module.finish(), curve), aliases);
     }
+    compare(Functions::new(&module.finish(), curve), false);
 }
 
 #[test]
@@ -444,7 +469,7 @@ fn only_known_functions_are_replaced_and_only_if_the_others_keep_their_meaning()
         exports.export("memory", ExportKind::Memory, 0).export("run", ExportKind::Func, exported);
         module(code, called, &exports)
     };
-    let replace = |wasm: &[u8]| replace(wasm, |_| Some(Curve::Bn254)).unwrap();
+    let replace = |wasm: &[u8]| rewrite(&Parts::read(wasm).unwrap().unwrap(), Curve::Bn254);
     assert!(matches!(accelerate(&unknown(Slot::Add, COUNT)), Cow::Borrowed(_)));
     assert!(replace(&unknown(Slot::LongAdd, COUNT)).is_none());
     assert!(replace(&unknown(Slot::Add, Slot::LongAdd as u32)).is_none());

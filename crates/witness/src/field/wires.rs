@@ -1,0 +1,56 @@
+//! Reads the witness from a module's memory. That saves a call for each wire.
+
+use wasmparser::Operator::{
+    Call, End, I32Add, I32Const, I32Load, I32Mul, I32Shl, LocalGet, LocalSet,
+};
+
+use super::parts::Parts;
+use super::slots::Slot;
+
+/// The addresses with which circom's `getWitness` finds a wire.
+#[derive(Clone, Copy)]
+pub(crate) struct Wires {
+    /// The number of each wire's signal.
+    numbers: u32,
+    signals: u32,
+}
+
+impl Wires {
+    /// `None` unless the module has circom's own `getWitness` and field functions.
+    pub(crate) fn of(wasm: &[u8]) -> Option<Self> {
+        Self::in_parts(&super::known(wasm)?.0)
+    }
+
+    pub(super) fn in_parts(parts: &Parts<'_>) -> Option<Self> {
+        let body = parts.bodies.get(parts.get_witness?.checked_sub(parts.imports)? as usize)?;
+        let operators = body.get_operators_reader().ok()?.into_iter().take(32);
+        let operators: Vec<_> = operators.collect::<Result<_, _>>().ok()?;
+        #[rustfmt::skip]
+        let [
+            I32Const { value: numbers }, LocalGet { local_index: 0 }, I32Const { value: 2 }, I32Shl,
+            I32Add, I32Load { memarg }, I32Const { value: 40 }, I32Mul,
+            I32Const { value: signals }, I32Add, LocalSet { local_index: 1 },
+            I32Const { .. }, LocalGet { local_index: 1 }, Call { function_index: copy },
+            I32Const { .. }, Call { function_index: convert }, End,
+        ] = operators[..] else { return None };
+        let expected = [Slot::Copy, Slot::ToLongNormal].map(|slot| parts.imports + slot as u32);
+        (memarg.offset == 0 && [copy, convert] == expected)
+            .then_some(Self { numbers: numbers.cast_unsigned(), signals: signals.cast_unsigned() })
+    }
+
+    /// Writes the value of a wire over zeros. `None` if the module has to convert it.
+    #[inline]
+    pub(crate) fn read(self, memory: &[u8], wire: u32, value: &mut [u8; 32]) -> Option<()> {
+        let from = |first: u32, index: u32, size: u32| {
+            memory.get(first.wrapping_add(index.wrapping_mul(size)) as usize..)
+        };
+        let signal = u32::from_le_bytes(*from(self.numbers, wire, 4)?.first_chunk()?);
+        let (word, long) = from(self.signals, signal, 40)?.split_first_chunk::<8>()?;
+        match (word[7] >> 6, word[3] >> 7) {
+            (0 | 1, 0) => value[..4].copy_from_slice(&word[..4]),
+            (2, _) => *value = *long.first_chunk()?,
+            _ => return None,
+        }
+        Some(())
+    }
+}
