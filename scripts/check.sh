@@ -14,8 +14,9 @@ cargo clippy --version > /dev/null || { echo "missing: clippy; rustup component 
 
 step "format"
 cargo fmt --all --check
-# The provers that ours is compared with are a crate of their own. It is too large to build here.
+# These benchmarks are workspaces of their own, and too large to build here.
 cargo fmt --check --manifest-path benches/peers/Cargo.toml
+cargo fmt --check --manifest-path benches/cores/Cargo.toml
 
 step "structure"
 # These tests use only the standard library, so they need not wait for a build of the service.

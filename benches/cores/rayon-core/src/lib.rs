@@ -36,7 +36,8 @@ fn in_task<R>(task: impl FnOnce() -> R) -> (R, Steps) {
 
 /// Adds the time since the last task to the current task's steps.
 fn end_run() {
-    let time = clock_gettime(ClockId::ThreadCPUTime);
+    // The witness generator runs on another thread, while this one waits.
+    let time = clock_gettime(ClockId::ProcessCPUTime);
     let now = time.tv_sec as u64 * 1_000_000_000 + time.tv_nsec as u64;
     let run = now - SINCE.replace(now);
     STEPS.with_borrow_mut(|steps| steps.push_run(run));
@@ -132,6 +133,35 @@ pub fn max_num_threads() -> usize {
     usize::MAX
 }
 
+pub struct BroadcastContext(());
+
+pub fn broadcast<R>(task: impl Fn(BroadcastContext) -> R) -> Vec<R> {
+    vec![task(BroadcastContext(()))]
+}
+
+/// Every pool is the one thread.
+#[derive(Default)]
+pub struct ThreadPool(());
+pub type ThreadPoolBuilder = ThreadPool;
+
+impl ThreadPool {
+    pub fn new() -> Self {
+        Self(())
+    }
+
+    pub fn num_threads(self, _: usize) -> Self {
+        self
+    }
+
+    pub fn build(self) -> Result<Self, ThreadPoolBuildError> {
+        Ok(self)
+    }
+
+    pub fn install<R>(&self, task: impl FnOnce() -> R) -> R {
+        task()
+    }
+}
+
 /// `rayon` exports more names, which the prover does not use. Nothing can create these types, and
 /// so nothing can call the functions.
 mod unused {
@@ -142,8 +172,8 @@ mod unused {
         };
     }
     unused! {
-        types: BroadcastContext ScopeFifo ThreadBuilder ThreadPool ThreadPoolBuildError ThreadPoolBuilder Yield;
-        functions: broadcast in_place_scope_fifo scope_fifo spawn_broadcast spawn_fifo yield_local yield_now
+        types: ScopeFifo ThreadBuilder ThreadPoolBuildError Yield;
+        functions: in_place_scope_fifo scope_fifo spawn_broadcast spawn_fifo yield_local yield_now
     }
 }
 pub use unused::*;
