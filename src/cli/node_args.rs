@@ -40,9 +40,14 @@ impl LoadArgs {
         let mut request = LoadRequest::from_process_env(role, self.config.clone(), flags);
         // These variables are for client commands and not keys of a node. They are often exported
         // in the shell that starts a node.
-        for name in
-            [SERVER_VARIABLE, CONTEXT_VARIABLE, API_KEY_VARIABLE, CA_VARIABLE, test_keys::VARIABLE]
-        {
+        for name in [
+            SERVER_VARIABLE,
+            CONTEXT_VARIABLE,
+            API_KEY_VARIABLE,
+            CA_VARIABLE,
+            test_keys::VARIABLE,
+            zkpnet_offline::cache::VARIABLE,
+        ] {
             request.env.remove(&OsString::from(name));
         }
         request

@@ -303,7 +303,7 @@ section! {
     instructions: VectorInstructions = Same("auto"), Type, Roles::KEYS;
     /// Maximum disk space for compiled witness generators, in `generator-cache` in
     /// `storage.data_dir`. They shorten the first task after a restart. 0 turns this cache off.
-    generator_cache_bytes_max: ByteSize = Same("1GiB"), Between("0B", "1TiB"), Roles::PROVING;
+    generator_cache_bytes_max: ByteSize = Same("1GiB"), Between("0B", "1TiB"), Roles::KEYS;
     /// Maximum memory for the proving keys of all circuits. A `.zkey` takes about its file size on
     /// BN254, and 1.3 times as much on BLS12-381. The key of a Merkle circuit takes up to 5 times.
     /// The least recently used keys are evicted first. A single larger key is still loaded.

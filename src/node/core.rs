@@ -122,7 +122,8 @@ async fn start_file_services(
         .configured(key_file.keys, config.tasks.tenant_input_bytes_max.bytes());
     let actor = files::Files::launch(guardian, blobs.clone(), config.storage.scrub_interval).await;
     let checks = CpuPool::fair("inputs", INPUT_THREADS, INPUT_QUEUE);
-    let circuits = CircuitService::launch(guardian, raft_node.clone(), peers, checks).await;
+    let cache = super::parts::generator_cache(config);
+    let circuits = CircuitService::launch(guardian, raft_node.clone(), peers, checks, cache).await;
     (blobs, actor, circuits)
 }
 

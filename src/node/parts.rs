@@ -205,7 +205,7 @@ pub(super) fn prover(store: KeyStore, config: &Config) -> Groth16Prover {
 }
 
 /// `None` if it is turned off or cannot be used. Generators are then compiled for every load.
-fn generator_cache(config: &Config) -> Option<CodeCache> {
+pub(super) fn generator_cache(config: &Config) -> Option<CodeCache> {
     let folder = config.storage.data_dir.join("generator-cache");
     let bytes_max = config.prover.generator_cache_bytes_max.bytes();
     if bytes_max == 0 {

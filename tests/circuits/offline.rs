@@ -1,5 +1,6 @@
 //! The commands that prove without a service, and the files that people give to commands.
 
+mod cache;
 mod ceremony;
 mod ceremony_mistakes;
 mod contents;

@@ -9,8 +9,10 @@ use crate::test_keys::{self, TestKeyOption};
 use crate::typed_file::{read_inputs, read_json};
 use crate::{Verdict, in_words};
 use anyhow::{Context as _, anyhow};
+use std::mem::ManuallyDrop;
 use std::path::Path;
 use std::time::Instant;
+use zkpnet_prover::files::Sources;
 use zkpnet_prover::{Circuit, Loader, Proof, Stop, TestKeys};
 
 impl ProofFiles {
@@ -52,25 +54,29 @@ fn no_proof_for(file: &Path) -> String {
     format!("no proof for {}", file.display())
 }
 
+/// The command ends with its proof, so wiping the key's public points would be wasted time.
 fn load(
     wasm: Option<&Path>,
     zkey: &Path,
     option: TestKeyOption,
     console: &Console,
-) -> anyhow::Result<Circuit> {
+) -> anyhow::Result<ManuallyDrop<Circuit>> {
     super::instructions::choose()?;
     let choice = option.choice();
     if matches!(choice, TestKeys::Allow) {
         // This warns about a test key. It reads only a small part of the file.
         verifier_of(zkey, option)?;
     }
-    let loader = Loader::new(zkey).test_keys(choice).limits(LIMITS);
-    let loader = wasm.into_iter().fold(loader, Loader::wasm);
-    console.step("loading the circuit", |_| loader.load()).map_err(|refused| {
-        let file = wasm.filter(|_| refused.file == "wasm").unwrap_or(zkey);
-        let reason = format!("{}: {}", file.display(), refused.reason);
-        if refused.is_forgeable() { test_keys::refusal(&reason) } else { anyhow!(reason) }
-    })
+    let compiled = wasm.and_then(|_| crate::cache::of_user());
+    let sources = Sources { wasm: wasm.map(Into::into), compiled, ..Sources::default() };
+    let loader = Loader::new(zkey).sources(sources).test_keys(choice).limits(LIMITS);
+    console.step("loading the circuit", |_| loader.load().map(ManuallyDrop::new)).map_err(
+        |refused| {
+            let file = wasm.filter(|_| refused.file == "wasm").unwrap_or(zkey);
+            let reason = format!("{}: {}", file.display(), refused.reason);
+            if refused.is_forgeable() { test_keys::refusal(&reason) } else { anyhow!(reason) }
+        },
+    )
 }
 
 fn run(prover: &Circuit, inputs: &[u8], console: &Console) -> anyhow::Result<Proof> {

@@ -5,6 +5,7 @@
 //! translates snarkjs' aliases and options to them. Arguments, default names and exit codes are
 //! those of snarkjs: 0 done, 1 invalid or failed, 99 wrong usage.
 
+pub mod cache;
 mod ceremony;
 mod console;
 mod contents;
@@ -48,6 +49,11 @@ const LIMITS: Limits = Limits {
     memory: usize::MAX,
     wires: 1 << 28,
 };
+
+/// Whether an environment variable that stands for a flag is on.
+fn is_set(variable: &str) -> bool {
+    std::env::var(variable).is_ok_and(|it| it == "1" || it.eq_ignore_ascii_case("true"))
+}
 
 /// The result of a command that ran, and its exit code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -20,8 +20,7 @@ pub struct TestKeyOption {
 
 impl TestKeyOption {
     pub(super) fn choice(self) -> TestKeys {
-        let variable = std::env::var(VARIABLE).unwrap_or_default();
-        if self.allow_test_key || variable == "1" || variable.eq_ignore_ascii_case("true") {
+        if self.allow_test_key || crate::is_set(VARIABLE) {
             TestKeys::Allow
         } else {
             TestKeys::Refuse

@@ -24,7 +24,11 @@ pub fn read_bytes(file: &Path, bytes_max: u64) -> anyhow::Result<Zeroizing<Vec<u
     let read = if file == Path::new("-") {
         io::stdin().lock().take(limit).read_to_end(&mut bytes)
     } else {
-        File::open(file).and_then(|open| open.take(limit).read_to_end(&mut bytes))
+        File::open(file).and_then(|open| {
+            // A witness is large, and a buffer that grows is copied and wiped again and again.
+            bytes.try_reserve_exact(open.metadata()?.len().min(limit) as usize)?;
+            open.take(limit).read_to_end(&mut bytes)
+        })
     };
     read.with_context(|| format!("cannot read {}", file.display()))?;
     ensure!(bytes.len() as u64 <= bytes_max, "{} is larger than {bytes_max} bytes", file.display());

@@ -34,7 +34,13 @@ pub(super) fn calculate(args: &CalculateArgs, console: &Console) -> anyhow::Resu
     check_places(&[&args.witness], "wtns", &[&args.wasm, &args.input])?;
     let inputs = read_inputs(&args.input, u64::MAX)?;
     let witness = console.step("computing the witness", |log| {
-        calculate_witness(&(&args.wasm).into(), &inputs, LIMITS, log)
+        calculate_witness(
+            &(&args.wasm).into(),
+            &inputs,
+            LIMITS,
+            crate::cache::of_user().as_ref(),
+            log,
+        )
     });
     let witness = witness.map_err(|error| {
         anyhow!("no witness for {} from {}: {error}", args.input.display(), args.wasm.display())

@@ -200,11 +200,12 @@ impl WitnessMaker {
         key: Option<&Source>,
     ) -> Result<Details, LoadError> {
         let (mut bytes, limits) = (0, Limits { compilation: INSPECTION_TIME, ..GENERATOR_LIMITS });
+        let cache = sources.compiled.clone();
         let maker = Self::with_header(sources, r1cs, key, |path| {
             let (file, length) = open_generator(path, limits)?;
             bytes = length;
             match length <= COMPILED_BYTES_MAX {
-                true => compile(path, limits, None),
+                true => compile(path, limits, cache.as_ref()),
                 false => compile_outline(file, length, limits),
             }
         })?;
@@ -564,8 +565,9 @@ pub fn calculate_witness(
     wasm: &Source,
     inputs: &[u8],
     limits: Limits,
+    cache: Option<&Arc<CodeCache>>,
     log: Log<'_>,
 ) -> Result<Witness, CalculateError> {
     let text = Given::json(inputs).ok_or(WitnessError::NotText)?;
-    Ok(compile(wasm, limits, None)?.witness(&text, None, log)?)
+    Ok(compile(wasm, limits, cache)?.witness(&text, None, log)?)
 }

@@ -328,9 +328,9 @@ impl CircuitService {
         options: &AddOptions,
         job: &Job,
     ) -> Result<(Inspected, Vec<Pin>), CircuitError> {
-        let (own, options) = (new.clone(), options.clone());
+        let (own, options, compiled) = (new.clone(), options.clone(), self.compiled.clone());
         self.checked(&new.id, uploaded, stored, job, move |files, progress, stop| {
-            inspect(files, &own, &options, progress, stop)
+            inspect(files, compiled, &own, &options, progress, stop)
         })
         .await
     }

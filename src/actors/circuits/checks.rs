@@ -5,6 +5,7 @@ use super::programs::{has_program, replaces_generator};
 use super::views::{details, has_r1cs};
 use super::{CircuitError, CircuitService, UserCircuitView, big_endian, owner_of, paths};
 use crate::runtime::{Party, Usage};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use zeroize::Zeroizing;
@@ -15,9 +16,10 @@ use zkpnet_ledger::{
 };
 use zkpnet_proof::UserInput;
 use zkpnet_proof::circom::{
-    COMPILED_BYTES_MAX, Details, InputNames, LoadError, WitnessError, WitnessMaker, is_witness,
+    COMPILED_BYTES_MAX, Details, InputNames, LoadError, Sources, WitnessError, WitnessMaker,
+    is_witness,
 };
-use zkpnet_store::{Store, named};
+use zkpnet_store::named;
 use zkpnet_witness::Limits;
 
 /// The coordinator computes the witnesses of circuits with at most this many constraints before it
@@ -132,8 +134,9 @@ impl CircuitService {
             pins.push(self.blobs.peers().open(BlobId::file(file.digest)).await?);
         }
         log::info!(circuit = %circuit.id, "loads a circuit to check its inputs");
-        let (files, key) = (self.files.clone(), key.map(|key| key.proving_key));
-        self.checks.run(move || Checker::load(&files, circuit, key, details, names)).await?
+        let (sources, key) = paths(&self.files, &circuit, key.map(|key| key.proving_key));
+        let sources = Sources { compiled: self.compiled.clone(), ..sources };
+        self.checks.run(move || Checker::load(sources, circuit, key, details, names)).await?
     }
 
     /// The names with which a circuit without a generator takes JSON. `None` if it takes none.
@@ -215,13 +218,12 @@ impl Checker {
     }
 
     fn load(
-        files: &Store,
+        sources: Sources,
         circuit: UserCircuit,
-        key: Option<Digest>,
+        key: Option<PathBuf>,
         details: Details,
         names: Option<InputNames>,
     ) -> Result<Self, CircuitError> {
-        let (sources, key) = paths(files, &circuit, key);
         let refused = |refusal: LoadError| match refusal.file {
             _ if refusal.is_of_system() => refusal.into(),
             // An earlier release took the names on trust.

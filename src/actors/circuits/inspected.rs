@@ -2,6 +2,7 @@
 
 use super::{AddOptions, CircuitError, NewCircuit, paths, registration};
 use std::path::Path;
+use std::sync::Arc;
 use zkpnet_base::codec;
 use zkpnet_base::telemetry::memory;
 use zkpnet_groth16::circom::TestKeys;
@@ -10,8 +11,9 @@ use zkpnet_ledger::{
     CheckedKey, Circuit, Command, Digest, FileRef, KeyChange, KeyReport, PutCircuit,
     USERS_PUBLIC_INPUTS_MAX, UserCircuit,
 };
-use zkpnet_proof::circom::{self, Details, Inspection, LoadError, Standing};
+use zkpnet_proof::circom::{self, Details, Inspection, LoadError, Sources, Standing};
 use zkpnet_store::{FileError, Progress, Store, named};
+use zkpnet_witness::CodeCache;
 
 /// The most public signals before version 5 of the ledger's rules.
 const EARLIER_SIGNALS_MAX: u32 = 128;
@@ -66,6 +68,7 @@ fn encoded(details: &impl serde::Serialize, bytes_max: usize) -> Result<Vec<u8>,
 /// Reads and checks all files of a circuit. Blocks.
 pub(super) fn inspect(
     files: &Store,
+    compiled: Option<Arc<CodeCache>>,
     new: &NewCircuit,
     options: &AddOptions,
     progress: &KeygenProgress,
@@ -84,6 +87,7 @@ pub(super) fn inspect(
         details: Vec::new(),
     };
     let (sources, key) = paths(files, &circuit, new.zkey);
+    let sources = Sources { compiled, ..sources };
     let file = if sources.r1cs.is_some() { "r1cs" } else { "zkey" };
     let ptau = new.ptau.map(|ptau| files.path(&named(ptau)));
     key.as_deref().map_or(Ok(()), require_memory_to_check)?;

@@ -41,6 +41,7 @@ use super::files::{Blobs, Peers};
 use super::raft_node::{RaftNodeHandle, leading_term};
 use super::runtime::{Address, CpuPool, GuardianHandle, Party};
 use std::path::PathBuf;
+use std::sync::Arc;
 use tokio::sync::watch;
 use zkpnet_ledger::{
     Circuit, CircuitId, Command, Digest, FileRef, LimitedResource, Rejection, RulesVersion,
@@ -50,6 +51,7 @@ use zkpnet_proof::circom::{CircuitPaths, Sources};
 use zkpnet_proof::{AnyVerifyingKey, Digest32, KeyOrigin, catalog};
 use zkpnet_raft::ProposeError;
 use zkpnet_store::{Store, named};
+use zkpnet_witness::CodeCache;
 
 /// A circuit to add, as files that were uploaded before.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -79,6 +81,7 @@ pub struct CircuitService {
     /// What the actor has loaded. Submissions read it without a message.
     loaded: watch::Receiver<Loaded>,
     attempts: preparations::Attempts,
+    compiled: Option<Arc<CodeCache>>,
 }
 
 impl CircuitService {
@@ -95,10 +98,11 @@ impl CircuitService {
         raft: RaftNodeHandle,
         peers: Peers,
         checks: CpuPool,
+        compiled: Option<CodeCache>,
     ) -> Self {
         let (publish, loaded) = watch::channel(Loaded::default());
         let actor = guardian.supervise(move || Circuits::new(publish.clone())).await;
-        Self::of(raft, peers, checks, actor, loaded)
+        Self { compiled: compiled.map(Arc::new), ..Self::of(raft, peers, checks, actor, loaded) }
     }
 
     fn of(
@@ -110,7 +114,7 @@ impl CircuitService {
     ) -> Self {
         let (files, pool) = (peers.store().clone(), peers.pool().clone());
         let (blobs, attempts) = (Blobs::new(raft.clone(), peers), Default::default());
-        Self { blobs, raft, files, pool, checks, actor, loaded, attempts }
+        Self { blobs, raft, files, pool, checks, actor, loaded, attempts, compiled: None }
     }
 
     /// The same service, whose jobs count against this party's share of the threads.

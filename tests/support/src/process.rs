@@ -17,6 +17,8 @@ pub fn zkpnet() -> Command {
     let mut command =
         Command::new(program.expect("cargo names the program when it runs the tests"));
     without_settings(&mut command);
+    // Tests leave nothing in the user's home.
+    command.env("ZKPNET_NO_CACHE", "1");
     command
 }
 
