@@ -43,6 +43,8 @@ fn a_task_goes_to_the_worker_that_has_preloaded_the_current_version_of_its_circu
     assert_eq!(metric(&page(&pages, "/metrics"), "zkpnet_prover_keys"), 1);
     add_version("bls12381");
     assert_eq!(prover_of("bls12381", false), "a");
+    // The coordinator keeps both compiled generators, and its secret.
+    assert_eq!(places[0].data.join("generator-cache").read_dir().unwrap().count(), 3);
 }
 
 #[test]

@@ -12,8 +12,8 @@ use crate::instructions::Instructions;
 use crate::msm::{Bases, Integer};
 use crate::wiped::Wiped;
 
-/// Enough for several vectors in a batch.
-const POINTS: usize = 48;
+/// Enough for several vectors in a batch of runs, and then in one of pairs.
+const POINTS: usize = 72;
 /// Enough for four layers above the leaves of an NTT, whose bounds differ.
 const ROWS: usize = 1024;
 

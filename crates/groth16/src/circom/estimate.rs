@@ -103,7 +103,7 @@ impl Counts {
         let phases =
             prover::phases(wires, domain, proof_bytes::<E>(domain, self.of_rows), [a, b, c]);
         let proof = phases.map(|phase| phase.on(threads)).into_iter();
-        // While the key is loaded, the matrices are in memory once more, in vectors that grow.
+        // During loading, the matrices are in memory once more, with a row for each term.
         of_a + of_b
             + of_c
             + matrices

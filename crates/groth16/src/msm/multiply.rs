@@ -18,11 +18,13 @@ use crate::wiped::Wiped;
 use std::mem::size_of;
 use std::ops::Range;
 
-/// Number of operands that one task sums. There are enough for full batches in every round, and few
-/// enough for the second-level cache.
-const TASK_OPERANDS: usize = 32 << 10;
+/// The most operands that one task sums. They fill the batches of every round. Runs need more of
+/// them than pairs do, but keep few sums in the cache.
+const fn task_operands<C: Endomorphic, A: Adder<C>>() -> usize {
+    if A::SUMS_RUNS { 32 << 10 } else { 16 << 10 }
+}
 
-/// Minimum number of buckets that one task sums by rows and columns, for the same reason.
+/// Minimum number of buckets that one task sums by rows and columns, so that its batches are full.
 const TASK_BUCKETS: usize = 4 << 10;
 
 /// Maximum number of bases. The number of all operands is counted in 32 bits and fits even with the
@@ -242,20 +244,16 @@ impl<C: Endomorphic, A: Adder<C>> Tables<C, A> {
     /// A thread may have to sum the buckets of any of the `others`.
     fn bound_of_pass(&self, layout: &Layout, others: impl Iterator<Item = Layout>) -> MemoryBound {
         let operands = self.bases * layout.digits();
-        let parts = operands / TASK_OPERANDS + 1;
+        // A large bucket ends the part before it, and its last piece may be small.
+        let parts = 3 * operands / task_operands::<C, A>() + 1;
         let of_part =
             size_of::<A::Point>() + size_of::<Part>() + size_of::<(&Part, &mut [A::Point])>();
         let buckets = layout.buckets() * size_of::<A::Point>() + parts * of_part;
-        // A task takes small buckets until it has enough operands. The last of them may be twice as
-        // large as that.
-        let small = operands.min(TASK_OPERANDS);
-        let large = (operands - small).min(2 * TASK_OPERANDS);
-        let to_fill = Room::<C, A>::points_max(small, large);
+        let to_fill = operands.min(task_operands::<C, A>());
         let each_thread = |layout: &Layout| {
             // Each bucket is in one row and in one column.
             let to_reduce = 2 * buckets_per_task(layout);
-            let points = to_fill.max(Room::<C, A>::points_max(to_reduce, 0));
-            let room = Room::<C, A>::bytes_max(points, small.max(to_reduce) / 2);
+            let room = Room::<C, A>::bytes_max(to_fill.max(to_reduce));
             let groups = to_reduce / layout.buckets_per_set() * groups(layout.buckets_per_set());
             let of_group = size_of::<u32>() + size_of::<A::Point>() + size_of::<Sum<C::Field>>();
             room + (to_reduce * size_of::<Operand>() + groups * of_group) as u64
@@ -310,7 +308,7 @@ impl<C: Endomorphic, A: Adder<C>> Tables<C, A> {
 
     /// Sums the members of every bucket.
     pub(super) fn fill(&self, sorted: &Sorted, rooms: &Rooms<C, A>) -> Wiped<A::Point> {
-        let parts = parts(&sorted.counts);
+        let parts = parts(&sorted.counts, task_operands::<C, A>());
         let mut buckets = Wiped::large_blanks(A::INFINITY, sorted.counts.len());
         let mut pieces = Wiped::blanks(A::INFINITY, parts.iter().filter(|part| part.piece).count());
         let mut tasks = Vec::with_capacity(parts.len());
@@ -381,27 +379,23 @@ struct Part {
     piece: bool,
 }
 
-/// Divides the buckets into parts of about equal work.
-fn parts(counts: &[u32]) -> Vec<Part> {
+/// Divides the buckets into parts of at most `size` operands.
+fn parts(counts: &[u32], size: usize) -> Vec<Part> {
     let mut parts = Vec::new();
     let (mut operands, mut buckets) = (0..0, 0..0);
     for (bucket, count) in counts.iter().enumerate() {
-        let count = *count as usize;
-        if count > 2 * TASK_OPERANDS {
-            parts.push(Part { operands: operands.clone(), buckets: buckets.clone(), piece: false });
-            let end = operands.end + count;
-            for start in (operands.end..end).step_by(TASK_OPERANDS) {
-                let operands = start..end.min(start + TASK_OPERANDS);
-                parts.push(Part { operands, buckets: bucket..bucket + 1, piece: true });
+        let (first, end) = (operands.end, operands.end + *count as usize);
+        if end - operands.start > size {
+            parts.push(Part { operands, buckets, piece: false });
+            (operands, buckets) = (first..first, bucket..bucket);
+        }
+        (operands.end, buckets.end) = (end, bucket + 1);
+        if operands.len() > size {
+            for start in operands.step_by(size) {
+                let operands = start..end.min(start + size);
+                parts.push(Part { operands, buckets: buckets.clone(), piece: true });
             }
             (operands, buckets) = (end..end, bucket + 1..bucket + 1);
-            continue;
-        }
-        operands.end += count;
-        buckets.end = bucket + 1;
-        if operands.len() >= TASK_OPERANDS {
-            parts.push(Part { operands: operands.clone(), buckets: buckets.clone(), piece: false });
-            (operands, buckets) = (operands.end..operands.end, bucket + 1..bucket + 1);
         }
     }
     parts.push(Part { operands, buckets, piece: false });

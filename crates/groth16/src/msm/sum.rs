@@ -22,7 +22,7 @@ pub(super) struct Room<C: Curve, A: Adder<C>> {
     runs: Vec<Run>,
 }
 
-/// Runs are so short that they could fill this many lanes.
+/// Runs are shortened until there are about this many.
 const RUNS_MIN: usize = 640;
 
 impl<C: Curve, A: Adder<C>> Drop for Room<C, A> {
@@ -49,24 +49,16 @@ impl<C: Curve, A: Adder<C>> Room<C, A> {
         }
     }
 
-    /// Bytes of a room for the given numbers of points and groups.
-    pub(super) const fn bytes_max(points: usize, groups: usize) -> u64 {
-        let bytes = points * size_of::<A::Point>()
-            + points.div_ceil(2) * size_of::<Pair>()
-            + (groups + points.div_ceil(2)) * size_of::<Run>()
-            + A::SCRATCH_BYTES;
-        bytes as u64
-    }
-
-    /// Upper bound of the number of points that the two arrays need together. `small` operands are
-    /// in groups of any size, and `large` operands are in one group.
+    /// The most bytes of a room that sums so many operands.
     ///
-    /// For a small operand, the first array needs at most 2/3 of a point (in groups of three). The
-    /// second one needs at most 3/4 (in groups of two: a quarter, and one place for each group). A
-    /// large operand needs at most half a point. The rounds swap the arrays, so both grow to the
-    /// larger size.
-    pub(super) const fn points_max(small: usize, large: usize) -> usize {
-        2 * ((3 * small).div_ceil(4) + large.div_ceil(2) + 1)
+    /// For each operand, the first array needs at most 2/3 of a point (in groups of three). The
+    /// second one needs at most 3/4 (in groups of two: a quarter, and one place for each group).
+    /// The rounds swap the arrays, so both grow to the larger size. Each group and each run has two
+    /// operands or more.
+    pub(super) const fn bytes_max(operands: usize) -> u64 {
+        let points = (3 * operands).div_ceil(4) + 1;
+        let of_points = points * (2 * size_of::<A::Point>() + size_of::<Pair>());
+        (of_points + operands * size_of::<Run>() + A::SCRATCH_BYTES) as u64
     }
 
     /// Sums groups of finite points. The first `counts[0]` of `operands` are summed into `sums[0]`,

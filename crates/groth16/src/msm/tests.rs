@@ -159,7 +159,7 @@ fn lengths_around_powers_of_two_agree_with_blst() {
 
 #[test]
 fn a_bucket_too_large_for_one_task_is_summed_in_pieces() {
-    let points = points::<G1>(73_000, 6);
+    let points = points::<G1>(70_000, 6);
     let scalars: Vec<Scalar> =
         (0..points.len()).map(|i| Scalar::from(u64::from(i % 11 != 0))).collect();
     let expected: G1Projective = points
