@@ -11,6 +11,8 @@ set -euo pipefail
 # cargo calls this script for each crate of the workspace, with the compiler and its arguments. Only
 # these crates report which code they reach: with wasmtime, there would be far too much of it.
 if [[ "${1:-}" == *rustc ]]; then
+    # A build script is not linked with libFuzzer.
+    if [ "${CARGO_CRATE_NAME:-}" = build_script_build ]; then exec "$@"; fi
     report="-sanitizer-coverage-level=4 -sanitizer-coverage-inline-8bit-counters"
     report+=" -sanitizer-coverage-pc-table -sanitizer-coverage-trace-compares"
     exec "$@" -C passes=sancov-module -C llvm-args="$report"
