@@ -115,6 +115,9 @@ fn assert_bounds(
 ) {
     for instructions in [Instructions::Best, Instructions::Avx2, Instructions::Portable] {
         let prover = prover_with(instructions);
+        // Vector adders keep their sums in lanes. They need most of their room only if two points
+        // are equal.
+        let slack_max = slack_max * if instructions == Instructions::Portable { 1 } else { 3 };
         for tables in [false, true] {
             if tables {
                 prover.make_tables(parameters, 32 << 20);
