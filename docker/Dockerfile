@@ -53,22 +53,19 @@ RUN find . -type f ! -name 'Cargo.*' ! -name lib.rs ! -name main.rs -delete \
  && sed -n '/^\[\[bench\]\]/{n;s/^name = "\(.*\)"/\1/p}' Cargo.toml | while read -r bench; do touch "benches/$bench.rs"; done
 
 FROM ${RUST_IMAGE} AS build
-# `dist` is the release profile with link-time optimisation. `portable` produces machine code for
-# every x86-64 processor, not just for that of the build machine. The process selects faster code
-# for newer processors when it starts. Code for aarch64 is portable without the feature.
+# `dist` is the release profile with link-time optimisation.
 ARG PROFILE=dist
-ARG FEATURES=portable
 WORKDIR /build
 # The dependencies have their own layer, compiled for empty crates with the same manifests. It is
 # rebuilt when a manifest or the lock file changes, but not when the source does.
 COPY --from=manifests /build .
-RUN cargo build --locked --profile "$PROFILE" --features "$FEATURES" -p zkpnet -p zkpnet-bench
+RUN cargo build --locked --profile "$PROFILE" -p zkpnet -p zkpnet-bench
 # Everything that .dockerignore allows: the source, and the files that it includes.
 COPY . .
 # The files have the times of the checkout, which may be older than the build of the empty crates.
 # `touch` makes cargo compile them.
 RUN find src crates benches -name '*.rs' -exec touch {} + \
- && cargo build --locked --profile "$PROFILE" --features "$FEATURES" -p zkpnet -p zkpnet-bench \
+ && cargo build --locked --profile "$PROFILE" -p zkpnet -p zkpnet-bench \
  && built="target/$(test "$PROFILE" = dev && echo debug || echo "$PROFILE")" \
  && mkdir /out \
  && cp "$built/zkpnet" "$built/zkpnet-bench" /out/ \

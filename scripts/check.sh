@@ -28,4 +28,4 @@ step "lints and types of Python, JavaScript and shell"
 ./scripts/lint.sh
 
 step "lints"
-cargo clippy --locked --all-targets --quiet -- -D warnings
+cargo clippy --locked --workspace --all-targets --quiet -- -D warnings

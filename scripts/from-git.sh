@@ -1,7 +1,11 @@
 #!/usr/bin/env bash
-# Installs the current commit with `cargo install --git`, and does the main job
-# with that program, which must ignore planted defects. It is a release build from nothing, so it
-# takes minutes.
+# Installs the current commit from source, as users do, and does the main job with each result:
+#
+# - the Rust library from a git URL and from its archive, after `cargo package` has verified it;
+# - the libraries for Node.js and C from a checkout;
+# - the program with `cargo install --git`, which must ignore planted defects.
+#
+# These are builds from nothing, so they take many minutes. `--libraries` leaves out the program.
 # `scripts/test.sh --long` and `scripts/release.sh --tag` call this script.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -25,8 +29,33 @@ mkdir cargo
 for name in registry config.toml; do
     if [ -e "$home/$name" ]; then ln -s "$home/$name" cargo/; fi
 done
-CARGO_HOME=$PWD/cargo CARGO_TARGET_DIR=$PWD/target \
-    cargo install --git "file://$PWD/repository" zkpnet --locked --quiet --root installed
+export CARGO_HOME=$PWD/cargo CARGO_TARGET_DIR=$PWD/target
+
+# with_crate OPTION…: runs the first example of the library's page, after `cargo add` with these options.
+with_crate() (
+    rm -rf user
+    cargo new --quiet --vcs none user
+    cd user
+    cp -rL ../repository/{Cargo.lock,crates/prover/age} .
+    awk '/^```/ && inside { exit } inside; /^```rust/ { inside = 1 }' ../repository/crates/prover/README.md > src/main.rs
+    cargo add --quiet zkpnet-prover "$@"
+    cargo run --quiet
+)
+with_crate --git "file://$PWD/repository"
+repository/scripts/crates.sh packaged
+with_crate --path ../packaged/zkpnet-prover
+
+echo '{}' > package.json
+npm install --offline --no-audit --no-update-notifier --cache npm snarkjs@file:repository/bindings/node
+node -e 'require("snarkjs").groth16.fullProve(require("./age_check/input.json"), "age_check/own.wasm", "age_check/circuit.zkey")
+    .then((made) => assert.deepStrictEqual(made.publicSignals, require("./age_check/public.json")))'
+
+repository/bindings/c/install.sh c
+cc -Ic/include repository/bindings/tests/interface.c c/lib/librapidsnark.a -lm -ldl -pthread -o interface
+(cd repository/tests/fixtures/circom && "$temporary/interface")
+[ "${1:-}" != --libraries ] || exit 0
+
+cargo install --git "file://$PWD/repository" zkpnet --locked --quiet --root installed
 rm -rf repository cargo target
 
 ./main-job.sh "$PWD/installed/bin/zkpnet" age_check

@@ -3,6 +3,7 @@
 #
 #   scripts/parts.sh                  installs what is missing, and starts the Docker engine
 #   scripts/parts.sh --check          only names what it cannot install here, and then fails
+#   scripts/parts.sh --bindings       installs only what scripts/bindings.sh needs
 #   scripts/parts.sh --environment    prints the variables with which the tests find the parts
 #
 # Debian's packages go to the system. The rest goes to ${XDG_CACHE_HOME:-~/.cache}/zkpnet.
@@ -40,9 +41,12 @@ docker                              docker.io
 docker-compose                      docker-compose
 debootstrap                         debootstrap
 chromium                            chromium
+valgrind                            valgrind
+go                                  golang-go
+wat2wasm                            wabt
 '
 has() { command -v "$1" > /dev/null; }
-if [ -n "${ZKPNET_LONG:-}" ]; then tools+=$'valgrind valgrind\n'; fi
+if [ -n "${ZKPNET_LONG:-}" ]; then tools+=$'qemu-x86_64 qemu-user\n'; fi
 # A test builds circom's C++ generator.
 if has circom; then
     tools+=$'make make\n/usr/include/gmpxx.h libgmp-dev\n/usr/include/nlohmann/json.hpp nlohmann-json3-dev'
@@ -129,6 +133,10 @@ case "$*" in
         echo "The other tests need only Rust and a C compiler: cargo test" >&2
         exit 1
         ;;
+    --bindings)
+        tools="$(grep -E '^(c\+\+|go|jq|npm|tsc|valgrind|wat2wasm) ' <<< "$tools")"
+        install_packages
+        ;;
     --environment) printf 'export PATH=%q ZKPNET_PYTHON=%q\n' "$PATH" "$python/bin/python" ;;
     "")
         mkdir -p "$cache"
@@ -140,5 +148,5 @@ case "$*" in
         start_docker
         docker/ci/images.sh
         ;;
-    *) echo "usage: $0 [--check | --environment]" >&2; exit 2 ;;
+    *) echo "usage: $0 [--check | --bindings | --environment]" >&2; exit 2 ;;
 esac

@@ -1,11 +1,15 @@
 #!/usr/bin/env bash
 # Makes the files of a release in target/release-files. On x86-64 Linux, these are:
 #
-#   zkpnet-VERSION-linux.tar.gz       the programs zkpnet and zkpnet-bench, example configurations, the manual
-#   zkpnet_VERSION_amd64.deb          the same as a Debian package, with systemd units
-#   zkp-coordinator-VERSION.tar.gz    the container image, for `docker load`
-#   zkpnet-VERSION-py3-none-any.whl   the Python client
-#   zkpnet-VERSION.tgz                the JavaScript client
+#   zkpnet-VERSION-linux.tar.gz           the programs zkpnet and zkpnet-bench, example configurations, the manual
+#   zkpnet_VERSION_amd64.deb              the same as a Debian package, with systemd units
+#   zkp-coordinator-VERSION.tar.gz        the container image, for `docker load`
+#   zkpnet-offline-VERSION-linux.tar.gz   the small program without the service
+#   zkpnet-c-VERSION-linux.tar.gz         the C library and its headers
+#   zkpnet-prover-VERSION-linux.tgz       the library for Node.js
+#   zkpnet-rust-VERSION.tar.gz            the Rust library and the crates that it needs
+#   zkpnet-VERSION-py3-none-any.whl       the Python client
+#   zkpnet-VERSION.tgz                    the JavaScript client
 #   SHA256SUMS
 #
 # On aarch64 Linux, they are the files for that architecture. Both sets fit into one folder.
@@ -13,6 +17,9 @@
 #   zkpnet-VERSION-linux-arm64.tar.gz
 #   zkpnet_VERSION_arm64.deb
 #   zkp-coordinator-VERSION-arm64.tar.gz
+#   zkpnet-offline-VERSION-linux-arm64.tar.gz
+#   zkpnet-c-VERSION-linux-arm64.tar.gz
+#   zkpnet-prover-VERSION-linux-arm64.tgz
 #   SHA256SUMS-arm64
 #
 #   scripts/release.sh                                    all of them; needs root, Docker, debootstrap,
@@ -69,7 +76,7 @@ gates() {
     scripts/from-git.sh
 }
 
-# build: makes zkpnet, and zkpnet-bench beside it. Sets `program`.
+# build: makes the programs and libraries, in $temporary. Sets `program`.
 build() {
     local tools=$cache/glibc-2.28 compiler=$machine-conda-linux-gnu-gcc patchelf=""
     # A folder of its own: cargo does not notice another linker.
@@ -81,13 +88,12 @@ build() {
         [ -x "$patchelf" ] || micromamba install -y -q -p "$tools" -c conda-forge patchelf
         export CC="$tools/bin/$compiler" "CARGO_TARGET_${machine^^}_UNKNOWN_LINUX_GNU_LINKER=$tools/bin/$compiler"
     fi
-    # `portable`: for every x86-64 processor, and not only for that of this machine.
     ZKPNET_COMMIT=$(git log -1 --format="%h %cs" 2> /dev/null || true) \
-        cargo build --locked --profile dist --features portable -p zkpnet -p zkpnet-bench --bins
+        cargo build --locked --profile dist -p zkpnet -p zkpnet-bench -p zkpnet-offline -p zkpnet-c -p zkpnet-node
     program=$temporary/zkpnet
-    cp "$CARGO_TARGET_DIR"/dist/{zkpnet,zkpnet-bench} "$temporary/"
+    cp "$CARGO_TARGET_DIR"/dist/{zkpnet{,-bench,-offline},libzkpnet_{c.a,c.so,node.so}} "$temporary/"
     # This compiler makes programs search its own folder for libraries.
-    if [ -n "$patchelf" ]; then "$patchelf" --remove-rpath "$program" "$program-bench"; fi
+    if [ -n "$patchelf" ]; then "$patchelf" --remove-rpath "$program"{,-bench,-offline} "$temporary"/*.so; fi
 }
 
 # examples FOLDER: copies the configurations for processes on machines of their own.
@@ -232,6 +238,9 @@ rm -rf "$out"
 mkdir -p "$out"
 # The clients are the same for every architecture.
 if [ "$machine" = x86_64 ]; then clients "$out"; fi
+scripts/libraries.sh "$temporary" "$out"
+scripts/parts.sh --bindings
+scripts/bindings.sh "$out"
 
 folder=zkpnet-$version
 manual "$temporary/$folder"

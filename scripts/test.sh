@@ -93,12 +93,12 @@ build_evm() {
 
 compiled() { cargo "$@" --locked --quiet --message-format json | jq -r '.filenames[]?' | sort -u; }
 
-# A crate whose features or profile differ between `cargo run` and `cargo test` is compiled twice,
-# with all that depends on it. tests/support/Cargo.toml can turn a feature on for both.
+# A crate whose features or profile differ between `cargo run`, `cargo test` and `--workspace` is
+# compiled twice, with all that depends on it. tests/support/Cargo.toml can turn a feature on for all.
 one_build() {
-    local run tests
-    run="$(compiled build --bin zkpnet)" && tests="$(compiled test --no-run)" &&
-        ! comm -23 <(echo "$run") <(echo "$tests") | sed 's/^/only for cargo run: /' | grep .
+    local run tests all
+    run="$(compiled build --bin zkpnet)" && tests="$(compiled test --no-run)" && all="$(compiled build --workspace)" &&
+        ! comm -23 <(echo "$run") <(comm -12 <(echo "$tests") <(echo "$all")) | sed 's/^/compiled twice: /' | grep .
 }
 
 # These wait for nothing in real time. With the lowest priority, they get the CPU time that the
@@ -113,6 +113,8 @@ computing_lane() {
     suite evm build_evm
     suite fuzz scripts/fuzz.sh ${long:+120}
     until [ -e "$logs/default.ended" ]; do sleep 1; done
+    suite bindings scripts/bindings.sh
+    grep -h '^skipped' "$logs/bindings.log" || true
     for name in zkpnet_export zkpnet_groth16 zkpnet_witness memory; do
         suite "system-$name" ignored "$name" 1
     done

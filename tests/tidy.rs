@@ -26,9 +26,11 @@ fn files_with(folder: &Path, extension: &str) -> Vec<PathBuf> {
     files
 }
 
-/// The files of the service and of the crates that it is made of.
+/// The files of the service, the prover and its bindings.
 fn all_files() -> Vec<PathBuf> {
-    [rust_files(&source()), rust_files(&root().join("crates"))].concat()
+    ["src", "crates", "bindings/embedded", "bindings/c", "bindings/node"]
+        .map(|it| rust_files(&root().join(it)))
+        .concat()
 }
 
 fn root() -> &'static Path {
@@ -74,10 +76,11 @@ fn is_test_file(file: &Path) -> bool {
         || stem.ends_with("_tests")
 }
 
-/// The folders of the prover's and the service's crates.
+/// The folders of the crates of the prover, its bindings and the service.
 fn crates() -> Vec<PathBuf> {
-    let manifests =
-        ["crates", "src"].into_iter().flat_map(|it| files_with(&root().join(it), "toml"));
+    let manifests = ["bindings", "crates", "src"]
+        .into_iter()
+        .flat_map(|it| files_with(&root().join(it), "toml"));
     manifests
         .filter(|it| !is_test_file(it))
         .map(|manifest| manifest.parent().unwrap().to_owned())
@@ -97,7 +100,8 @@ fn each_crate_imports_what_the_architecture_allows() {
         let mut below = BTreeSet::new();
         for name in listed.split([',', ' ']).filter(|name| !name.is_empty()) {
             assert!(imported.contains(name), "{folder} does not import {name}");
-            let is_prover = root().join("crates").join(name).exists();
+            let is_prover =
+                ["crates", "bindings"].iter().any(|it| root().join(it).join(name).exists());
             assert!(is_prover || folder.starts_with("src/"), "{folder} imports the service");
             below.extend(allowed.get(name).expect("a crate imports only from the rows above"));
             below.insert(name);
@@ -295,8 +299,9 @@ fn connections_are_opened_and_names_are_looked_up_in_one_module() {
 fn no_comment_is_wider_than_100_columns() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut wrong = Vec::new();
-    for file in
-        ["src", "crates", "tests", "benches"].iter().flat_map(|it| rust_files(&root.join(it)))
+    for file in ["src", "crates", "bindings", "tests", "benches"]
+        .iter()
+        .flat_map(|it| rust_files(&root.join(it)))
     {
         let text = fs::read_to_string(&file).unwrap();
         let is_wide =
@@ -315,7 +320,7 @@ const LONG_FUNCTIONS: &[&str] = &["src/ledger/apply.rs: decide"];
 
 #[test]
 fn no_function_is_longer_than_70_lines() {
-    let files = ["src", "crates/builtin", "crates/offline", "crates/prover"];
+    let files = ["src", "bindings", "crates/builtin", "crates/offline", "crates/prover"];
     let files = files.map(|it| rust_files(&root().join(it))).concat();
     let mut long = Vec::new();
     for file in files.iter().filter(|file| !is_test_file(file)) {
@@ -352,7 +357,7 @@ fn the_files_that_documents_name_exist() {
         let text = fs::read_to_string(root().join(document)).unwrap();
         let quoted = text.split('`').skip(1).step_by(2);
         let names = quoted.filter(|name| {
-            ["src/", "crates/", "tests/"].iter().any(|folder| name.starts_with(folder))
+            ["src/", "crates/", "bindings/", "tests/"].iter().any(|folder| name.starts_with(folder))
                 && !name.contains(char::is_uppercase)
                 && !name.contains("rules-N")
         });
@@ -424,6 +429,10 @@ const UNSAFE: &[&str] = &[
     // The binary's allocator.
     "crates/allocator/src/lib.rs",
     "crates/allocator/src/mapped.rs",
+    // The C interface, and the state of a host's process.
+    "bindings/c/src/lib.rs",
+    "bindings/embedded/src/memory.rs",
+    "bindings/embedded/src/threads.rs",
     // Keeping inherited descriptors from the operator's programs.
     "src/programs/confine.rs",
     // Loading compiled witness generators.

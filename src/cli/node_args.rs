@@ -14,7 +14,6 @@ use zkpnet_config::{
     Config, ConfigErrors, FlagOverride, LoadRequest, Loaded, Role, check_files, load,
     render_effective,
 };
-use zkpnet_offline::test_keys;
 use zkpnet_sealing::DataKey;
 
 /// A configuration key, the flag that sets it, and the flag's value.
@@ -38,14 +37,15 @@ impl LoadArgs {
             })
             .collect();
         let mut request = LoadRequest::from_process_env(role, self.config.clone(), flags);
-        // These variables are for client commands and not keys of a node. They are often exported
-        // in the shell that starts a node.
+        // These variables are for client commands and libraries, not for a node. They are often
+        // exported in the shell that starts a node.
         for name in [
             SERVER_VARIABLE,
             CONTEXT_VARIABLE,
             API_KEY_VARIABLE,
             CA_VARIABLE,
-            test_keys::VARIABLE,
+            zkpnet_prover::environment::ALLOW_TEST_KEY,
+            zkpnet_prover::environment::KEY_CACHE_MIB,
             zkpnet_offline::cache::VARIABLE,
         ] {
             request.env.remove(&OsString::from(name));

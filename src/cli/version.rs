@@ -7,24 +7,16 @@ use zkpnet_groth16::Instructions;
 /// that no commit makes them compile this crate again.
 const COMMIT: Option<&str> = option_env!("ZKPNET_COMMIT");
 
-/// Only on x86-64 does blst choose its instructions by the build machine.
-const IS_PORTABLE: bool = cfg!(any(feature = "portable", not(target_arch = "x86_64")));
-
 pub(super) fn long() -> &'static str {
     static TEXT: OnceLock<String> = OnceLock::new();
-    TEXT.get_or_init(|| describe(COMMIT, IS_PORTABLE, Instructions::best_name()))
+    TEXT.get_or_init(|| describe(COMMIT, Instructions::best_name()))
 }
 
-fn describe(commit: Option<&str>, is_portable: bool, instructions: &str) -> String {
+fn describe(commit: Option<&str>, instructions: &str) -> String {
     // A release from a tarball without git sets an empty one.
     let commit = commit.filter(|commit| !commit.is_empty());
     let commit = commit.map(|commit| format!("commit       {commit}\n")).unwrap_or_default();
-    let portable =
-        if is_portable { "yes" } else { "no, only for processors like the build machine's" };
-    format!(
-        "{}\n{commit}portable     {portable}\nprover uses  {instructions}",
-        env!("CARGO_PKG_VERSION")
-    )
+    format!("{}\n{commit}portable     yes\nprover uses  {instructions}", env!("CARGO_PKG_VERSION"))
 }
 
 #[cfg(test)]
@@ -35,15 +27,15 @@ mod tests {
     fn a_release_names_its_commit() {
         let version = env!("CARGO_PKG_VERSION");
         assert_eq!(
-            describe(Some("26ddf84 2026-12-20"), true, "AVX2 and FMA"),
+            describe(Some("26ddf84 2026-12-20"), "AVX2 and FMA"),
             format!(
                 "{version}\ncommit       26ddf84 2026-12-20\nportable     yes\n\
                  prover uses  AVX2 and FMA"
             )
         );
         for unknown in [None, Some("")] {
-            let told = describe(unknown, false, "");
-            assert!(told.starts_with(&format!("{version}\nportable     no")), "{told}");
+            let told = describe(unknown, "");
+            assert!(told.starts_with(&format!("{version}\nportable     yes")), "{told}");
         }
     }
 }

@@ -21,7 +21,8 @@ pub struct CircomProof {
 
 impl CircomProver {
     pub fn load(paths: CircuitPaths, key: &Path, checks: PointChecks) -> Result<Self, FileRefused> {
-        Ok(Self(Loader::new(key).sources(paths.into()).point_checks(checks).load()?))
+        let loader = Loader::new(key).test_keys(zkpnet_prover::TestKeys::Refuse);
+        Ok(Self(loader.sources(paths.into()).point_checks(checks).load()?))
     }
 
     pub const fn description(&self) -> &Description {

@@ -22,6 +22,7 @@ fn every_file_with_the_version_has_the_same() {
     let mut files = vec![
         ("package.json", format!("\"version\": \"{VERSION}\"")),
         ("clients/js/package.json", format!("\"version\": \"{VERSION}\"")),
+        ("bindings/node/package.json", format!("\"version\": \"{VERSION}\"")),
         ("clients/python/pyproject.toml", format!("\nversion = \"{VERSION}\"")),
         ("config/kubernetes/kustomization.yaml", format!("newTag: \"{VERSION}\"")),
         ("benches/cores/Cargo.lock", locked("zkpnet-groth16")),
@@ -113,12 +114,22 @@ fn on_aarch64_the_provers_tests_gate_the_build_and_other_processors_are_refused(
 fn released_on(machine: &str, version: &str) -> TempDir {
     let copy = copy_with_stand_ins(machine, "none");
     let folder = copy.path();
-    let sources = ["config", "clients", "CHANGELOG.md", "LICENSE-MIT", "LICENSE-APACHE"];
+    let sources =
+        ["bindings", "config", "clients", "docs", "CHANGELOG.md", "LICENSE-MIT", "LICENSE-APACHE"];
     succeeded(Command::new("cp").current_dir(root()).arg("-r").args(sources).arg(folder));
     let program = format!("echo zkpnet {version}; [ \"$1\" != man ] || touch \"$3/zkpnet.1\"");
     let stand_ins = [
         ("target/portable/dist/zkpnet", &*program),
         ("target/portable/dist/zkpnet-bench", ""),
+        ("target/portable/dist/zkpnet-offline", ""),
+        ("target/portable/dist/libzkpnet_c.a", ""),
+        ("target/portable/dist/libzkpnet_c.so", ""),
+        ("target/portable/dist/libzkpnet_node.so", ""),
+        ("crates/prover/README.md", ""),
+        ("bindings/c/install.sh", r#"mkdir "$1""#),
+        ("scripts/crates.sh", r#"mkdir "$1""#),
+        ("scripts/bindings.sh", ""),
+        ("scripts/parts.sh", ""),
         ("scripts/book.sh", r#"mkdir -p "$2/docs"; touch "$2/docs/book.css" "$2/docs/book.toml""#),
         ("docker/ci/images.sh", ""),
         ("bin/docker", "uname"),
@@ -154,6 +165,13 @@ fn the_files_of_both_architectures_are_published_together_with_one_list_of_check
         "zkp-coordinator-V.tar.gz",
         "zkpnet-V-linux-arm64.tar.gz",
         "zkpnet-V-linux.tar.gz",
+        "zkpnet-c-V-linux-arm64.tar.gz",
+        "zkpnet-c-V-linux.tar.gz",
+        "zkpnet-offline-V-linux-arm64.tar.gz",
+        "zkpnet-offline-V-linux.tar.gz",
+        "zkpnet-prover-V-linux-arm64.tgz",
+        "zkpnet-prover-V-linux.tgz",
+        "zkpnet-rust-V.tar.gz",
         "zkpnet_V_amd64.deb",
         "zkpnet_V_arm64.deb",
     ]

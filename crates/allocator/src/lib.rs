@@ -10,7 +10,7 @@ mod mapped;
 use std::alloc::{GlobalAlloc, Layout};
 use std::sync::atomic::{Ordering, compiler_fence};
 
-/// Only a program installs this, and never a library.
+/// Only a program or a binding installs this, and never a library for Rust.
 pub struct Wiping<A>(pub A);
 
 /// Returns unused memory to the system, up to so many bytes. Call it before memory is mapped
@@ -63,7 +63,9 @@ unsafe impl<A: GlobalAlloc> GlobalAlloc for Wiping<A> {
         }
         // SAFETY: as above.
         unsafe { pointer.write_bytes(0, layout.size()) };
-        // Nothing reads the zeros, so without this fence the compiler could remove the write.
+        // Nothing reads the zeros, so without these two lines the compiler could remove the write.
+        // It knows what the system's `free` does.
+        std::hint::black_box(pointer);
         compiler_fence(Ordering::SeqCst);
         // SAFETY: as above.
         unsafe { self.0.dealloc(pointer, layout) }

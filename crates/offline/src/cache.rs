@@ -5,6 +5,7 @@ use rustix::process::{Resource, geteuid, getrlimit};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use zkpnet_prover::environment::is_set;
 use zkpnet_witness::CodeCache;
 
 /// Environment variable that turns the cache off.
@@ -18,7 +19,7 @@ pub(super) fn of_user() -> Option<Arc<CodeCache>> {
     let folder = path("XDG_CACHE_HOME").or_else(in_home)?.join("zkpnet");
     // Writing beyond `ulimit -f` would end the process.
     let is_limited = getrlimit(Resource::Fsize).current.is_some_and(|bytes| bytes < BYTES_MAX);
-    if crate::is_set(VARIABLE) || is_limited || geteuid().is_root() && !is_of_root(&folder) {
+    if is_set(VARIABLE) || is_limited || geteuid().is_root() && !is_of_root(&folder) {
         return None;
     }
     let mut random = [0; 32];

@@ -50,11 +50,6 @@ const LIMITS: Limits = Limits {
     wires: 1 << 28,
 };
 
-/// Whether an environment variable that stands for a flag is on.
-fn is_set(variable: &str) -> bool {
-    std::env::var(variable).is_ok_and(|it| it == "1" || it.eq_ignore_ascii_case("true"))
-}
-
 /// The result of a command that ran, and its exit code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {

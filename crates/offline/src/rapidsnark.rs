@@ -7,10 +7,9 @@ use super::{ProofFiles, ProveArgs, VerifyArgs};
 use crate::print::{in_words, tell};
 use crate::test_keys::TestKeyOption;
 use anyhow::anyhow;
-use serde_json::{Map, Value};
 use std::path::PathBuf;
 use std::process::ExitCode;
-use zkpnet_prover::Proof;
+use zkpnet_prover::rapidsnark::{proof_json, public_json};
 
 /// Does the work of `prover` or `verifier`, if the process was started under one of these names.
 #[must_use]
@@ -37,23 +36,9 @@ fn prover(paths: Vec<PathBuf>) -> anyhow::Result<ExitCode> {
         .map_err(|_| usage("prover <circuit.zkey> <witness.wtns> <proof.json> <public.json>"))?;
     let out = ProofFiles { proof, public };
     let args = ProveArgs { zkey, witness, out, test_keys: TestKeyOption::default() };
-    let [proof, public] = compact(&prove_witness(&args, &Console::new(false))?)?;
-    args.out.write(&proof, &public)?;
+    let proof = prove_witness(&args, &Console::new(false))?;
+    args.out.write(&proof_json(&proof), &public_json(proof.public_signals()))?;
     Ok(ExitCode::SUCCESS)
-}
-
-/// The proof and the public signals as rapidsnark writes them.
-fn compact(proof: &Proof) -> anyhow::Result<[String; 2]> {
-    let mut fields: Map<String, Value> = serde_json::from_str(&proof.to_json())?;
-    // Readers take a proof without a curve for one on BN254, the only curve of rapidsnark.
-    if fields.get("curve").is_some_and(|curve| curve == "bn128") {
-        fields.remove("curve");
-    }
-    let public: Value = match proof.public_signals() {
-        [] => Value::Null,
-        _ => serde_json::from_str(&proof.public_json())?,
-    };
-    Ok([Value::Object(fields).to_string(), public.to_string()])
 }
 
 fn verifier(paths: Vec<PathBuf>) -> anyhow::Result<ExitCode> {

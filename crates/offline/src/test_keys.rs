@@ -4,10 +4,8 @@ use super::print_warning;
 use anyhow::anyhow;
 use std::fmt::Display;
 use zkpnet_groth16::circom::{LoadError, TestKeys, Verifier};
+use zkpnet_prover::environment::{self, ALLOW_TEST_KEY};
 use zkpnet_prover::{VerifyError, VerifyingKey};
-
-/// Environment variable that has the effect of `--allow-test-key`.
-pub const VARIABLE: &str = "ZKPNET_ALLOW_TEST_KEY";
 
 /// The option that allows such keys.
 #[derive(Clone, Copy, Debug, Default, clap::Args)]
@@ -20,11 +18,7 @@ pub struct TestKeyOption {
 
 impl TestKeyOption {
     pub(super) fn choice(self) -> TestKeys {
-        if self.allow_test_key || crate::is_set(VARIABLE) {
-            TestKeys::Allow
-        } else {
-            TestKeys::Refuse
-        }
+        if self.allow_test_key { TestKeys::Allow } else { environment::test_keys() }
     }
 
     /// Loads a verifying key. Warns if it is a test key that the user has allowed.
@@ -63,7 +57,7 @@ impl TestKeyOption {
 /// The error for a test key that the user has not allowed.
 pub(super) fn refusal(reason: &dyn Display) -> anyhow::Error {
     anyhow!(
-        "{reason}. To use it in tests, set {VARIABLE}=1, or give {}",
+        "{reason}. To use it in tests, set {ALLOW_TEST_KEY}=1, or give {}",
         crate::line("--allow-test-key")
     )
 }

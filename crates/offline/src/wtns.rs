@@ -11,7 +11,7 @@ use std::path::Path;
 use zeroize::Zeroizing;
 use zkpnet_circom::Witness;
 use zkpnet_groth16::circom::check_witness;
-use zkpnet_prover::{files::read_constraints, witness::calculate_witness};
+use zkpnet_prover::{calculator::Calculator, files::read_constraints};
 
 /// The bytes of a `.wtns` file.
 pub(super) fn read_witness(file: &Path) -> anyhow::Result<Zeroizing<Vec<u8>>> {
@@ -34,13 +34,9 @@ pub(super) fn calculate(args: &CalculateArgs, console: &Console) -> anyhow::Resu
     check_places(&[&args.witness], "wtns", &[&args.wasm, &args.input])?;
     let inputs = read_inputs(&args.input, u64::MAX)?;
     let witness = console.step("computing the witness", |log| {
-        calculate_witness(
-            &(&args.wasm).into(),
-            &inputs,
-            LIMITS,
-            crate::cache::of_user().as_ref(),
-            log,
-        )
+        let cache = crate::cache::of_user();
+        let calculator = Calculator::load(&(&args.wasm).into(), LIMITS, cache.as_ref())?;
+        anyhow::Ok(calculator.witness(&inputs, log)?)
     });
     let witness = witness.map_err(|error| {
         anyhow!("no witness for {} from {}: {error}", args.input.display(), args.wasm.display())

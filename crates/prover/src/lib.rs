@@ -9,13 +9,19 @@ mod proof;
 mod source;
 mod verify;
 
-// zkpnet's service and commands use these. They are no public interface.
+// zkpnet's service, commands and bindings use these. They are no public interface.
+#[doc(hidden)]
+pub mod calculator;
 #[doc(hidden)]
 pub mod description;
+#[doc(hidden)]
+pub mod environment;
 #[doc(hidden)]
 pub mod files;
 #[doc(hidden)]
 pub mod input_names;
+#[doc(hidden)]
+pub mod rapidsnark;
 #[doc(hidden)]
 pub mod witness;
 

@@ -11,6 +11,9 @@ use crate::files::{LoadError, Sources, open_key};
 use crate::source::Source;
 use crate::witness::{GENERATOR_LIMITS, WitnessMaker};
 
+/// Every proof is verified, so a damaged point of the key cannot cause a wrong one.
+const POINT_CHECKS: PointChecks = PointChecks::AlreadyDone;
+
 impl Circuit {
     /// Loads a witness generator and a proving key. A [`Loader`] takes more files, and options.
     ///
@@ -39,10 +42,9 @@ impl Loader {
         Self {
             key: zkey.into(),
             sources: Sources::default(),
-            test_keys: TestKeys::Refuse,
+            test_keys: crate::environment::test_keys(),
             limits: GENERATOR_LIMITS,
-            // Every proof is verified, so a damaged point of the key cannot cause a wrong one.
-            checks: PointChecks::AlreadyDone,
+            checks: POINT_CHECKS,
             has_witness_program: false,
         }
     }
@@ -65,7 +67,8 @@ impl Loader {
         self
     }
 
-    /// Decides about keys whose secrets are public. They are refused by default.
+    /// Decides about keys whose secrets are public. By default, they are refused unless the
+    /// environment has `ZKPNET_ALLOW_TEST_KEY=1`.
     pub fn test_keys(self, test_keys: TestKeys) -> Self {
         Self { test_keys, ..self }
     }
@@ -113,11 +116,27 @@ impl Loader {
     /// As [`Self::load`], with the key's content from `key`. That may have prepared points, too.
     pub fn load_from(self, key: Zkey<impl Read + Seek>) -> Result<Circuit, LoadError> {
         let (checks, test_keys) = (self.checks, self.test_keys);
-        let mut maker = self.witness_maker()?;
+        Circuit::of(self.witness_maker()?, key, checks, test_keys)
+    }
+}
+
+impl Circuit {
+    /// Loads a key alone, from a reader that may borrow its content.
+    #[doc(hidden)]
+    pub fn of_key(key: Zkey<impl Read + Seek>, test_keys: TestKeys) -> Result<Self, LoadError> {
+        Self::of(WitnessMaker::of_key(key.header()), key, POINT_CHECKS, test_keys)
+    }
+
+    fn of(
+        mut maker: WitnessMaker,
+        key: Zkey<impl Read + Seek>,
+        checks: PointChecks,
+        test_keys: TestKeys,
+    ) -> Result<Self, LoadError> {
         let r1cs = maker.read_constraints()?;
         let prover = Prover::open(r1cs.as_ref(), key, checks, test_keys);
         let prover = prover.map_err(|error| LoadError::of_key(&error))?;
         maker.set_constraints(prover.constraints());
-        Ok(Circuit { maker, prover })
+        Ok(Self { maker, prover })
     }
 }

@@ -46,11 +46,12 @@ impl VerifyingKey {
     ///
     /// # Errors
     /// Fails if the key is malformed, or if it shows that anyone can forge proofs.
+    /// `ZKPNET_ALLOW_TEST_KEY=1` in the environment admits such test keys.
     pub fn from_json(json: &str) -> Result<Self, VerifyError> {
-        Self::from_json_with(json, TestKeys::Refuse)
+        Self::from_json_with(json, crate::environment::test_keys())
     }
 
-    /// As [`Self::from_json`], and can admit test keys.
+    /// As [`Self::from_json`], and ignores the environment.
     ///
     /// # Errors
     /// As [`Self::from_json`].

@@ -4,10 +4,9 @@ use std::io::{BufRead as _, BufReader, Cursor, ErrorKind, Read as _};
 use std::sync::Arc;
 use std::time::Duration;
 
-use thiserror::Error;
 use zeroize::Zeroizing;
 use zkpnet_circom::{
-    Curve, InputLayout, Inputs, R1cs, R1csHeader, Schema, Shape, Symbols, Witness,
+    Curve, InputLayout, Inputs, R1cs, R1csHeader, Schema, Shape, Symbols, Witness, ZkeyHeader,
 };
 use zkpnet_witness::{CodeCache, Generator, GeneratorError, Limits};
 
@@ -39,7 +38,7 @@ const RELEASE_BYTES_MAX: u64 = 32 << 20;
 /// Receives the lines of circom's `log()`. They can contain secrets, so no service reads them.
 pub type Log<'a> = Option<&'a mut (dyn FnMut(&str) + Send)>;
 
-enum WitnessGenerator {
+pub(super) enum WitnessGenerator {
     Circom(Generator),
     BuiltIn(BuiltIn),
 }
@@ -107,6 +106,18 @@ impl WitnessMaker {
     ) -> Result<Self, LoadError> {
         let (header, cache) = (header_of(&sources)?, sources.compiled.clone());
         Self::with_header(sources, header, Some(key), |it| compile(it, limits, cache.as_ref()))
+    }
+
+    /// Takes only finished witnesses.
+    pub(super) fn of_key(header: &ZkeyHeader) -> Self {
+        let sizes = Sizes::of_key(header);
+        let description = Description::new(sizes.curve, 0, sizes.public_signals, None);
+        let details = Details { wires: Some(sizes.wires), ..description.into() };
+        Self { details, generator: None, sources: Sources::default(), sizes, for_program: None }
+    }
+
+    pub(super) fn check_fit(&self, generator: &WitnessGenerator) -> Result<(), LoadError> {
+        generator.check_fit(self.sizes, None)
     }
 
     /// As [`Self::without_constraints`]. With a witness program, the generator only has to describe
@@ -223,21 +234,13 @@ impl WitnessMaker {
     ) -> Result<Self, LoadError> {
         let sizes = match (&r1cs, key) {
             (Some(r1cs), _) => Sizes::of(r1cs),
-            (None, Some(key)) => Sizes::of_key(key)?,
+            (None, Some(key)) => Sizes::of_key(open_key(key)?.header()),
             (None, None) => return Err(LoadError::new("zkey", "is missing")),
         };
         // The generator comes first, because its refusal names a compiler that is too old.
         let generator = sources.wasm.take().as_ref().map(compile).transpose()?;
-        if let Some(own) =
-            generator.as_ref().map(WitnessGenerator::curve).filter(|it| *it != sizes.curve)
-        {
-            let reason = format!("is for {own}, and the {} for {}", sizes.source, sizes.curve);
-            return Err(LoadError::new("wasm", reason));
-        }
-        if let Some(generator) = &generator
-            && !generator.is_for(sizes, r1cs.zip(sources.r1cs.as_ref()))?
-        {
-            return Err(sizes.refuse_generator());
+        if let Some(generator) = &generator {
+            generator.check_fit(sizes, r1cs.zip(sources.r1cs.as_ref()))?;
         }
         let circom = generator.as_ref().and_then(WitnessGenerator::circom);
         let symbols = sources.sym.as_ref().map(|path| read_symbols(path, sizes, r1cs, circom));
@@ -367,11 +370,9 @@ impl Sizes {
         }
     }
 
-    fn of_key(path: &Source) -> Result<Self, LoadError> {
-        let key = open_key(path)?;
-        let header = key.header();
+    const fn of_key(header: &ZkeyHeader) -> Self {
         let (curve, wires, public_signals) = (header.curve, header.wires, header.public_signals);
-        Ok(Self { curve, wires, public_signals, outputs: None, source: "key" })
+        Self { curve, wires, public_signals, outputs: None, source: "key" }
     }
 
     fn refuse_generator(self) -> LoadError {
@@ -395,6 +396,19 @@ impl WitnessGenerator {
         self.circom().map_or(Curve::Bls12_381, Generator::curve)
     }
 
+    fn check_fit(
+        &self,
+        sizes: Sizes,
+        r1cs: Option<(R1csHeader, &Source)>,
+    ) -> Result<(), LoadError> {
+        let own = self.curve();
+        if own != sizes.curve {
+            let reason = format!("is for {own}, and the {} for {}", sizes.source, sizes.curve);
+            return Err(LoadError::new("wasm", reason));
+        }
+        self.is_for(sizes, r1cs)?.then_some(()).ok_or_else(|| sizes.refuse_generator())
+    }
+
     fn is_for(&self, sizes: Sizes, r1cs: Option<(R1csHeader, &Source)>) -> Result<bool, LoadError> {
         let circuit = match self {
             Self::Circom(it) => return Ok(it.wires() == sizes.wires),
@@ -408,7 +422,7 @@ impl WitnessGenerator {
         })
     }
 
-    fn witness(
+    pub(super) fn witness(
         &self,
         json: &str,
         schema: Option<&Schema>,
@@ -465,7 +479,7 @@ fn compile_outline(
     generator.map(WitnessGenerator::Circom).map_err(|error| LoadError::of_generator(&error))
 }
 
-fn compile(
+pub(super) fn compile(
     path: &Source,
     limits: Limits,
     cache: Option<&Arc<CodeCache>>,
@@ -549,25 +563,4 @@ fn is_as_circom_wrote_it(path: &Source) -> bool {
             _ => return false,
         }
     }
-}
-
-/// Why a witness was not calculated.
-#[derive(Debug, Error)]
-pub enum CalculateError {
-    #[error(transparent)]
-    File(#[from] LoadError),
-    #[error(transparent)]
-    Witness(#[from] WitnessError),
-}
-
-/// Computes a witness from a generator alone.
-pub fn calculate_witness(
-    wasm: &Source,
-    inputs: &[u8],
-    limits: Limits,
-    cache: Option<&Arc<CodeCache>>,
-    log: Log<'_>,
-) -> Result<Witness, CalculateError> {
-    let text = Given::json(inputs).ok_or(WitnessError::NotText)?;
-    Ok(compile(wasm, limits, cache)?.witness(&text, None, log)?)
 }

@@ -1,0 +1,88 @@
+//! A loaded circuit, from inputs or a witness to a verified proof.
+
+use std::sync::Arc;
+
+use zkpnet_groth16::wiped::wipe_stack;
+use zkpnet_prover::calculator::Calculator;
+use zkpnet_prover::{Description, Log, Proof, TestKeys, Witness, WitnessError};
+
+use crate::content::Content;
+use crate::error::Error;
+use crate::library::{Key, Library};
+use crate::memory::check_room;
+use crate::turns::Turn;
+
+/// It keeps its files loaded, even after the caches have dropped them.
+#[derive(Clone)]
+pub struct Circuit {
+    library: &'static Library,
+    key: Arc<Key>,
+    generator: Option<Arc<Calculator>>,
+}
+
+/// A witness of the right size, with the turn in which it is proved.
+pub struct Job<'a> {
+    key: &'a zkpnet_prover::Circuit,
+    witness: Witness,
+    _turn: Turn<'a>,
+}
+
+impl Circuit {
+    pub fn load(
+        library: &'static Library,
+        wasm: Option<Content<'_>>,
+        zkey: Content<'_>,
+        test_keys: TestKeys,
+    ) -> Result<Self, Error> {
+        let key = library.key(zkey, test_keys)?;
+        let generator = wasm.map(|wasm| library.generator(wasm)).transpose()?;
+        generator.iter().try_for_each(|generator| generator.check_fit(&key.circuit))?;
+        Ok(Self { library, key, generator })
+    }
+
+    pub fn with_inputs(&self, json: &[u8], log: Log<'_>) -> Result<Job<'_>, Error> {
+        let missing =
+            || Error::other("inputs in JSON need a circuit that was loaded with its .wasm");
+        let generator = self.generator.as_ref().ok_or_else(missing)?;
+        self.job(|| Ok(generator.witness(json, log)?))
+    }
+
+    pub fn with_witness(&self, wtns: Content<'_>) -> Result<Job<'_>, Error> {
+        let mut file = wtns.open("wtns")?;
+        self.job(|| {
+            check_room(file.length)?;
+            Ok(Witness::read(file.reader()?).map_err(WitnessError::File)?)
+        })
+    }
+
+    fn job(&self, witness: impl FnOnce() -> Result<Witness, Error>) -> Result<Job<'_>, Error> {
+        let _turn = self.library.turns.wait();
+        let (key, witness) = (&self.key.circuit, witness()?);
+        let (given, expected) = (witness.values().len(), key.maker().wires() as usize);
+        if given != expected {
+            return Err(Error::WitnessLength { given, expected });
+        }
+        let (own, curve) = (witness.curve(), key.description().curve);
+        if own != curve {
+            return Err(Error::Other(format!("the witness is for {own}, and the key for {curve}")));
+        }
+        Ok(Job { key, witness, _turn })
+    }
+}
+
+impl Job<'_> {
+    pub const fn description(&self) -> &Description {
+        self.key.description()
+    }
+
+    pub fn public_signals(&self) -> &[[u8; 32]] {
+        &self.witness.values()[1..=self.key.verifier().public_signals()]
+    }
+
+    pub fn prove(self) -> Result<Proof, Error> {
+        check_room(self.key.proof_bound().on(rayon::current_num_threads()))?;
+        let proof = self.key.prove_witness(&self.witness);
+        rayon::spawn_broadcast(|_| wipe_stack());
+        Ok(proof?)
+    }
+}

@@ -1,0 +1,93 @@
+//! A caller's file, on a disk or in memory.
+
+use std::fs::File;
+use std::io::{self, Cursor, Read, Seek};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::Path;
+
+use zkpnet_circom::Zkey;
+use zkpnet_export::snarkjs;
+use zkpnet_groth16::circom::Verifier;
+use zkpnet_prover::{LoadError, TestKeys};
+
+use crate::error::Error;
+
+#[derive(Clone, Copy)]
+pub enum Content<'a> {
+    Path(&'a Path),
+    Bytes(&'a [u8]),
+}
+
+impl<'a> Content<'a> {
+    /// `kind` names the file in errors.
+    pub(crate) fn open(self, kind: &'static str) -> Result<Opened<'a>, Error> {
+        let (place, length) = match self {
+            Self::Bytes(bytes) => (Place::Memory(Cursor::new(bytes)), bytes.len() as u64),
+            Self::Path(path) => open(path)
+                .map_err(|error| Error::Other(format!("{kind}: {error}: {}", path.display())))?,
+        };
+        Ok(Opened { kind, length, place })
+    }
+
+    /// The number of public signals of a `.zkey`.
+    pub fn public_signals(self) -> Result<u32, Error> {
+        Ok(self.open("zkey")?.as_key()?.header().public_signals)
+    }
+
+    /// The `verification_key.json` of a `.zkey`.
+    pub fn verification_key_json(self, test_keys: TestKeys) -> Result<String, Error> {
+        let verifier = Verifier::from_zkey_with(&mut self.open("zkey")?.as_key()?, test_keys);
+        let verifier = verifier.map_err(|error| LoadError::of_key(&error))?;
+        Ok(snarkjs::verification_key_json(verifier.points()))
+    }
+}
+
+fn open(path: &Path) -> io::Result<(Place<'static>, u64)> {
+    // Without this flag, opening a pipe waits for a writer.
+    let file = File::options().read(true).custom_flags(libc::O_NONBLOCK).open(path)?;
+    match file.metadata()? {
+        facts if facts.is_file() => Ok((Place::Disk(file), facts.len())),
+        _ => Err(io::Error::other("not a regular file")),
+    }
+}
+
+/// It stays the same file when another one is renamed to its path.
+pub(crate) struct Opened<'a> {
+    pub(crate) kind: &'static str,
+    pub(crate) length: u64,
+    place: Place<'a>,
+}
+
+enum Place<'a> {
+    Disk(File),
+    Memory(Cursor<&'a [u8]>),
+}
+
+pub(crate) trait Reader: Read + Seek {}
+
+impl<T: Read + Seek> Reader for T {}
+
+impl Opened<'_> {
+    /// Begins at the first byte.
+    pub(crate) fn reader(&mut self) -> Result<&mut dyn Reader, LoadError> {
+        let reader: &mut dyn Reader = match &mut self.place {
+            Place::Disk(file) => file,
+            Place::Memory(bytes) => bytes,
+        };
+        reader.rewind().map_err(|error| LoadError::of_system(self.kind, error))?;
+        Ok(reader)
+    }
+
+    pub(crate) fn as_key(&mut self) -> Result<Zkey<&mut dyn Reader>, LoadError> {
+        Zkey::open(self.reader()?).map_err(|error| LoadError::of_format("zkey", &error))
+    }
+
+    pub(crate) fn hash(&mut self) -> Result<blake3::Hash, LoadError> {
+        if let Place::Memory(bytes) = &self.place {
+            return Ok(blake3::hash(bytes.get_ref()));
+        }
+        // A mapping would save a copy, but ends the process if the file shrinks.
+        let hash = blake3::Hasher::new().update_reader(self.reader()?).map(|it| it.finalize());
+        hash.map_err(|error| LoadError::of_system(self.kind, error))
+    }
+}

@@ -1,0 +1,16 @@
+//! What the prover needs inside another language's process. The bindings for C and Node.js only
+//! convert arguments and results. `docs/decisions/0041-a-guest-in-the-process.md` has the reasons.
+
+mod cache;
+mod circuit;
+mod content;
+mod error;
+mod library;
+mod memory;
+mod threads;
+mod turns;
+
+pub use circuit::{Circuit, Job};
+pub use content::Content;
+pub use error::Error;
+pub use library::Library;

@@ -1,0 +1,153 @@
+//! The state that all calls of a process share.
+
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use zkpnet_prover::calculator::Calculator;
+use zkpnet_prover::environment::{self, KEY_CACHE_MIB};
+use zkpnet_prover::witness::{GENERATOR_LIMITS, check_generator_size};
+use zkpnet_prover::{Limits, LoadError, Log, Source, TestKeys, VerifyingKey};
+
+use crate::cache::Cache;
+use crate::content::Content;
+use crate::error::Error;
+use crate::memory::{Release, check_room};
+use crate::threads;
+use crate::turns::Turns;
+
+/// The generator is the caller's own, so its circuit may have any size. An endless loop must still
+/// give up its turn.
+const LIMITS: Limits = Limits {
+    module: 1 << 30,
+    time: Duration::from_secs(600),
+    memory: usize::MAX,
+    wires: 1 << 28,
+    ..GENERATOR_LIMITS
+};
+
+pub struct Library {
+    keys: Cache<Key>,
+    generators: Cache<Calculator>,
+    verifying_keys: Cache<VerifyingKey>,
+    pub(crate) turns: Turns,
+}
+
+pub(crate) struct Key {
+    pub(crate) circuit: zkpnet_prover::Circuit,
+    /// Fields are dropped in order, so this includes the key's own blocks.
+    _release: Release,
+}
+
+impl Library {
+    /// The first call reads the settings and starts the threads.
+    pub fn get() -> Result<&'static Self, Error> {
+        static LIBRARY: Mutex<Option<&Library>> = Mutex::new(None);
+        threads::check_process()?;
+        let mut library = LIBRARY.lock().unwrap_or_else(PoisonError::into_inner);
+        match *library {
+            Some(library) => Ok(library),
+            None => Ok(library.insert(Box::leak(Box::new(threads::run(Self::start)?)))),
+        }
+    }
+
+    fn start() -> Result<Self, Error> {
+        threads::silence_panics();
+        let text = std::env::var_os(KEY_CACHE_MIB).unwrap_or_else(|| "2048".into());
+        let mib: u32 = text.to_str().and_then(|it| it.parse().ok()).ok_or_else(|| {
+            Error::Other(format!("{KEY_CACHE_MIB}: expected a whole number, found {text:?}"))
+        })?;
+        // Faulty instructions are left out without a warning, because a library prints nothing.
+        let _ = environment::instructions().map_err(Error::Other)?.limit_process();
+        let pool = rayon::ThreadPoolBuilder::new().thread_name(|number| format!("zkpnet-{number}"));
+        // rayon tries only once.
+        pool.build_global().map_err(|_| {
+            Error::other(
+                "cannot start the prover's threads: restart the process with higher limits",
+            )
+        })?;
+        Ok(Self {
+            keys: Cache::new(u64::from(mib) << 20),
+            generators: Cache::new(256 << 20),
+            verifying_keys: Cache::new(16 << 20),
+            // A proof keeps about four threads busy. One more fills the gaps.
+            turns: Turns::new(rayon::current_num_threads().div_ceil(4) + 1),
+        })
+    }
+
+    /// Runs a call, and waits for it. A panic becomes an error. All other work of this crate must
+    /// happen inside this function or [`Self::spawn`].
+    pub fn run<T: Send>(
+        work: impl FnOnce(&'static Self) -> Result<T, Error> + Send,
+    ) -> Result<T, Error> {
+        let library = Self::get()?;
+        threads::run(|| work(library))
+    }
+
+    /// As [`Self::run`], and passes the result to `then` instead of waiting.
+    pub fn spawn<T>(
+        work: impl FnOnce(&'static Self) -> Result<T, Error> + Send + 'static,
+        then: impl FnOnce(Result<T, Error>) + Send + 'static,
+    ) -> Result<(), Error> {
+        let library = Self::get()?;
+        threads::spawn(move || work(library), then)
+    }
+
+    pub const fn proofs_at_once(&self) -> usize {
+        self.turns.at_once
+    }
+
+    pub(crate) fn key(&self, zkey: Content<'_>, test_keys: TestKeys) -> Result<Arc<Key>, Error> {
+        let mut file = zkey.open("zkey")?;
+        // A file of another kind is neither hashed, nor does it evict a key.
+        file.as_key()?;
+        self.keys.get(file, test_keys, |file| {
+            // A key on BLS12-381 takes a third more than its file.
+            check_room(file.length + file.length / 3)?;
+            let _release = Release;
+            Ok(Key {
+                circuit: zkpnet_prover::Circuit::of_key(file.as_key()?, test_keys)?,
+                _release,
+            })
+        })
+    }
+
+    pub(crate) fn generator(&self, wasm: Content<'_>) -> Result<Arc<Calculator>, Error> {
+        let file = wasm.open("wasm")?;
+        check_generator_size(file.length, LIMITS)?;
+        self.generators.get(file, TestKeys::Refuse, |file| {
+            // Compiling makes several copies.
+            check_room(8 * file.length)?;
+            let mut module = vec![0; file.length as usize];
+            let read = file.reader()?.read_exact(&mut module);
+            read.map_err(|error| LoadError::of_system("wasm", error))?;
+            Ok(Calculator::load(&Source::bytes(module), LIMITS, None)?)
+        })
+    }
+
+    /// Reads `verification_key.json`.
+    pub fn verifying_key(
+        &self,
+        json: &str,
+        test_keys: TestKeys,
+    ) -> Result<Arc<VerifyingKey>, Error> {
+        let file = Content::Bytes(json.as_bytes()).open("verification key")?;
+        self.verifying_keys
+            .get(file, test_keys, |_| Ok(VerifyingKey::from_json_with(json, test_keys)?))
+    }
+
+    /// The `.wtns` file for inputs in JSON.
+    pub fn witness_file(
+        &self,
+        wasm: Content<'_>,
+        json: &[u8],
+        log: Log<'_>,
+    ) -> Result<Vec<u8>, Error> {
+        let generator = self.generator(wasm)?;
+        let _turn = self.turns.wait();
+        let witness = generator.witness(json, log)?;
+        let mut file = Vec::new();
+        file.try_reserve_exact(size_of_val(witness.values()) + 128).map_err(Error::other)?;
+        witness.write(std::io::Cursor::new(&mut file)).map_err(Error::other)?;
+        Ok(file)
+    }
+}

@@ -1,0 +1,115 @@
+//! Runs each call on a new thread, so that it depends on nothing of the caller's: not on its stack
+//! size, rounding mode or signal mask. The prover's other threads inherit from these.
+
+// Needed to set that state, and to notice a `fork`.
+#![allow(unsafe_code)]
+
+use std::panic::{self, AssertUnwindSafe};
+use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
+use std::sync::{Mutex, PoisonError};
+use std::{io, process, thread};
+
+use crate::error::Error;
+
+/// The process that made the first call, or 0.
+static OWNER: AtomicU32 = AtomicU32::new(0);
+/// The place of the last panic. Its message could contain a value.
+static DEFECT: Mutex<String> = Mutex::new(String::new());
+
+/// A child of `fork` lacks the prover's threads, and may find any lock taken for ever. So this must
+/// come before anything that can wait.
+pub(crate) fn check_process() -> Result<(), Error> {
+    // A descendant can get the owner's id, as in a new PID namespace.
+    extern "C" fn in_child() {
+        OWNER.store(u32::MAX, SeqCst);
+    }
+    match OWNER.compare_exchange(0, process::id(), SeqCst, SeqCst) {
+        // SAFETY: the handler only stores a number, and the library is never unloaded.
+        Ok(_) => _ = unsafe { libc::pthread_atfork(None, None, Some(in_child)) },
+        Err(owner) if owner == process::id() => {}
+        Err(_) => return Err(Error::Forked),
+    }
+    Ok(())
+}
+
+/// A binding has its own copy of Rust's runtime, so a host in Rust keeps its hook.
+pub(crate) fn silence_panics() {
+    panic::set_hook(Box::new(|panic| {
+        let place = panic.location().map(ToString::to_string).unwrap_or_default();
+        *DEFECT.lock().unwrap_or_else(PoisonError::into_inner) = place;
+    }));
+}
+
+pub(crate) fn run<T: Send>(work: impl FnOnce() -> Result<T, Error> + Send) -> Result<T, Error> {
+    thread::scope(|scope| {
+        let thread = builder().spawn_scoped(scope, || isolated(work)).map_err(no_thread)?;
+        thread.join().unwrap_or_else(|_| Err(defect()))
+    })
+}
+
+pub(crate) fn spawn<T>(
+    work: impl FnOnce() -> Result<T, Error> + Send + 'static,
+    then: impl FnOnce(Result<T, Error>) + Send + 'static,
+) -> Result<(), Error> {
+    builder().spawn(|| then(isolated(work))).map(drop).map_err(no_thread)
+}
+
+fn builder() -> thread::Builder {
+    thread::Builder::new().name("zkpnet".into()).stack_size(2 << 20)
+}
+
+fn isolated<T>(work: impl FnOnce() -> Result<T, Error>) -> Result<T, Error> {
+    // The kernels for AVX2 compute with doubles. They need rounding to nearest, and no exceptions.
+    #[cfg(target_arch = "x86_64")]
+    // SAFETY: this sets the default state, which Rust assumes.
+    unsafe {
+        std::arch::asm!("ldmxcsr [{}]", in(reg) &0x1f80_u32, options(nostack));
+    }
+    // The host's signals belong to its own threads. A generator's traps must reach wasmtime.
+    // SAFETY: zeros are a valid set, and only this thread's mask changes.
+    unsafe {
+        let mut blocked = std::mem::zeroed();
+        libc::sigfillset(&raw mut blocked);
+        for fault in [libc::SIGSEGV, libc::SIGBUS, libc::SIGILL, libc::SIGFPE, libc::SIGSYS] {
+            libc::sigdelset(&raw mut blocked, fault);
+        }
+        libc::pthread_sigmask(libc::SIG_SETMASK, &raw const blocked, std::ptr::null_mut());
+    }
+    let result = panic::catch_unwind(AssertUnwindSafe(|| below(work)));
+    // The C library reuses the stack for the host's next thread.
+    zkpnet_groth16::wiped::wipe_stack();
+    result.unwrap_or_else(|_| Err(defect()))
+}
+
+/// Keeps the work's variables in the part of the stack that is wiped.
+#[inline(never)]
+fn below<T>(work: impl FnOnce() -> T) -> T {
+    work()
+}
+
+fn defect() -> Error {
+    let place = DEFECT.lock().unwrap_or_else(PoisonError::into_inner);
+    Error::Other(format!("zkpnet has a defect at {place}: please report it"))
+}
+
+fn no_thread(error: io::Error) -> Error {
+    Error::Other(format!("cannot start a thread: {error}"))
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, clippy::panic)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_panic_becomes_an_error_with_its_place_and_without_its_message() {
+        let (usual, (send, receive)) = (panic::take_hook(), std::sync::mpsc::channel());
+        silence_panics();
+        spawn(|| panic!("secret"), move |result| send.send(result).unwrap()).unwrap();
+        let results: [Result<(), _>; 2] = [receive.recv().unwrap(), run(|| panic!("secret"))];
+        panic::set_hook(usual);
+        for message in results.map(|result| result.unwrap_err().to_string()) {
+            assert!(message.contains(file!()) && !message.contains("secret"), "{message}");
+        }
+    }
+}

@@ -1,0 +1,88 @@
+// The types have the names under which programs import them for snarkjs.
+
+export type NumericString = string;
+export type PublicSignals = NumericString[];
+export type Numeric = string | number | bigint;
+/** An object stands for a bus. */
+export type SignalValueType = Numeric | boolean | ArrayLike<SignalValueType> | CircuitSignals;
+export interface CircuitSignals {
+  [name: string]: SignalValueType;
+}
+
+/** A path, or an object whose `type` is "file", "mem" or "bigMem". The last one has a list of pages. */
+export type Output = string | { type: string; fileName?: string; data?: Uint8Array | Uint8Array[] };
+/** A file to read. Bytes must not change until the call has ended. */
+export type ZKArtifact = Output | Uint8Array;
+
+export interface Groth16Proof {
+  pi_a: NumericString[];
+  pi_b: NumericString[][];
+  pi_c: NumericString[];
+  protocol: string;
+  curve: string;
+}
+
+/** A proof as an argument. Its points may lack the third coordinate. */
+export interface ProofPoints {
+  pi_a: readonly Numeric[];
+  pi_b: readonly (readonly Numeric[])[];
+  pi_c: readonly Numeric[];
+  protocol?: string;
+  curve?: string;
+}
+
+export interface ProofResult {
+  proof: Groth16Proof;
+  publicSignals: PublicSignals;
+}
+
+export interface VerificationKey {
+  protocol: string;
+  curve: string;
+  nPublic: number;
+  vk_alpha_1: NumericString[];
+  vk_beta_2: NumericString[][];
+  vk_gamma_2: NumericString[][];
+  vk_delta_2: NumericString[][];
+  vk_alphabeta_12: NumericString[][][];
+  IC: NumericString[][];
+}
+
+export interface Logger {
+  info(message: string): unknown;
+  error(message: string): unknown;
+}
+
+/** Functions of snarkjs that throw an error here. */
+export type Lacking = Record<string, (...values: unknown[]) => never>;
+
+export const groth16: {
+  /** Computes the witness, proves it and verifies the proof. snarkjs' logger and options are ignored. */
+  fullProve(input: object, wasm: ZKArtifact, zkey: ZKArtifact, ...ignored: unknown[]): Promise<ProofResult>;
+  /** Rejects a witness that does not satisfy the circuit. */
+  prove(zkey: ZKArtifact, wtns: ZKArtifact, ...ignored: unknown[]): Promise<ProofResult>;
+  /** Resolves to false for a malformed or false proof, and rejects an unusable key. */
+  verify(key: unknown, publicSignals: readonly Numeric[], proof: ProofPoints, logger?: Logger | null): Promise<boolean>;
+  exportSolidityCallData(proof: ProofPoints, publicSignals: readonly Numeric[]): Promise<string>;
+};
+
+export const wtns: {
+  /** Writes a file, or sets `output.data`. Only its owner can read a new file. */
+  calculate(input: object, wasm: ZKArtifact, output: Output, ...ignored: unknown[]): Promise<void>;
+} & Lacking;
+
+export const zKey: {
+  exportVerificationKey(zkey: ZKArtifact, ...ignored: unknown[]): Promise<VerificationKey>;
+} & Lacking;
+
+export const powersOfTau: Lacking, r1cs: Lacking, plonk: Lacking, fflonk: Lacking, curves: Lacking;
+
+export interface Circuit {
+  fullProve(input: object): Promise<ProofResult>;
+  prove(wtns: ZKArtifact): Promise<ProofResult>;
+  /** Lets go of the files, which may stay in the cache. Proofs that have not begun are rejected. */
+  close(): Promise<void>;
+}
+
+/** Loads a circuit once, so that its proofs need not read and hash the files. snarkjs has no such function. */
+export function loadCircuit(wasm: ZKArtifact, zkey: ZKArtifact): Promise<Circuit>;

@@ -1,0 +1,120 @@
+// zkpnet's prover behind the functions of snarkjs. index.d.ts describes them.
+"use strict";
+
+const { json, read, writerOf } = require("./forms.js");
+const { addon, allowsTestKeys, long, short, valueOf } = require("./native.js");
+
+/**
+ * @typedef {typeof import("./index")} Api
+ * @typedef {import("./index").ZKArtifact} ZKArtifact
+ * @typedef {import("./index").ProofResult} ProofResult
+ * @typedef {import("./native.js").Circuit} Circuit
+ * @typedef {import("./native.js").NativeFile} NativeFile
+ * @typedef {import("./native.js").Proved} Proved
+ */
+
+/**
+ * @param {NativeFile | null} wasm
+ * @param {ZKArtifact} zkey
+ * @returns {Promise<Circuit>}
+ */
+async function load(wasm, zkey) {
+  return valueOf(addon.load(wasm, await read("zkey", zkey), allowsTestKeys()));
+}
+
+/**
+ * @param {Proved} proved
+ * @returns {Promise<ProofResult>}
+ */
+async function resultOf(proved) {
+  const [proof, publicSignals] = (await valueOf(proved)).map((text) => JSON.parse(text));
+  return { proof, publicSignals };
+}
+
+/** @type {Api["groth16"]["fullProve"]} */
+const fullProve = async (input, wasm, zkey) => {
+  // The caller may change the object while this call waits.
+  const inputs = json(input);
+  return await long(async () => {
+    const circuit = await load(await read("wasm", wasm), zkey);
+    return resultOf(circuit.fullProve(inputs)).finally(() => circuit.close());
+  });
+};
+
+/** @type {Api["groth16"]["prove"]} */
+const prove = (zkey, wtns) =>
+  long(async () => {
+    const circuit = await load(null, zkey);
+    return read("wtns", wtns).then((file) => resultOf(circuit.prove(file))).finally(() => circuit.close());
+  });
+
+/** @type {Api["groth16"]["verify"]} */
+const verify = async (key, publicSignals, proof, logger) => {
+  const [ofKey, signals, points] = [key, publicSignals, proof].map(json);
+  const refusal = await short(() => valueOf(addon.verify(ofKey, signals, points, allowsTestKeys())));
+  if (logger && refusal === null) logger.info("OK!");
+  else if (logger) logger.error(`Invalid proof: ${refusal}`);
+  return refusal === null;
+};
+
+/** @type {Api["groth16"]["exportSolidityCallData"]} */
+const exportSolidityCallData = async (proof, publicSignals) => {
+  const [points, signals] = [proof, publicSignals].map(json);
+  return await short(() => valueOf(addon.calldata(points, signals)));
+};
+
+/** @type {Api["wtns"]["calculate"]} */
+const calculate = async (input, wasm, wtns) => {
+  const [inputs, write] = [json(input), writerOf(wtns)];
+  const witness = await long(async () => valueOf(addon.calculate(await read("wasm", wasm), inputs)));
+  try {
+    await write(witness);
+  } finally {
+    witness.fill(0);
+  }
+};
+
+/** @type {Api["zKey"]["exportVerificationKey"]} */
+const exportVerificationKey = (zkey) =>
+  short(async () => JSON.parse(await valueOf(addon.verificationKey(await read("zkey", zkey), allowsTestKeys()))));
+
+/** @type {Api["loadCircuit"]} */
+const loadCircuit = async (wasm, zkey) => {
+  const circuit = await long(async () => load(await read("wasm", wasm), zkey));
+  return {
+    async fullProve(input) {
+      const inputs = json(input);
+      return await long(() => resultOf(circuit.fullProve(inputs)));
+    },
+    prove: (wtns) => long(async () => resultOf(circuit.prove(await read("wtns", wtns)))),
+    close: () => valueOf(circuit.close()),
+  };
+};
+
+/**
+ * @param {string} group
+ * @param {string} names
+ * @returns {Record<string, () => never>}
+ */
+function lacking(group, names) {
+  return Object.fromEntries(names.split(/\s+/).map((name) => [name, () => {
+    throw new Error(`zkpnet-prover does not implement snarkjs' ${group}.${name}: use snarkjs itself for it`);
+  }]));
+}
+
+const groth16 = { fullProve, prove, verify, exportSolidityCallData };
+const wtns = { calculate, ...lacking("wtns", "check debug exportJson") };
+const zKey = {
+  exportVerificationKey,
+  ...lacking("zKey", `beacon bellmanContribute contribute exportBellman exportJson exportSolidityVerifier
+    importBellman newZKey verifyFromInit verifyFromR1cs`),
+};
+const powersOfTau = lacking("powersOfTau", `beacon challengeContribute contribute convert exportChallenge exportJson
+  importResponse newAccumulator preparePhase2 truncate verify`);
+const r1cs = lacking("r1cs", "exportJson info print");
+const plonk = lacking("plonk", "exportSolidityCallData fullProve prove setup verify");
+const fflonk = lacking("fflonk", "exportSolidityCallData exportSolidityVerifier fullProve prove setup verify");
+const curves = lacking("curves", "getCurveFromName getCurveFromQ getCurveFromR");
+
+// `import` finds the names only in this form.
+module.exports = { groth16, wtns, zKey, powersOfTau, r1cs, plonk, fflonk, curves, loadCircuit };

@@ -1,0 +1,187 @@
+//! The native half of the package for Node.js. `native.js` describes it for the other half.
+//!
+//! Calls own all that they read. A buffer of JavaScript could be detached or freed while they run.
+
+use napi::bindgen_prelude::{Either, Object, ToNapiValue, Uint8Array};
+use napi::{Env, Result};
+use napi_derive::napi;
+use zkpnet_embedded::{Content, Error, Job, Library};
+use zkpnet_export::snarkjs;
+use zkpnet_prover::{Log, TestKeys};
+
+/// A copy of a file in memory. The call that gets it takes its content.
+#[napi]
+pub struct Bytes(Vec<u8>);
+
+#[napi]
+impl Bytes {
+    #[napi(constructor)]
+    pub fn new(size: i64) -> Result<Self> {
+        let mut bytes = Vec::new();
+        bytes.try_reserve_exact(size as usize).map_err(thrown)?;
+        Ok(Self(bytes))
+    }
+
+    #[napi]
+    pub fn append(&mut self, piece: &[u8]) {
+        self.0.extend_from_slice(piece);
+    }
+}
+
+struct File(Either<String, Vec<u8>>);
+
+impl File {
+    fn take(given: Either<String, &mut Bytes>) -> Self {
+        Self(match given {
+            Either::A(path) => Either::A(path),
+            Either::B(bytes) => Either::B(std::mem::take(&mut bytes.0)),
+        })
+    }
+
+    fn content(&self) -> Content<'_> {
+        match &self.0 {
+            Either::A(path) => Content::Path(path.as_ref()),
+            Either::B(bytes) => Content::Bytes(bytes),
+        }
+    }
+}
+
+#[napi]
+pub struct Circuit(Option<zkpnet_embedded::Circuit>);
+
+#[napi]
+impl Circuit {
+    #[napi]
+    pub fn full_prove<'e>(&self, env: &'e Env, json: String) -> Result<Object<'e>> {
+        let circuit = self.loaded()?;
+        promise(env, move |_, log| prove(circuit.with_inputs(json.as_bytes(), log)?))
+    }
+
+    #[napi]
+    pub fn prove<'e>(&self, env: &'e Env, wtns: Either<String, &mut Bytes>) -> Result<Object<'e>> {
+        let (circuit, wtns) = (self.loaded()?, File::take(wtns));
+        promise(env, move |_, _| prove(circuit.with_witness(wtns.content())?))
+    }
+
+    /// The garbage collector does not know how large a key is.
+    #[napi]
+    pub fn close<'e>(&mut self, env: &'e Env) -> Result<Object<'e>> {
+        let circuit = self.0.take();
+        promise(env, move |_, _| {
+            drop(circuit);
+            Ok(())
+        })
+    }
+
+    fn loaded(&self) -> Result<zkpnet_embedded::Circuit> {
+        self.0.clone().ok_or_else(|| thrown("the circuit is closed"))
+    }
+}
+
+fn prove(job: Job<'_>) -> std::result::Result<(String, String), Error> {
+    job.prove().map(|proof| (proof.to_json(), proof.public_json()))
+}
+
+#[napi]
+pub fn proofs_at_once() -> Result<u32> {
+    Ok(Library::get().map_err(thrown)?.proofs_at_once() as u32)
+}
+
+#[napi]
+pub fn load<'e>(
+    env: &'e Env,
+    wasm: Option<Either<String, &mut Bytes>>,
+    zkey: Either<String, &mut Bytes>,
+    allows_test_keys: bool,
+) -> Result<Object<'e>> {
+    let (wasm, zkey, test_keys) =
+        (wasm.map(File::take), File::take(zkey), choice(allows_test_keys));
+    promise(env, move |library, _| {
+        let wasm = wasm.as_ref().map(File::content);
+        Ok(Circuit(Some(zkpnet_embedded::Circuit::load(library, wasm, zkey.content(), test_keys)?)))
+    })
+}
+
+#[napi]
+pub fn calculate<'e>(
+    env: &'e Env,
+    wasm: Either<String, &mut Bytes>,
+    json: String,
+) -> Result<Object<'e>> {
+    let wasm = File::take(wasm);
+    promise(env, move |library, log| {
+        library.witness_file(wasm.content(), json.as_bytes(), log).map(Uint8Array::new)
+    })
+}
+
+/// Gives the reason why the proof is not valid, or nothing.
+#[napi]
+pub fn verify(
+    env: &Env,
+    key: String,
+    public: String,
+    proof: String,
+    allows_test_keys: bool,
+) -> Result<Object<'_>> {
+    promise(env, move |library, _| {
+        let key = library.verifying_key(&key, choice(allows_test_keys))?;
+        Ok(key.verify(&public, &proof).err().map(|reason| reason.to_string()))
+    })
+}
+
+#[napi]
+pub fn verification_key<'e>(
+    env: &'e Env,
+    zkey: Either<String, &mut Bytes>,
+    allows_test_keys: bool,
+) -> Result<Object<'e>> {
+    let zkey = File::take(zkey);
+    promise(env, move |_, _| zkey.content().verification_key_json(choice(allows_test_keys)))
+}
+
+#[napi]
+pub fn calldata(env: &Env, proof: String, public: String) -> Result<Object<'_>> {
+    promise(env, move |_, _| {
+        let proof = snarkjs::read_proof(proof.as_bytes()).map_err(Error::other)?;
+        Ok(snarkjs::solidity_calldata(&proof, &zkpnet_prover::read_signals(&public, proof.curve)?))
+    })
+}
+
+const fn choice(allows_test_keys: bool) -> TestKeys {
+    if allows_test_keys { TestKeys::Allow } else { TestKeys::Refuse }
+}
+
+fn thrown(reason: impl ToString) -> napi::Error {
+    napi::Error::from_reason(reason.to_string())
+}
+
+/// Resolves to the value, the error's message, and the lines of circom's `log()`.
+///
+/// libuv's four threads are not used, because proofs would hold up the host's files and lookups.
+fn promise<T: ToNapiValue + Send + 'static>(
+    env: &Env,
+    work: impl FnOnce(&'static Library, Log<'_>) -> std::result::Result<T, Error> + Send + 'static,
+) -> Result<Object<'_>> {
+    let (deferred, promise) = env.create_deferred()?;
+    let (send, lines) = std::sync::mpsc::channel();
+    let work = move |library| work(library, Some(&mut |line| drop(send.send(line.to_owned()))));
+    // Without a thread, `deferred` is dropped, which rejects the promise.
+    let _ = Library::spawn(work, move |result| {
+        let (error, lines) = (result.as_ref().err().map(message), Vec::from_iter(lines));
+        deferred.resolve(move |_| Ok((result.ok(), error, lines)));
+    });
+    Ok(promise)
+}
+
+/// Users' tests look for snarkjs' words about a failed assertion.
+fn message(error: &Error) -> String {
+    if let Error::Prove(error) = error
+        && let Some(places) = error.assertion()
+    {
+        let places = places
+            .iter()
+            .map(|it| format!("Error in template {} line: {}\n", it.template, it.line));
+        return format!("Assert Failed. {}", places.collect::<String>());
+    }
+    error.to_string()
+}

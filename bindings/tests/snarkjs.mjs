@@ -1,0 +1,168 @@
+// The package, installed under the name snarkjs. The fixtures' JSON files are those of snarkjs.
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { once } from "node:events";
+import fs from "node:fs";
+import { createRequire } from "node:module";
+import test from "node:test";
+import { Worker } from "node:worker_threads";
+import snarkjs, { groth16, loadCircuit, plonk, wtns, zKey } from "snarkjs";
+
+const file = (name, curve = "bn128") => `${curve}/age_check/${name}`;
+const json = (name, curve) => JSON.parse(fs.readFileSync(file(name, curve)));
+const [input, key, signals] = ["input.json", "verification_key.json", "public.json"].map((name) => json(name));
+const [wasm, zkey] = [file("own.wasm"), file("circuit.zkey")];
+const PROVE = `require("snarkjs").groth16.fullProve(...${JSON.stringify([input, wasm, zkey])})`;
+
+async function assertValid(proving, curve = "bn128") {
+  const { proof, publicSignals } = await proving;
+  assert.deepEqual(publicSignals, json("public.json", curve));
+  assert.deepEqual(Object.keys(proof), Object.keys(json("proof.json", curve)));
+  assert.equal(proof.curve, curve);
+  assert.equal(await groth16.verify(json("verification_key.json", curve), publicSignals, proof), true);
+}
+
+test("import and require give the same functions", () => {
+  assert.equal(createRequire(import.meta.url)("snarkjs").groth16, groth16);
+  assert.equal(snarkjs.groth16, groth16);
+});
+
+test("every form of a file gives the results of snarkjs, on both curves", async () => {
+  const forms = [
+    (path) => path,
+    (path) => ({ type: "file", fileName: path }),
+    (path) => new Uint8Array([9, ...fs.readFileSync(path), 9]).subarray(1, -1),
+    (path) => ({ type: "mem", data: fs.readFileSync(path) }),
+    (path) => ({ type: "bigMem", data: [fs.readFileSync(path).subarray(0, 99), fs.readFileSync(path).subarray(99)] }),
+  ];
+  for (const curve of ["bn128", "bls12381"]) {
+    for (const form of forms) {
+      const [wasm, zkey, witness] = ["own.wasm", "circuit.zkey", "circuit.wtns"].map((it) => form(file(it, curve)));
+      await assertValid(groth16.fullProve(json("input.json", curve), wasm, zkey, console, {}, {}), curve);
+      await assertValid(groth16.prove(zkey, witness), curve);
+      assert.deepEqual(await zKey.exportVerificationKey(zkey), json("verification_key.json", curve));
+    }
+  }
+});
+
+test("a witness goes to a private file or to memory", async () => {
+  const [small, paged] = [{ type: "mem" }, { type: "bigMem" }];
+  for (const output of ["made.wtns", small, paged]) await wtns.calculate(input, wasm, output);
+  for (const parts of [[fs.readFileSync("made.wtns")], [small.data], paged.data]) {
+    assert.deepEqual(Buffer.concat(parts), fs.readFileSync(file("circuit.wtns")));
+  }
+  assert.equal(fs.statSync("made.wtns").mode & 0o777, 0o600);
+});
+
+test("numbers keep their exact values, as of the call", async (t) => {
+  BigInt.prototype.toJSON = () => "changed";
+  t.after(() => delete BigInt.prototype.toJSON);
+  const own = { ...input, birth: Uint16Array.from(input.birth) };
+  const salts = ["1152921504606846976", 2 ** 60, 2n ** 60n, "0x1000000000000000", 1];
+  const proofs = await Promise.all(salts.map((salt) => groth16.fullProve(Object.assign(own, { salt }), wasm, zkey)));
+  const commitments = proofs.map((it) => it.publicSignals[0]);
+  assert.deepEqual(commitments.map((it) => it === commitments[0]), [true, true, true, true, false]);
+});
+
+test("verify takes points without z, and is false for whatever does not hold", async () => {
+  const { pi_a, pi_b, pi_c } = json("proof.json");
+  const proof = { pi_a: pi_a.slice(0, 2).map(BigInt), pi_b: pi_b.slice(0, 2), pi_c: pi_c.slice(0, 2) };
+  const lines = [];
+  const logger = { info: (line) => lines.push(line), error: (line) => lines.push(line) };
+  assert.equal(await groth16.verify(key, signals.map(BigInt), proof, logger), true);
+  assert.equal(await groth16.verify(key, [1, 2, 3], proof, logger), false);
+  assert.match(lines.join(), /^OK!,Invalid proof/);
+  const order = 21888242871839275222246405745257275088548364400416034343698204186575808495617n;
+  for (const wrong of [signals.slice(1), [...signals, 0], signals.map((it) => BigInt(it) + order), undefined]) {
+    assert.equal(await groth16.verify(key, wrong, proof), false);
+  }
+  for (const wrong of [{ ...proof, pi_a: [1, 3] }, {}, null]) assert.equal(await groth16.verify(key, signals, wrong), false);
+  await assert.rejects(groth16.verify({}, signals, proof), /not a verification key/);
+});
+
+test("calldata has the pairs of pi_b swapped", async () => {
+  const proof = json("proof.json");
+  const words = JSON.parse(`[${await groth16.exportSolidityCallData(proof, signals)}]`).flat(2);
+  const { pi_a: a, pi_b: [x, y], pi_c: c } = proof;
+  assert.deepEqual(words.map(BigInt), [a[0], a[1], x[1], x[0], y[1], y[0], c[0], c[1], ...signals].map(BigInt));
+});
+
+test("errors name their cause", async () => {
+  await assert.rejects(groth16.fullProve(json("bad_input.json"), wasm, zkey), /Assert Failed\. Error in template \w+ line: \d+/);
+  await assert.rejects(groth16.fullProve({ ...input, salt: 0.5 }, wasm, zkey), /`salt`/);
+  await assert.rejects(groth16.prove(zkey, file("bad.wtns")), /does not satisfy/);
+  await assert.rejects(groth16.fullProve(input, "absent.wasm", zkey), { code: "ENOENT" });
+  await assert.rejects(groth16.fullProve(input, wasm), /TypeError: zkey: expected a path/);
+  await assert.rejects(wtns.calculate(input, wasm), /TypeError: wtns: expected a path/);
+  assert.throws(() => plonk.prove(), /does not implement snarkjs' plonk.prove/);
+  assert.throws(() => zKey.newZKey(), /does not implement snarkjs' zKey.newZKey/);
+});
+
+test("a test key needs the variable, even once it is loaded", async () => {
+  const weak = "bad/no_contribution_bn128.zkey";
+  process.env.ZKPNET_ALLOW_TEST_KEY = "1";
+  const [made, key] = [await groth16.fullProve(input, wasm, weak), await zKey.exportVerificationKey(weak)];
+  assert.equal(await groth16.verify(key, signals, made.proof), true);
+  delete process.env.ZKPNET_ALLOW_TEST_KEY;
+  await assert.rejects(groth16.fullProve(input, wasm, weak), /ZKPNET_ALLOW_TEST_KEY=1/);
+  await assert.rejects(zKey.exportVerificationKey(weak), /ZKPNET_ALLOW_TEST_KEY=1/);
+  await assert.rejects(groth16.verify(key, signals, made.proof), /ZKPNET_ALLOW_TEST_KEY=1/);
+});
+
+test("a generator logs and traps, and so does one in V8 afterwards", async (t) => {
+  const { mock } = t.mock.method(console, "log", () => {});
+  await assert.rejects(groth16.fullProve({ x: 1 }, "traps.wasm", zkey), /out of bounds/);
+  assert.deepEqual(mock.calls.map((call) => call.arguments), [["1"]]);
+  const { instance } = await WebAssembly.instantiate(fs.readFileSync("traps.wasm"), { runtime: { showSharedRWMemory() {} } });
+  new Uint8Array(instance.exports.memory.buffer)[0] = 1;
+  assert.throws(() => instance.exports.setInputSignal(), /out of bounds/);
+});
+
+test("a loaded circuit outlives its files, until it is closed", async () => {
+  fs.copyFileSync(zkey, "copy.zkey");
+  const circuit = await loadCircuit(wasm, "copy.zkey");
+  fs.rmSync("copy.zkey");
+  await Promise.all(Array.from({ length: 20 }, () => assertValid(circuit.fullProve(input))));
+  await assertValid(circuit.prove(file("circuit.wtns")));
+  await circuit.close();
+  await assert.rejects(circuit.fullProve(input), /closed/);
+});
+
+const run = (script) => execFileSync(process.execPath, ["-e", script], { encoding: "utf8" });
+
+test("the process waits for a proof, and then exits by itself", () => {
+  assert.equal(run(`${PROVE}.then((it) => console.log(it.publicSignals[2]))`), "18\n");
+});
+
+test("endless generators hold up neither the event loop, files, verifications nor exit", () => {
+  const script = `const { groth16 } = require("snarkjs"), fs = require("fs/promises");
+    for (let i = 0; i < 500; i++) groth16.fullProve({ x: 2 }, "traps.wasm", "${zkey}");
+    const names = async () => Promise.all((await fs.readdir("/proc/self/task")).map((id) =>
+      fs.readFile("/proc/self/task/" + id + "/comm", "utf8").catch(String)));
+    (async () => {
+      while ((await names()).filter((name) => name === "witness\\n").length < 2);
+      console.log(await groth16.verify(...${JSON.stringify([key, signals, json("proof.json")])}), (await names()).length < 500);
+      process.exit();
+    })()`;
+  assert.equal(run(script), "true true\n");
+});
+
+test("workers prove, and can be ended during a proof", async () => {
+  for (let round = 0; round < 3; round++) {
+    const script = `for (let i = 0; i < 9; i++) ${PROVE}.then((it) => require("worker_threads").parentPort.postMessage(it))`;
+    const worker = new Worker(script, { eval: true });
+    const [result] = await once(worker, "message");
+    await worker.terminate();
+    await assertValid(result);
+  }
+});
+
+test("terminate exists, and ffjavascript never takes our curve for its own", async () => {
+  await globalThis.curve_bn128.terminate();
+  assert.equal(false.terminate, undefined);
+  const real = {};
+  Object.assign(globalThis, { curve_bn128: null, curve_bls12381: real });
+  await assertValid(groth16.fullProve(input, wasm, zkey));
+  await globalThis.curve_bn128.terminate();
+  assert.ok(!globalThis.curve_bn128 && globalThis.curve_bls12381 === real);
+});

@@ -1,0 +1,20 @@
+;; A witness generator that fits the key of age_check. It logs its input x, and then traps: with
+;; SIGFPE for 0, with SIGSEGV for 1, and with SIGILL for 65536. For 2, it never ends.
+(module
+  (import "runtime" "showSharedRWMemory" (func $log))
+  (memory (export "memory") 1)
+  (data (i32.const 64) "\01\00\00\f0\93\f5\e1\43\91\70\b9\79\48\e8\33\28\5d\58\81\81\b6\45\50\b8\29\a0\31\e1\72\4e\64\30")
+  (func (export "getVersion") (result i32) (i32.const 2))
+  (func (export "getFieldNumLen32") (result i32) (i32.const 8))
+  (func (export "getRawPrime") (memory.copy (i32.const 0) (i32.const 64) (i32.const 32)))
+  (func (export "getWitnessSize") (result i32) (i32.const 408))
+  (func (export "getInputSize") (result i32) (i32.const 1))
+  (func (export "getInputSignalSize") (param i32 i32) (result i32) (i32.const 1))
+  (func (export "getSharedRWMemoryStart") (result i32) (i32.const 0))
+  (func (export "init") (param i32))
+  (func (export "getWitness") (param i32))
+  (func (export "setInputSignal") (param i32 i32 i32)
+    (call $log)
+    (loop (br_if 0 (i32.eq (i32.load (i32.const 0)) (i32.const 2))))
+    (i32.store (i32.div_u (i32.const 65536) (i32.load (i32.const 0))) (i32.const 0))
+    (unreachable)))

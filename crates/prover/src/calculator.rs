@@ -1,0 +1,33 @@
+//! A witness generator without a key.
+
+use std::sync::Arc;
+
+use zkpnet_circom::Witness;
+use zkpnet_witness::{CodeCache, Limits};
+
+use crate::circuit::Circuit;
+use crate::description::{Given, WitnessError};
+use crate::files::LoadError;
+use crate::source::Source;
+use crate::witness::{Log, WitnessGenerator, compile};
+
+pub struct Calculator(WitnessGenerator);
+
+impl Calculator {
+    pub fn load(
+        wasm: &Source,
+        limits: Limits,
+        cache: Option<&Arc<CodeCache>>,
+    ) -> Result<Self, LoadError> {
+        compile(wasm, limits, cache).map(Self)
+    }
+
+    /// Compares the curve and the number of wires with those of a key.
+    pub fn check_fit(&self, key: &Circuit) -> Result<(), LoadError> {
+        key.maker.check_fit(&self.0)
+    }
+
+    pub fn witness(&self, json: &[u8], log: Log<'_>) -> Result<Witness, WitnessError> {
+        self.0.witness(&Given::json(json).ok_or(WitnessError::NotText)?, None, log)
+    }
+}

@@ -1,0 +1,111 @@
+#!/usr/bin/env bash
+# Tests the bindings as users get them: unpacked from their archives, outside the checkout.
+# `scripts/parts.sh --bindings` installs the tools. scripts/test.sh calls this script.
+#
+#   scripts/bindings.sh           adds them to the development build, and packs that
+#   scripts/bindings.sh FOLDER    takes the archives of scripts/libraries.sh from this folder
+# shellcheck disable=SC2317 # `check` calls functions by name
+set -euo pipefail
+[ $# -le 1 ] || { echo "usage: $0 [FOLDER]" >&2; exit 2; }
+temporary=$(mktemp -d)
+trap 'rm -rf "$temporary"' EXIT
+packages=$(realpath "${1:-$temporary/packages}")
+cd "$(dirname "$0")/.."
+unset ZKPNET_ALLOW_TEST_KEY
+
+if [ $# = 0 ]; then
+    # With `-p`, cargo would compile the prover again, with other features.
+    cargo build --locked --quiet --workspace
+    "$(cargo test --locked --quiet --workspace --lib --no-run --message-format json |
+        jq -r 'select(.target.name == "zkpnet_embedded").executable // empty')"
+    scripts/libraries.sh "${CARGO_TARGET_DIR:-target}/debug" "$packages"
+fi
+cp -r tests/fixtures/circom/. bindings/tests/. docs/libraries.md rustfmt.toml "$temporary"
+cd "$temporary"
+for name in c offline; do tar -xf "$packages"/zkpnet-$name-*.tar.gz --strip-components 1; done
+wat2wasm traps.wat
+export LD_LIBRARY_PATH=$PWD/lib
+
+# The library prints nothing, and a test only if it fails.
+silently() {
+    local status=0
+    timeout --signal KILL 1800 "$@" > printed 2>&1 || status=$?
+    cat printed
+    [ "$status" = 0 ] && [ ! -s printed ]
+}
+
+# in_c NAME LIBRARY
+in_c() {
+    cc -O1 -Wall -Wextra -Werror -Iinclude "$1.c" -Llib "$2" -lfr -lfq -lgmp -lm -ldl -pthread -o "$1" && silently "./$1"
+}
+
+exports_only_the_functions_of_the_headers_and_stays_loaded() {
+    grep -ohP '^(int|void) \K\w+' include/*.h | sort > declared
+    [ "$(wc -l < declared)" = 13 ] &&
+        nm --dynamic --defined-only lib/librapidsnark.so | awk '{ print $3 }' | sort | diff declared - &&
+        nm --extern-only --defined-only lib/librapidsnark.a | awk '$3 { print $3 }' | sort | diff declared - &&
+        readelf --dynamic lib/librapidsnark.so | grep NODELETE > /dev/null &&
+        c++ -Wall -Wextra -Wpedantic -Werror -fsyntax-only -x c++ include/zkpnet.h
+}
+
+example_of_the_manual() {
+    awk '/^```/ { inside = /^```c$/; next } inside' libraries.md > example.c
+    cc -Wall -Wextra -Werror -Iinclude example.c -Llib -lrapidsnark -o example &&
+        ./example bn128/age_check/{own.wasm,circuit.zkey} "$(< bn128/age_check/input.json)" > example.json &&
+        ./zkpnet-offline groth16 verify bn128/age_check/{verification_key,public}.json example.json
+}
+
+under_valgrind() {
+    silently valgrind --quiet --error-exitcode=1 --leak-check=full --show-leak-kinds=definite \
+        --errors-for-leak-kinds=definite --fair-sched=yes ./interface
+}
+
+in_go() {
+    export CGO_CFLAGS=-I$PWD/include CGO_LDFLAGS=-L$PWD/lib GOCACHE=$PWD/go GOPROXY=off
+    silently gofmt -d host.go && go vet host.go && go build -o host host.go && silently ./host
+}
+
+in_rust() {
+    rustfmt --check --edition 2024 host.rs &&
+        clippy-driver --edition 2024 -D warnings -C lto=fat -L lib host.rs && silently ./host
+}
+
+in_node() {
+    local archives=("$packages"/zkpnet-prover-*.tgz)
+    echo '{}' > package.json
+    cp types.mts types.cts
+    npm install --offline --silent --no-audit --no-update-notifier --cache npm "snarkjs@file:${archives[0]}" &&
+        tsc --noEmit --strict --target es2022 --module node16 types.{m,c}ts &&
+        timeout --signal KILL 1800 node --test-reporter spec snarkjs.mjs
+}
+
+offline_program() {
+    ZKPNET_NO_CACHE=1 ./zkpnet-offline groth16 fullprove bn128/age_check/{input.json,own.wasm,circuit.zkey} proof.json public.json &&
+        ./zkpnet-offline groth16 verify bn128/age_check/{verification_key,public}.json proof.json
+}
+
+passed=0 failed=0
+check() {
+    local began=$SECONDS
+    if "$@"; then result=ok passed=$((passed + 1)); else result=FAILED failed=$((failed + 1)); fi
+    echo "test $* ... $result, $((SECONDS - began)) s"
+}
+check exports_only_the_functions_of_the_headers_and_stays_loaded
+for library in -l:librapidsnark.a -lrapidsnark; do
+    check in_c interface "$library"
+    check in_c hosts "$library"
+done
+check example_of_the_manual
+check under_valgrind
+check in_go
+check in_rust
+check in_node
+check offline_program
+if [ -n "${ZKPNET_LONG:-}" ] && [ "$(uname -m)" = x86_64 ]; then
+    # The first x86-64 processor, without ADX, AVX or SSE4.
+    check silently qemu-x86_64 -cpu Opteron_G1 ./interface
+else
+    echo "skipped: the emulated old processor, which needs --long and x86-64"
+fi
+echo "test result: $passed passed; $failed failed;"
+[ "$failed" = 0 ]

@@ -1,0 +1,18 @@
+#!/usr/bin/env bash
+# Runs `cargo package` for zkpnet-prover and the crates that it needs, and unpacks them side by side.
+#
+#   scripts/crates.sh FOLDER [OPTION…]    with options of `cargo package`
+set -euo pipefail
+[[ "${1:-}" == [^-]* ]] || { echo "usage: $0 FOLDER [OPTION…]" >&2; exit 2; }
+temporary=$(mktemp -d)
+trap 'rm -rf "$temporary"' EXIT
+
+crates=(zkpnet-{allocator,builtin,circom,export,groth16,poseidon,prover,witness})
+cargo package --manifest-path "$(dirname "$0")/../Cargo.toml" --target-dir "$temporary" --locked --quiet \
+    --allow-dirty "${crates[@]/#/--package=}" "${@:2}"
+for crate in "${crates[@]}"; do
+    mkdir -p "$1/$crate"
+    tar -xf "$temporary/package/$crate"-*.crate --strip-components 1 -C "$1/$crate"
+    # They must find each other without a registry.
+    sed -i 's|^\[dependencies\.\(zkpnet-.*\)\]|&\npath = "../\1"|' "$1/$crate/Cargo.toml"
+done
