@@ -55,8 +55,9 @@ example_of_the_manual() {
         ./zkpnet-offline groth16 verify bn128/age_check/{verification_key,public}.json example.json
 }
 
+# valgrind emulates FMA slowly. scripts/sanitize.sh checks those kernels.
 under_valgrind() {
-    silently valgrind --quiet --error-exitcode=1 --leak-check=full --show-leak-kinds=definite \
+    ZKPNET_PROVER__INSTRUCTIONS=portable silently valgrind --quiet --error-exitcode=1 --leak-check=full --show-leak-kinds=definite \
         --errors-for-leak-kinds=definite --fair-sched=yes ./interface
 }
 
@@ -75,6 +76,7 @@ in_node() {
     echo '{}' > package.json
     cp types.mts types.cts
     npm install --offline --silent --no-audit --no-update-notifier --cache npm "snarkjs@file:${archives[0]}" &&
+        cc -Wall -Wextra -Werror -shared -fPIC no_threads.c -ldl -o no_threads.so &&
         tsc --noEmit --strict --target es2022 --module node16 types.{m,c}ts &&
         timeout --signal KILL 1800 node --test-reporter spec snarkjs.mjs
 }

@@ -16,7 +16,8 @@ cd "$temporary"
 # pack FOLDER PAGE FILE
 pack() {
     cat "$root"/LICENSE-{MIT,APACHE} > "$1/LICENSE"
-    cp "$root/$2" "$1/README.md"
+    # The manual's other pages are not in the archive.
+    sed -E 's/\[([^]]+)\]\([^):]+\)/\1/g' "$root/$2" > "$1/README.md"
     tar --owner 0 --group 0 --mode u=rwX,go=rX -czf "$out/$3" "$1"
 }
 

@@ -1,11 +1,15 @@
 #!/usr/bin/env bash
 # Puts the C library into PREFIX/lib, and its headers into PREFIX/include. It needs binutils.
+# PREFIX must be a folder of its own, because the empty lib/libgmp.a hides the real GMP.
 #
 #   bindings/c/install.sh PREFIX          builds the library first
 #   bindings/c/install.sh PREFIX BUILD    takes it from a folder such as target/release
 set -euo pipefail
 [[ $# = [12] && "$1" == [^-]* ]] || { echo "usage: $0 PREFIX [BUILD]" >&2; exit 2; }
 here=$(dirname "$0") lib=$1/lib build=${2:-}
+case $(realpath -m "$1") in
+    / | /usr | /usr/local) echo "$1 would get an empty libgmp.a that hides GMP: use a folder such as /opt/zkpnet" >&2; exit 2 ;;
+esac
 mkdir -p "$lib" "$1/include"
 if [ -z "$build" ]; then
     target=${CARGO_TARGET_DIR:-$here/../../target}

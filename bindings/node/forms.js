@@ -67,12 +67,12 @@ function writerOf(file) {
  * @returns {string}
  */
 function json(value) {
-  return JSON.stringify(value ?? null, function (name, converted) {
-    // A `toJSON` of BigInt or Buffer has already changed the second argument.
+  return JSON.stringify(value ?? null, function (name) {
+    // A `toJSON` has already changed the second argument. That of bn.js gives hex digits without 0x.
     const given = this[name];
     // JSON would round the digits of a number such as 2 ** 60.
     if (typeof given === "bigint" || Number.isInteger(given)) return BigInt(given).toString();
-    return ArrayBuffer.isView(given) ? Array.from(/** @type {Uint8Array} */ (given)) : converted;
+    return ArrayBuffer.isView(given) ? Array.from(/** @type {Uint8Array} */ (given)) : given;
   });
 }
 

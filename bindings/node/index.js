@@ -31,22 +31,41 @@ async function resultOf(proved) {
   return { proof, publicSignals };
 }
 
+/**
+ * @param {Circuit} circuit
+ * @returns {Promise<void>}
+ */
+async function close(circuit) {
+  try {
+    await circuit.close();
+  } catch {
+    // Without another thread, this one has freed the circuit.
+  }
+}
+
+/**
+ * @param {Circuit} circuit
+ * @param {(circuit: Circuit) => Proved} prove
+ * @returns {Promise<ProofResult>}
+ */
+async function proveOnce(circuit, prove) {
+  try {
+    return await resultOf(prove(circuit));
+  } finally {
+    await close(circuit);
+  }
+}
+
 /** @type {Api["groth16"]["fullProve"]} */
 const fullProve = async (input, wasm, zkey) => {
   // The caller may change the object while this call waits.
   const inputs = json(input);
-  return await long(async () => {
-    const circuit = await load(await read("wasm", wasm), zkey);
-    return resultOf(circuit.fullProve(inputs)).finally(() => circuit.close());
-  });
+  return await long(async () => proveOnce(await load(await read("wasm", wasm), zkey), (it) => it.fullProve(inputs)));
 };
 
 /** @type {Api["groth16"]["prove"]} */
 const prove = (zkey, wtns) =>
-  long(async () => {
-    const circuit = await load(null, zkey);
-    return read("wtns", wtns).then((file) => resultOf(circuit.prove(file))).finally(() => circuit.close());
-  });
+  long(async () => proveOnce(await load(null, zkey), async (it) => it.prove(await read("wtns", wtns))));
 
 /** @type {Api["groth16"]["verify"]} */
 const verify = async (key, publicSignals, proof, logger) => {
@@ -87,7 +106,7 @@ const loadCircuit = async (wasm, zkey) => {
       return await long(() => resultOf(circuit.fullProve(inputs)));
     },
     prove: (wtns) => long(async () => resultOf(circuit.prove(await read("wtns", wtns)))),
-    close: () => valueOf(circuit.close()),
+    close: () => close(circuit),
   };
 };
 

@@ -132,11 +132,14 @@ static int copies_of(const volatile char *text, ssize_t length) {
 
 static void a_private_input_stays_only_in_the_buffer_of_the_caller(void) {
     static char json[] = "{\"birth\": [2004, 2, 29], \"today\": 20261217, \"years\": 18, \"salt\": \"271828182845904523536\"}";
+    static char number[] = "\x10\x11\x12\x46\x17\xb4\x5f\xbc\x0e";
     const char *salt = json + sizeof json - 24;
     void *prover = load(BN "own.wasm");
-    CHECK(copies_of(salt, 21) == 1);
+    CHECK(copies_of(salt, 21) == 1 && copies_of(number, 9) == 1);
     CHECK(zkpnet_prover_prove_json(prover, json, sizeof json - 1, OUT) == 0);
-    CHECK(copies_of(salt, 21) == 1);
+    /* The pool's threads wipe their stacks just after the call. */
+    for (int i = 0; i < 300 && copies_of(number, 9) > 1; i++) usleep(100000);
+    CHECK(copies_of(salt, 21) == 1 && copies_of(number, 9) == 1);
 }
 
 int main(void) {

@@ -88,7 +88,8 @@ test("calldata has the pairs of pi_b swapped", async () => {
 });
 
 test("errors name their cause", async () => {
-  await assert.rejects(groth16.fullProve(json("bad_input.json"), wasm, zkey), /Assert Failed\. Error in template \w+ line: \d+/);
+  await assert.rejects(groth16.fullProve(json("bad_input.json"), wasm, zkey), /Assert Failed/);
+  await assert.rejects(groth16.fullProve({ ...input, salt: { words: [16], toJSON: () => "10" } }, wasm, zkey), /`salt/);
   await assert.rejects(groth16.fullProve({ ...input, salt: 0.5 }, wasm, zkey), /`salt`/);
   await assert.rejects(groth16.prove(zkey, file("bad.wtns")), /does not satisfy/);
   await assert.rejects(groth16.fullProve(input, "absent.wasm", zkey), { code: "ENOENT" });
@@ -112,8 +113,10 @@ test("a test key needs the variable, even once it is loaded", async () => {
 test("a generator logs and traps, and so does one in V8 afterwards", async (t) => {
   const { mock } = t.mock.method(console, "log", () => {});
   await assert.rejects(groth16.fullProve({ x: 1 }, "traps.wasm", zkey), /out of bounds/);
-  assert.deepEqual(mock.calls.map((call) => call.arguments), [["1"]]);
-  const { instance } = await WebAssembly.instantiate(fs.readFileSync("traps.wasm"), { runtime: { showSharedRWMemory() {} } });
+  await assert.rejects(groth16.fullProve({ x: 3 }, "traps.wasm", zkey), /Assert Failed. Error in template Trap_0 line: 7/);
+  assert.deepEqual(mock.calls.map((call) => call.arguments), [["1"], ["3"]]);
+  const runtime = { showSharedRWMemory() {}, exceptionHandler() {} };
+  const { instance } = await WebAssembly.instantiate(fs.readFileSync("traps.wasm"), { runtime });
   new Uint8Array(instance.exports.memory.buffer)[0] = 1;
   assert.throws(() => instance.exports.setInputSignal(), /out of bounds/);
 });
@@ -128,10 +131,21 @@ test("a loaded circuit outlives its files, until it is closed", async () => {
   await assert.rejects(circuit.fullProve(input), /closed/);
 });
 
-const run = (script) => execFileSync(process.execPath, ["-e", script], { encoding: "utf8" });
+const run = (script, env) => execFileSync(process.execPath, ["-e", script], { encoding: "utf8", env });
 
 test("the process waits for a proof, and then exits by itself", () => {
   assert.equal(run(`${PROVE}.then((it) => console.log(it.publicSignals[2]))`), "18\n");
+});
+
+test("calls fail while the system has no threads, and work again afterwards", () => {
+  const script = `(async () => {
+    await ${PROVE};
+    process.env.NO_THREADS = "1";
+    for (let i = 0; i < 40; i++) await assert.rejects(${PROVE}, /cannot start a thread/);
+    delete process.env.NO_THREADS;
+    console.log((await ${PROVE}).publicSignals[2]);
+  })()`;
+  assert.equal(run(script, { LD_PRELOAD: "./no_threads.so" }), "18\n");
 });
 
 test("endless generators hold up neither the event loop, files, verifications nor exit", () => {

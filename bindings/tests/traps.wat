@@ -1,9 +1,16 @@
 ;; A witness generator that fits the key of age_check. It logs its input x, and then traps: with
 ;; SIGFPE for 0, with SIGSEGV for 1, and with SIGILL for 65536. For 2, it never ends.
+;; For 3, an assertion fails.
 (module
   (import "runtime" "showSharedRWMemory" (func $log))
+  (import "runtime" "exceptionHandler" (func $fail (param i32)))
   (memory (export "memory") 1)
   (data (i32.const 64) "\01\00\00\f0\93\f5\e1\43\91\70\b9\79\48\e8\33\28\5d\58\81\81\b6\45\50\b8\29\a0\31\e1\72\4e\64\30")
+  (data (i32.const 128) "Error in template Trap_0 line: 7\00")
+  (global $letter (mut i32) (i32.const 127))
+  (func (export "getMessageChar") (result i32)
+    (global.set $letter (i32.add (global.get $letter) (i32.const 1)))
+    (i32.load8_u (global.get $letter)))
   (func (export "getVersion") (result i32) (i32.const 2))
   (func (export "getFieldNumLen32") (result i32) (i32.const 8))
   (func (export "getRawPrime") (memory.copy (i32.const 0) (i32.const 64) (i32.const 32)))
@@ -15,6 +22,7 @@
   (func (export "getWitness") (param i32))
   (func (export "setInputSignal") (param i32 i32 i32)
     (call $log)
+    (if (i32.eq (i32.load (i32.const 0)) (i32.const 3)) (then (call $fail (i32.const 4))))
     (loop (br_if 0 (i32.eq (i32.load (i32.const 0)) (i32.const 2))))
     (i32.store (i32.div_u (i32.const 65536) (i32.load (i32.const 0))) (i32.const 0))
     (unreachable)))

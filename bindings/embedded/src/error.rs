@@ -9,7 +9,8 @@ pub enum Error {
     #[error("the witness has {given} values, and the key needs {expected}")]
     WitnessLength { given: usize, expected: usize },
     #[error(
-        "a buffer is too short: give {proof} bytes for the proof, and {public} for the public signals"
+        "a buffer is too short: give {proof} bytes for the proof and {public} for the public \
+         signals, and set both sizes before each call"
     )]
     ShortBuffer { proof: u64, public: u64 },
     #[error(transparent)]

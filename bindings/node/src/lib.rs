@@ -165,12 +165,11 @@ fn promise<T: ToNapiValue + Send + 'static>(
     let (deferred, promise) = env.create_deferred()?;
     let (send, lines) = std::sync::mpsc::channel();
     let work = move |library| work(library, Some(&mut |line| drop(send.send(line.to_owned()))));
-    // Without a thread, `deferred` is dropped, which rejects the promise.
-    let _ = Library::spawn(work, move |result| {
+    let started = Library::spawn(work, move |result| {
         let (error, lines) = (result.as_ref().err().map(message), Vec::from_iter(lines));
         deferred.resolve(move |_| Ok((result.ok(), error, lines)));
     });
-    Ok(promise)
+    started.map(|()| promise).map_err(thrown)
 }
 
 /// Users' tests look for snarkjs' words about a failed assertion.
