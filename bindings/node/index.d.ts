@@ -53,9 +53,6 @@ export interface Logger {
   error(message: string): unknown;
 }
 
-/** Functions of snarkjs that throw an error here. */
-export type Lacking = Record<string, (...values: unknown[]) => never>;
-
 export const groth16: {
   /** Computes the witness, proves it and verifies the proof. snarkjs' logger and options are ignored. */
   fullProve(input: object, wasm: ZKArtifact, zkey: ZKArtifact, ...ignored: unknown[]): Promise<ProofResult>;
@@ -69,18 +66,22 @@ export const groth16: {
 export const wtns: {
   /** Writes a file, or sets `output.data`. Only its owner can read a new file. */
   calculate(input: object, wasm: ZKArtifact, output: Output, ...ignored: unknown[]): Promise<void>;
-} & Lacking;
+};
 
 export const zKey: {
   exportVerificationKey(zkey: ZKArtifact, ...ignored: unknown[]): Promise<VerificationKey>;
-} & Lacking;
+};
 
-export const powersOfTau: Lacking, r1cs: Lacking, plonk: Lacking, fflonk: Lacking, curves: Lacking;
+/** The functions that only throw an error have no types, so that the compiler finds their calls. */
+export const powersOfTau: unknown, r1cs: unknown, plonk: unknown, fflonk: unknown, curves: unknown;
+/** No function takes or gives these. The declarations of other packages name them. */
+export type PlonkProof = Record<string, unknown>;
+export type FflonkProof = Record<string, unknown>;
 
 export interface Circuit {
   fullProve(input: object): Promise<ProofResult>;
   prove(wtns: ZKArtifact): Promise<ProofResult>;
-  /** Lets go of the files, which may stay in the cache. Proofs that have not begun are rejected. */
+  /** Waits for the earlier calls, and releases the circuit. Its key may stay in the cache. */
   close(): Promise<void>;
 }
 

@@ -100,13 +100,22 @@ const exportVerificationKey = (zkey) =>
 /** @type {Api["loadCircuit"]} */
 const loadCircuit = async (wasm, zkey) => {
   const circuit = await long(async () => load(await read("wasm", wasm), zkey));
+  /** @type {Promise<unknown>} */
+  let idle = Promise.resolve();
+  /** @type {(prove: () => Proved) => Promise<ProofResult>} */
+  const accept = (prove) => {
+    const result = long(() => resultOf(prove()));
+    // Without `then`, each link would keep all earlier results.
+    idle = Promise.allSettled([idle, result]).then(() => {});
+    return result;
+  };
   return {
     async fullProve(input) {
       const inputs = json(input);
-      return await long(() => resultOf(circuit.fullProve(inputs)));
+      return await accept(() => circuit.fullProve(inputs));
     },
-    prove: (wtns) => long(async () => resultOf(circuit.prove(await read("wtns", wtns)))),
-    close: () => close(circuit),
+    prove: async (wtns) => await accept(async () => circuit.prove(await read("wtns", wtns))),
+    close: () => idle.then(() => close(circuit)),
   };
 };
 

@@ -144,6 +144,8 @@ static void a_private_input_stays_only_in_the_buffer_of_the_caller(void) {
 
 int main(void) {
     read_fixtures();
+    /* This call does not count. */
+    CHECK(groth16_public_size_for_zkey_buf(BYTES(zkey), &signals_size, ERROR) == 0);
     in_child(many_threads_with_small_stacks_make_the_first_call_and_share_a_prover);
     in_child(the_rounding_mode_and_exceptions_stay_with_the_caller);
     in_child(a_generator_can_trap_while_the_caller_blocks_all_signals);

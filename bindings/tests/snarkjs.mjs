@@ -90,7 +90,7 @@ test("calldata has the pairs of pi_b swapped", async () => {
 test("errors name their cause", async () => {
   await assert.rejects(groth16.fullProve(json("bad_input.json"), wasm, zkey), /Assert Failed/);
   await assert.rejects(groth16.fullProve({ ...input, salt: { words: [16], toJSON: () => "10" } }, wasm, zkey), /`salt/);
-  await assert.rejects(groth16.fullProve({ ...input, salt: 0.5 }, wasm, zkey), /`salt`/);
+  for (const salt of [0.5, undefined]) await assert.rejects(groth16.fullProve({ ...input, salt }, wasm, zkey), /`salt`/);
   await assert.rejects(groth16.prove(zkey, file("bad.wtns")), /does not satisfy/);
   await assert.rejects(groth16.fullProve(input, "absent.wasm", zkey), { code: "ENOENT" });
   await assert.rejects(groth16.fullProve(input, wasm), /TypeError: zkey: expected a path/);
@@ -125,9 +125,9 @@ test("a loaded circuit outlives its files, until it is closed", async () => {
   fs.copyFileSync(zkey, "copy.zkey");
   const circuit = await loadCircuit(wasm, "copy.zkey");
   fs.rmSync("copy.zkey");
-  await Promise.all(Array.from({ length: 20 }, () => assertValid(circuit.fullProve(input))));
-  await assertValid(circuit.prove(file("circuit.wtns")));
+  const proofs = [...Array.from({ length: 20 }, () => circuit.fullProve(input)), circuit.prove(file("circuit.wtns"))];
   await circuit.close();
+  for (const proof of proofs) await assertValid(proof);
   await assert.rejects(circuit.fullProve(input), /closed/);
 });
 

@@ -6,6 +6,8 @@ export async function use(zkey: Uint8Array): Promise<[Groth16Proof, boolean, str
   const witness = { type: "mem" };
   await wtns.calculate(input, "circuit.wasm", witness);
   await groth16.prove(zkey, witness);
+  // @ts-expect-error: this function only throws
+  await zKey.newZKey();
   // @ts-expect-error: the key is missing
   await groth16.fullProve(input, "circuit.wasm");
   const { proof, publicSignals } = await groth16.fullProve(input, "circuit.wasm", zkey, console, {}, { singleThread: true });

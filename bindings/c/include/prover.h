@@ -56,7 +56,9 @@ void groth16_prover_destroy(void *prover);
  *
  * Before each call, set both sizes to those of the buffers. With PROVER_OK, the buffers have JSON
  * and a NUL, and the sizes are the lengths without it. No failure changes these buffers. With
- * PROVER_ERROR_SHORT_BUFFER, the sizes are enough for any proof with this key. */
+ * PROVER_ERROR_SHORT_BUFFER, the sizes are enough for any proof with this key.
+ *
+ * A circuit without public signals gives `null`, as in rapidsnark. snarkjs expects `[]`. */
 int groth16_prover_prove(
     void *prover, const void *wtns, zkpnet_size wtns_size,
     char *proof, zkpnet_size *proof_size, char *public_signals, zkpnet_size *public_size,

@@ -13,7 +13,7 @@ use zkpnet_prover::environment::test_keys;
 use zkpnet_prover::{Curve, VerifyError};
 
 use pointers::{In, Out};
-use results::{Outputs, call, proof_size_max, public_size_max};
+use results::{Outputs, call, code, proof_size_max, public_size_max};
 
 /// The variable in which a caller gets a prover.
 type Handle = Out<Out<Circuit>>;
@@ -49,7 +49,7 @@ extern "C" fn groth16_public_size_for_zkey_buf(
     error: Out<u8>,
     error_size: u64,
 ) -> c_int {
-    call(&error, error_size, |_| tell_public_size(zkey.file("zkey", zkey_size), &size))
+    code(&error, error_size, tell_public_size(zkey.file("zkey", zkey_size), &size))
 }
 
 #[unsafe(no_mangle)]
@@ -59,7 +59,7 @@ extern "C" fn groth16_public_size_for_zkey_file(
     error: Out<u8>,
     error_size: u64,
 ) -> c_int {
-    call(&error, error_size, |_| tell_public_size(zkey.path("zkey_path"), &size))
+    code(&error, error_size, tell_public_size(zkey.path("zkey_path"), &size))
 }
 
 #[unsafe(no_mangle)]
@@ -210,6 +210,9 @@ extern "C" fn groth16_verify(
     let (code, reason) = match checked {
         Ok(Ok(())) => return 0,
         Ok(Err(reason @ (VerifyError::DoesNotHold | VerifyError::Proof(_)))) => (1, reason.into()),
+        Ok(Err(VerifyError::Json(reason))) => {
+            (2, Error::Other(format!("the proof or the public signals are malformed: {reason}")))
+        }
         Ok(Err(reason)) => (2, reason.into()),
         Err(reason) => (2, reason),
     };

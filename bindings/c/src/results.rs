@@ -29,7 +29,11 @@ pub(crate) fn call(
     error_size: u64,
     work: impl FnOnce(&'static Library) -> Result<(), Error> + Send,
 ) -> c_int {
-    let Err(reason) = Library::run(work) else { return 0 };
+    code(error, error_size, Library::run(work))
+}
+
+pub(crate) fn code(error: &Out<u8>, error_size: u64, result: Result<(), Error>) -> c_int {
+    let Err(reason) = result else { return 0 };
     error.write_text(error_size, &reason.to_string());
     match reason {
         Error::ShortBuffer { .. } => 2,

@@ -46,10 +46,7 @@ impl<T> Cache<T> {
         if let Some(value) = self.find(name) {
             return Ok(value);
         }
-        // Wiping a key takes time, so it is dropped outside of the entries' lock.
-        while let Some(evicted) = self.evict_for(file.length) {
-            drop(evicted);
-        }
+        while !self.has_room_for(file.length) && self.evict() {}
         let value = Arc::new(load(&mut file)?);
         if file.hash()? != name.0 {
             return Err(Error::Other(format!("{}: changed while it was read", file.kind)));
@@ -60,6 +57,13 @@ impl<T> Cache<T> {
         Ok(value)
     }
 
+    /// Drops the least recently used file. False if there is none.
+    pub(crate) fn evict(&self) -> bool {
+        // Wiping a key takes time, so it is dropped outside of the lock.
+        let evicted = self.entries().pop_front();
+        evicted.is_some()
+    }
+
     fn find(&self, name: Name) -> Option<Arc<T>> {
         let mut entries = self.entries();
         let place = entries.iter().position(|entry| entry.name == name)?;
@@ -68,10 +72,10 @@ impl<T> Cache<T> {
         entries.back().map(|entry| entry.value.clone())
     }
 
-    fn evict_for(&self, bytes: u64) -> Option<Entry<T>> {
-        let mut entries = self.entries();
+    fn has_room_for(&self, bytes: u64) -> bool {
+        let entries = self.entries();
         let needed = bytes + entries.iter().map(|entry| entry.bytes).sum::<u64>();
-        (needed > self.bytes_max || entries.len() >= ENTRIES_MAX).then(|| entries.pop_front())?
+        needed <= self.bytes_max && entries.len() < ENTRIES_MAX
     }
 
     fn entries(&self) -> MutexGuard<'_, VecDeque<Entry<T>>> {

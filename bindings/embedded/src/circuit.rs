@@ -9,7 +9,6 @@ use zkpnet_prover::{Description, Log, Proof, TestKeys, Witness, WitnessError};
 use crate::content::Content;
 use crate::error::Error;
 use crate::library::{Key, Library};
-use crate::memory::check_room;
 use crate::turns::Turn;
 
 /// It keeps its files loaded, even after the caches have dropped them.
@@ -50,7 +49,7 @@ impl Circuit {
     pub fn with_witness(&self, wtns: Content<'_>) -> Result<Job<'_>, Error> {
         let mut file = wtns.open("wtns")?;
         self.job(|| {
-            check_room(file.length)?;
+            self.library.make_room(file.length)?;
             Ok(Witness::read(file.reader()?).map_err(WitnessError::File)?)
         })
     }
@@ -66,6 +65,7 @@ impl Circuit {
         if own != curve {
             return Err(Error::Other(format!("the witness is for {own}, and the key for {curve}")));
         }
+        self.library.make_room(key.proof_bound().on(rayon::current_num_threads()))?;
         Ok(Job { key, witness, _turn })
     }
 }
@@ -80,7 +80,6 @@ impl Job<'_> {
     }
 
     pub fn prove(self) -> Result<Proof, Error> {
-        check_room(self.key.proof_bound().on(rayon::current_num_threads()))?;
         let proof = self.key.prove_witness(&self.witness);
         rayon::spawn_broadcast(|_| wipe_stack());
         Ok(proof?)

@@ -29,9 +29,10 @@ impl<'a> Content<'a> {
         Ok(Opened { kind, length, place })
     }
 
-    /// The number of public signals of a `.zkey`.
+    /// The number of public signals of a `.zkey`. This does not start the library, so a server can
+    /// size its buffers before it forks.
     pub fn public_signals(self) -> Result<u32, Error> {
-        Ok(self.open("zkey")?.as_key()?.header().public_signals)
+        crate::threads::caught(|| Ok(self.open("zkey")?.as_key()?.header().public_signals))
     }
 
     /// The `verification_key.json` of a `.zkey`.

@@ -51,7 +51,7 @@ impl From<ProveError> for Error {
             // The prover's own message asks for an `.r1cs`, which no binding takes.
             ProveError::FalseProof => Self::other(
                 "no valid proof: either the witness does not satisfy the circuit, or the key is \
-                 stale or damaged; `zkpnet wtns check` tells which",
+                 stale or damaged",
             ),
             other => Self::Prove(other),
         }

@@ -11,7 +11,7 @@ use zkpnet_prover::{Limits, LoadError, Log, Source, TestKeys, VerifyingKey};
 use crate::cache::Cache;
 use crate::content::Content;
 use crate::error::Error;
-use crate::memory::{Release, check_room};
+use crate::memory::{self, Release};
 use crate::threads;
 use crate::turns::Turns;
 
@@ -52,7 +52,8 @@ impl Library {
 
     fn start() -> Result<Self, Error> {
         threads::silence_panics();
-        let text = std::env::var_os(KEY_CACHE_MIB).unwrap_or_else(|| "2048".into());
+        let text = std::env::var_os(KEY_CACHE_MIB).filter(|text| !text.is_empty());
+        let text = text.unwrap_or_else(|| "2048".into());
         let mib: u32 = text.to_str().and_then(|it| it.parse().ok()).ok_or_else(|| {
             Error::Other(format!("{KEY_CACHE_MIB}: expected a whole number, found {text:?}"))
         })?;
@@ -74,7 +75,7 @@ impl Library {
         })
     }
 
-    /// Runs a call, and waits for it. A panic becomes an error. All other work of this crate must
+    /// Runs a call, and waits for it. A panic becomes an error. Whatever computes must
     /// happen inside this function or [`Self::spawn`].
     pub fn run<T: Send>(
         work: impl FnOnce(&'static Self) -> Result<T, Error> + Send,
@@ -96,13 +97,17 @@ impl Library {
         self.turns.at_once
     }
 
+    pub(crate) fn make_room(&self, bytes: u64) -> Result<(), Error> {
+        memory::make_room(bytes, || self.keys.evict())
+    }
+
     pub(crate) fn key(&self, zkey: Content<'_>, test_keys: TestKeys) -> Result<Arc<Key>, Error> {
         let mut file = zkey.open("zkey")?;
         // A file of another kind is neither hashed, nor does it evict a key.
         file.as_key()?;
         self.keys.get(file, test_keys, |file| {
             // A key on BLS12-381 takes a third more than its file.
-            check_room(file.length + file.length / 3)?;
+            self.make_room(file.length + file.length / 3)?;
             let _release = Release;
             Ok(Key {
                 circuit: zkpnet_prover::Circuit::of_key(file.as_key()?, test_keys)?,
@@ -116,7 +121,7 @@ impl Library {
         check_generator_size(file.length, LIMITS)?;
         self.generators.get(file, TestKeys::Refuse, |file| {
             // Compiling makes several copies.
-            check_room(8 * file.length)?;
+            self.make_room(8 * file.length)?;
             let mut module = vec![0; file.length as usize];
             let read = file.reader()?.read_exact(&mut module);
             read.map_err(|error| LoadError::of_system("wasm", error))?;

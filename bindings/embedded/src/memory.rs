@@ -12,21 +12,25 @@ static ALLOCATOR: Wiping<System> = Wiping(System);
 
 /// Rust ends the process when an allocation fails, as under `ulimit -v`. So large work first asks
 /// for its estimated memory, without touching it.
-pub(crate) fn check_room(bytes: u64) -> Result<(), Error> {
-    if !is_granted(bytes) {
-        zkpnet_allocator::make_way_for(u64::MAX);
-        if !is_granted(bytes) {
-            let mib = bytes.div_ceil(1 << 20);
-            return Err(Error::Other(format!("out of memory: the system refuses {mib} MiB")));
+/// `evict` drops a cached key, and tells whether there was one.
+pub(crate) fn make_room(bytes: u64, evict: impl Fn() -> bool) -> Result<(), Error> {
+    // Large blocks are rounded up, and `malloc` reserves this much for a new thread.
+    let size = usize::try_from(bytes).unwrap_or(usize::MAX).saturating_add(64 << 20);
+    if is_granted(size) {
+        return Ok(());
+    }
+    zkpnet_allocator::make_way_for(u64::MAX);
+    while !is_granted(size) {
+        if !evict() {
+            let mib = size.div_ceil(1 << 20);
+            return Err(Error::Other(format!("out of memory: the system refuses {mib} MiB more")));
         }
     }
     Ok(())
 }
 
 #[allow(unsafe_code)]
-fn is_granted(bytes: u64) -> bool {
-    // Large blocks are rounded up, and threads need stacks.
-    let size = usize::try_from(bytes).unwrap_or(usize::MAX).saturating_add(64 << 20);
+fn is_granted(size: usize) -> bool {
     let (access, kind) = (libc::PROT_READ | libc::PROT_WRITE, libc::MAP_PRIVATE | libc::MAP_ANON);
     // SAFETY: the system chooses addresses that nothing uses, and only those are unmapped.
     unsafe {
@@ -41,5 +45,19 @@ pub(crate) struct Release;
 impl Drop for Release {
     fn drop(&mut self) {
         zkpnet_allocator::make_way_for(u64::MAX);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::cell::Cell;
+
+    #[test]
+    fn keys_are_evicted_only_if_the_system_refuses_and_before_the_call_fails() {
+        let keys = Cell::new(3_u8);
+        let evict = || keys.replace(keys.get().saturating_sub(1)) > 0;
+        assert_eq!((make_room(1, evict).is_ok(), keys.get()), (true, 3));
+        assert_eq!((make_room(1 << 60, evict).is_ok(), keys.get()), (false, 0));
     }
 }

@@ -75,16 +75,16 @@ fn isolated<T>(work: impl FnOnce() -> Result<T, Error>) -> Result<T, Error> {
         }
         libc::pthread_sigmask(libc::SIG_SETMASK, &raw const blocked, std::ptr::null_mut());
     }
-    let result = panic::catch_unwind(AssertUnwindSafe(|| below(work)));
+    let result = caught(work);
     // The C library reuses the stack for the host's next thread.
     zkpnet_groth16::wiped::wipe_stack();
-    result.unwrap_or_else(|_| Err(defect()))
+    result
 }
 
-/// Keeps the work's variables in the part of the stack that is wiped.
+/// Inlined, the work's variables would be above the part of the stack that is wiped.
 #[inline(never)]
-fn below<T>(work: impl FnOnce() -> T) -> T {
-    work()
+pub(crate) fn caught<T>(work: impl FnOnce() -> Result<T, Error>) -> Result<T, Error> {
+    panic::catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|_| Err(defect()))
 }
 
 fn defect() -> Error {
