@@ -13,7 +13,11 @@ packages=$(realpath "${1:-$temporary/packages}")
 cd "$(dirname "$0")/.."
 unset ZKPNET_ALLOW_TEST_KEY
 
+# Optimised, wasmparser tests a field of an enum before its tag. valgrind reports that, and a release
+# has no symbols by which to suppress it.
+checks_undefined=no
 if [ $# = 0 ]; then
+    checks_undefined=yes
     # With `-p`, cargo would compile the prover again, with other features.
     cargo build --locked --quiet --workspace
     "$(cargo test --locked --quiet --workspace --lib --no-run --message-format json |
@@ -58,7 +62,7 @@ example_of_the_manual() {
 # valgrind emulates FMA slowly. scripts/sanitize.sh checks those kernels.
 under_valgrind() {
     ZKPNET_PROVER__INSTRUCTIONS=portable silently valgrind --quiet --error-exitcode=1 --leak-check=full --show-leak-kinds=definite \
-        --errors-for-leak-kinds=definite --fair-sched=yes ./interface
+        --errors-for-leak-kinds=definite --undef-value-errors="$checks_undefined" --fair-sched=yes ./interface
 }
 
 in_go() {
