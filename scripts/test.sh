@@ -91,7 +91,8 @@ build_evm() {
             cargo build --locked --quiet --manifest-path tests/evm/Cargo.toml --target-dir "$target"
 }
 
-compiled() { cargo "$@" --locked --quiet --message-format json | jq -r '.filenames[]?' | sort -u; }
+# The .rlib of a selected package has no hash in its name. Its .rmeta has.
+compiled() { cargo "$@" --locked --quiet --message-format json | jq -r '.filenames[]?' | grep -v '[.]rlib$' | sort -u; }
 
 # A crate whose features or profile differ between `cargo run`, `cargo test` and `--workspace` is
 # compiled twice, with all that depends on it. tests/support/Cargo.toml can turn a feature on for all.
