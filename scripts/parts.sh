@@ -7,12 +7,14 @@
 #   scripts/parts.sh --environment    prints the variables with which the tests find the parts
 #
 # Debian's packages go to the system. The rest goes to ${XDG_CACHE_HOME:-~/.cache}/zkpnet.
+# With ZKPNET_LONG set, it also installs what only the long tests use: QEMU and Kubernetes.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 cache="${XDG_CACHE_HOME:-$HOME/.cache}/zkpnet"
 node="$cache/node-22" seaweedfs="$cache/seaweedfs-4.18" python="$cache/python"
-PATH="$node/bin:$PATH:$seaweedfs/bin"
+helm="$cache/helm-4.2" kubernetes="$cache/kubernetes-1.34"
+PATH="$node/bin:$kubernetes/bin:$PATH:$seaweedfs/bin:$helm/bin"
 
 # A command or the pattern of a path, and the Debian package that has it.
 tools='
@@ -45,8 +47,16 @@ valgrind                            valgrind
 go                                  golang-go
 wat2wasm                            wabt
 '
+# Docker's engine usually brings containerd and runc. Then Debian's, which could displace it, are not installed.
+long_tools='
+qemu-x86_64                         qemu-user
+containerd                          containerd
+runc                                runc
+/usr/lib/cni/bridge                 containernetworking-plugins
+catatonit                           catatonit
+'
 has() { command -v "$1" > /dev/null; }
-if [ -n "${ZKPNET_LONG:-}" ]; then tools+=$'qemu-x86_64 qemu-user\n'; fi
+if [ -n "${ZKPNET_LONG:-}" ]; then tools+="$long_tools"; fi
 # A test builds circom's C++ generator.
 if has circom; then
     tools+=$'make make\n/usr/include/gmpxx.h libgmp-dev\n/usr/include/nlohmann/json.hpp nlohmann-json3-dev'
@@ -66,6 +76,12 @@ missing_packages() {
 # tests/clients loads an ES module with `require`, which Node.js can do since 20.19.
 has_node() { node -e 'process.exit(process.features.require_module ? 0 : 1)' 2> /dev/null; }
 
+# What tests/kubernetes/node/start.sh runs.
+lacks_kubernetes() {
+    [ -n "${ZKPNET_LONG:-}" ] &&
+        ! hash kube-{apiserver,controller-manager,scheduler,proxy} kubelet kubectl etcd coredns 2> /dev/null
+}
+
 obstacles() {
     if [ "$(id -u)" != 0 ]; then
         echo "root, for packages, containers and network namespaces"
@@ -82,6 +98,8 @@ obstacles() {
     if ! has micromamba; then
         has weed || echo "SeaweedFS (weed), or micromamba to install it"
         has_node || echo "Node.js 20.19 or newer, or micromamba to install it"
+        has helm || echo "Helm, or micromamba to install it"
+        if lacks_kubernetes; then echo "Kubernetes 1.34, etcd and CoreDNS, or micromamba to install them"; fi
         has actionlint || echo "actionlint, or micromamba to install it"
     fi
 }
@@ -144,6 +162,11 @@ case "$*" in
         has_node || micromamba create -y -q -p "$node" -c conda-forge nodejs=22
         # The server with the API of S3. Debian has none.
         has weed || micromamba create -y -q -p "$seaweedfs" -c conda-forge seaweedfs=4.18
+        has helm || micromamba create -y -q -p "$helm" -c conda-forge kubernetes-helm=4.2
+        if lacks_kubernetes; then
+            micromamba create -y -q -p "$kubernetes" -c conda-forge \
+                kubernetes-{server,node,client}=1.34 etcd=3.4 coredns=1.8
+        fi
         install_python
         start_docker
         docker/ci/images.sh
