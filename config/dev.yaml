@@ -13,7 +13,7 @@ coordinator:
   # on every coordinator. Default: `coordinator-local` for demo and dev, else the host's name.
   # id:
 
-# Authentication between the processes of a cluster.
+# The processes of a cluster, and the authentication between them.
 cluster:
   # File with the cluster token, at least 16 characters. A process with the token can connect as a
   # member or a worker, and can use the admin routes. Certificates (`raft.tls_enabled`,
@@ -306,5 +306,6 @@ tracing:
 
 # Shutdown of the process.
 shutdown:
-  # Time to shut down after SIGTERM. The process waits no longer for proofs in progress.
+  # Time to shut down after SIGTERM. A worker finishes its proofs in this time. On a spot machine,
+  # set it to the notice.
   grace: 20s

@@ -134,7 +134,8 @@ groups:
           summary: '{{ $value | printf "%.0f" }} leases were lost within 15 minutes: workers fall silent.'
 
       - alert: ZkpnetWorkerDown
-        expr: up{job="zkpnet-worker"} == 0
+        # A worker that has stopped cleanly does not answer either, but it is not lost.
+        expr: up{job="zkpnet-worker"} == 0 unless on () max(zkpnet_workers{state="dead"}) == 0
         for: 2m
         labels: {severity: warning}
         annotations:

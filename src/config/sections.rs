@@ -24,7 +24,7 @@ section! {
 }
 
 section! {
-    /// Authentication between the processes of a cluster.
+    /// The processes of a cluster, and the authentication between them.
     ClusterConfig = "cluster"
     /// File with the cluster token, at least 16 characters. A process with the token can connect as
     /// a member or a worker, and can use the admin routes. Certificates (`raft.tls_enabled`,
@@ -33,6 +33,9 @@ section! {
     token_file: Option<PathBuf> = Unset, Type, Roles::ALL;
     /// Start even if others on the network can reach this process without a token or certificate.
     insecure: bool = Same("false"), Type, Roles::ALL;
+    /// How long a task may wait while no worker is active, before `/health` reports `no_worker`.
+    /// An autoscaler starts one in this time. After the loss of a worker, it is reported at once.
+    worker_wait: Duration = Same("5m"), Between("0ms", "24h"), Roles::CLUSTER;
 }
 
 section! {
@@ -455,7 +458,8 @@ section! {
 section! {
     /// Shutdown of the process.
     ShutdownConfig = "shutdown"
-    /// Time to shut down after SIGTERM. The process waits no longer for proofs in progress.
+    /// Time to shut down after SIGTERM. A worker finishes its proofs in this time. On a spot
+    /// machine, set it to the notice.
     grace: Duration = Same("20s"), Between("0ms", "1h"), Roles::ALL;
 }
 

@@ -100,6 +100,10 @@ impl Ledger {
                 self.advance_now(*at);
                 self.lose_worker(worker, *incarnation, effects)
             }
+            Command::RetireWorker { worker, session, at } => {
+                self.advance_now(*at);
+                self.retire_worker(worker, *session, effects)
+            }
             Command::GrantLease { term: proposed, task, attempt, worker, incarnation, at } => {
                 check_term(*proposed, term)?;
                 self.advance_now(*at);
@@ -146,7 +150,7 @@ impl Ledger {
                 self.check_lease(*task, *attempt, None)?;
                 self.revoke_lease(*task, effects);
                 self.meta.counters.leases_lost += 1;
-                self.lose_lease(*task, AttemptEnd::LeaseExpired, effects);
+                self.lose_lease(*task, AttemptEnd::LeaseExpired, false, effects);
                 Ok(Reply::Done)
             }
             Command::AdvanceClock { at } => {
@@ -158,6 +162,7 @@ impl Ledger {
             Command::Archived { term: proposed, position } => {
                 self.archived(*proposed, term, *position, effects)?;
                 self.forget_finished(effects);
+                self.forget_departed(effects);
                 if self.next_sweep_at() == Some(UnixMillis(0)) {
                     effects.events.push(Event::OutboxChanged);
                 }

@@ -219,6 +219,14 @@ pub enum Command {
     /// Changes a circuit's key, and records that the leader has checked it. Needs version 7 of the
     /// rules.
     CheckedKey(Box<CheckedKey>),
+    /// A worker has stopped in order, and leaves the list. Its leases return to the queue, and use
+    /// up no attempt. Needs version 7 of the rules.
+    RetireWorker {
+        worker: WorkerId,
+        /// Names the process. Incarnations begin again when a worker's record is deleted.
+        session: u64,
+        at: UnixMillis,
+    },
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -323,6 +323,9 @@ impl RulesVersion {
     pub const PROGRAMS: Self = Self(6);
     /// The first rules that record the checks of keys.
     pub const KEY_CHECKS: Self = Self(7);
+    /// The first rules that tell a worker that has stopped from a lost one.
+    #[doc(hidden)]
+    pub const DEPARTURES: Self = Self(7);
 }
 
 impl Default for RulesVersion {

@@ -23,6 +23,7 @@ mod command;
 mod conventions;
 mod deleted;
 mod deliveries;
+mod departures;
 mod fair_queue;
 mod history;
 mod ids;
@@ -56,6 +57,7 @@ mod tests;
 mod time;
 mod versions;
 mod webhooks;
+mod work;
 mod workers;
 
 pub use activity::Queue;

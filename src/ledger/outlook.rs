@@ -43,7 +43,7 @@ impl Ledger {
     ) -> Outlook {
         let now = now.max(self.meta.now);
         let waiting_for = self.waiting_for(task, now, memory_max);
-        let estimate = Estimate { ledger: self, usual: self.usual_durations(), now };
+        let estimate = Estimate { ledger: self, usual: self.usual_durations(reported_ms), now };
         let usual = estimate.usual.get(&task.circuit).copied();
         let mut tasks_ahead = None;
         let starts_in_ms = match &task.state {
@@ -89,14 +89,16 @@ impl Ledger {
     }
 
     /// The median duration of recent proofs, by circuit.
-    fn usual_durations(&self) -> BTreeMap<&CircuitId, u64> {
+    pub(super) fn usual_durations(
+        &self,
+        duration_of: fn(&Task) -> Option<u64>,
+    ) -> BTreeMap<&CircuitId, u64> {
         let mut recent: BTreeMap<&CircuitId, Vec<u64>> = BTreeMap::new();
         for (_, id) in self.index.finished.iter().rev().take(EXAMINED_MAX) {
             let Some(task) = self.tasks.get(id) else { continue };
-            let TaskState::Completed { timings, .. } = &task.state else { continue };
+            let Some(duration) = duration_of(task) else { continue };
             let durations = recent.entry(&task.circuit).or_default();
             if durations.len() < SAMPLES_MAX {
-                let duration = timings.proving_ms.saturating_add(timings.verifying_ms);
                 durations.push(duration.min(DURATION_MS_MAX));
             }
         }
@@ -106,6 +108,11 @@ impl Ledger {
         };
         recent.into_iter().filter_map(median).collect()
     }
+}
+
+fn reported_ms(task: &Task) -> Option<u64> {
+    let TaskState::Completed { timings, .. } = &task.state else { return None };
+    Some(timings.proving_ms.saturating_add(timings.verifying_ms))
 }
 
 struct Estimate<'a> {

@@ -107,6 +107,13 @@ impl Ledger {
         }
     }
 
+    /// Lets the preparation of a worker that stops wait for another one.
+    pub(super) fn return_preparation(&mut self, holder: (&WorkerId, u64), effects: &mut Effects) {
+        let Some(held) = self.preparations().find(|it| it.holder() == Some(holder)) else { return };
+        let returned = Preparation { state: PreparationState::Waiting, ..held.clone() };
+        self.put_blob(BlobRecord::Preparation(Box::new(returned)), effects);
+    }
+
     /// Whether this process is registered under the worker's name, and is not lost.
     #[must_use]
     pub fn is_running(&self, worker: &WorkerId, session: u64) -> bool {

@@ -10,6 +10,8 @@ use super::record::{UserCircuit, Worker};
 use super::state::Ledger;
 use super::task::Task;
 
+const PREFIX: &str = "witness.";
+
 /// The capability of a worker that has the witness program for a tenant's circuit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WitnessProgram([u8; CircuitId::LENGTH_MAX]);
@@ -23,7 +25,7 @@ impl WitnessProgram {
     /// of its digits. The worker compares all of them before it runs the program.
     #[must_use]
     pub fn new(tenant: &TenantName, constraints: Digest) -> Self {
-        let name = format!("witness.{tenant}.{constraints}");
+        let name = format!("{PREFIX}{tenant}.{constraints}");
         Self(std::array::from_fn(|place| name.as_bytes().get(place).copied().unwrap_or(b'0')))
     }
 
@@ -38,6 +40,13 @@ impl WitnessProgram {
     }
 }
 
+impl Worker {
+    /// The capabilities that stand for witness programs.
+    pub(super) fn programs(&self) -> impl Iterator<Item = &str> {
+        self.circuits.iter().map(CircuitId::as_str).filter(|name| name.starts_with(PREFIX))
+    }
+}
+
 impl Task {
     /// The digest of the circuit's constraints, if the task needs a witness program for them.
     #[must_use]
@@ -48,6 +57,12 @@ impl Task {
 }
 
 impl Ledger {
+    /// Whether a worker has registered with this capability, even if it is lost or has left.
+    #[doc(hidden)]
+    pub fn knows_program(&self, capability: &CircuitId) -> bool {
+        self.workers.values().any(|worker| worker.circuits.contains(capability))
+    }
+
     /// What [`Task::program`] will say about the task of this submission.
     #[must_use]
     pub fn program_for(&self, new: &NewTask) -> Option<Digest> {

@@ -301,9 +301,9 @@ impl Ledger {
         self.circuits.get(id)
     }
 
-    /// The workers, ordered by name.
+    /// The workers that have not left, ordered by name.
     pub fn workers(&self) -> impl Iterator<Item = &Worker> {
-        self.workers.values()
+        self.workers.values().filter(|worker| !worker.has_left())
     }
 
     #[must_use]

@@ -144,6 +144,10 @@ impl FormerVersion {
 pub const WORKER_CAPACITY_MAX: u32 = 1024;
 
 impl Worker {
+    pub(super) fn has_left(&self) -> bool {
+        self.state == WorkerState::Lost && self.lost_at.is_none()
+    }
+
     /// Whether the worker has the capability [`CircuitId::USERS_AS_SHIPPED`].
     #[must_use]
     pub fn is_newer(&self) -> bool {
@@ -181,6 +185,7 @@ pub struct Worker {
     pub version: Box<str>,
     pub state: WorkerState,
     pub registered_at: UnixMillis,
+    /// `None` in the state `Lost` means that the worker has left the list.
     pub lost_at: Option<UnixMillis>,
 }
 

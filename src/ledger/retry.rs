@@ -45,13 +45,21 @@ impl Ledger {
         }
     }
 
-    /// Ends a lease that expired, or whose worker was lost. If the worker had not started to prove,
-    /// the task is not to blame. This then uses up no attempt, unless it happens repeatedly.
-    pub(super) fn lose_lease(&mut self, id: TaskId, end: AttemptEnd, effects: &mut Effects) {
+    /// Ends a lease that expired, or whose worker was lost. The task is not to blame if the worker
+    /// had not started to prove, or had announced its own end. This then uses up no attempt, unless
+    /// it happens repeatedly.
+    pub(super) fn lose_lease(
+        &mut self,
+        id: TaskId,
+        end: AttemptEnd,
+        is_announced: bool,
+        effects: &mut Effects,
+    ) {
         let lease = self.task(id).and_then(Task::lease);
         let is_begun = lease.is_some_and(|lease| lease.started_at.is_some());
-        if self.rules >= RulesVersion(2) && !is_begun && self.put_back_in_a_row(id) < RESTARTS_FREE
-        {
+        let is_excused = self.rules >= RulesVersion(2) && !is_begun
+            || self.rules >= RulesVersion::DEPARTURES && is_announced;
+        if is_excused && self.put_back_in_a_row(id) < RESTARTS_FREE {
             self.put_back(id, AttemptEnd::Returned, effects);
         } else {
             self.use_up_attempt(id, end, effects);

@@ -172,7 +172,13 @@ impl Ledger {
             .map(|worker| worker.id.clone())
             .take(Policy::SWEEP_MAX)
             .collect();
-        old.into_iter().for_each(|id| self.forget_worker(id, effects));
+        for id in old {
+            match self.rules < RulesVersion::DEPARTURES {
+                true => self.forget_worker(id, effects),
+                false => self.unlist_worker(&id, effects),
+            }
+        }
+        self.forget_departed(effects);
     }
 
     pub(super) fn forget_worker(&mut self, id: WorkerId, effects: &mut Effects) {

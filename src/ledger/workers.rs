@@ -49,17 +49,18 @@ impl Ledger {
     }
 
     /// If the maximum number of workers is registered, deletes the worker that was lost first.
-    /// Workers whose latest change the archive does not have yet are deleted only if there is no
-    /// other. If no worker is lost, the new worker is rejected.
+    /// Workers that have left, or whose latest change the archive does not have yet, are deleted
+    /// only if there is no other. If no worker is lost, the new worker is rejected.
     fn make_room_for_worker(&mut self, effects: &mut Effects) -> Result<(), Rejection> {
         let Err(full) =
             check_limit(self.workers.len(), Policy::WORKERS_MAX, LimitedResource::Workers)
         else {
             return Ok(());
         };
-        let lost = self.workers.values().filter_map(|worker| {
-            let is_awaited = !self.may_forget_worker(&worker.id);
-            Some((is_awaited, worker.lost_at?, &worker.id))
+        let lost = self.workers.values().filter(|worker| worker.state == WorkerState::Lost);
+        let lost = lost.map(|worker| {
+            let is_needed = worker.has_left() || !self.may_forget_worker(&worker.id);
+            (is_needed, worker.lost_at, &worker.id)
         });
         let (_, _, id) = lost.min().ok_or(full)?;
         self.forget_worker(id.clone(), effects);
@@ -97,7 +98,7 @@ impl Ledger {
         }
     }
 
-    fn leased_to(&self, worker: &WorkerId) -> Vec<TaskId> {
+    pub(super) fn leased_to(&self, worker: &WorkerId) -> Vec<TaskId> {
         self.index.leased.get(worker).into_iter().flatten().copied().collect()
     }
 
@@ -143,21 +144,18 @@ impl Ledger {
         if worker.state == WorkerState::Lost {
             return Ok(Reply::Done);
         }
+        let was_draining = worker.state == WorkerState::Draining;
         worker.state = WorkerState::Lost;
         worker.lost_at = Some(now);
         effects.touched.insert(RecordKey::Worker(id.clone()));
         effects.events.push(Event::WorkerLost { worker: id.clone(), incarnation });
         self.tell_archive(OutboxItem::Worker(id.clone()), effects);
-        self.release_leases_of(id, effects);
-        Ok(Reply::Done)
-    }
-
-    fn release_leases_of(&mut self, worker: &WorkerId, effects: &mut Effects) {
-        for task in self.leased_to(worker) {
+        for task in self.leased_to(id) {
             self.revoke_lease(task, effects);
             self.meta.counters.leases_lost += 1;
-            self.lose_lease(task, AttemptEnd::WorkerLost, effects);
+            self.lose_lease(task, AttemptEnd::WorkerLost, was_draining, effects);
         }
+        Ok(Reply::Done)
     }
 }
 

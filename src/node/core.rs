@@ -214,6 +214,7 @@ impl Core {
             key_origin_min: parts::key_origin_min(config),
         };
         let tasks = Tasks::launch(&guardian, parts).await;
+        let tasks = tasks.waiting_for_workers(config.cluster.worker_wait);
         let keys = start_key_keeper(config, &guardian, &raft_node, &store, &blobs, workshop).await;
         Ok(Self {
             cluster: ClusterService::new(raft.clone())

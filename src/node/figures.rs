@@ -7,6 +7,10 @@ use zkpnet_base::telemetry::{Page, Source, disk_space, table};
 use zkpnet_ledger::{CircuitId, Ledger, WorkerState};
 use zkpnet_raft::{MemberRole, RaftService, Role};
 
+/// The values of the label `memory_gib`. All are always exported, so that an autoscaler can tell
+/// no work from no data.
+const MEMORY_CLASSES_GIB: [u64; 7] = [1, 2, 4, 8, 16, 32, 64];
+
 /// Reads the metrics of a node that holds the ledger.
 pub(super) struct NodeFigures {
     pub(super) raft: RaftService,
@@ -76,6 +80,8 @@ struct Queues {
     limit_tasks: u64,
     limit_bytes: u64,
     workers: BTreeMap<CircuitId, u64>,
+    /// The waiting and the running work of each class of memory.
+    work_ms: [[f64; 2]; MEMORY_CLASSES_GIB.len()],
 }
 
 impl Queues {
@@ -88,7 +94,14 @@ impl Queues {
             limit_tasks: ledger.policy().open_tasks_max,
             limit_bytes: ledger.policy().open_input_bytes_max,
             workers: BTreeMap::new(),
+            work_ms: Default::default(),
         };
+        for (bytes, work) in ledger.open_work() {
+            let class = MEMORY_CLASSES_GIB.partition_point(|gib| gib << 30 < bytes);
+            let [waiting, running] = &mut queues.work_ms[class.min(MEMORY_CLASSES_GIB.len() - 1)];
+            *waiting += work.waiting_ms as f64;
+            *running += work.running_ms as f64;
+        }
         for (circuit, waiting, first) in ledger.queues() {
             queues.waiting.push((circuit.clone(), waiting));
             queues.workers.insert(circuit.clone(), 0);
@@ -119,6 +132,11 @@ impl Queues {
         page.by_label(&table::QUEUE_TASKS, by_public_name(self.waiting, u64::saturating_add));
         page.by_label(&table::QUEUE_HEAD_AGE, by_public_name(self.head_ages_seconds, f64::max));
         page.value(&table::QUEUE_DELAYED, self.delayed);
+        let work = MEMORY_CLASSES_GIB.iter().zip(self.work_ms).flat_map(|(gib, of_class)| {
+            let by_state = ["waiting", "running"].into_iter().zip(of_class);
+            by_state.map(move |(state, ms)| ([state.to_owned(), gib.to_string()], ms / 1e3))
+        });
+        page.by_labels(&table::WORK, work);
         page.value(&table::WEBHOOK_PENDING, self.webhook_messages);
         page.value(&table::QUEUE_LIMIT, self.limit_tasks);
         page.value(&table::OPEN_INPUT_LIMIT, self.limit_bytes);

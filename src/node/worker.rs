@@ -13,6 +13,7 @@ use serde::Serialize;
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::pin::pin;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,9 +32,9 @@ use zkpnet_sealing::InputFile;
 use zkpnet_store::bucket::Downloader;
 use zkpnet_store::{KeyStore, Store};
 
-/// This fraction of a shutdown's grace (one fourth) is reserved to return leases, store
-/// unacknowledged proofs, and close.
-const CLOSING_SHARE: u32 = 4;
+/// The end of a shutdown's grace is reserved to return leases, store unacknowledged proofs, and
+/// leave. This is enough for an election. A short grace reserves only a fourth.
+const CLOSING_TIME: Duration = Duration::from_secs(2);
 
 /// Runs a worker until SIGTERM or SIGINT, and then stops it in order. Leases are finished and
 /// acknowledged, or returned. Proofs that were not acknowledged are stored for the next start.
@@ -145,6 +146,19 @@ impl WorkerNode {
         Ok(Self { session, spool, guardian, given_up, server, readiness, loops })
     }
 
+    fn store_unreported(&self) {
+        let left = self.session.unreported();
+        if !left.is_empty() {
+            tracing::warn!(
+                proofs = left.len(),
+                "proofs that no coordinator has acknowledged wait for the next start"
+            );
+        }
+        if let Err(error) = self.spool.write(&left) {
+            tracing::error!(%error, "unacknowledged proofs are lost");
+        }
+    }
+
     /// The address for health and metrics.
     const fn addr(&self) -> SocketAddr {
         self.server.addr()
@@ -161,18 +175,15 @@ impl RunningNode for WorkerNode {
 
     async fn shutdown(self, grace: Duration) {
         self.readiness.set_draining();
-        let closing = grace / CLOSING_SHARE;
-        self.session.drain(grace.saturating_sub(closing)).await;
-        let left = self.session.unreported();
-        if !left.is_empty() {
-            tracing::warn!(
-                proofs = left.len(),
-                "proofs that no coordinator has acknowledged wait for the next start"
-            );
+        let closing = CLOSING_TIME.min(grace / 4);
+        let mut drain = pin!(self.session.drain(grace - closing));
+        if tokio::time::timeout(grace - closing, &mut drain).await.is_err() {
+            // With a leader that hangs, the machine may be gone before the leases are returned.
+            self.store_unreported();
+            drain.await;
         }
-        if let Err(error) = self.spool.write(&left) {
-            tracing::error!(%error, "unacknowledged proofs are lost");
-        }
+        self.store_unreported();
+        self.session.leave(closing).await;
         if tokio::time::timeout(closing, self.server.stop()).await.is_err() {
             tracing::debug!("some HTTP connections did not end in time");
         }

@@ -33,7 +33,8 @@ use zkpnet_actors::preparer::PreparationLink;
 use zkpnet_actors::prover_pool::{CurrentCircuit, FetchError, Held, KeySource};
 use zkpnet_actors::session::{CallError, Coordinator};
 use zkpnet_actors::worker_registry::{
-    Drain, Heartbeat, Order, Register, Registered, Report, WorkerLink, WorkerStanding,
+    Depart, Drain, Heartbeat, Notice, Order, Register, Registered, Report, WorkerLink,
+    WorkerStanding,
 };
 use zkpnet_base::client::Addresses;
 use zkpnet_base::common::lock;
@@ -441,10 +442,21 @@ impl Coordinator for RemoteCoordinator {
     }
 
     fn drain(&self, drain: Drain) -> BoxFuture<'_, Result<(), CallError>> {
+        self.depart(Depart(drain, Notice::Unknown))
+    }
+
+    fn depart(&self, Depart(drain, notice): Depart) -> BoxFuture<'_, Result<(), CallError>> {
         Box::pin(async move {
-            let worker = drain.worker.as_str().to_owned();
-            let (incarnation, session) = (drain.incarnation.0, drain.session.unwrap_or_default());
-            let message = self.0.request(proto::DrainRequest { worker, incarnation, session });
+            let message = self.0.request(proto::DrainRequest {
+                worker: drain.worker.as_str().to_owned(),
+                incarnation: drain.incarnation.0,
+                session: drain.session.unwrap_or_default(),
+                left_ms: match notice {
+                    Notice::Within(left) => Some(zkpnet_base::common::millis(left)),
+                    Notice::Unknown | Notice::Gone => None,
+                },
+                is_gone: notice == Notice::Gone,
+            });
             let call = async |mut client: WorkerClient<Channel>| client.drain(message).await;
             self.0.call(REGISTER_LIMIT, call).await.map(|_| ())
         })

@@ -25,7 +25,8 @@ use zkpnet_actors::circuits::{CircuitError, CircuitService};
 use zkpnet_actors::prover_pool::CurrentCircuit;
 use zkpnet_actors::runtime::AskError;
 use zkpnet_actors::worker_registry::{
-    Drain, Order, OrderSink, Registered, WorkerError, WorkerLink, WorkerRegistryHandle,
+    Depart, Drain, Notice, Order, OrderSink, Registered, WorkerError, WorkerLink,
+    WorkerRegistryHandle,
 };
 use zkpnet_base::log;
 use zkpnet_base::tls::{ClusterToken, TlsMaterial};
@@ -300,7 +301,12 @@ impl Worker for Service {
         let request = self.admit(request)?;
         let (worker, session) = (wire::worker(&request.worker)?, wire::session(request.session));
         let drain = Drain { worker, session, incarnation: Incarnation(request.incarnation) };
-        self.registry.drain(drain).await.map_err(|error| self.of_worker(error))?;
+        let notice = match request.left_ms {
+            _ if request.is_gone => Notice::Gone,
+            Some(left_ms) => Notice::Within(Duration::from_millis(left_ms)),
+            None => Notice::Unknown,
+        };
+        self.registry.depart(Depart(drain, notice)).await.map_err(|error| self.of_worker(error))?;
         Ok(Response::new(proto::DrainReply {}))
     }
 

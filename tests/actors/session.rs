@@ -14,8 +14,8 @@ use zkpnet::actors::runtime::CpuPool;
 use zkpnet::actors::session::Session;
 use zkpnet::actors::tasks::Cancel;
 use zkpnet::ledger::{
-    AttemptEnd, CircuitId, FailureCause, Incarnation, Ledger, Policy, TaskStatus, TenantId,
-    WorkerId, WorkerState,
+    AttemptEnd, BlobCommand, CircuitId, Command, FailureCause, FailureKind, Incarnation, Ledger,
+    Policy, RulesVersion, TaskStatus, TenantId, WorkerId, WorkerState,
 };
 
 fn state_of(ledger: &Ledger, worker: &str) -> Option<(WorkerState, Incarnation)> {
@@ -90,6 +90,67 @@ async fn a_drained_worker_gives_back_what_it_could_not_finish() {
     // The proof that the worker finishes afterwards still counts.
     gate.open();
     assert_eq!(rig.ended(task).await.task.status(), TaskStatus::Completed);
+    rig.stop().await;
+}
+
+#[actix_rt::test]
+async fn a_task_that_outlasts_the_notice_moves_at_once_and_its_proof_still_counts() {
+    let folder = tempfile::tempdir().unwrap();
+    let gate = Gate::closed();
+    let rig = Rig::single(folder.path(), Worker::Session(gate.prover()), LONG_LEASE).await;
+    let task = rig.submit(1).await;
+    let key = rig.ledger_says("it has begun", |ledger| {
+        let task = ledger.task(task).filter(|it| it.status() == TaskStatus::InProgress)?;
+        Some(ledger.key_of(task)?.proving_key)
+    });
+    // A key of this size takes days.
+    let (keys, at) = (vec![(key.await, 1 << 45)], rig.raft.now());
+    let note = BlobCommand::Note { inputs: Vec::new(), keys, others: Vec::new(), at };
+    rig.ledger_says("the rules", |it| (it.rules() == RulesVersion::NEWEST).then_some(())).await;
+    rig.raft.propose(Command::Blob(Box::new(note))).await.unwrap().reply.unwrap();
+    let session = rig.session.clone().unwrap();
+    let stop = actix_rt::spawn(async move {
+        session.drain(2 * LIMIT).await;
+        session.leave(LIMIT).await;
+    });
+    let used = rig.ledger_says("it is back in the queue", |ledger| {
+        Some(ledger.task(task).filter(|it| it.status() == TaskStatus::Pending)?.attempts_used)
+    });
+    assert_eq!(used.await, 0);
+    gate.open();
+    stop.await.unwrap();
+    assert_eq!(rig.view(task).await.task.status(), TaskStatus::Completed);
+    assert_eq!(rig.raft.with_ledger(|ledger| state_of(ledger, "worker-1")), None);
+    rig.stop().await;
+}
+
+#[actix_rt::test]
+async fn a_draining_worker_stops_proving_a_task_that_has_moved_and_ended() {
+    let folder = tempfile::tempdir().unwrap();
+    let endless = crate::provers::Scripted::prover(|_, request, _| {
+        zkpnet_test_support::poll_until("the stop", || request.stop.is_stopped().then_some(()));
+        Err(FailureCause::new(FailureKind::ProverError, "stopped"))
+    });
+    let rig = Rig::single(folder.path(), Worker::Session(endless), SHORT_LEASE).await;
+    let (task, session) = (rig.submit(1).await, rig.session.clone().unwrap());
+    let has = |status| move |it: &Ledger| (it.task(task)?.status() == status).then_some(());
+    rig.ledger_says("it has begun", has(TaskStatus::InProgress)).await;
+    session.drain(Duration::ZERO).await;
+    rig.ledger_says("it has moved", has(TaskStatus::Pending)).await;
+    rig.tasks.cancel(Cancel { tenant: TenantId::DEFAULT, task }).await.unwrap();
+    poll_until("it holds nothing", async || (session.status().leases == 0).then_some(())).await;
+    rig.stop().await;
+}
+
+#[actix_rt::test]
+async fn a_worker_that_drains_and_falls_silent_without_a_task_is_not_lost() {
+    let folder = tempfile::tempdir().unwrap();
+    let rig = Rig::single(folder.path(), Worker::Session(real_prover()), SHORT_LEASE).await;
+    rig.ledger_says("the rules", |it| (it.rules() == RulesVersion::NEWEST).then_some(())).await;
+    let worker = crate::support::Hand::join(&rig, "older", 1).await.name;
+    let drain = Command::DrainWorker { worker, incarnation: Incarnation(1) };
+    rig.raft.propose(drain).await.unwrap().reply.unwrap();
+    rig.ledger_says("it has left", |it| state_of(it, "older").is_none().then_some(())).await;
     rig.stop().await;
 }
 

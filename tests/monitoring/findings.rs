@@ -25,7 +25,8 @@ impl Site {
     fn start(settings: &[(&str, String)]) -> Self {
         let lab = Lab::new();
         let places = lab.places(1, "data");
-        let coordinator = lab.coordinator_with(&places[0], &Entrance::Founds(&places), settings);
+        let settings = [&[("ZKPNET_CLUSTER__WORKER_WAIT", "0ms".to_owned())], settings].concat();
+        let coordinator = lab.coordinator_with(&places[0], &Entrance::Founds(&places), &settings);
         lab.ready(&places[0]);
         poll_until("rules that record large inputs", || {
             let page = places[0].client().get("/api/v1/cluster").ok()?.body;
@@ -141,6 +142,32 @@ fn a_full_queue_is_reported_and_the_log_names_the_reason_of_a_refusal() {
             |line: &str| line.contains("status=429") && line.contains("queued_tasks_max");
         site.coordinator.said().lines().any(names_it).then_some(())
     });
+}
+
+#[test]
+fn a_fleet_that_is_scaled_to_zero_is_healthy_and_exports_its_work() {
+    let site = Site::start(&[("ZKPNET_CLUSTER__WORKER_WAIT", "1h".into())]);
+    site.add_circuit("token");
+    let has_work = || {
+        let page = site.client().get("/metrics").unwrap().text;
+        let series = "zkpnet_work_cpu_seconds{state=\"waiting\",memory_gib=\"1\"} ";
+        page.lines().find_map(|line| line.strip_prefix(series)).unwrap() != "0"
+    };
+    for _ in 0..2 {
+        assert!(!has_work());
+        let task = site.submit(&[], 0).body["task_id"].as_str().unwrap().to_owned();
+        assert!(has_work());
+        said_with(0, &site.run(&["cluster", "status", "--strict"]));
+        let doctor = said(&site.run(&["doctor"]));
+        assert!(doctor.contains("warning  workers        none is active"), "{doctor}");
+        let worker = site.lab.worker(&site.places);
+        proved(&site.client(), &task);
+        worker.stop();
+        poll_until("an empty list", || {
+            let workers = site.client().get("/api/v1/workers").unwrap().body["workers"].take();
+            (workers == json!([])).then_some(())
+        });
+    }
 }
 
 #[test]

@@ -341,6 +341,10 @@ impl History {
                 }
             }
             93..94 => Command::DrainWorker { worker, incarnation },
+            94..95 if self.rules > RulesVersion(6) => {
+                let session = ledger.worker(&worker).map_or(0, |it| it.session) + self.below(8) / 7;
+                Command::RetireWorker { worker, session, at }
+            }
             94..96 => Command::LoseWorker { term, worker, incarnation, at },
             _ => Command::AdvanceClock { at },
         }

@@ -462,6 +462,9 @@ fn the_bytes_of_commands_and_records_are_those_of_the_file() {
     let is_check =
         |key: &RecordKey| matches!(key, RecordKey::Blob(zkpnet::ledger::BlobKey::KeyCheck(_)));
     write_records(&ledger, is_check, &mut text);
+    let worker = ledger.workers().find(|it| it.session == 58).unwrap().id.clone();
+    let retire = Command::RetireWorker { worker, session: 58, at: ledger.now() };
+    apply(&mut ledger, ("retire worker", retire), &mut text);
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/formats.txt");
     if std::env::var_os("REGENERATE").is_some() {
         std::fs::write(&file, &text).unwrap();

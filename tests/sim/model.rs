@@ -253,9 +253,10 @@ impl Model {
                 let now = self.now;
                 let known = self.worker_mut(worker, *incarnation)?;
                 if known.state != WorkerState::Lost {
+                    let was_draining = known.state == WorkerState::Draining;
                     known.state = WorkerState::Lost;
                     known.lost_at = now;
-                    self.lose_leases_of(worker);
+                    self.lose_leases_of(worker, was_draining);
                 }
                 Ok(Reply::Done)
             }
@@ -309,7 +310,7 @@ impl Model {
                 self.pass(*at);
                 let now = self.now;
                 let held = self.held_mut(*task, *attempt, None)?;
-                held.lose_lease(now);
+                held.lose_lease(now, false);
                 let is_over = !held.is_open();
                 self.counters.leases_lost += 1;
                 self.counters.tasks_failed += u64::from(is_over);
@@ -443,13 +444,13 @@ impl Model {
         }
     }
 
-    fn lose_leases_of(&mut self, worker: &WorkerId) {
+    fn lose_leases_of(&mut self, worker: &WorkerId, was_draining: bool) {
         let now = self.now;
         for task in
             self.tasks.iter_mut().filter(|task| !task.is_forgotten && task.state == State::Leased)
         {
             if task.leases.last().is_some_and(|lease| lease.worker == *worker) {
-                task.lose_lease(now);
+                task.lose_lease(now, was_draining);
                 self.counters.leases_lost += 1;
                 self.counters.tasks_failed += u64::from(!task.is_open());
             }

@@ -259,6 +259,24 @@ tests:
             exp_annotations:
               summary: 'Worker worker-2:8070 does not answer.'
 
+  # A worker stops cleanly. It starts again, and dies.
+  - interval: 1m
+    input_series:
+      - series: 'up{job="zkpnet-worker",instance="worker-1:8070"}'
+        values: '1 0x9 1 0x9'
+      - series: 'zkpnet_workers{state="dead"}'
+        values: '0x11 1x9'
+    alert_rule_test:
+      - eval_time: 9m
+        alertname: ZkpnetWorkerDown
+        exp_alerts: []
+      - eval_time: 18m
+        alertname: ZkpnetWorkerDown
+        exp_alerts:
+          - exp_labels: {severity: warning, job: zkpnet-worker, instance: worker-1:8070}
+            exp_annotations:
+              summary: 'Worker worker-1:8070 does not answer.'
+
   # A worker that looks for a leader during an election, and one that finds none.
   - interval: 1m
     input_series:

@@ -17,11 +17,8 @@ fn capability(ledger: &Ledger, circuit: &UserCircuit) -> Option<CircuitId> {
     WitnessProgram::new(&tenant.name, circuit.constraints.digest).capability()
 }
 
-/// A lost worker counts until the ledger forgets it, so tasks can wait for a fleet that is turned
-/// off.
 pub(super) fn has_program(ledger: &Ledger, circuit: &UserCircuit) -> bool {
-    capability(ledger, circuit)
-        .is_some_and(|it| ledger.workers().any(|worker| worker.circuits.contains(&it)))
+    capability(ledger, circuit).is_some_and(|it| ledger.knows_program(&it))
 }
 
 /// Whether the worker runs a program in place of the task's `.wasm`. Sound ones disagree on some

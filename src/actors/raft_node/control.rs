@@ -34,6 +34,7 @@ const fn is_control(command: &Command) -> bool {
             | Command::RegisterWorker { .. }
             | Command::DrainWorker { .. }
             | Command::LoseWorker { .. }
+            | Command::RetireWorker { .. }
             | Command::SetArchive(_)
             | Command::Archived { .. }
             | Command::Rearchive { .. }

@@ -6,27 +6,26 @@
 //! once. The session knows neither the network nor the leader. That is the task of the
 //! [`Coordinator`].
 
+mod departure;
 mod leases;
 mod spool;
 
 pub use spool::{Spool, SpoolError, UnreportedProof};
 
 use super::prover_pool::ProverPoolHandle;
-use super::runtime::{Address, Ask, GuardianHandle, Supervised, Thread};
+use super::runtime::{Address, GuardianHandle, Supervised, Thread};
 use super::worker_registry::{
-    Assignment, Drain, Heartbeat, LeaseName, Order, Register, Registered, Report, WorkerError,
-    WorkerLink, WorkerRegistryHandle, WorkerStanding,
+    Assignment, Depart, Drain, Heartbeat, LeaseName, Order, Register, Registered, Report,
+    WorkerError, WorkerLink, WorkerRegistryHandle, WorkerStanding,
 };
 use actix::{Actor, ActorFutureExt, AsyncContext, Context, Handler, Message, SpawnHandle};
+use departure::Departure;
 use futures_util::future::BoxFuture;
 use leases::{Held, ProofJob};
 use rand_core::{OsRng, RngCore};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::{Semaphore, watch};
-use tokio::task::JoinHandle;
-use tokio::time::{Instant, timeout, timeout_at};
 use zkpnet_base::common::Pause;
 use zkpnet_base::log;
 use zkpnet_ledger::{CircuitId, Digest, Incarnation, Rejection, WorkerId};
@@ -57,7 +56,7 @@ pub struct SessionHandle {
     slots: Arc<Semaphore>,
     state: watch::Receiver<Option<Incarnation>>,
     problem: watch::Receiver<Option<String>>,
-    is_draining: Arc<AtomicBool>,
+    departure: Departure,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -83,33 +82,6 @@ impl SessionHandle {
     pub async fn registered(&self) {
         // The sender lives as long as the session's factory, and so longer than any caller.
         let _ = self.state.clone().wait_for(Option::is_some).await;
-    }
-
-    /// Accepts no more orders. Waits for at most `grace` until the coordinator knows that, and the
-    /// current ones are proved and acknowledged. What is left then is returned.
-    pub async fn drain(&self, grace: Duration) {
-        let began = Instant::now();
-        // This is set here, so that an actor that is just being rebuilt sees it, too. The answer
-        // means that all earlier orders are in the list of held leases, and will be waited for.
-        self.is_draining.store(true, Ordering::SeqCst);
-        match self.address.ask(StartDrain, GIVE_BACK_LIMIT).await {
-            // An idle worker would exit before its announcement arrives, and count as active until
-            // its lease ends.
-            Ok(Some(announcement)) => {
-                if timeout_at(began + grace.min(ANNOUNCE_LIMIT), announcement).await.is_err() {
-                    log::warn!("no coordinator has confirmed that this worker drains");
-                }
-            }
-            Ok(None) => {}
-            Err(error) => log::debug!(%error, "the drain is announced by the rebuilt session"),
-        }
-        // This comes after the announcement, because a worker that returns its tasks without a
-        // reason is treated as faulty.
-        self.slots.close();
-        if timeout(grace.saturating_sub(began.elapsed()), self.held.emptied()).await.is_err() {
-            log::warn!(left = self.held.count(), "returns what could not be finished in time");
-            let _ = self.address.ask(GiveBackAll, GIVE_BACK_LIMIT).await;
-        }
     }
 
     /// The finished proofs that no coordinator has acknowledged.
@@ -138,22 +110,9 @@ impl SessionHandle {
     }
 }
 
-/// How long a drain waits for the coordinator's confirmation. Without a coordinator, a stop takes
-/// this much longer.
-const ANNOUNCE_LIMIT: Duration = Duration::from_secs(3);
-/// How long it may take to return all leases. Each takes one proposal.
-const GIVE_BACK_LIMIT: Duration = Duration::from_secs(3);
 /// The most leases that the worker holds, as a multiple of its capacity. They include results that
 /// wait for a coordinator, and leases whose revocation has not arrived yet. Any more are returned.
 const HELD_PER_CAPACITY: usize = 4;
-
-#[derive(Message)]
-#[rtype(result = "Option<JoinHandle<()>>")]
-struct StartDrain;
-
-#[derive(Message)]
-#[rtype(result = "()")]
-struct GiveBackAll;
 
 #[derive(Message)]
 #[rtype(result = "()")]
@@ -171,7 +130,7 @@ pub struct Session {
     state: Arc<watch::Sender<Option<Incarnation>>>,
     own_address: watch::Receiver<Option<Address<Self>>>,
     /// Survives the actor, because a rebuilt one must not accept work again.
-    is_draining: Arc<AtomicBool>,
+    departure: Departure,
     problem: Arc<watch::Sender<Option<String>>>,
     is_registering: bool,
     /// Another registration must follow the current one.
@@ -196,8 +155,8 @@ impl Session {
         let number = OsRng.next_u64();
         let factory_slots = Arc::clone(&slots);
         let (factory_held, factory_state) = (held.clone(), Arc::clone(&state));
-        let is_draining = Arc::new(AtomicBool::new(false));
-        let factory_is_draining = Arc::clone(&is_draining);
+        let departure = Departure::default();
+        let factory_departure = departure.clone();
         let problem = Arc::new(watch::Sender::new(None));
         let factory_problem = Arc::clone(&problem);
         let factory = move || Self {
@@ -209,7 +168,7 @@ impl Session {
             slots: Arc::clone(&factory_slots),
             state: Arc::clone(&factory_state),
             own_address: own_address.clone(),
-            is_draining: Arc::clone(&factory_is_draining),
+            departure: factory_departure.clone(),
             problem: Arc::clone(&factory_problem),
             is_registering: false,
             is_wanted_again: false,
@@ -224,11 +183,14 @@ impl Session {
             slots,
             state: state.subscribe(),
             problem: problem.subscribe(),
-            is_draining,
+            departure,
         }
     }
 
     fn register(&mut self, context: &mut Context<Self>) {
+        if self.departure.is_over() {
+            return;
+        }
         if self.is_registering {
             self.is_wanted_again = true;
             return;
@@ -280,7 +242,7 @@ impl Session {
                     );
                     session.state.send_replace(Some(registered.incarnation));
                     session.beat(registered, context);
-                    session.announce_drain();
+                    session.announce_departure();
                 }
                 if session.is_wanted_again {
                     session.register(context);
@@ -298,8 +260,8 @@ impl Session {
         }
         let (coordinator, pool, held) =
             (Arc::clone(&self.coordinator), self.pool.clone(), self.held.clone());
-        let (worker, session, is_draining) =
-            (self.profile.worker.clone(), self.number, Arc::clone(&self.is_draining));
+        let (worker, session, departure) =
+            (self.profile.worker.clone(), self.number, self.departure.clone());
         let work = async move {
             let interval = registered.lease / HEARTBEATS_PER_LEASE;
             let mut standing = WorkerStanding::Active;
@@ -315,7 +277,7 @@ impl Session {
                 match coordinator.heartbeat(heartbeat).await {
                     Err(CallError::UnknownWorker) => return,
                     Err(error) => log::debug!(%error, "a heartbeat was not taken"),
-                    Ok(WorkerStanding::Draining) if !is_draining.load(Ordering::SeqCst) => {
+                    Ok(WorkerStanding::Draining) if !departure.has_begun() => {
                         log::warn!("registers again: it counts as draining and does not drain");
                         return;
                     }
@@ -338,28 +300,6 @@ impl Session {
         self.beating = Some(context.spawn(actix::fut::wrap_future(work).map(again)));
     }
 
-    /// If this worker is draining, announces that until the coordinator accepts or refuses it. A
-    /// later registration repeats the announcement. Returns the task that announces, if any.
-    fn announce_drain(&self) -> Option<JoinHandle<()>> {
-        let incarnation = (*self.state.borrow())?;
-        if !self.is_draining.load(Ordering::SeqCst) {
-            return None;
-        }
-        let (coordinator, worker) = (Arc::clone(&self.coordinator), self.profile.worker.clone());
-        let session = Some(self.number);
-        Some(actix_rt::spawn(async move {
-            let mut pause = RETRY_PAUSE;
-            loop {
-                let drain = Drain { worker: worker.clone(), session, incarnation };
-                match coordinator.drain(drain).await {
-                    Ok(()) | Err(CallError::Refused(_) | CallError::UnknownWorker) => return,
-                    Err(error) => log::debug!(%error, "announces the drain again"),
-                }
-                tokio::time::sleep(pause.next_length()).await;
-            }
-        }))
-    }
-
     fn proof_job(&self, lease: LeaseName) -> ProofJob {
         ProofJob {
             worker: self.profile.worker.clone(),
@@ -375,7 +315,7 @@ impl Session {
         let Some(revoked) = self.held.add(lease) else { return };
         let proof_job = self.proof_job(lease);
         let held_max = (self.profile.capacity as usize).saturating_mul(HELD_PER_CAPACITY);
-        if self.is_draining.load(Ordering::SeqCst) || self.held.count() > held_max {
+        if self.departure.has_begun() || self.held.count() > held_max {
             // The lease counts as held until it is returned, so the drain waits for it.
             actix_rt::spawn(proof_job.give_back());
         } else {
@@ -427,28 +367,6 @@ impl Handler<Order> for Session {
     }
 }
 
-impl Handler<Ask<StartDrain>> for Session {
-    type Result = ();
-
-    fn handle(&mut self, ask: Ask<StartDrain>, _: &mut Self::Context) {
-        ask.reply.send(self.announce_drain());
-    }
-}
-
-impl Handler<Ask<GiveBackAll>> for Session {
-    type Result = ();
-
-    fn handle(&mut self, ask: Ask<GiveBackAll>, _: &mut Self::Context) {
-        // A finished proof is not returned, because it is still being reported.
-        let unfinished: Vec<ProofJob> =
-            self.held.unfinished().into_iter().map(|lease| self.proof_job(lease)).collect();
-        actix_rt::spawn(async move {
-            futures_util::future::join_all(unfinished.iter().map(ProofJob::offer_back)).await;
-            ask.reply.send(());
-        });
-    }
-}
-
 impl Handler<Deliver> for Session {
     type Result = ();
 
@@ -496,6 +414,11 @@ pub trait Coordinator: Send + Sync + 'static {
     fn report(&self, report: Report) -> BoxFuture<'_, Result<(), CallError>>;
     /// Announces that the worker accepts no new tasks.
     fn drain(&self, drain: Drain) -> BoxFuture<'_, Result<(), CallError>>;
+    /// Like [`Self::drain`], and says when the worker ends.
+    #[doc(hidden)]
+    fn depart(&self, depart: Depart) -> BoxFuture<'_, Result<(), CallError>> {
+        self.drain(depart.0)
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -543,5 +466,9 @@ impl Coordinator for WorkerRegistryHandle {
 
     fn drain(&self, drain: Drain) -> BoxFuture<'_, Result<(), CallError>> {
         Box::pin(async move { Ok(Self::drain(self, drain).await?) })
+    }
+
+    fn depart(&self, depart: Depart) -> BoxFuture<'_, Result<(), CallError>> {
+        Box::pin(async move { Ok(Self::depart(self, depart).await?) })
     }
 }

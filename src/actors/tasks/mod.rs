@@ -46,11 +46,12 @@ use submit::Reducer;
 pub(crate) use submit::{CircuitReplaced, Stored};
 use witness::Arriving;
 pub use witness::{SubmitWitness, WitnessSource};
+use zkpnet_base::common::millis;
 use zkpnet_base::log;
 use zkpnet_ledger::{
     ArchiveStatus, Circuit, CircuitId, Command, Counters, Digest, Event, IdempotencyKey, Labels,
     Ledger, LimitedResource, LogIndex, Priority, Rejection, Task, TaskFilter, TaskId, TaskStatus,
-    TenantId, WaitingFor, Worker, WorkerState,
+    TenantId, UnixMillis, WaitingFor, Worker, WorkerState,
 };
 use zkpnet_proof::{Bytes32, Digest32, KeyOrigin, UserInput, catalog};
 use zkpnet_raft::{PausedWorker, ProposeError, Role};
@@ -83,6 +84,7 @@ pub struct TasksHandle {
     /// The idempotency keys of the requests whose large inputs are being stored.
     storing: Turns<(TenantId, IdempotencyKey)>,
     arriving: Arriving,
+    worker_wait: Duration,
 }
 
 pub struct TasksParts {
@@ -135,6 +137,7 @@ impl Tasks {
             submissions: Shares::with_reserve(SUBMISSIONS_MAX),
             storing: Turns::default(),
             arriving: Arriving::default(),
+            worker_wait: Duration::ZERO,
             parts: Arc::new(parts),
         }
     }
@@ -310,17 +313,26 @@ impl TasksHandle {
         .await
     }
 
+    /// Applies the setting `cluster.worker_wait`.
+    #[doc(hidden)]
+    pub fn waiting_for_workers(self, worker_wait: Duration) -> Self {
+        Self { worker_wait, ..self }
+    }
+
     /// The node's health. This is answered without a leader, too.
     pub async fn health(&self) -> Result<HealthView, TaskError> {
         let TasksParts { raft, scheduler, archivist, room, .. } = &*self.parts;
         // The Raft node must not be asked while the ledger is locked.
         let (raft_view, fleet) = (raft_view(raft, &self.parts.node_id), raft.fleet());
         let (archive, shortage) = (archivist.health(), room.shortage());
-        let paused = self.paused_workers().len() as u64;
+        let paused = self.paused_workers();
+        let recent = UnixMillis(raft.now().0.saturating_sub(millis(self.worker_wait)));
         self.read(|ledger| {
             let (mut workers, capacity) = count_workers(ledger);
             workers.suspect = scheduler.suspect_workers();
-            workers.paused = paused;
+            // A pause outlasts its worker.
+            let paused = paused.iter().filter_map(|it| ledger.worker(&it.worker));
+            workers.paused = paused.filter(|it| it.state == WorkerState::Active).count() as u64;
             HealthView {
                 coordinator_id: self.parts.coordinator_id.clone(),
                 raft: raft_view,
@@ -332,7 +344,7 @@ impl TasksHandle {
                 open_input_bytes: ledger.open_input_bytes(),
                 archive: archive_view(&ledger.archive(), archive),
                 shortage,
-                unserved: unserved(ledger, fleet.worker_memory_max),
+                unserved: unserved(ledger, fleet.worker_memory_max, recent),
             }
         })
         .await
@@ -457,8 +469,17 @@ fn count_workers(ledger: &Ledger) -> (WorkersView, CapacityView) {
     (workers, capacity)
 }
 
-/// The workers that circuits with waiting tasks lack, and how many tasks wait for each.
-fn unserved(ledger: &Ledger, memory_max: Option<u64>) -> Vec<(WaitingFor, u64)> {
+/// The workers that circuits with waiting tasks lack, and how many tasks wait for each. A fleet
+/// that is turned off has time to start while all tasks are younger than `recent`.
+fn unserved(
+    ledger: &Ledger,
+    memory_max: Option<u64>,
+    recent: UnixMillis,
+) -> Vec<(WaitingFor, u64)> {
+    if ledger.is_fleet_off(recent) && ledger.waiting_groups().all(|(it, _)| it.created_at > recent)
+    {
+        return Vec::new();
+    }
     let missing = ledger
         .waiting_groups()
         .filter_map(|(task, tasks)| Some((ledger.missing_worker_for(task, memory_max)?, tasks)));

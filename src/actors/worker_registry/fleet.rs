@@ -284,12 +284,7 @@ impl<L: Clone> Fleet<L> {
                 Event::LeaseRevoked { task, .. } if is_open(task) => {}
                 Event::LeaseRevoked { task, attempt, worker }
                 | Event::LeaseRecalled { task, attempt, worker } => {
-                    let live = self.live.get(worker);
-                    actions.extend(
-                        live.map(|live| {
-                            Action::Revoke(live.process.link.clone(), (*task, *attempt))
-                        }),
-                    );
+                    actions.extend(self.revoke(worker, (*task, *attempt)));
                 }
                 Event::WorkerLost { worker, incarnation } => {
                     actions.extend(self.forget(&(worker.clone(), *incarnation)));
@@ -298,6 +293,10 @@ impl<L: Clone> Fleet<L> {
             }
         }
         actions
+    }
+
+    pub(super) fn revoke(&self, worker: &WorkerId, lease: LeaseName) -> Option<Action<L>> {
+        Some(Action::Revoke(self.live.get(worker)?.process.link.clone(), lease))
     }
 
     /// Gives a worker no more tasks until it registers again.
@@ -423,6 +422,10 @@ impl<L: Clone> Fleet<L> {
             !live.is_draining && self.failures.treatment(worker, now) != Treatment::Paused
         });
         workers.map(|(_, live)| u64::from(live.process.slots)).sum()
+    }
+
+    pub(super) fn slots_of(&self, worker: &WorkerId) -> u32 {
+        self.live.get(worker).map_or(1, |live| live.process.slots)
     }
 
     /// How many workers have been silent for more than half their lease. Only the leader receives

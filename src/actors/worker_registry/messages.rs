@@ -166,6 +166,20 @@ pub struct Drain {
     pub incarnation: Incarnation,
 }
 
+/// A [`Drain`] that says when the worker ends.
+#[derive(Clone, Debug, Message)]
+#[rtype(result = "Result<(), WorkerError>")]
+pub struct Depart(pub Drain, pub Notice);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Notice {
+    Unknown,
+    /// Its proofs have this much time left.
+    Within(Duration),
+    /// This is its last message.
+    Gone,
+}
+
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 pub enum WorkerError {
     /// *Refused*: the ledger has refused. A retry does not help.

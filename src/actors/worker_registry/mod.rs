@@ -5,6 +5,7 @@
 //! [`fleet::Fleet`] decides what follows from workers' messages and from the time. The actor
 //! carries that out. It also turns reports into commands, and the ledger decides on them.
 
+mod departures;
 mod dispatch;
 mod failures;
 mod fleet;
@@ -12,8 +13,8 @@ mod messages;
 mod results;
 
 pub use messages::{
-    Assignment, Dispatch, Drain, GetFleet, Heartbeat, LeaseName, LeaseTimes, News, Order,
-    OrderSink, Register, Registered, Report, WorkerError, WorkerLink, WorkerStanding,
+    Assignment, Depart, Dispatch, Drain, GetFleet, Heartbeat, LeaseName, LeaseTimes, News, Notice,
+    Order, OrderSink, Register, Registered, Report, WorkerError, WorkerLink, WorkerStanding,
 };
 
 use super::raft_node::{
@@ -69,6 +70,11 @@ impl WorkerRegistryHandle {
 
     /// Stops giving work to a worker.
     pub async fn drain(&self, request: Drain) -> Result<(), WorkerError> {
+        self.address.ask(request, REQUEST_LIMIT).await?
+    }
+
+    #[doc(hidden)]
+    pub async fn depart(&self, request: Depart) -> Result<(), WorkerError> {
         self.address.ask(request, REQUEST_LIMIT).await?
     }
 
@@ -216,12 +222,9 @@ impl WorkerRegistry {
                 Action::Lose(term, workers) => {
                     let raft = raft.clone();
                     let lose = async move {
-                        join_all(workers.into_iter().map(|(worker, incarnation)| {
-                            log::warn!(%worker, "worker kept silent past its lease");
-                            let at = raft.now();
-                            let lose = Command::LoseWorker { term, worker, incarnation, at };
-                            async { log_refusal("lose a worker", raft.propose(lose).await) }
-                        }))
+                        join_all(
+                            workers.into_iter().map(|life| departures::lose(&raft, term, life)),
+                        )
                         .await;
                     };
                     let lose = actix::fut::wrap_future(lose);
@@ -350,6 +353,16 @@ impl Handler<Ask<Heartbeat>> for WorkerRegistry {
             let state = ledger.worker(&message.worker).map(|worker| worker.state);
             (leases_of(ledger, &message.worker), state == Some(WorkerState::Draining))
         });
+        if is_draining {
+            // It goes on with tasks that have moved, and no event tells it of their end.
+            let mut ended = message.holds.clone();
+            self.parts.raft.with_ledger(|ledger| {
+                ended.retain(|(task, _)| ledger.task(*task).is_some_and(|it| !it.is_open()));
+            });
+            let revoke = |lease| self.fleet.revoke(&message.worker, lease);
+            let actions: Vec<_> = ended.into_iter().filter_map(revoke).collect();
+            self.perform(actions, context);
+        }
         let heard = self.fleet.heartbeat(message, &leases, is_draining, Instant::now());
         reply.send(heard.map(|(standing, actions)| {
             self.perform(actions, context);
@@ -363,23 +376,6 @@ impl Handler<Ask<GetFleet>> for WorkerRegistry {
 
     fn handle(&mut self, ask: Ask<GetFleet>, _: &mut Self::Context) {
         ask.reply.send(self.fleet.members(Instant::now()));
-    }
-}
-
-impl Handler<Ask<Drain>> for WorkerRegistry {
-    type Result = ();
-
-    fn handle(&mut self, ask: Ask<Drain>, _: &mut Self::Context) {
-        let Ask { message: Drain { worker, session, incarnation }, reply } = ask;
-        let speaker = self.fleet.drain(&worker, session);
-        let raft = self.parts.raft.clone();
-        actix_rt::spawn(async move {
-            let drained = match check_speaker(&raft, speaker, &worker, session).await {
-                Ok(()) => propose(&raft, Command::DrainWorker { worker, incarnation }).await,
-                Err(error) => Err(error),
-            };
-            reply.send(drained);
-        });
     }
 }
 
@@ -437,13 +433,18 @@ async fn propose(raft: &RaftNodeHandle, command: Command) -> Result<(), WorkerEr
 /// leader would wait until its lease expires.
 async fn return_unheld(raft: &RaftNodeHandle, worker: &WorkerId, holds: &BTreeSet<LeaseName>) {
     let leases = raft.with_ledger(|ledger| leases_of(ledger, worker));
-    let returned = leases.keys().filter(|lease| !holds.contains(*lease)).map(|&(task, attempt)| {
-        log::info!(
-            %task,
-            attempt = attempt.0,
-            %worker,
-            "an order never reached its worker: the task goes back"
-        );
+    let unheld = leases.into_keys().filter(|lease| !holds.contains(lease)).collect();
+    return_leases(raft, worker, unheld, "an order never reached its worker").await;
+}
+
+async fn return_leases(
+    raft: &RaftNodeHandle,
+    worker: &WorkerId,
+    leases: Vec<LeaseName>,
+    why: &str,
+) {
+    let returned = leases.into_iter().map(|(task, attempt)| {
+        log::info!(%task, attempt = attempt.0, %worker, "{why}: the task goes back");
         let give_back =
             Command::ReturnLease { task, attempt, worker: worker.clone(), at: raft.now() };
         async { log_refusal("return a lease", raft.propose(give_back).await) }

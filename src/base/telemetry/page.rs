@@ -42,15 +42,25 @@ impl Page {
         metric: &Metric,
         values: impl IntoIterator<Item = (L, V)>,
     ) {
-        debug_assert_eq!(metric.labels.len(), 1, "{}", metric.name);
-        let label = metric.labels.first().copied().unwrap_or_default();
+        self.by_labels(metric, values.into_iter().map(|(of, value)| ([of], value)));
+    }
+
+    /// As [`Self::by_label`], for a metric with several labels.
+    #[doc(hidden)]
+    pub fn by_labels<L: AsRef<str>, V: Display, const N: usize>(
+        &mut self,
+        metric: &Metric,
+        values: impl IntoIterator<Item = ([L; N], V)>,
+    ) {
+        debug_assert_eq!(metric.labels.len(), N, "{}", metric.name);
         let mut is_first = true;
         for (of, value) in values {
             if std::mem::take(&mut is_first) {
                 self.header(metric);
             }
-            let _ =
-                writeln!(self.0, "{}{{{label}=\"{}\"}} {value}", metric.name, escaped(of.as_ref()));
+            let pair = |(label, of): (_, L)| format!("{label}=\"{}\"", escaped(of.as_ref()));
+            let pairs: Vec<String> = metric.labels.iter().zip(of).map(pair).collect();
+            let _ = writeln!(self.0, "{}{{{}}} {value}", metric.name, pairs.join(","));
         }
     }
 

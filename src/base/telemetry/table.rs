@@ -298,6 +298,9 @@ metrics! {
             "Age of the first task in the circuit's queue."
         QUEUE_DELAYED: GAUGE, "zkpnet_queue_delayed_tasks", COORDINATOR;
             "Tasks in back-off after a failed attempt."
+        WORK: GAUGE, "zkpnet_work_cpu_seconds" ["state", "memory_gib"], COORDINATOR;
+            "Estimated CPU time of open tasks: state is waiting or running. memory_gib is the \
+             memory that their circuits need, rounded up to a power of two; 64 includes all above."
         QUEUE_LIMIT: GAUGE, "zkpnet_queue_limit_tasks", COORDINATOR;
             "Limit on open tasks (`tasks.queued_tasks_max`)."
         OPEN_INPUT_BYTES: GAUGE, "zkpnet_open_input_bytes", COORDINATOR;

@@ -61,7 +61,8 @@ pub(super) fn check_cluster(place: &Place, report: &mut Report) -> Result<(), Fa
     for one in members.iter().filter(reachable) {
         reports.push(check_member(one, place, report)?);
     }
-    HealthFinding::merge(reports).iter().for_each(|finding| report_health(finding, report));
+    let findings = HealthFinding::merge(reports);
+    findings.iter().for_each(|finding| report_health(finding, report));
     let workers = match client.list_within("workers", ANSWER_LIMIT) {
         Ok(answer) => answer.get("workers").and_then(Value::as_array).cloned().unwrap_or_default(),
         Err(error) => {
@@ -70,7 +71,7 @@ pub(super) fn check_cluster(place: &Place, report: &mut Report) -> Result<(), Fa
             Vec::new()
         }
     };
-    check_workers(&workers, report);
+    check_workers(&workers, findings.iter().any(|it| it.code == "no_worker"), report);
     check_versions(&members, &workers, report);
     Ok(())
 }
@@ -246,7 +247,7 @@ fn judge_clock(name: &str, error: i64, report: &mut Report) {
     report.add(Status::Warning, "clock", found, "let NTP set both clocks, such as with chrony");
 }
 
-fn check_workers(workers: &[Value], report: &mut Report) {
+fn check_workers(workers: &[Value], is_one_overdue: bool, report: &mut Report) {
     let active = workers.iter().filter(|worker| member(worker, "state") == "active");
     let (paused, working): (Vec<&Value>, Vec<&Value>) =
         active.partition(|worker| worker.get("paused").is_some());
@@ -255,7 +256,10 @@ fn check_workers(workers: &[Value], report: &mut Report) {
     } else if paused.is_empty() {
         let advice =
             "start one with `zkpnet worker`; if one runs, its log says why it is not listed";
-        report.add(Status::Problem, "workers", "none is active", advice);
+        // Otherwise the fleet may be scaled to zero.
+        let is_fault = is_one_overdue || workers.iter().any(|it| member(it, "state") == "lost");
+        let status = if is_fault { Status::Problem } else { Status::Warning };
+        report.add(status, "workers", "none is active", advice);
     }
     for worker in paused {
         let (cause, advice) = match worker["paused"]["reason"] == "given_back" {
@@ -319,7 +323,7 @@ mod tests {
     fn findings_are_lines_with_the_advice_below() {
         let mut report = Report::default();
         report.ok("clock", "fine");
-        check_workers(&[], &mut report);
+        check_workers(&[], true, &mut report);
         let expected = "ok       clock          fine\n\
                         problem  workers        none is active\n                        \
                         -> start one with `zkpnet worker`; if one runs, its log says why it is not \

@@ -56,8 +56,8 @@ pub(super) struct PausedDocument {
 pub(super) struct WorkerListAnswer {
     /// Always true.
     success: bool,
-    /// The workers, ordered by name. Lost workers are listed until they are removed from the
-    /// ledger.
+    /// The workers, ordered by name. One that has stopped cleanly is not listed. A lost one is
+    /// listed for `tasks.retention_age`.
     workers: Vec<WorkerDocument>,
     /// Send this as `cursor` to get the next page. Absent on the last page. Only requests with
     /// `Accept: application/json; pages=true` get pages.

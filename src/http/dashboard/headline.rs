@@ -37,7 +37,7 @@ impl Health {
 
 /// Replaces the waiting tasks of all tenants by the viewer's own, unless it sees the cluster.
 fn hide_other_tenants(viewer: &Viewer, view: &mut HealthView, own: &[Queue]) {
-    if !viewer.sees_cluster() {
+    if !viewer.sees_cluster() && !view.unserved.is_empty() {
         let own = own.iter().filter(|queue| needs_help(&queue.waiting_for));
         view.unserved = own.map(|queue| (queue.waiting_for.clone(), queue.tasks)).collect();
     }
@@ -63,7 +63,8 @@ pub(super) fn section(history: &History, health: &Health) -> Html {
     let usage = history.activity.usage;
     let waiting = usage.open_tasks.saturating_sub(usage.running);
     let trouble = trouble(history, view, *status, problems.len() as u64);
-    let class = if trouble.is_some() { "first troubled" } else { "first" };
+    let is_scaled_to_zero = view.workers.active == 0 && *status == HealthStatus::Healthy;
+    let class = if trouble.is_some() && !is_scaled_to_zero { "first troubled" } else { "first" };
     let (state, more) = trouble.unwrap_or_else(|| progress(history, waiting));
     let hidden = problems.len().saturating_sub(PROBLEMS_MAX) as u64;
     let hidden = (hidden > 0).then(|| format!("and {}", count(hidden, "more problem")));

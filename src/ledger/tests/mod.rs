@@ -8,6 +8,7 @@ mod blame;
 mod blobs;
 mod circuits;
 mod deleted;
+mod departures;
 mod history;
 mod key_checks;
 mod keys;
@@ -26,6 +27,7 @@ mod tenants;
 mod time;
 mod versions;
 mod webhooks;
+mod work;
 mod workers;
 
 use super::*;

@@ -12,7 +12,7 @@ fn estimate(world: &World, task: TaskId) -> (Option<u64>, Option<u64>, Option<u6
     (tasks_ahead, starts_in_ms, ends_in_ms)
 }
 
-fn start(world: &mut World, task: TaskId) {
+pub(super) fn start(world: &mut World, task: TaskId) {
     let attempt = world.task(task).latest_attempt;
     world.done(Command::StartAttempt { task, attempt, worker: worker(), at: world.now });
 }

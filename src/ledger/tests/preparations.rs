@@ -187,3 +187,26 @@ fn a_deleted_tenant_leaves_no_preparation() {
     world.done(Command::DeleteTenant { tenant, cancel_tasks: true, at: world.now });
     assert_eq!(world.ledger.preparations().count(), 0);
 }
+
+#[test]
+fn a_preparation_asks_for_a_worker_until_it_ends() {
+    let mut world = with_circuit();
+    request(&mut world).unwrap();
+    assert_eq!(world.ledger.open_work()[&9].waiting_ms, 50);
+    begin(&mut world, 1, 11).unwrap();
+    assert_eq!(world.ledger.open_work()[&9].running_ms, 50);
+    finish(&mut world, 1).unwrap();
+    assert!(world.ledger.open_work().is_empty());
+}
+
+#[test]
+fn workers_that_stop_cleanly_never_fail_a_preparation() {
+    let mut world = with_circuit();
+    request(&mut world).unwrap();
+    for attempt in 1..=2 * Preparation::ATTEMPTS_MAX {
+        begin(&mut world, attempt, 11).unwrap();
+        world.done(Command::RetireWorker { worker: worker(), session: 11, at: world.now });
+        assert_eq!(state(&world), Some(PreparationState::Waiting));
+        world.register(worker(), 1, 11, 1);
+    }
+}

@@ -7,7 +7,7 @@ fn without_generator() -> UserCircuit {
     UserCircuit { generator: None, symbols: Some(file(4)), ..user_circuit() }
 }
 
-fn world(rules: RulesVersion) -> World {
+pub(super) fn world(rules: RulesVersion) -> World {
     let mut world = World { ledger: Ledger::default(), now: START, log: 0, ids: 0 };
     world.done(Command::RaiseRules { to: rules });
     let (circuit, key) = (Box::new(without_generator()), Some(Box::new(user_key())));
@@ -15,7 +15,11 @@ fn world(rules: RulesVersion) -> World {
     world
 }
 
-fn register(world: &mut World, name: &str, program: Option<(&str, FileRef)>) -> WorkerId {
+pub(super) fn register(
+    world: &mut World,
+    name: &str,
+    program: Option<(&str, FileRef)>,
+) -> WorkerId {
     let capability = program.and_then(|(tenant, constraints)| {
         WitnessProgram::new(&TenantName::new(tenant).unwrap(), constraints.digest).capability()
     });

@@ -40,6 +40,7 @@ const fn is_of_one_task(command: &Command) -> bool {
         Command::SetPolicy(_)
         | Command::RegisterCircuit(_)
         | Command::RegisterWorker { .. }
+        | Command::RetireWorker { .. }
         | Command::DrainWorker { .. }
         | Command::LoseWorker { .. }
         | Command::AdvanceClock { .. }

@@ -17,9 +17,11 @@ impl ModelTask {
         self.leases.iter().rev().skip(1).take_while(|lease| lease.is_returned).count()
     }
 
-    /// A lease that its worker had not started costs no attempt, three times in a row.
-    pub(super) fn lose_lease(&mut self, now: UnixMillis) {
-        if !self.leases.last().unwrap().is_started && self.returned_in_a_row() < RESTARTS_FREE {
+    /// A lease that was not started, or whose worker was lost while it drained, costs no attempt,
+    /// three times in a row.
+    pub(super) fn lose_lease(&mut self, now: UnixMillis, was_draining: bool) {
+        let is_excused = was_draining || !self.leases.last().unwrap().is_started;
+        if is_excused && self.returned_in_a_row() < RESTARTS_FREE {
             self.give_back(now);
         } else {
             self.use_up(now);

@@ -257,6 +257,12 @@ pub struct DrainRequest {
     /// As in HeartbeatRequest.
     #[prost(fixed64, tag = "3")]
     pub session: u64,
+    /// The time that its proofs have left. Tasks that need longer also go to other workers.
+    #[prost(uint64, optional, tag = "4")]
+    pub left_ms: ::core::option::Option<u64>,
+    /// The worker ends now, and leaves the list.
+    #[prost(bool, tag = "5")]
+    pub is_gone: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct DrainReply {}

@@ -1,0 +1,73 @@
+//! The end of a worker: it gives notice, finishes what it can and leaves, or it falls silent.
+
+use super::fleet::Life;
+use super::{
+    Depart, Drain, Notice, WorkerError, WorkerRegistry, check_speaker, log_refusal, propose,
+    return_leases,
+};
+use crate::raft_node::RaftNodeHandle;
+use crate::runtime::Ask;
+use actix::Handler;
+use zkpnet_base::common::millis;
+use zkpnet_base::log;
+use zkpnet_ledger::{Command, Ledger, RulesVersion, Term, WorkerState};
+
+impl Handler<Ask<Drain>> for WorkerRegistry {
+    type Result = ();
+
+    fn handle(&mut self, Ask { message, reply }: Ask<Drain>, context: &mut Self::Context) {
+        let message = Depart(message, Notice::Unknown);
+        <Self as Handler<Ask<Depart>>>::handle(self, Ask { message, reply }, context);
+    }
+}
+
+impl Handler<Ask<Depart>> for WorkerRegistry {
+    type Result = ();
+
+    fn handle(&mut self, Ask { message, reply }: Ask<Depart>, _: &mut Self::Context) {
+        let Drain { worker, session, .. } = message.0.clone();
+        let (speaker, slots) = (self.fleet.drain(&worker, session), self.fleet.slots_of(&worker));
+        let raft = self.parts.raft.clone();
+        actix_rt::spawn(async move {
+            reply.send(match check_speaker(&raft, speaker, &worker, session).await {
+                Ok(()) => depart(&raft, message, slots).await,
+                Err(error) => Err(error),
+            });
+        });
+    }
+}
+
+async fn depart(raft: &RaftNodeHandle, message: Depart, slots: u32) -> Result<(), WorkerError> {
+    let Depart(Drain { worker, session, incarnation }, notice) = message;
+    if let (Notice::Gone, Some(session)) = (notice, session)
+        && raft.with_ledger(Ledger::rules) >= RulesVersion::DEPARTURES
+    {
+        return propose(raft, Command::RetireWorker { worker, session, at: raft.now() }).await;
+    }
+    propose(raft, Command::DrainWorker { worker: worker.clone(), incarnation }).await?;
+    if let Notice::Within(left) = notice {
+        // The worker is not told, and the first proof wins. So a wrong estimate wastes none.
+        let now = raft.now();
+        let late = raft.with_ledger(|it| it.leases_beyond(&worker, slots, now, millis(left)));
+        return_leases(raft, &worker, late, "its worker ends before the proof would").await;
+    }
+    Ok(())
+}
+
+/// Records that a worker has fallen silent. One that had given notice and holds no task has stopped
+/// cleanly: its last message found no leader, or it is of a release that sends none.
+pub(super) async fn lose(raft: &RaftNodeHandle, term: Term, (worker, incarnation): Life) {
+    let stopped = raft.with_ledger(|ledger| {
+        let known = ledger.worker(&worker).filter(|it| it.incarnation == incarnation)?;
+        let is_done = known.state == WorkerState::Draining && ledger.leases_of(&worker) == 0;
+        (is_done && ledger.rules() >= RulesVersion::DEPARTURES).then_some(known.session)
+    });
+    let command = match stopped {
+        Some(session) => Command::RetireWorker { worker, session, at: raft.now() },
+        None => {
+            log::warn!(%worker, "worker kept silent past its lease");
+            Command::LoseWorker { term, worker, incarnation, at: raft.now() }
+        }
+    };
+    log_refusal("lose a worker", raft.propose(command).await);
+}
