@@ -13,7 +13,7 @@ cd "$(dirname "$0")/.."
 
 cache="${XDG_CACHE_HOME:-$HOME/.cache}/zkpnet"
 node="$cache/node-22" seaweedfs="$cache/seaweedfs-4.18" python="$cache/python"
-helm="$cache/helm-4.2" kubernetes="$cache/kubernetes-1.34"
+helm="$cache/helm-4.2" kubernetes="$cache/kubernetes-1.34" prometheus="$cache/prometheus-2.34"
 PATH="$node/bin:$kubernetes/bin:$PATH:$seaweedfs/bin:$helm/bin"
 
 # A command or the pattern of a path, and the Debian package that has it.
@@ -155,7 +155,7 @@ case "$*" in
         tools="$(grep -E '^(c\+\+|go|jq|npm|tsc|valgrind|wat2wasm) ' <<< "$tools")"
         install_packages
         ;;
-    --environment) printf 'export PATH=%q ZKPNET_PYTHON=%q\n' "$PATH" "$python/bin/python" ;;
+    --environment) printf 'export PATH=%q ZKPNET_PYTHON=%q ZKPNET_PROMETHEUS=%q\n' "$PATH" "$python/bin/python" "$prometheus/bin/prometheus" ;;
     "")
         mkdir -p "$cache"
         install_packages
@@ -166,6 +166,10 @@ case "$*" in
         if lacks_kubernetes; then
             micromamba create -y -q -p "$kubernetes" -c conda-forge \
                 kubernetes-{server,node,client}=1.34 etcd=3.4 coredns=1.8
+        fi
+        # Debian's Prometheus is built without the discovery of pods.
+        if [ -n "${ZKPNET_LONG:-}" ] && [ ! -x "$prometheus/bin/prometheus" ]; then
+            micromamba create -y -q -p "$prometheus" -c conda-forge prometheus=2.34
         fi
         install_python
         start_docker

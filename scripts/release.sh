@@ -10,6 +10,7 @@
 #   zkpnet-rust-VERSION.tar.gz            the Rust library and the crates that it needs
 #   zkpnet-VERSION-py3-none-any.whl       the Python client
 #   zkpnet-VERSION.tgz                    the JavaScript client
+#   zkpnet-chart-VERSION.tgz              the Helm chart
 #   SHA256SUMS
 #
 # On aarch64 Linux, they are the files for that architecture. Both sets fit into one folder.
@@ -27,6 +28,7 @@
 #   scripts/release.sh --tag TAG                          the same, after the checks that gate a release;
 #                                                         on x86-64, also needs valgrind and the advisory database
 #   scripts/release.sh --clients FOLDER                   only the clients
+#   scripts/release.sh --chart FOLDER                     only the chart
 #   scripts/release.sh --deb PROGRAM FOLDER [OPTION…]     only the package, of a program that is built
 #                                                         already, with options of dpkg-deb; it takes
 #                                                         zkpnet-bench from the program's folder
@@ -41,7 +43,7 @@ out=$PWD/target/release-files
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/zkpnet
 
 fail() { echo "release: $*" >&2; exit 1; }
-usage() { fail "usage: $0 [--tag TAG | --clients FOLDER | --deb PROGRAM FOLDER [OPTION…]]"; }
+usage() { fail "usage: $0 [--tag TAG | --clients FOLDER | --chart FOLDER | --deb PROGRAM FOLDER [OPTION…]]"; }
 # The names for x86-64 have no suffix, because users' scripts download them.
 case "$(uname -sm)" in
     "Linux x86_64") machine=x86_64 architecture=amd64 conda=linux-64 suffix="" ;;
@@ -96,10 +98,11 @@ build() {
     if [ -n "$patchelf" ]; then "$patchelf" --remove-rpath "$program"{,-bench,-offline} "$temporary"/*.so; fi
 }
 
-# examples FOLDER: copies the configurations for processes on machines of their own.
+# examples FOLDER: copies the configurations for processes on machines of their own, and for Kubernetes.
 examples() {
     mkdir -p "$1"
     cp -r config/coordinator.yaml config/worker.yaml config/gateway.yaml config/prod "$1"
+    cp -r config/kubernetes "$1"
 }
 
 # manual FOLDER: copies the pages. The program's messages name them as `docs/….md`.
@@ -123,6 +126,13 @@ clients() {
     done
     "$python" "${pip[@]}" wheel --no-deps --no-index --no-build-isolation --wheel-dir "$1" "$temporary/python"
     (cd "$temporary/js" && npm pack --offline --loglevel error --cache "$temporary/npm" --pack-destination "$1")
+}
+
+# chart FOLDER: packs the Helm chart. Helm's own name for it is that of the JavaScript client.
+chart() {
+    mkdir -p "$1"
+    tar -C config --dereference --transform 's/^helm/zkpnet/' --owner 0 --group 0 \
+        -czf "$1/zkpnet-chart-$(sed -n 's/^version: //p' config/helm/Chart.yaml).tgz" helm
 }
 
 # deb PROGRAM FOLDER [OPTION…]: makes the Debian package.
@@ -220,9 +230,9 @@ case ${1:-} in
         deb "$(absolute "$2")" "$(absolute "$3")" "${@:4}"
         exit
         ;;
-    --clients)
+    --clients | --chart)
         [ $# = 2 ] || usage
-        clients "$(absolute "$2")"
+        "${1#--}" "$(absolute "$2")"
         exit
         ;;
     --tag)
@@ -236,8 +246,11 @@ build
 version=$(version_of "$program")
 rm -rf "$out"
 mkdir -p "$out"
-# The clients are the same for every architecture.
-if [ "$machine" = x86_64 ]; then clients "$out"; fi
+# These are the same for every architecture.
+if [ "$machine" = x86_64 ]; then
+    clients "$out"
+    chart "$out"
+fi
 scripts/libraries.sh "$temporary" "$out"
 scripts/parts.sh --bindings
 scripts/bindings.sh "$out"

@@ -40,6 +40,7 @@ unless with_snarkjs "snarkjs on the PATH" command -v snarkjs
 unless with_release "the last release's program in ZKPNET_RELEASED" test -n "${ZKPNET_RELEASED:-}"
 unless with_solar "--long, or the Solidity compiler in ZKPNET_SOLAR" test -n "$long${ZKPNET_SOLAR:-}"
 unless with_aarch64 "--long" test -n "$long"
+unless with_kubernetes "--long" test -n "$long"
 unless with_avx2 "a processor with AVX2 and FMA" grep with_avx2 <(scripts/kernels.sh)
 unless with_ifma "a processor with AVX-512 IFMA" grep with_ifma <(scripts/kernels.sh)
 unless with_module "the path of a circuit's .wasm in CIRCOM_MODULE" test -n "${CIRCOM_MODULE:-}"
@@ -137,7 +138,7 @@ scenarios_lane() {
 }
 
 others_lane() {
-    local elsewhere=" zkpnet_export zkpnet_groth16 zkpnet_witness memory scenarios durability " name
+    local elsewhere=" zkpnet_export zkpnet_groth16 zkpnet_witness memory scenarios durability kubernetes " name
     while read -r name _; do
         if [[ "$elsewhere" == *" $name "* ]] || [[ "$(ignored "$name" 1 --list)" != *': test'* ]]; then continue; fi
         # An S3 server waits for 15 seconds after its start.
@@ -190,6 +191,8 @@ start others_lane
 # Its tests mostly wait.
 start suite system-durability ignored durability 2
 for job in "${started[@]}"; do wait "$job" || touch "$logs/lane.failed"; done
+# A real Kubernetes needs the whole machine.
+suite system-kubernetes ignored kubernetes 1
 
 if [ -n "$long" ]; then
     step "other builds"

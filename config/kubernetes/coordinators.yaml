@@ -1,5 +1,13 @@
-# Three coordinators. Each has a volume of its own, and keeps its name and its address.
-
+# Rendered from config/helm by scripts/manifests.sh.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: coordinator
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: { app: zkpnet, role: coordinator }
+---
 apiVersion: v1
 kind: Service
 metadata:
@@ -30,20 +38,21 @@ spec:
   minReadySeconds: 15
   template:
     metadata:
-      labels: { app: zkpnet, role: coordinator }
+      labels:
+        app: zkpnet
+        role: coordinator
     spec:
       affinity:
-        # With two on one machine, its loss would stop the cluster.
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels: { app: zkpnet, role: coordinator }
+          - labelSelector:
+              matchLabels:
+                app: zkpnet
+                role: coordinator
+            topologyKey: kubernetes.io/hostname
       automountServiceAccountToken: false
-      # These variables would have the prefix of the coordinator's settings.
+      # These variables would have the prefixes of our settings.
       enableServiceLinks: false
-      # Longer than `shutdown.grace`. The leader transfers its leadership in this time.
-      terminationGracePeriodSeconds: 45
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -52,8 +61,18 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
       containers:
-        - name: coordinator
-          image: zkp-coordinator
+        - image: zkp-coordinator
+          resources:
+            limits:
+              memory: 4Gi
+            requests:
+              cpu: "1"
+              memory: 2Gi
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          name: coordinator
           args: [coordinator, --config, /etc/zkp/coordinator.yaml]
           env:
             - name: POD_NAME
@@ -65,9 +84,9 @@ spec:
             - { name: ZKPNET_SERVER, value: "https://$(POD_NAME).coordinator:8090" }
             - { name: ZKPNET_CA_FILE, value: /run/zkp/ca.pem }
           envFrom:
-            # Exists only while the cluster is created.
+            # Has variables only while the cluster is created.
             - configMapRef: { name: first-start, optional: true }
-            # The settings of PostgreSQL, if there is one.
+            # The settings of PostgreSQL, as variables.
             - secretRef: { name: database, optional: true }
           ports:
             - { name: raft, containerPort: 7000 }
@@ -85,23 +104,17 @@ spec:
             httpGet: { path: /readyz, port: http, scheme: HTTPS }
             periodSeconds: 5
             timeoutSeconds: 5
-          resources:
-            requests: { cpu: "1", memory: 2Gi }
-            # The leader checks inputs with up to four witness generators of 512 MiB.
-            limits: { memory: 4Gi }
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: { drop: [ALL] }
           volumeMounts:
             - { name: data, mountPath: /var/lib/zkp }
-            - { name: config, mountPath: /etc/zkp, readOnly: true }
             - { name: secrets, mountPath: /run/zkp, readOnly: true }
+            - { name: config, mountPath: /etc/zkp, readOnly: true }
       volumes:
         - name: config
           configMap: { name: coordinator }
         - name: secrets
-          secret: { secretName: coordinator, defaultMode: 0440 }
+          secret: { secretName: "coordinator", defaultMode: 0440 }
+      # Longer than `shutdown.grace`. The leader transfers its leadership in this time.
+      terminationGracePeriodSeconds: 45
   volumeClaimTemplates:
     - metadata:
         name: data
@@ -109,13 +122,3 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests: { storage: 20Gi }
----
-# Draining machines never stops two coordinators at once.
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: coordinator
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels: { app: zkpnet, role: coordinator }

@@ -1,5 +1,4 @@
-# Who may connect to whom. Prometheus is expected in the namespace `monitoring`.
-
+# Rendered from config/helm by scripts/manifests.sh.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -12,11 +11,11 @@ spec:
         - podSelector: { matchLabels: { app: zkpnet, role: coordinator } }
       ports: [{ port: raft }, { port: http }]
     - from:
-        - podSelector: { matchLabels: { app: zkpnet, role: worker } }
+        - podSelector: { matchLabels: { app: zkpnet }, matchExpressions: [{ key: role, operator: In, values: [worker] }] }
       ports: [{ port: grpc }]
     - from:
         - podSelector: { matchLabels: { app: zkpnet, role: gateway } }
-        - namespaceSelector: { matchLabels: { kubernetes.io/metadata.name: monitoring } }
+        - namespaceSelector: { matchLabels: { kubernetes.io/metadata.name: "monitoring" } }
       ports: [{ port: http }]
 ---
 apiVersion: networking.k8s.io/v1
@@ -24,11 +23,10 @@ kind: NetworkPolicy
 metadata:
   name: worker
 spec:
-  podSelector:
-    matchLabels: { app: zkpnet, role: worker }
+  podSelector: { matchLabels: { app: zkpnet }, matchExpressions: [{ key: role, operator: In, values: [worker] }] }
   ingress:
     - from:
-        - namespaceSelector: { matchLabels: { kubernetes.io/metadata.name: monitoring } }
+        - namespaceSelector: { matchLabels: { kubernetes.io/metadata.name: "monitoring" } }
       ports: [{ port: http }]
 ---
 apiVersion: networking.k8s.io/v1

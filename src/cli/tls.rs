@@ -1,7 +1,9 @@
 //! `zkpnet tls`: creates certificates, a token and a data key for a cluster that has none yet.
 //!
-//! The command only writes files. It overwrites existing ones only with `--force`, since another
-//! process may be using them.
+//! The command overwrites existing files only with `--force`, since another process may be using
+//! them.
+
+mod kubernetes;
 
 use super::terminal::Consent;
 use super::{Failure, Verdict, print_line, print_note, table};
@@ -30,6 +32,9 @@ enum TlsCommand {
     Token(SecretArgs),
     /// Make a data key for `storage.key_file`; all coordinators need the same one
     DataKey(SecretArgs),
+    /// In the Helm chart's pod: make the secrets that its namespace lacks, and permit the
+    /// cluster's first start
+    Kubernetes(kubernetes::Args),
 }
 
 #[derive(Debug, clap::Args)]
@@ -104,6 +109,9 @@ pub(super) fn run(args: &TlsArgs) -> Result<Verdict, Failure> {
             secret(args, "cluster.token_file of every process of the cluster")
         }
         TlsCommand::DataKey(args) => data_key(args),
+        TlsCommand::Kubernetes(args) => {
+            kubernetes::run(args).map(|()| Verdict::Done).map_err(Failure::Usage)
+        }
     }
 }
 

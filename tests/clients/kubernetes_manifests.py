@@ -41,8 +41,12 @@ for name, pod in pods.items():
 def found_by(selector: dict) -> set:
     """The names of the workloads whose pods have these labels."""
     labels = selector.get("matchLabels", selector)
+    sets = selector.get("matchExpressions", [])
     return {
-        name for name, pod in pods.items() if labels.items() <= pod["metadata"]["labels"].items()
+        name
+        for name, pod in pods.items()
+        if labels.items() <= pod["metadata"]["labels"].items()
+        and all(pod["metadata"]["labels"][it["key"]] in it["values"] for it in sets)
     }
 
 

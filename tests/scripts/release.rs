@@ -25,6 +25,8 @@ fn every_file_with_the_version_has_the_same() {
         ("bindings/node/package.json", format!("\"version\": \"{VERSION}\"")),
         ("clients/python/pyproject.toml", format!("\nversion = \"{VERSION}\"")),
         ("config/kubernetes/kustomization.yaml", format!("newTag: \"{VERSION}\"")),
+        ("config/helm/Chart.yaml", format!("version: {VERSION}\nappVersion: \"{VERSION}\"")),
+        ("docs/kubernetes.md", format!("zkpnet-chart-{VERSION}.tgz")),
         ("benches/cores/Cargo.lock", locked("zkpnet-groth16")),
         ("benches/peers/Cargo.lock", locked("zkpnet-groth16")),
     ];
@@ -114,8 +116,16 @@ fn on_aarch64_the_provers_tests_gate_the_build_and_other_processors_are_refused(
 fn released_on(machine: &str, version: &str) -> TempDir {
     let copy = copy_with_stand_ins(machine, "none");
     let folder = copy.path();
-    let sources =
-        ["bindings", "config", "clients", "docs", "CHANGELOG.md", "LICENSE-MIT", "LICENSE-APACHE"];
+    let sources = [
+        "bindings",
+        "config",
+        "clients",
+        "docker",
+        "docs",
+        "CHANGELOG.md",
+        "LICENSE-MIT",
+        "LICENSE-APACHE",
+    ];
     succeeded(Command::new("cp").current_dir(root()).arg("-r").args(sources).arg(folder));
     let program = format!("echo zkpnet {version}; [ \"$1\" != man ] || touch \"$3/zkpnet.1\"");
     let stand_ins = [
@@ -167,6 +177,7 @@ fn the_files_of_both_architectures_are_published_together_with_one_list_of_check
         "zkpnet-V-linux.tar.gz",
         "zkpnet-c-V-linux-arm64.tar.gz",
         "zkpnet-c-V-linux.tar.gz",
+        "zkpnet-chart-V.tgz",
         "zkpnet-offline-V-linux-arm64.tar.gz",
         "zkpnet-offline-V-linux.tar.gz",
         "zkpnet-prover-V-linux-arm64.tgz",

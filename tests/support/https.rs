@@ -28,8 +28,8 @@ fn authority(name: &str) -> DevelopmentCertificates {
 
 impl HttpsServer {
     /// `answer` returns a status with further headers, and a body.
-    pub(crate) fn start(
-        mut answer: impl FnMut(&Seen) -> (&'static str, &'static str) + Send + 'static,
+    pub(crate) fn start<B: Into<String>>(
+        mut answer: impl FnMut(&Seen) -> (&'static str, B) + Send + 'static,
     ) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("https://{}", listener.local_addr().unwrap());
@@ -53,6 +53,7 @@ impl HttpsServer {
                 let answered = request.as_ref().map(&mut answer);
                 connections.lock().unwrap().push(request);
                 if let Some((status, body)) = answered {
+                    let body: String = body.into();
                     let head = format!("content-length: {}\r\nconnection: close", body.len());
                     let text = format!("HTTP/1.1 {status}\r\n{head}\r\n\r\n{body}");
                     let _ = stream.write_all(text.as_bytes()).and_then(|()| stream.flush());

@@ -1,12 +1,19 @@
 # Values for the Helm chart prometheus-adapter. The autoscaler of the workers gets its metric from
-# this adapter.
+# this adapter. Also set its `prometheus.url`.
 rules:
   external:
+    # For the chart. Every coordinator reports all work.
+    - seriesQuery: 'zkpnet_work_cpu_seconds{namespace!=""}'
+      resources:
+        overrides:
+          namespace: { resource: namespace }
+      metricsQuery: >-
+        sum(max by (state, memory_gib) (zkpnet_work_cpu_seconds{<<.LabelMatchers>>}))
+    # For the manifests in this folder.
     - seriesQuery: 'zkpnet_tasks{namespace!=""}'
       resources:
         overrides:
           namespace: { resource: namespace }
       name: { as: zkpnet_open_tasks }
-      # Every coordinator reports all tasks.
       metricsQuery: >-
         sum(max by (status) (zkpnet_tasks{<<.LabelMatchers>>,status=~"pending|assigned|in_progress"}))

@@ -1,11 +1,9 @@
-# The configuration of all gateways on Kubernetes.
-
+# Rendered from config/helm by scripts/manifests.sh.
 gateway:
-  coordinators:
-    - "coordinator-0.coordinator:8090"
-    - "coordinator-1.coordinator:8090"
-    - "coordinator-2.coordinator:8090"
   ca_file: /run/zkp/ca.pem
-
+  coordinators:
+  - coordinator-0.coordinator:8090
+  - coordinator-1.coordinator:8090
+  - coordinator-2.coordinator:8090
 log:
   format: json

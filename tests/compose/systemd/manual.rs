@@ -1,21 +1,9 @@
 //! Reads commands from the manual, and counts them.
 
-use std::path::Path;
+pub(super) use zkpnet_test_support::manual_blocks as blocks;
 
 /// Programs that install and copy, but edit no file.
 const PROGRAMS: [&str; 5] = ["zkpnet", "scp", "ssh", "dpkg", "apt"];
-
-/// The `sh` blocks between this heading of a page and the next heading, with each command on one
-/// line.
-pub(super) fn blocks(page: &str, heading: &str) -> Vec<String> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs").join(page);
-    let text = std::fs::read_to_string(path).unwrap();
-    let section = text.split_once(&format!("\n{heading}\n"));
-    let section = section.unwrap_or_else(|| panic!("{page} has no section {heading}")).1;
-    let section = section.split("\n##").next().unwrap().replace("\\\n", "");
-    let blocks = section.split("```sh\n").skip(1);
-    blocks.map(|rest| rest.split_once("```").unwrap().0.trim_end().to_owned()).collect()
-}
 
 pub(super) fn first_proof() -> String {
     blocks("production.md", "## From bare hosts to a proof").join("\n")

@@ -120,3 +120,15 @@ pub fn metric(page: &str, series: &str) -> u64 {
 pub fn repository() -> &'static std::path::Path {
     std::path::Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).unwrap()
 }
+
+/// The `sh` blocks between this heading of a page and the next heading, with each command on one
+/// line.
+pub fn manual_blocks(page: &str, heading: &str) -> Vec<String> {
+    let path = repository().join("docs").join(page);
+    let text = std::fs::read_to_string(path).unwrap();
+    let section = text.split_once(&format!("\n{heading}\n"));
+    let section = section.unwrap_or_else(|| panic!("{page} has no section {heading}")).1;
+    let section = section.split("\n##").next().unwrap().replace("\\\n", "");
+    let blocks = section.split("```sh\n").skip(1);
+    blocks.map(|rest| rest.split_once("```").unwrap().0.trim_end().to_owned()).collect()
+}

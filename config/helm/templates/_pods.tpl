@@ -1,0 +1,92 @@
+{{/* What the pods of all roles share. */}}
+
+{{- define "zkpnet.image" -}}
+{{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) }}
+{{- end }}
+
+{{/* The name of a role's secret. Takes the root and the role. */}}
+{{- define "zkpnet.secret" -}}
+{{ get (first .).Values.existingSecrets (last .) | default (last .) | quote }}
+{{- end }}
+
+{{/* The values of each pool of workers, by the name of its Deployment. */}}
+{{- define "zkpnet.pools" -}}
+{{- $pools := dict "worker" .Values.workers }}
+{{- range $name, $own := .Values.pools }}
+{{- $pool := deepCopy $.Values.workers }}
+{{- range $key, $value := $own }}{{ $_ := set $pool $key $value }}{{ end }}
+{{- $_ := set $pools (print "worker-" $name) $pool }}
+{{- end }}
+{{- toYaml $pools }}
+{{- end }}
+
+{{/* A pod up to its container's name. Takes `root`, `role`, its values `own`, and its `settings`. */}}
+{{- define "zkpnet.pod" -}}
+metadata:
+  labels:
+    {{- merge (dict "app" "zkpnet" "role" .role) (.own.podLabels | default dict) | toYaml | nindent 4 }}
+  annotations:
+    {{- /* Changed settings restart the pods, one after the other. */}}
+    {{- $annotations := dict "zkpnet/settings" (.settings | sha256sum | trunc 16) }}
+    {{- if .own.tls }}{{ $_ := set $annotations "zkpnet/scheme" "https" }}{{ end }}
+    {{- merge $annotations (.own.podAnnotations | default dict) | toYaml | nindent 4 }}
+spec:
+  {{- with pick .own "nodeSelector" "tolerations" "affinity" "topologySpreadConstraints" "priorityClassName" "runtimeClassName" "serviceAccountName" }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+  {{- with .root.Values.image.pullSecrets }}
+  imagePullSecrets:
+    {{- range . }}
+    - name: {{ quote . }}
+    {{- end }}
+  {{- end }}
+  automountServiceAccountToken: {{ eq .role "setup" }}
+  # These variables would have the prefixes of our settings.
+  enableServiceLinks: false
+  securityContext:
+    runAsNonRoot: true
+    runAsUser: 10001
+    runAsGroup: 10001
+    fsGroup: 10001
+    fsGroupChangePolicy: OnRootMismatch
+    seccompProfile: { type: RuntimeDefault }
+  containers:
+    - image: {{ .own.image | default (include "zkpnet.image" .root) | quote }}
+      imagePullPolicy: {{ .root.Values.image.pullPolicy }}
+      resources:
+        {{- toYaml .own.resources | nindent 8 }}
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities: { drop: [ALL] }
+{{- end }}
+
+{{/* A container's mounts, and its pod's volumes. Takes `own`, `config`, and `authorities`. */}}
+{{- define "zkpnet.volumes" }}
+            - { name: config, mountPath: /etc/zkp, readOnly: true }
+            {{- range $name, $service := .authorities }}{{ if $service.caSecret }}
+            - { name: {{ $name }}-ca, mountPath: /run/{{ $name }}, readOnly: true }
+            {{- end }}{{ end }}
+            {{- with .own.volumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
+      volumes:
+        - name: config
+          configMap: { name: {{ .config }} }
+        {{- range $name, $service := .authorities }}{{ with $service.caSecret }}
+        - name: {{ $name }}-ca
+          secret: { secretName: {{ quote . }}, items: [{ key: ca.crt, path: ca.crt }] }
+        {{- end }}{{ end }}
+        {{- with .own.volumes }}{{ toYaml . | nindent 8 }}{{ end }}
+{{- end }}
+
+{{/* Draining nodes never stops two pods of a role at once. Takes the root and the role. */}}
+{{- define "zkpnet.budget" -}}
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ last . }}
+  namespace: {{ (first .).Release.Namespace | quote }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: { app: zkpnet, role: {{ last . }} }
+{{- end }}

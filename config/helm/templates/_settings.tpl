@@ -1,0 +1,72 @@
+{{/* A role's configuration file. Takes `root`, `role`, and its values `own`. */}}
+{{- define "zkpnet.settings" -}}
+{{- $base := include (print "zkpnet.settings." .role) . | fromYaml }}
+{{- mergeOverwrite $base (deepCopy .root.Values.settings) (deepCopy (.own.settings | default dict)) | toYaml }}
+{{- end }}
+
+{{/* The first coordinators at a port. They name the others, so a larger cluster restarts no pod. */}}
+{{- define "zkpnet.addresses" -}}
+[{{ range until (min 3 (first .).Values.coordinators.replicas | int) }}"coordinator-{{ . }}.coordinator:{{ last $ }}", {{ end }}]
+{{- end }}
+
+{{- define "zkpnet.settings.coordinator" -}}
+http:
+  # Gateways send secret inputs and API keys to this port.
+  tls_cert_file: /run/zkp/coordinator.pem
+  tls_key_file: /run/zkp/coordinator-key.pem
+raft:
+  # A coordinator with an empty volume joins the others. One that is a member ignores this.
+  join: {{ include "zkpnet.addresses" (list .root 7000) }}
+  tls_enabled: true
+  cert_file: /run/zkp/coordinator.pem
+  key_file: /run/zkp/coordinator-key.pem
+  ca_file: /run/zkp/ca.pem
+storage:
+  data_dir: /var/lib/zkp
+  key_file: /run/zkp/data.key
+{{- with .root.Values.bucket }}{{ if .url }}
+bucket:
+  url: {{ quote .url }}
+  # The default would fill the volume.
+  cache_bytes_max: 10GiB
+  {{ with .endpoint }}endpoint: {{ quote . }}{{ end }}
+  {{ with .region }}region: {{ quote . }}{{ end }}
+  {{ if .caSecret }}ca_file: /run/bucket/ca.crt{{ end }}
+{{- end }}{{ end }}
+{{- with .root.Values.postgresql }}{{ if .host }}
+database:
+  host: {{ quote .host }}
+  port: {{ .port }}
+  name: {{ quote .database }}
+  user: {{ quote .user }}
+  ssl_mode: {{ .sslMode }}
+  {{ if .caSecret }}ca_file: /run/postgresql/ca.crt{{ end }}
+{{- end }}{{ end }}
+{{- end }}
+
+{{- define "zkpnet.settings.worker" -}}
+worker:
+  coordinator_address: {{ include "zkpnet.addresses" (list .root 9090) }}
+  tls_enabled: true
+  cert_file: /run/zkp/worker.pem
+  key_file: /run/zkp/worker-key.pem
+  ca_file: /run/zkp/ca.pem
+  circuit_files_bytes_max: 8GiB
+shutdown:
+  grace: {{ .own.graceSeconds }}s
+{{- if .root.Values.bucket.caSecret }}
+bucket:
+  ca_file: /run/bucket/ca.crt
+{{- end }}
+{{- end }}
+
+{{- define "zkpnet.settings.gateway" -}}
+gateway:
+  coordinators: {{ include "zkpnet.addresses" (list .root 8090) }}
+  ca_file: /run/zkp/ca.pem
+{{- if .own.tls }}
+http:
+  tls_cert_file: /run/https/tls.crt
+  tls_key_file: /run/https/tls.key
+{{- end }}
+{{- end }}

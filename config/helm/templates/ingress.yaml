@@ -1,0 +1,32 @@
+{{- with .Values.ingress }}{{ if .host -}}
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata:
+  name: gateway
+  namespace: {{ $.Release.Namespace | quote }}
+  annotations:
+    {{- /* Keys and witnesses are large, and no private input may be buffered on a disk. */}}
+    {{- $nginx := dict "backend-protocol" (ternary "HTTPS" "HTTP" $.Values.gateways.tls) "proxy-body-size" "0" "proxy-request-buffering" "off" "proxy-read-timeout" "300" }}
+    {{- $all := dict }}
+    {{- range $key, $value := $nginx }}{{ $_ := set $all (print "nginx.ingress.kubernetes.io/" $key) $value }}{{ end }}
+    {{- mergeOverwrite $all (.annotations | default dict) | toYaml | nindent 4 }}
+spec:
+  {{- with .className }}
+  ingressClassName: {{ quote . }}
+  {{- end }}
+  tls:
+    - hosts: [{{ quote .host }}]
+      {{- with .tlsSecret }}
+      secretName: {{ quote . }}
+      {{- end }}
+  rules:
+    - host: {{ quote .host }}
+      http:
+        paths:
+          - path: /
+            pathType: Prefix
+            backend:
+              service:
+                name: gateway
+                port: { number: {{ ternary 443 80 $.Values.gateways.tls }} }
+{{- end }}{{ end }}
