@@ -307,5 +307,5 @@ tracing:
 # Shutdown of the process.
 shutdown:
   # Time to shut down after SIGTERM. A worker finishes its proofs in this time. On a spot machine,
-  # set it to the notice.
+  # set it a little below the notice.
   grace: 20s

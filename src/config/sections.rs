@@ -459,7 +459,7 @@ section! {
     /// Shutdown of the process.
     ShutdownConfig = "shutdown"
     /// Time to shut down after SIGTERM. A worker finishes its proofs in this time. On a spot
-    /// machine, set it to the notice.
+    /// machine, set it a little below the notice.
     grace: Duration = Same("20s"), Between("0ms", "1h"), Roles::ALL;
 }
 

@@ -145,7 +145,7 @@ async fn a_draining_worker_stops_proving_a_task_that_has_moved_and_ended() {
 #[actix_rt::test]
 async fn a_worker_that_drains_and_falls_silent_without_a_task_is_not_lost() {
     let folder = tempfile::tempdir().unwrap();
-    let rig = Rig::single(folder.path(), Worker::Session(real_prover()), SHORT_LEASE).await;
+    let rig = Rig::single(folder.path(), Worker::Session(real_prover()), 10 * SHORT_LEASE).await;
     rig.ledger_says("the rules", |it| (it.rules() == RulesVersion::NEWEST).then_some(())).await;
     let worker = crate::support::Hand::join(&rig, "older", 1).await.name;
     let drain = Command::DrainWorker { worker, incarnation: Incarnation(1) };

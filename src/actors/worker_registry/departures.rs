@@ -49,7 +49,7 @@ async fn depart(raft: &RaftNodeHandle, message: Depart, slots: u32) -> Result<()
         // The worker is not told, and the first proof wins. So a wrong estimate wastes none.
         let now = raft.now();
         let late = raft.with_ledger(|it| it.leases_beyond(&worker, slots, now, millis(left)));
-        return_leases(raft, &worker, late, "its worker ends before the proof would").await;
+        return_leases(raft, &worker, late, "its worker stops, and may not finish the proof").await;
     }
     Ok(())
 }
