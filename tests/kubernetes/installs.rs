@@ -1,6 +1,6 @@
 //! The other ways to install. None may change a secret, lose a task or create a second cluster.
 
-use crate::site::Site;
+use crate::site::{RELEASED, Site, VERSION};
 use crate::traffic::{self, proved, submit};
 use zkpnet_test_support::said_with;
 
@@ -69,11 +69,10 @@ fn a_backup_is_restored_after_a_renewal_with_kubernetes() {
 }
 
 /// Makes `config/kubernetes` a copy of these manifests that fits the node.
-fn check_out(site: &Site, folder: &str) {
-    let version = env!("CARGO_PKG_VERSION");
+fn check_out(site: &Site, folder: &str, tag: &str) {
     site.run(&format!(
         r#"rm -rf config; mkdir config; cp -r "$TREE/{folder}" config/kubernetes
-        sed -i 's/newTag:.*/newTag: "{version}"/' config/kubernetes/kustomization.yaml
+        sed -i 's/newTag:.*/newTag: "{tag}"/' config/kubernetes/kustomization.yaml
         cat "$TREE/tests/kubernetes/small-patches.yaml" >> config/kubernetes/kustomization.yaml"#
     ));
 }
@@ -91,14 +90,14 @@ fn the_released_manifests_become_a_release_of_the_chart_with_kubernetes() {
 #[ignore = "needs Kubernetes"]
 fn the_rendered_manifests_replace_the_released_ones_with_kubernetes() {
     upgrades_from_the_release(|site| {
-        check_out(site, "config/kubernetes");
+        check_out(site, "config/kubernetes", VERSION);
         site.run("kubectl apply -k config/kubernetes");
     });
 }
 
 fn upgrades_from_the_release(upgrade: fn(&Site)) {
     let site = &Site::start();
-    check_out(site, "tests/fixtures/kubernetes-e06fc62");
+    check_out(site, "tests/fixtures/kubernetes-e06fc62", RELEASED);
     site.follow("## Without Helm");
     site.settle();
     site.connect("http");

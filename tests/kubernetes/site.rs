@@ -16,7 +16,10 @@ use zkpnet_test_support::{
 };
 
 /// The manual's name. The node has it already, and has no route to a registry.
-const IMAGE: &str = concat!("registry.example/zkp-coordinator:", env!("CARGO_PKG_VERSION"));
+const REPOSITORY: &str = "registry.example/zkp-coordinator";
+pub(crate) const VERSION: &str = env!("CARGO_PKG_VERSION");
+/// The tag of the program in `ZKPNET_RELEASED`. Without one, this is the program under test, too.
+pub(crate) const RELEASED: &str = "released";
 /// Comes before each script. It adds the small node's values to Helm's commands.
 const PRELUDE: &str = r#"set -e -o pipefail
     trap 'kill $(jobs -p) 2> /dev/null || true' EXIT
@@ -36,16 +39,25 @@ impl Site {
         static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
         let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
         let script = |path: &str| Command::new(repository().join(path));
-        succeeded(
-            script("docker/ci/images.sh").arg("--binary").arg(zkpnet().get_program()).arg("test"),
-        );
-        succeeded(Command::new("docker").args(["tag", "zkp-coordinator:test", IMAGE]));
+        let own = (zkpnet().get_program().to_owned(), "test");
+        let released = std::env::var_os("ZKPNET_RELEASED").map(|it| (it, "test-released"));
+        let images = [(VERSION, &own), (RELEASED, released.as_ref().unwrap_or(&own))];
+        let images = images.map(|(tag, (program, built))| {
+            succeeded(script("docker/ci/images.sh").arg("--binary").arg(program).arg(built));
+            let image = format!("{REPOSITORY}:{tag}");
+            succeeded(Command::new("docker").args([
+                "tag",
+                &format!("zkp-coordinator:{built}"),
+                &image,
+            ]));
+            image
+        });
         let (folder, mut node) =
             (tempfile::tempdir().unwrap(), script("tests/kubernetes/node/start.sh"));
-        node.arg(folder.path()).arg(IMAGE).stdin(Stdio::piped()).stdout(Stdio::piped());
+        node.arg(folder.path()).args(&images).stdin(Stdio::piped()).stdout(Stdio::piped());
         let (mut node, mut line) = (node.spawn().unwrap(), String::new());
         BufReader::new(node.stdout.as_mut().unwrap()).read_line(&mut line).unwrap();
-        succeeded(Command::new("docker").args(["rmi", IMAGE]));
+        succeeded(Command::new("docker").arg("rmi").args(images));
         let process = line.trim().strip_prefix("ready ").expect("the node has not started");
         let network = File::open(format!("/proc/{process}/ns/net")).unwrap();
         move_into_link_name_space(network.as_fd(), Some(LinkNameSpaceType::Network)).unwrap();
