@@ -82,6 +82,9 @@ lacks_kubernetes() {
         ! hash kube-{apiserver,controller-manager,scheduler,proxy} kubelet kubectl etcd coredns 2> /dev/null
 }
 
+# Debian's Prometheus is built without the discovery of pods.
+lacks_prometheus() { [ -n "${ZKPNET_LONG:-}" ] && [ ! -x "$prometheus/bin/prometheus" ]; }
+
 obstacles() {
     if [ "$(id -u)" != 0 ]; then
         echo "root, for packages, containers and network namespaces"
@@ -100,6 +103,7 @@ obstacles() {
         has_node || echo "Node.js 20.19 or newer, or micromamba to install it"
         has helm || echo "Helm, or micromamba to install it"
         if lacks_kubernetes; then echo "Kubernetes 1.34, etcd and CoreDNS, or micromamba to install them"; fi
+        if lacks_prometheus; then echo "micromamba, to install a Prometheus that discovers pods"; fi
         has actionlint || echo "actionlint, or micromamba to install it"
     fi
 }
@@ -167,8 +171,7 @@ case "$*" in
             micromamba create -y -q -p "$kubernetes" -c conda-forge \
                 kubernetes-{server,node,client}=1.34 etcd=3.4 coredns=1.8
         fi
-        # Debian's Prometheus is built without the discovery of pods.
-        if [ -n "${ZKPNET_LONG:-}" ] && [ ! -x "$prometheus/bin/prometheus" ]; then
+        if lacks_prometheus; then
             micromamba create -y -q -p "$prometheus" -c conda-forge prometheus=2.34
         fi
         install_python

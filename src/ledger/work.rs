@@ -33,14 +33,18 @@ impl Ledger {
             let memory = memory.unwrap_or_else(|| self.needs_of(circuit).memory_bytes);
             let work = all.entry(memory).or_default();
             work.waiting_ms = work.waiting_ms.saturating_add(each.saturating_mul(waiting));
-            work.running_ms = work.running_ms.saturating_add(each * running);
+            work.running_ms = work.running_ms.saturating_add(each.saturating_mul(running));
         };
-        self.index.ready.keys().for_each(|id| add(id, None, self.index.ready_count(id), 0));
-        let delayed = self.index.delayed.iter().filter_map(|(_, id)| self.task(*id));
-        delayed.for_each(|task| add(&task.circuit, None, 1, 0));
-        self.leases()
-            .filter_map(|(id, _)| self.task(id))
-            .for_each(|task| add(&task.circuit, None, 0, 1));
+        // Every scrape does this while the ledger is locked, so each circuit is estimated once.
+        let ready = self.index.ready.keys().map(|id| (id, (self.index.ready_count(id), 0)));
+        let mut counts: BTreeMap<_, (u64, u64)> = ready.collect();
+        for task in self.index.delayed.iter().filter_map(|(_, id)| self.task(*id)) {
+            counts.entry(&task.circuit).or_default().0 += 1;
+        }
+        for task in self.leases().filter_map(|(id, _)| self.task(id)) {
+            counts.entry(&task.circuit).or_default().1 += 1;
+        }
+        counts.into_iter().for_each(|(id, (waiting, running))| add(id, None, waiting, running));
         for preparation in self.preparations() {
             let (circuit, memory) = (&preparation.job.circuit, Some(preparation.memory_bytes));
             match preparation.state {

@@ -186,6 +186,16 @@ mod tests {
     }
 
     #[test]
+    fn a_fleet_at_zero_is_trouble_only_if_health_says_so() {
+        let troubled = [HealthStatus::Healthy, HealthStatus::Degraded].map(|status| {
+            let mut health = Health { view: healthy(), status, problems: Vec::new() };
+            health.view.workers.active = 0;
+            section(&hour_with(Vec::new()), &health).into_text().contains("troubled")
+        });
+        assert_eq!(troubled, [false, true]);
+    }
+
+    #[test]
     fn a_tenant_sees_only_its_own_tasks_among_the_problems() {
         let (tenant, role) = (TenantId(7), KeyRole::Read);
         let caller = Caller {

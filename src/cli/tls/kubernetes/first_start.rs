@@ -16,7 +16,7 @@ const PEERS: &str = "COORDINATOR_RAFT_PEERS";
 pub(super) fn advance(
     objects: &mut impl Objects,
     count: u8,
-    has_cluster: &dyn Fn(&str) -> bool,
+    mut has_cluster: impl FnMut(&str) -> bool,
 ) -> anyhow::Result<bool> {
     let found = objects.get("configmaps", NAME)?;
     let mut wanted = found.clone().unwrap_or_else(|| {
@@ -30,7 +30,7 @@ pub(super) fn advance(
     // The stored list counts, even if the number of pods has changed since.
     let Some(peers) = wanted["data"][PEERS].as_str() else { return Ok(true) };
     let hosts = peers.split(',').map(|peer| peer.split(['=', ':']).nth(1));
-    let joined: Vec<bool> = hosts.map(|host| host.is_some_and(has_cluster)).collect();
+    let joined: Vec<bool> = hosts.map(|host| host.is_some_and(&mut has_cluster)).collect();
     let is_over = !joined.contains(&false);
     if is_over {
         wanted["data"] = Value::Null;

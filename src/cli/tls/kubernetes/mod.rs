@@ -13,7 +13,6 @@ mod tests;
 use anyhow::bail;
 use api::{Api, Https};
 use hyper::Request;
-use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
@@ -48,20 +47,20 @@ pub(super) fn run(args: &Args) -> anyhow::Result<()> {
         None => secrets::complete(api, &args.hosts)?,
     };
     let https = Https::trusting(&trusted)?;
-    let told = RefCell::new(BTreeMap::new());
-    let has_cluster = |host: &str| {
+    let mut told = BTreeMap::new();
+    let mut has_cluster = |host: &str| {
         let reason = match https.send(Request::get(format!("https://{host}:8090/health")), None) {
             Ok((_, health)) if health["raft"]["cluster_id"].is_string() => return true,
             Ok(_) => "it has no cluster yet".to_owned(),
             Err(error) => format!("{error:#}"),
         };
-        if told.borrow_mut().insert(host.to_owned(), reason.clone()).as_ref() != Some(&reason) {
+        if told.insert(host.to_owned(), reason.clone()).as_ref() != Some(&reason) {
             crate::print_note(&format!("waits for {host}: {reason}"));
         }
         false
     };
     let began = Instant::now();
-    while !first_start::advance(api, args.coordinators, &has_cluster)? {
+    while !first_start::advance(api, args.coordinators, &mut has_cluster)? {
         if began.elapsed() > WAIT_LIMIT {
             bail!("not all coordinators have joined a cluster; `kubectl get pods` shows which");
         }

@@ -52,7 +52,7 @@ fn a_lost_data_key_is_not_replaced() {
     for trace in ["worker", "first-start"] {
         let mut namespace = Namespace::allowing(9);
         namespace.set_up().unwrap();
-        advance(&mut namespace, 3, &|_| true).unwrap();
+        advance(&mut namespace, 3, |_| true).unwrap();
         namespace.objects.retain(|name, _| name == trace);
         assert!(namespace.set_up().unwrap_err().contains("restore the secret"));
         assert_eq!(namespace.objects.len(), 1);
@@ -77,7 +77,7 @@ fn the_operators_secrets_get_no_certificate_from_another_ca_and_must_be_whole() 
 fn bootstrapping_ends_with_the_first_member_and_never_begins_again() {
     let mut namespace = Namespace::allowing(3);
     let steps = ["none", "coordinator-0.", "none", "coordinator-", "none"].map(|joined| {
-        let is_over = advance(&mut namespace, 3, &|host| host.starts_with(joined)).unwrap();
+        let is_over = advance(&mut namespace, 3, |host| host.starts_with(joined)).unwrap();
         let data = &namespace.objects["first-start"]["data"];
         assert_eq!(is_over, data.is_null());
         (data["COORDINATOR_RAFT_BOOTSTRAP"] == "true", is_over)
