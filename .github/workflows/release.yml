@@ -1,4 +1,4 @@
-# Pushing a tag such as v0.3.0 publishes a release. CONTRIBUTING.md has the steps before that.
+# Pushing a tag such as v0.4.0 publishes a release. CONTRIBUTING.md has the steps before that.
 name: release
 
 on:

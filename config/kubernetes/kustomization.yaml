@@ -15,7 +15,7 @@ resources:
 images:
   - name: zkp-coordinator
     newName: registry.example/zkp-coordinator
-    newTag: "0.3.0"
+    newTag: "0.4.0"
 
 # The names get a hash of the files. So a changed file restarts the pods, one after the other.
 configMapGenerator:
