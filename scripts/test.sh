@@ -37,7 +37,7 @@ unless() {
 }
 unless with_circom "circom on the PATH" command -v circom
 unless with_snarkjs "snarkjs on the PATH" command -v snarkjs
-unless with_release "the last release's program in ZKPNET_RELEASED" test -n "${ZKPNET_RELEASED:-}"
+unless with_release "--long, or a release's program in ZKPNET_RELEASED" test -n "$long${ZKPNET_RELEASED:-}"
 unless with_solar "--long, or the Solidity compiler in ZKPNET_SOLAR" test -n "$long${ZKPNET_SOLAR:-}"
 unless with_aarch64 "--long" test -n "$long"
 unless with_kubernetes "--long" test -n "$long"
@@ -165,6 +165,12 @@ start() {
     started+=($!)
     set +m
 }
+
+if [ -n "$long" ] && [ -z "${ZKPNET_RELEASED:-}" ]; then
+    step "the last release"
+    ZKPNET_RELEASED="$(scripts/released.sh)"
+    export ZKPNET_RELEASED
+fi
 
 step "cargo test; the real parts are installed meanwhile"
 cargo --version

@@ -18,4 +18,6 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+          # The tests build the last release from the history.
+          fetch-depth: 0
       - run: scripts/on-github.sh scripts/test.sh --long

@@ -97,18 +97,24 @@ fn a_worker_gets_only_what_it_can_prove_with_release() {
     let (_coordinators, _gateway, client) = cluster(&lab, &places);
     let released = PathBuf::from(std::env::var_os("ZKPNET_RELEASED").unwrap());
     let _old = lab.worker_of(Command::new(released), "old", &places, &[]);
-    poll_until("the worker", || {
-        let workers = client.get("/api/v1/workers").ok()?.body;
-        (workers["workers"].as_array()?.len() == 1).then_some(())
+    let capabilities = poll_until("the worker", || {
+        client.get("/api/v1/workers").ok()?.body["workers"][0]["circuits"].as_array().cloned()
     });
     let replace = |number| {
         let mut add = add_files(&client, "login", &version(number));
         succeeded(add.arg("--replace").arg("--token-file").arg(lab.path("token")));
     };
     replace(0);
-    // The release does not read these spellings itself.
+    // The release 50c829e does not read these spellings itself.
     for inputs in ["typed/point-zero.json", "typed/spaces.json", "typed/bom-input.json"] {
         assert_eq!(task(&prove(&client, "login", &fixture(inputs)))["worker_id"], "old");
+    }
+    // Later releases also prove circuits without an `.r1cs`.
+    if capabilities.contains(&json!(zkpnet::ledger::CircuitId::USERS_AS_SHIPPED)) {
+        replace(1);
+        let shown = proved(&client, &submit(&client));
+        assert!(shown["worker_id"] == "old" && shown["attempts"] == 1, "{shown}");
+        return;
     }
     let mut add = add_files(&client, "login", &version(1));
     let refused = add.arg("--replace").arg("--token-file").arg(lab.path("token")).output().unwrap();

@@ -1,6 +1,5 @@
-//! Today's version opens a coordinator's folder, a backup and an archive that the release 50c829e
-//! wrote, with users' circuits, tenants, API keys, a webhook and large inputs in them
-//! (`tests/fixtures/formats-50c829e/`).
+//! Today's version opens the folders, backups and archives in which releases stored users'
+//! circuits. The README of each `tests/fixtures/formats-RELEASE/` says what they contain.
 
 use crate::old_files::tar;
 use crate::support::http::Seen;
@@ -19,19 +18,52 @@ use std::time::Duration;
 const RECEIVER: &str = "127.0.27.1:7027";
 const DATABASE: &str = "zkp_network";
 
-fn fixture(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/formats-50c829e").join(name)
-}
+const RULES_4: Release = Release("50c829e");
+const RULES_7: Release = Release("6b15ca9");
 
-fn expected(part: &str) -> Value {
-    let text = std::fs::read_to_string(fixture("expected.json")).unwrap();
-    serde_json::from_str::<Value>(&text).unwrap()[part].take()
-}
+#[derive(Clone, Copy)]
+struct Release(&'static str);
 
-fn each(part: &str) -> Vec<Value> {
-    let all: Vec<Value> = serde_json::from_value(expected(part)).unwrap();
-    assert!(!all.is_empty(), "{part}");
-    all
+impl Release {
+    fn fixture(self, name: &str) -> PathBuf {
+        Path::new(env!("CARGO_MANIFEST_DIR"))
+            .join(format!("tests/fixtures/formats-{}/{name}", self.0))
+    }
+
+    fn expected(self, part: &str) -> Value {
+        let text = std::fs::read_to_string(self.fixture("expected.json")).unwrap();
+        serde_json::from_str::<Value>(&text).unwrap()[part].take()
+    }
+
+    fn each(self, part: &str) -> Vec<Value> {
+        let all: Vec<Value> = serde_json::from_value(self.expected(part)).unwrap();
+        assert!(!all.is_empty(), "{part}");
+        all
+    }
+
+    /// Unpacks the coordinator's folder. The files keep their dates, however long ago these are.
+    fn old_folder(self, lab: &Lab) -> Place {
+        let place = lab.place("coordinator-1", "old");
+        std::fs::create_dir_all(&place.data).unwrap();
+        tar(&["xzf", self.fixture("coordinator.tar.gz").to_str().unwrap()], &place.data);
+        std::fs::rename(place.data.join("data.key"), lab.path("data.key")).unwrap();
+        place
+    }
+
+    /// Checks the backup, and restores it.
+    fn restored(self, lab: &Lab) -> Place {
+        tar(&["xzf", self.fixture("backup.tar.gz").to_str().unwrap()], &lab.path(""));
+        tar(
+            &["xzf", self.fixture("coordinator.tar.gz").to_str().unwrap(), "./data.key"],
+            &lab.path(""),
+        );
+        let file = lab.path("cluster.zkpbak");
+        said_with(0, &zkpnet().args(["cluster", "backup", "verify"]).arg(&file).output().unwrap());
+        let place = lab.place("coordinator-1", "new");
+        said_with(0, &lab.restore(&file, &place));
+        assert_has(&inspected(&place.raft_dir()), &self.expected("restored"));
+        place
+    }
 }
 
 fn text(value: &Value) -> &str {
@@ -46,17 +78,9 @@ fn assert_has(found: &Value, expected: &Value) {
     }
 }
 
-/// Unpacks the coordinator's folder. The files keep their dates, however long ago these are.
-fn old_folder(lab: &Lab) -> Place {
-    let place = lab.place("coordinator-1", "old");
-    std::fs::create_dir_all(&place.data).unwrap();
-    tar(&["xzf", fixture("coordinator.tar.gz").to_str().unwrap()], &place.data);
-    std::fs::rename(place.data.join("data.key"), lab.path("data.key")).unwrap();
-    place
-}
-
 /// A coordinator on the fixture's state.
 struct Node<'a> {
+    release: Release,
     lab: &'a Lab,
     place: &'a Place,
     client: Client,
@@ -64,7 +88,12 @@ struct Node<'a> {
 }
 
 impl<'a> Node<'a> {
-    fn start(lab: &'a Lab, place: &'a Place, settings: &[(&str, String)]) -> Self {
+    fn start(
+        release: Release,
+        lab: &'a Lab,
+        place: &'a Place,
+        settings: &[(&str, String)],
+    ) -> Self {
         // Tasks in the ledger do not age while no node runs, so its retention needs no setting.
         let own = [
             ("ZKPNET_AUTH__REQUIRED", "true".to_owned()),
@@ -72,13 +101,14 @@ impl<'a> Node<'a> {
         ];
         let process = lab.coordinator_with(place, &Entrance::Has, &[&own, settings].concat());
         lab.ready(place);
-        Self { lab, place, client: place.client(), _process: process }
+        Self { release, lab, place, client: place.client(), _process: process }
     }
 
     /// Sends a request with the fixture's API key of this name, or as the operator.
     fn send(&self, key: &str, method: &str, path: &str, body: &str) -> Answer {
         let token = || std::fs::read_to_string(self.lab.path("token")).unwrap();
-        let secret = expected("api_keys")[key].as_str().map_or_else(token, str::to_owned);
+        let secret =
+            self.release.expected("api_keys")[key].as_str().map_or_else(token, str::to_owned);
         let bearer = format!("Bearer {}", secret.trim());
         let headers = [("authorization", bearer.as_str()), ("content-type", "application/json")];
         let path = format!("/api/v1/{path}");
@@ -101,7 +131,7 @@ impl<'a> Node<'a> {
 
     /// The tasks have their labels, their proofs, their keys, and the names of their signals.
     fn has_tasks(&self, part: &str) {
-        for task in each(part) {
+        for task in self.release.each(part) {
             assert_has(&self.task(&task, ""), &task["task"]);
             if !task["export"].is_null() {
                 let (found, export) = (self.task(&task, "/proof"), &task["export"]);
@@ -113,7 +143,7 @@ impl<'a> Node<'a> {
 
     fn has_tenants_and_their_api_keys(&self) {
         let tenants = self.get("operator", "tenants");
-        for tenant in each("tenants") {
+        for tenant in self.release.each("tenants") {
             let mut all = tenants["tenants"].as_array().unwrap().iter();
             assert_has(all.find(|it| it["tenant"] == tenant["tenant"]).unwrap(), &tenant);
         }
@@ -121,24 +151,22 @@ impl<'a> Node<'a> {
             assert_eq!(self.send(key, "GET", "circuits/age-check", "").status, status, "{key}");
         }
         assert_eq!(self.send("reader", "DELETE", "circuits/age-check", "").status, 403);
-        assert_eq!(self.get("shop", "webhooks")["webhooks"][0]["url"], expected("webhook")["url"]);
+        assert_eq!(
+            self.get("shop", "webhooks")["webhooks"][0]["url"],
+            self.release.expected("webhook")["url"]
+        );
     }
 
     fn has_circuits(&self) {
-        // The release took this key for the result of a ceremony, but anyone can forge its proofs.
-        poll_for(Duration::from_secs(60), "the key of a beacon alone to become `dev`", || {
-            (self.get("bank", "circuits/beacon")["key_origin"] == "dev").then_some(())
-        });
-        for circuit in each("circuits") {
+        for circuit in self.release.each("circuits") {
             let path = format!("circuits/{}", text(&circuit["circuit"]["circuit"]));
             assert_has(&self.get(text(&circuit["key"]), &path), &circuit["circuit"]);
         }
-        assert_eq!(self.send("shop", "GET", "circuits/age-check:old", "").status, 404);
     }
 
     fn proves_the_queued_tasks(&self) {
         let _worker = self.lab.worker_with("worker-2", std::slice::from_ref(self.place), &[]);
-        for task in each("queued") {
+        for task in self.release.each("queued") {
             let ended = poll_until("a queued task to end", || {
                 let found = self.task(&task, "?wait=10s");
                 let is_open =
@@ -158,11 +186,17 @@ impl<'a> Node<'a> {
         }
     }
 
+    /// All that the fixture of 50c829e has.
     fn is_whole_and_works(&self) {
         self.has_tenants_and_their_api_keys();
         self.has_tasks("finished");
         self.proves_the_queued_tasks();
+        // The release took this key for the result of a ceremony, but anyone can forge its proofs.
+        poll_for(Duration::from_secs(60), "the key of a beacon alone to become `dev`", || {
+            (self.get("bank", "circuits/beacon")["key_origin"] == "dev").then_some(())
+        });
         self.has_circuits();
+        assert_eq!(self.send("shop", "GET", "circuits/age-check:old", "").status, 404);
         self.has_tasks("finished");
     }
 }
@@ -179,7 +213,8 @@ fn receives_a_signed_message(receiver: &TcpListener) {
         Some(message)
     });
     let header = |name| message.header(name).unwrap();
-    let secret = BASE64_STANDARD.decode(&text(&expected("webhook")["secret"])["whsec_".len()..]);
+    let secret =
+        BASE64_STANDARD.decode(&text(&RULES_4.expected("webhook")["secret"])["whsec_".len()..]);
     let mut mac = Hmac::<sha2::Sha256>::new_from_slice(&secret.unwrap()).unwrap();
     mac.update(format!("{}.{}.", header("webhook-id"), header("webhook-timestamp")).as_bytes());
     mac.update(&message.body);
@@ -190,9 +225,10 @@ fn receives_a_signed_message(receiver: &TcpListener) {
 #[test]
 fn a_coordinators_folder_of_50c829e_is_opened_and_worked_on() {
     let lab = Lab::new();
-    let place = old_folder(&lab);
+    let place = RULES_4.old_folder(&lab);
     let receiver = poll_until("the webhook's port to be free", || TcpListener::bind(RECEIVER).ok());
-    let node = Node::start(&lab, &place, &[("ZKPNET_WEBHOOKS__ALLOW_PRIVATE", "true".into())]);
+    let node =
+        Node::start(RULES_4, &lab, &place, &[("ZKPNET_WEBHOOKS__ALLOW_PRIVATE", "true".into())]);
     node.is_whole_and_works();
     receives_a_signed_message(&receiver);
 }
@@ -200,14 +236,8 @@ fn a_coordinators_folder_of_50c829e_is_opened_and_worked_on() {
 #[test]
 fn a_backup_of_50c829e_is_whole_and_is_restored() {
     let lab = Lab::new();
-    tar(&["xzf", fixture("backup.tar.gz").to_str().unwrap()], &lab.path(""));
-    tar(&["xzf", fixture("coordinator.tar.gz").to_str().unwrap(), "./data.key"], &lab.path(""));
-    let file = lab.path("cluster.zkpbak");
-    said_with(0, &zkpnet().args(["cluster", "backup", "verify"]).arg(&file).output().unwrap());
-    let place = lab.place("coordinator-1", "new");
-    said_with(0, &lab.restore(&file, &place));
-    assert_has(&inspected(&place.raft_dir()), &expected("restored"));
-    Node::start(&lab, &place, &[]).is_whole_and_works();
+    let place = RULES_4.restored(&lab);
+    Node::start(RULES_4, &lab, &place, &[]).is_whole_and_works();
 }
 
 #[test]
@@ -215,7 +245,7 @@ fn a_backup_of_50c829e_is_whole_and_is_restored() {
 fn tasks_that_50c829e_archived_are_read_and_new_ones_join_them() {
     let server = Postgres::start_with(PostgresOptions { fsync: false, ..Default::default() });
     server.create_database(DATABASE);
-    server.sql(DATABASE, &std::fs::read_to_string(fixture("archive.sql")).unwrap());
+    server.sql(DATABASE, &std::fs::read_to_string(RULES_4.fixture("archive.sql")).unwrap());
     let mut settings = server.variables(DATABASE);
     // The archive deletes by the calendar.
     for name in [
@@ -229,11 +259,11 @@ fn tasks_that_50c829e_archived_are_read_and_new_ones_join_them() {
     settings.push(("ZKPNET_TASKS__RETENTION_COUNT", "1".to_owned()));
     settings.push(("ZKPNET_TASKS__RETENTION_MIN", "0ms".to_owned()));
     let lab = Lab::new();
-    let place = old_folder(&lab);
-    let node = Node::start(&lab, &place, &settings);
+    let place = RULES_4.old_folder(&lab);
+    let node = Node::start(RULES_4, &lab, &place, &settings);
     node.has_tasks("archived");
     node.proves_the_queued_tasks();
-    let all = ["archived", "finished", "queued"].iter().flat_map(|part| each(part)).count();
+    let all = ["archived", "finished", "queued"].iter().flat_map(|part| RULES_4.each(part)).count();
     poll_until("the archive to have every task, and the ledger only one", || {
         let metrics = node.client.get("/metrics").ok()?.text;
         let forgotten = metric(&metrics, "zkpnet_tasks_total{outcome=\"forgotten\"}");
@@ -243,4 +273,17 @@ fn tasks_that_50c829e_archived_are_read_and_new_ones_join_them() {
     node.has_tasks("archived");
     node.has_tasks("finished");
     node.has_tenants_and_their_api_keys();
+}
+
+#[test]
+fn a_folder_and_a_backup_of_6b15ca9_keep_checked_keys_prepared_points_and_tasks() {
+    for open in [Release::old_folder, Release::restored] {
+        let lab = Lab::new();
+        let place = open(RULES_7, &lab);
+        let node = Node::start(RULES_7, &lab, &place, &[]);
+        node.has_circuits();
+        node.has_tasks("finished");
+        assert_eq!(node.get("operator", "workers")["workers"], json!([]), "its worker has retired");
+        node.proves_the_queued_tasks();
+    }
 }

@@ -20,6 +20,9 @@ use zkpnet::ledger::{
     TaskId, TenantId, TenantName, Term, UnixMillis, UserCircuit, WorkerId,
 };
 
+/// The rules of the last release. Their file and the earlier ones are never written again.
+const RELEASED: RulesVersion = RulesVersion(7);
+
 const ENTRIES: u64 = 6_000;
 /// The file has one line for this many entries, so a difference is located to within this many.
 const ENTRIES_A_LINE: u64 = 500;
@@ -424,8 +427,10 @@ fn the_sixth_rules_decide_as_pinned() {
 }
 
 #[test]
-fn the_newest_rules_decide_as_pinned() {
-    compare(RulesVersion::NEWEST, "rules-7.txt");
+fn the_seventh_and_all_later_rules_decide_as_pinned() {
+    for number in 7..=RulesVersion::NEWEST.0 {
+        compare(RulesVersion(number), &format!("rules-{number}.txt"));
+    }
 }
 
 fn compare(rules: RulesVersion, file: &str) {
@@ -464,7 +469,7 @@ fn compare(rules: RulesVersion, file: &str) {
         "{taken} taken, {refused} refused: a poor history"
     );
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures").join(file);
-    if std::env::var_os("REGENERATE").is_some() && rules == RulesVersion::NEWEST {
+    if std::env::var_os("REGENERATE").is_some() && rules > RELEASED {
         std::fs::write(&file, &text).unwrap();
     }
     let held = std::fs::read_to_string(&file).unwrap();

@@ -1,5 +1,6 @@
 //! Nothing that a release had may disappear: commands, flags, routes, fields, settings, variables,
-//! metrics, and the clients' names. `tests/fixtures/surface/` lists them for each release.
+//! metrics, the chart's values, and the names in clients and bindings. `tests/fixtures/surface/`
+//! lists them for each release.
 //!
 //! Today's settings, metrics and routes are read from generated files. The tests that generate
 //! these files keep them equal to the code.
@@ -35,6 +36,9 @@ impl Surface {
         surface.add_metrics(&read("docs/metrics.md"));
         surface.add_variables();
         surface.add_clients();
+        surface.add_headers(&root().join("bindings/c/include"));
+        surface.add_node_types(&read("bindings/node/index.d.ts"));
+        surface.add_chart(&read("config/helm/values.schema.json"));
         surface
     }
 
@@ -187,14 +191,75 @@ for (const [name, value] of Object.entries(await import("./index.js"))) {
   console.log(`javascript ${name}:`, ...members.filter((it) => it !== "constructor"));
 }
 "#;
+        const NODE: &str = r#"
+// The names do not depend on the addon, so it need not be built.
+const { prototype } = require("node:module"), load = prototype.require;
+prototype.require = function (id) { return id.endsWith(".node") ? {} : load.call(this, id); };
+import("./index.js").then((all) => {
+  for (const name of Object.keys(all.default)) console.log(`node ${name}:`, ...Object.keys(all[name]));
+});
+"#;
         for (program, arguments, folder) in [
             ("python3", ["-B", "-c", PYTHON], "clients/python"),
             ("node", ["--input-type=module", "-e", JAVASCRIPT], "clients/js"),
+            ("node", ["--input-type=commonjs", "-e", NODE], "bindings/node"),
         ] {
             let mut command = Command::new(program);
             self.add_lines(&succeeded(command.args(arguments).current_dir(root().join(folder))));
         }
     }
+
+    /// The constants and signatures that a C program gets from each header, with either size type.
+    fn add_headers(&mut self, folder: &Path) {
+        for header in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().file_name()) {
+            for options in ["", " -DZKPNET_LONG_SIZES=1"] {
+                let arguments = format!("{}{options}", header.display());
+                let preprocess = |mode| {
+                    let mut cc = Command::new("cc");
+                    succeeded(cc.current_dir(folder).args(["-E", mode]).args(arguments.split(' ')))
+                };
+                let names = self.names(&format!("c {arguments}"));
+                names.extend(preprocess("-dM").lines().filter_map(c_constant));
+                names.extend(preprocess("-P").split(';').filter_map(c_signature));
+            }
+        }
+    }
+
+    /// The exported declarations, and their members, which are indented once.
+    fn add_node_types(&mut self, declarations: &str) {
+        let first_word = |text: &str| text.split(|c| !is_in_name(c)).next().unwrap().to_owned();
+        for export in declarations.split("\nexport ").skip(1) {
+            let name = first_word(export.split_once(' ').unwrap().1);
+            let members = export.lines().filter_map(|line| line.strip_prefix("  ")).map(first_word);
+            self.names(&format!("node type {name}")).extend(members.filter(|it| !it.is_empty()));
+        }
+    }
+
+    fn add_chart(&mut self, schema: &str) {
+        let schema: Value = serde_json::from_str(schema).unwrap();
+        for (name, value) in entries(&schema["properties"]) {
+            add_fields(self.names(&format!("chart {name}")), "", value, &schema);
+        }
+    }
+}
+
+fn is_in_name(character: char) -> bool {
+    character.is_alphanumeric() || character == '_'
+}
+
+/// `NAME=VALUE` of a `#define`, unless it is an include guard or the compiler's own.
+fn c_constant(line: &str) -> Option<String> {
+    let (name, value) = line.trim().strip_prefix("#define ")?.split_once(' ')?;
+    let is_ours = name.contains('_') && !name.starts_with('_');
+    is_ours.then(|| format!("{name}={}", value.replace(' ', "-")))
+}
+
+/// A prototype as one word, without the names of its parameters.
+fn c_signature(prototype: &str) -> Option<String> {
+    let joined = |text: &str| text.split_whitespace().collect::<Vec<_>>().join("-");
+    let (head, parameters) = prototype.trim().strip_suffix(')')?.split_once('(')?;
+    let types = parameters.split(',').map(|it| joined(it.trim_end_matches(is_in_name)));
+    Some(format!("{}({})", joined(head), types.collect::<Vec<_>>().join(",")).replace("-*", "*"))
 }
 
 /// Adds the fields of a JSON schema as `a.b`, `a[].b` and `a.*`, and their fixed values as `a=x`.
@@ -293,4 +358,31 @@ fn a_lost_field_and_a_lost_route_are_noticed() {
     ] {
         assert!(lost.iter().any(|it| it == name), "{name} is not in {lost:#?}");
     }
+}
+
+#[test]
+fn a_changed_header_a_lost_node_type_and_a_lost_chart_value_are_noticed() {
+    let folder = tempfile::tempdir().unwrap();
+    let with = |old: &str, new: &str| {
+        let (mut surface, changed) = (Surface::default(), |file| read(file).replace(old, new));
+        fs::write(folder.path().join("it.h"), changed("bindings/c/include/verifier.h")).unwrap();
+        surface.add_headers(folder.path());
+        surface.add_node_types(&changed("bindings/node/index.d.ts"));
+        surface.add_chart(&changed("config/helm/values.schema.json"));
+        surface
+    };
+    let before = with("", "");
+    let verify =
+        "c it.h: int-groth16_verify(const-char*,const-char*,const-char*,char*,unsigned-long)";
+    for (old, new, name) in [
+        ("VERIFIER_ERROR 2", "VERIFIER_ERROR 3", "c it.h: VERIFIER_ERROR=2"),
+        ("unsigned long", "unsigned", verify),
+        ("close()", "end()", "node type Circuit: close"),
+        ("graceSeconds", "grace", "chart pools: *.graceSeconds"),
+        ("keda", "other", "chart autoscaling: kind=keda"),
+    ] {
+        let lost = with(old, new).lacks(&before);
+        assert!(lost.iter().any(|it| it == name), "{name} is not in {lost:#?}");
+    }
+    assert_eq!(with("error_size", "renamed_parameter").lacks(&before), [""; 0]);
 }

@@ -26,6 +26,7 @@ fn every_file_with_the_version_has_the_same() {
         ("clients/python/pyproject.toml", format!("\nversion = \"{VERSION}\"")),
         ("config/kubernetes/kustomization.yaml", format!("newTag: \"{VERSION}\"")),
         ("config/helm/Chart.yaml", format!("version: {VERSION}\nappVersion: \"{VERSION}\"")),
+        ("CHANGELOG.md", format!("\n## [{VERSION}]")),
         ("docs/kubernetes.md", format!("zkpnet-chart-{VERSION}.tgz")),
         ("benches/cores/Cargo.lock", locked("zkpnet-groth16")),
         ("benches/peers/Cargo.lock", locked("zkpnet-groth16")),
@@ -70,7 +71,10 @@ fn run_in(folder: &Path, line: &str, code: i32) -> String {
     let mut script = Command::new("bash");
     script.current_dir(folder).env("PATH", path).env("XDG_CACHE_HOME", folder);
     script.env("GH_TOKEN", "none").env("GITHUB_REPOSITORY", "owner/name");
-    script.env_remove("CARGO_TARGET_DIR");
+    // If a Git hook runs the tests, Git's variables name the hook's own repository.
+    for name in ["CARGO_TARGET_DIR", "GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE"] {
+        script.env_remove(name);
+    }
     said_with(code, &script.args(line.split(' ')).output().unwrap())
 }
 
@@ -218,6 +222,27 @@ fn a_release_upgrades_the_package_of_its_prerelease() {
 }
 
 #[test]
+#[ignore = "needs Git"]
+fn a_release_is_built_once_from_the_history_and_a_clone_without_it_fails() {
+    let copy = copy_with_stand_ins("x86_64", "*build*");
+    let folder = copy.path();
+    write_script(&folder.join("source"), "echo released");
+    let commit = "git init -q && git add source &&
+        git -c user.name=test -c user.email=test -c commit.gpgsign=false commit -qm release";
+    write_script(&folder.join("commit"), commit);
+    run_in(folder, "commit", 0);
+    write_script(&folder.join("source"), "echo changed");
+    assert!(run_in(folder, "scripts/released.sh", 1).contains("git fetch --unshallow"));
+    assert!(run_in(folder, "scripts/released.sh HEAD", 1).contains("ran cargo build --locked"));
+    for cargo in [r#"install -D source "$CARGO_TARGET_DIR/debug/zkpnet""#, "exit 1"] {
+        write_script(&folder.join("bin/cargo"), cargo);
+        let program = run_in(folder, "scripts/released.sh HEAD", 0);
+        assert_eq!(succeeded(&mut Command::new(program.trim())).trim(), "released");
+    }
+    assert!(!folder.join("target/debug").exists());
+}
+
+#[test]
 fn the_workflows_only_call_our_scripts_and_publish_last() {
     let release = read(".github/workflows/release.yml");
     let long = read(".github/workflows/long.yml");
@@ -238,6 +263,7 @@ fn the_workflows_only_call_our_scripts_and_publish_last() {
         assert_ne!(mode & 0o100, 0, "{script} is not executable");
     }
     assert!(long.contains("  schedule:\n") && release.contains("workflows/long.yml\n"));
+    assert!(long.contains("fetch-depth: 0\n"), "a shallow clone lacks the last release");
     assert!(release.contains("runner: [ubuntu-24.04, ubuntu-24.04-arm]\n"));
     assert!(release.contains("  publish:\n    needs: [test, build]\n"));
 }

@@ -22,9 +22,6 @@ fn stored_details_of_every_version_are_read() {
     assert!(made.layout.is_some() && !made.needs_newer_worker);
     let encoded = hex::encode(codec::encode(&made).unwrap()) + "\n";
     let file = zkpnet_test_support::repository().join(STORED);
-    if std::env::var_os("REGENERATE").is_some() {
-        std::fs::write(&file, &encoded).unwrap();
-    }
     let stored = std::fs::read_to_string(file).unwrap();
     assert_eq!(encoded, stored);
     let read = |encoded: Vec<u8>| {
