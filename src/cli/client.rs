@@ -22,6 +22,7 @@ use tokio::time::{Instant, timeout_at};
 use zkpnet_base::client::{BodySource, ExchangeError, HttpClient, HttpOptions, Trust};
 use zkpnet_base::common::is_usable_address;
 use zkpnet_base::net::without_brackets;
+use zkpnet_circom::parse_json;
 
 const HTTP: HttpOptions = HttpOptions {
     connect_timeout: Duration::from_secs(5),
@@ -215,7 +216,7 @@ impl Client {
         let time = date.and_then(|date| OffsetDateTime::parse(date, &Rfc2822).ok());
         let time = time.map(OffsetDateTime::unix_timestamp);
         let response = self.wait(self.http.read(response, limit))?;
-        let page = serde_json::from_slice(response.body());
+        let page = parse_json(response.body());
         Ok((page.map_err(|error| self.strange(format!("not JSON at {path}: {error}")))?, time))
     }
 
@@ -349,7 +350,7 @@ impl Client {
 
     /// The error for a response without success.
     fn refusal(&self, status: u16, body: &[u8]) -> CallError {
-        match serde_json::from_slice::<Value>(body) {
+        match parse_json(body) {
             Ok(problem) if problem.get("code").is_some() => {
                 let text = |name| super::member(&problem, name);
                 let (detail, code) = (text("detail"), text("code"));
@@ -399,7 +400,7 @@ impl Client {
         if status == 204 {
             return Ok(Value::Null);
         }
-        serde_json::from_slice(response.body()).map_err(|error| {
+        parse_json(response.body()).map_err(|error| {
             self.strange(format!("status {status} with a body that is not JSON ({error})"))
         })
     }

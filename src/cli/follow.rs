@@ -8,6 +8,7 @@ use serde_json::Value;
 use std::io::{BufRead, BufReader, Read as _};
 use std::time::{Duration, Instant};
 use zkpnet_base::common::Pause;
+use zkpnet_circom::parse_json;
 
 /// How long a stream that was interrupted is tried again.
 const RECONNECT_MAX: Duration = Duration::from_secs(300);
@@ -90,7 +91,7 @@ fn next_event(stream: &mut impl BufRead) -> Option<Event> {
         match name {
             "id" => event.id = Some(value.to_owned()),
             "event" => value.clone_into(&mut event.kind),
-            "data" => event.data = serde_json::from_str(value).unwrap_or_default(),
+            "data" => event.data = parse_json(value.as_bytes()).unwrap_or_default(),
             _ => {}
         }
     }

@@ -13,7 +13,7 @@ use std::path::PathBuf;
 use zkpnet_circom::Curve;
 use zkpnet_groth16::circom::{Proof, Verifier};
 use zkpnet_offline::test_keys::TestKeyOption;
-use zkpnet_offline::typed_file::read_json;
+use zkpnet_offline::typed_file::{read_json, read_public};
 use zkpnet_proof::{AnyVerifyingKey, Bytes32, Digest32, ProofBytes, catalog, verify_independently};
 use zkpnet_prover::{read_proof, read_signals};
 
@@ -76,7 +76,7 @@ fn verify(args: &VerifyArgs) -> anyhow::Result<Finding> {
     match (args.files.as_slice(), &args.task_file, &args.verifying_key) {
         ([key, public, proof], ..) => {
             let key = Key::of(&read_json(key)?, args.test_keys)?;
-            Ok(check_files(key, &read_json(public)?, &read_json(proof)?))
+            Ok(check_files(key, &read_public(public)?, &read_json(proof)?))
         }
         (_, Some(task), Some(key)) => check(&read_json(task)?, &read_json(key)?, args.test_keys),
         _ => bail!("name three files, or --task-file and --verifying-key"),

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use hyper::{Method, StatusCode, header};
 use serde_json::Value;
 use std::time::Duration;
-use zkpnet_http::{ENDED_MESSAGE, Limits, Problem, RequestId, Wait, iden3};
+use zkpnet_http::{ENDED_MESSAGE, Limits, Problem, RequestId, Wait, iden3, parse_json};
 use zkpnet_ledger::TaskId;
 
 /// Forwards a submission, and waits for its task if the client asks for that.
@@ -81,7 +81,7 @@ async fn submit_and_wait(
         let outgoing = Outgoing { method: Method::GET, target, headers, body: Bytes::new() };
         let read = forward::read_in_slot(state, outgoing).await.ok()?;
         let has_ended = read.status() == StatusCode::OK && !forward::is_open_task(&read);
-        serde_json::from_slice(read.body()).ok().filter(|_| has_ended)
+        parse_json(read.body()).ok().filter(|_| has_ended)
     };
     let task = tokio::select! {
         task = wait.run(read) => task,
@@ -94,6 +94,6 @@ fn accepted_task(reply: &Reply) -> Option<TaskId> {
     if reply.status() != StatusCode::ACCEPTED {
         return None;
     }
-    let body: Value = serde_json::from_slice(reply.body()).ok()?;
+    let body = parse_json(reply.body()).ok()?;
     body.get("task_id")?.as_str()?.parse().ok().map(TaskId)
 }

@@ -43,3 +43,4 @@ pub use server::{
 };
 pub use state::Limits;
 pub use zkpnet_actors::runtime::{Party, Precedence, Share, Shares};
+pub use zkpnet_circom::parse_json;

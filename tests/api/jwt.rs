@@ -177,6 +177,9 @@ fn tokens_of_keycloak_and_kubernetes_work_and_an_unknown_key_is_in_the_log() {
     let listed = usage(account("web")).json();
     assert_eq!((&listed["tenant"], &listed["role"]), (&json!("default"), &json!("read")));
     assert_eq!(usage(account("other")).status, 401);
+    let mut timeless = account("web");
+    timeless["exp"] = json!({"$serde_json::private::RawValue": in_seconds(600).to_string()});
+    assert_eq!(usage(timeless).status, 401);
 
     let rotated = Provider::new("rotated-key").token(&json!({}));
     for _ in 0..20 {

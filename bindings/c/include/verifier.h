@@ -11,6 +11,7 @@ extern "C" {
 #endif
 
 /* Checks the contents of proof.json, public.json and verification_key.json, each ending in NUL.
+ * The proof can have 4 MiB, and each of the others 64 MiB.
  *
  * VERIFIER_ERROR stands for malformed JSON, a number outside its field, a wrong count of signals or
  * an unusable key. Unless the proof is valid, `error` gets the reason, as in prover.h. */

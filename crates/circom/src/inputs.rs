@@ -68,7 +68,10 @@ pub enum InputError {
     #[error("`{0}` is not an integer: write 12, \"12\" or \"0xc\"")]
     NotAnInteger(String),
     /// A value is too large for the field.
-    #[error("`{name}` is too large: on {curve}, numbers must be below the field's modulus")]
+    #[error(
+        "`{name}` is too large: on {curve}, numbers must be below the field's modulus; snarkjs \
+         would silently reduce it, so pass the remainder if you mean that"
+    )]
     TooLarge {
         /// The value's name.
         name: String,
@@ -342,12 +345,16 @@ mod tests {
         for value in &values.collect::<Vec<_>>() {
             assert_eq!(salt(value), Err(InputError::NotAnInteger("salt".into())), "{value}");
         }
+        for name in ["RawValue", "Number"] {
+            let object = format!(r#"{{"$serde_json::private::{name}": "7"}}"#);
+            assert_eq!(salt(&object), Err(InputError::NotAnInteger("salt".into())));
+        }
         let modulus = LARGEST.replace("616", "617");
         let endless = "9".repeat(1000);
         for value in [&modulus, &format!("-{modulus}"), &endless, &format!("\"0x{endless}\"")] {
             let error = salt(value).unwrap_err().to_string();
-            let expected =
-                "`salt` is too large: on bn254, numbers must be below the field's modulus";
+            let expected = "`salt` is too large: on bn254, numbers must be below the field's \
+                modulus; snarkjs would silently reduce it, so pass the remainder if you mean that";
             assert_eq!(error, expected);
         }
         let secret = error(r#"{"birth": [1, 2, "geheim"], "salt": 1, "m": [1, 2, 3, 4]}"#);

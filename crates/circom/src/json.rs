@@ -102,9 +102,9 @@ impl<F: FnMut(Entry<'_>) -> Result<(), InputError>> Walk<'_, F> {
     }
 }
 
-/// The brackets, strings and other values of valid JSON.
+/// The brackets, strings and other values of JSON. They are right up to its first error.
 #[derive(Clone)]
-struct Tokens<'a>(&'a str);
+pub(crate) struct Tokens<'a>(pub(crate) &'a str);
 
 impl<'a> Iterator for Tokens<'a> {
     type Item = &'a str;

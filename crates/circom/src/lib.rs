@@ -22,6 +22,7 @@ mod summary;
 mod symbols;
 mod table;
 mod text;
+mod value;
 mod witness;
 mod zkey;
 
@@ -40,5 +41,7 @@ pub use self::sections::{AnyFile, FormatError, Section, Sections, Writer};
 pub use self::symbols::{Schema, Shape, Signal, Symbols};
 pub use self::table::{InputSlot, InputTable};
 pub use self::text::{TextError, decode_text};
+#[doc(hidden)]
+pub use self::value::parse_json;
 pub use self::witness::Witness;
 pub use self::zkey::{ContributionRecord, Part, SetupRecord, Zkey, ZkeyHeader, ZkeyWriter};

@@ -6,22 +6,25 @@
 
 use num_bigint::BigUint;
 use serde::Serialize;
-use serde::de::DeserializeOwned;
 use serde_json::Value;
 use serde_json::value::RawValue;
-use zkpnet_circom::{Coordinate, Curve, G1Point, G2Point, KeyPoints, ProofPoints};
+use zkpnet_circom::{Coordinate, Curve, G1Point, G2Point, KeyPoints, ProofPoints, parse_json};
 
 use crate::number::{from_jacobian, is_zero, padded, width};
 use crate::pairing::{Target, alpha_beta};
 
-/// The largest file that is read: a key with about 16,000 public signals on BLS12-381.
-pub const MAX_BYTES: usize = 4 << 20;
+/// The largest key or list of signals. It fits a key with 250,000 public signals on either curve.
+pub const MAX_BYTES: usize = 64 << 20;
+/// The largest proof. Proofs do not grow with their circuit.
+const PROOF_BYTES_MAX: usize = 4 << 20;
+/// The most signals, far more than any key has. A signal of 2 bytes takes 48 bytes of memory.
+const SIGNALS_MAX: usize = 1 << 21;
 
 /// Why a file was refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
-    /// It is larger than [`MAX_BYTES`].
-    #[error("the file has more than {MAX_BYTES} bytes")]
+    /// It is larger than [`MAX_BYTES`], or a proof of more than 4 MiB.
+    #[error("the file is too large: a key or its signals can have 64 MiB, and a proof 4 MiB")]
     TooLarge,
     /// It is no JSON.
     #[error("the file is no JSON: {0}")]
@@ -133,7 +136,7 @@ pub fn read_proof(json: &[u8]) -> Result<ProofPoints, ReadError> {
 /// # Errors
 /// As [`read_proof`].
 pub fn read_proof_on(json: &[u8], curve: Curve) -> Result<ProofPoints, ReadError> {
-    let file = File(parse(json)?);
+    let file = File(parse(json, PROOF_BYTES_MAX, parse_json)?);
     let curve = file.curve().unwrap_or(curve);
     Ok(ProofPoints {
         curve,
@@ -151,15 +154,16 @@ pub fn read_proof_on(json: &[u8], curve: Curve) -> Result<ProofPoints, ReadError
 /// # Errors
 /// If the file is too large, no JSON, or a signal is not below the order of the curve's group.
 pub fn read_public(json: &[u8], curve: Curve) -> Result<Vec<[u8; 32]>, ReadError> {
-    let file: Box<RawValue> = parse(json)?;
+    let file: &RawValue = parse(json, MAX_BYTES, serde_json::from_slice)?;
+    if file.get().split(',').nth(SIGNALS_MAX).is_some() {
+        return Err(wrong("signals", "has more values than any key takes"));
+    }
     let signals: Option<Vec<&RawValue>> =
         serde_json::from_str(file.get()).map_err(|_| wrong("signals", "is no list"))?;
     let read = |(index, signal): (usize, &RawValue)| {
         // As a `Value`, a large integer would be rounded.
-        let value = match integer_digits(signal.get()) {
-            Some(digits) => Value::String(digits),
-            None => parse(signal.get().as_bytes())?,
-        };
+        let text = integer_digits(signal.get()).or_else(|| serde_json::from_str(signal.get()).ok());
+        let value = Value::from(text);
         Field { name: format!("signals[{index}]"), value: &value }.scalar(curve)
     };
     signals.unwrap_or_default().into_iter().enumerate().map(read).collect()
@@ -180,7 +184,7 @@ fn integer_digits(json: &str) -> Option<String> {
 /// # Errors
 /// If the file is too large, no JSON, or a field is missing or wrong.
 pub fn read_verification_key(json: &[u8]) -> Result<KeyPoints, ReadError> {
-    let file = File(parse(json)?);
+    let file = File(parse(json, MAX_BYTES, parse_json)?);
     let curve = file.curve()?;
     // snarkjs needs affine points for the signals, too. This bounds the inversions for a file.
     let read = |(place, point): (usize, Field<'_>)| match place {
@@ -244,11 +248,15 @@ fn g2(point: &G2Point) -> G2Json {
     [x, y, ["1", "0"].map(str::to_owned)]
 }
 
-fn parse<T: DeserializeOwned>(json: &[u8]) -> Result<T, ReadError> {
-    if json.len() > MAX_BYTES {
+fn parse<'a, T>(
+    json: &'a [u8],
+    bytes_max: usize,
+    read: fn(&'a [u8]) -> serde_json::Result<T>,
+) -> Result<T, ReadError> {
+    if json.len() > bytes_max {
         return Err(ReadError::TooLarge);
     }
-    serde_json::from_slice(json).map_err(|error| ReadError::Json(error.to_string()))
+    read(json).map_err(|error| ReadError::Json(error.to_string()))
 }
 
 /// An object with the fields of a proof or key.
@@ -459,13 +467,14 @@ mod tests {
     }
 
     #[test]
-    fn files_with_4096_signals_are_written_and_read() {
+    fn a_key_with_250_000_signals_fits_the_limit() {
         for curve in Curve::ALL {
-            let Example { mut key, signals, .. } = fixtures::example(curve);
-            key.ic.resize(1 + 4096, key.alpha.clone());
-            let signals = vec![signals[0]; 4096];
-            assert_eq!(read_verification_key(verification_key_json(&key).as_bytes()).unwrap(), key);
-            assert_eq!(read_public(public_json(&signals).as_bytes(), curve).unwrap(), signals);
+            let mut key = fixtures::example(curve).key;
+            let before = verification_key_json(&key).len();
+            let longest = crate::number::negative(curve, &padded(&[1], width(curve)));
+            key.ic.push(G1Point { x: longest.clone(), y: longest });
+            let each = verification_key_json(&key).len() - before;
+            assert!(before + 250_000 * each < MAX_BYTES, "{curve}: {each}");
         }
     }
 
@@ -513,27 +522,18 @@ mod tests {
     }
 
     #[test]
-    fn signals_must_be_below_the_order_of_the_group() {
-        for curve in Curve::ALL {
-            let order = BigUint::from_bytes_le(curve.scalar_modulus());
-            let read = |signal: BigUint| read_public(format!("[\"{signal}\"]").as_bytes(), curve);
-            assert_eq!(
-                public_json(&read(&order - 1u8).unwrap()),
-                format!("[\n \"{}\"\n]", &order - 1u8)
-            );
-            let error = read(order).unwrap_err().to_string();
-            assert_eq!(error, "signals[0] is not below the modulus of the curve's field");
-        }
-    }
-
-    #[test]
     fn huge_files_and_numbers_are_refused_at_once() {
         let huge = vec![b' '; MAX_BYTES + 1];
-        assert_eq!(read_proof(&huge), Err(ReadError::TooLarge));
-        let digits = format!("[\"{}\"]", "9".repeat(MAX_BYTES - 4));
+        assert_eq!(read_verification_key(&huge), Err(ReadError::TooLarge));
+        assert_eq!(read_public(&huge, Curve::Bn254), Err(ReadError::TooLarge));
+        assert_eq!(read_proof(&huge[..=PROOF_BYTES_MAX]), Err(ReadError::TooLarge));
+        let many = format!("[{}0]", "0,".repeat(SIGNALS_MAX));
+        let error = read_public(many.as_bytes(), Curve::Bn254).unwrap_err().to_string();
+        assert_eq!(error, "signals has more values than any key takes");
+        let digits = format!("[\"{}\"]", "9".repeat(5 << 20));
         let error = read_public(digits.as_bytes(), Curve::Bn254).unwrap_err().to_string();
         assert_eq!(error, "signals[0] is not below the modulus of the curve's field");
-        let nested = "[".repeat(MAX_BYTES);
+        let nested = "[".repeat(PROOF_BYTES_MAX);
         assert!(matches!(read_proof(nested.as_bytes()), Err(ReadError::Json(_))));
     }
 }

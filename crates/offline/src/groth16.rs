@@ -6,7 +6,7 @@ use super::zkey::verifier_of;
 use super::{FullProveArgs, LIMITS, ProofFiles, ProveArgs, VerifyArgs};
 use crate::output_file::{Readers, check_places, write_files};
 use crate::test_keys::{self, TestKeyOption};
-use crate::typed_file::{read_inputs, read_json};
+use crate::typed_file::{read_inputs, read_json, read_public};
 use crate::{Verdict, in_words};
 use anyhow::{Context as _, anyhow};
 use std::mem::ManuallyDrop;
@@ -118,6 +118,6 @@ pub(super) fn refusal(args: &VerifyArgs) -> anyhow::Result<Option<String>> {
         .verifying_key(&read_json(&args.key)?)
         .with_context(|| args.key.display().to_string())?;
     let checked =
-        key.verify(&read_json(&args.public)?.to_string(), &read_json(&args.proof)?.to_string());
+        key.verify(&read_public(&args.public)?.to_string(), &read_json(&args.proof)?.to_string());
     Ok(checked.err().map(|error| in_words(&error.into())))
 }

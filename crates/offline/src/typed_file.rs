@@ -11,10 +11,11 @@ use std::fs::File;
 use std::io::{self, Read as _};
 use std::path::Path;
 use zeroize::Zeroizing;
+use zkpnet_circom::parse_json;
 pub use zkpnet_prover::description::is_witness;
 
 /// Maximum size of a task, a key or a proof. A key has some hundred bytes for each public signal.
-const JSON_BYTES_MAX: u64 = 64 << 20;
+const JSON_BYTES_MAX: u64 = zkpnet_export::snarkjs::MAX_BYTES as u64;
 /// Maximum size of a file with a token or an API key.
 const TOKEN_BYTES_MAX: u64 = 64 << 10;
 
@@ -54,18 +55,36 @@ pub fn read_inputs(file: &Path, bytes_max: u64) -> anyhow::Result<Zeroizing<Vec<
     ensure!(!text.trim().is_empty(), "{} is empty", file.display());
     // Skipping the values allows numbers of any size, but only reading them finds a trailing comma.
     let Err(skipped) = serde_json::from_str::<&RawValue>(&text) else { return Ok(bytes) };
-    let read = serde_json::from_str::<Value>(&text).err();
+    let read = parse_json(text.as_bytes()).err();
     let error = read.filter(|it| it.to_string().starts_with("trailing comma")).unwrap_or(skipped);
     Err(anyhow!("{} is not JSON: {error}", file.display()))
 }
 
 pub fn read_json(file: &Path) -> anyhow::Result<Value> {
-    let text = read_text(file, JSON_BYTES_MAX)?;
+    json_and_text(file).map(|(json, _)| json)
+}
+
+/// Reads `public.json`. Large integers become strings, because a `Value` rounds them.
+pub fn read_public(file: &Path) -> anyhow::Result<Value> {
+    let (mut json, text) = json_and_text(file)?;
+    let written: Vec<&RawValue> = serde_json::from_str(&text).unwrap_or_default();
+    for (signal, written) in json.as_array_mut().into_iter().flatten().zip(written) {
+        if signal.is_f64() && written.get().bytes().all(|byte| byte.is_ascii_digit()) {
+            *signal = written.get().into();
+        }
+    }
+    Ok(json)
+}
+
+fn json_and_text(file: &Path) -> anyhow::Result<(Value, Zeroizing<String>)> {
+    let mut text = read_text(file, JSON_BYTES_MAX)?;
     // Some builds of rapidsnark write their whole buffer.
-    let text = text.trim_end_matches(['\0', '\n', '\r']);
+    let length = text.trim_end_matches(['\0', '\n', '\r']).len();
+    text.truncate(length);
     ensure!(!text.trim().is_empty(), "{} is empty", file.display());
     // A syntax error has a line and a column, and none of the text.
-    serde_json::from_str(text).with_context(|| format!("{} is not JSON", file.display()))
+    let json = parse_json(text.as_bytes());
+    Ok((json.with_context(|| format!("{} is not JSON", file.display()))?, text))
 }
 
 /// Reads a token or an API key, without the white space around it. Of several tokens, the first

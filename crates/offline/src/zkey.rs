@@ -5,7 +5,7 @@ use super::files::open_key;
 use super::{CalldataArgs, ContractArgs, Interface, KeyArgs};
 use crate::output_file::{Readers, check_places, write_files};
 use crate::test_keys::TestKeyOption;
-use crate::typed_file::read_json;
+use crate::typed_file::{read_json, read_public};
 use crate::{Verdict, print_line, print_warning};
 use anyhow::Context as _;
 use std::path::Path;
@@ -61,7 +61,7 @@ pub(super) fn export_contract(args: &ContractArgs, console: &Console) -> anyhow:
 pub(super) fn print_calldata(args: &CalldataArgs) -> anyhow::Result<Verdict> {
     let proof = snarkjs::read_proof(read_json(&args.proof)?.to_string().as_bytes())
         .with_context(|| args.proof.display().to_string())?;
-    let signals = zkpnet_prover::read_signals(&read_json(&args.public)?.to_string(), proof.curve)
+    let signals = zkpnet_prover::read_signals(&read_public(&args.public)?.to_string(), proof.curve)
         .with_context(|| args.public.display().to_string())?;
     if proof.curve == Curve::Bls12_381 {
         print_warning(

@@ -13,8 +13,8 @@ pub struct VerifyingKey(Verifier);
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum VerifyError {
-    /// The key's JSON is malformed.
-    #[error("this is not a verification key of snarkjs: {0}")]
+    /// The key's JSON is malformed, or larger than 64 MiB.
+    #[error("{}: {}", complaint(.0), .0)]
     NotAKey(ReadError),
     /// The key has a wrong point, or anyone can forge proofs for it.
     #[error(transparent)]
@@ -31,6 +31,13 @@ pub enum VerifyError {
     /// Everything is well-formed, and the proof is false.
     #[error("the proof does not hold for these public inputs")]
     DoesNotHold,
+}
+
+const fn complaint(error: &ReadError) -> &'static str {
+    match error {
+        ReadError::TooLarge => "cannot read the verification key",
+        _ => "this is not a verification key of snarkjs",
+    }
 }
 
 impl VerifyError {

@@ -12,7 +12,7 @@ use ring::signature::{
 use rustls::pki_types::SubjectPublicKeyInfoDer;
 use rustls::pki_types::pem::PemObject as _;
 use serde::Deserialize;
-use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::de::IgnoredAny;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -25,6 +25,7 @@ use x509_cert::spki::SubjectPublicKeyInfoRef;
 use zkpnet_base::common::lock;
 use zkpnet_base::log;
 use zkpnet_base::reload::{Reloaded, Watch};
+use zkpnet_circom::parse_json;
 use zkpnet_ledger::{KeyRole, UnixMillis};
 
 /// The longest token, in bytes.
@@ -203,7 +204,7 @@ impl IdentityProvider {
         }
         let (signed, signature) = token.rsplit_once('.').ok_or(Refusal::Malformed)?;
         let (header, claims) = signed.split_once('.').ok_or(Refusal::Malformed)?;
-        let Header { alg, kid, crit } = decode(header)?;
+        let Header { alg, kid, crit } = decode(header, |json| serde_json::from_slice(json))?;
         let key = key_of(&self.keys.get(), kid.as_deref()).cloned();
         let Some(key) = key else {
             self.warn_of_unknown_key(kid.as_deref().unwrap_or_default(), now);
@@ -216,7 +217,8 @@ impl IdentityProvider {
         if !key.has_signed(signed.as_bytes(), &signature) {
             return Err(Refusal::WrongSignature);
         }
-        self.rules.check(&decode(claims)?, &self.subjects, now)
+        let claims = decode(claims, parse_json)?;
+        self.rules.check(claims.as_object().ok_or(Refusal::Malformed)?, &self.subjects, now)
     }
 
     /// After a rotation at the provider, all new tokens are refused until the file follows.
@@ -241,9 +243,9 @@ impl IdentityProvider {
     }
 }
 
-fn decode<T: DeserializeOwned>(part: &str) -> Result<T, Refusal> {
+fn decode<T>(part: &str, parse: fn(&[u8]) -> serde_json::Result<T>) -> Result<T, Refusal> {
     let bytes = URL_SAFE_NO_PAD.decode(part).map_err(|_| Refusal::Malformed)?;
-    serde_json::from_slice(&bytes).map_err(|_| Refusal::Malformed)
+    parse(&bytes).map_err(|_| Refusal::Malformed)
 }
 
 impl TokenRules {

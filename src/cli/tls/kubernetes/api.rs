@@ -50,7 +50,7 @@ impl Https {
         let request = request.header("content-type", "application/json").body(body)?;
         let answer = runtime()?.block_on(self.0.exchange(request, REQUEST_LIMIT))?;
         let status = answer.status();
-        let body = serde_json::from_slice(answer.body());
+        let body = zkpnet_circom::parse_json(answer.body());
         Ok((status, body.with_context(|| format!("the response ({status}) is not JSON"))?))
     }
 }
