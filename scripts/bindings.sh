@@ -24,7 +24,7 @@ if [ $# = 0 ]; then
         jq -r 'select(.target.name == "zkpnet_embedded").executable // empty')"
     scripts/libraries.sh "${CARGO_TARGET_DIR:-target}/debug" "$packages"
 fi
-cp -r tests/fixtures/circom/. bindings/tests/. docs/libraries.md rustfmt.toml "$temporary"
+cp -r tests/fixtures/circom/. tests/fixtures/claims/table.jsonl bindings/tests/. docs/libraries.md rustfmt.toml "$temporary"
 cd "$temporary"
 for name in c offline; do tar -xf "$packages"/zkpnet-$name-*.tar.gz --strip-components 1; done
 wat2wasm traps.wat
@@ -85,6 +85,12 @@ in_node() {
         timeout --signal KILL 1800 node --test-reporter spec snarkjs.mjs
 }
 
+# This needs the package that in_node has installed.
+table_of_claims() {
+    cc -Wall -Wextra -Werror -Wno-unused-function -Iinclude verify.c -Llib -lrapidsnark -o verify &&
+        timeout --signal KILL 1800 node --test-reporter spec claims.mjs
+}
+
 offline_program() {
     ZKPNET_NO_CACHE=1 ./zkpnet-offline groth16 fullprove bn128/age_check/{input.json,own.wasm,circuit.zkey} proof.json public.json &&
         ./zkpnet-offline groth16 verify bn128/age_check/{verification_key,public}.json proof.json
@@ -106,6 +112,7 @@ check under_valgrind
 check in_go
 check in_rust
 check in_node
+check table_of_claims
 check offline_program
 if [ -n "${ZKPNET_LONG:-}" ] && [ "$(uname -m)" = x86_64 ]; then
     # The first x86-64 processor, without ADX, AVX or SSE4.

@@ -17,17 +17,30 @@ const KEY_POINTS = ["vk_alpha_1", "vk_beta_2", "vk_gamma_2", "vk_delta_2", "IC"]
  */
 export function snarkjsKey(given) {
   let key = parsed(given);
+  let inG1 = [[0n, 0n], [0n, 0n]];
   if (isRecord(key) && key.verifying_key && key.encoding) {
     const inner = key.verifying_key;
-    key = typeof inner === "string" ? decodedKey(String(key.encoding), inner) : inner;
+    [key, inG1] = typeof inner === "string" ? decodedKey(String(key.encoding), inner) : [inner, inG1];
   }
   if (!isRecord(key)) throw new TypeError("the verifying key must be an object, or JSON as bytes");
   for (const name of ["curve", ...KEY_POINTS]) {
     if (!key[name]) throw new TypeError(`the verifying key has no \`${name}\`, which Groth16 needs`);
   }
-  const name = String(key.curve).toLowerCase().replace(/[^a-z0-9]/g, "");
-  const curve = ["bn254", "altbn128"].includes(name) ? "bn128" : name;
-  return { ...points(key, KEY_POINTS), curve };
+  if (!Array.isArray(key.IC) || !key.IC.length) throw new TypeError("the verifying key has no points in `IC`");
+  const count = withText(key.nPublic);
+  if (typeof count === "string" && /^\+?[0-9]+$/.test(count) && Number(count) !== key.IC.length - 1) {
+    throw new TypeError("the verifying key has an `nPublic` that contradicts `IC`");
+  }
+  return { ...points(key, KEY_POINTS), inG1: withText(inG1), curve: curveName(key.curve) };
+}
+
+/**
+ * @param {unknown} given
+ * @returns {string}
+ */
+function curveName(given) {
+  const name = typeof given === "string" ? given.toLowerCase().replace(/[^a-z0-9]/g, "") : "";
+  return ["bn254", "altbn128"].includes(name) ? "bn128" : name;
 }
 
 /**
@@ -53,7 +66,7 @@ export function snarkjsSignals(given) {
  */
 export function snarkjsProof(given) {
   const proof = parsed(given);
-  if (isRecord(proof)) return points(proof, ["pi_a", "pi_b", "pi_c"]);
+  if (isRecord(proof)) return { ...points(proof, ["pi_a", "pi_b", "pi_c"]), curve: curveName(proof.curve) };
   throw new TypeError(
     "the proof must be an object in the form of snarkjs, as `fullProve` and `proof` return it; " +
       "the field `proof` of a task has another form",
@@ -104,7 +117,7 @@ function withText(value, depth = 3) {
  *
  * @param {string} encoding
  * @param {string} digits
- * @returns {Record<string, unknown>}
+ * @returns {[Record<string, unknown>, bigint[][]]} The key of snarkjs, and the two points in G1 that it lacks.
  */
 function decodedKey(encoding, digits) {
   const known = ENCODINGS.get(encoding);
@@ -117,13 +130,13 @@ function decodedKey(encoding, digits) {
   const body = digits.slice(0, 18 * width) + digits.slice(18 * width + 8);
   /** @param {number} at */
   const number = (at) => BigInt(`0x${body.slice(at * width, (at + 1) * width)}`);
-  /** @param {number} at */
-  const firstGroup = (at) => [number(at), number(at + 1), 1];
+  /** @param {number} at On BLS12-381, a flag in this place marks the point at infinity. */
+  const firstGroup = (at) => [number(at) === 1n << 382n ? 0n : number(at), number(at + 1)];
   /** @param {number} at The place of the imaginary part, which snarkjs writes last. */
   const pair = (at) => [number(at + 1), number(at)];
   /** @param {number} at */
   const secondGroup = (at) => [pair(at), pair(at + 2), [1, 0]];
-  return {
+  const key = {
     curve,
     vk_alpha_1: firstGroup(0),
     vk_beta_2: secondGroup(4),
@@ -131,4 +144,5 @@ function decodedKey(encoding, digits) {
     vk_delta_2: secondGroup(14),
     IC: Array.from({ length: count }, (_, place) => firstGroup(18 + 2 * place)),
   };
+  return [key, [firstGroup(2), firstGroup(12)]];
 }

@@ -8,6 +8,7 @@
 // numbers of Fp2, and null is the point at infinity.
 
 import { snarkjsKey, snarkjsProof, snarkjsSignals } from "./forms.js";
+import { checkedKey } from "./keys.js";
 
 /** Reads a number. Each has only one valid form, so that texts can be compared. */
 function number(text, modulus) {
@@ -44,19 +45,33 @@ class Curve {
    * `p` is the modulus of the coordinates. `r` is the order of both groups, and the modulus of the
    * public signals. `loop` is the trace of the Frobenius map minus 1, without its sign: the length
    * of the Miller loop. `line` has the powers of w that a line has, which depend on the kind of twist.
+   * `g1` and `g2` are the standard generators of both groups.
    */
-  constructor({ p, r, loop, b, twistedB, xi, line }) {
-    Object.assign(this, { p, r, loop, b, twistedB, xi, line });
+  constructor({ p, r, loop, b, twistedB, xi, line, g1, g2 }) {
+    Object.assign(this, { p, r, loop, b, twistedB, xi, line, g1, g2 });
   }
 
   /** Reads [x, y] or the Jacobian [x, y, z]. Throws unless y² = x³ + b. */
   point(coordinates, b) {
-    const pairs = coordinates.map((it) => (Array.isArray(it) ? it : [it, "0"]));
+    const point = this.pointOrInfinity(coordinates, b);
+    if (!point) throw new TypeError("a point is at infinity");
+    return point;
+  }
+
+  pointOrInfinity(coordinates, b) {
+    if (!Array.isArray(coordinates) || ![2, 3].includes(coordinates.length)) {
+      throw new TypeError("a point is not an array of 2 or 3 coordinates");
+    }
+    const pairs = coordinates.map((it) => (b === this.b ? [it, "0"] : it));
+    if (!pairs.every((it) => Array.isArray(it) && it.length === 2)) {
+      throw new TypeError("a coordinate in G2 is not a pair");
+    }
     const [u, v, z = [1n, 0n]] = pairs.map((pair) => pair.map((it) => coordinate(it, this.p)));
     // The point at infinity becomes (0, 0), which is on no curve.
     const factor = this.inverse(z) ?? [0n, 0n];
     const square = this.times(factor, factor);
     const [x, y] = [this.times(u, square), this.times(v, this.times(factor, square))];
+    if (![...x, ...y].some(Boolean)) return null;
     if (!equal(this.minus(this.times(y, y), this.times(x, this.times(x, x))), b)) {
       throw new TypeError("a point is not on its curve");
     }
@@ -106,6 +121,19 @@ class Curve {
       if (bit === "1") total = this.add(total, point);
     }
     return total;
+  }
+
+  opposite([x, y]) {
+    return [x, this.minus([0n, 0n], y)];
+  }
+
+  /** Whether a point of y² = x³ + b has the order r. */
+  isInGroup(point, b) {
+    if (this === bn254) return b === this.b || this.multiply(point, this.r) === null;
+    // Points with the same y differ by a cube root of 1. So this shows that k² + k + 1 times the
+    // point is at infinity, for k = -loop². That factor is r.
+    const other = this.multiply(this.opposite(point), this.loop ** 2n);
+    return other !== null && equal(other[1], point[1]) && !equal(other[0], point[0]);
   }
 
   /** The product of two numbers of Fp12. */
@@ -175,6 +203,17 @@ const bn254 = new Curve({
   ],
   xi: 9n,
   line: [0, 1, 3],
+  g1: [[1n, 0n], [2n, 0n]],
+  g2: [
+    [
+      0x1800deef121f1e76426a00665e5c4479674322d4f75edadd46debd5cd992f6edn,
+      0x198e9393920d483a7260bfb731fb5d25f1aa493335a9e71297e485b7aef312c2n,
+    ],
+    [
+      0x12c85ea5db8c6deb4aab71808dcb408fe3d1e7690c43d37b4ce6cc0166fa7daan,
+      0x90689d0585ff075ec9e99ad690c3395bc4b313370b38ef355acdadcd122975bn,
+    ],
+  ],
 });
 const bls12381 = new Curve({
   p: ((bls - 1n) ** 2n * (bls ** 4n - bls ** 2n + 1n)) / 3n + bls,
@@ -184,20 +223,33 @@ const bls12381 = new Curve({
   twistedB: [4n, 4n],
   xi: 1n,
   line: [3, 2, 0],
+  g1: [
+    [0x17f1d3a73197d7942695638c4fa9ac0fc3688c4f9774b905a14e3a3f171bac586c55e83ff97a1aeffb3af00adb22c6bbn, 0n],
+    [0x8b3f481e3aaa0f1a09e30ed741d8ae4fcf5e095d5d00af600db18cb2c04b3edd03cc744a2888ae40caa232946c5e7e1n, 0n],
+  ],
+  g2: [
+    [
+      0x24aa2b2f08f0a91260805272dc51051c6e47ad4fa403b02b4510b647ae3d1770bac0326a805bbefd48056c8c121bdb8n,
+      0x13e02b6052719f607dacd3a088274f65596bd0d09920b61ab5da61bbdc7f5049334cf11213945d57e5ac7d055d042b7en,
+    ],
+    [
+      0xce5d527727d6e118cc9cdc6da2e351aadfd9baa8cbdd3a76d429a695160d12c923ac9cc3baca289e193548608b82801n,
+      0x606c4a02ea734cc32acd2b02bc28b99cb3e287e85a763af267492ab572e99ab3f370d275cec1da1aaa9075ff05f79ben,
+    ],
+  ],
 });
 const curves = new Map([["bn128", bn254], ["bls12381", bls12381]]);
 
-export function verifyProof(givenKey, givenSignals, givenProof) {
+export function verifyProof(givenKey, givenSignals, givenProof, options) {
   const verifyingKey = snarkjsKey(givenKey);
   const [publicSignals, proof] = [snarkjsSignals(givenSignals), snarkjsProof(givenProof)];
   const curve = curves.get(verifyingKey.curve);
   if (!curve) {
     throw new TypeError("the verifying key is not for Groth16 on BN254 or BLS12-381");
   }
-  const { vk_alpha_1, vk_beta_2, vk_gamma_2, vk_delta_2, IC } = verifyingKey;
-  const [alpha, ...bases] = [vk_alpha_1, ...IC].map((it) => curve.point(it, curve.b));
-  const secondGroup = [vk_beta_2, vk_gamma_2, vk_delta_2];
-  const [beta, gamma, delta] = secondGroup.map((it) => curve.point(it, curve.twistedB));
+  const allowTestKey = options?.allowTestKey === true;
+  const { alpha, beta, gamma, delta, bases } = checkedKey(curve, verifyingKey, allowTestKey);
+  if ((curves.get(proof.curve) ?? curve) !== curve) return false;
   let a, b, c, factors;
   try {
     [a, c] = [proof.pi_a, proof.pi_c].map((it) => curve.point(it, curve.b));
@@ -207,13 +259,12 @@ export function verifyProof(givenKey, givenSignals, givenProof) {
     if (error instanceof TypeError) return false;
     throw error;
   }
-  const isInGroups = [a, b, c].every((it) => curve.multiply(it, curve.r) === null);
+  const isInGroups = [a, c].every((it) => curve.isInGroup(it, curve.b)) && curve.isInGroup(b, curve.twistedB);
   if (!isInGroups || factors.length + 1 !== bases.length) return false;
 
   const parts = factors.map((factor, n) => curve.multiply(bases[n + 1], factor));
   const sum = parts.reduce((total, part) => curve.add(total, part), bases[0]);
   // The proof is valid if e(a, b) = e(alpha, beta) · e(sum, gamma) · e(c, delta).
-  const minusA = [a[0], curve.minus([0n, 0n], a[1])];
-  const pairs = [[minusA, b], [alpha, beta], [c, delta]];
+  const pairs = [[curve.opposite(a), b], [alpha, beta], [c, delta]];
   return curve.isOne(sum ? [...pairs, [sum, gamma]] : pairs);
 }

@@ -404,7 +404,8 @@ export class Client {
 }
 
 /**
- * Checks a proof on this machine, without the service. This takes up to a second.
+ * Checks a proof on this machine, without the service. This takes up to a second, and longer for a
+ * key's first proof.
  *
  * The arguments are `verification_key.json`, `public.json` and `proof.json` of snarkjs, parsed or
  * as bytes. The key may also be the output of `zkpnet circuit verifying-key`. It must come from a
@@ -413,12 +414,14 @@ export class Client {
  * Signals are integers, or decimal strings without leading zeros. Other strings make the proof
  * invalid, so that a nullifier has only one spelling.
  *
- * Throws TypeError if an argument has the wrong type, or if the key is wrong.
+ * Throws TypeError if an argument has the wrong type, or if the key is wrong. That includes a key
+ * for which anyone can forge proofs, unless `allowTestKey` is true.
  */
 export function verifyProof(
   verifyingKey: object,
   publicSignals: readonly (string | bigint | number)[] | Uint8Array | null,
   proof: object,
+  options?: { allowTestKey?: boolean },
 ): boolean;
 
 /**

@@ -7,6 +7,7 @@ mod answers;
 mod bad_input;
 mod batch;
 mod circuit_keys;
+mod claims;
 mod cluster;
 mod command_line;
 mod description;

@@ -204,10 +204,6 @@ fn the_files_of_snarkjs_are_verified_with_a_name_a_digest_or_the_key_itself() {
         }
         let mixed = body_of(200, verify(json!({"verifying_key": key, "circuit": other}), &signals));
         assert!(mixed["reason"].as_str().unwrap().contains("not the verifying key"), "{mixed}");
-        let mut forgeable = key.clone();
-        forgeable["vk_delta_2"] = key["vk_gamma_2"].clone();
-        let refused = body_of(400, verify(json!({"verifying_key": forgeable}), &signals));
-        assert!(refused["detail"].as_str().unwrap().contains("forge"), "{refused}");
 
         // 20261217 is 0x1352961.
         let named =

@@ -14,3 +14,4 @@ await client.addCircuit("age", { wasm: "age.wasm", zkey: new Uint8Array() }, { r
 await client.prove({ circuit: "age", inputs }, { idempotencyKey: "order-1" });
 const { proof, publicSignals } = await client.fullProve(inputs, "age");
 verifyProof(key, publicSignals.map(BigInt), proof);
+verifyProof(key, publicSignals, proof, { allowTestKey: true });

@@ -29,11 +29,8 @@ INPUTS = json.loads((AGE / "input.json").read_text())
 
 def proofs_are_checked_in_the_forms_that_people_have():
     assert verify_proof(*FILES)
-    assert verify_proof(KEY, [int(it) for it in PUBLIC], PROOF)
-    assert not verify_proof(KEY, [int(it) + 1 for it in PUBLIC], PROOF)
     of_rapidsnark = {name: PROOF[name] for name in ("pi_a", "pi_b", "pi_c", "protocol")}
     assert verify_proof(FIXTURES / "typed/age-key.json", PUBLIC, of_rapidsnark)
-    assert not verify_proof(KEY, b"null", PROOF)
     encodings = zip(FILES, ("utf-8-sig", "utf-16", "utf-8-sig"), strict=True)
     assert verify_proof(*(file.read_text().encode(encoding) for file, encoding in encodings))
     bls = FIXTURES / "circom/bls12381/age_check"
@@ -43,9 +40,6 @@ def proofs_are_checked_in_the_forms_that_people_have():
         public = FIXTURES / f"circom/{curve}/age_check/public.json"
         assert verify_proof(other["key"], public, other["proof"])
     assert verify_proof(KEY, PUBLIC, FILES[2].read_bytes() + bytes(9))
-    assert not verify_proof(KEY, [hex(int(it)) for it in PUBLIC], PROOF)
-    for z in (0, 2, zkpnet.groth16.BN254.p + 1):
-        assert not verify_proof(KEY, PUBLIC, PROOF | {"pi_a": [*PROOF["pi_a"][:2], z]})
 
     for signals, proof in [(PUBLIC, "0x12"), ({"years": "18"}, PROOF), ([1.0, 2, 3], PROOF)]:
         with pytest.raises(TypeError, match="must be"):

@@ -1,6 +1,9 @@
 //! The clients in `clients/`, installed as their packages have them. They must agree with the API's
 //! description, and work with a running node.
 
+#[path = "../fixtures/claims/table.rs"]
+mod table;
+
 use crate::{add_age_check, file, node, python, url};
 use serde_json::Value;
 use std::ffi::OsStr;
@@ -53,6 +56,27 @@ fn our_clients_have_the_types_of_the_description() {
     mypy.current_dir(folder.path().join("python"));
     mypy.args(["-m", "mypy", "--strict", "--cache-dir", "/dev/null", "zkpnet"]);
     succeeded(mypy.arg(file("use_python.py")));
+}
+
+fn check_claims(verifier: &str, language: impl AsRef<OsStr>, script: &str) {
+    let folder = tempfile::tempdir().unwrap();
+    install(folder.path());
+    let claims = serde_json::to_vec(&table::claims(verifier)).unwrap();
+    fs::write(folder.path().join("claims.json"), claims).unwrap();
+    fs::copy(file(script), folder.path().join(script)).unwrap();
+    succeeded(program(language, folder.path()).arg(script));
+}
+
+#[test]
+#[ignore = "needs Python and Node.js"]
+fn our_python_client_agrees_with_the_table_of_claims() {
+    check_claims("python", python(), "claims.py");
+}
+
+#[test]
+#[ignore = "needs Python and Node.js"]
+fn our_javascript_client_agrees_with_the_table_of_claims() {
+    check_claims("js", "node", "claims.mjs");
 }
 
 /// npm reads only the manifest at the root of a repository.

@@ -27,26 +27,6 @@ async function collect(items) {
   return collected;
 }
 
-// Proofs are checked as snarkjs does it.
-for (const curve of ["bn128", "bls12381"]) {
-  const names = ["verification_key", "public", "proof"];
-  const [key, signals, proof] = names.map((name) => read(curve, name));
-  assert(verifyProof(key, signals, proof));
-  for (const [otherSignals, otherProof] of [
-    [[signals[0], "20261218", signals[2]], proof],
-    // The same number in another form must not count as another nullifier.
-    [[signals[0], signals[1], "018"], proof],
-    [signals.slice(1), proof],
-    [[...signals, "0"], proof],
-    [signals, { ...proof, pi_a: proof.pi_c }],
-    [signals, { ...proof, pi_a: ["0", "1", "0"] }],
-    [signals, { ...proof, pi_b: [proof.pi_b[1], proof.pi_b[0], ["1", "0"]] }],
-    [signals, {}],
-  ]) {
-    assert(!verifyProof(key, otherSignals, otherProof), JSON.stringify([otherSignals, otherProof]));
-  }
-}
-
 // Tasks are proved once, although answers are lost.
 const inputs = read("bn128", "input");
 const meta = { run: randomUUID() };

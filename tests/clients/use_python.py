@@ -31,25 +31,6 @@ def read(curve: str, name: str) -> Any:
     return json.loads((FIXTURES / curve / "age_check" / f"{name}.json").read_text())
 
 
-def proofs_are_checked_as_snarkjs_does() -> None:
-    for curve in ("bn128", "bls12381"):
-        key, public, proof = (read(curve, it) for it in ("verification_key", "public", "proof"))
-        assert zkpnet.verify_proof(key, public, proof)
-        spoiled = [
-            ([public[0], "20261218", public[2]], proof),
-            # The same number in another form must not count as another nullifier.
-            ([public[0], public[1], "018"], proof),
-            (public[:2], proof),
-            ([*public, "0"], proof),
-            (public, {**proof, "pi_a": proof["pi_c"]}),
-            (public, {**proof, "pi_a": ["0", "1", "0"]}),
-            (public, {**proof, "pi_b": [proof["pi_b"][1], proof["pi_b"][0], ["1", "0"]]}),
-            (public, {}),
-        ]
-        for signals, other in spoiled:
-            assert not zkpnet.verify_proof(key, signals, other), (signals, other)
-
-
 def tasks_are_proved_once_although_answers_are_lost(client: zkpnet.Client) -> None:
     task: ProveRequest = {"circuit": "age-check", "inputs": read("bn128", "input")}
     task["meta"] = {"run": secrets.token_hex(8)}
@@ -163,7 +144,6 @@ async def the_same_works_with_asyncio() -> None:
 
 
 client = Client()
-proofs_are_checked_as_snarkjs_does()
 tasks_are_proved_once_although_answers_are_lost(client)
 circuits_are_added_replaced_and_removed(client)
 errors_have_a_code_and_a_field(client)

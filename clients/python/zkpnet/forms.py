@@ -32,18 +32,23 @@ def as_json(value: object) -> object:
 
 def snarkjs_key(given: object) -> Mapping[str, Any]:
     """Reads `verification_key.json`, or the output of `zkpnet circuit verifying-key`."""
-    key = _parsed(given)
+    key, in_g1 = _parsed(given), [[0, 0], [0, 0]]
     if isinstance(key, Mapping) and "verifying_key" in key and "encoding" in key:
-        inner = key["verifying_key"]
-        key = _decoded_key(str(key["encoding"]), inner) if isinstance(inner, str) else inner
+        encoding, key = str(key["encoding"]), key["verifying_key"]
+        if isinstance(key, str):
+            key, in_g1 = _decoded_key(encoding, key)
     if not isinstance(key, Mapping):
         raise TypeError("the verifying key must be a dictionary, or a JSON file as Path or bytes")
     for name in ("curve", *_KEY_POINTS):
         if name not in key:
             raise ValueError(f"the verifying key has no `{name}`, which Groth16 needs")
-    curve = re.sub("[^a-z0-9]", "", str(key["curve"]).lower())
     points = {name: _as_text(key.get(name)) for name in _KEY_POINTS}
-    return {**points, "curve": _CURVE_NAMES.get(curve, curve)}
+    bases, count = points["IC"], str(key.get("nPublic"))
+    if not isinstance(bases, list) or not bases:
+        raise ValueError("the verifying key has no points in `IC`")
+    if re.fullmatch(r"\+?[0-9]+", count) and int(count) != len(bases) - 1:
+        raise ValueError("the verifying key has an `nPublic` that contradicts `IC`")
+    return {**points, "in_g1": _as_text(in_g1), "curve": _curve(key["curve"])}
 
 
 def snarkjs_signals(given: object) -> list[str]:
@@ -65,7 +70,13 @@ def snarkjs_proof(given: object) -> Mapping[str, Any]:
             "the proof must be a dictionary in the form of snarkjs, as `full_prove` and `proof` "
             "return it; the field `proof` of a task has another form"
         )
-    return {name: _as_text(proof.get(name)) for name in ("pi_a", "pi_b", "pi_c")}
+    points = {name: _as_text(proof.get(name)) for name in ("pi_a", "pi_b", "pi_c")}
+    return {**points, "curve": _curve(proof.get("curve"))}
+
+
+def _curve(given: object) -> str:
+    name = re.sub("[^a-z0-9]", "", given.lower()) if isinstance(given, str) else ""
+    return _CURVE_NAMES.get(name, name)
 
 
 def _parsed(value: object) -> object:
@@ -84,8 +95,11 @@ def _as_text(value: object, depth: int = 3) -> object:
     return value
 
 
-def _decoded_key(encoding: str, digits: str) -> dict[str, object]:
-    """Decodes alpha, beta (G1, G2), gamma, delta (G1, G2), a count, and that many points."""
+def _decoded_key(encoding: str, digits: str) -> tuple[dict[str, object], list[list[int]]]:
+    """Decodes alpha, beta (G1, G2), gamma, delta (G1, G2), a count, and that many points.
+
+    Returns the key of snarkjs, and the two points in G1 that it lacks.
+    """
     if encoding not in _ENCODINGS:
         raise ValueError("the verifying key must be in the format `json` or `snarkjs`")
     curve, width = _ENCODINGS[encoding]
@@ -96,7 +110,8 @@ def _decoded_key(encoding: str, digits: str) -> dict[str, object]:
     numbers = [int(body[at : at + width], 16) for at in range(0, len(body), width)]
 
     def first_group(at: int) -> list[int]:
-        return [numbers[at], numbers[at + 1], 1]
+        # On BLS12-381, this flag marks the point at infinity.
+        return [0, 0] if numbers[at : at + 2] == [1 << 382, 0] else numbers[at : at + 2]
 
     def second_group(at: int) -> list[list[int]]:
         # The imaginary part comes first here, and last in snarkjs.
@@ -109,4 +124,4 @@ def _decoded_key(encoding: str, digits: str) -> dict[str, object]:
         "vk_gamma_2": second_group(8),
         "vk_delta_2": second_group(14),
         "IC": [first_group(at) for at in range(18, len(numbers), 2)],
-    }
+    }, [first_group(2), first_group(12)]

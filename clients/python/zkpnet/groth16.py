@@ -14,6 +14,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
 from .forms import JsonFile, snarkjs_key, snarkjs_proof, snarkjs_signals
+from .keys import checked_key
 
 Fp2 = tuple[int, int]
 Point = tuple[Fp2, Fp2]
@@ -47,18 +48,30 @@ class Curve(NamedTuple):
     xi: int
     line: tuple[int, int, int]
     """The powers of w that a line has, which depend on the kind of the twist."""
+    g1: Point
+    g2: Point
+    """The standard generators of both groups."""
 
     def point(self, coordinates: Sequence[Any], b: Fp2) -> Point:
         """Reads [x, y] or the Jacobian [x, y, z]. Raises ValueError unless y² = x³ + b."""
-        if not isinstance(coordinates, list):
-            raise ValueError("a point is not a list")
-        three = [*coordinates, "1"] if len(coordinates) == 2 else coordinates
-        pairs = [it if isinstance(it, list) else [it, "0"] for it in three]
+        point = self.point_or_infinity(coordinates, b)
+        if point is None:
+            raise ValueError("a point is at infinity")
+        return point
+
+    def point_or_infinity(self, coordinates: Sequence[Any], b: Fp2) -> Point | None:
+        if not isinstance(coordinates, list) or len(coordinates) not in (2, 3):
+            raise ValueError("a point is not a list of 2 or 3 coordinates")
+        pairs = [*([it, "0"] if b == self.b else it for it in coordinates), ["1", "0"]][:3]
+        if not all(isinstance(it, list) and len(it) == 2 for it in pairs):
+            raise ValueError("a coordinate in G2 is not a pair")
         x, y, z = ((coordinate(c0, self.p), coordinate(c1, self.p)) for c0, c1 in pairs)
         # The point at infinity becomes (0, 0), which is on no curve.
         inverse = self.inverse(z) or (0, 0)
         square = self.times(inverse, inverse)
         x, y = self.times(x, square), self.times(y, self.times(inverse, square))
+        if x == y == (0, 0):
+            return None
         if self.minus(self.times(y, y), self.times(x, self.times(x, x))) != b:
             raise ValueError("a point is not on its curve")
         return x, y
@@ -97,13 +110,25 @@ class Curve(NamedTuple):
         x = self.minus(self.minus(self.times(slope, slope), s[0]), t[0])
         return x, self.minus(self.times(slope, self.minus(s[0], x)), s[1])
 
-    def multiply(self, point: Point, factor: int) -> Point | None:
+    def multiply(self, point: Point | None, factor: int) -> Point | None:
         total: Point | None = None
         for bit in f"{factor:b}":
             total = self.add(total, total)
             if bit == "1":
                 total = self.add(total, point)
         return total
+
+    def opposite(self, point: Point) -> Point:
+        return point[0], self.minus((0, 0), point[1])
+
+    def is_in_group(self, point: Point, b: Fp2) -> bool:
+        """Whether a point of y² = x³ + b has the order r."""
+        if self is BN254:
+            return b == self.b or self.multiply(point, self.r) is None
+        # Points with the same y differ by a cube root of 1. So this shows that k² + k + 1 times the
+        # point is at infinity, for k = -loop². That factor is r.
+        other = self.multiply(self.opposite(point), self.loop**2)
+        return other is not None and other[1] == point[1] and other[0] != point[0]
 
     def product(self, f: list[Fp2], g: list[Fp2]) -> list[Fp2]:
         """The product of two numbers of Fp12."""
@@ -164,6 +189,17 @@ BN254 = Curve(
     ),
     xi=9,
     line=(0, 1, 3),
+    g1=((1, 0), (2, 0)),
+    g2=(
+        (
+            0x1800DEEF121F1E76426A00665E5C4479674322D4F75EDADD46DEBD5CD992F6ED,
+            0x198E9393920D483A7260BFB731FB5D25F1AA493335A9E71297E485B7AEF312C2,
+        ),
+        (
+            0x12C85EA5DB8C6DEB4AAB71808DCB408FE3D1E7690C43D37B4CE6CC0166FA7DAA,
+            0x90689D0585FF075EC9E99AD690C3395BC4B313370B38EF355ACDADCD122975B,
+        ),
+    ),
 )
 _Z = -0xD201000000010000
 BLS12_381 = Curve(
@@ -174,6 +210,26 @@ BLS12_381 = Curve(
     twisted_b=(4, 4),
     xi=1,
     line=(3, 2, 0),
+    g1=(
+        (
+            0x17F1D3A73197D7942695638C4FA9AC0FC3688C4F9774B905A14E3A3F171BAC586C55E83FF97A1AEFFB3AF00ADB22C6BB,
+            0,
+        ),
+        (
+            0x8B3F481E3AAA0F1A09E30ED741D8AE4FCF5E095D5D00AF600DB18CB2C04B3EDD03CC744A2888AE40CAA232946C5E7E1,
+            0,
+        ),
+    ),
+    g2=(
+        (
+            0x24AA2B2F08F0A91260805272DC51051C6E47AD4FA403B02B4510B647AE3D1770BAC0326A805BBEFD48056C8C121BDB8,
+            0x13E02B6052719F607DACD3A088274F65596BD0D09920B61AB5DA61BBDC7F5049334CF11213945D57E5AC7D055D042B7E,
+        ),
+        (
+            0xCE5D527727D6E118CC9CDC6DA2E351AADFD9BAA8CBDD3A76D429A695160D12C923AC9CC3BACA289E193548608B82801,
+            0x606C4A02EA734CC32ACD2B02BC28B99CB3E287E85A763AF267492AB572E99AB3F370D275CEC1DA1AAA9075FF05F79BE,
+        ),
+    ),
 )
 _CURVES = {"bn128": BN254, "bls12381": BLS12_381}
 
@@ -182,6 +238,8 @@ def verify_proof(
     verifying_key: Mapping[str, Any] | JsonFile,
     public_signals: Sequence[str | int] | JsonFile | None,
     proof: Mapping[str, Any] | JsonFile,
+    *,
+    allow_test_key: bool = False,
 ) -> bool:
     """Checks a proof on this machine, without the service.
 
@@ -192,25 +250,24 @@ def verify_proof(
     Signals are integers, or decimal strings without leading zeros. Other strings make the proof
     invalid, so that a nullifier has only one spelling.
 
-    Raises TypeError if an argument has the wrong type, and ValueError if the key is wrong.
+    Raises TypeError if an argument has the wrong type, and ValueError if the key is wrong. That
+    includes a key for which anyone can forge proofs, unless `allow_test_key` is true.
     """
     verifying_key = snarkjs_key(verifying_key)
     signals, proof = snarkjs_signals(public_signals), snarkjs_proof(proof)
     curve = _CURVES.get(verifying_key["curve"])
     if curve is None:
         raise ValueError("the verifying key is not for Groth16 on BN254 or BLS12-381")
-    alpha, *bases = (
-        curve.point(it, curve.b) for it in (verifying_key["vk_alpha_1"], *verifying_key["IC"])
-    )
-    names = ("vk_beta_2", "vk_gamma_2", "vk_delta_2")
-    beta, gamma, delta = (curve.point(verifying_key[it], curve.twisted_b) for it in names)
+    alpha, beta, gamma, delta, bases, _ = checked_key(curve, verifying_key, allow_test_key)
+    if _CURVES.get(proof["curve"], curve) is not curve:
+        return False
     try:
         a, c = (curve.point(proof[it], curve.b) for it in ("pi_a", "pi_c"))
         b = curve.point(proof["pi_b"], curve.twisted_b)
         factors = [number(signal, curve.r) for signal in signals]
     except (KeyError, TypeError, ValueError):
         return False
-    is_in_groups = all(curve.multiply(it, curve.r) is None for it in (a, b, c))
+    is_in_groups = all(map(curve.is_in_group, (a, b, c), (curve.b, curve.twisted_b, curve.b)))
     if not is_in_groups or len(factors) + 1 != len(bases):
         return False
 
@@ -218,6 +275,5 @@ def verify_proof(
     for base, factor in zip(bases[1:], factors, strict=True):
         public = curve.add(public, curve.multiply(base, factor))
     # The proof is valid if e(a, b) = e(alpha, beta) · e(public, gamma) · e(c, delta).
-    minus_a = (a[0], curve.minus((0, 0), a[1]))
-    pairs = [(minus_a, b), (alpha, beta), (c, delta)]
+    pairs = [(curve.opposite(a), b), (alpha, beta), (c, delta)]
     return curve.is_one(pairs if public is None else [*pairs, (public, gamma)])

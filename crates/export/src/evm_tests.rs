@@ -12,11 +12,12 @@ use std::{env, fs, path::PathBuf};
 use ark_ec::{AffineRepr, CurveGroup, PrimeGroup, pairing::Pairing};
 use ark_ff::{BigInteger, Field, PrimeField};
 use num_bigint::BigUint;
+use serde_json::Value;
 use sha3::{Digest as _, Keccak256};
 use zkpnet_circom::{Curve, G1Point, G2Point, KeyPoints, ProofPoints};
 
 use super::*;
-use crate::fixtures::{self, Example, infinity};
+use crate::fixtures::{self, Example, table};
 
 /// A chain with one contract, in a process of `tests/evm`.
 struct Chain(Child);
@@ -193,7 +194,7 @@ fn with_solar_the_compiled_contracts_are_those_in_the_source() {
         let output = output.unwrap_or_else(|error| panic!("{solar:?}: {error}"));
         let stderr = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "{name}: {stderr}");
-        let json: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+        let json: Value = serde_json::from_slice(&output.stdout).unwrap();
         let contracts = json["contracts"].as_object().unwrap();
         let (_, contract) = contracts.iter().max_by_key(|(it, _)| it.ends_with(":Heir")).unwrap();
         let code = contract["bin"].as_str().unwrap();
@@ -212,77 +213,37 @@ fn the_call_has_the_selector_of_its_function() {
     assert_eq!(call[..4], keccak256("verifyProof(bytes,uint256[])")[..4]);
 }
 
-#[test]
-#[ignore = "needs ZKPNET_EVM"]
-fn the_contracts_accept_a_proof_of_snarkjs() {
-    for curve in Curve::ALL {
-        let Example { proof, signals, .. } = fixtures::example(curve);
-        for mut chain in contracts(curve) {
-            assert!(chain.accepts(calldata(&proof, &signals)), "{curve}");
-        }
-    }
+/// The call for the files of snarkjs. Our reader would refuse the numbers that are out of range.
+fn unchecked_call(curve: Curve, public: &str, proof: &str) -> Vec<u8> {
+    let [public, proof]: [Value; 2] = [public, proof].map(|it| serde_json::from_str(it).unwrap());
+    let number = |json: &Value| json.as_str().unwrap().parse::<BigUint>().unwrap().to_bytes_be();
+    let part = |json: &Value, z: &Value| if z == "0" { vec![0] } else { number(json) };
+    let [a, b, c] = ["pi_a", "pi_b", "pi_c"].map(|name| &proof[name]);
+    let [a, c] = [a, c].map(|it| G1Point { x: part(&it[0], &it[2]), y: part(&it[1], &it[2]) });
+    let [x, y] = [0, 1].map(|i| [0, 1].map(|j| part(&b[i][j], &b[2][0])));
+    let signal = |json| {
+        let bytes = padded(&number(json), 32);
+        std::array::from_fn(|place| bytes[31 - place])
+    };
+    let signals: Vec<_> = public.as_array().into_iter().flatten().map(signal).collect();
+    calldata(&ProofPoints { curve, a, b: G2Point { x, y }, c }, &signals)
 }
 
+/// A contract trusts its key, which is checked when it is exported.
 #[test]
 #[ignore = "needs ZKPNET_EVM"]
-fn the_contracts_refuse_other_signals() {
-    for curve in Curve::ALL {
-        let Example { proof, signals, .. } = fixtures::example(curve);
-        for mut chain in contracts(curve) {
-            for index in 0..signals.len() {
-                let mut other = signals.clone();
-                other[index][0] ^= 1;
-                assert!(!chain.accepts(calldata(&proof, &other)));
-                // The same signal modulo the order of the group.
-                let mut again: Vec<u8> = signals[index].iter().rev().copied().collect();
-                again = plus(&again, curve.scalar_modulus(), 32);
-                again.reverse();
-                other[index] = again.try_into().unwrap();
-                assert!(!chain.accepts(calldata(&proof, &other)));
-            }
-            let mut swapped = signals.clone();
-            swapped.swap(1, 2);
-            assert!(!chain.accepts(calldata(&proof, &swapped)));
-            assert!(!chain.accepts(calldata(&proof, &signals[..2])));
-            assert!(!chain.accepts(calldata(&proof, &[&*signals, &[[0; 32]]].concat())));
-            assert!(!chain.accepts(calldata(&proof, &[])));
-        }
-    }
-}
-
-#[test]
-#[ignore = "needs ZKPNET_EVM"]
-fn the_contracts_refuse_other_proofs() {
-    for curve in Curve::ALL {
-        let Example { proof, signals, key } = fixtures::example(curve);
-        let good = calldata(&proof, &signals);
-        let size = coordinate(curve);
-        // Where the proof begins: after the selector, two places and its length.
-        let start = 4 + 96;
-        for mut chain in contracts(curve) {
-            for place in (start..start + 8 * size).step_by(size) {
-                let mut call = good.clone();
-                call[place + size - 1] ^= 1;
-                assert!(!chain.accepts(call), "a changed coordinate");
-                let mut call = good.clone();
-                let larger = plus(&call[place..place + size], curve.base_modulus(), size);
-                call[place..place + size].copy_from_slice(&larger);
-                assert!(!chain.accepts(call), "a coordinate plus the modulus");
-            }
-            let zero = infinity(curve);
-            let zeros = [zero.x.clone(), zero.x.clone()];
-            for other in [
-                ProofPoints { a: zero.clone(), ..proof.clone() },
-                ProofPoints { b: G2Point { x: zeros.clone(), y: zeros }, ..proof.clone() },
-                ProofPoints { c: zero.clone(), ..proof.clone() },
-                ProofPoints { a: proof.c.clone(), c: proof.a.clone(), ..proof.clone() },
-                ProofPoints { a: fixtures::opposite(curve, &proof.a), ..proof.clone() },
-            ] {
-                assert!(!chain.accepts(calldata(&other, &signals)));
-            }
-            // The key itself as a proof, which pairs to e(alpha, beta).
-            let (a, b, c) = (key.alpha.clone(), key.beta.clone(), zero);
-            assert!(!chain.accepts(calldata(&ProofPoints { curve, a, b, c }, &signals)));
+fn the_contracts_agree_with_the_table_of_claims() {
+    for claim in table::claims("contract").into_iter().filter(|it| !it.verdict.ends_with("key")) {
+        let [key, public, proof] = &claim.files;
+        let key = crate::snarkjs::read_verification_key(key.as_bytes()).unwrap();
+        let chains = if key == fixtures::example(key.curve).key {
+            contracts(key.curve).into()
+        } else {
+            vec![Chain::new(general(&key), "Prague").unwrap()]
+        };
+        for mut chain in chains {
+            let is_accepted = chain.accepts(unchecked_call(key.curve, public, proof));
+            assert_eq!(is_accepted, claim.verdict == "valid", "{}", claim.name);
         }
     }
 }

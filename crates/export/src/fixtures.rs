@@ -2,6 +2,9 @@
 
 #![allow(clippy::unwrap_used)]
 
+#[path = "../../../tests/fixtures/claims/table.rs"]
+pub(crate) mod table;
+
 use zkpnet_circom::{Curve, G1Point, KeyPoints, ProofPoints};
 
 use crate::{number, snarkjs};
