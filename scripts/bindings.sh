@@ -87,7 +87,7 @@ in_node() {
 
 # This needs the package that in_node has installed.
 table_of_claims() {
-    cc -Wall -Wextra -Werror -Wno-unused-function -Iinclude verify.c -Llib -lrapidsnark -o verify &&
+    cc -Wall -Wextra -Werror -Iinclude verify.c -Llib -lrapidsnark -o verify &&
         timeout --signal KILL 1800 node --test-reporter spec claims.mjs
 }
 

@@ -1,7 +1,8 @@
 // The table of tests/fixtures/claims against the Node package and the C library.
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
+import { spawn } from "node:child_process";
 import fs from "node:fs";
+import { createInterface } from "node:readline";
 import test from "node:test";
 import { groth16 } from "snarkjs";
 
@@ -12,15 +13,18 @@ function node(files) {
   return groth16.verify(...files.map((it) => JSON.parse(it))).then((holds) => (holds ? "valid" : "invalid"), keyVerdict);
 }
 
-function c(files) {
-  FILES.forEach((name, place) => fs.writeFileSync(name, files[place]));
-  const said = String(execFileSync("./verify", FILES));
+const program = spawn("./verify");
+const answers = createInterface(program.stdout)[Symbol.asyncIterator]();
+
+async function c(files) {
+  program.stdin.write(`${[process.env.ZKPNET_ALLOW_TEST_KEY, ...files].join("\t")}\n`);
+  const said = (await answers.next()).value;
   if (said.startsWith("0")) return "valid";
   return /^(1|2 the proof|2 expected \d+ public)/.test(said) ? "invalid" : keyVerdict(said);
 }
 
 for (const [verifier, verdictOn] of Object.entries({ node, c })) {
-  test(`${verifier} agrees with the table of claims`, async () => {
+  await test(`${verifier} agrees with the table of claims`, async () => {
     let base;
     for (const line of fs.readFileSync("table.jsonl", "utf8").trim().split("\n")) {
       const row = JSON.parse(line);
@@ -35,3 +39,4 @@ for (const [verifier, verdictOn] of Object.entries({ node, c })) {
     }
   });
 }
+program.stdin.end();
