@@ -229,3 +229,17 @@ fn stored_keys_keep_proving_until_one_command_gives_them_their_origins() {
     assert!(!said.contains("warning"), "{said}");
     assert_eq!(verify_forgery(client, json!({"circuit": "erased"})).status, 409);
 }
+
+#[test]
+fn a_key_whose_delta_is_tau_loses_the_origin_that_a_release_recorded() {
+    let folder = tempfile::tempdir().unwrap();
+    let stored = fixture("trust/repeated.tar.gz");
+    succeeded(Command::new("tar").arg("xzf").arg(stored).current_dir(folder.path()));
+    let node = DevNode::start(folder.path(), &[]);
+    let (client, reason) = (&node.client, "repeats a secret of the .ptau file");
+    says(client, 0, "circuit show repeated", &["key ceremony"]);
+    says(client, 1, "circuit check repeated --ptau repeated.ptau", &["key dev", reason]);
+    let add = "circuit add --name new square.r1cs repeated.zkey repeated.ptau";
+    says(client, 1, add, &[reason]);
+    says(client, 0, &format!("{add} --allow-test-key"), &["key dev"]);
+}

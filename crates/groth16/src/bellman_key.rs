@@ -26,6 +26,8 @@ use crate::msm::{BASES_MAX, Bases, Instructions, Integer};
 use crate::prover::{
     Clock, Failure, Key, PhaseTimes, Points, ProofBytes, Query, Reduction, Stop, timed,
 };
+use crate::verifier::Verifier;
+use crate::verify::read_points;
 use crate::wiped::Wiped;
 use crate::witness::{AssignError, Assignment};
 
@@ -76,7 +78,8 @@ pub enum ProveError {
     #[error("the witness cannot be computed")]
     Synthesis(#[from] SynthesisError),
     /// The circuit's variables differ from those of the circuit for which the key was prepared.
-    #[error("the circuit is not the one for which the key was prepared")]
+    /// Or the finished proof is invalid, so the key's points are not those of the circuit.
+    #[error("the circuit is not the one for which the key was prepared, or the key is damaged")]
     OtherCircuit,
     /// The caller cancelled the proof with [`Stop`].
     #[error("the proof was given up")]
@@ -86,6 +89,8 @@ pub enum ProveError {
 /// The key of one circuit, prepared for proving.
 pub struct Prover {
     key: Key<Bls12_381, Quotient>,
+    /// `None` if the verifying key has an invalid point. No proof is valid then.
+    verifier: Option<Verifier>,
 }
 
 /// A proof, with its public inputs and the time it took.
@@ -201,10 +206,13 @@ impl Prover {
             delta2: vk.delta_g2,
             instructions,
         };
-        Ok(Prover { key })
+        let mut bytes = Vec::new();
+        let points = vk.write(&mut bytes).ok().and_then(|()| read_points(&bytes).ok());
+        Ok(Prover { key, verifier: points.map(Verifier::prepare) })
     }
 
-    /// Proves that the circuit's witness satisfies its constraints.
+    /// Proves that the circuit's witness satisfies its constraints, and checks the proof as any
+    /// verifier would. `rng` alone blinds the proof, and must never repeat itself.
     ///
     /// # Errors
     /// If the witness breaks a constraint or cannot be computed, if the circuit is not the key's,
@@ -246,12 +254,34 @@ impl Prover {
         stop: &Stop,
         clock: Clock<'_>,
     ) -> Result<Proven, ProveError> {
+        let proven = self.prove_unverified(circuit, rng, within, stop, clock)?;
+        self.accepted(proven).ok_or(ProveError::OtherCircuit)
+    }
+
+    /// Reads and verifies a proof like a stranger's. Returns the points that were read.
+    fn accepted(&self, proven: Proven) -> Option<Proven> {
+        let verifier = self.verifier.as_ref()?;
+        let claim = verifier.read(&(&proven.proof).into(), &proven.public_inputs).ok()?;
+        verifier.holds(&claim).then_some(Proven { proof: claim.proof, ..proven })
+    }
+
+    /// For zkpnet's workers, which call [`Verifier::verify`] themselves and record its time. An
+    /// invalid proof can reveal the witness.
+    #[doc(hidden)]
+    pub fn prove_unverified<C: Circuit<Scalar> + Clone>(
+        &self,
+        circuit: C,
+        rng: &mut (impl RngCore + CryptoRng),
+        within: &MemoryBound,
+        stop: &Stop,
+        clock: Clock<'_>,
+    ) -> Result<Proven, ProveError> {
         let mut blinding = Wiped::zeros(2);
         blinding.fill_with(|| Scalar::random(&mut *rng));
         self.prove_with(circuit, &blinding[0], &blinding[1], within, stop, clock)
     }
 
-    /// As [`Prover::prove_within`], with the given randomness.
+    /// As [`Prover::prove_unverified`], with the given randomness.
     fn prove_with<C: Circuit<Scalar> + Clone>(
         &self,
         circuit: C,

@@ -46,6 +46,15 @@ impl Lines {
     }
 }
 
+impl Drop for Lines {
+    /// They can be those of a false proof, which is as secret as its witness.
+    fn drop(&mut self) {
+        if let Some(lines) = &mut self.0 {
+            crate::wiped::wipe(&mut lines[..], blst_fp6::default());
+        }
+    }
+}
+
 /// The result of a Miller loop, before the final exponentiation. The two kinds of loop give
 /// different values for the same pairing product. The values are equal after the final
 /// exponentiation.

@@ -3,18 +3,20 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bellman::groth16::{
     create_proof, generate_random_parameters, prepare_verifying_key, verify_proof,
 };
 use bellman::{ConstraintSystem, LinearCombination, SynthesisError, Variable};
-use blstrs::G1Affine;
+use blstrs::{G1Affine, G2Affine};
 use group::Curve as _;
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng;
 
 use super::*;
+use crate::circom::bad_point_tests::{damaged_g1, damaged_g2};
 
 /// A circuit with all kinds of constraints: products, sums with different coefficients, booleans,
 /// and inputs in every matrix. It also has an empty constraint, terms with coefficient zero,
@@ -233,8 +235,8 @@ fn a_key_without_the_points_of_the_circuit_is_refused_by_the_name_of_the_query()
     let circuit = MixedCircuit::new(10, 2);
     let made = key(&circuit, 10);
     type Change = fn(&mut Parameters<Bls12>);
-    fn shorten<T: Clone>(points: &mut std::sync::Arc<Vec<T>>) {
-        std::sync::Arc::make_mut(points).pop();
+    fn shorten<T: Clone>(points: &mut Arc<Vec<T>>) {
+        Arc::make_mut(points).pop();
     }
     let changes: [(&str, Change); 6] = [
         ("ic", |key| key.vk.ic.truncate(2)),
@@ -265,6 +267,41 @@ fn a_key_whose_delta_is_the_identity_is_refused() {
         Prover::new(circuit.blank(), &made),
         Err(PrepareError::Identity { point: "delta_g1" })
     ));
+}
+
+#[test]
+fn a_bad_point_in_a_key_of_bellman_gives_no_proof() {
+    type Place<P> = fn(&mut Parameters<Bls12>) -> &mut P;
+    let in_g1: [Place<G1Affine>; 7] = [
+        |key| &mut key.vk.alpha_g1,
+        |key| &mut key.vk.beta_g1,
+        |key| &mut key.vk.delta_g1,
+        |key| &mut key.vk.ic[1],
+        |key| &mut Arc::make_mut(&mut key.a)[0],
+        |key| &mut Arc::make_mut(&mut key.l)[0],
+        |key| &mut Arc::make_mut(&mut key.h)[0],
+    ];
+    let in_g2: [Place<G2Affine>; 4] = [
+        |key| &mut key.vk.beta_g2,
+        |key| &mut key.vk.gamma_g2,
+        |key| &mut key.vk.delta_g2,
+        |key| &mut Arc::make_mut(&mut key.b_g2)[0],
+    ];
+    fn each<P>(places: &[Place<P>], damaged: impl Fn(&P) -> Vec<P>) {
+        let circuit = MixedCircuit::new(5, 1);
+        let sound = key(&circuit, 18);
+        for (number, place) in places.iter().enumerate() {
+            let (mut key, rng) = (sound.clone(), &mut ChaCha20Rng::seed_from_u64(19));
+            for point in damaged(place(&mut key)) {
+                *place(&mut key) = point;
+                let prover = Prover::new(circuit.blank(), &key).unwrap();
+                let made = prover.prove(circuit.clone(), rng, &Stop::new());
+                assert!(matches!(made, Err(ProveError::OtherCircuit)), "{number}");
+            }
+        }
+    }
+    each(&in_g1, damaged_g1);
+    each(&in_g2, damaged_g2);
 }
 
 #[test]

@@ -95,7 +95,7 @@ impl<E: MultiMillerLoop> ReferenceVerifier<E> {
 }
 
 /// Reads a verifying key in bellman's byte form and checks every point.
-pub(super) fn read_key<E: Engine>(bytes: &[u8]) -> Result<VerifyingKey<E>, VerifyingKeyError> {
+pub(super) fn read_points<E: Engine>(bytes: &[u8]) -> Result<VerifyingKey<E>, VerifyingKeyError> {
     let length = VerifyingKeyError::Length { got: bytes.len() };
     let ic_bytes = bytes.len().checked_sub(VK_FIXED_BYTES).ok_or(length)?;
     if ic_bytes == 0 || ic_bytes % VK_IC_BYTES != 0 {
@@ -126,6 +126,12 @@ pub(super) fn read_key<E: Engine>(bytes: &[u8]) -> Result<VerifyingKey<E>, Verif
     if let Some((point, _)) = identities.into_iter().find(|(_, identity)| bool::from(*identity)) {
         return Err(VerifyingKeyError::Identity { point });
     }
+    Ok(key)
+}
+
+/// As [`read_points`], and refuses a key whose delta is known.
+pub(super) fn read_key<E: Engine>(bytes: &[u8]) -> Result<VerifyingKey<E>, VerifyingKeyError> {
+    let key = read_points::<E>(bytes)?;
     // A setup ceremony begins with delta = gamma = generator. A key with such a delta has had no
     // contribution, or -1 as its only contribution.
     let known = [("gamma_g2", key.gamma_g2), ("the generator", E::G2Affine::generator())];

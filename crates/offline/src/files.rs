@@ -5,11 +5,20 @@ use crate::output_file::{check_place_for_large_file, write_large_file};
 use anyhow::anyhow;
 use std::fs::File;
 use std::path::Path;
-use zkpnet_circom::{Ptau, R1csFile, Zkey};
+use zkpnet_circom::{FormatError, Ptau, R1csFile, Zkey};
 use zkpnet_groth16::circom::steps::{Step, StepError};
 use zkpnet_prover::files::{self, LoadError, Reader};
 
-fn named<T>(path: &Path, opened: Result<T, LoadError>) -> anyhow::Result<T> {
+/// Every file is pinned, so that a command uses exactly the bytes that it has checked.
+fn open<T>(
+    kind: &'static str,
+    path: &Path,
+    parse: fn(Reader) -> Result<T, FormatError>,
+) -> anyhow::Result<T> {
+    let opened = files::open(kind, path).and_then(|file| {
+        let parsed = file.pinned().map_err(FormatError::Io).and_then(parse);
+        parsed.map_err(|error| LoadError::of_format(kind, &error))
+    });
     opened.map_err(|error| match error.is_of_system() {
         true => anyhow!("cannot read {}: {}", path.display(), error.reason),
         false => anyhow!("{} {}", path.display(), error.reason),
@@ -17,15 +26,15 @@ fn named<T>(path: &Path, opened: Result<T, LoadError>) -> anyhow::Result<T> {
 }
 
 pub(super) fn open_key(path: &Path) -> anyhow::Result<Zkey<Reader>> {
-    named(path, files::open_key(path))
+    open("zkey", path, Zkey::open)
 }
 
 pub(super) fn open_powers(path: &Path) -> anyhow::Result<Ptau<Reader>> {
-    named(path, files::open_ptau(path))
+    open("ptau", path, Ptau::open)
 }
 
 pub(super) fn open_constraints(path: &Path) -> anyhow::Result<R1csFile<Reader>> {
-    named(path, files::open_r1cs(path))
+    open("r1cs", path, R1csFile::open)
 }
 
 pub(super) fn say_unchecked(path: &Path, unknown_sections: &[u32]) {

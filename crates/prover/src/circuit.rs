@@ -3,7 +3,6 @@
 use std::fmt;
 use std::time::{Duration, Instant};
 
-use rand_core::OsRng;
 use thiserror::Error;
 use zkpnet_circom::{InputError, Witness};
 use zkpnet_export::snarkjs;
@@ -11,6 +10,7 @@ use zkpnet_groth16::circom::{self, Prover, Verifier};
 use zkpnet_groth16::{MemoryBound, Stop};
 use zkpnet_witness::{GeneratorError, Place};
 
+use crate::blinding::Blinding;
 use crate::description::{Description, WitnessError};
 use crate::proof::Proof;
 use crate::witness::{Log, WitnessMaker};
@@ -160,7 +160,8 @@ impl Circuit {
         clock: &(dyn Fn() -> Duration + Sync),
     ) -> Result<Proof, ProveError> {
         use circom::ProveError::{InvalidKey, OtherCircuit, Stopped, Unsatisfied};
-        let made = self.prover.prove_within(witness, &mut OsRng, within, stop, clock);
+        let mut blinding = Blinding::new(self.verifier().as_bytes(), witness.values());
+        let made = self.prover.prove_within(witness, &mut blinding, within, stop, clock);
         let (proof, times) = made.map_err(|error| match error {
             Stopped => ProveError::Stopped,
             InvalidKey if self.maker.has_constraints() => ProveError::InvalidKey,

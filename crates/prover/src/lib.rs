@@ -5,11 +5,14 @@
 mod circuit;
 mod loader;
 mod outline;
+mod pinned;
 mod proof;
 mod source;
 mod verify;
 
 // zkpnet's service, commands and bindings use these. They are no public interface.
+#[doc(hidden)]
+pub mod blinding;
 #[doc(hidden)]
 pub mod calculator;
 #[doc(hidden)]

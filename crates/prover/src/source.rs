@@ -6,6 +6,8 @@ use std::io::{self, Cursor, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::pinned::Pinned;
+
 /// A file of a circuit. Any path converts into this, and [`Source::bytes`] takes a file's content.
 #[derive(Clone, Debug)]
 pub struct Source(Place);
@@ -76,6 +78,17 @@ pub struct Reader {
     content: Box<dyn Content>,
     /// In bytes. A pipe has 0.
     pub length: u64,
+}
+
+impl Reader {
+    /// From now on, reading fails instead of giving other bytes than the first time.
+    ///
+    /// # Errors
+    /// Fails if this is a pipe.
+    pub fn pinned(mut self) -> io::Result<Self> {
+        let length = self.content.seek(SeekFrom::End(0))?;
+        Ok(Self { content: Box::new(Pinned::new(self.content, length)), length })
+    }
 }
 
 impl Read for Reader {

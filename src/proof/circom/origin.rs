@@ -16,6 +16,14 @@ pub struct Standing {
     pub is_prepared: bool,
 }
 
+impl Standing {
+    /// Whether delta repeats a secret of the first phase. No damaged `.ptau` leads to this finding,
+    /// and the checks of version 0.3 missed it. So it overrules a recorded check.
+    pub fn has_repeated_secret(&self) -> bool {
+        self.remark == Some(SetupError::RepeatedSecret.to_string())
+    }
+}
+
 /// Checks a key's ceremony. Nothing else gives the origin `ceremony`.
 pub(super) fn of_ceremony(
     check: &mut KeyCheck<'_>,

@@ -14,6 +14,7 @@ use zkpnet_export::snarkjs;
 use zkpnet_groth16::circom::{Proof, TestKeys, Verifier};
 use zkpnet_groth16::{MemoryBound, Stop};
 use zkpnet_programs::{Argument, Complaint, Ending, Program, ReadMark, Run};
+use zkpnet_prover::blinding::Blinding;
 use zkpnet_prover::description::WitnessError;
 use zkpnet_prover::files::{LoadError, open_key};
 use zkpnet_prover::witness::WitnessMaker;
@@ -258,14 +259,15 @@ impl ExternalProver {
         let signals = signals.filter(|_| self.maker.fits(&witness)).map(<[_]>::to_vec);
         let signals = signals.ok_or(CircomError::Witness(WitnessError::OtherCircuit))?;
         let program = program.ok_or_else(|| Fault::NotRun("there is none".to_owned()));
-        let proof = program.and_then(|program| self.run(program, witness, stop)).and_then(
-            |proof| match self.verifier.verify(&proof, &signals) {
-                Ok(true) => Ok(proof.as_bytes().to_vec()),
-                _ => Err(Fault::Failed("wrote a proof that does not verify".to_owned())),
-            },
-        );
+        let mut blinding = Blinding::new(self.verifier.as_bytes(), witness.values());
+        let proof =
+            program.and_then(|program| self.run(program, witness, stop)).and_then(|proof| {
+                let verified = self.verifier.rerandomized(&proof, &signals, &mut blinding);
+                verified
+                    .ok_or_else(|| Fault::Failed("wrote a proof that does not verify".to_owned()))
+            });
         let proof = proof.map_err(|fault| ProgramError { step: Step::Prover, fault })?;
-        Ok([&proof, signals.as_flattened()].concat())
+        Ok([proof.as_bytes(), signals.as_flattened()].concat())
     }
 
     fn run(&self, program: &Program, witness: Witness, stop: &Stop) -> Result<Proof, Fault> {
@@ -285,7 +287,6 @@ impl ExternalProver {
         let text = file.split(|byte| *byte == 0).next().unwrap_or_default();
         let points = snarkjs::read_proof_on(text, self.verifier.curve()).ok();
         let proof = points.and_then(|points| Proof::from_points(&points).ok());
-        let proof = proof.and_then(|proof| self.verifier.rerandomized(&proof));
         proof.ok_or_else(|| Fault::Failed("wrote no valid proof.json".to_owned()))
     }
 }

@@ -32,6 +32,7 @@ use std::io::{self, Write};
 use std::sync::OnceLock;
 use std::time::Duration;
 use thiserror::Error;
+use zeroize::Zeroizing;
 use zkpnet_circom::Curve;
 use zkpnet_groth16 as groth16;
 use zkpnet_groth16::bls12_381::{
@@ -41,6 +42,7 @@ use zkpnet_groth16::{
     KeygenProgress, MemoryBound, PhaseTimes, PrepareError, Stop, VerifyingKeyError, circom,
 };
 use zkpnet_planted::{Defect, is_planted};
+use zkpnet_prover::blinding::Blinding;
 
 /// How a key was made, and so how far it can be trusted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -281,7 +283,7 @@ impl ProvingKey {
     }
 
     /// Proves that the input satisfies the circuit, and verifies the proof. The randomness comes
-    /// from the operating system.
+    /// from the operating system, and is hashed with the input and the time.
     ///
     /// The proof takes no more memory than `within`, an earlier result of [`Prover::proof_bound`].
     /// `clock` returns the time since some fixed moment, because this module does not read any
@@ -302,7 +304,9 @@ impl ProvingKey {
         clock: &(dyn Fn() -> Duration + Sync),
     ) -> Result<TimedProof, ProveError> {
         let circuit = AnyCircuit::with_input(self.circuit, input)?;
-        let proven = self.prover()?.prove_within(circuit, &mut OsRng, within, stop, clock)?;
+        let mut blinding = Blinding::new(self.digest.as_bytes(), &secrets_of(input));
+        let proven =
+            self.prover()?.prove_unverified(circuit, &mut blinding, within, stop, clock)?;
         let proof = ProofBytes::from(&proven.proof);
         let public_inputs: Vec<Bytes32> =
             proven.public_inputs.iter().map(Bytes32::from_scalar).collect();
@@ -317,6 +321,13 @@ impl ProvingKey {
             Ok(_) | Err(_) => Err(ProveError::WrongProof),
         }
     }
+}
+
+/// What determines the witness. No `ProvingKey` proves a user's input.
+fn secrets_of(input: &CircuitInput) -> Zeroizing<Vec<[u8; 32]>> {
+    let CircuitInput::MerklePoseidon(witness) = input else { return Zeroizing::default() };
+    let first = [Scalar::from(witness.index).to_repr(), *witness.leaf.as_bytes()];
+    Zeroizing::new(first.into_iter().chain(witness.path.iter().map(|it| *it.as_bytes())).collect())
 }
 
 impl fmt::Debug for ProvingKey {

@@ -229,7 +229,10 @@ mod tests {
             prop_assert!(file != *KEY || (is_safe && prover.is_ok()));
             if let (true, Ok(prover)) = (is_safe, prover) {
                 let rng = &mut ChaCha20Rng::seed_from_u64(0);
-                prop_assert!(prover.prove(Root, rng, &Stop::new()).is_ok());
+                // Valid points in the wrong places give a false proof, which is withheld.
+                let made = prover.prove(Root, rng, &Stop::new());
+                let is_withheld = matches!(made, Err(zkpnet_groth16::ProveError::OtherCircuit));
+                prop_assert!(made.is_ok() || (is_withheld && file != *KEY));
             }
         }
     }

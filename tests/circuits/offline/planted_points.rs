@@ -3,6 +3,10 @@
 use super::Folder;
 use super::ceremony::fixture;
 use std::fs;
+use std::io::{BufRead, BufReader, Read, Write};
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
+use std::process::Stdio;
 
 fn with_changed_files() -> Folder {
     let folder = Folder::new();
@@ -48,6 +52,43 @@ fn a_participant_finds_a_point_of_which_the_final_key_has_no_trace() {
         assert!(said.contains("key.zkey follows from") && !said.contains("WARN"), "{said}");
     }
     folder.says(0, "zkey verify sum.r1cs sum.ptau key.zkey", "contribution #2");
+}
+
+#[test]
+fn a_key_whose_delta_is_tau_is_a_test_key_until_its_next_contribution() {
+    let folder = with_changed_files();
+    let verify = "zkey verify square.r1cs repeated.ptau repeated.zkey";
+    folder.says(1, verify, "repeats a secret of the .ptau file");
+    folder.says(0, &format!("{verify} --allow-test-key"), "forge proofs");
+    folder.ends(0, "zkc repeated.zkey repeated.zkey --r1cs square.r1cs --ptau repeated.ptau");
+    folder.says(0, verify, "ZKey Ok!");
+}
+
+#[test]
+fn a_key_that_is_changed_after_its_check_does_not_get_the_secret() {
+    let folder = Folder::new();
+    folder.copy(&fixture("bn128.r1cs"), "a.r1cs");
+    folder.copy(&fixture("bn128-beacon.ptau"), "a.ptau");
+    folder.ends(0, "groth16 setup a.r1cs a.ptau first.zkey --allow-test-key");
+    for name in ["old", "other"] {
+        folder.ends(0, &format!("zkey contribute first.zkey {name}.zkey"));
+    }
+    // Between the check and the contribution, the command warns of the test key, and then writes to
+    // its standard output. That is full, so it waits there.
+    let (mut output, mut full) = UnixStream::pair().unwrap();
+    full.set_nonblocking(true).unwrap();
+    while full.write(&[b' '; 1024]).is_ok() {}
+    full.set_nonblocking(false).unwrap();
+    let line = "zkey contribute old.zkey new.zkey --r1cs a.r1cs --ptau a.ptau --allow-test-key";
+    let mut child =
+        folder.command(line).stdout(OwnedFd::from(full)).stderr(Stdio::piped()).spawn().unwrap();
+    let mut warnings = BufReader::new(child.stderr.take().unwrap()).lines();
+    assert!(warnings.any(|line| line.unwrap().contains("forge proofs")));
+    folder.write("old.zkey", fs::read(folder.path("other.zkey")).unwrap());
+    output.read_to_end(&mut Vec::new()).unwrap();
+    // The checked bytes of so small a key are still in memory. A larger one would fail.
+    assert!(child.wait().unwrap().success());
+    folder.says(0, "zkey verify a.r1cs a.ptau new.zkey --allow-test-key", "ZKey Ok!");
 }
 
 #[test]

@@ -193,6 +193,12 @@ pub enum SetupError {
          verify` checks them"
     )]
     SlowBeacons,
+    /// Delta follows from a secret of the first phase. Both files are intact.
+    #[error(
+        "the key's secret delta repeats a secret of the .ptau file, so anyone could forge proofs: \
+         run `zkpnet zkey contribute` with --r1cs and --ptau"
+    )]
+    RepeatedSecret,
 }
 
 impl SetupError {
@@ -201,7 +207,11 @@ impl SetupError {
     pub const fn is_forgeable(&self) -> bool {
         match self {
             Self::Key(error) => error.is_forgeable(),
-            Self::NoPowers | Self::OnlyBeacons | Self::PublicPowers | Self::ForeignRecord => true,
+            Self::NoPowers
+            | Self::OnlyBeacons
+            | Self::PublicPowers
+            | Self::ForeignRecord
+            | Self::RepeatedSecret => true,
             _ => false,
         }
     }

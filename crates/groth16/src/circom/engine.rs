@@ -4,9 +4,9 @@ use ark_ec::pairing::Pairing;
 use ark_ec::{AffineRepr, CurveGroup};
 use ark_ff::{Field, PrimeField, Zero};
 use rand_core::{CryptoRng, RngCore};
-use zkpnet_circom::Curve;
+use zkpnet_circom::{Curve, ProofPoints};
 
-use super::points::{Element, Point};
+use super::points::{Element, Point, to_g1, to_g2};
 use crate::arith::bn254::Prime254;
 use crate::arith::curve::Affine;
 use crate::domain::{self, Scalar, exponent};
@@ -45,6 +45,12 @@ pub(super) struct Proof<E: Pairing> {
     pub(super) a: E::G1Affine,
     pub(super) b: E::G2Affine,
     pub(super) c: E::G1Affine,
+}
+
+impl<E: Engine> Proof<E> {
+    pub(super) fn coordinates(&self) -> ProofPoints {
+        ProofPoints { curve: E::CURVE, a: to_g1(&self.a), b: to_g2(&self.b), c: to_g1(&self.c) }
+    }
 }
 
 /// The points that do not depend on a witness.

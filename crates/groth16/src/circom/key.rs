@@ -5,7 +5,7 @@ use std::ops::Deref;
 
 use ark_ff::UniformRand;
 use rand_core::CryptoRngCore;
-use zkpnet_circom::{Part, R1cs, Witness, Zkey};
+use zkpnet_circom::{Part, ProofPoints, R1cs, Witness, Zkey};
 
 use super::check::check_size;
 use super::coefficients;
@@ -146,7 +146,7 @@ fn read_l_and_h<E: Engine>(
     Ok(Query { run: 0..0, listed, bases: points.finish() })
 }
 
-/// Makes a proof, and measures its phases.
+/// Makes a proof, and measures its phases. With a bad key, its points can be anywhere.
 pub(super) fn prove<E: Engine>(
     key: &Key<E>,
     witness: &Witness,
@@ -154,7 +154,7 @@ pub(super) fn prove<E: Engine>(
     within: &MemoryBound,
     stop: &Stop,
     clock: Clock<'_>,
-) -> Result<(Proof<E>, PhaseTimes), ProveError> {
+) -> Result<(ProofPoints, PhaseTimes), ProveError> {
     if witness.curve() != E::CURVE || witness.values().len() != key.reduction.sizes().0 {
         return Err(ProveError::OtherCircuit);
     }
@@ -163,7 +163,7 @@ pub(super) fn prove<E: Engine>(
     match key.prove(witness, [&blinding[0], &blinding[1]], within, stop, clock) {
         Ok((Points { a, b, c }, times)) => {
             let (a, c) = (E::First::to_ark(&a), E::First::to_ark(&c));
-            Ok((Proof { a, b: E::Second::to_ark(&b), c }, times))
+            Ok((Proof::<E> { a, b: E::Second::to_ark(&b), c }.coordinates(), times))
         }
         Err(Failure::Unsatisfied(constraint)) => Err(ProveError::Unsatisfied { constraint }),
         Err(Failure::Stopped) => Err(ProveError::Stopped),

@@ -15,7 +15,7 @@ use super::powers::{Powers, PowersFile, Spare};
 use super::steps::first_phase;
 use super::terms::Source;
 use super::verifier::Known;
-use super::{LoadError, Setup, SetupError, TestKeys, Verifier, expected, prepared};
+use super::{LoadError, Setup, SetupError, TestKeys, Verifier, expected, prepared, repeated};
 use crate::progress::{KeygenPhase, KeygenProgress};
 use crate::prover::Stop;
 
@@ -24,6 +24,8 @@ use crate::prover::Stop;
 /// The check of the key takes one byte for each wire, and some tens of megabytes. The check of its
 /// setup takes up to 72 MiB more for 2^23 wires, and 9 bytes for each further one. A prepared key
 /// takes [more](super::memory_to_check_prepared). All work runs on the caller's rayon pool.
+///
+/// The files are read several times, and must not change meanwhile.
 pub struct KeyCheck<'a> {
     source: Option<Source<'a>>,
     file: KeyFile<'a>,
@@ -191,9 +193,17 @@ impl<'a> KeyCheck<'a> {
             expected::check(source, &mut self.file, ptau, &fixed, &powers, hash, self.watch)?;
         // No key of snarkjs has a domain of one element.
         let tau = powers.tau1.ok_or(SetupError::CircuitHash)?;
+        if secrecy.key == TestKeys::Refuse {
+            let domain = self.file.header().domain as usize;
+            repeated::check_points(&fixed, tau, domain, ptau, self.watch)?;
+        }
         // The errors that leave a key usable come last, so that they hide no other.
         if secrecy.powers == TestKeys::Refuse {
             first_phase::check(tau, &powers, ptau, self.watch.stop)?;
+        }
+        // This follows them, because a false record must not make a sound key a test key.
+        if secrecy.key == TestKeys::Refuse {
+            repeated::check_records(&fixed, &mut self.file, ptau)?;
         }
         self.watch.progress.enter(KeygenPhase::Finished);
         match spare {

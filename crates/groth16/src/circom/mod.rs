@@ -15,6 +15,8 @@
 //! The H points of a `.zkey` belong to the Lagrange polynomials on the odd 2n-th roots of unity. So
 //! the prover needs only the values of a·b − c there, and no coefficients of the quotient.
 
+#[cfg(test)]
+pub(crate) mod bad_point_tests;
 mod batched;
 mod blinding;
 mod bls12_381;
@@ -43,6 +45,7 @@ mod lists;
 mod points;
 mod powers;
 mod prepared;
+mod repeated;
 mod row_products;
 mod secret;
 #[cfg(test)]
@@ -451,8 +454,8 @@ impl Prover {
         with_key!(self, key => key.proof_bound())
     }
 
-    /// Makes a proof, and checks it. Its public signals are the values of the witness after the
-    /// first.
+    /// Makes a proof, and checks it as any verifier would. Its public signals are the values of the
+    /// witness after the first. `rng` alone blinds the proof, and must never repeat itself.
     ///
     /// # Errors
     /// Fails if the witness breaks a constraint or is for another circuit, or if `stop` is set.
@@ -506,14 +509,9 @@ impl Prover {
         stop: &Stop,
         clock: Clock<'_>,
     ) -> Result<(Proof, PhaseTimes), ProveError> {
-        let proof = with_key!(self, it => {
-            let made = key::prove(it, witness, rng, within, stop, clock);
-            made.map(|(proof, times)| (Proof::of(proof), times))
-        })?;
+        let (points, times) =
+            with_key!(self, it => key::prove(it, witness, rng, within, stop, clock))?;
         let signals = &witness.values()[1..=self.verifier.public_signals()];
-        match self.verifier.verify(&proof.0, signals) {
-            Ok(true) => Ok(proof),
-            _ => Err(ProveError::InvalidKey),
-        }
+        Ok((self.verifier.accepted(&points, signals).ok_or(ProveError::InvalidKey)?, times))
     }
 }

@@ -27,7 +27,7 @@ const INTEGER_MAX: usize = 1 << 14;
 const PUBLIC_FACTORS_MAX: usize = 64;
 
 /// Whether `point` is `base` times a small integer or a small fraction, with either sign.
-fn is_small_multiple<A: Point>(base: A, point: A) -> bool {
+pub(super) fn is_small_multiple<A: Point>(base: A, point: A) -> bool {
     // Opposite points have the same x.
     let walk = |first: A::Group, step: A, count: usize| {
         let points: Vec<_> = successors(Some(first), |sum| Some(*sum + step)).take(count).collect();
@@ -87,6 +87,13 @@ struct Factor<'a> {
     is_beacon: bool,
 }
 
+impl<'a> Factor<'a> {
+    fn of_delta(record: &'a ContributionRecord) -> Self {
+        let ratio = [&record.base1[..], &record.product1];
+        Self { after: &record.delta1, ratio, is_beacon: record.beacon.is_some() }
+    }
+}
+
 /// What the record of a secret shows.
 enum History {
     /// A factor is not public, or the record does not tell.
@@ -101,11 +108,13 @@ enum History {
 /// record is damaged.
 ///
 /// Programs other than snarkjs record nothing, and later contributions then begin with a secret.
-/// `began_with_one` tells such records from complete ones.
+/// `began_with_one` tells such records from complete ones. `is_repeated` gets the place of a
+/// factor that seems secret, and can make it count as public.
 fn history<A: Point>(
     secret: A,
     factors: &[Factor<'_>],
     began_with_one: impl Fn() -> Option<bool>,
+    is_repeated: impl Fn(usize) -> bool,
 ) -> Option<History> {
     let Some(last) = factors.last() else { return Some(History::Secret) };
     if in_group::<A>(last.after)? != secret {
@@ -124,6 +133,7 @@ fn history<A: Point>(
         if !factor.is_beacon
             && !is_small_multiple(base?, product?)
             && !is_small_multiple(before, after)
+            && !is_repeated(place)
         {
             return Some(History::Secret);
         }
@@ -137,10 +147,6 @@ pub(super) fn check_record<E: Engine>(
     key: &FixedPoints<E>,
     file: &mut Zkey<impl Read + Seek>,
 ) -> Result<(), LoadError> {
-    fn factor(record: &ContributionRecord) -> Factor<'_> {
-        let ratio = [&record.base1[..], &record.product1];
-        Factor { after: &record.delta1, ratio, is_beacon: record.beacon.is_some() }
-    }
     if !file.has_setup_record() {
         return Ok(());
     }
@@ -153,13 +159,24 @@ pub(super) fn check_record<E: Engine>(
         is_factor([in_group(&first.base1)?, in_group(&first.product1)?])
             .then(|| is_factor(from_one))
     };
-    let factors: Vec<_> = records.iter().map(factor).collect();
-    match history(key.delta1, &factors, began_with_one).ok_or_else(damaged)? {
+    let factors: Vec<_> = records.iter().map(Factor::of_delta).collect();
+    match history(key.delta1, &factors, began_with_one, |_| false).ok_or_else(damaged)? {
         History::Secret => Ok(()),
         History::Public if factors.iter().all(|it| it.is_beacon) => Err(LoadError::OnlyBeacons),
         History::Public => Err(LoadError::PublicDelta),
         History::Foreign => Err(LoadError::ForeignRecord),
     }
+}
+
+/// Whether a verified record of delta has a factor that is neither public nor repeated.
+pub(super) fn has_own_factor<A: Point>(
+    delta: A,
+    records: &[ContributionRecord],
+    is_repeated: impl Fn(&ContributionRecord) -> bool,
+) -> bool {
+    let factors: Vec<_> = records.iter().map(Factor::of_delta).collect();
+    let found = history(delta, &factors, || Some(true), |place| is_repeated(&records[place]));
+    matches!(found, Some(History::Secret))
 }
 
 fn damaged() -> FormatError {
@@ -204,7 +221,7 @@ pub(super) fn check_powers_record<E: Engine>(
     };
     for (place, secret) in secrets.into_iter().enumerate() {
         let factors: Vec<_> = records.iter().map(|record| factor(record, place)).collect();
-        match history(secret, &factors, began_with_one) {
+        match history(secret, &factors, began_with_one, |_| false) {
             Some(History::Secret) => {}
             Some(History::Public) if records.iter().all(|record| record.is_beacon) => {
                 return Err(SetupError::OnlyBeacons);

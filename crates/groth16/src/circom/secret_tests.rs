@@ -276,7 +276,7 @@ fn powers_of_tau_with_only_beacons_are_refused() {
 }
 
 /// Multiplies all points in these bytes.
-fn scale<A: Point>(bytes: &mut [u8], factor: A::ScalarField) {
+pub(super) fn scale<A: Point>(bytes: &mut [u8], factor: A::ScalarField) {
     for bytes in bytes.chunks_mut(A::BYTES) {
         let mut scaled = Vec::new();
         write_zkey(&(from_zkey::<A>(bytes, true).unwrap() * factor).into_affine(), &mut scaled);

@@ -120,7 +120,7 @@ fn signals(curve: Curve) -> Vec<[u8; 32]> {
 
 /// Checks a proof with the equation of the paper and another library than this crate uses for the
 /// curve.
-fn holds_elsewhere(key: &KeyPoints, proof: &ProofPoints, signals: &[[u8; 32]]) -> bool {
+pub(super) fn holds_elsewhere(key: &KeyPoints, proof: &ProofPoints, signals: &[[u8; 32]]) -> bool {
     match key.curve {
         Curve::Bls12_381 => holds_for_arkworks(key, proof, signals),
         Curve::Bn254 => holds_for_substrate(key, proof, signals),

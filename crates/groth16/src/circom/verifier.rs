@@ -124,7 +124,8 @@ impl Known for Bn254 {
 }
 
 impl Proof {
-    pub(super) fn of<E: Known>(proof: engine::Proof<E>) -> Self {
+    /// Private, so that no other module can make a proof whose points were not checked.
+    fn of<E: Known>(proof: engine::Proof<E>) -> Self {
         Self { bytes: E::encode(&proof), points: E::points(proof) }
     }
 
@@ -186,13 +187,9 @@ impl Proof {
     /// The coordinates, for the formats of other programs.
     #[must_use]
     pub fn points(&self) -> ProofPoints {
-        fn points<E: Engine>(proof: &engine::Proof<E>) -> ProofPoints {
-            let engine::Proof { a, b, c } = proof;
-            ProofPoints { curve: E::CURVE, a: to_g1(a), b: to_g2(b), c: to_g1(c) }
-        }
         match &self.points {
-            Points::Bls12_381(proof) => points(proof),
-            Points::Bn254(proof) => points(proof),
+            Points::Bls12_381(proof) => proof.coordinates(),
+            Points::Bn254(proof) => proof.coordinates(),
         }
     }
 }
@@ -366,6 +363,12 @@ impl Verifier {
                 Ok(Checker::holds(&**key, &proof, &signals))
             }
         }
+    }
+
+    /// The check before a proof leaves: it is treated like a stranger's. The pairing alone
+    /// would ignore a component outside the subgroup, which can reveal the witness.
+    pub(super) fn accepted(&self, points: &ProofPoints, signals: &[[u8; 32]]) -> Option<Proof> {
+        Proof::from_points(points).ok().filter(|proof| self.verify(proof, signals) == Ok(true))
     }
 
     /// As [`Verifier::verify`] for each proof, in less time.

@@ -1,11 +1,13 @@
 //! A contribution to the second phase: delta is multiplied by a secret, and the lists L and H are
 //! divided by it. `ceremony` checks the record that this writes.
 
+use std::io::Write;
+
 use ark_ff::Field;
 use blake2::{Blake2b512, Digest};
 use zkpnet_circom::{Beacon, ContributionRecord, Part, SetupRecord, ZkeyHeader, ZkeyWriter};
 
-use super::secrets::{draw, times};
+use super::secrets::{Input, draw, times};
 use super::{Contributor, KeyContribution, Output, StepError};
 use crate::circom::batched::Batched;
 use crate::circom::ceremony::{BEACON_HASHES_MAX, PublicKey, challenge_of};
@@ -37,7 +39,9 @@ pub(super) fn contribute<E: Engine>(
     let divided = (wires - public_signals - 1) as usize + domain as usize;
     watch.progress.expect(by.secret.points() + divided);
 
-    let mut derived = by.secret.derived(watch)?;
+    let mut input = history.clone().chain_update(to_zkey(&[fixed.delta1]));
+    [Part::L, Part::H].into_iter().try_for_each(|part| copy(old, part, &mut input, watch))?;
+    let mut derived = by.secret.derived(Input::Key(input.finalize().into()), watch)?;
     let secret: E::ScalarField = draw(&mut derived);
     let base1 = derived.point();
     let product1 = times::<E::First>(base1, &secret, watch)?;
@@ -106,7 +110,7 @@ fn check_beacons(record: &SetupRecord, new: Option<&Beacon>) -> Result<(), StepE
 fn copy(
     old: &mut KeyFile<'_>,
     part: Part,
-    file: &mut dyn Output,
+    file: &mut dyn Write,
     watch: Watch<'_>,
 ) -> Result<(), StepError> {
     let (mut section, mut buffer) =

@@ -6,7 +6,8 @@
 //! [`Step::verify_powers`] checks the first phase, and [`KeyCheck`](super::KeyCheck) the second.
 //!
 //! Files are read and written piece by piece. A step that fails leaves an incomplete file, which
-//! the caller must remove.
+//! the caller must remove. An input is read again after its check, so the caller must keep others
+//! from changing it.
 
 mod challenge;
 #[cfg(test)]
@@ -21,6 +22,8 @@ mod powers_check;
 mod powers_contribution;
 mod powers_record;
 mod published;
+#[cfg(test)]
+mod repeated_tests;
 mod resumable;
 mod secrets;
 #[cfg(test)]
@@ -56,7 +59,7 @@ pub struct Contributor<'a> {
 /// Where the secret of a contribution comes from.
 #[derive(Clone, Copy)]
 pub enum Secret<'a> {
-    /// The operating system's randomness, hashed together with these bytes.
+    /// The operating system's randomness, hashed with the phase, the input file and these bytes.
     Random(&'a [u8]),
     /// A public value.
     Beacon(&'a Beacon),

@@ -82,16 +82,16 @@ pub(super) fn verify<E: Engine>(
 }
 
 /// Checks that all points that a contribution changes are powers of one tau. Otherwise the sender
-/// could have the secrets applied to a point of their choice.
+/// could have the secrets applied to a point of their choice. Returns a hash of the points.
 pub(super) fn check_input<E: Engine>(
     file: &mut PowersFile<'_>,
     watch: Watch<'_>,
-) -> Result<(), SetupError> {
+) -> Result<[u8; 64], SetupError> {
     let power = file.power();
     let powers = Powers::<E>::first_points(file, 1 << power, TestKeys::Allow)?;
     let mut check = Check { file, powers, sums: ListSums::random::<E>(power), watch };
-    check.points([0; 64])?;
-    check.powers()
+    let hash = check.points([0; 64])?;
+    check.powers().map(|()| hash)
 }
 
 /// What [`check_input`] counts as progress.

@@ -15,6 +15,7 @@ use super::challenge::{first_challenge, points_to_hash};
 use super::powers_check::{check_input, points_to_check, weighted_points};
 use super::powers_record::Proofs;
 use super::resumable::Resumable;
+use super::secrets::Input;
 use super::{Contributor, Output, Response, StepError};
 use crate::circom::batched::{Batched, weight};
 use crate::circom::engine::{Bridge, Engine, integer};
@@ -47,10 +48,8 @@ pub(super) fn contribute<E: Engine>(
     let is_secret = by.secret.beacon().is_none();
     let of_secret = if is_secret { points_to_check(power) } else { by.secret.points() };
     watch.progress.expect(of_secret + of_challenge + weighted_points(power));
-    if is_secret {
-        check_input::<E>(old, watch)?;
-    }
-    let mut derived = by.secret.derived(watch)?;
+    let input = if is_secret { check_input::<E>(old, watch)? } else { [0; 64] };
+    let mut derived = by.secret.derived(Input::Powers(input), watch)?;
     let challenge =
         last.map_or_else(|| first_challenge::<E>(power, watch), |it| Ok(it.next_challenge))?;
     let (factors, proofs) = Proofs::<E>::draw(&mut derived, &challenge, watch)?;

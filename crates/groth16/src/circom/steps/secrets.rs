@@ -18,6 +18,14 @@ use crate::circom::points::Element;
 use crate::circom::powers::ScalarOf;
 use crate::msm::Instructions;
 
+/// What a secret is applied to: the phase, and a hash of its points. A restored snapshot can repeat
+/// the system's random bytes, but another input still gets another secret.
+#[derive(Clone, Copy)]
+pub(super) enum Input {
+    Powers([u8; 64]),
+    Key([u8; 64]),
+}
+
 impl<'a> Secret<'a> {
     pub(super) const fn beacon(self) -> Option<&'a Beacon> {
         match self {
@@ -32,14 +40,21 @@ impl<'a> Secret<'a> {
     }
 
     /// The stream from which the secrets and the random points of the record are drawn.
-    pub(super) fn derived(self, watch: Watch<'_>) -> Result<Derived, StepError> {
+    pub(super) fn derived(self, input: Input, watch: Watch<'_>) -> Result<Derived, StepError> {
         match self {
             Self::Beacon(beacon) if is_usual(beacon) => Ok(Derived::of_beacon(beacon, watch)?),
             Self::Beacon(_) => Err(StepError::Beacon),
             Self::Random(entropy) => {
                 let mut random = [0; 64];
                 OsRng.fill_bytes(&mut random);
-                let seed = Blake2b512::new_with_prefix(random).chain_update(entropy).finalize();
+                #[cfg(test)]
+                let random = super::repeated_tests::REPLAYED.get().unwrap_or(random);
+                let (phase, input) = match input {
+                    Input::Powers(hash) => (b"zkpnet phase 1", hash),
+                    Input::Key(hash) => (b"zkpnet phase 2", hash),
+                };
+                let public = Blake2b512::new_with_prefix(phase).chain_update(input);
+                let seed = public.chain_update(random).chain_update(entropy).finalize();
                 Ok(Derived::of::<64>(&seed.into()))
             }
         }

@@ -1,0 +1,86 @@
+//! The random numbers that blind a proof.
+//!
+//! A restored snapshot can repeat the system's random bytes. Two proofs with the same blinding can
+//! be linked, and let anyone test guesses about their witnesses. So the bytes are hashed with the
+//! key, the witness and the time. If all of these repeat, so does the whole proof.
+
+use std::time::{Duration, SystemTime};
+
+use blake3::{Hasher, OutputReader};
+use rand_core::{CryptoRng, OsRng, RngCore, impls};
+use rayon::prelude::*;
+use zeroize::Zeroizing;
+
+/// The values that one thread hashes. With many cores, a single hash would delay a large proof.
+const TASK_LEN: usize = 1 << 15;
+
+/// The random numbers of one proof.
+pub struct Blinding(OutputReader);
+
+impl Blinding {
+    /// `key` identifies the key. `secrets` are the witness, or the inputs that determine it.
+    #[must_use]
+    pub fn new(key: &[u8], secrets: &[[u8; 32]]) -> Self {
+        let mut random = Zeroizing::new([0; 32]);
+        OsRng.fill_bytes(&mut *random);
+        Self::of(&random, SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default(), key, secrets)
+    }
+
+    fn of(random: &[u8; 32], time: Duration, key: &[u8], secrets: &[[u8; 32]]) -> Self {
+        let digest = |bytes: &[u8]| *blake3::keyed_hash(random, bytes).as_bytes();
+        let parts = secrets.par_chunks(TASK_LEN).map(|part| digest(part.as_flattened()));
+        let parts = Zeroizing::new(parts.collect::<Vec<_>>());
+        let mut seed = Hasher::new_derive_key("zkpnet: the blinding of a Groth16 proof");
+        seed.update(&time.as_nanos().to_le_bytes()).update(&digest(key));
+        Self(seed.update(parts.as_flattened()).finalize_xof())
+    }
+}
+
+impl Drop for Blinding {
+    fn drop(&mut self) {
+        self.0 = Hasher::new().finalize_xof();
+        std::hint::black_box(&mut self.0);
+    }
+}
+
+impl RngCore for Blinding {
+    fn next_u32(&mut self) -> u32 {
+        impls::next_u32_via_fill(self)
+    }
+
+    fn next_u64(&mut self) -> u64 {
+        impls::next_u64_via_fill(self)
+    }
+
+    fn fill_bytes(&mut self, bytes: &mut [u8]) {
+        self.0.fill(bytes);
+    }
+
+    fn try_fill_bytes(&mut self, bytes: &mut [u8]) -> Result<(), rand_core::Error> {
+        self.fill_bytes(bytes);
+        Ok(())
+    }
+}
+
+impl CryptoRng for Blinding {}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_blinding_repeats_only_if_bytes_time_key_and_witness_all_do() {
+        let drawn = |random: u8, nanos: u64, key: u8, place: usize| {
+            let mut witness = vec![[0; 32]; TASK_LEN + 2];
+            witness[place][31] = 1;
+            let mut rng =
+                Blinding::of(&[random; 32], Duration::from_nanos(nanos), &[key], &witness);
+            [rng.next_u64(), rng.next_u64()]
+        };
+        assert_eq!(drawn(0, 0, 0, 0), drawn(0, 0, 0, 0));
+        let witnesses = [0, 1, TASK_LEN, TASK_LEN + 1].map(|place| drawn(0, 0, 0, place));
+        let others = [drawn(1, 0, 0, 0), drawn(0, 1, 0, 0), drawn(0, 0, 1, 0)];
+        let all: std::collections::HashSet<_> = witnesses.iter().chain(&others).flatten().collect();
+        assert_eq!(all.len(), 14);
+    }
+}
