@@ -309,3 +309,9 @@ shutdown:
   # Time to shut down after SIGTERM. A worker finishes its proofs in this time. On a spot machine,
   # set it a little below the notice.
   grace: 20s
+
+# Witness generators.
+witness:
+  # Rewrite circom's generators, so that they compile and run faster. `false` runs them unchanged.
+  # The witnesses are the same.
+  rewrite: true

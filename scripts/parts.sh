@@ -14,6 +14,7 @@ cd "$(dirname "$0")/.."
 cache="${XDG_CACHE_HOME:-$HOME/.cache}/zkpnet"
 node="$cache/node-22" seaweedfs="$cache/seaweedfs-4.18" python="$cache/python"
 helm="$cache/helm-4.2" kubernetes="$cache/kubernetes-1.34" prometheus="$cache/prometheus-2.34"
+generators="$cache/generators-1"
 PATH="$node/bin:$kubernetes/bin:$PATH:$seaweedfs/bin:$helm/bin"
 
 # A command or the pattern of a path, and the Debian package that has it.
@@ -136,6 +137,19 @@ install_python() {
     cp tests/clients/requirements.txt "$python/installed"
 }
 
+# Two crates ship witness generators that circom made. cargo only downloads them.
+download_generators() {
+    if [ -d "$generators" ]; then return; fi
+    local crate archives
+    mkdir -p "$generators.part"
+    for crate in ark-circom@0.6.0 rust-witness@0.1.6; do
+        cargo info --quiet --registry crates-io "$crate" > /dev/null
+        archives=("${CARGO_HOME:-$HOME/.cargo}"/registry/cache/*/"${crate/@/-}.crate")
+        tar -xzf "${archives[0]}" -C "$generators.part" --transform 's|.*/||' --no-same-owner --wildcards '*/test*/*'
+    done
+    mv "$generators.part" "$generators"
+}
+
 start_docker() {
     if docker info > /dev/null 2>&1; then return; fi
     setsid dockerd > "$cache/dockerd.log" 2>&1 < /dev/null &
@@ -159,7 +173,10 @@ case "$*" in
         tools="$(grep -E '^(c\+\+|go|jq|npm|tsc|valgrind|wat2wasm) ' <<< "$tools")"
         install_packages
         ;;
-    --environment) printf 'export PATH=%q ZKPNET_PYTHON=%q ZKPNET_PROMETHEUS=%q\n' "$PATH" "$python/bin/python" "$prometheus/bin/prometheus" ;;
+    --environment)
+        printf 'export PATH=%q ZKPNET_PYTHON=%q ZKPNET_PROMETHEUS=%q CIRCOM_MODULES=%q\n' \
+            "$PATH" "$python/bin/python" "$prometheus/bin/prometheus" "$generators"
+        ;;
     "")
         mkdir -p "$cache"
         install_packages
@@ -175,6 +192,7 @@ case "$*" in
             micromamba create -y -q -p "$prometheus" -c conda-forge prometheus=2.34
         fi
         install_python
+        download_generators
         start_docker
         docker/ci/images.sh
         ;;

@@ -43,6 +43,7 @@ pub use values::{
 };
 
 use layers::{Layers, Written};
+use sections::WitnessConfig;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fmt;
@@ -125,6 +126,8 @@ fn process_hostname(env: &BTreeMap<OsString, OsString>) -> Option<String> {
 pub struct Loaded {
     pub role: Role,
     pub config: Config,
+    #[doc(hidden)]
+    pub witness: WitnessConfig,
     /// Settings that are accepted but deserve the operator's attention.
     pub notices: Vec<Notice>,
     /// The origin of each value that is not a built-in default, by key.
@@ -183,19 +186,20 @@ fn lay_flags(flags: &[FlagOverride], layers: &mut Layers) {
 /// Derives missing values, fills the struct, and checks the rules that involve several keys.
 fn finish(hostname: Option<&str>, mut layers: Layers) -> Result<Loaded, ConfigErrors> {
     layers::lay_derived(hostname, &mut layers);
-    let config = Config::fill(&mut layers);
+    let (config, witness) = (Config::fill(&mut layers), WitnessConfig::fill(&mut layers));
     if let Some(config) = &config {
         rules::check(config, &mut layers);
     }
     layers.note_keys_without_effect();
-    match config {
-        Some(config) if layers.errors.is_empty() => {
+    match config.zip(witness) {
+        Some((config, witness)) if layers.errors.is_empty() => {
             let effective = sections::keys().map(|spec| (spec.path, layers.normal(spec))).collect();
             let origins = sections::keys()
                 .map(|spec| (spec.path, layers.origin(spec.path)))
                 .filter(|(_, origin)| *origin != Origin::Default)
                 .collect();
-            Ok(Loaded { role: layers.role, config, notices: layers.notices, origins, effective })
+            let (role, notices) = (layers.role, layers.notices);
+            Ok(Loaded { role, config, witness, notices, origins, effective })
         }
         _ => Err(ConfigErrors(layers.errors)),
     }

@@ -463,8 +463,17 @@ section! {
     grace: Duration = Same("20s"), Between("0ms", "1h"), Roles::ALL;
 }
 
+section! {
+    /// Witness generators.
+    WitnessConfig = "witness"
+    /// Rewrite circom's generators, so that they compile and run faster. `false` runs them
+    /// unchanged. The witnesses are the same.
+    rewrite: bool = Same("true"), Type, Roles::KEYS;
+}
+
+/// Programs can construct a `Config`, so it gets no new field. `Loaded` has the sections after `;`.
 macro_rules! config {
-    ($($(#[doc = $doc:literal])+ $field:ident: $ty:ident,)+) => {
+    ($($(#[doc = $doc:literal])+ $field:ident: $ty:ident,)+; $($more:ident: $more_ty:ident,)+) => {
         /// The whole configuration of a process. Every value is present and checked.
         ///
         /// Sections that have no effect for the role hold defaults.
@@ -483,8 +492,10 @@ macro_rules! config {
         }
 
         /// The sections in the order of the documentation: name, description, keys.
-        pub(crate) const SECTIONS: &[(&str, &str, &[KeySpec])] =
-            &[$((stringify!($field), $ty::DOC, $ty::KEYS),)+];
+        pub(crate) const SECTIONS: &[(&str, &str, &[KeySpec])] = &[
+            $((stringify!($field), $ty::DOC, $ty::KEYS),)+
+            $((stringify!($more), $more_ty::DOC, $more_ty::KEYS),)+
+        ];
     };
 }
 
@@ -527,6 +538,8 @@ config! {
     tracing: TracingConfig,
     /// Shutdown.
     shutdown: ShutdownConfig,
+    ;
+    witness: WitnessConfig,
 }
 
 pub(crate) fn keys() -> impl Iterator<Item = &'static KeySpec> {

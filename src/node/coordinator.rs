@@ -37,7 +37,7 @@ const STORES_EVERY: Duration = Duration::from_secs(1);
 /// If it cannot be started or cannot continue.
 pub fn run_coordinator(loaded: Loaded) -> anyhow::Result<ExitCode> {
     logging::start_logging_with_notices(&loaded);
-    process::choose_instructions(&loaded.config);
+    process::configure_prover(&loaded);
     process::use_small_pages();
     process::within_system(async move {
         let grace = loaded.config.shutdown.grace;

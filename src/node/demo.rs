@@ -6,7 +6,7 @@ mod age_check;
 
 use super::logging::{self, start_logging, start_logging_with_notices};
 use super::process::{
-    self, RunningNode, choose_instructions, install_metrics, start_tracing, within_system,
+    self, RunningNode, configure_prover, install_metrics, start_tracing, within_system,
 };
 use super::{Node, NodeError, parts};
 use anyhow::{Context as _, anyhow, ensure};
@@ -34,7 +34,7 @@ const PROOF_LIMIT: Duration = Duration::from_secs(60);
 /// If any step fails.
 pub fn run_demo(loaded: Loaded) -> anyhow::Result<ExitCode> {
     start_logging(&loaded);
-    choose_instructions(&loaded.config);
+    configure_prover(&loaded);
     within_system(async move {
         let began = Instant::now();
         println!(
@@ -145,7 +145,7 @@ fn text(value: &Value, field: &str) -> anyhow::Result<String> {
 /// If the node cannot be started or cannot continue.
 pub fn run_dev(loaded: Loaded) -> anyhow::Result<ExitCode> {
     start_logging_with_notices(&loaded);
-    choose_instructions(&loaded.config);
+    configure_prover(&loaded);
     within_system(async move {
         let start = async { Ok(start_node(&loaded).await?) };
         let greet = |node: &Node| logging::greet(&greeting(node, &loaded));

@@ -17,7 +17,7 @@ use tokio::task::JoinError;
 use zkpnet_actors::runtime::Loops;
 use zkpnet_base::telemetry::pulse::Pulses;
 use zkpnet_base::telemetry::{self, table, trace};
-use zkpnet_config::Config;
+use zkpnet_config::{Config, Loaded};
 use zkpnet_groth16::Instructions;
 use zkpnet_proof::wipe_stack;
 use zkpnet_raft::RaftService;
@@ -104,8 +104,10 @@ pub(super) fn watch_for_hangs(loops: &Loops, raft: &RaftService) {
     raft.watch_for_hangs(Pulses::of_process(), HANG_AFTER);
 }
 
-/// Limits the process to the configured vector instructions, and to those that work.
-pub(super) fn choose_instructions(config: &Config) {
+/// Applies the prover's settings that hold for the whole process. Of the configured vector
+/// instructions, only those that work are used.
+pub(super) fn configure_prover(Loaded { config, witness, .. }: &Loaded) {
+    zkpnet_prover::environment::set_rewrite(witness.rewrite);
     for instructions in Instructions::from(config.prover.instructions).limit_process() {
         tracing::warn!(instructions, "these give wrong results on this machine, and are not used");
     }

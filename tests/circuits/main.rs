@@ -17,6 +17,7 @@ mod origins;
 mod preparation;
 mod programs;
 mod prover_settings;
+mod published;
 mod store;
 mod tenants;
 mod transfers;

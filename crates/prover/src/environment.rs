@@ -1,5 +1,7 @@
 //! The environment variables that the commands and the libraries share.
 
+use std::sync::OnceLock;
+
 use zkpnet_groth16::Instructions;
 use zkpnet_groth16::circom::TestKeys;
 
@@ -9,6 +11,10 @@ pub const ALLOW_TEST_KEY: &str = "ZKPNET_ALLOW_TEST_KEY";
 pub const KEY_CACHE_MIB: &str = "ZKPNET_KEY_CACHE_MIB";
 /// The variable of the service's setting `prover.instructions`.
 const INSTRUCTIONS: &str = "ZKPNET_PROVER__INSTRUCTIONS";
+/// The variable of the service's setting `witness.rewrite`.
+const REWRITE: &str = "ZKPNET_WITNESS__REWRITE";
+
+static REWRITES: OnceLock<bool> = OnceLock::new();
 
 /// Whether a variable that stands for a flag is on.
 pub fn is_set(variable: &str) -> bool {
@@ -17,6 +23,21 @@ pub fn is_set(variable: &str) -> bool {
 
 pub fn test_keys() -> TestKeys {
     if is_set(ALLOW_TEST_KEY) { TestKeys::Allow } else { TestKeys::Refuse }
+}
+
+/// Decides for the whole process, in place of the variable. Only the first call counts.
+pub fn set_rewrite(rewrites: bool) {
+    let _ = REWRITES.set(rewrites);
+}
+
+/// Whether witness generators are rewritten.
+pub(crate) fn rewrites() -> Result<bool, String> {
+    if let Some(rewrites) = REWRITES.get() {
+        return Ok(*rewrites);
+    }
+    let text = std::env::var_os(REWRITE).unwrap_or_else(|| "true".into());
+    let rewrites = text.to_ascii_lowercase().to_str().and_then(|it| it.parse().ok());
+    rewrites.ok_or_else(|| format!("{REWRITE}: expected true or false, found the text {text:?}"))
 }
 
 /// The fastest vector instructions that may be used.

@@ -475,7 +475,7 @@ fn compile_outline(
         }
         _ => LoadError::of_system("wasm", error),
     })?;
-    let generator = Generator::compile(&module, limits);
+    let generator = Generator::compile_unchanged(&module, limits, None);
     generator.map(WitnessGenerator::Circom).map_err(|error| LoadError::of_generator(&error))
 }
 
@@ -492,7 +492,11 @@ pub(super) fn compile(
     if let Some(circuit) = BuiltIn::of_generator(&module) {
         return Ok(WitnessGenerator::BuiltIn(circuit));
     }
-    let generator = Generator::compile_with(&module, limits, cache);
+    let generator = match crate::environment::rewrites() {
+        Ok(true) => Generator::compile_with(&module, limits, cache),
+        Ok(false) => Generator::compile_unchanged(&module, limits, cache),
+        Err(reason) => return Err(LoadError::of_system("wasm", reason)),
+    };
     generator.map(WitnessGenerator::Circom).map_err(|error| LoadError::of_generator(&error))
 }
 

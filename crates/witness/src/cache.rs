@@ -8,7 +8,7 @@
 #![allow(unsafe_code)]
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
-use std::hash::{Hash as _, Hasher};
+use std::hash::{Hash, Hasher};
 use std::io::{self, Read as _, Write as _};
 #[cfg(unix)]
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _};
@@ -32,10 +32,10 @@ pub(crate) struct Name(blake3::Hash);
 
 impl Name {
     /// The engine stands for wasmtime's version, its settings and the processor's features.
-    pub(crate) fn of(engine: &Engine, wasm: &[u8]) -> Self {
+    pub(crate) fn of(engine: &Engine, wasm: &[u8], form: impl Hash) -> Self {
         let mut hasher = Blake3(blake3::Hasher::new());
         let engine = engine.precompile_compatibility_hash();
-        (env!("CARGO_PKG_VERSION"), env!("SOURCE_HASH"), engine, wasm).hash(&mut hasher);
+        (env!("CARGO_PKG_VERSION"), env!("SOURCE_HASH"), engine, form, wasm).hash(&mut hasher);
         Self(hasher.0.finalize())
     }
 }
@@ -55,27 +55,31 @@ impl Hasher for Blake3 {
 impl CodeCache {
     /// Opens or creates the folder, which gets at most `bytes_max` bytes. `random` must be secret
     /// random bytes. They become the folder's secret, unless it has one that only this user can
-    /// read and write.
+    /// read and write. A read-only folder with such a secret is only read.
     ///
     /// # Errors
-    /// Fails if the folder cannot be written, or if others can write it.
+    /// Fails if the folder has no secret and cannot be written, or if others can write it.
     #[cfg(unix)]
     pub fn open(folder: &Path, bytes_max: u64, random: [u8; 32]) -> io::Result<Self> {
         DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
         let mut cache = Self { folder: folder.to_owned(), bytes_max, secret: random };
-        // The owner of a new file is the user that counts.
-        let draft = cache.draft(blake3::hash(&random), [&random, &[]])?;
-        let (user, facts) = (fs::metadata(&draft)?.uid(), fs::symlink_metadata(folder)?);
+        let (facts, draft) =
+            (fs::symlink_metadata(folder)?, cache.draft(blake3::hash(&random), [&random, &[]]));
+        // The owner of a new file is the user that counts, because a file system can map users.
+        let user = match &draft {
+            Ok(draft) => fs::metadata(draft)?.uid(),
+            Err(_) => rustix::process::geteuid().as_raw(),
+        };
         if !facts.is_dir() || facts.uid() != user || facts.mode() & 0o022 != 0 {
-            fs::remove_file(draft)?;
+            fs::remove_file(draft?)?;
             return Err(io::Error::other("it is a link, or others can write it"));
         }
         match own_secret(&folder.join(SECRET), user) {
             Some(secret) => {
                 cache.secret = secret;
-                fs::remove_file(draft)?;
+                draft.map_or(Ok(()), fs::remove_file)?;
             }
-            None => fs::rename(draft, folder.join(SECRET))?,
+            None => fs::rename(draft?, folder.join(SECRET))?,
         }
         cache.make_room(0)?;
         Ok(cache)

@@ -57,7 +57,7 @@ impl Generator {
         public_signals: u32,
         schema: Option<&Schema>,
     ) -> Result<InputTable, GeneratorError> {
-        let asked = self.run(None, |sandbox| {
+        let asked = self.run(|sandbox| {
             let hashes = schema.map(|schema| table::hashes(schema).collect());
             let hashes = hashes.unwrap_or_else(|| table::hashes_of_words(sandbox));
             table::ask(sandbox, hashes, self.values)
@@ -92,13 +92,13 @@ impl Generator {
         let mut signals = vec![None; public_signals as usize + 1];
         let (Some(first), Some(last)) = (cover.first(), cover.last()) else { return Ok(signals) };
         for held_back in [first.start, last.end() - 1] {
-            let wires = self.run(None, |sandbox| {
+            let wires = self.run(|sandbox| {
                 sandbox.init()?;
                 for slot in &cover {
                     let set = (slot.start..slot.end()).filter(|signal| *signal != held_back);
                     sandbox.set_input(slot.hash, set.map(|it| (it - slot.start, marker(it))))?;
                 }
-                sandbox.values(public_signals + 1, self.places)
+                sandbox.values(public_signals + 1)
             });
             let wires = wires.map_err(|error| match error.is_of_inputs() {
                 true => no_layout("it fails before it has all inputs"),

@@ -13,25 +13,25 @@
 
 mod cache;
 mod check;
+mod compile;
 mod field;
 mod layout;
 mod log;
 mod pages;
+mod run;
 mod sandbox;
 mod table;
 
-use std::sync::{Arc, Mutex, PoisonError, mpsc};
-use std::time::{Duration, Instant};
-use std::{io, thread};
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
 
-use wasmtime::{Config, Engine, Linker, Module, WasmFeatures};
 use zkpnet_circom::{Curve, InputError, InputTable, Inputs, Schema, Witness};
 
 pub use self::cache::CodeCache;
-use self::cache::Name;
-use self::field::Wires;
-use self::log::Log;
-use self::sandbox::{Host, INPUT_SIZE, Sandbox};
+use self::compile::Form;
+use self::run::Runner;
+use self::sandbox::{INPUT_SIZE, Sandbox};
 
 /// How much a module can use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -170,12 +170,10 @@ fn places(places: &[Place]) -> String {
 
 /// A compiled witness generator. Threads can share it: each run has memory of its own.
 pub struct Generator {
-    module: Module,
-    linker: Box<Linker<Host>>,
+    runner: Runner,
     limits: Limits,
     curve: Curve,
     wires: u32,
-    places: Option<Wires>,
     /// The number of all input values.
     values: u32,
     /// The module's table of inputs. A module that circom did not make may keep none.
@@ -207,26 +205,40 @@ impl Generator {
         limits: Limits,
         cache: Option<&Arc<CodeCache>>,
     ) -> Result<Generator, GeneratorError> {
+        Self::compile_as(Form::Rewritten, wasm, limits, cache)
+    }
+
+    /// As [`Self::compile_with`], without the rewrites that make circom's modules faster. The
+    /// witnesses are the same.
+    ///
+    /// # Errors
+    /// As [`Self::compile_with`].
+    pub fn compile_unchanged(
+        wasm: &[u8],
+        limits: Limits,
+        cache: Option<&Arc<CodeCache>>,
+    ) -> Result<Generator, GeneratorError> {
+        Self::compile_as(Form::Unchanged, wasm, limits, cache)
+    }
+
+    fn compile_as(
+        form: Form,
+        wasm: &[u8],
+        limits: Limits,
+        cache: Option<&Arc<CodeCache>>,
+    ) -> Result<Generator, GeneratorError> {
         if wasm.len() > limits.module {
             let (size, most) = (wasm.len(), limits.module);
             return Err(GeneratorError::Limit(format!(
                 "its module has {size} bytes, and {most} are allowed"
             )));
         }
-        let module = compile_within(limits.compilation, wasm, cache.cloned())?;
-        let linker = sandbox::linker(&module, check::templates(wasm).into())
-            .map(Box::new)
-            .map_err(|error| failed(&error))?;
+        let runner = Runner::new(wasm, form, limits, cache)?;
         // The module only has to return constants, so a short limit is enough.
         let brief = Limits { time: limits.time.min(DESCRIPTION), ..limits };
-        let (curve, wires, values, table) = (Curve::Bn254, 0, 0, None);
-        let places = Wires::of(wasm);
-        let mut generator =
-            Generator { module, linker, limits: brief, curve, wires, places, values, table };
-        ((generator.curve, generator.wires), (generator.values, generator.table)) =
-            generator.run(None, |sandbox| Ok((sandbox.describe()?, table::read(sandbox)?)))?;
-        generator.limits = limits;
-        Ok(generator)
+        let ((curve, wires), (values, table)) =
+            runner.run(brief, None, |sandbox| Ok((sandbox.describe()?, table::read(sandbox)?)))?;
+        Ok(Generator { runner, limits, curve, wires, values, table })
     }
 
     /// The curve of the circuit.
@@ -244,7 +256,7 @@ impl Generator {
     /// The memory with which each run begins, in bytes. It may grow up to its limit.
     #[must_use]
     pub fn memory_bytes(&self) -> u64 {
-        let memory = self.module.get_export("memory");
+        let memory = self.runner.first.module.get_export("memory");
         memory.and_then(|it| it.memory().map(|it| it.minimum() * it.page_size())).unwrap_or(0)
     }
 
@@ -259,8 +271,8 @@ impl Generator {
     #[must_use]
     pub fn fits_release(&self) -> bool {
         let [.., debug] = check::IMPORTS;
-        self.module.get_export(INPUT_SIZE).is_some()
-            && !self.module.imports().any(|import| import.name() == debug)
+        self.runner.first.module.get_export(INPUT_SIZE).is_some()
+            && !self.runner.first.module.imports().any(|import| import.name() == debug)
     }
 
     /// Computes the witness from a client's JSON, in the forms that [`Inputs::parse`] lists. It is
@@ -277,7 +289,7 @@ impl Generator {
         schema: Option<&Schema>,
         log: Option<&mut (dyn FnMut(&str) + Send)>,
     ) -> Result<Witness, GeneratorError> {
-        self.compute(&self.inputs_of(json, schema)?, log)
+        self.compute(&self.inputs_of(json, schema)?, Some(json), log)
     }
 
     /// Reads a client's JSON as [`Self::witness_of`] does, and computes nothing.
@@ -290,7 +302,7 @@ impl Generator {
             None => {
                 let mut hashes = InputTable::hashes_in(json)?;
                 hashes.extend(schema.into_iter().flat_map(table::hashes));
-                let table = self.run(None, |sandbox| table::ask(sandbox, hashes, self.values))?;
+                let table = self.run(|sandbox| table::ask(sandbox, hashes.clone(), self.values))?;
                 table.read(json, schema, self.curve)?
             }
         })
@@ -305,57 +317,35 @@ impl Generator {
         if generator != inputs_curve {
             return Err(GeneratorError::OtherCurve { generator, inputs: inputs_curve });
         }
-        self.compute(inputs, None)
+        self.compute(inputs, None, None)
     }
 
     fn compute(
         &self,
         inputs: &Inputs,
+        json: Option<&str>,
         log: Option<&mut (dyn FnMut(&str) + Send)>,
     ) -> Result<Witness, GeneratorError> {
-        let values = self.run(log, |sandbox| {
-            sandbox.set(inputs, self.table.as_ref(), self.values)?;
-            sandbox.values(self.wires, self.places)
+        let values = self.runner.run(self.limits, log, |sandbox| {
+            // Only code without guards can see which input came last.
+            let order = json.filter(|_| !sandbox.is_rewritten()).map(InputTable::hashes_in);
+            sandbox.set(
+                inputs,
+                &order.transpose()?.unwrap_or_default(),
+                self.table.as_ref(),
+                self.values,
+            )?;
+            sandbox.values(self.wires)
         })?;
         Witness::new(self.curve, values)
             .map_err(|error| GeneratorError::Failed(format!("its witness {error}")))
     }
 
-    /// Runs the module in a new sandbox, on a thread of its own. This thread watches the time, and
-    /// passes on the module's lines.
     fn run<T: Send>(
         &self,
-        mut log: Option<&mut (dyn FnMut(&str) + Send)>,
-        work: impl FnOnce(&mut Sandbox) -> Result<T, GeneratorError> + Send,
+        work: impl Fn(&mut Sandbox) -> Result<T, GeneratorError> + Sync,
     ) -> Result<T, GeneratorError> {
-        let deadline = Instant::now() + self.limits.time;
-        thread::scope(|scope| {
-            let (running, lines) = mpsc::sync_channel(log::WAITING);
-            let output = log.is_some().then(|| Log::new(running.clone()));
-            let run = move || {
-                let _running = running;
-                work(&mut Sandbox::new(&self.module, &self.linker, self.limits, deadline, output)?)
-            };
-            let thread = thread::Builder::new()
-                .name("witness".into())
-                .stack_size(STACK + STACK_OF_HOST)
-                .spawn_scoped(scope, run)
-                .map_err(no_thread)?;
-            loop {
-                let patience = deadline.checked_duration_since(Instant::now());
-                if patience.is_none() {
-                    // Each new epoch makes all sandboxes of this generator look at their deadlines.
-                    self.module.engine().increment_epoch();
-                }
-                match lines.recv_timeout(patience.unwrap_or(Duration::from_millis(10))) {
-                    Ok(line) => log.iter_mut().for_each(|log| log(&line)),
-                    Err(mpsc::RecvTimeoutError::Timeout) => {}
-                    Err(mpsc::RecvTimeoutError::Disconnected) => break,
-                }
-            }
-            let panicked = |_| Err(GeneratorError::Failed("the sandbox has a defect".into()));
-            thread.join().unwrap_or_else(panicked)
-        })
+        self.runner.run(self.limits, None, work)
     }
 }
 
@@ -369,83 +359,6 @@ impl std::fmt::Debug for Generator {
 const DESCRIPTION: Duration = Duration::from_secs(10);
 /// The stack of a module. Circuits call one function for each level of nested templates.
 const STACK: usize = 8 << 20;
-/// What is left for the functions of this crate when a module has used all of its stack.
-const STACK_OF_HOST: usize = 1 << 20;
-
-fn config() -> Config {
-    let mut config = Config::new();
-    // circom uses WebAssembly 1.0. The rest is what C compilers use by default.
-    let features = WasmFeatures::WASM1
-        | WasmFeatures::BULK_MEMORY
-        | WasmFeatures::SIGN_EXTENSION
-        | WasmFeatures::SATURATING_FLOAT_TO_INT;
-    config.wasm_features(!features, false);
-    // For the field functions.
-    config.wasm_wide_arithmetic(true);
-    config.async_stack_size(STACK);
-    config.max_wasm_stack(STACK);
-    config.epoch_interruption(true);
-    // An image of the memory would span all signals, and have no huge pages.
-    config.memory_init_cow(false);
-    // These only serve backtraces.
-    config.generate_address_map(false);
-    config.native_unwind_info(cfg!(windows));
-    config.wasm_backtrace_max_frames(None);
-    config
-}
-
-fn compile_within(
-    time: Duration,
-    wasm: &[u8],
-    cache: Option<Arc<CodeCache>>,
-) -> Result<Module, GeneratorError> {
-    static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
-    // Only our own field functions may use wide arithmetic: wasmtime 48 does not treat its defects
-    // as vulnerabilities. So the module is validated without it, before they are put in.
-    let [strict, engine] = [false, true].map(|is_wide| {
-        Engine::new(config().wasm_wide_arithmetic(is_wide))
-            .map_err(|error| GeneratorError::System(brief(&error)))
-    });
-    let (strict, engine) = (strict?, engine?);
-    let entry = cache.map(|cache| (cache, Name::of(&engine, wasm)));
-    // Only a module that has passed the checks below gets an entry.
-    if let Some(module) = entry.as_ref().and_then(|(cache, name)| cache.load(&engine, *name)) {
-        return Ok(module);
-    }
-    check::check(wasm)?;
-    let caller = Arc::new(());
-    let (wasm, waiting) = (wasm.to_vec(), Arc::downgrade(&caller));
-    let (send, receive) = mpsc::sync_channel(1);
-    let compile = move || {
-        let module = Module::validate(&strict, &wasm).and_then(|()| {
-            let turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
-            wasmtime::ensure!(waiting.upgrade().is_some(), "the caller has left");
-            let module = Module::from_binary(&engine, &field::accelerate(&wasm))?;
-            drop(turn);
-            // Without an entry, the next start compiles the module again.
-            drop(entry.map(|(cache, name)| cache.store(name, &module)));
-            Ok(module)
-        });
-        // The caller may have left in the meantime.
-        let _ = send.send(module);
-    };
-    thread::Builder::new()
-        .name("compile".into())
-        .stack_size(STACK)
-        .spawn(compile)
-        .map_err(no_thread)?;
-    match receive.recv_timeout(time) {
-        Ok(Ok(module)) => Ok(module),
-        Ok(Err(error)) if is_of_system(&error) => Err(failed(&error)),
-        Ok(Err(error)) => Err(GeneratorError::NotCircom(brief(&error))),
-        Err(mpsc::RecvTimeoutError::Timeout) => {
-            Err(GeneratorError::Limit(format!("compiling it took more than {time:?}")))
-        }
-        Err(mpsc::RecvTimeoutError::Disconnected) => {
-            Err(GeneratorError::Failed("the compiler has a defect".into()))
-        }
-    }
-}
 
 fn failed(error: &wasmtime::Error) -> GeneratorError {
     match is_of_system(error) {

@@ -3,6 +3,7 @@
 //! The host and the module exchange field elements through 32 bytes in the module's memory. The
 //! least significant byte is the first. Inputs are named by a hash.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -13,7 +14,7 @@ use wasmtime::{
 use zeroize::Zeroizing;
 use zkpnet_circom::{Curve, InputTable, Inputs, name_hash};
 
-use crate::field::Wires;
+use crate::field::{ELEMENT_BYTES, STACK_POINTER, Wires};
 use crate::log::Log;
 use crate::pages;
 use crate::{GeneratorError, Limits, ON_INPUTS, Place, check};
@@ -47,7 +48,7 @@ pub(crate) struct Host {
     memory: usize,
     places: Vec<Place>,
     /// Where the output of circom's `log` goes. It can show secret values, so without this nothing
-    /// is read.
+    /// is kept.
     log: Option<Log>,
     /// The address of the 32 bytes for field elements, once the inputs are being set.
     shared: usize,
@@ -102,8 +103,9 @@ pub(crate) fn linker(module: &Module, templates: Arc<[String]>) -> wasmtime::Res
     linker
         .func_wrap("runtime", error, move |mut caller: Caller<'_, Host>| note_place(&mut caller))?;
     linker.func_wrap("runtime", write, |mut caller: Caller<'_, Host>| {
+        // Reading moves a counter in the module's memory, which a wrong index can show.
+        let message = message(&mut caller)?;
         if caller.data().log.as_ref().is_some_and(Log::has_room) {
-            let message = message(&mut caller)?;
             caller.data_mut().log.iter_mut().for_each(|log| log.text(&message));
         }
         wasmtime::Result::Ok(())
@@ -148,12 +150,24 @@ fn place(message: &str, templates: &[String]) -> Option<Place> {
     Some(Place { template, line })
 }
 
+/// A trap other than a division by zero.
+#[derive(Clone, Copy)]
+pub(crate) enum Fault {
+    /// An access to the first element after the memory, when the stack had so many bytes left.
+    AtEnd {
+        stack_left: usize,
+    },
+    Elsewhere,
+}
+
 /// An instance of a module. Its memory is wiped on drop.
 pub(crate) struct Sandbox {
     store: Store<Host>,
     instance: Instance,
     memory: Memory,
     limits: Limits,
+    wires: Option<Wires>,
+    pub(crate) fault: Option<Fault>,
 }
 
 impl Sandbox {
@@ -161,6 +175,7 @@ impl Sandbox {
     pub(crate) fn new(
         module: &Module,
         linker: &Linker<Host>,
+        wires: Option<Wires>,
         limits: Limits,
         deadline: Instant,
         log: Option<Log>,
@@ -180,7 +195,17 @@ impl Sandbox {
             GeneratorError::NotCircom("it exports no memory with the name `memory`".into())
         })?;
         pages::prefer_huge(memory.data_mut(&mut store));
-        Ok(Self { store, instance, memory, limits })
+        Ok(Self { store, instance, memory, limits, wires, fault: None })
+    }
+
+    pub(crate) const fn is_rewritten(&self) -> bool {
+        self.wires.is_some()
+    }
+
+    fn stopped(&mut self, error: &wasmtime::Error) -> GeneratorError {
+        let trap = error.downcast_ref::<Trap>().filter(|it| **it != Trap::IntegerDivisionByZero);
+        self.fault = trap.map(|_| fault_at_end(error, self.memory()).unwrap_or(Fault::Elsewhere));
+        stopped(error, &mut self.store, &self.limits)
     }
 
     fn function<P: WasmParams, R: WasmResults>(
@@ -198,9 +223,7 @@ impl Sandbox {
         function: &TypedFunc<P, R>,
         parameters: P,
     ) -> Result<R, GeneratorError> {
-        function
-            .call(&mut self.store, parameters)
-            .map_err(|error| stopped(&error, &mut self.store, &self.limits))
+        function.call(&mut self.store, parameters).map_err(|error| self.stopped(&error))
     }
 
     pub(crate) fn has(&mut self, name: &str) -> bool {
@@ -273,11 +296,9 @@ impl Sandbox {
         for (place, value) in values {
             self.memory.write(&mut self.store, shared, value.as_ref()).map_err(outside)?;
             set.call(&mut self.store, ((hash >> 32) as u32, hash as u32, place)).map_err(
-                |error| match error.downcast_ref::<Trap>() {
-                    Some(Trap::StackOverflow) | None => {
-                        stopped(&error, &mut self.store, &self.limits)
-                    }
-                    Some(trap) => trapped(*trap),
+                |error| match (self.stopped(&error), error.downcast_ref::<Trap>()) {
+                    (stopped, Some(Trap::StackOverflow) | None) => stopped,
+                    (_, Some(trap)) => trapped(*trap),
                 },
             )?;
         }
@@ -285,10 +306,11 @@ impl Sandbox {
     }
 
     /// Gives all inputs to the module, which has `expected` values. The module itself would compute
-    /// nothing if one is missing, and old ones check no length.
+    /// nothing if one is missing, and old ones check no length. `order` has hashes of names.
     pub(crate) fn set(
         &mut self,
         inputs: &Inputs,
+        order: &[u64],
         table: Option<&InputTable>,
         expected: u32,
     ) -> Result<(), GeneratorError> {
@@ -316,8 +338,11 @@ impl Sandbox {
         if given < expected {
             return Err(GeneratorError::MissingInputs { given, expected });
         }
+        let positions: HashMap<u64, usize> = order.iter().copied().zip(0..).collect();
+        let mut signals: Vec<_> = signals().collect();
+        signals.sort_by_cached_key(|(name, _)| positions.get(&name_hash(name.as_bytes())));
         self.init()?;
-        for (name, values) in signals() {
+        for (name, values) in signals {
             self.set_input(name_hash(name.as_bytes()), (0..).zip(values))
                 .map_err(|error| of_input(error, name, values.len()))?;
         }
@@ -325,11 +350,7 @@ impl Sandbox {
     }
 
     /// Reads the values of the first wires.
-    pub(crate) fn values(
-        &mut self,
-        wires: u32,
-        known: Option<Wires>,
-    ) -> Result<Vec<[u8; 32]>, GeneratorError> {
+    pub(crate) fn values(&mut self, wires: u32) -> Result<Vec<[u8; 32]>, GeneratorError> {
         let (show, shared) = (self.function::<u32, ()>("getWitness")?, self.shared()?);
         let mut values = Zeroizing::new(Vec::new());
         values
@@ -338,7 +359,7 @@ impl Sandbox {
         values.resize(wires as usize, [0; 32]);
         let mut memory = self.memory();
         for (wire, value) in (0..).zip(values.iter_mut()) {
-            if known.and_then(|known| known.read(memory, wire, value)).is_none() {
+            if self.wires.and_then(|known| known.read(memory, wire, value)).is_none() {
                 self.call(&show, wire)?;
                 self.read(shared, value)?;
                 memory = self.memory();
@@ -408,11 +429,21 @@ fn stopped(error: &wasmtime::Error, store: &mut Store<Host>, limits: &Limits) ->
     }
 }
 
+fn fault_at_end(error: &wasmtime::Error, memory: &[u8]) -> Option<Fault> {
+    // wasmtime has no public type with the address.
+    let text = error.to_string();
+    let (address, _) = text.strip_prefix("memory fault at wasm address 0x")?.split_once(' ')?;
+    let distance = usize::from_str_radix(address, 16).ok()?.abs_diff(memory.len());
+    let pointer = u32::from_le_bytes(*memory.get(STACK_POINTER as usize..)?.first_chunk()?);
+    let stack_left = memory.len().checked_sub(pointer as usize)?;
+    (distance < ELEMENT_BYTES as usize).then_some(Fault::AtEnd { stack_left })
+}
+
 const fn wrong_length() -> GeneratorError {
     GeneratorError::WrongLength { name: String::new(), given: 0 }
 }
 
-/// A trap while the module computes. circom's code traps only on values that it cannot work with.
+/// A trap while the module computes. Apart from its stack, only values make circom's code trap.
 fn trapped(trap: Trap) -> GeneratorError {
     GeneratorError::Failed(match trap {
         Trap::IntegerDivisionByZero => format!("{ON_INPUTS}the circuit divides by zero"),

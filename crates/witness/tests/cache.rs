@@ -78,6 +78,25 @@ fn a_secret_that_others_can_read_is_replaced() {
 }
 
 #[test]
+fn a_read_only_cache_is_read_if_it_passes_the_same_checks() {
+    let (folder, entry) = filled(1);
+    let set_mode =
+        |path: &Path, mode| fs::set_permissions(path, Permissions::from_mode(mode)).unwrap();
+    let opens = || CodeCache::open(folder.path(), u64::MAX, [2; 32]).is_ok();
+    // No mode stops root from writing, and this does.
+    fs::create_dir(folder.path().join(format!("{}.draft", blake3::hash(&[2; 32])))).unwrap();
+    set_mode(folder.path(), 0o500);
+    // Only a load renews the time of the same file.
+    File::open(&entry).unwrap().set_modified(std::time::UNIX_EPOCH).unwrap();
+    assert!(!compiles(folder.path(), &entry, 2) && fs::metadata(&entry).unwrap().mtime() > 0);
+    set_mode(folder.path(), 0o570);
+    assert!(!opens());
+    set_mode(folder.path(), 0o700);
+    set_mode(&folder.path().join("secret"), 0o440);
+    assert!(!opens());
+}
+
+#[test]
 fn the_cache_stays_within_its_size() {
     let (folder, entry) = filled(1);
     let bytes = fs::metadata(&entry).unwrap().len();

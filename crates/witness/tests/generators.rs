@@ -195,6 +195,25 @@ fn a_module_is_stopped_whatever_it_does() {
 }
 
 #[test]
+fn a_trap_of_circoms_stack_is_not_blamed_on_the_inputs() {
+    let with_frame = "(func $reserve (param i32)) (func (local i32 i32)
+        (local.set 0 (i32.load (i32.const 0)))
+        (local.set 1 (i32.add (local.get 0) (i32.const 400)))
+        (call $reserve (i32.const 480)))";
+    for (pointer, address, is_of_stack) in
+        [(65_200, 65_536, true), (65_200, 70_000, false), (60_000, 65_536, false)]
+    {
+        let set = format!(
+            "(i32.store (i32.const 0) (i32.const {pointer}))
+            (i32.store (i32.const {address}) (i32.const 0))"
+        );
+        let error = run(&set, with_frame).unwrap_err();
+        assert_eq!(error.is_of_inputs(), !is_of_stack, "{error}");
+        assert_eq!(error.to_string().contains("its stack"), is_of_stack, "{error}");
+    }
+}
+
+#[test]
 fn an_assertion_tells_its_place_and_nothing_else() {
     let fail = "(call $print) (call $exception (i32.const 4))";
     let error = run(fail, "").unwrap_err().to_string();

@@ -9,7 +9,7 @@ use super::constants::Constants;
 use super::slots::Slot;
 
 /// A 64-bit number.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq)]
 pub(super) enum Value {
     Variable(u32),
     Constant(u64),
@@ -21,7 +21,7 @@ pub(super) const ZERO: Value = Value::Constant(0);
 pub(super) type Number = [Value; 4];
 
 /// An address in the module's memory.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq)]
 pub(super) enum Place {
     /// The address is the parameter with this index.
     Parameter(u32),
@@ -43,8 +43,10 @@ pub(super) struct Code<'a> {
     first: u32,
     /// The number of parameters and of other locals that come before the variables.
     parameters: u32,
-    variables: u32,
-    pub(super) variables_max: u32,
+    /// The type of each variable.
+    pub(super) variables: Vec<ValType>,
+    /// The variables of 64 and of 32 bits, and how many of them are in use.
+    pools: [(Vec<u32>, usize); 2],
     /// The set of the slots that it calls.
     pub(super) called: u128,
     pub(super) instructions: Vec<u8>,
@@ -52,22 +54,21 @@ pub(super) struct Code<'a> {
 
 impl<'a> Code<'a> {
     pub(super) fn new(field: &'a Constants, first: u32, parameters: u32) -> Self {
-        let instructions = Vec::new();
-        Code { field, first, parameters, variables: 0, variables_max: 0, called: 0, instructions }
+        let (variables, pools, instructions) = Default::default();
+        Code { field, first, parameters, variables, pools, called: 0, instructions }
     }
 
     /// `locals` of 32 bits are declared before the variables.
-    pub(super) fn finish(mut self, locals: u32) -> Function {
-        self.reuse_variables();
-        let mut function =
-            Function::new([(locals, ValType::I32), (self.variables_max, ValType::I64)]);
+    pub(super) fn finish(self, locals: u32) -> Function {
+        let locals = std::iter::repeat_n(ValType::I32, locals as usize);
+        let mut function = Function::new_with_locals_types(locals.chain(self.variables));
         function.raw(self.instructions);
         function
     }
 
     /// Ends the life of all values. The compiler's work grows with the number of variables.
     pub(super) fn reuse_variables(&mut self) {
-        self.variables_max = self.variables_max.max(std::mem::take(&mut self.variables));
+        self.pools.iter_mut().for_each(|(_, used)| *used = 0);
     }
 
     pub(super) fn op(&mut self) -> InstructionSink<'_> {
@@ -127,10 +128,24 @@ impl<'a> Code<'a> {
 
     /// Takes the number on the stack.
     pub(super) fn pop(&mut self) -> Value {
-        let index = self.parameters + self.variables;
-        self.variables += 1;
+        Value::Variable(self.pop_as(ValType::I64))
+    }
+
+    /// Takes a number of 32 bits, and returns its local.
+    pub(super) fn pop_word(&mut self) -> u32 {
+        self.pop_as(ValType::I32)
+    }
+
+    fn pop_as(&mut self, kind: ValType) -> u32 {
+        let (pool, used) = &mut self.pools[usize::from(kind == ValType::I32)];
+        if *used == pool.len() {
+            pool.push(self.parameters + self.variables.len() as u32);
+            self.variables.push(kind);
+        }
+        let index = pool[*used];
+        *used += 1;
         self.op().local_set(index);
-        Value::Variable(index)
+        index
     }
 
     /// A variable that can change, with its first value.

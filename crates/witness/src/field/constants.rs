@@ -1,6 +1,8 @@
-//! What the field functions need to know of a prime.
+//! What the field functions need to know of the prime and the memory.
 
 use zkpnet_circom::Curve;
+
+use super::regions::Regions;
 
 /// Numbers of 256 bits have their lowest 64 bits first.
 pub(super) struct Constants {
@@ -13,10 +15,11 @@ pub(super) struct Constants {
     pub(super) powers: [[u64; 4]; 3],
     /// 2^(bits + 32) divided by the prime.
     pub(super) reciprocal: u64,
+    pub(super) regions: Regions,
 }
 
 impl Constants {
-    pub(super) fn of(curve: Curve) -> Self {
+    pub(super) fn of(curve: Curve, regions: Regions) -> Self {
         let mut modulus = [0; 4];
         for (limb, bytes) in modulus.iter_mut().zip(curve.scalar_modulus().as_chunks().0) {
             *limb = u64::from_le_bytes(*bytes);
@@ -33,6 +36,7 @@ impl Constants {
             inverse: inverse.wrapping_neg(),
             powers: [256, 512, 768].map(|exponent| power_of_two(exponent, &modulus).1),
             reciprocal: power_of_two(bits + 32, &modulus).0,
+            regions,
         }
     }
 }

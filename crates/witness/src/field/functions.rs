@@ -56,13 +56,14 @@ pub(super) const FUNCTIONS: &[(Slot, u32, Write)] = &[
     (Slot::Geq, 3, |code| compare(code, &Instruction::I32GeS, Slot::GtR, (B, A), false)),
     (Slot::Lt, 3, |code| compare(code, &Instruction::I32LtS, Slot::GtR, (B, A), true)),
     (Slot::Leq, 3, |code| compare(code, &Instruction::I32LeS, Slot::GtR, (A, B), false)),
-    (Slot::And, 3, |code| short_bits_or(code, &Instruction::I64And, Slot::LongAnd)),
+    (Slot::And, 3, and),
     (Slot::Or, 3, |code| short_bits_or(code, &Instruction::I64Or, Slot::LongOr)),
     (Slot::Xor, 3, |code| short_bits_or(code, &Instruction::I64Xor, Slot::LongXor)),
     (Slot::Not, 2, not),
     (Slot::LogicalAnd, 3, |code| logical(code, &[A, B], &Instruction::I32And)),
     (Slot::LogicalOr, 3, |code| logical(code, &[A, B], &Instruction::I32Or)),
     (Slot::LogicalNot, 2, |code| logical(code, &[A], &Instruction::I32Eqz)),
+    (Slot::Guard, 2, super::guards::elements),
     (Slot::Set, 2, set),
     (Slot::Normal, 2, normal),
     (Slot::Montgomery, 2, montgomery),
@@ -149,6 +150,19 @@ fn short_bits_or(code: &mut Code<'_>, operation: &Instruction<'_>, otherwise: Sl
     code.op().i32_wrap_i64().i64_extend_i32_u().i64_store(after(0)).else_();
     code.pass(&[R, A, B]).call(otherwise);
     code.op().end();
+}
+
+/// Circuits split long numbers with short masks.
+fn and(code: &mut Code<'_>) {
+    let (a, b, _) = operands(code);
+    code.push(a).push(LONG_MONTGOMERY).op().i64_and();
+    code.push(LONG).op().i64_eq();
+    code.push(b).push(LONG_OR_NEGATIVE).op().i64_and().i64_eqz().i32_and().if_(BlockType::Empty);
+    let numbers = (code.load(A, 8), short(code, b));
+    let result = code.with(numbers, &Instruction::I64And);
+    code.store(R, 0, result);
+    code.op().return_().end();
+    short_bits_or(code, &Instruction::I64And, Slot::LongAnd);
 }
 
 /// Compares short elements, or asks a function whose answer is `meaning`.

@@ -27,7 +27,6 @@ pub(super) const FUNCTIONS: &[(Slot, u32, Write)] = &[
     (Slot::Shift, 3, shift),
     (Slot::Shl, 3, shift_left),
     (Slot::Shr, 3, shift_right),
-    (Slot::Bit, 3, bit),
     (Slot::IntDiv, 3, |code| divide_short_or(code, &Instruction::I64DivU, QUOTIENT)),
     (Slot::Mod, 3, |code| divide_short_or(code, &Instruction::I64RemU, REST)),
     (Slot::Divide, 4, divide),
@@ -67,20 +66,27 @@ fn shift(code: &mut Code<'_>) {
     code.push_place(A).push_place(Place::Fixed(BETWEEN_ZEROS)).call(Slot::Normal);
     code.op().i64_const(0).local_get(2).i64_extend_i32_s().i64_sub();
     let first = code.pop();
-    let byte = code.with((first, Value::Constant(3)), &Instruction::I64ShrS);
-    let bit = code.with((first, Value::Constant(7)), &Instruction::I64And);
+    let shifted = bits_from(code, first);
+    let result = code.cut(shifted);
+    write(code, R, result);
+}
+
+/// The bits of the number between the zeros, from a position on that may be negative.
+fn bits_from(code: &mut Code<'_>, first: Value) -> Number {
+    // Only a load of a whole limb gets its value straight from the store.
+    let limb = code.with((first, Value::Constant(6)), &Instruction::I64ShrS);
+    let byte = code.with((limb, Value::Constant(3)), &Instruction::I64Shl);
+    let bit = code.with((first, Value::Constant(63)), &Instruction::I64And);
     let other = code.with((bit, Value::Constant(63)), &Instruction::I64Xor);
     let address = (byte, Value::Constant(BETWEEN_ZEROS.into()));
     let address = Place::Computed(code.with(address, &Instruction::I64Add));
     let limbs = [0, 8, 16, 24, 32].map(|limb| code.load(address, limb));
-    let shifted = [0, 1, 2, 3].map(|limb| {
+    [0, 1, 2, 3].map(|limb| {
         let low = code.with((limbs[limb], bit), &Instruction::I64ShrU);
         let high = code.with((limbs[limb + 1], other), &Instruction::I64Shl);
         let high = code.with((high, Value::Constant(1)), &Instruction::I64Shl);
         code.with((low, high), &Instruction::I64Or)
-    });
-    let result = code.cut(shifted);
-    write(code, R, result);
+    })
 }
 
 /// Shifts of short numbers that are not negative by less than 32 bits.
@@ -103,31 +109,24 @@ fn shift_right(code: &mut Code<'_>) {
     code.push(b).op().i32_wrap_i64().i32_const(32).i32_lt_u().i32_and().if_(BlockType::Empty);
     code.push_place(R).push(a).op().i32_wrap_i64();
     code.push(b).op().i32_wrap_i64().i32_shr_u().i64_extend_i32_u().i64_store(after(0));
+    code.op().return_().end();
+    // The operand keeps the normal form, because its other bits are usually next.
+    code.push(a).push(LONG_MONTGOMERY).op().i64_ge_u().if_(BlockType::Empty);
+    code.push_place(A).call(Slot::ToLongNormal);
+    code.op().end();
+    let distance = short(code, b);
+    code.push(a).push(ZERO).op().i64_lt_s();
+    code.push(b).push(ZERO).op().i64_ge_s().i32_and();
+    code.push(distance).op().i64_const(256).i64_lt_u().i32_and().if_(BlockType::Empty);
+    let number = code.load_number(A, 8);
+    code.store_number(Place::Fixed(BETWEEN_ZEROS), 0, number);
+    let result = bits_from(code, distance);
+    write(code, R, result);
     code.op().else_();
     code.pass(&[R, A]).op().i32_const(0);
     code.pass(&[B]).call(Slot::Distance);
     code.op().i32_sub();
     code.call(Slot::Shift);
-    code.op().end();
-}
-
-fn bit(code: &mut Code<'_>) {
-    let (a, b, _) = operands(code);
-    let place = short(code, b);
-    code.push(a).push(ZERO).op().i64_lt_s();
-    code.push(b).push(ZERO).op().i64_ge_s().i32_and();
-    code.push(place).op().i64_const(256).i64_lt_u().i32_and().if_(BlockType::Empty);
-    // The operand keeps the normal form, because its other bits are usually next.
-    code.push(a).push(LONG_MONTGOMERY).op().i64_ge_u().if_(BlockType::Empty);
-    code.push_place(A).call(Slot::ToLongNormal);
-    code.op().end();
-    code.pass(&[R, A]).push(place).op().i32_wrap_i64().i32_const(3).i32_shr_u().i32_add();
-    code.op().i64_load8_u(after(8));
-    code.push(place).op().i64_const(7).i64_and().i64_shr_u().i64_const(1).i64_and();
-    code.op().i64_store(after(0)).else_();
-    code.pass(&[R, A, B]).call(Slot::Shr);
-    code.store(BASE, 0, Value::Constant(1));
-    code.pass(&[R, R, BASE]).call(Slot::And);
     code.op().end();
 }
 

@@ -5,17 +5,21 @@
 //! instructions for products of 128 bits. The circuit's own code calls one of them for each
 //! operator, and [`statements`] saves most of these calls. [`twins`] then share their code.
 //!
+//! After each statement, every signal, variable and temporary has the value that it has in the
+//! original. Only its form can differ, and the [`guards`] let no circuit see that.
+//!
 //! The result is WebAssembly too. So it runs in the same sandbox, and a module that only
 //! imitates circom harms itself.
 
 mod code;
 mod constants;
-mod expression;
 mod functions;
+mod guards;
 mod integers;
 mod inverse;
 mod parts;
 mod patterns;
+mod regions;
 mod short;
 mod slots;
 mod statements;
@@ -25,14 +29,15 @@ mod tests;
 mod twins;
 mod wires;
 
-use std::borrow::Cow;
-
 use wasm_encoder::{CodeSection, Function};
 use zkpnet_circom::Curve;
 
 use self::code::Code;
 use self::constants::Constants;
 use self::parts::Parts;
+use self::patterns::Frame;
+pub(crate) use self::patterns::{ELEMENT_BYTES, STACK_POINTER};
+use self::regions::Regions;
 use self::slots::{COUNT, Slot};
 use self::statements::Rewriter;
 pub(crate) use self::wires::Wires;
@@ -41,10 +46,20 @@ pub(crate) use self::wires::Wires;
 const KNOWN: [(u64, Curve); 2] =
     [(0x3f30_e2de_b872_8cb5, Curve::Bn254), (0x5bee_cf41_cd70_2eb4, Curve::Bls12_381)];
 
-/// A faster form of a valid module, or the module itself if its field functions are unknown.
-pub(crate) fn accelerate(wasm: &[u8]) -> Cow<'_, [u8]> {
-    let faster = known(wasm).and_then(|(parts, curve)| rewrite(&parts, curve));
-    faster.map_or(Cow::Borrowed(wasm), Cow::Owned)
+/// The export by which a rewritten module is known, also when it comes from the cache.
+pub(crate) const MARK: &str = "zkpnet:rewritten";
+
+/// A faster form of a valid module. `None` unless it is as circom makes them.
+pub(crate) fn accelerate(wasm: &[u8]) -> Option<Vec<u8>> {
+    let (parts, curve) = known(wasm)?;
+    rewrite(&parts, &Constants::of(curve, Regions::of(&parts)?))
+}
+
+/// The most bytes that one function reserves on circom's stack.
+pub(crate) fn largest_frame(wasm: &[u8]) -> usize {
+    let bodies = Parts::read(wasm).ok().flatten().unwrap_or_default().bodies;
+    let frames = bodies.iter().filter_map(|it| Frame::read(&mut it.get_operators_reader().ok()?));
+    frames.map(|frame| frame.bytes as usize).max().unwrap_or(0)
 }
 
 fn known(wasm: &[u8]) -> Option<(Parts<'_>, Curve)> {
@@ -53,21 +68,18 @@ fn known(wasm: &[u8]) -> Option<(Parts<'_>, Curve)> {
     KNOWN.iter().find(|(known, _)| *known == fingerprint).map(|(_, curve)| (parts, *curve))
 }
 
-/// `None` if the module uses a field function whose index gets another meaning.
-fn rewrite(parts: &Parts<'_>, curve: Curve) -> Option<Vec<u8>> {
-    let field = Constants::of(curve);
-    let mut rewriter = Rewriter::new(parts, &field);
-    let bodies = parts.bodies.iter().zip(&parts.parameters).skip(COUNT as usize);
-    let others = bodies.map(|(body, parameters)| rewriter.function(body, *parameters));
-    let mut others: Vec<Vec<u8>> = others.collect::<Option<_>>()?;
-    let typed = others.iter_mut().zip(parts.parameters.get(COUNT as usize..)?);
-    let typed = typed.filter_map(|(body, parameters)| Some((body, (*parameters)?)));
+/// `None` if the module has unknown code, or uses a field function that gets another meaning.
+fn rewrite(parts: &Parts<'_>, field: &Constants) -> Option<Vec<u8>> {
+    let mut rewriter = Rewriter::new(parts, field);
+    let mut others = rewriter.functions()?;
+    let typed = others.iter_mut().zip(parts.signatures.get(COUNT as usize..)?);
+    let typed = typed.filter_map(|(body, signature)| Some((body, (*signature)?)));
     let common = twins::merge(typed, parts.imports + parts.bodies.len() as u32)?;
     let places = parts.used.iter().map(|index| index.wrapping_sub(parts.imports));
     for place in places.filter(|place| *place < COUNT) {
         rewriter.called |= Slot::called_at(place)?.bit();
     }
-    let mut code = functions(&field, parts.imports, rewriter.called);
+    let mut code = functions(field, parts.imports, rewriter.called);
     for function in &others {
         code.raw(function);
     }

@@ -4,8 +4,8 @@ use std::iter::repeat_n;
 use std::ops::Range;
 
 use wasm_encoder::{
-    CodeSection, ConstExpr, DataCountSection, DataSection, Encode as _, Module, RawSection,
-    SectionId, ValType,
+    CodeSection, ConstExpr, DataCountSection, DataSection, Encode as _, ExportKind, Module,
+    RawSection, SectionId, ValType,
 };
 use wasmparser::{
     BinaryReader, BinaryReaderError, DataKind, DataSectionReader, ElementItems, ExternalKind,
@@ -13,8 +13,9 @@ use wasmparser::{
 };
 use zkpnet_circom::name_hash as fnv1a;
 
+use super::MARK;
 use super::slots::COUNT;
-use super::twins::Common;
+use super::twins::{Common, Signature};
 
 /// Modules of circom have fewer sections than this, apart from custom ones.
 const SECTIONS_MAX: usize = 16;
@@ -35,10 +36,9 @@ pub(super) struct Parts<'a> {
     /// The number of imported functions, which is the index of the first field function.
     pub(super) imports: u32,
     pub(super) bodies: Vec<FunctionBody<'a>>,
-    /// The number of parameters of each body, if they and its one result have 32 bits.
-    pub(super) parameters: Vec<Option<u32>>,
-    /// The same for each type.
-    types: Vec<Option<u32>>,
+    /// One for each body.
+    pub(super) signatures: Vec<Option<Signature>>,
+    types: Vec<Option<Signature>>,
     /// The functions that are exported, in a table, or called when the module starts.
     pub(super) used: Vec<u32>,
     pub(super) get_witness: Option<u32>,
@@ -61,7 +61,7 @@ impl<'a> Parts<'a> {
             match payload {
                 Payload::TypeSection(section) => {
                     for function in section.into_iter_err_on_gc_types() {
-                        parts.types.push(parameters(&function?));
+                        parts.types.push(signature(&function?));
                     }
                 }
                 Payload::ImportSection(section) => {
@@ -71,7 +71,7 @@ impl<'a> Parts<'a> {
                 }
                 Payload::FunctionSection(section) => {
                     for index in section {
-                        parts.parameters.extend(parts.types.get(index? as usize));
+                        parts.signatures.extend(parts.types.get(index? as usize));
                     }
                 }
                 Payload::ExportSection(section) => {
@@ -134,8 +134,13 @@ impl<'a> Parts<'a> {
         self.data.last().copied().unwrap_or_default()
     }
 
-    /// The same module with other code, more functions, and no names. `arrays` become the data
-    /// segment 0.
+    /// The first word of the data segment at this address.
+    pub(super) fn word_at(&self, address: u32) -> Option<u32> {
+        Some(u32::from_le_bytes(*self.data.iter().rfind(|it| it.0 == address)?.1.first_chunk()?))
+    }
+
+    /// The same module with other code, more functions, the [`MARK`], and no names. `arrays` become
+    /// the data segment 0.
     pub(super) fn with(
         &self,
         mut code: CodeSection,
@@ -143,20 +148,25 @@ impl<'a> Parts<'a> {
         arrays: &[u8],
     ) -> Option<Vec<u8>> {
         let (mut types, mut functions) = (Vec::new(), Vec::new());
-        for (index, Common { parameters, constants, body }) in (self.types.len()..).zip(common) {
-            let own = repeat_n(ValType::I32, *parameters as usize);
+        for (index, Common { signature, constants, body }) in (self.types.len()..).zip(common) {
+            let own = repeat_n(ValType::I32, signature.parameters as usize);
             let all: Vec<_> = own.chain(repeat_n(ValType::I64, *constants as usize)).collect();
             types.push(FUNCTION_TYPE);
-            [&all[..], &[ValType::I32]].iter().for_each(|list| list.encode(&mut types));
+            [all, vec![ValType::I32; signature.results]]
+                .iter()
+                .for_each(|list| list.encode(&mut types));
             index.encode(&mut functions);
             code.raw(body);
         }
-        let mut module = Module::new();
+        let (mut module, mut mark) = (Module::new(), Vec::new());
+        MARK.encode(&mut mark);
+        mark.extend([ExportKind::Memory as u8, 0]);
         for (id, range) in self.sections.iter().filter(|(id, _)| *id < SectionId::Code as u8) {
             let old = &self.wasm[range.clone()];
             let data = match *id {
                 id if id == SectionId::Type as u8 => &extended(old, common.len(), &types)?,
                 id if id == SectionId::Function as u8 => &extended(old, common.len(), &functions)?,
+                id if id == SectionId::Export as u8 => &extended(old, 1, &mark)?,
                 _ => old,
             };
             module.section(&RawSection { id: *id, data });
@@ -188,10 +198,10 @@ impl<'a> Parts<'a> {
     }
 }
 
-fn parameters(function: &FuncType) -> Option<u32> {
-    let mut all = function.params().iter().chain(function.results());
-    let is_plain = function.results().len() == 1 && all.all(|it| *it == wasmparser::ValType::I32);
-    is_plain.then_some(function.params().len() as u32)
+fn signature(function: &FuncType) -> Option<Signature> {
+    let (parameters, results) = (function.params(), function.results());
+    let is_plain = parameters.iter().chain(results).all(|it| *it == wasmparser::ValType::I32);
+    is_plain.then_some(Signature { parameters: parameters.len() as u32, results: results.len() })
 }
 
 /// `None` unless each has a fixed address.

@@ -3,7 +3,9 @@
 use wasm_encoder::{BlockType, InstructionSink};
 use wasmparser::{BinaryReader, FunctionBody, Operator, OperatorsReader, ValType};
 
-pub(super) const ELEMENT_BYTES: u32 = 40;
+/// The address of the stack pointer.
+pub(crate) const STACK_POINTER: u32 = 0;
+pub(crate) const ELEMENT_BYTES: u32 = 40;
 
 /// The number of a function's locals, if all have 32 bits.
 pub(super) fn locals(body: &FunctionBody<'_>) -> Option<u32> {
@@ -11,26 +13,42 @@ pub(super) fn locals(body: &FunctionBody<'_>) -> Option<u32> {
     groups.map(|group| group.ok().filter(|it| it.1 == ValType::I32).map(|it| it.0)).sum()
 }
 
-/// The local with the address of the temporaries, if the function begins as those of a circuit do.
-pub(super) fn temporaries(mut operators: OperatorsReader<'_>) -> Option<u32> {
-    use Operator::{I32Const, I32Load, LocalSet};
-    let [Ok(I32Const { value: 0 }), Ok(I32Load { .. }), Ok(LocalSet { local_index: variables })] =
-        std::array::from_fn(|_| operators.read())
-    else {
-        return None;
-    };
-    match (address(&mut operators)?, operators.read().ok()?) {
-        ((local, _), LocalSet { local_index }) if local == variables => Some(local_index),
-        _ => None,
+/// The part of circom's stack that a template or a function has: variables, then temporaries.
+#[derive(Clone, Copy)]
+pub(super) struct Frame {
+    /// The locals with their addresses.
+    pub(super) variables: u32,
+    pub(super) temporaries: u32,
+    pub(super) variable_bytes: u32,
+    pub(super) bytes: u32,
+}
+
+impl Frame {
+    /// Reads the instructions that reserve a frame. Without them, the reader stays where it is.
+    pub(super) fn read(operators: &mut OperatorsReader<'_>) -> Option<Self> {
+        use Operator::{Call, I32Add, I32Const, LocalGet, LocalSet};
+        let mut rest = operators.clone();
+        let (STACK_POINTER, variables) = first_load(&mut rest)? else { return None };
+        #[rustfmt::skip]
+        let [
+            Ok(LocalGet { local_index }), Ok(I32Const { value: variable_bytes }), Ok(I32Add),
+            Ok(LocalSet { local_index: temporaries }), Ok(I32Const { value: bytes }), Ok(Call { .. }),
+        ] = std::array::from_fn(|_| rest.read()) else { return None };
+        let sizes @ [variable_bytes, bytes] = [variable_bytes, bytes].map(i32::cast_unsigned);
+        let is_whole = sizes.is_sorted() && sizes.iter().all(|it| it.is_multiple_of(ELEMENT_BYTES));
+        (is_whole && local_index == variables).then(|| {
+            *operators = rest;
+            Self { variables, temporaries, variable_bytes, bytes }
+        })
     }
 }
 
-/// Reads the sum of a local and an offset.
-pub(super) fn address(operators: &mut OperatorsReader<'_>) -> Option<(u32, u32)> {
-    use Operator::{I32Add, I32Const, LocalGet};
+/// Reads the load of a word into a local. Returns its address, and the local.
+pub(super) fn first_load(operators: &mut OperatorsReader<'_>) -> Option<(u32, u32)> {
+    use Operator::{I32Const, I32Load, LocalSet};
     match std::array::from_fn(|_| operators.read()) {
-        [Ok(LocalGet { local_index }), Ok(I32Const { value }), Ok(I32Add)] => {
-            Some((local_index, value.try_into().ok()?))
+        [Ok(I32Const { value }), Ok(I32Load { .. }), Ok(LocalSet { local_index })] => {
+            Some((value.cast_unsigned(), local_index))
         }
         _ => None,
     }

@@ -1,7 +1,8 @@
-//! Computes a whole expression with numbers of 64 bits, if all of its operands are short.
+//! Computes a batch of operators with numbers of 64 bits, if all of its values are short.
 //!
 //! Counters, indices and bits nearly always are. The code checks that, and calls the field
-//! functions if an operand is long or a result too large.
+//! functions if an operand is long or a result too large. Both ways store every temporary, because
+//! a circuit can read one later, through a short result or a variable without a first value.
 
 use wasm_encoder::{BlockType, Instruction, ValType};
 
@@ -11,16 +12,20 @@ use super::slots::Slot;
 
 /// The magnitude of a short element is at most 2 to this power.
 const SHORT_BITS: u32 = 31;
-/// The same for any number in a calculation.
-const BITS_MAX: u32 = 62;
 
-/// An expression whose addresses are computed.
-pub(super) enum Tree {
+#[derive(Clone, Copy)]
+pub(super) enum Operand {
     Element(Place),
-    /// With its value, if that is short.
-    Constant(Place, Option<i32>),
-    /// With its temporary.
-    Operation(Slot, Place, Vec<Tree>),
+    /// Its address, and its value if that is short.
+    Constant(u32, Option<i32>),
+}
+
+/// The call of a field function.
+pub(super) struct Step {
+    pub(super) slot: Slot,
+    /// Without this, the step pushes its answer.
+    pub(super) to: Option<Place>,
+    pub(super) operands: Vec<Operand>,
 }
 
 /// A signed number, whose magnitude is at most 2^bits.
@@ -30,118 +35,93 @@ struct Integer {
     bits: u32,
 }
 
-impl Tree {
-    /// Writes the value to an element. `inline` spends code to save calls.
-    pub(super) fn assign(&self, code: &mut Code<'_>, to: Place, inline: bool) {
+impl Operand {
+    pub(super) const fn place(self) -> Place {
         match self {
-            Self::Constant(_, Some(value)) => {
-                code.store(to, 0, Value::Constant(value.cast_unsigned().into()));
-            }
-            Self::Element(from) if inline => copy(code, to, *from, &ELEMENT),
-            Self::Element(from) | Self::Constant(from, None) => {
-                code.pass(&[to, *from]).call(Slot::Copy);
-            }
-            Self::Operation(..) if inline && self.can_be_short() => {
-                let result = self.attempt(code, BlockType::Empty);
-                let value = narrowed(code, result).value;
-                let low = (value, Value::Constant(u32::MAX.into()));
-                let element = code.with(low, &Instruction::I64And);
-                code.store(to, 0, element);
-                code.op().br(1).end();
-                self.assign(code, to, false);
-                code.op().end();
-            }
-            Self::Operation(slot, _, operands) => {
-                let (slot, operands) = match (slot, &operands[..]) {
-                    (
-                        Slot::And,
-                        [Self::Operation(Slot::Shr, _, of), Self::Constant(_, Some(1))],
-                    ) => (Slot::Bit, of),
-                    _ => (*slot, operands),
-                };
-                let places: Vec<Place> = operands.iter().map(|it| it.place(code, inline)).collect();
-                code.push_place(to).pass(&places).call(slot);
-            }
+            Self::Element(place) => place,
+            Self::Constant(address, _) => Place::Fixed(address),
         }
     }
 
-    /// Computes the value, and returns where it is.
-    pub(super) fn place(&self, code: &mut Code<'_>, inline: bool) -> Place {
-        match self {
-            Self::Element(place) | Self::Constant(place, _) => *place,
-            Self::Operation(_, temporary, _) => {
-                self.assign(code, *temporary, inline);
-                *temporary
-            }
-        }
+    pub(super) const fn can_be_short(self) -> bool {
+        !matches!(self, Self::Constant(_, None))
     }
+}
 
-    /// Pushes what [`Slot::ToInt`] or [`Slot::IsTrue`] says of the value.
-    pub(super) fn answer(&self, code: &mut Code<'_>, question: Slot, inline: bool) {
-        if !inline || !self.can_be_short() {
-            let place = self.place(code, inline);
-            return code.push_place(place).call(question);
+impl Step {
+    pub(super) fn call(&self, code: &mut Code<'_>) {
+        if let (Slot::Copy, Some(to), [Operand::Constant(_, Some(value))]) =
+            (self.slot, self.to, &self.operands[..])
+        {
+            return code.store(to, 0, Value::Constant(value.cast_unsigned().into()));
         }
-        let result = self.attempt(code, BlockType::Result(ValType::I32));
-        match question {
-            Slot::ToInt => _ = code.push(result.value).op().i32_wrap_i64(),
-            _ => _ = code.push(result.value).push(ZERO).op().i64_ne(),
-        }
-        code.op().br(1).end();
-        self.answer(code, question, false);
-        code.op().end();
-    }
-
-    /// The number of operators and operands.
-    pub(super) fn size(&self) -> usize {
-        match self {
-            Self::Operation(.., operands) => 1 + operands.iter().map(Self::size).sum::<usize>(),
-            _ => 1,
-        }
+        code.pass(self.to.as_slice());
+        self.operands.iter().for_each(|operand| _ = code.push_place(operand.place()));
+        code.call(self.slot);
     }
 
     fn can_be_short(&self) -> bool {
-        match self {
-            Self::Element(_) => true,
-            Self::Constant(_, value) => value.is_some(),
-            Self::Operation(Slot::Div | Slot::Inv | Slot::Pow | Slot::Not, ..) => false,
-            Self::Operation(.., operands) => operands.iter().all(Self::can_be_short),
+        !matches!(self.slot, Slot::Div | Slot::Inv | Slot::Pow | Slot::Not)
+            && self.operands.iter().all(|operand| operand.can_be_short())
+    }
+}
+
+/// Spends code to save calls. All steps but the last write to temporaries. An operand is the
+/// result of an earlier step only if it names the same place.
+pub(super) fn inline(code: &mut Code<'_>, steps: &[Step]) {
+    match steps {
+        [step @ Step { slot: Slot::Copy, to: Some(to), operands }] => match operands[..] {
+            [Operand::Element(from)] => copy(code, *to, from, &ELEMENT),
+            _ => step.call(code),
+        },
+        [.., last] if steps.iter().all(Step::can_be_short) => {
+            let outer = last.to.map_or(BlockType::Result(ValType::I32), |_| BlockType::Empty);
+            code.op().block(outer).block(BlockType::Empty);
+            attempt(code, steps);
+            code.op().br(1).end();
+            steps.iter().for_each(|step| step.call(code));
+            code.op().end();
         }
+        _ => steps.iter().for_each(|step| step.call(code)),
     }
+}
 
-    /// Opens two blocks, and computes the value. The code leaves the inner block if it cannot.
-    fn attempt(&self, code: &mut Code<'_>, outer: BlockType) -> Integer {
-        code.op().block(outer).block(BlockType::Empty);
-        let mut words = Vec::new();
-        self.load(code, &mut words);
-        leave_if_negative(code, &words);
-        self.compute(code, &mut &words[..])
-    }
-
-    /// Loads the first word of each element.
-    fn load(&self, code: &mut Code<'_>, words: &mut Vec<Value>) {
-        match self {
-            Self::Element(place) => words.push(code.load(*place, 0)),
-            Self::Constant(..) => {}
-            Self::Operation(.., operands) => operands.iter().for_each(|it| it.load(code, words)),
-        }
-    }
-
-    fn compute(&self, code: &mut Code<'_>, words: &mut &[Value]) -> Integer {
-        match self {
-            Self::Element(_) => {
-                let value = short(code, words[0]);
-                *words = &words[1..];
-                Integer { value, bits: SHORT_BITS }
-            }
-            Self::Constant(_, value) => constant(value.unwrap_or_default()),
-            Self::Operation(slot, _, operands) => {
-                // An operator with one operand has a zero on its left.
-                let next = |[_, left]: [Integer; 2], it: &Self| [left, it.compute(code, words)];
-                let operands = operands.iter().fold([constant(0); 2], next);
-                operate(code, *slot, operands)
+/// The code leaves its block if a value is not short, and has then stored nothing.
+fn attempt(code: &mut Code<'_>, steps: &[Step]) {
+    let (mut known, mut words) = (Vec::new(), Vec::new());
+    for (position, step) in steps.iter().enumerate() {
+        for operand in &step.operands {
+            if let Operand::Element(place) = *operand
+                && steps[..position].iter().all(|earlier| earlier.to != Some(place))
+            {
+                let word = code.load(place, 0);
+                known.push((Some(place), Integer { value: short(code, word), bits: SHORT_BITS }));
+                words.push(word);
             }
         }
+    }
+    leave_if_negative(code, &words);
+    for step in steps {
+        let operands = step.operands.iter().filter_map(|operand| match *operand {
+            Operand::Element(place) => Some(known.iter().rfind(|it| it.0 == Some(place))?.1),
+            Operand::Constant(_, value) => value.map(constant),
+        });
+        // An operator with one operand has a zero on its left.
+        let operands = operands.fold([constant(0); 2], |[_, left], right| [left, right]);
+        known.push((step.to, operate(code, step.slot, operands)));
+    }
+    let mut results = &known[words.len()..];
+    while let [(to, result), later @ ..] = results {
+        match to {
+            Some(_) if later.iter().any(|it| it.0 == *to) => {}
+            Some(to) => {
+                let low = (result.value, Value::Constant(u32::MAX.into()));
+                let element = code.with(low, &Instruction::I64And);
+                code.store(*to, 0, element);
+            }
+            None => _ = code.push(result.value).op().i32_wrap_i64(),
+        }
+        results = later;
     }
 }
 
@@ -150,9 +130,11 @@ fn constant(value: i32) -> Integer {
     Integer { value: Value::Constant(i64::from(value).cast_unsigned()), bits }
 }
 
+/// The operands and the result are short.
 fn operate(code: &mut Code<'_>, slot: Slot, [a, b]: [Integer; 2]) -> Integer {
     let wider = a.bits.max(b.bits) + 1;
     let (instruction, bits) = match slot {
+        Slot::Copy | Slot::ToInt => return b,
         Slot::Add => (Instruction::I64Add, wider),
         Slot::Sub | Slot::Neg => (Instruction::I64Sub, wider),
         Slot::Mul => (Instruction::I64Mul, a.bits + b.bits),
@@ -165,10 +147,6 @@ fn operate(code: &mut Code<'_>, slot: Slot, [a, b]: [Integer; 2]) -> Integer {
         Slot::Mod => (Instruction::I64RemU, b.bits),
         _ => return Integer { value: decide(code, slot, a.value, b.value), bits: 0 },
     };
-    if bits > BITS_MAX {
-        let operands = [a, b].map(|it| narrowed(code, it));
-        return operate(code, slot, operands);
-    }
     // Other operators see a negative number as one next to the prime. A division by zero ends the
     // module, as in the field functions.
     match slot {
@@ -180,7 +158,13 @@ fn operate(code: &mut Code<'_>, slot: Slot, [a, b]: [Integer; 2]) -> Integer {
         }
         _ => leave_if_negative(code, &[a.value, b.value]),
     }
-    Integer { value: code.with((a.value, b.value), &instruction), bits }
+    let result = Integer { value: code.with((a.value, b.value), &instruction), bits };
+    let can_grow = matches!(slot, Slot::Add | Slot::Sub | Slot::Neg | Slot::Mul | Slot::Shl);
+    if can_grow && bits >= SHORT_BITS {
+        let low = short(code, result.value);
+        code.push(low).push(result.value).op().i64_ne().br_if(0);
+    }
+    Integer { bits: bits.min(SHORT_BITS), ..result }
 }
 
 /// The operators whose result is 0 or 1.
@@ -194,7 +178,7 @@ fn decide(code: &mut Code<'_>, slot: Slot, a: Value, b: Value) -> Value {
     code.instruction(&match slot {
         Slot::LogicalAnd => Instruction::I32And,
         Slot::LogicalOr => Instruction::I32Or,
-        Slot::Neq => Instruction::I64Ne,
+        Slot::Neq | Slot::IsTrue => Instruction::I64Ne,
         Slot::Gt => Instruction::I64GtS,
         Slot::Geq => Instruction::I64GeS,
         Slot::Lt => Instruction::I64LtS,
@@ -204,15 +188,6 @@ fn decide(code: &mut Code<'_>, slot: Slot, a: Value, b: Value) -> Value {
     });
     code.op().i64_extend_i32_u();
     code.pop()
-}
-
-/// Leaves the block unless the number is short.
-fn narrowed(code: &mut Code<'_>, number: Integer) -> Integer {
-    if number.bits >= SHORT_BITS {
-        let low = short(code, number.value);
-        code.push(low).push(number.value).op().i64_ne().br_if(0);
-    }
-    Integer { bits: number.bits.min(SHORT_BITS), ..number }
 }
 
 fn leave_if_negative(code: &mut Code<'_>, values: &[Value]) {

@@ -22,8 +22,8 @@ pub(super) enum Slot {
     Divide = 29,
     /// Raises an element to a power that is at a fixed place.
     Raise = 26,
-    /// `(a >> b) & 1`, with which circuits split a number into bits.
-    Bit = 67,
+    /// Checks the address of some elements.
+    Guard = 4,
     /// Writes the Montgomery product of two numbers of 256 bits. It is slow to compile, so there
     /// is one copy.
     Product = 9,

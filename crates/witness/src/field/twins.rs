@@ -13,26 +13,32 @@ const BODY_BYTES_MIN: usize = 128;
 const TWINS_MIN: usize = 3;
 const DIFFERENCES_MAX: usize = 16;
 
+/// The type of a function whose parameters and results have 32 bits.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Signature {
+    pub(super) parameters: u32,
+    pub(super) results: usize,
+}
+
 /// A new function. It has the parameters of its callers, and then constants of 64 bits.
 pub(super) struct Common {
-    pub(super) parameters: u32,
+    pub(super) signature: Signature,
     pub(super) constants: u32,
     pub(super) body: Vec<u8>,
 }
 
-/// Replaces bodies by calls of new functions, whose indices begin at `first`. Each body comes with
-/// the number of its parameters. These and its result have 32 bits.
+/// Replaces bodies by calls of new functions, whose indices begin at `first`.
 pub(super) fn merge<'a>(
-    bodies: impl Iterator<Item = (&'a mut Vec<u8>, u32)>,
+    bodies: impl Iterator<Item = (&'a mut Vec<u8>, Signature)>,
     first: u32,
 ) -> Option<Vec<Common>> {
     let (mut groups, mut common) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
-    for (body, parameters) in bodies.filter(|(body, _)| body.len() >= BODY_BYTES_MIN) {
+    for (body, signature) in bodies.filter(|(body, _)| body.len() >= BODY_BYTES_MIN) {
         let (shape, constants) = without_constants(body)?;
-        groups.entry((parameters, shape)).or_default().push((body, constants));
+        groups.entry((signature, shape)).or_default().push((body, constants));
     }
-    for ((parameters, _), twins) in groups.into_iter().filter(|it| it.1.len() >= TWINS_MIN) {
-        let (model, own) = &twins[0];
+    for ((signature, _), twins) in groups.into_iter().filter(|it| it.1.len() >= TWINS_MIN) {
+        let ((model, own), parameters) = (&twins[0], signature.parameters);
         let differs = |place: &usize| twins.iter().any(|it| it.1[*place] != own[*place]);
         let places: Vec<usize> = (0..own.len()).filter(differs).collect();
         if places.len() > DIFFERENCES_MAX {
@@ -46,7 +52,7 @@ pub(super) fn merge<'a>(
             call.instructions().call(first + common.len() as u32).end();
             *body = call.into_raw_body();
         }
-        common.push(Common { parameters, constants: places.len() as u32, body });
+        common.push(Common { signature, constants: places.len() as u32, body });
     }
     Some(common)
 }

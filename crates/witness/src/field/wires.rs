@@ -12,13 +12,13 @@ use super::slots::Slot;
 pub(crate) struct Wires {
     /// The number of each wire's signal.
     numbers: u32,
-    signals: u32,
+    pub(super) signals: u32,
 }
 
 impl Wires {
-    /// `None` unless the module has circom's own `getWitness` and field functions.
+    /// `None` unless the module has circom's own `getWitness`.
     pub(crate) fn of(wasm: &[u8]) -> Option<Self> {
-        Self::in_parts(&super::known(wasm)?.0)
+        Self::in_parts(&Parts::read(wasm).ok()??)
     }
 
     pub(super) fn in_parts(parts: &Parts<'_>) -> Option<Self> {
@@ -29,12 +29,23 @@ impl Wires {
         let [
             I32Const { value: numbers }, LocalGet { local_index: 0 }, I32Const { value: 2 }, I32Shl,
             I32Add, I32Load { memarg }, I32Const { value: 40 }, I32Mul,
-            I32Const { value: signals }, I32Add, LocalSet { local_index: 1 },
-            I32Const { .. }, LocalGet { local_index: 1 }, Call { function_index: copy },
-            I32Const { .. }, Call { function_index: convert }, End,
+            I32Const { value: signals }, I32Add, LocalSet { local_index: 1 }, ref rest @ ..,
         ] = operators[..] else { return None };
-        let expected = [Slot::Copy, Slot::ToLongNormal].map(|slot| parts.imports + slot as u32);
-        (memarg.offset == 0 && [copy, convert] == expected)
+        #[rustfmt::skip]
+        let (called, expected) = match *rest {
+            [
+                I32Const { .. }, LocalGet { local_index: 1 }, Call { function_index: copy },
+                I32Const { .. }, Call { function_index: convert }, End,
+            ] => ([copy, convert], [Slot::Copy, Slot::ToLongNormal]),
+            // Early versions convert the signal itself.
+            [
+                LocalGet { local_index: 1 }, Call { function_index: convert },
+                LocalGet { local_index: 1 }, I32Const { value: 8 }, I32Add, I32Const { .. },
+                Call { function_index: copy }, End,
+            ] => ([copy, convert], [Slot::CopyNumber, Slot::ToLongNormal]),
+            _ => return None,
+        };
+        (memarg.offset == 0 && called == expected.map(|slot| parts.imports + slot as u32))
             .then_some(Self { numbers: numbers.cast_unsigned(), signals: signals.cast_unsigned() })
     }
 

@@ -1,50 +1,47 @@
 //! Rewrites the code of a circuit's templates and functions, statement by statement.
 //!
+//! - Each address that is not known to be right gets a [guard](super::guards).
 //! - circom fills a constant array with one call for each element. That is nearly all code of a
-//!   circuit with Poseidon. Here it becomes one copy from a data segment.
-//! - A loop that copies an array becomes one call.
-//! - The last operator of an assignment writes to the target, and not to a temporary.
+//!   circuit with Poseidon. Here it becomes one copy from a data segment. The guards let nothing
+//!   overwrite a constant.
+//! - A loop that copies an array becomes one call, which copies in the same order.
 //! - Statements in loops first try [short](super::short) numbers.
-//!
-//! This relies on two habits of circom: constants keep their values, and each temporary has one
-//! reader. Only a circuit that reads beyond an array can tell the difference. Up to circom 2.0.6,
-//! any variable can begin with an old temporary. Those templates return nothing, and stay as they
-//! are.
 
+mod addresses;
 mod writer;
 
 use std::collections::HashMap;
 
-use wasmparser::{FunctionBody, Operator};
+use wasmparser::{FunctionBody, Operator, OperatorsReader};
 
 use self::writer::Writer;
-use super::code::Code;
 use super::constants::Constants;
 use super::parts::Parts;
-use super::patterns::{ELEMENT_BYTES, locals, temporaries};
+use super::patterns::{ELEMENT_BYTES, Frame, first_load, locals};
+use super::short::Operand;
 use super::slots::{COUNT, Slot};
 
-/// The most instructions in one expression. This bounds the recursion, and the new variables.
-const PENDING_MAX: u32 = 512;
-/// The most operators and operands that are computed inline, in a function and in a module. They
-/// take several times as long to compile.
+/// The most operands that are computed inline, in a function and in a module. They take
+/// several times as long to compile.
 const INLINED_MAX: [usize; 2] = [1 << 12, 1 << 16];
 /// circom's functions have about 20.
 const LOCALS_MAX: u32 = 64;
 /// The compiler's memory grows with the variables times the blocks of a function.
 const WORK_PER_BYTE: usize = 64;
-/// WebAssembly allows few more.
-const BODY_BYTES_MAX: usize = 7_000_000;
+/// The new code may be this many times as large as the old, and this many bytes more.
+const GROWTH_MAX: usize = 4;
+const GROWTH_ALWAYS: usize = 8 << 20;
 
 /// What the functions of a module share.
 pub(super) struct Rewriter<'a> {
     parts: &'a Parts<'a>,
     field: &'a Constants,
-    constants: (u32, &'a [u8]),
+    /// The function to which `log` passes an element.
+    log: Option<u32>,
     /// The new data segment.
     pub(super) arrays: Vec<u8>,
     /// Where it has the array of the constants with these addresses.
-    offsets: HashMap<Vec<i32>, usize>,
+    offsets: HashMap<Vec<u32>, usize>,
     /// The set of the slots that are called.
     pub(super) called: u128,
     /// What is left of [`INLINED_MAX`].
@@ -53,45 +50,72 @@ pub(super) struct Rewriter<'a> {
 
 impl<'a> Rewriter<'a> {
     pub(super) fn new(parts: &'a Parts<'a>, field: &'a Constants) -> Self {
-        let (constants, offsets) = (parts.constants(), HashMap::new());
-        let inlined_left = INLINED_MAX;
-        Self { parts, field, constants, arrays: Vec::new(), offsets, called: 0, inlined_left }
+        let (arrays, offsets) = Default::default();
+        Self { parts, field, log: None, arrays, offsets, called: 0, inlined_left: INLINED_MAX }
     }
 
-    /// `None` if the function calls a field function whose index gets another meaning.
-    pub(super) fn function(
+    /// The new bodies of all but the field functions. `None` unless all of the circuit's code can
+    /// be guarded.
+    pub(super) fn functions(&mut self) -> Option<Vec<Vec<u8>>> {
+        let (parts, mut new, mut room, mut is_circuit) =
+            (self.parts, Vec::new(), GROWTH_ALWAYS, false);
+        let bodies = (parts.imports..).zip(&parts.bodies).zip(&parts.signatures);
+        for ((index, body), signature) in bodies.skip(COUNT as usize) {
+            // circom's runtime comes first. The circuit begins with a function, or with the
+            // creation of a component.
+            let mut operators = body.get_operators_reader().ok()?;
+            is_circuit |= Frame::read(&mut operators).is_some()
+                || first_load(&mut operators)
+                    .is_some_and(|it| it.0 == self.field.regions.components);
+            room += GROWTH_MAX * body.as_bytes().len();
+            let body = match is_circuit {
+                true => self.of_circuit(body, signature.as_ref()?.parameters, room)?,
+                false => self.of_runtime(body, index)?,
+            };
+            room = room.checked_sub(body.len())?;
+            new.push(body);
+        }
+        Some(new)
+    }
+
+    /// The runtime needs no guards, because it computes no address from a value.
+    fn of_runtime(&mut self, body: &FunctionBody<'_>, index: u32) -> Option<Vec<u8>> {
+        for operator in body.get_operators_reader().ok()? {
+            let Some(slot) = self.slot(&operator.ok()?)? else { continue };
+            if slot.operands().is_some() {
+                return None;
+            } else if slot == Slot::ToLongNormal && Some(index) != self.parts.get_witness {
+                self.log = Some(index);
+            }
+            self.called |= slot.bit();
+        }
+        Some(body.as_bytes().to_vec())
+    }
+
+    fn of_circuit(
         &mut self,
         body: &FunctionBody<'_>,
-        parameters: Option<u32>,
+        parameters: u32,
+        room: usize,
     ) -> Option<Vec<u8>> {
-        let (mut operators, locals) = (body.get_operators_reader().ok()?, locals(body));
-        let frame = (parameters, locals, temporaries(operators.clone()));
-        let (Some(parameters @ ..=2), Some(locals @ ..LOCALS_MAX), Some(temporaries)) = frame
-        else {
-            for operator in operators {
-                self.called |= self.slot(&operator.ok()?)?.map_or(0, Slot::bit);
-            }
-            return Some(body.as_bytes().to_vec());
-        };
+        let locals = locals(body).filter(|locals| parameters + locals <= LOCALS_MAX)?;
+        let (mut operators, old) = (body.get_operators_reader().ok()?, body.as_bytes());
+        let position = |it: &OperatorsReader<'_>| it.original_position() - body.range().start;
+        let (start, frame) = (position(&operators), Frame::read(&mut operators));
         self.inlined_left[0] = INLINED_MAX[0];
-        let code = Code::new(self.field, self.parts.imports, parameters + locals);
-        let (mut writer, mut taken) = (Writer::new(self, code, temporaries), 0);
+        let mut writer = Writer::new(self, frame, parameters + locals);
+        writer.code.instructions.extend(&old[start..position(&operators)]);
         while !operators.eof() {
-            let start = operators.original_position() - body.range().start;
-            let operator = operators.read().ok()?;
-            let slot = writer.module.slot(&operator)?;
-            taken = if writer.pending.0.is_empty() { 0 } else { taken + 1 };
-            if taken > PENDING_MAX || writer.take(&operator, slot, &mut operators).is_none() {
-                let end = operators.original_position() - body.range().start;
-                writer.keep(&operator, &body.as_bytes()[start..end]);
+            let (start, operator) = (position(&operators), operators.read().ok()?);
+            writer.take(&operator, &old[start..position(&operators)], &mut operators)?;
+            let work = writer.code.variables.len() * writer.branches;
+            if work > WORK_PER_BYTE * old.len() || writer.code.instructions.len() > room {
+                return None;
             }
-            writer.code.called |= slot.map_or(0, Slot::bit);
         }
-        let (Writer { code, branches, .. }, old) = (writer, body.as_bytes());
+        let code = writer.code;
         self.called |= code.called;
-        let fits = code.variables_max as usize * branches <= WORK_PER_BYTE * old.len()
-            && code.instructions.len() <= BODY_BYTES_MAX;
-        Some(if fits { code.finish(locals).into_raw_body() } else { old.to_vec() })
+        Some(code.finish(locals + 1).into_raw_body())
     }
 
     /// The field function that an instruction calls, if any. `None` if it must not be called.
@@ -103,18 +127,21 @@ impl<'a> Rewriter<'a> {
         }
     }
 
-    fn constant(&self, address: i32) -> Option<&'a [u8; ELEMENT_BYTES as usize]> {
-        let (first, bytes) = self.constants;
-        bytes.get(address.cast_unsigned().wrapping_sub(first) as usize..)?.first_chunk()
+    fn constant(&self, address: u32) -> Option<&'a [u8; ELEMENT_BYTES as usize]> {
+        let (first, bytes) = self.parts.constants();
+        let offset = address.checked_sub(first).filter(|it| it.is_multiple_of(ELEMENT_BYTES))?;
+        bytes.get(offset as usize..)?.first_chunk()
     }
 
-    fn short(&self, address: i32) -> Option<i32> {
-        let &[a, b, c, d, _, _, _, flags, ..] = self.constant(address)?;
-        (flags >> 7 == 0).then_some(i32::from_le_bytes([a, b, c, d]))
+    fn operand(&self, constant: u32) -> Operand {
+        let short = self.constant(constant).and_then(|&[a, b, c, d, _, _, _, flags, ..]| {
+            (flags >> 7 == 0).then_some(i32::from_le_bytes([a, b, c, d]))
+        });
+        Operand::Constant(constant, short)
     }
 
     /// The offset of these constants in the new data segment.
-    fn array(&mut self, addresses: Vec<i32>) -> usize {
+    fn array(&mut self, addresses: Vec<u32>) -> usize {
         if let Some(offset) = self.offsets.get(&addresses) {
             return *offset;
         }

@@ -1,30 +1,39 @@
 //! Writes one function anew, from its instructions.
+//!
+//! Operators wait in a batch until their statement ends, while addresses are computed at once.
+//! That order cannot be observed: a waiting operator writes only a temporary, and the batch is
+//! written before anything else can read one.
 
-use wasm_encoder::BlockType;
 use wasmparser::{Operator, OperatorsReader};
 
 use super::Rewriter;
-use crate::field::code::{Code, Place, Value, after};
-use crate::field::expression::{Pending, Sum, Term};
-use crate::field::patterns::{COPY_LOOP_LEN, ELEMENT_BYTES, address, copy_loop};
-use crate::field::short::Tree;
+use super::addresses::{Address, Addresses, Region};
+use crate::field::code::{Code, Place};
+use crate::field::guards::{self, INVALID};
+use crate::field::patterns::{COPY_LOOP_LEN, ELEMENT_BYTES, Frame, copy_loop};
+use crate::field::short::{self, Operand, Step};
 use crate::field::slots::Slot;
 
 /// Fewer constants than this are assigned one by one.
 const ARRAY_MIN: usize = 8;
-/// The parameters of a circuit's function: the address of its result, and the elements of that.
-const RESULT: [u32; 2] = [0, 1];
+/// The most operators in a batch, and the most indices that are remembered.
+const PENDING_MAX: usize = 64;
 
 pub(super) struct Writer<'a, 'm> {
-    pub(super) module: &'m mut Rewriter<'a>,
+    module: &'m mut Rewriter<'a>,
     pub(super) code: Code<'a>,
-    temporaries: u32,
-    pub(super) pending: Pending,
+    /// A function that creates a component has none.
+    frame: Option<Frame>,
+    /// The local with the number of the frame's variables. A constant would keep twins apart.
+    variable_count: u32,
+    addresses: Addresses,
     /// Assignments that are not written yet: a local, an offset, and the addresses of the constants
     /// for the elements from there on.
-    array: Option<(u32, u32, Vec<i32>)>,
+    array: Option<(u32, u32, Vec<u32>)>,
+    /// The operators that follow them.
+    batch: Vec<Step>,
     /// The variables that this statement has used as indices, with their values.
-    indices: Vec<((u32, u32), Value)>,
+    indices: Vec<(Place, Address)>,
     /// For each open block, whether it is a loop or in one.
     blocks: Vec<bool>,
     /// About how many blocks and branches are written.
@@ -32,51 +41,76 @@ pub(super) struct Writer<'a, 'm> {
 }
 
 impl<'a, 'm> Writer<'a, 'm> {
-    pub(super) fn new(module: &'m mut Rewriter<'a>, code: Code<'a>, temporaries: u32) -> Self {
-        let (pending, indices, blocks) = Default::default();
-        Self { module, code, temporaries, pending, array: None, indices, blocks, branches: 0 }
+    /// Adds one local to the function's own.
+    pub(super) fn new(module: &'m mut Rewriter<'a>, frame: Option<Frame>, locals: u32) -> Self {
+        let mut code = Code::new(module.field, module.parts.imports, locals + 1);
+        let count = frame.map_or(0, |frame| frame.variable_bytes / ELEMENT_BYTES);
+        code.op().i32_const(count.cast_signed()).local_set(locals);
+        let (addresses, array, batch, indices, blocks, branches) = Default::default();
+        let variable_count = locals;
+        Self {
+            module,
+            code,
+            frame,
+            variable_count,
+            addresses,
+            array,
+            batch,
+            indices,
+            blocks,
+            branches,
+        }
     }
 
-    /// Takes an instruction that is part of an expression or an assignment.
+    /// `None` for an instruction that circom does not write, because it could lack a guard.
     pub(super) fn take(
         &mut self,
         operator: &Operator<'_>,
-        slot: Option<Slot>,
+        bytes: &[u8],
         following: &mut OperatorsReader<'_>,
     ) -> Option<()> {
-        let stack = &mut self.pending.0;
-        match slot {
-            None if stack.is_empty() && matches!(operator, Operator::Block { .. }) => {
-                let copy = self.module.parts.imports + Slot::Copy as u32;
-                self.copy_array(copy_loop(following.get_binary_reader(), copy)?);
+        use Operator as Op;
+        let copy = self.module.parts.imports + Slot::Copy as u32;
+        match (self.module.slot(operator)?, operator) {
+            (Some(Slot::Copy), _) => self.assign(),
+            (Some(question @ (Slot::ToInt | Slot::IsTrue)), _) => self.ask(question),
+            (Some(slot), _) => self.operate(slot)?,
+            (_, Op::Call { function_index }) if Some(*function_index) == self.module.log => {
+                let address = self.pop();
+                let place = self.operand(address).place();
+                self.addresses.stack.push(Address { place, ..address });
+                self.keep(operator, bytes);
+            }
+            (_, Op::Block { .. })
+                if let Some(it) = copy_loop(following.get_binary_reader(), copy) =>
+            {
+                self.copy_array(it);
                 (0..COPY_LOOP_LEN).for_each(|_| drop(following.read()));
             }
-            None => self.pending.compute(operator)?,
-            Some(question @ (Slot::ToInt | Slot::IsTrue)) => {
-                let element = stack.pop()?;
-                stack.push(Term::Answer(question, element).into());
+            (_, Op::Block { .. } | Op::Loop { .. } | Op::If { .. } | Op::Else | Op::End)
+            | (_, Op::Br { .. } | Op::BrIf { .. } | Op::Call { .. } | Op::CallIndirect { .. })
+            | (_, Op::Return | Op::Drop | Op::I32Sub | Op::I32Eq | Op::I32Eqz | Op::I32LtU) => {
+                self.keep(operator, bytes);
             }
-            Some(Slot::Copy) if stack.len() == 2 => {
-                let (from, to) = (stack.pop()?, stack.pop()?);
-                self.assign(&to, &from);
-            }
-            Some(slot) => {
-                // A clone of the reader would copy its stack of blocks.
-                let next = address(&mut OperatorsReader::new(following.get_binary_reader()));
-                self.pending.operate(slot, next.filter(|it| it.0 == self.temporaries)?)?;
-                address(following);
-            }
+            _ => self.addresses.apply(&mut self.code, self.frame, operator)?,
+        }
+        if self.addresses.stack.is_empty() && self.batch.is_empty() {
+            self.indices.clear();
+            self.code.reuse_variables();
         }
         Some(())
     }
 
+    fn pop(&mut self) -> Address {
+        self.addresses.pop(&mut self.code)
+    }
+
     /// Writes all that is pending, and then an instruction as it is.
-    pub(super) fn keep(&mut self, operator: &Operator<'_>, bytes: &[u8]) {
-        self.begin_statement();
-        for sum in std::mem::take(&mut self.pending.0) {
-            self.push(&sum);
+    fn keep(&mut self, operator: &Operator<'_>, bytes: &[u8]) {
+        self.flush();
+        for address in self.addresses.stack.drain(..) {
+            self.code.push_place(address.place);
         }
-        self.code.reuse_variables();
         self.code.instructions.extend(bytes);
         self.branches += crate::check::branches(operator) as usize;
         match operator {
@@ -88,12 +122,13 @@ impl<'a, 'm> Writer<'a, 'm> {
     }
 
     /// Leaves the locals as circom's loop does.
-    fn copy_array(&mut self, locals @ [to, from, count]: [u32; 3]) {
-        self.begin_statement();
-        if [to, count] == RESULT {
-            self.pad_result(from, count);
+    fn copy_array(&mut self, [to, from, count]: [u32; 3]) {
+        self.flush();
+        for local in [to, from] {
+            self.code.op().local_get(local).local_get(count);
+            self.code.call(Slot::Guard);
         }
-        self.code.pass(&locals.map(|local| Place::After(local, 0))).call(Slot::CopyN);
+        self.code.push_place(Place::After(count, 0)).call(Slot::CopyN);
         let mut code = self.code.op();
         for local in [to, from] {
             code.local_get(count).i32_const(ELEMENT_BYTES.cast_signed()).i32_mul();
@@ -102,68 +137,130 @@ impl<'a, 'm> Writer<'a, 'm> {
         code.i32_const(0).local_set(count);
     }
 
-    /// A function copies as many elements as its caller has room for, even beyond its variables.
-    /// circom's code finds old temporaries there, and its language defines zeros.
-    fn pad_result(&mut self, from: u32, count: u32) {
-        let mut code = self.code.op();
-        code.local_get(count).i32_const(ELEMENT_BYTES.cast_signed()).i32_mul();
-        code.local_get(from).i32_add().local_get(self.temporaries).i32_sub().i64_extend_i32_s();
-        let beyond = self.code.pop();
-        self.code.push(beyond).op().i64_const(0).i64_gt_s().if_(BlockType::Empty);
-        self.code.op().local_get(self.temporaries).i32_const(0);
-        self.code.push(beyond).op().i32_wrap_i64().memory_fill(0).end();
-        self.branches += 1;
+    fn assign(&mut self) {
+        let (from, to) = (self.pop(), self.pop());
+        let (from, to) = (self.operand(from), self.guarded(to));
+        let joins_array = self.is_variable(to) && self.batch.is_empty();
+        if let (Operand::Constant(constant, _), Place::After(local, offset), true) =
+            (from, to, joins_array)
+        {
+            let end = self.array.as_ref().map(|it| it.1 + ELEMENT_BYTES * it.2.len() as u32);
+            if end != Some(offset) {
+                self.write_array();
+            }
+            self.array.get_or_insert((local, offset, Vec::new())).2.push(constant);
+        } else {
+            self.batch.push(Step { slot: Slot::Copy, to: Some(to), operands: vec![from] });
+            self.flush();
+        }
+        self.indices.clear();
+    }
+
+    fn operate(&mut self, slot: Slot) -> Option<()> {
+        let addresses: Vec<Address> = (0..slot.operands()?).map(|_| self.pop()).collect();
+        let result = self.pop();
+        let operands = addresses.iter().rev().map(|it| self.operand(*it)).collect();
+        // Most of circom's functions fail if their result overwrites an operand. Its equality does
+        // not, and only that gets unknown addresses, in the loop that compares arrays.
+        let may_be_result = |it: &Address| it.place == result.place || is_unknown(*it);
+        let is_apart = self.is_temporary(result.place) && !addresses.iter().any(may_be_result);
+        let to = if is_apart || slot == Slot::Eq { self.guarded(result) } else { return None };
+        self.batch.push(Step { slot, to: Some(to), operands });
+        if !is_apart || self.batch.len() >= PENDING_MAX {
+            self.flush();
+        }
+        Some(())
+    }
+
+    fn ask(&mut self, question: Slot) {
+        let address = self.pop();
+        let is_index = question == Slot::ToInt && self.is_variable(address.place);
+        if let Some((_, index)) = self.indices.iter().find(|it| is_index && it.0 == address.place) {
+            return self.addresses.stack.push(*index);
+        }
+        let step = Step { slot: question, to: None, operands: vec![self.operand(address)] };
+        if self.is_temporary(address.place) {
+            self.batch.push(step);
+            self.flush();
+        } else {
+            self.write(&[step]);
+        }
+        let answer = Address::pop(&mut self.code, Region::Unknown);
+        self.addresses.stack.push(answer);
+        if is_index && self.indices.len() < PENDING_MAX {
+            self.indices.push((address.place, answer));
+        }
+    }
+
+    fn operand(&mut self, address: Address) -> Operand {
+        match address.place {
+            Place::Fixed(at) if self.module.constant(at).is_some() => self.module.operand(at),
+            _ => Operand::Element(self.guarded(address)),
+        }
+    }
+
+    /// The address of a whole element that is no constant, or else an invalid one.
+    fn guarded(&mut self, Address { place, region }: Address) -> Place {
+        match (region, self.frame) {
+            _ if self.is_variable(place) || self.is_temporary(place) => place,
+            _ if matches!(place, Place::Fixed(_)) => INVALID,
+            (Region::Signals, _) => guards::signal(&mut self.code, place),
+            (Region::Frame, Some(Frame { variables, .. })) => {
+                let [first, count] = [variables, self.variable_count].map(|it| Place::After(it, 0));
+                guards::element(&mut self.code, place, first, count)
+            }
+            _ => {
+                // It may be a temporary.
+                self.flush();
+                self.code.pass(&[place, Place::Fixed(1)]).call(Slot::Guard);
+                Place::After(self.code.pop_word(), 0)
+            }
+        }
+    }
+
+    fn is_variable(&self, place: Place) -> bool {
+        self.frame.is_some_and(|it| is_element(place, it.variables, it.variable_bytes))
+    }
+
+    fn is_temporary(&self, place: Place) -> bool {
+        self.frame.is_some_and(|it| is_element(place, it.temporaries, it.bytes - it.variable_bytes))
     }
 
     fn is_in_loop(&self) -> bool {
         self.blocks.last() == Some(&true)
     }
 
-    fn inlines(&mut self, tree: &Tree) -> bool {
-        let (size, left) = (tree.size(), self.module.inlined_left);
-        let inlines = self.is_in_loop() && left.iter().all(|left| size <= *left);
-        if inlines {
+    fn flush(&mut self) {
+        let batch = std::mem::take(&mut self.batch);
+        self.write(&batch);
+    }
+
+    fn write(&mut self, steps: &[Step]) {
+        self.write_array();
+        let size = steps.iter().map(|step| step.operands.len()).sum();
+        let left = self.module.inlined_left;
+        if self.is_in_loop() && left.iter().all(|left| (1..=*left).contains(&size)) {
             self.module.inlined_left = left.map(|left| left - size);
             self.branches += size + 2;
-        }
-        inlines
-    }
-
-    fn assign(&mut self, to: &Sum, from: &Sum) {
-        let is_constant = from.terms.is_empty() && self.module.constant(from.constant).is_some();
-        match (to.after_local().filter(|_| is_constant), &mut self.array) {
-            (Some(to), Some((local, first, constants)))
-                if to == (*local, *first + ELEMENT_BYTES * constants.len() as u32) =>
-            {
-                constants.push(from.constant);
-            }
-            (Some((local, first)), _) => {
-                self.begin_statement();
-                self.array = Some((local, first, vec![from.constant]));
-            }
-            (None, _) => {
-                self.begin_statement();
-                let (to, tree) = (self.place(to), self.tree(from));
-                let inline = self.inlines(&tree);
-                tree.assign(&mut self.code, to, inline);
-            }
+            short::inline(&mut self.code, steps);
+        } else {
+            steps.iter().for_each(|step| step.call(&mut self.code));
         }
     }
 
-    fn begin_statement(&mut self) {
-        self.code.reuse_variables();
-        self.indices.clear();
+    fn write_array(&mut self) {
         let Some((local, first, mut constants)) = self.array.take() else { return };
         // Instances of a template often differ only in a few short values at the end.
-        let is_short = |address: &&i32| self.module.short(**address).is_some();
+        let is_short = |address: &&u32| self.module.operand(**address).can_be_short();
         let together = match constants.iter().rev().take_while(is_short).count() {
             _ if constants.len() < ARRAY_MIN => 0,
             apart @ ..ARRAY_MIN => constants.len() - apart,
             _ => constants.len(),
         };
         for (index, constant) in (together as u32..).zip(constants.split_off(together)) {
-            let to = Place::After(local, first + ELEMENT_BYTES * index);
-            self.tree(&Sum { terms: Vec::new(), constant }).assign(&mut self.code, to, false);
+            let to = Some(Place::After(local, first + ELEMENT_BYTES * index));
+            let operands = vec![self.module.operand(constant)];
+            Step { slot: Slot::Copy, to, operands }.call(&mut self.code);
         }
         if together > 0 {
             let bytes = ELEMENT_BYTES * constants.len() as u32;
@@ -173,87 +270,14 @@ impl<'a, 'm> Writer<'a, 'm> {
             code.memory_init(0, 0);
         }
     }
+}
 
-    /// Computes the addresses of the operands.
-    fn tree(&mut self, sum: &Sum) -> Tree {
-        match (&sum.terms[..], self.module.constant(sum.constant)) {
-            ([(Term::Operation(slot, offset, operands), 1)], _) if sum.constant == 0 => {
-                self.operation(*slot, *offset, operands)
-            }
-            ([], Some(_)) => Tree::Constant(self.place(sum), self.module.short(sum.constant)),
-            _ => Tree::Element(self.place(sum)),
-        }
-    }
+fn is_unknown(address: Address) -> bool {
+    address.region == Region::Unknown && !matches!(address.place, Place::Fixed(_))
+}
 
-    fn operation(&mut self, slot: Slot, offset: u32, operands: &[Sum]) -> Tree {
-        let operands = operands.iter().map(|operand| self.tree(operand)).collect();
-        Tree::Operation(slot, Place::After(self.temporaries, offset), operands)
-    }
-
-    fn place(&mut self, sum: &Sum) -> Place {
-        match sum.after_local() {
-            Some((local, offset)) => Place::After(local, offset),
-            None if sum.terms.is_empty() => Place::Fixed(sum.constant.cast_unsigned()),
-            None => {
-                self.push(sum);
-                self.code.op().i64_extend_i32_u();
-                Place::Computed(self.code.pop())
-            }
-        }
-    }
-
-    fn push(&mut self, Sum { terms, constant }: &Sum) {
-        for (position, (term, factor)) in terms.iter().enumerate() {
-            self.push_term(term);
-            if *factor != 1 {
-                self.code.op().i32_const(*factor).i32_mul();
-            }
-            if position > 0 {
-                self.code.op().i32_add();
-            }
-        }
-        if terms.is_empty() {
-            self.code.op().i32_const(*constant);
-        } else if *constant != 0 {
-            self.code.op().i32_const(*constant).i32_add();
-        }
-    }
-
-    fn push_term(&mut self, term: &Term) {
-        match term {
-            Term::Local(local) => _ = self.code.op().local_get(*local),
-            Term::Tee(local, sum) => {
-                self.push(sum);
-                self.code.op().local_tee(*local);
-            }
-            Term::Load(address, offset) => {
-                self.push(address);
-                self.code.op().i32_load(after(*offset));
-            }
-            Term::Answer(question, element) => self.push_answer(*question, element),
-            Term::Operation(slot, offset, operands) => {
-                let tree = self.operation(*slot, *offset, operands);
-                let inline = self.inlines(&tree);
-                let place = tree.place(&mut self.code, inline);
-                self.code.push_place(place);
-            }
-        }
-    }
-
-    fn push_answer(&mut self, question: Slot, element: &Sum) {
-        let variable = element.after_local().filter(|_| question == Slot::ToInt);
-        if let Some((_, index)) = self.indices.iter().find(|it| Some(it.0) == variable) {
-            self.code.push_place(Place::Computed(*index));
-            return;
-        }
-        let tree = self.tree(element);
-        let inline = self.inlines(&tree);
-        tree.answer(&mut self.code, question, inline);
-        if let Some(variable) = variable {
-            self.code.op().i64_extend_i32_u();
-            let index = self.code.pop();
-            self.code.push_place(Place::Computed(index));
-            self.indices.push((variable, index));
-        }
-    }
+/// Whether this is one of the elements in so many bytes after a local's address.
+fn is_element(place: Place, local: u32, bytes: u32) -> bool {
+    matches!(place, Place::After(base, offset)
+        if base == local && offset < bytes && offset.is_multiple_of(ELEMENT_BYTES))
 }

@@ -1,10 +1,9 @@
 //! Compares the field functions with exact arithmetic, for operands in all forms.
 //!
 //! `ZKPNET_LONG` draws more operands, from a new seed. `PROPTEST_RNG_SEED` replays one.
-//!
-//! `CIRCOM_MODULE=FILE` names a module that circom made. Its own functions then go through the same
-//! comparison.
 
+mod circom;
+mod programs;
 mod statements;
 
 use std::hash::{BuildHasher, RandomState};
@@ -12,7 +11,7 @@ use std::hash::{BuildHasher, RandomState};
 use num_bigint::BigUint;
 use wasm_encoder::{
     ExportKind, ExportSection, FunctionSection, MemorySection, MemoryType, Module, RawSection,
-    SectionId, TypeSection, ValType,
+    TypeSection, ValType,
 };
 use wasmparser::Parser;
 use wasmtime::{Engine, Func, Instance, Memory, Store, Val};
@@ -86,7 +85,6 @@ impl Field {
             Slot::Mod => a % b,
             Slot::Shl => self.shift(a, b, true),
             Slot::Shr => self.shift(a, b, false),
-            Slot::Bit => self.shift(a, b, false) % 2u8,
             Slot::And => a & b,
             Slot::Or => self.cut(a | b),
             Slot::Xor => self.cut(a ^ b),
@@ -143,7 +141,7 @@ impl Field {
 impl Functions {
     /// The functions that a module exports with numbers as names.
     fn new(wasm: &[u8], curve: Curve) -> Self {
-        let engine = Engine::new(&crate::config()).unwrap();
+        let engine = Engine::new(&crate::compile::config()).unwrap();
         let module = wasmtime::Module::new(&engine, wasm).unwrap();
         let mut store = Store::new(&engine, ());
         store.set_epoch_deadline(1);
@@ -207,7 +205,7 @@ impl Functions {
 }
 
 fn all_functions(curve: Curve) -> CodeSection {
-    functions(&Constants::of(curve), 0, u128::MAX)
+    functions(&Constants::of(curve, Regions::default()), 0, u128::MAX)
 }
 
 /// A module with the field functions in `code`, and a function that calls one of them.
@@ -233,7 +231,9 @@ fn module_with(
         if let Some(Slot::Set | Slot::Scale) = slot {
             parameters[1] = ValType::I64;
         }
-        let answers = [Slot::IsTrue, Slot::ToInt, Slot::EqR, Slot::GtR, Slot::Distance].map(Some);
+        let answers =
+            [Slot::IsTrue, Slot::ToInt, Slot::EqR, Slot::GtR, Slot::Distance, Slot::Guard]
+                .map(Some);
         functions.function(types.len());
         types.ty().function(parameters, answers.contains(&slot).then_some(ValType::I32));
     }
@@ -420,40 +420,28 @@ fn drawn(usually: usize) -> (usize, Operands) {
     (count, Operands(blake3::Hasher::new().update(seed.as_bytes()).finalize_xof()))
 }
 
-#[test]
-fn drawn_operands_give_what_circom_defines() {
+fn compare_drawn(mut functions: Functions, aliases: bool) {
     let (count, mut operands) = drawn(2000);
-    for curve in Curve::ALL {
-        let module = module(all_functions(curve), Slot::Add, &exports(0));
-        let mut functions = Functions::new(&module, curve);
-        for _ in 0..count {
-            let forms = operands.pair(&functions.field).map(|it| functions.field.forms(&it));
-            for slot in OPERATORS.into_iter().chain([Slot::Bit]) {
-                let [a, b] = forms.each_ref().map(|forms| operands.pick(forms));
-                functions.compare(slot, [operands.pick(&PLACES), PLACES[1], PLACES[2]], [&a, &b]);
-                if slot != Slot::Pow {
-                    functions.compare(slot, [PLACES[0]; 3], [&a, &a]);
-                }
+    for _ in 0..count {
+        let forms = operands.pair(&functions.field).map(|it| functions.field.forms(&it));
+        for slot in OPERATORS {
+            let [a, b] = forms.each_ref().map(|forms| operands.pick(forms));
+            let aliases = aliases || slot == Slot::Eq;
+            let result = if aliases { operands.pick(&PLACES) } else { PLACES[0] };
+            functions.compare(slot, [result, PLACES[1], PLACES[2]], [&a, &b]);
+            if aliases && slot != Slot::Pow {
+                functions.compare(slot, [PLACES[0]; 3], [&a, &a]);
             }
         }
     }
 }
 
 #[test]
-#[ignore = "needs a module that circom made, whose path is in CIRCOM_MODULE"]
-fn with_module_its_functions_are_known_and_compute_the_same() {
-    let wasm = std::fs::read(std::env::var("CIRCOM_MODULE").unwrap()).unwrap();
-    let curve = crate::Generator::compile(&wasm, crate::Limits::default()).unwrap().curve();
-    assert!(matches!(accelerate(&wasm), Cow::Owned(_)) && Wires::of(&wasm).is_some());
-    let mut module = Module::new();
-    for payload in Parser::new(0).parse_all(&wasm) {
-        match payload.unwrap().as_section() {
-            Some((id, _)) if id == SectionId::Export as u8 => _ = module.section(&exports(4)),
-            Some((id, range)) => _ = module.section(&RawSection { id, data: &wasm[range] }),
-            None => {}
-        }
+fn drawn_operands_give_what_circom_defines() {
+    for curve in Curve::ALL {
+        let module = module(all_functions(curve), Slot::Add, &exports(0));
+        compare_drawn(Functions::new(&module, curve), true);
     }
-    compare(Functions::new(&module.finish(), curve), false);
 }
 
 #[test]
@@ -469,13 +457,16 @@ fn only_known_functions_are_replaced_and_only_if_the_others_keep_their_meaning()
         exports.export("memory", ExportKind::Memory, 0).export("run", ExportKind::Func, exported);
         module(code, called, &exports)
     };
-    let replace = |wasm: &[u8]| rewrite(&Parts::read(wasm).unwrap().unwrap(), Curve::Bn254);
-    assert!(matches!(accelerate(&unknown(Slot::Add, COUNT)), Cow::Borrowed(_)));
+    let field = Constants::of(Curve::Bn254, Regions::default());
+    let replace = |wasm: &[u8]| rewrite(&Parts::read(wasm).unwrap().unwrap(), &field);
+    assert!(accelerate(&unknown(Slot::CopyN, COUNT)).is_none());
+    // An operator outside of a frame would have no guards.
+    assert!(replace(&unknown(Slot::Add, COUNT)).is_none());
     assert!(replace(&unknown(Slot::LongAdd, COUNT)).is_none());
-    assert!(replace(&unknown(Slot::Add, Slot::LongAdd as u32)).is_none());
+    assert!(replace(&unknown(Slot::CopyN, Slot::LongAdd as u32)).is_none());
 
-    let engine = Engine::new(&crate::config()).unwrap();
-    let faster = replace(&unknown(Slot::Add, COUNT)).unwrap();
+    let engine = Engine::new(&crate::compile::config()).unwrap();
+    let faster = replace(&unknown(Slot::CopyN, COUNT)).unwrap();
     let module = wasmtime::Module::new(&engine, faster).unwrap();
     let mut store = Store::new(&engine, ());
     store.set_epoch_deadline(1);
@@ -483,8 +474,8 @@ fn only_known_functions_are_replaced_and_only_if_the_others_keep_their_meaning()
     let memory = instance.get_memory(&mut store, "memory").unwrap();
     memory.write(&mut store, 4096, &[3]).unwrap();
     let run = instance.get_typed_func::<(i32, i32, i32), ()>(&mut store, "run").unwrap();
-    run.call(&mut store, (4136, 4096, 4096)).unwrap();
-    assert_eq!(memory.data(&store)[4136], 6);
+    run.call(&mut store, (4136, 4096, 1)).unwrap();
+    assert_eq!(memory.data(&store)[4136], 3);
 }
 
 #[test]

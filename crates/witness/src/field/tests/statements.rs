@@ -5,9 +5,11 @@ use wasm_encoder::{BlockType, ConstExpr, DataSection, InstructionSink};
 use super::*;
 use crate::field::code::after;
 
+const SIGNALS: i32 = 2000;
+const COMPONENTS: i32 = 2400;
 const CONSTANTS: i32 = 4000;
-const STACK: i32 = 8000;
-/// The number of constants, and of variables.
+const STACK: i32 = CONSTANTS + 40 * ELEMENTS;
+/// The number of constants, of variables, and of temporaries.
 const ELEMENTS: i32 = 40;
 /// The locals of a template, after its parameter.
 const VARIABLES: u32 = 6;
@@ -101,12 +103,11 @@ impl Template<'_> {
             kind => {
                 self.place(1, 0);
                 match kind {
-                    // An unknown instruction comes while operands are pending.
-                    4 => self.operation(Slot::Sub, 0, |it| {
-                        it.expression(depth, 1);
-                        it.code.nop();
-                        it.expression(depth, 2);
-                    }),
+                    // The result is an old temporary, as at the end of a short array.
+                    4 => {
+                        self.variable(ELEMENTS + first % 4);
+                        self.code.local_set(1).local_get(1);
+                    }
                     _ => self.expression(depth, 0),
                 }
                 self.code.call(Slot::Copy as u32);
@@ -120,10 +121,15 @@ impl Template<'_> {
         self.code.call(Slot::Copy as u32);
     }
 
-    fn copy_array(&mut self, first: i32, len: i32, [to, from, count]: [u32; 3]) {
+    fn copy_array(&mut self, first: i32, len: i32, locals @ [to, from, _]: [u32; 3]) {
         self.variable(first);
         self.variable(10);
-        let code = self.code.local_set(from).local_set(to).i32_const(len).local_set(count);
+        self.code.local_set(from).local_set(to);
+        self.copy_loop(len, locals);
+    }
+
+    fn copy_loop(&mut self, len: i32, [to, from, count]: [u32; 3]) {
+        let code = self.code.i32_const(len).local_set(count);
         code.block(BlockType::Empty).loop_(BlockType::Empty).local_get(count).i32_eqz().br_if(1);
         code.local_get(to).local_get(from).call(Slot::Copy as u32);
         code.local_get(count).i32_const(1).i32_sub().local_set(count);
@@ -138,6 +144,8 @@ fn template(seed: u64, write: impl FnOnce(&mut Template<'_>)) -> Function {
     let mut it = Template { drawn, code: function.instructions() };
     it.code.i32_const(0).i32_load(after(0)).local_set(VARIABLES);
     it.code.local_get(VARIABLES).i32_const(40 * ELEMENTS).i32_add().local_set(TEMPORARIES);
+    // This call stands for the one that reserves the frame.
+    it.code.i32_const(80 * ELEMENTS).call(Slot::IsTrue as u32).drop();
     write(&mut it);
     it.code.local_get(0).local_get(COPYING[0]).i32_add().local_get(COPYING[2]).i32_add().end();
     function
@@ -160,10 +168,14 @@ fn elements(drawn: &mut Operands, field: &Field, first: &[i32]) -> Vec<u8> {
 }
 
 /// A module with the templates, and its rewritten form.
-fn modules(templates: &[Function], curve: Curve, drawn: &mut Operands) -> [Vec<u8>; 2] {
+fn modules(templates: &[Function], curve: Curve, drawn: &mut Operands) -> Option<[Vec<u8>; 2]> {
     let (field, mut exports, mut data) =
         (Field::new(curve), ExportSection::new(), DataSection::new());
-    exports.export("memory", ExportKind::Memory, 0);
+    exports.export("memory", ExportKind::Memory, 0).export(
+        "reserve",
+        ExportKind::Func,
+        Slot::IsTrue as u32,
+    );
     for index in 0..templates.len() as u32 {
         exports.export(&index.to_string(), ExportKind::Func, COUNT + index);
     }
@@ -175,24 +187,31 @@ fn modules(templates: &[Function], curve: Curve, drawn: &mut Operands) -> [Vec<u
     let mut module = module_with(all_functions(curve), templates, Slot::ToInt, &exports);
     module.section(&data);
     let original = module.finish();
-    let rewritten = rewrite(&Parts::read(&original).unwrap().unwrap(), curve).unwrap();
-    [original, rewritten]
+    let [signals, components, constants, stack] =
+        [SIGNALS, COMPONENTS, CONSTANTS, STACK].map(i32::cast_unsigned);
+    let field = Constants::of(curve, Regions { signals, components, constants, stack });
+    let rewritten = rewrite(&Parts::read(&original).unwrap().unwrap(), &field)?;
+    Some([original, rewritten])
 }
 
-/// Compares the templates on drawn variables. Returns the sizes of their new bodies.
+/// Compares the templates on drawn variables and temporaries. Returns their new sizes.
 fn compare(templates: &[Function], curve: Curve, drawn: &mut Operands) -> Vec<usize> {
-    let (field, [original, rewritten]) = (Field::new(curve), modules(templates, curve, drawn));
+    let (field, [original, rewritten]) =
+        (Field::new(curve), modules(templates, curve, drawn).unwrap());
     let mut both = [&original, &rewritten].map(|wasm| Functions::new(wasm, curve));
     assert!(both[0].memory.data(&both[0].store) == both[1].memory.data(&both[1].store));
     let mut finished = 0;
     for _ in 0..24 {
-        let variables = elements(drawn, &field, &[]);
+        let variables = [(); 2].map(|()| elements(drawn, &field, &[])).concat();
         for index in 0..templates.len() {
             let [before, after] = both.each_mut().map(|it| {
                 it.memory.write(&mut it.store, STACK as usize, &variables).unwrap();
                 let run = it.functions[index].typed::<i32, i32>(&it.store).unwrap();
                 let result = run.call(&mut it.store, 5).ok()?;
-                Some((result, Vec::from_iter((0..ELEMENTS).map(|i| it.element(STACK + 40 * i)))))
+                Some((
+                    result,
+                    Vec::from_iter((0..2 * ELEMENTS).map(|i| it.element(STACK + 40 * i))),
+                ))
             });
             assert_eq!(before, after, "template {index}");
             finished += usize::from(before.is_some());
@@ -244,7 +263,7 @@ fn arrays_take_little_code_and_instances_share_theirs() {
     };
     let templates = [arrays, instance(1), instance(2), instance(14)];
     let sizes = compare(&templates, Curve::Bn254, &mut drawn(1).1);
-    assert!(matches!(sizes[..], [..100, ..20, ..20, ..20, 200..1000]), "{sizes:?}");
+    assert!(matches!(sizes[..], [..150, ..20, ..20, ..20, 200..1000]), "{sizes:?}");
 }
 
 #[test]
@@ -258,15 +277,69 @@ fn an_endless_expression_takes_little_stack() {
 }
 
 #[test]
-fn a_result_that_is_shorter_than_its_target_ends_with_zeros() {
-    let returning = template(0, |it| it.copy_array(-50, ELEMENTS - 10 + 2, [0, 4, 1]));
-    let [_, rewritten] = modules(&[returning], Curve::Bn254, &mut drawn(1).1);
-    let mut it = Functions::new(&rewritten, Curve::Bn254);
-    let seven = it.field.forms(&7u8.into())[0];
-    it.memory.write(&mut it.store, STACK as usize - 40 * 50, &seven.repeat(100)).unwrap();
-    it.functions[0].typed::<i32, i32>(&it.store).unwrap().call(&mut it.store, 0).unwrap();
-    let last = [29, 30, 31, 32].map(|index| it.element(STACK + 40 * (index - 50)));
-    assert_eq!(last, [7u8, 0, 0, 7].map(BigUint::from));
+fn a_result_that_is_shorter_than_its_target_ends_with_old_temporaries() {
+    let returning = template(0, |it| {
+        it.variable(0);
+        it.operation(Slot::Sub, 0, |it| (1..3).for_each(|index| it.variable(index)));
+        it.code.call(Slot::Copy as u32);
+        it.copy_array(0, ELEMENTS - 10 + 2, [0, 4, 1]);
+    });
+    compare(&[returning], Curve::Bn254, &mut drawn(1).1);
+}
+
+/// The numbers with which a rewritten template does not trap, if it gets them as its parameter.
+fn allowed(write: impl FnOnce(&mut Template<'_>)) -> Vec<i32> {
+    let [_, wasm] = modules(&[template(0, write)], Curve::Bn254, &mut drawn(1).1).unwrap();
+    let mut it = Functions::new(&wasm, Curve::Bn254);
+    let run = it.functions[0].typed::<i32, i32>(&it.store).unwrap();
+    let numbers = (-6000..66_000).step_by(4).chain([1, 41, i32::MIN]);
+    numbers.filter(|number| run.call(&mut it.store, *number).is_ok()).collect()
+}
+
+#[test]
+fn guards_admit_only_whole_elements_and_the_words_of_components() {
+    let elements = |first: i32, end: i32| (first..=end - 40).step_by(40).collect::<Vec<_>>();
+    let anywhere = |more| [elements(SIGNALS, COMPONENTS - more), elements(STACK, 65_536 - more)];
+    let (variables, signals) = (elements(0, 40 * ELEMENTS), elements(SIGNALS, COMPONENTS));
+    let addresses: [(fn(&mut InstructionSink<'_>), _); 3] = [
+        (|code| _ = code.local_get(VARIABLES).i32_add(), variables),
+        (|code| _ = code.i32_const(COMPONENTS).i32_load(after(0)).i32_add(), signals),
+        (|_| {}, anywhere(0).concat()),
+    ];
+    for (address, expected) in addresses {
+        let stores = allowed(|it| {
+            address(it.code.local_get(0));
+            it.constant(1);
+            it.code.call(Slot::Copy as u32);
+        });
+        let loads = allowed(|it| {
+            address(it.code.loop_(BlockType::Empty).local_get(0));
+            it.code.call(Slot::IsTrue as u32).drop().end();
+        });
+        assert_eq!([&stores, &loads], [&expected; 2]);
+    }
+    for locals in [[0, 4, 5], [4, 0, 5]] {
+        let copies = allowed(|it| {
+            it.code.local_get(VARIABLES).local_set(4);
+            it.copy_loop(3, locals);
+        });
+        assert_eq!(copies, anywhere(80).concat());
+    }
+    let words = Vec::from_iter((COMPONENTS - 8..CONSTANTS - 8).step_by(4));
+    assert_eq!(allowed(|it| _ = it.code.local_get(0).i32_load(after(8)).drop()), words);
+    assert_eq!(allowed(|it| _ = it.code.local_get(0).i32_const(0).i32_store(after(8))), words);
+}
+
+#[test]
+fn code_that_would_lack_a_guard_is_not_rewritten() {
+    let templates = [
+        template(0, |it| _ = it.code.local_get(0).i32_load8_u(after(0)).drop()),
+        template(0, |it| _ = it.code.local_get(0).local_set(VARIABLES)),
+        template(0, |it| _ = it.code.local_get(TEMPORARIES).local_get(0).call(Slot::Neg as u32)),
+    ];
+    for template in templates {
+        assert!(modules(&[template], Curve::Bn254, &mut drawn(1).1).is_none());
+    }
 }
 
 #[test]
@@ -277,22 +350,22 @@ fn large_functions_do_not_become_much_harder_to_compile() {
             if terms == 0 { it.variable(2) } else { sum(it, terms - 1) }
         });
     }
-    let [long, branching] = [(500, 0), (1, 100_000)].map(|(statements, branches)| {
-        template(0, |it| {
-            it.code.loop_(BlockType::Empty).i32_const(0).br_table(vec![0; branches], 0);
-            for _ in 0..statements {
-                it.variable(0);
-                sum(it, 30);
-                it.code.call(Slot::Copy as u32);
-            }
-            it.code.end();
-        })
+    let long = template(0, |it| {
+        it.code.loop_(BlockType::Empty);
+        for _ in 0..500 {
+            it.variable(0);
+            sum(it, 30);
+            it.code.call(Slot::Copy as u32);
+        }
+        it.code.end();
     });
-    let [before, after] = modules(&[long], Curve::Bn254, &mut drawn(1).1).map(|it| it.len());
-    assert!(after < before, "{before}, {after}");
-    let body = branching.clone().into_raw_body();
-    let [_, rewritten] = modules(&[branching], Curve::Bn254, &mut drawn(1).1);
-    assert!(memchr::memmem::find(&rewritten, &body).is_some());
+    let [before, after] = modules(&[long], Curve::Bn254, &mut drawn(1).1).unwrap();
+    assert!(after.len() < before.len() * 5 / 4, "{}, {}", before.len(), after.len());
+    let branching = template(0, |it| {
+        (0..1000).for_each(|_| _ = it.code.local_get(0));
+        (0..1000).for_each(|_| _ = it.code.if_(BlockType::Empty).end());
+    });
+    assert!(modules(&[branching], Curve::Bn254, &mut drawn(1).1).is_none());
 }
 
 #[test]

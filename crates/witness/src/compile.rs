@@ -1,0 +1,159 @@
+//! Compiles a module to native code, rewritten or unchanged.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::{Arc, Mutex, PoisonError, mpsc};
+use std::thread;
+use std::time::Duration;
+
+use wasmtime::{Config, Engine, Linker, Module, WasmFeatures};
+
+use crate::cache::{CodeCache, Name};
+use crate::field::{self, Wires};
+use crate::sandbox::{self, Host};
+use crate::{GeneratorError, STACK, brief, check, failed, is_of_system, no_thread};
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum Form {
+    /// If the rewriter knows the module.
+    Rewritten,
+    Unchanged,
+}
+
+/// A module that is ready to run.
+pub(crate) struct Program {
+    pub(crate) module: Module,
+    pub(crate) linker: Linker<Host>,
+    /// Only a rewritten module has these.
+    pub(crate) wires: Option<Wires>,
+}
+
+impl Program {
+    pub(crate) fn compile(
+        wasm: &Arc<[u8]>,
+        form: Form,
+        time: Duration,
+        cache: Option<&Arc<CodeCache>>,
+    ) -> Result<Arc<Self>, GeneratorError> {
+        let module = compile_within(time, wasm, form, cache.cloned())?;
+        let linker = sandbox::linker(&module, check::templates(wasm).into())
+            .map_err(|error| failed(&error))?;
+        let wires = module.get_export(field::MARK).and_then(|_| Wires::of(wasm));
+        Ok(Arc::new(Self { module, linker, wires }))
+    }
+
+    pub(crate) const fn is_rewritten(&self) -> bool {
+        self.wires.is_some()
+    }
+}
+
+pub(crate) fn config() -> Config {
+    let mut config = Config::new();
+    // circom uses WebAssembly 1.0. The rest is what C compilers use by default.
+    let features = WasmFeatures::WASM1
+        | WasmFeatures::BULK_MEMORY
+        | WasmFeatures::SIGN_EXTENSION
+        | WasmFeatures::SATURATING_FLOAT_TO_INT;
+    config.wasm_features(!features, false);
+    // For the field functions.
+    config.wasm_wide_arithmetic(true);
+    config.async_stack_size(STACK);
+    config.max_wasm_stack(STACK);
+    config.epoch_interruption(true);
+    // An image of the memory would span all signals, and have no huge pages.
+    config.memory_init_cow(false);
+    // These only serve backtraces.
+    config.generate_address_map(false);
+    config.native_unwind_info(cfg!(windows));
+    config.wasm_backtrace_max_frames(None);
+    config
+}
+
+fn compile_within(
+    time: Duration,
+    wasm: &Arc<[u8]>,
+    form: Form,
+    cache: Option<Arc<CodeCache>>,
+) -> Result<Module, GeneratorError> {
+    static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
+    // Only our own field functions may use wide arithmetic: wasmtime 48 does not treat its defects
+    // as vulnerabilities. So the module is validated without it, before they are put in.
+    let [strict, engine] = [false, true].map(|is_wide| {
+        Engine::new(config().wasm_wide_arithmetic(is_wide))
+            .map_err(|error| GeneratorError::System(brief(&error)))
+    });
+    let (strict, engine) = (strict?, engine?);
+    let entry = cache.map(|cache| (cache, Name::of(&engine, wasm, form)));
+    // Only a module that has passed the checks below gets an entry.
+    if let Some(module) = entry.as_ref().and_then(|(cache, name)| cache.load(&engine, *name)) {
+        return Ok(module);
+    }
+    check::check(wasm)?;
+    let caller = Arc::new(());
+    let (wasm, waiting) = (Arc::clone(wasm), Arc::downgrade(&caller));
+    let (send, receive) = mpsc::sync_channel(1);
+    let compile = move || {
+        let module = Module::validate(&strict, &wasm).and_then(|()| {
+            let turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
+            wasmtime::ensure!(waiting.upgrade().is_some(), "the caller has left");
+            let rewrite = || (form == Form::Rewritten).then(|| field::accelerate(&wasm))?;
+            let module = first_that_compiles(&engine, rewrite, &wasm)?;
+            drop(turn);
+            // Without an entry, the next start compiles the module again.
+            drop(entry.map(|(cache, name)| cache.store(name, &module)));
+            Ok(module)
+        });
+        // The caller may have left in the meantime.
+        let _ = send.send(module);
+    };
+    thread::Builder::new()
+        .name("compile".into())
+        .stack_size(STACK)
+        .spawn(compile)
+        .map_err(no_thread)?;
+    match receive.recv_timeout(time) {
+        Ok(Ok(module)) => Ok(module),
+        Ok(Err(error)) if is_of_system(&error) => Err(failed(&error)),
+        Ok(Err(error)) => Err(GeneratorError::NotCircom(brief(&error))),
+        Err(mpsc::RecvTimeoutError::Timeout) => {
+            Err(GeneratorError::Limit(format!("compiling it took more than {time:?}")))
+        }
+        Err(mpsc::RecvTimeoutError::Disconnected) => {
+            Err(GeneratorError::Failed("the compiler has a defect".into()))
+        }
+    }
+}
+
+/// Compiles the original if the rewrite fails in any way, because the user's file is not at fault.
+fn first_that_compiles(
+    engine: &Engine,
+    rewrite: impl FnOnce() -> Option<Vec<u8>>,
+    original: &[u8],
+) -> wasmtime::Result<Module> {
+    match catch_unwind(AssertUnwindSafe(|| Some(Module::from_binary(engine, &rewrite()?)))) {
+        Ok(Some(Ok(module))) => Ok(module),
+        // The cache would keep the slower form after the machine has recovered.
+        Ok(Some(Err(error))) if is_of_system(&error) => Err(error),
+        _ => Module::from_binary(engine, original),
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, clippy::panic)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rewrite_that_fails_gives_way_to_the_original() {
+        let engine = Engine::new(&config()).unwrap();
+        let module = |name: &str, code: &str| {
+            wat::parse_str(format!("(module (func (export {name:?}) {code}))")).ok()
+        };
+        let chosen = |rewrite: &dyn Fn() -> Option<Vec<u8>>| {
+            let compiled = first_that_compiles(&engine, rewrite, &module("old", "").unwrap());
+            compiled.unwrap().exports().next().unwrap().name().to_owned()
+        };
+        assert_eq!(chosen(&|| module("new", "")), "new");
+        assert_eq!(chosen(&|| Some(module("new", "drop").unwrap())), "old");
+        assert_eq!(chosen(&|| panic!("a defect of the rewriter")), "old");
+    }
+}

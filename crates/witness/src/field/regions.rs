@@ -1,0 +1,34 @@
+//! Finds the regions of a generator's memory.
+
+use super::parts::Parts;
+use super::patterns::{ELEMENT_BYTES, STACK_POINTER, first_load};
+use super::wires::Wires;
+
+/// The address at which each region begins.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Regions {
+    pub(super) signals: u32,
+    pub(super) components: u32,
+    pub(super) constants: u32,
+    pub(super) stack: u32,
+}
+
+impl Regions {
+    /// `None` unless the module has circom's layout.
+    pub(super) fn of(parts: &Parts<'_>) -> Option<Self> {
+        // The last two functions create and run a component. The region's first word points to its
+        // free space.
+        let [create, _] = parts.bodies.last_chunk()?;
+        let (components, _) = first_load(&mut create.get_operators_reader().ok()?)?;
+        let (signals, (constants, table)) = (Wires::in_parts(parts)?.signals, parts.constants());
+        let stack = parts.word_at(STACK_POINTER)?;
+        let fits = components.checked_sub(signals)?.is_multiple_of(ELEMENT_BYTES)
+            && constants.checked_sub(components)? >= 4
+            && stack.checked_sub(constants)? as usize == table.len();
+        fits.then_some(Self { signals, components, constants, stack })
+    }
+
+    pub(super) fn signal_count(self) -> u32 {
+        (self.components - self.signals) / ELEMENT_BYTES
+    }
+}
