@@ -67,6 +67,11 @@ contract Groth16VerifierBls12381 {
             }
             // e(sum, -gamma) * e(-alpha, beta) * e(A, B) * e(C, -delta) = 1
             calldatacopy(add(pairs, 768), proof.offset, 512)
+            // The precompile would take A, B or C at infinity. No other point has y = 0.
+            ok := and(ok, gt(or(mload(add(pairs, 832)), mload(add(pairs, 864))), 0))
+            let half := or(mload(add(pairs, 1024)), mload(add(pairs, 1056)))
+            ok := and(ok, gt(or(half, or(mload(add(pairs, 1088)), mload(add(pairs, 1120)))), 0))
+            ok := and(ok, gt(or(mload(add(pairs, 1216)), mload(add(pairs, 1248))), 0))
             ok := and(ok, staticcall(gas(), 0x0f, pairs, 1536, 0, 32))
             ok := and(ok, eq(returndatasize(), 32))
             valid := and(ok, eq(mload(0), 1))

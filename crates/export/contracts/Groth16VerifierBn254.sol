@@ -64,6 +64,10 @@ contract Groth16VerifierBn254 {
             // e(sum, -gamma) * e(-alpha, beta) * e(A, B) * e(C, -delta) = 1
             let pairs := sub(point, 64)
             calldatacopy(add(pairs, 384), proof.offset, 256)
+            // The precompile would take A, B or C at infinity. No other point has y = 0.
+            ok := and(ok, gt(mload(add(pairs, 416)), 0))
+            ok := and(ok, gt(or(mload(add(pairs, 512)), mload(add(pairs, 544))), 0))
+            ok := and(ok, gt(mload(add(pairs, 608)), 0))
             ok := and(ok, staticcall(gas(), 8, pairs, 768, 0, 32))
             ok := and(ok, eq(returndatasize(), 32))
             valid := and(ok, eq(mload(0), 1))

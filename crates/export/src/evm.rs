@@ -97,7 +97,7 @@ pub fn solidity_with(key: &KeyPoints, name: &str, interface: Interface) -> Strin
 const CODE_BYTES_MAX: usize = 24_576;
 
 /// The code of the contract of [`solidity`] without its signals. `solar` needs up to 600 less.
-const FIXED_CODE_BYTES: usize = 2_850;
+const FIXED_CODE_BYTES: usize = 2_975;
 
 /// The code that each public signal adds: the digits of its point, and 9 bytes of instructions for
 /// each of the point's words. `solar` needs about 20 more to decode an array of fixed length.

@@ -463,7 +463,7 @@ fn the_estimate_of_a_contracts_size_follows_the_compiled_code() {
 
 #[test]
 fn a_contract_that_is_too_large_gets_a_warning() {
-    for (curve, max) in [(Curve::Bls12_381, 164), (Curve::Bn254, 264)] {
+    for (curve, max) in [(Curve::Bls12_381, 163), (Curve::Bn254, 263)] {
         let mut key = fixtures::example(curve).key;
         key.ic.resize(1 + max, key.alpha.clone());
         assert_eq!(size_warning(&key), None);
