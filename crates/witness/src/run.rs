@@ -13,8 +13,8 @@ use crate::{CodeCache, GeneratorError, Limits, STACK, field, no_thread};
 const STACK_OF_HOST: usize = 1 << 20;
 
 const OF_STACK: &str = "its stack runs past the end of its memory, as it does in snarkjs; circom's \
-    code copies a function's arrays before it makes room for them, so pass smaller arrays, or use \
-    circom's C++ generator";
+    code copies a function's arguments before it makes room for them, so pass smaller arrays, \
+    recurse less deeply, or use circom's C++ generator";
 
 pub(crate) struct Runner {
     wasm: Arc<[u8]>,
