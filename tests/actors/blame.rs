@@ -139,8 +139,12 @@ async fn the_valid_proof_of_another_task_is_refused_and_its_worker_is_blamed() {
             assert_eq!(cause.kind, FailureKind::InvalidProof);
         }
         assert_eq!(site.paused(&cheat).await, "invalid_proof");
-        // This worker proves the task, and cheats in the next round.
         cheat.drain().await.unwrap();
+        // The pause follows the failure's commit, so another lease can come between them.
+        if let Some(lease) = site.rig.view(task).await.task.lease() {
+            cheat.report((task, lease.attempt), News::GivenBack).await.unwrap();
+        }
+        // This worker proves the task, and cheats in the next round.
         cheat = Hand::join(&site.rig, &format!("next-{}", outputs.len()), 1).await;
         let assignment = cheat.assignment().await;
         cheat.report(lease_of(&assignment), proven(site.proof(assignment))).await.unwrap();
