@@ -315,3 +315,9 @@ witness:
   # Rewrite circom's generators, so that they compile and run faster. `false` runs them unchanged.
   # The witnesses are the same.
   rewrite: true
+
+# ARM processors. Others ignore this section.
+arm:
+  # Prove on BN254 with the vector instructions NEON, unless `prover.instructions` is `portable`. If
+  # not set, a short timing at start decides.
+  # neon:

@@ -15,18 +15,19 @@ command -v valgrind > /dev/null || { echo "missing: valgrind (Debian package val
 # The tests of the kernels are ignored unless they are asked for.
 kernels=" $(./scripts/kernels.sh | xargs) "
 [[ "$kernels" == *" with_avx2 "* ]] || { echo "the processor has no AVX2, so no kernel can be checked" >&2; exit 1; }
-ifma=()
-if [[ "$kernels" != *" with_ifma "* ]]; then
-    ifma=(--skip with_ifma)
-    echo "the tests with_ifma are skipped: they need a processor with AVX-512 IFMA"
-fi
+lacking=()
+for kernel in with_avx512 with_ifma; do
+    if [[ "$kernels" == *" $kernel "* ]]; then continue; fi
+    lacking+=(--skip "$kernel")
+    echo "the tests $kernel are skipped: the processor lacks their instructions"
+done
 RUSTC_BOOTSTRAP=1 RUSTFLAGS="-Zsanitizer=address" cargo test --locked --release --target "$host" \
-    -p zkpnet-poseidon -p zkpnet-algebra --lib -- --include-ignored "${ifma[@]}" \
+    -p zkpnet-poseidon -p zkpnet-algebra --lib -- --include-ignored "${lacking[@]}" \
     field:: simd:: msm:: ntt:: pairing:: scalars:: hashed_together
 
 triple="${host^^}"
 export "CARGO_TARGET_${triple//-/_}_RUNNER=valgrind --quiet --error-exitcode=9"
 # Valgrind is a hundred times slower, so this leaves out tests with thousands of points, and
 # those of the bounds, which run no assembly.
-PROPTEST_CASES=2 cargo test --locked -p zkpnet-algebra --lib -- --include-ignored --skip with_ifma \
+PROPTEST_CASES=2 cargo test --locked -p zkpnet-algebra --lib -- --include-ignored --skip with_avx512 --skip with_ifma \
     --skip ::bounds field:: simd:: scalars:: msm::endomorphism msm::tests::edge msm::tests::repeated

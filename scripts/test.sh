@@ -70,6 +70,7 @@ unless with_solc "solc on the PATH" has_solc
 unless with_aarch64 "--long" test -n "$long"
 unless with_kubernetes "--long" test -n "$long"
 unless with_avx2 "a processor with AVX2 and FMA" grep with_avx2 <(scripts/kernels.sh)
+unless with_avx512 "a processor with AVX-512" grep with_avx512 <(scripts/kernels.sh)
 unless with_ifma "a processor with AVX-512 IFMA" grep with_ifma <(scripts/kernels.sh)
 unless with_public_ptau "the paths of published .ptau files in PUBLIC_PTAU" test -n "${PUBLIC_PTAU:-}"
 unless writes_the_fixture "a new format, and are started by hand" false

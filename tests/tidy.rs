@@ -447,7 +447,9 @@ const UNSAFE: &[&str] = &[
     "crates/algebra/src/simd/ifma/memory.rs",
     "crates/algebra/src/simd/ifma254/memory.rs",
     "crates/algebra/src/simd/fma/memory.rs",
-    "crates/algebra/src/simd/fma254/memory.rs",
+    // The operations of vectors.
+    "crates/algebra/src/simd/fma254/x86.rs",
+    "crates/algebra/src/simd/fma254/neon.rs",
     // Products of vectors, in assembly.
     "crates/algebra/src/simd/fma/product.rs",
     "crates/algebra/src/simd/fma254/product.rs",

@@ -10,7 +10,7 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any, TypeVar
 
-from programs import ENVIRONMENT, run
+from programs import ENVIRONMENT, INSTRUCTIONS, run
 from results import Cost
 
 CIRCUIT = "measured"
@@ -53,7 +53,7 @@ class Cluster:
     def start(self, role: str, port: int, settings: dict[str, str]) -> None:
         common = {"HTTP__HOST": HOST, "HTTP__PORT": str(port), "STORAGE__DATA_DIR": str(self.home / role)}
         environment = {f"ZKPNET_{name}": value for name, value in (common | settings).items()}
-        environment["HOME"] = str(self.home)
+        environment |= {"HOME": str(self.home), **INSTRUCTIONS}
         with (self.home / f"{role}.log").open("w") as log:
             self.processes[role] = subprocess.Popen([self.zkpnet, role], env=environment, stdout=log, stderr=log)
         check = [self.zkpnet, "healthcheck", "--ready", "--server", f"http://{HOST}:{port}"]

@@ -24,10 +24,13 @@ with an empty cache and with a filled one, and the baseline after the generator 
 
 A task runs on a coordinator and a worker. Its CPU time is that of both, and its peak is the worker's.
 Its wall time is that of `zkpnet task prove --wait`. The first task after a restart of both processes
-is the median of three restarts.
+is the median of --restarts. With --restarts 0, the peak includes the worker's first download of the key.
+ZKPNET_PROVER__INSTRUCTIONS is the only setting that is passed on to zkpnet.
 
-All provers take turns in shuffled rounds, and every proof is verified. The table has the median and
-the range of the rounds' ratios. Peaks below about 25 MiB show only if GNU time is installed.
+All provers take turns in shuffled rounds, and every proof is verified. A cell has the median and the
+range of the rounds' ratios, the median CPU time, and the peak. Peaks below about 25 MiB show only if
+GNU time is installed. A summary has the median and the worst case over the circuits. With more than
+four circuits, the picture shows only that summary.
 """
 
 import argparse
@@ -44,10 +47,10 @@ from pathlib import Path
 from circuits import CARGO_KEY_MAKER, ROOT, ensure_key, ensure_prepared_key, generate, has_generator, lack
 from measure import NODE, Peers, measure
 from picture import picture
-from programs import GNU_TIME, run
-from results import Results, joined, load, save
+from programs import GNU_TIME, INSTRUCTIONS, run
+from results import OLDER, Results, joined, load, save
 from synthetic import SHAPES
-from table import table
+from table import tables
 
 SIZES = "dense:16,bits:18,bits:20,bits:21"
 POWERS = range(6, 24)
@@ -92,7 +95,9 @@ def command_line() -> argparse.Namespace:
     add("folder", type=Path, nargs="?", metavar="FOLDER")
     add("--peer", type=peer, action="append", metavar="NAME=COMMAND")
     add("--zkpnet", default="zkpnet", metavar="PROGRAM")
+    add("--older", type=installed, metavar="PROGRAM", help="an older zkpnet, to measure in the same rounds")
     add("--rounds", type=int, default=9)
+    add("--restarts", type=int, default=3, help="how often to time the first task after a restart (default: 3)")
     add("--sizes", type=sizes, metavar="SHAPE:N,…", help=f"the circuits to generate (default: {SIZES})")
     add("--keep", type=Path, metavar="FOLDER", help="keep generated circuits and their keys here, and reuse them")
     add("--key-maker", type=installed, metavar="PROGRAM", help="zkpnet-groth16's example `circom`, if it is built")
@@ -102,7 +107,8 @@ def command_line() -> argparse.Namespace:
     add("--show", type=Path, nargs="+", metavar="FILE", help="show the results of --json, without measuring")
     options = parser.parse_args()
     if options.show:
-        if options.folder or options.peer or options.sizes or options.keep or options.prepare or options.json:
+        measuring = ("folder", "peer", "older", "sizes", "keep", "prepare", "json")
+        if any(getattr(options, name) for name in measuring):
             parser.error("--show measures nothing, and only goes with --picture")
         return options
     if not options.peer or options.rounds < 1:
@@ -131,6 +137,7 @@ def given_circuits(folder: Path) -> list[Path]:
 def setup(zkpnet: str, peers: Peers) -> list[str]:
     models = re.findall(r"^model name\s*: (.*)", Path("/proc/cpuinfo").read_text(), re.MULTILINE)
     lines = [f"{models[0] if models else platform.machine()}, cores: {len(os.sched_getaffinity(0))}"]
+    lines += [f"{name}={value}" for name, value in INSTRUCTIONS.items()]
     version = run([zkpnet, "--version"], ROOT).splitlines()[0]
     for name, command in {version: [zkpnet], **peers}.items():
         with open(command[0], "rb") as program:
@@ -147,7 +154,8 @@ def compare(options: argparse.Namespace, scratch: Path) -> Results:
     else:
         parent = (options.keep or scratch).absolute()
         circuits = [generate(shape, power, parent) for shape, power in options.sizes or sizes(SIZES)]
-    results = Results(next(iter(peers)), setup(options.zkpnet, peers), {})
+    older = {f"{OLDER}zkpnet": [options.older]} if options.older else {}
+    results = Results(next(iter(peers)), setup(options.zkpnet, older | peers), {})
     if NODE and any(map(has_generator, circuits)):
         results.setup.append(f"Node {run([NODE, '--version'], ROOT).strip()}")
     for circuit in circuits:
@@ -155,7 +163,8 @@ def compare(options: argparse.Namespace, scratch: Path) -> Results:
         if options.prepare:
             ensure_prepared_key(circuit, options.zkpnet)
         print(f"measuring {circuit.name}", file=sys.stderr)
-        results.circuits[circuit.name] = measure(circuit, options.zkpnet, peers, options.rounds)
+        measured = measure(circuit, options.zkpnet, options.older, peers, options.rounds, options.restarts)
+        results.circuits[circuit.name] = measured
         # A failure on a later circuit then loses nothing.
         if options.json:
             save(results, options.json)
@@ -169,7 +178,7 @@ def main() -> None:
     else:
         with tempfile.TemporaryDirectory() as scratch:
             results = compare(options, Path(scratch))
-    print(table(results), "", *results.setup, sep="\n")
+    print(tables(results), "", *results.setup, sep="\n")
     if options.picture:
         options.picture.write_text(picture(results), encoding="utf-8")
 

@@ -6,17 +6,17 @@ import tempfile
 from collections.abc import Callable
 from contextlib import ExitStack
 from functools import partial
+from itertools import product
 from pathlib import Path
 from statistics import median
 
 from circuits import ROOT, has_generator
 from cluster import cluster
 from programs import Command, cost_of, run, whole_process
-from results import FIRST_FULLPROVE, SECOND_FULLPROVE, Cost, Measured, Start, command_with, task_with
+from results import FIRST_FULLPROVE, OLDER, SECOND_FULLPROVE, Cost, Measured, Start, command_with, task_with
 
 KEYS = {"key as imported": "circuit.zkey", "prepared key": "prepared.zkey"}
 NODE = shutil.which("node")
-RESTARTS = 3
 
 Peers = dict[str, list[str]]
 Turn = Callable[[], Cost]
@@ -30,14 +30,18 @@ def take_turns(turns: dict[str, Turn], rounds: int) -> dict[str, list[Cost]]:
     return costs
 
 
-def from_inputs(circuit: Path, zkpnet: str, peers: Peers, folder: Path) -> dict[str, Turn]:
+def from_inputs(circuit: Path, versions: dict[str, str], peers: Peers, folder: Path) -> dict[str, Turn]:
     """The commands that lead from the JSON inputs to `proof.json` and `public.json` in the folder."""
     inputs, key, witness = circuit / "input.json", circuit / "circuit.zkey", folder / "generated.wtns"
     baseline = next(iter(peers))
 
-    def fullprove(cache: str) -> Cost:
+    def fullprove(zkpnet: str, cache: str) -> Cost:
         files = (inputs, circuit / "circuit.wasm", key, "proof.json", "public.json")
         return cost_of([zkpnet, "groth16", "fullprove", *files], folder, XDG_CACHE_HOME=cache)
+
+    def with_copy(zkpnet: str, cache: str) -> Cost:
+        # A cache counts its runs, so each round needs the same one anew.
+        return fullprove(zkpnet, shutil.copytree(cache, tempfile.mkdtemp(dir=folder), dirs_exist_ok=True))
 
     def then_baseline(generator: Command) -> Cost:
         first = cost_of([*generator, witness], folder)
@@ -45,10 +49,14 @@ def from_inputs(circuit: Path, zkpnet: str, peers: Peers, folder: Path) -> dict[
         witness.unlink()
         return Cost(first.seconds + second.seconds, max(first.peak_mib, second.peak_mib))
 
-    turns: dict[str, Turn] = {
-        FIRST_FULLPROVE: lambda: fullprove(tempfile.mkdtemp(dir=folder)),
-        SECOND_FULLPROVE: partial(fullprove, tempfile.mkdtemp(dir=folder)),
-    }
+    turns: dict[str, Turn] = {}
+    for prefix, zkpnet in versions.items():
+        empty, used = tempfile.mkdtemp(dir=folder), tempfile.mkdtemp(dir=folder)
+        fullprove(zkpnet, used)
+        for name in ("public.json", "proof.json"):
+            (folder / name).unlink()
+        turns[prefix + FIRST_FULLPROVE] = partial(with_copy, zkpnet, empty)
+        turns[prefix + SECOND_FULLPROVE] = partial(with_copy, zkpnet, used)
     if NODE:
         script = ROOT / "benches/witness/node.js"
         turns[f"Node's generator, then {baseline}"] = partial(then_baseline, [NODE, script, circuit, "--write"])
@@ -57,7 +65,9 @@ def from_inputs(circuit: Path, zkpnet: str, peers: Peers, folder: Path) -> dict[
     return turns
 
 
-def measure(circuit: Path, zkpnet: str, peers: Peers, rounds: int) -> Measured:
+def measure(circuit: Path, zkpnet: str, older: str | None, peers: Peers, rounds: int, restarts: int) -> Measured:
+    versions = {"": zkpnet, OLDER: older} if older else {"": zkpnet}
+    keys = {kind: circuit / name for kind, name in KEYS.items() if (circuit / name).exists()}
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         original = circuit / "circuit.zkey"
@@ -81,21 +91,21 @@ def measure(circuit: Path, zkpnet: str, peers: Peers, rounds: int) -> Measured:
 
         turns = {name: cold(command, original) for name, command in peers.items()}
         starts = {}
-        for kind, key in ((kind, circuit / name) for kind, name in KEYS.items() if (circuit / name).exists()):
-            service = stack.enter_context(cluster(zkpnet, folder / key.stem))
+        for (prefix, program), (kind, key) in product(versions.items(), keys.items()):
+            service = stack.enter_context(cluster(program, folder / (prefix + key.stem)))
             constraints = service.add([key, *others])
             estimate_mib = service.estimate_and_prove(inputs)
             task = partial(verified, partial(service.task, inputs, folder))
             first_tasks = []
-            for _ in range(RESTARTS):
+            # The older version restarts too, because a restart resets the worker's peak.
+            for _ in range(restarts):
                 service.restart()
                 first_tasks.append(task().seconds)
-            starts[kind] = Start(median(first_tasks), estimate_mib)
-            turns[task_with(kind)] = task
-            turns[command_with(kind)] = cold([zkpnet, "groth16", "prove"], key)
+            if prefix != OLDER:
+                starts[kind] = Start(median(first_tasks) if first_tasks else None, estimate_mib)
+            turns[prefix + task_with(kind)] = task
+            turns[prefix + command_with(kind)] = cold([program, "groth16", "prove"], key)
         if has_generator(circuit):
-            for name, turn in from_inputs(circuit, zkpnet, peers, folder).items():
+            for name, turn in from_inputs(circuit, versions, peers, folder).items():
                 turns[name] = partial(verified, turn)
-            # This run fills the cache, so it does not count.
-            turns[SECOND_FULLPROVE]()
         return Measured(constraints, inputs.name, take_turns(turns, rounds), starts)

@@ -1,11 +1,11 @@
-"""The results as an SVG picture: a group of bars for each circuit."""
+"""The results as an SVG picture: a group of bars for each circuit, or a summary of many circuits."""
 
 from html import escape
 from itertools import cycle
 from math import ceil
 from statistics import median
 
-from results import FIRST_FULLPROVE, SECOND_FULLPROVE, Results, command_with, task_with
+from results import FIRST_FULLPROVE, OLDER, SECOND_FULLPROVE, SIDE_BY_SIDE_MAX, Results, command_with, task_with
 
 # The picture has no background. So its colours must suit both light and dark pages.
 INK = "#767f89"
@@ -29,14 +29,30 @@ def box(x: float, y: float, width: float, height: float, colour: str) -> str:
     return f'<rect x="{x:.0f}" y="{y:.1f}" width="{width:.0f}" height="{height:.1f}" rx="2" fill="{colour}"/>'
 
 
+def groups_of_bars(results: Results, provers: list[str]) -> dict[tuple[str, str], dict[str, float]]:
+    """The provers' ratios, by the two lines of a group's caption."""
+    medians = {prover: results.medians(prover, results.baseline) for prover in provers}
+    if len(results.circuits) <= SIDE_BY_SIDE_MAX:
+        return {
+            (name, f"{circuit.constraints:,} constraints"): {
+                prover: ratios[name] for prover, ratios in medians.items() if name in ratios
+            }
+            for name, circuit in results.circuits.items()
+        }
+    # A summary of only some circuits cannot be compared with the other bars.
+    complete = {prover: ratios.values() for prover, ratios in medians.items() if len(ratios) == len(results.circuits)}
+    size = f"of {len(results.circuits)} circuits"
+    return {
+        ("median", size): {prover: median(ratios) for prover, ratios in complete.items()},
+        ("worst case", size): {prover: max(ratios) for prover, ratios in complete.items()},
+    }
+
+
 def picture(results: Results) -> str:
     baseline, spare = results.baseline, cycle(PEER_COLOURS)
-    colours = {name: OUR_COLOURS.get(name) or next(spare) for name in results.provers() if name != baseline}
-    colours = {baseline: INK, **colours}
-    groups = {
-        name: {prover: median(circuit.ratios(prover, baseline)) for prover in colours if prover in circuit.rounds}
-        for name, circuit in results.circuits.items()
-    }
+    groups = groups_of_bars(results, [name for name in results.provers() if not name.startswith(OLDER)])
+    shown = dict.fromkeys(name for bars in groups.values() for name in bars)
+    colours = {name: INK if name == baseline else OUR_COLOURS.get(name) or next(spare) for name in shown}
     # A page shrinks a wide picture until nobody can read it. So the groups wrap into rows.
     group_width = len(colours) * BAR + GAP
     rows = ceil(len(groups) / max(1, (WIDTH_MAX - 2 * MARGIN) // group_width))
@@ -53,7 +69,7 @@ def picture(results: Results) -> str:
 
     ground = y - LINE
     scale = PLOT_HEIGHT / max(ratio for bars in groups.values() for ratio in bars.values())
-    for place, (name, bars) in enumerate(groups.items()):
+    for place, ((name, size), bars) in enumerate(groups.items()):
         if place % per_row == 0:
             ground += 3 * LINE + PLOT_HEIGHT
             parts.append(f'<path d="M{MARGIN} {ground}H{width - MARGIN}" stroke="{INK}"/>')
@@ -62,7 +78,6 @@ def picture(results: Results) -> str:
             left, top = middle + BAR * (number - len(bars) / 2), ground - scale * ratio
             parts.append(box(left + 2, top, BAR - 4, ground - top, colours[prover]))
             parts.append(text(left + BAR / 2, top - 5, f"{ratio:.2f}", ' font-size="11" text-anchor="middle"'))
-        size = f"{results.circuits[name].constraints:,} constraints"
         parts.append(text(middle, ground + LINE, name, ' font-weight="600" text-anchor="middle"'))
         parts.append(text(middle, ground + LINE + 16, size, ' font-size="11" text-anchor="middle"'))
 

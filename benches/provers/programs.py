@@ -9,8 +9,9 @@ from pathlib import Path
 
 from results import Cost
 
+INSTRUCTIONS = {name: value for name, value in os.environ.items() if name == "ZKPNET_PROVER__INSTRUCTIONS"}
 # The keys of a benchmark may come without a ceremony. Other settings would name another service.
-ENVIRONMENT = {"PATH": os.environ.get("PATH", ""), "ZKPNET_ALLOW_TEST_KEY": "1"}
+ENVIRONMENT = {"PATH": os.environ.get("PATH", ""), "ZKPNET_ALLOW_TEST_KEY": "1", **INSTRUCTIONS}
 PLACEHOLDERS = ("{zkey}", "{witness}", "{proof}", "{public}")
 GNU_TIME = shutil.which("time")
 

@@ -4,9 +4,14 @@ import json
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
+from statistics import median
 
 FIRST_FULLPROVE = "zkpnet groth16 fullprove, first run ever"
 SECOND_FULLPROVE = "zkpnet groth16 fullprove, second run"
+OLDER = "older "
+"""What the names of an older zkpnet's rows begin with."""
+SIDE_BY_SIDE_MAX = 4
+"""More circuits than this do not fit the width of a page."""
 
 
 @dataclass(frozen=True)
@@ -22,7 +27,8 @@ class Cost:
 class Start:
     """What a cluster shows before the rounds."""
 
-    first_task_seconds: float
+    first_task_seconds: float | None
+    """None without restarts."""
     estimate_mib: int
 
 
@@ -54,6 +60,14 @@ class Results:
 
     def provers(self) -> list[str]:
         return list(dict.fromkeys(name for circuit in self.circuits.values() for name in circuit.rounds))
+
+    def medians(self, prover: str, baseline: str) -> dict[str, float]:
+        """The median of the rounds' ratios, for each circuit that both provers ran on."""
+        return {
+            name: median(circuit.ratios(prover, baseline))
+            for name, circuit in self.circuits.items()
+            if prover in circuit.rounds and baseline in circuit.rounds
+        }
 
 
 def task_with(kind_of_key: str) -> str:

@@ -37,7 +37,8 @@ impl LoadArgs {
             CA_VARIABLE,
             zkpnet_prover::environment::ALLOW_TEST_KEY,
             zkpnet_prover::environment::KEY_CACHE_MIB,
-            zkpnet_offline::cache::VARIABLE,
+            zkpnet_prover::environment::GENERATOR_CACHE,
+            zkpnet_prover::environment::NO_CACHE,
         ] {
             request.env.remove(&OsString::from(name));
         }

@@ -471,6 +471,14 @@ section! {
     rewrite: bool = Same("true"), Type, Roles::KEYS;
 }
 
+section! {
+    /// ARM processors. Others ignore this section.
+    ArmConfig = "arm"
+    /// Prove on BN254 with the vector instructions NEON, unless `prover.instructions` is
+    /// `portable`. If not set, a short timing at start decides.
+    neon: Option<bool> = Unset, Type, Roles::KEYS;
+}
+
 /// Programs can construct a `Config`, so it gets no new field. `Loaded` has the sections after `;`.
 macro_rules! config {
     ($($(#[doc = $doc:literal])+ $field:ident: $ty:ident,)+; $($more:ident: $more_ty:ident,)+) => {
@@ -540,6 +548,7 @@ config! {
     shutdown: ShutdownConfig,
     ;
     witness: WitnessConfig,
+    arm: ArmConfig,
 }
 
 pub(crate) fn keys() -> impl Iterator<Item = &'static KeySpec> {

@@ -12,7 +12,7 @@ use metrics_exporter_prometheus::PrometheusHandle;
 use std::pin::Pin;
 use std::process::ExitCode;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::task::JoinError;
 use zkpnet_actors::runtime::Loops;
 use zkpnet_base::telemetry::liveness::LivenessProbes;
@@ -121,9 +121,10 @@ pub(super) fn watch_for_hangs(loops: &Loops, raft: &RaftService) {
 
 /// Applies the prover's settings that hold for the whole process. Of the configured vector
 /// instructions, only those that work are used.
-pub(super) fn configure_prover(Loaded { config, witness, .. }: &Loaded) {
+pub(super) fn configure_prover(Loaded { config, witness, arm, .. }: &Loaded) {
     zkpnet_prover::environment::set_rewrite(witness.rewrite);
-    for instructions in Instructions::from(config.prover.instructions).limit_process() {
+    let (limit, start) = (Instructions::from(config.prover.instructions), Instant::now());
+    for instructions in limit.limit_process_with_neon(arm.neon, &|| start.elapsed()) {
         tracing::warn!(instructions, "these give wrong results on this machine, and are not used");
     }
     tracing::info!(instructions = Instructions::best_name(), "the prover's kernels are chosen");

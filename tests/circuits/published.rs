@@ -35,7 +35,8 @@ fn commands_give_the_published_witness_and_a_proof_in_both_forms() {
         command.env(REWRITE, rewrite).env("ZKPNET_ALLOW_TEST_KEY", "1").current_dir(&folder);
         said_with(code, &command.args(line.split(' ')).output().unwrap())
     };
-    for (rewrite, cached) in [("true", (2, 0)), ("false", (2, 2))] {
+    // Such small circuits are interpreted, unless they must run unchanged.
+    for (rewrite, cached) in [("true", (0, 0)), ("false", (0, 2))] {
         run(0, rewrite, "wtns calculate circuit2.wasm");
         assert!(
             fs::read(path("witness.wtns")).unwrap() == fs::read(published("witness.wtns")).unwrap()

@@ -33,10 +33,12 @@ fn with_aarch64_a_coordinator_and_a_worker_do_the_main_job() {
     let founds = Entrance::Founds(&places);
     let coordinator = lab.coordinator_of(emulated(), &places[0], &founds, &long_leases());
     // A configuration for x86-64 must work unchanged.
-    let for_x86 = [("ZKPNET_PROVER__INSTRUCTIONS", "avx2".to_owned())];
-    let (worker, _) = lab.worker_of(emulated(), "worker-1", &places, &for_x86);
+    let for_x86 = ("ZKPNET_PROVER__INSTRUCTIONS", "avx2".to_owned());
+    let settings = [for_x86, ("ZKPNET_ARM__NEON", "true".to_owned())];
+    let (worker, _) = lab.worker_of(emulated(), "worker-1", &places, &settings);
     lab.ready(&places[0]);
     main_job(&service(&lab, &places[0]));
+    assert!(worker.said().contains("NEON") && !worker.said().contains("wrong results"));
     for process in [worker, coordinator] {
         assert!(!process.said().contains(CANARY), "an input is in the log");
         process.stop();

@@ -1,5 +1,6 @@
 //! The comparison of provers runs, and accepts no false proof. No time is checked here.
 
+use serde_json::json;
 use std::fs::{self, File};
 use std::path::Path;
 use std::process::{Command, Output};
@@ -89,9 +90,12 @@ fn generated_circuits_are_measured_and_their_results_can_be_shown_again() {
     let peer = format!("a <peer>={swapped} '{}' {places}", program());
     // A test cannot start cargo. So this key maker copies a key that the test makes, if it exists.
     write_script(&folder.join("maker"), r#"cp "$1.key" "$2""#);
-    for (shape, constraints) in [("dense", 120.0), ("bits", 80.0)] {
+    write_script(&folder.join("older"), &format!(r#"exec '{}' "$@""#, program()));
+    for (shape, constraints, more) in
+        [("dense", 120.0, "--restarts 1"), ("bits", 80.0, "--restarts 0 --older ./older")]
+    {
         let options = format!("--sizes {shape}:7 --keep kept --key-maker ./maker --rounds 1");
-        let measure = || compare(folder, &peer, &format!("{options} --json {shape}.json"));
+        let measure = || compare(folder, &peer, &format!("{options} {more} --json {shape}.json"));
         let refusal = said_with(1, &measure());
         assert!(refusal.contains("part-circuit.zkey failed"), "{refusal}");
         let circuit = folder.join(format!("kept/{shape}-2^7"));
@@ -100,6 +104,8 @@ fn generated_circuits_are_measured_and_their_results_can_be_shown_again() {
         let table = said_with(0, &measure());
         assert_eq!(table.matches("making ").count(), 1, "only the key is new: {table}");
         assert_eq!(figures(&table, "constraints"), [constraints]);
+        assert_eq!(table.contains("| first task over"), shape == "dense", "{table}");
+        assert_eq!(table.contains("| older zkpnet, warm task"), shape == "bits", "{table}");
     }
 
     let show = |files: [&str; 2]| {
@@ -114,6 +120,33 @@ fn generated_circuits_are_measured_and_their_results_can_be_shown_again() {
     assert!(picture.contains(">a &lt;peer&gt;</text>"), "{picture}");
     let refusal = said_with(1, &show(["bits.json", "bits.json"]));
     assert!(refusal.contains("several files have results for bits-2^7"), "{refusal}");
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn many_circuits_are_summarised_by_their_median_and_worst_case() {
+    let temporary = tempfile::tempdir().unwrap();
+    let folder = temporary.path();
+    let cost = |seconds: u32| json!([{"seconds": seconds, "peak_mib": 1}]);
+    let mut results = json!({"baseline": "peer", "setup": []});
+    for (name, seconds) in [("a", 1), ("b", 9), ("c", 2), ("d", 4), ("e", 3)] {
+        let rounds = json!({"peer": cost(10), "zkpnet": cost(seconds), "older zkpnet": cost(5)});
+        results["circuits"][name] =
+            json!({"constraints": 1, "task_input": "", "rounds": rounds, "starts": {}});
+    }
+    fs::write(folder.join("many.json"), results.to_string()).unwrap();
+    let words = ["--picture", "many.svg", "--show", "many.json"];
+    let tables = said_with(0, &script("provers/compare.py", folder, &words));
+    for row in [
+        "| zkpnet | 0.30 (0.30–0.30), 3.00 s, 1 MiB |",
+        "| zkpnet | 5 | 0.30 | 0.90 (b) |",
+        "| zkpnet, over the older one | 5 | 0.60 | 1.80 (b) |",
+    ] {
+        assert!(tables.contains(row), "{tables}");
+    }
+    let picture = fs::read_to_string(folder.join("many.svg")).unwrap();
+    // The peer and zkpnet each have an entry in the legend, a median and a worst case.
+    assert_eq!(picture.matches("<rect").count(), 6, "{picture}");
 }
 
 #[test]

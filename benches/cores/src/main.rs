@@ -28,6 +28,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let chosen = arguments.map(|it| it.parse().map(std::num::NonZeroUsize::get));
     let chosen = chosen.collect::<Result<Vec<_>, _>>()?;
     let loader = Loader::new(folder.join("circuit.zkey")).test_keys(TestKeys::Allow);
+    let loader = loader.compile_lazily(false);
     let (loader, inputs) = match folder.join("circuit.wasm") {
         wasm if wasm.exists() => (loader.wasm(wasm), "input.json"),
         _ => (loader, "circuit.wtns"),

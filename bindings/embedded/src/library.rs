@@ -28,6 +28,8 @@ const LIMITS: Limits = Limits {
 pub struct Library {
     keys: Cache<Key>,
     generators: Cache<KeylessCalculator>,
+    /// Whether compiled generators are kept on disk.
+    uses_cache: bool,
     verifying_keys: Cache<VerifyingKey>,
     pub(crate) semaphore: Semaphore,
 }
@@ -58,7 +60,7 @@ impl Library {
             Error::Other(format!("{KEY_CACHE_MIB}: expected a whole number, found {text:?}"))
         })?;
         // Faulty instructions are left out without a warning, because a library prints nothing.
-        let _ = environment::instructions().map_err(Error::Other)?.limit_process();
+        environment::limit_process().map_err(Error::Other)?;
         let pool = rayon::ThreadPoolBuilder::new().thread_name(|number| format!("zkpnet-{number}"));
         // rayon tries only once.
         pool.build_global().map_err(|_| {
@@ -68,6 +70,7 @@ impl Library {
         })?;
         Ok(Self {
             keys: Cache::new(u64::from(mib) << 20),
+            uses_cache: environment::is_set(environment::GENERATOR_CACHE),
             generators: Cache::new(256 << 20),
             verifying_keys: Cache::new(16 << 20),
             // A proof keeps about four threads busy. One more fills the gaps.
@@ -125,7 +128,7 @@ impl Library {
             let mut module = vec![0; file.length as usize];
             let read = file.reader()?.read_exact(&mut module);
             read.map_err(|error| LoadError::from_system("wasm", error))?;
-            Ok(KeylessCalculator::load(&Source::bytes(module), LIMITS, None)?)
+            Ok(KeylessCalculator::load(&Source::bytes(module), LIMITS, self.uses_cache)?)
         })
     }
 

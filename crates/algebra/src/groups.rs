@@ -4,7 +4,7 @@
 
 use std::ops::{Add, Mul};
 
-use crate::curve::{Affine, Curve, bls12_381, bn254};
+use crate::curve::{Affine, Curve, Xyzz, bls12_381, bn254};
 use crate::msm::MsmCurve;
 use crate::ntt::Scalar;
 
@@ -42,6 +42,14 @@ pub trait Group<F>: MsmCurve {
     fn identity() -> Self::Projective {
         Self::projective(Self::point(&Affine::INFINITY))
     }
+}
+
+/// The generator times 1, 3, 9 and so on. No two sums of different ones are equal or opposite, so a
+/// kernel leaves none of their additions to the portable code.
+pub(crate) fn powers_of_three<F, C: Group<F>>(len: usize) -> Vec<Affine<C::Field>> {
+    let first = Xyzz::from_affine(&C::coordinates(&C::generator().into()));
+    let powers = std::iter::successors(Some(first), |point| Some(point.double().add(point)));
+    Xyzz::all_to_affine(&Vec::from_iter(powers.take(len)))
 }
 
 /// Implements [`Group`] with a library's projective point, and its trait that has the generator.

@@ -1,16 +1,18 @@
 //! The vector instructions that the process may use. `self_check` chooses them.
 
-use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 
 /// The fastest [`Instructions`] that may be used.
 static LIMIT: AtomicU8 = AtomicU8::new(Instructions::Best as u8);
+/// Whether NEON may be used within that limit. The tests of this crate always use it.
+pub(crate) static NEON: AtomicBool = AtomicBool::new(cfg!(test));
 
 /// Which of the processor's instructions to use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Instructions {
     /// The fastest instructions that the processor has, within [`Instructions::limit_process`].
     Best,
-    /// At most AVX2 and FMA, even if the processor has more.
+    /// At most AVX2 and FMA, even if the processor has more. On ARM, the same as `Best`.
     Avx2,
     /// No vector instructions, even if the processor has them.
     Portable,

@@ -5,14 +5,14 @@
 //! - [`field`] and [`curve`] have elements and points, one at a time. They call `blst` for
 //!   BLS12-381, and arkworks for BN254.
 //! - `simd` has the vector kernels, which compute eight elements at a time. `kernels` selects one,
-//!   and `self_check` compares it with the portable code.
+//!   and `self_check` compares it with the portable code. On ARM, `neon` also times both.
 //! - [`msm`] is the multi-scalar multiplication, and [`ntt`] the number-theoretic transform.
 //!
 //! Every call blocks, and computes on the rayon pool in which it is made. None of this runs in
 //! constant time.
 
 #![allow(clippy::len_without_is_empty, reason = "the crate has only what the prover calls")]
-#![cfg_attr(not(target_arch = "x86_64"), allow(unused, reason = "no kernel uses the vector code"))]
+#![cfg_attr(not(target_arch = "x86_64"), allow(unused, reason = "only x86-64 has all kernels"))]
 
 pub mod curve;
 pub mod field;
@@ -21,6 +21,7 @@ mod instructions;
 mod kernels;
 mod memory;
 pub mod msm;
+mod neon;
 pub mod ntt;
 pub mod parallel;
 mod prefetch;

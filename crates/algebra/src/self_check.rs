@@ -1,29 +1,36 @@
 //! Chooses the fastest kernels that compute the same as the portable code, on both curves.
 
 use std::iter::successors;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use ark_bls12_381::Bls12_381;
 use ark_bn254::Bn254;
 
-use crate::Instructions;
-use crate::curve::Xyzz;
 use crate::field::Integer;
-use crate::groups::{Group, Groups};
+use crate::groups::{Group, Groups, powers_of_three};
+use crate::instructions::NEON;
 use crate::kernels::with_kernel;
 use crate::msm::Bases;
 use crate::ntt::{Domain, Scalar};
 use crate::wiped::Wiped;
+use crate::{Instructions, neon};
 
 /// Enough for several vectors in a batch of runs, and then in one of pairs.
 const POINTS: usize = 72;
 /// Enough for four layers above the leaves of an NTT, whose bounds differ.
 const ROWS: usize = 1024;
+/// Enough for the work before, between and after NTTs.
+const FEW_ROWS: usize = 64;
+/// The portable code's [`ntt_checksum`] on BN254 and BLS12-381. Computing it would take most of
+/// the check's time.
+const NTT_CHECKSUMS: [u64; 2] = [10_505_548_384_784_504_202, 3_177_800_296_929_479_098];
 
 impl Instructions {
     /// Names the vector instructions that [`Instructions::Best`] stands for on this processor.
     #[must_use]
     pub fn best_name() -> &'static str {
-        with_kernel!(ark_bn254::Fq, Self::Best, |_, name| name).unwrap_or("no vector instructions")
+        kernel_name().unwrap_or("no vector instructions")
     }
 
     /// Limits all later work of this process to these instructions. Keys that are loaded keep
@@ -32,12 +39,42 @@ impl Instructions {
     /// The fastest remaining kernels are compared with the portable code, which takes a few
     /// milliseconds. Kernels that compute something else are excluded too, and their names are
     /// returned.
+    ///
+    /// On ARM, this excludes NEON. See [`Self::limit_process_with_neon`].
     #[must_use]
     pub fn limit_process(self) -> Vec<&'static str> {
-        self.first_working(|instructions| {
+        self.limit_process_with_neon(Some(false), &Duration::default)
+    }
+
+    /// As [`Self::limit_process`], but an ARM processor may use NEON on BN254.
+    ///
+    /// `setting` says whether it does. With `None`, NEON must clearly win a short timing. `clock`
+    /// gives the time since any fixed moment.
+    #[must_use]
+    pub fn limit_process_with_neon(
+        self,
+        setting: Option<bool>,
+        clock: &(dyn Fn() -> Duration + Sync),
+    ) -> Vec<&'static str> {
+        NEON.store(setting != Some(false), Ordering::Relaxed);
+        let mut keeps_neon = false;
+        let failed = self.first_working(|instructions| {
             instructions.set_as_limit();
-            passes(instructions).then_some(()).ok_or_else(Self::best_name)
-        })
+            let Some(name) = kernel_name() else { return Ok(()) };
+            // Outside of a pool, the check would start the global one before the program has
+            // configured it. Without a thread for it, the kernels of x86-64 are trusted.
+            let Ok(pool) = rayon::ThreadPoolBuilder::new().num_threads(1).build() else {
+                return Ok(());
+            };
+            pool.install(|| {
+                passes(instructions).then_some(()).ok_or(name)?;
+                keeps_neon =
+                    cfg!(target_arch = "aarch64") && neon::is_chosen(setting, neon::timer(clock));
+                Ok(())
+            })
+        });
+        NEON.store(keeps_neon, Ordering::Relaxed);
+        failed
     }
 
     /// Tries these instructions and then slower ones. Returns the names of those that failed.
@@ -53,50 +90,47 @@ impl Instructions {
     }
 }
 
-/// Without a thread for the check, the kernels are trusted.
+fn kernel_name() -> Option<&'static str> {
+    with_kernel!(ark_bn254::Fq, Instructions::Best, |_, name| name)
+}
+
 fn passes(instructions: Instructions) -> bool {
-    let check = || passes_on::<Bn254>(instructions) && passes_on::<Bls12_381>(instructions);
-    // Outside of a pool, the check would start the global one before the program has configured it.
-    let pool = || rayon::ThreadPoolBuilder::new().num_threads(1).build();
-    instructions == Instructions::Portable || pool().map_or(true, |pool| pool.install(check))
+    let has_bls12_381 = with_kernel!(blst_fp, instructions, |_, _| ()) == Some(());
+    passes_on::<Bn254>(instructions, NTT_CHECKSUMS[0])
+        && (!has_bls12_381 || passes_on::<Bls12_381>(instructions, NTT_CHECKSUMS[1]))
 }
 
-fn passes_on<G: Groups>(instructions: Instructions) -> bool {
-    msms_agree::<G::Fr, G::Group1>(instructions)
-        && msms_agree::<G::Fr, G::Group2>(instructions)
-        && ntts_agree::<G::Fr>(instructions)
+fn passes_on<G: Groups>(instructions: Instructions, checksum: u64) -> bool {
+    msm_is_right::<G::Fr, G::Group1>(instructions)
+        && msm_is_right::<G::Fr, G::Group2>(instructions)
+        && ntt_checksum::<G::Fr>(instructions) == Some(checksum)
 }
 
-fn msms_agree<F, C: Group<F>>(instructions: Instructions) -> bool {
-    // No two sums of different powers of 3 are equal or opposite. Such a pair would leave its batch
-    // to the portable adder.
-    let first = Xyzz::from_affine(&C::coordinates(&C::generator().into()));
-    let powers = successors(Some(first), |point| Some(point.double().add(point)));
-    let points: Vec<_> = powers.take(POINTS).map(Xyzz::to_affine).collect();
+fn msm_is_right<F: Scalar, C: Group<F>>(instructions: Instructions) -> bool {
+    let points = powers_of_three::<F, C>(POINTS);
     // Some of these have negative digits.
     let scalars: Vec<Integer> =
         (0..POINTS as u64).map(|i| [[3, 29, 5][i as usize % 3], 0, 0, 0]).collect();
-    let sum = |instructions| {
-        let bases = Bases::<C>::from_coordinates(POINTS, &|i| points[i], instructions);
-        C::coordinates(&bases.snapshot().msm(&scalars))
-    };
-    sum(instructions) == sum(Instructions::Portable)
+    let number = |number: u64| F::from_prime(number.into());
+    let multiple = scalars.iter().rfold(F::ZERO, |sum, it| sum + sum + sum + number(it[0]));
+    let bases = Bases::<C>::from_coordinates(POINTS, &|i| points[i], instructions);
+    C::projective(bases.snapshot().msm(&scalars)) == C::generator() * multiple
 }
 
-fn ntts_agree<F: Scalar>(instructions: Instructions) -> bool {
-    let values = |first: F| {
-        let values = successors(Some(first), |value| Some(*value * *value + F::half()));
-        Wiped::of(values.take(ROWS).collect(), F::ZERO)
-    };
-    let transformed = |instructions| {
-        let domain = Domain::<F>::for_rows(ROWS, instructions)?;
-        let factors = [values(F::psi(3)), values(F::psi(4))];
-        Some([
-            domain.quotient_numerator_on_coset(factors.clone()).to_vec(),
-            domain.product_derivative(factors).to_vec(),
-        ])
-    };
-    transformed(instructions) == transformed(Instructions::Portable)
+/// A change of any one word of the results changes the checksum.
+fn ntt_checksum<F: Scalar>(instructions: Instructions) -> Option<u64> {
+    let half = F::half();
+    let values = successors(Some(half), |value| Some(*value * *value + half));
+    let values: Vec<_> = values.take(ROWS).collect();
+    let extended = Domain::<F>::for_rows(ROWS, instructions)?.coset_extension(&values);
+    let small = Domain::<F>::for_rows(FEW_ROWS, instructions)?;
+    let factors = || [&values[..], &extended].map(|it| Wiped::of(it[..FEW_ROWS].to_vec(), F::ZERO));
+    let others =
+        [small.quotient_numerator_on_coset(factors()), small.product_derivative(factors())];
+    let results = extended.iter().map(F::words).chain(others.iter().flat_map(|it| it.to_vec()));
+    let mix =
+        |sum: u64, word: u64| (sum ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(29);
+    Some(results.flatten().fold(0, mix))
 }
 
 #[cfg(test)]
@@ -120,6 +154,13 @@ mod tests {
         let both = [(Best, "AVX2"), (Avx2, "AVX2")];
         assert_eq!(tried(Best, &both), r#"[Best, Avx2, Portable] ["AVX2"]"#);
         assert_eq!(tried(Portable, &both), "[Portable] []");
+    }
+
+    #[test]
+    fn the_checksums_are_those_of_the_portable_code() {
+        let checksums =
+            [super::ntt_checksum::<ark_bn254::Fr>, super::ntt_checksum::<blstrs::Scalar>];
+        assert_eq!(checksums.map(|of| of(Portable).unwrap()), super::NTT_CHECKSUMS);
     }
 
     #[test]

@@ -26,8 +26,9 @@ use zkpnet_algebra::{Instructions, MemoryBound};
 use zkpnet_groth16_core::curves::Points;
 use zkpnet_groth16_core::progress::Stop;
 use zkpnet_groth16_core::proving_key::{
-    Clock, Failure, PhaseTimes, ProvingKey, QapReduction, Query, QuotientMemory, timed,
+    Clock, Failure, PhaseTimes, ProvingKey, QapReduction, QuotientMemory, timed,
 };
+use zkpnet_groth16_core::query::{Query, Wires};
 
 use crate::constraints::name_of;
 use crate::matrices::Matrices;
@@ -202,9 +203,9 @@ impl Prover {
         let c = Bases::from_coordinates(l.len() + h.len(), &of_c, instructions);
         let key = ProvingKey {
             reduction: BellmanReduction { matrices, domain },
-            a: Query { run: 0..inputs, listed: in_a, bases: a },
-            b: Query { run: 0..0, listed: in_b, bases: b },
-            c: Query { run: inputs..inputs + l.len(), listed: Vec::new(), bases: c },
+            a: Query { wires: Wires::new(0..inputs, in_a), bases: a },
+            b: Query { wires: Wires::new(0..0, in_b), bases: b },
+            c: Query { wires: Wires::new(inputs..inputs + l.len(), Vec::new()), bases: c },
             alpha1: vk.alpha_g1,
             beta2: vk.beta_g2,
             delta2: vk.delta_g2,

@@ -30,6 +30,7 @@ pub mod progress;
 mod prover;
 pub mod proving_key;
 mod qap;
+pub mod query;
 pub mod r1cs;
 mod setup;
 pub mod verifier;

@@ -156,29 +156,28 @@ pub fn change_section<C: ArkBridge, X: From<LoadError>>(
     Ok(())
 }
 
-/// Gives each point of a list with its place, unless it is at infinity. This checks no point, and
-/// keeps only a few in memory.
+/// Gives each point of a list with its place and its bytes, unless it is at infinity. This checks
+/// no point, and keeps only a few in memory.
 pub(crate) fn read_unchecked<C: ArkBridge>(
     section: Section<'_, impl Read>,
-    mut take: impl FnMut(usize, &Affine<C::Field>),
+    mut take: impl FnMut(usize, &Affine<C::Field>, &[u8]),
 ) -> Result<(), LoadError> {
     let number = section.number();
     read_encoded::<C::Point>(section, |place, bytes| {
         let point = from_zkey(bytes, false).map_err(|defect| refusal(number, place, defect))?;
-        take(place, &C::coordinates_from_ark(&point));
+        take(place, &C::coordinates_from_ark(&point), bytes);
         Ok(())
     })
 }
 
-/// Appends the finite points of a list. Returns their places, counted from `first`.
+/// Appends the finite points of a list. Returns their places.
 pub(crate) fn read_finite<C: ArkBridge>(
     section: Section<'_, impl Read>,
-    first: usize,
     points: &mut BasesBuilder<C>,
 ) -> Result<Vec<u32>, LoadError> {
     let mut places = Vec::with_capacity(section.left() as usize / <C::Point as Point>::BYTES);
-    read_unchecked::<C>(section, |place, point| {
-        places.push((first + place) as u32);
+    read_unchecked::<C>(section, |place, point, _| {
+        places.push(place as u32);
         points.push(point);
     })?;
     Ok(places)

@@ -10,12 +10,12 @@
 //! proof reveals how many values of the witness are zero, one, small or equal. The witness, the
 //! blinding factors and all intermediate values are overwritten when they are dropped.
 
-use std::ops::{Deref, Range};
+use std::ops::Deref;
 use std::time::Duration;
 
 use zkpnet_algebra::field::Integer;
 use zkpnet_algebra::groups::{Group, Groups, Point1, Point2};
-use zkpnet_algebra::msm::{Bases, MsmCurve, ScalarView, Snapshot};
+use zkpnet_algebra::msm::Snapshot;
 use zkpnet_algebra::ntt::Scalar;
 use zkpnet_algebra::wiped::Wiped;
 use zkpnet_algebra::{Instructions, MemoryBound};
@@ -23,6 +23,7 @@ use zkpnet_algebra::{Instructions, MemoryBound};
 use crate::Stop;
 use crate::blinding::blind;
 use crate::curves::Points;
+use crate::query::Query;
 
 /// Up to this size of the domain, the MSMs of a proof run at the same time. Each phase of a larger
 /// proof has enough work for all threads, and one phase at a time takes less memory.
@@ -88,15 +89,6 @@ pub enum Failure {
     Stopped,
 }
 
-/// The points for one MSM. Most wires do not occur in all matrices, and have no point in some.
-pub struct Query<C: MsmCurve> {
-    /// The wires of the first points.
-    pub run: Range<usize>,
-    /// The wires of the next points.
-    pub listed: Vec<u32>,
-    pub bases: Bases<C>,
-}
-
 /// The key of one circuit, prepared for proving.
 pub struct ProvingKey<G: Groups, R> {
     pub reduction: R,
@@ -115,19 +107,6 @@ struct Queries<'a, G: Groups> {
     a: Snapshot<'a, G::Group1>,
     b: Snapshot<'a, G::Group2>,
     c: Snapshot<'a, G::Group1>,
-}
-
-impl<C: MsmCurve> Query<C> {
-    /// The values of the query's wires, followed by `rest`.
-    fn scalars<'a>(&'a self, witness: &'a [[u8; 32]], rest: &'a [Integer]) -> ScalarView<'a> {
-        ScalarView { values: witness, run: self.run.clone(), listed: &self.listed, rest }
-    }
-
-    /// Bytes without the tables, and bytes of the tables.
-    fn bytes(&self) -> (u64, u64) {
-        let (points, tables) = self.bases.bytes();
-        (points + 4 * self.listed.len() as u64, tables)
-    }
 }
 
 impl<G: Groups, R: QapReduction<Fr = G::Fr>> ProvingKey<G, R> {
@@ -157,18 +136,15 @@ impl<G: Groups, R: QapReduction<Fr = G::Fr>> ProvingKey<G, R> {
             check(stop)?;
             let h = timed(clock, fft, || reduction.quotient(evaluations));
             check(stop)?;
-            let scalars = self.c.scalars(&integers, &h);
-            Ok(timed(clock, msm_c, || queries.c.msm_view(&scalars)))
+            Ok(timed(clock, msm_c, || self.c.msm::<G::Fr>(&queries.c, &integers, &h)))
         };
         let mut point_b = || -> Result<_, Failure> {
             check(stop)?;
-            let scalars = self.b.scalars(&integers, &[]);
-            Ok(timed(clock, msm_b, || queries.b.msm_view(&scalars)))
+            Ok(timed(clock, msm_b, || self.b.msm::<G::Fr>(&queries.b, &integers, &[])))
         };
         let mut point_a = || -> Result<_, Failure> {
             check(stop)?;
-            let scalars = self.a.scalars(&integers, &[]);
-            Ok(timed(clock, msm_a, || queries.a.msm_view(&scalars)))
+            Ok(timed(clock, msm_a, || self.a.msm::<G::Fr>(&queries.a, &integers, &[])))
         };
         let (c, (b, a)) = if reduction.sizes().1 > OVERLAPPING_DOMAIN_MAX {
             (point_c(), (point_b(), point_a()))
@@ -229,14 +205,14 @@ impl<G: Groups, R: QapReduction<Fr = G::Fr>> ProvingKey<G, R> {
     fn queries_within(&self, within: &MemoryBound) -> Queries<'_, G> {
         let (a, b, c) = (&self.a.bases, &self.b.bases, &self.c.bases);
         let queries = Queries { a: a.snapshot(), b: b.snapshot(), c: c.snapshot() };
-        if within.covers(&self.bound_with(&queries)) {
+        if *within == MemoryBound::ANY || within.covers(&self.bound_with(&queries)) {
             return queries;
         }
         Queries { a: a.without_tables(), b: b.without_tables(), c: c.without_tables() }
     }
 
     fn bound_with(&self, queries: &Queries<'_, G>) -> MemoryBound {
-        let sums = [queries.a.bound(), queries.b.bound(), queries.c.bound()];
+        let sums = [self.a.bound(&queries.a), self.b.bound(&queries.b), self.c.bound(&queries.c)];
         let (wires, domain) = self.reduction.sizes();
         let phases = phases(wires, domain, self.reduction.quotient_memory(), sums);
         phases.into_iter().fold(MemoryBound::default(), MemoryBound::or)

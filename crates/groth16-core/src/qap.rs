@@ -14,10 +14,11 @@ use zkpnet_circom::{Part, ProofPoints, R1cs, Witness, Zkey};
 use crate::blinding::blinding_factors;
 use crate::curves::{ArkBridge, Engine, VerifyingKey};
 use crate::domain::Domain;
-use crate::lists::{read_finite, read_unchecked};
+use crate::lists::read_unchecked;
 use crate::prepared::Prepared;
 use crate::progress::Stop;
-use crate::proving_key::{self, Clock, Failure, PhaseTimes, QapReduction, Query, QuotientMemory};
+use crate::proving_key::{self, Clock, Failure, PhaseTimes, QapReduction, QuotientMemory};
+use crate::query::{Query, Wires};
 use crate::r1cs::Constraints;
 use crate::zkey::check::check_size;
 use crate::zkey::coefficients;
@@ -93,8 +94,8 @@ fn read_query<C: ArkBridge>(
     instructions: Instructions,
 ) -> Result<Query<C>, LoadError> {
     let mut points = BasesBuilder::new(file.header().wires as usize, instructions);
-    let listed = read_finite(file.part(part)?, 0, &mut points)?;
-    Ok(Query { run: 0..0, listed, bases: points.finish() })
+    let wires = Wires::read(file.part(part)?, 0, &mut points)?;
+    Ok(Query { wires, bases: points.finish() })
 }
 
 /// Reads the rest of the key whose verifying key this is. The constraints have the key's sizes.
@@ -141,12 +142,13 @@ fn read_l_and_h<E: Engine>(
     instructions: Instructions,
 ) -> Result<Query<E::Group1>, LoadError> {
     let mut points = BasesBuilder::new(file.header().wires as usize + domain.size(), instructions);
-    let listed = read_finite(file.part(Part::L)?, first_private, &mut points)?;
+    let wires = Wires::read(file.part(Part::L)?, first_private, &mut points)?;
+    let first = points.len();
     points.append_infinite(domain.size());
-    read_unchecked::<E::Group1>(file.part(Part::H)?, |odd_root, point| {
-        points.set([odd_root, odd_root + 8].map(|it| listed.len() + domain.place_of(it)), point);
+    read_unchecked::<E::Group1>(file.part(Part::H)?, |odd_root, point, _| {
+        points.set([odd_root, odd_root + 8].map(|it| first + domain.place_of(it)), point);
     })?;
-    Ok(Query { run: 0..0, listed, bases: points.finish() })
+    Ok(Query { wires, bases: points.finish() })
 }
 
 /// Makes a proof, and measures its phases. With a bad key, its points can be anywhere.

@@ -12,7 +12,6 @@ use anyhow::{Context as _, anyhow};
 use std::mem::ManuallyDrop;
 use std::path::Path;
 use std::time::Instant;
-use zkpnet_prover::files::Sources;
 use zkpnet_prover::{Circuit, Loader, Proof, Stop, TestKeys};
 
 impl ProofFiles {
@@ -67,9 +66,10 @@ fn load(
         // This warns about a test key. It reads only a small part of the file.
         verifier_of(zkey, option)?;
     }
-    let compiled = wasm.and_then(|_| crate::cache::for_user());
-    let sources = Sources { wasm: wasm.map(Into::into), compiled, ..Sources::default() };
-    let loader = Loader::new(zkey).sources(sources).test_keys(choice).limits(LIMITS);
+    let mut loader = Loader::new(zkey).test_keys(choice).limits(LIMITS).generator_cache(true);
+    if let Some(wasm) = wasm {
+        loader = loader.wasm(wasm);
+    }
     console.step("loading the circuit", |_| loader.load().map(ManuallyDrop::new)).map_err(
         |refused| {
             let file = wasm.filter(|_| refused.file == "wasm").unwrap_or(zkey);

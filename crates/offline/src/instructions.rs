@@ -1,12 +1,11 @@
 //! The vector instructions of the commands that prove. They read no configuration file, so only the
-//! variable of `prover.instructions` counts.
+//! variables of `prover.instructions` and `arm.neon` count.
 
 use super::console::say;
 use zkpnet_prover::environment;
 
 pub(super) fn choose() -> anyhow::Result<()> {
-    let limit = environment::instructions().map_err(anyhow::Error::msg)?;
-    for faulty in limit.limit_process() {
+    for faulty in environment::limit_process().map_err(anyhow::Error::msg)? {
         say("WARN", &format!("{faulty} give wrong results on this machine, and are not used"));
     }
     Ok(())

@@ -5,7 +5,6 @@
 //! translates snarkjs' aliases and options to them. Arguments, default names and exit codes are
 //! those of snarkjs: 0 done, 1 invalid or failed, 99 wrong usage.
 
-pub mod cache;
 mod ceremony;
 mod console;
 mod contents;

@@ -34,8 +34,7 @@ pub(super) fn calculate(args: &CalculateArgs, console: &Console) -> anyhow::Resu
     check_places(&[&args.witness], "wtns", &[&args.wasm, &args.input])?;
     let inputs = read_inputs(&args.input, u64::MAX)?;
     let witness = console.step("computing the witness", |log| {
-        let cache = crate::cache::for_user();
-        let calculator = KeylessCalculator::load(&(&args.wasm).into(), LIMITS, cache.as_ref())?;
+        let calculator = KeylessCalculator::load(&(&args.wasm).into(), LIMITS, true)?;
         anyhow::Ok(calculator.witness(&inputs, log)?)
     });
     let witness = witness.map_err(|error| {

@@ -1,25 +1,20 @@
 //! A witness generator without a key.
 
-use std::sync::Arc;
-
 use zkpnet_circom::Witness;
-use zkpnet_witness::{CodeCache, Limits};
+use zkpnet_witness::Limits;
 
 use crate::circuit::Circuit;
 use crate::description::{Given, WitnessError};
 use crate::files::LoadError;
 use crate::source::Source;
-use crate::witness::{Log, WitnessGenerator, compile};
+use crate::witness::{Log, WitnessGenerator, load_generator};
 
 pub struct KeylessCalculator(WitnessGenerator);
 
 impl KeylessCalculator {
-    pub fn load(
-        wasm: &Source,
-        limits: Limits,
-        cache: Option<&Arc<CodeCache>>,
-    ) -> Result<Self, LoadError> {
-        compile(wasm, limits, cache).map(Self)
+    pub fn load(wasm: &Source, limits: Limits, uses_cache: bool) -> Result<Self, LoadError> {
+        let cache = uses_cache.then(crate::environment::user_cache).flatten();
+        load_generator(wasm, limits, cache.as_ref(), true).map(Self)
     }
 
     /// Compares the curve and the number of wires with those of a key.

@@ -1,15 +1,23 @@
 //! The environment variables that the commands and the libraries share.
 
-use std::sync::OnceLock;
+use std::sync::{Arc, LazyLock, OnceLock};
+use std::time::Instant;
 
 use zkpnet_groth16_core::{Instructions, TestKeys};
+use zkpnet_witness::CodeCache;
 
 /// Admits keys with which anyone can forge proofs.
 pub const ALLOW_TEST_KEY: &str = "ZKPNET_ALLOW_TEST_KEY";
 /// Bounds the keys that a binding keeps loaded.
 pub const KEY_CACHE_MIB: &str = "ZKPNET_KEY_CACHE_MIB";
+/// Lets a library use the commands' cache of compiled generators.
+pub const GENERATOR_CACHE: &str = "ZKPNET_GENERATOR_CACHE";
+/// Turns that cache off, for commands and libraries.
+pub const NO_CACHE: &str = "ZKPNET_NO_CACHE";
 /// The variable of the service's setting `prover.instructions`.
 const INSTRUCTIONS: &str = "ZKPNET_PROVER__INSTRUCTIONS";
+/// The variable of the service's setting `arm.neon`.
+const NEON: &str = "ZKPNET_ARM__NEON";
 /// The variable of the service's setting `witness.rewrite`.
 const REWRITE: &str = "ZKPNET_WITNESS__REWRITE";
 
@@ -24,6 +32,11 @@ pub fn test_keys() -> TestKeys {
     if is_set(ALLOW_TEST_KEY) { TestKeys::Allow } else { TestKeys::Refuse }
 }
 
+/// `None` if it is off, or has no usable folder. That only costs time, so nothing is said.
+pub(crate) fn user_cache() -> Option<Arc<CodeCache>> {
+    (!is_set(NO_CACHE)).then(crate::platform::user_cache)?.map(Arc::new)
+}
+
 /// Decides for the whole process, in place of the variable. Only the first call counts.
 pub fn set_rewrite(rewrites: bool) {
     let _ = REWRITES.set(rewrites);
@@ -34,9 +47,23 @@ pub(crate) fn rewrites() -> Result<bool, String> {
     if let Some(rewrites) = REWRITES.get() {
         return Ok(*rewrites);
     }
-    let text = std::env::var_os(REWRITE).unwrap_or_else(|| "true".into());
-    let rewrites = text.to_ascii_lowercase().to_str().and_then(|it| it.parse().ok());
-    rewrites.ok_or_else(|| format!("{REWRITE}: expected true or false, found the text {text:?}"))
+    Ok(boolean(REWRITE)?.unwrap_or(true))
+}
+
+fn boolean(variable: &str) -> Result<Option<bool>, String> {
+    let Some(text) = std::env::var_os(variable) else { return Ok(None) };
+    let value = text.to_ascii_lowercase().to_str().and_then(|it| it.parse().ok()).map(Some);
+    value.ok_or_else(|| format!("{variable}: expected true or false, found the text {text:?}"))
+}
+
+/// Chooses the vector instructions of the process. Returns the names of faulty ones.
+pub fn limit_process() -> Result<Vec<&'static str>, String> {
+    // Only ARM reads the clock, which WebAssembly lacks.
+    let start = LazyLock::new(Instant::now);
+    // As in the service, an empty value of an optional setting is no value.
+    let neon =
+        if std::env::var_os(NEON).is_some_and(|it| it.is_empty()) { None } else { boolean(NEON)? };
+    Ok(instructions()?.limit_process_with_neon(neon, &|| start.elapsed()))
 }
 
 /// The fastest vector instructions that may be used.

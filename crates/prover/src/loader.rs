@@ -7,6 +7,7 @@ use zkpnet_groth16_core::{PointChecks, Prover, TestKeys};
 use zkpnet_witness::Limits;
 
 use crate::circuit::Circuit;
+use crate::environment;
 use crate::files::{LoadError, Sources, open_key};
 use crate::source::Source;
 use crate::witness::{GENERATOR_LIMITS, WitnessCalculator};
@@ -34,6 +35,8 @@ pub struct Loader {
     limits: Limits,
     checks: PointChecks,
     has_witness_program: bool,
+    is_lazy: bool,
+    uses_cache: bool,
 }
 
 impl Loader {
@@ -42,10 +45,12 @@ impl Loader {
         Self {
             key: zkey.into(),
             sources: Sources::default(),
-            test_keys: crate::environment::test_keys(),
+            test_keys: environment::test_keys(),
             limits: GENERATOR_LIMITS,
             checks: POINT_CHECKS,
             has_witness_program: false,
+            is_lazy: true,
+            uses_cache: environment::is_set(environment::GENERATOR_CACHE),
         }
     }
 
@@ -79,7 +84,19 @@ impl Loader {
         Self { limits, ..self }
     }
 
-    /// Reads the files, checks that they belong together, and compiles the generator.
+    /// By default, a small circuit's generator is interpreted at first, and a later proof waits for
+    /// its compilation. With `false`, loading compiles it.
+    pub fn compile_lazily(self, is_lazy: bool) -> Self {
+        Self { is_lazy, ..self }
+    }
+
+    /// Keeps the compiled generator in the user's cache folder, as zkpnet's commands do. By
+    /// default, this is off unless the environment has `ZKPNET_GENERATOR_CACHE=1`.
+    pub fn generator_cache(self, uses_cache: bool) -> Self {
+        Self { uses_cache, ..self }
+    }
+
+    /// Reads the files, checks that they belong together, and prepares the generator.
     ///
     /// # Errors
     /// Names the file that cannot be used.
@@ -93,8 +110,9 @@ impl Loader {
 // For zkpnet's service.
 #[doc(hidden)]
 impl Loader {
+    /// A tenant's generator is never interpreted, and uses only the cache in `sources`.
     pub fn sources(self, sources: Sources) -> Self {
-        Self { sources, ..self }
+        Self { sources, is_lazy: false, uses_cache: false, ..self }
     }
 
     pub fn point_checks(self, checks: PointChecks) -> Self {
@@ -106,10 +124,18 @@ impl Loader {
     }
 
     /// Loads everything but the key's points.
-    pub fn witness_calculator(self) -> Result<WitnessCalculator, LoadError> {
+    pub fn witness_calculator(mut self) -> Result<WitnessCalculator, LoadError> {
+        if self.uses_cache && self.sources.wasm.is_some() {
+            self.sources.compiled = environment::user_cache();
+        }
         match self.has_witness_program {
             true => WitnessCalculator::for_program(self.sources, &self.key, self.limits),
-            false => WitnessCalculator::without_constraints(self.sources, &self.key, self.limits),
+            false => WitnessCalculator::without_constraints(
+                self.sources,
+                &self.key,
+                self.limits,
+                self.is_lazy,
+            ),
         }
     }
 

@@ -103,9 +103,12 @@ impl WitnessCalculator {
         sources: Sources,
         key: &Source,
         limits: Limits,
+        is_lazy: bool,
     ) -> Result<Self, LoadError> {
         let (header, cache) = (header_of(&sources)?, sources.compiled.clone());
-        Self::with_header(sources, header, Some(key), |it| compile(it, limits, cache.as_ref()))
+        Self::with_header(sources, header, Some(key), |it| {
+            load_generator(it, limits, cache.as_ref(), is_lazy)
+        })
     }
 
     /// Takes only finished witnesses.
@@ -481,10 +484,19 @@ fn compile_outline(
     generator.map(WitnessGenerator::Circom).map_err(|error| LoadError::from_generator(&error))
 }
 
-pub(super) fn compile(
+fn compile(
     path: &Source,
     limits: Limits,
     cache: Option<&Arc<CodeCache>>,
+) -> Result<WitnessGenerator, LoadError> {
+    load_generator(path, limits, cache, false)
+}
+
+pub(super) fn load_generator(
+    path: &Source,
+    limits: Limits,
+    cache: Option<&Arc<CodeCache>>,
+    is_lazy: bool,
 ) -> Result<WitnessGenerator, LoadError> {
     let (file, bytes) = open_generator(path, limits)?;
     let mut module = Vec::with_capacity(bytes as usize);
@@ -495,6 +507,7 @@ pub(super) fn compile(
         return Ok(WitnessGenerator::BuiltIn(circuit));
     }
     let generator = match crate::environment::rewrites() {
+        Ok(true) if is_lazy => Generator::compile_lazily(&module, limits, cache),
         Ok(true) => Generator::compile_with(&module, limits, cache),
         Ok(false) => Generator::compile_unchanged(&module, limits, cache),
         Err(reason) => return Err(LoadError::from_system("wasm", reason)),

@@ -2,36 +2,43 @@
 //!
 //! `cargo run --release -p zkpnet-witness --example witness -- FOLDER 10`
 //!
-//! The folder has `circuit.wasm`, `circuit.r1cs`, `circuit.sym`, `input.json`, and `circuit.wtns`
-//! to compare with.
+//! The folder has `circuit.wasm`, `input.json`, and `circuit.wtns` to compare with. With a cache
+//! folder as a third argument, the generator is loaded as in the commands, and not as in a worker.
 
 use std::error::Error;
 use std::fs::{self, File};
-use std::io::BufReader;
+use std::io::{BufReader, Read as _};
 use std::path::Path;
+use std::sync::Arc;
 
 use rustix::time::{ClockId, clock_gettime};
-use zkpnet_circom::{Inputs, R1cs, Symbols, Witness};
-use zkpnet_witness::{Generator, Limits};
+use zkpnet_circom::Witness;
+use zkpnet_witness::{CodeCache, Generator, Limits};
 
 fn main() -> Result<(), Box<dyn Error>> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
-    let [folder, rounds] = &arguments[..] else {
+    let [folder, rounds, cache @ ..] = &arguments[..] else {
         return Err("expected a folder, and a number of witnesses".into());
     };
     let path = |name: &str| Path::new(folder).join(name);
     let open = |name: &str| File::open(path(name)).map(BufReader::new);
     let begin = milliseconds();
-    let generator = Generator::compile(&fs::read(path("circuit.wasm"))?, Limits::default())?;
+    let wasm = fs::read(path("circuit.wasm"))?;
+    let generator = match cache.first() {
+        Some(folder) => {
+            let mut random = [0; 32];
+            File::open("/dev/urandom")?.read_exact(&mut random)?;
+            let cache = Arc::new(CodeCache::open(folder.as_ref(), u64::MAX, random)?);
+            Generator::compile_lazily(&wasm, Limits::default(), Some(&cache))?
+        }
+        None => Generator::compile(&wasm, Limits::default())?,
+    };
     eprintln!("compile: {:.0} ms", milliseconds() - begin);
-    let r1cs = R1cs::read(open("circuit.r1cs")?)?;
-    let schema = Symbols::read(open("circuit.sym")?, &r1cs)?.schema;
     let inputs = fs::read_to_string(path("input.json"))?;
-    let inputs = Inputs::parse(&inputs, &schema, generator.curve())?;
     let expected = Witness::read(open("circuit.wtns")?)?;
     for _ in 0..rounds.parse()? {
         let begin = milliseconds();
-        let witness = generator.witness(&inputs)?;
+        let witness = generator.witness_of(&inputs, None, None)?;
         println!("{:.2}", milliseconds() - begin);
         if witness.values() != expected.values() {
             return Err("the witness is another one than in the file".into());

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use wasmparser::{Operator, Parser, Payload};
+use wasmparser::{Operator, Parser, Payload, VisitOperator};
 use zkpnet_circom::foreign_kind;
 
 use crate::GeneratorError;
@@ -50,8 +50,9 @@ pub(crate) fn check(wasm: &[u8]) -> Result<(), GeneratorError> {
                 for locals in body.get_locals_reader().map_err(malformed)? {
                     variables += u64::from(locals.map_err(malformed)?.0);
                 }
-                for operator in body.get_operators_reader().map_err(malformed)? {
-                    branches += self::branches(&operator.map_err(malformed)?);
+                let mut operators = body.get_operators_reader().map_err(malformed)?;
+                while !operators.eof() {
+                    branches += operators.visit_operator(&mut Branches).map_err(malformed)?;
                 }
                 work = work.saturating_add(variables.saturating_mul(branches));
             }
@@ -65,6 +66,24 @@ pub(crate) fn check(wasm: &[u8]) -> Result<(), GeneratorError> {
     Ok(())
 }
 
+/// Applies [`branches`] while an instruction is decoded, which is several times as fast as after.
+struct Branches;
+
+macro_rules! count_branches {
+    ($(@$_proposal:ident $name:ident $({ $($field:ident: $kind:ty),* })? => $visit:ident $_arity:tt)*) => {$(
+        fn $visit(&mut self $($(, $field: $kind)*)?) -> u64 {
+            branches(&Operator::$name $({ $($field),* })?)
+        }
+    )*};
+}
+
+impl<'a> VisitOperator<'a> for Branches {
+    type Output = u64;
+
+    wasmparser::for_each_visit_operator!(count_branches);
+}
+
+#[inline]
 pub(crate) fn branches(operator: &Operator<'_>) -> u64 {
     match operator {
         Operator::Block { .. }

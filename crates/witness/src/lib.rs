@@ -12,8 +12,8 @@
 //! thread of its own, whose stack goes back to the operating system when the run ends, but is not
 //! overwritten before.
 //!
-//! The sandbox is wasmtime. On `wasm32` this crate has no engine of its own, so compiling fails
-//! with [`GeneratorError::System`] unless a binding has supplied one.
+//! The sandbox is wasmtime, or an interpreter in safe Rust. On `wasm32` this crate has no engine,
+//! so compiling fails with [`GeneratorError::System`] unless a binding has supplied one.
 
 #![warn(missing_docs)]
 
@@ -36,7 +36,7 @@ use std::time::Duration;
 use zkpnet_circom::{Curve, InputError, InputTable, Inputs, Schema, Witness};
 
 use self::abi::{Export, Import};
-use self::engine::Code;
+use self::engine::{Code, Form};
 pub use self::platform::*;
 use self::run::Runner;
 use self::sandbox::Sandbox;
@@ -213,7 +213,21 @@ impl Generator {
         limits: Limits,
         cache: Option<&Arc<CodeCache>>,
     ) -> Result<Generator, GeneratorError> {
-        Self::new(wasm, true, limits, cache)
+        Self::new(wasm, Form::Rewritten, limits, cache)
+    }
+
+    /// As [`Self::compile_with`], with a quicker first witness. Unless the circuit is large, its
+    /// module is interpreted until that has taken about as long as compiling it would. The call
+    /// that reaches this point compiles it. The witnesses are the same.
+    ///
+    /// # Errors
+    /// As [`Self::compile_with`]. A later compilation reports its errors to the call that needs it.
+    pub fn compile_lazily(
+        wasm: &[u8],
+        limits: Limits,
+        cache: Option<&Arc<CodeCache>>,
+    ) -> Result<Generator, GeneratorError> {
+        Self::new(wasm, Form::Interpreted, limits, cache)
     }
 
     /// As [`Self::compile_with`], without the rewrites that make circom's modules faster. The
@@ -226,12 +240,12 @@ impl Generator {
         limits: Limits,
         cache: Option<&Arc<CodeCache>>,
     ) -> Result<Generator, GeneratorError> {
-        Self::new(wasm, false, limits, cache)
+        Self::new(wasm, Form::Unchanged, limits, cache)
     }
 
     fn new(
         wasm: &[u8],
-        may_rewrite: bool,
+        form: Form,
         limits: Limits,
         cache: Option<&Arc<CodeCache>>,
     ) -> Result<Generator, GeneratorError> {
@@ -241,7 +255,7 @@ impl Generator {
                 "its module has {size} bytes, and {most} are allowed"
             )));
         }
-        let runner = Runner::new(Code { original: wasm.into(), may_rewrite }, limits, cache)?;
+        let runner = Runner::new(Code { original: wasm.into(), form }, limits, cache)?;
         // The module only has to return constants, so a short limit is enough.
         let brief = Limits { time: limits.time.min(DESCRIPTION), ..limits };
         let ((curve, wires), (values, table)) = runner.run(brief, None, |sandbox| {

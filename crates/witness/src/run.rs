@@ -1,9 +1,9 @@
-//! Runs a generator within its limits, and again unchanged if its rewritten form gives up.
+//! Runs a generator within its limits, and again in its next [`Form`] if one gives up.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use crate::engine::{Code, Module, Runtime};
+use crate::engine::{Code, Form, Module, Runtime};
 use crate::rewrite::{self, Wires};
 use crate::sandbox::{Fault, Sandbox};
 use crate::{CodeCache, GeneratorError, Limits, check, platform};
@@ -15,8 +15,9 @@ const STACK_OVERRUN: &str = "its stack runs past the end of its memory, as it do
 pub(crate) struct Runner {
     wasm: Arc<[u8]>,
     cache: Option<Arc<CodeCache>>,
-    /// Each run begins with this one.
     pub(crate) first: Arc<Program>,
+    /// Replaces an interpreted first form, once that has given up.
+    pub(crate) compiled: Mutex<Option<Arc<Program>>>,
     /// Compiled when a run needs it, which few circuits ever do.
     pub(crate) unchanged: Mutex<Option<Arc<Program>>>,
 }
@@ -28,7 +29,8 @@ impl Runner {
         cache: Option<&Arc<CodeCache>>,
     ) -> Result<Self, GeneratorError> {
         let first = Program::compile(&code, limits.compilation, cache)?;
-        Ok(Self { wasm: code.original, cache: cache.cloned(), first, unchanged: Mutex::default() })
+        let (compiled, unchanged) = Default::default();
+        Ok(Self { wasm: code.original, cache: cache.cloned(), first, compiled, unchanged })
     }
 
     pub(crate) fn run<T: Send>(
@@ -40,7 +42,7 @@ impl Runner {
         let mut shown = 0;
         let mut attempt = |program: &Program| {
             let (mut lines, mut fault, shown) = (0, None, &mut shown);
-            // The second run repeats the lines of the first.
+            // A later run repeats the lines of an earlier one.
             let show = log.as_mut().map(|log| {
                 move |line: &str| {
                     lines += 1;
@@ -54,9 +56,12 @@ impl Runner {
                 .run(limits, show, |sandbox| work(sandbox).inspect_err(|_| fault = sandbox.fault));
             (result, fault)
         };
-        let (mut result, mut fault) = attempt(&self.first);
-        if fault.is_some() && self.first.is_rewritten() {
-            (result, fault) = attempt(&*self.unchanged(limits)?);
+        let compiled = self.compiled.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let mut program = compiled.unwrap_or_else(|| Arc::clone(&self.first));
+        let (mut result, mut fault) = attempt(&program);
+        while fault.is_some() && program.is_rewritten() {
+            program = self.next_form(&program, limits)?;
+            (result, fault) = attempt(&program);
         }
         match fault {
             Some(Fault::AtEnd { stack_left })
@@ -68,15 +73,19 @@ impl Runner {
         }
     }
 
-    fn unchanged(&self, limits: Limits) -> Result<Arc<Program>, GeneratorError> {
+    fn next_form(&self, last: &Program, limits: Limits) -> Result<Arc<Program>, GeneratorError> {
         let elapsed = platform::stopwatch();
-        let mut kept = self.unchanged.lock().unwrap_or_else(PoisonError::into_inner);
+        let (form, kept) = match last.module.is_interpreted() {
+            true => (Form::Rewritten, &self.compiled),
+            false => (Form::Unchanged, &self.unchanged),
+        };
+        let mut kept = kept.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(program) = &*kept {
             return Ok(Arc::clone(program));
         }
         // The wait for another thread's attempt counts, too.
         let time = limits.compilation.saturating_sub(Duration::from_secs(elapsed().as_secs()));
-        let code = Code { original: Arc::clone(&self.wasm), may_rewrite: false };
+        let code = Code { original: Arc::clone(&self.wasm), form };
         let program = Program::compile(&code, time, self.cache.as_ref())?;
         Ok(Arc::clone(kept.insert(program)))
     }
@@ -86,7 +95,7 @@ impl Runner {
 pub(crate) struct Program {
     pub(crate) module: Box<dyn Module>,
     templates: Arc<[String]>,
-    /// Only a rewritten module has these.
+    /// Only a rewritten or interpreted module has these.
     wires: Option<Wires>,
 }
 
@@ -97,7 +106,9 @@ impl Program {
         cache: Option<&Arc<CodeCache>>,
     ) -> Result<Arc<Self>, GeneratorError> {
         let module = platform::engine()?.compile(code, timeout, cache)?;
-        let wires = module.has_export(rewrite::MARK).then(|| Wires::from_wasm(&code.original));
+        // The original can have the mark, too.
+        let is_rewritten = code.may_rewrite() && module.has_export(rewrite::MARK);
+        let wires = is_rewritten.then(|| Wires::from_wasm(&code.original));
         let templates = check::templates(&code.original).into();
         Ok(Arc::new(Self { module, templates, wires: wires.flatten() }))
     }

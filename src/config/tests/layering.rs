@@ -33,7 +33,7 @@ fn sample(spec: &KeySpec) -> &'static str {
         }
         "prover.preload" => "merkle-poseidon-8,merkle-poseidon-32",
         // `tls_enabled: true` would need further keys.
-        "raft.bootstrap" | "witness.rewrite" => "false",
+        "raft.bootstrap" | "witness.rewrite" | "arm.neon" => "false",
         "raft.tls_enabled" | "worker.tls_enabled" => "false",
         "cluster.insecure" | "auth.required" | "webhooks.allow_private" => "true",
         _ => match spec.expected {

@@ -94,8 +94,25 @@ impl<F: BaseField> Xyzz<F> {
         if self.zz.is_zero() {
             return Affine::INFINITY;
         }
+        self.divided(self.zzz.invert())
+    }
+
+    /// Converts finite points with one inversion.
+    pub(crate) fn all_to_affine(points: &[Self]) -> Vec<Affine<F>> {
+        let (mut affine, mut product) = (vec![Affine::INFINITY; points.len()], F::ONE);
+        for (out, point) in affine.iter_mut().zip(points) {
+            (out.x, product) = (product, product.mul(&point.zzz));
+        }
+        let mut inverse = product.invert();
+        for (out, point) in affine.iter_mut().zip(points).rev() {
+            (*out, inverse) = (point.divided(inverse.mul(&out.x)), inverse.mul(&point.zzz));
+        }
+        affine
+    }
+
+    /// `reciprocal` is 1/zzz.
+    fn divided(&self, reciprocal: F) -> Affine<F> {
         // zz / zzz is 1/z.
-        let reciprocal = self.zzz.invert();
         let squared = self.zz.mul(&reciprocal).square();
         Affine { x: self.x.mul(&squared), y: self.y.mul(&reciprocal) }
     }

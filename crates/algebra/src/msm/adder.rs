@@ -7,7 +7,8 @@
 
 use zeroize::DefaultIsZeroes;
 
-use crate::curve::{Affine, Curve};
+use crate::curve::{Affine, Curve, Xyzz};
+use crate::field::BaseField;
 
 /// One addition: two operands from the sources, and the place of the sum.
 #[derive(Clone, Copy, Debug, Default)]
@@ -54,7 +55,7 @@ impl Operand {
 }
 
 /// Whether a batch of sums contains the point at infinity.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum Sums {
     AllFinite,
     SomeInfinite,
@@ -72,7 +73,7 @@ pub(crate) trait Adder<C: Curve>: Copy + Send + Sync {
     const BATCH: usize;
     /// Size of [`Self::Scratch`] in bytes.
     const SCRATCH_BYTES: usize;
-    /// Whether [`Self::sum_runs`] is worth an attempt.
+    /// Whether [`Self::sum_runs`] is faster than adding pairs.
     const SUMS_RUNS: bool = false;
 
     fn pack(point: &Affine<C::Field>) -> Self::Point;
@@ -106,15 +107,19 @@ pub(crate) trait Adder<C: Curve>: Copy + Send + Sync {
     }
 
     /// Sums at most [`Self::BATCH`] runs of two or more finite points. The longest come first.
-    /// Returns `false` if it meets equal or opposite points, and `sums` must not be used then.
     fn sum_runs(
         self,
         _scratch: &mut Self::Scratch,
-        _sources: &[Self::Point],
-        _operands: &[Operand],
-        _runs: &[Run],
-        _sums: &mut [Self::Point],
-    ) -> bool {
+        sources: &[Self::Point],
+        operands: &[Operand],
+        runs: &[Run],
+        sums: &mut [Self::Point],
+    ) -> Sums {
+        sum_one_by_one::<C, Self>(sources, operands, &mut runs.iter(), sums)
+    }
+
+    /// Multiplies the x of each point. Returns `false` if the adder has no fast way to do that.
+    fn multiply_x(self, _: &mut [Self::Point], _: &<C::Field as BaseField>::Prime) -> bool {
         false
     }
 
@@ -135,4 +140,30 @@ pub(crate) trait Adder<C: Curve>: Copy + Send + Sync {
         let point = &sources[operand.index()];
         if operand.is_negative() { Self::neg(point) } else { *point }
     }
+
+    /// As [`Self::fetch`], unpacked.
+    fn unpack_operand(sources: &[Self::Point], operand: Operand) -> Affine<C::Field> {
+        let point = Self::unpack(&sources[operand.index()]);
+        if operand.is_negative() { point.neg() } else { point }
+    }
+}
+
+/// Sums runs in projective coordinates, which take any points.
+pub(super) fn sum_one_by_one<C: Curve, A: Adder<C>>(
+    sources: &[A::Point],
+    operands: &[Operand],
+    runs: &mut dyn Iterator<Item = &Run>,
+    sums: &mut [A::Point],
+) -> Sums {
+    let mut all = Sums::AllFinite;
+    for run in runs {
+        let members = operands[run.start as usize..][..run.len as usize].iter();
+        let points = members.map(|it| Xyzz::from_affine(&A::unpack_operand(sources, *it)));
+        let sum = points.fold(Xyzz::INFINITY, |sum, point| sum.add(&point)).to_affine();
+        if sum.is_infinity() {
+            all = Sums::SomeInfinite;
+        }
+        sums[run.out as usize] = A::pack_any(&sum);
+    }
+    all
 }

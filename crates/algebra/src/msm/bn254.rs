@@ -60,6 +60,7 @@ fn halves(scalar: &Signed) -> [i128; 4] {
 
 impl Glv for G1 {
     const PARTS: Parts = Parts::Two;
+    const X_FACTOR: Option<Fq> = Some(BETA);
 
     fn image(point: &Affine<Fq>) -> Affine<Fq> {
         Affine { x: point.x * BETA, y: point.y }
@@ -73,6 +74,7 @@ impl Glv for G1 {
 
 impl Glv for G2 {
     const PARTS: Parts = Parts::Two;
+    const X_FACTOR: Option<Fq> = Some(OTHER_BETA);
 
     fn image(point: &Affine<Fq2>) -> Affine<Fq2> {
         let Affine { x, y } = *point;

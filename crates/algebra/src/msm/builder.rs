@@ -18,6 +18,7 @@ pub struct BasesBuilder<C: MsmCurve> {
 /// Points in the form that one of the adders needs.
 pub trait Points<C: MsmCurve> {
     fn push(&mut self, point: &Affine<C::Field>);
+    fn get(&self, number: usize) -> Affine<C::Field>;
     fn resize(&mut self, len: usize);
     fn set(&mut self, numbers: [usize; 2], point: &Affine<C::Field>);
     fn finish(self: Box<Self>, wants_images: bool) -> Box<dyn PackedBases<C>>;
@@ -28,6 +29,10 @@ pub(super) struct Packed<C: MsmCurve, A: Adder<C>>(pub(super) A, pub(super) Vec<
 impl<C: MsmCurve, A: Adder<C> + 'static> Points<C> for Packed<C, A> {
     fn push(&mut self, point: &Affine<C::Field>) {
         self.1.push(A::pack_any(point));
+    }
+
+    fn get(&self, number: usize) -> Affine<C::Field> {
+        A::unpack_any(&self.1[number])
     }
 
     fn resize(&mut self, len: usize) {
@@ -57,6 +62,10 @@ impl<C: MsmCurve> BasesBuilder<C> {
     pub fn push(&mut self, point: &Affine<C::Field>) {
         self.points.push(point);
         self.len += 1;
+    }
+
+    pub fn get(&self, number: usize) -> Affine<C::Field> {
+        self.points.get(number)
     }
 
     /// Appends points at infinity, which [`Self::set`] can replace in any order.

@@ -19,6 +19,7 @@
 
 use blst::{blst_fp, blst_fp2};
 
+use super::adder::Adder;
 use super::digits::Signed;
 use super::parts::Parts;
 use crate::curve::bls12_381::{G1, G2};
@@ -153,6 +154,8 @@ pub(super) fn rounded_product<const SHIFT: u32>(a: [u64; 3], b: [u64; 3]) -> u12
 pub trait Glv: Curve {
     /// The number of parts for which powers of the map exist.
     const PARTS: Parts;
+    /// β, if there are two parts and the image of (x, y) is (βx, y).
+    const X_FACTOR: Option<<Self::Field as BaseField>::Prime> = None;
 
     /// The next multiple of the point. Infinity gives infinity.
     fn image(point: &Affine<Self::Field>) -> Affine<Self::Field>;
@@ -205,6 +208,23 @@ impl Glv for G2 {
     #[inline]
     fn decompose(parts: Parts, scalar: &Signed) -> [i128; 4] {
         in_powers_of_z(parts, scalar)
+    }
+}
+
+/// Replaces packed points by their [`Glv::image_for`] a part other than the first.
+pub(super) fn make_images<C: Glv, A: Adder<C>>(
+    adder: A,
+    parts: Parts,
+    part: u32,
+    points: &mut [A::Point],
+) {
+    if let Some(factor) = C::X_FACTOR
+        && adder.multiply_x(points, &factor)
+    {
+        return;
+    }
+    for point in points {
+        *point = A::pack(&C::image_for(parts, part, &A::unpack(point)));
     }
 }
 

@@ -2,12 +2,13 @@
 
 use std::mem::size_of;
 use std::ops::Range;
+use std::sync::OnceLock;
 
 use super::At;
 use super::adder::{Adder, Operand, SOURCES_MAX};
 use super::buckets::{self, Layout, Sorted};
 use super::digits::{DIGIT_BITS_MAX, DIGIT_BITS_MIN, Lengths, full_windows};
-use super::endomorphism::Glv;
+use super::endomorphism::{Glv, make_images};
 use super::parts::Parts;
 use super::portable::add_points;
 use super::reduce::{groups, weighted_sums};
@@ -45,6 +46,9 @@ const _: () = {
 /// for few bases, and next to nothing for many, whose images take much memory.
 const IMAGED_BASES_MAX: usize = 1 << 16;
 
+/// Number of images that one task computes.
+const TASK_IMAGES: usize = 4 << 10;
+
 /// The parts for which images of `bases` bases are kept.
 const fn imaged_parts<C: Glv>(bases: usize) -> Parts {
     if bases > IMAGED_BASES_MAX { Parts::One } else { C::PARTS }
@@ -77,8 +81,8 @@ pub(super) struct Tables<C: Glv, A: Adder<C>> {
     /// The layout for which the tables were made. `None` if there is only one table, which works
     /// with digits of any width.
     layout: Option<Layout>,
-    /// Upper bound of the memory that [`Self::msm`] takes.
-    bound: MemoryBound,
+    /// Upper bound of the memory that [`Self::msm`] takes. A single proof never asks for it.
+    bound: OnceLock<MemoryBound>,
 }
 
 impl<C: Glv, A: Adder<C>> Tables<C, A> {
@@ -92,17 +96,16 @@ impl<C: Glv, A: Adder<C>> Tables<C, A> {
         assert!(bases <= BASES_MAX, "{bases} bases");
         let infinite = (0..bases as u32).filter(|i| A::is_infinity(&points[*i as usize])).collect();
         if parts != Parts::One {
-            let own =
-                std::mem::replace(&mut points, Vec::with_capacity(parts.count() as usize * bases));
-            points.extend_from_slice(&own);
-            for part in 1..parts.count() {
-                let image = |i| A::pack(&C::image_for(parts, part, &A::unpack(&own[i])));
-                parallel::extend(&mut points, bases, &image);
-            }
+            let len = parts.count() as usize * bases;
+            points.reserve_exact(len - bases);
+            points.shrink_to(len);
         }
-        let bound = MemoryBound::default();
-        let plain = Self { adder, points, bases, imaged: parts, infinite, layout: None, bound };
-        Self { bound: plain.memory_bound(), ..plain }
+        for part in 1..parts.count() {
+            points.extend_from_within(..bases);
+            let tasks = points[part as usize * bases..].chunks_mut(TASK_IMAGES);
+            parallel::each(tasks, |points| make_images(adder, parts, part, points));
+        }
+        Self { adder, points, bases, imaged: parts, infinite, layout: None, bound: OnceLock::new() }
     }
 
     /// The most that [`Self::bytes`] will give for up to `len` bases without further tables, and
@@ -113,7 +116,7 @@ impl<C: Glv, A: Adder<C>> Tables<C, A> {
         let [all, few] = [len, len.min(IMAGED_BASES_MAX)]
             .map(|len| len * imaged_parts::<C>(len).count() as usize * size_of::<A::Point>());
         let (points, infinite) = (Vec::new(), Vec::new());
-        let bound = MemoryBound::default();
+        let bound = OnceLock::new();
         let imaged = imaged_parts::<C>(len);
         let tables = Self { adder, points, bases: len, imaged, infinite, layout: None, bound };
         let bound = if tables.has_passes() {
@@ -145,7 +148,6 @@ impl<C: Glv, A: Adder<C>> Tables<C, A> {
             }
             tables.append(shifted.len(), &|i| shifted[i], layout.parts, 1);
         }
-        tables.bound = tables.memory_bound();
         Some(tables)
     }
 
@@ -158,7 +160,7 @@ impl<C: Glv, A: Adder<C>> Tables<C, A> {
             imaged: imaged_parts::<C>(len),
             infinite: infinite.collect(),
             layout: Some(layout),
-            bound: MemoryBound::default(),
+            bound: OnceLock::new(),
         }
     }
 
@@ -220,7 +222,7 @@ impl<C: Glv, A: Adder<C>> Tables<C, A> {
 
     /// Upper bound of the memory that [`Self::msm`] takes.
     pub(super) fn bound(&self) -> MemoryBound {
-        self.bound
+        *self.bound.get_or_init(|| self.memory_bound())
     }
 
     /// Whether an MSM takes a few windows at a time.
@@ -372,7 +374,7 @@ fn shift<F: BaseField>(points: &mut [Affine<F>], layout: &Layout) {
             let point = before[i as usize];
             (point, point, i)
         });
-        add_points(pairs, |i, sum| points[i as usize] = sum);
+        add_points(before.len(), pairs, |i, sum| points[i as usize] = sum);
     }
 }
 

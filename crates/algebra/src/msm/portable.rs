@@ -100,14 +100,15 @@ pub(super) const fn add_points_bytes<F: BaseField>(pairs: usize) -> usize {
         * (3 * size_of::<Affine<F>>() + size_of::<Step<F>>() + size_of::<Pair>() + size_of::<u32>())
 }
 
-/// Adds pairs of finite points. Calls `put` with each sum and the number that came with its pair.
+/// Adds `len` pairs of finite points. Calls `put` with each sum and the number of its pair.
 pub(super) fn add_points<F: BaseField>(
-    pairs: impl ExactSizeIterator<Item = (Affine<F>, Affine<F>, u32)>,
+    len: usize,
+    pairs: impl Iterator<Item = (Affine<F>, Affine<F>, u32)>,
     mut put: impl FnMut(u32, Affine<F>),
 ) -> Sums {
-    let mut sources = Wiped::with_capacity(Affine::INFINITY, 2 * pairs.len());
-    let mut numbers = Wiped::with_capacity(0, pairs.len());
-    let mut places = Wiped::with_capacity(Pair::default(), pairs.len());
+    let mut sources = Wiped::with_capacity(Affine::INFINITY, 2 * len);
+    let mut numbers = Wiped::with_capacity(0, len);
+    let mut places = Wiped::with_capacity(Pair::default(), len);
     for (place, (a, b, out)) in (0u32..).zip(pairs) {
         sources.push(a);
         sources.push(b);

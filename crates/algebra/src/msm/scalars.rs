@@ -17,6 +17,8 @@ const TASK_LEN: usize = 4096;
 pub struct ScalarView<'a> {
     /// The list, little-endian.
     pub values: &'a [[u8; 32]],
+    /// Continues the list, for the indices in `listed`.
+    pub sums: &'a [[u8; 32]],
     /// The indices of the first scalars.
     pub run: Range<usize>,
     /// The indices of the next scalars.
@@ -48,7 +50,11 @@ impl ScalarView<'_> {
         let value = match place.checked_sub(run + listed) {
             Some(place) => return Signed::new::<C>(&self.rest[place]),
             None if place < run => integer_from_bytes(&self.values[self.run.start + place]),
-            None => integer_from_bytes(&self.values[self.listed[place - run] as usize]),
+            None => {
+                let index = self.listed[place - run] as usize;
+                let sum = || &self.sums[index - self.values.len()];
+                integer_from_bytes(self.values.get(index).unwrap_or_else(sum))
+            }
         };
         // Neighbouring values are often of one kind, so this branch is predicted.
         match value[1] | value[2] | value[3] {

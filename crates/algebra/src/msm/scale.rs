@@ -9,6 +9,7 @@
 use super::MsmCurve;
 use super::adder::{Adder, Operand, Pair};
 use super::digits::{Cutter, Signed, window_count};
+use super::endomorphism::make_images;
 use super::parts::Parts;
 use crate::curve::Affine;
 use crate::field::Integer;
@@ -126,10 +127,9 @@ impl<C: MsmCurve, A: Adder<C>> Rows<C, A> {
     }
 
     fn append_images(&mut self) {
-        for place in self.len..(1 + MULTIPLES) * self.len {
-            let image = C::image_for(Parts::Two, 1, &A::unpack(&self.points[place]));
-            self.points.push(A::pack(&image));
-        }
+        let end = self.points.len();
+        self.points.extend_from_within(self.len..);
+        make_images(self.adder, Parts::Two, 1, &mut self.points[end..]);
     }
 
     /// Adds to each running sum the multiple that its digit names, counted from the row `before`.

@@ -96,11 +96,12 @@ impl<C: Curve, A: Adder<C>> Workspace<C, A> {
             start += count;
         }
         assert_eq!(start as usize, operands.len());
-        let mut finite = Sums::AllFinite;
-        if !(A::SUMS_RUNS && self.round_of_runs(adder, sources, operands)) {
+        let mut finite = if A::SUMS_RUNS {
+            self.round_of_runs(adder, sources, operands)
+        } else {
             self.make_room_for(halves);
-            finite = self.first_round(adder, sources, operands);
-        }
+            self.first_round(adder, sources, operands)
+        };
         while !self.groups.is_empty() {
             self.collect(sums);
             finite = self.later_round(adder, finite);
@@ -117,8 +118,8 @@ impl<C: Curve, A: Adder<C>> Workspace<C, A> {
         make_room(&mut self.pairs, results, Pair::default());
     }
 
-    /// Sums the operands in runs, from the sources to `current`. If that fails, no group changes.
-    fn round_of_runs(&mut self, adder: A, sources: &[A::Point], operands: &[Operand]) -> bool {
+    /// Sums the operands in runs, from the sources to `current`.
+    fn round_of_runs(&mut self, adder: A, sources: &[A::Point], operands: &[Operand]) -> Sums {
         let len_max = (operands.len() / RUNS_MIN).clamp(4, RUN_MAX) as u32;
         // A counting sort, which puts the longest first.
         let (mut places, mut count) = ([0; RUN_MAX + 1], 0);
@@ -135,15 +136,13 @@ impl<C: Curve, A: Adder<C>> Workspace<C, A> {
         });
         let sum =
             |runs| adder.sum_runs(&mut self.scratch, sources, operands, runs, &mut self.current);
-        if !self.runs.chunks(A::BATCH).all(sum) {
-            return false;
-        }
+        let finite = self.runs.chunks(A::BATCH).map(sum).fold(Sums::AllFinite, Sums::max);
         let mut position = 0;
         for group in &mut self.groups {
             (group.start, group.len) = (position, group.len.div_ceil(len_max));
             position += group.len;
         }
-        true
+        finite
     }
 
     /// Adds the operands in pairs. Reads from the sources and writes to `current`.
@@ -209,7 +208,7 @@ impl<C: Curve, A: Adder<C>> Workspace<C, A> {
         }
         let new = add_all(adder, &mut self.scratch, current, &mut self.pairs, next);
         std::mem::swap(&mut self.current, &mut self.next);
-        if new == Sums::AllFinite { sums } else { new }
+        sums.max(new)
     }
 }
 
@@ -256,12 +255,8 @@ fn add_all<C: Curve, A: Adder<C>>(
     let batches = pairs.len().div_ceil(A::BATCH).max(1);
     // Vectors have eight lanes.
     let size = pairs.len().div_ceil(batches).next_multiple_of(8).max(1);
-    let mut all = Sums::AllFinite;
-    for batch in pairs.chunks(size) {
-        if adder.add(scratch, sources, batch, sums) == Sums::SomeInfinite {
-            all = Sums::SomeInfinite;
-        }
-    }
+    let add = |batch| adder.add(scratch, sources, batch, sums);
+    let all = pairs.chunks(size).map(add).fold(Sums::AllFinite, Sums::max);
     pairs.clear();
     all
 }

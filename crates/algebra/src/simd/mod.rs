@@ -12,9 +12,10 @@
 //! A value of a type that implements [`Simd`] proves that the processor has the instructions,
 //! because only a check of the processor can create one.
 
+mod doubles;
 #[cfg(target_arch = "x86_64")]
 pub(crate) mod fma;
-#[cfg(target_arch = "x86_64")]
+#[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
 pub(crate) mod fma254;
 #[cfg(target_arch = "x86_64")]
 pub(crate) mod ifma;
@@ -275,5 +276,5 @@ pub(crate) trait Lazy: Simd {
 #[cfg(target_arch = "x86_64")]
 pub(crate) mod bounds;
 #[cfg(test)]
-#[cfg(target_arch = "x86_64")]
+#[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
 mod tests;

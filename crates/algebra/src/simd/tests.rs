@@ -8,7 +8,9 @@ use std::array::from_fn;
 use blst::blst_fp;
 
 use super::packed::{Limbs, Packed, multiple_of_p};
-use super::{Lazy, Simd, fma, fma254, ifma, ifma254};
+use super::{Lazy, Simd, fma254};
+#[cfg(target_arch = "x86_64")]
+use super::{fma, ifma, ifma254};
 use crate::field::{BaseField, Prime254};
 use crate::tests::cases::{self, Reference};
 
@@ -135,6 +137,7 @@ fn assert_packs<F: Reference, E: Packed<Field = F::Ours>>(is_reduced: impl Fn(&E
 
 fn assert_packs_254<F: Reference<Ours = F> + Prime254>() {
     let top = F::MODULUS[3];
+    #[cfg(target_arch = "x86_64")]
     assert_packs::<F, ifma254::memory::Element<F>>(|it| it.words()[3] <= top);
     assert_packs::<F, fma254::memory::Element<F>>(|it| {
         it.words()[3].abs_diff(fma254::memory::OFFSET[3]) <= top / 2 + 1
@@ -222,6 +225,28 @@ fn assert_zero_has_no_inverse<const BITS: u32, S: Simd<Element = Limbs<BITS>>>(s
     }
 }
 
+macro_rules! assert_254_is_arkworks {
+    ($simd:expr) => {
+        assert_inverts::<ark_bn254::Fq, _>($simd.unwrap());
+        assert_lazy_is_arkworks::<ark_bn254::Fq, _>($simd.unwrap());
+        assert_lazy_is_arkworks::<ark_bn254::Fr, _>($simd.unwrap());
+        assert_lazy_is_arkworks::<ark_bls12_381::Fr, _>($simd.unwrap());
+    };
+}
+
+#[test]
+#[cfg(target_arch = "x86_64")]
+#[ignore = "needs AVX-512"]
+fn with_avx512_products_are_those_of_arkworks() {
+    assert_254_is_arkworks!(fma254::Fma254::detect_avx512());
+}
+
+#[test]
+#[cfg(target_arch = "aarch64")]
+fn neon_computes_what_arkworks_does() {
+    assert_254_is_arkworks!(fma254::Fma254::detect());
+}
+
 macro_rules! kernel_tests {
     ($module:ident, $simd:ty, $simd254:ty, $bits:literal, $needs:literal) => {
         mod $module {
@@ -244,10 +269,7 @@ macro_rules! kernel_tests {
             #[test]
             #[ignore = $needs]
             fn fields_of_254_and_255_bits_compute_what_arkworks_does() {
-                assert_inverts::<ark_bn254::Fq, _>(<$simd254>::detect().unwrap());
-                assert_lazy_is_arkworks::<ark_bn254::Fq, _>(<$simd254>::detect().unwrap());
-                assert_lazy_is_arkworks::<ark_bn254::Fr, _>(<$simd254>::detect().unwrap());
-                assert_lazy_is_arkworks::<ark_bls12_381::Fr, _>(<$simd254>::detect().unwrap());
+                assert_254_is_arkworks!(<$simd254>::detect());
             }
 
             #[test]
@@ -271,5 +293,7 @@ macro_rules! kernel_tests {
     };
 }
 
+#[cfg(target_arch = "x86_64")]
 kernel_tests!(with_avx2, fma::Fma, fma254::Fma254<_>, 51, "needs AVX2 and FMA");
+#[cfg(target_arch = "x86_64")]
 kernel_tests!(with_ifma, ifma::Ifma, ifma254::Ifma254<_>, 52, "needs AVX-512 IFMA");

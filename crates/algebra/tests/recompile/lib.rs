@@ -9,7 +9,7 @@ use proc_macro::TokenStream;
 use std::path::Path;
 
 /// The items of a file and of its submodules. The path is relative to the caller's manifest. The
-/// caller supplies the submodule `memory`.
+/// caller supplies the submodules `memory` and `arch`.
 #[proc_macro]
 pub fn recompile(path: TokenStream) -> TokenStream {
     let root = std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets it");
@@ -18,13 +18,13 @@ pub fn recompile(path: TokenStream) -> TokenStream {
 }
 
 fn items(file: &Path) -> String {
-    const DROPPED: [&str; 4] = ["//!", "#![", "#[target_feature", "#[inline"];
+    const DROPPED: [&str; 5] = ["//!", "#![", "#[target_feature", "#[cfg_attr", "#[inline"];
     let text = std::fs::read_to_string(file).expect("the file exists");
     // This tells cargo that the caller depends on the file.
     let mut code = format!("const _: &str = include_str!({file:?});\n");
     for line in text.lines().filter(|line| !DROPPED.iter().any(|it| line.trim().starts_with(it))) {
         code += &match line.strip_suffix(';').and_then(|line| line.split_once("mod ")) {
-            Some((_, "memory")) => continue,
+            Some((_, "memory" | "arch")) => continue,
             Some((visibility, name)) => {
                 let items = items(&file.with_file_name(name).with_extension("rs"));
                 format!("{visibility}mod {name} {{ {items} }}")

@@ -32,7 +32,7 @@ use crate::LoadError;
 use crate::curves::Engine;
 use crate::domain::Domain;
 use crate::lists::read_finite;
-use crate::proving_key::Query;
+use crate::query::{Query, Wires};
 
 /// Rows that one task computes.
 const TASK_LEN: usize = 1 << 11;
@@ -58,8 +58,8 @@ impl Prepared {
     ) -> Result<(Self, Query<E::Group1>), LoadError> {
         let room = file.header().wires as usize + if has_c { 1 } else { 2 } * domain.size();
         let mut points = BasesBuilder::new(room, instructions);
-        let mut read = |part| read_finite(file.prepared_part(part)?, 0, &mut points);
-        let listed = read(PreparedPart::Wires)?;
+        let wires = Wires::read(file.prepared_part(PreparedPart::Wires)?, 0, &mut points)?;
+        let mut read = |part| read_finite(file.prepared_part(part)?, &mut points);
         let (mut rows, mut products) = (read(PreparedPart::Rows)?, read(PreparedPart::Products)?);
         if points.len() > BASES_MAX {
             return Err(LoadError::TooLarge);
@@ -67,7 +67,7 @@ impl Prepared {
         let place = |row: u32| domain.place_of_row(row as usize);
         rows.iter_mut().for_each(|row| *row = domain.leaf_of(place(*row)) as u32);
         products.iter_mut().for_each(|row| *row = place(*row) as u32);
-        let query = Query { run: 0..0, listed, bases: points.finish() };
+        let query = Query { wires, bases: points.finish() };
         Ok((Self { constants, rows, products }, query))
     }
 

@@ -7,6 +7,7 @@
 
 mod bad_points;
 mod coefficients;
+mod equal_points;
 mod pinned;
 mod prepared;
 mod proofs;

@@ -1,4 +1,4 @@
-//! All that differs between targets: the clocks, the allocator and the built-in circuits.
+//! All that differs between targets: the clocks, allocator, cache and built-in circuits.
 //!
 //! Files and the environment need nothing here. Without an operating system, the standard library
 //! fails to open any path, and finds no variable.

@@ -3,10 +3,12 @@
 use std::io::Cursor;
 use std::time::{Duration, Instant, SystemTime};
 
+use rand_core::{OsRng, RngCore as _};
 pub(crate) use zkpnet_allocator::make_way_for;
 use zkpnet_builtin::built_in::CircuitFiles;
 pub(crate) use zkpnet_builtin::built_in::{BuiltIn, BuiltInError};
 use zkpnet_circom::{FormatError, R1cs, Symbols};
+use zkpnet_witness::CodeCache;
 
 pub(crate) fn unix_time() -> Duration {
     SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default()
@@ -15,6 +17,15 @@ pub(crate) fn unix_time() -> Duration {
 pub(crate) fn stopwatch() -> impl Fn() -> Duration + Sync {
     let began = Instant::now();
     move || began.elapsed()
+}
+
+pub(crate) fn user_cache() -> Option<CodeCache> {
+    let mut random = [0; 32];
+    OsRng.try_fill_bytes(&mut random).ok()?;
+    cfg_select! {
+        unix => CodeCache::for_user(random),
+        _ => None,
+    }
 }
 
 impl crate::Description {

@@ -17,6 +17,10 @@ pub(crate) fn stopwatch() -> impl Fn() -> Duration + Sync {
 /// WebAssembly cannot return memory to its host.
 pub(crate) const fn make_way_for(_bytes: u64) {}
 
+pub(crate) const fn user_cache() -> Option<zkpnet_witness::CodeCache> {
+    None
+}
+
 pub(crate) enum BuiltIn {}
 
 impl BuiltIn {

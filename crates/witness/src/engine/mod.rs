@@ -32,6 +32,11 @@ pub trait Module: Send + Sync {
     /// The size of the memory with which each instance begins.
     fn memory_bytes(&self) -> u64;
 
+    /// Whether a trap only means that the module must be compiled.
+    fn is_interpreted(&self) -> bool {
+        false
+    }
+
     /// Calls `work` once with a new instance, and then wipes that instance's memory. Each import
     /// leads to [`Runtime::respond`]. The runtime's lines reach `log` on the caller's thread.
     fn run(
@@ -64,15 +69,27 @@ pub trait Instance {
     fn runtime(&mut self) -> &mut Runtime;
 }
 
-/// A user's module, and whether it may be rewritten.
+/// A user's module, and the first form in which it may run.
 #[derive(Clone, Hash)]
 #[non_exhaustive]
 pub struct Code {
     pub original: Arc<[u8]>,
-    pub(crate) may_rewrite: bool,
+    pub(crate) form: Form,
+}
+
+/// If a module cannot run in one of these forms, it takes the next.
+#[derive(Clone, Copy, Hash, PartialEq, Eq)]
+pub(crate) enum Form {
+    Interpreted,
+    Rewritten,
+    Unchanged,
 }
 
 impl Code {
+    pub(crate) fn may_rewrite(&self) -> bool {
+        self.form != Form::Unchanged
+    }
+
     /// Refuses foreign imports, and modules that would take too long to compile.
     pub fn check(&self) -> Result<(), GeneratorError> {
         check::check(&self.original)
@@ -80,7 +97,7 @@ impl Code {
 
     /// The faster form, if there is one. It needs WebAssembly's wide arithmetic.
     pub fn rewritten(&self) -> Option<Vec<u8>> {
-        self.may_rewrite.then(|| rewrite::accelerate(&self.original))?
+        self.may_rewrite().then(|| rewrite::accelerate(&self.original))?
     }
 }
 

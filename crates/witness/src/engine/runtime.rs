@@ -15,6 +15,7 @@ const MESSAGES: usize = 16;
 const ASSERTION: u32 = 4;
 
 /// The state of the imports during one run.
+#[cfg_attr(test, derive(Default))]
 pub struct Runtime {
     /// The names that the module's messages may contain.
     templates: Arc<[String]>,

@@ -5,17 +5,17 @@ use zkpnet_circom::Curve;
 use super::regions::Regions;
 
 /// Numbers of 256 bits have their lowest 64 bits first.
-pub(super) struct Constants {
-    pub(super) modulus: [u64; 4],
+pub(crate) struct Constants {
+    pub(crate) modulus: [u64; 4],
     /// The length of the prime.
-    pub(super) bits: u32,
+    pub(crate) bits: u32,
     /// `-1 / prime` modulo 2^64.
-    pub(super) inverse: u64,
+    pub(crate) inverse: u64,
     /// 2^256, 2^512 and 2^768 modulo the prime. The first is the Montgomery form of one.
-    pub(super) powers: [[u64; 4]; 3],
+    pub(crate) powers: [[u64; 4]; 3],
     /// 2^(bits + 32) divided by the prime.
     pub(super) reciprocal: u64,
-    pub(super) regions: Regions,
+    pub(crate) regions: Regions,
 }
 
 impl Constants {

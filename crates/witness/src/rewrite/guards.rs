@@ -22,7 +22,7 @@ use super::regions::Regions;
 /// No memory has more than one byte from here on.
 pub(super) const INVALID: Place = Place::Fixed(u32::MAX);
 /// Modulo 2^32.
-const INVERSE_OF_5: u32 = 0xcccc_cccd;
+pub(crate) const INVERSE_OF_5: u32 = 0xcccc_cccd;
 
 /// Guards the access to a signal.
 pub(super) fn signal(code: &mut Code<'_>, address: Place) -> Place {

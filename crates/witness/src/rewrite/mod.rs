@@ -12,17 +12,18 @@
 //! imitates circom harms itself.
 
 mod code;
-mod constants;
+pub(crate) mod constants;
 mod dedup;
 mod functions;
-mod guards;
+pub(crate) mod guards;
 mod integers;
 mod inverse;
-mod parts;
-mod patterns;
-mod regions;
+pub(crate) mod parts;
+pub(crate) mod patterns;
+pub(crate) mod regions;
+pub(crate) mod roles;
 mod short;
-mod slots;
+pub(crate) mod slots;
 mod statements;
 #[cfg(test)]
 mod tests;
@@ -50,8 +51,15 @@ pub(crate) const MARK: &str = "zkpnet:rewritten";
 
 /// A faster form of a valid module. `None` unless it is as circom makes them.
 pub(crate) fn accelerate(wasm: &[u8]) -> Option<Vec<u8>> {
+    let (parts, field) = recognise(wasm)?;
+    rewrite(&parts, &field)
+}
+
+/// `None` unless the module has circom's field functions and layout.
+pub(crate) fn recognise(wasm: &[u8]) -> Option<(Parts<'_>, Constants)> {
     let (parts, curve) = known(wasm)?;
-    rewrite(&parts, &Constants::new(curve, Regions::from_parts(&parts)?))
+    let field = Constants::new(curve, Regions::from_parts(&parts)?);
+    Some((parts, field))
 }
 
 /// The most bytes that one function reserves on circom's stack.
@@ -69,7 +77,7 @@ fn known(wasm: &[u8]) -> Option<(Parts<'_>, Curve)> {
 
 /// `None` if the module has unknown code, or uses a field function that gets another meaning.
 fn rewrite(parts: &Parts<'_>, field: &Constants) -> Option<Vec<u8>> {
-    let mut rewriter = Rewriter::new(parts, field);
+    let mut rewriter = Rewriter::new(parts, field)?;
     let mut others = rewriter.functions()?;
     let typed = others.iter_mut().zip(parts.signatures.get(COUNT as usize..)?);
     let typed = typed.filter_map(|(body, signature)| Some((body, (*signature)?)));

@@ -30,12 +30,12 @@ const FUNCTION_TYPE: u8 = 0x60;
 
 /// The parts of a module that matter here. Custom sections do not.
 #[derive(Default)]
-pub(super) struct Parts<'a> {
+pub(crate) struct Parts<'a> {
     wasm: &'a [u8],
     pub(super) sections: Vec<(u8, Range<usize>)>,
     /// The number of imported functions, which is the index of the first field function.
     pub(super) imports: u32,
-    pub(super) bodies: Vec<FunctionBody<'a>>,
+    pub(crate) bodies: Vec<FunctionBody<'a>>,
     /// One for each body.
     pub(super) signatures: Vec<Option<Signature>>,
     types: Vec<Option<Signature>>,
@@ -43,7 +43,7 @@ pub(super) struct Parts<'a> {
     pub(super) used: Vec<u32>,
     pub(super) get_witness: Option<u32>,
     /// The address and the bytes of each data segment.
-    data: Vec<(u32, &'a [u8])>,
+    pub(crate) data: Vec<(u32, &'a [u8])>,
 }
 
 impl<'a> Parts<'a> {

@@ -59,7 +59,7 @@ pub(super) const COPY_LOOP_LEN: usize = 22;
 
 /// If a block begins with the loop that copies an array: its locals for the target, the source and
 /// the count. `copy` is the index of the function that copies one element.
-pub(super) fn copy_loop(mut block: BinaryReader<'_>, copy: u32) -> Option<[u32; 3]> {
+pub(crate) fn copy_loop(mut block: BinaryReader<'_>, copy: u32) -> Option<[u32; 3]> {
     let first = OperatorsReader::new(block.clone()).into_iter().take(6).map_while(Result::ok);
     let mut locals = first.filter_map(|operator| match operator {
         Operator::LocalGet { local_index } => Some(local_index),

@@ -6,11 +6,11 @@ use super::wires::Wires;
 
 /// The address at which each region begins.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Regions {
-    pub(super) signals: u32,
-    pub(super) components: u32,
-    pub(super) constants: u32,
-    pub(super) stack: u32,
+pub(crate) struct Regions {
+    pub(crate) signals: u32,
+    pub(crate) components: u32,
+    pub(crate) constants: u32,
+    pub(crate) stack: u32,
 }
 
 impl Regions {
@@ -28,7 +28,7 @@ impl Regions {
         fits.then_some(Self { signals, components, constants, stack })
     }
 
-    pub(super) fn signal_count(self) -> u32 {
+    pub(crate) fn signal_count(self) -> u32 {
         (self.components - self.signals) / ELEMENT_BYTES
     }
 }

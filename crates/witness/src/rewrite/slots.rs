@@ -5,7 +5,7 @@
 /// Those in the first part are our own. Each takes the place of a function with the same parameters
 /// that only circom's own field functions call. The others do what their names say in circom.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Slot {
+pub(crate) enum Slot {
     /// Writes a signed number of 64 bits into an element.
     Set = 36,
     /// Writes the 256 bits of an element's value.
@@ -72,7 +72,7 @@ pub(super) enum Slot {
 
 impl Slot {
     /// The function at this place, if the rest of a module may call it.
-    pub(super) fn called_at(place: u32) -> Option<Self> {
+    pub(crate) fn called_at(place: u32) -> Option<Self> {
         CALLED.into_iter().find(|slot| *slot as u32 == place)
     }
 
@@ -82,7 +82,7 @@ impl Slot {
     }
 
     /// The number of operands, if this is an operator of circom's language.
-    pub(super) const fn operands(self) -> Option<usize> {
+    pub(crate) const fn operands(self) -> Option<usize> {
         match self {
             Self::Neg | Self::Not | Self::LogicalNot | Self::Inv => Some(1),
             Self::EqR | Self::GtR => None,
@@ -93,7 +93,7 @@ impl Slot {
 }
 
 /// How many field functions a module of circom has.
-pub(super) const COUNT: u32 = 81;
+pub(crate) const COUNT: u32 = 81;
 
 /// What the rest of a module calls.
 const CALLED: [Slot; 33] = [

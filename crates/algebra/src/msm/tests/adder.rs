@@ -10,7 +10,7 @@ use crate::Instructions;
 use crate::curve::{Affine, bls12_381, bn254};
 use crate::kernels::with_kernel;
 use crate::msm::MsmCurve;
-use crate::msm::adder::{Adder, Operand, Pair, Run};
+use crate::msm::adder::{Adder, Operand, Pair, Run, Sums};
 use crate::msm::portable::Portable;
 use crate::msm::vector::Vectorised;
 use crate::tests::cases::{self, Reference};
@@ -73,18 +73,19 @@ impl<F: Reference, C: MsmCurve<Field = F::Ours>> ForAdder<C> for Batch<'_, F> {
     }
 }
 
-/// Sums runs of points. `None` if the adder declines.
+/// Sums runs of points.
 struct Runs<'a, F>(&'a [[F; 2]], &'a [Operand], &'a [Run]);
 
 impl<F: Reference, C: MsmCurve<Field = F::Ours>> ForAdder<C> for Runs<'_, F> {
-    type Output = Option<Vec<Affine<F::Ours>>>;
+    type Output = Vec<Affine<F::Ours>>;
 
     fn make<A: Adder<C>>(self, adder: A) -> Self::Output {
         let Self(points, operands, runs) = self;
         let sources: Vec<_> = points.iter().map(|point| A::pack(&ours(*point))).collect();
         let mut sums = vec![A::INFINITY; runs.len()];
-        let is_done = adder.sum_runs(&mut A::scratch(), &sources, operands, runs, &mut sums);
-        is_done.then(|| sums.iter().map(A::unpack).collect())
+        let finite = adder.sum_runs(&mut A::scratch(), &sources, operands, runs, &mut sums);
+        assert_eq!(finite == Sums::SomeInfinite, sums.iter().any(A::is_infinity));
+        sums.iter().map(A::unpack).collect()
     }
 }
 
@@ -94,8 +95,9 @@ fn signed<F: Reference>(points: &[[F; 2]], operand: Operand) -> [F; 2] {
 }
 
 fn sum<F: Reference>(points: &[[F; 2]], operands: &[Operand]) -> Affine<F::Ours> {
-    let mut rest = operands[1..].iter().map(|operand| signed(points, *operand));
-    rest.try_fold(signed(points, operands[0]), add).map_or(Affine::INFINITY, ours)
+    let members = operands.iter().map(|operand| signed(points, *operand));
+    let plus = |sum: Option<_>, point| sum.map_or(Some(point), |sum| add(sum, point));
+    members.fold(None, plus).map_or(Affine::INFINITY, ours)
 }
 
 fn add<F: Reference>([x1, y1]: [F; 2], [x2, y2]: [F; 2]) -> Option<[F; 2]> {
@@ -110,7 +112,6 @@ fn add<F: Reference>([x1, y1]: [F; 2], [x2, y2]: [F; 2]) -> Option<[F; 2]> {
 
 fn assert_is_arkworks<F: Reference, C: WithAdder<Field = F::Ours>>() {
     let mut rng = cases::rng(4);
-    let mut summed = 0;
     for case in 0..cases::count(200) {
         // As on our curves, no y is zero, and x determines y up to its sign.
         let mut points = cases::elements::<F>(&mut rng, 64).as_chunks::<2>().0.to_vec();
@@ -118,7 +119,7 @@ fn assert_is_arkworks<F: Reference, C: WithAdder<Field = F::Ours>>() {
         points.sort();
         points.dedup_by_key(|[x, _]| *x);
         let doubles = case % 3 == 0;
-        // About half of the batches have equal or opposite points, and take the slow path.
+        // About half of the batches have equal or opposite points.
         let pairs = (0..1 + rng.next_u32() % 40).map(|out| {
             let [a, b] = [(); 2].map(|()| Operand(rng.next_u32() % (2 * points.len() as u32)));
             Pair { a, b: if doubles { a } else { b }, out }
@@ -132,7 +133,10 @@ fn assert_is_arkworks<F: Reference, C: WithAdder<Field = F::Ours>>() {
                 "case {case}, {instructions:?}"
             );
         }
-        let operands = (0..points.len() as u32).map(|i| Operand::new(i, rng.next_u32() % 2 == 1));
+        // Repeated points collide at any place of a run.
+        let repeats = [1, 1, 2, 6][case as usize % 4];
+        let operands =
+            (0..points.len() as u32).map(|i| Operand::new(i / repeats, rng.next_u32() % 2 == 1));
         let (operands, count) = (Vec::from_iter(operands), pairs.len() as u32);
         let starts = operands.len() as u32 - 6;
         let run = |out| Run { out, start: rng.next_u32() % starts, len: 6 - 5 * out / count };
@@ -140,13 +144,10 @@ fn assert_is_arkworks<F: Reference, C: WithAdder<Field = F::Ours>>() {
         let of_run = |run: &Run| sum(&points, &operands[run.start as usize..][..run.len as usize]);
         let expected: Vec<_> = runs.iter().map(of_run).collect();
         for instructions in [Instructions::Best, Instructions::Avx2] {
-            if let Some(sums) = C::with_adder(instructions, Runs(&points, &operands, &runs)) {
-                assert!(sums == expected, "runs of case {case}, {instructions:?}");
-                summed += 1;
-            }
+            let sums = C::with_adder(instructions, Runs(&points, &operands, &runs));
+            assert!(sums == expected, "runs of case {case}, {instructions:?}");
         }
     }
-    assert!(summed > 100 || Instructions::best_name().starts_with("no"), "{summed}");
 }
 
 #[test]

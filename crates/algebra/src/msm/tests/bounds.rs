@@ -3,12 +3,14 @@
 use ark_bn254::Fq;
 
 use crate::curve::{Affine, Curve, bls12_381, bn254};
+use crate::field::BaseField;
 use crate::msm::adder::{Adder, Operand, Pair, RUN_MAX, Run};
 use crate::msm::vector::Vectorised;
 use crate::simd::bounds::{Fma, Fma254, Ifma, Ifma254, WorstCase};
 
-/// Sums have the bounds of packed points. By induction, this covers sums of sums.
-fn assert_sums_keep_the_bounds<C: Curve, A: Adder<C, Point: PartialEq>>(adder: A) {
+/// Sums have the bounds of packed points. By induction, this covers sums of sums. `before`
+/// runs before each batch.
+fn assert_sums_keep_the_bounds<C: Curve, A: Adder<C, Point: PartialEq>>(adder: A, before: fn()) {
     let packed = A::pack(&Affine::default());
     let (sources, operand) = ([A::neg(&packed)], Operand::new(0, true));
     let pairs = (0..A::BATCH as u32).map(|out| Pair { a: operand, b: operand, out });
@@ -16,16 +18,20 @@ fn assert_sums_keep_the_bounds<C: Curve, A: Adder<C, Point: PartialEq>>(adder: A
     for len in (8..=A::BATCH).step_by(8) {
         for operation in [A::add, A::double] {
             let mut sums = vec![A::INFINITY; len];
+            before();
             operation(adder, &mut A::scratch(), &sources, &pairs[..len], &mut sums);
             assert!(sums.iter().all(|sum| *sum == packed), "a sum is not reduced");
         }
     }
+    let mut images = [packed; 8];
+    assert!(adder.multiply_x(&mut images, &BaseField::ONE) && images == [packed; 8]);
     for count in [8, 16, 24, A::BATCH as u32] {
         let run =
             |out| Run { out, start: 0, len: RUN_MAX as u32 - out * (RUN_MAX as u32 - 1) / count };
         let (runs, mut sums) =
             (Vec::from_iter((0..count).map(run)), vec![A::INFINITY; count as usize]);
-        assert!(adder.sum_runs(&mut A::scratch(), &sources, &[operand; RUN_MAX], &runs, &mut sums));
+        before();
+        adder.sum_runs(&mut A::scratch(), &sources, &[operand; RUN_MAX], &runs, &mut sums);
         assert!(sums.iter().all(|sum| *sum == packed), "the sum of a run is not reduced");
     }
 }
@@ -35,8 +41,10 @@ macro_rules! both_groups {
         #[test]
         fn $name() {
             WorstCase::<$kernel>::check(|simd| {
-                assert_sums_keep_the_bounds::<$curve::G1, _>(Vectorised::<_, 1>(simd));
-                assert_sums_keep_the_bounds::<$curve::G2, _>(Vectorised::<_, 2>(simd));
+                for before in [|| (), WorstCase::<$kernel>::pretend_zero] {
+                    assert_sums_keep_the_bounds::<$curve::G1, _>(Vectorised::<_, 1>(simd), before);
+                    assert_sums_keep_the_bounds::<$curve::G2, _>(Vectorised::<_, 2>(simd), before);
+                }
             });
         }
     };

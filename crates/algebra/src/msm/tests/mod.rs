@@ -328,7 +328,8 @@ fn repeated_long_values_of_wires_give_the_same_sum() {
         let scalars = integers(&Vec::from_iter((0..12_000).map(value)));
         let witness: Vec<_> = scalars.iter().map(super::integer_to_bytes).collect();
         let rest = &scalars[11_990..11_990 + 10 * others as usize];
-        let picked = super::ScalarView { values: &witness, run: 0..11_990, listed: &[], rest };
+        let picked =
+            super::ScalarView { values: &witness, run: 0..11_990, rest, ..Default::default() };
         let expected = bases.snapshot().msm(&scalars[..picked.len()]);
         assert!(bases.snapshot().msm_view(&picked) == expected, "{distinct}");
         let mut scalars = super::Scalars::new::<G1>(&picked, bases.plain.infinite());

@@ -4,20 +4,21 @@
 //! In G2 the norms are multiplied and inverted. They are elements of the base field:
 //! `1/d = d̄ / (d d̄)`, where d̄ is the conjugate of d.
 //!
-//! Pairs with equal x coordinates are not detected one by one. If there is such a pair, the product
-//! of the differences is zero. The portable adder then repeats the batch, because it can double
-//! points and handles the point at infinity. This does not happen in sums of points that were not
-//! chosen to collide.
+//! Lanes with equal or opposite points are left to scalar code (`collisions`).
 //!
 //! The bounds in the comments are those of BLS12-381. Products on BN254 can be larger, because its
 //! kernels have fewer spare bits. `msm/tests/bounds.rs` checks both.
 
+mod collisions;
+mod images;
 mod runs;
 
 use zeroize::DefaultIsZeroes;
 
+use self::collisions::{Collided, inverse_of_norms};
+use self::images::Images;
 use self::runs::Runs;
-use super::adder::{Adder, Operand, Pair, RUN_MAX, Run, Sums};
+use super::adder::{Adder, Operand, Pair, RUN_MAX, Run, Sums, sum_one_by_one};
 use super::portable;
 use crate::curve::{Affine, Curve};
 use crate::field::{BaseField, Components};
@@ -28,6 +29,10 @@ use crate::wiped::wipe_room;
 
 /// Number of additions at a time.
 const LANES: usize = 8;
+
+/// The inversion is not vectorised and costs as much as some hundred additions, so batches are
+/// large. The scratch buffer still fits into the second-level cache.
+const BATCH_IN_G1: usize = 1024;
 
 /// How many groups of lanes ahead the first pass prefetches points. They may come from main memory.
 const GROUPS_AHEAD: usize = 4;
@@ -43,6 +48,12 @@ pub(crate) struct Vectorised<S, const K: usize>(pub S);
 pub(crate) struct PackedPoint<E, const K: usize> {
     x: [E; K],
     y: [E; K],
+}
+
+impl<E: Packed, const K: usize> PackedPoint<E, K> {
+    fn is_infinity(&self) -> bool {
+        self.y.iter().all(Packed::is_blank)
+    }
 }
 
 impl<E: Packed, const K: usize> Default for PackedPoint<E, K> {
@@ -105,9 +116,7 @@ where
 
     const INFINITY: Self::Point =
         PackedPoint { x: [S::Element::BLANK; K], y: [S::Element::BLANK; K] };
-    /// The inversion is not vectorised and costs as much as some hundred additions, so batches are
-    /// large. The scratch buffer still fits into the second-level cache.
-    const BATCH: usize = 1024 / K;
+    const BATCH: usize = BATCH_IN_G1 / K;
     const SCRATCH_BYTES: usize = <Self as Adder<C>>::BATCH / LANES * size_of::<Step<S::Lanes, K>>()
         + <Self as Adder<C>>::BATCH * RUN_MAX * size_of::<Operand>()
         + portable::add_points_bytes::<C::Field>(<Self as Adder<C>>::BATCH);
@@ -131,11 +140,16 @@ where
     }
 
     fn is_infinity(point: &Self::Point) -> bool {
-        point.y.iter().all(Packed::is_blank)
+        point.is_infinity()
     }
 
     fn neg(point: &Self::Point) -> Self::Point {
         PackedPoint { x: point.x, y: std::array::from_fn(|k| point.y[k].negated()) }
+    }
+
+    fn multiply_x(self, points: &mut [Self::Point], factor: &Prime<S>) -> bool {
+        self.0.with_instructions(Images { simd: self.0, points, factor: Packed::pack(factor) });
+        true
     }
 
     fn scratch() -> Self::Scratch {
@@ -150,30 +164,9 @@ where
         sums: &mut [Self::Point],
     ) -> Sums {
         let Some(last) = pairs.last() else { return Sums::AllFinite };
-        if self.0.with_instructions(Batch::<S, K, false> {
-            simd: self.0,
-            steps: &mut scratch.0,
-            sources,
-            pairs,
-            last,
-            sums,
-        }) {
-            return Sums::AllFinite;
-        }
-        let pairs = pairs.iter().map(|pair| {
-            let fetch = |operand: Operand| {
-                let point = <Self as Adder<C>>::unpack(&sources[operand.index()]);
-                if operand.is_negative() { point.neg() } else { point }
-            };
-            (fetch(pair.a), fetch(pair.b), pair.out)
-        });
-        portable::add_points(pairs, |out, sum| {
-            sums[out as usize] = if sum.is_infinity() {
-                <Self as Adder<C>>::INFINITY
-            } else {
-                <Self as Adder<C>>::pack(&sum)
-            };
-        })
+        let (simd, steps) = (self.0, &mut scratch.0);
+        let batch = Batch::<S, K, false> { simd, steps, sources, pairs, last, sums };
+        add_collided::<C, Self>(&simd.with_instructions(batch), sources, pairs, sums)
     }
 
     fn sum_runs(
@@ -183,10 +176,11 @@ where
         operands: &[Operand],
         runs: &[Run],
         sums: &mut [Self::Point],
-    ) -> bool {
+    ) -> Sums {
         let (simd, Steps(steps, members)) = (self.0, scratch);
         runs::transpose(operands, runs, members);
-        simd.with_instructions(Runs { simd, steps, sources, members, runs, sums })
+        let collided = simd.with_instructions(Runs { simd, steps, sources, members, runs, sums });
+        sum_one_by_one::<C, Self>(sources, operands, &mut collided.among(runs), sums)
     }
 
     fn double(
@@ -198,11 +192,22 @@ where
     ) -> Sums {
         let Some(last) = pairs.last() else { return Sums::AllFinite };
         let (simd, steps) = (self.0, &mut scratch.0);
-        if simd.with_instructions(Batch::<S, K, true> { simd, steps, sources, pairs, last, sums }) {
-            return Sums::AllFinite;
-        }
-        <Self as Adder<C>>::add(self, scratch, sources, pairs, sums)
+        let batch = Batch::<S, K, true> { simd, steps, sources, pairs, last, sums };
+        add_collided::<C, Self>(&simd.with_instructions(batch), sources, pairs, sums)
     }
+}
+
+/// Gives the marked pairs to the portable adder.
+#[inline(never)]
+fn add_collided<C: Curve, A: Adder<C>>(
+    collided: &Collided,
+    sources: &[A::Point],
+    pairs: &[Pair],
+    sums: &mut [A::Point],
+) -> Sums {
+    let (pairs, fetch) = (collided.among(pairs), |it| A::unpack_operand(sources, it));
+    let points = pairs.clone().map(|pair| (fetch(pair.a), fetch(pair.b), pair.out));
+    portable::add_points(pairs.count(), points, |out, sum| sums[out as usize] = A::pack_any(&sum))
 }
 
 /// Pairs to be added. With `DOUBLES`, both operands of each pair are the same.
@@ -216,12 +221,11 @@ struct Batch<'a, S: Simd, const K: usize, const DOUBLES: bool> {
 }
 
 impl<S: Simd, const K: usize, const DOUBLES: bool> Work for Batch<'_, S, K, DOUBLES> {
-    type Output = bool;
+    /// The pairs whose sums are wrong.
+    type Output = Collided;
 
-    /// Adds all pairs and returns `true`. If a slope's denominator is zero, it returns `false`,
-    /// and `sums` must not be used.
     #[inline(always)]
-    fn run(self) -> bool {
+    fn run(self) -> Collided {
         let Self { simd, steps, sources, pairs, last, sums } = self;
         // The unused lanes of an incomplete group repeat the last pair, so that their difference is
         // not zero either.
@@ -241,7 +245,8 @@ impl<S: Simd, const K: usize, const DOUBLES: bool> Work for Batch<'_, S, K, DOUB
             let (group, step) = (whole.get(i).unwrap_or(&padded), &mut from_here[0]);
             begin::<S, K, DOUBLES>(simd, step, before.last(), sources, group);
         }
-        let Some(mut inverse) = simd.inverses(&steps[groups - 1].norms[0]) else { return false };
+        let mut collided = Collided::NONE;
+        let mut inverse = inverse_of_norms(simd, &mut steps[..groups], false, &mut collided);
         let (mut reciprocal, mut slope, mut room) = (S::ZERO, zero, [zero; 2]);
         for i in (0..groups).rev() {
             let (group, step) = (whole.get(i).unwrap_or(&padded), &steps[i]);
@@ -255,7 +260,7 @@ impl<S: Simd, const K: usize, const DOUBLES: bool> Work for Batch<'_, S, K, DOUB
             let line = [&step.x, &step.y, &slope, if DOUBLES { &zero } else { &step.difference }];
             store_third_point(simd, line, &mut room, group, sums);
         }
-        true
+        collided
     }
 }
 

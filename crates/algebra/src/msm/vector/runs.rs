@@ -5,6 +5,7 @@
 //! addition and begins the next. The inverses come in the reverse order of the products, so sweeps
 //! go back and forth.
 
+use super::collisions::{Collided, inverse_of_norms};
 use super::{
     Coordinate, LANES, PackedPoint, Step, multiply_norms, set_div, set_product, set_square,
 };
@@ -25,12 +26,14 @@ pub(super) struct Runs<'a, S: Simd, const K: usize> {
 }
 
 impl<S: Simd, const K: usize> Work for Runs<'_, S, K> {
-    type Output = bool;
+    /// The runs whose sums are wrong.
+    type Output = Collided;
 
     #[inline(always)]
-    fn run(self) -> bool {
+    fn run(self) -> Collided {
         let Self { simd, steps, sources, members, runs, sums } = self;
-        let Some(longest) = runs.first() else { return true };
+        let mut collided = Collided::NONE;
+        let Some(longest) = runs.first() else { return collided };
         let row = |i: usize, place: u32| {
             i.wrapping_mul(longest.len as usize).wrapping_add(place as usize)
         };
@@ -80,11 +83,13 @@ impl<S: Simd, const K: usize> Work for Runs<'_, S, K> {
                 }
                 i = next;
             }
-            let Some(latest) = latest else { break };
-            let Some(of_all) = simd.inverses(&steps[latest].norms[0]) else { return false };
-            (inverse, groups) = (of_all, begun);
+            if begun == 0 {
+                break;
+            }
+            groups = begun;
+            inverse = inverse_of_norms(simd, &mut steps[..groups], stride < 0, &mut collided);
         }
-        true
+        collided
     }
 }
 

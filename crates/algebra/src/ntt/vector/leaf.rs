@@ -5,8 +5,9 @@
 //! fourth layer reduces it, and so does the layer of a root. Instructions with tight limbs reduce
 //! in every third layer down and every second one up, and those with full limbs in every layer.
 
-use super::LEAF;
 use super::tables::Leaf;
+use super::{LEAF, TASK_LEN};
+use crate::prefetch::prefetch_at;
 use crate::simd::{Lazy, Work};
 
 /// Number of layers of an inverse NTT after which sums are reduced. The values that enter these
@@ -20,6 +21,14 @@ enum Factor<'a, S: Lazy> {
     /// Preparing a factor pays back after five blocks.
     Fixed(&'a S::Fixed),
     Lanes(&'a S::Lanes),
+}
+
+/// Prefetches a later pair of a long run. A product is too long for the processor to look past it.
+#[inline(always)]
+fn prefetch_after<L>(pair: [&L; 2]) {
+    for block in pair {
+        prefetch_at(std::slice::from_ref(block), 2);
+    }
 }
 
 /// `twiddled` is room for t y. With `reduce`, x is first reduced below 2 r.
@@ -39,7 +48,8 @@ fn butterfly<S: Lazy>(
         Factor::Fixed(root) => simd.set_fixed_product(twiddled, y, root),
         Factor::Lanes(root) => simd.set_lazy_product(twiddled, y, root),
     }
-    (*x, *y) = (simd.lazy_add(x, twiddled), simd.lazy_sub::<2>(x, twiddled));
+    *y = simd.lazy_sub::<2>(x, twiddled);
+    *x = simd.lazy_add(x, twiddled);
 }
 
 /// `x` and `y` are below K r. With `reduce`, their sum is reduced below 2 r.
@@ -77,7 +87,11 @@ impl<S: Lazy> NttPass<'_, S> {
     #[inline(always)]
     fn pass_with(self, root: &Factor<'_, S>) {
         let mut twiddled = S::ZERO;
+        let is_long = self.left.len() >= TASK_LEN;
         for (x, y) in self.left.iter_mut().zip(self.right) {
+            if is_long {
+                prefetch_after([x, y]);
+            }
             butterfly(self.simd, [x, y, &mut twiddled], root, self.reduce);
         }
     }
@@ -117,7 +131,11 @@ impl<S: Lazy> InttPass<'_, S> {
 
     #[inline(always)]
     fn pass_with<const K: u64>(self, factor: &Factor<'_, S>, reduce: bool) {
+        let is_long = self.left.len() >= TASK_LEN;
         for (x, y) in self.left.iter_mut().zip(self.right) {
+            if is_long {
+                prefetch_after([x, y]);
+            }
             inverse_butterfly::<K, S>(self.simd, [x, y], factor, reduce);
         }
     }
@@ -164,6 +182,7 @@ impl<S: Lazy> Work for NttLeaf<'_, S> {
                 );
             }
         }
+        leaf.prefetch_next();
         simd.transpose(blocks);
         for layers in 0..3 {
             for node in 0..1 << layers {
@@ -216,6 +235,7 @@ impl<S: Lazy> Work for InttLeaf<'_, S> {
         intt_layer::<2, true, S>(simd, blocks, 2, &leaf);
         intt_layer::<4, true, S>(simd, blocks, 1, &leaf);
         intt_layer::<8, true, S>(simd, blocks, 0, &leaf);
+        leaf.prefetch_next();
         simd.transpose(blocks);
         intt_layer::<16, false, S>(simd, blocks, 2, &leaf);
         if !S::IS_TIGHT {

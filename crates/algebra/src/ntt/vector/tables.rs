@@ -5,6 +5,7 @@ use rayon::prelude::*;
 use crate::field::{BaseField, Prime254};
 use crate::ntt::twiddles::{bit_reverse, mirror};
 use crate::ntt::{Scalar, Scales};
+use crate::prefetch::prefetch_at;
 use crate::simd::Lazy;
 use crate::simd::packed::Packed;
 
@@ -89,6 +90,18 @@ impl<S: Lazy, const IS_INVERSE: bool> Leaf<'_, S, IS_INVERSE> {
     #[inline(always)]
     fn factor(&self, node: usize) -> &S::Element {
         if IS_INVERSE { self.tables.inverse_twiddle(node) } else { self.tables.twiddle(node) }
+    }
+
+    /// Prefetches the factors of the next leaf. They are in six places of a large table.
+    #[inline(always)]
+    pub(super) fn prefetch_next(&self) {
+        let next = if IS_INVERSE { mirror(self.node + 1).unwrap_or(0) } else { self.node + 1 };
+        for layers in 0..6 {
+            // A cache line has two factors.
+            for node in (next << layers..(next + 1) << layers).step_by(2) {
+                prefetch_at(&self.tables.roots, node);
+            }
+        }
     }
 
     /// In every lane, the factor of a descendant that is up to two layers below the leaf's node.

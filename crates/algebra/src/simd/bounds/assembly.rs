@@ -13,13 +13,13 @@ macro_rules! asm {
     (@$machine:ident out($register:literal) _, $($rest:tt)*) => { asm!(@$machine $($rest)*) };
     (@$machine:ident out($register:literal) $place:expr, $($rest:tt)*) => {{
         asm!(@$machine $($rest)*);
-        $place = $machine.registers[$register];
+        $place = $machine.registers[$register].into();
     }};
     (@$machine:ident $name:ident = in(reg) $value:expr, $($rest:tt)*) => {
-        asm!(@$machine $name = const $value as usize, $($rest)*)
+        asm!(@$machine $name = const $value, $($rest)*)
     };
     (@$machine:ident $name:ident = const $value:expr, $($rest:tt)*) => {{
-        $machine.operands.insert(concat!("{", stringify!($name), "}"), $value);
+        $machine.operands.insert(concat!("{", stringify!($name), "}"), $value as usize);
         asm!(@$machine $($rest)*)
     }};
     (@$machine:ident $text:expr, $($rest:tt)*) => {{
@@ -53,10 +53,13 @@ impl Machine {
                 None => self.registers[operands[i]],
             };
             let result = match instruction {
-                "/*" => continue,
                 "vmovapd" | "vmovdqa" => read(1),
                 "vfmadd231pd" => _mm256_fmadd_pd(read(1), read(2), read(0)),
                 "vfmsub231pd" => _mm256_fmsub_pd(read(1), read(2), read(0)),
+                "vfmadd132pd" => _mm256_fmadd_pd(read(0), read(2), read(1)),
+                "vfmadd213pd" => mul_cancel(read(0), read(1), read(2)),
+                "vmulpd" => _mm256_fmadd_pd(read(1), read(2), _mm256_setzero_si256()),
+                "vaddpd" => _mm256_add_pd(read(1), read(2)),
                 "vsubpd" => _mm256_sub_pd(read(1), read(2)),
                 "vpaddq" => _mm256_add_epi64(read(1), read(2)),
                 "vpand" => _mm256_and_si256(read(1), read(2)),

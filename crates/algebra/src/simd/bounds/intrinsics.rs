@@ -7,9 +7,8 @@ pub(super) use super::register::{Register as __m256d, Register as __m256i, Regis
 pub(super) use std::convert::{identity as _mm256_castpd_si256, identity as _mm256_castsi256_pd};
 pub(super) use {
     _mm256_add_epi64 as _mm512_add_epi64, _mm256_and_si256 as _mm512_and_si512,
-    _mm256_set1_epi64x as _mm512_set1_epi64, _mm256_setzero_si256 as _mm256_setzero_pd,
-    _mm256_setzero_si256 as _mm512_setzero_si512, _mm256_slli_epi64 as _mm512_slli_epi64,
-    _mm256_sub_epi64 as _mm512_sub_epi64,
+    _mm256_set1_epi64x as _mm512_set1_epi64, _mm256_setzero_si256 as _mm512_setzero_si512,
+    _mm256_slli_epi64 as _mm512_slli_epi64, _mm256_sub_epi64 as _mm512_sub_epi64,
 };
 
 pub(super) fn _mm256_setzero_si256() -> Register {
@@ -40,9 +39,14 @@ pub(super) fn _mm256_sub_epi64(a: Register, b: Register) -> Register {
     a.wrapping().plus(-1, b.wrapping()).into()
 }
 
+/// The mask has the lowest bits. It may have high ones too, if these are the high bits of `a`.
 pub(super) fn _mm256_and_si256(a: Register, mask: Register) -> Register {
-    assert!((mask.constant() + 1).is_power_of_two());
-    a.signed().low_bits(mask.constant().count_ones().into()).into()
+    let bits = mask.constant().trailing_ones();
+    let high = mask.constant() >> bits << bits;
+    if high != 0 {
+        _mm256_sub_epi64(a, Register([high; 4])).unsigned(high.trailing_zeros().into());
+    }
+    a.signed().low_bits(bits.into()).offset(high.into()).into()
 }
 
 pub(super) fn _mm256_or_si256(a: Register, high: Register) -> Register {
@@ -113,23 +117,25 @@ pub(super) fn _mm256_fmsub_pd(a: Register, b: Register, c: Register) -> Register
     a.float().times(b.float()).plus(-1, c.float()).into()
 }
 
-pub(super) fn _mm256_fnmadd_pd(a: Register, b: Register, c: Register) -> Register {
-    c.float().plus(-1, a.float().times(b.float())).into()
+/// `a · b + c`, whose lowest 51 bits cancel. So it is exact if it has at most 53 more.
+pub(super) fn mul_cancel(a: Register, b: Register, c: Register) -> Register {
+    let sum = a.float().times(b.float()).plus_exactly(1, c.float());
+    let range = sum.0.range();
+    assert!(range.magnitude() <= power(51 + 53), "{range:?} is rounded");
+    assert!(range.min < range.max || range.min.trailing_zeros().is_none_or(|zeros| zeros >= 51));
+    sum.into()
 }
 
 /// Another lane has the same range, but an unrelated value.
-pub(super) fn _mm256_permute4x64_pd<const ORDER: i32>(a: Register) -> Register {
+pub(super) fn other_lane(a: Register) -> Register {
     let Float(digits, exponent) = a.float();
     Float(Integer::within(digits.range()), exponent).into()
 }
 
 // Only `rotated` names the rest. It changes no bound, so it is never called.
-pub(super) use {
-    _mm256_shuffle_pd as _mm256_alignr_epi8, _mm256_shuffle_pd as _mm256_permute2f128_pd,
-    _mm256_shuffle_pd as _mm256_permute2x128_si256,
-};
+pub(super) use _mm256_alignr_epi8 as _mm256_permute2x128_si256;
 
-pub(super) fn _mm256_shuffle_pd<const ORDER: i32>(_: Register, _: Register) -> Register {
+pub(super) fn _mm256_alignr_epi8<const ORDER: i32>(_: Register, _: Register) -> Register {
     unreachable!()
 }
 

@@ -30,9 +30,10 @@ thread_local! {
 
 /// Replaces a kernel's loads and stores. They only move bits, which the model cannot follow.
 macro_rules! memory {
-    ($registers:ident, $stored:ty $(, $kept:item)?) => {
+    ($($lanes:ident)::*, $registers:ident, $stored:ty $(, $kept:item)?) => {
         mod memory {
-            use super::{super::MEMORY, kernel::Lanes};
+            use super::super::MEMORY;
+            use super::$($lanes)::*;
             $($kept)?
 
             pub(super) fn gather(_: [&$stored; 8]) -> Lanes {
@@ -55,7 +56,7 @@ macro_rules! memory {
 
 mod fma {
     zkpnet_test_recompile::recompile!("src/simd/fma/mod.rs");
-    memory!(as_flattened_mut, super::Packed);
+    memory!(kernel::Lanes, as_flattened_mut, super::Packed);
 
     impl super::Kernel for Fma {
         const NEW: Self = Self(());
@@ -71,7 +72,7 @@ mod fma {
 
 mod ifma {
     zkpnet_test_recompile::recompile!("src/simd/ifma/mod.rs");
-    memory!(as_mut_slice, super::Packed);
+    memory!(kernel::Lanes, as_mut_slice, super::Packed);
 
     impl super::Kernel for Ifma {
         const NEW: Self = Self(());
@@ -87,10 +88,84 @@ mod ifma {
 
 mod fma254 {
     zkpnet_test_recompile::recompile!("src/simd/fma254/mod.rs");
-    memory!(as_flattened_mut, [u64; 4], pub(super) use crate::simd::fma254::memory::*;);
+    memory!(Lanes, as_flattened_mut, [u64; 4], pub(super) use crate::simd::fma254::memory::*;);
+
+    /// Stands for the vectors of every instruction set, whose operations round alike.
+    mod arch {
+        use super::{Constants, Formula, Half, Lanes, halves, vector::Vector};
+        use crate::simd::bounds::intrinsics::*;
+        pub(super) use crate::simd::bounds::register::Register as Quad;
+
+        #[derive(Clone, Copy, Debug)]
+        pub(super) struct Multiplier;
+
+        impl Multiplier {
+            pub(super) fn detect() -> Option<Self> {
+                None
+            }
+
+            pub(super) fn detect_avx512() -> Option<Self> {
+                None
+            }
+
+            /// One half is that of AVX2's assembly, and the other that of the steps for NEON and
+            /// AVX-512. A bound covers both halves.
+            pub(super) unsafe fn write<const N: usize>(
+                self,
+                out: *mut Lanes,
+                formula: impl Formula<N>,
+                factors: [*const Lanes; N],
+                constants: &Constants,
+            ) {
+                // SAFETY: the caller guarantees the pointers.
+                unsafe {
+                    let second = formula.limbs(halves(factors, 1), constants);
+                    formula.write_avx2(out, factors, constants);
+                    (*out)[1] = second;
+                }
+            }
+        }
+
+        macro_rules! operations {
+            ($($vis:vis $name:ident($($other:ident),*) = $model:expr;)*) => {$(
+                $vis fn $name(self $(, $other: Self)*) -> Self {
+                    $model(self $(, $other)*)
+                }
+            )*};
+        }
+
+        impl Quad {
+            operations!(pub(super) xor(sign) = _mm256_xor_pd;);
+
+            /// The rows are equal.
+            pub(super) fn transposed(rows: [Self; 4]) -> [Self; 4] {
+                rows.map(other_lane)
+            }
+        }
+
+        impl Vector for Quad {
+            fn constant(number: &Quad) -> Self {
+                *number
+            }
+
+            fn load(halves: &[Half], limb: usize) -> Self {
+                halves[0][limb]
+            }
+
+            operations! {
+                add(other) = _mm256_add_pd;
+                sub(other) = _mm256_sub_pd;
+                mul_add(factor, addend) = _mm256_fmadd_pd;
+                mul_cancel(factor, addend) = mul_cancel;
+                add_bits(other) = _mm256_add_epi64;
+                and(mask) = _mm256_and_si256;
+                carry() = _mm256_srli_epi64::<51>;
+            }
+        }
+    }
 
     impl<F: Prime254> super::Kernel for Fma254<F> {
-        const NEW: Self = Self(PhantomData);
+        const NEW: Self = Self(Multiplier, PhantomData);
         const MODULUS: &[u64] = &F::MODULUS;
         const LIMBS: usize = 5;
         const LIMB_BITS: u64 = 51;
@@ -104,7 +179,7 @@ mod fma254 {
 
 mod ifma254 {
     zkpnet_test_recompile::recompile!("src/simd/ifma254/mod.rs");
-    memory!(as_mut_slice, [u64; 4], pub(super) use crate::simd::ifma254::memory::*;);
+    memory!(kernel::Lanes, as_mut_slice, [u64; 4], pub(super) use crate::simd::ifma254::memory::*;);
 
     impl<F: Prime254> super::Kernel for Ifma254<F> {
         const NEW: Self = Self(PhantomData);

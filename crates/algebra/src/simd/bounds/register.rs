@@ -37,6 +37,12 @@ impl From<Float> for Register {
     }
 }
 
+impl From<Register> for [u64; 4] {
+    fn from(register: Register) -> Self {
+        register.0
+    }
+}
+
 impl Register {
     pub(super) fn constant(self) -> u64 {
         assert_eq!(self.0, [self.0[0]; 4], "the model needs a constant here");
@@ -122,10 +128,14 @@ impl Float {
 
     /// `self + sign · other`, rounded.
     pub(super) fn plus(self, sign: i32, other: Self) -> Self {
+        self.plus_exactly(sign, other).rounded()
+    }
+
+    pub(super) fn plus_exactly(self, sign: i32, other: Self) -> Self {
         let exponent = self.1.min(other.1);
         let weight = |term: Self| power(term.1.abs_diff(exponent));
         let terms = vec![(self.0, weight(self)), (other.0, sign * weight(other))];
-        Float(Integer::sum(terms, 0), exponent).rounded()
+        Float(Integer::sum(terms, 0), exponent)
     }
 
     fn rounded(self) -> Self {

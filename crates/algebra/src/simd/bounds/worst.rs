@@ -1,5 +1,6 @@
 //! The operations of a kernel on bounds instead of elements.
 
+use std::cell::Cell;
 use std::marker::PhantomData;
 
 use super::bound::{Bound, modulus};
@@ -14,6 +15,10 @@ use crate::simd::{Lazy, Simd, Work};
 #[derive(Clone, Copy)]
 pub(crate) struct WorstCase<S>(PhantomData<S>);
 
+thread_local! {
+    static IS_NEXT_ZERO: Cell<bool> = const { Cell::new(false) };
+}
+
 type Run<S> = fn(S, &mut [<S as Simd>::Lanes]) -> <S as Simd>::Lanes;
 
 // Inlining the model into each formula would only lengthen the build.
@@ -23,6 +28,11 @@ impl<S: Kernel> WorstCase<S> {
         println!("{}", std::any::type_name::<S>());
         let pool = rayon::ThreadPoolBuilder::new().num_threads(1).build().unwrap();
         pool.install(|| formulas(Self(PhantomData)));
+    }
+
+    /// Makes the next element that this thread unpacks zero.
+    pub(crate) fn pretend_zero() {
+        IS_NEXT_ZERO.set(true);
     }
 
     #[inline(never)]
@@ -222,9 +232,9 @@ impl<S: Kernel> Packed for Stored<S> {
         Stored(Known::result::<S>(("pack", 0), &[], &|_| Bound::reduced::<S>()), PhantomData)
     }
 
-    /// Zero would end a batch of additions early.
+    /// Zero would mean a collision in a batch of additions.
     fn unpack(&self) -> Self::Field {
-        BaseField::ONE
+        if IS_NEXT_ZERO.take() { BaseField::ZERO } else { BaseField::ONE }
     }
 
     /// Covers the element and its negative.

@@ -8,9 +8,10 @@ use std::arch::x86_64::{
     _mm256_srli_epi64, _mm256_sub_epi64,
 };
 
-use super::product::{SHIFT_LOW, double, product, product_of_two};
+use super::product::{double, product, product_of_two};
 use super::{Half, LIMB_BITS, LIMB_MASK, Limb, lent_upwards};
 use crate::field::bls12_381::MODULUS;
+use crate::simd::doubles::SHIFT_LOW;
 use crate::simd::packed::multiple_of_p;
 
 /// Eight elements.

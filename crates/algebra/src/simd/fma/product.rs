@@ -32,6 +32,7 @@ use std::mem::{MaybeUninit, offset_of};
 use super::{Half, LIMB_BITS, LIMB_MASK, Limb, lent_upwards};
 use crate::field::bls12_381::MODULUS;
 use crate::field::negated_inverse;
+use crate::simd::doubles::{SHIFT_HIGH, SHIFT_LOW, less};
 use crate::simd::packed::multiple_of_p;
 
 /// Number of digits that the reduction takes modulo N.
@@ -59,12 +60,6 @@ const fn friendly<const LIMBS: usize>(p: [u64; LIMBS], negated_inverse: u64) -> 
     limbs[LIMBS - 1] = carry as u64;
     limbs
 }
-
-/// The constant C of the module's documentation. Its last bit weighs 2^51, and still does when a
-/// product is added.
-pub(crate) const SHIFT_HIGH: f64 = 3.0 * (1u128 << 102) as f64;
-/// The constant D of the module's documentation. Its last bit weighs 1.
-pub(crate) const SHIFT_LOW: f64 = 3.0 * (1u64 << 51) as f64;
 
 /// The constants that the assembly reads. Each number is in all four lanes.
 #[repr(C, align(32))]
@@ -143,19 +138,7 @@ const fn without_exponents<const LIMBS: usize, const SUMS: usize>(
     begin
 }
 
-/// Subtracts what the exponents of `products` products add to this limb and the next.
-pub(crate) const fn less<const SUMS: usize>(
-    mut begin: [u64; SUMS],
-    limb: usize,
-    products: u64,
-) -> [u64; SUMS] {
-    let (low, high) = (SHIFT_LOW.to_bits(), SHIFT_HIGH.to_bits());
-    begin[limb] = begin[limb].wrapping_sub(products.wrapping_mul(low));
-    begin[limb + 1] = begin[limb + 1].wrapping_sub(products.wrapping_mul(high));
-    begin
-}
-
-pub(crate) const fn splat<const N: usize>(numbers: [u64; N]) -> [[u64; 4]; N] {
+const fn splat<const N: usize>(numbers: [u64; N]) -> [[u64; 4]; N] {
     let mut lanes = [[0; 4]; N];
     let mut i = 0;
     while i < N {
@@ -165,7 +148,7 @@ pub(crate) const fn splat<const N: usize>(numbers: [u64; N]) -> [[u64; 4]; N] {
     lanes
 }
 
-pub(crate) const fn as_doubles<const N: usize>(limbs: [u64; N]) -> [[f64; 4]; N] {
+const fn as_doubles<const N: usize>(limbs: [u64; N]) -> [[f64; 4]; N] {
     let mut lanes = [[0.0; 4]; N];
     let mut i = 0;
     while i < N {

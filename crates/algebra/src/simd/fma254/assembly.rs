@@ -1,19 +1,22 @@
-//! The steps from which [`product`](super::product) builds its assembly.
+//! The steps of [`Sums`](super::sums::Sums) in assembly for AVX2. With only sixteen registers, the
+//! compiler would keep some of the sums in memory.
 //!
-//! Each step is done for the first four elements, and then for the other four. A product has ten
-//! limbs, of which six are in registers at a time. Limb i of the first half is in register i modulo
-//! 6, and that of the second half six registers higher. Registers 12 and 15 hold constants, 13 a
-//! digit, and 14 a product.
+//! Each step is done for the first four elements, and then for the other four. Registers 0 and 1
+//! hold constants, 2 the number of a row, and 3 a term. Each half has six of the others for sums.
+//!
+//! The products of a formula overflow Skylake's cache of decoded instructions, so the size of the
+//! code counts. Low registers have shorter encodings. So have offsets from -128 to 127, which is
+//! why each row has its own pointer, to its last limb.
 
-/// The register of a limb, or with `above` that of the next limb.
+/// The register of a sum, or with `above` that of the next one.
 #[rustfmt::skip]
 macro_rules! sum {
-    ($half:tt 0) => { pick!($half "ymm0" "ymm6") };
-    ($half:tt 1) => { pick!($half "ymm1" "ymm7") };
-    ($half:tt 2) => { pick!($half "ymm2" "ymm8") };
-    ($half:tt 3) => { pick!($half "ymm3" "ymm9") };
-    ($half:tt 4) => { pick!($half "ymm4" "ymm10") };
-    ($half:tt 5) => { pick!($half "ymm5" "ymm11") };
+    ($half:tt 0) => { pick!($half "ymm4" "ymm10") };
+    ($half:tt 1) => { pick!($half "ymm5" "ymm11") };
+    ($half:tt 2) => { pick!($half "ymm6" "ymm12") };
+    ($half:tt 3) => { pick!($half "ymm7" "ymm13") };
+    ($half:tt 4) => { pick!($half "ymm8" "ymm14") };
+    ($half:tt 5) => { pick!($half "ymm9" "ymm15") };
     ($half:tt 6) => { sum!($half 0) };
     ($half:tt 7) => { sum!($half 1) };
     ($half:tt 8) => { sum!($half 2) };
@@ -35,141 +38,180 @@ macro_rules! pick {
     (1 $first:literal $second:literal) => { $second };
 }
 
-/// Multiplies a digit by limbs of a row, whose first limb belongs to the sum `$base`. The lower
-/// half of each product is added to one of the sums, and the upper half to the next.
-macro_rules! terms {
-    ($half:tt, $digit:expr, $row:expr, $base:tt; $($limb:tt)*) => {
-        concat!(
-            "vmovapd ymm13, [", $digit, "]\n",
-            $(
-                "vmovapd ymm14, ymm12\n",
-                "vfmadd231pd ymm14, ymm13, [", $row, " + 32*", $limb, " - 32*", $base, "]\n",
-                "vpaddq ", sum!($half above $limb), ", ", sum!($half above $limb), ", ymm14\n",
-                "vsubpd ymm14, ymm14, ymm15\n",
-                "vfmsub231pd ymm14, ymm13, [", $row, " + 32*", $limb, " - 32*", $base, "]\n",
-                "vpaddq ", sum!($half $limb), ", ", sum!($half $limb), ", ymm14\n",
-            )*
-        )
+/// The address of a constant.
+macro_rules! constant {
+    ($name:literal) => {
+        concat!("[{p} + {", $name, "}]")
     };
 }
 
-/// The address of a limb of a factor.
+/// The address of the start value of a sum, or of the next one.
+macro_rules! begin {
+    ($i:tt $(+ $next:tt)?) => {
+        concat!("[{p} + {begin} + 32*", $i, $(" + 32*", $next,)? "]")
+    };
+}
+
+/// The address of a limb of a or c.
 macro_rules! limb {
-    ($factor:literal, $half:tt, $limb:tt) => {
-        concat!($factor, " + 160*", $half, " + 32*", $limb)
+    ($factor:literal, $half:tt, $i:tt) => {
+        concat!("[", $factor, " + 160*", $half, " + 32*", $i, " - 128]")
     };
 }
 
-/// The address of a digit of the reduction.
-macro_rules! digit {
-    ($half:tt, $limb:tt) => {
-        concat!("{digits} + 32*", $half, " + 64*", $limb)
+/// The address of a digit, or of the quotient that cancels it.
+macro_rules! kept {
+    ($half:tt, digit $i:tt) => {
+        concat!("[{kept} + 32*", $half, " + 64*", $i, "]")
+    };
+    ($half:tt, quotient $i:tt) => {
+        concat!("[{kept} + 32*", $half, " + 64*", $i, " - 320]")
     };
 }
 
-/// One step for one half. The numbers after a colon are the sums that get terms.
+/// Multiplies register 2 by limbs of a row, whose first limb belongs to the sum `$first`.
+#[rustfmt::skip]
+macro_rules! terms {
+    ($half:tt, $row:expr, $first:tt, [$($i:tt)*] [$($new:tt)*]) => {
+        concat!(
+            $(terms!(@$half, $row, $first, $i, sum!($half above $i), "ymm3"),)*
+            $(terms!(@$half, $row, $first, $new, "ymm3", begin!($new + 1)),)*
+        )
+    };
+    (@$half:tt, $row:expr, $first:tt, $i:tt, $augend:expr, $addend:expr) => {
+        concat!(
+            "vmovapd ymm3, ymm0\n",
+            "vfmadd231pd ymm3, ymm2, [", $row, " + 32*", $i, " - 32*", $first, " - 128]\n",
+            "vpaddq ", sum!($half above $i), ", ", $augend, ", ", $addend, "\n",
+            "vsubpd ymm3, ymm1, ymm3\n",
+            "vfmadd231pd ymm3, ymm2, [", $row, " + 32*", $i, " - 32*", $first, " - 128]\n",
+            "vpaddq ", sum!($half $i), ", ", sum!($half $i), ", ymm3\n",
+        )
+    };
+}
+
+/// Loads the number of a row, and adds its terms.
+macro_rules! row {
+    ($half:tt, $number:expr, $($terms:tt)*) => {
+        concat!("vmovapd ymm2, ", $number, "\n", terms!($half, $($terms)*))
+    };
+}
+
+/// One step for one half. In a square, b is a.
+#[rustfmt::skip]
 macro_rules! step {
-    // Loads the start values of sums.
-    ($half:tt, begin $($limb:tt)*) => {
-        concat!($("vmovdqa ", sum!($half $limb), ", [{begin} + 32*", $limb, "]\n",)*)
-    };
-    // A limb of a, times b.
-    ($half:tt, once $i:tt: $($limb:tt)*) => {
-        terms!($half, limb!("{a}", $half, $i), limb!("{b}", $half, 0), $i; $($limb)*)
-    };
-    // The same, and then a limb of c, times d.
-    ($half:tt, twice $i:tt: $($limb:tt)*) => {
+    ($half:tt, $step:ident $i:tt $old:tt) => { step!($half, $step $i $old []) };
+    ($half:tt, begin $i:tt) => { concat!("vmovdqa ", sum!($half $i), ", ", begin!($i), "\n") };
+    ($half:tt, lowest) => {
         concat!(
-            step!($half, once $i: $($limb)*),
-            terms!($half, limb!("{c}", $half, $i), limb!("{d}", $half, 0), $i; $($limb)*),
+            "vmovapd ymm2, ", limb!("{a}", $half, 0), "\n",
+            "vmovapd ymm3, ymm0\n",
+            "vfmadd231pd ymm3, ymm2, [{b", $half, "} - 128]\n",
+            "vpaddq ", sum!($half 1), ", ymm3, ", begin!(1), "\n",
+            "vsubpd ymm3, ymm0, ymm3\n",
+            "vfmadd231pd ymm3, ymm2, [{b", $half, "} - 128]\n",
+            "vmovapd ", kept!($half, digit 0), ", ymm3\n",
         )
     };
-    // A limb of a, times itself.
-    ($half:tt, square $i:tt: $limb:tt) => {
-        terms!($half, limb!("{a}", $half, $i), limb!("{a}", $half, 0), $i; $limb)
+    ($half:tt, ab $i:tt $($sums:tt)*) => {
+        row!($half, limb!("{a}", $half, $i), concat!("{b", $half, "}"), $i, $($sums)*)
     };
-    // A limb of a, times its row of the fixed factor b.
-    ($half:tt, fixed $i:tt: $($limb:tt)*) => {
-        terms!($half, limb!("{a}", $half, $i), concat!("{b} + 160*", $i), 3; $($limb)*)
+    ($half:tt, cd $i:tt $($sums:tt)*) => {
+        row!($half, limb!("{c}", $half, $i), concat!("{d", $half, "}"), $i, $($sums)*)
     };
-    // The digit of a low limb, times what that limb weighs in limb 3.
-    ($half:tt, fold $i:tt: $($limb:tt)*) => {
-        terms!($half, digit!($half, $i), concat!("{constants} + {folds} + 160*", $i), 3; $($limb)*)
-    };
-    // The multiple of p that makes a limb zero.
-    ($half:tt, cancel $i:tt: $($limb:tt)*) => {
-        terms!($half, digit!($half, $i), "{constants} + {p}", $i; $($limb)*)
-    };
-    // The lower bits of a finished sum, as a number with a sign.
-    ($half:tt, low_bits $i:tt) => {
+    ($half:tt, twice $i:tt $($sums:tt)*) => {
         concat!(
-            "vpand ymm13, ", sum!($half $i), ", [{constants} + {mask}]\n",
-            "vpor ymm13, ymm13, [{constants} + {exponent}]\n",
-            "vsubpd ymm13, ymm13, [{constants} + {centre}]\n",
+            "vmovapd ymm2, ", limb!("{a}", $half, $i), "\n",
+            "vaddpd ymm2, ymm2, ymm2\n",
+            terms!($half, concat!("{b", $half, "}"), $i, $($sums)*),
         )
     };
-    // Keeps the digit for `fold`, and gives the register to a higher limb.
-    ($half:tt, take $i:tt for $higher:tt) => {
+    ($half:tt, fixed $i:tt $($sums:tt)*) => {
+        row!($half, limb!("{a}", $half, $i), concat!("{row", $i, "}"), 3, $($sums)*)
+    };
+    ($half:tt, fold $i:tt $($sums:tt)*) => {
+        row!($half, kept!($half, digit $i), concat!("{row", $i, "}"), 3, $($sums)*)
+    };
+    ($half:tt, multiple $i:tt $($sums:tt)*) => {
+        row!($half, kept!($half, quotient $i), "{p}", $i, $($sums)*)
+    };
+    // Only this step uses `vfmadd213pd`, which the model takes for `Vector::mul_cancel`.
+    ($half:tt, cancel $i:tt $($sums:tt)*) => {
         concat!(
-            step!($half, low_bits $i),
-            "vmovapd [", digit!($half, $i), "], ymm13\n",
-            step!($half, carry $i),
-            step!($half, begin $higher),
+            "vmovapd ymm2, ", kept!($half, quotient $i), "\n",
+            "vmovapd ymm3, ", constant!("scaled_p"), "\n",
+            "vfmadd213pd ymm3, ymm2, ", kept!($half, digit $i), "\n",
+            "vfmadd132pd ymm3, ymm0, ", constant!("unscale"), "\n",
+            "vpaddq ", sum!($half above $i), ", ", sum!($half above $i), ", ymm3\n",
+            terms!($half, "{p}", $i, $($sums)*),
         )
     };
-    // Keeps the digit for `cancel`: the lower half of the sum times -1/p.
+    ($half:tt, digit $i:tt) => {
+        concat!(
+            "vpand ymm2, ", sum!($half $i), ", ", constant!("digit_mask"), "\n",
+            "vsubpd ymm2, ymm2, ", constant!("scaled_centre"), "\n",
+            "vpsrlq ymm3, ", sum!($half $i), ", 51\n",
+            "vpaddq ", sum!($half above $i), ", ", sum!($half above $i), ", ymm3\n",
+        )
+    };
+    ($half:tt, take 0) => {
+        concat!(
+            step!($half, digit 0),
+            "vmulpd ymm2, ymm2, ", constant!("unscale"), "\n",
+            "vmovapd ", kept!($half, digit 0), ", ymm2\n",
+        )
+    };
+    ($half:tt, take $i:tt) => {
+        concat!(step!($half, digit $i), "vmovapd ", kept!($half, digit $i), ", ymm2\n")
+    };
     ($half:tt, quotient $i:tt) => {
         concat!(
-            step!($half, low_bits $i),
-            "vmovapd ymm14, ymm12\n",
-            "vfmadd231pd ymm14, ymm13, [{constants} + {negated_inverse}]\n",
-            "vsubpd ymm14, ymm14, ymm15\n",
-            "vfmsub231pd ymm14, ymm13, [{constants} + {negated_inverse}]\n",
-            "vsubpd ymm14, ymm14, [{constants} + {shift_low}]\n",
-            "vmovapd [", digit!($half, $i), "], ymm14\n",
-        )
-    };
-    // Adds the upper bits of a sum to the next one.
-    ($half:tt, carry $i:tt) => {
-        concat!(
-            "vpsrlq ", sum!($half $i), ", ", sum!($half $i), ", 51\n",
-            "vpaddq ", sum!($half above $i), ", ", sum!($half above $i), ", ", sum!($half $i), "\n",
+            step!($half, take $i),
+            "vmovapd ymm3, ymm0\n",
+            "vfmadd231pd ymm3, ymm2, ", constant!("negated_inverse"), "\n",
+            "vsubpd ymm3, ymm0, ymm3\n",
+            "vfmadd231pd ymm3, ymm2, ", constant!("negated_inverse"), "\n",
+            "vmovapd ", kept!($half, quotient $i), ", ymm3\n",
         )
     };
 }
 
-/// Runs the steps, and gives limbs 5 to 9 of both halves. Their carries are not propagated.
-macro_rules! steps {
-    (
-        $constants:ident . $begin:ident, $($factor:ident = $value:expr),*;
-        $(($($step:tt)*))*
-    ) => {{
-        let mut digits = MaybeUninit::<[[__m256d; 2]; LIMBS]>::uninit();
-        let mut sums = [[_mm256_set1_epi64x(0); LIMBS]; 2];
+/// How far a constant is from the last limb of p.
+macro_rules! offset {
+    ($name:ident) => {
+        std::mem::offset_of!(Constants, $name) as isize
+            - std::mem::offset_of!(Constants, p) as isize
+            - 128
+    };
+}
+
+/// Runs the steps, and gives sums 5 to 9 of both halves. Each operand points to a `Half`.
+macro_rules! assembly {
+    ($constants:ident . $begin:ident, $($operand:ident = $row:expr),*; $(($($step:tt)*))*) => {{
+        use std::arch::asm;
+        let mut kept = std::mem::MaybeUninit::<[[Quad; 2]; 2 + LIMBS]>::uninit();
+        let mut sums = [[Quad::splat(0.0); LIMBS]; 2];
         let [[a0, a1, a2, a3, a4], [b0, b1, b2, b3, b4]] = &mut sums;
+        let all = std::ptr::from_ref($constants);
         asm!(
-            "vmovapd ymm12, [{constants} + {shift_high}]",
-            "vmovapd ymm15, [{constants} + {shifts}]",
+            "vmovapd ymm0, [{p} + {shift_high}]",
+            "vmovapd ymm1, [{p} + {shifts}]",
             $(step!(0, $($step)*), step!(1, $($step)*),)*
-            // Not every product has folds.
-            "/* {folds} */",
-            $($factor = in(reg) $value,)*
-            begin = in(reg) &raw const $constants.$begin,
-            constants = in(reg) std::ptr::from_ref($constants),
-            digits = in(reg) digits.as_mut_ptr(),
-            folds = const offset_of!(Constants, folds),
-            p = const offset_of!(Constants, p),
-            negated_inverse = const offset_of!(Constants, negated_inverse),
-            mask = const offset_of!(Constants, mask),
-            exponent = const offset_of!(Constants, exponent),
-            centre = const offset_of!(Constants, centre),
-            shift_high = const offset_of!(Constants, shift_high),
-            shifts = const offset_of!(Constants, shifts),
-            shift_low = const offset_of!(Constants, shift_low),
-            out("ymm5") *a0, out("ymm0") *a1, out("ymm1") *a2, out("ymm2") *a3, out("ymm3") *a4,
-            out("ymm11") *b0, out("ymm6") *b1, out("ymm7") *b2, out("ymm8") *b3, out("ymm9") *b4,
-            out("ymm4") _, out("ymm10") _, out("ymm12") _, out("ymm13") _, out("ymm14") _,
-            out("ymm15") _,
+            $($operand = in(reg) $row.byte_add(128),)*
+            p = in(reg) &raw const (*all).p[LIMBS - 1],
+            kept = in(reg) kept.as_mut_ptr().byte_add(128),
+            begin = const offset!($begin),
+            scaled_p = const offset!(scaled_p),
+            negated_inverse = const offset!(negated_inverse),
+            digit_mask = const offset!(digit_mask),
+            unscale = const offset!(unscale),
+            scaled_centre = const offset!(scaled_centre),
+            shift_high = const offset!(shift_high),
+            shifts = const offset!(shifts),
+            out("ymm9") a0.0, out("ymm4") a1.0, out("ymm5") a2.0, out("ymm6") a3.0,
+            out("ymm7") a4.0, out("ymm15") b0.0, out("ymm10") b1.0, out("ymm11") b2.0,
+            out("ymm12") b3.0, out("ymm13") b4.0, out("ymm0") _, out("ymm1") _, out("ymm2") _,
+            out("ymm3") _, out("ymm8") _, out("ymm14") _,
             options(nostack)
         );
         sums

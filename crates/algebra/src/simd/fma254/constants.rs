@@ -1,78 +1,95 @@
 //! What the operations need to know of a modulus.
 
-use super::{EXPONENT, HALF, LIMB_BITS, LIMB_MASK, LIMBS};
+use super::arch::Quad;
+use super::{EXPONENT, HALF, Half, LIMB_BITS, LIMB_MASK, LIMBS, Lanes};
 use crate::field::negated_inverse;
-use crate::simd::fma::product::{SHIFT_HIGH, SHIFT_LOW, as_doubles, less, splat};
+use crate::simd::doubles::{SHIFT_HIGH, SHIFT_LOW, less};
 
-/// Number of the lowest limbs of a product that are folded into the others.
-const FOLDED: usize = 3;
+/// Number of the lowest sums of a product that are folded into the others.
+pub(super) const FOLDED: usize = 3;
 
-/// A number in all four lanes.
-type Row = [[f64; 4]; LIMBS];
-/// The start value of each limb of a product.
-type Begin = [[u64; 4]; 2 * LIMBS];
+/// A finished sum has these bits above its lowest 58. They are the exponent of 2^65, so one mask
+/// turns its digit into a floating-point number.
+const SUM_EXPONENT: u64 = (EXPONENT * DIGIT_SCALE).to_bits();
+/// What the last bit of that number weighs. The constants that meet a digit make up for it.
+const DIGIT_SCALE: f64 = (1 << 13) as f64;
 
-/// The assembly reads the fields that have four equal lanes.
-#[repr(C, align(32))]
+/// The start value of each sum of a product.
+pub(super) type Begin = [Quad; 2 * LIMBS];
+
+/// All but `weights` have four equal lanes.
+#[repr(C)]
 pub(super) struct Constants {
     pub(super) begin_product: Begin,
     pub(super) begin_two_products: Begin,
     pub(super) begin_square: Begin,
     pub(super) begin_fixed: Begin,
-    /// 2^(51 i − 153) modulo p, for each folded limb i.
-    pub(super) folds: [Row; FOLDED],
-    pub(super) p: Row,
+    /// 2^(51 i − 153) modulo p, for each folded sum i.
+    pub(super) folds: [Half; FOLDED],
+    pub(super) p: Half,
+    pub(super) digit_mask: Quad,
+    /// The lowest limb of p.
+    pub(super) scaled_p: Quad,
     /// `-1/p` modulo 2^51.
-    pub(super) negated_inverse: [f64; 4],
-    pub(super) mask: [u64; 4],
-    pub(super) exponent: [f64; 4],
-    /// 2^52 and half of a limb's range.
-    pub(super) centre: [f64; 4],
-    pub(super) shift_high: [f64; 4],
-    pub(super) shifts: [f64; 4],
-    pub(super) shift_low: [f64; 4],
-    /// Lane i has 2^(51 i + 102) modulo p, for the first five lanes.
-    pub(super) weights: [Row; 2],
-    /// p with normalised limbs.
-    pub(super) normalised_p: [f64; LIMBS],
+    pub(super) negated_inverse: Quad,
+    pub(super) unscale: Quad,
+    /// The centre is 2^52 and half of a limb's range.
+    pub(super) scaled_centre: Quad,
+    pub(super) negated_centre: Quad,
+    pub(super) shift_high: Quad,
+    pub(super) shifts: Quad,
+    pub(super) shift_low: Quad,
+    /// Lane i has 2^(51 i + 102) modulo p, up to lane 4. The other lanes repeat that one.
+    pub(super) weights: Lanes,
+    /// -p with normalised limbs.
+    pub(super) negated_p: Half,
     /// 2^204 / p, where 2^204 is the weight of the topmost limb.
-    pub(super) quotient_factor: f64,
+    pub(super) quotient_factor: Quad,
+}
+
+/// Like `std::array::from_fn`, which constants cannot call.
+macro_rules! array {
+    (|$index:ident| $value:expr) => {{
+        let mut $index = 0;
+        let mut array = [$value; _];
+        while $index + 1 < array.len() {
+            $index += 1;
+            array[$index] = $value;
+        }
+        array
+    }};
 }
 
 impl Constants {
     pub(super) const fn new(modulus: &[u64; 4]) -> Constants {
         let p = to_limbs(modulus);
-        let (mut folds, mut weights) = ([[[0.0; 4]; LIMBS]; FOLDED], [[[0.0; 4]; LIMBS]; 2]);
-        let mut i = 0;
-        while i < LIMBS {
-            if i < FOLDED {
-                folds[i] = as_doubles(power_of_two(51 * i as i32 - 153, p));
-            }
-            let (weight, mut limb) = (normalised(power_of_two(51 * i as i32 + 102, p)), 0);
-            while limb < LIMBS {
-                weights[i / 4][limb][i % 4] = weight[limb];
-                limb += 1;
-            }
-            i += 1;
-        }
+        let folds: [_; FOLDED] = array!(|i| power_of_two(51 * i as i32 - 153, p));
+        let scales = [1.0, DIGIT_SCALE, DIGIT_SCALE];
+        let [a, b, c, d, e] = array!(|i| normalised(power_of_two(51 * i as i32 + 102, p)));
+        let inverse = negated_inverse(modulus[0]) & LIMB_MASK;
+        let upper_words = modulus[3] as f64 * (1u128 << 64) as f64 + modulus[2] as f64;
         Constants {
             begin_product: begin(Terms::Products(1)),
             begin_two_products: begin(Terms::Products(2)),
             begin_square: begin(Terms::Square),
             begin_fixed: begin(Terms::Fixed),
-            folds,
-            p: as_doubles(p),
-            negated_inverse: [(negated_inverse(modulus[0]) & LIMB_MASK) as f64; 4],
-            mask: [LIMB_MASK; 4],
-            exponent: [EXPONENT; 4],
-            centre: [EXPONENT + HALF as f64; 4],
-            shift_high: [SHIFT_HIGH; 4],
-            shifts: [SHIFT_HIGH + SHIFT_LOW; 4],
-            shift_low: [SHIFT_LOW; 4],
-            weights,
-            normalised_p: normalised(p),
-            quotient_factor: (1u128 << 76) as f64
-                / (modulus[3] as f64 * (1u128 << 64) as f64 + modulus[2] as f64),
+            folds: array!(|i| array!(|j| Quad::splat(folds[i][j] as f64 / scales[i]))),
+            p: array!(|j| Quad::splat(p[j] as f64)),
+            scaled_p: Quad::splat(p[0] as f64 * DIGIT_SCALE),
+            negated_inverse: Quad::splat(inverse as f64 / DIGIT_SCALE),
+            digit_mask: Quad::from_words([SUM_EXPONENT | LIMB_MASK; 4]),
+            unscale: Quad::splat(1.0 / DIGIT_SCALE),
+            scaled_centre: Quad::splat((EXPONENT + HALF as f64) * DIGIT_SCALE),
+            negated_centre: Quad::splat(-EXPONENT - HALF as f64),
+            shift_high: Quad::splat(SHIFT_HIGH),
+            shifts: Quad::splat(SHIFT_HIGH + SHIFT_LOW),
+            shift_low: Quad::splat(SHIFT_LOW),
+            weights: [
+                array!(|j| Quad::from_words(array!(|i| [a, b, c, d][i][j].to_bits()))),
+                array!(|j| Quad::splat(e[j])),
+            ],
+            negated_p: array!(|j| Quad::splat(-normalised(p)[j])),
+            quotient_factor: Quad::splat((1u128 << 76) as f64 / upper_words),
         }
     }
 }
@@ -89,7 +106,7 @@ enum Terms {
 
 /// The start values cancel what the exponents of all terms add to each limb.
 const fn begin(terms: Terms) -> Begin {
-    let mut begin = [0; 2 * LIMBS];
+    let mut begin = [0u64; 2 * LIMBS];
     let mut j = 0;
     while j < LIMBS {
         let mut i = 0;
@@ -109,16 +126,25 @@ const fn begin(terms: Terms) -> Begin {
         }
         j += 1;
     }
-    // Half of a limb's range is added to the digits, and to all limbs of the result but the
-    // topmost. The multiple of 2^51, which is taken from the next limb, makes sums positive: a sum
-    // is above -2^57, and shifts need positive numbers.
-    let mut i = if matches!(terms, Terms::Fixed) { FOLDED } else { 0 };
+    // The cancelled sums get no lower half from p, and the topmost sum is read as a number.
+    begin = array!(|i| match i {
+        3 | 4 | 9 => begin[i].wrapping_add(SHIFT_LOW.to_bits()),
+        _ => begin[i],
+    });
+    // Each sum with a digit gets half of a limb's range, which gives the digit its sign. It borrows
+    // its exponent from the next sum, and 2^57 to be positive.
+    let borrowed = SUM_EXPONENT + (1 << 57);
+    let mut i = match terms {
+        Terms::Products(1) | Terms::Square => 1,
+        Terms::Products(_) => 0,
+        Terms::Fixed => FOLDED,
+    };
     while i < 2 * LIMBS - 1 {
-        begin[i] = begin[i].wrapping_add(HALF + (1 << 60));
-        begin[i + 1] = begin[i + 1].wrapping_sub(1 << (60 - LIMB_BITS));
+        begin[i] = begin[i].wrapping_add(HALF + borrowed);
+        begin[i + 1] = begin[i + 1].wrapping_sub(borrowed >> LIMB_BITS);
         i += 1;
     }
-    splat(begin)
+    array!(|i| Quad::from_words([begin[i]; 4]))
 }
 
 /// 2^exponent modulo p, by doubling or halving.

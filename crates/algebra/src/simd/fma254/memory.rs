@@ -1,21 +1,13 @@
 //! Elements in memory, and their conversion to and from lanes.
 
-// Needed for loads from and stores to memory, which references keep valid.
-#![allow(unsafe_code)]
-
-use std::arch::x86_64::{
-    __m256i, _mm256_add_epi64, _mm256_add_pd, _mm256_and_si256, _mm256_castpd_si256,
-    _mm256_castsi256_pd, _mm256_loadu_si256, _mm256_or_si256, _mm256_set1_epi64x, _mm256_set1_pd,
-    _mm256_slli_epi64, _mm256_srli_epi64, _mm256_storeu_si256, _mm256_sub_pd,
-};
 use std::marker::PhantomData;
 
 use zeroize::DefaultIsZeroes;
 
-use super::kernel::{Half, Lanes};
-use super::{EXPONENT, HALF, LIMB_BITS, LIMB_MASK, LIMBS};
+use super::arch::Quad;
+use super::vector::Vector;
+use super::{EXPONENT, HALF, Half, LIMB_BITS, LIMB_MASK, LIMBS, Lanes};
 use crate::field::{Prime254, difference, mask, select, sum};
-use crate::simd::fma::memory::transposed;
 use crate::simd::packed::Packed;
 
 /// Half the range of the topmost limb, which has the remaining 52 bits.
@@ -108,86 +100,79 @@ impl<F: Prime254> Packed for Element<F> {
     }
 }
 
-#[inline]
-#[target_feature(enable = "avx2,fma")]
-fn all(word: u64) -> __m256i {
-    _mm256_set1_epi64x(word.cast_signed())
+#[inline(always)]
+fn all(word: u64) -> Quad {
+    Quad::from_words([word; 4])
 }
 
 /// Loads eight numbers, to which [`OFFSET`] is added, into lanes.
 #[inline]
-#[target_feature(enable = "avx2,fma")]
+#[cfg_attr(target_arch = "x86_64", target_feature(enable = "avx2,fma"))]
 pub(super) fn gather(numbers: [&[u64; 4]; 8]) -> Lanes {
     let [a, b, c, d, e, f, g, h] = numbers;
     [gathered([a, b, c, d]), gathered([e, f, g, h])]
 }
 
 #[inline]
-#[target_feature(enable = "avx2,fma")]
+#[cfg_attr(target_arch = "x86_64", target_feature(enable = "avx2,fma"))]
 fn gathered(numbers: [&[u64; 4]; 4]) -> Half {
-    let [a, b, c, d] = transposed(numbers.map(|number| {
-        // SAFETY: `number` is valid for reads of 32 bytes.
-        unsafe { _mm256_loadu_si256(number.as_ptr().cast()) }
-    }));
-    let number = |bits: __m256i, half: u64| {
-        let number = _mm256_castsi256_pd(_mm256_or_si256(bits, all(EXPONENT.to_bits())));
-        _mm256_sub_pd(number, _mm256_set1_pd(EXPONENT + half as f64))
+    let [a, b, c, d] = Quad::transposed(numbers.map(|number| Quad::from_words(*number)));
+    let number = |bits: Quad, half: u64| {
+        bits.or(Quad::splat(EXPONENT)).sub(Quad::splat(EXPONENT + half as f64))
     };
-    let limb = |bits: __m256i| number(_mm256_and_si256(bits, all(LIMB_MASK)), HALF);
+    let limb = |bits: Quad| number(bits.and(all(LIMB_MASK)), HALF);
     [
         limb(a),
-        limb(_mm256_or_si256(_mm256_srli_epi64::<51>(a), _mm256_slli_epi64::<13>(b))),
-        limb(_mm256_or_si256(_mm256_srli_epi64::<38>(b), _mm256_slli_epi64::<26>(c))),
-        limb(_mm256_or_si256(_mm256_srli_epi64::<25>(c), _mm256_slli_epi64::<39>(d))),
-        number(_mm256_srli_epi64::<12>(d), TOP_HALF),
+        limb(a.shr::<51>().or(b.shl::<13>())),
+        limb(b.shr::<38>().or(c.shl::<26>())),
+        limb(c.shr::<25>().or(d.shl::<39>())),
+        number(d.shr::<12>(), TOP_HALF),
     ]
 }
 
 /// The reverse of [`gather`]. The limbs must be normalised.
 #[inline]
-#[target_feature(enable = "avx2,fma")]
+#[cfg_attr(target_arch = "x86_64", target_feature(enable = "avx2,fma"))]
 pub(super) fn scattered(lanes: &Lanes) -> [[u64; 4]; 8] {
     let mut numbers = [[0; 4]; 8];
     for (half, numbers) in lanes.iter().zip(numbers.chunks_exact_mut(4)) {
-        for (number, words) in numbers.iter_mut().zip(transposed(words(half))) {
-            // SAFETY: `number` is valid for writes of 32 bytes.
-            unsafe { _mm256_storeu_si256(number.as_mut_ptr().cast(), words) };
+        for (number, words) in numbers.iter_mut().zip(Quad::transposed(words(half))) {
+            *number = words.words();
         }
     }
     numbers
 }
 
 #[inline]
-#[target_feature(enable = "avx2,fma")]
-fn words(limbs: &Half) -> [__m256i; 4] {
+#[cfg_attr(target_arch = "x86_64", target_feature(enable = "avx2,fma"))]
+fn words(limbs: &Half) -> [Quad; 4] {
     let bits = |i: usize, half: u64| {
-        let number = _mm256_add_pd(limbs[i], _mm256_set1_pd(EXPONENT + half as f64));
-        _mm256_and_si256(_mm256_castpd_si256(number), all((1 << 52) - 1))
+        let number = limbs[i].add(Quad::splat(EXPONENT + half as f64));
+        number.and(all((1 << 52) - 1))
     };
     let mut limbs = [bits(0, HALF), bits(1, HALF), bits(2, HALF), bits(3, HALF), bits(4, TOP_HALF)];
     // A normalised limb may be 2^50, which has one bit too many here.
     for i in 0..LIMBS - 1 {
-        limbs[i + 1] = _mm256_add_epi64(limbs[i + 1], _mm256_srli_epi64::<51>(limbs[i]));
-        limbs[i] = _mm256_and_si256(limbs[i], all(LIMB_MASK));
+        limbs[i + 1] = limbs[i + 1].add_bits(limbs[i].shr::<51>());
+        limbs[i] = limbs[i].and(all(LIMB_MASK));
     }
     let [a, b, c, d, e] = limbs;
     [
-        _mm256_or_si256(a, _mm256_slli_epi64::<51>(b)),
-        _mm256_or_si256(_mm256_srli_epi64::<13>(b), _mm256_slli_epi64::<38>(c)),
-        _mm256_or_si256(_mm256_srli_epi64::<26>(c), _mm256_slli_epi64::<25>(d)),
-        _mm256_or_si256(_mm256_srli_epi64::<39>(d), _mm256_slli_epi64::<12>(e)),
+        a.or(b.shl::<51>()),
+        b.shr::<13>().or(c.shl::<38>()),
+        c.shr::<26>().or(d.shl::<25>()),
+        d.shr::<39>().or(e.shl::<12>()),
     ]
 }
 
 /// Transposes eight blocks: lane i of block j moves to lane j of block i.
 #[inline]
-#[target_feature(enable = "avx2,fma")]
+#[cfg_attr(target_arch = "x86_64", target_feature(enable = "avx2,fma"))]
 pub(super) fn transpose(blocks: &mut [Lanes; 8]) {
     for limb in 0..LIMBS {
         // The four quarters of eight by eight numbers, of which two change places.
         let quarter = |from: usize, half: usize| {
-            let rows = [0, 1, 2, 3].map(|row| _mm256_castpd_si256(blocks[from + row][half][limb]));
-            transposed(rows).map(|row| _mm256_castsi256_pd(row))
+            Quad::transposed([0, 1, 2, 3].map(|row| blocks[from + row][half][limb]))
         };
         let quarters = [[quarter(0, 0), quarter(4, 0)], [quarter(0, 1), quarter(4, 1)]];
         for (place, block) in blocks.iter_mut().enumerate() {

@@ -1,9 +1,11 @@
-//! Eight elements of a prime field of 254 bits at a time, on processors with AVX2 and FMA: the
-//! coordinates and the scalars of BN254, and the scalars of BLS12-381.
+//! Eight elements of a prime field of 254 bits at a time, with fused multiply-adds: the coordinates
+//! and the scalars of BN254, and the scalars of BLS12-381.
+//!
+//! The code is written for [`Quad`], a vector of four lanes, which `x86.rs` and `neon.rs` define.
 //!
 //! An element is five limbs of 51 bits, in Montgomery form with R = 2^255. Limbs are floating-point
 //! numbers with signs, as are the elements. This has three advantages over the limbs of
-//! [`fma`](super::fma), which has the wider field of BLS12-381:
+//! `fma`, which has the wider field of BLS12-381:
 //!
 //! - Differences and negatives need no multiple of the modulus and no carries.
 //! - The reduction of a product adds at most half of the modulus. So 2^255 is large enough for R,
@@ -21,21 +23,27 @@
 // processor has them.
 #![allow(unsafe_code)]
 
+#[cfg_attr(target_arch = "x86_64", path = "x86.rs")]
+#[cfg_attr(target_arch = "aarch64", path = "neon.rs")]
+mod arch;
+#[cfg(target_arch = "x86_64")]
 #[macro_use]
 mod assembly;
 mod constants;
 mod kernel;
 pub(super) mod memory;
 mod product;
+mod sums;
+mod vector;
 
 use std::marker::PhantomData;
 use std::mem::MaybeUninit;
 
+use arch::{Multiplier, Quad};
 use constants::Constants;
-use kernel::Lanes;
 use memory::Element;
+use product::{Formula, Product, Square};
 
-use super::fma::Fma;
 use super::{Lazy, Simd, Work};
 use crate::field::{Prime254, sum};
 
@@ -50,9 +58,33 @@ const HALF: u64 = 1 << (LIMB_BITS - 1);
 /// Floating-point numbers with the exponent of this one have a last bit that weighs 1.
 const EXPONENT: f64 = (1u64 << 52) as f64;
 
+/// Four elements, limb by limb.
+type Half = [Quad; LIMBS];
+/// Eight elements.
+type Lanes = [Half; 2];
+
+impl Quad {
+    #[inline(always)]
+    const fn from_words(words: [u64; 4]) -> Self {
+        // SAFETY: all bits are a valid vector.
+        unsafe { std::mem::transmute(words) }
+    }
+
+    #[inline(always)]
+    fn words(self) -> [u64; 4] {
+        // SAFETY: a vector has no padding.
+        unsafe { std::mem::transmute(self) }
+    }
+
+    #[inline(always)]
+    const fn splat(number: f64) -> Self {
+        Self::from_words([number.to_bits(); 4])
+    }
+}
+
 /// Proof that this processor has the instructions of the kernels, for elements of `F`.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Fma254<F>(PhantomData<F>);
+pub(crate) struct Fma254<F>(Multiplier, PhantomData<F>);
 
 impl<F: Prime254> Fma254<F> {
     const CONSTANTS: &'static Constants = &Constants::new(&F::MODULUS);
@@ -62,8 +94,49 @@ impl<F: Prime254> Fma254<F> {
 
     /// Returns a value if the processor has the instructions.
     pub(crate) fn detect() -> Option<Self> {
-        Fma::detect().map(|_| Self(PhantomData))
+        Some(Self(Multiplier::detect()?, PhantomData))
     }
+
+    /// As [`Self::detect`], with AVX-512 for the products.
+    #[cfg(target_arch = "x86_64")]
+    pub(crate) fn detect_avx512() -> Option<Self> {
+        Some(Self(Multiplier::detect_avx512()?, PhantomData))
+    }
+
+    /// Returns a value if the process has chosen NEON. That choice is made for BN254 only.
+    #[cfg(target_arch = "aarch64")]
+    #[inline]
+    pub(crate) fn chosen_neon() -> Option<Self> {
+        let is_chosen = crate::instructions::NEON.load(std::sync::atomic::Ordering::Relaxed);
+        Self::detect().filter(|_| is_chosen && !Self::IS_WIDE)
+    }
+
+    /// # Safety
+    /// `out` must be valid for writes, and the factors for reads. They may be the same.
+    #[inline(always)]
+    unsafe fn write<const N: usize>(
+        self,
+        out: *mut Lanes,
+        formula: impl Formula<N>,
+        factors: [*const Lanes; N],
+    ) {
+        // SAFETY: `self` exists only where the processor has the instructions.
+        unsafe { self.0.write(out, formula, factors, Self::CONSTANTS) }
+    }
+}
+
+/// The halves of each factor, from `first` on.
+///
+/// # Safety
+/// The factors must be valid for reads while the result is used.
+#[inline(always)]
+unsafe fn halves<'a, const N: usize>(factors: [*const Lanes; N], first: usize) -> [&'a [Half]; N] {
+    let mut halves = [&[][..]; N];
+    for i in 0..N {
+        // SAFETY: the caller guarantees the pointer.
+        halves[i] = &unsafe { &*factors[i] }[first..];
+    }
+    halves
 }
 
 /// Other bounds hold than for wider limbs, and for magnitudes, because elements have signs.
@@ -74,16 +147,15 @@ impl<F: Prime254> Simd for Fma254<F> {
     type Element = Element<F>;
     type Lanes = Lanes;
 
-    // SAFETY: `Lanes` consists of vectors of numbers, for which all-zero bits are a valid value.
-    const ZERO: Lanes = unsafe { std::mem::zeroed() };
+    const ZERO: Lanes = [[Quad::splat(0.0); LIMBS]; 2];
 
     #[inline(always)]
     fn with_instructions<W: Work>(self, work: W) -> W::Output {
-        #[target_feature(enable = "avx2,fma")]
+        #[cfg_attr(target_arch = "x86_64", target_feature(enable = "avx2,fma"))]
         fn run<W: Work>(work: W) -> W::Output {
             work.run()
         }
-        // SAFETY: `self` exists only where the processor has AVX2 and FMA.
+        // SAFETY: `self` exists only where the processor has the instructions.
         unsafe { run(work) }
     }
 
@@ -104,7 +176,7 @@ impl<F: Prime254> Simd for Fma254<F> {
         let mut out = MaybeUninit::uninit();
         // SAFETY: as above, and the product writes all of `out`.
         unsafe {
-            product::product(out.as_mut_ptr(), a, b, Self::CONSTANTS);
+            self.write(out.as_mut_ptr(), Product, [a, b]);
             out.assume_init()
         }
     }
@@ -112,26 +184,26 @@ impl<F: Prime254> Simd for Fma254<F> {
     #[inline(always)]
     fn set_product(self, out: &mut Lanes, a: &Lanes, b: &Lanes) {
         // SAFETY: as above. The pointers are references.
-        unsafe { product::product(out, a, b, Self::CONSTANTS) }
+        unsafe { self.write(out, Product, [a, b]) }
     }
 
     #[inline(always)]
     fn mul_assign(self, a: &mut Lanes, b: &Lanes) {
         let a = std::ptr::from_mut(a);
         // SAFETY: as above.
-        unsafe { product::product(a, a, b, Self::CONSTANTS) }
+        unsafe { self.write(a, Product, [a, b]) }
     }
 
     #[inline(always)]
     fn set_square(self, out: &mut Lanes, a: &Lanes) {
         // SAFETY: as above.
-        unsafe { product::square(out, a, Self::CONSTANTS) }
+        unsafe { self.write(out, Square, [a]) }
     }
 
     #[inline(always)]
     fn set_mul_add(self, out: &mut Lanes, factors: [&Lanes; 4]) {
         // SAFETY: as above.
-        unsafe { product::product_of_two(out, factors, Self::CONSTANTS) }
+        unsafe { self.write(out, Product, factors.map(std::ptr::from_ref)) }
     }
 
     #[inline(always)]
@@ -139,7 +211,7 @@ impl<F: Prime254> Simd for Fma254<F> {
         let mut out = MaybeUninit::uninit();
         // SAFETY: as above, and the product writes all of `out`.
         unsafe {
-            product::product_of_two(out.as_mut_ptr(), [a, b, c, d], Self::CONSTANTS);
+            self.write(out.as_mut_ptr(), Product, [a, b, c, d]);
             out.assume_init()
         }
     }
@@ -190,14 +262,15 @@ impl<F: Prime254> Lazy for Fma254<F> {
 
     #[inline(always)]
     fn fixed(self, factor: &Element<F>) -> Self::Fixed {
+        let weighted = self.mul(&Self::CONSTANTS.weights, &self.splat(factor));
         // SAFETY: as above.
-        unsafe { product::fixed(&self.splat(factor), Self::CONSTANTS) }
+        unsafe { kernel::fixed(&weighted, Self::CONSTANTS) }
     }
 
     #[inline(always)]
     fn set_fixed_product(self, out: &mut Lanes, a: &Lanes, factor: &Self::Fixed) {
         // SAFETY: as above.
-        unsafe { product::fixed_product(out, a, factor, Self::CONSTANTS) }
+        unsafe { self.write(out, factor, [a]) }
     }
 
     #[inline(always)]

@@ -18,6 +18,8 @@ use std::time::SystemTime;
 use wasmtime::{Engine, Module};
 
 const SECRET: &str = "secret";
+#[cfg(unix)]
+const USER_BYTES_MAX: u64 = 256 << 20;
 
 /// A private folder of compiled witness generators. The least recently used are deleted first.
 pub struct CodeCache {
@@ -37,6 +39,11 @@ impl Name {
         let engine = engine.precompile_compatibility_hash();
         (env!("CARGO_PKG_VERSION"), env!("SOURCE_HASH"), engine, code).hash(&mut hasher);
         Self(hasher.0.finalize())
+    }
+
+    /// The name of the same module's count. No code has it, so a count is never loaded as code.
+    fn for_count(self) -> Self {
+        Self(blake3::derive_key("zkpnet: count of an interpreted module", self.0.as_bytes()).into())
     }
 }
 
@@ -92,8 +99,45 @@ impl CodeCache {
         Err(io::ErrorKind::Unsupported.into())
     }
 
-    /// `None` if there is no authentic entry.
+    /// Opens the cache in the user's cache folder. `None` if there is no usable one.
+    #[cfg(unix)]
+    #[doc(hidden)]
+    pub fn for_user(random: [u8; 32]) -> Option<Self> {
+        use rustix::process::{Resource, geteuid, getrlimit};
+        let path = |name| std::env::var_os(name).map(PathBuf::from).filter(|it| it.is_absolute());
+        let in_home = || Some(path("HOME").filter(|home| home.is_dir())?.join(".cache"));
+        let folder = path("XDG_CACHE_HOME").or_else(in_home)?.join("zkpnet");
+        // Writing beyond `ulimit -f` would end the process.
+        let is_limited = getrlimit(Resource::Fsize).current.is_some_and(|it| it < USER_BYTES_MAX);
+        // `sudo` can keep a user's variables. A folder that root made would be closed to that user.
+        let owner = folder.ancestors().find_map(|it| it.metadata().ok()).map(|it| it.uid());
+        if is_limited || geteuid().is_root() && owner != Some(0) {
+            return None;
+        }
+        Self::open(&folder, USER_BYTES_MAX, random).ok()
+    }
+
     pub(crate) fn load(&self, engine: &Engine, name: Name) -> Option<Module> {
+        // SAFETY: the tag shows that `store` wrote these bytes, which are a result of
+        // `Module::serialize`. They were checked in memory, where nothing can change them.
+        self.read(name, |code| unsafe { Module::deserialize(engine, code) }.ok())
+    }
+
+    pub(crate) fn store(&self, name: Name, module: &Module) -> io::Result<()> {
+        self.write(name, &module.serialize().map_err(|error| io::Error::other(error.to_string()))?)
+    }
+
+    /// How often a module was interpreted.
+    pub(crate) fn load_count(&self, name: Name) -> Option<u64> {
+        self.read(name.for_count(), |bytes| bytes.try_into().ok().map(u64::from_le_bytes))
+    }
+
+    pub(crate) fn store_count(&self, name: Name, count: u64) -> io::Result<()> {
+        self.write(name.for_count(), &count.to_le_bytes())
+    }
+
+    /// `None` if there is no authentic entry.
+    fn read<T>(&self, name: Name, parse: impl FnOnce(&[u8]) -> Option<T>) -> Option<T> {
         let file = regular_file(&self.path(name))?;
         let bytes = file.metadata().ok()?.len().min(self.bytes_max);
         let mut entry = Vec::with_capacity(usize::try_from(bytes).ok()?);
@@ -105,20 +149,17 @@ impl CodeCache {
         }
         // Without this, the entry is only deleted earlier.
         let _ = file.set_modified(SystemTime::now());
-        // SAFETY: the tag shows that `store` wrote these bytes, which are a result of
-        // `Module::serialize`. They were checked in memory, where nothing can change them.
-        unsafe { Module::deserialize(engine, code) }.ok()
+        parse(code)
     }
 
     /// Nothing is synced, because a torn entry fails its check.
-    pub(crate) fn store(&self, name: Name, module: &Module) -> io::Result<()> {
-        let code = module.serialize().map_err(|error| io::Error::other(error.to_string()))?;
-        let (tag, bytes) = (self.tag(name, &code), 32 + code.len() as u64);
+    fn write(&self, name: Name, code: &[u8]) -> io::Result<()> {
+        let (tag, bytes) = (self.tag(name, code), 32 + code.len() as u64);
         if bytes > self.bytes_max {
             return Ok(());
         }
         self.make_room(bytes)?;
-        fs::rename(self.draft(name.0, [tag.as_bytes(), &code])?, self.path(name))
+        fs::rename(self.draft(name.0, [tag.as_bytes(), code])?, self.path(name))
     }
 
     fn path(&self, name: Name) -> PathBuf {

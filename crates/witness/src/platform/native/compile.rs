@@ -8,9 +8,10 @@ use std::time::Duration;
 use wasmtime::{Config, Engine, Module, WasmFeatures};
 
 use super::cache::{CodeCache, Name};
-use super::{STACK, brief, failed, is_system_error, no_thread};
+use super::interpreted::Interpreted;
+use super::{Compiled, STACK, brief, failed, is_system_error, no_thread};
 use crate::GeneratorError;
-use crate::engine::Code;
+use crate::engine::{self, Code, Form};
 
 pub(crate) fn config() -> Config {
     let mut config = Config::new();
@@ -34,12 +35,12 @@ pub(crate) fn config() -> Config {
     config
 }
 
-pub(super) fn compile_within(
+/// Takes the module from the cache, or else prepares it for the interpreter, or else compiles it.
+pub(super) fn load(
     time: Duration,
     code: &Code,
     cache: Option<Arc<CodeCache>>,
-) -> Result<Module, GeneratorError> {
-    static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
+) -> Result<Box<dyn engine::Module>, GeneratorError> {
     // Only our own field functions may use wide arithmetic: wasmtime 48 does not treat its defects
     // as vulnerabilities. So the module is validated without it, before they are put in.
     let [strict, engine] = [false, true].map(|is_wide| {
@@ -47,11 +48,28 @@ pub(super) fn compile_within(
             .map_err(|error| GeneratorError::System(brief(&error)))
     });
     let (strict, engine) = (strict?, engine?);
-    let entry = cache.map(|cache| (cache, Name::new(&engine, code)));
+    let entry =
+        cache.map(|cache| (cache, Name::new(&engine, (&code.original, code.may_rewrite()))));
     // Only a module that has passed the checks below gets an entry.
     if let Some(module) = entry.as_ref().and_then(|(cache, name)| cache.load(&engine, *name)) {
-        return Ok(module);
+        return Compiled::boxed(module);
     }
+    let is_valid = || code.check().is_ok() && Module::validate(&strict, &code.original).is_ok();
+    if code.form == Form::Interpreted
+        && let Some(module) = Interpreted::new(&code.original, &engine, entry.as_ref(), is_valid)
+    {
+        return Ok(Box::new(module));
+    }
+    Compiled::boxed(compile_within(time, code, [strict, engine], entry)?)
+}
+
+fn compile_within(
+    time: Duration,
+    code: &Code,
+    [strict, engine]: [Engine; 2],
+    entry: Option<(Arc<CodeCache>, Name)>,
+) -> Result<Module, GeneratorError> {
+    static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
     code.check()?;
     let caller = Arc::new(());
     let (code, waiting) = (code.clone(), Arc::downgrade(&caller));

@@ -1,8 +1,10 @@
-//! With an operating system, the engine is wasmtime, and each run has its own thread.
+//! With an operating system, a module runs in wasmtime or in the interpreter, on its own thread.
 
 mod cache;
 mod compile;
 mod instance;
+mod interpreted;
+pub(crate) mod interpreter;
 mod pages;
 
 use std::sync::{Arc, mpsc};
@@ -41,15 +43,20 @@ impl Engine for Wasmtime {
         timeout: Duration,
         cache: Option<&Arc<CodeCache>>,
     ) -> Result<Box<dyn Module>, GeneratorError> {
-        let module = compile::compile_within(timeout, code, cache.cloned())?;
-        let linker = instance::linker(module.engine()).map_err(|error| failed(&error))?;
-        Ok(Box::new(Compiled { module, linker }))
+        compile::load(timeout, code, cache.cloned())
     }
 }
 
 struct Compiled {
     module: wasmtime::Module,
     linker: wasmtime::Linker<Host>,
+}
+
+impl Compiled {
+    fn boxed(module: wasmtime::Module) -> Result<Box<dyn Module>, GeneratorError> {
+        let linker = instance::linker(module.engine()).map_err(|error| failed(&error))?;
+        Ok(Box::new(Self { module, linker }))
+    }
 }
 
 impl Module for Compiled {
@@ -66,47 +73,59 @@ impl Module for Compiled {
         memory.and_then(|it| it.memory().map(|it| it.minimum() * it.page_size())).unwrap_or(0)
     }
 
-    /// The caller's thread watches the time, and passes on the module's lines.
     fn run(
         &self,
-        mut runtime: Runtime,
+        runtime: Runtime,
         limits: Limits,
-        mut log: Option<&mut dyn FnMut(&str)>,
+        log: Option<&mut dyn FnMut(&str)>,
         work: &mut (dyn FnMut(&mut dyn Instance) + Send),
     ) -> Result<(), GeneratorError> {
         let deadline = Instant::now() + limits.time;
-        thread::scope(|scope| {
-            let (running, lines) = mpsc::sync_channel(QUEUED_LINES);
-            if log.is_some() {
-                let output = running.clone();
-                // The caller is gone only if it panicked.
-                runtime.log_to(move |line| drop(output.send(line)));
-            }
-            let run = move || {
-                let _running = running;
-                instance::run(self, Host { runtime, limits }, deadline, work)
-            };
-            let thread = thread::Builder::new()
-                .name("witness".into())
-                .stack_size(STACK + HOST_STACK)
-                .spawn_scoped(scope, run)
-                .map_err(no_thread)?;
-            loop {
-                let patience = deadline.checked_duration_since(Instant::now());
-                if patience.is_none() {
-                    // Each new epoch makes all sandboxes of this generator look at their deadlines.
-                    self.module.engine().increment_epoch();
-                }
-                match lines.recv_timeout(patience.unwrap_or(Duration::from_millis(10))) {
-                    Ok(line) => log.iter_mut().for_each(|log| log(&line)),
-                    Err(mpsc::RecvTimeoutError::Timeout) => {}
-                    Err(mpsc::RecvTimeoutError::Disconnected) => break,
-                }
-            }
-            let panicked = |_| Err(GeneratorError::Failed("the sandbox has a defect".into()));
-            thread.join().unwrap_or_else(panicked)
+        run_on_thread(self.module.engine(), runtime, deadline, log, |runtime| {
+            instance::run(self, Host { runtime, limits }, deadline, work)
         })
     }
+}
+
+/// The caller's thread watches the time, and passes on the module's lines.
+fn run_on_thread(
+    engine: &wasmtime::Engine,
+    mut runtime: Runtime,
+    deadline: Instant,
+    mut log: Option<&mut dyn FnMut(&str)>,
+    run: impl FnOnce(Runtime) -> Result<(), GeneratorError> + Send,
+) -> Result<(), GeneratorError> {
+    thread::scope(|scope| {
+        let (running, lines) = mpsc::sync_channel(QUEUED_LINES);
+        if log.is_some() {
+            let output = running.clone();
+            // The caller is gone only if it panicked.
+            runtime.log_to(move |line| drop(output.send(line)));
+        }
+        let run = move || {
+            let _running = running;
+            run(runtime)
+        };
+        let thread = thread::Builder::new()
+            .name("witness".into())
+            .stack_size(STACK + HOST_STACK)
+            .spawn_scoped(scope, run)
+            .map_err(no_thread)?;
+        loop {
+            let patience = deadline.checked_duration_since(Instant::now());
+            if patience.is_none() {
+                // Each new epoch makes all sandboxes of this generator look at their deadlines.
+                engine.increment_epoch();
+            }
+            match lines.recv_timeout(patience.unwrap_or(Duration::from_millis(10))) {
+                Ok(line) => log.iter_mut().for_each(|log| log(&line)),
+                Err(mpsc::RecvTimeoutError::Timeout) => {}
+                Err(mpsc::RecvTimeoutError::Disconnected) => break,
+            }
+        }
+        let panicked = |_| Err(GeneratorError::Failed("the sandbox has a defect".into()));
+        thread.join().unwrap_or_else(panicked)
+    })
 }
 
 fn failed(error: &wasmtime::Error) -> GeneratorError {

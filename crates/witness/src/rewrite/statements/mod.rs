@@ -17,7 +17,8 @@ use wasmparser::{FunctionBody, Operator, OperatorsReader};
 use self::writer::Writer;
 use super::constants::Constants;
 use super::parts::Parts;
-use super::patterns::{ELEMENT_BYTES, Frame, first_load, locals};
+use super::patterns::{ELEMENT_BYTES, Frame, locals};
+use super::roles::Roles;
 use super::short::Operand;
 use super::slots::{COUNT, Slot};
 
@@ -36,8 +37,7 @@ const GROWTH_ALWAYS: usize = 8 << 20;
 pub(super) struct Rewriter<'a> {
     parts: &'a Parts<'a>,
     field: &'a Constants,
-    /// The function to which `log` passes an element.
-    log: Option<u32>,
+    roles: Roles,
     /// The new data segment.
     pub(super) arrays: Vec<u8>,
     /// Where it has the array of the constants with these addresses.
@@ -49,47 +49,27 @@ pub(super) struct Rewriter<'a> {
 }
 
 impl<'a> Rewriter<'a> {
-    pub(super) fn new(parts: &'a Parts<'a>, field: &'a Constants) -> Self {
+    pub(super) fn new(parts: &'a Parts<'a>, field: &'a Constants) -> Option<Self> {
+        let roles @ Roles { called, .. } = Roles::from_parts(parts, field.regions)?;
         let (arrays, offsets) = Default::default();
-        Self { parts, field, log: None, arrays, offsets, called: 0, inlined_left: INLINED_MAX }
+        Some(Self { parts, field, roles, arrays, offsets, called, inlined_left: INLINED_MAX })
     }
 
     /// The new bodies of all but the field functions. `None` unless all of the circuit's code can
     /// be guarded.
     pub(super) fn functions(&mut self) -> Option<Vec<Vec<u8>>> {
-        let (parts, mut new, mut room, mut is_circuit) =
-            (self.parts, Vec::new(), GROWTH_ALWAYS, false);
+        let (parts, mut new, mut room) = (self.parts, Vec::new(), GROWTH_ALWAYS);
         let bodies = (parts.imports..).zip(&parts.bodies).zip(&parts.signatures);
         for ((index, body), signature) in bodies.skip(COUNT as usize) {
-            // circom's runtime comes first. The circuit begins with a function, or with the
-            // creation of a component.
-            let mut operators = body.get_operators_reader().ok()?;
-            is_circuit |= Frame::read(&mut operators).is_some()
-                || first_load(&mut operators)
-                    .is_some_and(|it| it.0 == self.field.regions.components);
             room += GROWTH_MAX * body.as_bytes().len();
-            let body = match is_circuit {
+            let body = match index >= self.roles.first_of_circuit {
                 true => self.circuit_function(body, signature.as_ref()?.parameters, room)?,
-                false => self.runtime_function(body, index)?,
+                false => body.as_bytes().to_vec(),
             };
             room = room.checked_sub(body.len())?;
             new.push(body);
         }
         Some(new)
-    }
-
-    /// The runtime needs no guards, because it computes no address from a value.
-    fn runtime_function(&mut self, body: &FunctionBody<'_>, index: u32) -> Option<Vec<u8>> {
-        for operator in body.get_operators_reader().ok()? {
-            let Some(slot) = self.slot(&operator.ok()?)? else { continue };
-            if slot.operands().is_some() {
-                return None;
-            } else if slot == Slot::ToLongNormal && Some(index) != self.parts.get_witness {
-                self.log = Some(index);
-            }
-            self.called |= slot.bit();
-        }
-        Some(body.as_bytes().to_vec())
     }
 
     fn circuit_function(

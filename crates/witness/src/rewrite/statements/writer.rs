@@ -75,7 +75,7 @@ impl<'a, 'm> Writer<'a, 'm> {
             (Some(Slot::Copy), _) => self.assign(),
             (Some(question @ (Slot::ToInt | Slot::IsTrue)), _) => self.ask(question),
             (Some(slot), _) => self.operate(slot)?,
-            (_, Op::Call { function_index }) if Some(*function_index) == self.module.log => {
+            (_, Op::Call { function_index }) if Some(*function_index) == self.module.roles.log => {
                 let address = self.pop();
                 let place = self.operand(address).place();
                 self.addresses.stack.push(Address { place, ..address });

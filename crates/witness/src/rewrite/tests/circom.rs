@@ -1,9 +1,10 @@
-//! Runs modules that circom made, rewritten and unchanged, and compares all that they leave behind.
+//! Runs modules that circom made, in each form, and compares all that they leave behind.
 //!
 //! `CIRCOM_MODULES` names a folder with published ones, which `scripts/parts.sh` downloads.
 
 use std::path::Path;
 use std::sync::Mutex;
+use std::time::Duration;
 
 use wasm_encoder::InstructionSink;
 use wasmparser::Operator;
@@ -13,6 +14,7 @@ use crate::{Generator, GeneratorError, Limits};
 
 pub(super) struct Pair {
     regions: Regions,
+    wasm: Vec<u8>,
     rewritten: Generator,
     unchanged: Generator,
 }
@@ -33,6 +35,7 @@ impl Pair {
         assert!(!unchanged.runner.first.is_rewritten());
         Self {
             regions: Regions::from_parts(&known(wasm).unwrap().0).unwrap(),
+            wasm: wasm.into(),
             rewritten,
             unchanged,
         }
@@ -47,12 +50,24 @@ impl Pair {
 
     pub(super) fn compare(&self, json: &str) -> Run {
         let [new, old] = [&self.rewritten, &self.unchanged].map(|it| run(it, json));
+        // If the interpreter gives up, it fails for lack of time to compile.
+        let limits = Limits { compilation: Duration::ZERO, ..Limits::default() };
+        match Generator::compile_lazily(&self.wasm, limits, None).map(|it| run(&it, json)) {
+            Ok(Run { wires: Err(GeneratorError::Limit(_)), .. }) if !new.is_rewritten => {}
+            Ok(interpreted) => self.assert_same(&interpreted, &old, json),
+            Err(_) => assert!(self.unchanged.wires > 100_000, "a small circuit is compiled"),
+        }
+        self.assert_same(&new, &old, json);
+        new
+    }
+
+    fn assert_same(&self, new: &Run, old: &Run, json: &str) {
         assert_eq!(new.wires.as_ref().err(), old.wires.as_ref().err(), "{json}");
         assert!(new.wires == old.wires, "{json}");
         assert_eq!((&new.lines, new.memory.len()), (&old.lines, old.memory.len()), "{json}");
         // A division by zero can end a batch whose temporaries are not stored.
         if matches!(new.wires, Err(GeneratorError::Failed(_))) {
-            return new;
+            return;
         }
         let Regions { signals, components, constants, .. } = self.regions;
         let words = components as usize..constants as usize;
@@ -64,7 +79,6 @@ impl Pair {
                 assert!(a == b || field.value(a) == field.value(b), "at {at} with {json}");
             }
         }
-        new
     }
 }
 
@@ -81,12 +95,12 @@ fn run(generator: &Generator, json: &str) -> Run {
     Run { wires, is_rewritten, lines, memory }
 }
 
-fn published(name: &str) -> Vec<u8> {
+pub(super) fn published(name: &str) -> Vec<u8> {
     std::fs::read(Path::new(&std::env::var_os("CIRCOM_MODULES").unwrap()).join(name)).unwrap()
 }
 
 /// The module with another section in the place of one.
-fn with_section(wasm: &[u8], new: &impl wasm_encoder::Section) -> Vec<u8> {
+pub(super) fn with_section(wasm: &[u8], new: &impl wasm_encoder::Section) -> Vec<u8> {
     let mut module = Module::new();
     for (id, range) in Parser::new(0).parse_all(wasm).filter_map(|it| it.unwrap().as_section()) {
         match id == new.id() {

@@ -3,6 +3,7 @@
 //! `ZKPNET_LONG` draws more operands, from a new seed. `PROPTEST_RNG_SEED` replays one.
 
 mod circom;
+mod interpreter;
 mod programs;
 mod statements;
 
@@ -26,6 +27,7 @@ struct Functions {
     memory: Memory,
     functions: Vec<Func>,
     field: Field,
+    native: Constants,
 }
 
 /// The reference: what circom defines.
@@ -156,7 +158,13 @@ impl Functions {
         let functions = (0..)
             .map_while(|index: u32| instance.get_func(&mut store, &index.to_string()))
             .collect();
-        Functions { store, memory, functions, field: Field::new(curve) }
+        Functions {
+            store,
+            memory,
+            functions,
+            field: Field::new(curve),
+            native: Constants::new(curve, Regions::default()),
+        }
     }
 
     /// Calls a function with addresses. No result means that it ended the module.
@@ -188,6 +196,10 @@ impl Functions {
             }
             _ => self.field.result(slot, &a, &b),
         };
+        if slot != Slot::Copy && !places[1..].contains(&places[0]) {
+            let native = self.interpret(slot, places[1] == places[2], elements);
+            assert_eq!(native, expected, "{slot:?} {elements:x?}");
+        }
         let ended = self.call(slot, &places[..if unary { 2 } else { 3 }]).is_none();
         let context = || format!("{} {a:x} {b:x} {places:?} {elements:x?}", slot as u32);
         assert_eq!(ended, expected.is_none(), "{}", context());
@@ -347,6 +359,7 @@ fn compare(mut functions: Functions, aliases: bool) {
                 }
                 false => left.iter_u32_digits().next().unwrap_or(0),
             };
+            assert_eq!(functions.interpret_to_int(*element), signed, "{left:x}");
             assert_eq!(functions.call(Slot::ToInt, &[a]).unwrap() as u32, signed, "{left:x}");
             functions.call(Slot::ToLongNormal, &[a]).unwrap();
             let data = &functions.memory.data(&functions.store)[a as usize..][..40];

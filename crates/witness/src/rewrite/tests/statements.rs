@@ -1,7 +1,8 @@
-//! Runs templates in circom's style before and after they are rewritten, and compares the values.
+//! Runs templates in circom's style unchanged, rewritten and interpreted, and compares the values.
 
 use wasm_encoder::{BlockType, ConstExpr, DataSection, InstructionSink};
 
+use super::interpreter::Interpreter;
 use super::*;
 use crate::rewrite::code::after;
 
@@ -15,6 +16,8 @@ const ELEMENTS: i32 = 40;
 const VARIABLES: u32 = 6;
 const TEMPORARIES: u32 = 2;
 const COPYING: [u32; 3] = [3, 4, 5];
+/// This function stands for the one that reserves a frame. The templates follow it.
+const RESERVE: u32 = COUNT;
 /// The first constants. Short numbers overflow next to these.
 const EDGES: [i32; 16] =
     [0, 1, 15, 2, 3, 30, 31, 32, 63, 64, 46_341, 1 << 30, i32::MAX, i32::MIN, -1, -7];
@@ -89,7 +92,7 @@ impl Template<'_> {
         let (first, len, depth) = (self.below(20), self.below(20), self.below(4) as u32);
         match self.below(12) {
             0 => (first..first + len).for_each(|index| {
-                let constant = self.below(ELEMENTS);
+                let constant = if depth == 0 { index } else { self.below(ELEMENTS) };
                 self.assign_constant(index, constant);
             }),
             1 => self.copy_array(first, len, COPYING),
@@ -144,8 +147,7 @@ fn template(seed: u64, write: impl FnOnce(&mut Template<'_>)) -> Function {
     let mut it = Template { drawn, code: function.instructions() };
     it.code.i32_const(0).i32_load(after(0)).local_set(VARIABLES);
     it.code.local_get(VARIABLES).i32_const(40 * ELEMENTS).i32_add().local_set(TEMPORARIES);
-    // This call stands for the one that reserves the frame.
-    it.code.i32_const(80 * ELEMENTS).call(Slot::IsTrue as u32).drop();
+    it.code.i32_const(80 * ELEMENTS).call(RESERVE).drop();
     write(&mut it);
     it.code.local_get(0).local_get(COPYING[0]).i32_add().local_get(COPYING[2]).i32_add().end();
     function
@@ -167,30 +169,36 @@ fn elements(drawn: &mut Operands, field: &Field, first: &[i32]) -> Vec<u8> {
     (0..ELEMENTS).flat_map(element).collect()
 }
 
-/// A module with the templates, and its rewritten form.
-fn modules(templates: &[Function], curve: Curve, drawn: &mut Operands) -> Option<[Vec<u8>; 2]> {
+fn constants(curve: Curve) -> Constants {
+    let [signals, components, constants, stack] =
+        [SIGNALS, COMPONENTS, CONSTANTS, STACK].map(i32::cast_unsigned);
+    Constants::new(curve, Regions { signals, components, constants, stack })
+}
+
+fn original(templates: &[Function], curve: Curve, drawn: &mut Operands) -> Vec<u8> {
     let (field, mut exports, mut data) =
         (Field::new(curve), ExportSection::new(), DataSection::new());
-    exports.export("memory", ExportKind::Memory, 0).export(
-        "reserve",
-        ExportKind::Func,
-        Slot::IsTrue as u32,
-    );
+    exports.export("memory", ExportKind::Memory, 0);
     for index in 0..templates.len() as u32 {
-        exports.export(&index.to_string(), ExportKind::Func, COUNT + index);
+        exports.export(&index.to_string(), ExportKind::Func, RESERVE + 1 + index);
     }
     // The gap after the second segment has the first one, and must not be filled.
     for (address, number) in [(8, 7), (0, STACK), (16, 9), (24, 11)] {
         data.active(0, &ConstExpr::i32_const(address), number.to_le_bytes());
     }
     data.active(0, &ConstExpr::i32_const(CONSTANTS), elements(drawn, &field, &EDGES));
-    let mut module = module_with(all_functions(curve), templates, Slot::ToInt, &exports);
+    let mut reserve = Function::new([]);
+    reserve.instructions().local_get(0).end();
+    let others = [&[reserve], templates].concat();
+    let mut module = module_with(all_functions(curve), &others, Slot::ToInt, &exports);
     module.section(&data);
-    let original = module.finish();
-    let [signals, components, constants, stack] =
-        [SIGNALS, COMPONENTS, CONSTANTS, STACK].map(i32::cast_unsigned);
-    let field = Constants::new(curve, Regions { signals, components, constants, stack });
-    let rewritten = rewrite(&Parts::read(&original).unwrap().unwrap(), &field)?;
+    module.finish()
+}
+
+/// A module with the templates, and its rewritten form.
+fn modules(templates: &[Function], curve: Curve, drawn: &mut Operands) -> Option<[Vec<u8>; 2]> {
+    let original = original(templates, curve, drawn);
+    let rewritten = rewrite(&Parts::read(&original).unwrap().unwrap(), &constants(curve))?;
     Some([original, rewritten])
 }
 
@@ -200,7 +208,7 @@ fn compare(templates: &[Function], curve: Curve, drawn: &mut Operands) -> Vec<us
         (Field::new(curve), modules(templates, curve, drawn).unwrap());
     let mut both = [&original, &rewritten].map(|wasm| Functions::new(wasm, curve));
     assert!(both[0].memory.data(&both[0].store) == both[1].memory.data(&both[1].store));
-    let mut finished = 0;
+    let (mut finished, mut third) = (0, Interpreter::new(&original, constants(curve)));
     for _ in 0..24 {
         let variables = [(); 2].map(|()| elements(drawn, &field, &[])).concat();
         for index in 0..templates.len() {
@@ -214,6 +222,12 @@ fn compare(templates: &[Function], curve: Curve, drawn: &mut Operands) -> Vec<us
                 ))
             });
             assert_eq!(before, after, "template {index}");
+            third.memory[STACK as usize..][..variables.len()].copy_from_slice(&variables);
+            let interpreted = third.call(RESERVE + 1 + index as u32, 5).map(|result| {
+                let frame = third.memory[STACK as usize..][..variables.len()].chunks(40);
+                (result, frame.map(|it| field.value(it)).collect())
+            });
+            assert_eq!(before, interpreted, "template {index}");
             finished += usize::from(before.is_some());
         }
     }
@@ -222,7 +236,7 @@ fn compare(templates: &[Function], curve: Curve, drawn: &mut Operands) -> Vec<us
         Ok(wasmparser::Payload::CodeSectionEntry(body)) => Some(body.as_bytes().len()),
         _ => None,
     });
-    sizes.skip(COUNT as usize).collect()
+    sizes.skip(RESERVE as usize + 1).collect()
 }
 
 #[test]
@@ -328,6 +342,46 @@ fn guards_admit_only_whole_elements_and_the_words_of_components() {
     let words = Vec::from_iter((COMPONENTS - 8..CONSTANTS - 8).step_by(4));
     assert_eq!(allowed(|it| _ = it.code.local_get(0).i32_load(after(8)).drop()), words);
     assert_eq!(allowed(|it| _ = it.code.local_get(0).i32_const(0).i32_store(after(8))), words);
+}
+
+/// As [`allowed`], in the interpreter.
+fn interpreted(write: impl FnOnce(&mut Template<'_>)) -> Vec<i32> {
+    let wasm = original(&[template(0, write)], Curve::Bn254, &mut drawn(1).1);
+    let mut it = Interpreter::new(&wasm, constants(Curve::Bn254));
+    (-6000..66_000).filter(|number| it.call(RESERVE + 1, *number).is_some()).collect()
+}
+
+#[test]
+fn the_interpreter_admits_only_whole_elements_and_the_words_of_components() {
+    let elements = |rest: i32, count: i32| {
+        let regions = [SIGNALS..=COMPONENTS - 40 * count, rest..=65_536 - 40 * count];
+        Vec::from_iter(regions.into_iter().flat_map(|region| region.step_by(40)))
+    };
+    let other = STACK + 40;
+    for slot in [Slot::Copy, Slot::Neg] {
+        let stores = interpreted(|it| _ = it.code.local_get(0).i32_const(other).call(slot as u32));
+        let loads = interpreted(|it| _ = it.code.i32_const(other).local_get(0).call(slot as u32));
+        for (found, mut expected) in [(stores, elements(STACK, 1)), (loads, elements(CONSTANTS, 1))]
+        {
+            expected.retain(|it| slot == Slot::Copy || *it != other);
+            assert_eq!(found, expected);
+        }
+    }
+    for slot in [Slot::IsTrue, Slot::ToInt] {
+        let loads = interpreted(|it| _ = it.code.local_get(0).call(slot as u32).drop());
+        assert_eq!(loads, elements(CONSTANTS, 1));
+    }
+    for (locals, rest) in [([0, 4, 5], STACK), ([4, 0, 5], CONSTANTS)] {
+        let copies = interpreted(|it| {
+            it.code.local_get(VARIABLES).local_set(4);
+            it.copy_loop(3, locals);
+        });
+        assert_eq!(copies, elements(rest, 3));
+    }
+    let words = Vec::from_iter(COMPONENTS - 8..=CONSTANTS - 12);
+    assert_eq!(interpreted(|it| _ = it.code.local_get(0).i32_load(after(8)).drop()), words);
+    assert_eq!(interpreted(|it| _ = it.code.local_get(0).i32_const(0).i32_store(after(8))), words);
+    assert!(interpreted(|it| _ = it.code.local_get(0).i32_load8_u(after(0)).drop()).is_empty());
 }
 
 #[test]

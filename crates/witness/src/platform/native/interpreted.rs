@@ -1,0 +1,122 @@
+//! Decides how long a module is interpreted, and gives each such run its memory.
+//!
+//! A module is interpreted until its runs have taken about as long as compiling it would. The cache
+//! carries their number from one process to the next. Their work would tell about the inputs.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Instant;
+
+use wasmtime::{Engine, Memory, MemoryType, Store};
+
+use super::cache::{CodeCache, Name};
+use super::interpreter::{Machine, PAGE, Script};
+use super::{failed, pages, run_on_thread};
+use crate::engine::{Halt, Import, Instance, Module, Runtime};
+use crate::{GeneratorError, Limits, rewrite};
+
+/// The time of a compilation in steps: for any module, and for each byte of its code.
+const COMPILATION_ALWAYS: u64 = 17_000_000;
+const COMPILATION_PER_BYTE: u64 = 50;
+/// A compilation that takes no more steps for each wire adds little to the first proof.
+const AFFORDABLE_PER_WIRE: u64 = 450;
+/// A run with less work is not counted, such as one that only asks for the circuit's sizes.
+const COUNTED_MIN: u64 = 50_000;
+/// How far the memory can grow, for circom's stack.
+const GROWTH_MAX: usize = 64 << 20;
+/// The system frees the stack of an ended thread, but can keep this much of its top.
+const KEPT_STACK: usize = 32 << 10;
+
+pub(super) struct Interpreted {
+    script: Script,
+    engine: Engine,
+    /// The estimated time of a compilation, in steps.
+    compilation: u64,
+    runs: AtomicU64,
+    entry: Option<(Arc<CodeCache>, Name)>,
+}
+
+impl Interpreted {
+    /// `None` if the module should be compiled. `entry` is where its code would be cached.
+    pub(super) fn new(
+        wasm: &Arc<[u8]>,
+        engine: &Engine,
+        entry: Option<&(Arc<CodeCache>, Name)>,
+        is_valid: impl FnOnce() -> bool,
+    ) -> Option<Self> {
+        let script = Script::new(wasm)?;
+        let compilation = COMPILATION_ALWAYS + COMPILATION_PER_BYTE * script.code_bytes();
+        if compilation <= AFFORDABLE_PER_WIRE * u64::from(script.wires()?) {
+            return None;
+        }
+        // Only a valid module gets a count.
+        let count = entry.and_then(|(cache, name)| cache.load_count(*name));
+        let runs = count.or_else(|| is_valid().then_some(0))?.into();
+        Some(Self { script, engine: engine.clone(), compilation, runs, entry: entry.cloned() })
+    }
+
+    fn count_run(&self) {
+        let runs = self.runs.fetch_add(1, Ordering::Relaxed) + 1;
+        if let Some((cache, name)) = &self.entry {
+            // Without the count, the module is only compiled later.
+            let _ = cache.store_count(*name, runs);
+        }
+    }
+}
+
+impl Module for Interpreted {
+    fn has_export(&self, name: &str) -> bool {
+        name == rewrite::MARK || self.script.export_names.iter().any(|it| it == name)
+    }
+
+    fn has_import(&self, import: Import) -> bool {
+        self.script.imports.iter().any(|it| it.name() == import.name())
+    }
+
+    fn memory_bytes(&self) -> u64 {
+        self.script.memory_bytes as u64
+    }
+
+    fn is_interpreted(&self) -> bool {
+        true
+    }
+
+    fn run(
+        &self,
+        runtime: Runtime,
+        limits: Limits,
+        log: Option<&mut dyn FnMut(&str)>,
+        work: &mut (dyn FnMut(&mut dyn Instance) + Send),
+    ) -> Result<(), GeneratorError> {
+        let (deadline, len) = (Instant::now() + limits.time, self.script.memory_bytes);
+        if len > limits.memory {
+            return Err(Halt::out_of_memory(limits.memory).into_error());
+        }
+        run_on_thread(&self.engine, runtime, deadline, log, |runtime| {
+            let pages = (len.saturating_add(GROWTH_MAX).min(limits.memory) / PAGE).min(1 << 16);
+            let mut store = Store::new(&self.engine, ());
+            let memory = Memory::new(&mut store, MemoryType::new(pages as u32, None));
+            let room = memory.map_err(|error| failed(&error))?.data_mut(&mut store);
+            pages::prefer_huge(&mut room[..len]);
+            // A generator that is too slow for a second run is compiled in its first.
+            let share = self.compilation / (self.runs.load(Ordering::Relaxed) + 1).max(2);
+            let mut machine =
+                WipeOnDrop(Machine::new(&self.script, room, runtime, share, deadline));
+            work(&mut machine.0);
+            if machine.0.work >= COUNTED_MIN {
+                self.count_run();
+            }
+            Ok(())
+        })
+    }
+}
+
+struct WipeOnDrop<'a>(Machine<'a>);
+
+impl Drop for WipeOnDrop<'_> {
+    #[inline(never)]
+    fn drop(&mut self) {
+        pages::wipe(self.0.memory());
+        std::hint::black_box(&mut [0u8; KEPT_STACK]);
+    }
+}
