@@ -107,7 +107,8 @@ fn take_down() {
     // This must not panic, because it also runs while a test fails. If something remains, the next
     // project reports it.
     let told = |command: &mut Command| {
-        let output = output_within(LIMIT, command);
+        let run = std::panic::AssertUnwindSafe(|| output_within(LIMIT, command));
+        let Ok(output) = std::panic::catch_unwind(run) else { return String::new() };
         if !output.status.success() {
             eprintln!("{command:?}: {output:?}");
         }

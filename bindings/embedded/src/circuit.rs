@@ -43,7 +43,7 @@ impl Circuit {
         let missing =
             || Error::other("inputs in JSON need a circuit that was loaded with its .wasm");
         let generator = self.generator.as_ref().ok_or_else(missing)?;
-        self.job(|| Ok(generator.witness(json, log)?))
+        self.job(|| self.library.witness(generator, json, log))
     }
 
     pub fn with_witness(&self, wtns: Content<'_>) -> Result<Job<'_>, Error> {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use zkpnet_prover::calculator::KeylessCalculator;
 use zkpnet_prover::environment::{self, KEY_CACHE_MIB};
 use zkpnet_prover::witness::{GENERATOR_LIMITS, check_generator_size};
-use zkpnet_prover::{Limits, LoadError, Log, Source, TestKeys, VerifyingKey};
+use zkpnet_prover::{Limits, LoadError, Log, Source, TestKeys, VerifyingKey, Witness};
 
 use crate::cache::Cache;
 use crate::content::Content;
@@ -104,6 +104,21 @@ impl Library {
         memory::make_room(bytes, || self.keys.evict())
     }
 
+    fn make_room_to_compile(&self, module_bytes: u64) -> Result<(), Error> {
+        // Compiling makes several copies.
+        self.make_room(8 * module_bytes)
+    }
+
+    pub(crate) fn witness(
+        &self,
+        generator: &KeylessCalculator,
+        json: &[u8],
+        log: Log<'_>,
+    ) -> Result<Witness, Error> {
+        generator.uncompiled_bytes().map_or(Ok(()), |bytes| self.make_room_to_compile(bytes))?;
+        Ok(generator.witness(json, log)?)
+    }
+
     pub(crate) fn key(&self, zkey: Content<'_>, test_keys: TestKeys) -> Result<Arc<Key>, Error> {
         let mut file = zkey.open("zkey")?;
         // A file of another kind is neither hashed, nor does it evict a key.
@@ -123,8 +138,7 @@ impl Library {
         let file = wasm.open("wasm")?;
         check_generator_size(file.length, LIMITS)?;
         self.generators.get(file, TestKeys::Refuse, |file| {
-            // Compiling makes several copies.
-            self.make_room(8 * file.length)?;
+            self.make_room_to_compile(file.length)?;
             let mut module = vec![0; file.length as usize];
             let read = file.reader()?.read_exact(&mut module);
             read.map_err(|error| LoadError::from_system("wasm", error))?;
@@ -152,7 +166,7 @@ impl Library {
     ) -> Result<Vec<u8>, Error> {
         let generator = self.generator(wasm)?;
         let _permit = self.semaphore.acquire();
-        let witness = generator.witness(json, log)?;
+        let witness = self.witness(&generator, json, log)?;
         let mut file = Vec::new();
         file.try_reserve_exact(size_of_val(witness.values()) + 128).map_err(Error::other)?;
         witness.write(std::io::Cursor::new(&mut file)).map_err(Error::other)?;

@@ -23,6 +23,11 @@ pub mod waiting;
 mod wtns;
 mod zkey;
 
+/// The cache of compiled witness generators.
+pub mod cache {
+    pub use zkpnet_prover::environment::NO_CACHE as VARIABLE;
+}
+
 pub use rapidsnark::run_as_link;
 pub use spelling::canonical;
 

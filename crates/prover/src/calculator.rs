@@ -22,6 +22,11 @@ impl KeylessCalculator {
         key.calculator.check_fit(&self.0)
     }
 
+    /// The module's size, as long as [`Self::witness`] may have to compile it.
+    pub fn uncompiled_bytes(&self) -> Option<u64> {
+        self.0.circom()?.uncompiled_bytes()
+    }
+
     pub fn witness(&self, json: &[u8], log: Log<'_>) -> Result<Witness, WitnessError> {
         self.0.witness(&Given::json(json).ok_or(WitnessError::NotText)?, None, log)
     }

@@ -390,7 +390,7 @@ impl Sizes {
 }
 
 impl WitnessGenerator {
-    const fn circom(&self) -> Option<&Generator> {
+    pub(super) const fn circom(&self) -> Option<&Generator> {
         match self {
             Self::Circom(generator) => Some(generator),
             Self::BuiltIn(_) => None,

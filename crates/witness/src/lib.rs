@@ -282,6 +282,13 @@ impl Generator {
         self.runner.first.module.memory_bytes()
     }
 
+    /// The module's size, as long as a later run may have to compile it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn uncompiled_bytes(&self) -> Option<u64> {
+        self.runner.uncompiled_bytes()
+    }
+
     /// The number of all input values, public and private. Every generator that compiles has one.
     #[must_use]
     pub const fn input_values(&self) -> Option<u32> {

@@ -56,8 +56,7 @@ impl Runner {
                 .run(limits, show, |sandbox| work(sandbox).inspect_err(|_| fault = sandbox.fault));
             (result, fault)
         };
-        let compiled = self.compiled.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let mut program = compiled.unwrap_or_else(|| Arc::clone(&self.first));
+        let mut program = self.current();
         let (mut result, mut fault) = attempt(&program);
         while fault.is_some() && program.is_rewritten() {
             program = self.next_form(&program, limits)?;
@@ -73,6 +72,17 @@ impl Runner {
         }
     }
 
+    /// The form in which a run begins.
+    fn current(&self) -> Arc<Program> {
+        let compiled = self.compiled.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        compiled.unwrap_or_else(|| Arc::clone(&self.first))
+    }
+
+    pub(crate) fn uncompiled_bytes(&self) -> Option<u64> {
+        self.current().module.is_interpreted().then_some(self.wasm.len() as u64)
+    }
+
+    /// A failure is not kept, because its cause may be a busy machine.
     fn next_form(&self, last: &Program, limits: Limits) -> Result<Arc<Program>, GeneratorError> {
         let elapsed = platform::stopwatch();
         let (form, kept) = match last.module.is_interpreted() {

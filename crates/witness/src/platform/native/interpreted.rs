@@ -44,20 +44,23 @@ impl Interpreted {
         entry: Option<&(Arc<CodeCache>, Name)>,
         is_valid: impl FnOnce() -> bool,
     ) -> Option<Self> {
-        let script = Script::new(wasm)?;
+        // Only a valid module gets a count.
+        let count = entry.and_then(|(cache, name)| cache.load_count(*name));
+        let runs = count.or_else(|| is_valid().then_some(0))?.into();
+        // As with a rewrite, a defect here must not fail the user's file.
+        let script = std::panic::catch_unwind(|| Script::new(wasm)).ok()??;
         let compilation = COMPILATION_ALWAYS + COMPILATION_PER_BYTE * script.code_bytes();
         if compilation <= AFFORDABLE_PER_WIRE * u64::from(script.wires()?) {
             return None;
         }
-        // Only a valid module gets a count.
-        let count = entry.and_then(|(cache, name)| cache.load_count(*name));
-        let runs = count.or_else(|| is_valid().then_some(0))?.into();
         Some(Self { script, engine: engine.clone(), compilation, runs, entry: entry.cloned() })
     }
 
     fn count_run(&self) {
         let runs = self.runs.fetch_add(1, Ordering::Relaxed) + 1;
         if let Some((cache, name)) = &self.entry {
+            // Other processes may have counted meanwhile.
+            let runs = runs.max(cache.load_count(*name).map_or(0, |stored| stored + 1));
             // Without the count, the module is only compiled later.
             let _ = cache.store_count(*name, runs);
         }

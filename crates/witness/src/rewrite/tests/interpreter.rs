@@ -168,7 +168,7 @@ fn a_generator_is_compiled_after_some_runs_also_if_each_has_its_own_process() {
         Generator::compile(&wasm, limits).unwrap().witness_of(INPUTS, None, None).unwrap();
     let compiles = |generator: &Generator| {
         assert_eq!(generator.witness_of(INPUTS, None, None).unwrap(), expected);
-        generator.runner.compiled.lock().unwrap().is_some()
+        generator.uncompiled_bytes().is_none()
     };
     let kept = Generator::compile_lazily(&wasm, limits, None).unwrap();
     let runs = (0..50).position(|_| compiles(&kept));

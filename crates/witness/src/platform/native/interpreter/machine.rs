@@ -107,7 +107,7 @@ impl<'a> Machine<'a> {
         loop {
             if self.work >= self.next_check {
                 (self.work < self.work_max && Instant::now() < self.deadline).then_some(())?;
-                self.next_check = self.work + SLICE;
+                self.next_check = (self.work + SLICE).min(self.work_max);
             }
             next = self.run_simple(steps, next, registers)?;
             let Step { action, to, a, b } = *steps.get(next)?;
