@@ -25,6 +25,7 @@ with an empty cache and with a filled one, and the baseline after the generator 
 A task runs on a coordinator and a worker. Its CPU time is that of both, and its peak is the worker's.
 Its wall time is that of `zkpnet task prove --wait`. The first task after a restart of both processes
 is the median of --restarts. With --restarts 0, the peak includes the worker's first download of the key.
+A circuit with more public signals than the service takes is measured without tasks.
 ZKPNET_PROVER__INSTRUCTIONS is the only setting that is passed on to zkpnet.
 
 All provers take turns in shuffled rounds, and every proof is verified. A cell has the median and the

@@ -1,5 +1,6 @@
 """Lets all provers take turns on one circuit, and verifies every proof."""
 
+import json
 import random
 import shutil
 import tempfile
@@ -11,7 +12,7 @@ from pathlib import Path
 from statistics import median
 
 from circuits import ROOT, has_generator
-from cluster import cluster
+from cluster import PUBLIC_SIGNALS_MAX, cluster
 from programs import Command, cost_of, run, whole_process
 from results import FIRST_FULLPROVE, OLDER, SECOND_FULLPROVE, Cost, Measured, Start, command_with, task_with
 
@@ -91,7 +92,12 @@ def measure(circuit: Path, zkpnet: str, older: str | None, peers: Peers, rounds:
 
         turns = {name: cold(command, original) for name, command in peers.items()}
         starts = {}
+        constraints: int | None = None
+        fits_service = json.loads((folder / "key.json").read_text())["nPublic"] <= PUBLIC_SIGNALS_MAX
         for (prefix, program), (kind, key) in product(versions.items(), keys.items()):
+            turns[prefix + command_with(kind)] = cold([program, "groth16", "prove"], key)
+            if not fits_service:
+                continue
             service = stack.enter_context(cluster(program, folder / (prefix + key.stem)))
             constraints = service.add([key, *others])
             estimate_mib = service.estimate_and_prove(inputs)
@@ -104,7 +110,6 @@ def measure(circuit: Path, zkpnet: str, older: str | None, peers: Peers, rounds:
             if prefix != OLDER:
                 starts[kind] = Start(median(first_tasks) if first_tasks else None, estimate_mib)
             turns[prefix + task_with(kind)] = task
-            turns[prefix + command_with(kind)] = cold([program, "groth16", "prove"], key)
         if has_generator(circuit):
             for name, turn in from_inputs(circuit, versions, peers, folder).items():
                 turns[name] = partial(verified, turn)

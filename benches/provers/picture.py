@@ -34,14 +34,16 @@ def groups_of_bars(results: Results, provers: list[str]) -> dict[tuple[str, str]
     medians = {prover: results.medians(prover, results.baseline) for prover in provers}
     if len(results.circuits) <= SIDE_BY_SIDE_MAX:
         return {
-            (name, f"{circuit.constraints:,} constraints"): {
+            (name, f"{circuit.constraints:,} constraints" if circuit.constraints else ""): {
                 prover: ratios[name] for prover, ratios in medians.items() if name in ratios
             }
             for name, circuit in results.circuits.items()
         }
-    # A summary of only some circuits cannot be compared with the other bars.
-    complete = {prover: ratios.values() for prover, ratios in medians.items() if len(ratios) == len(results.circuits)}
-    size = f"of {len(results.circuits)} circuits"
+    # A summary of only a few circuits cannot be compared with the other bars.
+    count = len(results.circuits)
+    complete = {prover: ratios.values() for prover, ratios in medians.items() if len(ratios) >= 0.9 * count}
+    fewest = min(map(len, complete.values()))
+    size = f"of {count} circuits" if fewest == count else f"of {fewest} to {count} circuits"
     return {
         ("median", size): {prover: median(ratios) for prover, ratios in complete.items()},
         ("worst case", size): {prover: max(ratios) for prover, ratios in complete.items()},

@@ -36,7 +36,8 @@ class Start:
 class Measured:
     """The results for one circuit."""
 
-    constraints: int
+    constraints: int | None
+    """The service counts them. None if it does not take the circuit."""
     task_input: str
     rounds: dict[str, list[Cost]]
     """By prover."""

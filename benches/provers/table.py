@@ -55,7 +55,7 @@ def details(results: Results, names: list[str]) -> str:
     baseline, circuits = results.baseline, [results.circuits[name] for name in names]
     kinds = dict.fromkeys(kind for circuit in circuits for kind in circuit.starts)
     cells: dict[str, Callable[[Measured], str]] = {
-        "constraints": lambda circuit: f"{circuit.constraints:,}",
+        "constraints": lambda circuit: f"{circuit.constraints:,}" if circuit.constraints else "",
         "a task begins with": lambda circuit: circuit.task_input,
         "rounds": lambda circuit: str(len(circuit.rounds[baseline])),
         **{prover: partial(cost, prover, baseline) for prover in results.provers()},
