@@ -17,7 +17,7 @@ pub(crate) struct Runner {
     cache: Option<Arc<CodeCache>>,
     pub(crate) first: Arc<Program>,
     /// Replaces an interpreted first form, once that has given up.
-    pub(crate) compiled: Mutex<Option<Arc<Program>>>,
+    compiled: Mutex<Option<Arc<Program>>>,
     /// Compiled when a run needs it, which few circuits ever do.
     pub(crate) unchanged: Mutex<Option<Arc<Program>>>,
 }

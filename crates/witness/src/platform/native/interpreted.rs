@@ -20,6 +20,8 @@ const COMPILATION_ALWAYS: u64 = 17_000_000;
 const COMPILATION_PER_BYTE: u64 = 50;
 /// A compilation that takes no more steps for each wire adds little to the first proof.
 const AFFORDABLE_PER_WIRE: u64 = 450;
+/// A generator that is too slow for so many runs is compiled in its first, before much is wasted.
+const RUNS_MIN: u64 = 8;
 /// A run with less work is not counted, such as one that only asks for the circuit's sizes.
 const COUNTED_MIN: u64 = 50_000;
 /// How far the memory can grow, for circom's stack.
@@ -101,8 +103,7 @@ impl Module for Interpreted {
             let memory = Memory::new(&mut store, MemoryType::new(pages as u32, None));
             let room = memory.map_err(|error| failed(&error))?.data_mut(&mut store);
             pages::prefer_huge(&mut room[..len]);
-            // A generator that is too slow for a second run is compiled in its first.
-            let share = self.compilation / (self.runs.load(Ordering::Relaxed) + 1).max(2);
+            let share = self.compilation / (self.runs.load(Ordering::Relaxed) + 1).max(RUNS_MIN);
             let mut machine =
                 WipeOnDrop(Machine::new(&self.script, room, runtime, share, deadline));
             work(&mut machine.0);

@@ -156,13 +156,17 @@ fn with_prologue(write: impl FnOnce(&mut InstructionSink<'_>)) -> Vec<u8> {
     with_section(&wasm, code.raw(&bytes))
 }
 
+fn with_idle_loop(rounds: i32) -> Vec<u8> {
+    with_prologue(|code| {
+        code.local_get(0).i32_const(rounds).local_set(0).loop_(BlockType::Empty);
+        code.local_get(0).i32_const(1).i32_sub().local_tee(0).br_if(0).end().local_set(0);
+    })
+}
+
 #[test]
 #[ignore = "needs the generators that scripts/parts.sh downloads"]
 fn a_generator_is_compiled_after_some_runs_also_if_each_has_its_own_process() {
-    let wasm = with_prologue(|code| {
-        code.local_get(0).i32_const(1_000_000).local_set(0).loop_(BlockType::Empty);
-        code.local_get(0).i32_const(1).i32_sub().local_tee(0).br_if(0).end().local_set(0);
-    });
+    let wasm = with_idle_loop(500_000);
     let (folder, limits) = (tempfile::tempdir().unwrap(), Limits::default());
     let expected =
         Generator::compile(&wasm, limits).unwrap().witness_of(INPUTS, None, None).unwrap();
@@ -170,6 +174,8 @@ fn a_generator_is_compiled_after_some_runs_also_if_each_has_its_own_process() {
         assert_eq!(generator.witness_of(INPUTS, None, None).unwrap(), expected);
         generator.uncompiled_bytes().is_none()
     };
+    let slow = Generator::compile_lazily(&with_idle_loop(2_000_000), limits, None).unwrap();
+    assert!(slow.uncompiled_bytes().is_some() && compiles(&slow));
     let kept = Generator::compile_lazily(&wasm, limits, None).unwrap();
     let runs = (0..50).position(|_| compiles(&kept));
     assert!(runs > Some(1), "{runs:?}");
