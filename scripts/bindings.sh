@@ -38,9 +38,9 @@ silently() {
     [ "$status" = 0 ] && [ ! -s printed ]
 }
 
-# in_c NAME LIBRARY
+# in_c NAME LIBRARY [ARGUMENT]
 in_c() {
-    cc -O1 -Wall -Wextra -Werror -Iinclude "$1.c" -Llib "$2" -lfr -lfq -lgmp -lm -ldl -pthread -o "$1" && silently "./$1"
+    cc -O1 -Wall -Wextra -Werror -Iinclude "$1.c" -Llib "$2" -lfr -lfq -lgmp -lm -ldl -pthread -o "$1" && silently "./$1" "${@:3}"
 }
 
 exports_only_the_functions_of_the_headers_and_stays_loaded() {
@@ -116,6 +116,7 @@ for library in -l:librapidsnark.a -lrapidsnark; do
     check in_c interface "$library"
     check in_c hosts "$library"
 done
+check in_c loading -ldl librapidsnark.so
 check example_of_the_manual
 check under_valgrind
 check in_go

@@ -7,7 +7,7 @@ set -euo pipefail
 temporary=$(mktemp -d)
 trap 'rm -rf "$temporary"' EXIT
 
-crates=(zkpnet-{algebra,allocator,bellman,builtin,ceremony,circom,export,groth16,groth16-core,poseidon,prover,witness})
+crates=(zkpnet-{algebra,allocator,bellman,builtin,ceremony,circom,export,groth16,groth16-core,poseidon,prover,system,witness})
 cargo package --manifest-path "$(dirname "$0")/../Cargo.toml" --target-dir "$temporary" --locked --quiet \
     --allow-dirty "${crates[@]/#/--package=}" "${@:2}"
 for crate in "${crates[@]}"; do

@@ -3,7 +3,7 @@
 
 const fs = require("node:fs/promises");
 const { setImmediate } = require("node:timers/promises");
-const { addon } = require("./native.js");
+const { addon, short, valueOf } = require("./native.js");
 
 /** The size of a page of a `bigMem` file. It is also the most that one turn of the event loop copies. */
 const PAGE = 1 << 22;
@@ -51,12 +51,23 @@ async function read(kind, file) {
 }
 
 /**
+ * @param {string} path
+ * @param {Uint8Array} witness
+ * @returns {Promise<void>}
+ */
+async function writePrivately(path, witness) {
+  // Node.js ignores the mode there.
+  if (process.platform === "win32") await short(() => valueOf(addon.createPrivate(path)));
+  await fs.writeFile(path, witness, { mode: 0o600 });
+}
+
+/**
  * @param {any} file
  * @returns {(witness: Uint8Array) => unknown}
  */
 function writerOf(file) {
   const path = pathOf(file);
-  if (path !== undefined) return (witness) => fs.writeFile(path, witness, { mode: 0o600 });
+  if (path !== undefined) return (witness) => writePrivately(path, witness);
   if (file?.type === "mem") return (witness) => (file.data = new Uint8Array(witness));
   if (file?.type === "bigMem") return (witness) => (file.data = pagesOf(witness).map((it) => new Uint8Array(it)));
   throw new TypeError('wtns: expected a path or { type: "mem" }');

@@ -2,6 +2,7 @@
 "use strict";
 
 const { offerTerminate } = require("./curves.js");
+const { loadAddon } = require("./system.js");
 
 /**
  * @template T
@@ -19,6 +20,7 @@ const { offerTerminate } = require("./curves.js");
  * @type {{
  *   Bytes: new (size: number) => Bytes,
  *   proofsAtOnce(): number,
+ *   createPrivate(path: string): Outcome<void>,
  *   load(wasm: NativeFile | null, zkey: NativeFile, allowsTestKeys: boolean): Outcome<Circuit>,
  *   calculate(wasm: NativeFile, json: string): Outcome<Uint8Array>,
  *   verify(key: string, signals: string, proof: string, allowsTestKeys: boolean): Outcome<string | null>,
@@ -26,7 +28,7 @@ const { offerTerminate } = require("./curves.js");
  *   calldata(proof: string, signals: string): Outcome<string>,
  * }}
  */
-const addon = require("./zkpnet.node");
+const addon = loadAddon();
 
 /**
  * Workers and test runners have a copy of the environment, which the addon cannot see.

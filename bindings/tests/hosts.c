@@ -52,7 +52,9 @@ static void many_threads_with_small_stacks_make_the_first_call_and_share_a_prove
 /* Inexact results raise SIGFPE here, so a silent retreat to the portable code cannot pass. */
 static void the_rounding_mode_and_exceptions_stay_with_the_caller(void) {
     CHECK(fesetround(FE_UPWARD) == 0);
+#ifdef __GLIBC__
     feenableexcept(FE_ALL_EXCEPT);
+#endif
     shared = load(BN "own.wasm");
     prove_twice(NULL);
     CHECK(fegetround() == FE_UPWARD);

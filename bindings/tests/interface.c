@@ -1,8 +1,15 @@
 /* The results, codes and buffers of each function. */
 #include "support.h"
 
+#ifdef _WIN32
+#define setenv(name, value, replaces) _putenv_s(name, value)
+#define unsetenv(name) _putenv_s(name, "")
+#define create(path) _wfopen(L##path, L"wb")
+#else
 #include <sys/stat.h>
 #include <unistd.h>
+#define create(path) fopen(path, "wb")
+#endif
 
 static void every_way_to_prove_gives_a_valid_proof(void) {
     CHECK(proved(groth16_prover(BYTES(zkey), BYTES(wtns), OUT)));
@@ -71,9 +78,15 @@ static void wrong_arguments_are_named(void) {
     CHECK(prover == NULL);
     groth16_prover_destroy(prover);
     groth16_proof_size(NULL);
+    FAILS(groth16_prover_create_zkey_file(&prover, "bad", ERROR), 1, "not a regular file");
+#ifdef _WIN32
+    FAILS(groth16_prover_create_zkey_file(&prover, "NUL", ERROR), 1, "not a regular file");
+    FAILS(groth16_prover_create_zkey_file(&prover, "\xfc.zkey", ERROR), 1, "`zkey_path` is not UTF-8");
+#else
     CHECK(mkfifo("pipe", 0600) == 0);
     FAILS(groth16_prover_create_zkey_file(&prover, "pipe", ERROR), 1, "not a regular file");
     CHECK(unlink("pipe") == 0);
+#endif
     FAILS(groth16_prover_create_zkey_file(&prover, "bad/truncated.zkey", ERROR), 1, "cut short");
     FAILS(zkpnet_prover_create_files(&prover, BLS "own.wasm", BN "circuit.zkey", ERROR), 1, "wasm: is for bls12-381");
     FAILS(groth16_prover_create(NULL, BYTES(zkey), ERROR), 1, "`prover` is NULL");
@@ -98,20 +111,24 @@ static void the_verifier_tells_false_from_malformed(void) {
     FAILS(groth16_verify(of_snarkjs, NULL, key.data, ERROR), 2, "NULL");
 }
 
-static void overwrite(const char *path, File with) {
-    FILE *stream = fopen(path, "wb");
+static void overwrite(FILE *stream, File with) {
     CHECK(stream && fwrite(with.data, 1, with.size, stream) == with.size && fclose(stream) == 0);
 }
 
 static void a_replaced_key_is_noticed_and_a_test_key_needs_the_variable(void) {
-    overwrite("own.zkey", zkey);
+    overwrite(create("own.zkey"), zkey);
     CHECK(proved(groth16_prover_zkey_file("own.zkey", BYTES(wtns), OUT)));
-    overwrite("own.zkey", read_file("bad/no_contribution_bn128.zkey"));
+    overwrite(create("own.zkey"), read_file("bad/no_contribution_bn128.zkey"));
     setenv("ZKPNET_ALLOW_TEST_KEY", "1", 1);
     CHECK(groth16_prover_zkey_file("own.zkey", BYTES(wtns), OUT) == 0);
     CHECK(groth16_verify(proof, signals, key.data, ERROR) == VERIFIER_INVALID_PROOF);
     unsetenv("ZKPNET_ALLOW_TEST_KEY");
     FAILS(groth16_prover_zkey_file("own.zkey", BYTES(wtns), OUT), 1, "ZKPNET_ALLOW_TEST_KEY=1");
+}
+
+static void a_path_is_utf8(void) {
+    overwrite(create("ü ключ.zkey"), zkey);
+    CHECK(proved(groth16_prover_zkey_file("ü ключ.zkey", BYTES(wtns), OUT)));
 }
 
 int main(void) {
@@ -123,4 +140,5 @@ int main(void) {
     wrong_arguments_are_named();
     the_verifier_tells_false_from_malformed();
     a_replaced_key_is_noticed_and_a_test_key_needs_the_variable();
+    a_path_is_utf8();
 }

@@ -13,6 +13,7 @@ const json = (name, curve) => JSON.parse(fs.readFileSync(file(name, curve)));
 const [input, key, signals] = ["input.json", "verification_key.json", "public.json"].map((name) => json(name));
 const [wasm, zkey] = [file("own.wasm"), file("circuit.zkey")];
 const PROVE = `require("snarkjs").groth16.fullProve(...${JSON.stringify([input, wasm, zkey])})`;
+const ON_LINUX = { skip: process.platform !== "linux" && "needs Linux" };
 
 async function assertValid(proving, curve = "bn128") {
   const { proof, publicSignals } = await proving;
@@ -51,7 +52,10 @@ test("a witness goes to a private file or to memory", async () => {
   for (const parts of [[fs.readFileSync("made.wtns")], [small.data], paged.data]) {
     assert.deepEqual(Buffer.concat(parts), fs.readFileSync(file("circuit.wtns")));
   }
-  assert.equal(fs.statSync("made.wtns").mode & 0o777, 0o600);
+  await wtns.calculate(input, wasm, "made.wtns");
+  await assert.rejects(wtns.calculate(input, wasm, "absent/made.wtns"), { code: "ENOENT" });
+  // Node.js cannot read Windows' access lists. scripts/systems/windows-libraries.sh checks this file.
+  if (process.platform !== "win32") assert.equal(fs.statSync("made.wtns").mode & 0o777, 0o600);
 });
 
 test("numbers keep their exact values, as of the call", async (t) => {
@@ -133,7 +137,18 @@ test("the process waits for a proof, and then exits by itself", () => {
   assert.equal(run(`${PROVE}.then((it) => console.log(it.publicSignals[2]))`), "18\n");
 });
 
-test("calls fail while the system has no threads, and work again afterwards", () => {
+test("a package without a fitting addon names the one to install, and takes that among others", () => {
+  fs.cpSync("node_modules/snarkjs", "other", { recursive: true, dereference: true });
+  fs.renameSync("other/zkpnet.node", "own.node");
+  const load = (first = "") => run(`${first}; try { require("./other") } catch (error) { console.log(error.message) }`);
+  assert.match(load('Object.defineProperty(process, "arch", { value: "s390x" })'), /-s390x\. No release has one/);
+  fs.writeFileSync("other/zkpnet.node", "for another system");
+  const [, system] = load().match(/loads on (\S+)\. Install a release's zkpnet-prover-VERSION-\1\.tgz/);
+  fs.renameSync("own.node", `other/zkpnet-${system}.node`);
+  assert.equal(load(), "");
+});
+
+test("calls fail while the system has no threads, and work again afterwards", ON_LINUX, () => {
   const script = `(async () => {
     await ${PROVE};
     process.env.NO_THREADS = "1";
@@ -144,7 +159,7 @@ test("calls fail while the system has no threads, and work again afterwards", ()
   assert.equal(run(script, { LD_PRELOAD: "./no_threads.so" }), "18\n");
 });
 
-test("endless generators hold up neither the event loop, files, verifications nor exit", () => {
+test("endless generators hold up neither the event loop, files, verifications nor exit", ON_LINUX, () => {
   const script = `const { groth16 } = require("snarkjs"), fs = require("fs/promises");
     for (let i = 0; i < 500; i++) groth16.fullProve({ x: 2 }, "traps.wasm", "${zkey}");
     const names = async () => Promise.all((await fs.readdir("/proc/self/task")).map((id) =>

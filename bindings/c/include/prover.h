@@ -1,7 +1,7 @@
 /* zkpnet's Groth16 prover, under the names that rapidsnark's callers use. MIT or Apache-2.0.
  *
  * Any thread can call any function, and threads can share a prover. No buffer is used after its
- * call has returned, and none may change before that.
+ * call has returned, and none may change before that. On Windows, paths are UTF-8.
  *
  * A failed call writes its reason to `error`, cut to `error_size` bytes with the final NUL.
  * `error` may be NULL. Any other NULL argument gives PROVER_ERROR. */
@@ -14,13 +14,16 @@
 #define PROVER_INVALID_WITNESS_LENGTH 3
 
 /* Code for rapidsnark 0.0.6 and older needs -DZKPNET_LONG_SIZES=1. So does go-rapidsnark, which is
- * recognised by a file of its own. Both types have 64 bits. */
+ * recognised by a file of its own. Both types have 64 bits, except on Windows. */
 #if !defined(ZKPNET_LONG_SIZES) && defined(__has_include)
 #if __has_include("select_rapidsnark.h")
 #define ZKPNET_LONG_SIZES 1
 #endif
 #endif
 #if defined(ZKPNET_LONG_SIZES) && ZKPNET_LONG_SIZES
+#ifdef _WIN32
+#error "zkpnet's sizes have 64 bits: on Windows, use unsigned long long and -DZKPNET_LONG_SIZES=0"
+#endif
 #define zkpnet_size unsigned long
 #else
 #define zkpnet_size unsigned long long

@@ -1,8 +1,7 @@
 //! The pointers that a caller passes. Each is null, or valid as its header says until the call
 //! returns. Each method's `size` must be the one that the caller gave for that pointer.
 
-use std::ffi::{CStr, OsStr, c_char};
-use std::os::unix::ffi::OsStrExt as _;
+use std::ffi::{CStr, c_char};
 
 use zkpnet_embedded::{Content, Error};
 
@@ -19,6 +18,10 @@ unsafe impl<T: Send> Send for Out<T> {}
 
 fn null(name: &str) -> Error {
     Error::Other(format!("the argument `{name}` is NULL"))
+}
+
+fn not_utf8(name: &str) -> Error {
+    Error::Other(format!("`{name}` is not UTF-8"))
 }
 
 impl<T> In<T> {
@@ -53,12 +56,11 @@ impl In<c_char> {
     }
 
     pub(crate) fn path(&self, name: &str) -> Result<Content<'_>, Error> {
-        Ok(Content::Path(OsStr::from_bytes(self.string(name)?).as_ref()))
+        Content::from_path_bytes(self.string(name)?).ok_or_else(|| not_utf8(name))
     }
 
     pub(crate) fn text(&self, name: &str) -> Result<&str, Error> {
-        str::from_utf8(self.string(name)?)
-            .map_err(|_| Error::Other(format!("`{name}` is not UTF-8")))
+        str::from_utf8(self.string(name)?).map_err(|_| not_utf8(name))
     }
 }
 
@@ -93,8 +95,9 @@ impl Out<u64> {
 }
 
 impl Out<u8> {
-    /// Writes the whole characters that fit, and a NUL.
-    pub(crate) fn write_text(&self, size: u64, text: &str) {
+    /// Writes the whole characters that fit, and a NUL. A `c_ulong` has 32 bits on Windows.
+    pub(crate) fn write_text(&self, size: impl Into<u64>, text: &str) {
+        let size = size.into();
         if self.0.is_null() || size == 0 {
             return;
         }

@@ -2,7 +2,6 @@
 
 use std::fs::File;
 use std::io::{self, Cursor, Read, Seek};
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
 use zkpnet_circom::Zkey;
@@ -11,6 +10,7 @@ use zkpnet_groth16::circom::Verifier;
 use zkpnet_prover::{LoadError, TestKeys};
 
 use crate::error::Error;
+use crate::system;
 
 #[derive(Clone, Copy)]
 pub enum Content<'a> {
@@ -19,6 +19,11 @@ pub enum Content<'a> {
 }
 
 impl<'a> Content<'a> {
+    /// A path from a caller in C. On Windows, it must be UTF-8.
+    pub fn from_path_bytes(bytes: &'a [u8]) -> Option<Self> {
+        system::path(bytes).map(Self::Path)
+    }
+
     /// `kind` names the file in errors.
     pub(crate) fn open(self, kind: &'static str) -> Result<Opened<'a>, Error> {
         let (place, length) = match self {
@@ -44,12 +49,10 @@ impl<'a> Content<'a> {
 }
 
 fn open(path: &Path) -> io::Result<(Place<'static>, u64)> {
-    // Without this flag, opening a pipe waits for a writer.
-    let file = File::options().read(true).custom_flags(libc::O_NONBLOCK).open(path)?;
-    match file.metadata()? {
-        facts if facts.is_file() => Ok((Place::Disk(file), facts.len())),
-        _ => Err(io::Error::other("not a regular file")),
-    }
+    let file = system::open_if_regular(path)?;
+    let file = file.ok_or_else(|| io::Error::other("not a regular file"))?;
+    let length = file.metadata()?.len();
+    Ok((Place::Disk(file), length))
 }
 
 /// It stays the same file when another one is renamed to its path.

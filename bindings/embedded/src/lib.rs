@@ -8,6 +8,7 @@ mod error;
 mod library;
 mod memory;
 mod semaphore;
+mod system;
 mod threads;
 
 pub use circuit::{Circuit, Job};

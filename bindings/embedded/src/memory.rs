@@ -5,6 +5,7 @@ use std::alloc::System;
 use zkpnet_allocator::Wiping;
 
 use crate::error::Error;
+use crate::system::is_granted;
 
 /// This serves only the binding's own code, and takes small blocks from the host's `malloc`.
 #[global_allocator]
@@ -27,16 +28,6 @@ pub(crate) fn make_room(bytes: u64, evict: impl Fn() -> bool) -> Result<(), Erro
         }
     }
     Ok(())
-}
-
-#[allow(unsafe_code)]
-fn is_granted(size: usize) -> bool {
-    let (access, kind) = (libc::PROT_READ | libc::PROT_WRITE, libc::MAP_PRIVATE | libc::MAP_ANON);
-    // SAFETY: the system chooses addresses that nothing uses, and only those are unmapped.
-    unsafe {
-        let block = libc::mmap(std::ptr::null_mut(), size, access, kind, -1, 0);
-        block != libc::MAP_FAILED && libc::munmap(block, size) == 0
-    }
 }
 
 /// Returns the allocator's spare blocks to the system when it is dropped.

@@ -1,7 +1,7 @@
 //! Runs each call on a new thread, so that it depends on nothing of the caller's: not on its stack
 //! size, rounding mode or signal mask. The prover's other threads inherit from these.
 
-// Needed to set that state, and to notice a `fork`.
+// Needed to set the rounding mode.
 #![allow(unsafe_code)]
 
 use std::panic::{self, AssertUnwindSafe};
@@ -10,6 +10,7 @@ use std::sync::{Mutex, PoisonError};
 use std::{io, process, thread};
 
 use crate::error::Error;
+use crate::system;
 
 /// The process that made the first call, or 0.
 static OWNER: AtomicU32 = AtomicU32::new(0);
@@ -24,8 +25,11 @@ pub(crate) fn check_process() -> Result<(), Error> {
         OWNER.store(u32::MAX, SeqCst);
     }
     match OWNER.compare_exchange(0, process::id(), SeqCst, SeqCst) {
-        // SAFETY: the handler only stores a number, and the library is never unloaded.
-        Ok(_) => _ = unsafe { libc::pthread_atfork(None, None, Some(in_child)) },
+        Ok(_) => {
+            // The library's threads and handlers outlive every call.
+            system::stay_loaded();
+            system::after_fork(in_child);
+        }
         Err(owner) if owner == process::id() => {}
         Err(_) => return Err(Error::Forked),
     }
@@ -65,16 +69,7 @@ fn isolated<T>(work: impl FnOnce() -> Result<T, Error>) -> Result<T, Error> {
     unsafe {
         std::arch::asm!("ldmxcsr [{}]", in(reg) &0x1f80_u32, options(nostack));
     }
-    // The host's signals belong to its own threads. A generator's traps must reach wasmtime.
-    // SAFETY: zeros are a valid set, and only this thread's mask changes.
-    unsafe {
-        let mut blocked = std::mem::zeroed();
-        libc::sigfillset(&raw mut blocked);
-        for fault in [libc::SIGSEGV, libc::SIGBUS, libc::SIGILL, libc::SIGFPE, libc::SIGSYS] {
-            libc::sigdelset(&raw mut blocked, fault);
-        }
-        libc::pthread_sigmask(libc::SIG_SETMASK, &raw const blocked, std::ptr::null_mut());
-    }
+    system::block_signals();
     let result = caught(work);
     // The C library reuses the stack for the host's next thread.
     zkpnet_groth16::wiped::wipe_stack();

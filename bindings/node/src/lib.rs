@@ -2,6 +2,8 @@
 //!
 //! Calls own all that they read. A buffer of JavaScript could be detached or freed while they run.
 
+use std::io::ErrorKind::{AlreadyExists, NotFound};
+
 use napi::bindgen_prelude::{Either, Object, ToNapiValue, Uint8Array};
 use napi::{Env, Result};
 use napi_derive::napi;
@@ -111,6 +113,18 @@ pub fn calculate<'e>(
     let wasm = File::take(wasm);
     promise(env, move |library, log| {
         library.witness_file(wasm.content(), json.as_bytes(), log).map(Uint8Array::new)
+    })
+}
+
+/// Creates an empty file that only this user can open, unless the file exists.
+#[napi]
+pub fn create_private(env: &Env, path: String) -> Result<Object<'_>> {
+    promise(env, move |_, _| match zkpnet_system::create_private(path.as_ref()) {
+        // Node.js reports a missing folder itself, with the `code` that callers look for.
+        Err(error) if ![AlreadyExists, NotFound].contains(&error.kind()) => {
+            Err(Error::Other(format!("wtns: {error}: {path}")))
+        }
+        _ => Ok(()),
     })
 }
 
