@@ -14,6 +14,10 @@ use zkpnet::node;
 static ALLOCATOR: WipingAllocator = WipingAllocator;
 
 fn main() -> ExitCode {
+    zkpnet_system::run_main(run)
+}
+
+fn run() -> ExitCode {
     if let Some(code) = node::run_as_supervisor().or_else(cli::run_as_link) {
         return code;
     }

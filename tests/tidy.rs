@@ -431,10 +431,14 @@ const UNSAFE: &[&str] = &[
     "crates/allocator/src/mapped.rs",
     // The C interface, and the state of a host's process.
     "bindings/c/src/lib.rs",
-    "bindings/embedded/src/memory.rs",
+    "bindings/embedded/src/system.rs",
     "bindings/embedded/src/threads.rs",
     // Keeping inherited descriptors from the operator's programs.
-    "src/programs/confine.rs",
+    "src/programs/linux/confine.rs",
+    // The processes of a local cluster.
+    "src/cli/system.rs",
+    // Calls of Windows.
+    "crates/system/src/windows/mod.rs",
     // Loading compiled witness generators.
     "crates/witness/src/platform/native/cache.rs",
     // Huge pages for their memory.
@@ -471,6 +475,21 @@ fn unsafe_code_is_allowed_in_the_listed_modules_alone() {
     for file in all_files() {
         let listed = UNSAFE.iter().any(|name| file == root().join(name));
         assert_eq!(code_of(&file).contains("allow(unsafe_code)"), listed, "{}", file.display());
+    }
+}
+
+/// `scripts/systems.sh` compiles everything for each system, which takes too long for every change.
+#[test]
+fn a_file_that_calls_unix_knows_of_other_systems() {
+    let calls = ["os::unix", "os::fd", "rustix::fs", "rustix::process", "rustix::time", "libc::"];
+    for file in [all_files(), rust_files(&root().join("tests"))].concat() {
+        let code = fs::read_to_string(&file).unwrap();
+        let name = file.strip_prefix(root()).unwrap().to_string_lossy();
+        let is_gated = ["unix", "linux"].iter().any(|system| {
+            name.contains(system)
+                || code.lines().any(|it| it.contains("[cfg(") && it.contains(system))
+        });
+        assert!(is_gated || !calls.iter().any(|call| code.contains(call)), "{name}");
     }
 }
 

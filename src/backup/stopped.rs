@@ -112,14 +112,10 @@ fn stored_print(path: &Path) -> Result<String, BackupError> {
 }
 
 /// Creates a file that only its owner can read, since a backup contains the tasks of all users.
-/// Empties the file that an interrupted backup left.
+/// Replaces the file that an interrupted backup left.
 ///
 /// # Errors
 /// If the operating system refuses.
 pub fn create(path: &Path) -> Result<File, BackupError> {
-    let mut options = fs::OpenOptions::new();
-    options.write(true).create(true).truncate(true);
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    options.open(path).map_err(io_error("creating", path))
+    zkpnet_system::recreate_private(path).map_err(io_error("creating", path))
 }

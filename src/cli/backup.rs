@@ -16,7 +16,7 @@ use super::{
 use anyhow::{Context as _, anyhow, bail};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use std::fs::{self, File};
+use std::fs;
 use std::io::{self, IsTerminal as _, Read, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -261,11 +261,8 @@ fn stream_from_stopped(
     let (reader, mut writer) = io::pipe().context("cannot make a pipe").map_err(Failure::Usage)?;
     // The log is replayed in a copy, which other users must not read.
     let private = std::env::temp_dir().join(format!("zkpnet-backup-{}", uuid::Uuid::new_v4()));
-    let mut builder = fs::DirBuilder::new();
-    #[cfg(unix)]
-    std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
     let failed = || format!("cannot create {}; TMPDIR names another place", private.display());
-    builder.create(&private).with_context(failed).map_err(Failure::Usage)?;
+    zkpnet_system::create_private_folder(&private).with_context(failed).map_err(Failure::Usage)?;
     let key_file = args.key_file.clone();
     let checking = std::thread::spawn(move || {
         let mut stream = Stream::new(reader, io::stdout());
@@ -508,14 +505,9 @@ fn publish(part: &Path, out: &Path) -> anyhow::Result<()> {
             return Err(error).with_context(failed);
         }
         // Not every file system supports hard links.
-        Err(_) => fs::rename(part, out).with_context(failed)?,
+        Err(_) => zkpnet_system::rename(part, out).with_context(failed)?,
     }
-    let folder =
-        out.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    if cfg!(unix) {
-        File::open(folder).and_then(|folder| folder.sync_all()).with_context(failed)?;
-    }
-    Ok(())
+    zkpnet_system::sync_name(out).with_context(failed)
 }
 
 fn not_whole(error: BackupError, part: &Path) -> anyhow::Error {

@@ -20,7 +20,7 @@ pub struct MovedArgs {
 /// Returns only if the program cannot be started.
 pub(super) fn run(args: &MovedArgs) -> Result<Verdict, Failure> {
     let program = program();
-    let error = become_program(Command::new(&program).args(&args.arguments));
+    let error = zkpnet_system::become_program(Command::new(&program).args(&args.arguments));
     Err(Failure::Usage(if error.kind() == io::ErrorKind::NotFound {
         anyhow!(
             "`zkpnet bench` needs the program zkpnet-bench, beside zkpnet or on the PATH. The \
@@ -36,18 +36,4 @@ fn program() -> PathBuf {
     let name = format!("zkpnet-bench{EXE_SUFFIX}");
     let beside = std::env::current_exe().ok().map(|own| own.with_file_name(&name));
     beside.filter(|path| path.is_file()).unwrap_or_else(|| name.into())
-}
-
-/// Replaces this process, so that signals and the exit code are the other program's.
-#[cfg(unix)]
-fn become_program(command: &mut Command) -> io::Error {
-    std::os::unix::process::CommandExt::exec(command)
-}
-
-#[cfg(not(unix))]
-fn become_program(command: &mut Command) -> io::Error {
-    match command.status() {
-        Ok(status) => std::process::exit(status.code().unwrap_or(1)),
-        Err(error) => error,
-    }
 }

@@ -18,6 +18,8 @@ pub struct ClusterArgs {
 enum ClusterCommand {
     /// Plan a cluster or change its plan, and write a bundle for each host's `zkpnet install`
     Init(super::setup::InitArgs),
+    /// Start and stop a cluster on this machine, for development
+    Local(super::local_cluster::LocalArgs),
     /// Show all members and what is wrong; exits with 1 and the reasons if a member is not well
     Status(StatusArgs),
     /// Wait until all members are well; for scripts that restart the coordinators one after the
@@ -114,6 +116,7 @@ pub(super) struct WorkersArgs {
 pub(super) fn run(args: ClusterArgs) -> Result<Verdict, Failure> {
     match args.command {
         ClusterCommand::Init(args) => super::setup::init(&args),
+        ClusterCommand::Local(args) => super::local_cluster::run(args),
         ClusterCommand::Status(args) => status(&args),
         ClusterCommand::Wait(args) => wait(&args),
         ClusterCommand::Files(args) => cluster_files::run(&args),

@@ -39,6 +39,7 @@ mod keys;
 mod leader;
 mod leaves;
 mod list;
+mod local_cluster;
 mod man;
 mod merkle;
 mod node_args;
@@ -51,6 +52,7 @@ mod setup;
 mod signals;
 mod stored_contexts;
 mod submission;
+mod system;
 mod task;
 mod terminal;
 mod tls;
@@ -69,6 +71,7 @@ pub use node_args::{
     CoordinatorArgs, DemoArgs, DemoLoaded, DevArgs, GatewayArgs, TemporaryFolder, WorkerArgs,
 };
 pub use output::{Format, Printer, print_note};
+pub use system::STOP_FILE_VARIABLE;
 pub use transfer::add_small_circuit;
 pub use zkpnet_offline::print::printable;
 
@@ -224,7 +227,7 @@ enum Failure {
     Usage(anyhow::Error),
     /// The request to the service failed or was refused.
     Call(CallError),
-    /// The service would refuse the request, so it was not sent.
+    /// The service would refuse the request, so it was not sent. Or the local cluster failed.
     Refused(anyhow::Error),
     /// Standard output cannot be written.
     Output(std::io::Error),

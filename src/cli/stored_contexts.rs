@@ -82,9 +82,12 @@ pub(super) struct Contexts {
 
 /// The file in the user's configuration folder. `None` if the user has no such folder.
 pub(super) fn contexts_file(variable: &dyn Fn(&str) -> Option<String>) -> Option<PathBuf> {
-    let folder = variable("XDG_CONFIG_HOME").map(PathBuf::from).filter(|path| path.is_absolute());
-    let folder = folder.or_else(|| Some(Path::new(&variable("HOME")?).join(".config")))?;
-    Some(folder.join("zkpnet/contexts.json"))
+    let folder = zkpnet_system::CONFIG_FOLDERS.iter().find_map(|(name, below)| {
+        let path = PathBuf::from(variable(name)?);
+        // Only the home folder may be relative.
+        (path.has_root() || !below.is_empty()).then(|| path.join(below))
+    })?;
+    Some(folder.join("zkpnet").join("contexts.json"))
 }
 
 impl Contexts {
@@ -229,7 +232,7 @@ fn change(command: ContextCommand, file: &Path) -> anyhow::Result<String> {
     Ok(told)
 }
 
-#[cfg(all(test, unix))]
+#[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
@@ -251,16 +254,18 @@ mod tests {
     fn contexts_are_stored_for_their_owner_alone() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("zkpnet/contexts.json");
-        change(add("prod", "https://zkpnet.example.com", Some("/etc/prod.key")), &file).unwrap();
+        let key = if cfg!(windows) { r"C:\keys\prod.key" } else { "/etc/prod.key" };
+        change(add("prod", "https://zkpnet.example.com", Some(key)), &file).unwrap();
         change(add("test", "http://10.0.0.1:8080", None), &file).unwrap();
-        let mode = std::os::unix::fs::PermissionsExt::mode(&file.metadata().unwrap().permissions());
-        assert_eq!(mode & 0o777, 0o600);
+        assert!(zkpnet_system::access(&std::fs::File::open(&file).unwrap()).unwrap().is_private);
         change(used(Some("prod")), &file).unwrap();
         assert_eq!(
             change(ContextCommand::List, &file).unwrap(),
-            "   NAME  SERVER                      TOKEN FILE\n\
-             *  prod  https://zkpnet.example.com  /etc/prod.key\n   \
+            format!(
+                "   NAME  SERVER                      TOKEN FILE\n\
+             *  prod  https://zkpnet.example.com  {key}\n   \
                 test  http://10.0.0.1:8080"
+            )
         );
         for wrong in [used(Some("nosuch")), add("bad", "nowhere", None)] {
             assert!(change(wrong, &file).is_err());

@@ -120,20 +120,18 @@ pub(super) fn wait_for(
 /// A terminal gets the note at once. A script gets it at SIGTERM, which `timeout` and CI systems
 /// send, because it may take any other text on standard error for a failure.
 pub(super) fn note_if_interrupted(note: String) {
+    const SIGTERM: i32 = 15;
     if std::io::stderr().is_terminal() {
         return print_note(&note);
     }
-    #[cfg(unix)]
     if let Ok(runtime) = super::client::runtime() {
-        use tokio::signal::unix::{SignalKind, signal};
         // This runs while a request is open, so at most a pause later.
         runtime.spawn(async move {
-            let kind = SignalKind::terminate();
-            if let Ok(mut signal) = signal(kind)
+            if let Ok(mut signal) = super::system::termination()
                 && signal.recv().await.is_some()
             {
                 print_note(&note);
-                std::process::exit(128 + kind.as_raw_value());
+                std::process::exit(128 + SIGTERM);
             }
         });
     }

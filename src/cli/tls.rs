@@ -261,7 +261,13 @@ fn keep_copy(path: &Path) -> anyhow::Result<Option<PathBuf>> {
     let copy = name(number);
     std::fs::hard_link(path, &copy)
         // Not every file system has hard links.
-        .or_else(|_| std::fs::copy(path, &copy).map(drop))
+        .or_else(|_| {
+            std::io::copy(
+                &mut std::fs::File::open(path)?,
+                &mut zkpnet_system::create_private(&copy)?,
+            )
+            .map(drop)
+        })
         .with_context(|| format!("cannot keep the old key in {}", copy.display()))?;
     Ok(Some(copy))
 }
@@ -346,8 +352,8 @@ mod tests {
         })
     }
 
-    fn mode(path: &Path) -> u32 {
-        std::os::unix::fs::PermissionsExt::mode(&path.metadata().unwrap().permissions()) & 0o777
+    fn is_private(path: &Path) -> bool {
+        zkpnet_system::access(&std::fs::File::open(path).unwrap()).unwrap().is_private
     }
 
     #[test]
@@ -357,11 +363,11 @@ mod tests {
         let made = folder.path().join("made");
         for role in CertRole::ALL {
             let key = made.join(format!("{role}-key.pem"));
-            assert_eq!(mode(&key), 0o600, "{role}");
+            assert!(is_private(&key), "{role}");
             let (cert, ca) = (made.join(format!("{role}.pem")), Some(made.join("ca.pem")));
             TlsMaterial::open(TlsFiles { cert, key, ca }).unwrap();
         }
-        assert_eq!(mode(&made.join("ca-key.pem")), 0o600);
+        assert!(is_private(&made.join("ca-key.pem")));
     }
 
     #[test]
@@ -396,7 +402,7 @@ mod tests {
         for role in ["coordinator", "worker"] {
             let (cert, key) =
                 (more.join(format!("{role}.pem")), more.join(format!("{role}-key.pem")));
-            assert_eq!(mode(&key), 0o600);
+            assert!(is_private(&key));
             TlsMaterial::open(TlsFiles { cert, key, ca: Some(made.join("ca.pem")) }).unwrap();
         }
     }
@@ -439,7 +445,7 @@ mod tests {
         run(&TlsArgs { command: TlsCommand::Token(args(&token, false)) }).unwrap();
         run(&TlsArgs { command: TlsCommand::DataKey(args(&key, false)) }).unwrap();
         assert!(ClusterToken::read(&token).is_ok());
-        assert_eq!((mode(&token), mode(&key)), (0o600, 0o600));
+        assert!(is_private(&token) && is_private(&key));
         assert!(zkpnet_sealing::DataKey::load_or_create(&key).is_ok());
         let before = std::fs::read(&key).unwrap();
         assert!(run(&TlsArgs { command: TlsCommand::DataKey(args(&key, false)) }).is_err());
@@ -458,7 +464,7 @@ mod tests {
         }
         for (number, old) in (1..).zip(&keys[..2]) {
             let copy = folder.path().join(format!("data.key.old-{number}"));
-            assert_eq!((std::fs::read(&copy).unwrap(), mode(&copy)), (old.clone(), 0o600));
+            assert_eq!((std::fs::read(&copy).unwrap(), is_private(&copy)), (old.clone(), true));
         }
         assert!(keys[0] != keys[1] && keys[1] != keys[2]);
         assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 3);

@@ -228,7 +228,7 @@ pub(super) fn download(client: &Client, url: &str, path: &Path) -> Result<(), Fa
     check_places(&[path], &kind, &[]).map_err(Failure::Usage)?;
     let part = path.with_added_extension("part");
     let written = download_to(client, url, &part).and_then(|()| {
-        std::fs::rename(&part, path).map_err(|error| file_failure("write", path, error))
+        zkpnet_system::rename(&part, path).map_err(|error| file_failure("write", path, error))
     });
     // There is no such file if the first request has failed.
     written.inspect_err(|_| drop(std::fs::remove_file(&part)))

@@ -19,6 +19,7 @@ mod render;
 mod role;
 mod rules;
 mod sections;
+mod system;
 mod unencrypted;
 mod values;
 mod yaml;
@@ -109,12 +110,10 @@ impl LoadRequest {
     }
 }
 
-/// The host name from the kernel, or from the shell's variables if the kernel's file does not
-/// exist.
+/// The host name from the kernel, or from the shell's variables if the kernel does not tell.
 fn process_hostname(env: &BTreeMap<OsString, OsString>) -> Option<String> {
-    let from_kernel = std::fs::read_to_string("/proc/sys/kernel/hostname").ok();
     let variable = |name: &str| env.get(&OsString::from(name))?.to_str().map(str::to_owned);
-    from_kernel
+    system::host_name()
         .or_else(|| variable("HOSTNAME"))
         .or_else(|| variable("COMPUTERNAME"))
         .map(|name| name.trim().to_owned())

@@ -1,8 +1,8 @@
 //! The checks of `worker.programs` that concern several entries, or the programs' files.
 
 use super::quoting::shown_file;
+use super::system::check_program;
 use super::{Config, ConfigError, Loaded, Origin, Roles};
-use std::io;
 use std::path::Path;
 
 const KEY: &str = "worker.programs";
@@ -20,7 +20,7 @@ pub(super) fn unusable(loaded: &Loaded) -> impl Iterator<Item = ConfigError> {
     let entries = loaded.config.worker.programs.iter().enumerate();
     entries.filter(|_| Roles::PROVING.contains(loaded.role)).flat_map(move |(place, entry)| {
         entry.paths().filter_map(move |(step, path)| {
-            let error = check(Path::new(path)).err()?;
+            let error = check_program(Path::new(path)).err()?;
             Some(ConfigError::Invalid {
                 key: format!("{KEY}[{place}].{step}"),
                 origin: loaded.origins.get(KEY).cloned().unwrap_or(Origin::Default),
@@ -28,14 +28,4 @@ pub(super) fn unusable(loaded: &Loaded) -> impl Iterator<Item = ConfigError> {
             })
         })
     })
-}
-
-fn check(path: &Path) -> io::Result<()> {
-    if !path.metadata()?.is_file() {
-        return Err(io::Error::other("it is not a file"));
-    }
-    #[cfg(unix)]
-    rustix::fs::access(path, rustix::fs::Access::EXEC_OK)
-        .map_err(|_| io::Error::other("it is not executable"))?;
-    Ok(())
 }

@@ -4,8 +4,6 @@
 //! each file the name of its setting. Raft watches its log itself, and the files actor the blobs.
 
 use super::{data_key, parts, process};
-use rustix::fs::{Access, AtFlags, CWD, accessat};
-use rustix::io::Errno;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -196,11 +194,9 @@ fn has_file_settings(loaded: &Loaded) -> bool {
     loaded.origins.values().any(|origin| matches!(origin, Origin::File { .. }))
 }
 
-/// An open file stays writable after a change of its owner or mode. This does not open it again,
-/// because closing it could release the database's lock.
+/// An open file stays writable after a change of its owner or mode.
 fn denied(path: &Path) -> Option<String> {
-    let result = accessat(CWD, path, Access::READ_OK | Access::WRITE_OK, AtFlags::EACCESS);
-    (result == Err(Errno::ACCESS)).then(|| format!("{}: permission denied", path.display()))
+    zkpnet_system::is_denied(path).then(|| format!("{}: permission denied", path.display()))
 }
 
 fn unusable_folder(folder: &Path) -> Option<String> {

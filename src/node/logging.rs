@@ -4,7 +4,7 @@
 use super::signals;
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::cell::RefCell;
-use std::io::{self, IsTerminal as _, Write};
+use std::io::{self, Write};
 use std::panic::PanicHookInfo;
 use std::sync::LazyLock;
 use std::time::Duration;
@@ -38,7 +38,7 @@ thread_local! {
 pub(super) fn start_logging(loaded: &Loaded) {
     let log = &loaded.config.log;
     let lines = tracing_subscriber::fmt::layer()
-        .with_ansi(io::stderr().is_terminal())
+        .with_ansi(zkpnet_offline::print::is_screen(&io::stderr()))
         // This would write to standard error directly.
         .log_internal_errors(false)
         .with_writer(Destinations);

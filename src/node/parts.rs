@@ -185,10 +185,7 @@ fn http_threads(config: &Config) -> usize {
 /// Maximum number of connections per HTTP thread. It leaves enough file descriptors for the node
 /// itself.
 fn connections_per_thread(config: &Config) -> usize {
-    #[cfg(unix)]
-    let files = rlimit::getrlimit(rlimit::Resource::NOFILE).map_or(1024, |(soft, _)| soft);
-    #[cfg(not(unix))]
-    let files = FILES_WANTED;
+    let files = zkpnet_system::open_files_max().unwrap_or(FILES_WANTED);
     let for_http = usize::try_from(files).unwrap_or(usize::MAX).saturating_sub(FILES_KEPT).max(16);
     (for_http / http_threads(config)).clamp(8, CONNECTIONS_PER_THREAD_MAX)
 }
@@ -293,8 +290,8 @@ pub(super) fn http_options(config: &Config) -> Result<HttpOptions, NodeError> {
 /// The URL of this process, for people. `addr` is the address that it listens on.
 pub(super) fn url(config: &Config, addr: SocketAddr) -> String {
     let scheme = if config.http.tls_cert_file.is_some() { "https" } else { "http" };
-    // Browsers and many other clients refuse `[::]`.
-    if addr.is_ipv6() && addr.ip().is_unspecified() {
+    // Browsers and many other clients refuse `[::]`, and Windows refuses `0.0.0.0`.
+    if (addr.is_ipv6() || cfg!(windows)) && addr.ip().is_unspecified() {
         return format!("{scheme}://localhost:{}", addr.port());
     }
     format!("{scheme}://{addr}")

@@ -134,8 +134,7 @@ pub(super) fn configure_prover(Loaded { config, witness, arm, .. }: &Loaded) {
 /// kilobytes per task. The system clears each new page of two megabytes while a task waits for it,
 /// which made the slowest submissions take a third longer.
 pub(super) fn use_small_pages() {
-    #[cfg(target_os = "linux")]
-    if let Err(error) = rustix::thread::disable_transparent_huge_pages(true) {
+    if let Err(error) = zkpnet_system::refuse_huge_pages() {
         tracing::debug!(%error, "cannot turn off large memory pages");
     }
 }
@@ -204,7 +203,7 @@ pub(super) async fn blocking<T: Send + 'static>(
 mod tests {
     use super::*;
 
-    #[cfg(target_os = "linux")]
+    #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: /proc")]
     #[test]
     fn the_system_knows_that_this_process_wants_small_pages() {
         use_small_pages();

@@ -84,13 +84,14 @@ impl Signals {
 
 /// The console events that ask a process to end: Ctrl-C, Ctrl-Break, a closed window, a system
 /// shutdown. After the last two Windows ends the process within some seconds, whatever
-/// `shutdown.grace` says.
+/// `shutdown.grace` says. A node of the local cluster has no console, and is asked through a file.
 #[cfg(windows)]
 pub(super) struct Signals {
     interrupt: tokio::signal::windows::CtrlC,
     stop: tokio::signal::windows::CtrlBreak,
     close: tokio::signal::windows::CtrlClose,
     shutdown: tokio::signal::windows::CtrlShutdown,
+    file: Option<std::ffi::OsString>,
 }
 
 #[cfg(windows)]
@@ -103,6 +104,7 @@ impl Signals {
             stop: ctrl_break().context(failed)?,
             close: ctrl_close().context(failed)?,
             shutdown: ctrl_shutdown().context(failed)?,
+            file: std::env::var_os(zkpnet_cli::STOP_FILE_VARIABLE),
         })
     }
 
@@ -112,6 +114,15 @@ impl Signals {
             _ = self.stop.recv() => "Ctrl-Break",
             _ = self.close.recv() => "closed console",
             _ = self.shutdown.recv() => "system shutdown",
+            Some(_) = Self::appeared(&mut self.file) => "stop file",
         }
+    }
+
+    /// Takes the file once it exists. It counts once, as a second signal cuts the shutdown short.
+    async fn appeared(file: &mut Option<std::ffi::OsString>) -> Option<std::ffi::OsString> {
+        while !tokio::fs::try_exists(file.as_ref()?).await.unwrap_or(false) {
+            tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+        }
+        file.take()
     }
 }

@@ -5,6 +5,7 @@
 
 use std::cell::Cell;
 use std::time::{Duration, Instant};
+use zkpnet_system::cpu_times;
 
 thread_local! {
     /// The thread's own time when its account was last emptied.
@@ -12,9 +13,9 @@ thread_local! {
     static ADDED: Cell<Duration> = const { Cell::new(Duration::ZERO) };
 }
 
-/// Empties this thread's account. The result is zero on a system without CPU clocks.
+/// Empties this thread's account.
 pub fn take() -> Duration {
-    let [own, _] = clocks();
+    let [own, _] = cpu_times();
     own.saturating_sub(TAKEN.replace(own)) + ADDED.take()
 }
 
@@ -27,23 +28,10 @@ pub fn add(time: Duration) {
 /// an upper bound is added: it has used no more than the elapsed time, nor than the whole process.
 /// The bound is close unless the machine is overloaded while this process does other work.
 pub fn with_helper_thread<T>(work: impl FnOnce() -> T) -> T {
-    let (began, [own_before, all_before]) = (Instant::now(), clocks());
+    let (began, [own_before, all_before]) = (Instant::now(), cpu_times());
     let result = work();
-    let [own, all] = clocks();
+    let [own, all] = cpu_times();
     let both = all.saturating_sub(all_before).min(began.elapsed());
     add(both.saturating_sub(own.saturating_sub(own_before)));
     result
-}
-
-/// The CPU times of this thread and of the process.
-#[cfg(unix)]
-fn clocks() -> [Duration; 2] {
-    use rustix::time::{ClockId, clock_gettime};
-    [ClockId::ThreadCPUTime, ClockId::ProcessCPUTime]
-        .map(|clock| clock_gettime(clock).try_into().unwrap_or_default())
-}
-
-#[cfg(not(unix))]
-const fn clocks() -> [Duration; 2] {
-    [Duration::ZERO; 2]
 }

@@ -8,29 +8,19 @@
 //! This is no sandbox: a program has the rights of the worker's user. It keeps a faulty program
 //! from harming the worker, and from spilling inputs.
 
-#[cfg(target_os = "linux")]
-mod confine;
 pub mod cpu_time;
 #[cfg(target_os = "linux")]
-mod folder;
-#[cfg(target_os = "linux")]
-mod launch;
-#[cfg(target_os = "linux")]
-mod output;
-#[cfg(target_os = "linux")]
-mod processes;
+mod linux;
 mod read_mark;
-#[cfg(target_os = "linux")]
-mod supervisor;
 
-pub use read_mark::ReadMark;
 #[cfg(target_os = "linux")]
-pub use {folder::prepare, supervisor::run_as_supervisor};
+pub use linux::{prepare, run_as_supervisor};
+pub use read_mark::ReadMark;
 
 use serde::{Deserialize, Serialize};
 use std::fs::File;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 /// A program as the worker's configuration names it.
@@ -122,20 +112,6 @@ impl From<io::Error> for Report {
     }
 }
 
-/// What the worker tells the supervisor.
-#[derive(Serialize, Deserialize)]
-struct Order {
-    program: Program,
-    /// The program's working folder. The supervisor deletes it if the worker is gone.
-    folder: PathBuf,
-    files: Vec<PathBuf>,
-    memory_bytes_max: u64,
-    threads: usize,
-}
-
-/// The name under which this executable is a supervisor.
-const SUPERVISOR: &str = "zkpnet-supervisor";
-
 #[cfg(not(target_os = "linux"))]
 pub use elsewhere::{prepare, run_as_supervisor};
 
@@ -145,20 +121,16 @@ mod elsewhere {
     use super::{Program, Report, Run, io};
     use zeroize::Zeroizing;
 
-    pub(crate) fn prepare() -> io::Result<()> {
+    pub fn prepare() -> io::Result<()> {
         Err(io::Error::other("programs run only on Linux"))
     }
 
-    pub(crate) const fn run_as_supervisor() -> Option<std::process::ExitCode> {
+    pub const fn run_as_supervisor() -> Option<std::process::ExitCode> {
         None
     }
 
     impl Program {
-        pub(crate) fn run(
-            &self,
-            _: Run<'_>,
-            _: &dyn Fn() -> bool,
-        ) -> Result<Zeroizing<Vec<u8>>, Report> {
+        pub fn run(&self, _: Run<'_>, _: &dyn Fn() -> bool) -> Result<Zeroizing<Vec<u8>>, Report> {
             Ok(prepare().map(|()| Zeroizing::default())?)
         }
     }

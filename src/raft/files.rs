@@ -168,8 +168,7 @@ pub(super) fn forget_cached(path: &Path) -> Result<(), StoreError> {
     // Windows can only sync files that are open for writing.
     let file = File::options().read(true).write(true).open(path).map_err(failed)?;
     file.sync_all().map_err(failed)?;
-    #[cfg(target_os = "linux")]
-    if let Err(error) = rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed) {
+    if let Err(error) = zkpnet_system::drop_cached_pages(&file) {
         // Some file systems have no page cache.
         log::debug!(
             %error,
@@ -192,17 +191,12 @@ fn make(path: &Path) -> Result<(), StoreError> {
     }
     let made = guarded(&half_made, || Ok(Database::builder().create(&half_made)))?;
     drop(made.map_err(|error| not_opened(path, error))?);
-    // Windows can only sync files that are open for writing.
-    File::options()
-        .write(true)
-        .open(&half_made)
-        .and_then(|file| file.sync_all())
-        .map_err(failed)?;
+    zkpnet_system::open_for_upkeep(&half_made).and_then(|file| file.sync_all()).map_err(failed)?;
     // A hard link fails if another process has created the file meanwhile. A rename would replace
     // that file.
     match std::fs::hard_link(&half_made, path) {
         Err(error) if error.kind() != io::ErrorKind::AlreadyExists => {
-            std::fs::rename(&half_made, path).map_err(failed)?;
+            zkpnet_system::rename(&half_made, path).map_err(failed)?;
         }
         _ => std::fs::remove_file(&half_made).map_err(failed)?,
     }
@@ -236,15 +230,13 @@ pub(super) fn make_directory(directory: &Path) -> Result<(), StoreError> {
     })
 }
 
-/// Makes the names in a directory durable. A system that cannot open a directory as a file does not
-/// need this.
+/// Makes the names in a directory durable.
 pub(super) fn sync_directory(directory: &Path) -> Result<(), StoreError> {
-    if cfg!(unix) {
-        File::open(directory).and_then(|handle| handle.sync_all()).map_err(|source| {
-            StoreError::File { file: directory.to_owned(), doing: "syncing", source }
-        })?;
-    }
-    Ok(())
+    zkpnet_system::sync_folder(directory).map_err(|source| StoreError::File {
+        file: directory.to_owned(),
+        doing: "syncing",
+        source,
+    })
 }
 
 /// Marker file of a restore that has not ended.

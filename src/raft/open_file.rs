@@ -5,12 +5,13 @@
 
 use redb::backends::FileBackend;
 use redb::{BackendError, StorageBackend};
-use std::fs::{File, Metadata};
+use std::fs::File;
 use std::io::{self, ErrorKind};
 use std::ops::{Bound, Range};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use zkpnet_base::common::lock;
+use zkpnet_system::FileId;
 
 /// This covers redb's header and the head of a journal record. Both differ with every commit.
 const SAMPLE_BYTES: usize = 320;
@@ -23,7 +24,7 @@ pub(super) struct OpenFile(Arc<Inner>);
 struct Inner {
     file: FileBackend,
     path: PathBuf,
-    inode: Option<(u64, u64)>,
+    inode: FileId,
     /// The file's beginning, and those of the two latest writes elsewhere. Locked during each
     /// write. The earlier write shows a copy that came between the check and the latest write.
     samples: Mutex<[Sample; 3]>,
@@ -37,7 +38,7 @@ struct Sample {
 
 impl OpenFile {
     pub(super) fn new(file: File, path: &Path) -> io::Result<Self> {
-        let (inode, path) = (inode(&file.metadata()?), path.to_owned());
+        let (inode, path) = (FileId::of(&file)?, path.to_owned());
         let file = FileBackend::new(file).map_err(io::Error::other)?;
         Ok(Self(Arc::new(Inner { file, path, inode, samples: Mutex::default() })))
     }
@@ -53,8 +54,8 @@ impl OpenFile {
     /// Whether the file was deleted, moved or replaced. An error of the disk does not count, since
     /// the next write reports it. Blocks.
     pub(super) fn is_lost(&self) -> bool {
-        match self.0.path.metadata() {
-            Ok(found) => inode(&found) != self.0.inode || self.lacks(&*lock(&self.0.samples)),
+        match FileId::at(&self.0.path) {
+            Ok(found) => found != self.0.inode || self.lacks(&*lock(&self.0.samples)),
             Err(error) => matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory),
         }
     }
@@ -101,17 +102,6 @@ fn forget(samples: &mut [Sample], changed: Range<u64>) {
             *sample = Sample::default();
         }
     }
-}
-
-#[cfg(unix)]
-fn inode(file: &Metadata) -> Option<(u64, u64)> {
-    use std::os::unix::fs::MetadataExt as _;
-    Some((file.dev(), file.ino()))
-}
-
-#[cfg(not(unix))]
-fn inode(_: &Metadata) -> Option<(u64, u64)> {
-    None
 }
 
 impl StorageBackend for OpenFile {

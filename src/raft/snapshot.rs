@@ -414,7 +414,7 @@ impl SnapshotDirectory {
                 Err(error) => {
                     log::warn!(%error, "a damaged snapshot is set aside");
                     let aside = file.with_extension("damaged");
-                    fs::rename(&file, &aside).map_err(file_error(&file, "renaming"))?;
+                    zkpnet_system::rename(&file, &aside).map_err(file_error(&file, "renaming"))?;
                 }
             }
         }
@@ -480,7 +480,7 @@ impl SnapshotDirectory {
         let index = meta.last_log_id.map_or(0, |id| id.index);
         let name = format!("{index:020}-{}.{PUBLISHED}", uuid::Uuid::now_v7().simple());
         let file = self.path.join(name);
-        fs::rename(part, &file).map_err(file_error(part, "renaming"))?;
+        zkpnet_system::rename(part, &file).map_err(file_error(part, "renaming"))?;
         sync_directory(&self.path)?;
         *current = Some((meta.clone(), file.clone()));
         for other in self.files()? {

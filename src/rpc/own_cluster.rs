@@ -131,7 +131,9 @@ impl OwnCluster {
         saved.clone_from(&text);
         let (path, part) = (path.clone(), path.with_extension("part"));
         Some(move || {
-            if let Err(error) = fs::write(&part, text).and_then(|()| fs::rename(&part, &path)) {
+            if let Err(error) =
+                fs::write(&part, text).and_then(|()| zkpnet_system::rename(&part, &path))
+            {
                 log::warn!(file = %path.display(), %error, "the worker cannot save its cluster");
             }
         })

@@ -12,6 +12,7 @@ use zkpnet_base::log;
 use zkpnet_base::telemetry::table;
 use zkpnet_ledger::{BlobId, BlobKind};
 use zkpnet_proof::KeyError;
+use zkpnet_system::{BAD_SECTOR, FileId};
 
 /// See [`Store::open_unless_recent`].
 const RECENT: Duration = Duration::from_secs(60);
@@ -90,7 +91,7 @@ impl Store {
         id.kind == BlobKind::File
             && lock(&self.shared.state).reconsidered.insert(id.digest)
             && hash_file(&path).is_ok_and(|found| found == named(id.digest))
-            && File::open(&path)
+            && zkpnet_system::open_for_upkeep(&path)
                 .is_ok_and(|file| self.put_in_place(id.digest, &path, &file).is_ok())
     }
 
@@ -114,9 +115,9 @@ impl Store {
         if id.kind == BlobKind::BellmanKey {
             let manifest = path.with_extension("json");
             // If this fails, the missing key file still makes the key incomplete.
-            let _ = fs::rename(&manifest, manifest.with_extension("json-damaged"));
+            let _ = zkpnet_system::rename(&manifest, &manifest.with_extension("json-damaged"));
         }
-        match fs::rename(&path, damaged_path(&path)) {
+        match zkpnet_system::rename(&path, &damaged_path(&path)) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => failed("rename", &path)(error),
             _ => FileError::Damaged(named(id.digest)),
         }
@@ -132,7 +133,7 @@ impl Scrub {
                 Ok(read) if read == bytes_max => return Ok(false),
                 Ok(_) => hash.clone().finalize().as_slice() == name.as_bytes(),
                 // A sector that the disk cannot read is damage, too.
-                Err(error) if error.raw_os_error() == Some(IO_ERROR) => false,
+                Err(error) if error.raw_os_error() == Some(BAD_SECTOR) => false,
                 Err(error) => return Err(failed("read", &self.pin.path())(error)),
             },
             None => store.keys().is_sound(&name).map_err(|error| match error {
@@ -152,20 +153,9 @@ impl Scrub {
 }
 
 /// Whether the path still names this open file.
-#[cfg(unix)]
 fn is_at(file: &File, path: &Path) -> bool {
-    use std::os::unix::fs::MetadataExt as _;
-    let number = |about: io::Result<fs::Metadata>| about.ok().map(|about| about.ino());
-    number(file.metadata()) == number(fs::metadata(path))
+    FileId::of(file).ok() == FileId::at(path).ok()
 }
-
-#[cfg(not(unix))]
-fn is_at(_: &File, _: &Path) -> bool {
-    true
-}
-
-/// `EIO`, which has no `io::ErrorKind`.
-const IO_ERROR: i32 = 5;
 
 fn read_on(file: &File, hash: &mut Sha256, bytes_max: u64) -> io::Result<u64> {
     let (mut rest, mut piece) = (file.take(bytes_max), vec![0; 128 << 10]);

@@ -92,7 +92,8 @@ impl Store {
         if received != offset && received != total {
             return Err(FileError::Gap { offset, received });
         }
-        let opened = OpenOptions::new().create(true).append(true).open(path);
+        // Windows cannot shorten a file that is open for appending.
+        let opened = OpenOptions::new().create(true).truncate(false).write(true).open(path);
         let mut file = opened.map_err(failed("create", path))?;
         // If all bytes are here, the process ended before it had checked them.
         if received < total {
@@ -100,7 +101,7 @@ impl Store {
             if id.kind == BlobKind::File {
                 self.reserve(&file, total).inspect_err(|_| drop(fs::remove_file(path)))?;
             }
-            if let Err(error) = file.write_all(piece) {
+            if let Err(error) = file.seek(SeekFrom::End(0)).and_then(|_| file.write_all(piece)) {
                 // The next piece must find the length that the sender knows.
                 let _ = file.set_len(offset);
                 return Err(failed("write", path)(error));
@@ -172,7 +173,7 @@ impl Store {
         let writing = self.begin_writing(self.draft_path())?;
         let file = File::create(&writing.path).map_err(failed("create", &writing.path))?;
         // This tells other processes with the same folder that the draft is not left over.
-        let _ = file.try_lock();
+        let _ = zkpnet_system::try_lock(&file);
         let draft = Draft { file, hash: Sha256::new(), bytes: 0, is_in_order: true, writing };
         self.reserve(&draft.file, bytes)?;
         Ok(draft)

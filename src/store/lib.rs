@@ -243,14 +243,8 @@ pub const fn digest_of(name: &Digest32) -> Digest {
 /// Gives a complete file its final name, durably.
 fn install(file: &File, from: &Path, to: &Path) -> Result<(), FileError> {
     file.sync_all().map_err(failed("fsync", from))?;
-    fs::rename(from, to).map_err(failed("rename", from))?;
-    // Only Unix can fsync a folder.
-    match to.parent().filter(|_| cfg!(unix)) {
-        Some(folder) => {
-            File::open(folder).and_then(|it| it.sync_all()).map_err(failed("fsync", folder))
-        }
-        None => Ok(()),
-    }
+    zkpnet_system::rename(from, to).map_err(failed("rename", from))?;
+    zkpnet_system::sync_name(to).map_err(failed("fsync", to.parent().unwrap_or(to)))
 }
 
 /// Where a file goes that no longer has its digest.

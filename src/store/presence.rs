@@ -24,8 +24,9 @@ impl Store {
         let (unlocked, path) =
             (folder.join(format!(".{name}")), folder.join(format!("{PREFIX}{name}")));
         // Others delete a file with the prefix that is not locked.
-        let file = File::create(&unlocked).ok().filter(|file| file.try_lock().is_ok());
-        let file = file.filter(|_| fs::rename(&unlocked, &path).is_ok());
+        let file =
+            File::create(&unlocked).ok().filter(|file| zkpnet_system::try_lock(file).is_ok());
+        let file = file.filter(|_| zkpnet_system::rename(&unlocked, &path).is_ok());
         // It is gone unless a step has failed.
         let _ = fs::remove_file(unlocked);
         Presence { folder, path, _file: file }
@@ -38,7 +39,9 @@ impl Presence {
         let entries = fs::read_dir(&self.folder).into_iter().flatten().flatten();
         let marks = entries.filter(|entry| entry.file_name().to_string_lossy().starts_with(PREFIX));
         marks.map(|entry| entry.path()).filter(|path| *path != self.path).all(|path| {
-            let is_locked = |file: File| matches!(file.try_lock(), Err(TryLockError::WouldBlock));
+            let is_locked = |file: File| {
+                matches!(zkpnet_system::try_lock(&file), Err(TryLockError::WouldBlock))
+            };
             let is_present = File::open(&path).is_ok_and(is_locked);
             if !is_present {
                 // Another process may have been faster.

@@ -8,6 +8,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use zkpnet_base::common::lock;
 use zkpnet_base::telemetry::disk_space;
+use zkpnet_system::{allocate, allocated_bytes};
 
 /// An incomplete file that got no piece for this long is deleted when room is short.
 const IDLE_AFTER: Duration = Duration::from_secs(60);
@@ -117,30 +118,10 @@ impl Store {
         self.make_room(more)?;
         // A smaller file is written at once.
         if total > PIECE_BYTES_MAX as u64 {
+            // The file system then counts the reservation, also across restarts. Where it cannot,
+            // the room is checked again for every piece.
             allocate(file, total);
         }
         Ok(())
     }
 }
-
-#[cfg(unix)]
-fn allocated_bytes(file: &File) -> u64 {
-    use std::os::unix::fs::MetadataExt as _;
-    file.metadata().map_or(0, |about| about.len().max(about.blocks().saturating_mul(512)))
-}
-
-#[cfg(not(unix))]
-fn allocated_bytes(file: &File) -> u64 {
-    file.metadata().map_or(0, |about| about.len())
-}
-
-/// Allocates the blocks and keeps the length. Then the file system itself counts the reservation,
-/// also across restarts.
-#[cfg(target_os = "linux")]
-fn allocate(file: &File, total: u64) {
-    // Some file systems cannot do this. There, the room is checked again for every piece.
-    let _ = rustix::fs::fallocate(file, rustix::fs::FallocateFlags::KEEP_SIZE, 0, total);
-}
-
-#[cfg(not(target_os = "linux"))]
-fn allocate(_: &File, _: u64) {}

@@ -137,7 +137,8 @@ impl Sweep {
         // Deleting a large file takes long. An open file keeps its blocks until it is closed, which
         // happens after the lock is released.
         let file = File::open(&entry.path).ok();
-        let is_locked = |file: &File| matches!(file.try_lock(), Err(TryLockError::WouldBlock));
+        let is_locked =
+            |file: &File| matches!(zkpnet_system::try_lock(file), Err(TryLockError::WouldBlock));
         let is_cache = self.store.is_cache();
         let mut state = lock(&self.store.shared.state);
         let is_in_use = state.writing.contains(&entry.path)

@@ -63,16 +63,15 @@ fn a_sound_copy_does_not_stay_set_aside() {
     assert!(store.reconsider(id) && store.open(id).is_ok());
 }
 
-#[cfg(unix)]
 #[test]
 fn a_file_keeps_no_room_that_a_larger_announced_size_has_reserved() {
-    use std::os::unix::fs::MetadataExt as _;
     let folder = tempfile::tempdir().unwrap();
     let store = Store::at(folder.path());
     let id = BlobId::file(digest_of(&sha256(&b"ab"[..]).unwrap()));
     store.receive(id, TenantId(1), 0, 16 << 20, b"a").unwrap();
     assert_eq!(store.receive(id, TenantId(1), 1, 2, b"b").unwrap(), Progress::Complete(2));
-    assert!(store.open(id).unwrap().path().metadata().unwrap().blocks() * 512 < 1 << 20);
+    let file = File::open(store.open(id).unwrap().path()).unwrap();
+    assert!(zkpnet_system::allocated_bytes(&file) < 1 << 20);
 }
 
 #[test]

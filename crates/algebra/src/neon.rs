@@ -76,5 +76,6 @@ mod tests {
         let start = std::time::Instant::now();
         let [vectors, portable] = pool.install(|| best_times(timer(|| start.elapsed())));
         println!("{}: {vectors:?}, portable: {portable:?}", Instructions::best_name());
+        assert!(!vectors.is_zero() && !portable.is_zero() && vectors + portable < start.elapsed());
     }
 }

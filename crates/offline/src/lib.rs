@@ -17,6 +17,7 @@ pub mod print;
 mod progress;
 mod rapidsnark;
 mod spelling;
+mod system;
 pub mod test_keys;
 pub mod typed_file;
 pub mod waiting;

@@ -22,6 +22,10 @@ enum Command {
 }
 
 fn main() -> ExitCode {
+    zkpnet_system::run_main(run)
+}
+
+fn run() -> ExitCode {
     if let Some(code) = offline::run_as_link() {
         return code;
     }

@@ -2,11 +2,12 @@
 //! a part of it. A command checks the places before its work, so that wrong arguments destroy
 //! nothing.
 
+use crate::system::unnamed;
 use anyhow::{Context as _, bail, ensure};
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufWriter, Read as _, Write};
-use std::os::unix::fs::MetadataExt as _;
-use std::path::{Path, PathBuf};
+use std::path::{Path, PathBuf, is_separator};
+use zkpnet_system::{FileId, create_private, names_a_stream};
 
 /// Who may read a new file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,10 +61,9 @@ fn kind_of(path: &Path) -> Option<&'static str> {
 
 /// Whether both lead to one file. The input `-` is standard input.
 fn is_read_as(path: &Path, input: &Path) -> bool {
-    let input = if input == Path::new("-") { Path::new("/dev/stdin") } else { input };
-    let [output, input] =
-        [path, input].map(|it| fs::metadata(it).ok().map(|file| (file.dev(), file.ino())));
-    output.is_some() && output == input
+    let input =
+        if input == Path::new("-") { FileId::of_standard_input() } else { FileId::at(input) };
+    FileId::at(path).is_ok_and(|output| input.is_ok_and(|input| input == output))
 }
 
 /// The one spelling of the file that is written. A symbolic link stays, and its file is replaced.
@@ -86,7 +86,8 @@ fn check_folder(path: &Path) -> anyhow::Result<()> {
     ensure!(folder.is_none_or(Path::is_dir), "cannot write {}: no such folder", path.display());
     // Without this, `a.zkey/` would pass for a new file, and then replace `a.zkey`.
     let bytes = path.as_os_str().as_encoded_bytes();
-    let is_folder = path.is_dir() || bytes.ends_with(b"/") || bytes.ends_with(b"/.");
+    let last = bytes.strip_suffix(b".").unwrap_or(bytes).last();
+    let is_folder = path.is_dir() || last.is_some_and(|it| is_separator(char::from(*it)));
     ensure!(!is_folder, "cannot write {}: it is a folder", path.display());
     Ok(())
 }
@@ -169,8 +170,7 @@ pub(super) fn write_large_file<T>(
 
 /// Whether the path is a pipe, a device or an open descriptor. A rename would destroy it.
 fn is_stream(path: &Path) -> bool {
-    ["/dev/stdout", "/dev/stderr", "/dev/fd", "/proc"].iter().any(|it| path.starts_with(it))
-        || fs::metadata(path).is_ok_and(|found| !found.is_file())
+    names_a_stream(path) || fs::metadata(path).is_ok_and(|found| !found.is_file())
 }
 
 /// A file beside its target. Dropping it removes the file, unless it was renamed.
@@ -186,15 +186,11 @@ impl Draft {
     fn new(path: &Path, readers: Readers) -> io::Result<Self> {
         let target = target_of(path);
         let temporary = target.with_file_name(format!(".zkpnet-{}", uuid::Uuid::new_v4()));
-        let mut options = OpenOptions::new();
-        options.read(true).write(true);
-        if readers == Readers::Owner {
-            #[cfg(unix)]
-            std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-        }
-        let (file, is_named) = match unnamed::open(&target.with_file_name("."), options.clone()) {
+        let is_private = readers == Readers::Owner;
+        let (file, is_named) = match unnamed::open(&target.with_file_name("."), is_private) {
             Some(file) => (file, false),
-            None => (options.create_new(true).open(&temporary)?, true),
+            None if is_private => (create_private(&temporary)?, true),
+            None => (File::create_new(&temporary)?, true),
         };
         Ok(Self { file, is_named, temporary, target })
     }
@@ -211,42 +207,7 @@ impl Draft {
     }
 
     fn rename(&self) -> io::Result<()> {
-        fs::rename(&self.temporary, &self.target)
-    }
-}
-
-#[cfg(target_os = "linux")]
-mod unnamed {
-    use super::{File, OpenOptions, Path, io};
-    use rustix::fs::{AtFlags, CWD, OFlags, linkat};
-    use std::os::fd::AsRawFd as _;
-    use std::os::unix::fs::OpenOptionsExt as _;
-
-    /// `None` if the file system has no such files, or if [`link`] would not find it.
-    pub(super) fn open(folder: &Path, mut options: OpenOptions) -> Option<File> {
-        let file = options.custom_flags(OFlags::TMPFILE.bits().cast_signed()).open(folder).ok()?;
-        Path::new(&descriptor(&file)).exists().then_some(file)
-    }
-
-    pub(super) fn link(file: &File, path: &Path) -> io::Result<()> {
-        Ok(linkat(CWD, descriptor(file), CWD, path, AtFlags::SYMLINK_FOLLOW)?)
-    }
-
-    fn descriptor(file: &File) -> String {
-        format!("/proc/self/fd/{}", file.as_raw_fd())
-    }
-}
-
-#[cfg(not(target_os = "linux"))]
-mod unnamed {
-    use super::{File, OpenOptions, Path, io};
-
-    pub(super) fn open(_: &Path, _: OpenOptions) -> Option<File> {
-        None
-    }
-
-    pub(super) fn link(_: &File, _: &Path) -> io::Result<()> {
-        Err(io::ErrorKind::Unsupported.into())
+        zkpnet_system::rename(&self.temporary, &self.target)
     }
 }
 

@@ -40,7 +40,9 @@ pub fn as_text(text: &str) -> String {
 
 /// Whether `stream` is a terminal that understands escape sequences.
 pub fn is_screen(stream: &impl IsTerminal) -> bool {
-    stream.is_terminal() && std::env::var_os("TERM").is_none_or(|terminal| terminal != "dumb")
+    stream.is_terminal()
+        && std::env::var_os("TERM").is_none_or(|terminal| terminal != "dumb")
+        && anstyle_query::windows::enable_ansi_colors().unwrap_or(true)
 }
 
 /// Whether text that is written to `stream` may have colours (<https://no-color.org>).

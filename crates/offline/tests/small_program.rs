@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used)]
 
-use std::os::unix::fs::symlink;
+use std::fs;
 use std::path::Path;
 use std::process::Command;
 
@@ -10,12 +10,16 @@ const PROGRAM: &str = env!("CARGO_BIN_EXE_zkpnet-offline");
 
 #[test]
 fn it_has_the_commands_and_exit_codes_of_snarkjs_and_no_service() {
-    let folder = tempfile::tempdir().unwrap();
+    let folder = tempfile::TempDir::with_prefix("Zoë Ж ").unwrap();
     let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/fixtures/circom");
-    symlink(fixtures.join("bn128/age_check"), folder.path().join("age")).unwrap();
+    fs::create_dir(folder.path().join("age")).unwrap();
+    for file in fixtures.join("bn128/age_check").read_dir().unwrap().map(Result::unwrap) {
+        fs::copy(file.path(), folder.path().join("age").join(file.file_name())).unwrap();
+    }
     let run = |program: &Path, line: &str, code, expected: &str| {
-        let output =
-            Command::new(program).args(line.split(' ')).current_dir(&folder).output().unwrap();
+        let mut command = Command::new(program);
+        command.args(line.split(' ')).current_dir(&folder).env("XDG_CACHE_HOME", folder.path());
+        let output = command.output().unwrap();
         let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
         assert!(output.status.code() == Some(code) && said.contains(expected), "{line}: {said}");
     };
@@ -32,7 +36,10 @@ fn it_has_the_commands_and_exit_codes_of_snarkjs_and_no_service() {
     ] {
         run(Path::new(PROGRAM), line, code, expected);
     }
-    let link = folder.path().join("verifier");
-    symlink(PROGRAM, &link).unwrap();
+    let link = folder.path().join("verifier").with_extension(std::env::consts::EXE_EXTENSION);
+    #[cfg(unix)]
+    std::os::unix::fs::symlink(PROGRAM, &link).unwrap();
+    #[cfg(windows)]
+    fs::copy(PROGRAM, &link).unwrap();
     run(&link, "verification_key.json public.json proof.json", 0, "Valid proof");
 }

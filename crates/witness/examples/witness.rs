@@ -7,11 +7,11 @@
 
 use std::error::Error;
 use std::fs::{self, File};
-use std::io::{BufReader, Read as _};
+use std::hash::{BuildHasher as _, RandomState};
+use std::io::BufReader;
 use std::path::Path;
 use std::sync::Arc;
 
-use rustix::time::{ClockId, clock_gettime};
 use zkpnet_circom::Witness;
 use zkpnet_witness::{CodeCache, Generator, Limits};
 
@@ -26,8 +26,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     let wasm = fs::read(path("circuit.wasm"))?;
     let generator = match cache.first() {
         Some(folder) => {
-            let mut random = [0; 32];
-            File::open("/dev/urandom")?.read_exact(&mut random)?;
+            // The system chooses the key of this hash at random.
+            let random = std::array::from_fn(|byte| RandomState::new().hash_one(byte) as u8);
             let cache = Arc::new(CodeCache::open(folder.as_ref(), u64::MAX, random)?);
             Generator::compile_lazily(&wasm, Limits::default(), Some(&cache))?
         }
@@ -49,6 +49,6 @@ fn main() -> Result<(), Box<dyn Error>> {
 
 /// The processor time of all threads, also of those that have ended.
 fn milliseconds() -> f64 {
-    let time = clock_gettime(ClockId::ProcessCPUTime);
-    time.tv_sec as f64 * 1e3 + time.tv_nsec as f64 / 1e6
+    let [_, process] = zkpnet_system::cpu_times();
+    process.as_secs_f64() * 1e3
 }

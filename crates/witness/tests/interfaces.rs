@@ -284,8 +284,8 @@ fn what_cannot_run_is_refused_by_name_when_it_is_compiled() {
 }
 
 /// The test runs itself with too few addresses for a module's memory.
-#[cfg(target_os = "linux")]
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: ulimit -v")]
 fn a_failure_of_the_machine_is_not_blamed_on_the_file() {
     if std::env::var_os("IS_LIMITED").is_some() {
         let error = Generator::compile(&module(NEWEST, &PLAIN, ""), Limits::default()).unwrap_err();

@@ -1,12 +1,11 @@
 //! Searches the memory of the process for a secret input after its witness was made. This is a
 //! separate test program, so that no other test writes to the same memory.
 
-#![cfg(target_os = "linux")]
 #![allow(clippy::unwrap_used)]
 
 use std::fs::{self, File};
 use std::hint::black_box;
-use std::os::unix::fs::FileExt;
+use std::io::{Read as _, Seek as _, SeekFrom};
 use std::path::Path;
 
 use zeroize::Zeroize;
@@ -19,7 +18,7 @@ const HIDDEN: u64 = 0x2545_f491_4f6c_dd1d;
 
 /// How often the secret is in the writable memory of this process.
 fn traces() -> usize {
-    let memory = File::open("/proc/self/mem").unwrap();
+    let mut memory = File::open("/proc/self/mem").unwrap();
     let (mut found, mut page) = (0, vec![0; 4096 + 7]);
     for line in fs::read_to_string("/proc/self/maps").unwrap().lines() {
         let mut parts = line.split([' ', '-']);
@@ -30,7 +29,8 @@ fn traces() -> usize {
         }
         for offset in (begin..end).step_by(4096) {
             // Some special regions cannot be read.
-            let length = memory.read_at(&mut page, offset).unwrap_or(0);
+            memory.seek(SeekFrom::Start(offset)).unwrap();
+            let length = memory.read(&mut page).unwrap_or(0);
             let windows = page[..length].windows(8);
             let is_secret = |bytes: &[u8]| {
                 u64::from_le_bytes(bytes.try_into().unwrap()) ^ black_box(MASK) == HIDDEN
@@ -43,6 +43,7 @@ fn traces() -> usize {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: /proc")]
 fn no_input_stays_in_memory() {
     let wasm = "../../tests/fixtures/circom/bn128/age_check/own.wasm";
     let wasm = fs::read(Path::new(env!("CARGO_MANIFEST_DIR")).join(wasm)).unwrap();

@@ -55,17 +55,15 @@ impl Threads {
 }
 
 #[cfg(test)]
-#[cfg(unix)]
 mod tests {
     use super::*;
-    use rustix::time::{ClockId, clock_gettime};
     use std::thread;
     use std::time::Duration;
 
     const UNIT: Duration = Duration::from_millis(100);
 
     fn burn() {
-        let used = || Duration::try_from(clock_gettime(ClockId::ThreadCPUTime)).unwrap();
+        let used = || zkpnet_system::cpu_times()[0];
         let end = used() + UNIT;
         while used() < end {}
     }

@@ -75,16 +75,14 @@ pub(crate) fn on_own_threads<T: Send>(
     Ok(result)
 }
 
-/// Runs long work on a rayon pool of one thread, and waits for it. On Linux, that thread has the
-/// lowest priority, so it takes little from others. If the work panics, this panics.
+/// Runs long work on a rayon pool of one thread, and waits for it. Except on macOS, that thread has
+/// the lowest priority, so it takes little from others. If the work panics, this panics.
 pub(crate) fn on_idle_thread<T: Send>(
     name: &'static str,
     work: impl FnOnce() -> T + Send,
 ) -> Result<T, rayon::ThreadPoolBuildError> {
     on_own_threads(name, Party::Node, 1, || {
-        // Other systems would lower the whole process.
-        #[cfg(target_os = "linux")]
-        if let Err(error) = rustix::process::setpriority_process(None, 19) {
+        if let Err(error) = zkpnet_system::lower_thread_priority() {
             log::warn!(name, %error, "a thread keeps its usual priority");
         }
         work()
@@ -105,10 +103,13 @@ mod tests {
     use super::*;
     use zkpnet_ledger::TenantId;
 
-    #[cfg(target_os = "linux")]
     #[test]
+    #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: /proc")]
     fn only_the_idle_thread_gets_the_lowest_priority() {
-        let priority = || rustix::process::getpriority_process(None).ok();
+        let priority = || {
+            let stat = std::fs::read_to_string("/proc/thread-self/stat").ok()?;
+            stat.rsplit_once(") ")?.1.split(' ').nth(16)?.parse::<i32>().ok()
+        };
         let before = priority();
         let inside = on_idle_thread("test", || (rayon::current_num_threads(), priority()));
         assert_eq!((inside.ok(), priority()), (Some((1, Some(19))), before));

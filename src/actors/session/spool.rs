@@ -105,11 +105,7 @@ mod tests {
         assert_eq!(spool.read().unwrap(), []);
         spool.write(&[proof(1), proof(2)]).unwrap();
         assert_eq!(spool.read().unwrap(), [proof(1), proof(2)]);
-        #[cfg(unix)]
-        {
-            use std::os::unix::fs::PermissionsExt as _;
-            assert_eq!(fs::metadata(&spool.path).unwrap().permissions().mode() & 0o777, 0o600);
-        }
+        assert!(zkpnet_system::access(&fs::File::open(&spool.path).unwrap()).unwrap().is_private);
         spool.write(&[]).unwrap();
         assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 0);
         spool.write(&[]).unwrap();

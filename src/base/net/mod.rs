@@ -132,18 +132,20 @@ mod tests {
     use super::*;
     use tokio::net::{TcpListener, TcpSocket};
 
-    #[cfg(unix)]
     #[test]
+    #[cfg_attr(windows, ignore = "needs Unix: its sockets")]
     fn a_path_is_taken_for_a_unix_socket() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join(".s.PGSQL.5432");
         let is_open = || accepts(path.to_str().unwrap(), Duration::from_secs(60));
         assert!(!is_open());
+        #[cfg(unix)]
         let _listener = std::os::unix::net::UnixListener::bind(&path).unwrap();
         assert!(is_open());
     }
 
     #[tokio::test]
+    #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: how sockets drop and refuse")]
     async fn addresses_that_drop_every_packet_or_refuse_do_not_hide_the_next_one() {
         let bound = || {
             let socket = TcpSocket::new_v4().unwrap();

@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    #[cfg(target_os = "linux")]
+    #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: /proc")]
     fn a_thread_that_computes_differs_from_one_that_is_blocked() {
         let (probes, is_computing) = (LivenessProbes::default(), Arc::new(AtomicBool::new(true)));
         let (release, released) = std::sync::mpsc::channel::<()>();

@@ -3,6 +3,8 @@
 //!
 //! Most are read from `/proc` on request, and are missing on systems without it.
 
+#![cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "only tests parse `/proc`"))]
+
 use super::page::Page;
 use super::{log_queue, table};
 use std::fs;
@@ -25,8 +27,7 @@ pub fn write_process(page: &mut Page) {
         // Without the descriptor that reads the folder itself.
         page.value(&table::PROCESS_OPEN_FDS, entries.count().saturating_sub(1));
     }
-    #[cfg(unix)]
-    if let Ok((soft, _)) = rlimit::getrlimit(rlimit::Resource::NOFILE) {
+    if let Some(soft) = zkpnet_system::open_files_max() {
         page.value(&table::PROCESS_MAX_FDS, soft);
     }
 }
@@ -94,21 +95,9 @@ pub struct DiskSpace {
 /// Returns the space of the file system that holds `folder`, or `None` if it cannot be read.
 /// Blocks.
 #[must_use]
-#[cfg(unix)]
 pub fn disk_space(folder: &Path) -> Option<DiskSpace> {
-    let about = rustix::fs::statvfs(folder).ok()?;
-    Some(DiskSpace {
-        // `f_bavail` excludes the space that is reserved for the superuser.
-        free_bytes: about.f_bavail.saturating_mul(about.f_frsize),
-        size_bytes: about.f_blocks.saturating_mul(about.f_frsize),
-    })
-}
-
-/// Not supported on this system.
-#[must_use]
-#[cfg(not(unix))]
-pub fn disk_space(_: &Path) -> Option<DiskSpace> {
-    None
+    let (free_bytes, size_bytes) = zkpnet_system::free_and_total_bytes(folder).ok()?;
+    Some(DiskSpace { free_bytes, size_bytes })
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -119,15 +108,28 @@ pub struct Memory {
     pub size_bytes: u64,
 }
 
-/// Returns the memory that this process can use, or `None` on systems other than Linux. Blocks.
+/// Returns the memory that this process can use, or `None` if it cannot be read. Blocks.
 #[must_use]
 pub fn memory() -> Option<Memory> {
     // The system counts the allocator's spare blocks as used.
     zkpnet_allocator::make_way_for(u64::MAX);
-    Memory::below(Path::new("/"))
+    Memory::read()
 }
 
 impl Memory {
+    #[cfg(target_os = "linux")]
+    fn read() -> Option<Self> {
+        Self::below(Path::new("/"))
+    }
+
+    #[cfg(not(target_os = "linux"))]
+    fn read() -> Option<Self> {
+        let mut system = sysinfo::System::new();
+        system.refresh_memory_specifics(sysinfo::MemoryRefreshKind::nothing().with_ram());
+        let (free_bytes, size_bytes) = (system.available_memory(), system.total_memory());
+        (size_bytes > 0).then_some(Self { free_bytes, size_bytes })
+    }
+
     /// Reads `proc` and `sys` in this folder.
     fn below(root: &Path) -> Option<Self> {
         let about = fs::read_to_string(root.join("proc/meminfo")).ok()?;
@@ -179,20 +181,6 @@ fn control_group(line: &str) -> Option<(&'static str, &Path)> {
         _ => return None,
     };
     Some((hierarchy, Path::new(group.trim_start_matches('/'))))
-}
-
-#[cfg(all(test, unix))]
-mod disk_tests {
-    use super::*;
-
-    #[test]
-    fn a_folder_that_is_there_has_room_and_one_that_is_not_has_none_to_tell() {
-        let space = disk_space(&std::env::temp_dir());
-        assert!(
-            space.is_some_and(|space| 0 < space.size_bytes && space.free_bytes <= space.size_bytes)
-        );
-        assert_eq!(disk_space(Path::new("/no/such/folder")), None);
-    }
 }
 
 #[cfg(test)]
@@ -247,7 +235,13 @@ mod tests {
     }
 
     #[test]
-    #[cfg(target_os = "linux")]
+    fn every_system_tells_its_memory() {
+        let Memory { free_bytes, size_bytes } = memory().unwrap();
+        assert!(0 < free_bytes && free_bytes < size_bytes && size_bytes < 1 << 50);
+    }
+
+    #[test]
+    #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: /proc")]
     fn this_process_takes_memory_and_has_begun_in_the_past() {
         let process = ProcessMetrics::read().unwrap();
         assert!(process.resident_bytes > 0 && process.threads > 0);

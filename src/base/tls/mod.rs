@@ -28,7 +28,7 @@ pub use token::{ClusterToken, TokenError};
 pub use trust::{ServerCheck, remedy};
 
 use rand_core::{OsRng, RngCore as _};
-use std::fs::{self, File, OpenOptions};
+use std::fs;
 use std::io::{self, Write as _};
 use std::path::Path;
 use zeroize::Zeroizing;
@@ -50,53 +50,46 @@ pub fn random_secret() -> std::io::Result<Zeroizing<String>> {
 /// Fails if the folder or the file cannot be written. An existing file is then either unchanged or
 /// replaced completely.
 pub fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let folder =
-        path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    fs::create_dir_all(folder)?;
+    path.parent().map_or(Ok(()), fs::create_dir_all)?;
     let temporary = path.with_added_extension("new");
-    // A file left by an earlier attempt may have other permissions.
-    match fs::remove_file(&temporary) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-        _ => {}
-    }
-    let mut options = OpenOptions::new();
-    options.write(true).create_new(true);
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    let mut file = options.open(&temporary)?;
+    let mut file = zkpnet_system::recreate_private(&temporary)?;
     file.write_all(bytes)?;
     file.sync_all()?;
-    fs::rename(&temporary, path)?;
-    // Only Unix can open a folder and fsync it.
-    if cfg!(unix) { File::open(folder)?.sync_all() } else { Ok(()) }
+    zkpnet_system::rename(&temporary, path)?;
+    zkpnet_system::sync_name(path)
 }
 
-#[cfg(all(test, unix))]
+#[cfg(test)]
 mod file_tests {
     use super::*;
-    use std::fs::Permissions;
-    use std::os::unix::fs::PermissionsExt as _;
+    use std::fs::File;
+
+    fn set_mode(_path: &Path, _mode: u32) {
+        #[cfg(unix)]
+        fs::set_permissions(_path, std::os::unix::fs::PermissionsExt::from_mode(_mode)).unwrap();
+    }
 
     #[test]
     fn a_left_over_file_does_not_give_its_mode_to_the_secret() {
         let folder = tempfile::tempdir().unwrap();
         let (path, left_over) = (folder.path().join("secret"), folder.path().join("secret.new"));
         fs::write(&left_over, "an earlier attempt").unwrap();
-        fs::set_permissions(&left_over, Permissions::from_mode(0o644)).unwrap();
+        set_mode(&left_over, 0o644);
         write_private(&path, b"new").unwrap();
-        assert_eq!(path.metadata().unwrap().permissions().mode() & 0o777, 0o600);
+        assert!(zkpnet_system::access(&File::open(&path).unwrap()).unwrap().is_private);
         assert_eq!(fs::read(&path).unwrap(), b"new");
         assert!(!left_over.exists());
     }
 
     #[test]
+    #[cfg_attr(windows, ignore = "needs Unix: modes")]
     fn a_folder_that_cannot_be_synced_is_an_error() {
         let folder = tempfile::tempdir().unwrap();
         // Files can be created in this folder, but only root can open the folder itself.
-        fs::set_permissions(folder.path(), Permissions::from_mode(0o300)).unwrap();
+        set_mode(folder.path(), 0o300);
         let can_sync = File::open(folder.path()).is_ok();
         let written = write_private(&folder.path().join("secret"), b"new");
-        fs::set_permissions(folder.path(), Permissions::from_mode(0o700)).unwrap();
+        set_mode(folder.path(), 0o700);
         assert_eq!(written.is_ok(), can_sync);
     }
 }

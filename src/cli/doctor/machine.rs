@@ -131,7 +131,7 @@ fn check_ports(role: Role, config: &Config, is_running: bool, report: &mut Repor
                 Status::Problem,
                 "port",
                 format!("another program uses port {port}"),
-                format!("stop it (`ss -ltnp` names it), or change {setting}"),
+                format!("stop it (on Linux, `ss -ltnp` names it), or change {setting}"),
             ),
             Err(error) => report.add(
                 Status::Problem,

@@ -99,6 +99,7 @@ fn install_files(bundle: &Bundle, args: &InstallArgs) -> anyhow::Result<Installe
 /// Refuses a machine before anything is made on it.
 fn check_machine(bundle: &Bundle, args: &InstallArgs, etc: &Path) -> anyhow::Result<()> {
     if args.root.is_none() {
+        ensure!(cfg!(target_os = "linux"), "`zkpnet install` runs only on Linux");
         ensure!(tool("id", &["-u"])? == "0", "run `zkpnet install` as root");
         ensure!(
             args.no_start || Path::new("/run/systemd/system").is_dir(),
@@ -148,10 +149,8 @@ fn check_as(user: Option<Owner>, program: &Path, role: Role, etc: &Path) -> anyh
     let mut command = Command::new(program);
     command.args(["config", "check", "--role", &role.to_string(), "--config"]);
     command.arg(etc.join(role.config_file())).env_clear().current_dir("/");
-    #[cfg(unix)]
     if let Some(owner) = user {
-        use std::os::unix::process::CommandExt as _;
-        command.uid(owner.user).gid(owner.group);
+        system::set_user(&mut command, owner);
     }
     let output = system::run(command)?;
     output.lines().filter_map(|line| line.strip_prefix("note: ")).for_each(print_note);

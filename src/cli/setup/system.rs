@@ -2,7 +2,7 @@
 //! and systemd.
 
 use anyhow::{Context as _, bail, ensure};
-use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -37,6 +37,7 @@ pub(super) struct Owner {
 }
 
 /// Sets the mode, and the owner if there is one. The umask has no say.
+#[cfg_attr(windows, allow(unused_variables, reason = "all files stay private there"))]
 pub(super) fn set_access(path: &Path, mode: u32, owner: Option<Owner>) -> anyhow::Result<()> {
     #[cfg(unix)]
     owner
@@ -56,10 +57,8 @@ pub(super) fn make_folder(path: &Path, mode: u32, owner: Option<Owner>) -> anyho
     if let Some(parent) = path.parent().filter(|parent| !parent.as_os_str().is_empty()) {
         make_folder(parent, 0o755, None)?;
     }
-    let mut builder = DirBuilder::new();
-    #[cfg(unix)]
-    std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
-    builder.create(path).with_context(|| format!("cannot make the folder {}", path.display()))?;
+    zkpnet_system::create_private_folder(path)
+        .with_context(|| format!("cannot make the folder {}", path.display()))?;
     set_access(path, mode, owner)
 }
 
@@ -73,27 +72,35 @@ pub(super) fn write(
     let draft = path.with_added_extension("installing");
     let write = || {
         // An interrupted run may have left it.
-        let _ = fs::remove_file(&draft);
-        let mut options = OpenOptions::new();
-        #[cfg(unix)]
-        std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-        let mut file = options.write(true).create_new(true).open(&draft)?;
+        let mut file = zkpnet_system::recreate_private(&draft)?;
         file.write_all(content)?;
         set_access(&draft, mode, owner)?;
         file.sync_all()?;
-        fs::rename(&draft, path)?;
-        anyhow::Ok(path.parent().map_or(Ok(()), |folder| File::open(folder)?.sync_all())?)
+        zkpnet_system::rename(&draft, path)?;
+        anyhow::Ok(zkpnet_system::sync_name(path)?)
     };
     write().with_context(|| format!("cannot write {}", path.display()))
 }
 
 /// Keeps other runs out of a folder, until the result is dropped.
 pub(super) fn lock(folder: &Path) -> anyhow::Result<File> {
-    let file = File::open(folder).with_context(|| format!("cannot open {}", folder.display()))?;
-    // Some network file systems have no locks. The command still works there.
+    let file = zkpnet_system::open_folder(folder)
+        .with_context(|| format!("cannot open {}", folder.display()))?;
+    // Windows and some network file systems cannot lock a folder. The command still works there.
     let is_taken = matches!(file.try_lock(), Err(fs::TryLockError::WouldBlock));
     ensure!(!is_taken, "another zkpnet command is changing {}", folder.display());
     Ok(file)
+}
+
+/// Makes a command run as this user.
+#[cfg_attr(windows, allow(unused_variables, reason = "nothing is installed there"))]
+pub(super) fn set_user(command: &mut Command, owner: Owner) {
+    let Owner { user, group } = owner;
+    #[cfg(unix)]
+    {
+        use std::os::unix::process::CommandExt as _;
+        command.uid(user).gid(group);
+    }
 }
 
 /// Runs a program, and returns its output. If it fails, the error has that output.

@@ -183,16 +183,18 @@ fn variables_that_a_container_platform_sets_for_services_are_not_ours() {
     assert!(load_env(Role::Dev, &[("ZKPNET_PORT", "8080")]).is_err());
 }
 
-#[cfg(unix)]
 #[test]
 fn variables_that_are_not_utf8_are_refused_when_they_are_ours() {
-    use std::os::unix::ffi::OsStringExt;
-    let bytes = |text: &[u8]| OsString::from_vec(text.to_vec());
+    #[cfg(unix)]
+    let invalid: OsString = std::os::unix::ffi::OsStringExt::from_vec(vec![0xff]);
+    #[cfg(windows)]
+    let invalid: OsString = std::os::windows::ffi::OsStringExt::from_wide(&[0xd800]);
+    let spoiled = |text: &str| OsString::from_iter([text.into(), invalid.clone()]);
     let mut request = LoadRequest::new(Role::Dev);
-    request.env.insert(bytes(b"OTHER_\xff"), bytes(b"\xff"));
+    request.env.insert(spoiled("OTHER_"), spoiled(""));
     assert!(load(&request).is_ok());
-    request.env.insert(bytes(b"ZKPNET_HTTP__HOST"), bytes(b"secret\xff"));
-    request.env.insert(bytes(b"ZKPNET_\xff"), bytes(b"x"));
+    request.env.insert("ZKPNET_HTTP__HOST".into(), spoiled("secret"));
+    request.env.insert(spoiled("ZKPNET_"), "x".into());
     let messages = errors(load(&request));
     assert_eq!(messages.len(), 2, "{messages:?}");
     assert!(

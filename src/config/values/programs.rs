@@ -112,7 +112,7 @@ fn tenant(name: String) -> Result<String, Reason> {
 }
 
 fn command(words: Vec<String>) -> Result<Vec<String>, Reason> {
-    match words.first().is_some_and(|path| Path::new(path).is_absolute()) {
+    match words.first().is_some_and(|path| Path::new(path).has_root()) {
         true => Ok(words),
         false => Err("must begin with the absolute path of a program".to_owned()),
     }

@@ -184,7 +184,7 @@ impl World {
     }
 }
 
-/// Processor time of this thread in microseconds.
+/// Processor time of this thread in microseconds. This needs Linux.
 fn processor_time() -> f64 {
     let text = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap();
     text.split(' ').next().unwrap().parse::<f64>().unwrap() / 1_000.0

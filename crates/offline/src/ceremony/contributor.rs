@@ -3,10 +3,10 @@
 use super::{BeaconArgs, ContributeArgs, Files};
 use crate::console::say;
 use anyhow::Context as _;
-use rustix::process::{Resource, Rlimit, setrlimit};
 use zkpnet_circom::Beacon;
 use zkpnet_groth16::circom::Contribution;
 use zkpnet_groth16::circom::steps::{Contributor, Secret};
+use zkpnet_system::forbid_core_dumps;
 
 impl ContributeArgs {
     pub(super) fn with<T>(
@@ -30,14 +30,6 @@ impl BeaconArgs {
             Contributor { name: self.name.as_deref(), secret: Secret::Beacon(&beacon) },
         )
     }
-}
-
-fn forbid_core_dumps() -> rustix::io::Result<()> {
-    // A system that pipes core dumps to a program ignores the limit. This also keeps the user's
-    // other processes from reading the memory.
-    #[cfg(target_os = "linux")]
-    rustix::process::set_dumpable_behavior(rustix::process::DumpableBehavior::NotDumpable)?;
-    setrlimit(Resource::Core, Rlimit { current: Some(0), maximum: Some(0) })
 }
 
 pub(super) fn say_beacon(contribution: &Contribution) {

@@ -240,7 +240,6 @@ mod tests {
     }
 
     /// Other systems do not tell their free memory.
-    #[cfg(target_os = "linux")]
     #[test]
     fn a_preparation_needs_free_memory_and_yields_it_to_a_load() {
         let folder = tempfile::tempdir().unwrap();

@@ -7,18 +7,16 @@
 // Needed to load native code.
 #![allow(unsafe_code)]
 
-use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::fs::{self, File};
 use std::hash::{Hash, Hasher};
 use std::io::{self, Read as _, Write as _};
-#[cfg(unix)]
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use wasmtime::{Engine, Module};
+use zkpnet_system as system;
 
 const SECRET: &str = "secret";
-#[cfg(unix)]
 const USER_BYTES_MAX: u64 = 256 << 20;
 
 /// A private folder of compiled witness generators. The least recently used are deleted first.
@@ -66,52 +64,45 @@ impl CodeCache {
     ///
     /// # Errors
     /// Fails if the folder has no secret and cannot be written, or if others can write it.
-    #[cfg(unix)]
     pub fn open(folder: &Path, bytes_max: u64, random: [u8; 32]) -> io::Result<Self> {
-        DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
+        system::create_private_folders(folder)?;
         let mut cache = Self { folder: folder.to_owned(), bytes_max, secret: random };
-        let (facts, draft) =
-            (fs::symlink_metadata(folder)?, cache.draft(blake3::hash(&random), [&random, &[]]));
+        let is_link = folder.is_symlink();
+        let access = system::access(&system::open_folder(folder)?)?;
+        let draft = cache.draft(blake3::hash(&random), [&random, &[]]);
         // The owner of a new file is the user that counts, because a file system can map users.
         let user = match &draft {
-            Ok(draft) => fs::metadata(draft)?.uid(),
-            Err(_) => rustix::process::geteuid().as_raw(),
+            Ok(draft) => system::access(&File::open(draft)?)?.owner,
+            Err(_) => system::current_user()?,
         };
-        if !facts.is_dir() || facts.uid() != user || facts.mode() & 0o022 != 0 {
+        if is_link || access.owner != user || access.others_can_write {
             fs::remove_file(draft?)?;
             return Err(io::Error::other("it is a link, or others can write it"));
         }
-        match own_secret(&folder.join(SECRET), user) {
+        match own_secret(&folder.join(SECRET), &user) {
             Some(secret) => {
                 cache.secret = secret;
                 draft.map_or(Ok(()), fs::remove_file)?;
             }
-            None => fs::rename(draft?, folder.join(SECRET))?,
+            None => system::rename(&draft?, &folder.join(SECRET))?,
         }
         cache.make_room(0)?;
         Ok(cache)
     }
 
-    /// # Errors
-    /// Always fails, because the files could not be kept private.
-    #[cfg(not(unix))]
-    pub fn open(_: &Path, _: u64, _: [u8; 32]) -> io::Result<Self> {
-        Err(io::ErrorKind::Unsupported.into())
-    }
-
     /// Opens the cache in the user's cache folder. `None` if there is no usable one.
-    #[cfg(unix)]
     #[doc(hidden)]
     pub fn for_user(random: [u8; 32]) -> Option<Self> {
-        use rustix::process::{Resource, geteuid, getrlimit};
-        let path = |name| std::env::var_os(name).map(PathBuf::from).filter(|it| it.is_absolute());
-        let in_home = || Some(path("HOME").filter(|home| home.is_dir())?.join(".cache"));
-        let folder = path("XDG_CACHE_HOME").or_else(in_home)?.join("zkpnet");
+        let base = system::CACHE_FOLDERS.iter().find_map(|(variable, below)| {
+            let path = PathBuf::from(std::env::var_os(variable)?);
+            // A missing home folder is not created.
+            (path.is_absolute() && (below.is_empty() || path.is_dir())).then(|| path.join(below))
+        });
+        let folder = base?.join("zkpnet");
         // Writing beyond `ulimit -f` would end the process.
-        let is_limited = getrlimit(Resource::Fsize).current.is_some_and(|it| it < USER_BYTES_MAX);
+        let is_limited = system::file_bytes_max().is_some_and(|it| it < USER_BYTES_MAX);
         // `sudo` can keep a user's variables. A folder that root made would be closed to that user.
-        let owner = folder.ancestors().find_map(|it| it.metadata().ok()).map(|it| it.uid());
-        if is_limited || geteuid().is_root() && owner != Some(0) {
+        if is_limited || system::is_root_in_foreign_folder(&folder) {
             return None;
         }
         Self::open(&folder, USER_BYTES_MAX, random).ok()
@@ -138,7 +129,8 @@ impl CodeCache {
 
     /// `None` if there is no authentic entry.
     fn read<T>(&self, name: Name, parse: impl FnOnce(&[u8]) -> Option<T>) -> Option<T> {
-        let file = regular_file(&self.path(name))?;
+        let path = self.path(name);
+        let file = regular_file(&path)?;
         let bytes = file.metadata().ok()?.len().min(self.bytes_max);
         let mut entry = Vec::with_capacity(usize::try_from(bytes).ok()?);
         (&file).take(bytes).read_to_end(&mut entry).ok()?;
@@ -148,7 +140,7 @@ impl CodeCache {
             return None;
         }
         // Without this, the entry is only deleted earlier.
-        let _ = file.set_modified(SystemTime::now());
+        let _ = system::open_for_upkeep(&path).and_then(|it| it.set_modified(SystemTime::now()));
         parse(code)
     }
 
@@ -159,7 +151,7 @@ impl CodeCache {
             return Ok(());
         }
         self.make_room(bytes)?;
-        fs::rename(self.draft(name.0, [tag.as_bytes(), code])?, self.path(name))
+        system::rename(&self.draft(name.0, [tag.as_bytes(), code])?, &self.path(name))
     }
 
     fn path(&self, name: Name) -> PathBuf {
@@ -175,11 +167,7 @@ impl CodeCache {
     fn draft(&self, name: blake3::Hash, parts: [&[u8]; 2]) -> io::Result<PathBuf> {
         let path = self.folder.join(format!("{name}.draft"));
         // A process that was killed may have left one.
-        let _ = fs::remove_file(&path);
-        let mut options = OpenOptions::new();
-        #[cfg(unix)]
-        options.mode(0o600);
-        let mut file = options.write(true).create_new(true).open(&path)?;
+        let mut file = system::recreate_private(&path)?;
         let written = parts.iter().try_for_each(|part| file.write_all(part));
         written.inspect_err(|_| drop(fs::remove_file(&path))).map(|()| path)
     }
@@ -216,14 +204,13 @@ impl std::fmt::Debug for CodeCache {
 }
 
 /// `None` if the file is missing or damaged, or if others could know its content.
-#[cfg(unix)]
-fn own_secret(path: &Path, user: u32) -> Option<[u8; 32]> {
+fn own_secret(path: &Path, user: &str) -> Option<[u8; 32]> {
     let (mut file, mut secret) = (regular_file(path)?, [0; 32]);
-    let facts = file.metadata().ok()?;
+    let (facts, access) = (file.metadata().ok()?, system::access(&file).ok()?);
     file.read_exact(&mut secret).ok()?;
     // A crash can leave zeros in a file that was not synced.
     let is_whole = facts.len() == 32 && secret != [0; 32];
-    (is_whole && facts.uid() == user && facts.mode() & 0o077 == 0).then_some(secret)
+    (is_whole && access.owner == user && access.is_private).then_some(secret)
 }
 
 /// A link could lead to a file with known content, and opening a pipe would block.

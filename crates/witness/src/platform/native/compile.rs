@@ -28,6 +28,8 @@ pub(crate) fn config() -> Config {
     config.epoch_interruption(true);
     // An image of the memory would span all signals, and have no huge pages.
     config.memory_init_cow(false);
+    // A thread would catch the traps there, and a host's `fork` would lose that thread.
+    config.macos_use_mach_ports(false);
     // These only serve backtraces.
     config.generate_address_map(false);
     config.native_unwind_info(cfg!(windows));

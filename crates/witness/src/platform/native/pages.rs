@@ -23,9 +23,13 @@ pub(crate) fn prefer_huge(memory: &mut [u8]) {
 pub(crate) fn prefer_huge(_: &mut [u8]) {}
 
 pub(crate) fn wipe(memory: &mut [u8]) {
-    static ZEROS: [u8; PAGE] = [0; PAGE];
+    // Short arrays are compared without `memcmp`, which reads single bytes in musl.
+    let is_used = |page: &[u8]| {
+        let (rows, rest) = page.as_chunks();
+        !rest.is_empty() || rows.iter().any(|row| *row != [0; 32])
+    };
     // Writing to a page that was never used would allocate it, and reading does not.
-    for page in memory.chunks_mut(PAGE).filter(|page| **page != ZEROS[..page.len()]) {
+    for page in memory.chunks_mut(PAGE).filter(|page| is_used(page)) {
         page.fill(0);
         // Without this read, the compiler could remove the writes.
         std::hint::black_box(page);

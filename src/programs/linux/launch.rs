@@ -1,7 +1,8 @@
 //! The worker's side of a run: it makes the files, starts the supervisor, and waits for its report.
 
 use super::folder::{self, Folder};
-use super::{Argument, Ending, Limit, Order, Program, Report, Run, SUPERVISOR, cpu_time};
+use super::{Order, SUPERVISOR};
+use crate::{Argument, Ending, Limit, Program, Report, Run, cpu_time};
 use rustix::process::{Pid, Signal, kill_process_group};
 use std::io::{self, Write as _};
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};

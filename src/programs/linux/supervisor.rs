@@ -2,7 +2,8 @@
 //! a report to standard output. The end of standard input ends the program.
 
 use super::output::{self, OUTPUT_BYTES_MAX};
-use super::{Ending, Limit, Order, Report, SUPERVISOR, confine, folder, processes};
+use super::{Order, SUPERVISOR, confine, folder, processes};
+use crate::{Ending, Limit, Report};
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, waitid};
 use std::io;
 use std::os::unix::process::ExitStatusExt as _;

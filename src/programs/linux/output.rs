@@ -1,6 +1,6 @@
 //! Reads what a program prints. It may contain inputs, so it is only searched for known messages.
 
-use super::Diagnostic;
+use crate::Diagnostic;
 use std::io::Read;
 use zeroize::Zeroizing;
 

@@ -4,7 +4,7 @@
 //! have their usual names, vanish with the worker, and need no room in `/dev/shm`, which is small
 //! in containers. A program that replaces a link by a file of its own works, too.
 
-use super::Argument;
+use crate::Argument;
 use rustix::fs::{FlockOperation, MemfdFlags, OFlags, flock, memfd_create};
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Read as _};

@@ -1,0 +1,61 @@
+//! What zkpnet needs of an operating system, where the standard library does not hide the
+//! differences. `unix` and `windows` have the same functions, and `unix` documents them.
+//!
+//! This is a part of `zkpnet-prover`, and can change in any release.
+
+#[cfg(unix)]
+mod unix;
+#[cfg(windows)]
+mod windows;
+
+#[cfg(unix)]
+pub use unix::{access::*, files::*, process::*};
+#[cfg(windows)]
+pub use windows::{access::*, files::*, process::*};
+
+use std::fs::{self, File};
+use std::io;
+use std::path::Path;
+
+/// Tells files apart, whatever their names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FileId {
+    volume: u64,
+    number: u64,
+}
+
+/// Who may use a file or a folder. The system's administrators do not count as others.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Access {
+    /// In the form of [`current_user`].
+    pub owner: String,
+    /// Others have no rights at all.
+    pub is_private: bool,
+    pub others_can_write: bool,
+}
+
+/// As [`create_private`], but deletes a file of that name first. It may have other permissions.
+pub fn recreate_private(path: &Path) -> io::Result<File> {
+    match fs::remove_file(path) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+        _ => create_private(path),
+    }
+}
+
+/// Creates a folder and its missing parents, as [`create_private_folder`] does.
+pub fn create_private_folders(path: &Path) -> io::Result<()> {
+    let missing = path.ancestors().take_while(|it| !it.as_os_str().is_empty() && !it.is_dir());
+    missing.collect::<Vec<_>>().into_iter().rev().try_for_each(|folder| {
+        // Another process may be faster.
+        create_private_folder(folder).or_else(|error| folder.is_dir().then_some(()).ok_or(error))
+    })
+}
+
+/// Makes the name of a file durable.
+pub fn sync_name(file: &Path) -> io::Result<()> {
+    sync_folder(file.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new(".")))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,62 @@
+//! The clocks, limits and settings of this process.
+
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use rustix::time::{ClockId, clock_gettime};
+use std::io;
+use std::os::unix::process::CommandExt as _;
+use std::process::{Command, ExitCode};
+use std::time::Duration;
+
+/// The variables that name the user's folder for settings, each with a path below it. The first
+/// one that is set counts.
+pub const CONFIG_FOLDERS: &[(&str, &str)] = &[("XDG_CONFIG_HOME", ""), ("HOME", ".config")];
+/// The same for caches.
+pub const CACHE_FOLDERS: &[(&str, &str)] = &[("XDG_CACHE_HOME", ""), ("HOME", ".cache")];
+
+/// Runs a program's main function on a stack of the size that Unix usually gives it.
+pub fn run_main(main: fn() -> ExitCode) -> ExitCode {
+    main()
+}
+
+/// Replaces this process, so that signals and the exit code are the other program's.
+pub fn become_program(command: &mut Command) -> io::Error {
+    command.exec()
+}
+
+/// The CPU times of this thread and of the process.
+pub fn cpu_times() -> [Duration; 2] {
+    [ClockId::ThreadCPUTime, ClockId::ProcessCPUTime]
+        .map(|clock| clock_gettime(clock).try_into().unwrap_or_default())
+}
+
+/// `None` without a limit.
+pub fn open_files_max() -> Option<u64> {
+    getrlimit(Resource::Nofile).current
+}
+
+/// A write beyond this size ends the process. `None` without a limit.
+pub fn file_bytes_max() -> Option<u64> {
+    getrlimit(Resource::Fsize).current
+}
+
+pub fn forbid_core_dumps() -> io::Result<()> {
+    // A system that pipes core dumps to a program ignores the limit. This also keeps the user's
+    // other processes from reading the memory.
+    #[cfg(target_os = "linux")]
+    rustix::process::set_dumpable_behavior(rustix::process::DumpableBehavior::NotDumpable)?;
+    Ok(setrlimit(Resource::Core, Rlimit { current: Some(0), maximum: Some(0) })?)
+}
+
+/// Gives this thread the lowest priority, except on macOS. There, the call would lower all threads.
+pub fn lower_thread_priority() -> io::Result<()> {
+    #[cfg(target_os = "linux")]
+    rustix::process::setpriority_process(None, 19)?;
+    Ok(())
+}
+
+/// Only Linux gives a process huge pages unasked.
+pub fn refuse_huge_pages() -> io::Result<()> {
+    #[cfg(target_os = "linux")]
+    rustix::thread::disable_transparent_huge_pages(true)?;
+    Ok(())
+}

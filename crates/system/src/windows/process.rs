@@ -1,0 +1,71 @@
+//! The clocks, limits and settings of this process.
+
+use super::succeeded;
+use std::io;
+use std::process::{Command, ExitCode};
+use std::time::Duration;
+use windows_sys::Win32::Foundation::FILETIME;
+use windows_sys::Win32::System::Diagnostics::Debug::{
+    GetErrorMode, SEM_NOGPFAULTERRORBOX, SetErrorMode,
+};
+use windows_sys::Win32::System::Threading::{
+    GetCurrentProcess, GetCurrentThread, GetProcessTimes, GetThreadTimes, SetThreadPriority,
+    THREAD_PRIORITY_LOWEST,
+};
+
+/// Git's shell sets `HOME`, and the others do not. All of them must find the same folder.
+pub const CONFIG_FOLDERS: &[(&str, &str)] =
+    &[("XDG_CONFIG_HOME", ""), ("APPDATA", ""), ("HOME", ".config")];
+pub const CACHE_FOLDERS: &[(&str, &str)] =
+    &[("XDG_CACHE_HOME", ""), ("LOCALAPPDATA", ""), ("HOME", ".cache")];
+
+/// The first thread has a stack of only 1 MiB.
+pub fn run_main(main: fn() -> ExitCode) -> ExitCode {
+    match std::thread::Builder::new().name("main".to_owned()).stack_size(8 << 20).spawn(main) {
+        Ok(thread) => thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)),
+        Err(_) => main(),
+    }
+}
+
+pub fn become_program(command: &mut Command) -> io::Error {
+    match command.status() {
+        Ok(status) => std::process::exit(status.code().unwrap_or(1)),
+        Err(error) => error,
+    }
+}
+
+pub fn cpu_times() -> [Duration; 2] {
+    let mut times = [[FILETIME::default(); 4]; 2];
+    let [[a, b, c, d], [e, f, g, h]] = &mut times;
+    // SAFETY: these handles are always valid, and each result has a place.
+    unsafe {
+        GetThreadTimes(GetCurrentThread(), a, b, c, d);
+        GetProcessTimes(GetCurrentProcess(), e, f, g, h);
+    }
+    let ticks = |it: FILETIME| u64::from(it.dwHighDateTime) << 32 | u64::from(it.dwLowDateTime);
+    times.map(|[_, _, kernel, user]| Duration::from_nanos(100 * (ticks(kernel) + ticks(user))))
+}
+
+pub fn open_files_max() -> Option<u64> {
+    None
+}
+
+pub fn file_bytes_max() -> Option<u64> {
+    None
+}
+
+/// Turns off Windows Error Reporting, which writes the dumps.
+pub fn forbid_core_dumps() -> io::Result<()> {
+    // SAFETY: these calls have no preconditions.
+    unsafe { SetErrorMode(GetErrorMode() | SEM_NOGPFAULTERRORBOX) };
+    Ok(())
+}
+
+pub fn lower_thread_priority() -> io::Result<()> {
+    // SAFETY: this handle is always valid.
+    succeeded(unsafe { SetThreadPriority(GetCurrentThread(), THREAD_PRIORITY_LOWEST) })
+}
+
+pub fn refuse_huge_pages() -> io::Result<()> {
+    Ok(())
+}
