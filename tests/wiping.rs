@@ -328,7 +328,7 @@ fn no_memory_that_a_contribution_gives_back_holds_its_secrets() {
 }
 
 #[test]
-#[cfg(target_os = "linux")]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: mapped blocks")]
 #[allow(unsafe_code)]
 fn the_programs_large_blocks_never_overlap_and_are_reused_only_as_zeros() {
     use rand_core::RngCore as _;

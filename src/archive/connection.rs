@@ -254,10 +254,7 @@ mod tests {
 
     #[tokio::test]
     async fn an_error_names_the_server_and_not_the_password() {
-        // The port is taken, and nothing listens on it.
-        let socket = tokio::net::TcpSocket::new_v4().unwrap();
-        socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
-        let port = socket.local_addr().unwrap().port();
+        let port = zkpnet_test_support::free_port();
         let settings = ArchiveSettings {
             host: "127.0.0.1".to_owned(),
             port,
@@ -275,7 +272,8 @@ mod tests {
         assert!(error.is_unavailable(), "{error}");
         let error = error.to_string();
         assert!(error.contains(&format!("PostgreSQL at 127.0.0.1, port {port}")), "{error}");
-        assert!(error.contains("refused"), "{error}");
+        // Windows words the refusal in its user's language.
+        assert!(error.contains(if cfg!(windows) { "10061" } else { "refused" }), "{error}");
         assert!(!error.contains("hunter2"), "{error}");
     }
 }

@@ -14,6 +14,7 @@ use zkpnet::ledger::{AttemptEnd, BodyKey, TaskStatus};
 use zkpnet::proof::{Bytes32, CircuitInput, Stop};
 use zkpnet::sealing::DataKey;
 use zkpnet_test_support::occurs_in;
+use zkpnet_test_support::system::read_locked;
 
 /// The last 16 bytes of the secret: as they are, reversed, and in hexadecimal.
 fn forms(number: u64) -> Vec<Vec<u8>> {
@@ -36,7 +37,7 @@ fn files(folder: &Path) -> Vec<(String, Vec<u8>)> {
         if path.is_dir() {
             found.extend(files(&path));
         } else {
-            found.push((path.display().to_string(), std::fs::read(&path).unwrap()));
+            found.push((path.display().to_string(), read_locked(&path).unwrap()));
         }
     }
     found

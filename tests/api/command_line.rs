@@ -6,14 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
 fn command(args: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_zkpnet"));
-    // Variables that are set for the tests must not configure the program.
-    let own = std::env::vars_os()
-        .map(|(name, _)| name)
-        .filter(|name| name.to_string_lossy().starts_with("ZKPNET_"));
-    own.for_each(|name| {
-        command.env_remove(name);
-    });
+    let mut command = zkpnet_test_support::zkpnet();
     command
         .args(args)
         .env("ZKPNET_SERVER", format!("http://{}", Service::shared().addr))

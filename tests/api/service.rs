@@ -57,6 +57,7 @@ impl Service {
 
     fn start(keys: &std::path::Path, settings: &[(&'static str, &str)]) -> Self {
         static NUMBER: AtomicU32 = AtomicU32::new(0);
+        zkpnet_test_support::system::allow_open_files();
         let data = folder(&format!("node-{}", NUMBER.fetch_add(1, Ordering::Relaxed)));
         let (sender, addr) = std::sync::mpsc::channel();
         let own = [

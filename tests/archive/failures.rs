@@ -9,6 +9,7 @@ use std::process::Command;
 use std::time::Duration;
 use zkpnet::archive::{ArchiveError, ArchiveSettings, ArchiveStore, RetentionRule, RetentionRules};
 use zkpnet::ledger::{TaskFilter, TenantId, Term, UnixMillis};
+use zkpnet_test_support::system::set_mode;
 
 fn is_unavailable<T: std::fmt::Debug>(result: &Result<T, ArchiveError>) -> bool {
     result.as_ref().is_err_and(ArchiveError::is_unavailable)
@@ -287,8 +288,7 @@ async fn a_full_disk_is_unavailable_and_archiving_goes_on_when_there_is_room() {
     let place = folder.path().join("tablespace");
     std::fs::create_dir(&place).unwrap();
     server.give(&place, 0o700);
-    std::fs::set_permissions(folder.path(), std::os::unix::fs::PermissionsExt::from_mode(0o755))
-        .unwrap();
+    set_mode(folder.path(), 0o755);
     server.sql("postgres", &format!("CREATE TABLESPACE small LOCATION '{}'", place.display()));
     server.sql("postgres", "CREATE DATABASE archive TABLESPACE small");
     let store = ArchiveStore::open(server.settings("archive")).unwrap();

@@ -1,7 +1,7 @@
 //! What `circuit add` says about the files that it is given, and about those that it drops.
 
 use super::as_shipped::{add_files, fixture};
-use super::origins::says;
+use super::origins::{says, word};
 use super::*;
 use std::fs;
 
@@ -57,7 +57,7 @@ fn a_file_without_its_extension_is_known_by_its_first_bytes() {
     ] {
         let extra = folder.path().join("extra");
         fs::write(&extra, content).unwrap();
-        let line = format!("circuit add square.r1cs honest.zkey {}", extra.display());
+        let line = format!("circuit add square.r1cs honest.zkey {}", word(&extra));
         says(client, 2, &line, &[kind, "--zkey and --ptau"]);
     }
     says(client, 2, "circuit add square.r1cs none", &["cannot read none"]);

@@ -2,15 +2,18 @@
 
 use crate::{age_check, cluster, command, prove, task, verify_export};
 use zkpnet_test_support::lab::{Lab, Place};
-use zkpnet_test_support::{poll_until, said_with, succeeded};
+use zkpnet_test_support::{folder_with_awkward_name, poll_until, said_with, succeeded};
 
 #[test]
 fn three_coordinators_and_a_worker_prove_before_and_after_the_leader_is_killed() {
-    let lab = Lab::new();
+    let lab = Lab::within(folder_with_awkward_name());
     let places = lab.places(3, "coordinator");
     let (mut coordinators, _gateway, client) = cluster(&lab, &places);
     let _worker = lab.worker(&places);
-    let file = |name| age_check("bn128", name);
+    let file = |name| {
+        std::fs::copy(age_check("bn128", name), lab.path(name)).unwrap();
+        lab.path(name)
+    };
     let mut add = command(&client, &["circuit", "add", "--name", "age"]);
     add.arg("--wasm").arg(file("own.wasm")).arg("--zkey").arg(file("circuit.zkey"));
     succeeded(add.arg("--token-file").arg(lab.path("token")));

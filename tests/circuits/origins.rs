@@ -9,8 +9,13 @@ const REQUIRE: (&str, &str) = ("ZKPNET_KEYS__REQUIRE", "ceremony");
 
 /// Runs a command among the fixtures.
 fn run(client: &Client, line: &str) -> Output {
-    let words: Vec<_> = line.split(' ').collect();
-    command(client, &words).current_dir(fixture("trust")).output().unwrap()
+    let words = line.split(' ').map(|word| word.replace('\0', " "));
+    command(client, &[]).args(words).current_dir(fixture("trust")).output().unwrap()
+}
+
+/// A path as one word of a line for [`says`], even if it has spaces.
+pub(super) fn word(path: &Path) -> String {
+    path.to_str().unwrap().replace(' ', "\0")
 }
 
 #[track_caller]
@@ -65,7 +70,7 @@ fn a_beacon_above_the_bound_gives_imported_and_a_warning() {
     ptau[name + 7] = 63;
     let slow = folder.path().join("slow.ptau");
     std::fs::write(&slow, ptau).unwrap();
-    let files = format!("{sound}/circuit.r1cs {} {sound}/circuit.zkey", slow.display());
+    let files = format!("{sound}/circuit.r1cs {} {sound}/circuit.zkey", word(&slow));
     for (command, verdict) in [("circuit add", "key imported"), ("zkey verify", "ZKey Ok!")] {
         says(&node.client, 0, &format!("{command} {files}"), &[verdict, "more than 2^26 hashes"]);
     }
@@ -83,7 +88,7 @@ fn a_refused_key_verifies_nothing_replaces_nothing_and_is_shown() {
         (std::fs::read(fixture("trust/square.ptau")).unwrap(), folder.path().join("ptau"));
     ptau[64] += 1;
     std::fs::write(&damaged, ptau).unwrap();
-    says(client, 1, &format!("circuit check good --ptau {}", damaged.display()), &["is unchanged"]);
+    says(client, 1, &format!("circuit check good --ptau {}", word(&damaged)), &["is unchanged"]);
     says(client, 0, "cluster status --strict", &[]);
     let before = shown(client, "good")["verifying_key"].take();
     for (line, reason) in [
@@ -156,7 +161,7 @@ fn an_open_task_is_not_proved_with_a_key_that_is_refused_by_then() {
         says(
             client,
             code,
-            &format!("{line} --token-file {}", lab.path("token").display()),
+            &format!("{line} --token-file {}", word(&lab.path("token"))),
             &[expected],
         )
     };
@@ -182,6 +187,7 @@ fn an_open_task_is_not_proved_with_a_key_that_is_refused_by_then() {
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs Unix: tar")]
 fn stored_keys_keep_proving_until_one_command_gives_them_their_origins() {
     let folder = tempfile::tempdir().unwrap();
     let stored = fixture("trust/rules-6.tar.gz");
@@ -235,6 +241,7 @@ fn stored_keys_keep_proving_until_one_command_gives_them_their_origins() {
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs Unix: tar")]
 fn a_key_whose_delta_is_tau_loses_the_origin_that_a_release_recorded() {
     let folder = tempfile::tempdir().unwrap();
     let stored = fixture("trust/repeated.tar.gz");

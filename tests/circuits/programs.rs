@@ -44,6 +44,7 @@ fn node_with(folder: &Path, programs: &Programs) -> DevNode {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
 fn programs_prove_a_circuit_with_any_files_and_a_wrong_input_is_the_clients_fault() {
     let folder = tempfile::tempdir().unwrap();
     let mut programs = Programs::new(&folder.path().join("programs"), &executable());
@@ -108,6 +109,7 @@ fn programs_prove_a_circuit_with_any_files_and_a_wrong_input_is_the_clients_faul
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
 fn a_prepared_circuit_keeps_its_programs() {
     let folder = tempfile::tempdir().unwrap();
     let mut programs = Programs::new(&folder.path().join("programs"), &executable());
@@ -121,6 +123,7 @@ fn a_prepared_circuit_keeps_its_programs() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
 fn a_large_generator_only_describes_the_inputs_for_a_witness_program() {
     let folder = tempfile::tempdir().unwrap();
     let mut programs = Programs::new(&folder.path().join("programs"), &executable());
@@ -182,6 +185,7 @@ impl Tenant {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
 fn a_task_waits_for_a_worker_that_has_the_program_of_its_own_tenant() {
     let lab = Lab::new();
     let places = lab.places(1, "coordinator");

@@ -1,9 +1,9 @@
 //! What a prover keeps across a restart, and which instructions it uses.
 
 use crate::{CURVES, DevNode, add, age_check, prove, succeeded, task};
-use std::fs::{self, File};
-use std::os::unix::fs::MetadataExt as _;
+use std::fs;
 use std::path::Path;
+use zkpnet_test_support::system::is_kept;
 use zkpnet_test_support::{said_with, zkpnet};
 
 /// Starts a node, and proves `age_check` from its inputs.
@@ -23,15 +23,10 @@ fn a_restart_uses_the_compiled_generator_unless_it_was_changed() {
     proving(folder.path(), &[]).kill();
     let mut paths = fs::read_dir(&cache).unwrap().map(|entry| entry.unwrap().path());
     let entry = paths.find(|path| !path.ends_with("secret")).unwrap();
-    let is_kept = || {
-        // While the file is open, no other one gets its number.
-        let before = File::open(&entry).unwrap();
-        proving(folder.path(), &[]).kill();
-        fs::metadata(&entry).unwrap().ino() == before.metadata().unwrap().ino()
-    };
-    assert!(is_kept());
+    let restart = || proving(folder.path(), &[]).kill();
+    assert!(is_kept(&entry, restart));
     fs::write(&entry, [0; 4096]).unwrap();
-    assert!(!is_kept());
+    assert!(!is_kept(&entry, restart));
 }
 
 #[test]
@@ -55,6 +50,7 @@ fn a_setting_turns_the_vector_instructions_off() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: /proc")]
 fn the_check_of_the_instructions_leaves_the_threads_to_their_setting() {
     let folder = tempfile::tempdir().unwrap();
     let node = proving(folder.path(), &[("ZKPNET_PROVER__THREADS", "3")]);

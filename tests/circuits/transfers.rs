@@ -150,7 +150,8 @@ fn a_failure_of_the_disk_is_named_and_not_blamed_on_the_file() {
     std::fs::create_dir_all(store.join(digest).join("in the way")).unwrap();
     let said = said(&add_files(client, "a", &[zkey]).output().unwrap());
     assert!(said.contains("a coordinator cannot") && said.contains("os error"), "{said}");
-    assert!(said.contains("500 internal") && !said.contains("keys/circuits"), "{said}");
+    let names_path = said.replace('\\', "/").contains("keys/circuits");
+    assert!(said.contains("500 internal") && !names_path, "{said}");
 }
 
 #[test]

@@ -11,6 +11,7 @@ use zkpnet::sealing::InputFile;
 use zkpnet_circom::{Curve, Matrix, R1cs, Term, Witness};
 use zkpnet_test_support::http::{Response, Seen};
 use zkpnet_test_support::lab::{Entrance, Lab, proved};
+use zkpnet_test_support::system::read_locked;
 use zkpnet_test_support::{Client, DevNode, LIMIT, occurs_in, poll_until, said_with, succeeded};
 
 /// Their witness has four chunks, and their `.r1cs` is within [`BODY_LIMIT`].
@@ -87,7 +88,7 @@ fn files(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     let paths = std::fs::read_dir(folder).unwrap().flatten().map(|entry| entry.path());
     let read = |path: PathBuf| match path.is_dir() {
         true => files(&path),
-        false => std::fs::read(&path).map(|content| (path, content)).into_iter().collect(),
+        false => read_locked(&path).map(|content| (path, content)).into_iter().collect(),
     };
     paths.flat_map(read).collect()
 }

@@ -2,9 +2,9 @@
 
 use crate::project::Project;
 use crate::support::process::kill;
+use crate::support::system::in_own_group;
 use crate::support::{LIMIT, poll_every, poll_maybe, said};
 use serde_json::Value;
-use std::os::unix::process::CommandExt as _;
 use std::process::{Command, Output, Stdio};
 use std::time::Duration;
 
@@ -37,7 +37,7 @@ pub(crate) fn succeeded(command: &mut Command) -> String {
 pub(crate) fn output_within(limit: Duration, command: &mut Command) -> Output {
     let files = [(); 2].map(|()| tempfile::NamedTempFile::new().unwrap());
     command.stdout(files[0].reopen().unwrap()).stderr(files[1].reopen().unwrap());
-    let child = command.stdin(Stdio::null()).process_group(0).spawn();
+    let child = in_own_group(command).stdin(Stdio::null()).spawn();
     let mut child = child.unwrap_or_else(|error| panic!("{command:?}: {error}"));
     if poll_maybe(limit, || child.try_wait().unwrap()).is_none() {
         let running = Command::new("ps").args(["axfo", "pid,stat,etime,wchan,args"]).output();

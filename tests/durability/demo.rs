@@ -1,10 +1,12 @@
 //! `zkpnet demo`, the first command that a new user runs.
 
-use crate::support::{Process, poll_until, zkpnet};
+use crate::support::{Process, folder_with_awkward_name, poll_until, zkpnet};
 
 #[test]
 fn the_demo_proves_its_tasks_checks_the_proofs_and_ends_well() {
-    let output = zkpnet().arg("demo").output().unwrap();
+    let folder = folder_with_awkward_name();
+    let temporary = ["TMPDIR", "TMP"].map(|name| (name, folder.path()));
+    let output = zkpnet().arg("demo").current_dir(&folder).envs(temporary).output().unwrap();
     let (told, logged) =
         (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     assert_eq!(output.status.code(), Some(0), "{told}\n{logged}");
@@ -22,6 +24,7 @@ fn the_demo_proves_its_tasks_checks_the_proofs_and_ends_well() {
         format!("commitment  {}\n   today       20261217\n   years       18\n   Valid:", public[0]);
     assert!(told.contains(&signals) && told.contains("for tests only"), "{told}");
     assert_eq!(logged, "", "the demo shows log lines");
+    assert_eq!(folder.path().read_dir().unwrap().count(), 0, "the demo leaves files");
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Each file that a running node depends on is deleted, replaced by a bad one, and put back. The
 //! log is in `lost_log`.
 
+use crate::support::system::set_mode;
 use crate::support::{
     NO_PRELOAD, Process, free_port, poll_until, said_with, usual_or_long, zkpnet,
 };
@@ -11,7 +12,6 @@ use rcgen::{
 use serde_json::{Value, json};
 use std::fs;
 use std::net::TcpListener;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 use time::{Duration, OffsetDateTime};
 use ureq::tls::TlsConfig;
@@ -191,12 +191,13 @@ impl Node {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
 fn every_role_names_each_file_that_is_missing_or_bad_until_it_is_back() {
     let around = Surroundings::new();
     let coordinator = around.coordinator();
     let program = coordinator.path("program");
     fs::write(&program, "#!/bin/sh\n").unwrap();
-    fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
+    set_mode(&program, 0o755);
     let worker = around.worker(&json!([{"digest": "ab".repeat(32), "witness": program}]));
     let behind = json!({"gateway": {"coordinators": [format!("127.0.0.1:{}", coordinator.port)]}});
     let gateway = around.start("gateway", behind, "gateway.ca_file");

@@ -6,6 +6,7 @@ use crate::support::lab::{
 use crate::support::{DevNode, Process, metric, poll_every, poll_for, poll_until};
 use serde_json::json;
 use std::fs;
+#[cfg(target_os = "linux")]
 use std::ptr::null_mut;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -14,13 +15,12 @@ const HANGS: &str = "this node hangs";
 
 /// One thread of a child process, stopped as by a debugger until this is dropped. To the rest of
 /// its process it looks like a thread in a system call that does not return.
-struct Frozen(libc::pid_t);
+struct Frozen(i32);
 
-#[allow(unsafe_code)]
 impl Frozen {
     /// Waits until the thread sleeps, so that it holds no lock.
     fn thread(process: &Process, is_its_name: fn(&str) -> bool) -> Self {
-        let thread: libc::pid_t = poll_until("the thread to sleep", || {
+        let thread = poll_until("the thread to sleep", || {
             fs::read_dir(format!("/proc/{}/task", process.id())).unwrap().find_map(|entry| {
                 let stat = fs::read_to_string(entry.ok()?.path().join("stat")).ok()?;
                 let (id, rest) = stat.split_once(" (")?;
@@ -28,24 +28,36 @@ impl Frozen {
                 (is_its_name(name) && state.starts_with('S')).then(|| id.parse().unwrap())
             })
         });
-        let none = null_mut::<libc::c_void>();
+        let frozen = Self(thread);
+        assert!(frozen.stop(), "cannot stop the thread: {}", std::io::Error::last_os_error());
+        frozen
+    }
+
+    #[cfg(target_os = "linux")]
+    #[allow(unsafe_code)]
+    fn stop(&self) -> bool {
+        let (thread, none) = (self.0, null_mut::<libc::c_void>());
         // SAFETY: these calls get no pointer to memory.
-        let is_stopped = unsafe {
+        unsafe {
             libc::ptrace(libc::PTRACE_SEIZE, thread, none, none) == 0
                 && libc::ptrace(libc::PTRACE_INTERRUPT, thread, none, none) == 0
                 && libc::waitpid(thread, null_mut(), libc::__WALL) == thread
-        };
-        assert!(is_stopped, "cannot stop the thread: {}", std::io::Error::last_os_error());
-        Self(thread)
+        }
+    }
+
+    #[cfg(not(target_os = "linux"))]
+    fn stop(&self) -> bool {
+        panic!("only Linux can stop the thread {}", self.0)
     }
 }
 
 #[allow(unsafe_code)]
 impl Drop for Frozen {
     fn drop(&mut self) {
-        let none = null_mut::<libc::c_void>();
         // SAFETY: these calls get no pointer to memory.
+        #[cfg(target_os = "linux")]
         unsafe {
+            let none = null_mut::<libc::c_void>();
             // If the process has ended, its parent cannot wait for it until the thread is reaped.
             if libc::ptrace(libc::PTRACE_DETACH, self.0, none, none) != 0 {
                 libc::waitpid(self.0, null_mut(), libc::__WALL);
@@ -91,6 +103,7 @@ fn hangs(asked: &Place, member: &Place) -> bool {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: ptrace")]
 fn a_leader_whose_http_hangs_hands_over_to_the_voter_whose_disk_does_not() {
     let lab = Lab::new();
     let members = cluster(&lab);
@@ -119,6 +132,7 @@ fn a_leader_whose_http_hangs_hands_over_to_the_voter_whose_disk_does_not() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: ptrace")]
 fn explain_names_a_leader_that_hangs() {
     let lab = Lab::new();
     let places = lab.places(1, "c");
@@ -148,6 +162,7 @@ fn explain_names_a_leader_that_hangs() {
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs Unix: SIGSTOP")]
 fn overload_causes_no_election_and_a_stopped_process_finds_no_hang_afterwards() {
     // Both last longer than the ten seconds after which a part hangs.
     let (stop, overload) = (Duration::from_secs(11), Duration::from_secs(13));

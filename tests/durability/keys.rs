@@ -2,6 +2,7 @@
 //! secrets must not appear.
 
 use crate::support::lab::{Entrance, Lab, Place};
+use crate::support::system::read_locked;
 use crate::support::{
     Client, DevNode, Process, Response, occurs_in, poll_every, poll_until, said, zkpnet,
 };
@@ -138,7 +139,7 @@ fn files(folder: &Path) -> Vec<(String, Vec<u8>)> {
         if path.is_dir() {
             found.extend(files(&path));
         } else {
-            found.push((path.display().to_string(), std::fs::read(&path).unwrap()));
+            found.push((path.display().to_string(), read_locked(&path).unwrap()));
         }
     }
     found

@@ -2,10 +2,10 @@
 //! can be backed up.
 
 use crate::support::lab::{Entrance, Lab, Load, Place, submit, submit_to_leader};
+use crate::support::system::set_mode;
 use crate::support::{Process, poll_until, said_with, zkpnet};
 use serde_json::Value;
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::Command;
 
@@ -40,6 +40,7 @@ fn restored(lab: &Lab, from: &Place, name: &str, tasks: &[String]) -> (Place, Pr
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs Unix: moves or deletes open databases")]
 fn no_kind_of_loss_lets_a_single_coordinator_acknowledge_the_next_task() {
     let lab = Lab::new();
     let mut places = lab.places(1, "node");
@@ -83,6 +84,7 @@ fn no_kind_of_loss_lets_a_single_coordinator_acknowledge_the_next_task() {
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs Unix: moves or deletes open databases")]
 fn three_coordinators_lose_their_folders_one_by_one_and_no_acknowledged_task() {
     let lab = Lab::new();
     let mut places = lab.places(3, "node");
@@ -124,6 +126,7 @@ fn three_coordinators_lose_their_folders_one_by_one_and_no_acknowledged_task() {
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs Unix: moves or deletes open databases")]
 fn deleted_snapshots_and_a_deleted_ledger_are_rebuilt() {
     let lab = Lab::new();
     let places = lab.places(1, "node");
@@ -157,7 +160,7 @@ fn a_log_that_the_next_start_could_not_open_is_reported_and_still_used() {
     lab.ready(&places[0]);
     for (number, mode, is_reported) in [(0, 0o400, true), (1, 0o600, false)] {
         let log = places[0].raft_dir().join("raft.redb");
-        fs::set_permissions(log, fs::Permissions::from_mode(mode)).unwrap();
+        set_mode(log, mode);
         poll_until("the finding to change", || {
             (health(&places[0]).to_string().contains("raft.data_dir") == is_reported).then_some(())
         });

@@ -6,7 +6,6 @@ use zkpnet_test_support as support;
 
 mod demo;
 mod files;
-#[cfg(target_os = "linux")]
 mod hangs;
 mod keys;
 mod kill;
@@ -20,6 +19,5 @@ mod shutdown;
 mod sign_out;
 mod signals;
 mod stalled_log;
-#[cfg(target_os = "linux")]
 mod unread;
 mod webhooks;

@@ -2,12 +2,12 @@
 //! `docs/proofs.md` describes the exception for workers.
 
 use crate::support::lab::{Entrance, Lab};
+use crate::support::system::{page_bytes, read_at};
 use crate::support::{Client, DevNode, places_of, poll_every, poll_until};
 use rand_core::{OsRng, RngCore as _};
 use serde_json::json;
 use std::fs::{self, File};
 use std::ops::Range;
-use std::os::unix::fs::FileExt as _;
 use std::time::Duration;
 
 /// A random leaf, and the forms in which it may be found in memory.
@@ -24,14 +24,12 @@ fn head_of(bytes: &[u8]) -> u64 {
 /// The addresses in a line of `maps` whose pages are in memory or swapped out. The allocator
 /// reserves gigabytes that it never touches.
 fn used_pages(pid: u32, line: &str) -> Vec<Range<u64>> {
-    let page = rustix::param::page_size() as u64;
+    let page = page_bytes();
     let (from, to) = line.split_once(' ').unwrap().0.split_once('-').unwrap();
     let [from, to] = [from, to].map(|address| u64::from_str_radix(address, 16).unwrap() / page);
     let mut entries = vec![0; usize::try_from(to - from).unwrap() * 8];
-    File::open(format!("/proc/{pid}/pagemap"))
-        .unwrap()
-        .read_exact_at(&mut entries, from * 8)
-        .unwrap();
+    let map = File::open(format!("/proc/{pid}/pagemap")).unwrap();
+    read_at(&map, &mut entries, from * 8).unwrap();
     let used = (from..).zip(entries.chunks(8)).filter(|(_, entry)| head_of(entry) >> 62 != 0);
     let mut runs: Vec<Range<u64>> = Vec::new();
     for start in used.map(|(number, _)| number * page) {
@@ -71,7 +69,7 @@ impl Leaf {
             // Some of this memory may no longer be readable, or never was.
             let mut bytes = vec![0; usize::try_from(end - from).unwrap()];
             let pieces = bytes.chunks_mut(1 << 20).zip((from..).step_by(1 << 20));
-            pieces.for_each(|(piece, at)| drop(memory.read_exact_at(piece, at)));
+            pieces.for_each(|(piece, at)| drop(read_at(&memory, piece, at)));
             let places = self.forms.iter().flat_map(|(name, form)| {
                 places_of(&form[..16], &bytes).into_iter().map(move |place| (name, place))
             });
@@ -109,6 +107,7 @@ fn prove(address: &str, leaf: &Leaf) {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: /proc")]
 fn a_node_keeps_nothing_of_a_witness_when_its_task_is_completed() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);
@@ -120,6 +119,7 @@ fn a_node_keeps_nothing_of_a_witness_when_its_task_is_completed() {
 /// The buffers of an open connection keep the last messages until later ones overwrite them. So
 /// each process is checked after the processes that it talked to have ended.
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: /proc")]
 fn gateway_and_coordinator_keep_nothing_of_a_witness_when_their_connections_are_closed() {
     let lab = Lab::new();
     let places = lab.places(1, "data");
@@ -140,6 +140,7 @@ fn gateway_and_coordinator_keep_nothing_of_a_witness_when_their_connections_are_
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: /proc")]
 fn the_search_finds_a_leaf_that_is_there() {
     let found = Leaf::new().found_in(std::process::id());
     for form in ["text", "bytes", "reversed"] {

@@ -18,7 +18,7 @@ fn sigterm_ends_the_node_in_order_and_the_next_start_finishes_what_was_open() {
             answer.body["task_id"].as_str().unwrap().to_owned()
         })
         .collect();
-    node.signal("TERM");
+    node.ask_to_stop();
     let status = node.wait(Duration::from_secs(20));
     assert_eq!(status.code(), Some(0), "it said:\n{}", node.said());
 
@@ -35,8 +35,8 @@ fn sigterm_ends_the_node_in_order_and_the_next_start_finishes_what_was_open() {
 }
 
 /// The log may be on a full disk, or go to a process that has ended.
-#[cfg(target_os = "linux")]
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: /dev/full")]
 fn a_node_whose_log_cannot_be_written_serves_on() {
     let folder = tempfile::tempdir().unwrap();
     let port = free_port();
@@ -106,7 +106,7 @@ fn a_node_that_drains_is_not_ready_takes_nothing_and_answers_who_waits() {
         let task = client.get(&format!("/api/v1/tasks/{task}")).unwrap();
         (task.body["status"] == "in_progress").then_some(())
     });
-    node.signal("TERM");
+    node.ask_to_stop();
     poll_until("the node to say that it is not ready", || match client.get("/readyz") {
         Ok(answer) => (answer.status == 503).then_some(()),
         Err(error) => panic!("it ended before it was seen to drain: {error}"),

@@ -1,9 +1,9 @@
 //! The signals that a closed terminal, an operator or a log rotator sends end no role.
 
 use crate::roles::{ROLES, RoleFixture};
+use crate::support::system::open_pipe;
 use crate::support::{Process, poll_until, succeeded};
 use std::io::Write as _;
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::process::Command;
 
 fn until_ignored(process: &mut Process, signal: &str) {
@@ -15,6 +15,7 @@ fn until_ignored(process: &mut Process, signal: &str) {
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs Unix: SIGHUP")]
 fn every_role_logs_and_ignores_the_signals_for_reloading() {
     for role in ROLES {
         let fixture = RoleFixture::new();
@@ -31,6 +32,7 @@ fn every_role_logs_and_ignores_the_signals_for_reloading() {
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs Unix: SIGHUP")]
 fn sighup_ends_no_process_that_still_reads_its_configuration() {
     let fixture = RoleFixture::new();
     let file = fixture.folder.path().join("config.yaml");
@@ -39,9 +41,7 @@ fn sighup_ends_no_process_that_still_reads_its_configuration() {
     let log = fixture.folder.path().join("log");
     let mut process = Process::start(command.arg("--config").arg(&file), &log);
     // A named pipe can be opened in this way only while it has a reader.
-    let mut pipe = poll_until("the process to open the file", || {
-        std::fs::File::options().write(true).custom_flags(libc::O_NONBLOCK).open(&file).ok()
-    });
+    let mut pipe = poll_until("the process to open the file", || open_pipe(&file).ok());
     process.signal("HUP");
     pipe.write_all(b"log:\n  level: info\n").unwrap();
     drop(pipe);

@@ -1,12 +1,11 @@
 //! A reader of the log that stalls blocks no role: not its start, its requests or its exit.
 
 use crate::roles::{ROLES, RoleFixture};
-use crate::support::{LIMIT, Process, metric, poll_for, succeeded};
+use crate::support::system::{ask_to_stop, full_socket};
+use crate::support::{LIMIT, Process, metric, poll_for};
 use serde_json::Value;
-use std::io::{BufRead as _, BufReader, Write as _};
+use std::io::{BufRead as _, BufReader, Read};
 use std::net::TcpListener;
-use std::os::fd::OwnedFd;
-use std::os::unix::net::UnixStream;
 use std::process::{Child, Command};
 use std::time::Duration;
 
@@ -15,21 +14,17 @@ const WAIT: Duration = Duration::from_secs(60);
 /// A process whose standard error is a full socket, as with a stalled journald.
 struct Stalled {
     child: Child,
-    reader: UnixStream,
+    reader: Box<dyn Read>,
 }
 
 impl Stalled {
     fn start(mut command: Command) -> Self {
-        let (reader, mut writer) = UnixStream::pair().unwrap();
-        writer.set_nonblocking(true).unwrap();
-        while writer.write(&[b'\n'; 4096]).is_ok() {}
-        writer.set_nonblocking(false).unwrap();
-        reader.set_read_timeout(Some(WAIT)).unwrap();
-        Self { child: command.stderr(OwnedFd::from(writer)).spawn().unwrap(), reader }
+        let (reader, writer) = full_socket();
+        Self { child: command.stderr(writer).spawn().unwrap(), reader }
     }
 
     fn terminate(&self) {
-        succeeded(&mut crate::support::process::kill("TERM", &self.child.id().to_string()));
+        ask_to_stop(self.child.id());
     }
 
     fn exit_code(&mut self) -> Option<i32> {
@@ -45,6 +40,7 @@ impl Drop for Stalled {
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs Unix: a socket as the log")]
 fn every_role_starts_serves_and_stops_while_its_log_is_not_read() {
     let mut all = ROLES.map(|role| {
         let fixture = RoleFixture::new();
@@ -61,6 +57,7 @@ fn every_role_starts_serves_and_stops_while_its_log_is_not_read() {
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs Unix: a socket as the log")]
 fn a_fatal_error_follows_the_log_and_ends_the_process_even_if_it_is_not_read() {
     let (read, unread) = (RoleFixture::new(), RoleFixture::new());
     let _taken =
@@ -75,6 +72,7 @@ fn a_fatal_error_follows_the_log_and_ends_the_process_even_if_it_is_not_read() {
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs Unix: a socket as the log")]
 fn what_a_stalled_reader_and_a_stalled_collector_miss_is_counted_and_the_gaps_are_marked() {
     let fixture = RoleFixture::new();
     let mut command = fixture.command("dev");
@@ -103,7 +101,7 @@ fn what_a_stalled_reader_and_a_stalled_collector_miss_is_counted_and_the_gaps_ar
 
     // Every request is in the audit log, or in one of its gaps.
     let (mut written, mut marked, mut marked_in_all) = (0, 0, 0);
-    let mut lines = BufReader::new(&process.reader).lines();
+    let mut lines = BufReader::new(&mut process.reader).lines();
     while written + marked < sent {
         let line = lines.next().unwrap().unwrap();
         // The other lines are the greeting, and what has filled the socket.

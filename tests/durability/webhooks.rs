@@ -7,6 +7,7 @@ mod https;
 use self::https::HttpsServer;
 use crate::support::http::Seen;
 use crate::support::lab::{Entrance, Lab, submit_to_leader};
+use crate::support::system::read_locked;
 use crate::support::{Client, DevNode, Response, occurs_in, poll_until};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -130,7 +131,7 @@ fn a_message_is_sent_again_until_the_receiver_accepts_it() {
     let again = format!("{webhook}/deliveries/{}/redeliver", noted["message_id"].as_str().unwrap());
     assert_eq!(post(&node.client, &again).status, 202);
     assert_eq!(receiver.received(4)[3].header("webhook-id"), noted["message_id"].as_str());
-    let stored = std::fs::read(folder.path().join("raft/raft.redb")).unwrap();
+    let stored = read_locked(&folder.path().join("raft/raft.redb")).unwrap();
     let key = STANDARD.decode(secret.strip_prefix("whsec_").unwrap()).unwrap();
     assert!(!occurs_in(&key, &stored), "the secret is in the log");
 }

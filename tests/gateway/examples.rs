@@ -1,6 +1,7 @@
 //! The files of `config/prod/` as running processes, and the commands that read a node's
 //! configuration.
 
+use crate::support::system::{chown, set_mode};
 use crate::support::{Process, free_port, poll_until, said, said_with, succeeded, zkpnet};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -61,7 +62,8 @@ impl ExampleConfigs {
     }
 
     fn here(&self, text: &str) -> String {
-        text.replace("/etc/zkp", self.folder.path().to_str().unwrap())
+        // In quoted YAML, a backslash begins an escape.
+        text.replace("/etc/zkp", &self.folder.path().to_str().unwrap().replace('\\', "/"))
     }
 
     fn command(&self, line: &str) -> Command {
@@ -131,7 +133,9 @@ fn the_examples_prove_over_tls_and_commands_need_only_a_configuration() {
     submit.env("ZKPNET_API_KEY", key).env("ZKPNET_SERVER", "http://127.0.0.1:9");
     assert!(succeeded(&mut submit).contains("completed"));
     assert!(said_with(1, &examples.run("task list --config gateway.yaml")).contains("401"));
-    assert_eq!(examples.back_up(&[]), 1);
+    if cfg!(target_os = "linux") {
+        assert_eq!(examples.back_up(&[]), 1);
+    }
 
     // The exit code of `doctor` also depends on this machine's disk.
     let found = said(&examples.run("doctor --config coordinator.yaml"));
@@ -156,7 +160,9 @@ fn plain_coordinators_are_backed_up_and_examined_behind_a_gateway_with_https() {
         [examples.start("coordinator", &HTTPS), examples.start("gateway", &["GATEWAY__CA_FILE"])];
     examples.until(&format!("healthcheck --ready --server https://127.0.0.1:{}", examples.gateway));
     examples.until(&format!("cluster wait --healthy --server 127.0.0.1:{}", examples.coordinator));
-    assert_eq!(examples.back_up(&HTTPS), 1);
+    if cfg!(target_os = "linux") {
+        assert_eq!(examples.back_up(&HTTPS), 1);
+    }
     let found = said(&examples.run("doctor --config gateway.yaml --token-file token"));
     assert!(found.contains("coordinator-1 and this machine agree"), "{found}");
     assert!(!found.contains("open its HTTP port"), "{found}");
@@ -178,17 +184,16 @@ fn a_node_and_both_checks_warn_of_an_unencrypted_link_and_go_on() {
     poll_until("the warning in the log", || gateway.said().contains(warning).then_some(()));
 }
 
-#[cfg(target_os = "linux")]
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: the service's user")]
 fn root_is_told_which_files_the_services_user_cannot_read() {
-    use std::os::unix::fs::{PermissionsExt as _, chown};
     const SERVICE: Option<u32> = Some(54_321);
     // TMPDIR may be a folder that no other user can enter.
     let examples = ExampleConfigs::within(tempfile::tempdir_in("/tmp").unwrap());
     fs::create_dir(examples.path("data-of-worker")).unwrap();
     let is_root = chown(examples.path("data-of-worker"), SERVICE, SERVICE).is_ok();
     let allow = |name: &str, mode| {
-        fs::set_permissions(examples.path(name), fs::Permissions::from_mode(mode)).unwrap();
+        set_mode(examples.path(name), mode);
     };
     for name in [".", "tls", "tls/ca.pem", "tls/worker.pem", "worker.yaml"] {
         allow(name, 0o755);

@@ -8,6 +8,7 @@ use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 use serde_json::json;
+use std::io::ErrorKind::{TimedOut, WouldBlock};
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
@@ -78,7 +79,7 @@ fn plain(addr: SocketAddr, bytes: &[u8]) -> Vec<u8> {
     stream.write_all(bytes).unwrap();
     let mut text = Vec::new();
     match stream.read_to_end(&mut text) {
-        Err(error) if error.kind() == std::io::ErrorKind::WouldBlock => panic!("it hangs"),
+        Err(error) if matches!(error.kind(), WouldBlock | TimedOut) => panic!("it hangs"),
         _ => text,
     }
 }
@@ -175,7 +176,7 @@ fn silent_clients_lose_their_connections_to_others() {
     let mut first = silent.remove(0);
     first.set_read_timeout(Some(crate::support::LIMIT)).unwrap();
     let read = first.read(&mut [0]);
-    let hangs = read.as_ref().is_err_and(|e| e.kind() == std::io::ErrorKind::WouldBlock);
+    let hangs = read.as_ref().is_err_and(|e| matches!(e.kind(), WouldBlock | TimedOut));
     assert!(!hangs && !read.is_ok_and(|read| read > 0), "the oldest connection is still open");
 }
 

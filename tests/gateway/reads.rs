@@ -51,6 +51,7 @@ fn a_read_that_one_coordinator_cannot_answer_is_answered_by_another() {
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs Unix: connections that are refused at once")]
 fn a_coordinator_that_is_gone_costs_a_read_nothing_that_is_seen() {
     assert_can_be_within(Duration::from_secs(2), || {
         let good = Fake::start(true, |_| task("completed"));

@@ -134,7 +134,7 @@ fn a_command_whose_wait_fails_tells_the_id() {
     let line = format!("task retry 1 --wait 5m --server {}", server.addr);
     let mut waiting = Process::start(zkpnet().args(line.split(' ')), log.path());
     server.wait_for(2);
-    waiting.signal("TERM");
+    waiting.ask_to_stop();
     assert_eq!(waiting.wait(LIMIT).code(), Some(143));
     assert!(waiting.said().contains(TASK));
 }
@@ -165,7 +165,9 @@ fn a_waiting_command_follows_its_token_file_and_reads_a_pipe_once() {
         if read == 0 { problem(401, "unauthorized") } else { task("completed") }
     });
     let line = "task retry 1 --wait 1m --token-file";
-    said_with(0, &command(&server, &format!("{line} {}", file.display())));
+    let mut named = zkpnet();
+    named.args(line.split(' ')).arg(&file).args(["--server", &server.addr.to_string()]);
+    said_with(0, &named.output().unwrap());
     assert_eq!(server.seen()[2].header("authorization"), Some("Bearer new"));
     let mut piped = zkpnet();
     piped.args(line.split(' ')).args(["-", "--server", &server.addr.to_string()]);

@@ -1,16 +1,15 @@
 //! A Kubernetes of one node with an empty namespace, and an operator's folder with a release.
 
 use crate::acceptance::{Service, age_check};
-use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use serde_json::Value;
-use std::fs::{self, File};
+use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
-use std::os::fd::AsFd as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+use zkpnet_test_support::system::enter_network_of;
 use zkpnet_test_support::{
     manual_blocks, poll_every, repository, said, said_with, succeeded, without_settings, zkpnet,
 };
@@ -69,8 +68,7 @@ impl KubeCluster {
         BufReader::new(node.stdout.as_mut().unwrap()).read_line(&mut line).unwrap();
         succeeded(Command::new("docker").arg("rmi").args(images));
         let process = line.trim().strip_prefix("ready ").expect("the node has not started");
-        let network = File::open(format!("/proc/{process}/ns/net")).unwrap();
-        move_into_link_name_space(network.as_fd(), Some(LinkNameSpaceType::Network)).unwrap();
+        enter_network_of(process);
         let cluster = Self { node, folder, began: Instant::now(), _turn };
         cluster.run(
             r#"kubectl apply -f "$TREE/config/kubernetes/namespace.yaml"

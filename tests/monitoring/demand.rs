@@ -46,6 +46,7 @@ fn every_member_reports_tasks_that_expire_without_a_worker_until_they_cease() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
 fn a_worker_that_is_stuck_or_lacks_the_program_serves_no_task() {
     let monitored = MonitoredNode::start(&[("ZKPNET_CLUSTER__WORKER_WAIT", "3s".into())]);
     let (lab, client) = (&monitored.lab, monitored.client());

@@ -2,6 +2,7 @@
 
 use crate::files::path;
 use crate::support::lab::{Entrance, Lab, Place, proved, submit_until_taken};
+use crate::support::programs::digest;
 use crate::support::{
     Client, Process, Response, metric, poll_until, said, said_with, succeeded, zkpnet,
 };
@@ -325,10 +326,9 @@ fn unusable_files_show_on_every_member_and_take_no_node_out_of_service() {
 fn a_required_file_that_cannot_be_fetched_is_reported() {
     let monitored = MonitoredNode::start(&[]);
     monitored.add_circuit("token");
-    let generator = fs::read(path(AGE_CHECK).join("own.wasm")).unwrap();
-    let found = succeeded(Command::new("find").arg(&monitored.places[0].data).args(["-type", "f"]));
-    let file = found.lines().find(|it| fs::read(it).is_ok_and(|it| it == generator)).unwrap();
-    fs::rename(file, monitored.lab.path("aside")).unwrap();
+    let generator = digest(&path(AGE_CHECK).join("own.wasm"));
+    let file = monitored.places[0].data.join("keys/circuits").join(generator);
+    fs::rename(&file, monitored.lab.path("aside")).unwrap();
     degraded_but_ready(&monitored.client(), "files_missing", WARNING);
     fs::rename(monitored.lab.path("aside"), file).unwrap();
     until_healthy(&monitored.client());

@@ -130,6 +130,7 @@ fn the_leader_keeps_no_more_after_ten_times_as_many_archived_tasks() {
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs Unix: bash")]
 fn the_manual_turns_off_an_archive_that_is_gone_and_its_waiting_tasks_stay() {
     let lab = Lab::new();
     let places = lab.places(1, "data");

@@ -3,21 +3,17 @@
 use crate::deployment::{Deployment, PLAN};
 use crate::support::poll_until;
 use crate::support::process::Process;
+use crate::support::system::mode;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
-use std::path::Path;
-
-fn mode(path: &Path) -> u32 {
-    path.metadata().unwrap().permissions().mode() & 0o777
-}
 
 fn changed(old: &BTreeMap<String, String>, new: &BTreeMap<String, String>) -> Vec<String> {
     new.keys().filter(|name| old.get(*name) != new.get(*name)).cloned().collect()
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: host setup")]
 fn a_host_gets_only_the_secrets_of_its_roles() {
     let deployment = Deployment::planned();
     let has = |host: &str, secret: &str| {
@@ -30,9 +26,9 @@ fn a_host_gets_only_the_secrets_of_its_roles() {
     }
     assert!(!has("H2", "hosts/H1/coordinator-key.pem") && !has("H1", "hosts/H4/worker-key.pem"));
     assert!(!has("H1", "ca-key.pem") && !has("H4", "ca-key.pem"));
-    assert_eq!(mode(&deployment.path("cluster")), 0o700);
+    assert_eq!(mode(deployment.path("cluster")), 0o700);
     for name in deployment.files("cluster").keys() {
-        assert_eq!(mode(&deployment.path("cluster").join(name)), 0o600, "{name}");
+        assert_eq!(mode(deployment.path("cluster").join(name)), 0o600, "{name}");
     }
     deployment.install("H4");
     let names: Vec<String> = deployment.files("H4/etc/zkp").into_keys().collect();
@@ -41,10 +37,11 @@ fn a_host_gets_only_the_secrets_of_its_roles() {
         "gateway.yaml installed.json tls/ca.pem tls/gateway-key.pem tls/gateway.pem \
          tls/worker-https-key.pem tls/worker-https.pem tls/worker-key.pem tls/worker.pem worker.yaml"
     );
-    assert!(names.iter().all(|name| mode(&deployment.path("H4/etc/zkp").join(name)) == 0o640));
+    assert!(names.iter().all(|name| mode(deployment.path("H4/etc/zkp").join(name)) == 0o640));
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: host setup")]
 fn repeating_changes_nothing_and_a_later_worker_changes_no_other_bundle() {
     let deployment = Deployment::planned();
     deployment.install("H1");
@@ -66,6 +63,7 @@ fn repeating_changes_nothing_and_a_later_worker_changes_no_other_bundle() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: host setup")]
 fn a_renewal_replaces_the_certificate_alone_and_cannot_be_undone() {
     let deployment = Deployment::planned();
     deployment.install("H1");
@@ -79,6 +77,7 @@ fn a_renewal_replaces_the_certificate_alone_and_cannot_be_undone() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: host setup")]
 fn edits_and_replaced_secrets_stay() {
     let deployment = Deployment::planned();
     deployment.install("H1");
@@ -92,7 +91,7 @@ fn edits_and_replaced_secrets_stay() {
     let own = deployment.files("H1/etc/zkp");
     let said = deployment.install("H1");
     assert!(said.contains("data.key differs") && !said.contains("from-bundle"), "{said}");
-    assert_eq!(mode(&deployment.path("H1/etc/zkp/tls/coordinator-key.pem")), 0o640);
+    assert_eq!(mode(deployment.path("H1/etc/zkp/tls/coordinator-key.pem")), 0o640);
 
     deployment.run(0, "cluster init --renew --gateway H5 --out cluster");
     assert!(deployment.install("H1").contains("coordinator.yaml.from-bundle"));
@@ -112,6 +111,7 @@ fn edits_and_replaced_secrets_stay() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: host setup")]
 fn a_removed_host_loses_its_keys_and_one_coordinator_must_stay() {
     let deployment = Deployment::planned();
     let all = "cluster init --remove H1 --remove H2 --remove H3 --coordinator H5 --out cluster";
@@ -126,6 +126,7 @@ fn a_removed_host_loses_its_keys_and_one_coordinator_must_stay() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: host setup")]
 fn a_wrong_or_damaged_bundle_changes_nothing() {
     let deployment = Deployment::planned();
     deployment.install("H1");
@@ -167,6 +168,7 @@ fn a_wrong_or_damaged_bundle_changes_nothing() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: host setup")]
 fn hosts_are_names_or_addresses_of_either_family_and_may_have_all_roles() {
     let deployment = Deployment::new();
     let plan = "cluster init --coordinator [2001:DB8::0:1] --coordinator Two.Example. --coordinator \
@@ -207,6 +209,7 @@ fn voters(deployment: &Deployment) -> Vec<String> {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: host setup")]
 fn the_installed_cluster_proves_and_survives_a_lost_disk_and_a_replaced_host() {
     let deployment = Deployment::planned();
     let installed = |host: &str, role: &str| {

@@ -4,9 +4,9 @@ use crate::support::lab::{Entrance, Lab, Place, field, inspected, submit_until_t
 use crate::support::{LIMIT, poll_until, said_with, zkpnet};
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
-use std::os::fd::AsRawFd as _;
 use std::process::Stdio;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use tokio::net::TcpSocket;
 use zkpnet::raft::RestorePlan;
 
 /// Answers one request for a backup with `answer`, and returns the open connection.
@@ -100,18 +100,6 @@ const PRELOAD: [&str; 5] = [
     "merkle-poseidon-32",
 ];
 
-/// Sets the size of the socket's receive buffer.
-fn take_at_once(stream: &TcpStream, bytes: libc::c_int) {
-    let (value, length) =
-        (std::ptr::from_ref(&bytes).cast(), std::mem::size_of_val(&bytes) as libc::socklen_t);
-    // SAFETY: the socket is open, and the value is an int of the given length.
-    #[allow(unsafe_code)]
-    let done = unsafe {
-        libc::setsockopt(stream.as_raw_fd(), libc::SOL_SOCKET, libc::SO_RCVBUF, value, length)
-    };
-    assert_eq!(done, 0);
-}
-
 #[test]
 fn one_backup_is_taken_at_a_time_and_a_reader_who_stalls_loses_it() {
     let lab = Lab::new();
@@ -129,7 +117,7 @@ fn one_backup_is_taken_at_a_time_and_a_reader_who_stalls_loses_it() {
         (keyed == PRELOAD.len()).then_some(())
     });
     let mut stalled = TcpStream::connect(place.server().trim_start_matches("http://")).unwrap();
-    take_at_once(&stalled, 4096);
+    TcpSocket::from_std_stream(stalled.try_clone().unwrap()).set_recv_buffer_size(4096).unwrap();
     let request = format!(
         "GET /api/v1/cluster/backup HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer {}\r\n\r\n",
         token.trim()

@@ -261,6 +261,7 @@ fn an_input_that_is_gone_fails_the_backup_until_its_loss_is_accepted() {
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs Unix: bash")]
 fn the_cluster_is_not_healthy_while_an_input_is_gone() {
     let cluster = CircuitCluster::start(3);
     let [queued, kept] = [cluster.submit(), cluster.submit()];
@@ -325,6 +326,7 @@ fn unpack_50c829e(lab: &Lab, archive: &str, folder: &Path) -> Value {
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs Unix: tar")]
 fn an_incomplete_backup_of_50c829e_is_restored_with_the_list() {
     let lab = Lab::new();
     let expected = unpack_50c829e(&lab, "backup.tar.gz", &lab.path(""));
@@ -350,6 +352,7 @@ fn an_incomplete_backup_of_50c829e_is_restored_with_the_list() {
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs Unix: tar")]
 fn a_backup_of_a_stopped_50c829e_has_its_inputs_with_the_data_key_and_without() {
     let lab = Lab::new();
     unpack_50c829e(&lab, "coordinator.tar.gz", &lab.path("old"));

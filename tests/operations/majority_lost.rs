@@ -26,6 +26,7 @@ fn hashes(folder: &Path, into: &mut BTreeMap<PathBuf, blake3::Hash>) {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: host setup")]
 fn the_files_of_one_killed_coordinator_hold_every_task_that_it_had_to_confirm() {
     let hosts = Hosts::start();
     let mut tasks = hosts.submit();

@@ -9,6 +9,7 @@ fn leads(place: &Place) -> bool {
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs Unix: bash")]
 fn the_leader_moves_to_new_addresses_and_a_task_survives() {
     let lab = Lab::new();
     let places = lab.places(3, "data");

@@ -223,6 +223,7 @@ fn receives_a_signed_message(receiver: &TcpListener) {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: the address 127.0.27.1")]
 fn a_coordinators_folder_of_50c829e_is_opened_and_worked_on() {
     let lab = Lab::new();
     let place = RULES_4.old_folder(&lab);
@@ -234,6 +235,7 @@ fn a_coordinators_folder_of_50c829e_is_opened_and_worked_on() {
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs Unix: tar")]
 fn a_backup_of_50c829e_is_whole_and_is_restored() {
     let lab = Lab::new();
     let place = RULES_4.restored(&lab);
@@ -276,6 +278,7 @@ fn tasks_that_50c829e_archived_are_read_and_new_ones_join_them() {
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs Unix: tar")]
 fn a_folder_and_a_backup_of_6b15ca9_keep_checked_keys_prepared_points_and_tasks() {
     for open in [Release::old_folder, Release::restored] {
         let lab = Lab::new();

@@ -41,6 +41,7 @@ pub(crate) fn tar(args: &[&str], folder: &Path) {
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs Unix: tar")]
 fn a_coordinators_folder_of_0_1_0_is_opened_and_worked_on() {
     let lab = Lab::new();
     let place = lab.place("coordinator-1", "old");
@@ -79,6 +80,7 @@ fn a_coordinators_folder_of_0_1_0_is_opened_and_worked_on() {
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs Unix: tar")]
 fn a_backup_of_0_1_0_is_whole_and_is_restored() {
     let lab = Lab::new();
     let file = fixture().join("cluster.zkpbak");

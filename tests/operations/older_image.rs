@@ -75,6 +75,7 @@ fn recover(majority_stops: bool) {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: host setup")]
 fn one_coordinator_stops_and_the_manual_saves_the_tasks_of_both_sides() {
     recover(false);
 }

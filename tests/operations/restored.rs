@@ -4,6 +4,7 @@ use crate::support::lab::{
     Entrance, Lab, Load, Place, field, inspected, proved, submit, submit_to_leader,
     submit_until_taken,
 };
+use crate::support::system::assert_private;
 use crate::support::{Process, poll_until, said_with, zkpnet};
 
 #[test]
@@ -38,10 +39,7 @@ fn a_backup_under_load_is_restored_into_a_new_cluster_of_one_that_grows_to_three
     assert!(beyond.len() > before.len(), "nothing was taken while the backup was");
     let verified = zkpnet().args(["cluster", "backup", "verify"]).arg(&file).output().unwrap();
     assert!(said_with(0, &verified).starts_with("the backup is whole"));
-    assert_eq!(
-        std::os::unix::fs::PermissionsExt::mode(&file.metadata().unwrap().permissions()) & 0o777,
-        0o600
-    );
+    assert_private(&file);
     // All disks are lost.
     worker.kill();
     processes.into_iter().for_each(Process::kill);

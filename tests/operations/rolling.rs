@@ -74,7 +74,9 @@ fn run_documented_script(
     }
     let mut bash = Command::new("bash");
     bash.args(["-c", &format!("{MACHINES}\n{script}")]).current_dir(lab.path("."));
-    bash.env("ZKPNET", zkpnet().get_program()).env("WAIT", wait);
+    bash.env("ZKPNET", zkpnet().get_program())
+        .env("WAIT", wait)
+        .env("XDG_CONFIG_HOME", lab.path(""));
     let running = std::thread::spawn(move || bash.output().unwrap());
     poll_until("the script to end", || {
         if let Ok(host) = std::fs::read_to_string(lab.path("asked")) {
@@ -87,6 +89,7 @@ fn run_documented_script(
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs Unix: bash")]
 fn the_documented_upgrade_restarts_all_and_leaves_a_healthy_cluster() {
     let lab = Lab::new();
     let (places, processes) = cluster(&lab);
@@ -104,6 +107,7 @@ fn the_documented_upgrade_restarts_all_and_leaves_a_healthy_cluster() {
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs Unix: bash")]
 fn the_documented_upgrade_ends_at_the_first_coordinator_that_does_not_stay_up() {
     let lab = Lab::new();
     let (places, processes) = cluster(&lab);

@@ -11,7 +11,7 @@ use std::process::{Command, Output};
 fn backup(lab: &Lab, args: &str) -> Command {
     let mut command = zkpnet();
     command.args(["cluster", "backup"]).args(args.split(' '));
-    command.current_dir(lab.path("")).env("TMPDIR", lab.path(""));
+    command.current_dir(lab.path("")).env("TMPDIR", lab.path("")).env("TMP", lab.path(""));
     command
 }
 
@@ -65,7 +65,9 @@ fn a_stream_leaves_no_file_and_fails_if_it_is_cut_damaged_or_unread() {
         }
     }
     said_with(3, &stream_from_mock(&lab, whole.len(), cut));
-    let terminal = File::options().write(true).open("/dev/ptmx").unwrap();
-    let refused = backup(&lab, "--out - --from-data-dir data-1/raft").stdout(terminal).output();
-    assert!(said_with(2, &refused.unwrap()).contains("is a terminal"));
+    if cfg!(target_os = "linux") {
+        let terminal = File::options().write(true).open("/dev/ptmx").unwrap();
+        let refused = backup(&lab, "--out - --from-data-dir data-1/raft").stdout(terminal).output();
+        assert!(said_with(2, &refused.unwrap()).contains("is a terminal"));
+    }
 }

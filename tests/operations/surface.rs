@@ -361,6 +361,7 @@ fn a_lost_field_and_a_lost_route_are_noticed() {
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs Unix: cc")]
 fn a_changed_header_a_lost_node_type_and_a_lost_chart_value_are_noticed() {
     let folder = tempfile::tempdir().unwrap();
     let with = |old: &str, new: &str| {

@@ -1,6 +1,5 @@
 //! A node in a process of its own that is killed in the middle of its work, or runs out of disk
 //! space. Everything that it acknowledged must be in its files.
-#![cfg(unix)]
 
 use crate::support::{assert_input, config, has_task, register, start_single, submit};
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -135,6 +134,7 @@ async fn no_acknowledged_task_is_lost_when_the_process_is_killed() {
 }
 
 #[tokio::test]
+#[cfg_attr(windows, ignore = "needs Unix: ulimit")]
 async fn a_full_disk_stops_the_node_with_an_error_and_takes_nothing_that_was_acknowledged() {
     let directory = tempfile::tempdir().unwrap();
     // A limit on the size of files simulates the full disk. With signal 25 (SIGXFSZ) ignored, the

@@ -156,6 +156,7 @@ async fn what_is_urgent_does_not_wait_behind_a_slow_snapshot() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[cfg_attr(windows, ignore = "needs Unix: connections that are refused at once")]
 async fn a_peer_that_is_down_is_told_at_once_and_found_when_it_is_back() {
     let (one, two) = (lone(1, plain("127.0.0.1:0")).await, lone(2, plain("127.0.0.1:0")).await);
     one.ask(&two).await.unwrap();

@@ -1,6 +1,5 @@
 //! After a failed fsync the page cache may hold data that is not on the disk. A node that starts
 //! reads the disk.
-#![cfg(target_os = "linux")]
 
 use crate::support::{config, register, start_single, submit};
 use zkpnet::raft::{NodeId, StoreIdentity};
@@ -13,6 +12,7 @@ fn read_from_disk() -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: /proc")]
 async fn the_files_are_read_from_the_disk_at_the_start() {
     // The usual folder for temporary files may be in memory, without a disk to read from.
     let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();

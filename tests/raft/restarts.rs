@@ -12,6 +12,7 @@ use zkpnet::raft::{
     AddressError, InProcessNetwork, Member, NodeId, PeerEndpoint, PeerReply, PeerRequest,
     PeerTransport, RaftConfig, RaftService, Role, TransportError,
 };
+use zkpnet_test_support::system::read_locked;
 
 /// Copies a folder as a crash at this moment would leave it.
 pub(crate) fn crash_copy(from: &Path) -> TempDir {
@@ -28,7 +29,8 @@ fn copy_folder(from: &Path, to: &Path) {
         if kind.is_dir() {
             copy_folder(&entry.path(), &to.join(entry.file_name()));
         } else if kind.is_file() {
-            std::fs::copy(entry.path(), to.join(entry.file_name())).unwrap();
+            let content = read_locked(&entry.path()).unwrap();
+            std::fs::write(to.join(entry.file_name()), content).unwrap();
         }
     }
 }

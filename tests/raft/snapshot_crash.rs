@@ -1,6 +1,5 @@
 //! A node ends while it installs a snapshot. The test stops the installation where it copies the
 //! received data: the copy's name belongs to a named pipe, which the test reads.
-#![cfg(unix)]
 
 use crate::restarts::crash_copy;
 use crate::support::{Cluster, config, poll_until, register, submit};
@@ -20,6 +19,7 @@ fn keep_little(config: &mut RaftConfig) {
 const INPUT_BYTES: usize = 12_000;
 
 #[tokio::test(flavor = "multi_thread")]
+#[cfg_attr(windows, ignore = "needs Unix: mkfifo")]
 async fn a_node_that_ends_while_it_installs_a_snapshot_starts_again() {
     let mut cluster = Cluster::start(3, keep_little).await;
     let leader = cluster.leader().await;

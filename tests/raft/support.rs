@@ -72,6 +72,7 @@ pub(crate) fn input(number: u64, bytes: usize) -> Vec<u8> {
 
 /// Short timeouts, so that elections do not slow the tests down. A loaded machine still meets them.
 pub(crate) fn config(node: NodeId, directory: &Path) -> RaftConfig {
+    zkpnet_test_support::system::allow_open_files();
     RaftConfig {
         heartbeat: Duration::from_millis(60),
         election_timeout_min: Duration::from_millis(300),

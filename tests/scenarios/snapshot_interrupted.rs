@@ -6,6 +6,7 @@ use crate::support::shim::Setting;
 use crate::support::{Cluster, Load, Plan, checks, poll_past, poll_until, rounds};
 use rand_core::SeedableRng as _;
 use std::time::Duration;
+use zkpnet_test_support::system::fatal_signal;
 
 /// The number of entries that a leader keeps for lagging followers, whatever its snapshots cover.
 const ENTRIES_KEPT: u64 = 2_000;
@@ -39,9 +40,8 @@ fn a_follower_that_dies_anywhere_in_a_snapshot_starts_again() {
         cluster.start_host(&away);
         let has_died = poll_until("the follower to die or to catch up", || {
             if let Some(status) = cluster.process(&away).ended() {
-                use std::os::unix::process::ExitStatusExt as _;
                 assert_eq!(
-                    status.signal(),
+                    fatal_signal(status),
                     Some(9),
                     "{away} ended by itself after {deaths} deaths"
                 );

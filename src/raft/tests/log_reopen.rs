@@ -7,6 +7,7 @@ use crate::types::{ClusterId, Entry, NodeId, StartError, StoreError};
 use openraft::storage::RaftLogStorage as _;
 use openraft::{RaftLogReader as _, Vote};
 use zkpnet_base::codec;
+use zkpnet_test_support::system::read_locked;
 
 async fn all(log: &mut LogStore) -> Vec<Vec<u8>> {
     let found = log.try_get_log_entries(..).await.unwrap();
@@ -31,7 +32,7 @@ async fn acknowledged_entries_and_votes_survive_a_crash() {
     assert_eq!(log.read_vote().await.unwrap(), Some(Vote::new(7, NODE)));
     assert_eq!(log.get_log_state().await.unwrap().last_log_id, Some(log_id(1, 9)));
     // The cluster's documents read the term with `strings raft.redb | grep term`.
-    let bytes = std::fs::read(directory.path().join("raft.redb")).unwrap();
+    let bytes = read_locked(&directory.path().join("raft.redb")).unwrap();
     let words = b"term 7, voted for node ";
     assert!(
         bytes.windows(words.len()).any(|window| window == words),

@@ -11,6 +11,7 @@ use zkpnet_ledger::{
     CacheUse, Circuit, CircuitId, Command, Digest, Ledger, NewTask, Priority, Record, TaskId,
     TenantId, UnixMillis,
 };
+use zkpnet_test_support::system::read_locked;
 
 pub(super) const NODE: NodeId = NodeId(1);
 pub(super) const SNAPSHOT_BYTES_MAX: u64 = 64 << 20;
@@ -137,7 +138,7 @@ fn copy_directory(from: &Path, to: &Path) {
         if entry.file_type().unwrap().is_dir() {
             copy_directory(&entry.path(), &target);
         } else {
-            std::fs::copy(entry.path(), target).unwrap();
+            std::fs::write(target, read_locked(&entry.path()).unwrap()).unwrap();
         }
     }
 }

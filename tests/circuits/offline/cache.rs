@@ -1,15 +1,17 @@
 //! The commands keep compiled generators in the user's cache folder.
 
 use super::Folder;
-use std::fs::{self, File, Permissions};
-use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
+use std::fs;
 use std::path::PathBuf;
 use zkpnet_test_support::said_with;
+use zkpnet_test_support::system::{is_kept, set_mode};
 
 /// Runs a command, with only these variables to find the cache. Each names a path in the folder.
 fn run(folder: &Folder, line: &str, variables: &[(&str, &str)]) {
     let mut command = folder.command(line);
-    command.env_remove("ZKPNET_NO_CACHE").env_remove("HOME").env_remove("XDG_CACHE_HOME");
+    for name in ["ZKPNET_NO_CACHE", "XDG_CACHE_HOME", "LOCALAPPDATA", "HOME"] {
+        command.env_remove(name);
+    }
     command.envs(variables.iter().map(|(name, path)| (name, folder.path(path))));
     assert_eq!(said_with(0, &command.output().unwrap()).trim(), "");
 }
@@ -24,24 +26,25 @@ fn both_commands_share_an_entry_and_replace_a_damaged_one() {
     let (folder, home) = (Folder::with_circuit("bn128"), [("HOME", "")]);
     run(&folder, "wtns calculate", &home);
     let [entry] = entries(&folder, ".cache/zkpnet").try_into().unwrap();
-    let is_kept = || {
-        // While the file is open, no other one gets its number.
-        let before = File::open(&entry).unwrap();
-        run(&folder, "groth16 fullprove input.json circuit.wasm circuit_final.zkey", &home);
-        fs::metadata(&entry).unwrap().ino() == before.metadata().unwrap().ino()
-    };
-    assert!(is_kept());
+    let prove =
+        || run(&folder, "groth16 fullprove input.json circuit.wasm circuit_final.zkey", &home);
+    assert!(is_kept(&entry, prove));
     fs::write(&entry, [0; 4096]).unwrap();
-    assert!(!is_kept());
+    assert!(!is_kept(&entry, prove));
     run(&folder, "wtns calculate", &[home[0], ("XDG_CACHE_HOME", "other")]);
     assert_eq!(entries(&folder, "other/zkpnet").len(), 1);
+    if cfg!(windows) {
+        run(&folder, "wtns calculate", &[home[0], ("LOCALAPPDATA", "local")]);
+        assert_eq!(entries(&folder, "local/zkpnet").len(), 1);
+    }
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs Unix: file modes")]
 fn commands_work_without_a_cache() {
     let folder = Folder::with_circuit("bn128");
     fs::create_dir(folder.path("zkpnet")).unwrap();
-    fs::set_permissions(folder.path("zkpnet"), Permissions::from_mode(0o777)).unwrap();
+    set_mode(folder.path("zkpnet"), 0o777);
     run(&folder, "wtns calculate", &[]);
     for variable in [("HOME", "missing"), ("XDG_CACHE_HOME", "input.json"), ("XDG_CACHE_HOME", "")]
     {

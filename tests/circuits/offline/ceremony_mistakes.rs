@@ -98,6 +98,7 @@ fn powers_that_do_not_suit_the_key_are_refused_before_any_upload() {
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs Unix: a sparse file")]
 fn a_file_of_100_gb_is_refused_for_its_headers() {
     let folder = with_powers();
     folder.copy(&fixture("bls12381.r1cs"), "other.r1cs");
@@ -141,6 +142,7 @@ fn default_names_and_aliases_lead_to_a_verified_key_and_entropy_is_kept_nowhere(
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: files without a name")]
 fn a_killed_step_has_shown_its_progress_and_leaves_all_files_as_they_were() {
     let folder = Folder::new();
     folder.ends(0, "powersoftau new bn128 4 old.ptau");
@@ -157,6 +159,7 @@ fn a_killed_step_has_shown_its_progress_and_leaves_all_files_as_they_were() {
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs Unix: ulimit")]
 fn a_step_that_cannot_write_its_file_leaves_none() {
     let folder = Folder::new();
     folder.ends(0, "powersoftau new bn128 6 old.ptau");

@@ -3,8 +3,8 @@
 use super::ceremony::fixture;
 use super::{Folder, json_in};
 use crate::{CURVES, age_check, fixtures};
-use std::os::unix::fs::PermissionsExt as _;
 use zkpnet_test_support::programs::digest;
+use zkpnet_test_support::system::assert_private;
 
 #[test]
 fn the_contents_of_files_are_shown_as_by_snarkjs() {
@@ -27,9 +27,10 @@ fn the_contents_of_files_are_shown_as_by_snarkjs() {
         }
         folder.write("printed", folder.ends(0, "r1cs print"));
         assert_eq!(expected[curve]["printed"], digest(&folder.path("printed")));
-        let mode = folder.path("witness.json").metadata().unwrap().permissions().mode();
-        assert_eq!(mode & 0o777, 0o600);
-        assert_eq!(folder.ends(0, "wej good.wtns /dev/stdout"), folder.text("witness.json"));
+        assert_private(&folder.path("witness.json"));
+        if cfg!(unix) {
+            assert_eq!(folder.ends(0, "wej good.wtns /dev/stdout"), folder.text("witness.json"));
+        }
     }
 }
 

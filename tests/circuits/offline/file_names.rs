@@ -3,15 +3,13 @@
 use super::Folder;
 use super::ceremony_mistakes::files_in;
 use std::fs::File;
-use std::os::unix::fs::symlink;
+use zkpnet_test_support::system::symlink;
 use zkpnet_test_support::{DevNode, said, said_with};
 
 #[test]
 fn an_output_replaces_no_input_and_no_other_output() {
-    let (folder, other) = (Folder::with_circuit("bn128"), Folder::new());
-    symlink("input.json", folder.path("soft")).unwrap();
+    let folder = Folder::with_circuit("bn128");
     std::fs::hard_link(folder.path("input.json"), folder.path("hard")).unwrap();
-    symlink(folder.path(""), other.path("link")).unwrap();
     folder.write("a.circom", "// A circuit.");
     folder.write("graph.bin", "wtns.graph.001");
     let before = files_in(&folder);
@@ -19,14 +17,11 @@ fn an_output_replaces_no_input_and_no_other_output() {
     let prove = "g16f input.json none.wasm none.zkey new.json";
     for (command, output, cause) in [
         (prove, "./input.json", "it is the input input.json"),
-        (prove, "soft", "it is the input input.json"),
         (prove, "hard", "it is the input input.json"),
         (prove, "input.json/", "it is a folder"),
         (prove, "./new.json", "a file each"),
-        (prove, other.path("link/new.json").to_str().unwrap(), "a file each"),
         (prove, "circuit.wasm", "is a .wasm file"),
         ("g16p none.zkey good.wtns", "good.wtns", "is a .wtns file"),
-        ("wc none.wasm soft", "input.json", "it is the input soft"),
         ("wd none.wasm input.json", "graph.bin", "is a .graph file"),
         ("wej good.wtns", "good.wtns", "is a .wtns file"),
         ("rej circuit.r1cs", "circuit.r1cs", "is a .r1cs file"),
@@ -38,6 +33,20 @@ fn an_output_replaces_no_input_and_no_other_output() {
     let mut redirected = folder.command("wc circuit.wasm - input.json");
     redirected.stdin(File::open(folder.path("input.json")).unwrap());
     assert!(said_with(1, &redirected.output().unwrap()).contains("it is the input -"));
+    assert!(files_in(&folder) == before);
+}
+
+#[test]
+#[cfg_attr(windows, ignore = "needs Unix: symbolic links")]
+fn a_symbolic_link_hides_no_input_and_no_other_output() {
+    let (folder, other) = (Folder::with_circuit("bn128"), Folder::new());
+    symlink("input.json", folder.path("soft"));
+    symlink(folder.path(""), other.path("link"));
+    let before = files_in(&folder);
+    let prove = "g16f input.json none.wasm none.zkey new.json";
+    folder.says(1, &format!("{prove} soft"), "it is the input input.json");
+    folder.says(1, &format!("{prove} {}", other.path("link/new.json").display()), "a file each");
+    folder.says(1, "wc none.wasm soft input.json", "it is the input soft");
     assert!(files_in(&folder) == before);
 }
 
@@ -62,6 +71,7 @@ fn a_download_replaces_only_a_file_of_its_kind() {
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs Unix: control characters in file names")]
 fn control_characters_in_names_are_escaped() {
     const NAME: &str = "a\u{1b}[2J\u{7}\r\n\t\u{9b}\u{202e}z";
     const SHOWN: &str = r"a\u001b[2J\u0007\u000d\u000a\u0009\u009b\u202ez";

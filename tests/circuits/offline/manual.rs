@@ -32,6 +32,8 @@ fn run(node: &DevNode, folder: &Path, blocks: &[&str]) -> String {
     without_settings(&mut shell);
     shell.args(["-euc", &script]).current_dir(folder);
     shell.env("PROGRAM", zkpnet().get_program());
+    let home = tempfile::tempdir().unwrap();
+    shell.env("XDG_CONFIG_HOME", home.path()).env("XDG_CACHE_HOME", home.path());
     shell.envs([("FIRST_BLOCK", "0x00c0ffee"), ("SECOND_BLOCK", "0x00decade")]);
     succeeded(shell.env("ZKPNET_SERVER", node.client.address()))
 }
@@ -56,6 +58,7 @@ fn the_quick_start_leads_from_source_to_a_proof_and_on_to_a_ceremony_with_circom
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs Unix: sh")]
 fn the_quick_start_proves_the_compiled_circuit_of_a_checkout() {
     let (home, data) = (Folder::new(), tempfile::tempdir().unwrap());
     let node = DevNode::start(data.path(), &[]);

@@ -3,10 +3,9 @@
 use super::Folder;
 use super::ceremony::fixture;
 use std::fs;
-use std::io::{BufRead, BufReader, Read, Write};
-use std::os::fd::OwnedFd;
-use std::os::unix::net::UnixStream;
+use std::io::{BufRead, BufReader, Read};
 use std::process::Stdio;
+use zkpnet_test_support::system::full_socket;
 
 fn with_changed_files() -> Folder {
     let folder = Folder::new();
@@ -65,6 +64,7 @@ fn a_key_whose_delta_is_tau_is_a_test_key_until_its_next_contribution() {
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs Unix: a socket as the output")]
 fn a_key_that_is_changed_after_its_check_does_not_get_the_secret() {
     let folder = Folder::new();
     folder.copy(&fixture("bn128.r1cs"), "a.r1cs");
@@ -75,13 +75,9 @@ fn a_key_that_is_changed_after_its_check_does_not_get_the_secret() {
     }
     // Between the check and the contribution, the command warns of the test key, and then writes to
     // its standard output. That is full, so it waits there.
-    let (mut output, mut full) = UnixStream::pair().unwrap();
-    full.set_nonblocking(true).unwrap();
-    while full.write(&[b' '; 1024]).is_ok() {}
-    full.set_nonblocking(false).unwrap();
+    let (mut output, full) = full_socket();
     let line = "zkey contribute old.zkey new.zkey --r1cs a.r1cs --ptau a.ptau --allow-test-key";
-    let mut child =
-        folder.command(line).stdout(OwnedFd::from(full)).stderr(Stdio::piped()).spawn().unwrap();
+    let mut child = folder.command(line).stdout(full).stderr(Stdio::piped()).spawn().unwrap();
     let mut warnings = BufReader::new(child.stderr.take().unwrap()).lines();
     assert!(warnings.any(|line| line.unwrap().contains("forge proofs")));
     folder.write("old.zkey", fs::read(folder.path("other.zkey")).unwrap());

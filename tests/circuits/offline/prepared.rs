@@ -30,7 +30,7 @@ fn mistakes_are_named_and_change_no_file() {
     for (rest, expected) in [
         ("circuit.r1cs", "cannot write circuit.r1cs: it exists, and is no proving key"),
         ("none/new.zkey", "no such folder"),
-        ("/dev/stdout", "it is no regular file"),
+        (if cfg!(windows) { "NUL" } else { "/dev/stdout" }, "it is no regular file"),
         ("new.zkey --r1cs other.r1cs", "the key is for bn254, and the constraints are for bls"),
         ("new.zkey --r1cs circuit.wasm", "circuit.wasm: "),
     ] {

@@ -3,6 +3,7 @@
 use super::{Folder, json_in};
 use crate::{CURVES, age_check, fixtures};
 use std::process::Command;
+use zkpnet_test_support::system::link_program;
 use zkpnet_test_support::{said_with, without_settings, zkpnet};
 
 const PROVE: &str = "prover circuit_final.zkey good.wtns proof.json public.json";
@@ -11,7 +12,7 @@ const VERIFY: &str = "verifier verification_key.json public.json proof.json";
 fn with_links(curve: &str) -> Folder {
     let folder = Folder::with_circuit(curve);
     for name in ["prover", "verifier"] {
-        std::os::unix::fs::symlink(zkpnet().get_program(), folder.path(name)).unwrap();
+        link_program(zkpnet().get_program().as_ref(), &folder.path(name));
     }
     folder
 }

@@ -2,9 +2,12 @@
 
 use super::Folder;
 use std::process::Command;
+use zkpnet_test_support::programs::write_script;
+use zkpnet_test_support::system::symlink;
 use zkpnet_test_support::{said_with, without_settings, zkpnet};
 
 #[test]
+#[cfg_attr(windows, ignore = "needs Unix: echo and sh")]
 fn bench_runs_the_other_program_with_its_arguments_and_its_exit_code() {
     // A link in the program's own file system, because a copy takes long.
     let folder = Folder(tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap());
@@ -16,11 +19,11 @@ fn bench_runs_the_other_program_with_its_arguments_and_its_exit_code() {
         said_with(code, &command.output().unwrap())
     };
     assert!(bench(2, "bench submit").contains("needs the program zkpnet-bench"));
-    std::os::unix::fs::symlink("/bin/echo", folder.path("bin/zkpnet-bench")).unwrap();
+    symlink("/bin/echo", folder.path("bin/zkpnet-bench"));
     assert_eq!(bench(0, "bench tasks --count 4 --help"), "tasks --count 4 --help\n");
     assert_eq!(bench(0, "bench --version x"), "--version x\n");
     // The one beside the program comes first.
-    std::os::unix::fs::symlink("/bin/false", folder.path("zkpnet-bench")).unwrap();
+    write_script(&folder.path("zkpnet-bench"), "exit 1");
     assert_eq!(bench(1, "bench submit"), "");
 }
 

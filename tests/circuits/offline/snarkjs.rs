@@ -4,9 +4,9 @@ use super::{Folder, json_in, typed_file};
 use crate::{CURVES, age_check, fixtures};
 use serde_json::json;
 use std::io::Cursor;
-use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 use zkpnet_circom::Witness;
+use zkpnet_test_support::system::{assert_private, symlink};
 use zkpnet_test_support::{said_with, succeeded};
 
 #[test]
@@ -35,8 +35,7 @@ fn a_witness_is_computed_for_its_owner_checked_and_proved() {
         let folder = Folder::with_circuit(curve);
         folder.write("witness.wtns", "an older file that anyone can read");
         assert_eq!(folder.ends(0, "wtns calculate"), "");
-        let mode = folder.path("witness.wtns").metadata().unwrap().permissions().mode();
-        assert_eq!(mode & 0o777, 0o600);
+        assert_private(&folder.path("witness.wtns"));
         let [ours, theirs] = ["witness.wtns", "good.wtns"].map(|name| {
             Witness::read(Cursor::new(std::fs::read(folder.path(name)).unwrap())).unwrap()
         });
@@ -85,10 +84,11 @@ fn a_failure_names_its_cause_and_leaves_the_files_as_they_are() {
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs Unix: symbolic links and /dev/stdout")]
 fn links_and_streams_are_written_through() {
     let folder = Folder::with_circuit("bn128");
     folder.write("target.json", "older");
-    std::os::unix::fs::symlink("target.json", folder.path("link.json")).unwrap();
+    symlink("target.json", folder.path("link.json"));
     let mut prove = folder.command("g16p circuit_final.zkey - link.json /dev/stdout");
     let public = succeeded(prove.stdin(std::fs::File::open(folder.path("good.wtns")).unwrap()));
     assert!(folder.path("link.json").is_symlink());

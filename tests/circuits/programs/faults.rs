@@ -139,6 +139,7 @@ impl ProgramCluster {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
 fn no_point_of_a_programs_proof_leaves_the_worker() {
     let cluster = ProgramCluster::start("");
     let [first, second] = [(); 2].map(|()| cluster.prove(&age("input.json")));
@@ -151,6 +152,7 @@ fn no_point_of_a_programs_proof_leaves_the_worker() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
 fn a_failure_that_no_input_explains_is_the_workers_fault_and_no_output_is_in_a_log() {
     let cluster = ProgramCluster::start("");
     let (spill, genuine) =
@@ -180,6 +182,7 @@ fn a_failure_that_no_input_explains_is_the_workers_fault_and_no_output_is_in_a_l
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
 fn wrong_inputs_fail_their_task_at_once_and_pause_no_worker() {
     let cluster = ProgramCluster::start("");
     for (commands, reason) in [
@@ -218,6 +221,7 @@ fn wrong_inputs_fail_their_task_at_once_and_pause_no_worker() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
 fn nothing_that_inputs_make_a_witness_program_do_pauses_its_worker() {
     let cluster = ProgramCluster::start("memory_bytes_max=32MiB");
     cluster.add_with_generator();
@@ -235,6 +239,7 @@ fn nothing_that_inputs_make_a_witness_program_do_pauses_its_worker() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
 fn a_program_that_disagrees_with_the_generator_pauses_no_worker() {
     let cluster = ProgramCluster::start("");
     cluster.add_with_generator();
@@ -248,6 +253,7 @@ fn a_program_that_disagrees_with_the_generator_pauses_no_worker() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
 fn a_broken_program_loses_no_task_and_only_a_sound_program_refutes_it() {
     let cluster = ProgramCluster::start("");
     cluster.add_with_generator();
@@ -277,6 +283,7 @@ fn a_broken_program_loses_no_task_and_only_a_sound_program_refutes_it() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
 fn memory_and_output_are_limited() {
     let cluster = ProgramCluster::start("memory_bytes_max=32MiB");
     cluster.fails("witness", "yes", "printed more than 64 MiB");
@@ -291,6 +298,7 @@ fn memory_and_output_are_limited() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
 fn a_program_that_hangs_is_ended_and_its_task_can_be_retried() {
     let mut cluster = ProgramCluster::start("time_max=200ms");
     cluster.write("witness", &format!("{READ}; sleep 1000"));
@@ -315,6 +323,7 @@ fn a_program_that_hangs_is_ended_and_its_task_can_be_retried() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
 fn no_process_outlives_its_run_its_task_or_its_worker() {
     let mut cluster = ProgramCluster::start("");
     cluster.write("witness", &format!(r#"{FORK}; rm $LAB/forked; cat $AGE/circuit.wtns > "$2""#));
@@ -356,6 +365,7 @@ fn until_in_progress(client: &Client, task: &str) {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
 fn a_second_signal_returns_the_task_and_ends_the_worker_with_its_programs() {
     let mut cluster = ProgramCluster::start("");
     cluster.worker.take().unwrap().stop();
@@ -383,6 +393,7 @@ fn a_second_signal_returns_the_task_and_ends_the_worker_with_its_programs() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
 fn a_second_signal_to_a_dev_node_costs_its_task_no_attempt() {
     let folder = tempfile::tempdir().unwrap();
     let program = folder.path().join("witness");
@@ -411,6 +422,7 @@ fn a_second_signal_to_a_dev_node_costs_its_task_no_attempt() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
 fn the_estimate_of_a_task_has_the_cpu_time_of_its_programs_without_their_waits() {
     let mut cluster = ProgramCluster::start("");
     // The system ends the child after one second of CPU time.
@@ -426,6 +438,7 @@ fn the_estimate_of_a_task_has_the_cpu_time_of_its_programs_without_their_waits()
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
 fn a_task_loses_no_attempt_while_its_program_is_missing() {
     let cluster = ProgramCluster::start("");
     assert_signals(&cluster.prove(&age("input.json")), "bn128");
@@ -440,6 +453,7 @@ fn a_task_loses_no_attempt_while_its_program_is_missing() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
 fn a_program_gets_plain_inputs_in_memory_and_nothing_else_of_the_worker() {
     let cluster = ProgramCluster::start("");
     let commands = r#"cat "$1" > $LAB/input; readlink -m "$1" "$2" > $LAB/files
@@ -471,6 +485,7 @@ fn a_program_gets_plain_inputs_in_memory_and_nothing_else_of_the_worker() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
 fn programs_that_do_not_fit_into_the_memory_together_run_one_after_the_other() {
     let folder = tempfile::tempdir().unwrap();
     let (program, busy) = (folder.path().join("witness"), folder.path().join("busy"));

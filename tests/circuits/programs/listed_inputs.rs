@@ -11,6 +11,7 @@ fn add_age(client: &Client, curve: &str, options: &[&str]) -> Output {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
 fn doctor_warns_until_the_inputs_are_listed_and_then_no_program_gets_others() {
     let folder = tempfile::tempdir().unwrap();
     let mut programs = Programs::new(&folder.path().join("programs"), &executable());

@@ -10,6 +10,7 @@ fn check(folder: &Path, entries: &str) -> Output {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
 fn a_wrong_entry_is_refused_with_its_place() {
     let folder = tempfile::tempdir().unwrap();
     let sound = "{digest: DIGEST, witness: /bin/true}";
@@ -34,6 +35,7 @@ fn a_wrong_entry_is_refused_with_its_place() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
 fn the_printed_entries_mean_the_same() {
     let folder = tempfile::tempdir().unwrap();
     let printed = |entries: &str| {
@@ -49,6 +51,7 @@ fn the_printed_entries_mean_the_same() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
 fn a_worker_does_not_start_without_a_variable_that_it_must_pass_on() {
     let folder = tempfile::tempdir().unwrap();
     let entry = format!("digest={};prover=/bin/true;environment=NOT_THERE", "ab".repeat(32));

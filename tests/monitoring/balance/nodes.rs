@@ -4,6 +4,7 @@ use super::acceptance::{Service, main_job};
 use super::{Haproxy, Nginx, haproxy_of, nginx_of, replaced};
 use crate::files;
 use crate::support::lab::{Entrance, Lab, Place, submit_until_taken};
+use crate::support::system::symlink;
 use crate::support::{Client, Process, metric, poll_for, poll_until, succeeded, zkpnet};
 use serde_json::json;
 use std::io::Write as _;
@@ -163,7 +164,7 @@ fn with_https(folder: &Path) -> [String; 2] {
     let page = files::text("docs/gateway.md");
     let section = page.split_once("## Behind nginx or HAProxy").unwrap().1;
     let commands = section.split_once("```sh\n").unwrap().1.split_once("```").unwrap().0;
-    std::os::unix::fs::symlink(files::path("docker"), folder.join("docker")).unwrap();
+    symlink(files::path("docker"), folder.join("docker"));
     let certificates = "cp gateway.pem cert.pem; cp gateway-key.pem key.pem
         cat cert.pem key.pem > proxy.pem";
     let script = format!("{commands}{certificates}");

@@ -7,8 +7,8 @@ use super::{LIMIT, bucket, checks, poll_maybe, poll_until};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fs::{self, File};
-use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
+use zkpnet_test_support::system::{read_at, write_at};
 
 /// Where blobs are, below a host's data: keys of the Merkle circuit, a coordinator's other blobs,
 /// and those of a worker.
@@ -69,8 +69,8 @@ pub(crate) fn harm(cluster: &Cluster, host: &str, names: &Names, harm: Harm) {
 fn flip_a_bit(path: &Path) -> std::io::Result<()> {
     let file = File::options().read(true).write(true).open(path)?;
     let (middle, mut byte) = (file.metadata()?.len() / 2, [0]);
-    file.read_exact_at(&mut byte, middle)?;
-    file.write_all_at(&[byte[0] ^ 1], middle)
+    read_at(&file, &mut byte, middle)?;
+    write_at(&file, &[byte[0] ^ 1], middle)
 }
 
 /// Those of the blobs that another coordinator has, and `host` does not have with the same content.

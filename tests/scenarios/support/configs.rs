@@ -2,8 +2,8 @@
 //! and election timeouts have their defaults.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
+use zkpnet_test_support::system::set_mode;
 
 /// So low that a witness of moderate size is streamed.
 const BODY_LIMIT: &str = "128KiB";
@@ -27,7 +27,7 @@ impl Configs<'_> {
     pub(crate) fn write_data_key(&self) {
         let path = self.folder.join("data.key");
         fs::write(&path, "42".repeat(32)).unwrap();
-        fs::set_permissions(&path, fs::Permissions::from_mode(0o600)).unwrap();
+        set_mode(&path, 0o600);
     }
 
     /// A founding member. The first one in the list creates the cluster.

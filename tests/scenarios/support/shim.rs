@@ -4,9 +4,9 @@
 use super::lab::run;
 use rand_core::RngCore;
 use std::fs::{self, File};
-use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
+use zkpnet_test_support::system::{inode, read_at, write_at};
 
 /// Bytes in a page. A disk writes a page or does not write it.
 const PAGE: u64 = 4096;
@@ -85,12 +85,12 @@ impl Machine {
     }
 
     pub(crate) fn set(&self, setting: Setting, value: i64) {
-        self.control.write_all_at(&value.to_ne_bytes(), setting as u64 * 8).unwrap();
+        write_at(&self.control, &value.to_ne_bytes(), setting as u64 * 8).unwrap();
     }
 
     pub(crate) fn get(&self, setting: Setting) -> i64 {
         let mut value = [0; 8];
-        self.control.read_exact_at(&mut value, setting as u64 * 8).unwrap();
+        read_at(&self.control, &mut value, setting as u64 * 8).unwrap();
         i64::from_ne_bytes(value)
     }
 
@@ -122,7 +122,7 @@ impl Machine {
     }
 
     fn undo_renames(&self, folder: &Path, rng: &mut impl RngCore) -> usize {
-        let inode = fs::metadata(folder).unwrap().ino();
+        let inode = inode(folder);
         let record = |number: usize| self.journal.join(format!("rename-{inode}-{number}"));
         let count = (0..).take_while(|number| record(*number).exists()).count();
         let kept = rng.next_u64() as usize % (count + 1);
@@ -142,7 +142,7 @@ impl Machine {
     fn undo_writes(&self, path: &Path, rng: &mut impl RngCore) -> usize {
         let about = fs::metadata(path).unwrap();
         let born = about.created().unwrap().duration_since(UNIX_EPOCH).unwrap().as_nanos();
-        let name = self.journal.join(format!("{}-{born}", about.ino()));
+        let name = self.journal.join(format!("{}-{born}", inode(path)));
         let Ok(map) = fs::read(name.with_extension("map")) else { return 0 };
         if map.len() < HEAD {
             return 0;
@@ -161,8 +161,8 @@ impl Machine {
             let is_back = is_shorter_again && page * PAGE + PAGE > length_now;
             if is_all_lost || is_back || *mark == LOST || rng.next_u64().is_multiple_of(2) {
                 let mut bytes = [0; PAGE as usize];
-                old.read_exact_at(&mut bytes, page * PAGE).unwrap();
-                file.write_all_at(&bytes, page * PAGE).unwrap();
+                read_at(&old, &mut bytes, page * PAGE).unwrap();
+                write_at(&file, &bytes, page * PAGE).unwrap();
                 lost += 1;
             }
         }

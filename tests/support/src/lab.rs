@@ -60,7 +60,11 @@ fn addresses(places: &[Place], port: fn(&Place) -> u16) -> String {
 impl Lab {
     #[allow(clippy::new_without_default, reason = "it creates files")]
     pub fn new() -> Self {
-        let lab = Self { folder: tempfile::tempdir().unwrap() };
+        Self::within(tempfile::tempdir().unwrap())
+    }
+
+    pub fn within(folder: tempfile::TempDir) -> Self {
+        let lab = Self { folder };
         succeeded(zkpnet().args(["tls", "token", "--out"]).arg(lab.path("token")));
         succeeded(zkpnet().args(["tls", "data-key", "--out"]).arg(lab.path("data.key")));
         lab

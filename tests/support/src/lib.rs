@@ -11,6 +11,7 @@ pub mod postgres;
 pub mod process;
 pub mod programs;
 pub mod s3;
+pub mod system;
 
 pub use http::{Client, Response};
 pub use process::{DevNode, Process, said, said_with, succeeded, without_settings, zkpnet};
@@ -83,8 +84,10 @@ const BLOCK: usize = 50;
 pub fn free_port() -> u16 {
     static RESERVED: Mutex<Range<u16>> = Mutex::new(0..0);
     let mut reserved = RESERVED.lock().unwrap();
+    // Only on Linux does a listener on one address keep a port from a listener on all addresses.
+    let host = if cfg!(target_os = "linux") { Ipv4Addr::UNSPECIFIED } else { Ipv4Addr::LOCALHOST };
     loop {
-        let is_free = |port: &u16| TcpListener::bind((Ipv4Addr::UNSPECIFIED, *port)).is_ok();
+        let is_free = |port: &u16| TcpListener::bind((host, *port)).is_ok();
         match reserved.find(is_free) {
             Some(port) => return port,
             None => *reserved = reserve_block(),
@@ -119,6 +122,11 @@ pub fn metric(page: &str, series: &str) -> u64 {
     let line = page.lines().find(|line| line.starts_with(series));
     let line = line.unwrap_or_else(|| panic!("no {series} in\n{page}"));
     line.rsplit(' ').next().unwrap().parse::<f64>().unwrap() as u64
+}
+
+/// A temporary folder whose name has a space, and letters that no single code page of Windows has.
+pub fn folder_with_awkward_name() -> tempfile::TempDir {
+    tempfile::TempDir::with_prefix("Zoë Ж ").unwrap()
 }
 
 /// The root of the source tree.

@@ -6,10 +6,10 @@
 //! PostgreSQL refuses to run as root. If the test runs as root, the server runs as `postgres`, or
 //! as `nobody` if there is no `postgres`.
 
+use crate::system::{chown, set_mode};
 use crate::{free_port, poll_for, succeeded};
 use std::fs;
 use std::net::{IpAddr, Ipv4Addr};
-use std::os::unix::fs::{PermissionsExt as _, chown};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc;
@@ -372,7 +372,7 @@ impl Postgres {
 
     /// Sets a file's mode and makes the server's account its owner.
     pub fn give(&self, path: &Path, mode: u32) {
-        fs::set_permissions(path, fs::Permissions::from_mode(mode)).unwrap();
+        set_mode(path, mode);
         if let Some((user, group)) = self.account {
             chown(path, Some(user), Some(group)).unwrap();
         }

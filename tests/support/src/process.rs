@@ -1,6 +1,6 @@
 //! Runs the program under test, and other programs.
 
-use crate::{Client, LIMIT, NO_PRELOAD, poll_for, poll_until};
+use crate::{Client, LIMIT, NO_PRELOAD, poll_for, poll_until, system};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
@@ -14,11 +14,12 @@ pub fn zkpnet() -> Command {
     // The second name is nextest's.
     let names = ["CARGO_BIN_EXE_zkpnet", "NEXTEST_BIN_EXE_zkpnet"];
     let program = names.into_iter().find_map(std::env::var_os);
-    let mut command =
-        Command::new(program.expect("cargo names the program when it runs the tests"));
+    let program = program.expect("cargo names the program when it runs the tests");
+    let mut command = Command::new(&program);
     without_settings(&mut command);
-    // Tests leave nothing in the user's home.
-    command.env("ZKPNET_NO_CACHE", "1");
+    // Tests leave nothing in the user's home, and do not use the contexts there.
+    let no_settings = std::path::absolute(program).unwrap().with_file_name("no-settings");
+    command.env("ZKPNET_NO_CACHE", "1").env("XDG_CONFIG_HOME", no_settings);
     command
 }
 
@@ -50,6 +51,10 @@ pub struct Process {
 impl Process {
     /// Starts the command. Its output is appended to the log.
     pub fn start(command: &mut Command, log: &Path) -> Self {
+        system::allow_open_files();
+        if cfg!(windows) {
+            system::in_own_group(command);
+        }
         let file = File::options().create(true).append(true).open(log).unwrap();
         command.stdin(Stdio::null()).stdout(file.try_clone().unwrap()).stderr(file);
         let child = command.spawn().unwrap_or_else(|error| panic!("{command:?}: {error}"));
@@ -60,7 +65,12 @@ impl Process {
         self.child.id()
     }
 
-    /// Sends a signal by its name.
+    /// Sends SIGTERM, or Ctrl-Break on Windows.
+    pub fn ask_to_stop(&self) {
+        system::ask_to_stop(self.id());
+    }
+
+    /// Sends a signal by its name. This needs Unix.
     pub fn signal(&self, name: &str) {
         succeeded(&mut kill(name, &self.id().to_string()));
     }
@@ -70,9 +80,9 @@ impl Process {
         drop(self);
     }
 
-    /// Sends SIGTERM, and waits for an orderly exit.
+    /// Asks the process to stop, and waits for an orderly exit.
     pub fn stop(mut self) {
-        self.signal("TERM");
+        self.ask_to_stop();
         assert_eq!(self.wait(LIMIT).code(), Some(0), "it said:\n{}", self.said());
     }
 
@@ -141,7 +151,8 @@ impl DevNode {
             assert_eq!(process.ended(), None, "it did not start, and said:\n{}", process.said());
             let said = process.said();
             let (address, _) = said.split_once("health   http://")?.1.split_once('/')?;
-            Some(address.to_owned())
+            // Windows cannot connect to 0.0.0.0.
+            Some(address.replace("0.0.0.0", "127.0.0.1"))
         });
         Self { client: Client::new(&address), process, _log: log }
     }

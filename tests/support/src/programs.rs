@@ -2,6 +2,7 @@
 
 use crate::succeeded;
 use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -67,7 +68,7 @@ impl Programs {
 
 /// The SHA-256 digest of a file.
 pub fn digest(file: &Path) -> String {
-    succeeded(Command::new("sha256sum").arg(file))[..64].to_owned()
+    hex::encode(Sha256::digest(fs::read(file).unwrap()))
 }
 
 /// Writes an executable shell script.
