@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Collects the licence notices of what these packages link on this machine's architecture.
+# Collects the licence notices of what these packages link on this machine, or on CARGO_BUILD_TARGET.
 #
 #   scripts/notices.sh FOLDER PACKAGE…
 #
@@ -48,7 +48,7 @@ describe() {
         -printf 'include %p\n' | sort)
     if [ -n "$files" ]; then echo "$files"; return; fi
 
-    [[ "$2" =~ ^(MIT|Apache-2\.0) && "$2" != *' AND '* ]] || fail "$1 lacks the text of its licence, $2"
+    [[ "$2" =~ (^|OR\ )(MIT|Apache-2\.0) && "$2" != *' AND '* ]] || fail "$1 lacks the text of its licence, $2"
     echo "This crate has no licence file. The standard texts are at the end."
     awk -F '"' '/^authors = /, /\]$/ { if (NF > 1) print "Author: " $2 }' "$folder/Cargo.toml"
     grep -rhoIE '\bCopyright .*' "$folder" | sort -u || true

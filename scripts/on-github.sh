@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Prepares one of GitHub's Ubuntu runners, and runs a command there as root. The workflows call it.
+# Prepares one of GitHub's runners, and runs a command there, on Ubuntu as root. The workflows call it.
 #
 #   scripts/on-github.sh COMMAND…
 set -euo pipefail
@@ -10,15 +10,22 @@ if [ "${RUNNER_ENVIRONMENT:-}" != github-hosted ]; then
     exit 2
 fi
 
+# The oldest Rust that we support. A newer clippy would bring new warnings.
+rust=$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)
+rustup toolchain install "$rust" --no-self-update --profile minimal --component clippy,rustfmt
+
+if [ "$RUNNER_OS" != Linux ]; then
+    # This holds for the job's later steps, too.
+    rustup default "$rust"
+    npm install --global --loglevel error wabt@1.0.37
+    exec "$@"
+fi
+
 # The builds and images need the space of these toolkits.
 sudo rm -rf /usr/local/lib/android /usr/share/dotnet /usr/local/.ghcup /usr/share/swift /opt/hostedtoolcache/CodeQL
 
 # The Kubernetes node of the tests filters the traffic on its bridge.
 sudo modprobe br_netfilter
-
-# The oldest Rust that we support. A newer clippy would bring new warnings.
-rust=$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)
-rustup toolchain install "$rust" --profile minimal --component clippy,rustfmt
 
 sudo apt-get update -qq
 sudo apt-get install -y -qq debian-archive-keyring debootstrap patchelf python3-venv valgrind > /dev/null

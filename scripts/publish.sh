@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Publishes what `scripts/release.sh --tag TAG` has made on x86-64 and on aarch64 as one GitHub
-# release. The release workflow calls this script.
+# Publishes what scripts/release.sh has made on x86-64, on aarch64 and with --systems as one GitHub
+# release. It adds zkpnet-prover-VERSION.tgz, the package for Node.js with the addons of all systems.
+# The release workflow calls this script.
 #
 #   scripts/publish.sh TAG
 #
@@ -11,9 +12,23 @@ tag=$1 version=${1#v}
 : "${GH_TOKEN:?}" "${GITHUB_REPOSITORY:?}"
 cd "$(dirname "$0")/../target/release-files"
 
-sha256sum --check --strict SHA256SUMS SHA256SUMS-arm64
-# Users get one list. `--unique` lets this script run again after a failed upload.
-sort --unique --key 2 --output SHA256SUMS SHA256SUMS SHA256SUMS-arm64
+temporary=$(mktemp -d)
+trap 'rm -rf "$temporary"' EXIT
+
+lists=(SHA256SUMS{,-arm64,-systems})
+sha256sum --check --strict "${lists[@]}"
+
+package=zkpnet-prover-$version
+for archive in "$package"-*.tgz; do
+    system=$(basename "${archive#"$package"-}" .tgz)
+    tar -xf "$archive" -C "$temporary"
+    mv "$temporary"/package/zkpnet{,"-$system"}.node
+    mv "$temporary"/package/THIRD-PARTY-NOTICES{,"-$system"}.txt
+done
+tar -C "$temporary" --owner 0 --group 0 -czf "$package.tgz" package
+
+# Users get one list. `--unique` keeps a file's first line, so this can run again after a failed upload.
+sha256sum "$package.tgz" | sort --unique --key 2 --output SHA256SUMS - "${lists[@]}"
 mapfile -t files < <(awk '{ print "./" $2 }' SHA256SUMS)
 
 changelog=${GITHUB_SERVER_URL:-https://github.com}/$GITHUB_REPOSITORY/blob/$tag/CHANGELOG.md

@@ -23,10 +23,20 @@
 #   zkpnet-prover-VERSION-linux-arm64.tgz
 #   SHA256SUMS-arm64
 #
+# With --systems, they are the files for macos-arm64, macos-x64, windows-x64 and musl-x64.
+#
+#   zkpnet-VERSION-SYSTEM.tar.gz          not for musl
+#   zkpnet-offline-VERSION-SYSTEM.tar.gz
+#   zkpnet-c-VERSION-SYSTEM.tar.gz
+#   zkpnet-prover-VERSION-SYSTEM.tgz
+#   SHA256SUMS-systems
+#
 #   scripts/release.sh                                    all of them; needs root, Docker, debootstrap,
 #                                                         python3-venv and npm
 #   scripts/release.sh --tag TAG                          the same, after the checks that gate a release;
 #                                                         on x86-64, also needs valgrind and the advisory database
+#   scripts/release.sh --systems FOLDER                   builds for musl, and packs that and the builds
+#                                                         of scripts/systems/native.sh in FOLDER
 #   scripts/release.sh --clients FOLDER                   only the clients
 #   scripts/release.sh --chart FOLDER                     only the chart
 #   scripts/release.sh --deb PROGRAM FOLDER [OPTION…]     only the package, of a program that is built
@@ -43,7 +53,7 @@ out=$PWD/target/release-files
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/zkpnet
 
 fail() { echo "release: $*" >&2; exit 1; }
-usage() { fail "usage: $0 [--tag TAG | --clients FOLDER | --chart FOLDER | --deb PROGRAM FOLDER [OPTION…]]"; }
+usage() { fail "usage: $0 [--tag TAG | --systems FOLDER | --clients FOLDER | --chart FOLDER | --deb PROGRAM FOLDER [OPTION…]]"; }
 # The names for x86-64 have no suffix, because users' scripts download them.
 case "$(uname -sm)" in
     "Linux x86_64") machine=x86_64 architecture=amd64 conda=linux-64 suffix="" ;;
@@ -58,6 +68,7 @@ trap 'rm -rf --one-file-system "$temporary"' EXIT
 absolute() { if [[ "$1" == /* ]]; then echo "$1"; else echo "$caller/$1"; fi; }
 
 version_of() { "$1" --version | awk '{ print $2; exit }'; }
+version_of_source() { sed -n '/^\[workspace.package\]/,/^$/s/^version = "\(.*\)"/\1/p' Cargo.toml; }
 
 # The newest glibc that a program asks for; nothing if it is static.
 glibc_of() { objdump -T "$1" 2> /dev/null | grep -o 'GLIBC_[0-9.]*' | sed 's/GLIBC_//' | sort -V | tail -n 1 || true; }
@@ -65,7 +76,7 @@ glibc_of() { objdump -T "$1" 2> /dev/null | grep -o 'GLIBC_[0-9.]*' | sed 's/GLI
 # gates TAG: ends the script unless this commit may be released. The quick checks come first.
 gates() {
     local version
-    version=$(sed -n '/^\[workspace.package\]/,/^$/s/^version = "\(.*\)"/\1/p' Cargo.toml)
+    version=$(version_of_source)
     [ "$1" = "v$version" ] || fail "the tag is $1, but the version in Cargo.toml needs the tag v$version"
     if [ "$machine" = aarch64 ]; then
         # The other gates run on x86-64. These crates have code that depends on the processor.
@@ -112,6 +123,36 @@ manual() {
     scripts/book.sh --pages "$1"
     rm "$1"/docs/book.{css,toml}
     scripts/notices.sh "$1" zkpnet zkpnet-bench
+}
+
+# programs SYSTEM PROGRAM…: packs the programs with the manual and the examples.
+programs() {
+    local folder=zkpnet-$version
+    rm -rf "${temporary:?}/$folder"
+    manual "$temporary/$folder"
+    examples "$temporary/$folder/config"
+    install "${@:2}" "$temporary/$folder/"
+    tar -C "$temporary" --owner 0 --group 0 -czf "$out/$folder-$1.tar.gz" "$folder"
+}
+
+# native BUILD SYSTEM [EXTENSION]: packs a build for macOS or Windows. Its folder has its target's name.
+native() {
+    [ -d "$1" ] || fail "$1 is missing: scripts/systems/native.sh makes it on $2"
+    CARGO_BUILD_TARGET=${1##*/} programs "$2" "$1"/zkpnet{,-bench}"${3:-}"
+    scripts/libraries.sh "$1" "$out" "${1##*/}"
+}
+
+# systems FOLDER: makes the files for macOS, Windows and musl.
+systems() {
+    version=$(version_of_source)
+    rm -rf "$out"
+    mkdir -p "$out"
+    native "$1/aarch64-apple-darwin" macos-arm64
+    native "$1/x86_64-apple-darwin" macos-x64
+    native "$1/x86_64-pc-windows-msvc" windows-x64 .exe
+    scripts/parts.sh --systems
+    scripts/systems/musl.sh "$out"
+    (cd "$out" && sha256sum -- * > SHA256SUMS-systems)
 }
 
 # clients FOLDER: makes the wheel and npm's package. ZKPNET_PYTHON may name a Python with flit_core.
@@ -233,7 +274,7 @@ case ${1:-} in
         deb "$(absolute "$2")" "$(absolute "$3")" "${@:4}"
         exit
         ;;
-    --clients | --chart)
+    --clients | --chart | --systems)
         [ $# = 2 ] || usage
         "${1#--}" "$(absolute "$2")"
         exit
@@ -258,11 +299,7 @@ scripts/libraries.sh "$temporary" "$out"
 scripts/parts.sh --bindings
 scripts/bindings.sh "$out"
 
-folder=zkpnet-$version
-manual "$temporary/$folder"
-examples "$temporary/$folder/config"
-cp "$program" "$program-bench" "$temporary/$folder/"
-tar -C "$temporary" --owner 0 --group 0 -czf "$out/$folder-linux$suffix.tar.gz" "$folder"
+programs "linux$suffix" "$program" "$program-bench"
 deb "$program" "$out" -Zxz
 docker/ci/images.sh --binary "$program" "$version"
 docker save "zkp-coordinator:$version" | gzip > "$out/zkp-coordinator-$version$suffix.tar.gz"

@@ -16,11 +16,12 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [default, checks, advisories, libraries, solc, services, scenarios, variants, kubernetes, sanitize, aarch64, from-git]
+        part: [default, checks, advisories, libraries, solc, services, scenarios, variants, kubernetes, sanitize, aarch64, systems, from-git]
         # These parts have builds of their own. The others read the cache that test.yml saves.
         include:
           - { part: sanitize, cache: sanitize }
           - { part: aarch64, cache: aarch64 }
+          - { part: systems, cache: systems }
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     steps:

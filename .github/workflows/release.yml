@@ -12,6 +12,9 @@ jobs:
   test:
     uses: ./.github/workflows/long.yml
 
+  test-native:
+    uses: ./.github/workflows/native.yml
+
   # Each architecture is built on its own processor, where the package and the image can be tried.
   # It restores no cache, so that the released files come only from the tagged source.
   build:
@@ -36,9 +39,48 @@ jobs:
           path: target/release-files
           if-no-files-found: error
 
+  build-native:
+    strategy:
+      matrix:
+        runner: [macos-15, macos-15-intel, windows-2025]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: scripts/on-github.sh scripts/systems/native.sh target/native
+        shell: bash
+      - uses: actions/upload-artifact@v4
+        with:
+          name: native-${{ matrix.runner }}
+          path: target/native
+          if-no-files-found: error
+
+  # Packs those builds with the same tools as the files for Linux, and builds for musl.
+  systems:
+    needs: build-native
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v5
+        with:
+          pattern: native-*
+          merge-multiple: true
+          path: target/native
+      - run: scripts/on-github.sh scripts/release.sh --systems target/native
+      - uses: actions/upload-artifact@v4
+        with:
+          name: release-files-systems
+          path: target/release-files
+          if-no-files-found: error
+
   # A job of its own, so that no dependency's code runs with the right to publish.
   publish:
-    needs: [test, build]
+    needs: [test, test-native, build, systems]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:

@@ -45,7 +45,8 @@ fn checkout() -> TempDir {
     let folder = copy.path();
     let script = |name: &str, text: &str| write_script(&folder.join(name), text);
     let record = r#"echo "${0##*/}" "$@" | tee -a ran"#;
-    let names = "aarch64 bindings book check deny from-git fuzz planted rustdoc sanitize wasm32";
+    let names =
+        "aarch64 bindings book check deny from-git fuzz planted rustdoc sanitize systems wasm32";
     for name in names.split(' ') {
         script(&format!("scripts/{name}.sh"), record);
     }

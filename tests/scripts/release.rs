@@ -3,7 +3,6 @@
 
 use crate::root;
 use std::fs;
-use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
 use std::process::Command;
 use tempfile::TempDir;
@@ -11,6 +10,28 @@ use zkpnet_test_support::programs::write_script;
 use zkpnet_test_support::{said_with, succeeded, without_settings, zkpnet};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
+/// The names in the files of a release. The last one has no service.
+const SYSTEMS: [&str; 6] =
+    ["linux", "linux-arm64", "macos-arm64", "macos-x64", "windows-x64", "musl-x64"];
+/// Each system's archives, and the packages in them.
+const ARCHIVES: [(&str, &str, &str); 4] = [
+    ("zkpnet", "tar.gz", "zkpnet zkpnet-bench"),
+    ("zkpnet-c", "tar.gz", "zkpnet-c"),
+    ("zkpnet-offline", "tar.gz", "zkpnet-offline"),
+    ("zkpnet-prover", "tgz", "zkpnet-node"),
+];
+
+/// Leaves what `native.sh` would, and packs it. Each file holds the name of its target.
+const RELEASE_SYSTEMS: &str = r#"
+built() {
+    mkdir -p "native/$1/c"
+    for file in zkpnet$3 zkpnet-bench$3 zkpnet-offline$3 $2; do echo $1 > "native/$1/$file"; done
+}
+built aarch64-apple-darwin libzkpnet_node.dylib
+built x86_64-apple-darwin libzkpnet_node.dylib
+built x86_64-pc-windows-msvc zkpnet_node.dll .exe
+built x86_64-unknown-linux-musl "libzkpnet_node.so runtime-notices.txt"
+exec scripts/release.sh --systems native"#;
 
 pub(crate) fn read(file: &str) -> String {
     fs::read_to_string(root().join(file)).unwrap()
@@ -81,6 +102,7 @@ pub(crate) fn run_in(folder: &Path, line: &str, code: i32) -> String {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn nothing_is_built_for_a_tag_unless_every_gate_has_passed() {
     let said = with_failing("none", "scripts/release.sh --tag v0.0.1", 1);
     assert!(
@@ -105,6 +127,7 @@ fn nothing_is_built_for_a_tag_unless_every_gate_has_passed() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn on_aarch64_the_provers_tests_gate_the_build_and_other_processors_are_refused() {
     let release = format!("scripts/release.sh --tag v{VERSION}");
     let said = on_machine("aarch64", "*test*zkpnet-groth16*", &release, 1);
@@ -148,7 +171,12 @@ fn released_on(machine: &str, version: &str) -> TempDir {
         ("scripts/crates.sh", r#"mkdir "$1""#),
         ("scripts/bindings.sh", ""),
         ("scripts/parts.sh", ""),
-        ("scripts/notices.sh", r#"echo "$2 $3" > "$1/THIRD-PARTY-NOTICES.txt""#),
+        ("scripts/systems/musl.sh", "scripts/libraries.sh native/*musl $1 x86_64-linux-musl"),
+        ("release-systems", RELEASE_SYSTEMS),
+        (
+            "scripts/notices.sh",
+            r#"echo $2 $3 for $CARGO_BUILD_TARGET > "$1/THIRD-PARTY-NOTICES.txt""#,
+        ),
         ("scripts/book.sh", r#"mkdir -p "$2/docs"; touch "$2/docs/book.css" "$2/docs/book.toml""#),
         ("docker/ci/images.sh", ""),
         ("bin/docker", "uname"),
@@ -166,53 +194,75 @@ fn released_on(machine: &str, version: &str) -> TempDir {
     copy
 }
 
-/// The stand-in for `notices.sh` writes the names of the packages that it is asked for.
+/// The stand-in for `notices.sh` writes the names of the packages and the target.
 fn assert_archives_have_notices(out: &Path) {
-    for (name, extension, packages) in [
-        ("zkpnet", "tar.gz", "zkpnet zkpnet-bench"),
-        ("zkpnet-c", "tar.gz", "zkpnet-c"),
-        ("zkpnet-offline", "tar.gz", "zkpnet-offline"),
-        ("zkpnet-prover", "tgz", "zkpnet-node"),
-    ] {
-        for system in ["linux", "linux-arm64"] {
-            let mut tar = Command::new("tar");
-            tar.arg("-xOf").arg(out.join(format!("{name}-{VERSION}-{system}.{extension}")));
-            let notices = succeeded(tar.args(["--wildcards", "*/THIRD-PARTY-NOTICES.txt"]));
-            assert_eq!(notices.trim(), packages);
+    for (name, extension, packages) in ARCHIVES {
+        let targets =
+            ["\n", "\n", " aarch64-apple", " x86_64-apple", " x86_64-pc", " x86_64-linux"];
+        for (system, target) in systems_of(name).iter().zip(targets) {
+            let archive = out.join(format!("{name}-{VERSION}-{system}.{extension}"));
+            let notices = member(&archive, "THIRD-PARTY-NOTICES.txt");
+            assert!(notices.starts_with(&format!("{packages} for{target}")), "{notices}");
         }
+    }
+}
+
+fn systems_of(archive: &str) -> &[&str] {
+    &SYSTEMS[..SYSTEMS.len() - usize::from(archive == "zkpnet")]
+}
+
+fn member(archive: &Path, name: &str) -> String {
+    let mut tar = Command::new("tar");
+    succeeded(tar.arg("-xOf").arg(archive).args(["--wildcards", &format!("*/{name}")]))
+}
+
+fn assert_one_package_has_every_addon(out: &Path) {
+    let all = out.join(format!("zkpnet-prover-{VERSION}.tgz"));
+    for system in SYSTEMS {
+        let own = out.join(format!("zkpnet-prover-{VERSION}-{system}.tgz"));
+        for name in ["zkpnet.node", "THIRD-PARTY-NOTICES.txt"] {
+            assert_eq!(
+                member(&all, &name.replace('.', &format!("-{system}."))),
+                member(&own, name)
+            );
+        }
+        assert!(member(&all, "system.js").contains(&format!(": \"{system}\",")), "{system}");
     }
 }
 
 #[test]
 #[ignore = "needs dpkg-deb"]
-fn the_files_of_both_architectures_are_published_together_with_one_list_of_checksums() {
+fn the_files_of_all_systems_are_published_together_with_one_list_of_checksums() {
     let [x86, arm] = ["x86_64", "aarch64"].map(|machine| released_on(machine, VERSION));
     let out = x86.path().join("target/release-files");
     let publish = format!("scripts/publish.sh v{VERSION}");
-    assert!(!run_in(x86.path(), &publish, 1).contains("ran gh"), "aarch64 is missing");
-    for file in fs::read_dir(arm.path().join("target/release-files")).unwrap().flatten() {
-        // This fails if both architectures have a file of this name.
-        fs::hard_link(file.path(), out.join(file.file_name())).unwrap();
-    }
+    let add_missing_files = || {
+        assert!(!run_in(x86.path(), &publish, 1).contains("ran gh"), "a system is missing");
+        for file in fs::read_dir(arm.path().join("target/release-files")).unwrap().flatten() {
+            // This fails if two systems have a file of this name.
+            fs::hard_link(file.path(), out.join(file.file_name())).unwrap();
+        }
+    };
+    add_missing_files();
+    run_in(arm.path(), "release-systems", 0);
+    add_missing_files();
     let mut expected = [
         "SHA256SUMS",
         "client.tgz",
         "zkp-coordinator-V-arm64.tar.gz",
         "zkp-coordinator-V.tar.gz",
-        "zkpnet-V-linux-arm64.tar.gz",
-        "zkpnet-V-linux.tar.gz",
-        "zkpnet-c-V-linux-arm64.tar.gz",
-        "zkpnet-c-V-linux.tar.gz",
         "zkpnet-chart-V.tgz",
-        "zkpnet-offline-V-linux-arm64.tar.gz",
-        "zkpnet-offline-V-linux.tar.gz",
-        "zkpnet-prover-V-linux-arm64.tgz",
-        "zkpnet-prover-V-linux.tgz",
+        "zkpnet-prover-V.tgz",
         "zkpnet-rust-V.tar.gz",
         "zkpnet_V_amd64.deb",
         "zkpnet_V_arm64.deb",
     ]
-    .map(|name| name.replace('V', VERSION));
+    .map(|name| name.replace('V', VERSION))
+    .to_vec();
+    for (name, extension, _) in ARCHIVES {
+        expected
+            .extend(systems_of(name).iter().map(|it| format!("{name}-{VERSION}-{it}.{extension}")));
+    }
     expected.sort();
     for _attempt in 0..2 {
         let said = run_in(x86.path(), &publish, 0);
@@ -225,6 +275,7 @@ fn the_files_of_both_architectures_are_published_together_with_one_list_of_check
         assert_eq!(sums.lines().count(), expected.len() - 1, "{sums}");
     }
     assert_archives_have_notices(&out);
+    assert_one_package_has_every_addon(&out);
     for architecture in ["amd64", "arm64"] {
         let package = out.join(format!("zkpnet_{VERSION}_{architecture}.deb"));
         let field = succeeded(Command::new("dpkg-deb").arg("-f").arg(package).arg("Architecture"));
@@ -266,10 +317,12 @@ fn a_release_is_built_once_from_the_history_and_a_clone_without_it_fails() {
 }
 
 #[test]
-fn the_workflows_only_call_our_scripts_and_publish_last() {
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
+fn the_workflows_only_call_cargo_and_our_scripts_and_publish_last() {
     let release = read(".github/workflows/release.yml");
     let long = read(".github/workflows/long.yml");
-    let all = read(".github/workflows/test.yml") + &long + &release;
+    let native = read(".github/workflows/native.yml");
+    let all = read(".github/workflows/test.yml") + &long + &native + &release;
     let commands: Vec<&str> =
         all.lines().filter_map(|line| Some(line.split_once(" run: ")?.1)).collect();
     assert_eq!(
@@ -277,18 +330,23 @@ fn the_workflows_only_call_our_scripts_and_publish_last() {
         [
             "scripts/on-github.sh scripts/test.sh",
             "scripts/on-github.sh scripts/test.sh --long ${{ matrix.part }}",
+            "scripts/on-github.sh cargo --version",
+            "cargo run -- demo",
+            "cargo test",
+            "scripts/systems/native.sh",
             "scripts/on-github.sh scripts/release.sh --tag \"$GITHUB_REF_NAME\"",
+            "scripts/on-github.sh scripts/systems/native.sh target/native",
+            "scripts/on-github.sh scripts/release.sh --systems target/native",
             "scripts/publish.sh \"$GITHUB_REF_NAME\"",
         ]
     );
     for script in all.split_whitespace().filter(|word| word.starts_with("scripts/")) {
-        let mode = fs::metadata(root().join(script)).unwrap().permissions().mode();
-        assert_ne!(mode & 0o100, 0, "{script} is not executable");
+        succeeded(Command::new("test").arg("-x").arg(root().join(script)));
     }
     assert!(long.contains("  schedule:\n") && release.contains("workflows/long.yml\n"));
     assert!(long.contains("fetch-depth: 0\n"), "a shallow clone lacks the last release");
     assert!(release.contains("runner: [ubuntu-24.04, ubuntu-24.04-arm]\n"));
-    assert!(release.contains("  publish:\n    needs: [test, build]\n"));
+    assert!(release.contains("  publish:\n    needs: [test, test-native, build, systems]\n"));
 }
 
 #[test]
@@ -303,7 +361,7 @@ fn the_package_is_made_from_relative_paths_has_the_manual_and_says_what_a_purge_
     let release = root().join("scripts/release.sh");
     let said = said_with(1, &run(&release, "--deb zkpnet out -Znone"));
     assert!(said.contains("/zkpnet is no program"), "{said}");
-    symlink(zkpnet().get_program(), folder.path().join("zkpnet")).unwrap();
+    succeeded(Command::new("ln").arg("-s").arg(zkpnet().get_program()).arg(folder.path()));
     said_with(0, &run(&release, "--deb zkpnet out -Znone"));
     let architecture = if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" };
     let unpack = format!("--raw-extract out/zkpnet_{VERSION}_{architecture}.deb files");
@@ -354,6 +412,7 @@ fn helm_3_does_not_count_as_installed() {
 
 /// `scripts/from-git.sh` gives this check an installed program, which must pass it.
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn only_a_build_with_debug_assertions_has_planted_defects() {
     let mut check = Command::new(root().join("scripts/unplanted.sh"));
     let output = check.arg(zkpnet().get_program()).output().unwrap();
