@@ -4,6 +4,8 @@
 #   scripts/parts.sh                  installs what is missing, and starts the Docker engine
 #   scripts/parts.sh --check          only names what it cannot install here, and then fails
 #   scripts/parts.sh --bindings       installs only what scripts/bindings.sh needs
+#   scripts/parts.sh --systems        installs only the packages that scripts/systems.sh needs
+#   scripts/parts.sh --cross          prints the folder of a Rust for other systems, if it can install one
 #   scripts/parts.sh --wasm32         prints the folder of a Rust with that target, if it finds or can install one
 #   scripts/parts.sh --environment    prints the variables with which the tests find the parts
 #
@@ -15,7 +17,7 @@ cd "$(dirname "$0")/.."
 cache="${XDG_CACHE_HOME:-$HOME/.cache}/zkpnet"
 node="$cache/node-22" seaweedfs="$cache/seaweedfs-4.18" python="$cache/python"
 helm="$cache/helm-4.2" kubernetes="$cache/kubernetes-1.34" prometheus="$cache/prometheus-2.34"
-generators="$cache/generators-1" wasm32="$cache/rust-wasm32-1.96"
+generators="$cache/generators-1" cross="$cache/rust-cross-1.96"
 PATH="$node/bin:$kubernetes/bin:$helm/bin:$PATH:$seaweedfs/bin"
 
 # A command or the pattern of a path, and the Debian package that has it.
@@ -154,18 +156,22 @@ download_generators() {
     mv "$generators.part" "$generators"
 }
 
-has_wasm32() { [ -d "$("$1" --print target-libdir --target wasm32-unknown-unknown 2> /dev/null)" ]; }
+# For targets that conda-forge lacks, cargo builds the standard library from its source.
+rust_for_other_systems() {
+    if [ ! -x "$cross/bin/rustc" ]; then
+        has micromamba || return 0
+        # The dependencies would add a C compiler, which the system already has.
+        micromamba create -y -q -p "$cross" -c conda-forge --no-deps rust{,-src}=1.96.0 \
+            rust-std-{"$(rustc --print host-tuple)",wasm32-unknown-unknown,aarch64-apple-darwin,x86_64-pc-windows-msvc}=1.96.0 >&2
+    fi
+    echo "$cross/bin"
+}
 
 rust_for_wasm32() {
-    if has_wasm32 rustc; then
+    if [ -d "$(rustc --print target-libdir --target wasm32-unknown-unknown 2> /dev/null)" ]; then
         dirname "$(command -v rustc)"
-    elif has_wasm32 "$wasm32/bin/rustc"; then
-        echo "$wasm32/bin"
-    elif has micromamba; then
-        # The dependencies would add a C compiler, which the system already has.
-        micromamba create -y -q -p "$wasm32" -c conda-forge --no-deps \
-            rust{,"-std-$(rustc --print host-tuple)",-std-wasm32-unknown-unknown}=1.96.0 >&2
-        echo "$wasm32/bin"
+    else
+        rust_for_other_systems
     fi
 }
 
@@ -192,6 +198,12 @@ case "$*" in
         tools="$(grep -E '^(c\+\+|go|jq|npm|tsc|valgrind|wat2wasm) ' <<< "$tools")"
         install_packages
         ;;
+    --systems)
+        tools=$'jq jq\nwat2wasm wabt\ncurl curl\nwine wine\n/usr/lib/wine/wine64 wine64\nmusl-gcc musl-tools\n'
+        tools+=$'x86_64-w64-mingw32-gcc gcc-mingw-w64-x86-64-win32\n/usr/lib/python3*/ensurepip python3-venv'
+        install_packages
+        ;;
+    --cross) rust_for_other_systems ;;
     --wasm32) rust_for_wasm32 ;;
     --environment)
         printf 'export PATH=%q ZKPNET_PYTHON=%q ZKPNET_PROMETHEUS=%q CIRCOM_MODULES=%q\n' \
@@ -216,5 +228,5 @@ case "$*" in
         start_docker
         docker/ci/images.sh
         ;;
-    *) echo "usage: $0 [--check | --bindings | --wasm32 | --environment]" >&2; exit 2 ;;
+    *) echo "usage: $0 [--check | --bindings | --systems | --cross | --wasm32 | --environment]" >&2; exit 2 ;;
 esac

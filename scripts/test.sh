@@ -12,7 +12,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-parts=(default checks advisories libraries solc services scenarios variants kubernetes sanitize aarch64 from-git)
+parts=(default checks advisories libraries solc services scenarios variants kubernetes sanitize aarch64 systems from-git)
 usage() { echo "usage: $0 [--long [--list | PART]], where PART is one of: ${parts[*]}" >&2; exit 2; }
 long="" part="${2:-}"
 case "$#:$*" in
@@ -102,7 +102,7 @@ suite() {
 
 # Prints the name, the folder and the path of each test program, unless this run needs none.
 programs() {
-    case "$part" in default | checks | advisories | sanitize | from-git) return 0 ;; esac
+    case "$part" in default | checks | advisories | sanitize | systems | from-git) return 0 ;; esac
     cargo test --locked --quiet --no-run --message-format json |
         jq -r 'select(.profile.test and .executable) |
             [.target.name, (.manifest_path | rtrimstr("/Cargo.toml")), .executable] | @tsv'
@@ -155,6 +155,7 @@ computing_lane() {
         suite check scripts/check.sh
         suite rustdoc scripts/rustdoc.sh
         suite wasm32 scripts/wasm32.sh
+        suite systems-quick scripts/systems.sh quick
         suite book scripts/book.sh
         suite deny scripts/deny.sh --offline
     fi
@@ -202,7 +203,7 @@ light_lane() {
 
 # Waits for the build of `cargo test`, and then uses what its tests leave of the processor.
 beside_cargo_test() {
-    case "$part" in default | advisories) ;; *) suite parts scripts/parts.sh ;; esac
+    case "$part" in default | advisories | systems) ;; *) suite parts scripts/parts.sh ;; esac
     if [ ! -e "$logs/parts.failed" ] && programs > "$logs/programs.part"; then
         mv "$logs/programs.part" "$logs/programs"
     fi
@@ -270,6 +271,7 @@ if [ -n "$long" ]; then
         suite system-aarch64 service_on_aarch64
         suite aarch64 scripts/aarch64.sh --crates
     fi
+    if wants systems; then suite systems scripts/systems.sh; fi
     if wants from-git; then suite from-git scripts/from-git.sh; fi
 fi
 

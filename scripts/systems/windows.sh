@@ -1,0 +1,14 @@
+#!/usr/bin/env bash
+# Builds zkpnet for Windows with MinGW. Under Wine, it then runs the main tests, the batch files and
+# the libraries.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+target=x86_64-pc-windows-gnu
+build=$(realpath -m "${CARGO_TARGET_DIR:-target}/systems/$target/debug")
+cross() { scripts/systems/cargo.sh "$target" "$@"; }
+
+cross build --workspace
+cross test --package zkpnet --test circuits --test durability -- main_job:: demo:: shutdown::
+cross test --lib --package=zkpnet-{system,store,config}
+scripts/systems/quick-start.sh "$build/zkpnet.exe"
+scripts/systems/windows-libraries.sh "$build"
