@@ -39,5 +39,5 @@ echo '{}' > package.json
 run cmd /c npm install --offline --no-audit --no-update-notifier --cache npm-cache "snarkjs@file:${archives[0]}"
 umask 022
 run node --test-reporter spec snarkjs.mjs
-# Wine turns a file's access list into its mode.
-[[ $(stat -c %a made.wtns) == ?00 ]] || { echo "FAILED  Windows: others can read a witness"; exit 1; }
+# Wine turns a file's access list into its mode. It can give the user's rights to the group, too.
+[[ $(stat -c %a made.wtns) == ??0 ]] || { echo "FAILED  Windows: others can read a witness"; exit 1; }
