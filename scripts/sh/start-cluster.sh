@@ -5,6 +5,4 @@
 
 . "$(dirname "$0")/lib.sh"
 
-start_all
-wait_until_ready
-print_addresses
+local_cluster start "$@"

@@ -5,17 +5,4 @@
 
 . "$(dirname "$0")/lib.sh"
 
-idle=
-trap 'trap "" INT TERM; echo; echo "stopping …"; stop_all; [ -z "$idle" ] || kill "$idle" 2>/dev/null || true' EXIT
-trap 'exit 130' INT
-trap 'exit 143' TERM
-start_all
-wait_until_ready
-print_addresses
-echo "Ctrl-C stops them."
-# Sleep in the background, so that the script reacts to a signal at once.
-while :; do
-  sleep 3600 &
-  idle=$!
-  wait "$idle"
-done
+local_cluster run "$@"

@@ -4,4 +4,4 @@
 
 . "$(dirname "$0")/lib.sh"
 
-stop_all
+local_cluster stop "$@"

@@ -1,16 +1,17 @@
-//! Interrupts `scripts/sh/start-local-cluster.sh`. The script must stop what it started, in order,
-//! and leave nothing behind.
+//! `zkpnet cluster local` and its scripts. They must stop what they started, in order, and nothing
+//! else.
 //!
-//! In most tests the script runs a fake program that only records when it ended, which shows the
-//! order. One test uses the real program.
+//! In most tests the nodes are a fake program that only records when it ended, which shows the
+//! order. One test uses the real program, on every system.
 
 use crate::support::programs::write_program;
-use crate::support::{Client, poll_until, without_settings, zkpnet};
+use crate::support::{Client, poll_until, said_with, succeeded, without_settings, zkpnet};
 use std::fs;
+use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
-use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::atomic::{AtomicU16, Ordering};
 
 /// The order in which the processes must end. Processes in one line may end in any order.
 const ORDER: [&[&str]; 3] =
@@ -20,8 +21,7 @@ const ORDER: [&[&str]; 3] =
 /// its name.
 const ACTOR: &str = r#"#!/usr/bin/env bash
 case $1 in
-  tls) : >"$4" ;;
-  healthcheck) [ -e "$NOTES/ready" ] ;;
+  cluster) exec "$REAL" "$@" ;;
   *)
     name=${ZKPNET_COORDINATOR__ID:-${ZKPNET_WORKER__ID:-gateway}}
     trap 'kill "$idle"; sleep 0.2; echo "$name" >>"$NOTES/ended"; exit 0' TERM
@@ -33,6 +33,16 @@ case $1 in
 esac
 "#;
 
+/// This system's script of that name.
+fn script(name: &str, data: &Path, port_base: u16) -> Command {
+    let kind = if cfg!(windows) { "bat" } else { "sh" };
+    let scripts = Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts").join(kind);
+    let mut command = Command::new(scripts.join(name).with_extension(kind));
+    command.args(["--port-base", &port_base.to_string(), "--data"]).arg(data);
+    without_settings(command.env("ZKP_BINARY", zkpnet().get_program()).stdin(Stdio::null()));
+    command
+}
+
 /// The running script, in its own process group, as a shell starts it.
 struct Script {
     child: Child,
@@ -41,37 +51,21 @@ struct Script {
 }
 
 impl Script {
-    /// Starts the script with this program as `zkpnet`.
-    fn start(binary: impl FnOnce(&Path) -> PathBuf) -> Self {
+    /// Starts the script with [`ACTOR`] as `zkpnet`.
+    fn start_acted() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let (path, port_base) = (folder.path(), free_base());
         let output = fs::File::create(path.join("output")).unwrap();
-        // A shell cannot trap signals that were ignored when it started. Processes that a script
-        // starts in the background ignore SIGINT.
-        let mut command = Command::new("env");
+        write_program(&path.join("zkpnet"), ACTOR);
+        let mut command = script("start-local-cluster", &path.join("data"), port_base);
         command
-            .args(["--default-signal=INT", "bash"])
-            .arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts/sh/start-local-cluster.sh"))
-            .args(["--port-base", &port_base.to_string(), "--data"])
-            .arg(path.join("data"))
-            .env("ZKP_BINARY", binary(path))
+            .env("ZKP_BINARY", path.join("zkpnet"))
+            .env("REAL", zkpnet().get_program())
             .env("NOTES", path)
-            .stdin(Stdio::null())
             .stdout(output.try_clone().unwrap())
-            .stderr(output)
-            .process_group(0);
-        without_settings(&mut command);
-        command.env("ZKPNET_AUTH__REQUIRED", "true");
+            .stderr(output);
+        crate::support::system::in_own_group(&mut command);
         Self { child: command.spawn().unwrap(), folder, port_base }
-    }
-
-    /// Starts the script with [`ACTOR`] as `zkpnet`.
-    fn start_acted() -> Self {
-        Self::start(|folder| {
-            let actor = folder.join("zkpnet");
-            write_program(&actor, ACTOR);
-            actor
-        })
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -102,8 +96,13 @@ impl Script {
     }
 
     fn becomes_ready(&self) {
-        fs::write(self.path("ready"), "").unwrap();
+        let gateway = TcpListener::bind(("127.0.0.1", self.port_base + 80)).unwrap();
+        gateway.set_nonblocking(true).unwrap();
         poll_until("the script to say that they are ready", || {
+            if let Ok((mut stream, _)) = gateway.accept() {
+                BufReader::new(&stream).lines().map_while(Result::ok).find(String::is_empty);
+                let _ = stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}");
+            }
             self.output().contains("Ctrl-C stops them.").then_some(())
         });
     }
@@ -152,11 +151,40 @@ impl Drop for Script {
     fn drop(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();
-        for entry in fs::read_dir(self.path("data/run")).into_iter().flatten().flatten() {
-            if let Ok(pid) = fs::read_to_string(entry.path()) {
-                signal("KILL", pid.trim());
-            }
-        }
+        let _ = script("stop-cluster", &self.path("data"), self.port_base).output();
+    }
+}
+
+/// A cluster in the background. It is stopped when dropped.
+struct Cluster {
+    data: tempfile::TempDir,
+    port_base: u16,
+}
+
+impl Cluster {
+    fn new() -> Self {
+        Self { data: crate::support::folder_with_awkward_name(), port_base: free_base() }
+    }
+
+    fn script(&self, name: &str) -> Command {
+        script(name, self.data.path(), self.port_base)
+    }
+
+    fn read(&self, file: &str) -> String {
+        fs::read_to_string(self.data.path().join(file)).unwrap()
+    }
+
+    fn write(&self, file: &str, text: &str) -> PathBuf {
+        let path = self.data.path().join(file);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(&path, text).unwrap();
+        path
+    }
+}
+
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        let _ = self.script("stop-cluster").output();
     }
 }
 
@@ -176,16 +204,19 @@ fn free_base() -> u16 {
     let is_free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
     // All ports are below those of `free_port`, and below those that the documents name.
     let start = 3_100 + (std::process::id() % 100) as u16 * 10;
-    let mut bases = (start..start + 1_000).step_by(10);
+    // Tests that run at once get bases that share no port.
+    static TAKEN: AtomicU16 = AtomicU16::new(0);
+    let mut bases = (0..33).map(|_| start + TAKEN.fetch_add(1, Ordering::Relaxed) % 33 * 30);
     let found = bases.find(|base| {
         let offsets = [70, 71, 80, 90, 91, 92, 1090, 1091, 1092];
-        let raft = [base - 1000, base - 999, base - 998];
+        let raft = base - 1000..=base - 988;
         offsets.iter().map(|offset| base + offset).chain(raft).all(is_free)
     });
     found.expect("no free ports")
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: signals and /proc")]
 fn sigterm_ends_everything_that_the_script_started_in_order() {
     let mut script = Script::start_acted();
     let processes = script.acted();
@@ -197,6 +228,7 @@ fn sigterm_ends_everything_that_the_script_started_in_order() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: signals and /proc")]
 fn ctrl_c_ends_everything_that_the_script_started_in_order() {
     let mut script = Script::start_acted();
     let processes = script.acted();
@@ -208,6 +240,7 @@ fn ctrl_c_ends_everything_that_the_script_started_in_order() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: signals and /proc")]
 fn a_second_ctrl_c_does_not_keep_the_script_from_stopping_the_rest() {
     let mut script = Script::start_acted();
     let processes = script.acted();
@@ -222,6 +255,7 @@ fn a_second_ctrl_c_does_not_keep_the_script_from_stopping_the_rest() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: signals and /proc")]
 fn an_interruption_before_they_are_ready_ends_everything_too() {
     for code in [130, 143] {
         let mut script = Script::start_acted();
@@ -239,31 +273,72 @@ fn an_interruption_before_they_are_ready_ends_everything_too() {
 }
 
 #[test]
-fn a_real_cluster_has_one_admin_token_and_keeps_its_data_when_it_is_interrupted() {
-    let mut script = Script::start(|folder| {
-        fs::write(folder.join("ready"), "").unwrap();
-        zkpnet().get_program().into()
-    });
-    let processes = script.processes();
-    script.becomes_ready();
-    let token = fs::read_to_string(script.path("data/admin.token")).unwrap();
-    let bearer = format!("Bearer {}", token.trim());
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: signals and /proc")]
+fn a_node_from_an_earlier_release_is_stopped_also_without_its_log() {
+    let cluster = Cluster::new();
+    let log = cluster.write("log/worker-7.log", "");
+    let mut node =
+        Command::new("sleep").arg("60").stdout(fs::File::create(&log).unwrap()).spawn().unwrap();
+    cluster.write("run/worker-7.pid", &format!("{}\n", node.id()));
+    fs::remove_file(log).unwrap();
+    assert_eq!(succeeded(&mut cluster.script("stop-cluster")), "");
+    assert_eq!(node.wait().unwrap().code(), None, "a signal ends it");
+}
+
+#[test]
+fn a_process_that_has_got_the_id_of_a_node_is_left_alone() {
+    let cluster = Cluster::new();
+    // It waits for the answer to its question.
+    let mut other = cluster.script("bootstrap-raft");
+    other.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let other = other.spawn().unwrap();
+    for name in ["gateway", "worker-1"] {
+        cluster.write(&format!("run/{name}.pid"), &other.id().to_string());
+    }
+    cluster.write("run/gateway.started", "1");
+    assert_eq!(succeeded(&mut cluster.script("stop-cluster")), "");
+    assert_eq!(fs::read_dir(cluster.data.path().join("run")).unwrap().count(), 0);
+    assert!(said_with(1, &other.wait_with_output().unwrap()).contains("nothing was changed"));
+}
+
+#[test]
+fn a_start_that_fails_says_why() {
+    let cluster = Cluster::new();
+    let start = || cluster.script("start-cluster");
+    for wrong in [["--workers", "11"], ["--port-base", "2023"], ["--port", "1"]] {
+        assert!(said_with(2, &start().args(wrong).output().unwrap()).contains(wrong[0]));
+    }
+    let said = said_with(1, &start().env("ZKPNET_LOG__LEVEL", "loud").output().unwrap());
+    assert!(said.contains("has ended") && said.contains("ZKPNET_LOG__LEVEL"), "{said}");
+    succeeded(&mut cluster.script("stop-cluster"));
+    let _other = TcpListener::bind(("127.0.0.1", cluster.port_base + 80)).unwrap();
+    assert!(said_with(1, &start().output().unwrap()).contains("--port-base selects other ports"));
+}
+
+#[test]
+fn a_real_cluster_has_one_admin_token_and_keeps_its_data_when_it_is_stopped() {
+    let cluster = Cluster::new();
+    // With either of these left, no cluster would be created.
+    cluster.write("coordinator-1/cluster.id", "an earlier cluster");
+    cluster.write("coordinator-1/raft/raft.redb", "damaged");
+    // This reads both pipes to their end, so no node may hold one.
+    succeeded(cluster.script("bootstrap-raft").arg("--yes").env("ZKPNET_AUTH__REQUIRED", "true"));
+    let bearer = format!("Bearer {}", cluster.read("admin.token").trim());
     // The gateway and the three coordinators.
     for offset in [80, 90, 91, 92] {
-        let client = Client::new(&format!("127.0.0.1:{}", script.port_base + offset));
+        let client = Client::new(&format!("127.0.0.1:{}", cluster.port_base + offset));
         let answer = poll_until("a leader", || {
             let answer = client.send("GET", "/api/v1/tenants", &[("authorization", &bearer)], b"");
             answer.ok().filter(|answer| answer.status != 503)
         });
         assert_eq!(answer.status, 200, "{offset}: {}", answer.text);
     }
-    script.interrupt();
-    assert_eq!(script.ended().code(), Some(130), "it said:\n{}", script.output());
-    script.has_left_nothing(&processes);
-    assert!(!script.output().contains("killed"), "it said:\n{}", script.output());
-    for name in ["coordinator-1", "coordinator-2", "coordinator-3"] {
+    assert_eq!(succeeded(&mut cluster.script("start-cluster")).matches("runs already").count(), 6);
+    assert_eq!(said_with(0, &cluster.script("stop-cluster").output().unwrap()), "");
+    for name in ORDER[2] {
+        assert!(cluster.read(&format!("log/{name}.log")).contains("shutting down"), "{name}");
         assert!(
-            script.path(&format!("data/{name}/raft/raft.redb")).exists(),
+            cluster.data.path().join(name).join("raft/raft.redb").exists(),
             "{name}'s data stays"
         );
     }
