@@ -1,6 +1,6 @@
 #!/bin/sh
 # Puts the C library into PREFIX/lib, and its headers into PREFIX/include. It needs only the tools
-# that come with the C compiler. install.bat does the same on Windows without a shell.
+# of the system and its C compiler. install.bat does the same on Windows without a shell.
 # PREFIX must be a folder of its own, because the empty lib/libgmp.a hides the real GMP.
 #
 #   bindings/c/install.sh PREFIX          builds the library first
@@ -49,8 +49,10 @@ exported() { sed -nE "s/^(int|void) ([a-z0-9_]+).*/$1\\2/p" "$here"/include/*.h;
 if [ -e "$build/libzkpnet_c.dylib" ]; then
     extension=dylib
     architecture=$(lipo -archs "$build/libzkpnet_c.dylib") oldest=${MACOSX_DEPLOYMENT_TARGET:-11.0}
-    ld -r -S -arch "$architecture" -platform_version macos "$oldest" "$oldest" \
+    ld -r -S -arch "$architecture" -platform_version macos "$oldest" "$oldest" -exported_symbol _rust_eh_personality \
         $(exported '-u _') $(exported '-exported_symbol _') "$build/libzkpnet_c.a" -o "$temporary/zkpnet.o"
+    # Apple's linker finds this function only if it is global. So it gets a name of its own, equally long.
+    perl -0777 -pi -e 's/\0_rust_eh_personality\0/\0_zkpnet_unwind_frame\0/g' "$temporary/zkpnet.o"
     ar rcs "$temporary/librapidsnark.a" "$temporary/zkpnet.o"
     # Apple's tools refuse an archive without members, and warn about one without symbols.
     echo 'const char zkpnet_nothing = 0;' | cc -arch "$architecture" -mmacosx-version-min="$oldest" -c -xc - -o "$temporary/empty.o"
