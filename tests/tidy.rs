@@ -489,7 +489,8 @@ fn a_file_that_calls_unix_knows_of_other_systems() {
             name.contains(system)
                 || code.lines().any(|it| it.contains("[cfg(") && it.contains(system))
         });
-        assert!(is_gated || !calls.iter().any(|call| code.contains(call)), "{name}");
+        let has_call = calls.iter().any(|call| code.contains(call));
+        assert!(is_gated || !has_call || file.ends_with("tidy.rs"), "{name}");
     }
 }
 

@@ -7,7 +7,8 @@ target=x86_64-pc-windows-gnu
 build=$(realpath -m "${CARGO_TARGET_DIR:-target}/systems/$target/debug")
 cross() { scripts/systems/cargo.sh "$target" "$@"; }
 
-cross build --workspace
+# Without a test among the targets, cargo would compile every dependency again for the tests.
+cross build --workspace --lib --bins --test circuits
 cross test --package zkpnet --test circuits --test durability -- main_job:: demo:: shutdown::
 cross test --lib --package=zkpnet-{system,store,config}
 scripts/systems/quick-start.sh "$build/zkpnet.exe"

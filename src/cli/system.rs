@@ -23,6 +23,15 @@ pub(super) fn interruption() -> Option<u8> {
     Some(FIRST_SIGNAL.load(Ordering::Relaxed)).filter(|number| *number != 0)
 }
 
+/// Listens for the signal with which another program ends this one.
+#[cfg(unix)]
+pub(super) fn termination() -> std::io::Result<tokio::signal::unix::Signal> {
+    tokio::signal::unix::signal(tokio::signal::unix::SignalKind::terminate())
+}
+
+#[cfg(windows)]
+pub(super) use tokio::signal::windows::ctrl_break as termination;
+
 /// The file that a process has as its standard output. Only Linux tells.
 pub(super) fn output_of(pid: u32) -> Option<std::path::PathBuf> {
     cfg!(target_os = "linux").then(|| std::fs::read_link(format!("/proc/{pid}/fd/1")).ok())?
