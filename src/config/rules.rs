@@ -482,7 +482,8 @@ mod tests {
         let errors = check_files(&load(&request).unwrap()).err();
         let key = |error: &ConfigError| match error {
             ConfigError::Invalid { key, reason, .. } => {
-                assert!(reason.starts_with("cannot read /"), "{reason}");
+                let file = reason.strip_prefix("cannot read ");
+                assert!(file.is_some_and(|it| Path::new(it).has_root()), "{reason}");
                 key.clone()
             }
             other => other.to_string(),

@@ -23,7 +23,13 @@ use windows_sys::core::s;
 
 /// Such a process ignores Ctrl-C. If that ends cargo, cargo's job object ends the process.
 pub(super) fn in_own_group(command: &mut Command) -> &mut Command {
-    command.creation_flags(CREATE_NEW_PROCESS_GROUP)
+    // Under Wine it would ignore Ctrl-Break, too.
+    if is_wine() { command } else { command.creation_flags(CREATE_NEW_PROCESS_GROUP) }
+}
+
+fn is_wine() -> bool {
+    // SAFETY: the names end with a zero.
+    unsafe { GetProcAddress(GetModuleHandleA(s!("ntdll")), s!("wine_get_version")).is_some() }
 }
 
 /// Sends the event through the console. That fails without a console, and Wine delivers only
@@ -32,12 +38,10 @@ pub(super) fn press_ctrl_break(child: u32) {
     // SAFETY: the names end with a zero, and both handles are new. `CtrlRoutine` is the function of
     // a thread, and has the same address in all processes.
     unsafe {
-        let function = |library, name| GetProcAddress(GetModuleHandleA(library), name);
-        let is_wine = function(s!("ntdll"), s!("wine_get_version")).is_some();
-        if !is_wine && GenerateConsoleCtrlEvent(CTRL_BREAK_EVENT, child) != 0 {
+        if !is_wine() && GenerateConsoleCtrlEvent(CTRL_BREAK_EVENT, child) != 0 {
             return;
         }
-        let routine = function(s!("kernelbase"), s!("CtrlRoutine"));
+        let routine = GetProcAddress(GetModuleHandleA(s!("kernelbase")), s!("CtrlRoutine"));
         assert!(routine.is_some(), "there is neither a console nor CtrlRoutine");
         let routine = std::mem::transmute::<FARPROC, LPTHREAD_START_ROUTINE>(routine);
         let child = owned(OpenProcess(PROCESS_ALL_ACCESS, 0, child)).unwrap();
