@@ -9,7 +9,9 @@ cross() { scripts/systems/cargo.sh "$target" "$@"; }
 
 # Without a test among the targets, cargo would compile every dependency again for the tests.
 cross build --workspace --lib --bins --test circuits
-cross test --package zkpnet --test circuits --test durability -- main_job:: demo:: shutdown::
-cross test --lib --package=zkpnet-{system,store,config}
+cross test --package zkpnet --test circuits --test durability -- main_job:: demo:: shutdown:: offline::
+unfit=a_sound_copy_does_not_stay_set_aside
+echo "skipped under Wine, which cannot replace an open file: $unfit"
+cross test --lib --package=zkpnet-{system,store,config} -- --skip $unfit
 scripts/systems/quick-start.sh "$build/zkpnet.exe"
 scripts/systems/windows-libraries.sh "$build"

@@ -438,6 +438,7 @@ pub const fn is_mistake(kind: ErrorKind) -> bool {
             | ErrorKind::PermissionDenied
             | ErrorKind::NotADirectory
             | ErrorKind::IsADirectory
+            | ErrorKind::InvalidFilename
     )
 }
 

@@ -144,7 +144,8 @@ impl Store {
     /// # Errors
     /// Fails if the file system does.
     pub fn adopt(&self, made: &Path) -> Result<(Digest32, u64), FileError> {
-        let (file, digest) = (File::open(made).map_err(failed("open", made))?, hash_file(made)?);
+        let file = zkpnet_system::open_for_upkeep(made).map_err(failed("open", made))?;
+        let digest = hash_file(made)?;
         let bytes = file.metadata().map_err(failed("examine", made))?.len();
         self.put_in_place(digest_of(&digest), made, &file)?;
         Ok((digest, bytes))

@@ -157,6 +157,9 @@ pub(super) fn check_place_for_large_file(
 }
 
 /// Writes a file whose place was checked, without having it in memory. `write` may seek and read.
+///
+/// `write` should own an input that may be the same file, so that it is closed in time. On Windows,
+/// not every file system can replace an open file.
 pub(super) fn write_large_file<T>(
     path: &Path,
     write: impl FnOnce(&mut File) -> anyhow::Result<T>,

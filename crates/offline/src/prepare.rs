@@ -30,7 +30,7 @@ pub(super) fn prepare_key(args: &PrepareArgs, console: &Console) -> anyhow::Resu
         prepare(r1cs.as_ref(), &mut key, test_keys.choice(), progress, stop)
     });
     let points = points.map_err(|error| anyhow!("{}: {error}", zkey.display()))?;
-    write_large_file(prepared, |file| {
+    write_large_file(prepared, move |file| {
         let written = points.write(&mut key, BufWriter::new(file));
         written.with_context(|| format!("cannot write {}", prepared.display()))
     })

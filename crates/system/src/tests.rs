@@ -47,10 +47,11 @@ fn an_open_file_replaces_another_and_keeps_its_id() {
     let [from, to] = ["draft", "file"].map(|name| folder.path().join(name));
     fs::write(&to, "old").unwrap();
     let file = create_private(&from).unwrap();
-    assert_ne!(FileId::at(&to).unwrap(), FileId::of(&file).unwrap());
+    let id = FileId::of(&file).unwrap();
+    assert_ne!(FileId::at(&to).unwrap(), id);
     rename(&from, &to).unwrap();
     sync_name(&to).unwrap();
-    assert_eq!(FileId::at(&to).unwrap(), FileId::of(&file).unwrap());
+    assert_eq!(FileId::at(&to).unwrap(), id);
     assert_eq!(FileId::at(&from).unwrap_err().kind(), io::ErrorKind::NotFound);
     assert!(sync_folder(&from).is_err());
     let again = open_for_upkeep(&to).unwrap();

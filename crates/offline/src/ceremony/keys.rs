@@ -97,12 +97,13 @@ fn add(
     let mut key = open_key(old)?;
     check_place_for_key(new)?;
     check(&mut key)?;
-    let made = write_step("contributing", new, console, |step, file| {
+    let was_prepared = key.is_prepared();
+    let made = write_step("contributing", new, console, move |step, file| {
         step.contribute_to_key(key.as_any_file(), file, by)
     })?;
     say_hash("Circuit Hash", &made.circuit_hash);
     say_hash("Contribution Hash", &made.hash);
-    if key.is_prepared() {
+    if was_prepared {
         let next = crate::line("zkey prepare");
         say("WARN", &format!("The new key is not prepared: run `{next}` again."));
     }

@@ -39,13 +39,14 @@ fn contribute(
 ) -> anyhow::Result<()> {
     let mut powers = open_powers(old)?;
     check_place_for_powers(new)?;
-    let response = write_step("contributing", new, console, |step, file| {
+    let was_prepared = powers.is_prepared();
+    let response = write_step("contributing", new, console, move |step, file| {
         step.contribute_to_powers(powers.as_any_file(), file, by)
     })?;
     // snarkjs' words, which scripts look for.
     say_hash("Contribution Response Hash imported", &response.contribution.hash);
     say_hash("Next Challenge Hash", &response.next_challenge);
-    if powers.is_prepared() {
+    if was_prepared {
         let next = crate::line("powersoftau prepare phase2");
         say("WARN", &format!("The new file is not prepared: run `{next}` again."));
     }
@@ -55,7 +56,7 @@ fn contribute(
 fn prepare(Files { old, new }: &Files, console: &Console) -> anyhow::Result<()> {
     let mut powers = open_powers(old)?;
     check_place_for_powers(new)?;
-    write_step("preparing the second phase", new, console, |step, file| {
+    write_step("preparing the second phase", new, console, move |step, file| {
         step.prepare_powers(powers.as_any_file(), file)
     })
 }

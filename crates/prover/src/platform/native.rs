@@ -22,10 +22,7 @@ pub(crate) fn stopwatch() -> impl Fn() -> Duration + Sync {
 pub(crate) fn user_cache() -> Option<CodeCache> {
     let mut random = [0; 32];
     OsRng.try_fill_bytes(&mut random).ok()?;
-    cfg_select! {
-        unix => CodeCache::for_user(random),
-        _ => None,
-    }
+    CodeCache::for_user(random)
 }
 
 impl crate::Description {
