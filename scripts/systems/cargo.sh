@@ -10,15 +10,24 @@ cd "$(dirname "$0")/../.."
 target=$1 command=$2
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/zkpnet
 folder=$(realpath -m "${CARGO_TARGET_DIR:-target}/systems")
-cargo=cargo flags=""
+zig=$cache/zig-0.15 cargo=cargo flags=""
 
 use_zig() {
-    local zig=$cache/zig-0.15
     if [ ! -x "$zig/bin/cargo-zigbuild" ]; then
         python3 -m venv "$zig"
         "$zig/bin/pip" install --quiet --disable-pip-version-check ziglang==0.15.2 cargo-zigbuild==0.24.0 >&2
     fi
     PATH=$zig/bin:$PATH cargo=cargo-zigbuild
+}
+
+# mimalloc calls one function of macOS that Zig can link, but has no header for.
+declare_common_crypto() {
+    local headers
+    headers=$(echo "$zig"/lib/python*/site-packages/ziglang/lib/libc/include/any-macos-any)/CommonCrypto
+    if [ -e "$headers/CommonRandom.h" ]; then return; fi
+    mkdir -p "$headers"
+    echo 'enum { kCCSuccess = 0 };' > "$headers/CommonCryptoError.h"
+    echo 'int CCRandomGenerateBytes(void *, unsigned long);' > "$headers/CommonRandom.h"
 }
 
 rust=$(scripts/parts.sh --cross)
@@ -48,6 +57,7 @@ case "$command $target" in
         ;;
     *-apple-darwin)
         use_zig
+        declare_common_crypto
         # Nothing runs, so nothing is optimised.
         flags="-Copt-level=0 -Lframework=$folder/frameworks"
         ;;

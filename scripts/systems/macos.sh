@@ -20,8 +20,10 @@ exports:
 ...
 END
 }
-framework CoreFoundation _CFRelease
-framework IOKit _IOObjectRelease
+framework CoreFoundation _CF{GetTypeID,Release,Retain} _CFDataGet{Bytes,Length,TypeID} _kCFAllocator{Default,Null} \
+    _CFString{CreateWithBytesNoCopy,GetBytes,GetCStringPtr,GetLength} _CFTimeZone{CopySystem,GetName,ResetSystem}
+framework IOKit _IO{IteratorNext,ObjectRelease} _IORegistryEntry{CreateCFProperty,GetName} \
+    _IOService{GetMatchingServices,Matching} _kIOMasterPortDefault
 framework SystemConfiguration _SCDynamicStoreCopyComputerName
 
 scripts/systems/cargo.sh aarch64-apple-darwin build --workspace --keep-going

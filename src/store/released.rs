@@ -8,7 +8,7 @@ use super::sweep::{Entry, Name};
 use super::{FileError, Progress, Store, digest_of, failed, hash_file, length_of, named};
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeSet;
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, OpenOptions};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
