@@ -7,7 +7,7 @@ folder=${CARGO_TARGET_DIR:-target}/systems
 # framework NAME SYMBOL…: tells the linker what the dependencies use of one of Apple's frameworks.
 # Zig knows only the C library of macOS. A symbol that neither has fails the link.
 framework() {
-    local IFS=,
+    local symbols="${*:2}"
     mkdir -p "$folder/frameworks/$1.framework"
     cat > "$folder/frameworks/$1.framework/$1.tbd" << END
 --- !tapi-tbd
@@ -16,7 +16,7 @@ targets: [ arm64-macos ]
 install-name: /System/Library/Frameworks/$1.framework/Versions/A/$1
 exports:
   - targets: [ arm64-macos ]
-    symbols: [ ${*:2} ]
+    symbols: [ ${symbols// /, } ]
 ...
 END
 }
