@@ -9,6 +9,9 @@ cross() { scripts/systems/cargo.sh "$target" "$@"; }
 
 # Without a test among the targets, cargo would compile every dependency again for the tests.
 cross build --workspace --lib --bins --test circuits
+# One server thread of Wine loads programs and handles sockets. Other tests would make a cluster lose
+# its leader again and again.
+export RUST_TEST_THREADS=1
 cross test --package zkpnet --test circuits --test durability -- main_job:: demo:: shutdown:: offline::
 unfit=a_sound_copy_does_not_stay_set_aside
 echo "skipped under Wine, which cannot replace an open file: $unfit"
