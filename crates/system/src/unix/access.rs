@@ -26,7 +26,7 @@ pub fn access(file: &File) -> io::Result<Access> {
     })
 }
 
-/// The system's id of the user as whom this process runs.
+/// The id of this process's effective user.
 pub fn current_user() -> io::Result<String> {
     Ok(rustix::process::geteuid().as_raw().to_string())
 }
