@@ -112,10 +112,15 @@ fn stored_print(path: &Path) -> Result<String, BackupError> {
 }
 
 /// Creates a file that only its owner can read, since a backup contains the tasks of all users.
-/// Replaces the file that an interrupted backup left.
+/// Empties the file that an interrupted backup left.
 ///
 /// # Errors
 /// If the operating system refuses.
 pub fn create(path: &Path) -> Result<File, BackupError> {
-    zkpnet_system::recreate_private(path).map_err(io_error("creating", path))
+    let opened = zkpnet_system::create_private(path).or_else(|error| match error.kind() {
+        // It may be a link, a pipe or a device, which must stay.
+        io::ErrorKind::AlreadyExists => File::options().write(true).truncate(true).open(path),
+        _ => Err(error),
+    });
+    opened.map_err(io_error("creating", path))
 }
