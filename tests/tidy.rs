@@ -433,6 +433,10 @@ const UNSAFE: &[&str] = &[
     "bindings/c/src/lib.rs",
     "bindings/embedded/src/system.rs",
     "bindings/embedded/src/threads.rs",
+    // The imports and exports of the WebAssembly module.
+    "bindings/wasm/src/calls.rs",
+    "bindings/wasm/src/engine.rs",
+    "bindings/wasm/src/host.rs",
     // Keeping inherited descriptors from the operator's programs.
     "src/programs/linux/confine.rs",
     // The processes of a local cluster.
@@ -454,6 +458,7 @@ const UNSAFE: &[&str] = &[
     // The operations of vectors.
     "crates/algebra/src/simd/fma254/x86.rs",
     "crates/algebra/src/simd/fma254/neon.rs",
+    "crates/algebra/src/simd/fma254/wasm.rs",
     // Products of vectors, in assembly.
     "crates/algebra/src/simd/fma/product.rs",
     "crates/algebra/src/simd/fma254/product.rs",

@@ -1,10 +1,6 @@
 // The forms in which snarkjs takes files and numbers.
 "use strict";
 
-const fs = require("node:fs/promises");
-const { setImmediate } = require("node:timers/promises");
-const { addon, short, valueOf } = require("./native.js");
-
 /** The size of a page of a `bigMem` file. It is also the most that one turn of the event loop copies. */
 const PAGE = 1 << 22;
 
@@ -14,6 +10,17 @@ const PAGE = 1 << 22;
  */
 function pagesOf(bytes) {
   return Array.from({ length: Math.ceil(bytes.length / PAGE) }, (_, n) => bytes.subarray(n * PAGE, (n + 1) * PAGE));
+}
+
+/**
+ * Unlike `instanceof`, this also knows the objects of frames and test runners.
+ *
+ * @param {string} name
+ * @param {unknown} value
+ * @returns {boolean}
+ */
+function isA(name, value) {
+  return Object.prototype.toString.call(value) === `[object ${name}]`;
 }
 
 /**
@@ -28,49 +35,27 @@ function pathOf(file) {
 /**
  * @param {string} kind What messages call the file.
  * @param {any} file
- * @returns {Promise<import("./native.js").NativeFile>}
+ * @returns {Uint8Array[]} The content of a file in memory, without a copy.
  */
-async function read(kind, file) {
-  const path = pathOf(file);
-  if (path !== undefined) {
-    // Callers look for the `code` of this error.
-    await fs.access(path);
-    return path;
-  }
-  const parts = [["mem", "bigMem"].includes(file?.type) ? file.data : file].flat();
-  if (!parts.every(ArrayBuffer.isView)) {
+function partsOf(kind, file) {
+  return [["mem", "bigMem"].includes(file?.type) ? file.data : file].flat().map((part) => {
+    if (ArrayBuffer.isView(part)) return new Uint8Array(part.buffer, part.byteOffset, part.byteLength);
+    if (isA("ArrayBuffer", part)) return new Uint8Array(part);
     throw new TypeError(`${kind}: expected a path, a Uint8Array or { type: "mem", data }`);
-  }
-  const pages = parts.flatMap((it) => pagesOf(new Uint8Array(it.buffer, it.byteOffset, it.byteLength)));
-  const copy = new addon.Bytes(pages.reduce((size, page) => size + page.length, 0));
-  for (const [number, page] of pages.entries()) {
-    if (number > 0) await setImmediate();
-    copy.append(page);
-  }
-  return copy;
-}
-
-/**
- * @param {string} path
- * @param {Uint8Array} witness
- * @returns {Promise<void>}
- */
-async function writePrivately(path, witness) {
-  // Node.js ignores the mode there.
-  if (process.platform === "win32") await short(() => valueOf(addon.createPrivate(path)));
-  await fs.writeFile(path, witness, { mode: 0o600 });
+  });
 }
 
 /**
  * @param {any} file
+ * @param {((path: string, witness: Uint8Array) => Promise<void>) | undefined} write
  * @returns {(witness: Uint8Array) => unknown}
  */
-function writerOf(file) {
+function writerOf(file, write) {
   const path = pathOf(file);
-  if (path !== undefined) return (witness) => writePrivately(path, witness);
+  if (path !== undefined && write) return (witness) => write(path, witness);
   if (file?.type === "mem") return (witness) => (file.data = new Uint8Array(witness));
   if (file?.type === "bigMem") return (witness) => (file.data = pagesOf(witness).map((it) => new Uint8Array(it)));
-  throw new TypeError('wtns: expected a path or { type: "mem" }');
+  throw new TypeError(`wtns: expected ${write ? "a path or " : ""}{ type: "mem" }`);
 }
 
 /**
@@ -87,4 +72,4 @@ function json(value) {
   });
 }
 
-module.exports = { json, read, writerOf };
+module.exports = { isA, json, pagesOf, partsOf, pathOf, writerOf };

@@ -1,5 +1,4 @@
-// Finds the addon for this system. The package installs everywhere, so that a project's other
-// dependencies do too, and says here what is missing.
+// Finds the addon for this system, or says what is missing.
 "use strict";
 
 const { existsSync, readFileSync } = require("node:fs");

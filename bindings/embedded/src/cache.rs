@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use zkpnet_prover::TestKeys;
 
+use crate::Error;
 use crate::content::Opened;
-use crate::error::Error;
 
 const ENTRIES_MAX: usize = 64;
 

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use zkpnet_groth16::wiped::wipe_stack;
 use zkpnet_prover::calculator::KeylessCalculator;
-use zkpnet_prover::{Description, Log, Proof, TestKeys, Witness, WitnessError};
+use zkpnet_prover::{Description, Log, Proof, TestKeys, Witness, WitnessError, binding};
 
+use crate::Error;
 use crate::content::Content;
-use crate::error::Error;
 use crate::library::{Key, Library};
 use crate::semaphore::Permit;
 
@@ -57,14 +57,7 @@ impl Circuit {
     fn job(&self, witness: impl FnOnce() -> Result<Witness, Error>) -> Result<Job<'_>, Error> {
         let _permit = self.library.semaphore.acquire();
         let (key, witness) = (&self.key.circuit, witness()?);
-        let (given, expected) = (witness.values().len(), key.calculator().wires() as usize);
-        if given != expected {
-            return Err(Error::WitnessLength { given, expected });
-        }
-        let (own, curve) = (witness.curve(), key.description().curve);
-        if own != curve {
-            return Err(Error::Other(format!("the witness is for {own}, and the key for {curve}")));
-        }
+        binding::check_witness(&witness, key.description().curve, key.calculator().wires())?;
         self.library.make_room(key.proof_bound().on(rayon::current_num_threads()))?;
         Ok(Job { key, witness, _permit })
     }

@@ -5,11 +5,9 @@ use std::io::{self, Cursor, Read, Seek};
 use std::path::Path;
 
 use zkpnet_circom::Zkey;
-use zkpnet_export::snarkjs;
-use zkpnet_groth16::circom::Verifier;
-use zkpnet_prover::{LoadError, TestKeys};
+use zkpnet_prover::{LoadError, TestKeys, binding};
 
-use crate::error::Error;
+use crate::Error;
 use crate::system;
 
 #[derive(Clone, Copy)]
@@ -42,9 +40,7 @@ impl<'a> Content<'a> {
 
     /// The `verification_key.json` of a `.zkey`.
     pub fn verification_key_json(self, test_keys: TestKeys) -> Result<String, Error> {
-        let verifier = Verifier::from_zkey_with(&mut self.open("zkey")?.as_key()?, test_keys);
-        let verifier = verifier.map_err(|error| LoadError::from_key(&error))?;
-        Ok(snarkjs::verification_key_json(verifier.points()))
+        binding::verification_key_json(self.open("zkey")?.as_key()?, test_keys)
     }
 }
 

@@ -4,7 +4,6 @@
 mod cache;
 mod circuit;
 mod content;
-mod error;
 mod library;
 mod memory;
 mod semaphore;
@@ -13,5 +12,5 @@ mod threads;
 
 pub use circuit::{Circuit, Job};
 pub use content::Content;
-pub use error::Error;
 pub use library::Library;
+pub use zkpnet_prover::binding::Error;

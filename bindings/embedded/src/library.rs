@@ -1,29 +1,19 @@
 //! The state that all calls of a process share.
 
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
 
+use zkpnet_prover::binding::{self, LIMITS};
 use zkpnet_prover::calculator::KeylessCalculator;
 use zkpnet_prover::environment::{self, KEY_CACHE_MIB};
-use zkpnet_prover::witness::{GENERATOR_LIMITS, check_generator_size};
-use zkpnet_prover::{Limits, LoadError, Log, Source, TestKeys, VerifyingKey, Witness};
+use zkpnet_prover::witness::check_generator_size;
+use zkpnet_prover::{LoadError, Log, Source, TestKeys, VerifyingKey, Witness};
 
+use crate::Error;
 use crate::cache::Cache;
 use crate::content::Content;
-use crate::error::Error;
 use crate::memory::{self, Release};
 use crate::semaphore::Semaphore;
 use crate::threads;
-
-/// The generator is the caller's own, so its circuit may have any size. An endless loop must still
-/// give up its permit.
-const LIMITS: Limits = Limits {
-    module: 1 << 30,
-    time: Duration::from_secs(600),
-    memory: usize::MAX,
-    wires: 1 << 28,
-    ..GENERATOR_LIMITS
-};
 
 pub struct Library {
     keys: Cache<Key>,
@@ -166,10 +156,6 @@ impl Library {
     ) -> Result<Vec<u8>, Error> {
         let generator = self.generator(wasm)?;
         let _permit = self.semaphore.acquire();
-        let witness = self.witness(&generator, json, log)?;
-        let mut file = Vec::new();
-        file.try_reserve_exact(size_of_val(witness.values()) + 128).map_err(Error::other)?;
-        witness.write(std::io::Cursor::new(&mut file)).map_err(Error::other)?;
-        Ok(file)
+        binding::witness_file(&self.witness(&generator, json, log)?)
     }
 }

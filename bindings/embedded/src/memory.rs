@@ -4,7 +4,7 @@ use std::alloc::System;
 
 use zkpnet_allocator::Wiping;
 
-use crate::error::Error;
+use crate::Error;
 use crate::system::is_granted;
 
 /// This serves only the binding's own code, and takes small blocks from the host's `malloc`.

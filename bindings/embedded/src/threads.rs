@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 use std::sync::{Mutex, PoisonError};
 use std::{io, process, thread};
 
-use crate::error::Error;
+use crate::Error;
 use crate::system;
 
 /// The process that made the first call, or 0.

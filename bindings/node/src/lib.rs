@@ -8,8 +8,7 @@ use napi::bindgen_prelude::{Either, Object, ToNapiValue, Uint8Array};
 use napi::{Env, Result};
 use napi_derive::napi;
 use zkpnet_embedded::{Content, Error, Job, Library};
-use zkpnet_export::snarkjs;
-use zkpnet_prover::{Log, TestKeys};
+use zkpnet_prover::{Log, binding};
 
 /// A copy of a file in memory. The call that gets it takes its content.
 #[napi]
@@ -97,7 +96,7 @@ pub fn load<'e>(
     allows_test_keys: bool,
 ) -> Result<Object<'e>> {
     let (wasm, zkey, test_keys) =
-        (wasm.map(File::take), File::take(zkey), choice(allows_test_keys));
+        (wasm.map(File::take), File::take(zkey), binding::test_keys(allows_test_keys));
     promise(env, move |library, _| {
         let wasm = wasm.as_ref().map(File::content);
         Ok(Circuit(Some(zkpnet_embedded::Circuit::load(library, wasm, zkey.content(), test_keys)?)))
@@ -138,7 +137,7 @@ pub fn verify(
     allows_test_keys: bool,
 ) -> Result<Object<'_>> {
     promise(env, move |library, _| {
-        let key = library.verifying_key(&key, choice(allows_test_keys))?;
+        let key = library.verifying_key(&key, binding::test_keys(allows_test_keys))?;
         Ok(key.verify(&public, &proof).err().map(|reason| reason.to_string()))
     })
 }
@@ -150,19 +149,14 @@ pub fn verification_key<'e>(
     allows_test_keys: bool,
 ) -> Result<Object<'e>> {
     let zkey = File::take(zkey);
-    promise(env, move |_, _| zkey.content().verification_key_json(choice(allows_test_keys)))
+    promise(env, move |_, _| {
+        zkey.content().verification_key_json(binding::test_keys(allows_test_keys))
+    })
 }
 
 #[napi]
 pub fn calldata(env: &Env, proof: String, public: String) -> Result<Object<'_>> {
-    promise(env, move |_, _| {
-        let proof = snarkjs::read_proof(proof.as_bytes()).map_err(Error::other)?;
-        Ok(snarkjs::solidity_calldata(&proof, &zkpnet_prover::read_signals(&public, proof.curve)?))
-    })
-}
-
-const fn choice(allows_test_keys: bool) -> TestKeys {
-    if allows_test_keys { TestKeys::Allow } else { TestKeys::Refuse }
+    promise(env, move |_, _| binding::calldata(&proof, &public))
 }
 
 fn thrown(reason: impl ToString) -> napi::Error {
@@ -180,21 +174,9 @@ fn promise<T: ToNapiValue + Send + 'static>(
     let (send, lines) = std::sync::mpsc::channel();
     let work = move |library| work(library, Some(&mut |line| drop(send.send(line.to_owned()))));
     let started = Library::spawn(work, move |result| {
-        let (error, lines) = (result.as_ref().err().map(message), Vec::from_iter(lines));
+        let (error, lines) =
+            (result.as_ref().err().map(Error::in_snarkjs_words), Vec::from_iter(lines));
         deferred.resolve(move |_| Ok((result.ok(), error, lines)));
     });
     started.map(|()| promise).map_err(thrown)
-}
-
-/// Users' tests look for snarkjs' words about a failed assertion.
-fn message(error: &Error) -> String {
-    if let Error::Prove(error) = error
-        && let Some(places) = error.assertion()
-    {
-        let places = places
-            .iter()
-            .map(|it| format!("Error in template {} line: {}\n", it.template, it.line));
-        return format!("Assert Failed. {}", places.collect::<String>());
-    }
-    error.to_string()
 }

@@ -121,39 +121,8 @@ impl<R: Read + Seek> Zkey<R> {
     /// Fails if the file is damaged, is for another curve, or is no key for Groth16. Whether
     /// anyone could forge proofs for the key is checked when it is loaded.
     pub fn open(file: R) -> Result<Zkey<R>, FormatError> {
-        let malformed = |reason: String| Err(FormatError::malformed(reason));
         let mut sections = Sections::open(file, MAGIC, &[VERSION])?;
-        check_protocol(sections.section(PROTOCOL)?.u32()?)?;
-        let mut section = sections.section(HEADER)?;
-        let base_bytes = section.u32()? as usize;
-        if !Curve::ALL.iter().any(|curve| curve.base_modulus().len() == base_bytes) {
-            return malformed("is for another curve than bn254 or bls12-381".into());
-        }
-        let mut base = vec![0; base_bytes];
-        section.fill(&mut base)?;
-        let curve = read_field(&mut section)?;
-        if curve.base_modulus() != base {
-            return malformed("has the base field of another curve than its scalar field".into());
-        }
-        let [wires, public_signals, domain] = [section.u32()?, section.u32()?, section.u32()?];
-        let mut point = |length: usize| section.take(length);
-        let (g1, g2) = (curve.g1_bytes(), curve.g2_bytes());
-        let [alpha1, beta1] = [point(g1)?, point(g1)?];
-        let [beta2, gamma2] = [point(g2)?, point(g2)?];
-        let (delta1, delta2) = (point(g1)?, point(g2)?);
-        section.end()?;
-        let header = ZkeyHeader {
-            curve,
-            wires,
-            public_signals,
-            domain,
-            alpha1,
-            beta1,
-            beta2,
-            gamma2,
-            delta1,
-            delta2,
-        };
+        let header = read_header(&mut sections)?;
         check_lengths(&header, &sections)?;
         Ok(Zkey { header, sections })
     }
@@ -221,6 +190,55 @@ impl<R: Read + Seek> Zkey<R> {
     }
 }
 
+impl ZkeyHeader {
+    /// Reads the header of a key whose lists may still be missing.
+    #[doc(hidden)]
+    pub fn read(file: impl Read + Seek) -> Result<Self, FormatError> {
+        read_header(&mut Sections::open(file, MAGIC, &[VERSION])?)
+    }
+}
+
+fn read_header(sections: &mut Sections<impl Read + Seek>) -> Result<ZkeyHeader, FormatError> {
+    let malformed = |reason: String| Err(FormatError::malformed(reason));
+    check_protocol(sections.section(PROTOCOL)?.u32()?)?;
+    let mut section = sections.section(HEADER)?;
+    let base_bytes = section.u32()? as usize;
+    if !Curve::ALL.iter().any(|curve| curve.base_modulus().len() == base_bytes) {
+        return malformed("is for another curve than bn254 or bls12-381".into());
+    }
+    let mut base = vec![0; base_bytes];
+    section.fill(&mut base)?;
+    let curve = read_field(&mut section)?;
+    if curve.base_modulus() != base {
+        return malformed("has the base field of another curve than its scalar field".into());
+    }
+    let [wires, public_signals, domain] = [section.u32()?, section.u32()?, section.u32()?];
+    let mut point = |length: usize| section.take(length);
+    let (g1, g2) = (curve.g1_bytes(), curve.g2_bytes());
+    let [alpha1, beta1] = [point(g1)?, point(g1)?];
+    let [beta2, gamma2] = [point(g2)?, point(g2)?];
+    let (delta1, delta2) = (point(g1)?, point(g2)?);
+    section.end()?;
+    if wires <= public_signals {
+        return malformed("has fewer wires than public signals".into());
+    }
+    if !domain.is_power_of_two() {
+        return malformed(format!("has a domain of {domain} elements, no power of two"));
+    }
+    Ok(ZkeyHeader {
+        curve,
+        wires,
+        public_signals,
+        domain,
+        alpha1,
+        beta1,
+        beta2,
+        gamma2,
+        delta1,
+        delta2,
+    })
+}
+
 fn check_protocol(protocol: u32) -> Result<(), FormatError> {
     let name = match protocol {
         GROTH16 => return Ok(()),
@@ -258,21 +276,14 @@ fn check_lengths<R: Read + Seek>(
     sections: &Sections<R>,
 ) -> Result<(), FormatError> {
     let ZkeyHeader { curve, wires, public_signals, domain, .. } = header;
-    let malformed = |reason: String| Err(FormatError::malformed(reason));
     let (wires, ic) = (u64::from(*wires), u64::from(*public_signals) + 1);
-    let Some(private) = wires.checked_sub(ic) else {
-        return malformed("has fewer wires than public signals".into());
-    };
-    if !domain.is_power_of_two() {
-        return malformed(format!("has a domain of {domain} elements, no power of two"));
-    }
     let (g1, g2) = (curve.g1_bytes(), curve.g2_bytes());
     let lists = [
         (Part::Ic, ic, g1),
         (Part::A, wires, g1),
         (Part::B1, wires, g1),
         (Part::B2, wires, g2),
-        (Part::L, private, g1),
+        (Part::L, wires - ic, g1),
         (Part::H, u64::from(*domain), g1),
     ];
     for (part, points, bytes) in lists {

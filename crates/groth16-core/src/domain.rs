@@ -64,6 +64,11 @@ impl<V: Scalar> Domain<V> {
         self.ntt.derivative(values)
     }
 
+    /// n times the values of p at the odd roots, from those in the rows. See [`Self::place_of`].
+    pub(crate) fn coset_extension(&self, values: &[V]) -> Wiped<V> {
+        self.ntt.coset_extension(values)
+    }
+
     /// The values of h·(X^n − 1) at the odd roots, from the values of n²·h in the rows.
     pub(crate) fn numerator_from_quotient(&self, mut h: Vec<V>) -> Wiped<V> {
         // X^n − 1 is −2 there, and extending multiplies by n.

@@ -7,6 +7,7 @@
 //! |---|---|
 //! | Setup, by a single party | `setup`; ceremonies are in `zkpnet-ceremony` |
 //! | Prove | [`proving_key`] has the steps and calls the MSMs; [`Prover`] is the entry |
+//! | Prove, without shared memory | [`shard`] |
 //! | a, b and c for a witness | [`r1cs`] |
 //! | the quotient h | `qap`, with the NTTs of [`domain`]; [`prepared`] keys need fewer NTTs |
 //! | the blinding, r and s | `blinding` |
@@ -33,6 +34,7 @@ mod qap;
 pub mod query;
 pub mod r1cs;
 mod setup;
+pub mod shard;
 pub mod verifier;
 pub mod zkey;
 

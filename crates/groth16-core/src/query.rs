@@ -8,6 +8,7 @@ use std::io::Read;
 use std::ops::Range;
 
 use zkpnet_algebra::MemoryBound;
+use zkpnet_algebra::curve::Affine;
 use zkpnet_algebra::field::{BaseField, Integer, Prime254};
 use zkpnet_algebra::msm::{
     Bases, BasesBuilder, MsmCurve, ScalarView, Snapshot, integer_from_bytes, integer_to_bytes,
@@ -83,23 +84,11 @@ impl Wires {
         points: &mut BasesBuilder<C>,
     ) -> Result<Self, LoadError> {
         let count = section.left() as usize / <C::Point as Point>::BYTES;
-        let (mut wires, mut seen) = (Self::new(0..0, Vec::with_capacity(count)), Seen::new(count));
+        let mut wires = WiresBuilder::new(first..first + count);
         read_unchecked::<C>(section, |place, point, bytes| {
-            // The bytes begin with x, whose lowest bits are as good as random.
-            let (wire, hash) = ((first + place) as u32, u64::from_le_bytes(bytes.as_chunks().0[0]));
-            match seen.get(hash).map(|number| (number, points.get(number))) {
-                Some((number, earlier)) if earlier == *point || earlier == point.neg() => {
-                    wires.merge(number, wire, earlier != *point, (first + count) as u32);
-                }
-                _ => {
-                    seen.insert(hash, points.len());
-                    wires.listed.push(wire);
-                    points.push(point);
-                }
-            }
+            wires.push(first + place, point, bytes, points);
         })?;
-        wires.summands.shrink_to_fit();
-        Ok(wires)
+        Ok(wires.finish())
     }
 
     /// Adds a wire to the scalar of a point. `end` is the length of the witness.
@@ -123,6 +112,49 @@ impl Wires {
             *sum = integer_to_bytes(&total.words());
         }
         sums
+    }
+}
+
+/// Takes the finite points of a list one by one.
+pub(crate) struct WiresBuilder {
+    wires: Wires,
+    seen: Seen,
+    end: u32,
+}
+
+impl WiresBuilder {
+    /// The list's wires end where the witness does.
+    pub(crate) fn new(list: Range<usize>) -> Self {
+        let wires = Wires::new(0..0, Vec::with_capacity(list.len()));
+        Self { wires, seen: Seen::new(list.len()), end: list.end as u32 }
+    }
+
+    /// `bytes` are those of the point in the key.
+    #[inline]
+    pub(crate) fn push<C: MsmCurve>(
+        &mut self,
+        wire: usize,
+        point: &Affine<C::Field>,
+        bytes: &[u8],
+        points: &mut BasesBuilder<C>,
+    ) {
+        // The bytes begin with x, whose lowest bits are as good as random.
+        let hash = u64::from_le_bytes(bytes.as_chunks().0[0]);
+        match self.seen.get(hash).map(|number| (number, points.get(number))) {
+            Some((number, earlier)) if earlier == *point || earlier == point.neg() => {
+                self.wires.merge(number, wire as u32, earlier != *point, self.end);
+            }
+            _ => {
+                self.seen.insert(hash, points.len());
+                self.wires.listed.push(wire as u32);
+                points.push(point);
+            }
+        }
+    }
+
+    pub(crate) fn finish(mut self) -> Wires {
+        self.wires.summands.shrink_to_fit();
+        self.wires
     }
 }
 

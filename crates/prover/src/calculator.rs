@@ -1,13 +1,13 @@
 //! A witness generator without a key.
 
-use zkpnet_circom::Witness;
+use zkpnet_circom::{Witness, ZkeyHeader};
 use zkpnet_witness::Limits;
 
 use crate::circuit::Circuit;
 use crate::description::{Given, WitnessError};
 use crate::files::LoadError;
 use crate::source::Source;
-use crate::witness::{Log, WitnessGenerator, load_generator};
+use crate::witness::{Log, WitnessCalculator, WitnessGenerator, load_generator};
 
 pub struct KeylessCalculator(WitnessGenerator);
 
@@ -20,6 +20,11 @@ impl KeylessCalculator {
     /// Compares the curve and the number of wires with those of a key.
     pub fn check_fit(&self, key: &Circuit) -> Result<(), LoadError> {
         key.calculator.check_fit(&self.0)
+    }
+
+    /// As [`Self::check_fit`], for a key that is not loaded here.
+    pub fn check_header(&self, key: &ZkeyHeader) -> Result<(), LoadError> {
+        WitnessCalculator::from_key(key).check_fit(&self.0)
     }
 
     /// The module's size, as long as [`Self::witness`] may have to compile it.

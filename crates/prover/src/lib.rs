@@ -16,6 +16,8 @@ mod verify;
 
 // zkpnet's service, commands and bindings use these. They are no public interface.
 #[doc(hidden)]
+pub mod binding;
+#[doc(hidden)]
 pub mod blinding;
 #[doc(hidden)]
 pub mod calculator;

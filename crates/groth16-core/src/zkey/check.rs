@@ -53,7 +53,7 @@ pub fn compare_sizes(key: &ZkeyHeader, r1cs: &R1csHeader) -> Result<(), LoadErro
 
 /// Checks that the prover can take a key of this size.
 pub fn check_size<E: Engine>(key: &ZkeyHeader) -> Result<(), LoadError> {
-    let fits = key.wires as usize + key.domain as usize <= BASES_MAX
+    let fits = u64::from(key.wires) + u64::from(key.domain) <= BASES_MAX as u64
         && key.domain.ilog2() <= <E::Fr as Scalar>::LOG_SIZE_MAX;
     if fits { Ok(()) } else { Err(LoadError::TooLarge) }
 }

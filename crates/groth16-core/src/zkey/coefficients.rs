@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::io::{Read, Seek};
 
-use zkpnet_circom::{FormatError, Matrix, Part, Term, Zkey};
+use zkpnet_circom::{FormatError, Matrix, Part, Term, Zkey, ZkeyHeader};
 
 use crate::LoadError;
 use crate::points::Element;
@@ -12,7 +12,7 @@ use crate::r1cs::Constraints;
 use crate::r1cs::terms::Entry;
 
 /// The matrix, the row, the wire and the value.
-const ENTRY_BYTES: usize = 3 * 4 + 32;
+pub(crate) const ENTRY_BYTES: usize = 3 * 4 + 32;
 /// Entries that are read from the file at once.
 const PIECE: usize = 1 << 12;
 
@@ -24,6 +24,19 @@ struct Stored<'a> {
     wire: u32,
     /// The coefficient times R², where R = 2^256.
     value: &'a [u8; 32],
+}
+
+impl<'a> Stored<'a> {
+    #[inline]
+    fn parse(bytes: &'a [u8; ENTRY_BYTES], wires: u32, domain: u32) -> Result<Self, LoadError> {
+        let [matrix, row, wire] = [0, 1, 2].map(|i| u32::from_le_bytes(bytes.as_chunks().0[i]));
+        match bytes.last_chunk() {
+            Some(value) if matrix < 2 && row < domain && wire < wires => {
+                Ok(Self { matrix: matrix as usize, row, wire, value })
+            }
+            _ => Err(malformed("has a coefficient outside of its matrices")),
+        }
+    }
 }
 
 fn malformed(reason: &str) -> LoadError {
@@ -44,13 +57,7 @@ fn read_entries(
         section.fill(chunk.as_flattened_mut())?;
         left -= chunk.len();
         for bytes in &*chunk {
-            let [matrix, row, wire] = [0, 1, 2].map(|i| u32::from_le_bytes(bytes.as_chunks().0[i]));
-            match bytes.last_chunk() {
-                Some(value) if matrix < 2 && row < domain && wire < wires => {
-                    take(Stored { matrix: matrix as usize, row, wire, value })?;
-                }
-                _ => return Err(malformed("has a coefficient outside of its matrices")),
-            }
+            take(Stored::parse(bytes, wires, domain)?)?;
         }
     }
     Ok(section.end()?)
@@ -111,25 +118,54 @@ impl Distinct {
 /// Takes the constraints from a key. The memory that this takes is proportional to the file's size:
 /// the file has a point for each row of the domain.
 pub fn read<F: Element>(file: &mut Zkey<impl Read + Seek>) -> Result<Constraints<F>, LoadError> {
-    let recent = vec![0; Distinct::RECENT];
-    let mut distinct = Distinct { values: Vec::new(), places: HashMap::new(), recent };
-    // A list that grows is copied to fresh memory. The system backs only the used part of these.
-    let most = file.part(Part::Coefficients)?.left() as usize / ENTRY_BYTES;
-    let mut entries = [(); 2].map(|()| Vec::with_capacity(most));
-    read_entries(file, |Stored { matrix, row, wire, value }| {
-        entries[matrix].push((row, Term { wire, coefficient: distinct.place(value) }));
+    let mut builder =
+        MatricesBuilder::new(file.part(Part::Coefficients)?.left() as usize / ENTRY_BYTES);
+    read_entries(file, |entry| {
+        builder.push(entry);
         Ok(())
     })?;
-    let scale = inverse_radix::<F>()?;
-    let coefficients = distinct.values.iter().map(|value| Ok(times_radix::<F>(value)? * scale));
-    let coefficients: Vec<F> = coefficients.collect::<Result<_, LoadError>>()?;
-    // This takes one pass if the entries are sorted, as those of snarkjs are.
-    entries.iter_mut().for_each(|entries| entries.sort_unstable_by_key(|(row, _)| *row));
-    let (wires, public_signals) = (file.header().wires, file.header().public_signals);
-    let rows =
-        remove_appended(&mut entries, &coefficients, public_signals).ok_or_else(other_ending)?;
-    let matrices = entries.map(|entries| matrix(&entries, rows));
-    Ok(Constraints::without_c(matrices, coefficients, public_signals as usize, wires as usize))
+    builder.finish(file.header())
+}
+
+/// Entries that become [`Constraints`].
+pub(crate) struct MatricesBuilder {
+    distinct: Distinct,
+    entries: [Vec<(u32, Term)>; 2],
+}
+
+impl MatricesBuilder {
+    pub(crate) fn new(count: usize) -> Self {
+        let recent = vec![0; Distinct::RECENT];
+        let distinct = Distinct { values: Vec::new(), places: HashMap::new(), recent };
+        // A list that grows is copied to fresh memory. The system backs only what is used of these.
+        Self { distinct, entries: [(); 2].map(|()| Vec::with_capacity(count)) }
+    }
+
+    #[inline]
+    fn push(&mut self, Stored { matrix, row, wire, value }: Stored<'_>) {
+        self.entries[matrix].push((row, Term { wire, coefficient: self.distinct.place(value) }));
+    }
+
+    pub(crate) fn extend(&mut self, bytes: &[u8], key: &ZkeyHeader) -> Result<(), LoadError> {
+        for bytes in bytes.as_chunks().0 {
+            self.push(Stored::parse(bytes, key.wires, key.domain)?);
+        }
+        Ok(())
+    }
+
+    pub(crate) fn finish<F: Element>(self, key: &ZkeyHeader) -> Result<Constraints<F>, LoadError> {
+        let Self { distinct, mut entries } = self;
+        let scale = inverse_radix::<F>()?;
+        let coefficients = distinct.values.iter().map(|value| Ok(times_radix::<F>(value)? * scale));
+        let coefficients: Vec<F> = coefficients.collect::<Result<_, LoadError>>()?;
+        // This takes one pass if the entries are sorted, as those of snarkjs are.
+        entries.iter_mut().for_each(|entries| entries.sort_unstable_by_key(|(row, _)| *row));
+        let (wires, public_signals) = (key.wires, key.public_signals);
+        let rows = remove_appended(&mut entries, &coefficients, public_signals)
+            .ok_or_else(other_ending)?;
+        let matrices = entries.map(|entries| matrix(&entries, rows));
+        Ok(Constraints::without_c(matrices, coefficients, public_signals as usize, wires as usize))
+    }
 }
 
 /// Removes the rows `x · 0 = 0` that Groth16 appends, and returns the number of the others. Returns

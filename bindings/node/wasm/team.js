@@ -1,0 +1,127 @@
+// Workers that start when they are needed, and end together. Only that returns their memory.
+"use strict";
+
+const { checkAbort, listening } = require("../calls.js");
+const { WORKERS_MAX, settings } = require("../settings.js");
+const { compileOnce } = require("./compile.js");
+const { inWorker, onCallingThread } = require("./threads.js");
+
+/**
+ * All that differs between a browser and Node.js.
+ *
+ * @typedef {{
+ *   packed: import("./compile.js").Packed,
+ *   unpack(base64: string): Promise<Uint8Array>,
+ *   cores: number,
+ *   crypto: Crypto,
+ *   testKeyRemedy: string,
+ *   startWorker(died: (cause: string) => void, receive: (message: any) => void): Pick<Worker, "postMessage" | "terminate">,
+ *   sourceOf(kind: string, file: unknown): import("./sources.js").Source,
+ * }} Host
+ */
+
+/** The number of the worker that starts first. It is the calling thread if no worker starts. */
+const LEAD = 0;
+
+class Team {
+  /** @param {Host} host */
+  constructor(host) {
+    this.host = host;
+    this.life = new AbortController();
+    /** @type {Promise<import("./threads.js").Thread>[]} */
+    this.threads = [];
+    /** @type {((reason: unknown) => void)[]} Node.js would warn of so many listeners of one signal. */
+    this.stops = [];
+    /** How many workers may share a key. The lead's start can lower this and the next. */
+    this.width = settings.workers ?? Math.min(host.cores || 1, WORKERS_MAX);
+    this.hasRelaxedSimd = settings.relaxedSimd ?? true;
+    /** @type {string | undefined} The URL of the lead's witness generator. */
+    this.generator = undefined;
+  }
+
+  /** @returns {boolean} */
+  get hasEnded() {
+    return this.life.signal.aborted;
+  }
+
+  /**
+   * @param {unknown} [reason] What all unfinished requests and downloads fail with.
+   * @returns {void}
+   */
+  end(reason) {
+    this.life.abort(reason);
+    for (const stop of this.stops.splice(0)) stop(this.life.signal.reason);
+    this.threads = [];
+  }
+
+  /**
+   * Nothing can interrupt WebAssembly, so an abort of the call ends the workers.
+   *
+   * @template T
+   * @param {import("../calls.js").Call} call
+   * @param {() => Promise<T>} work
+   * @returns {Promise<T>}
+   */
+  during(call, work) {
+    return listening(call.signal, (reason) => this.end(reason), work);
+  }
+
+  /**
+   * @param {number} worker
+   * @returns {Promise<import("./threads.js").Thread>}
+   */
+  async start(worker) {
+    const { module, hasRelaxedSimd } = await compileOnce(this.host);
+    this.hasRelaxedSimd &&= hasRelaxedSimd;
+    try {
+      if (this.width > 0) return await inWorker(this, module);
+    } catch (error) {
+      if (worker !== LEAD || this.hasEnded) throw error;
+      this.width = 0;
+    }
+    return onCallingThread(this, module);
+  }
+
+  /**
+   * @param {number} worker
+   * @returns {Promise<import("./threads.js").Thread>}
+   */
+  thread(worker) {
+    checkAbort(this.life.signal);
+    return this.threads[worker] ??= this.start(worker).catch((error) => {
+      this.end(error);
+      throw error;
+    });
+  }
+
+  /**
+   * @param {number} worker
+   * @param {string} name
+   * @param {Omit<import("./instance.js").Request, "name">} [details]
+   * @returns {Promise<any[]>}
+   */
+  async run(worker, name, details) {
+    const thread = await this.thread(worker);
+    const { results, log, error, isTestKey, isFatal } = await thread({ name, ...details });
+    for (const line of log) console.log(line);
+    if (error === undefined) return results;
+    const failure = new Error(isTestKey ? `this key is only for tests, which need ${this.host.testKeyRemedy}: ${error}` : error);
+    if (isFatal) this.end(failure);
+    throw failure;
+  }
+
+  /**
+   * Each worker tests the kernels for itself.
+   *
+   * @param {number} worker
+   * @returns {Promise<"relaxed SIMD" | "integers">}
+   */
+  async chooseKernel(worker) {
+    // The other workers get this request without delay, and so before their points.
+    if (worker === LEAD) await this.thread(LEAD);
+    const [name] = await this.run(worker, "choose_kernel", { numbers: [this.hasRelaxedSimd], wantsText: true });
+    return name === "relaxed SIMD" ? name : "integers";
+  }
+}
+
+module.exports = { LEAD, Team };

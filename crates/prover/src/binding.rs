@@ -1,0 +1,140 @@
+//! What the bindings for C, Node.js and WebAssembly share: limits, errors and small calls.
+
+use std::io::{Cursor, Read, Seek};
+use std::time::Duration;
+
+use zkpnet_circom::{Curve, Witness, Zkey};
+use zkpnet_export::snarkjs;
+use zkpnet_groth16_core::{TestKeys, Verifier};
+use zkpnet_witness::Limits;
+
+use crate::circuit::ProveError;
+use crate::description::WitnessError;
+use crate::environment::ALLOW_TEST_KEY;
+use crate::files::LoadError;
+use crate::verify::{VerifyError, read_signals};
+use crate::witness::GENERATOR_LIMITS;
+
+/// The generator is the caller's own, so its circuit may have any size. An endless loop must still
+/// give up its permit.
+pub const LIMITS: Limits = Limits {
+    module: 1 << 30,
+    time: Duration::from_secs(600),
+    memory: usize::MAX,
+    wires: 1 << 28,
+    ..GENERATOR_LIMITS
+};
+
+pub const fn test_keys(are_allowed: bool) -> TestKeys {
+    if are_allowed { TestKeys::Allow } else { TestKeys::Refuse }
+}
+
+/// Compares a witness with the curve and the number of wires of a key.
+pub fn check_witness(witness: &Witness, curve: Curve, wires: u32) -> Result<(), Error> {
+    let (given, expected, own) = (witness.values().len(), wires as usize, witness.curve());
+    if given != expected {
+        return Err(Error::WitnessLength { given, expected });
+    }
+    if own != curve {
+        return Err(Error::Other(format!("the witness is for {own}, and the key for {curve}")));
+    }
+    Ok(())
+}
+
+/// The content of the `.wtns` file.
+pub fn witness_file(witness: &Witness) -> Result<Vec<u8>, Error> {
+    let mut file = Vec::new();
+    file.try_reserve_exact(size_of_val(witness.values()) + 128).map_err(Error::other)?;
+    witness.write(Cursor::new(&mut file)).map_err(Error::other)?;
+    Ok(file)
+}
+
+pub fn verification_key_json(
+    mut key: Zkey<impl Read + Seek>,
+    test_keys: TestKeys,
+) -> Result<String, Error> {
+    let verifier = Verifier::from_zkey_with(&mut key, test_keys);
+    let verifier = verifier.map_err(|error| LoadError::from_key(&error))?;
+    Ok(snarkjs::verification_key_json(verifier.points()))
+}
+
+/// The arguments of a verifier contract, from the contents of `proof.json` and `public.json`.
+pub fn calldata(proof: &str, public: &str) -> Result<String, Error> {
+    let proof = snarkjs::read_proof(proof.as_bytes()).map_err(Error::other)?;
+    Ok(snarkjs::solidity_calldata(&proof, &read_signals(public, proof.curve)?))
+}
+
+/// No message contains an input or another value of the witness.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Error {
+    #[error("the witness has {given} values, and the key needs {expected}")]
+    WitnessLength { given: usize, expected: usize },
+    #[error(
+        "a buffer is too short: give {proof} bytes for the proof and {public} for the public \
+         signals, and set both sizes before each call"
+    )]
+    ShortBuffer { proof: u64, public: u64 },
+    #[error(transparent)]
+    Prove(ProveError),
+    /// The remedy comes first, because callers in C cut long messages.
+    #[error("this key is only for tests, which need {ALLOW_TEST_KEY}=1: {0}")]
+    TestKey(String),
+    #[error(
+        "zkpnet cannot run in this process, whose parent used it before fork(): make the first \
+         call after fork(), or start the child with exec()"
+    )]
+    Forked,
+    #[error("{0}")]
+    Other(String),
+}
+
+impl Error {
+    pub fn other(reason: impl ToString) -> Self {
+        Self::Other(reason.to_string())
+    }
+
+    /// Users' tests look for snarkjs' words about a failed assertion.
+    pub fn in_snarkjs_words(&self) -> String {
+        if let Self::Prove(error) = self
+            && let Some(places) = error.assertion()
+        {
+            let places = places
+                .iter()
+                .map(|it| format!("Error in template {} line: {}\n", it.template, it.line));
+            return format!("Assert Failed. {}", places.collect::<String>());
+        }
+        self.to_string()
+    }
+}
+
+impl From<LoadError> for Error {
+    fn from(error: LoadError) -> Self {
+        if error.is_forgeable() { Self::TestKey(error.reason) } else { Self::other(error) }
+    }
+}
+
+impl From<VerifyError> for Error {
+    fn from(error: VerifyError) -> Self {
+        if error.is_forgeable() { Self::TestKey(error.to_string()) } else { Self::other(error) }
+    }
+}
+
+impl From<ProveError> for Error {
+    fn from(error: ProveError) -> Self {
+        match error {
+            // The prover's own message asks for an `.r1cs`, which no binding takes.
+            ProveError::FalseProof => Self::other(
+                "no valid proof: either the witness does not satisfy the circuit, or the key is \
+                 stale or damaged",
+            ),
+            other => Self::Prove(other),
+        }
+    }
+}
+
+impl From<WitnessError> for Error {
+    fn from(error: WitnessError) -> Self {
+        Self::Prove(error.into())
+    }
+}

@@ -1,0 +1,31 @@
+#!/usr/bin/env bash
+# Builds the npm package's WebAssembly engine and its bundles for browsers, in bindings/node/dist.
+# It needs clang, esbuild, Node.js, and a Rust with the target wasm32-unknown-unknown. The exit
+# status is 77 if no such Rust can be found.
+#
+#   scripts/wasm.sh
+#   scripts/wasm.sh --clippy    also lints our crates for that target, in the same build
+set -euo pipefail
+cd "$(dirname "$0")/.."
+target=wasm32-unknown-unknown
+case "$*" in
+    "") ;;
+    --clippy) export RUSTC_WORKSPACE_WRAPPER=clippy-driver CLIPPY_ARGS=-Dwarnings ;;
+    *) echo "usage: $0 [--clippy]" >&2; exit 2 ;;
+esac
+
+rust="$(scripts/parts.sh --wasm32)"
+if [ -z "$rust" ]; then
+    echo "skipped: the build for $target, which needs that target of Rust, or micromamba"
+    exit 77
+fi
+for tool in clang esbuild node; do
+    command -v "$tool" > /dev/null || { echo "$0 needs $tool on the PATH" >&2; exit 1; }
+done
+
+# A folder of its own, because this may be another Rust than that of the other builds.
+build="${CARGO_TARGET_DIR:-target}/wasm"
+# Relaxed SIMD is on only in the functions of its kernel.
+PATH="$rust:$PATH" RUSTFLAGS=-Ctarget-feature=+simd128 CC_wasm32_unknown_unknown=clang \
+    cargo build --locked --quiet --package zkpnet-wasm --target "$target" --profile wasm --target-dir "$build"
+node bindings/wasm/bundle.mjs "$build/$target/wasm/zkpnet_wasm.wasm"
