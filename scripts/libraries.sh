@@ -3,6 +3,8 @@
 #
 #   scripts/libraries.sh BUILD FOLDER           BUILD is a folder such as target/release
 #   scripts/libraries.sh BUILD FOLDER TARGET    the build is for this target of Rust, not for this machine
+#
+# Run scripts/wasm.sh first. Without its files, the npm package works only where its addon loads.
 set -euo pipefail
 [[ $# = [23] ]] || { echo "usage: $0 BUILD FOLDER [TARGET]" >&2; exit 2; }
 mkdir -p "$2"
@@ -25,13 +27,15 @@ temporary=$(mktemp -d)
 trap 'rm -rf "$temporary"' EXIT
 cd "$temporary"
 
+# page PAGE: prints it without its links, because the manual's other pages are not in the archive.
+page() { sed -E 's/\[([^]]+)\]\([^):]+\)/\1/g' "$root/$1"; }
+
 # pack FOLDER PAGE FILE [PACKAGE]: PACKAGE is the one whose binary the folder holds.
 pack() {
     if [ $# = 4 ]; then "$root/scripts/notices.sh" "$1" "$4"; fi
     if [ "$system" = musl-x64 ]; then cat "$build/runtime-notices.txt" >> "$1/THIRD-PARTY-NOTICES.txt"; fi
     cat "$root"/LICENSE-{MIT,APACHE} > "$1/LICENSE"
-    # The manual's other pages are not in the archive.
-    sed -E 's/\[([^]]+)\]\([^):]+\)/\1/g' "$root/$2" > "$1/README.md"
+    page "$2" > "$1/README.md"
     tar --owner 0 --group 0 --mode u=rwX,go=rX -czf "$out/$3" "$1"
 }
 
@@ -48,6 +52,14 @@ pack "zkpnet-offline-$version" docs/offline.md "zkpnet-offline-$version-$system.
 
 install -D "$build/$addon" package/zkpnet.node
 cp "$root"/bindings/node/{*.js,index.d.ts} package/
+install -D -m 644 -t package/wasm "$root"/bindings/node/wasm/*.js
+if [ -d "$root/bindings/node/dist" ]; then
+    install -D -m 644 -t package/dist "$root"/bindings/node/dist/{module.js,browser.js,browser.mjs}
+    "$root/scripts/notices.sh" package/dist zkpnet-wasm
+    page docs/browser.md > package/dist/README.md
+else
+    echo "libraries: scripts/wasm.sh has not run, so the npm package has no WebAssembly and fails in browsers" >&2
+fi
 sed '/"scripts":/d' "$root/bindings/node/package.json" > package/package.json
 pack package docs/libraries.md "zkpnet-prover-$version-$system.tgz" zkpnet-node
 

@@ -2,6 +2,7 @@
 # Collects the licence notices of what these packages link on this machine, or on CARGO_BUILD_TARGET.
 #
 #   scripts/notices.sh FOLDER PACKAGE…
+#   scripts/notices.sh FOLDER zkpnet-wasm    for the module of scripts/wasm.sh, which has its own target
 #
 # FOLDER gets THIRD-PARTY-NOTICES.txt for the crates, and THIRD-PARTY-NOTICES-rust.html for Rust's
 # standard library. docker/Dockerfile runs this script in an image that has neither jq nor Python.
@@ -16,9 +17,11 @@ export LC_ALL=C
 fail() { echo "notices: $*" >&2; exit 1; }
 
 # Prints NAME vVERSION|LICENCE|REPOSITORY for each foreign crate below the packages. A release builds
-# all five at once, so one package's features can add a crate to another.
+# the five native ones at once, so one package's features can add a crate to another.
 crates() {
-    cargo tree --locked --quiet --color never --package=zkpnet{,-bench,-offline,-c,-node} \
+    local build=(--package=zkpnet{,-bench,-offline,-c,-node})
+    if [ "$*" = zkpnet-wasm ]; then build=(--package=zkpnet-wasm --target=wasm32-unknown-unknown); fi
+    cargo tree --locked --quiet --color never "${build[@]}" \
         --edges normal,no-proc-macro --prefix depth --format ' {p}|{l}|{r}' |
         awk -v packages=" $* " '
             function visit(crate, i) {

@@ -21,6 +21,8 @@ sha256sum --check --strict "${lists[@]}"
 package=zkpnet-prover-$version
 for archive in "$package"-*.tgz; do
     system=$(basename "${archive#"$package"-}" .tgz)
+    # tar fails, and names the file, if a package lacks the prover for browsers.
+    tar -tf "$archive" package/dist/{module.js,browser.js,browser.mjs,THIRD-PARTY-NOTICES.txt} > /dev/null
     tar -xf "$archive" -C "$temporary"
     mv "$temporary"/package/zkpnet{,"-$system"}.node
     mv "$temporary"/package/THIRD-PARTY-NOTICES{,"-$system"}.txt

@@ -6,7 +6,7 @@
 #   zkp-coordinator-VERSION.tar.gz        the container image, for `docker load`
 #   zkpnet-offline-VERSION-linux.tar.gz   the small program without the service
 #   zkpnet-c-VERSION-linux.tar.gz         the C library and its headers
-#   zkpnet-prover-VERSION-linux.tgz       the library for Node.js
+#   zkpnet-prover-VERSION-linux.tgz       the library for Node.js and browsers
 #   zkpnet-rust-VERSION.tar.gz            the Rust library and the crates that it needs
 #   zkpnet-VERSION-py3-none-any.whl       the Python client
 #   zkpnet-VERSION.tgz                    the JavaScript client
@@ -32,11 +32,13 @@
 #   SHA256SUMS-systems
 #
 #   scripts/release.sh                                    all of them; needs root, Docker, debootstrap,
-#                                                         python3-venv and npm
+#                                                         python3-venv, npm, and Rust's wasm32 target or micromamba
 #   scripts/release.sh --tag TAG                          the same, after the checks that gate a release;
 #                                                         on x86-64, also needs valgrind and the advisory database
 #   scripts/release.sh --systems FOLDER                   builds for musl, and packs that and the builds
 #                                                         of scripts/systems/native.sh in FOLDER
+#   scripts/release.sh --wasm                             only bindings/node/dist, which every zkpnet-prover has;
+#                                                         with WASM_IS_BUILT=1, the forms above take it as it is
 #   scripts/release.sh --clients FOLDER                   only the clients
 #   scripts/release.sh --chart FOLDER                     only the chart
 #   scripts/release.sh --deb PROGRAM FOLDER [OPTION…]     only the package, of a program that is built
@@ -53,7 +55,7 @@ out=$PWD/target/release-files
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/zkpnet
 
 fail() { echo "release: $*" >&2; exit 1; }
-usage() { fail "usage: $0 [--tag TAG | --systems FOLDER | --clients FOLDER | --chart FOLDER | --deb PROGRAM FOLDER [OPTION…]]"; }
+usage() { fail "usage: $0 [--tag TAG | --systems FOLDER | --wasm | --clients FOLDER | --chart FOLDER | --deb PROGRAM FOLDER [OPTION…]]"; }
 # The names for x86-64 have no suffix, because users' scripts download them.
 case "$(uname -sm)" in
     "Linux x86_64") machine=x86_64 architecture=amd64 conda=linux-64 suffix="" ;;
@@ -111,6 +113,18 @@ build() {
     if [ -n "$patchelf" ]; then "$patchelf" --remove-rpath "$program"{,-bench,-offline} "$temporary"/*.so; fi
 }
 
+# wasm: makes the prover for browsers. Tests may skip it, but a release may not.
+wasm() {
+    local file
+    if [ "${WASM_IS_BUILT:-}" != 1 ]; then
+        scripts/parts.sh --bindings
+        scripts/wasm.sh || fail "scripts/wasm.sh did not build the prover for browsers"
+    fi
+    for file in bindings/node/dist/{module.js,browser.js,browser.mjs}; do
+        [ -s "$file" ] || fail "$file is missing: scripts/wasm.sh makes it"
+    done
+}
+
 # examples FOLDER: copies the configurations for processes on machines of their own, and for Kubernetes.
 examples() {
     mkdir -p "$1"
@@ -144,6 +158,7 @@ native() {
 
 # systems FOLDER: makes the files for macOS, Windows and musl.
 systems() {
+    wasm
     version=$(version_of_source)
     rm -rf "$out"
     mkdir -p "$out"
@@ -279,6 +294,11 @@ case ${1:-} in
         "${1#--}" "$(absolute "$2")"
         exit
         ;;
+    --wasm)
+        [ $# = 1 ] || usage
+        wasm
+        exit
+        ;;
     --tag)
         [ $# = 2 ] || usage
         gates "$2"
@@ -287,6 +307,7 @@ case ${1:-} in
 esac
 
 build
+wasm
 version=$(version_of "$program")
 rm -rf "$out"
 mkdir -p "$out"

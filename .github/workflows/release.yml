@@ -15,9 +15,25 @@ jobs:
   test-native:
     uses: ./.github/workflows/native.yml
 
+  # The npm packages of all systems get the same WebAssembly, which the job `build` tests.
+  wasm:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: scripts/on-github.sh scripts/release.sh --wasm
+      - uses: actions/upload-artifact@v4
+        with:
+          name: wasm
+          path: bindings/node/dist
+          if-no-files-found: error
+
   # Each architecture is built on its own processor, where the package and the image can be tried.
   # It restores no cache, so that the released files come only from the tagged source.
   build:
+    needs: wasm
     strategy:
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
@@ -32,7 +48,11 @@ jobs:
         uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: scripts/on-github.sh scripts/release.sh --tag "$GITHUB_REF_NAME"
+      - uses: actions/download-artifact@v5
+        with:
+          name: wasm
+          path: bindings/node/dist
+      - run: scripts/on-github.sh env WASM_IS_BUILT=1 scripts/release.sh --tag "$GITHUB_REF_NAME"
       - uses: actions/upload-artifact@v4
         with:
           name: release-files-${{ matrix.runner }}
@@ -59,7 +79,7 @@ jobs:
 
   # Packs those builds with the same tools as the files for Linux, and builds for musl.
   systems:
-    needs: build-native
+    needs: [wasm, build-native]
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     steps:
@@ -71,7 +91,11 @@ jobs:
           pattern: native-*
           merge-multiple: true
           path: target/native
-      - run: scripts/on-github.sh scripts/release.sh --systems target/native
+      - uses: actions/download-artifact@v5
+        with:
+          name: wasm
+          path: bindings/node/dist
+      - run: scripts/on-github.sh env WASM_IS_BUILT=1 scripts/release.sh --systems target/native
       - uses: actions/upload-artifact@v4
         with:
           name: release-files-systems

@@ -40,7 +40,7 @@ for_release() {
     install "$build"/zkpnet{,-bench,-offline}"$exe" "$build/$addon" "$out"
     bindings/c/install.sh "$out/c" "$build"
     cp -R "$out/c" "$temporary"
-    cp bindings/node/{*.js,package.json} "$package"
+    cp -R bindings/node/{*.js,wasm,package.json} "$package"
     cp "$out/$addon" "$package/zkpnet.node"
 
     cd "$temporary"
@@ -65,4 +65,6 @@ else
     in_c interface.c -Lc/lib -lrapidsnark -lgmp -Wl,-rpath,"$PWD/c/lib"
     in_c interface.c c/lib/librapidsnark.a
 fi
+# With a broken addon, the tests could pass in WebAssembly.
+node -e 'require("snarkjs").engine().then((it) => assert.equal(it.name, "addon", it.reason))'
 node --test-reporter spec snarkjs.mjs

@@ -38,6 +38,8 @@ archives=(zkpnet-prover-*.tgz)
 echo '{}' > package.json
 run cmd /c npm install --offline --no-audit --no-update-notifier --cache npm-cache "snarkjs@file:${archives[0]}"
 umask 022
+# With a broken addon, the tests could pass in WebAssembly.
+run node -e 'require("snarkjs").engine().then((it) => assert.equal(it.name, "addon", it.reason))'
 run node --test-reporter spec snarkjs.mjs
 # Wine turns a file's access list into its mode. It can give the user's rights to the group, too.
 [[ $(stat -c %a made.wtns) == ??0 ]] || { echo "FAILED  Windows: others can read a witness"; exit 1; }

@@ -46,7 +46,7 @@ fn checkout() -> TempDir {
     let script = |name: &str, text: &str| write_script(&folder.join(name), text);
     let record = r#"echo "${0##*/}" "$@" | tee -a ran"#;
     let names =
-        "aarch64 bindings book check deny from-git fuzz planted rustdoc sanitize systems wasm32";
+        "aarch64 bindings book check deny from-git fuzz planted rustdoc sanitize systems wasm";
     for name in names.split(' ') {
         script(&format!("scripts/{name}.sh"), record);
     }

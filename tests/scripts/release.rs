@@ -33,6 +33,9 @@ built x86_64-pc-windows-msvc zkpnet_node.dll .exe
 built x86_64-unknown-linux-musl "libzkpnet_node.so runtime-notices.txt"
 exec scripts/release.sh --systems native"#;
 
+/// What `wasm.sh` makes.
+const DIST: [&str; 3] = ["dist/module.js", "dist/browser.js", "dist/browser.mjs"];
+
 pub(crate) fn read(file: &str) -> String {
     fs::read_to_string(root().join(file)).unwrap()
 }
@@ -48,6 +51,7 @@ fn every_file_with_the_version_has_the_same() {
         ("config/kubernetes/kustomization.yaml", format!("newTag: \"{VERSION}\"")),
         ("config/helm/Chart.yaml", format!("version: {VERSION}\nappVersion: \"{VERSION}\"")),
         ("CHANGELOG.md", format!("\n## [{VERSION}]")),
+        ("docs/browser.md", format!("zkpnet-prover-{VERSION}-linux.tgz")),
         ("docs/kubernetes.md", format!("zkpnet-chart-{VERSION}.tgz")),
         ("docs/libraries.md", format!("zkpnet-prover-{VERSION}-linux.tgz")),
         ("docs/offline.md", format!("zkpnet-offline-{VERSION}-linux.tar.gz")),
@@ -159,6 +163,7 @@ fn released_on(machine: &str, version: &str) -> TempDir {
     ];
     succeeded(Command::new("cp").current_dir(root()).arg("-r").args(sources).arg(folder));
     let program = format!("echo zkpnet {version}; [ \"$1\" != man ] || touch \"$3/zkpnet.1\"");
+    let wasm = format!("cd bindings/node; mkdir -p dist; echo built | tee {}", DIST.join(" "));
     let stand_ins = [
         ("target/portable/dist/zkpnet", &*program),
         ("target/portable/dist/zkpnet-bench", ""),
@@ -171,6 +176,7 @@ fn released_on(machine: &str, version: &str) -> TempDir {
         ("scripts/crates.sh", r#"mkdir "$1""#),
         ("scripts/bindings.sh", ""),
         ("scripts/parts.sh", ""),
+        ("scripts/wasm.sh", &*wasm),
         ("scripts/systems/musl.sh", "scripts/libraries.sh native/*musl $1 x86_64-linux-musl"),
         ("release-systems", RELEASE_SYSTEMS),
         (
@@ -213,10 +219,17 @@ fn systems_of(archive: &str) -> &[&str] {
 
 fn member(archive: &Path, name: &str) -> String {
     let mut tar = Command::new("tar");
-    succeeded(tar.arg("-xOf").arg(archive).args(["--wildcards", &format!("*/{name}")]))
+    tar.arg("-xOf").arg(archive).args(["--wildcards", "--no-wildcards-match-slash"]);
+    succeeded(tar.arg(format!("*/{name}")))
 }
 
-fn assert_one_package_has_every_addon(out: &Path) {
+fn assert_has_webassembly(package: &Path) {
+    assert_eq!(DIST.map(|name| member(package, name)), ["built\n"; 3]);
+    assert_eq!(member(package, "wasm/generator.js"), read("bindings/node/wasm/generator.js"));
+    assert!(member(package, "dist/THIRD-PARTY-NOTICES.txt").starts_with("zkpnet-wasm for"));
+}
+
+fn assert_npm_packages_have_their_engines(out: &Path) {
     let all = out.join(format!("zkpnet-prover-{VERSION}.tgz"));
     for system in SYSTEMS {
         let own = out.join(format!("zkpnet-prover-{VERSION}-{system}.tgz"));
@@ -227,7 +240,9 @@ fn assert_one_package_has_every_addon(out: &Path) {
             );
         }
         assert!(member(&all, "system.js").contains(&format!(": \"{system}\",")), "{system}");
+        assert_has_webassembly(&own);
     }
+    assert_has_webassembly(&all);
 }
 
 #[test]
@@ -275,7 +290,7 @@ fn the_files_of_all_systems_are_published_together_with_one_list_of_checksums() 
         assert_eq!(sums.lines().count(), expected.len() - 1, "{sums}");
     }
     assert_archives_have_notices(&out);
-    assert_one_package_has_every_addon(&out);
+    assert_npm_packages_have_their_engines(&out);
     for architecture in ["amd64", "arm64"] {
         let package = out.join(format!("zkpnet_{VERSION}_{architecture}.deb"));
         let field = succeeded(Command::new("dpkg-deb").arg("-f").arg(package).arg("Architecture"));
@@ -283,6 +298,30 @@ fn the_files_of_all_systems_are_published_together_with_one_list_of_checksums() 
     }
     fs::write(out.join(format!("zkpnet_{VERSION}_arm64.deb")), "damaged").unwrap();
     assert!(!run_in(x86.path(), &publish, 1).contains("ran gh"), "a file is damaged");
+}
+
+#[test]
+#[ignore = "needs dpkg-deb"]
+fn a_package_without_webassembly_can_be_packed_but_not_released() {
+    let copy = released_on("x86_64", VERSION);
+    let folder = copy.path();
+    write_script(&folder.join("scripts/wasm.sh"), "exit 77");
+    for release in ["release", "release-systems", "scripts/release.sh --wasm"] {
+        assert!(run_in(folder, release, 1).contains("did not build the prover for browsers"));
+    }
+    write_script(&folder.join("reuse"), "WASM_IS_BUILT=1 exec ./release-systems");
+    run_in(folder, "reuse", 0);
+    fs::remove_dir_all(folder.join("bindings/node/dist")).unwrap();
+    assert!(run_in(folder, "reuse", 1).contains("dist/module.js is missing"));
+
+    let said = run_in(folder, "scripts/libraries.sh target/portable/dist target/release-files", 0);
+    assert!(said.contains("has no WebAssembly"), "{said}");
+    let out = folder.join("target/release-files");
+    for list in ["SHA256SUMS", "SHA256SUMS-arm64"] {
+        fs::copy(out.join("SHA256SUMS-systems"), out.join(list)).unwrap();
+    }
+    let said = run_in(folder, &format!("scripts/publish.sh v{VERSION}"), 2);
+    assert!(said.contains("dist/module.js") && !said.contains("ran gh"), "{said}");
 }
 
 #[test]
@@ -334,9 +373,10 @@ fn the_workflows_only_call_cargo_and_our_scripts_and_publish_last() {
             "cargo run -- demo",
             "cargo test",
             "scripts/systems/native.sh",
-            "scripts/on-github.sh scripts/release.sh --tag \"$GITHUB_REF_NAME\"",
+            "scripts/on-github.sh scripts/release.sh --wasm",
+            "scripts/on-github.sh env WASM_IS_BUILT=1 scripts/release.sh --tag \"$GITHUB_REF_NAME\"",
             "scripts/on-github.sh scripts/systems/native.sh target/native",
-            "scripts/on-github.sh scripts/release.sh --systems target/native",
+            "scripts/on-github.sh env WASM_IS_BUILT=1 scripts/release.sh --systems target/native",
             "scripts/publish.sh \"$GITHUB_REF_NAME\"",
         ]
     );
