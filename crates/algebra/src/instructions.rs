@@ -2,8 +2,12 @@
 
 use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 
-/// The fastest [`Instructions`] that may be used.
-static LIMIT: AtomicU8 = AtomicU8::new(Instructions::Best as u8);
+/// The fastest [`Instructions`] that may be used. WebAssembly cannot ask its engine for relaxed
+/// SIMD, so there the program must raise the limit.
+static LIMIT: AtomicU8 = AtomicU8::new(match cfg!(target_arch = "wasm32") {
+    true => Instructions::Portable as u8,
+    false => Instructions::Best as u8,
+});
 /// Whether NEON may be used within that limit. The tests of this crate always use it.
 pub(crate) static NEON: AtomicBool = AtomicBool::new(cfg!(test));
 
@@ -12,7 +16,8 @@ pub(crate) static NEON: AtomicBool = AtomicBool::new(cfg!(test));
 pub enum Instructions {
     /// The fastest instructions that the processor has, within [`Instructions::limit_process`].
     Best,
-    /// At most AVX2 and FMA, even if the processor has more. On ARM, the same as `Best`.
+    /// At most AVX2 and FMA, even if the processor has more. On ARM, the same as `Best`. In
+    /// WebAssembly, the same as `Portable`.
     Avx2,
     /// No vector instructions, even if the processor has them.
     Portable,

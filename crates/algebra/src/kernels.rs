@@ -20,17 +20,19 @@ macro_rules! with_kernel {
             "x86_64", Best, "AVX-512", $crate::simd::fma254::Fma254::<$prime254>::detect_avx512();
             "x86_64", Avx2, "AVX2 and FMA", $crate::simd::fma254::Fma254::<$prime254>::detect();
             "aarch64", Avx2, "NEON", $crate::simd::fma254::Fma254::<$prime254>::chosen_neon();
+            "wasm32" + "simd128", Best, "relaxed SIMD",
+                $crate::simd::fma254::Fma254::<$prime254>::detect_bn254();
         ] $($call)*)
     };
 }
 
 macro_rules! first_available {
     (
-        [$($arch:literal, $level:ident, $label:literal, $detected:expr;)*]
+        [$($arch:literal $(+ $feature:literal)?, $level:ident, $label:literal, $detected:expr;)*]
         $instructions:expr, |$kernel:pat_param, $name:pat_param| $result:expr
     ) => {
         'found: {
-            $(#[cfg(target_arch = $arch)]
+            $(#[cfg(all(target_arch = $arch $(, target_feature = $feature)?))]
             if $instructions.admit($crate::Instructions::$level)
                 && let (Some($kernel), $name) = ($detected, $label)
             {

@@ -38,7 +38,9 @@ impl Instructions {
     ///
     /// The fastest remaining kernels are compared with the portable code, which takes a few
     /// milliseconds. Kernels that compute something else are excluded too, and their names are
-    /// returned.
+    /// returned. If the comparison cannot run, all kernels are excluded.
+    ///
+    /// In WebAssembly, `Best` needs an engine with relaxed SIMD.
     ///
     /// On ARM, this excludes NEON. See [`Self::limit_process_with_neon`].
     #[must_use]
@@ -61,13 +63,19 @@ impl Instructions {
         let failed = self.first_working(|instructions| {
             instructions.set_as_limit();
             let Some(name) = kernel_name() else { return Ok(()) };
+            let check = || passes(instructions).then_some(()).ok_or(name);
+            // WebAssembly cannot start a thread, so its global pool is the calling one.
+            if cfg!(target_arch = "wasm32") {
+                return check();
+            }
             // Outside of a pool, the check would start the global one before the program has
-            // configured it. Without a thread for it, the kernels of x86-64 are trusted.
+            // configured it. Without a thread for it, no kernel is used, and none has failed.
             let Ok(pool) = rayon::ThreadPoolBuilder::new().num_threads(1).build() else {
+                Self::Portable.set_as_limit();
                 return Ok(());
             };
             pool.install(|| {
-                passes(instructions).then_some(()).ok_or(name)?;
+                check()?;
                 keeps_neon =
                     cfg!(target_arch = "aarch64") && neon::is_chosen(setting, neon::timer(clock));
                 Ok(())
@@ -120,7 +128,7 @@ fn msm_is_right<F: Scalar, C: Group<F>>(instructions: Instructions) -> bool {
 /// A change of any one word of the results changes the checksum.
 fn ntt_checksum<F: Scalar>(instructions: Instructions) -> Option<u64> {
     let half = F::half();
-    let values = successors(Some(half), |value| Some(*value * *value + half));
+    let values = successors(Some(half), |value| Some(value.times(*value) + half));
     let values: Vec<_> = values.take(ROWS).collect();
     let extended = Domain::<F>::for_rows(ROWS, instructions)?.coset_extension(&values);
     let small = Domain::<F>::for_rows(FEW_ROWS, instructions)?;

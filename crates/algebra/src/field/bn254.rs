@@ -2,12 +2,13 @@
 //!
 //! Elements are those of arkworks, which computes their products: Montgomery form with R = 2^256,
 //! reduced, in little-endian limbs of 64 bits. Sums and differences are computed here, because
-//! arkworks reduces them with a branch that processors cannot predict.
+//! arkworks reduces them with a branch that processors cannot predict. In WebAssembly, [`narrow`]
+//! computes the products.
 
 use ark_bn254::{Fq, Fq2};
 use ark_ff::{AdditiveGroup, BigInt, Field, Fp, MontBackend, MontConfig};
 
-use super::{BaseField, Components, Prime254, difference, mask, select, sum};
+use super::{BaseField, Components, Prime254, difference, mask, narrow, select, sum};
 
 /// A prime field whose elements have four words.
 type Prime<T> = Fp<MontBackend<T, 4>, 4>;
@@ -52,17 +53,17 @@ impl<T: MontConfig<4>> BaseField for Prime<T> {
 
     #[inline]
     fn set_product(&mut self, a: &Self, b: &Self) {
-        *self = *a * b;
+        *self = if narrow::IS_USED { narrow::product(a, b) } else { *a * b };
     }
 
     #[inline]
     fn set_square(&mut self, a: &Self) {
-        *self = Field::square(a);
+        *self = if narrow::IS_USED { narrow::square(a) } else { Field::square(a) };
     }
 
     #[inline]
     fn mul_assign(&mut self, other: &Self) {
-        *self *= other;
+        if narrow::IS_USED { *self = narrow::product(self, other) } else { *self *= other }
     }
 
     #[inline]
@@ -72,7 +73,7 @@ impl<T: MontConfig<4>> BaseField for Prime<T> {
 
     #[inline]
     fn set_div(&mut self, a: &Self, _b: &Self, reciprocal: &Self) {
-        *self = *a * reciprocal;
+        self.set_product(a, reciprocal);
     }
 
     fn invert(&self) -> Self {
@@ -108,17 +109,17 @@ impl BaseField for Fq2 {
 
     #[inline]
     fn set_product(&mut self, a: &Self, b: &Self) {
-        *self = *a * b;
+        *self = if narrow::IS_USED { narrow::fq2_product(a, b) } else { *a * b };
     }
 
     #[inline]
     fn set_square(&mut self, a: &Self) {
-        *self = Field::square(a);
+        *self = if narrow::IS_USED { narrow::fq2_square(a) } else { Field::square(a) };
     }
 
     #[inline]
     fn mul_assign(&mut self, other: &Self) {
-        *self *= other;
+        if narrow::IS_USED { *self = narrow::fq2_product(self, other) } else { *self *= other }
     }
 
     #[inline]
@@ -128,12 +129,13 @@ impl BaseField for Fq2 {
 
     #[inline]
     fn set_div(&mut self, a: &Self, b: &Self, reciprocal: &Fq) {
-        let product = *a * Fq2::new(b.c0, b.c1.neg());
-        *self = Fq2::new(product.c0 * reciprocal, product.c1 * reciprocal);
+        let product = a.mul(&Fq2::new(b.c0, b.c1.neg()));
+        *self = Fq2::new(product.c0.mul(reciprocal), product.c1.mul(reciprocal));
     }
 
     fn invert(&self) -> Self {
-        self.inverse().unwrap_or(<Self as BaseField>::ZERO)
+        let reciprocal = BaseField::norm(self).invert();
+        Fq2::new(self.c0.mul(&reciprocal), self.c1.neg().mul(&reciprocal))
     }
 
     #[inline]

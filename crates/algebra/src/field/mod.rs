@@ -3,6 +3,7 @@
 pub mod bls12_381;
 mod bn254;
 mod inverse;
+pub(crate) mod narrow;
 
 /// A scalar as a canonical little-endian integer below the order r.
 pub type Integer = [u64; 4];

@@ -24,6 +24,10 @@ use crate::{Instructions, MemoryBound};
 pub trait MsmCurve: Glv + Sized {
     /// The fastest backend that `instructions` allows and this processor supports.
     fn backend(instructions: Instructions) -> Box<dyn Backend<Self>>;
+
+    /// An empty list of bases for that backend's adder. This is apart from [`Backend`], so that a
+    /// program that only proves does not link the work on keys.
+    fn empty_bases(capacity: usize, instructions: Instructions) -> Box<dyn builder::Points<Self>>;
 }
 
 /// Implements [`MsmCurve`] for a group whose coordinates have `$degree` components in `$field`.
@@ -37,6 +41,17 @@ macro_rules! msm_curve {
                 )) as _)
                 .unwrap_or_else(|| Box::new(Portable) as _)
             }
+
+            #[inline(never)]
+            fn empty_bases(
+                capacity: usize,
+                instructions: Instructions,
+            ) -> Box<dyn builder::Points<Self>> {
+                with_kernel!($field, instructions, |simd, _| {
+                    builder::empty(Vectorised::<_, $degree>(simd), capacity)
+                })
+                .unwrap_or_else(|| builder::empty(Portable, capacity))
+            }
         }
     };
 }
@@ -49,8 +64,6 @@ msm_curve!(bn254::G2, Fq, 2);
 /// The operations on many points. Unless a function says otherwise, the points must be in the
 /// subgroup of prime order, or at infinity.
 pub trait Backend<C: MsmCurve> {
-    /// An empty list of bases.
-    fn with_capacity(&self, len: usize) -> Box<dyn builder::Points<C>>;
     /// See [`Bases::sizes`](super::Bases::sizes).
     fn sizes(&self, len: usize) -> (u64, MemoryBound);
     /// See [`Bases::make_tables`](super::Bases::make_tables).
@@ -74,10 +87,6 @@ pub trait Backend<C: MsmCurve> {
 }
 
 impl<C: MsmCurve, A: Adder<C> + 'static> Backend<C> for A {
-    fn with_capacity(&self, len: usize) -> Box<dyn builder::Points<C>> {
-        Box::new(builder::Packed::<C, A>(*self, Vec::with_capacity(len)))
-    }
-
     fn sizes(&self, len: usize) -> (u64, MemoryBound) {
         Tables::<C, A>::sizes(*self, len)
     }

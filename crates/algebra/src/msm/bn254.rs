@@ -14,6 +14,7 @@ use super::endomorphism::{Glv, rounded_product};
 use super::parts::Parts;
 use crate::curve::Affine;
 use crate::curve::bn254::{G1, G2};
+use crate::field::BaseField;
 
 /// 2u + 1.
 const SMALL: u128 = 0x89d3_2568_94d2_13e3;
@@ -63,7 +64,7 @@ impl Glv for G1 {
     const X_FACTOR: Option<Fq> = Some(BETA);
 
     fn image(point: &Affine<Fq>) -> Affine<Fq> {
-        Affine { x: point.x * BETA, y: point.y }
+        Affine { x: point.x.mul(&BETA), y: point.y }
     }
 
     #[inline]
@@ -78,7 +79,7 @@ impl Glv for G2 {
 
     fn image(point: &Affine<Fq2>) -> Affine<Fq2> {
         let Affine { x, y } = *point;
-        Affine { x: Fq2::new(x.c0 * OTHER_BETA, x.c1 * OTHER_BETA), y }
+        Affine { x: Fq2::new(x.c0.mul(&OTHER_BETA), x.c1.mul(&OTHER_BETA)), y }
     }
 
     #[inline]

@@ -123,11 +123,11 @@ struct Members {
 pub(super) fn sort_bound(layout: &Layout, scalars: usize) -> MemoryBound {
     let of_scalar = size_of::<u8>() + size_of::<u32>();
     let of_digit = size_of::<i32>() + size_of::<Operand>();
-    let whole =
-        scalars * (of_scalar + layout.digits() * of_digit) + layout.buckets() * size_of::<u32>();
+    let whole = scalars as u64 * (of_scalar + layout.digits() * of_digit) as u64
+        + (layout.buckets() * size_of::<u32>()) as u64;
     let block = layout.parts.count() as usize * BLOCK * size_of::<Biased>();
     let each_thread = layout.buckets() * size_of::<u32>() + block;
-    MemoryBound { whole: whole as u64, each_thread: each_thread as u64 }
+    MemoryBound { whole, each_thread: each_thread as u64 }
 }
 
 /// Sorts the digits of as many windows as the layout has, from the window `lowest` on.

@@ -24,7 +24,14 @@ pub trait Points<C: MsmCurve> {
     fn finish(self: Box<Self>, wants_images: bool) -> Box<dyn PackedBases<C>>;
 }
 
-pub(super) struct Packed<C: MsmCurve, A: Adder<C>>(pub(super) A, pub(super) Vec<A::Point>);
+pub(super) fn empty<C: MsmCurve, A: Adder<C> + 'static>(
+    adder: A,
+    capacity: usize,
+) -> Box<dyn Points<C>> {
+    Box::new(Packed::<C, A>(adder, Vec::with_capacity(capacity)))
+}
+
+struct Packed<C: MsmCurve, A: Adder<C>>(A, Vec<A::Point>);
 
 impl<C: MsmCurve, A: Adder<C> + 'static> Points<C> for Packed<C, A> {
     fn push(&mut self, point: &Affine<C::Field>) {
@@ -52,7 +59,7 @@ impl<C: MsmCurve, A: Adder<C> + 'static> Points<C> for Packed<C, A> {
 impl<C: MsmCurve> BasesBuilder<C> {
     /// Reserves addresses for `len_max` points. The system backs only those that are used.
     pub fn new(len_max: usize, instructions: Instructions) -> Self {
-        Self { points: C::backend(instructions).with_capacity(len_max), len: 0 }
+        Self { points: C::empty_bases(len_max, instructions), len: 0 }
     }
 
     pub const fn len(&self) -> usize {

@@ -114,7 +114,7 @@ impl<C: Glv, A: Adder<C>> Tables<C, A> {
     pub(super) fn sizes(adder: A, len: usize) -> (u64, MemoryBound) {
         // Fewer bases can take more, because they have images.
         let [all, few] = [len, len.min(IMAGED_BASES_MAX)]
-            .map(|len| len * imaged_parts::<C>(len).count() as usize * size_of::<A::Point>());
+            .map(|len| len * imaged_parts::<C>(len).count() as usize);
         let (points, infinite) = (Vec::new(), Vec::new());
         let bound = OnceLock::new();
         let imaged = imaged_parts::<C>(len);
@@ -125,7 +125,7 @@ impl<C: Glv, A: Adder<C>> Tables<C, A> {
         } else {
             tables.memory_bound()
         };
-        (all.max(few) as u64, bound)
+        (all.max(few) as u64 * size_of::<A::Point>() as u64, bound)
     }
 
     /// Makes as many tables as fit into `bytes_max`. Returns `None` if they would save next to
@@ -177,7 +177,7 @@ impl<C: Glv, A: Adder<C>> Tables<C, A> {
     pub(super) fn tables_bytes_for(&self, bytes_max: u64) -> u64 {
         let layout = table_layout(C::PARTS, self.bases, bytes_max / size_of::<A::Point>() as u64);
         let images = layout.map_or(0, |layout| (table_count(&layout) * layout.images) as usize);
-        (images * self.bases * size_of::<A::Point>()) as u64
+        images as u64 * self.bytes_of_bases()
     }
 
     /// The base with this number. The first table begins with the bases themselves.

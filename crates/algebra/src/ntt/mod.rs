@@ -28,7 +28,7 @@ use std::ops::{Add, AddAssign, Mul, MulAssign, Sub};
 use self::portable::Portable;
 use self::vector::Vectorised;
 use crate::Instructions;
-use crate::field::{Integer, Prime254};
+use crate::field::{Integer, Prime254, narrow};
 use crate::kernels::with_kernel;
 use crate::wiped::Wiped;
 
@@ -70,6 +70,12 @@ pub trait Scalar:
     fn integer(&self) -> Integer;
     /// The fastest NTTs of this size. It is not generic, so that only this crate compiles them.
     fn backend(size: usize, instructions: Instructions) -> Box<dyn NttBackend<Self>>;
+
+    /// The product. In WebAssembly, it is faster than the operator of arkworks.
+    #[inline(always)]
+    fn times(self, other: Self) -> Self {
+        self * other
+    }
 }
 
 /// The evaluations of three polynomials on the domain.
@@ -177,8 +183,9 @@ impl<F: Scalar> Domain<F> {
 impl<F: Scalar> Scales<F> {
     fn new(log: u32) -> Self {
         let half = F::half();
-        let inverse = (0..log).fold(F::ONE, |power, _| power * half);
-        Scales { c: half * inverse, product: half * inverse * inverse * inverse }
+        let inverse = (0..log).fold(F::ONE, |power, _| power.times(half));
+        let c = half.times(inverse);
+        Scales { c, product: c.times(inverse).times(inverse) }
     }
 }
 
@@ -200,7 +207,7 @@ impl Scalar for blstrs::Scalar {
 
     fn psi(log: u32) -> Self {
         let root = <Self as ff::PrimeField>::ROOT_OF_UNITY;
-        (log..Self::LOG_SIZE_MAX).fold(root, |root, _| root * root)
+        (log..Self::LOG_SIZE_MAX).fold(root, |root, _| root.times(root))
     }
 
     #[inline]
@@ -240,7 +247,7 @@ impl Scalar for ark_bn254::Fr {
 
     fn psi(log: u32) -> Self {
         let root = <Self as ark_ff::FftField>::TWO_ADIC_ROOT_OF_UNITY;
-        (log..Self::LOG_SIZE_MAX).fold(root, |root, _| root * root)
+        (log..Self::LOG_SIZE_MAX).fold(root, |root, _| root.times(root))
     }
 
     #[inline]
@@ -255,7 +262,15 @@ impl Scalar for ark_bn254::Fr {
 
     #[inline]
     fn integer(&self) -> Integer {
-        ark_ff::PrimeField::into_bigint(*self).0
+        match narrow::IS_USED {
+            true => self.times(Self::from_words([1, 0, 0, 0])).0.0,
+            false => ark_ff::PrimeField::into_bigint(*self).0,
+        }
+    }
+
+    #[inline(always)]
+    fn times(self, other: Self) -> Self {
+        if narrow::IS_USED { narrow::product(&self, &other) } else { self * other }
     }
 
     #[inline(never)]

@@ -43,8 +43,9 @@ impl<F: Scalar> NttBackend<F> for Portable<F> {
         rayon::join(multiplied_modulo_plus, modulo_minus);
         let mut coefficients = Wiped::blanks([0; 4], a.len() - 1);
         let terms = coefficients.par_iter_mut().zip(&*a).zip(&*c).with_min_len(TASK_LEN);
-        terms
-            .for_each(|((h, a), c)| *h = (*c * self.scales.c - *a * self.scales.product).integer());
+        terms.for_each(|((h, a), c)| {
+            *h = (c.times(self.scales.c) - a.times(self.scales.product)).integer()
+        });
         coefficients
     }
 
@@ -55,7 +56,7 @@ impl<F: Scalar> NttBackend<F> for Portable<F> {
         multiply(&mut a, &b);
         drop(b);
         let inverse = self.scales.c + self.scales.c;
-        integers(&a, &c, |product, c| (product * inverse - c) * inverse)
+        integers(&a, &c, |product, c| (product.times(inverse) - c).times(inverse))
     }
 
     fn product_derivative(&self, [mut a, mut b]: [Wiped<F>; 2]) -> Wiped<Integer> {
@@ -84,7 +85,7 @@ impl<F: Scalar> NttBackend<F> for Portable<F> {
 }
 
 fn multiply<F: Scalar>(a: &mut [F], b: &[F]) {
-    a.par_iter_mut().zip(b).with_min_len(TASK_LEN).for_each(|(a, b)| *a *= *b);
+    a.par_iter_mut().zip(b).with_min_len(TASK_LEN).for_each(|(a, b)| *a = a.times(*b));
 }
 
 fn integers<F: Scalar>(a: &[F], b: &[F], value: impl Fn(F, F) -> F + Sync) -> Wiped<Integer> {
@@ -113,7 +114,7 @@ impl<F: Scalar> Portable<F> {
         self.intt(values, CYCLIC);
         let mut degree = F::ZERO;
         for coefficient in values.iter_mut() {
-            *coefficient *= degree;
+            *coefficient = coefficient.times(degree);
             degree += F::ONE;
         }
         self.ntt(values, CYCLIC);
@@ -174,7 +175,7 @@ impl<F: Scalar> Portable<F> {
 /// Node 0 of each layer has t = 1, which needs no multiplication.
 fn butterflies<F: Scalar>(left: &mut [F], right: &mut [F], root: F, node: usize) {
     for (x, y) in left.iter_mut().zip(right) {
-        let twiddled = if node == 0 { *y } else { *y * root };
+        let twiddled = if node == 0 { *y } else { y.times(root) };
         *y = *x - twiddled;
         *x += twiddled;
     }
@@ -187,7 +188,7 @@ fn inverse_butterflies<F: Scalar>(
     node: usize,
 ) {
     for (x, y) in left.iter_mut().zip(right) {
-        let twiddled = if node == 0 { *x - *y } else { (*y - *x) * negated_inverse };
+        let twiddled = if node == 0 { *x - *y } else { (*y - *x).times(negated_inverse) };
         *x += *y;
         *y = twiddled;
     }

@@ -13,7 +13,7 @@ impl<F: Scalar> Twiddles<F> {
         for e in 0..roots.len() {
             // Reversing bits is its own inverse, so this is the node whose exponent is e.
             roots[bit_reverse(e, log)] = power;
-            power *= psi;
+            power = power.times(psi);
         }
         Twiddles(roots)
     }

@@ -15,7 +15,7 @@
 mod doubles;
 #[cfg(target_arch = "x86_64")]
 pub(crate) mod fma;
-#[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
+#[cfg(any(target_arch = "x86_64", target_arch = "aarch64", target_feature = "simd128"))]
 pub(crate) mod fma254;
 #[cfg(target_arch = "x86_64")]
 pub(crate) mod ifma;

@@ -108,8 +108,8 @@ mod fma254 {
                 None
             }
 
-            /// One half is that of AVX2's assembly, and the other that of the steps for NEON and
-            /// AVX-512. A bound covers both halves.
+            /// One half is that of AVX2's assembly, and the other that of the steps for NEON,
+            /// WebAssembly and AVX-512. A bound covers both halves.
             pub(super) unsafe fn write<const N: usize>(
                 self,
                 out: *mut Lanes,

@@ -7,6 +7,8 @@
 //! 3. [`WorstCase`] implements `Simd` and `Lazy` with such a kernel. Its lanes are a [`bound`].
 //! 4. The tests of `msm`, `ntt` and `scalars` run their real formulas on it.
 //!
+//! [`narrow`] runs the integer products of WebAssembly on the same ranges.
+//!
 //! Loads, stores and packing are not modelled. [`bound`] states what they take and return.
 //! `--nocapture` prints the bounds that reach each operation.
 
@@ -18,6 +20,7 @@ mod integer;
 mod intrinsics;
 mod kernels;
 mod known;
+mod narrow;
 mod register;
 mod tests;
 mod worst;

@@ -44,6 +44,7 @@ pub(super) fn negate_where(a: &Lanes, mask: u8) -> Lanes {
 /// be below 4.4 p, and that of its lower limbs at most 5 · 2^50.
 #[inline]
 #[cfg_attr(target_arch = "x86_64", target_feature(enable = "avx2,fma"))]
+#[cfg_attr(target_arch = "wasm32", target_feature(enable = "relaxed-simd"))]
 pub(super) fn weakly_reduced(a: &Lanes, constants: &Constants) -> Lanes {
     // Adding and subtracting this number rounds to an integer.
     let (rounding, factor) = (constants.shift_low, constants.quotient_factor);

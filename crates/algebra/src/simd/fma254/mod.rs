@@ -1,7 +1,8 @@
 //! Eight elements of a prime field of 254 bits at a time, with fused multiply-adds: the coordinates
 //! and the scalars of BN254, and the scalars of BLS12-381.
 //!
-//! The code is written for [`Quad`], a vector of four lanes, which `x86.rs` and `neon.rs` define.
+//! The code is written for [`Quad`], a vector of four lanes. `x86.rs`, `neon.rs` and `wasm.rs` each
+//! define it.
 //!
 //! An element is five limbs of 51 bits, in Montgomery form with R = 2^255. Limbs are floating-point
 //! numbers with signs, as are the elements. This has three advantages over the limbs of
@@ -25,6 +26,7 @@
 
 #[cfg_attr(target_arch = "x86_64", path = "x86.rs")]
 #[cfg_attr(target_arch = "aarch64", path = "neon.rs")]
+#[cfg_attr(target_arch = "wasm32", path = "wasm.rs")]
 mod arch;
 #[cfg(target_arch = "x86_64")]
 #[macro_use]
@@ -109,6 +111,13 @@ impl<F: Prime254> Fma254<F> {
     pub(crate) fn chosen_neon() -> Option<Self> {
         let is_chosen = crate::instructions::NEON.load(std::sync::atomic::Ordering::Relaxed);
         Self::detect().filter(|_| is_chosen && !Self::IS_WIDE)
+    }
+
+    /// As [`Self::detect`], for BN254 only. A second curve would make each page's download larger.
+    #[cfg(target_arch = "wasm32")]
+    #[inline(always)]
+    pub(crate) fn detect_bn254() -> Option<Self> {
+        if Self::IS_WIDE { None } else { Self::detect() }
     }
 
     /// # Safety
