@@ -3,7 +3,7 @@
 //! This crate is internal, and can change in any release. Use `zkpnet-prover` to make proofs.
 //!
 //! - [`field`] and [`curve`] have elements and points, one at a time. They call `blst` for
-//!   BLS12-381, and arkworks for BN254.
+//!   BLS12-381, and arkworks for BN254. In WebAssembly, BN254 has its own products.
 //! - `simd` has the vector kernels, which compute eight elements at a time. `kernels` selects one,
 //!   and `self_check` compares it with the portable code. On ARM, `neon` also times both.
 //! - [`msm`] is the multi-scalar multiplication, and [`ntt`] the number-theoretic transform.
@@ -27,8 +27,15 @@ pub mod parallel;
 mod prefetch;
 pub mod scalars;
 mod self_check;
+#[cfg(target_arch = "wasm32")]
+mod serial;
 mod simd;
 pub mod wiped;
+
+#[cfg(not(target_arch = "wasm32"))]
+use rayon as pool;
+#[cfg(target_arch = "wasm32")]
+use serial as pool;
 
 pub use self::instructions::Instructions;
 pub use self::memory::MemoryBound;

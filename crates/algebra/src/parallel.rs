@@ -9,6 +9,9 @@ use std::sync::{Mutex, PoisonError};
 use rayon::prelude::*;
 
 pub fn each<T: Send>(tasks: impl IntoIterator<Item = T>, work: impl Fn(T) + Sync) {
+    if cfg!(target_arch = "wasm32") {
+        return tasks.into_iter().for_each(work);
+    }
     let tasks: Vec<_> = tasks.into_iter().map(|task| Mutex::new(Some(task))).collect();
     each_index(tasks.len(), &|index| {
         let task = tasks[index].lock().unwrap_or_else(PoisonError::into_inner).take();

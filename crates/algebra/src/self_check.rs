@@ -7,6 +7,7 @@ use std::time::Duration;
 use ark_bls12_381::Bls12_381;
 use ark_bn254::Bn254;
 
+use crate::curve::Xyzz;
 use crate::field::Integer;
 use crate::groups::{Group, Groups, powers_of_three};
 use crate::instructions::NEON;
@@ -62,17 +63,20 @@ impl Instructions {
         let mut keeps_neon = false;
         let failed = self.first_working(|instructions| {
             instructions.set_as_limit();
-            let Some(name) = kernel_name() else { return Ok(()) };
+            let unchecked = || {
+                Self::Portable.set_as_limit();
+                Ok(())
+            };
+            let Some(name) = kernel_name() else { return unchecked() };
             let check = || passes(instructions).then_some(()).ok_or(name);
-            // WebAssembly cannot start a thread, so its global pool is the calling one.
+            // WebAssembly has no pool, and computes on the calling thread.
             if cfg!(target_arch = "wasm32") {
                 return check();
             }
             // Outside of a pool, the check would start the global one before the program has
             // configured it. Without a thread for it, no kernel is used, and none has failed.
             let Ok(pool) = rayon::ThreadPoolBuilder::new().num_threads(1).build() else {
-                Self::Portable.set_as_limit();
-                return Ok(());
+                return unchecked();
             };
             pool.install(|| {
                 check()?;
@@ -119,10 +123,13 @@ fn msm_is_right<F: Scalar, C: Group<F>>(instructions: Instructions) -> bool {
     // Some of these have negative digits.
     let scalars: Vec<Integer> =
         (0..POINTS as u64).map(|i| [[3, 29, 5][i as usize % 3], 0, 0, 0]).collect();
-    let number = |number: u64| F::from_prime(number.into());
-    let multiple = scalars.iter().rfold(F::ZERO, |sum, it| sum + sum + sum + number(it[0]));
+    let multiple = scalars.iter().rfold(0, |sum, it| 3 * sum + u128::from(it[0]));
+    // The libraries' multiplications are much code, which a browser would first have to compile.
+    let addends = [Xyzz::INFINITY, Xyzz::from_affine(&points[0])];
+    let bits = (0..u128::BITS).map(|bit| (multiple >> bit & 1) as usize);
+    let expected = bits.rfold(Xyzz::INFINITY, |sum, bit| sum.double().add(&addends[bit]));
     let bases = Bases::<C>::from_coordinates(POINTS, &|i| points[i], instructions);
-    C::projective(bases.snapshot().msm(&scalars)) == C::generator() * multiple
+    C::coordinates(&bases.snapshot().msm(&scalars)) == expected.to_affine()
 }
 
 /// A change of any one word of the results changes the checksum.

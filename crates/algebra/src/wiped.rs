@@ -11,9 +11,9 @@ use std::ops::{Deref, DerefMut};
 
 use blstrs::Scalar;
 use ff::Field;
-use rayon::prelude::*;
 
 use crate::parallel;
+use crate::pool::{self, prelude::*};
 
 /// The bytes of a large vector that one task writes.
 const TASK_BYTES: usize = 256 << 10;
@@ -39,7 +39,7 @@ pub fn wipe_deep_stacks() {
         std::hint::black_box(&mut [0_u8; 16 * STACK_BYTES]);
     }
     wipe_deep_stack();
-    rayon::broadcast(|_| wipe_deep_stack());
+    pool::broadcast(|_| wipe_deep_stack());
 }
 
 /// A vector of secret values with a fixed capacity.
@@ -93,7 +93,7 @@ impl<T: Copy + Send + Sync> Wiped<T> {
     /// As [`Self::blanks`], written and wiped by all threads of the pool.
     #[doc(hidden)]
     pub fn large_blanks(blank: T, len: usize) -> Wiped<T> {
-        let blanks = rayon::iter::repeat_n(blank, len).with_min_len(TASK_BYTES / size_of::<T>());
+        let blanks = pool::iter::repeat_n(blank, len).with_min_len(TASK_BYTES / size_of::<T>());
         Self::large(blanks.collect(), blank)
     }
 

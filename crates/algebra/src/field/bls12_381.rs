@@ -1,7 +1,7 @@
 //! The base field of BLS12-381 and its quadratic extension, over which G1 and G2 are defined.
 //!
 //! `blst` computes products and inverses. Sums and differences are computed here, because they take
-//! less time than calling a function.
+//! less time than calling a function. In WebAssembly they are long, so they are not inlined.
 //!
 //! Elements are in `blst`'s form: Montgomery form with R = 2^384, reduced, in little-endian limbs
 //! of 64 bits.
@@ -42,7 +42,8 @@ impl BaseField for blst_fp {
         ],
     };
 
-    #[inline]
+    #[cfg_attr(target_arch = "wasm32", inline(never))]
+    #[cfg_attr(not(target_arch = "wasm32"), inline)]
     fn add(&self, other: &Self) -> Self {
         // The sum is below 2 p, which fits into 384 bits.
         let sum = sum(&self.l, &other.l);
@@ -50,13 +51,15 @@ impl BaseField for blst_fp {
         blst_fp { l: select(is_reduced, &sum, &reduced) }
     }
 
-    #[inline]
+    #[cfg_attr(target_arch = "wasm32", inline(never))]
+    #[cfg_attr(not(target_arch = "wasm32"), inline)]
     fn sub(&self, other: &Self) -> Self {
         let (difference, is_below) = difference(&self.l, &other.l);
         blst_fp { l: sum(&difference, &MODULUS.map(|word| word & mask(is_below))) }
     }
 
-    #[inline]
+    #[cfg_attr(target_arch = "wasm32", inline(never))]
+    #[cfg_attr(not(target_arch = "wasm32"), inline)]
     fn negated_if(&self, wanted: bool) -> Self {
         let (negative, _) = difference(&MODULUS, &self.l);
         blst_fp { l: select(wanted & !self.is_zero(), &negative, &self.l) }

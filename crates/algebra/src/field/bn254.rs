@@ -3,7 +3,7 @@
 //! Elements are those of arkworks, which computes their products: Montgomery form with R = 2^256,
 //! reduced, in little-endian limbs of 64 bits. Sums and differences are computed here, because
 //! arkworks reduces them with a branch that processors cannot predict. In WebAssembly, [`narrow`]
-//! computes the products.
+//! computes the products. Sums are long there, so they are not inlined.
 
 use ark_bn254::{Fq, Fq2};
 use ark_ff::{AdditiveGroup, BigInt, Field, Fp, MontBackend, MontConfig};
@@ -32,20 +32,23 @@ impl<T: MontConfig<4>> BaseField for Prime<T> {
     const ZERO: Self = <Self as AdditiveGroup>::ZERO;
     const ONE: Self = <Self as Field>::ONE;
 
-    #[inline]
+    #[cfg_attr(target_arch = "wasm32", inline(never))]
+    #[cfg_attr(not(target_arch = "wasm32"), inline)]
     fn add(&self, other: &Self) -> Self {
         let sum = sum(&self.0.0, &other.0.0);
         let (reduced, is_reduced) = difference(&sum, &T::MODULUS.0);
         Self::from_words(select(is_reduced, &sum, &reduced))
     }
 
-    #[inline]
+    #[cfg_attr(target_arch = "wasm32", inline(never))]
+    #[cfg_attr(not(target_arch = "wasm32"), inline)]
     fn sub(&self, other: &Self) -> Self {
         let (difference, is_below) = difference(&self.0.0, &other.0.0);
         Self::from_words(sum(&difference, &T::MODULUS.0.map(|word| word & mask(is_below))))
     }
 
-    #[inline]
+    #[cfg_attr(target_arch = "wasm32", inline(never))]
+    #[cfg_attr(not(target_arch = "wasm32"), inline)]
     fn negated_if(&self, wanted: bool) -> Self {
         let (negative, _) = difference(&T::MODULUS.0, &self.0.0);
         Self::from_words(select(wanted & !BaseField::is_zero(self), &negative, &self.0.0))

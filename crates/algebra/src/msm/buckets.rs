@@ -10,13 +10,12 @@
 
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use rayon::prelude::{IndexedParallelIterator, ParallelIterator, ParallelSlice};
-
 use super::adder::Operand;
 use super::digits::{Biased, Cutter, Signed};
 use super::endomorphism::Glv;
 use super::parts::Parts;
 use super::scalars::{ScalarView, Scalars};
+use crate::pool::{self, prelude::*};
 use crate::wiped::Wiped;
 use crate::{MemoryBound, parallel};
 
@@ -162,7 +161,7 @@ pub(super) fn sort<C: Glv>(layout: &Layout, lowest: u32, scalars: &Scalars<'_>) 
 /// root.
 fn chunks_max(layout: &Layout, scalars: usize) -> usize {
     let digits_per_bucket = scalars * layout.digits() / layout.buckets().max(1);
-    digits_per_bucket.isqrt().clamp(1, rayon::current_num_threads())
+    digits_per_bucket.isqrt().clamp(1, pool::current_num_threads())
 }
 
 /// Replaces each chunk's counts by its first positions. Returns the number of members in each

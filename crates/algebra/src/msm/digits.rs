@@ -9,11 +9,10 @@
 
 use std::hint::select_unpredictable;
 
-use rayon::prelude::{ParallelIterator, ParallelSlice};
-
 use super::parts::Parts;
 use crate::curve::Curve;
 use crate::field::{Integer, difference, select};
+use crate::pool::prelude::*;
 
 /// Number of bits of the largest magnitude, which is half the order. On BN254 there is one less.
 const MAGNITUDE_BITS: u32 = Parts::One.bits();

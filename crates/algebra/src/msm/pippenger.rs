@@ -17,7 +17,7 @@ use super::sum::{Workspace, Workspaces};
 use crate::curve::{Affine, Xyzz};
 use crate::field::BaseField;
 use crate::wiped::Wiped;
-use crate::{MemoryBound, parallel};
+use crate::{MemoryBound, parallel, pool};
 
 /// The most operands that one task sums. They fill the batches of every round. Runs need more of
 /// them than pairs do, but keep few sums in the cache.
@@ -142,7 +142,7 @@ impl<C: Glv, A: Adder<C>> Tables<C, A> {
         tables.append(len, base, layout.parts, table_count(&layout));
         let mut shifted: Vec<Affine<C::Field>> = (0..len).map(base).collect();
         for _ in 1..table_count(&layout) {
-            for chunk in shifted.chunks_mut(TASK_MULTIPLES * rayon::current_num_threads()) {
+            for chunk in shifted.chunks_mut(TASK_MULTIPLES * pool::current_num_threads()) {
                 parallel::each(chunk.chunks_mut(TASK_MULTIPLES), |bases| shift(bases, &layout));
                 pause();
             }
@@ -285,7 +285,7 @@ impl<C: Glv, A: Adder<C>> Tables<C, A> {
             pass(layout, 0);
             return total;
         }
-        let at_once = WINDOWS_AT_ONCE.max(rayon::current_num_threads() as u32 / THREADS_PER_WINDOW);
+        let at_once = WINDOWS_AT_ONCE.max(pool::current_num_threads() as u32 / THREADS_PER_WINDOW);
         for lowest in (0..layout.windows).step_by(at_once as usize).rev() {
             pass(&layout.with_windows(at_once.min(layout.windows - lowest)), lowest);
         }

@@ -2,11 +2,10 @@
 
 use std::ops::Range;
 
-use rayon::prelude::*;
-
 use super::digits::Signed;
 use crate::curve::Curve;
 use crate::field::Integer;
+use crate::pool::prelude::*;
 use crate::wiped::Wiped;
 
 /// Number of scalars whose lengths one task counts.

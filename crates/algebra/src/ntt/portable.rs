@@ -4,13 +4,12 @@
 //! that fits into a cache then stay there through all its layers. Subtrees of more than
 //! [`PARALLEL_LEN`] values, and the passes over them, are shared among threads.
 
-use rayon::prelude::*;
-
 use super::twiddles::{Twiddles, bit_reverse};
 use super::{CYCLIC, NEGACYCLIC, NttBackend, Scalar, Scales};
 use crate::field::Integer;
 use crate::ntt::Evaluations;
 use crate::parallel;
+use crate::pool::{self, prelude::*};
 use crate::wiped::Wiped;
 
 /// A subtree with fewer than this many values in each half is one task.
@@ -40,7 +39,7 @@ impl<F: Scalar> NttBackend<F> for Portable<F> {
             self.bit_reverse_permute(&mut c);
             self.intt(&mut c, CYCLIC);
         };
-        rayon::join(multiplied_modulo_plus, modulo_minus);
+        pool::join(multiplied_modulo_plus, modulo_minus);
         let mut coefficients = Wiped::blanks([0; 4], a.len() - 1);
         let terms = coefficients.par_iter_mut().zip(&*a).zip(&*c).with_min_len(TASK_LEN);
         terms.for_each(|((h, a), c)| {

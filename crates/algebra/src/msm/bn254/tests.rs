@@ -8,7 +8,7 @@ use proptest::prelude::{Just, Strategy, any, prop, prop_oneof, proptest};
 use rand_chacha::ChaCha8Rng;
 use rand_core::SeedableRng;
 
-use super::*;
+use super::{FIRST, G1, G2, Glv, Parts, SECOND, SMALL, Signed};
 use crate::Instructions;
 use crate::curve::Curve;
 use crate::field::Integer;

@@ -13,8 +13,6 @@ mod blocks;
 mod leaf;
 mod tables;
 
-use rayon::prelude::*;
-
 use self::blocks::{Added, Empty, Fill, Multiply, Reduce, Scaled, TimesDegree};
 use self::leaf::{InttLeaf, InttPass, NttLeaf, NttPass};
 use self::tables::{Leaf, Tables};
@@ -22,6 +20,7 @@ use super::{CYCLIC, NEGACYCLIC, NttBackend, Scalar, bit_reverse};
 use crate::field::{BaseField, Integer};
 use crate::ntt::Evaluations;
 use crate::parallel;
+use crate::pool::{self, prelude::*};
 use crate::simd::Lazy;
 use crate::simd::packed::Packed;
 use crate::wiped::Wiped;
@@ -60,7 +59,7 @@ impl<F: Scalar, S: Lazy<Element: Packed<Field = F::Prime>>> NttBackend<F> for Ve
             blocks
         };
         let multiplied = || {
-            let (mut a, b) = rayon::join(|| transformed(a), || transformed(b));
+            let (mut a, b) = pool::join(|| transformed(a), || transformed(b));
             self.multiply(&mut a, &b);
             drop(b);
             self.intt(&mut a, NEGACYCLIC);
@@ -71,7 +70,7 @@ impl<F: Scalar, S: Lazy<Element: Packed<Field = F::Prime>>> NttBackend<F> for Ve
             self.intt(&mut c, CYCLIC);
             c
         };
-        let (product, c) = rayon::join(multiplied, modulo_minus);
+        let (product, c) = pool::join(multiplied, modulo_minus);
         let mut coefficients = Wiped::blanks([0; 4], (1 << self.log) - 1);
         let tasks = coefficients.chunks_mut(8 * TASK_LEN);
         let tasks = tasks.zip(c.chunks(TASK_LEN)).zip(product.chunks(TASK_LEN));

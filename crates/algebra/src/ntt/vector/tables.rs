@@ -1,10 +1,9 @@
 //! The factors of the vectorised NTTs.
 
-use rayon::prelude::*;
-
 use crate::field::{BaseField, Prime254};
 use crate::ntt::twiddles::{bit_reverse, mirror};
 use crate::ntt::{Scalar, Scales};
+use crate::pool::prelude::*;
 use crate::prefetch::prefetch_at;
 use crate::simd::Lazy;
 use crate::simd::packed::Packed;

@@ -1,5 +1,5 @@
 //! Operations on eight elements at a time, except for products. On x86-64, only code compiled for
-//! AVX2 and FMA may call them.
+//! AVX2 and FMA may call them. In WebAssembly, a function with a multiply-add enables relaxed SIMD.
 
 use super::arch::Quad;
 use super::constants::Constants;

@@ -1,4 +1,6 @@
 //! Elements in memory, and their conversion to and from lanes.
+//!
+//! WebAssembly has one copy of the rarer conversions, because each page downloads them.
 
 use std::marker::PhantomData;
 
@@ -51,7 +53,8 @@ impl<F> Element<F> {
 
 /// The number below the modulus that [`Element`] keeps as `words`. Its magnitude must be below 1.5
 /// p, and below 2^255.
-#[inline]
+#[cfg_attr(target_arch = "wasm32", inline(never))]
+#[cfg_attr(not(target_arch = "wasm32"), inline)]
 pub(crate) fn reduced<F: Prime254>(words: &[u64; 4]) -> [u64; 4] {
     let (number, _) = difference(words, &OFFSET);
     // Twice, because a number between -1.5 p and -p is still negative after the first time.
@@ -131,7 +134,8 @@ fn gathered(numbers: [&[u64; 4]; 4]) -> Half {
 }
 
 /// The reverse of [`gather`]. The limbs must be normalised.
-#[inline]
+#[cfg_attr(target_arch = "wasm32", inline(never))]
+#[cfg_attr(not(target_arch = "wasm32"), inline)]
 #[cfg_attr(target_arch = "x86_64", target_feature(enable = "avx2,fma"))]
 pub(super) fn scattered(lanes: &Lanes) -> [[u64; 4]; 8] {
     let mut numbers = [[0; 4]; 8];
@@ -166,7 +170,8 @@ fn words(limbs: &Half) -> [Quad; 4] {
 }
 
 /// Transposes eight blocks: lane i of block j moves to lane j of block i.
-#[inline]
+#[cfg_attr(target_arch = "wasm32", inline(never))]
+#[cfg_attr(not(target_arch = "wasm32"), inline)]
 #[cfg_attr(target_arch = "x86_64", target_feature(enable = "avx2,fma"))]
 pub(super) fn transpose(blocks: &mut [Lanes; 8]) {
     for limb in 0..LIMBS {

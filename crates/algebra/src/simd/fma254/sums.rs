@@ -74,7 +74,10 @@ impl<'a, V: Vector, const N: usize> Sums<'a, V, N> {
             Limbs::Constant(limbs) => V::constant(&limbs[i - first]),
         };
         let (high, low) = self.split(number, limb, &self.constants.shifts);
-        self.add_bits(i + 1, high);
+        let above = self.sums[i + 1].add_bits(high);
+        // Within a row, the next term pins that sum anyway.
+        let is_pinned = V::PINS_ARE_FREE || i - first == LIMBS - 1;
+        self.sums[i + 1] = if is_pinned { above.pinned() } else { above };
         self.add_bits(i, low);
     }
 

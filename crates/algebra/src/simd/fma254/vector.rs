@@ -8,6 +8,9 @@ use super::arch::Quad;
 /// The operations do not check the processor. This trait is private, so that only the holder of an
 /// [`Fma254`](super::Fma254) can reach them.
 pub(super) trait Vector: Copy {
+    /// Whether [`Self::pinned`] takes no instruction.
+    const PINS_ARE_FREE: bool = true;
+
     /// Loads a number that is the same in all lanes.
     fn constant(number: &Quad) -> Self;
     /// Loads a limb of as many halves as the vector holds.

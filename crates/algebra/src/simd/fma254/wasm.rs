@@ -141,6 +141,8 @@ impl Vector for Quad {
 }
 
 impl Vector for Pair {
+    const PINS_ARE_FREE: bool = false;
+
     vector!(Pair);
 
     #[inline(always)]
