@@ -22,9 +22,12 @@ if [ $# = 0 ]; then
     cargo build --locked --quiet --workspace
     "$(cargo test --locked --quiet --workspace --lib --no-run --message-format json |
         jq -r 'select(.target.name == "zkpnet_embedded").executable // empty')"
+    # With this option, it shares the build of scripts/test.sh.
+    scripts/wasm.sh --clippy || [ $? = 77 ]
     scripts/libraries.sh "${CARGO_TARGET_DIR:-target}/debug" "$packages"
 fi
-cp -r tests/fixtures/circom/. tests/fixtures/claims/table.jsonl bindings/tests/. docs/libraries.md rustfmt.toml "$temporary"
+cp -r tests/fixtures/circom/. tests/fixtures/claims/table.jsonl bindings/tests/. docs/{libraries.md,browser.md,examples/browser} \
+    rustfmt.toml "$temporary"
 cd "$temporary"
 for name in c offline; do tar -xf "$packages"/zkpnet-$name-*.tar.gz --strip-components 1; done
 wat2wasm traps.wat
@@ -75,6 +78,8 @@ in_rust() {
         clippy-driver --edition 2024 -D warnings -C lto=fat -L lib host.rs && silently ./host
 }
 
+node_test=(timeout --signal KILL 1800 node --test-reporter spec)
+
 in_node() {
     local archives=("$packages"/zkpnet-prover-*.tgz)
     echo '{}' > package.json
@@ -82,13 +87,22 @@ in_node() {
     npm install --offline --silent --no-audit --no-update-notifier --cache npm "snarkjs@file:${archives[0]}" &&
         cc -Wall -Wextra -Werror -shared -fPIC no_threads.c -ldl -o no_threads.so &&
         tsc --noEmit --strict --target es2022 --module node16 types.{m,c}ts &&
-        timeout --signal KILL 1800 node --test-reporter spec snarkjs.mjs
+        "${node_test[@]}" snarkjs.mjs
 }
 
-# This needs the package that in_node has installed.
+# This and all later tests in JavaScript need the package that in_node has installed.
 table_of_claims() {
-    cc -Wall -Wextra -Werror -Iinclude verify.c -Llib -lrapidsnark -o verify &&
-        timeout --signal KILL 1800 node --test-reporter spec claims.mjs
+    cc -Wall -Wextra -Werror -Iinclude verify.c -Llib -lrapidsnark -o verify && "${node_test[@]}" claims.mjs
+}
+
+# Unlike an argument, the variable also reaches the processes that the tests start.
+without_addon() { NODE_OPTIONS=--no-addons "${node_test[@]}" "$@"; }
+
+# Chromium fails its requests whenever an address changes, as when other tests start a container.
+in_browser() {
+    local apart=(unshare --net sh -c 'ip link set lo up && exec "$@"' sh)
+    "${apart[@]}" true 2> /dev/null || apart=()
+    "${apart[@]}" "${node_test[@]}" browser.mjs "$1"
 }
 
 offline_program() {
@@ -123,6 +137,20 @@ check in_go
 check in_rust
 check in_node
 check table_of_claims
+if [ -d node_modules/snarkjs/dist ]; then
+    check without_addon snarkjs.mjs
+    check without_addon claims.mjs node
+    for browser in chromium ${ZKPNET_LONG:+firefox}; do
+        if command -v "$browser" > /dev/null; then
+            check in_browser "$browser"
+        else
+            echo "skipped: the tests in a browser that need $browser on the PATH"
+        fi
+    done
+    [ -n "${ZKPNET_LONG:-}" ] || echo "skipped: the tests with Firefox and webpack, which need --long"
+else
+    echo "skipped: the tests of the prover in WebAssembly, which scripts/wasm.sh has not built"
+fi
 check offline_program
 check each_archive_has_the_notices_of_its_own_crates
 if [ -n "${ZKPNET_LONG:-}" ] && [ "$(uname -m)" = x86_64 ]; then

@@ -26,7 +26,7 @@ fi
 # A source archive has no Git history, so `find` lists the files. Fixtures are data.
 new_files() {
     find . -type d \( -name .git -o -name target -o -name node_modules -o -name .venv \
-        -o -path ./data -o -path ./tests/fixtures \) -prune -o -type f -print |
+        -o -path ./data -o -path ./bindings/node/dist -o -path ./tests/fixtures \) -prune -o -type f -print |
         sed 's,^\./,,' | sort | grep -vxFf scripts/lint/old-files.txt
 }
 

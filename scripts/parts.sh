@@ -3,22 +3,22 @@
 #
 #   scripts/parts.sh                  installs what is missing, and starts the Docker engine
 #   scripts/parts.sh --check          only names what it cannot install here, and then fails
-#   scripts/parts.sh --bindings       installs only what scripts/bindings.sh needs
+#   scripts/parts.sh --bindings       installs only what scripts/bindings.sh and scripts/wasm.sh need
 #   scripts/parts.sh --systems        installs only the packages that scripts/systems.sh needs
 #   scripts/parts.sh --cross          prints the folder of a Rust for other systems, if it can install one
 #   scripts/parts.sh --wasm32         prints the folder of a Rust with that target, if it finds or can install one
 #   scripts/parts.sh --environment    prints the variables with which the tests find the parts
 #
 # Debian's packages go to the system. The rest goes to ${XDG_CACHE_HOME:-~/.cache}/zkpnet.
-# With ZKPNET_LONG set, it also installs what only the long tests use: QEMU and Kubernetes.
+# With ZKPNET_LONG set, it also installs what only the long tests use: QEMU, Kubernetes, Firefox and webpack.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 cache="${XDG_CACHE_HOME:-$HOME/.cache}/zkpnet"
 node="$cache/node-22" seaweedfs="$cache/seaweedfs-4.18" python="$cache/python"
 helm="$cache/helm-4.2" kubernetes="$cache/kubernetes-1.34" prometheus="$cache/prometheus-2.34"
-generators="$cache/generators-1" cross="$cache/rust-cross-1.96"
-PATH="$node/bin:$kubernetes/bin:$helm/bin:$PATH:$seaweedfs/bin"
+generators="$cache/generators-1" cross="$cache/rust-cross-1.96" webpack="$cache/webpack"
+PATH="$node/bin:$kubernetes/bin:$helm/bin:$PATH:$seaweedfs/bin:$webpack/bin"
 
 # A command or the pattern of a path, and the Debian package that has it.
 tools='
@@ -50,6 +50,8 @@ chromium                            chromium
 valgrind                            valgrind
 go                                  golang-go
 wat2wasm                            wabt
+clang                               clang
+esbuild                             esbuild
 '
 # Docker's engine usually brings containerd and runc. Then Debian's, which could displace it, are not installed.
 long_tools='
@@ -58,6 +60,7 @@ containerd                          containerd
 runc                                runc
 /usr/lib/cni/bridge                 containernetworking-plugins
 catatonit                           catatonit
+firefox                             firefox-esr
 '
 has() { command -v "$1" > /dev/null; }
 if [ -n "${ZKPNET_LONG:-}" ]; then tools+="$long_tools"; fi
@@ -156,6 +159,22 @@ download_generators() {
     mv "$generators.part" "$generators"
 }
 
+# Debian's webpack can be installed only with Debian's Node.js, so this unpacks it.
+unpack_webpack() (
+    rm -rf "$webpack"
+    mkdir -p "$webpack/bin"
+    cd "$webpack"
+    apt-get update -qq
+    apt-cache depends --recurse --important webpack | grep -E '^(webpack|terser|node-|libjs-)' | xargs apt-get download -qq
+    for package in *.deb; do dpkg-deb --extract "$package" .; done
+    rm -- *.deb
+    # This undoes a patch that needs Debian's Node.js.
+    sed -i 's/, [.]*process.config.variables.node_relative_path.*/],/' usr/share/nodejs/enhanced-resolve/lib/ResolverFactory.js
+    printf '#!/usr/bin/env bash\nNODE_PATH=%q exec node %q "$@"\n' \
+        "$PWD/usr/share/nodejs:$PWD/usr/lib/nodejs" "$PWD/usr/share/nodejs/webpack-cli/bin/cli.js" > bin/webpack
+    chmod +x bin/webpack
+)
+
 # For targets that conda-forge lacks, cargo builds the standard library from its source.
 rust_for_other_systems() {
     if [ ! -x "$cross/bin/rustc" ]; then
@@ -195,7 +214,7 @@ case "$*" in
         exit 1
         ;;
     --bindings)
-        tools="$(grep -E '^(c\+\+|go|jq|npm|tsc|valgrind|wat2wasm) ' <<< "$tools")"
+        tools="$(grep -E '^(c\+\+|clang|esbuild|go|jq|npm|tsc|valgrind|wat2wasm) ' <<< "$tools")"
         install_packages
         ;;
     --systems)
@@ -225,6 +244,7 @@ case "$*" in
         fi
         install_python
         download_generators
+        if [ -n "${ZKPNET_LONG:-}" ] && ! has webpack && has apt-get; then unpack_webpack; fi
         start_docker
         docker/ci/images.sh
         ;;

@@ -1,4 +1,5 @@
-// The table of tests/fixtures/claims against the Node package and the C library.
+// The table of tests/fixtures/claims against the Node package and the C library, or against those
+// that the arguments name.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import fs from "node:fs";
@@ -23,7 +24,8 @@ async function c(files) {
   return /^(1|2 the proof|2 expected \d+ public)/.test(said) ? "invalid" : keyVerdict(said);
 }
 
-for (const [verifier, verdictOn] of Object.entries({ node, c })) {
+for (const verifier of process.argv.length > 2 ? process.argv.slice(2) : ["node", "c"]) {
+  const verdictOn = { node, c }[verifier];
   await test(`${verifier} agrees with the table of claims`, async () => {
     let base;
     for (const line of fs.readFileSync("table.jsonl", "utf8").trim().split("\n")) {

@@ -39,7 +39,7 @@ const COMMANDS = {
       "dom.max_script_run_time": 0,
     }).map(([name, value]) => `user_pref("${name}", ${JSON.stringify(value)});\n`);
     fs.writeFileSync(`${profile}/user.js`, preferences.join(""));
-    return ["firefox-esr", "--headless", "--no-remote", "--profile", profile];
+    return ["firefox", "--headless", "--no-remote", "--profile", profile];
   },
 };
 

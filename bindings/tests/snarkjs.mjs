@@ -1,4 +1,5 @@
 // The package, installed under the name snarkjs. The fixtures' JSON files are those of snarkjs.
+// With NODE_OPTIONS=--no-addons, these tests run against WebAssembly.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
@@ -6,14 +7,16 @@ import fs from "node:fs";
 import { createRequire } from "node:module";
 import test from "node:test";
 import { Worker } from "node:worker_threads";
-import snarkjs, { groth16, loadCircuit, plonk, wtns, zKey } from "snarkjs";
+import snarkjs, { configure, engine, groth16, loadCircuit, plonk, wtns, zKey } from "snarkjs";
 
 const file = (name, curve = "bn128") => `${curve}/age_check/${name}`;
 const json = (name, curve) => JSON.parse(fs.readFileSync(file(name, curve)));
 const [input, key, signals] = ["input.json", "verification_key.json", "public.json"].map((name) => json(name));
 const [wasm, zkey] = [file("own.wasm"), file("circuit.zkey")];
 const PROVE = `require("snarkjs").groth16.fullProve(...${JSON.stringify([input, wasm, zkey])})`;
-const ON_LINUX = { skip: process.platform !== "linux" && "needs Linux" };
+const isWasm = /--no-addons/.test(process.env.NODE_OPTIONS);
+const [ADDON, WASM] = [{ skip: isWasm && "needs the addon" }, { skip: !isWasm && "needs --no-addons" }];
+const ADDON_ON_LINUX = process.platform === "linux" ? ADDON : { skip: "needs Linux" };
 
 async function assertValid(proving, curve = "bn128") {
   const { proof, publicSignals } = await proving;
@@ -26,6 +29,12 @@ async function assertValid(proving, curve = "bn128") {
 test("import and require give the same functions", () => {
   assert.equal(createRequire(import.meta.url)("snarkjs").groth16, groth16);
   assert.equal(snarkjs.groth16, groth16);
+});
+
+test("engine tells what proves, and why", async () => {
+  const { name, reason } = await engine();
+  assert.equal(name, isWasm ? "wasm" : "addon", reason);
+  if (isWasm) assert.match(reason, /addons is disabled/);
 });
 
 test("every form of a file gives the results of snarkjs, on both curves", async () => {
@@ -47,6 +56,7 @@ test("every form of a file gives the results of snarkjs, on both curves", async 
 });
 
 test("a witness goes to a private file or to memory", async () => {
+  fs.rmSync("made.wtns", { force: true });
   const [small, paged] = [{ type: "mem" }, { type: "bigMem" }];
   for (const output of ["made.wtns", small, paged]) await wtns.calculate(input, wasm, output);
   for (const parts of [[fs.readFileSync("made.wtns")], [small.data], paged.data]) {
@@ -110,6 +120,58 @@ test("a test key needs the variable, even once it is loaded", async () => {
   await assert.rejects(groth16.verify(key, signals, made.proof), /ZKPNET_ALLOW_TEST_KEY=1/);
 });
 
+test("configure admits test keys, and names a wrong setting", async () => {
+  const weak = "bad/no_contribution_bn128.zkey";
+  configure({ allowTestKeys: true });
+  assert.deepEqual((await groth16.fullProve(input, wasm, weak)).publicSignals, signals);
+  configure({ allowTestKeys: undefined });
+  assert.throws(() => configure({ allowTestKeys: "false" }), /allowTestKeys must be true or false/);
+  assert.throws(() => configure({ allowTestKeys: true, workers: -1 }), /workers must be a whole number/);
+  assert.throws(() => configure({ threads: 1 }), /found threads/);
+  await assert.rejects(groth16.fullProve(input, wasm, weak), /ZKPNET_ALLOW_TEST_KEY=1/);
+});
+
+test("progress reaches the end of each stage, also after snarkjs' own arguments", async () => {
+  const left = {};
+  const onProgress = ({ stage, done, total }) => (left[stage] = total - done);
+  await assertValid(groth16.fullProve(input, wasm, zkey, console, null, { onProgress }));
+  assert.deepEqual(left, isWasm ? { load: 0, witness: 0, prove: 0 } : { load: 0, prove: 0 });
+});
+
+test("each call rejects with the reason of its signal, and the next one works", async () => {
+  const [circuit, output, reason] = [await loadCircuit(wasm, zkey), { type: "mem" }, new Error("enough")];
+  const calls = [
+    (options) => groth16.fullProve(input, wasm, zkey, options),
+    (options) => groth16.prove(zkey, file("circuit.wtns"), undefined, options),
+    (options) => wtns.calculate(input, wasm, output, options),
+    (options) => zKey.exportVerificationKey(zkey, options),
+    (options) => loadCircuit(wasm, zkey, options),
+    (options) => circuit.fullProve(input, options),
+    (options) => circuit.prove(file("circuit.wtns"), options),
+  ];
+  for (const call of calls) {
+    const controller = new AbortController();
+    const running = call({ signal: controller.signal });
+    controller.abort(reason);
+    await assert.rejects(running, reason);
+    await assert.rejects(call({ signal: controller.signal }), reason);
+  }
+  await assert.rejects(circuit.fullProve(input, { onProgress: () => assert.fail(reason) }), reason);
+  await assertValid(circuit.fullProve(input));
+  await circuit.close();
+  assert.equal(output.data, undefined);
+});
+
+test("the death of a worker is named, and the next call works", WASM, async () => {
+  configure({});
+  const started = once(process, "worker");
+  await groth16.fullProve(input, wasm, zkey);
+  const [worker] = await started;
+  const onProgress = ({ stage }) => stage === "witness" && worker.terminate();
+  await assert.rejects(groth16.fullProve({ x: 2 }, "traps.wasm", zkey, { onProgress }), /worker of the prover has died/);
+  await assertValid(groth16.fullProve(input, wasm, zkey));
+});
+
 test("a generator logs and traps, and so does one in V8 afterwards", async (t) => {
   const { mock } = t.mock.method(console, "log", () => {});
   await assert.rejects(groth16.fullProve({ x: 1 }, "traps.wasm", zkey), /out of bounds/);
@@ -137,8 +199,15 @@ test("the process waits for a proof, and then exits by itself", () => {
   assert.equal(run(`${PROVE}.then((it) => console.log(it.publicSignals[2]))`), "18\n");
 });
 
-test("a package without a fitting addon names the one to install, and takes that among others", () => {
+test("a package without an addon file proves, and its process exits by itself", WASM, () => {
+  fs.cpSync("node_modules/snarkjs", "bare", { recursive: true, filter: (path) => !path.endsWith(".node") });
+  const script = `${PROVE}.then(async (it) => console.log(it.publicSignals[2], (await require("snarkjs").engine()).reason))`;
+  assert.match(run(script.replaceAll('"snarkjs"', '"./bare"'), {}), /^18 .* has no addon that loads .*Cannot find module/s);
+});
+
+test("a package without WebAssembly or a fitting addon names the one to install, and takes that among others", ADDON, () => {
   fs.cpSync("node_modules/snarkjs", "other", { recursive: true, dereference: true });
+  fs.rmSync("other/dist", { recursive: true, force: true });
   fs.renameSync("other/zkpnet.node", "own.node");
   const load = (first = "") => run(`${first}; try { require("./other") } catch (error) { console.log(error.message) }`);
   assert.match(load('Object.defineProperty(process, "arch", { value: "s390x" })'), /-s390x\. No release has one/);
@@ -148,7 +217,7 @@ test("a package without a fitting addon names the one to install, and takes that
   assert.equal(load(), "");
 });
 
-test("calls fail while the system has no threads, and work again afterwards", ON_LINUX, () => {
+test("calls fail while the system has no threads, and work again afterwards", ADDON_ON_LINUX, () => {
   const script = `(async () => {
     await ${PROVE};
     process.env.NO_THREADS = "1";
@@ -159,7 +228,7 @@ test("calls fail while the system has no threads, and work again afterwards", ON
   assert.equal(run(script, { LD_PRELOAD: "./no_threads.so" }), "18\n");
 });
 
-test("endless generators hold up neither the event loop, files, verifications nor exit", ON_LINUX, () => {
+test("endless generators hold up neither the event loop, files, verifications nor exit", ADDON_ON_LINUX, () => {
   const script = `const { groth16 } = require("snarkjs"), fs = require("fs/promises");
     for (let i = 0; i < 500; i++) groth16.fullProve({ x: 2 }, "traps.wasm", "${zkey}");
     const names = async () => Promise.all((await fs.readdir("/proc/self/task")).map((id) =>

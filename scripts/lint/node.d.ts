@@ -1,4 +1,4 @@
-// What our code uses of Node.js, for the type checker.
+// What our code uses of Node.js, and of browsers newer than the type checker.
 
 declare const __dirname: string;
 declare const process: {
@@ -17,6 +17,7 @@ declare module "node:child_process" {
     words: string[],
     options: { encoding: "utf8"; stdio: string[] },
   ): { error?: Error; status: number | null; stdout: string };
+  export function execFileSync(program: string, words: string[], options: { encoding: "utf8" }): string;
 }
 
 declare module "node:fs" {
@@ -26,6 +27,7 @@ declare module "node:fs" {
   export function readFileSync(path: string): Uint8Array;
   export function readFileSync(path: string, encoding: "utf8"): string;
   export function rmSync(path: string, options: { force: boolean }): void;
+  export function writeFileSync(path: string, content: string): void;
 }
 
 declare module "node:path" {
@@ -42,6 +44,12 @@ declare module "node:readline" {
 
 declare module "node:fs/promises" {
   export function access(path: string): Promise<void>;
+  export function open(path: string): Promise<{
+    stat(): Promise<{ size: number }>;
+    read(to: Uint8Array, offset: number, length: number, position: number): Promise<{ bytesRead: number }>;
+    close(): Promise<void>;
+  }>;
+  export function stat(path: string): Promise<{ isFile(): boolean }>;
   export function writeFile(path: string, content: Uint8Array, options: { mode: number }): Promise<void>;
 }
 
@@ -49,4 +57,42 @@ declare module "node:timers/promises" {
   export function setImmediate(): Promise<void>;
 }
 
+declare module "node:buffer" {
+  export const Buffer: { from(text: string, encoding: "base64"): Uint8Array };
+}
+
+declare module "node:crypto" {
+  export const webcrypto: Crypto;
+}
+
+declare module "node:os" {
+  export const availableParallelism: (() => number) | undefined;
+  export function cpus(): unknown[];
+}
+
+declare module "node:worker_threads" {
+  export class Worker {
+    constructor(script: string, options: { eval: boolean; execArgv: string[]; env: object });
+    on(event: string, listener: (value: unknown) => void): void;
+    postMessage(message: unknown, moved?: unknown): void;
+    terminate(): void;
+    unref(): void;
+  }
+}
+
+declare module "node:zlib" {
+  export function gunzipSync(bytes: Uint8Array): Uint8Array;
+  export function gzipSync(bytes: Uint8Array, options: { level: number }): { toString(encoding: "base64"): string };
+}
+
+// Newer versions of TypeScript declare it in this form, too.
+interface DecompressionStream extends GenericTransformStream {}
+// deno-lint-ignore no-var
+declare var DecompressionStream: {
+  prototype: DecompressionStream;
+  new (format: "deflate" | "deflate-raw" | "gzip"): DecompressionStream;
+};
+
+// The builds make these.
 declare module "*.node";
+declare module "*/dist/module.js";
