@@ -82,6 +82,8 @@ logs="$target/test-logs${part:+/$part}"
 rm -rf "$logs"
 mkdir -p "$logs"
 export ZKPNET_EVM="$target/debug/evm"
+# For rustc's allocator, jemalloc. With huge pages, large crates compile faster.
+export MALLOC_CONF="${MALLOC_CONF-thp:always,metadata_thp:always}"
 
 step() { printf '\n== %s (%d min)\n' "$*" $((SECONDS / 60)); }
 
@@ -146,28 +148,47 @@ one_build() {
         ! comm -23 <(echo "$run") <(comm -12 <(echo "$tests") <(echo "$all")) | sed 's/^/compiled twice: /' | grep .
 }
 
-# These wait for nothing in real time. With the lowest priority, they get the CPU time that the
-# tests leave.
-computing_lane() {
-    renice -n 19 "$BASHPID" > /dev/null
-    if wants checks; then
-        suite one-build one_build
-        suite check scripts/check.sh
-        suite rustdoc scripts/rustdoc.sh
-        suite wasm32 scripts/wasm32.sh
-        suite systems-quick scripts/systems.sh quick
-        suite book scripts/book.sh
-        suite deny scripts/deny.sh --offline
-    fi
-    if wants advisories; then suite advisories scripts/deny.sh --advisories; fi
+# niced LEVEL COMMAND…: runs a command with a lower priority.
+niced() (
+    [ "$(nice)" -ge "$1" ] || renice -n "$1" "$BASHPID" > /dev/null
+    "${@:2}"
+)
+
+after_cargo_test() { until [ -e "$logs/default.ended" ]; do sleep 1; done; }
+
+libraries_lane() {
     if wants solc && has_solc; then suite system-solc ignored zkpnet_export 1 with_solc; fi
     wants libraries || return 0
     suite evm build_evm
     suite fuzz scripts/fuzz.sh ${long:+120}
-    until [ -e "$logs/default.ended" ]; do sleep 1; done
-    suite bindings scripts/bindings.sh
-    grep -h '^skipped' "$logs/bindings.log" || true
+    after_cargo_test
     for name in $(programs_of libraries); do suite "system-$name" ignored "$name" 1 --skip with_solc; done
+}
+
+# With the lowest priority, these get the CPU time that the tests leave.
+computing_lane() {
+    if wants checks; then
+        niced 19 suite one-build one_build
+        niced 19 suite check scripts/check.sh
+        niced 19 suite rustdoc scripts/rustdoc.sh
+    fi
+    # Most of the rest uses one core. In a single lane, it would leave the other idle at the end.
+    niced 19 libraries_lane &
+    local libraries=$!
+    if wants libraries; then
+        niced 19 suite wasm scripts/wasm.sh --clippy
+        after_cargo_test
+        # The package has time limits for workers and downloads, so its tests must not starve.
+        niced 5 suite bindings scripts/bindings.sh
+        grep -h '^skipped' "$logs/bindings.log" || true
+    fi
+    if wants checks; then
+        niced 19 suite systems-quick scripts/systems.sh quick
+        niced 19 suite book scripts/book.sh
+        niced 19 suite deny scripts/deny.sh --offline
+    fi
+    if wants advisories; then niced 19 suite advisories scripts/deny.sh --advisories; fi
+    wait "$libraries"
 }
 
 scenarios_lane() {

@@ -39,7 +39,7 @@ fn proofs_near_the_size_of_a_domain_equal_those_of_arkworks() {
 }
 
 #[test]
-#[ignore = "is slow; scripts/test.sh runs it"]
+#[ignore = "is slow; scripts/test.sh --long runs it"]
 fn proofs_of_merkle_paths_equal_those_of_arkworks() {
     for depth in [1, 4, 12] {
         compare(TestCircuit::Merkle(depth));
@@ -47,7 +47,7 @@ fn proofs_of_merkle_paths_equal_those_of_arkworks() {
 }
 
 #[test]
-#[ignore = "is slow; scripts/test.sh runs it"]
+#[ignore = "is slow; scripts/test.sh --long runs it"]
 fn proofs_of_boolean_circuits_equal_those_of_arkworks() {
     for circuit in [TestCircuit::Bits(600), TestCircuit::Bits(2_100), TestCircuit::Sha256] {
         compare(circuit);

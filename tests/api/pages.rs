@@ -148,7 +148,7 @@ fn results_come_in_pages_that_a_gateway_accepts() {
 }
 
 #[test]
-#[ignore = "is slow; scripts/test.sh runs it"]
+#[ignore = "is slow; scripts/test.sh --long runs it"]
 fn circuits_come_in_pages_that_a_gateway_accepts() {
     let node = Node::start(&[]);
     let circuits = || listed(&node.pages("circuits", ""), "circuits", "circuit");

@@ -67,7 +67,7 @@ fn deterministic_steps_write_the_files_and_print_the_hashes_of_snarkjs() {
 }
 
 #[test]
-#[ignore = "is slow; scripts/test.sh runs it"]
+#[ignore = "is slow; scripts/test.sh --long runs it"]
 fn deterministic_steps_on_large_files_agree_with_those_of_snarkjs() {
     repeats_the_recorded_steps(|line| line.contains("large"), with_beacons);
 }
