@@ -45,7 +45,8 @@ pub(crate) fn check(wasm: &[u8]) -> Result<(), GeneratorError> {
                     }
                 }
             }
-            Payload::CodeSectionEntry(body) => {
+            // This bounds Cranelift's work. A browser has its own limits.
+            Payload::CodeSectionEntry(body) if !crate::IS_HOSTED => {
                 let (mut variables, mut branches) = (1, 1);
                 for locals in body.get_locals_reader().map_err(malformed)? {
                     variables += u64::from(locals.map_err(malformed)?.0);

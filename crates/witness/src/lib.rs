@@ -41,6 +41,9 @@ pub use self::platform::*;
 use self::run::Runner;
 use self::sandbox::Sandbox;
 
+/// Whether modules run in a JavaScript host's engine.
+const IS_HOSTED: bool = cfg!(target_arch = "wasm32");
+
 /// How much a module can use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
@@ -130,9 +133,8 @@ pub enum GeneratorError {
     NoLayout(String),
     /// The machine failed. The module and the inputs may be right.
     #[error(
-        "this machine cannot run the witness generator, and the file is not at fault: {0}. It \
-         needs threads, memory and the right to run generated code, which systemd's \
-         MemoryDenyWriteExecute=yes takes away"
+        "this machine cannot run the witness generator, and the file is not at fault: {0}{hint}",
+        hint = SYSTEM_HINT
     )]
     System(String),
 }

@@ -12,11 +12,18 @@ const STACK_OVERRUN: &str = "its stack runs past the end of its memory, as it do
     circom's code copies a function's arguments before it makes room for them, so pass smaller \
     arrays, recurse less deeply, or use circom's C++ generator";
 
+/// In a browser, rewriting a circuit with fewer signals takes longer than several of its runs.
+const SMALL_SIGNALS: u32 = 1 << 16;
+/// How long such a circuit runs unchanged, in total. Rewriting it takes about as long.
+const DEFERRAL: Duration = Duration::from_millis(200);
+
 pub(crate) struct Runner {
     wasm: Arc<[u8]>,
     cache: Option<Arc<CodeCache>>,
     pub(crate) first: Arc<Program>,
-    /// Replaces an interpreted first form, once that has given up.
+    /// The running time that is left before a deferred rewrite.
+    deferral: Mutex<Option<Duration>>,
+    /// Replaces a first form that is interpreted or deferred.
     compiled: Mutex<Option<Arc<Program>>>,
     /// Compiled when a run needs it, which few circuits ever do.
     pub(crate) unchanged: Mutex<Option<Arc<Program>>>,
@@ -28,9 +35,32 @@ impl Runner {
         limits: Limits,
         cache: Option<&Arc<CodeCache>>,
     ) -> Result<Self, GeneratorError> {
+        let may_defer = crate::IS_HOSTED && code.form == Form::Interpreted;
+        Self::with_deferral(may_defer.then_some(DEFERRAL), code, limits, cache)
+    }
+
+    pub(crate) fn with_deferral(
+        deferral: Option<Duration>,
+        mut code: Code,
+        limits: Limits,
+        cache: Option<&Arc<CodeCache>>,
+    ) -> Result<Self, GeneratorError> {
+        let is_small = || rewrite::signals(&code.original).is_some_and(|it| it < SMALL_SIGNALS);
+        let deferral = deferral.filter(|_| is_small());
+        if deferral.is_some() {
+            code.form = Form::Unchanged;
+        }
         let first = Program::compile(&code, limits.compilation, cache)?;
-        let (compiled, unchanged) = Default::default();
-        Ok(Self { wasm: code.original, cache: cache.cloned(), first, compiled, unchanged })
+        let unchanged = Mutex::new(deferral.map(|_| Arc::clone(&first)));
+        let (deferral, compiled) = (Mutex::new(deferral), Mutex::default());
+        Ok(Self {
+            wasm: code.original,
+            cache: cache.cloned(),
+            first,
+            deferral,
+            compiled,
+            unchanged,
+        })
     }
 
     pub(crate) fn run<T: Send>(
@@ -57,7 +87,16 @@ impl Runner {
             (result, fault)
         };
         let mut program = self.current();
+        let deferral = || self.deferral.lock().unwrap_or_else(PoisonError::into_inner);
+        if deferral().take_if(|left| left.is_zero()).is_some() {
+            // If this fails, the first form still works.
+            program = self.next_form(&program, limits).unwrap_or(program);
+        }
+        let elapsed = platform::stopwatch();
         let (mut result, mut fault) = attempt(&program);
+        if let Some(left) = &mut *deferral() {
+            *left = left.saturating_sub(elapsed());
+        }
         while fault.is_some() && program.is_rewritten() {
             program = self.next_form(&program, limits)?;
             (result, fault) = attempt(&program);
@@ -85,7 +124,7 @@ impl Runner {
     /// A failure is not kept, because its cause may be a busy machine.
     fn next_form(&self, last: &Program, limits: Limits) -> Result<Arc<Program>, GeneratorError> {
         let elapsed = platform::stopwatch();
-        let (form, kept) = match last.module.is_interpreted() {
+        let (form, kept) = match last.module.is_interpreted() || !last.is_rewritten() {
             true => (Form::Rewritten, &self.compiled),
             false => (Form::Unchanged, &self.unchanged),
         };

@@ -200,6 +200,10 @@ impl<'a> Sandbox<'a> {
             .try_reserve_exact(wires as usize)
             .map_err(|_| GeneratorError::System("it has no memory for the witness".into()))?;
         values.resize(wires as usize, [0; 32]);
+        let is_read = self.instance.read_wires(shared, &mut values);
+        if is_read.map_err(|halt| self.halted(Export::Witness, halt))? {
+            return Ok(std::mem::take(&mut *values));
+        }
         let mut memory = self.instance.mapped_memory();
         for (wire, value) in (0..).zip(values.iter_mut()) {
             if self.wires.and_then(|known| known.read(memory, wire, value)).is_none() {

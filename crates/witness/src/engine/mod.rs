@@ -4,11 +4,15 @@
 //! enforces the limits and forwards calls in both directions. It need not know what they mean.
 
 mod log;
+#[cfg(any(test, target_arch = "wasm32"))]
+mod memory;
 mod runtime;
 
 use std::sync::Arc;
 use std::time::Duration;
 
+#[cfg(any(test, target_arch = "wasm32"))]
+pub use self::memory::ImportedMemory;
 pub use self::runtime::Runtime;
 pub use crate::abi::{Export, Import};
 use crate::{CodeCache, GeneratorError, Limits, check, rewrite};
@@ -22,6 +26,10 @@ pub trait Engine: Sync {
         timeout: Duration,
         cache: Option<&Arc<CodeCache>>,
     ) -> Result<Box<dyn Module>, GeneratorError>;
+
+    /// The host's time since any fixed moment.
+    #[cfg(target_arch = "wasm32")]
+    fn now(&self) -> Duration;
 }
 
 pub trait Module: Send + Sync {
@@ -55,6 +63,12 @@ pub trait Instance {
     /// Ignores surplus arguments, and returns 0 for a function without a result.
     fn call(&mut self, function: Export, arguments: [u32; 3]) -> Result<u32, Halt>;
 
+    /// Calls [`Export::Witness`] for each value, and copies it from `shared`. Returns `false` if
+    /// the engine leaves this to the caller.
+    fn read_wires(&mut self, _shared: usize, _values: &mut [[u8; 32]]) -> Result<bool, Halt> {
+        Ok(false)
+    }
+
     fn memory_len(&self) -> usize;
 
     /// Returns `None` if the range is outside of the memory.
@@ -80,6 +94,7 @@ pub struct Code {
 /// If a module cannot run in one of these forms, it takes the next.
 #[derive(Clone, Copy, Hash, PartialEq, Eq)]
 pub(crate) enum Form {
+    /// Where there is no interpreter, a small circuit's first runs are unchanged instead.
     Interpreted,
     Rewritten,
     Unchanged,
@@ -95,7 +110,7 @@ impl Code {
         check::check(&self.original)
     }
 
-    /// The faster form, if there is one. It needs WebAssembly's wide arithmetic.
+    /// The faster form, if there is one. It needs wide arithmetic, except on `wasm32`.
     pub fn rewritten(&self) -> Option<Vec<u8>> {
         self.may_rewrite().then(|| rewrite::accelerate(&self.original))?
     }

@@ -1,10 +1,13 @@
-//! Inside WebAssembly, the host supplies the engine, and there is neither a disk nor a clock.
+//! Inside WebAssembly, the host supplies the engine and the clock, and there is no disk.
 
 use std::sync::OnceLock;
 use std::time::Duration;
 
 use crate::GeneratorError;
 use crate::engine::Engine;
+
+/// The host's engine gives its own advice in [`GeneratorError::System`].
+pub(crate) const SYSTEM_HINT: &str = "";
 
 static ENGINE: OnceLock<&dyn Engine> = OnceLock::new();
 
@@ -24,5 +27,7 @@ pub(crate) fn engine() -> Result<&'static dyn Engine, GeneratorError> {
 }
 
 pub(crate) fn stopwatch() -> impl Fn() -> Duration {
-    || Duration::ZERO
+    let now = || ENGINE.get().map_or(Duration::ZERO, |engine| engine.now());
+    let began = now();
+    move || now().saturating_sub(began)
 }

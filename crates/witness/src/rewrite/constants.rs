@@ -1,4 +1,4 @@
-//! What the field functions need to know of the prime and the memory.
+//! What the field functions need to know of the prime, the memory and the engine.
 
 use zkpnet_circom::Curve;
 
@@ -16,6 +16,8 @@ pub(crate) struct Constants {
     /// 2^(bits + 32) divided by the prime.
     pub(super) reciprocal: u64,
     pub(crate) regions: Regions,
+    /// Whether the engine has instructions for numbers of 128 bits.
+    pub(super) has_wide_arithmetic: bool,
 }
 
 impl Constants {
@@ -37,6 +39,7 @@ impl Constants {
             powers: [256, 512, 768].map(|exponent| power_of_two(exponent, &modulus).1),
             reciprocal: power_of_two(bits + 32, &modulus).0,
             regions,
+            has_wide_arithmetic: !crate::IS_HOSTED,
         }
     }
 }

@@ -2,8 +2,9 @@
 //!
 //! circom writes the same functions into each module: arithmetic in the field with numbers of 32
 //! bits, in which most modules spend most of their time. The [`functions`] here use 64 bits and the
-//! instructions for products of 128 bits. The circuit's own code calls one of them for each
-//! operator, and [`statements`] saves most of these calls. [`dedup`] merges similar functions.
+//! instructions for products of 128 bits, where the engine has them. The circuit's own code
+//! calls one of them for each operator, and [`statements`] saves most of these calls. [`dedup`]
+//! merges similar functions.
 //!
 //! After each statement, every signal, variable and temporary has the value that it has in the
 //! original. Only its form can differ, and the [`guards`] let no circuit see that.
@@ -60,6 +61,11 @@ pub(crate) fn recognise(wasm: &[u8]) -> Option<(Parts<'_>, Constants)> {
     let (parts, curve) = known(wasm)?;
     let field = Constants::new(curve, Regions::from_parts(&parts)?);
     Some((parts, field))
+}
+
+/// The number of signals, if the module has circom's layout.
+pub(crate) fn signals(wasm: &[u8]) -> Option<u32> {
+    Regions::from_parts(&Parts::read(wasm).ok()??).map(Regions::signal_count)
 }
 
 /// The most bytes that one function reserves on circom's stack.

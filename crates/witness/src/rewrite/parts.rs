@@ -184,15 +184,15 @@ impl<'a> Parts<'a> {
     fn joined_data(&self) -> Vec<(usize, Vec<u8>)> {
         let (mut joined, mut highest) = (Vec::<(usize, Vec<u8>)>::new(), 0);
         for (address, bytes) in self.data.iter().map(|(address, it)| (*address as usize, *it)) {
-            let is_next = (highest..highest + GAP_MAX).contains(&address);
+            let is_next = address.checked_sub(highest).is_some_and(|gap| gap < GAP_MAX);
             match joined.last_mut() {
-                Some((first, last)) if is_next && *first + last.len() == highest => {
+                Some((first, last)) if is_next && highest - *first == last.len() => {
                     last.resize(address - *first, 0);
                     last.extend(bytes);
                 }
                 _ => joined.push((address, bytes.to_vec())),
             }
-            highest = highest.max(address + bytes.len());
+            highest = highest.max(address.saturating_add(bytes.len()));
         }
         joined
     }
@@ -218,7 +218,7 @@ fn segments(section: DataSectionReader<'_>) -> Option<Vec<(u32, &[u8])>> {
 }
 
 /// The content of a section, with `count` more entries.
-fn extended(section: &[u8], count: usize, entries: &[u8]) -> Option<Vec<u8>> {
+pub(crate) fn extended(section: &[u8], count: usize, entries: &[u8]) -> Option<Vec<u8>> {
     let (mut reader, mut new) = (BinaryReader::new(section, 0), Vec::new());
     (reader.read_var_u32().ok()? as usize + count).encode(&mut new);
     Some([&new, &section[reader.current_position()..], entries].concat())

@@ -25,6 +25,10 @@ const HOST_STACK: usize = 1 << 20;
 /// How many lines of the log can wait for the caller before the module waits too.
 const QUEUED_LINES: usize = 64;
 
+/// Ends the message of [`GeneratorError::System`].
+pub(crate) const SYSTEM_HINT: &str = ". It needs threads, memory and the right to run generated \
+    code, which systemd's MemoryDenyWriteExecute=yes takes away";
+
 pub(crate) fn engine() -> Result<&'static dyn Engine, GeneratorError> {
     Ok(&Wasmtime)
 }

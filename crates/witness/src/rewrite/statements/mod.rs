@@ -28,7 +28,7 @@ const INLINED_MAX: [usize; 2] = [1 << 12, 1 << 16];
 /// circom's functions have about 20.
 const LOCALS_MAX: u32 = 64;
 /// The compiler's memory grows with the variables times the blocks of a function.
-const WORK_PER_BYTE: usize = 64;
+const WORK_PER_BYTE: u64 = 64;
 /// The new code may be this many times as large as the old, and this many bytes more.
 const GROWTH_MAX: usize = 4;
 const GROWTH_ALWAYS: usize = 8 << 20;
@@ -88,8 +88,8 @@ impl<'a> Rewriter<'a> {
         while !operators.eof() {
             let (start, operator) = (position(&operators), operators.read().ok()?);
             writer.take(&operator, &old[start..position(&operators)], &mut operators)?;
-            let work = writer.code.variables.len() * writer.branches;
-            if work > WORK_PER_BYTE * old.len() || writer.code.instructions.len() > room {
+            let work = writer.code.variables.len() as u64 * writer.branches as u64;
+            if work > WORK_PER_BYTE * old.len() as u64 || writer.code.instructions.len() > room {
                 return None;
             }
         }

@@ -10,6 +10,8 @@ use wasm_encoder::InstructionSink;
 use wasmparser::Operator;
 
 use super::*;
+use crate::engine::{self, Form};
+use crate::run::Runner;
 use crate::{Generator, GeneratorError, Limits};
 
 pub(super) struct Pair {
@@ -146,6 +148,24 @@ fn published_generators_are_rewritten_and_leave_the_same_values() {
     let fifth =
         Generator::compile(&published("complex-circuit-10000-10000.wasm"), Limits::default());
     assert!(fifth.unwrap_err().to_string().contains("circom 0.5"));
+}
+
+#[test]
+#[ignore = "needs the generators that scripts/parts.sh downloads"]
+fn a_deferred_rewrite_comes_after_the_first_runs() {
+    let (wasm, limits) = (published("multiplier2.wasm"), Limits::default());
+    let mut generator = Generator::compile_lazily(&wasm, limits, None).unwrap();
+    let json = r#"{"a": -3, "b": "18446744073709551615"}"#;
+    let expected = run(&generator, json).wires.unwrap();
+    let code = engine::Code { original: wasm.into(), form: Form::Interpreted };
+    for (deferral, ends) in [(Duration::from_nanos(1), true), (Duration::MAX, false)] {
+        generator.runner =
+            Runner::with_deferral(Some(deferral), code.clone(), limits, None).unwrap();
+        for is_rewritten in [false, ends, ends] {
+            let run = run(&generator, json);
+            assert_eq!((run.is_rewritten, &run.wires.unwrap()), (is_rewritten, &expected));
+        }
+    }
 }
 
 /// The module, with a distance added to one of the indices that its templates compute.

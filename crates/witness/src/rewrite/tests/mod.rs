@@ -28,6 +28,8 @@ struct Functions {
     functions: Vec<Func>,
     field: Field,
     native: Constants,
+    /// The form without wide arithmetic. It repeats each call, and must leave the same bytes.
+    narrow: Option<Box<Functions>>,
 }
 
 /// The reference: what circom defines.
@@ -164,11 +166,38 @@ impl Functions {
             functions,
             field: Field::new(curve),
             native: Constants::new(curve, Regions::default()),
+            narrow: None,
         }
+    }
+
+    /// Our own functions, in both forms.
+    fn ours(curve: Curve) -> Self {
+        let mut field = Constants::new(curve, Regions::default());
+        field.has_wide_arithmetic = false;
+        let [wide, narrow] = [all_functions(curve), functions(&field, 0, u128::MAX)]
+            .map(|code| module(code, Slot::Add, &exports(0)));
+        let strict = Engine::new(crate::platform::config().wasm_wide_arithmetic(false)).unwrap();
+        wasmtime::Module::validate(&strict, &narrow).unwrap();
+        Self { narrow: Some(Box::new(Self::new(&narrow, curve))), ..Self::new(&wide, curve) }
     }
 
     /// Calls a function with addresses. No result means that it ended the module.
     fn call(&mut self, slot: Slot, parameters: &[i32]) -> Option<i32> {
+        let Some(mut narrow) = self.narrow.take() else { return self.call_once(slot, parameters) };
+        let before = self.elements();
+        narrow.memory.write(&mut narrow.store, PLACES[0] as usize, &before).unwrap();
+        let [ours, other] =
+            [&mut *self, &mut *narrow].map(|it| (it.call_once(slot, parameters), it.elements()));
+        assert_eq!(ours, other, "{slot:?} {parameters:?} {before:x?}");
+        self.narrow = Some(narrow);
+        ours.0
+    }
+
+    fn elements(&self) -> [u8; 40 * PLACES.len()] {
+        *self.memory.data(&self.store)[PLACES[0] as usize..].first_chunk().unwrap()
+    }
+
+    fn call_once(&mut self, slot: Slot, parameters: &[i32]) -> Option<i32> {
         let function = self.functions[slot as usize];
         let parameters: Vec<Val> = parameters.iter().copied().map(Val::I32).collect();
         let mut results = vec![Val::I32(0); function.ty(&self.store).results().len()];
@@ -372,8 +401,7 @@ fn compare(mut functions: Functions, aliases: bool) {
 #[test]
 fn all_functions_compute_what_circom_defines() {
     for curve in Curve::ALL {
-        let module = module(all_functions(curve), Slot::Add, &exports(0));
-        compare(Functions::new(&module, curve), true);
+        compare(Functions::ours(curve), true);
     }
 }
 
@@ -452,8 +480,7 @@ fn compare_drawn(mut functions: Functions, aliases: bool) {
 #[test]
 fn drawn_operands_give_what_circom_defines() {
     for curve in Curve::ALL {
-        let module = module(all_functions(curve), Slot::Add, &exports(0));
-        compare_drawn(Functions::new(&module, curve), true);
+        compare_drawn(Functions::ours(curve), true);
     }
 }
 

@@ -3,6 +3,8 @@
 //! Each intermediate value has a variable of its own, so that a function can be written like a
 //! calculation. The compiler finds out which of them it keeps in registers.
 
+mod narrow;
+
 use wasm_encoder::{Encode, Function, Instruction, InstructionSink, MemArg, ValType};
 
 use super::constants::Constants;
@@ -197,14 +199,10 @@ impl<'a> Code<'a> {
         let mut carry = ZERO;
         for (offset, value) in (offset..).step_by(8).zip(values) {
             let old = self.load(to, offset);
-            self.push_wide(old).push_wide(*value);
-            self.instruction(match subtract {
-                true => &Instruction::I64Sub128,
-                false => &Instruction::I64Add128,
-            });
-            self.push(carry).push(if subtract { carry } else { ZERO }).op().i64_add128();
-            carry = self.pop();
-            let new = self.pop();
+            let new = match subtract {
+                true => self.subtract_limb(old, *value, &mut carry),
+                false => self.add_limb(old, *value, &mut carry),
+            };
             self.store(to, offset, new);
         }
     }
@@ -224,29 +222,47 @@ impl<'a> Code<'a> {
         }
     }
 
+    /// Takes a number of 128 bits, and returns its low half.
+    fn pop_wide(&mut self, high: &mut Value) -> Value {
+        *high = self.pop();
+        self.pop()
+    }
+
+    /// The carry is 0 or 1.
+    fn add_limb(&mut self, left: Value, right: Value, carry: &mut Value) -> Value {
+        if self.field.has_wide_arithmetic {
+            self.push_wide(left).push_wide(right).op().i64_add128();
+            self.add_wide(*carry);
+        } else {
+            narrow::push_sum(self, left, right, *carry);
+        }
+        self.pop_wide(carry)
+    }
+
+    /// The borrow is 0 or -1.
+    fn subtract_limb(&mut self, left: Value, right: Value, borrow: &mut Value) -> Value {
+        if self.field.has_wide_arithmetic {
+            self.push_wide(left).push_wide(right).op().i64_sub128();
+            if *borrow != ZERO {
+                self.push(*borrow).push(*borrow).op().i64_add128();
+            }
+        } else {
+            narrow::push_difference(self, left, right, *borrow);
+        }
+        self.pop_wide(borrow)
+    }
+
     /// The sum modulo 2^256.
     pub(super) fn add(&mut self, left: Number, right: Number) -> Number {
         let mut carry = ZERO;
-        [0, 1, 2, 3].map(|limb| {
-            self.push_wide(left[limb]).push_wide(right[limb]).op().i64_add128();
-            self.add_wide(carry);
-            carry = self.pop();
-            self.pop()
-        })
+        [0, 1, 2, 3].map(|limb| self.add_limb(left[limb], right[limb], &mut carry))
     }
 
     /// The difference modulo 2^256, and whether it is negative: then the second value is not zero.
     pub(super) fn subtract(&mut self, left: Number, right: Number) -> (Number, Value) {
         let mut borrow = ZERO;
-        let difference = [0, 1, 2, 3].map(|limb| {
-            self.push_wide(left[limb]).push_wide(right[limb]).op().i64_sub128();
-            if limb > 0 {
-                // It is 0 or -1, in both halves.
-                self.push(borrow).push(borrow).op().i64_add128();
-            }
-            borrow = self.pop();
-            self.pop()
-        });
+        let difference =
+            [0, 1, 2, 3].map(|limb| self.subtract_limb(left[limb], right[limb], &mut borrow));
         (difference, borrow)
     }
 
@@ -282,11 +298,14 @@ impl<'a> Code<'a> {
         let mut carry = ZERO;
         let mut result = Vec::with_capacity(number.len() + 1);
         for (limb, more) in number.iter().zip(sum) {
-            self.push(*limb).push(factor).op().i64_mul_wide_u();
-            self.add_wide(*more);
-            self.add_wide(carry);
-            carry = self.pop();
-            result.push(self.pop());
+            if self.field.has_wide_arithmetic {
+                self.push(*limb).push(factor).op().i64_mul_wide_u();
+                self.add_wide(*more);
+                self.add_wide(carry);
+            } else {
+                narrow::push_multiply_add(self, [*limb, factor, *more, carry]);
+            }
+            result.push(self.pop_wide(&mut carry));
         }
         result.push(carry);
         result
@@ -330,6 +349,10 @@ impl<'a> Code<'a> {
 
     /// Montgomery's product: `left * right / 2^256` modulo the prime.
     pub(super) fn product(&mut self, left: Number, right: Number) -> Number {
+        if !self.field.has_wide_arithmetic {
+            let product = narrow::product(self, left, right);
+            return self.reduce(product);
+        }
         let mut sum = [ZERO; 4];
         for limb in right {
             let row = self.row(&sum, &left, limb);
@@ -340,6 +363,9 @@ impl<'a> Code<'a> {
 
     /// `number / 2^256` modulo the prime.
     pub(super) fn leave_montgomery(&mut self, number: Number) -> Number {
+        if !self.field.has_wide_arithmetic {
+            return narrow::product(self, number, Self::constant([1, 0, 0, 0]));
+        }
         (0..4).fold(number, |[a, b, c, d], _| self.fold(&[a, b, c, d, ZERO]))
     }
 
@@ -357,10 +383,8 @@ impl<'a> Code<'a> {
         let upper =
             self.with((row[4], Value::Constant(64 - u64::from(high))), &Instruction::I64Shl);
         let lower = self.with((row[3], Value::Constant(high.into())), &Instruction::I64ShrU);
-        self.push(upper).push(lower).op().i64_or();
-        self.push(Value::Constant(self.field.reciprocal)).op().i64_mul_wide_u();
-        let quotient = self.pop();
-        self.op().drop();
+        let highest = self.with((upper, lower), &Instruction::I64Or);
+        let quotient = self.row(&[ZERO], &[highest], Value::Constant(self.field.reciprocal))[1];
         let multiple = self.row(&[ZERO; 4], &modulus, quotient);
         let (rest, _) = self.subtract(
             [row[0], row[1], row[2], row[3]],
