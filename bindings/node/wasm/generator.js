@@ -11,9 +11,19 @@
 
 /** The result of an import that caught an exception. */
 const FAILED = -1;
-/** As arguments, these take more stack than the prover needs to respond to a generator. */
-const STACK_PROBE = new Array(1 << 14).fill(0);
 const ELEMENT_WORDS = 8;
+/** So many calls with these arguments take more stack than the prover's response to a generator. */
+const PROBE_DEPTH = 40;
+const PROBE_ARGUMENTS = new Array(256).fill(0);
+
+/**
+ * Throws if the stack is nearly full. Firefox would put one long list of arguments on the heap.
+ * @type {(depth: number) => void}
+ */
+const probeStack = (depth) => {
+  PROBE_ARGUMENTS[0] = depth - 1;
+  if (depth > 0) Reflect.apply(probeStack, undefined, PROBE_ARGUMENTS);
+};
 
 /** The compiled generators of one prover, and the one that is running. */
 class Generators {
@@ -53,7 +63,7 @@ class Generators {
   /** @type {(index: number, argument: number) => void} */
   #respond = (index, argument) => {
     // If the generator has used up the stack, it must overflow here, and not within Rust's frames.
-    Reflect.apply(Function.prototype, undefined, STACK_PROBE);
+    probeStack(PROBE_DEPTH);
     const run = this.#run;
     let mayContinue;
     try {
@@ -68,6 +78,7 @@ class Generators {
 
   /** @type {Functions} */
   #modules = {
+    milliseconds: () => Date.now(),
     validate: (wasm, length) => Number(WebAssembly.validate(this.#bytes(wasm, length))),
     compile: (wasm, length) => {
       const module = new WebAssembly.Module(this.#bytes(wasm, length));

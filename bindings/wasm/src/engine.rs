@@ -1,6 +1,6 @@
 //! Runs witness generators in the host's WebAssembly engine, through `node/wasm/generator.js`.
 //!
-//! There is no clock here. The page enforces the time limit by ending the worker.
+//! A call cannot be interrupted here. The page enforces the time limit by ending the worker.
 
 #![allow(unsafe_code)]
 
@@ -35,6 +35,7 @@ struct Reply(f64);
 
 #[link(wasm_import_module = "generator")]
 unsafe extern "C" {
+    safe fn milliseconds() -> f64;
     fn validate(wasm: *const u8, len: usize) -> Reply;
     fn compile(wasm: *const u8, len: usize) -> Reply;
     safe fn release(handle: u32);
@@ -124,6 +125,10 @@ impl Engine for HostEngine {
             Some(Err(error)) if error.is_of_system() => return Err(error),
             _ => Compiled::new(original)?,
         }))
+    }
+
+    fn now(&self) -> Duration {
+        Duration::from_millis(milliseconds() as u64)
     }
 }
 
