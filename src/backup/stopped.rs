@@ -117,6 +117,9 @@ fn stored_print(path: &Path) -> Result<String, BackupError> {
 /// # Errors
 /// If the operating system refuses.
 pub fn create(path: &Path) -> Result<File, BackupError> {
+    if let (Ok(target), Ok(false)) = (path.read_link(), path.try_exists()) {
+        return create(&path.with_file_name(target));
+    }
     let opened = zkpnet_system::create_private(path).or_else(|error| match error.kind() {
         // It may be a link, a pipe or a device, which must stay.
         io::ErrorKind::AlreadyExists => File::options().write(true).truncate(true).open(path),

@@ -185,3 +185,18 @@ fn an_interrupted_restore_leaves_a_folder_on_which_no_node_starts_and_a_second_t
     lab.ready(&new);
     assert_eq!(new.client().get(&format!("/api/v1/tasks/{task}")).unwrap().status, 200);
 }
+
+#[test]
+#[cfg(unix)]
+fn a_backups_file_is_private_and_empty_also_behind_a_link() {
+    use std::os::unix::fs::{MetadataExt as _, symlink};
+
+    let folder = tempfile::tempdir().unwrap();
+    let (link, file) = (folder.path().join("link"), folder.path().join("file"));
+    symlink("file", &link).unwrap();
+    for content in ["left by an interrupted backup", "new"] {
+        zkpnet::backup::create(&link).unwrap().write_all(content.as_bytes()).unwrap();
+        assert_eq!(std::fs::read_to_string(&file).unwrap(), content);
+        assert_eq!(file.metadata().unwrap().mode() & 0o777, 0o600);
+    }
+}
