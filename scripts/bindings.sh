@@ -22,8 +22,7 @@ if [ $# = 0 ]; then
     cargo build --locked --quiet --workspace
     "$(cargo test --locked --quiet --workspace --lib --no-run --message-format json |
         jq -r 'select(.target.name == "zkpnet_embedded").executable // empty')"
-    # With this option, it shares the build of scripts/test.sh.
-    scripts/wasm.sh --clippy || [ $? = 77 ]
+    scripts/wasm.sh || [ $? = 77 ]
     scripts/libraries.sh "${CARGO_TARGET_DIR:-target}/debug" "$packages"
 fi
 cp -r tests/fixtures/circom/. tests/fixtures/claims/table.jsonl bindings/tests/. docs/{libraries.md,browser.md,examples/browser} \

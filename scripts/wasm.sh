@@ -4,15 +4,11 @@
 # status is 77 if no such Rust can be found.
 #
 #   scripts/wasm.sh
-#   scripts/wasm.sh --clippy    also lints our crates for that target, in the same build
+#   scripts/wasm.sh --clippy    also lints our crates for that target
 set -euo pipefail
 cd "$(dirname "$0")/.."
 target=wasm32-unknown-unknown
-case "$*" in
-    "") ;;
-    --clippy) export RUSTC_WORKSPACE_WRAPPER=clippy-driver CLIPPY_ARGS=-Dwarnings ;;
-    *) echo "usage: $0 [--clippy]" >&2; exit 2 ;;
-esac
+[[ "$*" =~ ^(--clippy)?$ ]] || { echo "usage: $0 [--clippy]" >&2; exit 2; }
 
 rust="$(scripts/parts.sh --wasm32)"
 if [ -z "$rust" ]; then
@@ -25,7 +21,10 @@ done
 
 # A folder of its own, because this may be another Rust than that of the other builds.
 build="${CARGO_TARGET_DIR:-target}/wasm"
+options=(--locked --quiet --package zkpnet-wasm --target "$target" --profile wasm --target-dir "$build")
 # Relaxed SIMD is on only in the functions of its kernel.
-PATH="$rust:$PATH" RUSTFLAGS=-Ctarget-feature=+simd128 CC_wasm32_unknown_unknown=clang \
-    cargo build --locked --quiet --package zkpnet-wasm --target "$target" --profile wasm --target-dir "$build"
+export PATH="$rust:$PATH" RUSTFLAGS=-Ctarget-feature=+simd128 CC_wasm32_unknown_unknown=clang
+# rustup's cargo-clippy would otherwise come first.
+if [ $# = 1 ]; then cargo-clippy clippy "${options[@]}" -- -Dwarnings; fi
+cargo rustc "${options[@]}" -- -Cstrip=symbols -Clink-arg=--compress-relocations
 node bindings/wasm/bundle.mjs "$build/$target/wasm/zkpnet_wasm.wasm"

@@ -35,13 +35,14 @@ function pathOf(file) {
 /**
  * @param {string} kind What messages call the file.
  * @param {any} file
+ * @param {string} others The forms that the caller has tried.
  * @returns {Uint8Array[]} The content of a file in memory, without a copy.
  */
-function partsOf(kind, file) {
+function partsOf(kind, file, others = "a path") {
   return [["mem", "bigMem"].includes(file?.type) ? file.data : file].flat().map((part) => {
     if (ArrayBuffer.isView(part)) return new Uint8Array(part.buffer, part.byteOffset, part.byteLength);
     if (isA("ArrayBuffer", part)) return new Uint8Array(part);
-    throw new TypeError(`${kind}: expected a path, a Uint8Array or { type: "mem", data }`);
+    throw new TypeError(`${kind}: expected ${others}, a Uint8Array or { type: "mem", data }`);
   });
 }
 

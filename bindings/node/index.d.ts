@@ -85,7 +85,7 @@ export const groth16: {
 };
 
 export const wtns: {
-  /** Writes a file, or sets `output.data`. Only its owner can read a new file. */
+  /** Writes a file, or sets `output.data`. Only its owner can read a new file, except on Windows without the addon. */
   calculate(input: object, wasm: Source, output: Output, ...options: Option[]): Promise<void>;
 };
 

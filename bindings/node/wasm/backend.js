@@ -61,7 +61,7 @@ function keyCache(host) {
         return await key.team.during(call, () => prepare(key, given, call).then(() => prove(key, call)));
       } catch (error) {
         // The next call then has all the memory that we can give it.
-        if (error instanceof Error && /memory/.test(error.message)) release();
+        if (error instanceof Error && /(of|little) memory/.test(error.message)) release();
         throw error;
       } finally {
         if (key.isSuspect || releases !== before) key.team.end();

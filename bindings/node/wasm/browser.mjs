@@ -15,7 +15,7 @@ const sourceOf = (kind, file) => {
     const { url } = new Request(address);
     return { kind, url, open: (signal, report) => new Download(kind, url, signal, report).open() };
   }
-  if (!isA("Blob", file) && !isA("File", file)) return inMemory(kind, partsOf(kind, file));
+  if (!isA("Blob", file) && !isA("File", file)) return inMemory(kind, partsOf(kind, file, "a URL, a Blob"));
   const blob = /** @type {Blob} */ (file);
   /** @type {(start: number, end: number) => Promise<Uint8Array>} */
   const copy = (start, end) => blob.slice(start, end).arrayBuffer().then((it) => new Uint8Array(it), (cause) => {

@@ -5,6 +5,10 @@ const { checkAbort, listening } = require("../calls.js");
 const { concat } = require("./bytes.js");
 
 const STALL_SECONDS = 60;
+const RECENT_MAX = 64;
+
+/** @type {string[]} A repeated download mostly follows a bad file, which the HTTP cache may still have. */
+const recent = [];
 
 class Download {
   /**
@@ -29,7 +33,9 @@ class Download {
 
   /** @returns {Promise<this>} */
   async open() {
-    const asked = fetch(this.url, { signal: this.request.signal });
+    const cache = recent.includes(this.url) ? "no-cache" : "default";
+    if (this.url.startsWith("http") && recent.push(this.url) > RECENT_MAX) recent.shift();
+    const asked = fetch(this.url, { cache, signal: this.request.signal });
     const { ok, status, headers, body } = await this.wait(asked, "has failed: check the network, CORS and connect-src");
     if (!ok) {
       this.close();

@@ -59,13 +59,14 @@ fn key_file() -> Result<Zkey<Sparse>, LoadError> {
 extern "C" fn start() {
     host::report_panics();
     zkpnet_witness::set_engine(&HostEngine);
-    drop(Instructions::Portable.limit_process());
 }
 
 /// Gives the kernel's name.
 #[unsafe(no_mangle)]
 extern "C" fn choose_kernel(has_relaxed_simd: bool) {
-    drop(if has_relaxed_simd { Instructions::Best } else { Instructions::Avx2 }.limit_process());
+    drop(
+        if has_relaxed_simd { Instructions::Best } else { Instructions::Portable }.limit_process(),
+    );
     respond(Instructions::best_name());
 }
 

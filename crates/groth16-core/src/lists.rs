@@ -93,7 +93,10 @@ pub fn are_in_subgroup<C: ArkBridge>(points: &[C::Point]) -> bool {
     }
     let point = |place: usize| C::coordinates_from_ark(&points[place]);
     let few = match points.len() {
-        len @ ..CHECKED_TOGETHER_MIN => (0..len).map(point).collect(),
+        // A browser checks only the verifying key, and need not download the code for sums.
+        len if len < CHECKED_TOGETHER_MIN || cfg!(target_arch = "wasm32") => {
+            (0..len).map(point).collect()
+        }
         len => C::backend(Instructions::Best).random_sums(
             len,
             &point,

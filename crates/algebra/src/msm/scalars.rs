@@ -35,7 +35,9 @@ pub fn integer_from_bytes(bytes: &[u8; 32]) -> Integer {
 /// The reverse of [`integer_from_bytes`].
 #[inline]
 pub fn integer_to_bytes(integer: &Integer) -> [u8; 32] {
-    std::array::from_fn(|i| integer[i / 8].to_le_bytes()[i % 8])
+    let mut bytes = [0; 32];
+    bytes.copy_from_slice(integer.map(u64::to_le_bytes).as_flattened());
+    bytes
 }
 
 impl ScalarView<'_> {
