@@ -128,13 +128,21 @@ test("three workers share a key of snarkjs with 10,000 constraints", PUBLISHED, 
 });
 
 test("a generator of circom gives the same witness before and after it is rewritten", PUBLISHED, async () => {
-  // A small generator is rewritten for its sixteenth witness.
-  const digests = await browser.run(() => Promise.all(Array.from({ length: 20 }, async () => {
-    const witness = { type: "mem" };
-    await snarkjs.wtns.calculate({ a: 3, b: 11 }, "published/circuit2.wasm", witness);
-    return new Uint8Array(await crypto.subtle.digest("SHA-256", witness.data)).join();
-  })));
-  assert.deepEqual([...new Set(digests)], [createHash("sha256").update(fs.readFileSync("published/witness.wtns")).digest().join()]);
+  await configure({ workers: 0 });
+  const runs = await browser.run(async () => {
+    let [time, last] = [0, null];
+    // A small generator is rewritten once it has run for long enough.
+    Date.now = () => (time += 50);
+    WebAssembly.Instance = new Proxy(WebAssembly.Instance, { construct: (Real, values) => (last = new Real(...values)) });
+    const runs = [];
+    for (const witness = { type: "mem" }; runs.length < 8;) {
+      await snarkjs.wtns.calculate({ a: 3, b: 11 }, "published/circuit2.wasm", witness);
+      runs.push(["zkpnet:rewritten" in last.exports, new Uint8Array(await crypto.subtle.digest("SHA-256", witness.data)).join()]);
+    }
+    return runs;
+  });
+  const digest = createHash("sha256").update(fs.readFileSync("published/witness.wtns")).digest().join();
+  assert.deepEqual([runs[0], runs.at(-1)], [[false, digest], [true, digest]]);
 });
 
 test("every form of a file proves, and equal bytes share their workers", async () => {

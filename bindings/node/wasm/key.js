@@ -78,9 +78,9 @@ class Key {
     await this.queue(this.team.chooseKernel(LEAD));
     const walk = async () =>
       readOutline(await source.open(this.team.life.signal, (done, total) => this.report(done, total)), async (section) => {
-        if (awaited.size === 0) await this.readList(section);
-        else if (!awaited.delete(section.number)) isHeaderLate = true;
-        else if (awaited.size === 0) await this.readHeader(section.outline()).then(onHeader);
+        if (awaited.size === 0) return this.readList(section);
+        if (!awaited.delete(section.number)) isHeaderLate = true;
+        if (awaited.size === 0) await this.readHeader(section.outline()).then(onHeader);
       });
     const outline = await walk();
     // The format allows lists before the header, although no known program writes them there.
