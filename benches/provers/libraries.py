@@ -65,23 +65,26 @@ class Caller:
         print(call, file=self.process.stdin, flush=True)
         return self.response()
 
-    def cpu_seconds(self) -> float:
-        # This is Linux's clock_getcpuclockid. The ticks in /proc are too coarse for a small proof.
-        return time.clock_gettime(~self.process.pid << 3 | 2)
 
-    def mib(self, field: str) -> float:
-        status = Path(f"/proc/{self.process.pid}/status").read_text()
-        return int(re.findall(rf"{field}:\s*(\d+)", status)[0]) / 1024
+def cpu_seconds(pid: int) -> float:
+    # This is Linux's clock_getcpuclockid. The ticks in /proc are too coarse for a small proof.
+    return time.clock_gettime(~pid << 3 | 2)
+
+
+def mib(pid: int, field: str) -> float:
+    status = Path(f"/proc/{pid}/status").read_text()
+    return int(re.findall(rf"{field}:\s*(\d+)", status)[0]) / 1024
 
 
 def verified(caller: Caller, call: str, zkpnet: str, folder: Path) -> Cost:
-    before = caller.cpu_seconds()
+    pid = caller.process.pid
+    before = cpu_seconds(pid)
     response = caller.prove(call)
     for name, value in zip(("proof.json", "public.json"), json.loads(response), strict=True):
         (folder / name).write_text(json.dumps(value))
     run([zkpnet, "groth16", "verify", "key.json", "public.json", "proof.json"], folder)
     # This includes what the library does just after its response.
-    return Cost(caller.cpu_seconds() - before, caller.mib("VmHWM"))
+    return Cost(cpu_seconds(pid) - before, mib(pid, "VmHWM"))
 
 
 def compare(turns: dict[str, Turn], rounds: int) -> str:
@@ -101,7 +104,7 @@ def soak(caller: Caller, proofs: int) -> str:
     for _ in range(5):
         for number in range(proofs // 5):
             caller.prove(caller.calls[number % len(caller.calls)])
-        sizes.append(f"{caller.mib('VmRSS'):.1f}")
+        sizes.append(f"{mib(caller.process.pid, 'VmRSS'):.1f}")
     return f"{', '.join(sizes)} MiB"
 
 

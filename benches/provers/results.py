@@ -20,7 +20,7 @@ class Cost:
     """CPU time of all threads."""
     peak_mib: float
     wall_seconds: float | None = None
-    """Only tasks have it, and older files of results lack it."""
+    """Only tasks and browsers have it, and older files of results lack it."""
 
 
 @dataclass(frozen=True)
