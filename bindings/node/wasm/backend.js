@@ -145,7 +145,10 @@ function wasmBackend(host) {
   return {
     // A proof uses all cores, and a lead has room for one witness.
     proofsAtOnce: () => 1,
-    describe: () => checker.use(async (team) => ({ name: "wasm", kernel: await team.chooseKernel(LEAD), workers: team.width })),
+    describe: () => checker.use(async (team) => {
+      await team.thread(LEAD);
+      return { name: "wasm", kernel: await team.chooseKernel(LEAD), workers: team.width };
+    }),
     load: (files, call) => load(host, files, call),
     prove: keys.prove,
     calculate: (wasm, inputs, call) => calculator.use((team) => team.during(call, async () => {

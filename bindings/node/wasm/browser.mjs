@@ -27,7 +27,8 @@ const sourceOf = (kind, file) => {
 /** @type {Host["unpack"]} */
 const unpack = async (base64) => {
   const text = atob(base64);
-  const gzipped = new Uint8Array(text.length).map((_, place) => text.charCodeAt(place));
+  const gzipped = new Uint8Array(text.length);
+  for (let place = 0; place < text.length; place++) gzipped[place] = text.charCodeAt(place);
   const stream = new Response(gzipped).body?.pipeThrough(new DecompressionStream("gzip"));
   return new Uint8Array(await new Response(stream).arrayBuffer());
 };

@@ -75,7 +75,7 @@ class Key {
   async load(source, onHeader) {
     const awaited = new Set([PROTOCOL, HEADER]);
     let isHeaderLate = false;
-    await this.queue(this.team.chooseKernel(LEAD));
+    await this.queue(this.team.thread(LEAD));
     const walk = async () =>
       readOutline(await source.open(this.team.life.signal, (done, total) => this.report(done, total)), async (section) => {
         if (awaited.size === 0) return this.readList(section);
@@ -103,9 +103,8 @@ class Key {
     this.wanted.set(L, [wires, g1, signals + 1]).set(H, [domain, g1, 0]);
     const length = Math.min(this.team.width, domain / ROWS_PER_SHARE);
     // The lead has work of its own while the others multiply the witness.
-    const others = length < 2 ? [] : Array.from({ length }, (_, number) => LEAD + 1 + number);
-    this.holders = length < 2 ? [LEAD] : others;
-    await this.queue(Promise.all(others.flatMap((worker) => [this.team.chooseKernel(worker), read(worker)])));
+    this.holders = length < 2 ? [LEAD] : Array.from({ length }, (_, number) => LEAD + 1 + number);
+    await this.queue(Promise.all(this.holders.flatMap((worker) => [this.team.chooseKernel(worker), read(worker)])));
   }
 
   /**

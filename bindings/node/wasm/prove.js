@@ -83,7 +83,8 @@ async function prove({ team, holders, suspect }, call) {
 
   report();
   const ofWires = step(LEAD, "witness_values", { shares }).then((witness) => multiply("multiply_wires", [witness]));
-  const extensions = step(LEAD, "evaluate").then((rows) => Promise.all(rows.map(extend)));
+  // Any earlier, the test of the kernel would delay the first witness.
+  const extensions = team.chooseKernel(LEAD).then(() => step(LEAD, "evaluate")).then((rows) => Promise.all(rows.map(extend)));
   const sums = (await Promise.all([ofWires, extensions.then((it) => multiply("multiply_quotient", it))])).flat(2);
   const values = [concat(sums)];
   sums.forEach(discard);

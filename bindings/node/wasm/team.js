@@ -32,6 +32,8 @@ class Team {
     this.threads = [];
     /** @type {((reason: unknown) => void)[]} Node.js would warn of so many listeners of one signal. */
     this.stops = [];
+    /** @type {Promise<string[]>[]} */
+    this.kernels = [];
     /** How many workers may share a key. The lead's start can lower this and the next. */
     this.width = settings.workers ?? Math.min(host.cores || 1, WORKERS_MAX);
     this.hasRelaxedSimd = settings.relaxedSimd ?? true;
@@ -71,8 +73,10 @@ class Team {
    * @returns {Promise<import("./threads.js").Thread>}
    */
   async start(worker) {
-    const { module, hasRelaxedSimd } = await compileOnce(this.host);
-    this.hasRelaxedSimd &&= hasRelaxedSimd;
+    const module = compileOnce(this.host).then((compiled) => {
+      this.hasRelaxedSimd &&= compiled.hasRelaxedSimd;
+      return compiled.module;
+    });
     try {
       if (this.width > 0) return await inWorker(this, module);
     } catch (error) {
@@ -111,15 +115,13 @@ class Team {
   }
 
   /**
-   * Each worker tests the kernels for itself.
+   * Each worker tests the kernels for itself, once. The lead must have started.
    *
    * @param {number} worker
    * @returns {Promise<"relaxed SIMD" | "integers">}
    */
   async chooseKernel(worker) {
-    // The other workers get this request without delay, and so before their points.
-    if (worker === LEAD) await this.thread(LEAD);
-    const [name] = await this.run(worker, "choose_kernel", { numbers: [this.hasRelaxedSimd], wantsText: true });
+    const [name] = await (this.kernels[worker] ??= this.run(worker, "choose_kernel", { numbers: [this.hasRelaxedSimd], wantsText: true }));
     return name === "relaxed SIMD" ? name : "integers";
   }
 }

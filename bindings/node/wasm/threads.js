@@ -18,7 +18,7 @@ const TURN_MILLISECONDS = 50;
 
 /**
  * @param {import("./team.js").Team} team It ends the worker. A worker that dies after its start ends the team.
- * @param {WebAssembly.Module} module
+ * @param {Promise<WebAssembly.Module>} module The worker starts while this compiles.
  * @returns {Promise<Thread>}
  */
 async function inWorker(team, module) {
@@ -46,31 +46,38 @@ async function inWorker(team, module) {
     clearTimeout(timer);
     if (pending.length > 0) timer = setTimeout(() => died(`it gave no response for ${seconds} seconds`), 1000 * seconds);
   };
-  /** @type {(message: unknown, moved: ArrayBuffer[]) => Promise<any>} */
-  const send = (message, moved) => new Promise((resolve, reject) => {
+  /** @type {() => Promise<any>} */
+  const nextMessage = () => new Promise((resolve, reject) => {
     checkAbort(team.life.signal);
     if (pending.push({ resolve, reject }) === 1) watch();
+  });
+  /** @type {(message: unknown, moved: ArrayBuffer[]) => void} */
+  const send = (message, moved) => {
     try {
       worker.postMessage(message, moved);
     } catch (error) {
       died(String(error));
     }
-  });
+  };
 
   const worker = team.host.startWorker(died, (message) => {
     pending.shift()?.resolve(message);
     watch();
   });
   team.stops.push(end);
-  const lock = await send(module, []);
+  module.then((it) => send(it, []), end);
+  const lock = await nextMessage();
   hasStarted = true;
   if (lock) navigator.locks?.request(lock, () => died("it was ended from outside")).catch(() => {});
-  return (request) => send(request, buffersOf(request.values ?? []));
+  return (request) => {
+    send(request, buffersOf(request.values ?? []));
+    return nextMessage();
+  };
 }
 
 /** @type {typeof inWorker} */
 const onCallingThread = async (team, module) => {
-  const respond = await instantiate(module, team.host.crypto);
+  const respond = await instantiate(await module, team.host.crypto);
   /** @type {Promise<unknown>} */
   let last = Promise.resolve();
   let turn = 0;
