@@ -201,7 +201,9 @@ impl InputTable {
 
 fn overlaps(given: &Given, slot: InputSlot) -> bool {
     let before = given.range(..slot.end()).next_back();
-    before.is_some_and(|(start, (_, values))| *start as usize + values.len() > slot.start as usize)
+    before.is_some_and(|(start, (_, values))| {
+        (*start as usize).saturating_add(values.len()) > slot.start as usize
+    })
 }
 
 fn read_values(
