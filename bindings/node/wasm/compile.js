@@ -6,7 +6,7 @@
  *
  * @typedef {object} Packed
  * @property {string} module Gzipped, in base64.
- * @property {[start: number, end: number][]} relaxed The bodies of the functions with relaxed SIMD.
+ * @property {number[][]} relaxed The start and the end of each function body with relaxed SIMD.
  * @property {string} worker The workers' script.
  *
  * @typedef {{ module: WebAssembly.Module, hasRelaxedSimd: boolean }} Compiled
