@@ -70,7 +70,7 @@ function json(value) {
     // JSON would round the digits of a number such as 2 ** 60.
     if (typeof given === "bigint" || Number.isInteger(given)) return BigInt(given).toString();
     return ArrayBuffer.isView(given) ? Array.from(/** @type {Uint8Array} */ (given)) : given;
-  });
+  }) ?? "null";
 }
 
 module.exports = { isA, json, pagesOf, partsOf, pathOf, writerOf };

@@ -276,6 +276,7 @@ test("a failed download is named, and the next call repeats it", async () => {
     await configure({});
   }
   await assert.rejects(fullProve({ zkey: "absent.zkey?token=secret" }), /absent\.zkey has failed/);
+  await assert.rejects(fullProve({ zkey: browser.origin.replace("//", "//user:secret@") }), /zkey: cannot use this URL/);
 });
 
 test("the death of the lead or another worker is named, and the next call works", async () => {

@@ -101,6 +101,7 @@ test("errors name their cause", async () => {
   await assert.rejects(groth16.fullProve(json("bad_input.json"), wasm, zkey), /Assert Failed/);
   await assert.rejects(groth16.fullProve({ ...input, salt: { words: [16], toJSON: () => "10" } }, wasm, zkey), /`salt/);
   for (const salt of [0.5, undefined]) await assert.rejects(groth16.fullProve({ ...input, salt }, wasm, zkey), /`salt`/);
+  await assert.rejects(groth16.fullProve(() => input, wasm, zkey), /must be a JSON object/);
   await assert.rejects(groth16.prove(zkey, file("bad.wtns")), /does not satisfy/);
   await assert.rejects(groth16.fullProve(input, "absent.wasm", zkey), { code: "ENOENT" });
   await assert.rejects(groth16.fullProve(input, wasm), /TypeError: zkey: expected a path/);
@@ -194,6 +195,17 @@ test("a loaded circuit outlives its files, until it is closed", async () => {
 });
 
 const run = (script, env) => execFileSync(process.execPath, ["-e", script], { encoding: "utf8", env });
+
+test("a loaded key does not keep the witness of its last call", () => {
+  const script = `(async () => {
+    const witness = new WeakRef(fs.readFileSync("${file("circuit.wtns")}"));
+    await require("snarkjs").groth16.prove("${zkey}", witness.deref());
+    await require("timers/promises").setImmediate();
+    gc();
+    console.log(typeof witness.deref());
+  })()`;
+  assert.equal(execFileSync(process.execPath, ["--expose-gc", "-e", script], { encoding: "utf8" }), "undefined\n");
+});
 
 test("the process waits for a proof, and then exits by itself", () => {
   assert.equal(run(`${PROVE}.then((it) => console.log(it.publicSignals[2]))`), "18\n");

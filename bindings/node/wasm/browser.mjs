@@ -8,11 +8,21 @@ import { inMemory, seekable } from "./sources.js";
 
 /** @typedef {import("./team.js").Host} Host */
 
+/** @type {(kind: string, address: string) => string} */
+const absolute = (kind, address) => {
+  try {
+    return new Request(address).url;
+  } catch {
+    // The browser's message would repeat a password.
+    throw new TypeError(`${kind}: cannot use this URL: give an absolute one, without a user name or password`);
+  }
+};
+
 /** @type {Host["sourceOf"]} */
 const sourceOf = (kind, file) => {
   const address = isA("URL", file) ? String(file) : pathOf(file);
   if (address !== undefined) {
-    const { url } = new Request(address);
+    const url = absolute(kind, address);
     return { kind, url, open: (signal, report) => new Download(kind, url, signal, report).open() };
   }
   if (!isA("Blob", file) && !isA("File", file)) return inMemory(kind, partsOf(kind, file, "a URL, a Blob"));

@@ -52,6 +52,8 @@ async function prepare(key, { wasm, inputs, wtns }, call) {
   try {
     await Promise.all([key.loaded.then(() => inputs && call.report("witness", 0, 1)), witness()]);
   } finally {
+    // The call holds its secret inputs, which must not stay with the key.
+    key.observer = undefined;
     // A download goes on for the next call. The caller's bytes may change once this one has ended.
     if (key.url === undefined) await key.loaded;
   }
