@@ -1,5 +1,13 @@
 // The types have the names under which programs import them for snarkjs.
 
+export as namespace snarkjs;
+
+/** A stricter type would break programs that were written for `@types/snarkjs`. */
+// deno-lint-ignore no-explicit-any
+type Untyped = any;
+/** A `Source` to read, or an `Output` to write. */
+type AnyFile = Untyped;
+
 export type NumericString = string;
 export type PublicSignals = NumericString[];
 export type Numeric = string | number | bigint;
@@ -25,7 +33,7 @@ export interface Progress {
   total: number;
 }
 
-/** A function finds these in any of its `options`. snarkjs' logger and options are ignored there. */
+/** A function finds these in any of its `options`. snarkjs' logger and options go there too. */
 export interface Options {
   /** An `AbortSignal`. The call rejects at once with its reason. */
   signal?: { readonly aborted: boolean };
@@ -52,8 +60,8 @@ export interface ProofPoints {
   curve?: string;
 }
 
-export interface ProofResult {
-  proof: Groth16Proof;
+export interface ProofResult<Proof = Groth16Proof> {
+  proof: Proof;
   publicSignals: PublicSignals;
 }
 
@@ -80,24 +88,122 @@ export const groth16: {
   /** Rejects a witness that does not satisfy the circuit. */
   prove(zkey: Source, wtns: Source, ...options: Option[]): Promise<ProofResult>;
   /** Resolves to false for a malformed or false proof, and rejects an unusable key. */
-  verify(key: unknown, publicSignals: readonly Numeric[], proof: ProofPoints, logger?: Logger | null): Promise<boolean>;
+  verify(key: unknown, publicSignals: readonly Numeric[], proof: ProofPoints, logger?: Untyped): Promise<boolean>;
   exportSolidityCallData(proof: ProofPoints, publicSignals: readonly Numeric[]): Promise<string>;
 };
 
 export const wtns: {
   /** Writes a file, or sets `output.data`. Only its owner can read a new file, except on Windows without the addon. */
-  calculate(input: object, wasm: Source, output: Output, ...options: Option[]): Promise<void>;
+  calculate(input: object, wasm: AnyFile, output: AnyFile, ...options: Option[]): Promise<void>;
+  debug(input: object, wasm: AnyFile, output: AnyFile, sym?: AnyFile, ...options: Option[]): Promise<void>;
+  check(r1cs: AnyFile, wtns: AnyFile, ...options: Option[]): Promise<boolean>;
+  /** Resolves to a `bigint[]`. */
+  exportJson(wtns: AnyFile, ...options: Option[]): Promise<Untyped>;
 };
 
-export const zKey: {
-  exportVerificationKey(zkey: Source, ...options: Option[]): Promise<VerificationKey>;
+/** The functions of both phases of a ceremony. */
+interface Phase {
+  /** Resolves to the contribution's hash. */
+  contribute(from: AnyFile, to: AnyFile, name?: string, entropy?: Untyped, ...options: Option[]): Promise<Uint8Array>;
+  /** Resolves to the contribution's hash as a `Uint8Array`, or to false if the beacon or the exponent is unusable. */
+  beacon(
+    from: AnyFile, to: AnyFile, name: string | undefined, hex: string, exponent: number | string, ...options: Option[]
+  ): Promise<Untyped>;
+  exportJson(file: AnyFile, ...options: Option[]): Promise<Untyped>;
+}
+
+export const zKey: Phase & {
+  /** Resolves to the circuit's hash as a `Uint8Array`, or to -1 if the powers of tau do not fit the circuit. */
+  newZKey(r1cs: AnyFile, ptau: AnyFile, output: AnyFile, ...options: Option[]): Promise<Untyped>;
+  verifyFromR1cs(r1cs: AnyFile, ptau: AnyFile, zkey: AnyFile, ...options: Option[]): Promise<boolean>;
+  /** `Key` is inferred if you have your own type for the result. A key for PLONK or FFLONK has other fields. */
+  exportVerificationKey<Key>(zkey: AnyFile, ...options: Option[]): Promise<VerificationKey & Record<string, Untyped> & Key>;
+  /** `templates.groth16` is the text of an EJS template, which runs as code. The default is zkpnet's contract. */
+  exportSolidityVerifier(zkey: AnyFile, templates?: Untyped, ...options: Option[]): Promise<string>;
+  /** This and the next three need `snarkjs-original`. */
+  verifyFromInit(initial: AnyFile, ptau: AnyFile, zkey: AnyFile, logger?: Untyped): Promise<boolean>;
+  exportBellman(zkey: AnyFile, challenge: AnyFile, logger?: Untyped): Promise<void>;
+  bellmanContribute(curve: Untyped, challenge: AnyFile, response: AnyFile, entropy?: Untyped, logger?: Untyped): Promise<Uint8Array>;
+  importBellman(from: AnyFile, response: AnyFile, to: AnyFile, name?: string, logger?: Untyped): Promise<boolean>;
 };
 
-/** The functions that only throw an error have no types, so that the compiler finds their calls. */
-export const powersOfTau: unknown, r1cs: unknown, plonk: unknown, fflonk: unknown, curves: unknown;
-/** No function takes or gives these. The declarations of other packages name them. */
-export type PlonkProof = Record<string, unknown>;
-export type FflonkProof = Record<string, unknown>;
+export const powersOfTau: Phase & {
+  /** Resolves to the hash of the first challenge. */
+  newAccumulator(curve: Untyped, power: number, output: AnyFile, ...options: Option[]): Promise<Uint8Array>;
+  preparePhase2(from: AnyFile, to: AnyFile, ...options: Option[]): Promise<void>;
+  verify(ptau: AnyFile, ...options: Option[]): Promise<boolean>;
+  /** This and the next four need `snarkjs-original`. */
+  exportChallenge(ptau: AnyFile, challenge: AnyFile, logger?: Untyped): Promise<Uint8Array>;
+  challengeContribute(curve: Untyped, challenge: AnyFile, response: AnyFile, entropy?: Untyped, logger?: Untyped): Promise<void>;
+  importResponse(from: AnyFile, response: AnyFile, to: AnyFile, name?: string, withPoints?: Untyped, logger?: Untyped): Promise<Uint8Array>;
+  convert(from: AnyFile, to: AnyFile, logger?: Untyped): Promise<void>;
+  truncate(ptau: AnyFile, prefix: Untyped, logger?: Untyped): Promise<boolean>;
+};
+
+export interface R1CSInfoType extends
+  Record<"n8" | "nConstraints" | "nLabels" | "nOutputs" | "nPrvInputs" | "nPubInputs" | "nVars", number>,
+  Record<"constraints" | "curve" | "customGates" | "customGatesUses" | "F", Untyped> {
+  prime: bigint;
+  useCustomGates: boolean;
+}
+
+export const r1cs: {
+  info(r1cs: AnyFile, ...options: Option[]): Promise<R1CSInfoType>;
+  exportJson(r1cs: AnyFile, ...options: Option[]): Promise<Untyped>;
+  /** Logs the constraints of a result of `info`. */
+  print(circuit: Untyped, symbols: Untyped, logger?: Untyped): void;
+};
+
+export const curves: {
+  getCurveFromName(name: string, options?: Untyped): Promise<Untyped>;
+  getCurveFromQ(modulus: Numeric, options?: Untyped): Promise<Untyped>;
+  getCurveFromR(order: Numeric, options?: Untyped): Promise<Untyped>;
+};
+
+export type PlonkProof =
+  & { protocol: string; curve: string }
+  & Record<"A" | "B" | "C" | `T${1 | 2 | 3}` | "Wxi" | "Wxiw" | "Z", NumericString[]>
+  & Record<`eval_${"a" | "b" | "c" | "s1" | "s2" | "zw"}`, NumericString>;
+
+export type FflonkProof = {
+  protocol: string;
+  curve: string;
+  polynomials: Record<"C1" | "C2" | "W1" | "W2", NumericString[]>;
+  evaluations: Record<
+    "a" | "b" | "c" | "inv" | `q${"c" | "l" | "m" | "o" | "r"}` | `s${1 | 2 | 3}` | "t1w" | "t2w" | "z" | "zw",
+    NumericString
+  >;
+};
+
+/** The functions of both PLONK and FFLONK. */
+interface Protocol<Proof> {
+  setup(r1cs: AnyFile, ptau: AnyFile, output: AnyFile, logger?: Untyped): Promise<Untyped>;
+  fullProve(input: object, wasm: ZKArtifact, zkey: ZKArtifact, ...options: unknown[]): Promise<ProofResult<Proof>>;
+  prove(zkey: ZKArtifact, wtns: ZKArtifact, ...options: unknown[]): Promise<ProofResult<Proof>>;
+  verify(key: unknown, publicSignals: readonly Numeric[], proof: Proof, logger?: Untyped): Promise<boolean>;
+}
+
+/** Needs `snarkjs-original`. */
+export const plonk: Protocol<PlonkProof> & {
+  exportSolidityCallData(proof: PlonkProof, publicSignals: readonly Numeric[]): Promise<string>;
+};
+
+/** Needs `snarkjs-original`. */
+export const fflonk: Protocol<FflonkProof> & {
+  exportSolidityCallData(publicSignals: readonly Numeric[], proof: FflonkProof): Promise<string>;
+  exportSolidityVerifier(key: unknown, templates: Untyped, logger?: Untyped): Promise<string>;
+};
+
+/** The `code` of this package's errors. An error of the system keeps its own, such as "ENOENT". */
+export type ErrorCode =
+  | "ZKPNET_INVALID_ARGUMENT"
+  | "ZKPNET_INVALID_INPUT"
+  | "ZKPNET_ASSERT_FAILED"
+  | "ZKPNET_INVALID_WITNESS"
+  | "ZKPNET_INVALID_FILE"
+  | "ZKPNET_TEST_KEY"
+  | "ZKPNET_UNSUPPORTED"
+  | "ZKPNET_FAILED";
 
 export interface Circuit {
   fullProve(input: object, ...options: Option[]): Promise<ProofResult>;
@@ -125,6 +231,8 @@ export function engine(): Promise<Engine>;
 export interface Settings {
   /** Admits keys with which anyone can forge proofs. In Node.js, `ZKPNET_ALLOW_TEST_KEY` is the default. */
   allowTestKeys?: boolean;
+  /** Refuses an input at or above the modulus instead of reducing it. In Node.js, `ZKPNET_STRICT_INPUTS` is the default. */
+  strictInputs?: boolean;
   /** For WebAssembly: from 0 to 16. The default is one for each core. */
   workers?: number;
   /** For WebAssembly: with false, integers are used everywhere. */
