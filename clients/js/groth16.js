@@ -240,6 +240,9 @@ const bls12381 = new Curve({
 });
 const curves = new Map([["bn128", bn254], ["bls12381", bls12381]]);
 
+/** @type {Record<string, bigint>} The modulus of the signals, by the service's name for the curve. */
+export const moduli = { bn254: bn254.r, "bls12-381": bls12381.r };
+
 export function verifyProof(givenKey, givenSignals, givenProof, options) {
   const verifyingKey = snarkjsKey(givenKey);
   const [publicSignals, proof] = [snarkjsSignals(givenSignals), snarkjsProof(givenProof)];

@@ -353,7 +353,10 @@ export class Client {
    */
   prove(task: Submission, options?: SubmitOptions): Promise<Task>;
 
-  /** Proves like `prove`, and returns what `groth16.fullProve` of snarkjs does. */
+  /**
+   * Proves like `prove`, and returns what `groth16.fullProve` of snarkjs does. Like that function,
+   * it reduces inputs at or above the modulus, unless `ZKPNET_STRICT_INPUTS` is 1.
+   */
   fullProve(inputs: Inputs, circuit: string, options?: SubmitOptions): Promise<SnarkjsResult>;
 
   /** Returns a task as it is now. */

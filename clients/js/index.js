@@ -4,6 +4,7 @@ import { fetchTrusting } from "./authority.js";
 import { addCircuit } from "./circuits.js";
 import { ApiError, ConnectionFailed, InvalidMessage, TaskFailed, aboutTask } from "./errors.js";
 import { nodeModule } from "./files.js";
+import { reduced } from "./inputs.js";
 import { findLeader } from "./leader.js";
 import { hasBinaryWitness, inBase64, submitWitness } from "./witnesses.js";
 
@@ -74,6 +75,8 @@ export class Client {
     if (typeof circuit !== "string" || typeof options !== "object") {
       throw new TypeError("fullProve takes the name of a circuit, and no files; see addCircuit");
     }
+    const describe = () => this.#call("GET", `circuits/${segment(circuit)}`, undefined, options.signal);
+    inputs &&= await reduced(JSON.parse(JSON.stringify(inputs, exact)), describe);
     const { task_id: taskId, snarkjs } = await this.prove({ circuit, inputs }, options);
     if (snarkjs) return snarkjs;
     // Older services have this form only as an export.
