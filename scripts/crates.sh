@@ -2,12 +2,14 @@
 # Runs `cargo package` for zkpnet-prover and the crates that it needs, and unpacks them side by side.
 #
 #   scripts/crates.sh FOLDER [OPTION…]    with options of `cargo package`
+#   scripts/crates.sh --list              only prints their names
 set -euo pipefail
-[[ "${1:-}" == [^-]* ]] || { echo "usage: $0 FOLDER [OPTION…]" >&2; exit 2; }
+crates=(zkpnet-{algebra,allocator,bellman,builtin,ceremony,circom,export,groth16,groth16-core,poseidon,prover,system,witness})
+if [ "$*" = --list ]; then echo "${crates[*]}"; exit; fi
+[[ "${1:-}" == [^-]* ]] || { echo "usage: $0 FOLDER [OPTION…] | --list" >&2; exit 2; }
 temporary=$(mktemp -d)
 trap 'rm -rf "$temporary"' EXIT
 
-crates=(zkpnet-{algebra,allocator,bellman,builtin,ceremony,circom,export,groth16,groth16-core,poseidon,prover,system,witness})
 cargo package --manifest-path "$(dirname "$0")/../Cargo.toml" --target-dir "$temporary" --locked --quiet \
     --allow-dirty "${crates[@]/#/--package=}" "${@:2}"
 for crate in "${crates[@]}"; do

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Publishes what scripts/release.sh has made on x86-64, on aarch64 and with --systems as one GitHub
-# release. It adds zkpnet-prover-VERSION.tgz, the package for Node.js with the addons of all systems.
-# The release workflow calls this script.
+# release. It adds the two packages of scripts/npm.sh, which have the addons of all systems.
+# The release workflow calls this script, and then scripts/registries.sh.
 #
 #   scripts/publish.sh TAG
 #
@@ -10,27 +10,16 @@ set -euo pipefail
 [ $# = 1 ] || { echo "usage: $0 TAG" >&2; exit 2; }
 tag=$1 version=${1#v}
 : "${GH_TOKEN:?}" "${GITHUB_REPOSITORY:?}"
-cd "$(dirname "$0")/../target/release-files"
-
-temporary=$(mktemp -d)
-trap 'rm -rf "$temporary"' EXIT
+root=$(realpath "$(dirname "$0")/..")
+cd "$root/target/release-files"
 
 lists=(SHA256SUMS{,-arm64,-systems})
 sha256sum --check --strict "${lists[@]}"
 
-package=zkpnet-prover-$version
-for archive in "$package"-*.tgz; do
-    system=$(basename "${archive#"$package"-}" .tgz)
-    # tar fails, and names the file, if a package lacks the prover for browsers.
-    tar -tf "$archive" package/dist/{module.js,browser.js,browser.mjs,THIRD-PARTY-NOTICES.txt} > /dev/null
-    tar -xf "$archive" -C "$temporary"
-    mv "$temporary"/package/zkpnet{,"-$system"}.node
-    mv "$temporary"/package/THIRD-PARTY-NOTICES{,"-$system"}.txt
-done
-tar -C "$temporary" --owner 0 --group 0 -czf "$package.tgz" package
+"$root/scripts/npm.sh" "$PWD"
 
 # Users get one list. `--unique` keeps a file's first line, so this can run again after a failed upload.
-sha256sum "$package.tgz" | sort --unique --key 2 --output SHA256SUMS - "${lists[@]}"
+sha256sum zkpnet-{prover,snarkjs}-"$version.tgz" | sort --unique --key 2 --output SHA256SUMS - "${lists[@]}"
 mapfile -t files < <(awk '{ print "./" $2 }' SHA256SUMS)
 
 changelog=${GITHUB_SERVER_URL:-https://github.com}/$GITHUB_REPOSITORY/blob/$tag/CHANGELOG.md

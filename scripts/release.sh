@@ -182,6 +182,8 @@ clients() {
     for client in python js; do
         cp -r "clients/$client" "$temporary/$client"
         cat LICENSE-MIT LICENSE-APACHE > "$temporary/$client/LICENSE"
+        # A registry shows this page without the manual that it links to.
+        sed -Ei 's/\[([^]]+)\]\([^):]+\)/\1/g' "$temporary/$client/README.md"
     done
     "$python" "${pip[@]}" wheel --no-deps --no-index --no-build-isolation --wheel-dir "$1" "$temporary/python"
     (cd "$temporary/js" && npm pack --offline --loglevel error --cache "$temporary/npm" --pack-destination "$1")

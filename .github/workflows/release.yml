@@ -121,3 +121,36 @@ jobs:
       - run: scripts/publish.sh "$GITHUB_REF_NAME"
         env:
           GH_TOKEN: ${{ github.token }}
+
+  # A job of its own, so that it can run again. A registry without its credential is skipped.
+  registries:
+    needs: publish
+    runs-on: ubuntu-24.04
+    # The first release waits for crates.io's limit on new crates.
+    timeout-minutes: 180
+    permissions:
+      contents: read
+      # For npm's trusted publishing, which also needs the npm of Node.js 24.
+      id-token: write
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      - run: gh release download "$GITHUB_REF_NAME" -D target/files -p '*.tgz' -p '*.whl'
+        env:
+          GH_TOKEN: ${{ github.token }}
+      - run: scripts/registries.sh npm target/files
+        env:
+          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
+          NPM_TRUSTED_PUBLISHER: ${{ vars.NPM_TRUSTED_PUBLISHER }}
+      - if: ${{ !cancelled() }}
+        run: scripts/registries.sh pypi target/files
+        env:
+          UV_PUBLISH_TOKEN: ${{ secrets.UV_PUBLISH_TOKEN }}
+      - if: ${{ !cancelled() }}
+        run: scripts/registries.sh crates target/files
+        env:
+          CARGO_REGISTRY_TOKEN: ${{ secrets.CARGO_REGISTRY_TOKEN }}

@@ -1,5 +1,6 @@
 //! The main job outside the checkout: with both clients as pip and npm install them, from their
 //! packages and from a git URL, and with the script that tries a release's program.
+//! `registries.mjs` tests how the packages are published.
 
 use crate::{file, node, python, url};
 use std::fs;
@@ -55,6 +56,12 @@ fn the_clients_do_the_main_job_from_their_packages() {
     succeeded(release.args(["--clients", "packages"]));
     let stem = format!("{}/packages/zkpnet-{}", folder.path().display(), env!("CARGO_PKG_VERSION"));
     main_job(&format!("{stem}-py3-none-any.whl"), &format!("{stem}.tgz"));
+}
+
+#[test]
+#[ignore = "needs Python and Node.js"]
+fn a_release_goes_to_each_registry_whose_credential_is_set() {
+    succeeded(command("node", root()).env("ZKPNET_PYTHON", python()).arg(file("registries.mjs")));
 }
 
 /// The repository is a new one. The checkout may be a shallow clone, from which pip cannot install.

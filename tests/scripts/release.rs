@@ -51,9 +51,10 @@ fn every_file_with_the_version_has_the_same() {
         ("config/kubernetes/kustomization.yaml", format!("newTag: \"{VERSION}\"")),
         ("config/helm/Chart.yaml", format!("version: {VERSION}\nappVersion: \"{VERSION}\"")),
         ("CHANGELOG.md", format!("\n## [{VERSION}]")),
-        ("docs/browser.md", format!("zkpnet-prover-{VERSION}-linux.tgz")),
+        ("docs/browser.md", format!("-{VERSION}")),
         ("docs/kubernetes.md", format!("zkpnet-chart-{VERSION}.tgz")),
-        ("docs/libraries.md", format!("zkpnet-prover-{VERSION}-linux.tgz")),
+        ("docs/libraries.md", format!("zkpnet-c-{VERSION}-linux.tar.gz")),
+        ("docs/node-install.md", format!("zkpnet-snarkjs-{VERSION}.tgz")),
         ("docs/offline.md", format!("zkpnet-offline-{VERSION}-linux.tar.gz")),
         ("benches/cores/Cargo.lock", locked("zkpnet-groth16")),
     ];
@@ -229,8 +230,8 @@ fn assert_has_webassembly(package: &Path) {
     assert!(member(package, "dist/THIRD-PARTY-NOTICES.txt").starts_with("zkpnet-wasm for"));
 }
 
-fn assert_npm_packages_have_their_engines(out: &Path) {
-    let all = out.join(format!("zkpnet-prover-{VERSION}.tgz"));
+fn assert_npm_packages_have_their_engines(out: &Path, package: &str) {
+    let all = out.join(format!("{package}-{VERSION}.tgz"));
     for system in SYSTEMS {
         let own = out.join(format!("zkpnet-prover-{VERSION}-{system}.tgz"));
         for name in ["zkpnet.node", "THIRD-PARTY-NOTICES.txt"] {
@@ -269,6 +270,7 @@ fn the_files_of_all_systems_are_published_together_with_one_list_of_checksums() 
         "zkpnet-chart-V.tgz",
         "zkpnet-prover-V.tgz",
         "zkpnet-rust-V.tar.gz",
+        "zkpnet-snarkjs-V.tgz",
         "zkpnet_V_amd64.deb",
         "zkpnet_V_arm64.deb",
     ]
@@ -290,7 +292,8 @@ fn the_files_of_all_systems_are_published_together_with_one_list_of_checksums() 
         assert_eq!(sums.lines().count(), expected.len() - 1, "{sums}");
     }
     assert_archives_have_notices(&out);
-    assert_npm_packages_have_their_engines(&out);
+    assert_npm_packages_have_their_engines(&out, "zkpnet-prover");
+    assert_npm_packages_have_their_engines(&out, "zkpnet-snarkjs");
     for architecture in ["amd64", "arm64"] {
         let package = out.join(format!("zkpnet_{VERSION}_{architecture}.deb"));
         let field = succeeded(Command::new("dpkg-deb").arg("-f").arg(package).arg("Architecture"));
@@ -357,7 +360,7 @@ fn a_release_is_built_once_from_the_history_and_a_clone_without_it_fails() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
-fn the_workflows_only_call_cargo_and_our_scripts_and_publish_last() {
+fn the_workflows_only_call_cargo_gh_and_our_scripts_and_publish_last() {
     let release = read(".github/workflows/release.yml");
     let long = read(".github/workflows/long.yml");
     let native = read(".github/workflows/native.yml");
@@ -378,6 +381,10 @@ fn the_workflows_only_call_cargo_and_our_scripts_and_publish_last() {
             "scripts/on-github.sh scripts/systems/native.sh target/native",
             "scripts/on-github.sh env WASM_IS_BUILT=1 scripts/release.sh --systems target/native",
             "scripts/publish.sh \"$GITHUB_REF_NAME\"",
+            "gh release download \"$GITHUB_REF_NAME\" -D target/files -p '*.tgz' -p '*.whl'",
+            "scripts/registries.sh npm target/files",
+            "scripts/registries.sh pypi target/files",
+            "scripts/registries.sh crates target/files",
         ]
     );
     for script in all.split_whitespace().filter(|word| word.starts_with("scripts/")) {
@@ -387,6 +394,8 @@ fn the_workflows_only_call_cargo_and_our_scripts_and_publish_last() {
     assert!(long.contains("fetch-depth: 0\n"), "a shallow clone lacks the last release");
     assert!(release.contains("runner: [ubuntu-24.04, ubuntu-24.04-arm]\n"));
     assert!(release.contains("  publish:\n    needs: [test, test-native, build, systems]\n"));
+    let (builds, _) = all.split_once("  registries:\n    needs: publish\n").unwrap();
+    assert!(!builds.contains("secrets") && !builds.contains("id-token"));
 }
 
 #[test]
