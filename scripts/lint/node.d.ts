@@ -1,12 +1,13 @@
 // What our code uses of Node.js, and of browsers newer than the type checker.
 
-declare const __dirname: string;
+declare const __dirname: string, __filename: string;
 declare const process: {
   env: Record<string, string | undefined>;
   argv: string[];
   stdin: unknown;
   platform: string;
   arch: string;
+  exitCode?: number;
   chdir(folder: string): void;
   exit(code: number): never;
 };
@@ -28,9 +29,16 @@ declare module "node:fs" {
   export function readFileSync(path: string, encoding: "utf8"): string;
   export function rmSync(path: string, options: { force: boolean }): void;
   export function writeFileSync(path: string, content: string): void;
+  export function writeSync(descriptor: number, text: string): number;
+}
+
+declare module "node:module" {
+  export function createRequire(from: string): { (id: string): unknown; resolve(id: string): string; cache: Record<string, unknown> };
 }
 
 declare module "node:path" {
+  export function dirname(path: string): string;
+  export function join(...parts: string[]): string;
   export function resolve(...parts: string[]): string;
 }
 
@@ -58,7 +66,13 @@ declare module "node:timers/promises" {
 }
 
 declare module "node:buffer" {
-  export const Buffer: { from(text: string, encoding: "base64"): Uint8Array };
+  type Bytes = Uint8Array & { toString(encoding: "hex"): string };
+  export const Buffer: {
+    from(text: string, encoding: "base64" | "hex"): Bytes;
+    from(buffer: ArrayBufferLike, offset: number, length: number): Bytes;
+    isBuffer(value: unknown): value is Bytes;
+  };
+  export const constants: { MAX_STRING_LENGTH: number };
 }
 
 declare module "node:crypto" {
@@ -71,6 +85,7 @@ declare module "node:os" {
 }
 
 declare module "node:worker_threads" {
+  export const isMainThread: boolean;
   export class Worker {
     constructor(script: string, options: { eval: boolean; execArgv: string[]; env: object });
     on(event: string, listener: (value: unknown) => void): void;
