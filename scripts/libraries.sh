@@ -51,7 +51,7 @@ install -D -t "zkpnet-offline-$version" "$build/zkpnet-offline$exe"
 pack "zkpnet-offline-$version" docs/offline.md "zkpnet-offline-$version-$system.tar.gz" zkpnet-offline
 
 install -D "$build/$addon" package/zkpnet.node
-cp "$root"/bindings/node/{*.js,index.d.ts} package/
+cp -r "$root"/bindings/node/{*.js,index.d.ts,templates} package/
 install -D -m 644 -t package/wasm "$root"/bindings/node/wasm/*.js
 if [ -d "$root/bindings/node/dist" ]; then
     install -D -m 644 -t package/dist "$root"/bindings/node/dist/{module.js,browser.js,browser.mjs}
@@ -61,7 +61,8 @@ else
     echo "libraries: scripts/wasm.sh has not run, so the npm package has no WebAssembly and fails in browsers" >&2
 fi
 sed '/"scripts":/d' "$root/bindings/node/package.json" > package/package.json
-pack package docs/libraries.md "zkpnet-prover-$version-$system.tgz" zkpnet-node
+page docs/node-install.md > package/INSTALL.md
+pack package docs/snarkjs.md "zkpnet-prover-$version-$system.tgz" zkpnet-node
 
 # The source is the same for every system. scripts/from-git.sh compiles it.
 if [ "$system" = linux ]; then

@@ -18,6 +18,7 @@ cache="${XDG_CACHE_HOME:-$HOME/.cache}/zkpnet"
 node="$cache/node-22" seaweedfs="$cache/seaweedfs-4.18" python="$cache/python"
 helm="$cache/helm-4.2" kubernetes="$cache/kubernetes-1.34" prometheus="$cache/prometheus-2.34"
 generators="$cache/generators-1" cross="$cache/rust-cross-1.96" webpack="$cache/webpack"
+managers="$cache/package-managers"
 PATH="$node/bin:$kubernetes/bin:$helm/bin:$PATH:$seaweedfs/bin:$webpack/bin"
 
 # A command or the pattern of a path, and the Debian package that has it.
@@ -175,6 +176,16 @@ unpack_webpack() (
     chmod +x bin/webpack
 )
 
+# For bindings/tests/install.mjs. They are not on the PATH, because both Yarns have the same command.
+install_package_managers() {
+    local name
+    for name in yarn-1.22 yarn-4.13 pnpm-10.33; do
+        # The dependencies would add another Node.js.
+        [ -d "$managers/$name/bin" ] || micromamba create -y -q -p "$managers/$name" -c conda-forge --no-deps "${name/-/=}" ||
+            echo "skipped: $name, which needs micromamba and a package for this processor"
+    done
+}
+
 # For targets that conda-forge lacks, cargo builds the standard library from its source.
 rust_for_other_systems() {
     if [ ! -x "$cross/bin/rustc" ]; then
@@ -216,6 +227,7 @@ case "$*" in
     --bindings)
         tools="$(grep -E '^(c\+\+|clang|esbuild|go|jq|npm|tsc|valgrind|wat2wasm) ' <<< "$tools")"
         install_packages
+        install_package_managers
         ;;
     --systems)
         tools=$'jq jq\nwat2wasm wabt\ncurl curl\nwine wine\n/usr/lib/wine/wine64 wine64\nmusl-gcc musl-tools\n'
@@ -243,6 +255,7 @@ case "$*" in
             micromamba create -y -q -p "$prometheus" -c conda-forge prometheus=2.34
         fi
         install_python
+        install_package_managers
         download_generators
         if [ -n "${ZKPNET_LONG:-}" ] && ! has webpack && has apt-get; then unpack_webpack; fi
         start_docker

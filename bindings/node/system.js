@@ -2,6 +2,7 @@
 "use strict";
 
 const { existsSync, readFileSync } = require("node:fs");
+const { failure } = require("./errors.js");
 
 /** @type {Record<string, string | undefined>} The systems of a release, and their names in its files. */
 const RELEASED = {
@@ -37,11 +38,12 @@ function loadAddon() {
     const remedy = name
       ? `Install a release's zkpnet-prover-VERSION-${name}.tgz, or zkpnet-prover-VERSION.tgz for all systems`
       : "No release has one";
-    throw new Error(
+    const error = failure(
+      "ZKPNET_UNSUPPORTED",
       `zkpnet-prover: this package has no addon that loads on ${name ?? system}. ${remedy}. ` +
         `In a checkout, \`node bindings/node/build.mjs\` builds one.\n${String(cause).split("\nRequire stack")[0]}`,
-      { cause },
     );
+    throw Object.assign(error, { cause });
   }
 }
 
