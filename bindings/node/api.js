@@ -2,7 +2,8 @@
 "use strict";
 
 const { checkAbort, queue } = require("./calls.js");
-const { json, writerOf } = require("./forms.js");
+const { plainCurves } = require("./curves.js");
+const { integersOf, json, writerOf } = require("./forms.js");
 const lacking = require("./lacking.js");
 const { change } = require("./settings.js");
 
@@ -24,7 +25,8 @@ const { change } = require("./settings.js");
  *   describe(): Promise<import("./index").Engine>,
  *   load(files: Files, call: Call): Promise<Loaded>,
  *   prove(files: Files, job: Job, call: Call): Promise<string[]>,
- *   calculate(wasm: unknown, inputs: string, call: Call): Promise<Uint8Array>,
+ *   calculate(wasm: unknown, inputs: string, call: Call, isDebug?: boolean): Promise<Uint8Array>,
+ *   witnessValues(wtns: unknown, call: Call): Promise<Uint8Array>,
  *   verify(key: string, signals: string, proof: string): Promise<string | null>,
  *   verificationKey(zkey: unknown, call: Call): Promise<string>,
  *   calldata(proof: string, signals: string): Promise<string>,
@@ -67,19 +69,27 @@ function circuitOf(circuit, long) {
  * @param {Backend} backend
  * @param {Queue} long
  * @param {Queue} short
+ * @param {(curve: unknown) => unknown} afterEach
  * @returns {Api["groth16"]}
  */
-function groth16Of(backend, long, short) {
+function groth16Of(backend, long, short, afterEach) {
+  /** @type {(files: Files, job: Job, options: unknown[]) => Promise<ProofResult>} */
+  const prove = async (files, job, options) => {
+    const result = resultOf(await long(options, (call) => backend.prove(files, job, call)));
+    await afterEach(result.proof.curve);
+    return result;
+  };
   return {
     async fullProve(input, wasm, zkey, ...options) {
       // The caller may change the object while this call waits.
       const inputs = json(input);
-      return resultOf(await long(options, (call) => backend.prove({ wasm, zkey }, { inputs }, call)));
+      return await prove({ wasm, zkey }, { inputs }, options);
     },
-    prove: async (zkey, wtns, ...options) => resultOf(await long(options, (call) => backend.prove({ zkey }, { wtns }, call))),
+    prove: (zkey, wtns, ...options) => prove({ zkey }, { wtns }, options),
     async verify(key, publicSignals, proof, logger) {
       const [ofKey, signals, points] = [key, publicSignals, proof].map(json);
       const refusal = await short([], () => backend.verify(ofKey, signals, points));
+      await afterEach(Object(key).curve);
       if (logger && refusal === null) logger.info("OK!");
       else if (logger) logger.error(`Invalid proof: ${refusal}`);
       return refusal === null;
@@ -93,19 +103,17 @@ function groth16Of(backend, long, short) {
 
 /**
  * @param {Backend} backend
- * @param {() => void} afterEach Follows each call.
- * @returns {Api}
+ * @param {Queue} long
+ * @param {Queue} short
+ * @returns {Omit<Api["wtns"], "check">}
  */
-function createApi(backend, afterEach = () => {}) {
-  // A verification takes milliseconds on one thread, and must not wait for proofs.
-  const [long, short] = [1, 4].map((factor) => queue(() => factor * backend.proofsAtOnce(), afterEach));
-
-  /** @type {Api["wtns"]["calculate"]} */
-  const calculate = async (input, wasm, wtns, ...options) => {
-    const [inputs, write] = [json(input), writerOf(wtns, backend.write)];
+function wtnsOf(backend, long, short) {
+  /** @type {(isDebug: boolean) => Api["wtns"]["calculate"]} */
+  const calculating = (isDebug) => async (input, wasm, wtns, ...options) => {
+    const [inputs, write] = [json(input), writerOf("wtns", wtns, backend.write)];
     await long(options, async (call) => {
       call.report("witness", 0, 1);
-      const witness = await backend.calculate(wasm, inputs, call);
+      const witness = await backend.calculate(wasm, inputs, call, isDebug);
       try {
         call.report("witness", 1, 1);
         checkAbort(call.signal);
@@ -115,15 +123,40 @@ function createApi(backend, afterEach = () => {}) {
       }
     });
   };
+  return {
+    calculate: calculating(false),
+    // A generator of circom 2 always makes its checks, and has nothing to trace.
+    debug: calculating(true),
+    exportJson: (wtns, ...options) => short(options, async (call) => {
+      const bytes = await backend.witnessValues(wtns, call);
+      const values = integersOf(bytes);
+      bytes.fill(0);
+      return values;
+    }),
+  };
+}
+
+/**
+ * @param {Backend} backend
+ * @param {(curve?: unknown) => unknown} afterEach Follows each call, and again with the curve of its proof or key.
+ * @returns {Api}
+ */
+function createApi(backend, afterEach = () => {}) {
+  // A verification takes milliseconds on one thread, and must not wait for proofs.
+  const [long, short] = [1, 4].map((factor) => queue(() => factor * backend.proofsAtOnce(), afterEach));
 
   /** @type {Api["zKey"]["exportVerificationKey"]} */
-  const exportVerificationKey = async (zkey, ...options) =>
-    JSON.parse(await short(options, (call) => backend.verificationKey(zkey, call)));
+  const exportVerificationKey = async (zkey, ...options) => {
+    const key = JSON.parse(await short(options, (call) => backend.verificationKey(zkey, call)));
+    await afterEach(key.curve);
+    return key;
+  };
 
   return {
     ...lacking,
-    groth16: groth16Of(backend, long, short),
-    wtns: { calculate, ...lacking.wtns },
+    groth16: groth16Of(backend, long, short, afterEach),
+    wtns: { ...wtnsOf(backend, long, short), ...lacking.wtns },
+    curves: plainCurves,
     zKey: { exportVerificationKey, ...lacking.zKey },
     loadCircuit: (wasm, zkey, ...options) => long(options, async (call) => {
       const circuit = await backend.load({ wasm, zkey }, call);

@@ -1,6 +1,8 @@
 // How calls wait for their turn, report progress, and are aborted.
 "use strict";
 
+const { withCode } = require("./errors.js");
+
 /**
  * @typedef {object} Call
  * @property {AbortSignal} signal
@@ -73,7 +75,7 @@ function checkAbort(signal) {
  * A call that waits here has neither a thread nor a copy of its files.
  *
  * @param {() => number} width How many calls run at once.
- * @param {() => void} afterEach
+ * @param {() => unknown} afterEach The result waits for it, and the next call does not.
  * @returns {<T>(options: unknown[], work: (call: Call) => Promise<T>) => Promise<T>}
  */
 function queue(width, afterEach) {
@@ -86,11 +88,13 @@ function queue(width, afterEach) {
     try {
       checkAbort(call.signal);
       return await work(call);
+    } catch (error) {
+      throw call.signal.aborted ? error : withCode(error);
     } finally {
-      afterEach();
       const next = waiting.shift();
       if (next) next();
       else running -= 1;
+      await afterEach();
     }
   });
 }

@@ -1,6 +1,8 @@
 // The forms in which snarkjs takes files and numbers.
 "use strict";
 
+const { wrongArgument } = require("./errors.js");
+
 /** The size of a page of a `bigMem` file. It is also the most that one turn of the event loop copies. */
 const PAGE = 1 << 22;
 
@@ -42,21 +44,22 @@ function partsOf(kind, file, others = "a path") {
   return [["mem", "bigMem"].includes(file?.type) ? file.data : file].flat().map((part) => {
     if (ArrayBuffer.isView(part)) return new Uint8Array(part.buffer, part.byteOffset, part.byteLength);
     if (isA("ArrayBuffer", part)) return new Uint8Array(part);
-    throw new TypeError(`${kind}: expected ${others}, a Uint8Array or { type: "mem", data }`);
+    throw wrongArgument(`${kind}: expected ${others}, a Uint8Array or { type: "mem", data }`);
   });
 }
 
 /**
+ * @param {string} kind What messages call the file.
  * @param {any} file
- * @param {((path: string, witness: Uint8Array) => Promise<void>) | undefined} write
- * @returns {(witness: Uint8Array) => unknown}
+ * @param {((path: string, content: Uint8Array) => Promise<void>) | undefined} write
+ * @returns {(content: Uint8Array) => unknown}
  */
-function writerOf(file, write) {
+function writerOf(kind, file, write) {
   const path = pathOf(file);
-  if (path !== undefined && write) return (witness) => write(path, witness);
-  if (file?.type === "mem") return (witness) => (file.data = new Uint8Array(witness));
-  if (file?.type === "bigMem") return (witness) => (file.data = pagesOf(witness).map((it) => new Uint8Array(it)));
-  throw new TypeError(`wtns: expected ${write ? "a path or " : ""}{ type: "mem" }`);
+  if (path !== undefined && write) return (content) => write(path, content);
+  if (file?.type === "mem") return (content) => (file.data = new Uint8Array(content));
+  if (file?.type === "bigMem") return (content) => (file.data = pagesOf(content).map((it) => new Uint8Array(it)));
+  throw wrongArgument(`${kind}: expected ${write ? "a path or " : ""}{ type: "mem" }`);
 }
 
 /**
@@ -73,4 +76,14 @@ function json(value) {
   }) ?? "null";
 }
 
-module.exports = { isA, json, pagesOf, partsOf, pathOf, writerOf };
+/**
+ * @param {Uint8Array} bytes Numbers of 32 bytes each, little-endian.
+ * @returns {bigint[]}
+ */
+function integersOf(bytes) {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  return Array.from({ length: bytes.length / 32 }, (_, n) =>
+    [24, 16, 8, 0].reduce((sum, offset) => (sum << 64n) | view.getBigUint64(32 * n + offset, true), 0n));
+}
+
+module.exports = { integersOf, isA, json, pagesOf, partsOf, pathOf, writerOf };

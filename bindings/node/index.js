@@ -2,26 +2,40 @@
 "use strict";
 
 const { createApi } = require("./api.js");
+const { commandsOf } = require("./commands.js");
+const { exportContract } = require("./contract.js");
 const { offerTerminate } = require("./curves.js");
+const { curves, refill } = require("./ffjavascript.js");
+const { forwardFunctions, forwardWitnesses } = require("./forward.js");
 const { nativeBackend } = require("./native.js");
 const { defaults } = require("./settings.js");
 const { loadAddon } = require("./system.js");
 
-/** @returns {import("./api.js").Backend} */
-function chooseBackend() {
+/** @returns {{ backend: import("./api.js").Backend, commands?: ReturnType<typeof commandsOf> }} */
+function chooseEngine() {
   try {
-    return nativeBackend(loadAddon());
+    const addon = loadAddon();
+    return { backend: nativeBackend(addon), commands: commandsOf(addon) };
   } catch (reason) {
-    return require("./wasm/node.js").fallback(/** @type {Error} */ (reason));
+    return { backend: require("./wasm/node.js").fallback(/** @type {Error} */ (reason)) };
   }
 }
 
-// Workers and test runners have a copy of the environment, which the addon cannot see.
-defaults.allowTestKeys = () => /^(1|true)$/i.test(process.env.ZKPNET_ALLOW_TEST_KEY ?? "");
+/** @type {(variable: string) => boolean} Workers and test runners have a copy of the environment, which the addon cannot see. */
+const isSet = (variable) => /^(1|true)$/i.test(process.env[variable] ?? "");
+defaults.allowTestKeys = () => isSet("ZKPNET_ALLOW_TEST_KEY");
+defaults.strictInputs = () => isSet("ZKPNET_STRICT_INPUTS");
 
-const api = createApi(chooseBackend(), offerTerminate);
+const { backend, commands } = chooseEngine();
+const api = createApi(forwardWitnesses(backend), refill);
+const { groth16, wtns, zKey, powersOfTau, r1cs, plonk, fflonk, loadCircuit, engine, configure } = api;
+
+for (const group of /** @type {const} */ (["wtns", "zKey", "powersOfTau", "r1cs"])) Object.assign(api[group], commands?.[group]);
+const exporters = { ownContract: commands?.ownContract, verificationKey: zKey.exportVerificationKey };
+/** @type {import("./api.js").Api["zKey"]["exportSolidityVerifier"]} */
+zKey.exportSolidityVerifier = (zkey, templates, ...options) => exportContract(exporters, zkey, templates, ...options);
+forwardFunctions(api);
 offerTerminate();
 
-const { groth16, wtns, zKey, powersOfTau, r1cs, plonk, fflonk, curves, loadCircuit, engine, configure } = api;
 // `import` finds the names only in this form.
 module.exports = { groth16, wtns, zKey, powersOfTau, r1cs, plonk, fflonk, curves, loadCircuit, engine, configure };

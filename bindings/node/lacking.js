@@ -1,19 +1,22 @@
-// The functions of snarkjs that this package lacks. Each throws an error that says so.
+// The functions of snarkjs that no engine has. Each throws an error that says so.
+// In Node.js, commands.js replaces most of those for Groth16, and forward.js passes on the rest.
 "use strict";
+
+const { failure } = require("./errors.js");
 
 /**
  * @param {string} group
  * @param {string} names
- * @returns {Record<string, () => never>}
+ * @returns {any}
  */
 function lacking(group, names) {
   return Object.fromEntries(names.split(/\s+/).map((name) => [name, () => {
-    throw new Error(`zkpnet-prover does not implement snarkjs' ${group}.${name}: use snarkjs itself for it`);
+    throw failure("ZKPNET_UNSUPPORTED", `zkpnet-prover does not implement snarkjs' ${group}.${name} here`);
   }]));
 }
 
 module.exports = {
-  wtns: lacking("wtns", "check debug exportJson"),
+  wtns: lacking("wtns", "check"),
   zKey: lacking("zKey", `beacon bellmanContribute contribute exportBellman exportJson exportSolidityVerifier
     importBellman newZKey verifyFromInit verifyFromR1cs`),
   powersOfTau: lacking("powersOfTau", `beacon challengeContribute contribute convert exportChallenge exportJson
@@ -21,5 +24,4 @@ module.exports = {
   r1cs: lacking("r1cs", "exportJson info print"),
   plonk: lacking("plonk", "exportSolidityCallData fullProve prove setup verify"),
   fflonk: lacking("fflonk", "exportSolidityCallData exportSolidityVerifier fullProve prove setup verify"),
-  curves: lacking("curves", "getCurveFromName getCurveFromQ getCurveFromR"),
 };

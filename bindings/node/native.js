@@ -4,29 +4,33 @@
 const fs = require("node:fs/promises");
 const { setImmediate } = require("node:timers/promises");
 const { checkAbort } = require("./calls.js");
+const { failure } = require("./errors.js");
 const { pagesOf, partsOf, pathOf } = require("./forms.js");
-const { allowsTestKeys } = require("./settings.js");
+const { printNotes } = require("./notes.js");
+const { allowsTestKeys, reducesInputs } = require("./settings.js");
 
 /**
  * @template T
- * @typedef {Promise<[value: T, error: string | null, log: string[]]>} Outcome
+ * @typedef {Promise<[value: T, error: [import("./index").ErrorCode, string] | null, log: string[], reduced: string[]]>} Outcome
  */
 
 /**
  * @typedef {import("./api.js").Backend} Backend
- * @typedef {{ append(piece: Uint8Array): void }} Bytes
+ * @typedef {{ append(piece: Uint8Array): void, free(): void }} Bytes
  * @typedef {string | Bytes} NativeFile
  * @typedef {Outcome<[proof: string, signals: string]>} Proved
- * @typedef {{ fullProve(json: string): Proved, prove(wtns: NativeFile): Proved, close(): Outcome<void> }} Circuit
+ * @typedef {{ fullProve(json: string, reduces: boolean): Proved, prove(wtns: NativeFile): Proved, close(): Outcome<void> }} Circuit
  */
 
 /**
  * @typedef {{
  *   Bytes: new (size: number) => Bytes,
+ *   Command: new (allowsTestKeys: boolean) => import("./runner.js").Command,
  *   proofsAtOnce(): number,
  *   createPrivate(path: string): Outcome<void>,
  *   load(wasm: NativeFile | null, zkey: NativeFile, allowsTestKeys: boolean): Outcome<Circuit>,
- *   calculate(wasm: NativeFile, json: string): Outcome<Uint8Array>,
+ *   calculate(wasm: NativeFile, json: string, reduces: boolean): Outcome<Uint8Array>,
+ *   witnessValues(wtns: NativeFile): Outcome<Uint8Array>,
  *   verify(key: string, signals: string, proof: string, allowsTestKeys: boolean): Outcome<string | null>,
  *   verificationKey(zkey: NativeFile, allowsTestKeys: boolean): Outcome<string>,
  *   calldata(proof: string, signals: string): Outcome<string>,
@@ -39,9 +43,9 @@ const { allowsTestKeys } = require("./settings.js");
  * @returns {Promise<T>}
  */
 async function valueOf(outcome) {
-  const [value, error, log] = await outcome;
-  for (const line of log) console.log(line);
-  if (error !== null) throw new Error(error);
+  const [value, error, log, reduced] = await outcome;
+  printNotes(log, reduced);
+  if (error !== null) throw failure(...error);
   return value;
 }
 
@@ -68,6 +72,26 @@ async function read(addon, kind, file) {
 }
 
 /**
+ * Makes a call with these files, and frees the copies that it has not taken.
+ *
+ * @template T
+ * @param {Addon} addon
+ * @param {Record<string, unknown>} files By their kinds.
+ * @param {(files: Record<string, NativeFile>) => Outcome<T>} call
+ * @returns {Promise<T>}
+ */
+async function withFiles(addon, files, call) {
+  /** @type {Record<string, NativeFile>} */
+  const native = {};
+  try {
+    for (const [kind, file] of Object.entries(files)) native[kind] = await read(addon, kind, file);
+    return await valueOf(call(native));
+  } finally {
+    for (const file of Object.values(native)) if (typeof file !== "string") file.free();
+  }
+}
+
+/**
  * @param {Addon} addon
  * @param {Circuit} circuit
  * @returns {import("./api.js").Loaded}
@@ -77,8 +101,9 @@ function loaded(addon, circuit) {
     async prove(job, call) {
       call.report("prove", 0, 1);
       checkAbort(call.signal);
-      const proved = "inputs" in job ? circuit.fullProve(job.inputs) : circuit.prove(await read(addon, "wtns", job.wtns));
-      const texts = await valueOf(proved);
+      const texts = "inputs" in job
+        ? await valueOf(circuit.fullProve(job.inputs, reducesInputs()))
+        : await withFiles(addon, job, ({ wtns }) => circuit.prove(wtns));
       call.report("prove", 1, 1);
       return texts;
     },
@@ -100,8 +125,7 @@ function nativeBackend(addon) {
   /** @type {Backend["load"]} */
   const load = async (files, call) => {
     call.report("load", 0, 1);
-    const wasm = "wasm" in files ? await read(addon, "wasm", files.wasm) : null;
-    const circuit = await valueOf(addon.load(wasm, await read(addon, "zkey", files.zkey), allowsTestKeys()));
+    const circuit = await withFiles(addon, files, ({ wasm, zkey }) => addon.load(wasm ?? null, zkey, allowsTestKeys()));
     call.report("load", 1, 1);
     return loaded(addon, circuit);
   };
@@ -113,9 +137,10 @@ function nativeBackend(addon) {
       const circuit = await load(files, call);
       return await circuit.prove(job, call).finally(circuit.close);
     },
-    calculate: async (wasm, inputs) => valueOf(addon.calculate(await read(addon, "wasm", wasm), inputs)),
+    calculate: (wasm, inputs) => withFiles(addon, { wasm }, (it) => addon.calculate(it.wasm, inputs, reducesInputs())),
+    witnessValues: (wtns) => withFiles(addon, { wtns }, (it) => addon.witnessValues(it.wtns)),
     verify: (key, signals, proof) => valueOf(addon.verify(key, signals, proof, allowsTestKeys())),
-    verificationKey: async (zkey) => valueOf(addon.verificationKey(await read(addon, "zkey", zkey), allowsTestKeys())),
+    verificationKey: (zkey) => withFiles(addon, { zkey }, (it) => addon.verificationKey(it.zkey, allowsTestKeys())),
     calldata: (proof, signals) => valueOf(addon.calldata(proof, signals)),
     async write(path, witness) {
       // Node.js ignores the mode there.
@@ -125,4 +150,4 @@ function nativeBackend(addon) {
   };
 }
 
-module.exports = { nativeBackend };
+module.exports = { nativeBackend, withFiles };

@@ -1,12 +1,14 @@
 // What `configure` sets.
 "use strict";
 
+const { wrongArgument } = require("./errors.js");
+
 /** More workers would gain little, and each has its own memory. */
 const WORKERS_MAX = 16;
 
 /** @type {import("./index").Settings} */
 const settings = {};
-const defaults = { allowTestKeys: () => false };
+const defaults = { allowTestKeys: () => false, strictInputs: () => false };
 
 /**
  * @param {import("./index").Settings} given
@@ -14,13 +16,13 @@ const defaults = { allowTestKeys: () => false };
  */
 function change(given) {
   for (const [name, value] of Object.entries(given)) {
-    if (!["allowTestKeys", "relaxedSimd", "workers"].includes(name)) {
-      throw new TypeError(`configure: expected allowTestKeys, relaxedSimd or workers, found ${name}`);
+    if (!["allowTestKeys", "relaxedSimd", "strictInputs", "workers"].includes(name)) {
+      throw wrongArgument(`configure: expected allowTestKeys, relaxedSimd, strictInputs or workers, found ${name}`);
     }
     const [fits, expected] = name === "workers"
       ? [Number.isInteger(value) && value >= 0 && value <= WORKERS_MAX, `a whole number from 0 to ${WORKERS_MAX}`]
       : [typeof value === "boolean", "true or false"];
-    if (!fits && value !== undefined) throw new TypeError(`configure: ${name} must be ${expected}`);
+    if (!fits && value !== undefined) throw wrongArgument(`configure: ${name} must be ${expected}`);
   }
   Object.assign(settings, given);
 }
@@ -30,4 +32,9 @@ function allowsTestKeys() {
   return settings.allowTestKeys ?? defaults.allowTestKeys();
 }
 
-module.exports = { WORKERS_MAX, allowsTestKeys, change, defaults, settings };
+/** @returns {boolean} */
+function reducesInputs() {
+  return !(settings.strictInputs ?? defaults.strictInputs());
+}
+
+module.exports = { WORKERS_MAX, allowsTestKeys, change, defaults, reducesInputs, settings };

@@ -36,6 +36,7 @@ impl LoadArgs {
             API_KEY_VARIABLE,
             CA_VARIABLE,
             zkpnet_prover::environment::ALLOW_TEST_KEY,
+            zkpnet_prover::environment::STRICT_INPUTS,
             zkpnet_prover::environment::KEY_CACHE_MIB,
             zkpnet_prover::environment::GENERATOR_CACHE,
             zkpnet_prover::environment::NO_CACHE,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use zkpnet_groth16::wiped::wipe_stack;
 use zkpnet_prover::calculator::KeylessCalculator;
-use zkpnet_prover::{Description, Log, Proof, TestKeys, Witness, WitnessError, binding};
+use zkpnet_prover::{Curve, Description, Log, Proof, TestKeys, Witness, binding};
 
 use crate::Error;
 use crate::content::Content;
@@ -39,6 +39,10 @@ impl Circuit {
         Ok(Self { library, key, generator })
     }
 
+    pub fn input_field(&self) -> Option<Curve> {
+        self.generator.as_ref()?.input_field()
+    }
+
     pub fn with_inputs(&self, json: &[u8], log: Log<'_>) -> Result<Job<'_>, Error> {
         let missing =
             || Error::other("inputs in JSON need a circuit that was loaded with its .wasm");
@@ -47,11 +51,7 @@ impl Circuit {
     }
 
     pub fn with_witness(&self, wtns: Content<'_>) -> Result<Job<'_>, Error> {
-        let mut file = wtns.open("wtns")?;
-        self.job(|| {
-            self.library.make_room(file.length)?;
-            Ok(Witness::read(file.reader()?).map_err(WitnessError::File)?)
-        })
+        self.job(|| self.library.read_witness(wtns))
     }
 
     fn job(&self, witness: impl FnOnce() -> Result<Witness, Error>) -> Result<Job<'_>, Error> {

@@ -6,7 +6,7 @@ use zkpnet_prover::binding::{self, LIMITS};
 use zkpnet_prover::calculator::KeylessCalculator;
 use zkpnet_prover::environment::{self, KEY_CACHE_MIB};
 use zkpnet_prover::witness::check_generator_size;
-use zkpnet_prover::{LoadError, Log, Source, TestKeys, VerifyingKey, Witness};
+use zkpnet_prover::{LoadError, Log, Source, TestKeys, VerifyingKey, Witness, WitnessError};
 
 use crate::Error;
 use crate::cache::Cache;
@@ -124,7 +124,7 @@ impl Library {
         })
     }
 
-    pub(crate) fn generator(&self, wasm: Content<'_>) -> Result<Arc<KeylessCalculator>, Error> {
+    pub fn generator(&self, wasm: Content<'_>) -> Result<Arc<KeylessCalculator>, Error> {
         let file = wasm.open("wasm")?;
         check_generator_size(file.length, LIMITS)?;
         self.generators.get(file, TestKeys::Refuse, |file| {
@@ -147,15 +147,20 @@ impl Library {
             .get(file, test_keys, |_| Ok(VerifyingKey::from_json_with(json, test_keys)?))
     }
 
+    pub fn read_witness(&self, wtns: Content<'_>) -> Result<Witness, Error> {
+        let mut file = wtns.open("wtns")?;
+        self.make_room(file.length)?;
+        Ok(Witness::read(file.reader()?).map_err(WitnessError::File)?)
+    }
+
     /// The `.wtns` file for inputs in JSON.
     pub fn witness_file(
         &self,
-        wasm: Content<'_>,
+        generator: &KeylessCalculator,
         json: &[u8],
         log: Log<'_>,
     ) -> Result<Vec<u8>, Error> {
-        let generator = self.generator(wasm)?;
         let _permit = self.semaphore.acquire();
-        binding::witness_file(&self.witness(&generator, json, log)?)
+        binding::witness_file(&self.witness(generator, json, log)?)
     }
 }

@@ -2,13 +2,15 @@
 //!
 //! Calls own all that they read. A buffer of JavaScript could be detached or freed while they run.
 
+pub mod commands;
+
 use std::io::ErrorKind::{AlreadyExists, NotFound};
 
 use napi::bindgen_prelude::{Either, Object, ToNapiValue, Uint8Array};
 use napi::{Env, Result};
 use napi_derive::napi;
 use zkpnet_embedded::{Content, Error, Job, Library};
-use zkpnet_prover::{Log, binding};
+use zkpnet_prover::binding;
 
 /// A copy of a file in memory. The call that gets it takes its content.
 #[napi]
@@ -26,6 +28,12 @@ impl Bytes {
     #[napi]
     pub fn append(&mut self, piece: &[u8]) {
         self.0.extend_from_slice(piece);
+    }
+
+    /// The garbage collector does not know how large the content is.
+    #[napi]
+    pub fn free(&mut self) {
+        self.0 = Vec::new();
     }
 }
 
@@ -53,9 +61,12 @@ pub struct Circuit(Option<zkpnet_embedded::Circuit>);
 #[napi]
 impl Circuit {
     #[napi]
-    pub fn full_prove<'e>(&self, env: &'e Env, json: String) -> Result<Object<'e>> {
-        let circuit = self.loaded()?;
-        promise(env, move |_, log| prove(circuit.with_inputs(json.as_bytes(), log)?))
+    pub fn full_prove<'e>(&self, env: &'e Env, json: String, reduces: bool) -> Result<Object<'e>> {
+        let (circuit, mut json) = (self.loaded()?, json.into_bytes());
+        promise(env, move |_, notes| {
+            notes.reduced = binding::reduce(&mut json, circuit.input_field().filter(|_| reduces));
+            prove(circuit.with_inputs(&json, Some(&mut |line| notes.log.push(line.into())))?)
+        })
     }
 
     #[napi]
@@ -108,10 +119,23 @@ pub fn calculate<'e>(
     env: &'e Env,
     wasm: Either<String, &mut Bytes>,
     json: String,
+    reduces: bool,
 ) -> Result<Object<'e>> {
-    let wasm = File::take(wasm);
-    promise(env, move |library, log| {
-        library.witness_file(wasm.content(), json.as_bytes(), log).map(Uint8Array::new)
+    let (wasm, mut json) = (File::take(wasm), json.into_bytes());
+    promise(env, move |library, notes| {
+        let generator = library.generator(wasm.content())?;
+        notes.reduced = binding::reduce(&mut json, generator.input_field().filter(|_| reduces));
+        let mut log = |line: &str| notes.log.push(line.into());
+        library.witness_file(&generator, &json, Some(&mut log)).map(Uint8Array::new)
+    })
+}
+
+/// Each value has 32 bytes, little-endian.
+#[napi]
+pub fn witness_values<'e>(env: &'e Env, wtns: Either<String, &mut Bytes>) -> Result<Object<'e>> {
+    let wtns = File::take(wtns);
+    promise(env, move |library, _| {
+        Ok(Uint8Array::new(library.read_witness(wtns.content())?.values().as_flattened().to_vec()))
     })
 }
 
@@ -163,20 +187,31 @@ fn thrown(reason: impl ToString) -> napi::Error {
     napi::Error::from_reason(reason.to_string())
 }
 
-/// Resolves to the value, the error's message, and the lines of circom's `log()`.
+/// What a call has to tell, even if it fails.
+#[derive(Default)]
+struct Notes {
+    /// The lines of circom's `log()`.
+    log: Vec<String>,
+    /// The names of the inputs that were reduced.
+    reduced: Vec<String>,
+}
+
+/// Resolves to the value, the error's code and message, and the notes.
 ///
 /// libuv's four threads are not used, because proofs would hold up the host's files and lookups.
 fn promise<T: ToNapiValue + Send + 'static>(
     env: &Env,
-    work: impl FnOnce(&'static Library, Log<'_>) -> std::result::Result<T, Error> + Send + 'static,
+    work: impl FnOnce(&'static Library, &mut Notes) -> std::result::Result<T, Error> + Send + 'static,
 ) -> Result<Object<'_>> {
     let (deferred, promise) = env.create_deferred()?;
-    let (send, lines) = std::sync::mpsc::channel();
-    let work = move |library| work(library, Some(&mut |line| drop(send.send(line.to_owned()))));
-    let started = Library::spawn(work, move |result| {
-        let (error, lines) =
-            (result.as_ref().err().map(Error::in_snarkjs_words), Vec::from_iter(lines));
-        deferred.resolve(move |_| Ok((result.ok(), error, lines)));
+    let work = move |library| {
+        let mut notes = Notes::default();
+        Ok((work(library, &mut notes), notes))
+    };
+    let started = Library::spawn(work, move |outcome| {
+        let (result, notes) = outcome.unwrap_or_else(|defect| (Err(defect), Notes::default()));
+        let error = result.as_ref().err().map(|it| (it.code().0, it.in_snarkjs_words()));
+        deferred.resolve(move |_| Ok((result.ok(), error, notes.log, notes.reduced)));
     });
     started.map(|()| promise).map_err(thrown)
 }

@@ -1,7 +1,7 @@
 // The backend that proves with WebAssembly, and the keys that it keeps loaded.
 "use strict";
 
-const { allowsTestKeys } = require("../settings.js");
+const { allowsTestKeys, reducesInputs } = require("../settings.js");
 const { areEqual } = require("./bytes.js");
 const { Key } = require("./key.js");
 const { readOutline } = require("./outline.js");
@@ -153,9 +153,13 @@ function wasmBackend(host) {
     prove: keys.prove,
     calculate: (wasm, inputs, call) => calculator.use((team) => team.during(call, async () => {
       await loadGenerator(team, host.sourceOf("wasm", wasm));
-      await team.run(LEAD, "compute_witness", { values: [inputs] });
+      await team.run(LEAD, "compute_witness", { numbers: [reducesInputs()], values: [inputs] });
       return (await team.run(LEAD, "take_witness_file"))[0];
     })),
+    async witnessValues(wtns, call) {
+      const values = [await readWhole(host.sourceOf("wtns", wtns), call.signal)];
+      return (await checker.use((team) => team.run(LEAD, "export_witness", { values })))[0];
+    },
     verify: (key, signals, proof) => ask("verify", key, signals, proof).then((it) => (it === "valid" ? null : it)),
     async verificationKey(zkey, call) {
       const reader = await host.sourceOf("zkey", zkey).open(call.signal, (done, total) => call.report("load", done, total));

@@ -1,6 +1,8 @@
 // The package in a browser. bindings/wasm/bundle.mjs bundles this file with all that it imports.
 import { createApi } from "../api.js";
+import { offerTerminate } from "../curves.js";
 import packed from "../dist/module.js";
+import { wrongArgument } from "../errors.js";
 import { isA, partsOf, pathOf } from "../forms.js";
 import { wasmBackend } from "./backend.js";
 import { Download } from "./download.js";
@@ -14,7 +16,7 @@ const absolute = (kind, address) => {
     return new Request(address).url;
   } catch {
     // The browser's message would repeat a password.
-    throw new TypeError(`${kind}: cannot use this URL: give an absolute one, without a user name or password`);
+    throw wrongArgument(`${kind}: cannot use this URL: give an absolute one, without a user name or password`);
   }
 };
 
@@ -69,6 +71,7 @@ const api = createApi(wasmBackend({
   startWorker,
   sourceOf,
 }));
+offerTerminate();
 
 export const { groth16, wtns, zKey, powersOfTau, r1cs, plonk, fflonk, curves, loadCircuit, engine, configure } = api;
 export default api;

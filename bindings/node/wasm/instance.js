@@ -16,12 +16,13 @@ const { deal } = require("./shares.js");
  * @typedef {object} Response
  * @property {any[]} results
  * @property {string[]} log
+ * @property {string[]} reduced The names of inputs.
  * @property {string} [error]
- * @property {boolean} [isTestKey]
+ * @property {any} [code]
  * @property {boolean} [isFatal] The call has ended midway, so the instance must not be used again.
  */
 
-const [RESULT, LOG, TEST_KEY, PANIC] = [0, 1, 3, 4];
+const [RESULT, LOG, CODE, PANIC, REDUCED] = [0, 1, 3, 4, 5];
 const OUT_OF_MEMORY = "out of memory: this device has too little of it left for the circuit";
 
 /**
@@ -62,7 +63,8 @@ async function instantiate(module, crypto) {
       else if (channel === RESULT) response.results.push(wantsText ? text() : bytes.slice());
       else if (channel === LOG) response.log.push(text());
       else if (channel === PANIC) throw new Error(`a panic at ${text()}`);
-      else Object.assign(response, { error: text(), isTestKey: channel === TEST_KEY });
+      else if (channel === REDUCED) response.reduced.push(text());
+      else response[channel === CODE ? "code" : "error"] = text();
     },
     fill_random: (address, length) => crypto.getRandomValues(view(address, length)),
     out_of_memory() {
@@ -79,7 +81,7 @@ async function instantiate(module, crypto) {
     try {
       const values = (request.values ?? []).map((it) => (typeof it === "string" ? new TextEncoder().encode(it) : it));
       // The texts can be secret, and must not stay here.
-      call = { request: { ...request, values }, values, response: { results: [], log: [] } };
+      call = { request: { ...request, values }, values, response: { results: [], log: [], reduced: [] } };
       if (!failure) {
         exports[request.name](...request.numbers ?? []);
         exports.wipe_stack();
@@ -88,7 +90,7 @@ async function instantiate(module, crypto) {
     } catch (error) {
       failure = explain(error);
     }
-    return { results: [], log: [], error: failure, isFatal: true };
+    return { results: [], log: [], reduced: [], error: failure, isFatal: true };
   };
 }
 

@@ -1,6 +1,7 @@
 // Leads a key's workers through a proof. crates/groth16-core/src/shard.rs explains the steps.
 "use strict";
 
+const { reducesInputs } = require("../settings.js");
 const { concat, discard } = require("./bytes.js");
 const { readWhole } = require("./sources.js");
 const { LEAD } = require("./team.js");
@@ -41,7 +42,7 @@ async function prepare(key, { wasm, inputs, wtns }, call) {
       await loadGenerator(team, wasm, key.begun);
       await team.run(LEAD, "check_generator").catch(key.suspect);
     }
-    if (inputs !== undefined) await team.run(LEAD, "compute_witness", { values: [inputs] });
+    if (inputs !== undefined) await team.run(LEAD, "compute_witness", { numbers: [reducesInputs()], values: [inputs] });
     if (wtns) {
       const [bytes] = await Promise.all([readWhole(wtns, team.life.signal), key.begun]);
       await team.run(LEAD, "read_witness", { values: [bytes] });

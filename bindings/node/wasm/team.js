@@ -1,6 +1,8 @@
 // Workers that start when they are needed, and end together. Only that returns their memory.
 "use strict";
 
+const { failure } = require("../errors.js");
+const { printNotes } = require("../notes.js");
 const { checkAbort, listening } = require("../calls.js");
 const { WORKERS_MAX, settings } = require("../settings.js");
 const { compileOnce } = require("./compile.js");
@@ -106,12 +108,13 @@ class Team {
    */
   async run(worker, name, details) {
     const thread = await this.thread(worker);
-    const { results, log, error, isTestKey, isFatal } = await thread({ name, ...details });
-    for (const line of log) console.log(line);
+    const { results, log, reduced, error, code = "ZKPNET_FAILED", isFatal } = await thread({ name, ...details });
+    printNotes(log, reduced);
     if (error === undefined) return results;
-    const failure = new Error(isTestKey ? `this key is only for tests, which need ${this.host.testKeyRemedy}: ${error}` : error);
-    if (isFatal) this.end(failure);
-    throw failure;
+    const remedy = code === "ZKPNET_TEST_KEY" ? `this key is only for tests, which need ${this.host.testKeyRemedy}: ` : "";
+    const reason = failure(code, remedy + error);
+    if (isFatal) this.end(reason);
+    throw reason;
   }
 
   /**

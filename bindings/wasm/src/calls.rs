@@ -35,10 +35,12 @@ struct State {
 
 fn call(work: impl FnOnce(&mut State) -> Result<(), Error>) {
     thread_local!(static STATE: RefCell<State> = RefCell::default());
-    match STATE.with_borrow_mut(work) {
-        Ok(()) => {}
-        Err(Error::TestKey(reason)) => host::send(Channel::TestKey, reason),
-        Err(error) => host::send(Channel::Error, error.in_snarkjs_words()),
+    let Err(error) = STATE.with_borrow_mut(work) else { return };
+    host::send(Channel::Code, error.code().0);
+    match error {
+        // The remedy depends on the host.
+        Error::TestKey(reason) => host::send(Channel::Error, reason),
+        _ => host::send(Channel::Error, error.in_snarkjs_words()),
     }
 }
 
@@ -52,6 +54,10 @@ fn of_key(error: groth16::LoadError) -> Error {
 
 fn key_file() -> Result<Zkey<Sparse>, LoadError> {
     Zkey::open(Sparse::decode(&host::bytes())).map_err(|it| LoadError::from_format("zkey", &it))
+}
+
+fn witness_file() -> Result<Witness, WitnessError> {
+    Witness::read(Cursor::new(&*host::secret())).map_err(WitnessError::File)
 }
 
 /// Comes first. No kernel is trusted until `choose_kernel` has tested it.
@@ -136,20 +142,30 @@ extern "C" fn check_generator() {
 
 /// Takes inputs in JSON, and keeps their witness.
 #[unsafe(no_mangle)]
-extern "C" fn compute_witness() {
+extern "C" fn compute_witness(reduces: bool) {
     call(|state| {
         let (_, generator) = ready(state.generator.as_ref())?;
+        let mut json = zeroize::Zeroizing::new(host::bytes());
+        for name in binding::reduce(&mut json, generator.input_field().filter(|_| reduces)) {
+            host::send(Channel::Reduced, name);
+        }
         let mut log = |line: &str| host::send(Channel::Log, line);
-        state.witness = Some(generator.witness(&host::secret(), Some(&mut log))?);
+        state.witness = Some(generator.witness(&json, Some(&mut log))?);
         Ok(())
     });
+}
+
+/// Takes a `.wtns` file, and gives its values.
+#[unsafe(no_mangle)]
+extern "C" fn export_witness() {
+    call(|_| Ok(witness_file().map(|it| respond(it.values().as_flattened()))?));
 }
 
 /// Takes a `.wtns` file, and keeps its witness.
 #[unsafe(no_mangle)]
 extern "C" fn read_witness() {
     call(|state| {
-        let witness = Witness::read(Cursor::new(&*host::secret())).map_err(WitnessError::File)?;
+        let witness = witness_file()?;
         let header = ready(state.header.as_ref())?;
         binding::check_witness(&witness, header.curve, header.wires)?;
         state.witness = Some(witness);

@@ -23,10 +23,12 @@ pub(crate) enum Channel {
     Log,
     /// The call has failed, and the instance stays usable.
     Error,
-    /// As `Error`, with the reason why a key is only for tests. The remedy depends on the host.
-    TestKey,
+    /// The code of that error.
+    Code,
     /// The place of a panic, which a trap follows.
     Panic,
+    /// The name of an input that was reduced.
+    Reduced,
 }
 
 pub(crate) fn send(channel: Channel, bytes: impl AsRef<[u8]>) {

@@ -20,6 +20,7 @@ mod prepared;
 mod ptau;
 mod ptau_record;
 mod r1cs;
+mod reduction;
 mod sections;
 mod summary;
 mod symbols;
@@ -40,6 +41,8 @@ pub use self::prepared::{Preparation, PreparedPart};
 pub use self::ptau::{POWER_MAX, Powers, PowersList, Ptau, PtauWriter};
 pub use self::ptau_record::PowersContribution;
 pub use self::r1cs::{Matrix, R1cs, R1csFile, R1csHeader, Term};
+#[doc(hidden)]
+pub use self::reduction::reduce_inputs;
 pub use self::sections::{AnyFile, FormatError, Section, Sections, Writer};
 pub use self::symbols::{Schema, Shape, Signal, Symbols};
 pub use self::table::{InputSlot, InputTable};

@@ -38,8 +38,38 @@ pub(crate) fn read(json: &str, curve: Curve, number: &mut [u8; 32]) -> Result<()
     Ok(())
 }
 
+/// As [`read`], for an integer that is too large. Returns false for any other value.
+pub(crate) fn read_remainder(json: &str, curve: Curve, number: &mut [u8; 32]) -> bool {
+    let Err(Wrong::TooLarge) = read(json, curve, number) else { return false };
+    let unquoted = json.starts_with('"').then(|| unquote(json));
+    let Ok((digits, base, is_negative)) = split(unquoted.as_ref().map_or(json, |it| it)) else {
+        return false;
+    };
+    number.fill(0);
+    for digit in digits.iter().filter_map(|digit| char::from(*digit).to_digit(base)) {
+        let mut excess = multiply_add(number, base.into(), digit.into());
+        while excess > 0 || !curve.is_scalar(number) {
+            let mut borrow = false;
+            for (byte, modulus) in number.iter_mut().zip(curve.scalar_modulus()) {
+                (*byte, borrow) = byte.borrowing_sub(*modulus, borrow);
+            }
+            excess -= u64::from(borrow);
+        }
+    }
+    if is_negative {
+        negate(number, curve);
+    }
+    true
+}
+
 /// Reads the magnitude, and returns whether the number is negative.
 fn read_text(text: &str, number: &mut [u8; 32]) -> Result<bool, Wrong> {
+    let (digits, base, is_negative) = split(text)?;
+    append(number, digits, base).map(|()| is_negative)
+}
+
+/// The digits of an integer, their base, and whether it is negative.
+fn split(text: &str) -> Result<(&[u8], u32, bool), Wrong> {
     let text = text.trim_matches(|letter: char| letter.is_whitespace() || letter == '\u{feff}');
     let (digits, base) = match text.as_bytes() {
         [b'0', b'x' | b'X', digits @ ..] => (digits, 16),
@@ -50,10 +80,10 @@ fn read_text(text: &str, number: &mut [u8; 32]) -> Result<bool, Wrong> {
     if digits.is_empty() || !digits.iter().all(|digit| char::from(*digit).is_digit(base)) {
         return Err(Wrong::NotAnInteger);
     }
-    append(number, digits, base).map(|()| text.starts_with('-'))
+    Ok((digits, base, text.starts_with('-')))
 }
 
-/// The same for a value without quotes. Integers are exact, whatever their size.
+/// As [`read_text`], for a value without quotes. Integers are exact, whatever their size.
 fn read_bare(json: &str, number: &mut [u8; 32]) -> Result<bool, Wrong> {
     let magnitude = json.strip_prefix('-').unwrap_or(json);
     if !magnitude.starts_with(|letter: char| letter.is_ascii_digit()) {
@@ -98,17 +128,22 @@ fn append(number: &mut [u8; 32], digits: &[u8], base: u32) -> Result<(), Wrong> 
     for digits in digits.chunks(12) {
         let factor = u64::from(base).pow(digits.len() as u32);
         let digits = digits.iter().filter_map(|digit| char::from(*digit).to_digit(base));
-        let mut carry = digits.fold(0, |sum, digit| sum * u64::from(base) + u64::from(digit));
-        for byte in number.iter_mut() {
-            carry += u64::from(*byte) * factor;
-            *byte = carry as u8;
-            carry >>= 8;
-        }
-        if carry != 0 {
+        let value = digits.fold(0, |sum, digit| sum * u64::from(base) + u64::from(digit));
+        if multiply_add(number, factor, value) != 0 {
             return Err(Wrong::TooLarge);
         }
     }
     Ok(())
+}
+
+/// Returns the part of the result above 256 bits.
+fn multiply_add(number: &mut [u8; 32], factor: u64, mut carry: u64) -> u64 {
+    for byte in number {
+        carry += u64::from(*byte) * factor;
+        *byte = carry as u8;
+        carry >>= 8;
+    }
+    carry
 }
 
 fn negate(number: &mut [u8; 32], curve: Curve) {

@@ -4,8 +4,8 @@
 //! code has the verdict, and a closed pipe must not turn "invalid" into success.
 
 use super::progress::with_progress;
-use crate::print_line;
 use crate::waiting::Waiting;
+use crate::{host, is_snarkjs, print_line};
 use std::io::{self, Write as _};
 use std::time::{Duration, Instant};
 use zkpnet_groth16::{KeygenProgress, Stop};
@@ -18,11 +18,16 @@ pub(super) fn say(level: &str, text: &str) {
 
 /// As [`say`], for lines that are the result of a command.
 pub(super) fn try_to_say(level: &str, text: &str) -> io::Result<()> {
-    print_line(&format!("{:7} zkpnet: {text}", format!("[{level}]")))
+    if host::takes_line(level, text) {
+        return Ok(());
+    }
+    let name = if is_snarkjs() { "snarkJS" } else { "zkpnet" };
+    print_line(&format!("{:7} {name}: {text}", format!("[{level}]")))
 }
 
 /// Prints a hash in snarkjs' form, so that participants can compare the output of both programs.
 pub(super) fn say_hash(title: &str, hash: &[u8; 64]) {
+    host::with(|host| host.hashes.push(*hash));
     let line = |bytes: &[u8]| bytes.chunks(4).map(hex::encode).collect::<Vec<_>>().join(" ");
     let lines: Vec<String> = hash.chunks(16).map(line).collect();
     say("INFO", &format!("{title}:\n\t\t{}", lines.join("\n\t\t")));
@@ -40,6 +45,9 @@ impl Console {
 
     /// Runs a step, and names it on a terminal meanwhile. `work` gets the circuit's `log()`.
     pub(super) fn step<T>(&self, name: &str, work: impl FnOnce(Log<'_>) -> T) -> T {
+        if host::exists() {
+            return work(None);
+        }
         let (began, waiting) = (Instant::now(), Waiting::new(name));
         let is_shown = waiting.is_shown();
         let result = work(Some(&mut |line: &str| log(line, is_shown)));
@@ -54,6 +62,9 @@ impl Console {
         name: &str,
         work: impl FnOnce(&KeygenProgress, &Stop) -> T,
     ) -> T {
+        if let Some(stop) = host::with(|host| host.stop.clone()) {
+            return work(&KeygenProgress::default(), &stop);
+        }
         let began = Instant::now();
         let result = with_progress(name, |progress| work(progress, &Stop::new()));
         self.took(name, began.elapsed());

@@ -1,7 +1,7 @@
 //! `zkpnet groth16`: makes and checks proofs.
 
 use super::console::{Console, say};
-use super::wtns::read_witness;
+use super::wtns::{read_witness, reduce};
 use super::zkey::verifier_of;
 use super::{FullProveArgs, LIMITS, ProofFiles, ProveArgs, VerifyArgs};
 use crate::output_file::{Readers, check_places, write_files};
@@ -32,8 +32,9 @@ impl ProofFiles {
 
 pub(super) fn full_prove(args: &FullProveArgs, console: &Console) -> anyhow::Result<Verdict> {
     args.out.check(&[&args.input, &args.wasm, &args.zkey])?;
-    let inputs = read_inputs(&args.input, u64::MAX)?;
+    let mut inputs = read_inputs(&args.input, u64::MAX)?;
     let prover = load(Some(&args.wasm), &args.zkey, args.test_keys, console)?;
+    reduce(&mut inputs, prover.calculator().input_field());
     let proved = run(&prover, &inputs, console);
     args.out.write_for_snarkjs(&proved.with_context(|| no_proof_for(&args.input))?)
 }

@@ -10,10 +10,13 @@ mod console;
 mod contents;
 mod files;
 mod groth16;
+mod host;
 mod instructions;
 pub mod output_file;
 mod prepare;
 pub mod print;
+#[doc(hidden)]
+pub mod program;
 mod progress;
 mod rapidsnark;
 mod spelling;
@@ -35,6 +38,7 @@ pub use spelling::canonical;
 use console::Console;
 use print::{in_words, print_error, print_line, print_warning, printable};
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 use test_keys::TestKeyOption;
 use zkpnet_witness::Limits;
@@ -54,6 +58,13 @@ const LIMITS: Limits = Limits {
     memory: usize::MAX,
     wires: 1 << 28,
 };
+
+static IS_SNARKJS: AtomicBool = AtomicBool::new(false);
+
+/// Whether the user knows these commands by snarkjs' name.
+fn is_snarkjs() -> bool {
+    IS_SNARKJS.load(Relaxed) || host::exists()
+}
 
 /// The result of a command that ran, and its exit code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -278,7 +289,7 @@ struct ContractArgs {
     #[arg(default_value = "verifier.sol")]
     contract: PathBuf,
     /// With `snarkjs`, the only function is verifyProof(a, b, c, signals)
-    #[arg(long, value_enum, default_value_t = Interface::Full)]
+    #[arg(long, value_enum, default_value = if is_snarkjs() { "snarkjs" } else { "full" })]
     interface: Interface,
     #[command(flatten)]
     test_keys: TestKeyOption,
@@ -332,52 +343,82 @@ enum R1csCommand {
 }
 
 pub fn run_powers(args: &PowersArgs) -> Verdict {
-    verdict(ceremony::powers::run(&args.command, &Console::new(args.verbosity.verbose)))
+    verdict(args.run())
+}
+
+impl PowersArgs {
+    fn run(&self) -> anyhow::Result<Verdict> {
+        ceremony::powers::run(&self.command, &Console::new(self.verbosity.verbose))
+    }
 }
 
 pub fn run_r1cs(args: &R1csArgs) -> Verdict {
-    verdict(match &args.command {
-        R1csCommand::Info(args) => ceremony::keys::info(args),
-        R1csCommand::Print(args) => contents::constraints::print(args),
-        R1csCommand::Export(export) => export.run(),
-    })
+    verdict(args.run())
+}
+
+impl R1csArgs {
+    fn run(&self) -> anyhow::Result<Verdict> {
+        match &self.command {
+            R1csCommand::Info(args) => ceremony::keys::info(args),
+            R1csCommand::Print(args) => contents::constraints::print(args),
+            R1csCommand::Export(export) => export.run(),
+        }
+    }
 }
 
 pub fn run_groth16(args: &Groth16Args) -> Verdict {
-    let console = Console::new(args.verbosity.verbose);
-    verdict(match &args.command {
-        Groth16Command::Fullprove(args) => groth16::full_prove(args, &console),
-        Groth16Command::Prove(args) => groth16::prove(args, &console),
-        Groth16Command::Verify(args) => groth16::verify(args, &console),
-        Groth16Command::Setup(args) => ceremony::keys::setup(args, &console),
-    })
+    verdict(args.run())
+}
+
+impl Groth16Args {
+    fn run(&self) -> anyhow::Result<Verdict> {
+        let console = Console::new(self.verbosity.verbose);
+        match &self.command {
+            Groth16Command::Fullprove(args) => groth16::full_prove(args, &console),
+            Groth16Command::Prove(args) => groth16::prove(args, &console),
+            Groth16Command::Verify(args) => groth16::verify(args, &console),
+            Groth16Command::Setup(args) => ceremony::keys::setup(args, &console),
+        }
+    }
 }
 
 pub fn run_wtns(args: &WtnsArgs) -> Verdict {
-    let console = Console::new(args.verbosity.verbose);
-    verdict(match &args.command {
-        WtnsCommand::Calculate(files) | WtnsCommand::Debug { files, .. } => {
-            wtns::calculate(files, &console)
+    verdict(args.run())
+}
+
+impl WtnsArgs {
+    fn run(&self) -> anyhow::Result<Verdict> {
+        let console = Console::new(self.verbosity.verbose);
+        match &self.command {
+            WtnsCommand::Calculate(files) | WtnsCommand::Debug { files, .. } => {
+                wtns::calculate(files, &console)
+            }
+            WtnsCommand::Export(export) => export.run(),
+            WtnsCommand::Check(args) => wtns::check(args, &console),
         }
-        WtnsCommand::Export(export) => export.run(),
-        WtnsCommand::Check(args) => wtns::check(args, &console),
-    })
+    }
 }
 
 pub fn run_zkey(args: &ZkeyArgs) -> Verdict {
-    let console = Console::new(args.verbosity.verbose);
-    verdict(match &args.command {
-        ZkeyCommand::Contribute(args) => ceremony::keys::contribute(args, &console),
-        ZkeyCommand::Beacon(args) => ceremony::keys::beacon(args, &console),
-        ZkeyCommand::Verify(args) => ceremony::keys::verify(args, &console),
-        ZkeyCommand::Export(command) => match command {
-            ExportCommand::Verificationkey(args) => zkey::export_key(args, &console),
-            ExportCommand::Solidityverifier(args) => zkey::export_contract(args, &console),
-            ExportCommand::Soliditycalldata(args) => zkey::print_calldata(args),
-            ExportCommand::Json(export) => export.run(),
-        },
-        ZkeyCommand::Prepare(args) => prepare::prepare_key(args, &console),
-    })
+    verdict(args.run())
+}
+
+impl ZkeyArgs {
+    fn run(&self) -> anyhow::Result<Verdict> {
+        let console = Console::new(self.verbosity.verbose);
+        match &self.command {
+            ZkeyCommand::Contribute(args) => ceremony::keys::contribute(args, &console),
+            ZkeyCommand::Beacon(args) => ceremony::keys::beacon(args, &console),
+            ZkeyCommand::Verify(args) => ceremony::keys::verify(args, &console),
+            ZkeyCommand::Export(command) => match command {
+                ExportCommand::Verificationkey(args) => zkey::export_key(args, &console),
+                ExportCommand::Solidityverifier(args) => zkey::export_contract(args, &console),
+                ExportCommand::Soliditycalldata(args) => zkey::print_calldata(args),
+                ExportCommand::Json(export) => export.run(),
+            },
+            ZkeyCommand::Prepare(args) => prepare::prepare_key(args, &console),
+        }
+    }
 }
 
 /// A command line for hints and examples. It names the program that the user has.
@@ -385,13 +426,15 @@ fn line(arguments: &str) -> String {
     const SMALL: &str = env!("CARGO_PKG_NAME");
     let path = std::env::current_exe().unwrap_or_default();
     let is_small = path.file_stem().is_some_and(|name| name == SMALL);
-    format!("{} {arguments}", if is_small { SMALL } else { "zkpnet" })
+    let own = if is_small { SMALL } else { "zkpnet" };
+    format!("{} {arguments}", if is_snarkjs() { "snarkjs" } else { own })
 }
 
 /// snarkjs has one exit code for all failures.
 fn verdict(result: anyhow::Result<Verdict>) -> Verdict {
     result.unwrap_or_else(|error| {
-        print_error(&in_words(&error));
+        // The hints of other crates name the full program.
+        print_error(&in_words(&error).replace("`zkpnet ", &format!("`{}", line(""))));
         Verdict::No
     })
 }

@@ -2,11 +2,13 @@
 //! a part of it. A command checks the places before its work, so that wrong arguments destroy
 //! nothing.
 
+use crate::host;
 use crate::system::unnamed;
 use anyhow::{Context as _, bail, ensure};
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufWriter, Read as _, Write};
 use std::path::{Path, PathBuf, is_separator};
+use zkpnet_groth16::circom::steps::Output;
 use zkpnet_system::{FileId, create_private, names_a_stream};
 
 /// Who may read a new file.
@@ -94,6 +96,11 @@ fn check_folder(path: &Path) -> anyhow::Result<()> {
 
 /// Writes files that belong together. None is replaced until all are on the disk.
 pub(super) fn write_files(files: &[(&Path, &[u8])], readers: Readers) -> anyhow::Result<()> {
+    if let [(path, content)] = files
+        && host::is_output(path)
+    {
+        return host::write(|file| Ok(file.write_all(content)?));
+    }
     let failed = |path: &Path| format!("cannot write {}", path.display());
     let mut drafts = Vec::new();
     for (path, content) in files {
@@ -119,6 +126,9 @@ pub(super) fn write_text(
     readers: Readers,
     write: impl FnOnce(&mut dyn Write) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
+    if host::is_output(path) {
+        return host::write(|file| write(file));
+    }
     let fill = |file: &File| {
         let mut buffered = BufWriter::new(file);
         write(&mut buffered)?;
@@ -141,6 +151,9 @@ pub(super) fn check_place_for_large_file(
     magic: &[u8; 4],
     kind: &str,
 ) -> anyhow::Result<()> {
+    if host::is_output(path) {
+        return Ok(());
+    }
     check_folder(path)?;
     let is_file = !is_stream(path) && path != Path::new("-");
     ensure!(is_file, "cannot write {}: it is no regular file", path.display());
@@ -162,8 +175,11 @@ pub(super) fn check_place_for_large_file(
 /// not every file system can replace an open file.
 pub(super) fn write_large_file<T>(
     path: &Path,
-    write: impl FnOnce(&mut File) -> anyhow::Result<T>,
+    write: impl FnOnce(&mut dyn Output) -> anyhow::Result<T>,
 ) -> anyhow::Result<T> {
+    if host::is_output(path) {
+        return host::write(|file| write(file));
+    }
     let failed = || format!("cannot write {}", path.display());
     let mut draft = Draft::new(path, Readers::Anyone).with_context(failed)?;
     let made = write(&mut draft.file)?;

@@ -80,7 +80,7 @@ pub fn canonical(line: &[OsString]) -> Option<Vec<OsString>> {
 }
 
 /// The error is the name of a command that we lack.
-fn translate(
+pub(crate) fn translate(
     line: &[OsString],
     warn: &mut dyn FnMut(&str),
 ) -> Option<Result<Vec<OsString>, &'static str>> {

@@ -1,9 +1,10 @@
 //! Keys with which anyone can forge proofs. Commands refuse them, unless the user allows them.
 
 use super::print_warning;
-use anyhow::anyhow;
+use crate::host::{self, Coded};
 use std::fmt::Display;
 use zkpnet_groth16::circom::{LoadError, TestKeys, Verifier};
+use zkpnet_prover::binding::{self, Code};
 use zkpnet_prover::environment::{self, ALLOW_TEST_KEY};
 use zkpnet_prover::{VerifyError, VerifyingKey};
 
@@ -18,7 +19,8 @@ pub struct TestKeyOption {
 
 impl TestKeyOption {
     pub(super) fn choice(self) -> TestKeys {
-        if self.allow_test_key { TestKeys::Allow } else { environment::test_keys() }
+        let own = || self.allow_test_key || environment::is_set(ALLOW_TEST_KEY);
+        binding::test_keys(host::with(|host| host.allows_test_keys).unwrap_or_else(own))
     }
 
     /// Loads a verifying key. Warns if it is a test key that the user has allowed.
@@ -56,8 +58,9 @@ impl TestKeyOption {
 
 /// The error for a test key that the user has not allowed.
 pub(super) fn refusal(reason: &dyn Display) -> anyhow::Error {
-    anyhow!(
-        "{reason}. To use it in tests, set {ALLOW_TEST_KEY}=1, or give {}",
-        crate::line("--allow-test-key")
-    )
+    let mut text = format!("{reason}. To use it in tests, set {ALLOW_TEST_KEY}=1");
+    if !host::exists() {
+        text += &format!(", or give {}", crate::line("--allow-test-key"));
+    }
+    Coded(Code::TEST_KEY, text).into()
 }

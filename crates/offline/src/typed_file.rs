@@ -7,7 +7,6 @@
 use anyhow::{Context as _, anyhow, ensure};
 use serde_json::Value;
 use serde_json::value::RawValue;
-use std::fs::File;
 use std::io::{self, Read as _};
 use std::path::Path;
 use zeroize::Zeroizing;
@@ -25,9 +24,9 @@ pub fn read_bytes(file: &Path, bytes_max: u64) -> anyhow::Result<Zeroizing<Vec<u
     let read = if file == Path::new("-") {
         io::stdin().lock().take(limit).read_to_end(&mut bytes)
     } else {
-        File::open(file).and_then(|open| {
+        crate::host::input(file).open().and_then(|open| {
             // A witness is large, and a buffer that grows is copied and wiped again and again.
-            bytes.try_reserve_exact(open.metadata()?.len().min(limit) as usize)?;
+            bytes.try_reserve_exact(open.length.min(limit) as usize)?;
             open.take(limit).read_to_end(&mut bytes)
         })
     };

@@ -3,7 +3,7 @@
 use std::io::{Cursor, Read, Seek};
 use std::time::Duration;
 
-use zkpnet_circom::{Curve, Witness, Zkey};
+use zkpnet_circom::{Curve, Witness, Zkey, reduce_inputs};
 use zkpnet_export::snarkjs;
 use zkpnet_groth16_core::{TestKeys, Verifier};
 use zkpnet_witness::Limits;
@@ -29,6 +29,11 @@ pub const fn test_keys(are_allowed: bool) -> TestKeys {
     if are_allowed { TestKeys::Allow } else { TestKeys::Refuse }
 }
 
+/// Reduces inputs in JSON as snarkjs does, if there is a field. Returns the names of those changed.
+pub fn reduce(inputs: &mut Vec<u8>, field: Option<Curve>) -> Vec<String> {
+    field.into_iter().flat_map(|curve| reduce_inputs(inputs, curve)).collect()
+}
+
 /// Compares a witness with the curve and the number of wires of a key.
 pub fn check_witness(witness: &Witness, curve: Curve, wires: u32) -> Result<(), Error> {
     let (given, expected, own) = (witness.values().len(), wires as usize, witness.curve());
@@ -36,7 +41,8 @@ pub fn check_witness(witness: &Witness, curve: Curve, wires: u32) -> Result<(), 
         return Err(Error::WitnessLength { given, expected });
     }
     if own != curve {
-        return Err(Error::Other(format!("the witness is for {own}, and the key for {curve}")));
+        let reason = format!("the witness is for {own}, and the key for {curve}");
+        return Err(Error::Coded(Code::INVALID_WITNESS, reason));
     }
     Ok(())
 }
@@ -60,8 +66,42 @@ pub fn verification_key_json(
 
 /// The arguments of a verifier contract, from the contents of `proof.json` and `public.json`.
 pub fn calldata(proof: &str, public: &str) -> Result<String, Error> {
-    let proof = snarkjs::read_proof(proof.as_bytes()).map_err(Error::other)?;
+    let proof = snarkjs::read_proof(proof.as_bytes()).map_err(VerifyError::Json)?;
     Ok(snarkjs::solidity_calldata(&proof, &read_signals(public, proof.curve)?))
+}
+
+/// Whether an error is about a file that snarkjs can use, and we cannot. The released types of
+/// errors are exhaustive, so only the words tell. `bindings/tests/forward.mjs` tests each of them.
+pub fn is_only_for_snarkjs(message: &str) -> bool {
+    let signs = [
+        "comes from circom 0.5",
+        "its field is neither",
+        "is for another curve than bn254",
+        "has custom gates",
+        "zkpnet proves only Groth16",
+        "protocol is not groth16",
+    ];
+    signs.iter().any(|sign| message.contains(sign))
+}
+
+/// The `code` of an error in JavaScript.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Code(pub &'static str);
+
+impl Code {
+    pub const INVALID_ARGUMENT: Self = Self("ZKPNET_INVALID_ARGUMENT");
+    pub const INVALID_INPUT: Self = Self("ZKPNET_INVALID_INPUT");
+    pub const ASSERT_FAILED: Self = Self("ZKPNET_ASSERT_FAILED");
+    pub const INVALID_WITNESS: Self = Self("ZKPNET_INVALID_WITNESS");
+    pub const INVALID_FILE: Self = Self("ZKPNET_INVALID_FILE");
+    pub const TEST_KEY: Self = Self("ZKPNET_TEST_KEY");
+    pub const UNSUPPORTED: Self = Self("ZKPNET_UNSUPPORTED");
+    pub const FAILED: Self = Self("ZKPNET_FAILED");
+
+    fn of_file(reason: &str) -> Self {
+        if is_only_for_snarkjs(reason) { Self::UNSUPPORTED } else { Self::INVALID_FILE }
+    }
 }
 
 /// No message contains an input or another value of the witness.
@@ -85,6 +125,8 @@ pub enum Error {
          call after fork(), or start the child with exec()"
     )]
     Forked,
+    #[error("{1}")]
+    Coded(Code, String),
     #[error("{0}")]
     Other(String),
 }
@@ -92,6 +134,22 @@ pub enum Error {
 impl Error {
     pub fn other(reason: impl ToString) -> Self {
         Self::Other(reason.to_string())
+    }
+
+    pub fn code(&self) -> Code {
+        match self {
+            Self::Coded(code, _) => *code,
+            Self::TestKey(_) => Code::TEST_KEY,
+            Self::WitnessLength { .. } => Code::INVALID_WITNESS,
+            Self::Prove(error) if error.assertion().is_some() => Code::ASSERT_FAILED,
+            Self::Prove(ProveError::Witness(error)) => match error {
+                WitnessError::File(error) => Code::of_file(&error.to_string()),
+                WitnessError::OtherCircuit | WitnessError::Unsatisfied(_) => Code::INVALID_WITNESS,
+                _ if error.is_of_inputs() => Code::INVALID_INPUT,
+                _ => Code::FAILED,
+            },
+            _ => Code::FAILED,
+        }
     }
 
     /// Users' tests look for snarkjs' words about a failed assertion.
@@ -110,13 +168,21 @@ impl Error {
 
 impl From<LoadError> for Error {
     fn from(error: LoadError) -> Self {
-        if error.is_forgeable() { Self::TestKey(error.reason) } else { Self::other(error) }
+        match error {
+            _ if error.is_forgeable() => Self::TestKey(error.reason),
+            _ if error.is_of_system() => Self::other(error),
+            _ => Self::Coded(Code::of_file(&error.reason), error.to_string()),
+        }
     }
 }
 
 impl From<VerifyError> for Error {
     fn from(error: VerifyError) -> Self {
-        if error.is_forgeable() { Self::TestKey(error.to_string()) } else { Self::other(error) }
+        if error.is_forgeable() {
+            Self::TestKey(error.to_string())
+        } else {
+            Self::Coded(Code::INVALID_ARGUMENT, error.to_string())
+        }
     }
 }
 
@@ -124,9 +190,11 @@ impl From<ProveError> for Error {
     fn from(error: ProveError) -> Self {
         match error {
             // The prover's own message asks for an `.r1cs`, which no binding takes.
-            ProveError::FalseProof => Self::other(
+            ProveError::FalseProof => Self::Coded(
+                Code::INVALID_WITNESS,
                 "no valid proof: either the witness does not satisfy the circuit, or the key is \
-                 stale or damaged",
+                 stale or damaged"
+                    .into(),
             ),
             other => Self::Prove(other),
         }

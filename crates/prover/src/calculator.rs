@@ -1,7 +1,7 @@
 //! A witness generator without a key.
 
-use zkpnet_circom::{Witness, ZkeyHeader};
-use zkpnet_witness::Limits;
+use zkpnet_circom::{Curve, Witness, ZkeyHeader};
+use zkpnet_witness::{Generator, Limits};
 
 use crate::circuit::Circuit;
 use crate::description::{Given, WitnessError};
@@ -30,6 +30,11 @@ impl KeylessCalculator {
     /// The module's size, as long as [`Self::witness`] may have to compile it.
     pub fn uncompiled_bytes(&self) -> Option<u64> {
         self.0.circom()?.uncompiled_bytes()
+    }
+
+    /// See [`WitnessCalculator::input_field`].
+    pub fn input_field(&self) -> Option<Curve> {
+        self.0.circom().map(Generator::curve)
     }
 
     pub fn witness(&self, json: &[u8], log: Log<'_>) -> Result<Witness, WitnessError> {

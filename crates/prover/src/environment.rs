@@ -8,6 +8,8 @@ use zkpnet_witness::CodeCache;
 
 /// Admits keys with which anyone can forge proofs.
 pub const ALLOW_TEST_KEY: &str = "ZKPNET_ALLOW_TEST_KEY";
+/// Makes the commands refuse an input that snarkjs would reduce.
+pub const STRICT_INPUTS: &str = "ZKPNET_STRICT_INPUTS";
 /// Bounds the keys that a binding keeps loaded.
 pub const KEY_CACHE_MIB: &str = "ZKPNET_KEY_CACHE_MIB";
 /// Lets a library use the commands' cache of compiled generators.

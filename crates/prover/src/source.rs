@@ -27,7 +27,8 @@ impl Source {
         Self(Place::Memory(Bytes(Arc::new(content))))
     }
 
-    pub(crate) fn open(self) -> io::Result<Reader> {
+    #[doc(hidden)]
+    pub fn open(self) -> io::Result<Reader> {
         Ok(match self.0 {
             Place::Disk(path) => {
                 let file = File::open(path)?;

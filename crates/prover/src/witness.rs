@@ -201,6 +201,12 @@ impl WitnessCalculator {
         self.details.signals(witness).is_ok()
     }
 
+    /// The field of the inputs, if circom's generator reads them. A built-in one has other forms.
+    #[doc(hidden)]
+    pub fn input_field(&self) -> Option<Curve> {
+        self.generator.as_ref()?.circom().map(Generator::curve)
+    }
+
     /// Whether a file tells which signals are inputs.
     #[doc(hidden)]
     pub const fn knows_its_inputs(&self) -> bool {

@@ -2,6 +2,7 @@
 
 use super::{Folder, json_in, typed_file};
 use crate::{CURVES, age_check, fixtures};
+use num_bigint::BigUint;
 use serde_json::json;
 use std::io::Cursor;
 use std::process::Command;
@@ -45,6 +46,28 @@ fn a_witness_is_computed_for_its_owner_checked_and_proved() {
         folder.says(1, "wchk circuit.r1cs bad.wtns", wrong);
         folder.says(0, "Groth16 -v Prove", "MSM A: ");
         folder.says(0, "groth16 verify", "OK!");
+    }
+}
+
+#[test]
+fn an_input_above_the_modulus_is_reduced_with_a_warning_unless_that_is_refused() {
+    for (curve, _) in CURVES {
+        let folder = Folder::with_circuit(curve);
+        let good = std::fs::read(folder.path("good.wtns")).unwrap();
+        let modulus = Witness::read(Cursor::new(&good)).unwrap().curve().scalar_modulus();
+        let mut input = folder.json("input.json");
+        let salt: BigUint = input["salt"].to_string().trim_matches('"').parse().unwrap();
+        input["salt"] = (salt + BigUint::from_bytes_le(modulus) * 7u8).to_string().into();
+        folder.write("input.json", format!("\u{feff}{input}"));
+        for line in ["wtns calculate", "wtns debug", "groth16 fullprove"] {
+            let warning = "warning: the input `salt` is not below the field's modulus, and was \
+                reduced as in snarkjs; ZKPNET_STRICT_INPUTS=1 refuses such inputs\n";
+            assert_eq!(folder.ends(0, line), warning);
+            let strict = folder.command(line).env("ZKPNET_STRICT_INPUTS", "1").output().unwrap();
+            assert!(said_with(1, &strict).contains("`salt` is too large"));
+        }
+        assert!(std::fs::read(folder.path("witness.wtns")).unwrap() == good);
+        assert_eq!(folder.json("public.json"), json_in(&age_check(curve, "public.json")));
     }
 }
 

@@ -13,7 +13,10 @@ impl ContributeArgs {
         &self,
         work: impl FnOnce(&Files, Contributor<'_>) -> anyhow::Result<T>,
     ) -> anyhow::Result<T> {
-        forbid_core_dumps().context("cannot keep the secret out of core dumps")?;
+        // This cannot be undone, and would also keep debuggers and profilers from a host.
+        if !crate::host::exists() {
+            forbid_core_dumps().context("cannot keep the secret out of core dumps")?;
+        }
         let entropy = self.entropy.as_deref().unwrap_or_default().as_encoded_bytes();
         work(
             &self.files,

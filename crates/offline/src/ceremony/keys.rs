@@ -107,7 +107,9 @@ fn add(
         let next = crate::line("zkey prepare");
         say("WARN", &format!("The new key is not prepared: run `{next}` again."));
     }
-    if let Err(error) = check_secret(&mut open_key(new)?) {
+    if !crate::host::is_output(new)
+        && let Err(error) = check_secret(&mut open_key(new)?)
+    {
         say("WARN", &format!("{} will be refused: {error}", new.display()));
     }
     Ok(Verdict::Done)

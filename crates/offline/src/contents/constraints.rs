@@ -5,12 +5,11 @@ use super::json::Json;
 use super::numbers::decimal;
 use crate::Verdict;
 use crate::console::try_to_say;
-use crate::files::open_constraints;
+use crate::files::{open, open_constraints};
 use crate::typed_file::read_text;
 use anyhow::{Context as _, Result, ensure};
 use num_bigint::BigUint;
 use std::collections::BTreeMap;
-use std::fs::File;
 use std::io;
 use std::path::Path;
 use zkpnet_circom::{R1csFile, Sections};
@@ -57,7 +56,7 @@ pub(super) fn write(path: &Path, json: &mut Json<'_>) -> Result<()> {
     json.member("useCustomGates").value(false)?;
     json.member("constraints")
         .array(|json| each_constraint(&mut file, |it| json.list(it, write_sum)))?;
-    let mut sections = Sections::open(File::open(path)?, *b"r1cs", &[1])?;
+    let mut sections = open("r1cs", path, |file| Sections::open(file, *b"r1cs", &[1]))?;
     let mut labels = sections.section(LABELS)?;
     json.member("map").list(0..header.wires, |json, _| json.value(labels.u64()?))?;
     json.member("customGates").array(|_| Ok(()))?;

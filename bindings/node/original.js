@@ -1,0 +1,50 @@
+// Finds the real snarkjs, if the user has installed it under a second name.
+"use strict";
+
+const { readFileSync } = require("node:fs");
+const { createRequire } = require("node:module");
+const { join, resolve } = require("node:path");
+const { failure } = require("./errors.js");
+
+/** @type {(folder: string) => { name: string, version: string, main: string, bin: { snarkjs: string } }} */
+const manifestOf = (folder) => JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
+
+/** @type {(folder: string, version: string) => boolean} */
+const isOlder = (folder, version) => manifestOf(folder).version.localeCompare(version, "en", { numeric: true }) < 0;
+
+/** @returns {string | undefined} Its folder. */
+function findOriginal() {
+  // A linked checkout lies outside the project, but the program does not.
+  for (const from of [__filename, ...process.argv.slice(1, 2)]) {
+    // It can keep its own name if we keep ours.
+    for (const name of ["snarkjs-original", "snarkjs"]) {
+      try {
+        // It does not export its package.json.
+        const folder = join(createRequire(resolve(from)).resolve(name), "../..");
+        if (manifestOf(folder).name === "snarkjs") return folder;
+      } catch {
+        // It is not there.
+      }
+    }
+  }
+}
+
+/**
+ * @param {string} reason Why it is needed.
+ * @param {boolean} verifies Before 0.7.6, its verifiers reduce a public signal at or above the modulus.
+ * @returns {string} Its folder.
+ */
+function needOriginal(reason, verifies) {
+  const folder = findOriginal();
+  if (folder !== undefined && !(verifies && isOlder(folder, "0.7.6"))) return folder;
+  const lines = [
+    // These remedies are for users without snarkjs.
+    `${reason.replace(/(; leave out the|: make a key with) .*/, "")}.`,
+    `Install snarkjs${verifies ? " 0.7.6 or newer" : ""} under a second name, and zkpnet passes this on to it.`,
+    "This package's INSTALL.md has the steps for Yarn and pnpm. With npm, run:",
+    "  npm install snarkjs-original@npm:snarkjs && npm ci",
+  ];
+  throw failure("ZKPNET_UNSUPPORTED", lines.join("\n"));
+}
+
+module.exports = { findOriginal, isOlder, manifestOf, needOriginal };
