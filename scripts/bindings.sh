@@ -11,7 +11,8 @@ temporary=$(mktemp -d)
 trap 'rm -rf "$temporary"' EXIT
 packages=$(realpath "${1:-$temporary/packages}")
 cd "$(dirname "$0")/.."
-unset ZKPNET_ALLOW_TEST_KEY
+root=$PWD
+unset ZKPNET_ALLOW_TEST_KEY ZKPNET_STRICT_INPUTS
 
 # Optimised, wasmparser tests a field of an enum before its tag. valgrind reports that, and a release
 # has no symbols by which to suppress it.
@@ -25,8 +26,8 @@ if [ $# = 0 ]; then
     scripts/wasm.sh || [ $? = 77 ]
     scripts/libraries.sh "${CARGO_TARGET_DIR:-target}/debug" "$packages"
 fi
-cp -r tests/fixtures/circom/. tests/fixtures/claims/table.jsonl bindings/tests/. docs/{libraries.md,browser.md,examples/browser} \
-    rustfmt.toml "$temporary"
+cp -r tests/fixtures/circom/. tests/fixtures/ceremony tests/fixtures/claims/table.jsonl bindings/tests/. docs/{libraries,browser}.md \
+    docs/examples/browser rustfmt.toml "$temporary"
 cd "$temporary"
 for name in c offline; do tar -xf "$packages"/zkpnet-$name-*.tar.gz --strip-components 1; done
 wat2wasm traps.wat
@@ -94,6 +95,8 @@ table_of_claims() {
     cc -Wall -Wextra -Werror -Iinclude verify.c -Llib -lrapidsnark -o verify && "${node_test[@]}" claims.mjs
 }
 
+with_addon() { "${node_test[@]}" "$@"; }
+
 # Unlike an argument, the variable also reaches the processes that the tests start.
 without_addon() { NODE_OPTIONS=--no-addons "${node_test[@]}" "$@"; }
 
@@ -136,8 +139,11 @@ check in_go
 check in_rust
 check in_node
 check table_of_claims
+for name in commands contract curves forward; do check with_addon "$name.mjs"; done
+check with_addon install.mjs "$root"
 if [ -d node_modules/snarkjs/dist ]; then
     check without_addon snarkjs.mjs
+    check without_addon forward.mjs
     check without_addon claims.mjs node
     for browser in chromium ${ZKPNET_LONG:+firefox}; do
         if command -v "$browser" > /dev/null; then

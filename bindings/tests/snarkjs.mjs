@@ -2,12 +2,13 @@
 // With NODE_OPTIONS=--no-addons, these tests run against WebAssembly.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { createHash } from "node:crypto";
 import { once } from "node:events";
 import fs from "node:fs";
 import { createRequire } from "node:module";
 import test from "node:test";
 import { Worker } from "node:worker_threads";
-import snarkjs, { configure, engine, groth16, loadCircuit, plonk, wtns, zKey } from "snarkjs";
+import snarkjs, { configure, curves, engine, groth16, loadCircuit, plonk, wtns, zKey } from "snarkjs";
 
 const file = (name, curve = "bn128") => `${curve}/age_check/${name}`;
 const json = (name, curve) => JSON.parse(fs.readFileSync(file(name, curve)));
@@ -107,7 +108,66 @@ test("errors name their cause", async () => {
   await assert.rejects(groth16.fullProve(input, wasm), /TypeError: zkey: expected a path/);
   await assert.rejects(wtns.calculate(input, wasm), /TypeError: wtns: expected a path/);
   assert.throws(() => plonk.prove(), /does not implement snarkjs' plonk.prove/);
-  assert.throws(() => zKey.newZKey(), /does not implement snarkjs' zKey.newZKey/);
+});
+
+test("errors have codes", async () => {
+  const closed = await loadCircuit(wasm, zkey);
+  await closed.close();
+  const calls = [
+    ["INVALID_ARGUMENT", () => groth16.prove(zkey)],
+    ["INVALID_ARGUMENT", () => groth16.verify({}, signals, json("proof.json"))],
+    ["INVALID_INPUT", () => groth16.fullProve({}, wasm, zkey)],
+    ["ASSERT_FAILED", () => groth16.fullProve(json("bad_input.json"), wasm, zkey)],
+    ["INVALID_WITNESS", () => groth16.prove(zkey, file("bad.wtns"))],
+    ["INVALID_WITNESS", () => groth16.prove(zkey, file("circuit.wtns", "bls12381"))],
+    ["INVALID_FILE", () => groth16.fullProve(input, wasm, "bad/truncated.zkey")],
+    ["INVALID_FILE", () => groth16.fullProve(input, zkey, zkey)],
+    ["INVALID_FILE", () => wtns.exportJson("bad/not_reduced.wtns")],
+    ["TEST_KEY", () => zKey.exportVerificationKey("bad/no_contribution_bn128.zkey")],
+    ["FAILED", () => closed.fullProve(input)],
+  ];
+  for (const [code, call] of calls) await assert.rejects(call, { code: `ZKPNET_${code}` });
+});
+
+test("a failed call frees its copies, and does not leave them to the collector", ADDON, async (t) => {
+  const { prototype } = createRequire(import.meta.url)("snarkjs/system.js").loadAddon().Bytes;
+  const [filled, freed] = ["append", "free"].map((name) => t.mock.method(prototype, name).mock);
+  const closed = await loadCircuit(wasm, zkey);
+  await closed.close();
+  await assert.rejects(groth16.fullProve(input, fs.readFileSync(wasm), "absent.zkey"), { code: "ENOENT" });
+  await assert.rejects(zKey.newZKey(fs.readFileSync(file("circuit.r1cs")), 7, { type: "mem" }), TypeError);
+  await assert.rejects(closed.prove(fs.readFileSync(file("circuit.wtns"))), /closed/);
+  assert.deepEqual(filled.calls.map((call, n) => call.this === freed.calls[n].this), [true, true, true]);
+});
+
+test("a hash as an input gives the witness of its remainder, and one warning", async (t) => {
+  const { mock } = t.mock.method(console, "warn", () => {});
+  for (const curve of ["bn128", "bls12381"]) {
+    const [{ r }, own] = [await curves.getCurveFromName(curve), json("input.json", curve)];
+    const values = async (salt, compute) => {
+      const output = { type: "mem" };
+      await compute({ ...own, salt }, file("own.wasm", curve), output);
+      return wtns.exportJson(output);
+    };
+    for (let n = 0; n < 10; n++) {
+      const hash = BigInt(`0x${createHash("sha256").update(`order ${n}`).digest("hex")}`);
+      const witness = await values(hash, wtns.calculate);
+      assert.ok(witness.includes(hash % r));
+      assert.deepEqual(witness, await values(hash % r, wtns.debug));
+    }
+    const prove = () => groth16.fullProve({ ...own, salt: BigInt(own.salt) - 9n * r }, file("own.wasm", curve), file("circuit.zkey", curve));
+    await assertValid(prove(), curve);
+    process.env.ZKPNET_STRICT_INPUTS = "1";
+    await assert.rejects(prove(), { code: "ZKPNET_INVALID_INPUT", message: /`salt` is too large/ });
+    delete process.env.ZKPNET_STRICT_INPUTS;
+    configure({ strictInputs: true });
+    await assert.rejects(values(r, wtns.calculate), /`salt` is too large/);
+    configure({ strictInputs: undefined });
+    const aliases = json("public.json", curve).map((it) => BigInt(it) + r);
+    assert.equal(await groth16.verify(json("verification_key.json", curve), aliases, json("proof.json", curve)), false);
+  }
+  assert.equal(mock.callCount(), 1);
+  assert.match(mock.calls[0].arguments.join(), /^\D*`salt`\D*$/);
 });
 
 test("a test key needs the variable, even once it is loaded", async () => {
@@ -261,14 +321,4 @@ test("workers prove, and can be ended during a proof", async () => {
     await worker.terminate();
     await assertValid(result);
   }
-});
-
-test("terminate exists, and ffjavascript never takes our curve for its own", async () => {
-  await globalThis.curve_bn128.terminate();
-  assert.equal(false.terminate, undefined);
-  const real = {};
-  Object.assign(globalThis, { curve_bn128: null, curve_bls12381: real });
-  await assertValid(groth16.fullProve(input, wasm, zkey));
-  await globalThis.curve_bn128.terminate();
-  assert.ok(!globalThis.curve_bn128 && globalThis.curve_bls12381 === real);
 });

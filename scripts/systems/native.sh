@@ -18,7 +18,7 @@ esac
 unset ZKPNET_ALLOW_TEST_KEY
 temporary=$(mktemp -d)
 trap 'cd "$root"; rm -rf "$temporary"' EXIT
-cp -R "$root"/tests/fixtures/circom/. "$root"/bindings/tests/. "$temporary"
+cp -R "$root"/tests/fixtures/{circom/.,ceremony} "$root"/bindings/tests/. "$temporary"
 
 from_checkout() {
     cd "$temporary"
@@ -40,7 +40,7 @@ for_release() {
     install "$build"/zkpnet{,-bench,-offline}"$exe" "$build/$addon" "$out"
     bindings/c/install.sh "$out/c" "$build"
     cp -R "$out/c" "$temporary"
-    cp -R bindings/node/{*.js,wasm,package.json} "$package"
+    cp -R bindings/node/{*.js,wasm,templates,package.json} "$package"
     cp "$out/$addon" "$package/zkpnet.node"
 
     cd "$temporary"
@@ -67,4 +67,4 @@ else
 fi
 # With a broken addon, the tests could pass in WebAssembly.
 node -e 'require("snarkjs").engine().then((it) => assert.equal(it.name, "addon", it.reason))'
-node --test-reporter spec snarkjs.mjs
+for name in snarkjs commands; do node --test-reporter spec "$name.mjs"; done

@@ -21,7 +21,7 @@ run() {
 }
 
 "$root/scripts/libraries.sh" "$build" . x86_64-pc-windows-gnu
-cp -r "$root"/tests/fixtures/circom/. "$root"/bindings/{tests/.,c} .
+cp -r "$root"/tests/fixtures/{circom/.,ceremony} "$root"/bindings/{tests/.,c} .
 tar -xf zkpnet-c-*.tar.gz --strip-components 1
 wat2wasm traps.wat
 
@@ -40,6 +40,6 @@ run cmd /c npm install --offline --no-audit --no-update-notifier --cache npm-cac
 umask 022
 # With a broken addon, the tests could pass in WebAssembly.
 run node -e 'require("snarkjs").engine().then((it) => assert.equal(it.name, "addon", it.reason))'
-run node --test-reporter spec snarkjs.mjs
+for name in snarkjs commands; do run node --test-reporter spec "$name.mjs"; done
 # Wine turns a file's access list into its mode. It can give the user's rights to the group, too.
 [[ $(stat -c %a made.wtns) == ??0 ]] || { echo "FAILED  Windows: others can read a witness"; exit 1; }

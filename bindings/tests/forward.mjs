@@ -1,0 +1,112 @@
+// What goes to a real snarkjs, and what never does. A stand-in records its calls.
+// With NODE_OPTIONS=--no-addons, these tests run against WebAssembly.
+import assert from "node:assert/strict";
+import { execFileSync, spawnSync } from "node:child_process";
+import fs from "node:fs";
+import test from "node:test";
+import { groth16, plonk, r1cs, wtns, zKey } from "snarkjs";
+
+const age = (name) => `bn128/age_check/${name}`;
+const isWasm = /--no-addons/.test(process.env.NODE_OPTIONS);
+const ADDON = { skip: isWasm && "needs the addon" };
+const LACKING = { code: "ZKPNET_UNSUPPORTED", message: /\n {2}npm install snarkjs-original@npm:snarkjs / };
+const [FOLDER, WEAK] = ["node_modules/snarkjs-original", "bad/no_contribution_bn128.zkey"];
+
+function install(t, version = "0.7.6") {
+  t.after(() => fs.rmSync(FOLDER, { recursive: true, force: true }));
+  fs.mkdirSync(`${FOLDER}/build`, { recursive: true });
+  const main = "./build/main.cjs";
+  fs.writeFileSync(`${FOLDER}/package.json`, JSON.stringify({ name: "snarkjs", version, main, exports: main, bin: { snarkjs: "cli.cjs" } }));
+  fs.writeFileSync(`${FOLDER}/cli.cjs`, 'console.log("original", ...process.argv.slice(2)); process.exit(7)');
+  fs.writeFileSync(`${FOLDER}/${main}`, `
+    const group = (group) => new Proxy({}, { get: (_, name) => async (...given) => {
+      calls.push([group + "." + name, ...given]);
+      if (name === "calculate") given[2].data = require("fs").readFileSync("${age("circuit.wtns")}");
+      return true;
+    } });
+    module.exports = new Proxy({}, { get: (_, name) => group(name) });`);
+  return (globalThis.calls = []);
+}
+
+function command(line) {
+  const { status, stdout, stderr } = spawnSync(process.execPath, ["node_modules/snarkjs/cli.js", ...line.split(" ")], { encoding: "utf8" });
+  return `${status} ${stdout}${stderr}`;
+}
+
+const compile = (name, input) => execFileSync("wat2wasm", ["-", "-o", name], { input });
+compile("old.wasm", '(module (import "runtime" "logSetSignal" (func)))');
+compile("prime.wasm", fs.readFileSync("traps.wat", "utf8").replace("\\f0\\93", "\\f0\\94"));
+fs.writeFileSync("plonk.zkey", fs.readFileSync(age("circuit.zkey")).fill(2, 24, 25));
+fs.writeFileSync("plonk.json", '{"protocol": "plonk", "curve": "bn128"}');
+const gates = Buffer.concat([fs.readFileSync("ceremony/bn128.r1cs"), new Uint8Array(Uint32Array.of(4, 4, 0, 1).buffer)]);
+gates[8] += 1;
+fs.writeFileSync("gates.r1cs", gates);
+
+test("functions and files that we lack are passed on, with their arguments and results", async (t) => {
+  const calls = install(t);
+  const cases = [
+    ["plonk.prove", "a", "b", console],
+    ["zKey.exportBellman", "a", "b"],
+    ["zKey.exportVerificationKey", "plonk.zkey"],
+    ["zKey.exportSolidityVerifier", "plonk.zkey", { plonk: "own" }],
+    ["wtns.exportJson", "bad/other_prime.wtns"],
+    ["wtns.debug", { a: 1n }, "old.wasm", "made.wtns", "old.sym", { set: true }],
+    ["r1cs.info", "gates.r1cs"],
+    ...isWasm ? [["zKey.newZKey", "a", "b", "c"]] : [],
+  ];
+  for (const [path, ...given] of cases) {
+    const [group, name] = path.split(".");
+    assert.equal(await { plonk, r1cs, wtns, zKey }[group][name](...given), true);
+  }
+  assert.deepEqual(calls, cases);
+});
+
+test("snarkjs runs a generator that we cannot run, and we prove", async (t) => {
+  const [calls, output] = [install(t), { type: "mem" }];
+  const { publicSignals } = await groth16.fullProve({ a: 1n }, "old.wasm", age("circuit.zkey"));
+  assert.deepEqual(publicSignals, JSON.parse(fs.readFileSync(age("public.json"))));
+  await wtns.calculate({ a: 1 }, "prime.wasm", output);
+  assert.deepEqual(Buffer.from(output.data), fs.readFileSync(age("circuit.wtns")));
+  assert.deepEqual(calls.map((it) => it.slice(0, 3)), ["old.wasm", "prime.wasm"].map((it) => ["wtns.calculate", { a: "1" }, it]));
+  await assert.rejects(groth16.fullProve({}, "old.wasm", WEAK), { code: "ZKPNET_TEST_KEY" });
+});
+
+test("a test key is refused, even if snarkjs accepts it", async (t) => {
+  install(t);
+  assert.equal(await zKey.verifyFromInit("a", "b", age("circuit.zkey")), true);
+  await assert.rejects(zKey.verifyFromInit("a", "b", WEAK), { code: "ZKPNET_TEST_KEY" });
+  await assert.rejects(zKey.exportVerificationKey(WEAK), { code: "ZKPNET_TEST_KEY" });
+});
+
+test("no refusal gets a second opinion", ADDON, async (t) => {
+  const calls = install(t);
+  await assert.rejects(zKey.newZKey("gates.r1cs", "ceremony/bn128.ptau", { type: "mem" }), /custom gates/);
+  await assert.rejects(zKey.verifyFromR1cs("gates.r1cs", "ceremony/bn128.ptau", "ceremony/bn128.zkey"), /custom gates/);
+  await assert.rejects(zKey.exportJson("bad/truncated.zkey"), { code: "ZKPNET_INVALID_FILE" });
+  await assert.rejects(groth16.prove("plonk.zkey", age("circuit.wtns")), /is a PLONK key/);
+  assert.deepEqual(calls, []);
+  for (const line of ["g16s gates.r1cs ceremony/bn128.ptau", `zkev ${WEAK}`, "g16v plonk.json"]) assert.match(command(line), /^1 error/);
+});
+
+test("the command passes on its arguments, and has the exit code of snarkjs", (t) => {
+  install(t);
+  const input = age("input.json");
+  const lines = ["PKS a -v", "zkev plonk.zkey", `zkesc ${age("public.json")} plonk.json`, "ri gates.r1cs", `wc prime.wasm ${input}`];
+  for (const line of [...lines, `g16f ${input} old.wasm ${age("circuit.zkey")}`]) assert.equal(command(line), `7 original ${line}\n`);
+});
+
+test("an old snarkjs writes the exports for its scripts, and verifies nothing", ADDON, (t) => {
+  install(t, "0.4.10");
+  assert.match(command(`zkev ${age("circuit.zkey")}`), /^7 original/);
+  assert.match(command(`zkesv ${WEAK}`), /^1 error.*`snarkjs zkey contribute/);
+  assert.match(command("--version"), /^99 snarkjs@0\.4\.10\n/);
+  assert.match(command("-v Plonk Verify"), /^99 .*0\.7\.6 or newer/s);
+  assert.throws(() => plonk.verify(), /0\.7\.6 or newer/);
+});
+
+test("without snarkjs, the error has the command that installs it", async () => {
+  assert.throws(() => plonk.prove(), LACKING);
+  await assert.rejects(zKey.exportVerificationKey("plonk.zkey"), LACKING);
+  await assert.rejects(groth16.fullProve({}, "old.wasm", age("circuit.zkey")), LACKING);
+  assert.match(command("plonk setup"), /^99 error: .*npm install snarkjs-original@npm:snarkjs /s);
+});
