@@ -38,7 +38,7 @@ compile("old.wasm", '(module (import "runtime" "logSetSignal" (func)))');
 compile("prime.wasm", fs.readFileSync("traps.wat", "utf8").replace("\\f0\\93", "\\f0\\94"));
 fs.writeFileSync("plonk.zkey", fs.readFileSync(age("circuit.zkey")).fill(2, 24, 25));
 fs.writeFileSync("plonk.json", '{"protocol": "plonk", "curve": "bn128"}');
-const gates = Buffer.concat([fs.readFileSync("ceremony/bn128.r1cs"), new Uint8Array(Uint32Array.of(4, 4, 0, 1).buffer)]);
+const gates = Buffer.concat([fs.readFileSync("ceremony/bn128.r1cs"), new Uint8Array(Uint32Array.of(4, 8, 0, 1, 0).buffer)]);
 gates[8] += 1;
 fs.writeFileSync("gates.r1cs", gates);
 
