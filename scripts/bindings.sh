@@ -142,8 +142,7 @@ check table_of_claims
 for name in commands contract curves forward; do check with_addon "$name.mjs"; done
 check with_addon install.mjs "$root"
 if [ -d node_modules/snarkjs/dist ]; then
-    check without_addon snarkjs.mjs
-    check without_addon forward.mjs
+    for name in snarkjs contract forward; do check without_addon "$name.mjs"; done
     check without_addon claims.mjs node
     for browser in chromium ${ZKPNET_LONG:+firefox}; do
         if command -v "$browser" > /dev/null; then

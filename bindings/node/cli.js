@@ -10,11 +10,27 @@ const { loadAddon } = require("./system.js");
 /** The version of snarkjs whose commands we follow. */
 const FOLLOWED = "0.7.6";
 const WRONG_USAGE = 99;
-const EXPORTS = /^(zkey export (verificationkey|solidityverifier)|zkev|zkesv|generateverifier)\b/;
-const VERIFIERS = /^((groth16 |plonk |fflonk )?verify|g16v|pkv|ffv)\b/;
+const EXPORTS = /^(zkey export (verificationkey|solidityverifier)|zkev|zkesv|generateverifier)\b/i;
+const VERIFIERS = /^((groth16 |plonk |fflonk )?verify|g16v|pkv|ffv)\b/i;
+const KEY_CHECKS = /^(zkey verify( init| r1cs)?|zkv[ir]?)(?= |$)/i;
 
 const words = process.argv.slice(2);
-const command = words.filter((word) => !word.startsWith("-")).join(" ").toLowerCase();
+const positional = words.filter((word) => !word.startsWith("-"));
+const command = positional.join(" ");
+
+/**
+ * Without a command, snarkjs begins with its version, which scripts read. It then reports wrong usage.
+ *
+ * @param {string} version
+ * @returns {void}
+ */
+function printVersion(version) {
+  try {
+    writeSync(1, `snarkjs@${version}\nThis is zkpnet ${manifestOf(__dirname).version}, in place of that version of snarkjs.\n`);
+  } catch {
+    // The reader has closed the pipe.
+  }
+}
 
 /** @returns {number | string} The exit code, or the reason why we cannot do this. */
 function runOwn() {
@@ -25,11 +41,7 @@ function runOwn() {
   } catch (/** @type {any} */ error) {
     return error.message;
   }
-  // Without a command, snarkjs begins with its version, which scripts read. It then reports wrong usage.
-  if (command === "") {
-    writeSync(1, `snarkjs@${folder ? manifestOf(folder).version : FOLLOWED}\n`);
-    writeSync(1, `This is zkpnet ${manifestOf(__dirname).version}, in place of that version of snarkjs.\n`);
-  }
+  if (!command) printVersion(folder ? manifestOf(folder).version : FOLLOWED);
   const outcome = addon.runAsSnarkjs(["snarkjs", ...command ? words : []]);
   // Our own export comes first, because it refuses a test key.
   const isForOlder = outcome === 0 && EXPORTS.test(command) && folder && isOlder(folder, "0.7.0");
@@ -38,21 +50,27 @@ function runOwn() {
 
 /**
  * @param {string} reason
- * @returns {void}
+ * @returns {Promise<void>}
  */
-function runOriginal(reason) {
-  let folder;
-  try {
-    folder = needOriginal(reason, VERIFIERS.test(command));
-  } catch (/** @type {any} */ error) {
-    console.error(`error: ${error.message}`);
-    process.exitCode = WRONG_USAGE;
-    return;
+async function runOriginal(reason) {
+  const folder = needOriginal(reason, VERIFIERS.test(command));
+  const check = command.match(KEY_CHECKS)?.[0].split(" ");
+  if (check && !words.some((word) => /^-+(allow-test-key|h|help)$/.test(word))) {
+    // snarkjs would accept a key without a secret contribution.
+    await require("./index.js").zKey.exportVerificationKey(positional[check.length + 2] ?? "circuit_final.zkey");
   }
+  const { version, bin } = manifestOf(folder);
+  console.error(`zkpnet: snarkjs ${version} runs this command, with its own checks`);
   // It reads the same arguments, and ends the process.
-  require(join(folder, manifestOf(folder).bin.snarkjs));
+  require(join(folder, bin.snarkjs));
 }
 
 const outcome = runOwn();
-if (typeof outcome === "number") process.exitCode = outcome;
-else runOriginal(outcome);
+if (typeof outcome === "number") {
+  process.exitCode = outcome;
+} else {
+  runOriginal(outcome).catch((error) => {
+    console.error(`error: ${error.message}`);
+    process.exitCode = error.code === "ZKPNET_UNSUPPORTED" ? WRONG_USAGE : 1;
+  });
+}

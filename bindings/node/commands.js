@@ -4,7 +4,7 @@
 const { Buffer, constants } = require("node:buffer");
 const { failure } = require("./errors.js");
 const { curves } = require("./ffjavascript.js");
-const { exportConstraintsNow, loggerIn, runnerOf } = require("./runner.js");
+const { deferredExport, loggerIn, runnerOf } = require("./runner.js");
 
 /**
  * @typedef {import("./api.js").Api} Api
@@ -103,7 +103,10 @@ function commandsOf(addon) {
     return textOf(output.data);
   };
   /** @type {(name: string, inputs: Record<string, unknown>, options: unknown[]) => Promise<boolean>} */
-  const verdict = async (name, inputs, options) => (await run(name, { inputs }, options)).isDone;
+  const verdict = async (name, inputs, options) => {
+    const { isDone, lines } = await run(name, { inputs }, options);
+    return isDone || refused(false, lines.at(-1));
+  };
   return {
     ownContract: (zkey, ...options) => text("zkey export solidityverifier", { zkey }, options),
     zKey: {
@@ -127,10 +130,10 @@ function commandsOf(addon) {
     },
     r1cs: {
       info: async (r1cs, ...options) =>
-        infoOf((await run("r1cs info", { inputs: { r1cs } }, options)).lines, () => exportConstraintsNow(addon, r1cs)),
+        infoOf((await run("r1cs info", { inputs: { r1cs } }, options)).lines, deferredExport(addon, r1cs)),
       exportJson: (r1cs, ...options) => text("r1cs export json", { r1cs }, options).then(JSON.parse),
     },
-    wtns: { check: (r1cs, wtns, ...options) => verdict("wtns check", { r1cs, wtns }, options) },
+    wtns: { check: async (r1cs, wtns, ...options) => (await run("wtns check", { inputs: { r1cs, wtns } }, options)).isDone },
   };
 }
 

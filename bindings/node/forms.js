@@ -67,13 +67,17 @@ function writerOf(kind, file, write) {
  * @returns {string}
  */
 function json(value) {
-  return JSON.stringify(value, function (name) {
-    // A `toJSON` has already changed the second argument. That of bn.js gives hex digits without 0x.
-    const given = this[name] ?? null;
-    // JSON would round the digits of a number such as 2 ** 60.
-    if (typeof given === "bigint" || Number.isInteger(given)) return BigInt(given).toString();
-    return ArrayBuffer.isView(given) ? Array.from(/** @type {Uint8Array} */ (given)) : given;
-  }) ?? "null";
+  try {
+    return JSON.stringify(value, function (name) {
+      // A `toJSON` has already changed the second argument. That of bn.js gives hex digits without 0x.
+      const given = this[name] ?? null;
+      // JSON would round the digits of a number such as 2 ** 60.
+      if (typeof given === "bigint" || Number.isInteger(given)) return BigInt(given).toString();
+      return ArrayBuffer.isView(given) ? Array.from(/** @type {Uint8Array} */ (given)) : given;
+    }) ?? "null";
+  } catch (error) {
+    throw error instanceof TypeError ? wrongArgument(error.message) : error;
+  }
 }
 
 /**

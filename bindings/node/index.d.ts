@@ -160,12 +160,16 @@ export const curves: {
   getCurveFromR(order: Numeric, options?: Untyped): Promise<Untyped>;
 };
 
-export type PlonkProof =
+/** A program may give these types to any record. The functions' results have all fields. */
+export type PlonkProof = Record<string, Untyped>;
+export type FflonkProof = Record<string, Untyped>;
+
+type PlonkFields =
   & { protocol: string; curve: string }
   & Record<"A" | "B" | "C" | `T${1 | 2 | 3}` | "Wxi" | "Wxiw" | "Z", NumericString[]>
   & Record<`eval_${"a" | "b" | "c" | "s1" | "s2" | "zw"}`, NumericString>;
 
-export type FflonkProof = {
+type FflonkFields = {
   protocol: string;
   curve: string;
   polynomials: Record<"C1" | "C2" | "W1" | "W2", NumericString[]>;
@@ -180,16 +184,16 @@ interface Protocol<Proof> {
   setup(r1cs: AnyFile, ptau: AnyFile, output: AnyFile, logger?: Untyped): Promise<Untyped>;
   fullProve(input: object, wasm: ZKArtifact, zkey: ZKArtifact, ...options: unknown[]): Promise<ProofResult<Proof>>;
   prove(zkey: ZKArtifact, wtns: ZKArtifact, ...options: unknown[]): Promise<ProofResult<Proof>>;
-  verify(key: unknown, publicSignals: readonly Numeric[], proof: Proof, logger?: Untyped): Promise<boolean>;
+  verify(key: unknown, publicSignals: readonly Numeric[], proof: PlonkProof | FflonkProof, logger?: Untyped): Promise<boolean>;
 }
 
 /** Needs `snarkjs-original`. */
-export const plonk: Protocol<PlonkProof> & {
+export const plonk: Protocol<PlonkFields> & {
   exportSolidityCallData(proof: PlonkProof, publicSignals: readonly Numeric[]): Promise<string>;
 };
 
 /** Needs `snarkjs-original`. */
-export const fflonk: Protocol<FflonkProof> & {
+export const fflonk: Protocol<FflonkFields> & {
   exportSolidityCallData(publicSignals: readonly Numeric[], proof: FflonkProof): Promise<string>;
   exportSolidityVerifier(key: unknown, templates: Untyped, logger?: Untyped): Promise<string>;
 };

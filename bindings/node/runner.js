@@ -1,9 +1,11 @@
 // Runs an offline command in the addon, with snarkjs' forms of files and its logger.
 "use strict";
 
+const { statSync } = require("node:fs");
 const fs = require("node:fs/promises");
 const { dirname } = require("node:path");
 const { checkAbort, listening, queue } = require("./calls.js");
+const { failure, withCode } = require("./errors.js");
 const { refill } = require("./ffjavascript.js");
 const { partsOf, pathOf, writerOf } = require("./forms.js");
 const { withFiles } = require("./native.js");
@@ -86,16 +88,25 @@ function runnerOf(addon) {
 }
 
 /**
- * Runs `r1cs export json` for a getter, which cannot wait.
- *
  * @param {Addon} addon
  * @param {unknown} r1cs
- * @returns {Uint8Array}
+ * @returns {() => Uint8Array} Runs `r1cs export json` for a getter, which cannot wait.
  */
-function exportConstraintsNow(addon, r1cs) {
-  const [command, path, copy] = [new addon.Command(false), pathOf(r1cs), new addon.Bytes(0)];
-  if (path === undefined) partsOf("r1cs", r1cs).forEach((part) => copy.append(part));
-  return command.runNow(["snarkjs", "r1cs", "export", "json", wordFor(command, "r1cs", path ?? copy), OUTPUT])[3];
+function deferredExport(addon, r1cs) {
+  const path = pathOf(r1cs);
+  const parts = path === undefined ? partsOf("r1cs", r1cs) : [];
+  const stamp = () => path && `${statSync(path).size} ${statSync(path).mtimeMs}`;
+  const first = stamp();
+  return () => {
+    if (stamp() !== first) throw failure("ZKPNET_INVALID_FILE", `${path} has changed since the call of r1cs.info`);
+    const [command, copy] = [new addon.Command(false), new addon.Bytes(0)];
+    parts.forEach((part) => copy.append(part));
+    try {
+      return command.runNow(["snarkjs", "r1cs", "export", "json", "--", wordFor(command, "r1cs", path ?? copy), OUTPUT])[3];
+    } catch (error) {
+      throw withCode(error);
+    }
+  };
 }
 
-module.exports = { exportConstraintsNow, loggerIn, runnerOf };
+module.exports = { deferredExport, loggerIn, runnerOf };

@@ -15,6 +15,7 @@ const defaults = { allowTestKeys: () => false, strictInputs: () => false };
  * @returns {void}
  */
 function change(given) {
+  if (given === undefined || given === null) throw wrongArgument("configure: expected an object");
   for (const [name, value] of Object.entries(given)) {
     if (!["allowTestKeys", "relaxedSimd", "strictInputs", "workers"].includes(name)) {
       throw wrongArgument(`configure: expected allowTestKeys, relaxedSimd, strictInputs or workers, found ${name}`);

@@ -91,6 +91,10 @@ test("r1cs.info has the sizes and the constraints", async () => {
     const stored = BigInt(`0x${Buffer.from(info.constraints[0][0][wire]).reverse().toString("hex")}`);
     assert.equal(stored, BigInt(coefficient) * 2n ** 256n % info.prime);
   }
+  fs.copyFileSync(R1CS, "rebuilt.r1cs");
+  const stale = await r1cs.info("rebuilt.r1cs");
+  fs.copyFileSync(age("circuit.r1cs"), "rebuilt.r1cs");
+  assert.throws(() => stale.constraints, /has changed/);
 });
 
 test("what snarkjs reports by its result has that result, and writes nothing", async (t) => {
@@ -103,7 +107,7 @@ test("what snarkjs reports by its result has that result, and writes nothing", a
   assert.equal(await zKey.beacon(ZKEY, output, "", "xy", 10, logger), false);
   assert.equal(await zKey.beacon(ZKEY, output, "", "01", 9, logger), false);
   assert.match(logger.text, /too small.*\n.*is for bls12-381.*\n.*hexadecimal.*\n.*'9'/);
-  assert.deepEqual([output.data, mock.callCount()], [undefined, 4]);
+  assert.deepEqual([output.data, mock.callCount()], [undefined, 5]);
 });
 
 test("all other failures have codes", async () => {

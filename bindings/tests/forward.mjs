@@ -75,7 +75,10 @@ test("a test key is refused, even if snarkjs accepts it", async (t) => {
   install(t);
   assert.equal(await zKey.verifyFromInit("a", "b", age("circuit.zkey")), true);
   await assert.rejects(zKey.verifyFromInit("a", "b", WEAK), { code: "ZKPNET_TEST_KEY" });
-  await assert.rejects(zKey.exportVerificationKey(WEAK), { code: "ZKPNET_TEST_KEY" });
+  fs.copyFileSync(WEAK, "it has custom gates.zkey");
+  await assert.rejects(zKey.exportSolidityVerifier("it has custom gates.zkey"), { code: "ZKPNET_TEST_KEY" });
+  assert.match(command(`zkey verify init a b ${age("circuit.zkey")}`), /^7 original/);
+  assert.match(command(`zkvi a -v b ${WEAK}`), /^1 error: this key is only for tests/);
 });
 
 test("no refusal gets a second opinion", ADDON, async (t) => {
@@ -92,7 +95,9 @@ test("the command passes on its arguments, and has the exit code of snarkjs", (t
   install(t);
   const input = age("input.json");
   const lines = ["PKS a -v", "zkev plonk.zkey", `zkesc ${age("public.json")} plonk.json`, "ri gates.r1cs", `wc prime.wasm ${input}`];
-  for (const line of [...lines, `g16f ${input} old.wasm ${age("circuit.zkey")}`]) assert.equal(command(line), `7 original ${line}\n`);
+  for (const line of [...lines, `g16f ${input} old.wasm ${age("circuit.zkey")}`]) {
+    assert.equal(command(line), `7 original ${line}\nzkpnet: snarkjs 0.7.6 runs this command, with its own checks\n`);
+  }
 });
 
 test("an old snarkjs writes the exports for its scripts, and verifies nothing", ADDON, (t) => {

@@ -116,6 +116,7 @@ test("errors have codes", async () => {
   const calls = [
     ["INVALID_ARGUMENT", () => groth16.prove(zkey)],
     ["INVALID_ARGUMENT", () => groth16.verify({}, signals, json("proof.json"))],
+    ["INVALID_ARGUMENT", () => groth16.fullProve({ salt: Object(5n) }, wasm, zkey)],
     ["INVALID_INPUT", () => groth16.fullProve({}, wasm, zkey)],
     ["ASSERT_FAILED", () => groth16.fullProve(json("bad_input.json"), wasm, zkey)],
     ["INVALID_WITNESS", () => groth16.prove(zkey, file("bad.wtns"))],

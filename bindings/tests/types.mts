@@ -50,6 +50,9 @@ export async function anyProtocol(protocol: "groth16" | "plonk" | "fflonk"): Pro
 
 export const fields = (proof: snarkjs.PlonkProof | snarkjs.FflonkProof): Record<string, unknown> => proof;
 
+export const stored = (proof: Record<string, unknown>): snarkjs.PlonkProof => proof;
+export const checked = (proof: snarkjs.PlonkProof): Promise<boolean> => snarkjs.plonk.verify({}, proof.A, proof);
+
 export const code: snarkjs.ErrorCode = "ZKPNET_ASSERT_FAILED";
 // @ts-expect-error: a code has its prefix
 export const misspelt: snarkjs.ErrorCode = "ASSERT_FAILED";

@@ -24,6 +24,7 @@ declare module "node:child_process" {
 declare module "node:fs" {
   export function copyFileSync(from: string, to: string): void;
   export function existsSync(path: string): boolean;
+  export function statSync(path: string): { size: number; mtimeMs: number };
   export function mkdirSync(path: string, options: { recursive: boolean }): void;
   export function readFileSync(path: string): Uint8Array;
   export function readFileSync(path: string, encoding: "utf8"): string;

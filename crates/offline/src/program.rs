@@ -45,6 +45,12 @@ impl Command {
     /// No setup and no verification gets a second opinion. snarkjs would, for example, make and
     /// accept a key that ignores custom gates.
     fn is_left_to_snarkjs(&self, error: &anyhow::Error) -> bool {
+        // The message also has the names of files, which can say anything.
+        if let Some(Coded(code, _)) = error.downcast_ref()
+            && code.0 == Code::TEST_KEY.0
+        {
+            return false;
+        }
         matches!(
             self,
             Self::Wtns(_)
