@@ -38,13 +38,12 @@ pub(crate) fn read(json: &str, curve: Curve, number: &mut [u8; 32]) -> Result<()
     Ok(())
 }
 
-/// As [`read`], for an integer that is too large. Returns false for any other value.
+/// As [`read`], for a quoted integer that is too large. Returns false for any other value.
 pub(crate) fn read_remainder(json: &str, curve: Curve, number: &mut [u8; 32]) -> bool {
     let Err(Wrong::TooLarge) = read(json, curve, number) else { return false };
-    let unquoted = json.starts_with('"').then(|| unquote(json));
-    let Ok((digits, base, is_negative)) = split(unquoted.as_ref().map_or(json, |it| it)) else {
-        return false;
-    };
+    // snarkjs rounds a number without quotes, and so gets another remainder.
+    let Some(text) = json.starts_with('"').then(|| unquote(json)) else { return false };
+    let Ok((digits, base, is_negative)) = split(&text) else { return false };
     number.fill(0);
     for digit in digits.iter().filter_map(|digit| char::from(*digit).to_digit(base)) {
         let mut excess = multiply_add(number, base.into(), digit.into());

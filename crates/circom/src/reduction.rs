@@ -14,7 +14,7 @@ const LENGTH: usize = 68;
 /// How many names are reported.
 const NAMES_MAX: usize = 20;
 
-/// Replaces each integer that is too large for the field by its remainder, and returns the names of
+/// Replaces each quoted integer that is too large by its remainder, and returns the names of
 /// those inputs. All other mistakes are left for the reader of the inputs.
 pub fn reduce_inputs(inputs: &mut Vec<u8>, curve: Curve) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
@@ -57,7 +57,7 @@ mod tests {
     }
 
     #[test]
-    fn every_spelling_of_an_integer_gives_its_remainder() {
+    fn every_spelling_of_a_quoted_integer_gives_its_remainder() {
         let signal = Signal { name: "x".into(), dimensions: vec![], public: false };
         let schema = Schema { outputs: vec![], inputs: vec![signal] };
         for curve in Curve::ALL {
@@ -65,7 +65,7 @@ mod tests {
             let edges = [modulus.clone(), modulus * 16u8, BigUint::from(1u8) << 256];
             let edges = edges.into_iter().flat_map(|it: BigUint| [&it - 1u8, &it + 1u8, it]);
             for n in edges.chain((155..400).step_by(3).map(|it| BigUint::from(3u8).pow(it))) {
-                let spellings = format!(r#"{n},"{n:#x}","{n:#o}","{n:#b}","\t+0{n}",-{n},"-{n}""#);
+                let spellings = format!(r#""{n}","{n:#x}","{n:#o}","{n:#b}","\t+0{n}","-{n}""#);
                 for text in spellings.split(',') {
                     let (json, names) = reduced(&format!("{{\"x\":{text}}}"), curve);
                     let inputs = Inputs::parse(&json, &schema, curve).unwrap();
@@ -82,12 +82,14 @@ mod tests {
     }
 
     #[test]
-    fn each_input_is_named_once_and_what_is_no_integer_stays() {
-        let with = |json: &str| json.replace('N', &"9".repeat(80));
+    fn each_input_is_named_once_and_what_is_no_quoted_integer_stays() {
+        let with = |json: &str| json.replace('Q', "\"N\"").replace('N', &"9".repeat(80));
         let json =
-            with(r#"{"a": [[N, 1], [N]], "b": 2, "c": [{"x": N}, {"x": N}], "d": {"y": N}}"#);
+            with(r#"{"a": [[Q, 1], [Q]], "b": 2, "c": [{"x": Q}, {"x": Q}], "d": {"y": Q}}"#);
         assert_eq!(reduced(&json, Curve::Bn254).1, ["a", "c", "d.y"]);
-        for json in [r#"{"N": 1, "a": [N.0, Ne1, "Nn", "-0xN"]}"#, "[N]", r#"{"a": N"#].map(with) {
+        for json in
+            [r#"{"N": 1, "a": [N, -N, N.0, Ne1, "Nn", "-0xN"]}"#, "[Q]", r#"{"a": Q"#].map(with)
+        {
             assert_eq!(reduced(&json, Curve::Bn254), (json, vec![]));
         }
     }
