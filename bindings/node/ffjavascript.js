@@ -10,7 +10,7 @@ const { cpus } = require("node:os");
 const { resolve } = require("node:path");
 const { isMainThread } = require("node:worker_threads");
 const { keepCurves, plainCurves } = require("./curves.js");
-const { findOriginal } = require("./original.js");
+const { compareVersions, findOriginal } = require("./original.js");
 
 /**
  * @typedef {{ concurrency: number, queueAction(...task: unknown[]): Promise<unknown> }} Threads
@@ -22,9 +22,6 @@ const globals = /** @type {Record<string, Curve | null | undefined>} */ (/** @ty
 
 /** @type {(variable: string) => Curve | null | undefined} A stub does not count. */
 const cached = (variable) => globals[variable]?.tm && globals[variable];
-
-/** @type {(a: string, b: string) => number} */
-const compareVersions = (a, b) => a.localeCompare(b, "en", { numeric: true });
 
 /**
  * @param {string} from A file that may have ffjavascript among its dependencies.

@@ -9,8 +9,11 @@ const { failure } = require("./errors.js");
 /** @type {(folder: string) => { name: string, version: string, main: string, bin: { snarkjs: string } }} */
 const manifestOf = (folder) => JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
 
+/** @type {(a: string, b: string) => number} */
+const compareVersions = (a, b) => a.localeCompare(b, "en", { numeric: true });
+
 /** @type {(folder: string, version: string) => boolean} */
-const isOlder = (folder, version) => manifestOf(folder).version.localeCompare(version, "en", { numeric: true }) < 0;
+const isOlder = (folder, version) => compareVersions(manifestOf(folder).version, version) < 0;
 
 /** @returns {string | undefined} Its folder. */
 function findOriginal() {
@@ -47,4 +50,4 @@ function needOriginal(reason, verifies) {
   throw failure("ZKPNET_UNSUPPORTED", lines.join("\n"));
 }
 
-module.exports = { findOriginal, isOlder, manifestOf, needOriginal };
+module.exports = { compareVersions, findOriginal, isOlder, manifestOf, needOriginal };
