@@ -59,9 +59,17 @@ function forwardFunctions(api) {
   /** @type {(error: unknown, group: string, name: string, given: any[]) => unknown} */
   const forward = (error, group, name, given) => {
     const result = callOriginal(error, group, name, given);
-    if (!name.startsWith("verifyFrom")) return result;
-    // snarkjs accepts a key without a secret contribution.
-    return result.then((/** @type {boolean} */ isValid) => isValid && refuseTestKey(given[2]).then(() => true));
+    if (!name.startsWith("verify") || !["zKey", "powersOfTau"].includes(group)) return result;
+    return result.then(async (/** @type {boolean} */ isValid) => {
+      if (!isValid) return false;
+      // snarkjs accepts a key without a secret contribution.
+      if (group === "zKey") await refuseTestKey(given[2]);
+      console.warn(
+        `zkpnet-prover: the real snarkjs ran ${group}.${name}, and it accepts forgeable powers of tau; ` +
+          "check your final key with zKey.verifyFromR1cs, on a system where the addon loads",
+      );
+      return true;
+    });
   };
   for (const group of ["wtns", "zKey", "powersOfTau", "r1cs", "plonk", "fflonk"]) {
     for (const [name, own] of Object.entries(api[group]).filter(([name]) => name !== "calculate")) {

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
 import fs from "node:fs";
 import test from "node:test";
-import { groth16, plonk, r1cs, wtns, zKey } from "snarkjs";
+import { groth16, plonk, powersOfTau, r1cs, wtns, zKey } from "snarkjs";
 
 const age = (name) => `bn128/age_check/${name}`;
 const isWasm = /--no-addons/.test(process.env.NODE_OPTIONS);
@@ -22,7 +22,7 @@ function install(t, version = "0.7.6") {
     const group = (group) => new Proxy({}, { get: (_, name) => async (...given) => {
       calls.push([group + "." + name, ...given]);
       if (name === "calculate") given[2].data = require("fs").readFileSync("${age("circuit.wtns")}");
-      return true;
+      return given[0] !== "invalid";
     } });
     module.exports = new Proxy({}, { get: (_, name) => group(name) });`);
   return (globalThis.calls = []);
@@ -71,9 +71,20 @@ test("snarkjs runs a generator that we cannot run, and we prove", async (t) => {
   await assert.rejects(groth16.fullProve({}, "old.wasm", WEAK), { code: "ZKPNET_TEST_KEY" });
 });
 
+test("a ceremony that only snarkjs has accepted gets a warning", async (t) => {
+  install(t);
+  const { mock } = t.mock.method(console, "warn", () => {});
+  for (const check of [zKey.verifyFromInit, ...isWasm ? [zKey.verifyFromR1cs, powersOfTau.verify] : []]) {
+    assert.equal(await check("invalid"), false);
+    assert.equal(await check("a", "b", age("circuit.zkey")), true);
+  }
+  assert.equal(await plonk.verify(), true);
+  assert.equal(mock.callCount(), isWasm ? 3 : 1);
+  assert.match(mock.calls[0].arguments[0], /ran zKey.verifyFromInit, and it accepts forgeable powers of tau/);
+});
+
 test("a test key is refused, even if snarkjs accepts it", async (t) => {
   install(t);
-  assert.equal(await zKey.verifyFromInit("a", "b", age("circuit.zkey")), true);
   await assert.rejects(zKey.verifyFromInit("a", "b", WEAK), { code: "ZKPNET_TEST_KEY" });
   fs.copyFileSync(WEAK, "it has custom gates.zkey");
   await assert.rejects(zKey.exportSolidityVerifier("it has custom gates.zkey"), { code: "ZKPNET_TEST_KEY" });
