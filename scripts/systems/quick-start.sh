@@ -7,7 +7,8 @@ set -euo pipefail
 root=$(realpath "$(dirname "$0")/../..") base=${2:-6400}
 wine=$root/scripts/systems/wine.sh
 export LC_ALL=C.UTF-8
-unset ZKP_BINARY CARGO_TARGET_DIR
+# A node refuses variables that it does not know, such as those of scripts/test.sh.
+unset "${!ZKPNET_@}" ZKP_BINARY CARGO_TARGET_DIR
 
 # A checkout as Windows has it, with CRLF.
 folder=$(mktemp -d --tmpdir 'zkpnet für Łukasz.XXXXXX')
