@@ -98,8 +98,6 @@ test_crates() {
     # of its process, which is that of the emulator.
     local unfit=(a_failure_of_the_machine_is_not_blamed_on_the_file no_input_stays_in_memory)
     echo "skipped in the emulator: ${unfit[*]}"
-    # The repetitions of the long tier would take over an hour here. They run natively.
-    unset ZKPNET_LONG
     PROPTEST_CASES=${PROPTEST_CASES:-16} cross test --no-fail-fast --tests \
         --package=zkpnet-{algebra,groth16-core,ceremony,bellman,groth16,witness,circom,ledger,test-ledger} -- "${unfit[@]/#/--skip=}" "$@"
 }
