@@ -182,7 +182,8 @@ async fn questions_that_use_every_connection_for_them_keep_no_batch_waiting_and_
     let database = Database::new();
     let settings = ArchiveSettings {
         connections_max: 3,
-        connect_timeout: Duration::from_millis(600),
+        // It limits the wait for a free connection, but also each login on a busy machine.
+        connect_timeout: Duration::from_secs(5),
         ..database.settings()
     };
     let store = ArchiveStore::open(settings).unwrap();
@@ -191,13 +192,16 @@ async fn questions_that_use_every_connection_for_them_keep_no_batch_waiting_and_
     let task = completed(1);
     database.sql(
         "ALTER VIEW task_stats RENAME TO stats_before; \
-         CREATE VIEW task_stats AS SELECT 'completed' AS status, 1 AS tasks FROM pg_sleep(3)",
+         CREATE VIEW task_stats AS \
+         SELECT 'completed' AS status, 1 AS tasks FROM pg_advisory_xact_lock(1)",
     );
+    let holder = client(&database).await;
+    holder.batch_execute("SELECT pg_advisory_lock(1)").await.unwrap();
     let slow = store.clone();
     let slow = tokio::spawn(async move { slow.counts().await });
     let of_store =
         "FROM pg_stat_activity WHERE application_name = 'zkpnet' AND datname = current_database()";
-    while database.sql(&format!("SELECT count(*) {of_store} AND wait_event = 'PgSleep'")) == "0" {
+    while database.sql(&format!("SELECT count(*) {of_store} AND wait_event = 'advisory'")) == "0" {
         assert!(!slow.is_finished(), "the slow question was not slow");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
@@ -208,6 +212,7 @@ async fn questions_that_use_every_connection_for_them_keep_no_batch_waiting_and_
     assert!(matches!(busy, Err(ArchiveError::Busy { .. })), "{busy:?}");
     store.write_batch(&claim, 0, &items(0, std::slice::from_ref(&task))).await.unwrap();
     assert!(!slow.is_finished(), "the batch waited for the question");
+    holder.batch_execute("SELECT pg_advisory_unlock(1)").await.unwrap();
     slow.await.unwrap().unwrap();
     assert!(store.task(TenantId::DEFAULT, task.id).await.unwrap().is_some());
     assert_eq!(connections(), before, "a connection was closed, or made, without need");

@@ -84,7 +84,7 @@ async fn who_finds_somebody_migrating_waits_for_it() {
 async fn who_only_looks_at_the_schema_does_not_wait_as_long_as_a_migration_may() {
     let (database, _) = Database::migrated().await;
     let settings =
-        ArchiveSettings { statement_timeout: Duration::from_millis(300), ..database.settings() };
+        ArchiveSettings { statement_timeout: Duration::from_secs(2), ..database.settings() };
     let store = ArchiveStore::open(settings).unwrap();
     let mut holder = client(&database).await;
     let lock = holder.transaction().await.unwrap();

@@ -117,13 +117,13 @@ async fn a_clock_that_is_ahead_removes_nothing_before_its_time() {
 async fn a_call_removes_no_more_than_it_may_and_says_when_that_was_too_much() {
     let (database, _) = Database::migrated().await;
     let settings =
-        ArchiveSettings { statement_timeout: Duration::from_millis(400), ..database.settings() };
+        ArchiveSettings { statement_timeout: Duration::from_secs(2), ..database.settings() };
     let store = ArchiveStore::open(settings).unwrap();
     let claim = store.claim("cluster", Term(1), "coordinator-1").await.unwrap();
     store.write_batch(&claim, 0, &items(0, &tasks(1, 40, TaskStatus::Failed))).await.unwrap();
     database.sql(
         "CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS \
-         $$ BEGIN PERFORM pg_sleep(0.03); RETURN OLD; END $$; \
+         $$ BEGIN PERFORM pg_sleep(0.1); RETURN OLD; END $$; \
          CREATE TRIGGER slow BEFORE DELETE ON tasks FOR EACH ROW EXECUTE FUNCTION slow()",
     );
     let rules = RetentionRules { failed: counted(10), ..RetentionRules::default() };

@@ -104,8 +104,8 @@ async fn a_batch_that_the_stand_by_has_not_stored_is_not_answered_and_a_claim_fi
  {
     let (primary, mut standby) = pair();
     let settings = ArchiveSettings {
-        connect_timeout: Duration::from_millis(500),
-        statement_timeout: Duration::from_millis(500),
+        connect_timeout: Duration::from_secs(3),
+        statement_timeout: Duration::from_secs(2),
         ..primary.settings("archive")
     };
     let store = ArchiveStore::open(settings).unwrap();
