@@ -4,19 +4,18 @@
 
 const { writeSync } = require("node:fs");
 const { join } = require("node:path");
-const { findOriginal, isOlder, manifestOf, needOriginal } = require("./original.js");
-const { loadAddon } = require("./system.js");
+const { findOriginal, isOlder, manifestOf, needOriginal, weakCheck } = require("./original.js");
+const { isSet, loadAddon } = require("./system.js");
 
 /** The version of snarkjs whose commands we follow. */
 const FOLLOWED = "0.7.6";
 const WRONG_USAGE = 99;
 const EXPORTS = /^(zkey export (verificationkey|solidityverifier)|zkev|zkesv|generateverifier)\b/i;
 const VERIFIERS = /^((groth16 |plonk |fflonk )?verify|g16v|pkv|ffv)\b/i;
-const KEY_CHECKS = /^(zkey verify( init| r1cs)?|zkv[ir]?)(?= |$)/i;
+const CEREMONY_CHECKS = /^((zkey|powersoftau) verify|zkv[ir]?|ptv)\b/i;
 
 const words = process.argv.slice(2);
-const positional = words.filter((word) => !word.startsWith("-"));
-const command = positional.join(" ");
+const command = words.filter((word) => !word.startsWith("-")).join(" ");
 
 /**
  * Without a command, snarkjs begins with its version, which scripts read. It then reports wrong usage.
@@ -50,15 +49,12 @@ function runOwn() {
 
 /**
  * @param {string} reason
- * @returns {Promise<void>}
+ * @returns {void}
  */
-async function runOriginal(reason) {
+function runOriginal(reason) {
   const folder = needOriginal(reason, VERIFIERS.test(command));
-  const check = command.match(KEY_CHECKS)?.[0].split(" ");
-  if (check && !words.some((word) => /^-+(allow-test-key|h|help)$/.test(word))) {
-    // snarkjs would accept a key without a secret contribution.
-    await require("./index.js").zKey.exportVerificationKey(positional[check.length + 2] ?? "circuit_final.zkey");
-  }
+  const mayCheck = isSet("ZKPNET_ALLOW_TEST_KEY") || words.some((word) => /^-+(allow-test-key|h|help)$/.test(word));
+  if (CEREMONY_CHECKS.test(command) && !mayCheck) throw weakCheck(reason);
   const { version, bin } = manifestOf(folder);
   console.error(`zkpnet: snarkjs ${version} runs this command, with its own checks`);
   // It reads the same arguments, and ends the process.
@@ -69,8 +65,10 @@ const outcome = runOwn();
 if (typeof outcome === "number") {
   process.exitCode = outcome;
 } else {
-  runOriginal(outcome).catch((error) => {
+  try {
+    runOriginal(outcome);
+  } catch (/** @type {any} */ error) {
     console.error(`error: ${error.message}`);
     process.exitCode = error.code === "ZKPNET_UNSUPPORTED" ? WRONG_USAGE : 1;
-  });
+  }
 }

@@ -5,7 +5,8 @@ const { join } = require("node:path");
 const { forOriginal } = require("./contract.js");
 const { keepCurves } = require("./curves.js");
 const { failure } = require("./errors.js");
-const { manifestOf, needOriginal } = require("./original.js");
+const { manifestOf, needOriginal, weakCheck } = require("./original.js");
+const { allowsTestKeys } = require("./settings.js");
 
 /** @typedef {import("./api.js").Backend} Backend */
 
@@ -18,7 +19,9 @@ const { manifestOf, needOriginal } = require("./original.js");
  */
 function callOriginal(error, group, name, given) {
   if (error?.code !== "ZKPNET_UNSUPPORTED") throw error;
-  const folder = needOriginal(error.message, name === "verify" && group !== "powersOfTau");
+  const checksCeremony = name.startsWith("verify") && ["zKey", "powersOfTau"].includes(group);
+  const folder = needOriginal(error.message, name === "verify" && !checksCeremony);
+  if (checksCeremony && !allowsTestKeys()) return Promise.reject(weakCheck(error.message));
   const { main, version } = manifestOf(folder);
   const original = keepCurves(() => require(join(folder, main)))[group]?.[name];
   if (!original) throw failure("ZKPNET_UNSUPPORTED", `${error.message}, and snarkjs ${version} has no ${group}.${name}`);
@@ -55,29 +58,13 @@ function forwardWitnesses(backend) {
  * @returns {void}
  */
 function forwardFunctions(api) {
-  const refuseTestKey = api.zKey.exportVerificationKey;
-  /** @type {(error: unknown, group: string, name: string, given: any[]) => unknown} */
-  const forward = (error, group, name, given) => {
-    const result = callOriginal(error, group, name, given);
-    if (!name.startsWith("verify") || !["zKey", "powersOfTau"].includes(group)) return result;
-    return result.then(async (/** @type {boolean} */ isValid) => {
-      if (!isValid) return false;
-      // snarkjs accepts a key without a secret contribution.
-      if (group === "zKey") await refuseTestKey(given[2]);
-      console.warn(
-        `zkpnet-prover: the real snarkjs ran ${group}.${name}, and it accepts forgeable powers of tau; ` +
-          "check your final key with zKey.verifyFromR1cs, on a system where the addon loads",
-      );
-      return true;
-    });
-  };
   for (const group of ["wtns", "zKey", "powersOfTau", "r1cs", "plonk", "fflonk"]) {
     for (const [name, own] of Object.entries(api[group]).filter(([name]) => name !== "calculate")) {
       api[group][name] = (/** @type {unknown[]} */ ...given) => {
         try {
-          return own(...given).catch((/** @type {unknown} */ error) => forward(error, group, name, given));
+          return own(...given).catch((/** @type {unknown} */ error) => callOriginal(error, group, name, given));
         } catch (error) {
-          return forward(error, group, name, given);
+          return callOriginal(error, group, name, given);
         }
       };
     }

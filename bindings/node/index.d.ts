@@ -120,7 +120,7 @@ export const zKey: Phase & {
   exportVerificationKey<Key>(zkey: AnyFile, ...options: Option[]): Promise<VerificationKey & Record<string, Untyped> & Key>;
   /** `templates.groth16` is the text of an EJS template, which runs as code. The default is zkpnet's contract. */
   exportSolidityVerifier(zkey: AnyFile, templates?: Untyped, ...options: Option[]): Promise<string>;
-  /** This and the next three need `snarkjs-original`. */
+  /** This and the next three need `snarkjs-original`. Its check accepts forgeable keys, so test keys must be allowed. */
   verifyFromInit(initial: AnyFile, ptau: AnyFile, zkey: AnyFile, logger?: Untyped): Promise<boolean>;
   exportBellman(zkey: AnyFile, challenge: AnyFile, logger?: Untyped): Promise<void>;
   bellmanContribute(curve: Untyped, challenge: AnyFile, response: AnyFile, entropy?: Untyped, logger?: Untyped): Promise<Uint8Array>;

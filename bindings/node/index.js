@@ -9,7 +9,7 @@ const { curves, refill } = require("./ffjavascript.js");
 const { forwardFunctions, forwardWitnesses } = require("./forward.js");
 const { nativeBackend } = require("./native.js");
 const { defaults } = require("./settings.js");
-const { loadAddon } = require("./system.js");
+const { isSet, loadAddon } = require("./system.js");
 
 /** @returns {{ backend: import("./api.js").Backend, commands?: ReturnType<typeof commandsOf> }} */
 function chooseEngine() {
@@ -21,8 +21,6 @@ function chooseEngine() {
   }
 }
 
-/** @type {(variable: string) => boolean} Workers and test runners have a copy of the environment, which the addon cannot see. */
-const isSet = (variable) => /^(1|true)$/i.test(process.env[variable] ?? "");
 defaults.allowTestKeys = () => isSet("ZKPNET_ALLOW_TEST_KEY");
 defaults.strictInputs = () => isSet("ZKPNET_STRICT_INPUTS");
 

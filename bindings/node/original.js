@@ -50,4 +50,20 @@ function needOriginal(reason, verifies) {
   throw failure("ZKPNET_UNSUPPORTED", lines.join("\n"));
 }
 
-module.exports = { compareVersions, findOriginal, isOlder, manifestOf, needOriginal };
+/**
+ * snarkjs' verdict on a ceremony would pass for ours, so only those who allow test keys get it.
+ *
+ * @param {string} reason Why snarkjs would have to run the check.
+ * @returns {Error}
+ */
+function weakCheck(reason) {
+  const lines = [
+    "nothing was checked: only the real snarkjs could run this check, and it accepts forgeable keys and powers of tau.",
+    "Where the addon loads, use `snarkjs zkey verify` (zKey.verifyFromR1cs) or `snarkjs powersoftau verify`.",
+    "To accept the verdict of snarkjs, set ZKPNET_ALLOW_TEST_KEY=1.",
+    `Cause: ${reason}`,
+  ];
+  return failure("ZKPNET_UNSUPPORTED", lines.join("\n"));
+}
+
+module.exports = { compareVersions, findOriginal, isOlder, manifestOf, needOriginal, weakCheck };

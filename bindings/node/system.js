@@ -1,4 +1,4 @@
-// Finds the addon for this system, or says what is missing.
+// What this system gives the package: its addon, and its environment variables.
 "use strict";
 
 const { existsSync, readFileSync } = require("node:fs");
@@ -47,4 +47,7 @@ function loadAddon() {
   }
 }
 
-module.exports = { loadAddon };
+/** @type {(variable: string) => boolean} Workers and test runners have a copy of the environment, which the addon cannot see. */
+const isSet = (variable) => /^(1|true)$/i.test(process.env[variable] ?? "");
+
+module.exports = { isSet, loadAddon };

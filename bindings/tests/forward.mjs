@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
 import fs from "node:fs";
 import test from "node:test";
-import { groth16, plonk, powersOfTau, r1cs, wtns, zKey } from "snarkjs";
+import { configure, groth16, plonk, powersOfTau, r1cs, wtns, zKey } from "snarkjs";
 
 const age = (name) => `bn128/age_check/${name}`;
 const isWasm = /--no-addons/.test(process.env.NODE_OPTIONS);
@@ -28,8 +28,9 @@ function install(t, version = "0.7.6") {
   return (globalThis.calls = []);
 }
 
-function command(line) {
-  const { status, stdout, stderr } = spawnSync(process.execPath, ["node_modules/snarkjs/cli.js", ...line.split(" ")], { encoding: "utf8" });
+function command(line, variables) {
+  const options = { encoding: "utf8", env: { ...process.env, ...variables } };
+  const { status, stdout, stderr } = spawnSync(process.execPath, ["node_modules/snarkjs/cli.js", ...line.split(" ")], options);
   return `${status} ${stdout}${stderr}`;
 }
 
@@ -71,25 +72,36 @@ test("snarkjs runs a generator that we cannot run, and we prove", async (t) => {
   await assert.rejects(groth16.fullProve({}, "old.wasm", WEAK), { code: "ZKPNET_TEST_KEY" });
 });
 
-test("a ceremony that only snarkjs has accepted gets a warning", async (t) => {
-  install(t);
-  const { mock } = t.mock.method(console, "warn", () => {});
-  for (const check of [zKey.verifyFromInit, ...isWasm ? [zKey.verifyFromR1cs, powersOfTau.verify] : []]) {
-    assert.equal(await check("invalid"), false);
-    assert.equal(await check("a", "b", age("circuit.zkey")), true);
-  }
+// The key alone does not show that its powers of tau have only a beacon.
+const FORGEABLE = ["ceremony/bn128.r1cs", "ceremony/bn128-beacon.ptau", "ceremony/bn128-beacon-powers.zkey"];
+
+test("a function has snarkjs check a ceremony only if test keys are allowed", async (t) => {
+  const calls = install(t);
+  const checks = [zKey.verifyFromInit, ...isWasm ? [zKey.verifyFromR1cs, powersOfTau.verify] : []];
+  const refusal = { code: "ZKPNET_UNSUPPORTED", message: /^nothing was checked.*ZKPNET_ALLOW_TEST_KEY=1/s };
+  for (const check of checks) await assert.rejects(check(...FORGEABLE), refusal);
+  assert.deepEqual(calls, []);
   assert.equal(await plonk.verify(), true);
-  assert.equal(mock.callCount(), isWasm ? 3 : 1);
-  assert.match(mock.calls[0].arguments[0], /ran zKey.verifyFromInit, and it accepts forgeable powers of tau/);
+  configure({ allowTestKeys: true });
+  t.after(() => configure({ allowTestKeys: undefined }));
+  for (const check of checks) assert.deepEqual([await check("invalid"), await check(...FORGEABLE)], [false, true]);
 });
 
-test("a test key is refused, even if snarkjs accepts it", async (t) => {
+test("the command has snarkjs check a ceremony only if test keys are allowed", (t) => {
   install(t);
-  await assert.rejects(zKey.verifyFromInit("a", "b", WEAK), { code: "ZKPNET_TEST_KEY" });
+  const files = FORGEABLE.join(" ");
+  for (const name of ["zkey verify init", "-v ZKVI", ...isWasm ? ["zkey verify", "zkv", "zkvr", "powersoftau verify", "ptv"] : []]) {
+    assert.match(command(`${name} ${files}`), /^99 error: nothing was checked/);
+  }
+  assert.match(command(`zkvi ${files}`, { ZKPNET_ALLOW_TEST_KEY: "0" }), /^99 error: nothing was checked/);
+  assert.match(command(`zkvi ${files}`, { ZKPNET_ALLOW_TEST_KEY: "1" }), /^7 original/);
+  assert.match(command(`zkvi ${files} --allow-test-key`), /^7 original/);
+});
+
+test("a test key is refused, even if its name reads like a reason to pass it on", async (t) => {
+  install(t);
   fs.copyFileSync(WEAK, "it has custom gates.zkey");
   await assert.rejects(zKey.exportSolidityVerifier("it has custom gates.zkey"), { code: "ZKPNET_TEST_KEY" });
-  assert.match(command(`zkey verify init a b ${age("circuit.zkey")}`), /^7 original/);
-  assert.match(command(`zkvi a -v b ${WEAK}`), /^1 error: this key is only for tests/);
 });
 
 test("no refusal gets a second opinion", ADDON, async (t) => {
