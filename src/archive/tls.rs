@@ -20,7 +20,7 @@ const SET_UP_TLS: &str = "set up TLS";
 /// # Errors
 /// If a verifying mode has no CA file, or an invalid one.
 pub(super) fn connector(settings: &ArchiveSettings) -> Result<MakeRustlsConnect, ArchiveError> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = zkpnet_base::tls::provider();
     let check = match (&settings.ca_file, settings.ssl_mode) {
         (Some(path), ArchiveSslMode::VerifyFull) => ServerCheck::full(authorities(path)?),
         (Some(path), ArchiveSslMode::VerifyCa | ArchiveSslMode::Require) => {

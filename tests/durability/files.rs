@@ -14,8 +14,8 @@ use std::fs;
 use std::net::TcpListener;
 use std::path::PathBuf;
 use time::{Duration, OffsetDateTime};
-use ureq::tls::TlsConfig;
 use zkpnet::tls::{CertRole, TlsFiles, TlsMaterial};
+use zkpnet_test_support::http::tls_config;
 
 const JUNK: &str = "a private note";
 const COORDINATOR: &str = "cluster.token_file storage.key_file auth.jwt_key_file raft.cert_file \
@@ -128,7 +128,7 @@ impl Node {
 
     /// The body of a successful response.
     fn get(&self, path: &str) -> Option<String> {
-        let tls = TlsConfig::builder().disable_verification(true).build();
+        let tls = tls_config().disable_verification(true).build();
         let agent = ureq::Agent::config_builder().tls_config(tls).proxy(None).build().new_agent();
         let response = agent.get(format!("https://127.0.0.1:{}{path}", self.port)).call();
         response.ok()?.body_mut().read_to_string().ok()

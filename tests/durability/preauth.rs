@@ -22,7 +22,10 @@ fn malformed_requests_are_no_errors_in_the_log_and_long_methods_are_cut() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);
     let method = "FROB".repeat(500);
+    let long_name =
+        format!("GET / HTTP/1.1\r\nHost: localhost\r\n{}: 1\r\n\r\n", "a".repeat(70_000));
     for malformed in [
+        long_name.as_str(),
         "\x16\x03\x01\x02\0\x01\0\x01\u{fc}\x03\x03",
         "GET / HTTP/9.9\r\nHost: localhost\r\n\r\n",
         "GET /\0 HTTP/1.1\r\nHost: localhost\r\n\r\n",
@@ -43,5 +46,24 @@ fn malformed_requests_are_no_errors_in_the_log_and_long_methods_are_cut() {
         log.lines().find(|line| line.contains("/strange")).map(str::to_owned)
     });
     assert!(told.contains(&method[..16]) && !told.contains(&method[..17]), "{told}");
-    assert!(!log.contains("ERROR") && !log.contains("WARN"), "{log}");
+    assert!(!log.contains("ERROR") && !log.contains("WARN") && !log.contains("panic"), "{log}");
+
+    // A proxy could see other requests in these bytes than the node does.
+    let head = "POST /api/v1/tasks/merkle HTTP/1.1\r\nHost: localhost\r\n\
+                Content-Type: application/json";
+    let next = "GET /livez HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
+    let tree = r#"{"leaves":["0x1"],"leaf_index":0}"#;
+    for end in ["0\r\nX\n", "0;x=\"\r\n\r\n"] {
+        let body = format!("{:x}\r\n{tree}\r\n{end}", tree.len());
+        let request = format!("{head}\r\nTransfer-Encoding: chunked\r\n\r\n{body}{next}");
+        let response = send(node.client.address(), request.as_bytes());
+        assert!(!response.contains("HTTP/1.1 2"), "{end:?}: {response}");
+    }
+    for connection in ["keep-alive", "upgrade"] {
+        let headers =
+            format!("Connection: {connection}\r\nUpgrade: websocket\r\nContent-Length: 2");
+        let request = format!("{head}\r\n{headers}\r\n\r\n{{}}{next}");
+        let response = send(node.client.address(), request.as_bytes());
+        assert!(response.starts_with("HTTP/1.1 4") && response.contains("leaves"), "{response}");
+    }
 }

@@ -8,7 +8,8 @@ use serde_json::Value;
 use std::fs;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use ureq::tls::{PemItem, RootCerts, TlsConfig, parse_pem};
+use ureq::tls::{PemItem, RootCerts, parse_pem};
+use zkpnet_test_support::http::tls_config;
 
 const RESEALED: &str = "no open task needs the other ones";
 
@@ -70,7 +71,7 @@ impl Application {
             PemItem::Certificate(certificate) => Some(certificate),
             _ => None,
         });
-        let tls = TlsConfig::builder().root_certs(RootCerts::from(roots)).build();
+        let tls = tls_config().root_certs(RootCerts::from(roots)).build();
         let config = ureq::Agent::config_builder().tls_config(tls).proxy(None);
         let agent = config.http_status_as_error(false).build().new_agent();
         let request = agent.post(deployment.expand("https://H4:8080/api/v1/circuits/first/prove"));

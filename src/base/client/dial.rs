@@ -211,7 +211,7 @@ mod tests {
     async fn a_proxy_is_asked_for_a_tunnel_except_to_this_machine() {
         let proxy = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = proxy.local_addr().unwrap();
-        let matcher = Matcher::builder().all(format!("http://{address}")).build();
+        let matcher = Matcher::builder().all(format!("http://{address}")).build_lossy();
         let mut dialler = Dialler::new(Duration::from_secs(60), Some(Arc::new(matcher)), None);
         for (uri, port) in [("https://zkp.example", 443), ("http://zkp.example", 80)] {
             let connecting = tokio::spawn(dialler.call(Uri::from_static(uri)));

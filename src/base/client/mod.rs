@@ -33,7 +33,6 @@ use hyper_util::client::legacy::Client;
 use hyper_util::client::proxy::matcher::Matcher;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::ring::default_provider;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
 use std::error::Error;
@@ -109,7 +108,7 @@ impl ServerCertVerifier for AnyCertificate {
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        default_provider().signature_verification_algorithms.supported_schemes()
+        crate::tls::provider().signature_verification_algorithms.supported_schemes()
     }
 }
 
@@ -239,7 +238,7 @@ impl HttpClient {
         is_allowed: Option<fn(IpAddr) -> bool>,
     ) -> Result<Self, rustls::Error> {
         let proxies = options.uses_proxy.then(|| Arc::new(Matcher::from_env()));
-        let tls = ClientConfig::builder_with_provider(Arc::new(default_provider()))
+        let tls = ClientConfig::builder_with_provider(crate::tls::provider())
             .with_safe_default_protocol_versions()?;
         let tls = match check {
             None => tls.with_webpki_roots().with_no_client_auth(),

@@ -9,7 +9,6 @@ use rustls::RootCertStore;
 use rustls::client::verify_server_name;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
-use std::sync::Arc;
 use std::time::Duration;
 use x509_cert::Certificate;
 use x509_cert::der::Decode as _;
@@ -82,7 +81,7 @@ impl Flaws {
         if let Some(roots) = roots.filter(|_| allows(ID_KP_CLIENT_AUTH)) {
             // The validity period is a flaw of its own.
             let at = UnixTime::since_unix_epoch(now().max(period[0]).min(period[1]));
-            let provider = Arc::new(rustls::crypto::ring::default_provider());
+            let provider = crate::tls::provider();
             let verifier =
                 WebPkiClientVerifier::builder_with_provider(roots.clone().into(), provider);
             let is_issued =

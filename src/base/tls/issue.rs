@@ -238,7 +238,7 @@ mod tests {
         roots.add(der(&authority.certificate)).unwrap();
         let verifier = rustls::server::WebPkiClientVerifier::builder_with_provider(
             roots.into(),
-            rustls::crypto::ring::default_provider().into(),
+            crate::tls::provider(),
         );
         let issued = der(&by.issue(CertRole::Worker, &[]).unwrap().certificate);
         let now = rustls::pki_types::UnixTime::now();

@@ -185,7 +185,7 @@ fn mutual(
     key: PrivateKeyDer<'static>,
     roots: RootCertStore,
 ) -> Result<(ServerConfig, ClientConfig), Box<dyn Error>> {
-    let (provider, roots) = (Arc::new(rustls::crypto::ring::default_provider()), Arc::new(roots));
+    let (provider, roots) = (crate::tls::provider(), Arc::new(roots));
     let verifier =
         WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone()).build()?;
     let mut server = ServerConfig::builder_with_provider(provider.clone())
@@ -208,7 +208,7 @@ fn https(
     chain: Chain,
     key: PrivateKeyDer<'static>,
 ) -> Result<(ServerConfig, ClientConfig), Box<dyn Error>> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = crate::tls::provider();
     let mut server = ServerConfig::builder_with_provider(provider.clone())
         .with_protocol_versions(&[&rustls::version::TLS13, &rustls::version::TLS12])?
         .with_no_client_auth()

@@ -28,10 +28,18 @@ pub use token::{ClusterToken, TokenError};
 pub use trust::{ServerCheck, remedy};
 
 use rand_core::{OsRng, RngCore as _};
+use rustls::crypto::CryptoProvider;
 use std::fs;
 use std::io::{self, Write as _};
 use std::path::Path;
+use std::sync::Arc;
 use zeroize::Zeroizing;
+
+/// The cryptography of every TLS connection.
+#[expect(deprecated, reason = "rustls prefers aws-lc, which takes minutes to build")]
+pub fn provider() -> Arc<CryptoProvider> {
+    Arc::new(rustls::crypto::ring::default_provider())
+}
 
 /// Returns 32 random bytes as 64 hexadecimal digits, for a token or a data key.
 ///

@@ -44,7 +44,7 @@ impl ServerCheck {
 
     /// This protects only against passive listeners.
     pub fn any_certificate() -> Self {
-        let algorithms = rustls::crypto::ring::default_provider().signature_verification_algorithms;
+        let algorithms = crate::tls::provider().signature_verification_algorithms;
         Self { authorities: None, is_name_checked: false, algorithms }
     }
 

@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 use ureq::Error;
 use ureq::http::{HeaderMap, Request};
+use ureq::tls::{TlsConfig, TlsConfigBuilder};
 
 /// The largest body that a test reads.
 const BODY_BYTES_MAX: u64 = 256 << 20;
@@ -55,6 +56,12 @@ impl Response {
     pub fn problem_code(&self) -> String {
         self.problem()["code"].as_str().unwrap().to_owned()
     }
+}
+
+/// ureq's TLS settings, with ring.
+pub fn tls_config() -> TlsConfigBuilder {
+    let provider = rustls::crypto::ring::default_provider();
+    TlsConfig::builder().unversioned_rustls_crypto_provider(provider.into())
 }
 
 /// A client of one server. It does not retry. Clones share its connections.

@@ -5,8 +5,8 @@
 //! the head. Bytes are never changed, so a mistake here could delay a request but not alter it.
 
 use actix_web::dev::RequestHead;
-use actix_web::http::Method;
 use actix_web::http::header::{CONTENT_LENGTH, TRANSFER_ENCODING, UPGRADE};
+use actix_web::http::{ConnectionType, Method};
 
 /// The part of a request that the next byte belongs to.
 #[derive(Debug, PartialEq, Eq)]
@@ -112,20 +112,18 @@ impl Body {
     /// decoder.
     pub(super) fn of(head: &RequestHead) -> Option<Self> {
         let headers = head.headers();
-        let says_websocket = || {
-            let upgrade = headers.get(UPGRADE).and_then(|value| value.to_str().ok());
-            upgrade.is_some_and(|upgrade| upgrade.trim().eq_ignore_ascii_case("websocket"))
+        let is_websocket = || {
+            let mut upgrades = headers.get_all(UPGRADE).filter_map(|value| value.to_str().ok());
+            head.connection_type() == ConnectionType::Upgrade
+                && upgrades.any(|upgrade| upgrade.trim().eq_ignore_ascii_case("websocket"))
         };
         if headers.contains_key(TRANSFER_ENCODING) {
             return Some(Self::Chunked(Chunk::Length(0)));
         }
-        if says_websocket() {
-            return Some(Self::UntilClosed);
-        }
         let length = headers.get(CONTENT_LENGTH).and_then(|value| value.to_str().ok());
         match length.and_then(|length| length.trim().parse().ok()) {
             Some(length) if length > 0 => Some(Self::Length(length)),
-            _ if head.method == Method::CONNECT => Some(Self::UntilClosed),
+            _ if head.method == Method::CONNECT || is_websocket() => Some(Self::UntilClosed),
             _ => None,
         }
     }
@@ -229,6 +227,26 @@ mod tests {
     }
 
     #[test]
+    fn only_an_upgrade_without_a_length_takes_the_rest_of_the_connection() {
+        let body = |connection, upgrades: &[&'static str], length: u64| {
+            let mut request = TestRequest::post().insert_header((CONTENT_LENGTH, length));
+            for upgrade in upgrades {
+                request = request.append_header((UPGRADE, *upgrade));
+            }
+            let mut request = request.to_request();
+            request.head_mut().set_connection_type(connection);
+            Body::of(request.head())
+        };
+        assert_eq!(
+            body(ConnectionType::Upgrade, &["h2c", "WebSocket"], 0),
+            Some(Body::UntilClosed)
+        );
+        assert_eq!(body(ConnectionType::Upgrade, &["websocket"], 5), Some(Body::Length(5)));
+        assert_eq!(body(ConnectionType::Upgrade, &["h2c"], 0), None);
+        assert_eq!(body(ConnectionType::KeepAlive, &["websocket"], 0), None);
+    }
+
+    #[test]
     fn a_body_ends_where_actix_http_ends_it() {
         let body = |headers: &[(&'static str, &'static str)]| {
             let request = headers
@@ -238,7 +256,6 @@ mod tests {
         };
         assert_eq!(body(&[]), None);
         assert_eq!(body(&[("content-length", "0")]), None);
-        assert_eq!(body(&[("upgrade", "WebSocket")]), Some(Body::UntilClosed));
         let sized = || Framing::Body(body(&[("content-length", "5")]).unwrap());
         assert_eq!(ends(sized, b"\n\n\n\n\nGET"), 5);
         let chunked = || Framing::Body(body(&[("transfer-encoding", "chunked")]).unwrap());
