@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
-if TYPE_CHECKING:
-    from .groth16 import Curve, Fp2, Point
+from .curves import Curve, Fp2, Point
 
 _FRACTION_MAX = 64
 """The largest numerator and denominator of a fraction that counts as small."""
