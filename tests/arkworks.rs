@@ -24,6 +24,7 @@ use zkpnet_builtin::merkle_poseidon::MerklePoseidon;
 use zkpnet_builtin::{Bytes32, MerkleWitness};
 use zkpnet_groth16::bls12_381::{Prover, generate_parameters};
 use zkpnet_groth16::{Instructions, KeygenProgress, Stop};
+use zkpnet_test_support::Zeros;
 
 #[test]
 fn a_small_proof_equals_that_of_arkworks() {
@@ -274,27 +275,3 @@ fn fr(scalar: &Scalar) -> Fr {
 fn decode<T: CanonicalDeserialize>(bytes: &[u8]) -> T {
     T::deserialize_uncompressed_unchecked(bytes).unwrap()
 }
-
-/// With this generator, a proof is not blinded.
-struct Zeros;
-
-impl RngCore for Zeros {
-    fn next_u32(&mut self) -> u32 {
-        0
-    }
-
-    fn next_u64(&mut self) -> u64 {
-        0
-    }
-
-    fn fill_bytes(&mut self, bytes: &mut [u8]) {
-        bytes.fill(0);
-    }
-
-    fn try_fill_bytes(&mut self, bytes: &mut [u8]) -> Result<(), rand_core::Error> {
-        self.fill_bytes(bytes);
-        Ok(())
-    }
-}
-
-impl CryptoRng for Zeros {}

@@ -7,7 +7,8 @@ use blstrs::{Bls12, G1Projective, G2Projective, Scalar};
 use ff::{Field, PrimeField};
 use group::Group;
 use rand_chacha::ChaCha20Rng;
-use rand_core::{CryptoRng, RngCore, SeedableRng};
+use rand_core::SeedableRng;
+use zkpnet_test_support::Zeros;
 
 use super::circuits::AnyCircuit;
 use super::keys::tests::shared_key;
@@ -65,30 +66,6 @@ fn the_key_of_a_merkle_circuit_is_bellmans_byte_for_byte() {
     assert!(our_bytes.len() > 100_000);
     assert!(our_bytes == their_bytes, "the keys differ");
 }
-
-/// With this generator, a proof is not blinded. It is then the proof for `r = s = 0`.
-struct Zeros;
-
-impl RngCore for Zeros {
-    fn next_u32(&mut self) -> u32 {
-        0
-    }
-
-    fn next_u64(&mut self) -> u64 {
-        0
-    }
-
-    fn fill_bytes(&mut self, bytes: &mut [u8]) {
-        bytes.fill(0);
-    }
-
-    fn try_fill_bytes(&mut self, bytes: &mut [u8]) -> Result<(), rand_core::Error> {
-        self.fill_bytes(bytes);
-        Ok(())
-    }
-}
-
-impl CryptoRng for Zeros {}
 
 #[test]
 fn both_engines_and_our_prover_make_the_same_bytes_before_they_are_blinded() {

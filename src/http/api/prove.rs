@@ -3,7 +3,7 @@
 use super::call::{ApiResult, Call};
 use super::tasks::idempotency_key;
 use super::tasks::open_enums::PriorityName;
-use super::tasks::submission::{CommonOptions, refuse_webhook};
+use super::tasks::submission::{CommonOptions, with_task_options};
 use super::tasks::wait::{Wait, respond_after};
 use super::user_circuits::circuit;
 use super::witness;
@@ -17,7 +17,6 @@ use actix_web::web::{Path, Payload};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::{Serialize as _, Serializer};
-use std::collections::BTreeMap;
 use zeroize::Zeroizing;
 use zkpnet_actors::intake::{Inputs, Order};
 use zkpnet_actors::tasks::{Accepted, TaskOptions};
@@ -25,38 +24,24 @@ use zkpnet_macros::api_request;
 
 pub const PROVE_PATH: &str = "/api/v1/circuits/{id}/prove";
 
-/// The inputs of a task, and its options.
-#[api_request]
-#[serde(deny_unknown_fields)]
-pub struct ProveRequest {
-    /// A value for each input of the circuit, by name. Numbers can have any size, and can be
-    /// written as text: `"12"` or `"0xc"`.
-    #[schema(value_type = Object)]
-    pub inputs: Option<RawJson>,
-    /// A finished witness (`.wtns`) in base64, instead of `inputs`.
-    #[decode(base64_text)]
-    #[serde(serialize_with = "exposed")]
-    #[schema(value_type = String)]
-    pub witness: Option<Zeroizing<String>>,
-    /// The task's priority.
-    #[schema(example = "normal")]
-    pub priority: Option<String>,
-    /// The task fails if it is not completed within this many seconds.
-    #[schema(minimum = 1, maximum = 31_536_000)]
-    pub deadline_seconds: Option<u64>,
-    /// How many attempts may fail before the task fails.
-    #[schema(minimum = 1, maximum = 16)]
-    pub max_attempts: Option<u64>,
-    /// A text for people. It must not contain secrets.
-    #[schema(max_length = 200)]
-    pub summary: Option<String>,
-    /// Up to 16 labels, by which lists can be searched. They must not contain secrets.
-    #[schema(example = json!({"order": "4711"}))]
-    pub meta: Option<BTreeMap<String, String>>,
-    /// Always refused, with a hint.
-    #[serde(skip)]
-    #[decode(refuse_webhook)]
-    pub webhook_url: Option<()>,
+with_task_options! {
+    /// The inputs of a task, and its options.
+    #[api_request]
+    #[serde(deny_unknown_fields)]
+    pub struct ProveRequest {
+        /// A value for each input of the circuit, by name. Numbers can have any size, and can be
+        /// written as text: `"12"` or `"0xc"`.
+        #[schema(value_type = Object)]
+        pub inputs: Option<RawJson>,
+        /// A finished witness (`.wtns`) in base64, instead of `inputs`.
+        #[decode(base64_text)]
+        #[serde(serialize_with = "exposed")]
+        #[schema(value_type = String)]
+        pub witness: Option<Zeroizing<String>>,
+        /// The task's priority.
+        #[schema(example = "normal")]
+        pub priority: Option<String>,
+    }
 }
 
 /// Prove with a circuit that a user added

@@ -12,9 +12,11 @@ pub mod process;
 pub mod programs;
 pub mod s3;
 pub mod system;
+mod zeros;
 
 pub use http::{Client, Response};
 pub use process::{DevNode, Process, said, said_with, succeeded, without_settings, zkpnet};
+pub use zeros::Zeros;
 
 use std::net::{Ipv4Addr, TcpListener, UdpSocket};
 use std::ops::Range;

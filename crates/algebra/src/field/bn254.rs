@@ -81,7 +81,7 @@ impl<T: MontConfig<4>> BaseField for Prime<T> {
 
     fn invert(&self) -> Self {
         // R² / (x R) is 1/x in Montgomery form.
-        Self::from_words(super::inverse::divide(&T::R2.0, &self.0.0, &T::MODULUS.0))
+        Self::from_words(zkpnet_inverse::divide(&T::R2.0, &self.0.0, &T::MODULUS.0))
     }
 
     #[inline]
@@ -164,5 +164,32 @@ impl Components<2> for Fq2 {
 
     fn from_components([c0, c1]: [Fq; 2]) -> Self {
         Fq2::new(c0, c1)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::field::BaseField;
+    use crate::field::Prime254;
+    use ark_ff::PrimeField;
+    use rand_chacha::ChaCha20Rng;
+    use rand_core::SeedableRng;
+
+    fn inverses_are_those_of_arkworks<F: PrimeField + Prime254>() {
+        let mut rng = ChaCha20Rng::seed_from_u64(1);
+        // The steps see the Montgomery form, so that is where the extremes are.
+        let smallest = F::from_words([1, 0, 0, 0]);
+        let powers = std::iter::successors(Some(smallest), |power| Some(power.double())).take(260);
+        let extremes = powers.flat_map(|it| [it, -it, it - smallest, it + smallest]);
+        for element in extremes.chain((0..2000).map(|_| F::rand(&mut rng))) {
+            assert_eq!(BaseField::invert(&element), element.inverse().unwrap_or_default());
+        }
+    }
+
+    #[test]
+    fn inverses_are_right_in_all_three_fields() {
+        inverses_are_those_of_arkworks::<ark_bn254::Fq>();
+        inverses_are_those_of_arkworks::<ark_bn254::Fr>();
+        inverses_are_those_of_arkworks::<ark_bls12_381::Fr>();
     }
 }

@@ -2,8 +2,9 @@
 
 pub mod bls12_381;
 mod bn254;
-mod inverse;
 pub(crate) mod narrow;
+
+pub use zkpnet_inverse::negated_inverse;
 
 /// A scalar as a canonical little-endian integer below the order r.
 pub type Integer = [u64; 4];
@@ -98,18 +99,6 @@ pub fn sum<const N: usize>(a: &[u64; N], b: &[u64; N]) -> [u64; N] {
         (*word, carry) = word.carrying_add(*b, carry);
     }
     words
-}
-
-/// `-1/word` modulo 2^64, for an odd word. Its lowest n bits are the result modulo 2^n.
-pub const fn negated_inverse(word: u64) -> u64 {
-    // Newton's iteration: each step doubles the number of correct bits. The start value 1 has one.
-    let mut inverse = 1u64;
-    let mut step = 0;
-    while step < 6 {
-        inverse = inverse.wrapping_mul(2u64.wrapping_sub(word.wrapping_mul(inverse)));
-        step += 1;
-    }
-    inverse.wrapping_neg()
 }
 
 /// All ones for true.

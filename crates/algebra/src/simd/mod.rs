@@ -135,6 +135,28 @@ fn inverse<E: Packed>(element: &E) -> Option<E> {
     (!element.is_zero()).then(|| E::pack(&element.invert()))
 }
 
+/// Implements [`Simd::ZERO`] and [`Simd::with_instructions`] for vectors of integers.
+///
+/// A value of the implementing type must exist only where the processor has the features.
+macro_rules! integer_lanes {
+    ($features:literal) => {
+        // SAFETY: all-zero bits are a valid value for vectors of integers.
+        const ZERO: Self::Lanes = unsafe { std::mem::zeroed() };
+
+        #[inline(always)]
+        fn with_instructions<W: Work>(self, work: W) -> W::Output {
+            #[target_feature(enable = $features)]
+            fn run<W: Work>(work: W) -> W::Output {
+                work.run()
+            }
+            // SAFETY: `self` exists only where the processor has the features, as the user of the
+            // macro guarantees.
+            unsafe { run(work) }
+        }
+    };
+}
+use integer_lanes;
+
 /// Implements [`Simd`] with the functions of the modules `kernel` and `memory`.
 ///
 /// The code that uses this macro must guarantee two things. A value of the type exists only where
@@ -146,24 +168,11 @@ macro_rules! simd_by_kernel {
             type Element = Packed;
             type Lanes = kernel::Lanes;
 
-            // SAFETY: `Lanes` consists of vectors of integers, for which all-zero bits are a valid
-            // value.
-            const ZERO: kernel::Lanes = unsafe { std::mem::zeroed() };
-
-            #[inline(always)]
-            fn with_instructions<W: Work>(self, work: W) -> W::Output {
-                #[target_feature(enable = $features)]
-                fn run<W: Work>(work: W) -> W::Output {
-                    work.run()
-                }
-                // SAFETY: `self` exists only where the processor has the features, as the user of
-                // the macro guarantees.
-                unsafe { run(work) }
-            }
+            $crate::simd::integer_lanes!($features);
 
             #[inline(always)]
             fn gather(self, elements: [&Packed; 8]) -> kernel::Lanes {
-                // SAFETY: as above.
+                // SAFETY: `self` exists only where the processor has the features.
                 unsafe { memory::gather(elements) }
             }
 

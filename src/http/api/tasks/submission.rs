@@ -6,7 +6,6 @@
 use super::open_enums::PriorityName;
 use crate::problem::FieldError;
 use crate::request::{Fields, FromFields as _, Json, bytes32_array, in_range, member_path};
-use std::collections::BTreeMap;
 use std::time::Duration;
 use utoipa::ToSchema;
 use zkpnet_actors::tasks::{Statement, TaskOptions};
@@ -66,31 +65,46 @@ pub(crate) struct MerklePathRequest {
     _common: CommonOptions,
 }
 
-/// Options that every task accepts.
-#[api_request]
-pub struct CommonOptions {
-    /// The tree's hash function. This version supports only `poseidon`.
-    #[schema(pattern = "^poseidon$", default = "poseidon")]
-    pub hash: Option<String>,
-    /// The task's priority.
-    pub priority: Option<PriorityName>,
-    /// The task fails if it is not completed within this many seconds.
-    #[schema(minimum = 1, maximum = 31_536_000)]
-    pub deadline_seconds: Option<u64>,
-    /// How many attempts may fail before the task fails.
-    #[schema(minimum = 1, maximum = 16)]
-    pub max_attempts: Option<u64>,
-    /// A text for people. It must not contain secrets.
-    #[schema(max_length = 200)]
-    pub summary: Option<String>,
-    /// Up to 16 labels, by which lists can be searched. A name has 1 to 40 letters, digits, `.`,
-    /// `_` and `-`. A value has at most 200 characters, and must not contain secrets.
-    #[schema(example = json!({"order": "4711"}))]
-    pub meta: Option<BTreeMap<String, String>>,
-    /// Always refused, with a hint.
-    #[serde(skip)]
-    #[decode(refuse_webhook)]
-    pub webhook_url: Option<()>,
+/// Defines a request whose last fields are the options that all of them share. A flattened struct
+/// would turn the request's schema into an `allOf`, which changes generated clients.
+macro_rules! with_task_options {
+    ($(#[$($attribute:tt)*])* pub struct $name:ident { $($own:tt)* }) => {
+        $(#[$($attribute)*])*
+        pub struct $name {
+            $($own)*
+            /// The task fails if it is not completed within this many seconds.
+            #[schema(minimum = 1, maximum = 31_536_000)]
+            pub deadline_seconds: Option<u64>,
+            /// How many attempts may fail before the task fails.
+            #[schema(minimum = 1, maximum = 16)]
+            pub max_attempts: Option<u64>,
+            /// A text for people. It must not contain secrets.
+            #[schema(max_length = 200)]
+            pub summary: Option<String>,
+            /// Up to 16 labels, by which lists can be searched. A name has 1 to 40 letters,
+            /// digits, `.`, `_` and `-`. A value has at most 200 characters, and must not contain
+            /// secrets.
+            #[schema(example = json!({"order": "4711"}))]
+            pub meta: Option<std::collections::BTreeMap<String, String>>,
+            /// Always refused, with a hint.
+            #[serde(skip)]
+            #[decode(crate::api::tasks::submission::refuse_webhook)]
+            pub webhook_url: Option<()>,
+        }
+    };
+}
+pub(crate) use with_task_options;
+
+with_task_options! {
+    /// Options that every task accepts.
+    #[api_request]
+    pub struct CommonOptions {
+        /// The tree's hash function. This version supports only `poseidon`.
+        #[schema(pattern = "^poseidon$", default = "poseidon")]
+        pub hash: Option<String>,
+        /// The task's priority.
+        pub priority: Option<PriorityName>,
+    }
 }
 
 /// A Merkle submission, in either form.

@@ -41,22 +41,11 @@ impl<F: Prime254> Simd for Ifma254<F> {
     type Element = Element<F>;
     type Lanes = Lanes;
 
-    // SAFETY: `Lanes` consists of vectors of integers, for which all-zero bits are a valid value.
-    const ZERO: Lanes = unsafe { std::mem::zeroed() };
-
-    #[inline(always)]
-    fn with_instructions<W: Work>(self, work: W) -> W::Output {
-        #[target_feature(enable = "avx512f,avx512ifma")]
-        fn run<W: Work>(work: W) -> W::Output {
-            work.run()
-        }
-        // SAFETY: `self` exists only where the processor has AVX512F and AVX512-IFMA.
-        unsafe { run(work) }
-    }
+    crate::simd::integer_lanes!("avx512f,avx512ifma");
 
     #[inline(always)]
     fn gather(self, elements: [&Element<F>; 8]) -> Lanes {
-        // SAFETY: as above.
+        // SAFETY: `self` exists only where the processor has AVX512F and AVX512-IFMA.
         unsafe { memory::gather(elements.map(Element::words)) }
     }
 

@@ -79,64 +79,7 @@ pub(super) fn divide(mut rest: Number, divisor: Number) -> (Number, Number) {
     (quotient, rest)
 }
 
-/// A number whose limbs have [`STEPS`] bits. The last one has the rest, and the sign.
-type Signed = [i64; 5];
-
-const STEPS: u32 = 60;
-const MASK: i64 = (1 << STEPS) - 1;
-
-/// The inverse modulo the prime, or 0 for 0. `rewrite/inverse.rs` explains the method.
+/// The inverse modulo the prime, or 0 for 0.
 pub(super) fn invert(number: Number, field: &Constants) -> Number {
-    let position = |limb: usize| STEPS as i32 * limb as i32;
-    let signed = |number| from_fn(|limb| shift_right(number, position(limb))[0] as i64 & MASK);
-    let [prime, mut g, mut d, mut e] = [field.modulus, number, ZERO, ONE].map(signed);
-    let (mut f, mut delta) = (prime, 1);
-    while g != [0; 5] {
-        let matrix = batch(f[0], g[0], &mut delta);
-        [f, g] = matrix.map(|[u, v]| combine([(u, f), (v, g)]));
-        [d, e] = matrix.map(|[u, v]| {
-            let low = u.wrapping_mul(d[0]).wrapping_add(v.wrapping_mul(e[0]));
-            combine([(u, d), (v, e), (low.wrapping_mul(field.inverse as i64) & MASK, prime)])
-        });
-    }
-    // Each batch has added at most the prime to the magnitude.
-    d = combine([((f[4] >> 63 | 1) << STEPS, d)]);
-    for sign in [-1, 1] {
-        while (d[4] < 0) == (sign == 1) {
-            d = combine([(1 << STEPS, d), (sign << STEPS, prime)]);
-        }
-    }
-    (0..5).fold(ZERO, |sum, it| add(sum, shift_right([d[it] as u64, 0, 0, 0], -position(it))))
-}
-
-/// Makes steps with the lowest bits of `f` and `g`. Returns their matrix, times 2^STEPS.
-fn batch(f: i64, g: i64, delta: &mut i64) -> [[i64; 2]; 2] {
-    let (mut f, mut g, mut left) = ([f, 1, 0], [g, 0, 1], STEPS);
-    loop {
-        let zeros = (g[0] | 1 << left).trailing_zeros();
-        (g[0], f[1], f[2]) = (g[0] >> zeros, f[1] << zeros, f[2] << zeros);
-        (*delta, left) = (*delta + i64::from(zeros), left - zeros);
-        if left == 0 {
-            return [[f[1], f[2]], [g[1], g[2]]];
-        } else if *delta > 0 {
-            (*delta, f, g) = (-*delta, g, f.map(i64::wrapping_neg));
-        }
-        let (count, low) = ((1 - *delta).min(left.min(6).into()), f[0] & 63);
-        let factor = ((low * low - 2) * low).wrapping_mul(g[0]) & ((1 << count) - 1);
-        g = from_fn(|it| g[it].wrapping_add(f[it].wrapping_mul(factor)));
-    }
-}
-
-/// The sum of these products, divided by 2^STEPS.
-#[inline]
-fn combine<const N: usize>(terms: [(i64, Signed); N]) -> Signed {
-    let column =
-        |limb: usize| terms.iter().map(move |it| i128::from(it.0) * i128::from(it.1[limb]));
-    let (mut result, mut sum) = ([0; 5], column(0).sum::<i128>());
-    for limb in 1..5 {
-        sum = (sum >> STEPS) + column(limb).sum::<i128>();
-        result[limb - 1] = sum as i64 & MASK;
-    }
-    result[4] = (sum >> STEPS) as i64;
-    result
+    zkpnet_inverse::divide(&ONE, &number, &field.modulus)
 }

@@ -3,8 +3,9 @@
 //!
 //! The lowest words of two numbers decide their next 62 steps. These steps are collected in a
 //! matrix, which is then applied to the whole numbers. The running time depends on the element.
-
-use super::negated_inverse;
+//!
+//! The fields of `zkpnet-algebra` and the interpreter of `zkpnet-witness` both use them, and neither
+//! crate imports the other. The tests of both check the results.
 
 /// The steps of one matrix, and the bits of a limb.
 const BITS: u32 = 62;
@@ -13,8 +14,9 @@ const MASK: i64 = (1 << BITS) - 1;
 /// A number whose topmost limb has a sign.
 type Number = [i64; 5];
 
-/// `numerator / element` modulo the prime, or zero for zero. Both are below the prime.
-pub(super) fn divide(numerator: &[u64; 4], element: &[u64; 4], prime: &[u64; 4]) -> [u64; 4] {
+/// `numerator / element` modulo the prime, or zero for zero. The numerator is below the prime.
+/// The function ends for any element.
+pub fn divide(numerator: &[u64; 4], element: &[u64; 4], prime: &[u64; 4]) -> [u64; 4] {
     let (p, cancelling) = (number(prime), negated_inverse(prime[0]).cast_signed());
     // d · element = f · numerator and e · element = g · numerator, modulo the prime.
     let (mut f, mut g, mut d, mut e) = (p, number(element), [0; 5], number(numerator));
@@ -40,6 +42,18 @@ pub(super) fn divide(numerator: &[u64; 4], element: &[u64; 4], prime: &[u64; 4])
     }
     let [a, b, c, d, e] = d.map(i64::cast_unsigned);
     [a | b << 62, b >> 2 | c << 60, c >> 4 | d << 58, d >> 6 | e << 56]
+}
+
+/// `-1/word` modulo 2^64, for an odd word. Its lowest n bits are the result modulo 2^n.
+pub const fn negated_inverse(word: u64) -> u64 {
+    // Newton's iteration: each step doubles the number of correct bits. The start value 1 has one.
+    let mut inverse = 1u64;
+    let mut step = 0;
+    while step < 6 {
+        inverse = inverse.wrapping_mul(2u64.wrapping_sub(word.wrapping_mul(inverse)));
+        step += 1;
+    }
+    inverse.wrapping_neg()
 }
 
 fn number(&[a, b, c, d]: &[u64; 4]) -> Number {
@@ -85,32 +99,5 @@ fn steps(delta: &mut i64, mut f: i64, mut g: i64) -> [[i64; 2]; 2] {
         let times = g.wrapping_mul(negated_inverse) & ((1 << bits) - 1);
         g = g.wrapping_add(f.wrapping_mul(times));
         of_g = [of_g[0] + times * of_f[0], of_g[1] + times * of_f[1]];
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use crate::field::BaseField;
-    use crate::field::Prime254;
-    use ark_ff::PrimeField;
-    use rand_chacha::ChaCha20Rng;
-    use rand_core::SeedableRng;
-
-    fn inverses_are_those_of_arkworks<F: PrimeField + Prime254>() {
-        let mut rng = ChaCha20Rng::seed_from_u64(1);
-        // The steps see the Montgomery form, so that is where the extremes are.
-        let smallest = F::from_words([1, 0, 0, 0]);
-        let powers = std::iter::successors(Some(smallest), |power| Some(power.double())).take(260);
-        let extremes = powers.flat_map(|it| [it, -it, it - smallest, it + smallest]);
-        for element in extremes.chain((0..2000).map(|_| F::rand(&mut rng))) {
-            assert_eq!(BaseField::invert(&element), element.inverse().unwrap_or_default());
-        }
-    }
-
-    #[test]
-    fn inverses_are_right_in_all_three_fields() {
-        inverses_are_those_of_arkworks::<ark_bn254::Fq>();
-        inverses_are_those_of_arkworks::<ark_bn254::Fr>();
-        inverses_are_those_of_arkworks::<ark_bls12_381::Fr>();
     }
 }
