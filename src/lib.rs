@@ -12,6 +12,7 @@
 //! This crate starts the service's roles, and exports its internals for programs that already use
 //! them. Those items keep working, but this documentation leaves them out.
 
+#![warn(clippy::exhaustive_enums, clippy::exhaustive_structs)]
 #![doc(hidden)]
 
 pub mod node;

@@ -15,6 +15,7 @@ const UNCONFIRMED_MAX: usize = 2;
 
 /// Whose fault a failure is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(clippy::exhaustive_enums)]
 pub enum Owner {
     Input,
     /// The circuit's files, including its key.
@@ -62,6 +63,7 @@ impl FailureKind {
 
 /// The result of the known-good proof that a worker sends with its verdict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(clippy::exhaustive_enums)]
 pub enum SelfTest {
     Passed,
     Failed,
@@ -71,6 +73,7 @@ pub enum SelfTest {
 
 /// What the leader knows about a failed attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs)]
 pub struct Evidence {
     pub kind: FailureKind,
     /// Whether a coordinator computed and checked the witness before it accepted the task.
@@ -80,6 +83,7 @@ pub struct Evidence {
 
 /// The command with which the leader records a failed attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(clippy::exhaustive_enums)]
 pub enum Ruling {
     FailAttempt,
     /// A lone worker's verdict stands.

@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 
 /// A worker that the leader considers alive.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs)]
 pub struct FleetMember {
     pub worker: WorkerId,
     pub incarnation: Incarnation,

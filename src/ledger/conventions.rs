@@ -8,6 +8,7 @@ use super::ids::{CircuitId, Digest};
 
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
+#[expect(clippy::exhaustive_structs)]
 pub struct Conventions<'a> {
     /// What a worker must name to get the circuit's tasks.
     pub capability: &'a str,

@@ -7,6 +7,7 @@ use std::fmt;
 /// The id of a task: a UUID of version 7. Its first 48 bits are the submission time in
 /// milliseconds.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[expect(clippy::exhaustive_structs)]
 pub struct TaskId(pub uuid::Uuid);
 
 impl fmt::Display for TaskId {
@@ -28,6 +29,7 @@ macro_rules! number {
             Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize,
             Deserialize,
         )]
+        #[expect(clippy::exhaustive_structs)]
         pub struct $name(pub $inner);
 
         impl fmt::Display for $name {
@@ -87,6 +89,7 @@ impl UnixMillis {
 
 /// The position of a command in the Raft log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[expect(clippy::exhaustive_structs)]
 pub struct LogPosition {
     /// The term of the leader that appended the entry.
     pub term: Term,
@@ -95,6 +98,7 @@ pub struct LogPosition {
 
 /// 32 bytes: a hash, or a canonical field element (big-endian).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[expect(clippy::exhaustive_structs)]
 pub struct Digest(pub [u8; 32]);
 
 impl Digest {
@@ -116,6 +120,7 @@ impl fmt::Debug for Digest {
 
 /// Why a text is not a valid id.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[expect(clippy::exhaustive_enums)]
 pub enum IdError {
     #[error("must not be empty")]
     Empty,
@@ -310,6 +315,7 @@ impl IdempotencyKey {
 
 /// The version of the ledger's rules. See `docs/decisions/0011`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[expect(clippy::exhaustive_structs)]
 pub struct RulesVersion(pub u32);
 
 impl RulesVersion {

@@ -14,6 +14,7 @@
 //! Safety does not depend on which node believes that it is the leader. The ledger checks the term,
 //! lease and attempt of a command when it applies it, and rejects outdated ones.
 
+#![warn(clippy::exhaustive_enums, clippy::exhaustive_structs)]
 #![doc(hidden)]
 
 mod activity;

@@ -11,6 +11,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 #[derive(Debug)]
+#[expect(clippy::exhaustive_structs)]
 pub struct Outcome {
     pub reply: Result<Reply, Rejection>,
     /// To be broadcast in this order.
@@ -24,6 +25,7 @@ pub struct Outcome {
 
 /// The reply to an accepted command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::exhaustive_enums)]
 pub enum Reply {
     /// The command was applied now or earlier.
     Done,
@@ -52,6 +54,7 @@ pub enum Reply {
 
 /// Why the ledger rejected a command. All replicas give the same reason.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[expect(clippy::exhaustive_enums)]
 pub enum Rejection {
     /// The proposer decided in another term than that of the log entry.
     #[error("the proposal is of term {proposed}, the log is at term {current}")]
@@ -164,6 +167,7 @@ impl Rejection {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::exhaustive_enums)]
 pub enum LimitedResource {
     OpenTasks,
     /// The total size of open tasks' inputs.
@@ -221,6 +225,7 @@ impl fmt::Display for LimitedResource {
 
 /// The name of a body: data that is too large for a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[expect(clippy::exhaustive_enums)]
 pub enum BodyKey {
     /// A task's sealed input.
     Input(TaskId),
@@ -229,6 +234,7 @@ pub enum BodyKey {
 }
 
 #[derive(Clone, PartialEq, Eq)]
+#[expect(clippy::exhaustive_enums)]
 pub enum BodyOp {
     Put(BodyKey, Vec<u8>),
     Drop(BodyKey),
@@ -266,6 +272,7 @@ pub(super) fn check_limit(
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::exhaustive_enums)]
 pub enum Event {
     /// The circuit has a key, or a new one.
     CircuitRegistered(CircuitId),

@@ -17,6 +17,7 @@ const AHEAD_MAX: usize = 5_000;
 
 /// A lease to propose.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs)]
 pub struct Placement {
     pub task: TaskId,
     pub attempt: Attempt,

@@ -10,6 +10,7 @@ use super::state::Ledger;
 
 /// Why records do not form a ledger.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[expect(clippy::exhaustive_enums)]
 pub enum RestoreError {
     #[error("record {0:?} appears twice")]
     Duplicate(RecordKey),

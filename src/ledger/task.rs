@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
+#[expect(clippy::exhaustive_enums)]
 pub enum Priority {
     Low,
     #[default]
@@ -20,6 +21,7 @@ pub enum Priority {
 
 /// The right of one worker to prove one task. `(task, attempt)` identifies it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::exhaustive_structs)]
 pub struct Lease {
     pub attempt: Attempt,
     pub worker: WorkerId,
@@ -30,6 +32,7 @@ pub struct Lease {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::exhaustive_enums)]
 pub enum FailureReason {
     /// Every allowed attempt was used up. The causes are in the attempts.
     AttemptsExhausted,
@@ -39,6 +42,7 @@ pub enum FailureReason {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::exhaustive_enums)]
 pub enum TaskState {
     Pending {
         /// The end of the back-off. The task cannot be leased before.
@@ -68,6 +72,7 @@ pub enum TaskState {
 
 /// [`TaskState`] without its details, as the API shows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[expect(clippy::exhaustive_enums)]
 pub enum TaskStatus {
     Pending,
     /// Leased, but not started.
@@ -110,6 +115,7 @@ impl TaskStatus {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::exhaustive_enums)]
 pub enum AttemptEnd {
     /// Its proof completed the task.
     Completed,
@@ -131,6 +137,7 @@ pub enum AttemptEnd {
 
 /// The history of one attempt.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::exhaustive_structs)]
 pub struct AttemptRecord {
     pub attempt: Attempt,
     pub worker: WorkerId,
@@ -152,6 +159,7 @@ impl AttemptRecord {
 
 /// An idempotency key that refers to a task.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::exhaustive_structs)]
 pub struct KeyUse {
     pub key: IdempotencyKey,
     /// The reply to the first request with this key.
@@ -160,6 +168,7 @@ pub struct KeyUse {
 
 /// The reply to the first request with an idempotency key. A repeated request gets the same reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::exhaustive_enums)]
 pub enum KeyAnswer {
     /// The request created the task.
     Submitted,
@@ -168,6 +177,7 @@ pub enum KeyAnswer {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::exhaustive_structs)]
 pub struct Task {
     pub id: TaskId,
     pub tenant: TenantId,
@@ -256,6 +266,7 @@ impl Task {
 
 /// The durations of a completed task.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::exhaustive_structs)]
 pub struct Timings {
     /// From submission to the lease that led to the proof.
     pub queued_ms: u64,
@@ -267,6 +278,7 @@ pub struct Timings {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[expect(clippy::exhaustive_enums)]
 pub enum FailureKind {
     ProverPanicked,
     ProverError,

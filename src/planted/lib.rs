@@ -8,6 +8,7 @@
 //! `is_failpoint_enabled` is a constant `false`, so the compiler removes the branch.
 //! `scripts/planted.sh` lists the test that must fail for each defect.
 
+#![warn(clippy::exhaustive_enums, clippy::exhaustive_structs)]
 #![doc(hidden)]
 
 // Released names.
@@ -15,6 +16,7 @@ pub use self::{Failpoint as Defect, is_failpoint_enabled as is_planted};
 
 /// A defect that a service like this one could have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(clippy::exhaustive_enums)]
 pub enum Failpoint {
     /// Entries are acknowledged before they are on disk.
     AcknowledgeBeforeDisk,

@@ -11,6 +11,7 @@ use zkpnet_prover::{Circuit, Description, Loader, ProveError};
 pub struct CircomProver(Circuit);
 
 /// A proof with its public signals.
+#[expect(clippy::exhaustive_structs)]
 pub struct CircomProof {
     /// The canonical encoding.
     pub proof: Vec<u8>,

@@ -16,6 +16,7 @@ use thiserror::Error;
 
 /// Why a proof or its inputs cannot be checked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+#[expect(clippy::exhaustive_enums)]
 pub enum VerifyError {
     /// A point cannot be decoded.
     #[error("point {point} is not on the curve or not in the subgroup")]
@@ -50,6 +51,7 @@ pub struct ProofBytes([u8; PROOF_BYTES]);
 
 /// Why text or bytes cannot be the encoding of a proof.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+#[expect(clippy::exhaustive_enums)]
 pub enum ProofFormatError {
     /// Not 192 bytes.
     #[error("a proof has {PROOF_BYTES} bytes, got {got}")]

@@ -5,6 +5,7 @@
 //! `prover` connects a circuit's `matrices` and `witness` to the prover of `zkpnet-groth16-core`.
 //! `setup` generates its key.
 
+#![warn(clippy::exhaustive_enums, clippy::exhaustive_structs)]
 #![warn(missing_docs)]
 
 pub mod constraints;

@@ -41,6 +41,7 @@ const TASK_LEN: usize = 1 << 12;
 
 /// Why a key cannot be prepared for proving a circuit.
 #[derive(Debug, Error)]
+#[expect(clippy::exhaustive_enums)]
 pub enum PrepareError {
     /// The circuit could not state its constraints.
     #[error("the constraints of the circuit cannot be recorded")]
@@ -72,6 +73,7 @@ pub enum PrepareError {
 
 /// Why no proof was made.
 #[derive(Debug, Error)]
+#[expect(clippy::exhaustive_enums)]
 pub enum ProveError {
     /// The witness breaks a constraint, so its proof would be false.
     #[error("the witness does not satisfy constraint {constraint}")]
@@ -99,6 +101,7 @@ pub struct Prover {
 }
 
 /// A proof, with its public inputs and the time it took.
+#[expect(clippy::exhaustive_structs)]
 pub struct Proven {
     /// The proof.
     pub proof: Proof<Bls12>,

@@ -20,6 +20,7 @@ pub(crate) const VK_IC_BYTES: usize = 96;
 
 /// Why bytes are not a valid verifying key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+#[expect(clippy::exhaustive_enums)]
 pub enum VerifyingKeyError {
     /// The length does not fit the number of `ic` points stated in the bytes.
     #[error("a verifying key of {got} bytes is truncated or has bytes left over")]

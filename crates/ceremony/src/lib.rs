@@ -3,6 +3,7 @@
 //! This crate is internal. `zkpnet-groth16` exports its items.
 //! [`Step`] runs a ceremony, and [`KeyCheck`] verifies a key against one.
 
+#![warn(clippy::exhaustive_enums, clippy::exhaustive_structs)]
 #![warn(missing_docs)]
 
 mod error;
@@ -40,6 +41,7 @@ impl<T: Read + Write + Seek> Output for T {}
 
 /// Who contributes, and where the secret comes from.
 #[derive(Clone, Copy)]
+#[expect(clippy::exhaustive_structs)]
 pub struct Contributor<'a> {
     /// The name for the record. It is cut off after 64 characters.
     pub name: Option<&'a str>,
@@ -49,6 +51,7 @@ pub struct Contributor<'a> {
 
 /// Where the secret of a contribution comes from.
 #[derive(Clone, Copy)]
+#[expect(clippy::exhaustive_enums)]
 pub enum Secret<'a> {
     /// The operating system's randomness, hashed with the phase, the input file and these bytes.
     Random(&'a [u8]),

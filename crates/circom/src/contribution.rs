@@ -8,6 +8,7 @@ const NAME_UNITS_MAX: usize = 64;
 
 /// A public random value from which a secret was derived, so that no contributor could choose it.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs)]
 pub struct Beacon {
     /// The value.
     pub value: Vec<u8>,

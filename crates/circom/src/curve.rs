@@ -7,6 +7,7 @@ use std::str::FromStr;
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize,
 )]
+#[expect(clippy::exhaustive_enums)]
 pub enum Curve {
     /// BLS12-381, with about 120 bits of security.
     #[serde(rename = "bls12-381")]
@@ -72,6 +73,7 @@ impl fmt::Display for Curve {
 /// The text names no curve.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("is no curve: bls12-381 and bn254 are")]
+#[expect(clippy::exhaustive_structs)]
 pub struct UnknownCurve;
 
 impl FromStr for Curve {

@@ -6,6 +6,7 @@
 //! A file comes from a stranger. Every length in it is checked against the size of the file
 //! before any memory is allocated, and every scalar against the field's modulus.
 
+#![warn(clippy::exhaustive_enums, clippy::exhaustive_structs)]
 #![warn(missing_docs)]
 
 mod contribution;

@@ -7,6 +7,7 @@ pub type Coordinate = Vec<u8>;
 
 /// An affine point over the base field. Both coordinates of the point at infinity are 0.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs)]
 pub struct G1Point {
     /// The first coordinate.
     pub x: Coordinate,
@@ -17,6 +18,7 @@ pub struct G1Point {
 /// An affine point over the quadratic extension of the base field. Each coordinate is `c0 + c1·u`,
 /// as `[c0, c1]`. All coordinates of the point at infinity are 0.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs)]
 pub struct G2Point {
     /// The first coordinate.
     pub x: [Coordinate; 2],
@@ -26,6 +28,7 @@ pub struct G2Point {
 
 /// A Groth16 proof.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs)]
 pub struct ProofPoints {
     /// The curve of the points.
     pub curve: Curve,
@@ -39,6 +42,7 @@ pub struct ProofPoints {
 
 /// A Groth16 verifying key.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs)]
 pub struct KeyPoints {
     /// The curve of the points.
     pub curve: Curve,

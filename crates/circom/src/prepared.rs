@@ -14,6 +14,7 @@ const VERSION: u32 = 1;
 
 /// Which terms of the quotient are in the points of the wires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs)]
 pub struct Preparation {
     /// The terms with the constants of matrix A, and those with the constants of B.
     pub constants: [bool; 2],
@@ -23,6 +24,7 @@ pub struct Preparation {
 
 /// A list of a prepared key. Points that no proof needs are at infinity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[expect(clippy::exhaustive_enums)]
 pub enum PreparedPart {
     /// One point for each wire, public ones included. It replaces [`Part::L`](crate::Part::L).
     Wires = 101,

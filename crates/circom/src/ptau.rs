@@ -20,6 +20,7 @@ pub const POWER_MAX: u32 = 28;
 /// The lists of Lagrange polynomials begin with the polynomial on the domain of one element. Those
 /// on two elements follow, then those on four, and so on. They are only in prepared files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[expect(clippy::exhaustive_enums)]
 pub enum Powers {
     /// Powers of tau, from 1 on. There are `2^(power + 1) − 1`.
     Tau1 = 2,
@@ -41,6 +42,7 @@ pub enum Powers {
 
 /// Every list of the file: those of [`Powers`], and the one that only a setup needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[expect(clippy::exhaustive_enums)]
 pub enum PowersList {
     /// See [`Powers::Tau1`].
     Tau1 = 2,

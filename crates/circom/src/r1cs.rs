@@ -20,6 +20,7 @@ const RECENT_BITS: u32 = 10;
 
 /// The constraints of a circuit, with its numbers of wires.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs)]
 pub struct R1cs {
     /// The curve in whose scalar field the constraints are.
     pub curve: Curve,
@@ -48,6 +49,7 @@ pub struct Matrix {
 
 /// A wire times a coefficient.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[expect(clippy::exhaustive_structs)]
 pub struct Term {
     /// The number of the wire.
     pub wire: u32,

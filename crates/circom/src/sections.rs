@@ -13,6 +13,7 @@ const PAST_END: &str = "goes past the end of the file";
 
 /// Why a file cannot be used. The message names no value of a witness.
 #[derive(Debug, thiserror::Error)]
+#[expect(clippy::exhaustive_enums)]
 pub enum FormatError {
     /// The file cannot be read. A file that ends too early is [`FormatError::Malformed`].
     #[error("cannot be read: {0}")]

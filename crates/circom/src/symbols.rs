@@ -32,6 +32,7 @@ const OF_CIRCOM_0_5: &str = "comes from circom 0.5, and only the names of circom
 
 /// An input or output of a circuit: one value, or an array of them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::exhaustive_structs)]
 pub struct Signal {
     /// The name in the main component. The signals of a bus have names such as `point.x`.
     pub name: String,
@@ -64,6 +65,7 @@ impl Signal {
 
 /// The inputs and outputs of a circuit.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::exhaustive_structs)]
 pub struct Schema {
     /// What the circuit computes. All outputs are public.
     pub outputs: Vec<Signal>,
@@ -85,6 +87,7 @@ impl Schema {
 
 /// What a `.sym` file says about a circuit.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs)]
 pub struct Symbols {
     /// The inputs and outputs.
     pub schema: Schema,
@@ -95,6 +98,7 @@ pub struct Symbols {
 
 /// The numbers of a circuit that its `.sym` file must agree with.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs)]
 pub struct Shape {
     /// The curve.
     pub curve: Curve,

@@ -16,6 +16,7 @@ use crate::{Curve, InputError, Inputs, Schema, Signal};
 
 /// Where the values of one name are. The ledger stores this type, so its fields are a format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::exhaustive_structs)]
 pub struct InputSlot {
     /// The [`name_hash`] of the name.
     pub hash: u64,

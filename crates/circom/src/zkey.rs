@@ -23,6 +23,7 @@ const FFLONK: u32 = 10;
 
 /// A list of the key that has one entry for each wire, constraint or row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[expect(clippy::exhaustive_enums)]
 pub enum Part {
     /// One point of G1 for the constant 1 and for each public signal.
     Ic = 3,
@@ -43,6 +44,7 @@ pub enum Part {
 
 /// The sizes of a key, and the points that enter every proof.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs)]
 pub struct ZkeyHeader {
     /// The curve of the key.
     pub curve: Curve,
@@ -68,6 +70,7 @@ pub struct ZkeyHeader {
 
 /// The second phase of a key's setup, as the key records it. Nothing of it has been checked.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs)]
 pub struct SetupRecord {
     /// The hash of the key before the first contribution.
     pub circuit_hash: [u8; 64],
@@ -77,6 +80,7 @@ pub struct SetupRecord {
 
 /// How a contributor multiplied delta by a secret, with a proof that the contributor knew it.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs)]
 pub struct ContributionRecord {
     /// `delta` in G1 after the contribution.
     pub delta1: Vec<u8>,

@@ -9,6 +9,7 @@ use crate::number::Affine;
 
 /// How points are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[expect(clippy::exhaustive_enums)]
 pub enum Form {
     /// One coordinate and a sign. Read it with `deserialize_compressed`.
     Compressed,

@@ -3,6 +3,7 @@
 //! This crate only converts representations. It does not check that a point is on its curve, and it
 //! verifies no proof. To make or verify proofs, use the crate `zkpnet-prover`.
 
+#![warn(clippy::exhaustive_enums, clippy::exhaustive_structs)]
 #![warn(missing_docs)]
 
 pub mod arkworks;

@@ -22,6 +22,7 @@ const SIGNALS_MAX: usize = 1 << 21;
 
 /// Why a file was refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[expect(clippy::exhaustive_enums)]
 pub enum ReadError {
     /// It is larger than [`MAX_BYTES`], or a proof of more than 4 MiB.
     #[error("the file is too large: a key or its signals can have 64 MiB, and a proof 4 MiB")]

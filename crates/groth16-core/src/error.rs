@@ -134,6 +134,7 @@ impl LoadError {
 
 /// Why no proof was made.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+#[expect(clippy::exhaustive_enums)]
 pub enum ProveError {
     /// The witness breaks a constraint.
     #[error("the witness does not satisfy constraint {constraint}")]

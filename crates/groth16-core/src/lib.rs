@@ -15,6 +15,7 @@
 //!
 //! [`zkey`] checks the keys that others made. The MSM and the NTT are in [`zkpnet_algebra`].
 
+#![warn(clippy::exhaustive_enums, clippy::exhaustive_structs)]
 #![allow(clippy::new_without_default, reason = "the crate has only what the prover calls")]
 
 pub mod batched;

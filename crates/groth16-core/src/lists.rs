@@ -33,6 +33,7 @@ pub fn chunk_len() -> usize {
 }
 
 /// Why a list of points is refused.
+#[expect(clippy::exhaustive_enums)]
 pub enum PointError {
     File(FormatError),
     Point { place: usize, defect: &'static str },
@@ -40,6 +41,7 @@ pub enum PointError {
 
 /// Where the points of a list must be.
 #[derive(Clone, Copy, PartialEq, Eq)]
+#[expect(clippy::exhaustive_enums)]
 pub enum Required {
     Anywhere,
     /// This finds damage, and is cheap.

@@ -11,6 +11,7 @@ use crate::LoadError;
 
 /// A phase of key generation. The check of a key has only `Constraints`, `Points` and `Finished`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[expect(clippy::exhaustive_enums)]
 pub enum KeygenPhase {
     /// The constraints of the circuit are collected.
     Constraints,
@@ -54,6 +55,7 @@ impl fmt::Display for KeygenPhase {
 
 /// A snapshot of a [`KeygenProgress`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs)]
 pub struct KeygenStatus {
     /// The current phase.
     pub phase: KeygenPhase,
@@ -125,6 +127,7 @@ impl Stop {
 
 /// Lets another thread watch and cancel a check.
 #[derive(Clone, Copy)]
+#[expect(clippy::exhaustive_structs)]
 pub struct Watch<'a> {
     pub progress: &'a KeygenProgress,
     pub stop: &'a Stop,

@@ -31,6 +31,7 @@ const OVERLAPPING_DOMAIN_MAX: usize = 1 << 16;
 
 /// The time of each phase, measured by the caller's clock. With several threads, phases overlap.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs)]
 pub struct PhaseTimes {
     /// Computing the witness.
     pub synthesis: Duration,
@@ -74,6 +75,7 @@ pub trait QapReduction: Sync {
 }
 
 /// Upper bounds of the memory that a [`QapReduction`] takes for a proof.
+#[expect(clippy::exhaustive_structs)]
 pub struct QuotientMemory {
     /// From the evaluations to the scalars for H, including both.
     pub ntt: u64,
@@ -83,6 +85,7 @@ pub struct QuotientMemory {
 
 /// Why no proof was made.
 #[derive(Debug)]
+#[expect(clippy::exhaustive_enums)]
 pub enum Failure {
     /// The number of the first constraint that fails, counted from 0.
     Unsatisfied(usize),
@@ -90,6 +93,7 @@ pub enum Failure {
 }
 
 /// The key of one circuit, prepared for proving.
+#[expect(clippy::exhaustive_structs)]
 pub struct ProvingKey<G: Groups, R> {
     pub reduction: R,
     pub a: Query<G::Group1>,

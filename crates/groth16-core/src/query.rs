@@ -23,6 +23,7 @@ use crate::lists::read_unchecked;
 use crate::points::Point;
 
 /// The points for one MSM. Those of the wires come first.
+#[expect(clippy::exhaustive_structs)]
 pub struct Query<C: MsmCurve> {
     pub wires: Wires,
     pub bases: Bases<C>,

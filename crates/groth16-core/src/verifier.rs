@@ -21,6 +21,7 @@ use crate::{LoadError, TestKeys};
 
 /// Why a proof cannot be checked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+#[expect(clippy::exhaustive_enums)]
 pub enum VerifyError {
     /// The proof is for another curve than the key.
     #[error("the proof is for {proof}, and the key is for {key}")]
@@ -48,6 +49,7 @@ pub enum VerifyError {
 
 /// Why bytes or points are no proof.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+#[expect(clippy::exhaustive_enums)]
 pub enum ProofError {
     /// The proof has the wrong length.
     #[error("a proof on {curve} has {expected} bytes, got {got}")]
@@ -76,12 +78,14 @@ pub struct Proof {
 
 /// The points of a proof on either curve.
 #[derive(Clone, Copy, PartialEq, Eq)]
+#[expect(clippy::exhaustive_enums)]
 pub enum Points {
     Bls12_381(curves::Proof<Bls12_381>),
     Bn254(curves::Proof<Bn254>),
 }
 
 /// A prepared key for either curve.
+#[expect(clippy::exhaustive_enums)]
 pub enum Prepared {
     Bls12_381(Box<<Bls12_381 as Engine>::PreparedVerifyingKey>),
     Bn254(Box<<Bn254 as Engine>::PreparedVerifyingKey>),

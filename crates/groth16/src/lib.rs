@@ -5,6 +5,7 @@
 //! # A circuit of bellman
 //!
 #![doc = concat!("```\n", include_str!("../examples/cubic.rs"), "```")]
+#![warn(clippy::exhaustive_enums, clippy::exhaustive_structs)]
 #![warn(missing_docs)]
 
 pub use zkpnet_algebra::{Instructions, MemoryBound, scalars};

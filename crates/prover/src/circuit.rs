@@ -22,6 +22,7 @@ pub struct Circuit {
 
 /// Why no proof was made. No message contains an input or another value of the witness.
 #[derive(Debug, Error)]
+#[expect(clippy::exhaustive_enums)]
 pub enum ProveError {
     /// The inputs are wrong, or the generator has failed.
     #[error(transparent)]

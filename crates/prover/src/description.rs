@@ -22,6 +22,7 @@ pub fn is_witness(inputs: &[u8]) -> bool {
 
 /// A circuit's curve, sizes and signals.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::exhaustive_structs)]
 pub struct Description {
     pub curve: Curve,
     pub constraints: u32,
@@ -36,6 +37,7 @@ pub struct Description {
 /// What the ledger stores about a circuit since version 5 of its rules. Earlier versions store
 /// only the description.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::exhaustive_structs)]
 pub struct Details {
     pub description: Description,
     /// The number of values of a witness.
@@ -172,6 +174,7 @@ impl Details {
 
 /// Why there is no witness for a client's inputs. The message contains no value.
 #[derive(Debug, Error)]
+#[expect(clippy::exhaustive_enums)]
 pub enum WitnessError {
     #[error(transparent)]
     Inputs(#[from] zkpnet_circom::InputError),

@@ -15,6 +15,7 @@ use crate::source::Source;
 
 /// Where the files of a circuit with an `.r1cs` are.
 #[derive(Clone, Debug)]
+#[expect(clippy::exhaustive_structs)]
 pub struct CircuitPaths {
     pub constraints: PathBuf,
     pub generator: Option<PathBuf>,
@@ -23,6 +24,7 @@ pub struct CircuitPaths {
 
 /// The files that a circuit has besides its key.
 #[derive(Clone, Debug, Default)]
+#[expect(clippy::exhaustive_structs)]
 pub struct Sources {
     pub r1cs: Option<Source>,
     pub wasm: Option<Source>,
@@ -51,6 +53,7 @@ impl From<CircuitPaths> for Sources {
 /// Why a file of a circuit is refused.
 #[derive(Debug, Error)]
 #[error("{file}: {reason}")]
+#[expect(clippy::exhaustive_structs)]
 pub struct FileRefused {
     /// `r1cs`, `wasm`, `sym`, `zkey` or `ptau`.
     pub file: &'static str,

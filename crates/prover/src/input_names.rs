@@ -21,6 +21,7 @@ const LINE_BYTES_MAX: u64 = 64 << 10;
 const NO_WIRE: u32 = 0;
 
 /// The inputs of a circuit.
+#[expect(clippy::exhaustive_enums)]
 pub enum InputNames {
     /// An `.r1cs`, a generator or the operator has told which signals are inputs.
     Listed(Schema),

@@ -4,6 +4,7 @@
 //! and a [`VerifyingKey`] checks proofs.
 //!
 #![doc = include_str!("../README.md")]
+#![warn(clippy::exhaustive_enums, clippy::exhaustive_structs)]
 
 mod circuit;
 mod loader;

@@ -15,6 +15,7 @@
 //! The sandbox is wasmtime, or an interpreter in safe Rust. On `wasm32` this crate has no engine,
 //! so compiling fails with [`GeneratorError::System`] unless a binding has supplied one.
 
+#![warn(clippy::exhaustive_enums, clippy::exhaustive_structs)]
 #![warn(missing_docs)]
 
 #[doc(hidden)]
@@ -46,6 +47,7 @@ const IS_HOSTED: bool = cfg!(target_arch = "wasm32");
 
 /// How much a module can use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs)]
 pub struct Limits {
     /// The size of a module in bytes. Compiling it takes up to 700 times as much memory, if all of
     /// its code is one function with many branches, and usually far less.
@@ -166,6 +168,7 @@ impl GeneratorError {
 
 /// Where an assertion failed, as circom reports it.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs)]
 pub struct Place {
     /// The template, with the number that circom gives to each of its instances.
     pub template: String,

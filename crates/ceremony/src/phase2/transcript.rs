@@ -28,6 +28,7 @@ use crate::{BEACON_HASHES_MAX, SetupError};
 /// The setup is safe if at least one contributor of each phase has checked the file that they got,
 /// and has forgotten their secret. Compare the hashes with those that the contributors published.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs)]
 pub struct Setup {
     /// The hash of the key before the first contribution, as snarkjs shows it.
     pub circuit_hash: [u8; 64],
@@ -37,6 +38,7 @@ pub struct Setup {
 
 /// A verified contribution to the second phase.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs)]
 pub struct Contribution {
     /// The name in the key. The hash does not cover it, so anyone who passed the key on can have
     /// changed it.

@@ -46,6 +46,7 @@ pub trait Engine:
 
 /// The points of a proof.
 #[derive(Clone, Copy, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs)]
 pub struct Proof<E: Pairing> {
     pub a: E::G1Affine,
     pub b: E::G2Affine,
@@ -59,6 +60,7 @@ impl<E: Engine> Proof<E> {
 }
 
 /// The three points of a proof, or the MSMs from which they are made, in the types of the MSM.
+#[expect(clippy::exhaustive_structs)]
 pub struct Points<G: Groups> {
     pub a: Point1<G>,
     pub b: Point2<G>,
@@ -78,6 +80,7 @@ impl<E: Engine> Points<E> {
 
 /// The verifying key: the points that do not depend on a witness.
 #[derive(Clone, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs)]
 pub struct VerifyingKey<E: Pairing> {
     pub alpha1: E::G1Affine,
     /// Verification does not need this point. It is at infinity if it is unknown.

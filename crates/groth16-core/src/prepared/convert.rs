@@ -74,6 +74,7 @@ pub fn prepare(
     job.run(&mut key.as_any_file(), Watch { progress, stop })
 }
 
+#[expect(clippy::exhaustive_structs)]
 pub struct Job<'a> {
     pub r1cs: Option<&'a R1cs>,
     pub test_keys: TestKeys,

@@ -11,6 +11,7 @@ use crate::progress::Watch;
 
 /// A coefficient, and its place in the matrices.
 #[derive(Clone, Copy)]
+#[expect(clippy::exhaustive_structs)]
 pub struct Entry<F> {
     /// 0 for A, 1 for B and 2 for C.
     pub matrix: usize,
@@ -20,6 +21,7 @@ pub struct Entry<F> {
 }
 
 /// Where the constraints are.
+#[expect(clippy::exhaustive_enums)]
 pub enum Source<'a> {
     Loaded(&'a R1cs),
     File(R1csFile<&'a mut dyn AnyFile>),

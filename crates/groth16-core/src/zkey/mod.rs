@@ -7,6 +7,7 @@ pub mod weak_keys;
 
 /// Which checks of a key's points are still to be done.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[expect(clippy::exhaustive_enums)]
 pub enum PointChecks {
     /// All. For keys that others made.
     Full,
@@ -17,6 +18,7 @@ pub enum PointChecks {
 
 /// What happens to keys with which anyone can forge proofs, because their secrets are public.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[expect(clippy::exhaustive_enums)]
 pub enum TestKeys {
     /// They are refused.
     Refuse,

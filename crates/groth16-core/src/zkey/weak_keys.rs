@@ -79,6 +79,7 @@ pub(crate) fn has_no_powers<E: Engine>(key: &VerifyingKey<E>) -> bool {
 }
 
 /// What a record says about one contribution to one secret. All are points of G1.
+#[expect(clippy::exhaustive_structs)]
 pub struct Factor<'a> {
     /// The secret after the contribution.
     pub after: &'a [u8],
@@ -95,6 +96,7 @@ impl<'a> Factor<'a> {
 }
 
 /// What the record of a secret shows.
+#[expect(clippy::exhaustive_enums)]
 pub enum History {
     /// A factor is not public, or the record does not tell.
     Secret,

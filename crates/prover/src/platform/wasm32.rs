@@ -42,6 +42,7 @@ impl BuiltIn {
 }
 
 #[derive(Debug, thiserror::Error)]
+#[expect(clippy::exhaustive_enums)]
 pub enum BuiltInError {}
 
 impl BuiltInError {

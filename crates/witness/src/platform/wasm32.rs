@@ -13,6 +13,7 @@ static ENGINE: OnceLock<&dyn Engine> = OnceLock::new();
 
 /// No cache of compiled code can exist on this target.
 #[derive(Debug)]
+#[expect(clippy::exhaustive_enums)]
 pub enum CodeCache {}
 
 /// Supplies the engine for all generators. Only the first call counts.

@@ -35,6 +35,7 @@ pub struct PreparedKey {
 
 /// A decoded proof with its inputs. The points are in their groups, and the number of inputs is the
 /// key's.
+#[expect(clippy::exhaustive_structs)]
 pub struct Claim {
     pub proof: Points<Bls12_381>,
     pub inputs: Vec<Scalar>,
