@@ -20,6 +20,9 @@ fi
 
 cd "$(dirname "$0")/.."
 
+# The interpreter takes only modules that circom has made.
+CIRCOM_MODULES="$(scripts/parts.sh --generators)"
+
 # The files with which each target begins.
 declare -A seeds=(
     [r1cs]="crates/groth16/fixtures/ceremony/*/circuit.r1cs"
@@ -29,6 +32,7 @@ declare -A seeds=(
     [sym]="tests/fixtures/circom/bn128/*/circuit.sym"
     [inputs]="tests/fixtures/circom/bn128/*/input.json crates/fuzz/seeds/buses.json"
     [wasm]="crates/fuzz/seeds/witness.wasm"
+    [interpreter]="$CIRCOM_MODULES/mycircuit.wasm $CIRCOM_MODULES/circuit2.wasm"
 )
 time="${1:-4}"
 targets=("${@:2}")

@@ -41,11 +41,21 @@ printf '#!/bin/sh\nexec docker compose "$@"\n' > "$tools/bin/docker-compose"
 chmod +x "$tools/bin/docker-compose"
 # Debian's version. The runner has the newest, whose defaults and built-in types differ.
 npm install --global --loglevel error --prefix "$tools" typescript@4.8.4
+
+# download NAME URL SHA256: installs a program of its makers' own release.
+download() {
+    curl --fail --silent --show-error --location --retry 3 --max-time 300 --output "$tools/bin/$1" "$2"
+    sha256sum --check <<< "$3  $tools/bin/$1"
+    chmod +x "$tools/bin/$1"
+}
 if [ "${*: -1}" = solc ]; then
-    curl --fail --silent --show-error --location --retry 3 --max-time 300 --output "$tools/bin/solc" \
-        https://binaries.soliditylang.org/linux-amd64/solc-linux-amd64-v0.8.30+commit.73712a01
-    sha256sum --check <<< "f3e987dc6ecebd4bd350c48edcbc320b46cf9e3109bd3fc3d88f1acaf4c428f7  $tools/bin/solc"
-    chmod +x "$tools/bin/solc"
+    download solc https://binaries.soliditylang.org/linux-amd64/solc-linux-amd64-v0.8.30+commit.73712a01 \
+        f3e987dc6ecebd4bd350c48edcbc320b46cf9e3109bd3fc3d88f1acaf4c428f7
+fi
+# Without it, the tests named with_circom would be skipped.
+if [ "$1" = scripts/test.sh ]; then
+    download circom https://github.com/iden3/circom/releases/download/v2.2.3/circom-linux-amd64 \
+        85342c7ff332d948df7c0c50ecf201e6129349aef550ce873f3c811b79fe53a3
 fi
 
 # The steps that prune and save the caches do not run as root.

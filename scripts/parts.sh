@@ -7,6 +7,7 @@
 #   scripts/parts.sh --systems        installs only the packages that scripts/systems.sh needs
 #   scripts/parts.sh --cross          prints the folder of a Rust for other systems, if it can install one
 #   scripts/parts.sh --wasm32         prints the folder of a Rust with that target, if it finds or can install one
+#   scripts/parts.sh --generators     downloads only some of circom's witness generators, and prints their folder
 #   scripts/parts.sh --environment    prints the variables with which the tests find the parts
 #
 # Debian's packages go to the system. The rest goes to ${XDG_CACHE_HOME:-~/.cache}/zkpnet.
@@ -236,6 +237,10 @@ case "$*" in
         ;;
     --cross) rust_for_other_systems ;;
     --wasm32) rust_for_wasm32 ;;
+    --generators)
+        download_generators
+        echo "$generators"
+        ;;
     --environment)
         printf 'export PATH=%q ZKPNET_PYTHON=%q ZKPNET_PROMETHEUS=%q CIRCOM_MODULES=%q\n' \
             "$PATH" "$python/bin/python" "$prometheus/bin/prometheus" "$generators"
@@ -261,5 +266,5 @@ case "$*" in
         start_docker
         docker/ci/images.sh
         ;;
-    *) echo "usage: $0 [--check | --bindings | --systems | --cross | --wasm32 | --environment]" >&2; exit 2 ;;
+    *) echo "usage: $0 [--check | --bindings | --systems | --cross | --wasm32 | --generators | --environment]" >&2; exit 2 ;;
 esac

@@ -35,6 +35,7 @@ pub const TARGETS: &[Target] = &[
     Target { name: "inputs", read: inputs, memory: 64 << 10 },
     // The compiler's tables.
     Target { name: "wasm", read: wasm, memory: 64 << 20 },
+    Target { name: "interpreter", read: interpreter, memory: 64 << 20 },
 ];
 
 /// The constraints of a circuit.
@@ -173,15 +174,13 @@ fn schema(inputs: &[(&str, &[u32])]) -> Schema {
     Schema { outputs: Vec::new(), inputs: inputs.iter().map(signal).collect() }
 }
 
+fn small_limits() -> Limits {
+    Limits { time: Duration::from_millis(50), memory: 4 << 20, wires: 1 << 12, ..Limits::default() }
+}
+
 /// A witness generator.
 fn wasm(data: &[u8]) {
-    let limits = Limits {
-        time: Duration::from_millis(50),
-        memory: 4 << 20,
-        wires: 1 << 12,
-        ..Limits::default()
-    };
-    let Ok(generator) = Generator::compile(data, limits) else { return };
+    let Ok(generator) = Generator::compile(data, small_limits()) else { return };
     let json = r#"{"birth": [2000, 1, 2], "salt": 3, "today": 20261217, "years": 18}"#;
     let inputs = Inputs::parse(json, &schema(&AGE_CHECK), generator.curve()).unwrap();
     // A run leaves nothing behind for the next one.
@@ -195,6 +194,39 @@ fn wasm(data: &[u8]) {
         let Ok(layout) = generator.layout(2, schema) else { continue };
         if let Ok(values) = layout.public_inputs(json, schema, generator.curve()) {
             assert_eq!(layout.outputs() as usize + values.len(), 2);
+        }
+    }
+}
+
+/// The inputs of the generators with which `scripts/fuzz.sh` begins.
+const FACTORS: &str = r#"{"a": 3, "b": 11}"#;
+
+/// A witness generator with circom's field functions. The interpreter takes no other.
+fn interpreter(data: &[u8]) {
+    let Some(witness) = interpreted(data) else { return };
+    // The original needs longer than the interpreter, and must not lose a race with the clock.
+    let limits = Limits { time: Duration::from_secs(10), ..small_limits() };
+    let original = Generator::compile_unchanged(data, limits, None).unwrap();
+    assert!(original.witness_of(FACTORS, None, None).unwrap() == witness);
+}
+
+fn interpreted(data: &[u8]) -> Option<Witness> {
+    // Where the interpreter gives up, there is no time to compile the module instead.
+    let limits = Limits { compilation: Duration::ZERO, ..small_limits() };
+    let generator = Generator::compile_lazily(data, limits, None).ok()?;
+    let witness = generator.witness_of(FACTORS, None, None).ok()?;
+    generator.uncompiled_bytes().map(|_| witness)
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    #[ignore = "needs the generators that scripts/parts.sh downloads"]
+    fn the_seeds_of_the_interpreter_reach_it() {
+        let folder = std::path::PathBuf::from(std::env::var_os("CIRCOM_MODULES").unwrap());
+        for name in ["mycircuit.wasm", "circuit2.wasm"] {
+            let seed = std::fs::read(folder.join(name)).unwrap();
+            assert_eq!(super::interpreted(&seed).unwrap().values()[1][0], 33, "{name}");
         }
     }
 }

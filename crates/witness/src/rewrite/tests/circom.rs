@@ -19,6 +19,8 @@ pub(super) struct Pair {
     wasm: Vec<u8>,
     rewritten: Generator,
     unchanged: Generator,
+    /// The rewrite that browsers get.
+    narrow: Option<Generator>,
 }
 
 pub(super) struct Run {
@@ -40,7 +42,20 @@ impl Pair {
             wasm: wasm.into(),
             rewritten,
             unchanged,
+            narrow: None,
         }
+    }
+
+    /// Also compares the form without wide arithmetic.
+    pub(super) fn with_narrow(self) -> Self {
+        let (parts, mut field) = recognise(&self.wasm).unwrap();
+        field.has_wide_arithmetic = false;
+        // The rewriter does not know its own output, so this module runs as it is.
+        let narrow =
+            Generator::compile(&rewrite(&parts, &field).unwrap(), Limits::default()).unwrap();
+        assert!(narrow.runner.first.is_rewritten());
+        *narrow.runner.unchanged.lock().unwrap() = Some(self.unchanged.runner.first.clone());
+        Self { narrow: Some(narrow), ..self }
     }
 
     /// Saves the compilation for a second run.
@@ -58,6 +73,11 @@ impl Pair {
             Ok(Run { wires: Err(GeneratorError::Limit(_)), .. }) if !new.is_rewritten => {}
             Ok(interpreted) => self.assert_same(&interpreted, &old, json),
             Err(_) => assert!(self.unchanged.wires > 100_000, "a small circuit is compiled"),
+        }
+        if let Some(narrow) = &self.narrow {
+            let narrow = run(narrow, json);
+            assert_eq!(narrow.is_rewritten, new.is_rewritten, "{json}");
+            self.assert_same(&narrow, &old, json);
         }
         self.assert_same(&new, &old, json);
         new
@@ -138,7 +158,10 @@ fn published_generators_are_rewritten_and_leave_the_same_values() {
         ("circuit2", &[small, long], &[r#"{"a": 1, "b": 2}"#, r#"{"a": -1, "b": 2}"#]),
         ("keccak256_256_test", &[&bits], &[]),
     ] {
-        let pair = Pair::new(&published(&format!("{name}.wasm")));
+        let mut pair = Pair::new(&published(&format!("{name}.wasm")));
+        if name == "circuit2" {
+            pair = pair.with_narrow();
+        }
         for json in good.iter().chain(bad) {
             let run = pair.compare(json);
             assert!(run.is_rewritten, "{name} had to run unchanged");

@@ -130,7 +130,7 @@ fn random_programs_leave_the_same_values_with_circom() {
     for round in 0..count {
         let (source, options) = (drawn.program(), OPTIONS.map(|it| it[round % it.len()]));
         println!("{options:?}\n{source}");
-        let pair = Pair::new(&compiled(&source, &options)).sharing();
+        let pair = Pair::new(&compiled(&source, &options)).sharing().with_narrow();
         let field = Field::new(Curve::Bn254);
         for _ in 0..40 {
             let a = [(); 4].map(|()| match drawn.word() % 2 {
