@@ -70,8 +70,8 @@ backport_wasmtime() {
 
 # cross COMMAND [ARGUMENT…]: runs cargo for aarch64.
 cross() (
-    options=(--locked --target "$target" --target-dir "$folder" --config scripts/aarch64.toml)
-    # Makes the stable tools accept what is not stable, here and in aarch64.toml.
+    options=(--locked --target "$target" --target-dir "$folder" --config scripts/ci/aarch64.toml)
+    # Makes the stable tools accept what is not stable, here and in ci/aarch64.toml.
     export RUSTC_BOOTSTRAP=1
     export CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_RUNNER=$emulator
     if [ -n "$older" ]; then

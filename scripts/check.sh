@@ -24,7 +24,7 @@ CARGO_MANIFEST_DIR="$PWD" rustc --edition 2024 --test tests/tidy.rs -o "$target/
 "$target/tidy" --quiet
 
 step "lints and types of Python, JavaScript and shell"
-./scripts/lint.sh
+./scripts/ci/lint.sh
 
 step "lints"
 cargo clippy --locked --workspace --all-targets --quiet -- -D warnings

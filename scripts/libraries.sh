@@ -64,8 +64,8 @@ sed '/"scripts":/d' "$root/bindings/node/package.json" > package/package.json
 page docs/node-install.md > package/INSTALL.md
 pack package docs/snarkjs.md "zkpnet-prover-$version-$system.tgz" zkpnet-node
 
-# The source is the same for every system. scripts/from-git.sh compiles it.
+# The source is the same for every system. scripts/ci/from-git.sh compiles it.
 if [ "$system" = linux ]; then
-    "$root/scripts/crates.sh" "zkpnet-rust-$version" --no-verify
+    "$root/scripts/release/crates.sh" "zkpnet-rust-$version" --no-verify
     pack "zkpnet-rust-$version" crates/prover/README.md "zkpnet-rust-$version.tar.gz"
 fi

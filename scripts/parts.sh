@@ -3,7 +3,7 @@
 #
 #   scripts/parts.sh                  installs what is missing, and starts the Docker engine
 #   scripts/parts.sh --check          only names what it cannot install here, and then fails
-#   scripts/parts.sh --bindings       installs only what scripts/bindings.sh and scripts/wasm.sh need
+#   scripts/parts.sh --bindings       installs only what scripts/ci/bindings.sh and scripts/wasm.sh need
 #   scripts/parts.sh --systems        installs only the packages that scripts/systems.sh needs
 #   scripts/parts.sh --cross          prints the folder of a Rust for other systems, if it can install one
 #   scripts/parts.sh --wasm32         prints the folder of a Rust with that target, if it finds or can install one

@@ -87,10 +87,10 @@ gates() {
         cargo test --locked --release --package=zkpnet-algebra --lib the_times_of_both -- --nocapture
         return
     fi
-    scripts/deny.sh
+    scripts/ci/deny.sh
     scripts/sanitize.sh
     scripts/contracts.sh
-    scripts/from-git.sh
+    scripts/ci/from-git.sh
 }
 
 # build: makes the programs and libraries, in $temporary. Sets `program`.
@@ -320,7 +320,7 @@ if [ "$machine" = x86_64 ]; then
 fi
 scripts/libraries.sh "$temporary" "$out"
 scripts/parts.sh --bindings
-scripts/bindings.sh "$out"
+scripts/ci/bindings.sh "$out"
 
 programs "linux$suffix" "$program" "$program-bench"
 deb "$program" "$out" -Zxz
@@ -328,7 +328,7 @@ docker/ci/images.sh --binary "$program" "$version"
 docker save "zkp-coordinator:$version" | gzip > "$out/zkp-coordinator-$version$suffix.tar.gz"
 
 echo "release: the main job with the package in a clean Debian, and a proof with the image"
-docker run --rm --network none -v "$out:/release:ro" -v "$PWD/scripts/main-job.sh:/main-job.sh:ro" \
+docker run --rm --network none -v "$out:/release:ro" -v "$PWD/scripts/ci/main-job.sh:/main-job.sh:ro" \
     -v "$PWD/tests/fixtures/circom/bn128/age_check:/circuit:ro" zkp-ci/debian \
     sh -ec 'dpkg -i /release/*.deb; /main-job.sh zkpnet /circuit; zkpnet demo; zkpnet bench --version'
 docker run --rm --network none "zkp-coordinator:$version" demo

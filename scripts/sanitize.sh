@@ -13,7 +13,7 @@ cd "$(dirname "$0")/.."
 host="$(rustc --version --verbose | sed -n 's/^host: //p')"
 command -v valgrind > /dev/null || { echo "missing: valgrind (Debian package valgrind)" >&2; exit 1; }
 # The tests of the kernels are ignored unless they are asked for.
-kernels=" $(./scripts/kernels.sh | xargs) "
+kernels=" $(./scripts/ci/kernels.sh | xargs) "
 [[ "$kernels" == *" with_avx2 "* ]] || { echo "the processor has no AVX2, so no kernel can be checked" >&2; exit 1; }
 lacking=()
 for kernel in with_avx512 with_ifma; do

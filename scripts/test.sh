@@ -69,9 +69,9 @@ unless with_solar "--long, or the Solidity compiler in ZKPNET_SOLAR" test -n "$l
 unless with_solc "solc on the PATH" has_solc
 unless with_aarch64 "--long" test -n "$long"
 unless with_kubernetes "--long" test -n "$long"
-unless with_avx2 "a processor with AVX2 and FMA" grep with_avx2 <(scripts/kernels.sh)
-unless with_avx512 "a processor with AVX-512" grep with_avx512 <(scripts/kernels.sh)
-unless with_ifma "a processor with AVX-512 IFMA" grep with_ifma <(scripts/kernels.sh)
+unless with_avx2 "a processor with AVX2 and FMA" grep with_avx2 <(scripts/ci/kernels.sh)
+unless with_avx512 "a processor with AVX-512" grep with_avx512 <(scripts/ci/kernels.sh)
+unless with_ifma "a processor with AVX-512 IFMA" grep with_ifma <(scripts/ci/kernels.sh)
 unless with_public_ptau "the paths of published .ptau files in PUBLIC_PTAU" test -n "${PUBLIC_PTAU:-}"
 unless writes_the_fixture "a new format, and are started by hand" false
 variations="$(grep -v '^#' scripts/variations.txt)"
@@ -170,7 +170,7 @@ computing_lane() {
     if wants checks; then
         niced 19 suite one-build one_build
         niced 19 suite check scripts/check.sh
-        niced 19 suite rustdoc scripts/rustdoc.sh
+        niced 19 suite rustdoc scripts/ci/rustdoc.sh
     fi
     # Most of the rest uses one core. In a single lane, it would leave the other idle at the end.
     niced 19 libraries_lane &
@@ -179,15 +179,15 @@ computing_lane() {
         niced 19 suite wasm scripts/wasm.sh --clippy
         after_cargo_test
         # The package has time limits for workers and downloads, so its tests must not starve.
-        niced 5 suite bindings scripts/bindings.sh
+        niced 5 suite bindings scripts/ci/bindings.sh
         grep -h '^skipped' "$logs/bindings.log" || true
     fi
     if wants checks; then
         niced 19 suite systems-quick scripts/systems.sh quick
         niced 19 suite book scripts/book.sh
-        niced 19 suite deny scripts/deny.sh --offline
+        niced 19 suite deny scripts/ci/deny.sh --offline
     fi
-    if wants advisories; then niced 19 suite advisories scripts/deny.sh --advisories; fi
+    if wants advisories; then niced 19 suite advisories scripts/ci/deny.sh --advisories; fi
     wait "$libraries"
 }
 
@@ -257,7 +257,7 @@ if [ -z "$long" ]; then
 fi
 if [ -n "$long" ] && [ -z "${ZKPNET_RELEASED:-}" ] && wants services kubernetes; then
     step "the last release"
-    ZKPNET_RELEASED="$(scripts/released.sh)"
+    ZKPNET_RELEASED="$(scripts/ci/released.sh)"
     export ZKPNET_RELEASED
 fi
 
@@ -293,7 +293,7 @@ if [ -n "$long" ]; then
         suite aarch64 scripts/aarch64.sh --crates
     fi
     if wants systems; then suite systems scripts/systems.sh; fi
-    if wants from-git; then suite from-git scripts/from-git.sh; fi
+    if wants from-git; then suite from-git scripts/ci/from-git.sh; fi
 fi
 
 # count WHAT PATTERN: the sum over the lines in which each test program counts its tests, in these logs.

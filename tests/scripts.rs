@@ -10,8 +10,6 @@
 
 #[path = "scripts/benchmark.rs"]
 mod benchmark;
-#[path = "scripts/long.rs"]
-mod long;
 #[path = "scripts/release.rs"]
 mod release;
 
@@ -239,7 +237,7 @@ fn the_linters_report_faults_in_new_files_and_leave_old_files_and_fixtures_alone
             fs::write(path, text).unwrap();
         }
     };
-    let lint = || Command::new(folder.path().join("scripts/lint.sh")).output().unwrap();
+    let lint = || Command::new(folder.path().join("scripts/ci/lint.sh")).output().unwrap();
     let (untyped_js, untyped_py) =
         ("export const same = (x) => x;\n", "def same(x):\n    return x\n");
     write(&[

@@ -38,5 +38,5 @@ jobs:
         uses: actions/cache@v4
         with:
           path: target/released
-          key: released-${{ hashFiles('scripts/released.sh') }}
-      - run: scripts/on-github.sh scripts/test.sh --long ${{ matrix.part }}
+          key: released-${{ hashFiles('scripts/ci/released.sh') }}
+      - run: scripts/ci/on-github.sh scripts/test.sh --long ${{ matrix.part }}

@@ -22,7 +22,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - run: scripts/on-github.sh cargo --version
+      - run: scripts/ci/on-github.sh cargo --version
         shell: bash
       - uses: Swatinem/rust-cache@v2
         with:

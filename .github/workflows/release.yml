@@ -23,7 +23,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - run: scripts/on-github.sh scripts/release.sh --wasm
+      - run: scripts/ci/on-github.sh scripts/release.sh --wasm
       - uses: actions/upload-artifact@v4
         with:
           name: wasm
@@ -52,7 +52,7 @@ jobs:
         with:
           name: wasm
           path: bindings/node/dist
-      - run: scripts/on-github.sh env WASM_IS_BUILT=1 scripts/release.sh --tag "$GITHUB_REF_NAME"
+      - run: scripts/ci/on-github.sh env WASM_IS_BUILT=1 scripts/release.sh --tag "$GITHUB_REF_NAME"
       - uses: actions/upload-artifact@v4
         with:
           name: release-files-${{ matrix.runner }}
@@ -69,7 +69,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - run: scripts/on-github.sh scripts/systems/native.sh target/native
+      - run: scripts/ci/on-github.sh scripts/systems/native.sh target/native
         shell: bash
       - uses: actions/upload-artifact@v4
         with:
@@ -95,7 +95,7 @@ jobs:
         with:
           name: wasm
           path: bindings/node/dist
-      - run: scripts/on-github.sh env WASM_IS_BUILT=1 scripts/release.sh --systems target/native
+      - run: scripts/ci/on-github.sh env WASM_IS_BUILT=1 scripts/release.sh --systems target/native
       - uses: actions/upload-artifact@v4
         with:
           name: release-files-systems
@@ -118,7 +118,7 @@ jobs:
           pattern: release-files-*
           merge-multiple: true
           path: target/release-files
-      - run: scripts/publish.sh "$GITHUB_REF_NAME"
+      - run: scripts/release/publish.sh "$GITHUB_REF_NAME"
         env:
           GH_TOKEN: ${{ github.token }}
 
@@ -142,15 +142,15 @@ jobs:
       - run: gh release download "$GITHUB_REF_NAME" -D target/files -p '*.tgz' -p '*.whl'
         env:
           GH_TOKEN: ${{ github.token }}
-      - run: scripts/registries.sh npm target/files
+      - run: scripts/release/registries.sh npm target/files
         env:
           NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
           NPM_TRUSTED_PUBLISHER: ${{ vars.NPM_TRUSTED_PUBLISHER }}
       - if: ${{ !cancelled() }}
-        run: scripts/registries.sh pypi target/files
+        run: scripts/release/registries.sh pypi target/files
         env:
           UV_PUBLISH_TOKEN: ${{ secrets.UV_PUBLISH_TOKEN }}
       - if: ${{ !cancelled() }}
-        run: scripts/registries.sh crates target/files
+        run: scripts/release/registries.sh crates target/files
         env:
           CARGO_REGISTRY_TOKEN: ${{ secrets.CARGO_REGISTRY_TOKEN }}

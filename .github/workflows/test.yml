@@ -20,4 +20,4 @@ jobs:
         with:
           shared-key: test
           save-if: ${{ github.ref == 'refs/heads/main' }}
-      - run: scripts/on-github.sh scripts/test.sh
+      - run: scripts/ci/on-github.sh scripts/test.sh

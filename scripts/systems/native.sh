@@ -13,7 +13,7 @@ target=$(rustc --print host-tuple)
 case $target in
     *-apple-darwin) exe="" addon=libzkpnet_node.dylib library=librapidsnark.dylib ;;
     *-windows-*) exe=.exe addon=zkpnet_node.dll library=zkpnet_c.dll ;;
-    *) echo "$0 is for macOS and Windows; on Linux, use scripts/bindings.sh" >&2; exit 2 ;;
+    *) echo "$0 is for macOS and Windows; on Linux, use scripts/ci/bindings.sh" >&2; exit 2 ;;
 esac
 unset ZKPNET_ALLOW_TEST_KEY
 temporary=$(mktemp -d)

@@ -81,7 +81,7 @@ fn the_clients_do_the_main_job_from_a_git_url() {
 #[test]
 #[ignore = "needs Python and Node.js"]
 fn the_script_that_tries_a_release_passes_with_this_program_and_fails_with_another() {
-    let script = || Command::new(root().join("scripts/main-job.sh"));
+    let script = || Command::new(root().join("scripts/ci/main-job.sh"));
     let printed = succeeded(script().arg(zkpnet().get_program()).arg(circuit()));
     assert!(printed.ends_with("main job: done\n"), "{printed}");
     assert!(!script().arg("true").arg(circuit()).output().unwrap().status.success());

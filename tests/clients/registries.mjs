@@ -1,4 +1,4 @@
-// Runs scripts/registries.sh with the real npm, uv and cargo, against registries on loopback.
+// Runs scripts/release/registries.sh with the real npm, uv and cargo, against registries on loopback.
 // ZKPNET_PYTHON must name a Python with the packages of `requirements.txt`.
 
 import assert from "node:assert/strict";
@@ -19,7 +19,7 @@ const long = { skip: !process.env.ZKPNET_LONG };
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const folder = fs.mkdtempSync(`${tmpdir()}/registries-`);
 const shell = (line) => execFileSync("bash", ["-ec", line, root], { cwd: folder, encoding: "utf8" });
-const crates = shell('"$0/scripts/crates.sh" --list').trim().split(" ");
+const crates = shell('"$0/scripts/release/crates.sh" --list').trim().split(" ");
 
 function write(path, text) {
   fs.mkdirSync(dirname(`${folder}/${path}`), { recursive: true });
@@ -98,7 +98,7 @@ async function run(line, variables, code = 0, checkout = root) {
     ...variables,
   };
   // The trace shows every command's arguments.
-  const words = ["-x", `${checkout}/scripts/registries.sh`, ...line.split(" ")];
+  const words = ["-x", `${checkout}/scripts/release/registries.sh`, ...line.split(" ")];
   const [error, ...output] = await new Promise((resolve) => {
     execFile("bash", words, { cwd: folder, env, timeout: 600_000 }, (...result) => resolve(result));
   });

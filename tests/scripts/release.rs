@@ -83,7 +83,7 @@ pub(crate) fn copy_with_stand_ins(machine: &str, failing: &str) -> TempDir {
     fs::create_dir(folder.join("bin")).unwrap();
     let stand_in =
         format!("echo \"ran ${{0##*/}} $*\"\ncase \"${{0##*/}} $*\" in {failing}) exit 1 ;; esac");
-    for name in ["sanitize", "contracts", "from-git"] {
+    for name in ["sanitize", "contracts", "ci/from-git"] {
         write_script(&folder.join(format!("scripts/{name}.sh")), &stand_in);
     }
     for name in ["cargo", "micromamba", "gh"] {
@@ -125,10 +125,10 @@ fn nothing_is_built_for_a_tag_unless_every_gate_has_passed() {
     assert!(said.contains("ran cargo build"), "{said}");
 
     // Without the database, the check is skipped. With an advisory, it fails.
-    assert!(with_failing(unreachable, "scripts/deny.sh --advisories", 77).contains("skipped: "));
-    with_failing("*advisories", "scripts/deny.sh --advisories", 1);
-    with_failing("*licenses*", "scripts/deny.sh --offline", 1);
-    with_failing(unreachable, "scripts/deny.sh --offline", 0);
+    assert!(with_failing(unreachable, "scripts/ci/deny.sh --advisories", 77).contains("skipped: "));
+    with_failing("*advisories", "scripts/ci/deny.sh --advisories", 1);
+    with_failing("*licenses*", "scripts/ci/deny.sh --offline", 1);
+    with_failing(unreachable, "scripts/ci/deny.sh --offline", 0);
 }
 
 #[test]
@@ -174,8 +174,8 @@ fn released_on(machine: &str, version: &str) -> TempDir {
         ("target/portable/dist/libzkpnet_node.so", ""),
         ("crates/prover/README.md", ""),
         ("bindings/c/install.sh", r#"mkdir "$1""#),
-        ("scripts/crates.sh", r#"mkdir "$1""#),
-        ("scripts/bindings.sh", ""),
+        ("scripts/release/crates.sh", r#"mkdir "$1""#),
+        ("scripts/ci/bindings.sh", ""),
         ("scripts/parts.sh", ""),
         ("scripts/wasm.sh", &*wasm),
         ("scripts/systems/musl.sh", "scripts/libraries.sh native/*musl $1 x86_64-linux-musl"),
@@ -251,7 +251,7 @@ fn assert_npm_packages_have_their_engines(out: &Path, package: &str) {
 fn the_files_of_all_systems_are_published_together_with_one_list_of_checksums() {
     let [x86, arm] = ["x86_64", "aarch64"].map(|machine| released_on(machine, VERSION));
     let out = x86.path().join("target/release-files");
-    let publish = format!("scripts/publish.sh v{VERSION}");
+    let publish = format!("scripts/release/publish.sh v{VERSION}");
     let add_missing_files = || {
         assert!(!run_in(x86.path(), &publish, 1).contains("ran gh"), "a system is missing");
         for file in fs::read_dir(arm.path().join("target/release-files")).unwrap().flatten() {
@@ -323,7 +323,7 @@ fn a_package_without_webassembly_can_be_packed_but_not_released() {
     for list in ["SHA256SUMS", "SHA256SUMS-arm64"] {
         fs::copy(out.join("SHA256SUMS-systems"), out.join(list)).unwrap();
     }
-    let said = run_in(folder, &format!("scripts/publish.sh v{VERSION}"), 2);
+    let said = run_in(folder, &format!("scripts/release/publish.sh v{VERSION}"), 2);
     assert!(said.contains("dist/module.js") && !said.contains("ran gh"), "{said}");
 }
 
@@ -348,11 +348,11 @@ fn a_release_is_built_once_from_the_history_and_a_clone_without_it_fails() {
     write_script(&folder.join("commit"), commit);
     run_in(folder, "commit", 0);
     write_script(&folder.join("source"), "echo changed");
-    assert!(run_in(folder, "scripts/released.sh", 1).contains("git fetch --unshallow"));
-    assert!(run_in(folder, "scripts/released.sh HEAD", 1).contains("ran cargo build --locked"));
+    assert!(run_in(folder, "scripts/ci/released.sh", 1).contains("git fetch --unshallow"));
+    assert!(run_in(folder, "scripts/ci/released.sh HEAD", 1).contains("ran cargo build --locked"));
     for cargo in [r#"install -D source "$CARGO_TARGET_DIR/debug/zkpnet""#, "exit 1"] {
         write_script(&folder.join("bin/cargo"), cargo);
-        let program = run_in(folder, "scripts/released.sh HEAD", 0);
+        let program = run_in(folder, "scripts/ci/released.sh HEAD", 0);
         assert_eq!(succeeded(&mut Command::new(program.trim())).trim(), "released");
     }
     assert!(!folder.join("target/debug").exists());
@@ -370,21 +370,21 @@ fn the_workflows_only_call_cargo_gh_and_our_scripts_and_publish_last() {
     assert_eq!(
         commands,
         [
-            "scripts/on-github.sh scripts/test.sh",
-            "scripts/on-github.sh scripts/test.sh --long ${{ matrix.part }}",
-            "scripts/on-github.sh cargo --version",
+            "scripts/ci/on-github.sh scripts/test.sh",
+            "scripts/ci/on-github.sh scripts/test.sh --long ${{ matrix.part }}",
+            "scripts/ci/on-github.sh cargo --version",
             "cargo run -- demo",
             "cargo test",
             "scripts/systems/native.sh",
-            "scripts/on-github.sh scripts/release.sh --wasm",
-            "scripts/on-github.sh env WASM_IS_BUILT=1 scripts/release.sh --tag \"$GITHUB_REF_NAME\"",
-            "scripts/on-github.sh scripts/systems/native.sh target/native",
-            "scripts/on-github.sh env WASM_IS_BUILT=1 scripts/release.sh --systems target/native",
-            "scripts/publish.sh \"$GITHUB_REF_NAME\"",
+            "scripts/ci/on-github.sh scripts/release.sh --wasm",
+            "scripts/ci/on-github.sh env WASM_IS_BUILT=1 scripts/release.sh --tag \"$GITHUB_REF_NAME\"",
+            "scripts/ci/on-github.sh scripts/systems/native.sh target/native",
+            "scripts/ci/on-github.sh env WASM_IS_BUILT=1 scripts/release.sh --systems target/native",
+            "scripts/release/publish.sh \"$GITHUB_REF_NAME\"",
             "gh release download \"$GITHUB_REF_NAME\" -D target/files -p '*.tgz' -p '*.whl'",
-            "scripts/registries.sh npm target/files",
-            "scripts/registries.sh pypi target/files",
-            "scripts/registries.sh crates target/files",
+            "scripts/release/registries.sh npm target/files",
+            "scripts/release/registries.sh pypi target/files",
+            "scripts/release/registries.sh crates target/files",
         ]
     );
     for script in all.split_whitespace().filter(|word| word.starts_with("scripts/")) {
@@ -459,11 +459,11 @@ fn helm_3_does_not_count_as_installed() {
     assert!(run_in(folder, "scripts/parts.sh", 1).contains("kubernetes-helm=4"));
 }
 
-/// `scripts/from-git.sh` gives this check an installed program, which must pass it.
+/// `scripts/ci/from-git.sh` gives this check an installed program, which must pass it.
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn only_a_build_with_debug_assertions_has_planted_defects() {
-    let mut check = Command::new(root().join("scripts/unplanted.sh"));
+    let mut check = Command::new(root().join("scripts/ci/unplanted.sh"));
     let output = check.arg(zkpnet().get_program()).output().unwrap();
     let said = said_with(i32::from(cfg!(debug_assertions)), &output);
     assert!(said.contains("planted defects"), "{said}");

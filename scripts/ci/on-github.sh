@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Prepares one of GitHub's runners, and runs a command there, on Ubuntu as root. The workflows call it.
 #
-#   scripts/on-github.sh COMMAND…
+#   scripts/ci/on-github.sh COMMAND…
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 [ $# -gt 0 ] || { echo "usage: $0 COMMAND…" >&2; exit 2; }
 if [ "${RUNNER_ENVIRONMENT:-}" != github-hosted ]; then
     echo "this script changes the whole machine, so it runs only on GitHub's own runners" >&2

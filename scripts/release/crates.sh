@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Runs `cargo package` for zkpnet-prover and the crates that it needs, and unpacks them side by side.
 #
-#   scripts/crates.sh FOLDER [OPTION…]    with options of `cargo package`
-#   scripts/crates.sh --list              only prints their names
+#   scripts/release/crates.sh FOLDER [OPTION…]    with options of `cargo package`
+#   scripts/release/crates.sh --list              only prints their names
 set -euo pipefail
 crates=(zkpnet-{algebra,allocator,bellman,builtin,ceremony,circom,export,groth16,groth16-core,inverse,poseidon,prover,system,witness})
 if [ "$*" = --list ]; then echo "${crates[*]}"; exit; fi
@@ -10,7 +10,7 @@ if [ "$*" = --list ]; then echo "${crates[*]}"; exit; fi
 temporary=$(mktemp -d)
 trap 'rm -rf "$temporary"' EXIT
 
-cargo package --manifest-path "$(dirname "$0")/../Cargo.toml" --target-dir "$temporary" --locked --quiet \
+cargo package --manifest-path "$(dirname "$0")/../../Cargo.toml" --target-dir "$temporary" --locked --quiet \
     --allow-dirty "${crates[@]/#/--package=}" "${@:2}"
 for crate in "${crates[@]}"; do
     mkdir -p "$1/$crate"

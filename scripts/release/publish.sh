@@ -1,16 +1,16 @@
 #!/usr/bin/env bash
 # Publishes what scripts/release.sh has made on x86-64, on aarch64 and with --systems as one GitHub
 # release. It adds the two packages of scripts/npm.sh, which have the addons of all systems.
-# The release workflow calls this script, and then scripts/registries.sh.
+# The release workflow calls this script, and then scripts/release/registries.sh.
 #
-#   scripts/publish.sh TAG
+#   scripts/release/publish.sh TAG
 #
 # It needs gh, and the variables GH_TOKEN and GITHUB_REPOSITORY.
 set -euo pipefail
 [ $# = 1 ] || { echo "usage: $0 TAG" >&2; exit 2; }
 tag=$1 version=${1#v}
 : "${GH_TOKEN:?}" "${GITHUB_REPOSITORY:?}"
-root=$(realpath "$(dirname "$0")/..")
+root=$(realpath "$(dirname "$0")/../..")
 cd "$root/target/release-files"
 
 lists=(SHA256SUMS{,-arm64,-systems})

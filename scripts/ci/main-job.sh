@@ -2,7 +2,7 @@
 # Does the main job with an installed program, in an empty folder: starts a service, adds a circuit,
 # proves from JSON and from a witness, verifies both proofs, and sends a wrong input.
 #
-#   scripts/main-job.sh PROGRAM CIRCUIT
+#   scripts/ci/main-job.sh PROGRAM CIRCUIT
 #
 # PROGRAM is an absolute path or on the PATH. CIRCUIT is a copy of tests/fixtures/circom/bn128/age_check.
 # The script needs only what the smallest Debian has.

@@ -2,15 +2,15 @@
 # Tests the bindings as users get them: unpacked from their archives, outside the checkout.
 # `scripts/parts.sh --bindings` installs the tools. scripts/test.sh calls this script.
 #
-#   scripts/bindings.sh           adds them to the development build, and packs that
-#   scripts/bindings.sh FOLDER    takes the archives of scripts/libraries.sh from this folder
+#   scripts/ci/bindings.sh           adds them to the development build, and packs that
+#   scripts/ci/bindings.sh FOLDER    takes the archives of scripts/libraries.sh from this folder
 # shellcheck disable=SC2317 # `check` calls functions by name
 set -euo pipefail
 [ $# -le 1 ] || { echo "usage: $0 [FOLDER]" >&2; exit 2; }
 temporary=$(mktemp -d)
 trap 'rm -rf "$temporary"' EXIT
 packages=$(realpath "${1:-$temporary/packages}")
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 root=$PWD
 unset ZKPNET_ALLOW_TEST_KEY ZKPNET_STRICT_INPUTS
 

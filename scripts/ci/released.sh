@@ -2,10 +2,10 @@
 # Builds a release's program from the Git history, once, and prints its path. `scripts/test.sh --long`
 # gives it to the tests as ZKPNET_RELEASED.
 #
-#   scripts/released.sh           the last release
-#   scripts/released.sh COMMIT    another one, by its commit or tag
+#   scripts/ci/released.sh           the last release
+#   scripts/ci/released.sh COMMIT    another one, by its commit or tag
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 [ $# -le 1 ] || { echo "usage: $0 [COMMIT]" >&2; exit 2; }
 
 last=6b15ca910b0cba0fe0515119d38968086a04564e

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Adds today's public Rust items to tests/fixtures/surface/rust.rs. Its README has the steps.
 
-    scripts/rust-surface.py FOLDER
+    scripts/release/rust-surface.py FOLDER
 
 The folder has rustdoc's JSON for all our crates, so that re-exports can be followed between them.
 """
@@ -15,8 +15,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-FIXTURE = Path(__file__).resolve().parent.parent / "tests/fixtures/surface/rust.rs"
-MARK = "// scripts/rust-surface.py writes the rest.\n"
+FIXTURE = Path(__file__).resolve().parents[2] / "tests/fixtures/surface/rust.rs"
+MARK = "// scripts/release/rust-surface.py writes the rest.\n"
 PUBLIC = ["zkpnet", *(f"zkpnet_{it}" for it in "prover circom groth16 witness export ledger planted".split())]
 # For the bounds whose paths the tests cannot import. The compiler names any further one.
 REPLACEMENTS = {

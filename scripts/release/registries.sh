@@ -2,9 +2,9 @@
 # Publishes a release to one package registry, or skips it if its credential is not set.
 # A second run uploads only what is still missing. CONTRIBUTING.md says how to set up the credentials.
 #
-#   scripts/registries.sh npm FOLDER [--dry-run]       needs NPM_TOKEN or NPM_TRUSTED_PUBLISHER=1
-#   scripts/registries.sh pypi FOLDER [--dry-run]      needs UV_PUBLISH_TOKEN
-#   scripts/registries.sh crates FOLDER [--dry-run]    needs CARGO_REGISTRY_TOKEN
+#   scripts/release/registries.sh npm FOLDER [--dry-run]       needs NPM_TOKEN or NPM_TRUSTED_PUBLISHER=1
+#   scripts/release/registries.sh pypi FOLDER [--dry-run]      needs UV_PUBLISH_TOKEN
+#   scripts/release/registries.sh crates FOLDER [--dry-run]    needs CARGO_REGISTRY_TOKEN
 #
 # FOLDER has the release's files. The crates come from this checkout. A dry run needs no credential.
 # For npm, GITHUB_REPOSITORY must be set to OWNER/NAME.
@@ -14,7 +14,7 @@ set -euo pipefail
 usage() { echo "usage: $0 npm|pypi|crates FOLDER [--dry-run]" >&2; exit 2; }
 [[ $# = 2 || "${*:3}" = --dry-run ]] || usage
 registry=$1 files=$(realpath "$2") dry_run=("${@:3}")
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 version=$(jq -r .version clients/js/package.json)
 
 temporary=$(mktemp -d)
@@ -90,9 +90,9 @@ crate_digest() {
 }
 
 to_crates() {
-    # Verifying would run the dependencies' build scripts beside the token. scripts/from-git.sh has done it.
+    # Verifying would run the dependencies' build scripts beside the token. scripts/ci/from-git.sh has done it.
     local crates crate digest missing options=(--locked --no-verify --allow-dirty --target-dir "$temporary")
-    read -ra crates < <(scripts/crates.sh --list)
+    read -ra crates < <(scripts/release/crates.sh --list)
     cargo package --quiet "${options[@]}" "${crates[@]/#/--package=}"
     # Each round uploads at least one crate.
     for _ in "${crates[@]}"; do

@@ -8,7 +8,7 @@
 # These are builds from nothing, so they take many minutes. `--libraries` leaves out the program.
 # `scripts/test.sh --long` and `scripts/release.sh --tag` call this script.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 
 temporary=$(mktemp -d)
 trap 'rm -rf "$temporary"' EXIT
@@ -16,7 +16,7 @@ trap 'rm -rf "$temporary"' EXIT
 # A repository with only this commit's files, because cargo cannot fetch from a shallow clone.
 mkdir "$temporary/repository"
 git archive HEAD | tar -x --no-same-owner -C "$temporary/repository"
-cp -r tests/fixtures/circom/bn128/age_check scripts/{main-job,unplanted}.sh "$temporary/"
+cp -r tests/fixtures/circom/bn128/age_check scripts/ci/{main-job,unplanted}.sh "$temporary/"
 cd "$temporary"
 git -C repository init --quiet
 git -C repository add --all --force
@@ -42,7 +42,7 @@ with_crate() (
     cargo run --quiet
 )
 with_crate --git "file://$PWD/repository"
-repository/scripts/crates.sh packaged
+repository/scripts/release/crates.sh packaged
 with_crate --path ../packaged/zkpnet-prover
 
 echo '{}' > package.json

@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 # Checks the licences, bans, sources and advisories of the dependencies (deny.toml).
 #
-#   scripts/deny.sh [--release]     all four
-#   scripts/deny.sh --offline       all but the advisories
-#   scripts/deny.sh --advisories    only those
+#   scripts/ci/deny.sh [--release]     all four
+#   scripts/ci/deny.sh --offline       all but the advisories
+#   scripts/ci/deny.sh --advisories    only those
 #
 # The exit status is 77 if the advisory database cannot be fetched.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 case "$*" in
     "" | --release | --offline | --advisories) ;;
     *) echo "usage: $0 [--release | --offline | --advisories]" >&2; exit 2 ;;

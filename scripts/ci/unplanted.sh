@@ -2,7 +2,7 @@
 # Fails if a program obeys PLANTED_BUG (src/planted), as a build with debug assertions does.
 # With the defect `forgotten-key`, a restarted node makes a second task for a repeated request.
 #
-#   scripts/unplanted.sh PROGRAM
+#   scripts/ci/unplanted.sh PROGRAM
 set -euo pipefail
 [ $# = 1 ] || { echo "usage: $0 PROGRAM" >&2; exit 2; }
 program=$(realpath "$1")

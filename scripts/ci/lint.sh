@@ -3,13 +3,13 @@
 # It also lints GitHub's workflows.
 # A file is new unless scripts/lint/old-files.txt lists it. scripts/check.sh runs this script.
 #
-#   ./scripts/lint.sh
+#   ./scripts/ci/lint.sh
 #
 # It needs the Debian packages python3-venv, shellcheck and node-typescript, and installs the rest.
 # actionlint comes from the PATH or from micromamba.
 # shellcheck disable=SC2317 # `check` calls the functions by name
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 
 for tool in python3 shellcheck tsc; do
     command -v "$tool" > /dev/null || { echo "missing: $tool; scripts/test.sh installs it" >&2; exit 1; }
