@@ -206,7 +206,7 @@ async fn main() {
     let begin = Instant::now();
     server.sql(
         "archive",
-        &include_str!("../tests/archive/seed.sql").replace("{count}", &tasks.to_string()),
+        &include_str!("../tests/system/archive/seed.sql").replace("{count}", &tasks.to_string()),
     );
     server.sql("archive", "VACUUM ANALYZE");
     server.sql("archive", "CHECKPOINT");

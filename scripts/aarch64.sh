@@ -98,8 +98,11 @@ test_crates() {
     # of its process, which is that of the emulator.
     local unfit=(a_failure_of_the_machine_is_not_blamed_on_the_file no_input_stays_in_memory)
     echo "skipped in the emulator: ${unfit[*]}"
-    PROPTEST_CASES=${PROPTEST_CASES:-16} cross test --no-fail-fast --tests \
-        --package=zkpnet-{algebra,groth16-core,ceremony,bellman,groth16,witness,circom,ledger,test-ledger} -- "${unfit[@]/#/--skip=}" "$@"
+    local packages=(--package=zkpnet-{algebra,groth16-core,ceremony,bellman,groth16,witness,circom,ledger,test-ledger}) slow
+    export PROPTEST_CASES=${PROPTEST_CASES:-16}
+    cross test --no-fail-fast --tests "${packages[@]}" -- "${unfit[@]/#/--skip=}" "$@"
+    mapfile -t slow < <(scripts/ci/slow-tests.sh | grep -F "$(printf '%s\n' "$@")")
+    [ ${#slow[@]} = 0 ] || cross test --no-fail-fast --tests "${packages[@]}" -- --ignored "${slow[@]}"
 }
 
 install_packages >&2
@@ -114,6 +117,6 @@ case ${1:-} in
         build_service
         test_crates
         # The tests themselves and the client run natively, in the usual build.
-        ZKPNET_AARCH64=$folder/zkpnet cargo test --locked --test compose -- --ignored with_aarch64
+        ZKPNET_AARCH64=$folder/zkpnet cargo test --locked --test system -- --ignored with_aarch64
         ;;
 esac

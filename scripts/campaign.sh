@@ -11,4 +11,4 @@ cd "$(dirname "$0")/.."
 export ZKPNET_CAMPAIGN_FAULTS="${1:-1000}"
 if [ -n "${2:-}" ]; then export ZKPNET_TEST_SEED="$2"; fi
 if [ -n "${3:-}" ]; then export ZKPNET_CAMPAIGN_FIRST="$3"; fi
-exec cargo test --locked --test scenarios campaign:: -- --ignored --nocapture
+exec cargo test --locked --test system campaign::whatever_breaks -- --ignored --nocapture

@@ -20,7 +20,7 @@ cargo fmt --check --manifest-path benches/cores/Cargo.toml
 step "structure"
 # These tests use only the standard library, so they need not wait for a build of the service.
 mkdir -p "$target"
-CARGO_MANIFEST_DIR="$PWD" rustc --edition 2024 --test tests/tidy.rs -o "$target/tidy"
+CARGO_MANIFEST_DIR="$PWD" rustc --edition 2024 --test tests/default/tidy.rs -o "$target/tidy"
 "$target/tidy" --quiet
 
 step "lints and types of Python, JavaScript and shell"
@@ -28,3 +28,5 @@ step "lints and types of Python, JavaScript and shell"
 
 step "lints"
 cargo clippy --locked --workspace --all-targets --quiet -- -D warnings
+# `--all-targets` leaves out the test programs that `cargo test` does not build.
+cargo clippy --locked --workspace --test system --test memory --quiet -- -D warnings

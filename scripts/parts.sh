@@ -7,6 +7,7 @@
 #   scripts/parts.sh --systems        installs only the packages that scripts/systems.sh needs
 #   scripts/parts.sh --cross          prints the folder of a Rust for other systems, if it can install one
 #   scripts/parts.sh --wasm32         prints the folder of a Rust with that target, if it finds or can install one
+#   scripts/parts.sh --sccache        prints the path of sccache, if it finds or can install one
 #   scripts/parts.sh --generators     downloads only some of circom's witness generators, and prints their folder
 #   scripts/parts.sh --environment    prints the variables with which the tests find the parts
 #
@@ -19,8 +20,8 @@ cache="${XDG_CACHE_HOME:-$HOME/.cache}/zkpnet"
 node="$cache/node-22" seaweedfs="$cache/seaweedfs-4.18" python="$cache/python"
 helm="$cache/helm-4.2" kubernetes="$cache/kubernetes-1.34" prometheus="$cache/prometheus-2.34"
 generators="$cache/generators-1" cross="$cache/rust-cross-1.96" webpack="$cache/webpack"
-managers="$cache/package-managers"
-PATH="$node/bin:$kubernetes/bin:$helm/bin:$PATH:$seaweedfs/bin:$webpack/bin"
+managers="$cache/package-managers" nextest="$cache/nextest-0.9" sccache="$cache/sccache-0.11"
+PATH="$nextest/bin:$node/bin:$kubernetes/bin:$helm/bin:$PATH:$seaweedfs/bin:$webpack/bin"
 
 # A command or the pattern of a path, and the Debian package that has it.
 tools='
@@ -88,7 +89,10 @@ has_node() { node -e 'process.exit(process.features.require_module ? 0 : 1)' 2> 
 # The manual passes `--force-conflicts`, which Helm 3 lacks.
 has_helm() { [[ "$(helm version --short 2> /dev/null)" == v4.* ]]; }
 
-# What tests/kubernetes/node/start.sh runs.
+# The check fails if the version is older than .config/nextest.toml allows.
+has_nextest() { cargo nextest show-config version > /dev/null 2>&1; }
+
+# What tests/system/kubernetes/node/start.sh runs.
 lacks_kubernetes() {
     [ -n "${ZKPNET_LONG:-}" ] &&
         ! hash kube-{apiserver,controller-manager,scheduler,proxy} kubelet kubectl etcd coredns 2> /dev/null
@@ -111,6 +115,7 @@ obstacles() {
     packages="$(missing_packages | xargs)"
     [ -z "$packages" ] || has apt-get || echo "apt-get, or the programs of these Debian packages: $packages"
     if ! has micromamba; then
+        has_nextest || echo "a recent cargo-nextest, or micromamba to install it"
         has weed || echo "SeaweedFS (weed), or micromamba to install it"
         has_node || echo "Node.js 20.19 or newer, or micromamba to install it"
         has_helm || echo "Helm 4, or micromamba to install it"
@@ -206,6 +211,14 @@ rust_for_wasm32() {
     fi
 }
 
+# The cache only saves time, so a machine that cannot install it goes without.
+find_sccache() {
+    PATH="$sccache/bin:$PATH"
+    if ! has sccache && has micromamba; then micromamba create -y -q -p "$sccache" -c conda-forge sccache=0.11 >&2 || return 0; fi
+    # Older versions know neither clippy nor Unix sockets.
+    if [[ "$(sccache --version 2> /dev/null)" =~ ^sccache\ (0\.[1-9][0-9]|[1-9]) ]]; then command -v sccache; fi
+}
+
 start_docker() {
     if docker info > /dev/null 2>&1; then return; fi
     setsid dockerd > "$cache/dockerd.log" 2>&1 < /dev/null &
@@ -237,6 +250,7 @@ case "$*" in
         ;;
     --cross) rust_for_other_systems ;;
     --wasm32) rust_for_wasm32 ;;
+    --sccache) find_sccache ;;
     --generators)
         download_generators
         echo "$generators"
@@ -248,6 +262,7 @@ case "$*" in
     "")
         mkdir -p "$cache"
         install_packages
+        has_nextest || micromamba create -y -q -p "$nextest" -c conda-forge --no-deps cargo-nextest=0.9
         has_node || micromamba create -y -q -p "$node" -c conda-forge nodejs=22
         # The server with the API of S3. Debian has none.
         has weed || micromamba create -y -q -p "$seaweedfs" -c conda-forge seaweedfs=4.18
@@ -266,5 +281,5 @@ case "$*" in
         start_docker
         docker/ci/images.sh
         ;;
-    *) echo "usage: $0 [--check | --bindings | --systems | --cross | --wasm32 | --generators | --environment]" >&2; exit 2 ;;
+    *) echo "usage: $0 [--check | --bindings | --systems | --cross | --wasm32 | --sccache | --generators | --environment]" >&2; exit 2 ;;
 esac

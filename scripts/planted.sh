@@ -14,14 +14,14 @@ if [ "${1:-}" = --control ]; then control=yes; shift; fi
 
 # defect | test target | test | message of the test that finds it (extended regular expression)
 table='
-acknowledge-before-disk        | scenarios | all_killed::      | was acknowledged and came to this|failed for a missing file|problem:unknown_circuit|has a copy, or an older state, of node
-no-attempt-fence               | sim       | every_history_    | right: .Err.StaleAttempt
-double-lease                   | sim       | every_history_    | right: .Err.TaskNotPending
-stale-read                     | scenarios | leader_cut_off::  | not linearizable
-lost-result                    | scenarios | result_kept::     | waited in vain for .*the task to end|\"attempts\":2
-forgotten-key                  | scenarios | key_repeated::    | is another task
-unchecked-proof                | actors    | came_out_false    | a false proof got through
-acknowledge-before-replication | scenarios | copies_hindered:: | acknowledged while the followers. disks were full
+acknowledge-before-disk        | system  | scenarios::all_killed::      | was acknowledged and came to this|failed for a missing file|problem:unknown_circuit|has a copy, or an older state, of node
+no-attempt-fence               | default | every_history_               | right: .Err.StaleAttempt
+double-lease                   | default | every_history_               | right: .Err.TaskNotPending
+stale-read                     | system  | scenarios::leader_cut_off::  | not linearizable
+lost-result                    | system  | scenarios::result_kept::     | waited in vain for .*the task to end|\"attempts\":2
+forgotten-key                  | system  | scenarios::key_repeated::    | is another task
+unchecked-proof                | default | came_out_false               | a false proof got through
+acknowledge-before-replication | system  | scenarios::copies_hindered:: | acknowledged while the followers. disks were full
 '
 
 # Failed scenarios keep files for debugging. These are deleted with this folder.
@@ -32,10 +32,14 @@ log="$TMPDIR/log"
 
 # Indents the log, so that its lines are not counted as results of this run.
 show() { tail -40 "$log" | sed 's/^/    /'; }
-run() { cargo test --locked --quiet --test "$1" -- "$2" --include-ignored --nocapture > "$log" 2>&1; }
+run() { "$(program "$1")" "$2" --include-ignored --nocapture > "$log" 2>&1 < /dev/null; }
 
-# Build first: a failed build must not count as a found defect.
-cargo test --locked --quiet --test sim --test scenarios --test actors --no-run
+# Build first: a failed build must not count as a found defect. The programs then run without cargo,
+# which would wait for any other build in this folder.
+built="$(cargo test --locked --quiet --test default --test system --no-run --message-format json-render-diagnostics)"
+program() { jq -r --arg name "$1" 'select(.target.name == $name).executable // empty' <<< "$built"; }
+CARGO_BIN_EXE_zkpnet="$(program zkpnet)"
+export CARGO_BIN_EXE_zkpnet
 
 found=0
 missed=0

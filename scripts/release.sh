@@ -83,6 +83,7 @@ gates() {
     if [ "$machine" = aarch64 ]; then
         # The other gates run on x86-64. These crates have code that depends on the processor.
         cargo test --locked --package=zkpnet-{algebra,groth16-core,ceremony,bellman,groth16,witness}
+        cargo test --locked --package=zkpnet-{algebra,groth16-core,ceremony,bellman,groth16,witness} -- --ignored $(scripts/ci/slow-tests.sh)
         # NEON against the portable code, without the overflow checks of the other tests.
         cargo test --locked --release --package=zkpnet-algebra --lib the_times_of_both -- --nocapture
         return

@@ -8,7 +8,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-lint() { scripts/systems/cargo.sh "$1" clippy --quiet --keep-going --all-targets "${@:2}" -- -D warnings; }
+lint() { scripts/systems/cargo.sh "$1" clippy --quiet --keep-going "${@:2}" -- -D warnings; }
 
 [ $# -gt 0 ] || set -- types macos windows musl
 for step; do
@@ -16,12 +16,13 @@ for step; do
     case $step in
         quick)
             for target in aarch64-apple-darwin x86_64-pc-windows-msvc; do
-                lint "$target" --package=zkpnet-{allocator,programs,system}
+                lint "$target" --package=zkpnet-{allocator,programs,system} --all-targets
             done
             ;;
         types)
             for target in {aarch64,x86_64}-apple-darwin x86_64-{pc-windows-msvc,unknown-linux-musl}; do
-                lint "$target" --workspace
+                lint "$target" --workspace --all-targets
+                lint "$target" --workspace --test system --test memory
             done
             ;;
         macos | windows | musl)

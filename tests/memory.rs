@@ -151,6 +151,7 @@ fn assert_bounds(
 static ALONE: Mutex<()> = Mutex::new(());
 
 #[test]
+#[ignore = "is slow"]
 fn a_proof_takes_no_more_memory_than_is_set_aside_for_it_and_not_much_less() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     let names = ["merkle-poseidon-4", "merkle-poseidon-12", "merkle-poseidon-20"];
@@ -175,6 +176,7 @@ fn a_proof_takes_no_more_memory_than_is_set_aside_for_it_and_not_much_less() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn a_proof_about_bits_takes_no_more_memory_than_is_set_aside_for_it() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     let circuit = Bits { count: 6000, seed: Some(3) };

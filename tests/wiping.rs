@@ -168,6 +168,7 @@ impl Circuit<Scalar> for Squares {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn a_proof_overwrites_all_memory_that_it_gives_back() {
     let _serial = serial();
     let blank = Squares { steps: 1000, first: None };

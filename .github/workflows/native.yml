@@ -30,5 +30,7 @@ jobs:
       # The README's commands. On Windows, they run in PowerShell, as a user's would.
       - run: cargo run -- demo
       - run: cargo test
+      - run: scripts/ci/slow-tests.sh | xargs cargo test --no-fail-fast -- --ignored
+        shell: bash
       - run: scripts/systems/native.sh
         shell: bash

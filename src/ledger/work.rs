@@ -13,7 +13,6 @@ const EXAMINED_MAX: usize = 10_000;
 
 /// The estimated CPU time of tasks. A running task counts whole until it ends.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[expect(clippy::exhaustive_structs)]
 pub struct Work {
     pub waiting_ms: u64,
     pub running_ms: u64,

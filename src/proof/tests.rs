@@ -68,6 +68,7 @@ fn the_key_of_a_merkle_circuit_is_bellmans_byte_for_byte() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn both_engines_and_our_prover_make_the_same_bytes_before_they_are_blinded() {
     let circuit = shared_key().circuit();
     let ours = Parameters::<Bls12>::read(&key_bytes()[..], true).unwrap();

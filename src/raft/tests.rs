@@ -1,5 +1,5 @@
 //! Tests of the stores, below openraft: what is on disk after reopening, a crash, damage, or a disk
-//! failure. `tests/raft` tests whole nodes from outside.
+//! failure. `tests/default/raft` tests whole nodes from outside.
 mod at_once;
 mod compare;
 mod damage;

@@ -42,30 +42,3 @@ const PING_LIMIT: Duration = Duration::from_secs(2);
 /// How long a worker may take to connect, including the TLS handshake. The coordinator allows five
 /// times as long for the handshake.
 const CONNECT_LIMIT: Duration = Duration::from_secs(1);
-
-#[cfg(test)]
-mod tests {
-    use std::fs;
-
-    /// Messages that contain a witness. `wire.rs` gives them a `Debug` that hides it.
-    const SECRET: [&str; 2] = [".zkpnet.worker.v1.MerkleWitness", ".zkpnet.worker.v1.UserInput"];
-
-    #[test]
-    fn the_generated_messages_are_those_of_the_contract() {
-        let proto = zkpnet_test_support::repository().join("proto");
-        let contract = protox::compile(["zkpnet/worker/v1/worker.proto"], [&proto]).unwrap();
-        let folder = tempfile::tempdir().unwrap();
-        let generator = tonic_prost_build::configure().skip_debug(SECRET).out_dir(folder.path());
-        generator.compile_fds(contract).unwrap();
-        let generated = fs::read_to_string(folder.path().join("zkpnet.worker.v1.rs")).unwrap();
-        let committed = proto.join("zkpnet/worker/v1/worker.rs");
-        if std::env::var_os("REGENERATE").is_some() {
-            fs::write(&committed, &generated).unwrap();
-        }
-        let found = fs::read_to_string(committed).unwrap().replace("\r\n", "\n");
-        assert!(
-            found == generated,
-            "out of date: REGENERATE=1 cargo test --lib the_generated_messages"
-        );
-    }
-}

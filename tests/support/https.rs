@@ -39,7 +39,7 @@ impl HttpsServer {
         let pair = authority.issue(CertRole::Gateway, &["127.0.0.1".to_owned()]).unwrap();
         let chain = vec![CertificateDer::from_pem_slice(pair.certificate.as_bytes()).unwrap()];
         let key = PrivateKeyDer::from_pem_slice(pair.key.as_bytes()).unwrap();
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = zkpnet_base::tls::provider();
         let tls = ServerConfig::builder_with_provider(provider);
         let tls = tls.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
         let tls = Arc::new(tls.with_single_cert(chain, key).unwrap());

@@ -13,6 +13,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use zkpnet::config::{FlagOverride, LoadRequest, Role, load};
 use zkpnet::node::Node;
+use zkpnet_test_support::Bounded as _;
 
 /// A new node in this process. One test at a time has one, so that the load of one does not change
 /// the figures of another.
@@ -134,7 +135,7 @@ fn nobody() -> String {
 
 fn run(args: &[&str]) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_zkpnet-bench"));
-    command.args(args).env_remove("ZKPNET_SERVER").output().unwrap()
+    command.args(args).env_remove("ZKPNET_SERVER").bounded_output().unwrap()
 }
 
 fn bench(args: &[&str]) -> (Value, i32) {

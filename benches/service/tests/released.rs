@@ -5,6 +5,7 @@
 use std::fs;
 use std::path::Path;
 use std::process::Command;
+use zkpnet_test_support::Bounded as _;
 
 #[test]
 fn no_released_command_or_flag_has_disappeared() {
@@ -19,7 +20,7 @@ fn no_released_command_or_flag_has_disappeared() {
         for flag in flags.split_whitespace() {
             // clap refuses an unknown command or flag before it comes to `--help`.
             let mut bench = Command::new(env!("CARGO_BIN_EXE_zkpnet-bench"));
-            let said = bench.args([command, flag, "--help"]).output().unwrap().stderr;
+            let said = bench.args([command, flag, "--help"]).bounded_output().unwrap().stderr;
             let said = String::from_utf8_lossy(&said);
             let is_known = said.is_empty() || said.contains("a value is required for");
             assert!(is_known, "{command} {flag}: {said}");

@@ -1,10 +1,11 @@
-//! The program `zkpnet-offline`. `tests/circuits/offline/` tests the commands in detail.
+//! The program `zkpnet-offline`. `tests/default/circuits/offline/` tests the commands in detail.
 
 #![allow(clippy::unwrap_used)]
 
 use std::fs;
 use std::path::Path;
 use std::process::Command;
+use zkpnet_test_support::Bounded as _;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_zkpnet-offline");
 
@@ -19,7 +20,7 @@ fn it_has_the_commands_and_exit_codes_of_snarkjs_and_no_service() {
     let run = |program: &Path, line: &str, code, expected: &str| {
         let mut command = Command::new(program);
         command.args(line.split(' ')).current_dir(&folder).env("XDG_CACHE_HOME", folder.path());
-        let output = command.output().unwrap();
+        let output = command.bounded_output().unwrap();
         let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
         assert!(output.status.code() == Some(code) && said.contains(expected), "{line}: {said}");
     };

@@ -9,6 +9,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use zkpnet_circom::{Curve, InputError, R1cs, Schema, Shape, Symbols, name_hash};
+use zkpnet_test_support::Bounded as _;
 use zkpnet_witness::{Generator, GeneratorError, Limits};
 
 const CURVE: Curve = Curve::Bn254;
@@ -295,7 +296,8 @@ fn a_failure_of_the_machine_is_not_blamed_on_the_file() {
     let script =
         "ulimit -v 3000000 && IS_LIMITED=1 exec \"$0\" --nocapture a_failure_of_the_machine";
     let mut shell = Command::new("sh");
-    let output = shell.args(["-c", script]).arg(std::env::current_exe().unwrap()).output().unwrap();
+    let output =
+        shell.args(["-c", script]).arg(std::env::current_exe().unwrap()).bounded_output().unwrap();
     let names_it = String::from_utf8_lossy(&output.stdout).contains("MemoryDenyWriteExecute");
     assert!(output.status.success() && names_it, "{output:?}");
 }

@@ -1,5 +1,5 @@
 # A bare Debian host: systemd starts it, and root logs in with ssh. tcpdump shows what it sends.
-# tests/compose/systemd/hosts.rs has the options that it must be run with.
+# tests/system/compose/systemd/hosts.rs has the options that it must be run with.
 ARG BASE_IMAGE=zkp-ci/debian
 FROM ${BASE_IMAGE}
 # Without policy-rc.d, packages start their services as on a real host. The masked units would

@@ -322,6 +322,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "is slow"]
     fn tables_go_before_keys_and_the_least_recently_used_first() {
         let (mut cache, first, second) = cache(u64::MAX);
         assert_eq!(prove(&mut cache, &second, 10) + prove(&mut cache, &first, 10), 2);
@@ -360,6 +361,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "is slow"]
     fn tables_are_made_within_what_other_tables_and_keys_leave() {
         let (mut cache, first, second) = cache(0);
         // Enough for each key alone, but not for both.
@@ -380,6 +382,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "is slow"]
     fn tables_go_from_a_key_that_is_used_little_to_one_that_is_used_much_and_back() {
         let (mut cache, first, second) = cache(0);
         // Enough for either key alone. When the first key has its tables, the rest is too small for

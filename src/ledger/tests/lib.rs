@@ -1,4 +1,4 @@
-//! The ledger's rules, with one test for each. Random histories are in `tests/sim`.
+//! The ledger's rules, with one test for each. Random histories are in `tests/default/sim`.
 
 #![cfg(test)]
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]

@@ -1,5 +1,5 @@
 //! The account of worker time, and the recalls for quiet tenants. Whole histories are in
-//! `tests/sim`.
+//! `tests/default/sim`.
 
 use super::*;
 

@@ -234,6 +234,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "is slow"]
     fn points_have_the_announced_size_and_pass_the_check_beside_a_key_with_bytes_left_over() {
         let folder = tempfile::tempdir().unwrap();
         let [key, points] = ["key", "points"].map(|name| folder.path().join(name));

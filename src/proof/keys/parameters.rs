@@ -205,6 +205,7 @@ mod tests {
         /// The fuzzer in `crates/fuzz` does not include this decoder, because it would have to
         /// compile the whole prover.
         #[test]
+        #[ignore = "is slow"]
         fn a_changed_key_is_refused_or_can_be_used(changes in vec(change(), 0..3)) {
             let mut file = KEY.clone();
             for change in &changes {

@@ -99,6 +99,7 @@ async fn a_leader_that_cannot_apply_hands_over_and_does_not_get_the_leadership_b
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "is slow"]
 async fn a_leader_that_hangs_goes_on_leading_while_the_others_hang_or_rest() {
     let cluster = Cluster::start(LONG_LEASE).await;
     let [leader, first, second] = cluster.by_role().await;
@@ -114,6 +115,7 @@ async fn a_leader_that_hangs_goes_on_leading_while_the_others_hang_or_rest() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "is slow"]
 async fn nodes_that_hang_start_an_election_late_but_do_start_one() {
     let lease = Duration::from_millis(600);
     let cluster = Cluster::start(lease).await;

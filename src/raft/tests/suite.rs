@@ -22,11 +22,13 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, TempDir> for Builder {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn the_stores_pass_the_suite_of_openraft() {
     Suite::test_all(Builder { limits: super::support::LIMITS }).unwrap();
 }
 
 #[test]
+#[ignore = "is slow"]
 fn the_stores_pass_the_suite_of_openraft_when_every_entry_is_read_from_disk() {
     Suite::test_all(Builder { limits: LogLimits { cache_bytes_max: 0, message_bytes_max: 1 } })
         .unwrap();

@@ -217,6 +217,7 @@ fn an_imported_key_is_checked_point_by_point() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn a_key_whose_halves_do_not_belong_together_is_refused_where_it_comes_from_elsewhere() {
     let (_folder, store) = store();
     let other =
@@ -322,6 +323,7 @@ fn bundle_in_pieces(store: &KeyStore, digest: &Digest32, piece_bytes: usize) -> 
 }
 
 #[test]
+#[ignore = "is slow"]
 fn a_key_travels_in_pieces_of_any_size() {
     let (_folder, sender, manifest) = filled();
     let digest = manifest.proving_key;

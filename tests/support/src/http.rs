@@ -59,6 +59,7 @@ impl Response {
 }
 
 /// ureq's TLS settings, with ring.
+#[expect(deprecated, reason = "the service uses ring too")]
 pub fn tls_config() -> TlsConfigBuilder {
     let provider = rustls::crypto::ring::default_provider();
     TlsConfig::builder().unversioned_rustls_crypto_provider(provider.into())

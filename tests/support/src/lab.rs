@@ -1,5 +1,6 @@
 //! Clusters of processes on free ports of this machine, and the commands of an operator.
 
+use crate::Bounded as _;
 use crate::{
     Client, LIMIT, NO_PRELOAD, Process, free_port, poll_until, said, succeeded, without_settings,
     zkpnet,
@@ -211,7 +212,7 @@ impl Lab {
         let mut command = zkpnet();
         command.arg("cluster").args(args);
         command.arg("--server").arg(place.server()).arg("--token-file").arg(self.path("token"));
-        command.output().unwrap()
+        command.bounded_output().unwrap()
     }
 
     pub fn backup(&self, place: &Place, out: &Path) -> Output {
@@ -220,7 +221,7 @@ impl Lab {
 
     /// Runs `zkpnet cluster restore` with this place's configuration.
     pub fn restore(&self, file: &Path, place: &Place) -> Output {
-        self.restore_command(file, place).output().unwrap()
+        self.restore_command(file, place).bounded_output().unwrap()
     }
 
     pub fn restore_command(&self, file: &Path, place: &Place) -> Command {
@@ -338,5 +339,11 @@ pub fn field(output: &Output, name: &str) -> Value {
 
 /// What `zkpnet raft inspect` prints for a folder.
 pub fn inspected(folder: &Path) -> Value {
-    json_of(&zkpnet().args(["raft", "inspect", "--output", "json"]).arg(folder).output().unwrap())
+    json_of(
+        &zkpnet()
+            .args(["raft", "inspect", "--output", "json"])
+            .arg(folder)
+            .bounded_output()
+            .unwrap(),
+    )
 }

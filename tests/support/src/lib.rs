@@ -5,6 +5,8 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
+mod bounded;
+pub mod files;
 pub mod http;
 pub mod lab;
 pub mod postgres;
@@ -14,6 +16,7 @@ pub mod s3;
 pub mod system;
 mod zeros;
 
+pub use bounded::{Bounded, finish};
 pub use http::{Client, Response};
 pub use process::{DevNode, Process, said, said_with, succeeded, without_settings, zkpnet};
 pub use zeros::Zeros;
@@ -149,7 +152,7 @@ pub fn manual_blocks(page: &str, heading: &str) -> Vec<String> {
 }
 
 /// All blocks of a recovery. Write `let [a, b] = manual_steps("PAGE", "HEADING")`, which
-/// `tests/operations/manual.rs` looks for.
+/// `tests/default/operations/manual.rs` looks for.
 pub fn manual_steps<const N: usize>(page: &str, heading: &str) -> [String; N] {
     let steps = manual_blocks(page, heading).try_into();
     steps.unwrap_or_else(|steps| panic!("{heading} in {page} has other steps: {steps:#?}"))

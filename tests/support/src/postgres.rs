@@ -6,6 +6,7 @@
 //! PostgreSQL refuses to run as root. If the test runs as root, the server runs as `postgres`, or
 //! as `nobody` if there is no `postgres`.
 
+use crate::Bounded as _;
 use crate::system::{chown, set_mode};
 use crate::{free_port, poll_for, succeeded};
 use std::fs;
@@ -270,7 +271,7 @@ impl Postgres {
             .args(["--quiet", "--host"])
             .arg(self.folder.path())
             .args(["--port", &self.port.to_string()]);
-        probe.status().unwrap().success()
+        probe.bounded_output().unwrap().status.success()
     }
 
     /// Stops the server and waits until it has ended. Does nothing if it is not running.
@@ -398,7 +399,7 @@ fn programs() -> PathBuf {
 /// The user and the group that the server runs as. `None` means those of the test.
 fn account() -> Option<(u32, u32)> {
     let id = |arguments: &[&str]| -> Option<u32> {
-        let output = Command::new("id").args(arguments).output().unwrap();
+        let output = Command::new("id").args(arguments).bounded_output().unwrap();
         output
             .status
             .success()
@@ -415,7 +416,7 @@ fn account() -> Option<(u32, u32)> {
 
 fn signal(name: &str, process: u32) {
     // A child may have ended already.
-    let _ = crate::process::kill(name, &process.to_string()).stderr(Stdio::null()).status();
+    let _ = crate::process::kill(name, &process.to_string()).bounded_output();
 }
 
 fn children_of(parent: u32) -> Vec<u32> {

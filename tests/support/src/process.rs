@@ -1,5 +1,6 @@
 //! Runs the program under test, and other programs.
 
+use crate::Bounded as _;
 use crate::{Client, LIMIT, NO_PRELOAD, poll_for, poll_until, system};
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -170,7 +171,7 @@ impl DevNode {
 
 /// Runs a command that must succeed, and returns its output.
 pub fn succeeded(command: &mut Command) -> String {
-    let output = command.output().unwrap_or_else(|error| panic!("{command:?}: {error}"));
+    let output = command.bounded_output().unwrap_or_else(|error| panic!("{command:?}: {error}"));
     assert!(output.status.success(), "{command:?}: {}", said(&output));
     String::from_utf8_lossy(&output.stdout).into_owned()
 }

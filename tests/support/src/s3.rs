@@ -5,7 +5,8 @@
 //!
 //! The tests read and change objects through its file API, so they share no code with the service.
 
-use crate::{Client, Process, free_port, poll_every, poll_until, succeeded};
+use crate::Bounded as _;
+use crate::{Client, Process, free_port, poll_every, poll_until, said, succeeded, zkpnet};
 use serde_json::json;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -96,8 +97,9 @@ impl S3Server {
 
     fn takes_an_object(&self) -> bool {
         // This fails if the bucket exists.
-        let _ = self.curl("").args(["-X", "PUT"]).output();
-        let put = self.curl("/probe").args(["-X", "PUT", "--data-binary", "probe"]).output();
+        let _ = self.curl("").args(["-X", "PUT"]).bounded_output();
+        let put =
+            self.curl("/probe").args(["-X", "PUT", "--data-binary", "probe"]).bounded_output();
         put.unwrap().status.success()
     }
 
@@ -193,4 +195,14 @@ impl Drop for S3Server {
             }
         }
     }
+}
+
+/// What `zkpnet doctor` says about a coordinator with these settings.
+pub fn doctor(settings: &[(&str, String)]) -> String {
+    let (mut doctor, folder) = (zkpnet(), tempfile::tempdir().unwrap());
+    doctor.env_remove("AWS_ACCESS_KEY_ID").env_remove("AWS_SECRET_ACCESS_KEY");
+    doctor.args(["doctor", "--role", "coordinator"]).envs(settings.iter().cloned());
+    doctor.env("ZKPNET_STORAGE__DATA_DIR", folder.path());
+    doctor.env("ZKPNET_RAFT__ADVERTISE_ADDRESS", "127.0.0.1:7000");
+    said(&doctor.env("ZKPNET_HTTP__PORT", free_port().to_string()).bounded_output().unwrap())
 }

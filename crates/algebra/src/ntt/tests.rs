@@ -79,6 +79,7 @@ fn assert_sizes_are_arkworks<F: super::Scalar<Prime: PrimeField>>() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn all_transforms_give_what_arkworks_gives_on_both_curves() {
     assert_sizes_are_arkworks::<ark_bn254::Fr>();
     assert_sizes_are_arkworks::<Scalar>();

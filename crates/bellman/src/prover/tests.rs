@@ -162,6 +162,7 @@ fn assert_bellmans<C: Circuit<Scalar> + Clone + Sync>(
 }
 
 #[test]
+#[ignore = "is slow"]
 fn proofs_of_motley_circuits_are_bellmans() {
     // From no constraint at all to domains that are exactly full, have one free row, or were just
     // outgrown.

@@ -90,6 +90,7 @@ fn repeated_on<E: Engine>() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn a_delta_that_follows_from_the_first_phase_makes_a_test_key() {
     repeated_on::<Bn254>();
     repeated_on::<Bls12_381>();

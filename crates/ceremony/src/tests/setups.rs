@@ -235,6 +235,7 @@ fn powers_of_tau_that_are_too_few_or_not_prepared_are_refused() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn damaged_files_are_refused_wherever_the_damage_is() {
     for curve in Curve::ALL {
         let (powers, key) = (file(curve, "powers.ptau"), file(curve, "circuit.zkey"));

@@ -186,6 +186,7 @@ fn rows_on<E: Engine>() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn a_setup_that_breaks_one_row_fails_with_the_reason() {
     rows_on::<Bn254>();
     rows_on::<Bls12_381>();

@@ -87,6 +87,7 @@ fn the_lagrange_polynomials_and_the_first_key_are_those_of_snarkjs() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn both_phases_of_snarkjs_are_continued_and_show_the_hashes_that_contributors_saw() {
     for curve in Curve::ALL {
         let (ptau, key) = (file(curve, "powers.ptau"), file(curve, "circuit.zkey"));

@@ -134,12 +134,14 @@ fn changes_to_keys<E: Engine>() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn a_change_to_the_first_phase_is_refused() {
     changes_to_powers::<Bn254>();
     changes_to_powers::<Bls12_381>();
 }
 
 #[test]
+#[ignore = "is slow"]
 fn a_change_to_the_second_phase_is_refused() {
     changes_to_keys::<Bn254>();
     changes_to_keys::<Bls12_381>();
@@ -182,6 +184,7 @@ fn assert_contradicts(ptau: &[u8], list: List, case: impl std::fmt::Debug) {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn each_false_power_is_found_without_the_hashes() {
     // One chunk, and four.
     for power in [2, 5] {
@@ -227,6 +230,7 @@ fn false_powers_in_all_lists<E: Engine>() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn lists_that_agree_on_false_powers_are_refused() {
     false_powers_in_all_lists::<Bn254>();
     false_powers_in_all_lists::<Bls12_381>();
@@ -234,6 +238,7 @@ fn lists_that_agree_on_false_powers_are_refused() {
 
 /// Points at the same place of two chunks have the same short factor.
 #[test]
+#[ignore = "is slow"]
 fn changes_that_cancel_each_other_are_refused() {
     type A = ark_bn254::G1Affine;
     let ptau = with_contribution(&new_powers(Bn254::CURVE, 4), RANDOM).unwrap().1;
@@ -288,6 +293,7 @@ fn waves_in_the_quotient<E: Engine>() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn a_point_that_is_hidden_where_proofs_do_not_look_is_refused() {
     waves_in_the_quotient::<Bn254>();
     waves_in_the_quotient::<Bls12_381>();

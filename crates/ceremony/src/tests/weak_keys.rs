@@ -177,6 +177,7 @@ fn small_secrets_on<E: Engine>() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn small_secrets_and_small_ratios_of_secrets_are_refused() {
     small_secrets_on::<Bls12_381>();
     small_secrets_on::<Bn254>();

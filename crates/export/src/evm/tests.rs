@@ -16,6 +16,7 @@ use zkpnet_circom::{Curve, G1Point, G2Point, KeyPoints, ProofPoints};
 
 use super::*;
 use crate::fixtures::{self, Example, table};
+use zkpnet_test_support::Bounded as _;
 
 /// A chain with one contract, in a process of `tests/evm`.
 struct Chain(Child);
@@ -188,7 +189,8 @@ fn with_solar_the_compiled_contracts_are_those_in_the_source() {
     for (name, source) in sources() {
         let file = folder.path().join("contract.sol");
         fs::write(&file, with_flat_b(&source)).unwrap();
-        let output = Command::new(&solar).args(["-Zcodegen", "--emit", "bin"]).arg(&file).output();
+        let output =
+            Command::new(&solar).args(["-Zcodegen", "--emit", "bin"]).arg(&file).bounded_output();
         let output = output.unwrap_or_else(|error| panic!("{solar:?}: {error}"));
         let stderr = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "{name}: {stderr}");
@@ -214,7 +216,8 @@ fn with_solc_every_contract_compiles() {
         for options in [&[][..], &["--optimize"]] {
             let mut solc = Command::new("solc");
             solc.current_dir(folder.path()).args(options);
-            let output = solc.args(["--combined-json", "bin", "contract.sol"]).output().unwrap();
+            let output =
+                solc.args(["--combined-json", "bin", "contract.sol"]).bounded_output().unwrap();
             let stderr = String::from_utf8_lossy(&output.stderr);
             assert!(output.status.success(), "{name} with {options:?}: {stderr}");
             let json: Value = serde_json::from_slice(&output.stdout).unwrap();

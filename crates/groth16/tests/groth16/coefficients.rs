@@ -174,6 +174,7 @@ fn keys_of_other_proof_systems_are_refused_by_name() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn a_circuit_with_4096_public_signals_proves() {
     for curve in Curve::ALL {
         let mut matrices = [(); 3].map(|()| Matrix::default());

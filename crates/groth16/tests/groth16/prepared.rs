@@ -100,6 +100,7 @@ fn mixed_on(curve: Curve, rows: usize) -> (R1cs, Witness) {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn with_equal_randomness_every_preparation_gives_the_ordinary_proof() {
     for curve in Curve::ALL {
         // A padded domain with scalar NTTs, and a full one with vectors.
@@ -126,6 +127,7 @@ fn with_equal_randomness_every_preparation_gives_the_ordinary_proof() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn prepared_keys_of_snarkjs_give_the_ordinary_proof_and_none_for_a_wrong_witness() {
     for curve in Curve::ALL {
         let (r1cs, key) = (r1cs(curve), key(curve));
@@ -177,6 +179,7 @@ fn section(key: &[u8], number: u32) -> Range<usize> {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn every_changed_or_missing_point_is_refused() {
     let (r1cs, _) = mixed_on(Curve::Bn254, 9);
     let mut other = Vec::new();

@@ -1,4 +1,4 @@
-//! The setup in a namespace in memory. `tests/kubernetes/` runs it in a real one.
+//! The setup in a namespace in memory. `tests/system/kubernetes/` runs it in a real one.
 
 use super::api::Objects;
 use super::first_start::Stage::{Formed, Forming, Missing};

@@ -106,6 +106,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "is slow"]
     fn repeated_opposite_and_infinite_points(
         terms in prop::collection::vec((any::<u8>(), edge_scalar()), 0..100)
     ) {

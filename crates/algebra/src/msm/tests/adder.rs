@@ -151,6 +151,7 @@ fn assert_is_arkworks<F: Reference, C: WithAdder<Field = F::Ours>>() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn edge_coordinates_are_added_and_doubled_in_all_groups() {
     assert_is_arkworks::<ark_bn254::Fq, bn254::G1>();
     assert_is_arkworks::<ark_bn254::Fq2, bn254::G2>();

@@ -129,6 +129,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "is slow"]
     fn repeated_opposite_and_infinite_points_in_g1(
         terms in prop::collection::vec((any::<u8>(), edge_scalar()), 0..200)
     ) {
@@ -138,6 +139,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "is slow"]
     fn repeated_opposite_and_infinite_points_in_g2(
         terms in prop::collection::vec((any::<u8>(), edge_scalar()), 0..80)
     ) {
@@ -148,6 +150,7 @@ proptest! {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn lengths_around_powers_of_two_agree_with_blst() {
     let mut rng = ChaCha8Rng::seed_from_u64(3);
     for length in [0, 1, 2, 3, 7, 8, 9, 255, 256, 257, 2047, 2048, 2049] {
@@ -185,6 +188,7 @@ fn a_bucket_too_large_for_one_task_is_summed_in_pieces() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn many_equal_points_with_equal_scalars_are_doubled() {
     let points = vec![points::<G1>(1, 7)[0]; 5000];
     let scalars = vec![-Scalar::from(12_345_678_901_234_567); 5000];

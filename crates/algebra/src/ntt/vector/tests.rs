@@ -26,12 +26,14 @@ fn assert_has_room<F: Scalar, S: Kernel + Lazy<Element: Packed<Field = F::Prime>
 }
 
 #[test]
+#[ignore = "is slow"]
 fn avx2_has_room_on_both_curves() {
     assert_has_room::<ark_bn254::Fr, Fma254<_>>();
     assert_has_room::<blstrs::Scalar, Fma254<_>>();
 }
 
 #[test]
+#[ignore = "is slow"]
 fn ifma_has_room_on_both_curves() {
     assert_has_room::<ark_bn254::Fr, Ifma254<_>>();
     assert_has_room::<blstrs::Scalar, Ifma254<_>>();

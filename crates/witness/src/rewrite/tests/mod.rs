@@ -399,6 +399,7 @@ fn compare(mut functions: Functions, aliases: bool) {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn all_functions_compute_what_circom_defines() {
     for curve in Curve::ALL {
         compare(Functions::ours(curve), true);
@@ -478,6 +479,7 @@ fn compare_drawn(mut functions: Functions, aliases: bool) {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn drawn_operands_give_what_circom_defines() {
     for curve in Curve::ALL {
         compare_drawn(Functions::ours(curve), true);

@@ -7,6 +7,7 @@ use std::process::Command;
 
 use super::circom::{Pair, compare_functions};
 use super::*;
+use zkpnet_test_support::Bounded as _;
 
 const BINARY: [&str; 24] = [
     "+", "+", "-", "-", "*", "*", "*", "/", "**", "\\", "%", "<<", ">>", ">>", "&", "|", "^", "==",
@@ -111,7 +112,8 @@ impl Operands {
 
 fn compiled(source: &str, options: &[&str]) -> Vec<u8> {
     let folder = tempfile::tempdir().unwrap();
-    let circom = |words: &[&str]| Command::new("circom").args(words).current_dir(&folder).output();
+    let circom =
+        |words: &[&str]| Command::new("circom").args(words).current_dir(&folder).bounded_output();
     let help = String::from_utf8(circom(&["--help"]).unwrap().stdout).unwrap();
     let mut words = vec!["c.circom", "--wasm"];
     words.extend(

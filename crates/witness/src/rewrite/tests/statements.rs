@@ -240,6 +240,7 @@ fn compare(templates: &[Function], curve: Curve, drawn: &mut Operands) -> Vec<us
 }
 
 #[test]
+#[ignore = "is slow"]
 fn drawn_templates_compute_the_same_when_they_are_rewritten() {
     let (count, mut drawn) = drawn(2);
     for curve in Curve::ALL.into_iter().cycle().take(count) {
@@ -311,6 +312,7 @@ fn allowed(write: impl FnOnce(&mut Template<'_>)) -> Vec<i32> {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn guards_admit_only_whole_elements_and_the_words_of_components() {
     let elements = |first: i32, end: i32| (first..=end - 40).step_by(40).collect::<Vec<_>>();
     let anywhere = |more| [elements(SIGNALS, COMPONENTS - more), elements(STACK, 65_536 - more)];

@@ -1,0 +1,99 @@
+//! Runs the commands of the manual as they are written. They make every file that they need.
+
+use super::Folder;
+use super::ceremony::{Tool, node_that_requires_a_ceremony, proves_for_the_exported_key};
+use crate::circuits::{DevNode, prove};
+use serde_json::{Value, json};
+use std::path::Path;
+use std::process::Command;
+use zkpnet_test_support::{said_with, succeeded, without_settings, zkpnet};
+
+const QUICK_START: &str = include_str!("../../../../docs/quickstart.md");
+const KEYS_AND_TRUST: &str = include_str!("../../../../docs/keys-and-trust.md");
+
+/// The tests' program is not installed, and their nodes do not have port 8080.
+const PROGRAMS: &str = r#"
+zkpnet() { "$PROGRAM" "$@"; }
+curl() { command curl --noproxy '*' --connect-to "localhost:8080:$ZKPNET_SERVER" "$@"; }
+"#;
+
+/// The `sh` blocks under this heading, up to the next one.
+fn blocks<'a>(page: &'a str, heading: &str) -> Vec<&'a str> {
+    let section = page.split("\n## ").find(|section| section.starts_with(heading));
+    let section = section.unwrap_or_else(|| panic!("the page has no section {heading}"));
+    section.split("```sh\n").skip(1).map(|block| block.split_once("```").unwrap().0).collect()
+}
+
+/// Runs commands that must all succeed. Returns their output.
+fn run(node: &DevNode, folder: &Path, blocks: &[&str]) -> String {
+    assert!(!blocks.is_empty());
+    let script = format!("{PROGRAMS}{}", blocks.concat());
+    let mut shell = Command::new("sh");
+    without_settings(&mut shell);
+    shell.args(["-euc", &script]).current_dir(folder);
+    shell.env("PROGRAM", zkpnet().get_program());
+    let home = tempfile::tempdir().unwrap();
+    shell.env("XDG_CONFIG_HOME", home.path()).env("XDG_CACHE_HOME", home.path());
+    shell.envs([("FIRST_BLOCK", "0x00c0ffee"), ("SECOND_BLOCK", "0x00decade")]);
+    succeeded(shell.env("ZKPNET_SERVER", node.client.address()))
+}
+
+#[test]
+#[ignore = "needs circom and curl"]
+fn the_quick_start_leads_from_source_to_a_proof_and_on_to_a_ceremony_with_circom() {
+    let (folder, data) = (Folder::new(), tempfile::tempdir().unwrap());
+    let (node, here) = (DevNode::start(data.path(), &[]), folder.path(""));
+    run(&node, &here, &blocks(QUICK_START, "Write a circuit"));
+    let said = run(&node, &here, &blocks(QUICK_START, "Prove it"));
+    let response: Value = serde_json::from_str(said.lines().last().unwrap()).unwrap();
+    for task in [folder.json("task.json"), response] {
+        assert_eq!(task["snarkjs"]["publicSignals"], json!(["33"]), "{task}");
+    }
+
+    let said = run(&node, &here, &blocks(KEYS_AND_TRUST, "Run a ceremony for your circuit"));
+    assert!(said.contains("Powers of Tau Ok!") && said.contains("contribution #2 Ben"), "{said}");
+    proves_for_the_exported_key(&node.client, &folder, "factors", Tool::Zkpnet);
+    folder.write("wrong.json", r#"{"a": 3, "b": 12, "product": 33}"#);
+    said_with(1, &prove(&node.client, "factors", &folder.path("wrong.json")));
+}
+
+#[test]
+#[cfg_attr(windows, ignore = "needs Unix: sh")]
+fn the_quick_start_proves_the_compiled_circuit_of_a_checkout() {
+    let (home, data) = (Folder::new(), tempfile::tempdir().unwrap());
+    let node = DevNode::start(data.path(), &[]);
+    let checkout = Path::new(env!("CARGO_MANIFEST_DIR"));
+    // The page copies the example to the home folder.
+    let set_home = format!("export HOME='{}'\n", home.path("").display());
+    let mut first_proof = vec![set_home.as_str()];
+    first_proof.extend(blocks(QUICK_START, "Make a first proof"));
+    let said = run(&node, checkout, &first_proof);
+    assert!(said.contains("OK!") && QUICK_START.contains(said.trim()), "{said}");
+
+    let example = home.path("zkpnet-example");
+    let said = run(&node, &example, &blocks(QUICK_START, "Get a proof from the service"));
+    assert!(said.contains("key imported") && said.contains("completed"), "{said}");
+}
+
+#[test]
+#[ignore = "is slow; scripts/test.sh runs it"]
+fn the_ceremonies_for_built_in_circuits_lead_to_the_origin_ceremony() {
+    let (folder, data) = (Folder::new(), tempfile::tempdir().unwrap());
+    let (node, here) = (node_that_requires_a_ceremony(data.path()), folder.path(""));
+    let inputs = json!({"min": 18, "max": 150, "message": 1, "value": 34, "blinding": 5});
+    folder.write("input.json", inputs.to_string());
+    let refusal = said_with(1, &prove(&node.client, "range", &folder.path("input.json")));
+    assert!(refusal.contains("409"), "{refusal}");
+
+    let mut first_phase = blocks(KEYS_AND_TRUST, "Run a ceremony for your circuit");
+    first_phase.retain(|block| block.starts_with("zkpnet powersoftau new"));
+    run(&node, &here, &first_phase);
+    folder.says(0, "powersoftau verify pot.ptau", "Powers of Tau Ok!");
+    run(&node, &here, &blocks(KEYS_AND_TRUST, "Run a ceremony for a built-in circuit"));
+    folder.ends(0, "zkey export verificationkey range.zkey verification_key.json");
+    proves_for_the_exported_key(&node.client, &folder, "range", Tool::Zkpnet);
+    let leaf = json!({"leaf_halves": [0, 4660], "index": 0, "depth": 0, "path": [0, 0, 0, 0]});
+    folder.write("input.json", leaf.to_string());
+    folder.ends(0, "zkey export verificationkey tree.zkey verification_key.json");
+    proves_for_the_exported_key(&node.client, &folder, "tree", Tool::Zkpnet);
+}

@@ -1,0 +1,287 @@
+//! Programs that the operator installs on a worker: which tasks they get, and what they prove.
+
+mod faults;
+mod listed_inputs;
+mod settings;
+
+use super::as_shipped::add_files;
+use super::*;
+use std::fs;
+use zkpnet_test_support::Bounded as _;
+use zkpnet_test_support::programs::{Programs, digest, write_script};
+
+/// The salt in the inputs of `age_check`.
+const SECRET: &str = "314159265358979323846264338327950288419";
+
+fn age(file: &str) -> PathBuf {
+    age_check("bn128", file)
+}
+
+fn executable() -> PathBuf {
+    zkpnet().get_program().into()
+}
+
+fn submit(client: &Client, circuit: &str, inputs: &Path) -> String {
+    let mut submit = command(client, &["task", "prove", circuit, "--output", "json"]);
+    task(&submit.arg(inputs).bounded_output().unwrap())["task_id"].as_str().unwrap().to_owned()
+}
+
+fn ended(client: &Client, task: &str) -> Value {
+    poll_until("the task to end", || {
+        let task = client.get(&format!("/api/v1/tasks/{task}?wait=10s")).ok()?.body;
+        ["completed", "failed", "cancelled"].contains(&task["status"].as_str()?).then_some(task)
+    })
+}
+
+fn assert_signals(task: &Value, curve: &str) {
+    let expected = fs::read(age_check(curve, "public.json")).unwrap();
+    let expected: Value = serde_json::from_slice(&expected).unwrap();
+    assert_eq!(task["snarkjs"]["publicSignals"], expected, "{task}");
+}
+
+fn node_with(folder: &Path, programs: &Programs) -> DevNode {
+    let configuration = programs.write_configuration();
+    DevNode::start(&folder.join("data"), &[("ZKPNET_CONFIG", configuration.to_str().unwrap())])
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
+#[cfg_attr(target_os = "linux", ignore = "is slow")]
+fn programs_prove_a_circuit_with_any_files_and_a_wrong_input_is_the_clients_fault() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut programs = Programs::new(&folder.path().join("programs"), &executable());
+    for (curve, _) in CURVES {
+        let file = |name| age_check(curve, name);
+        for constraints in ["circuit.r1cs", "circuit.zkey"] {
+            programs.bind("default", &file(constraints), Some(&file("own.wasm")));
+        }
+    }
+    let node = node_with(folder.path(), &programs);
+    let client = &node.client;
+    for (name, curve, files) in [
+        ("all", "bn128", &["circuit.r1cs", "circuit.sym", "circuit.zkey", "own.wasm"][..]),
+        ("no-wasm", "bls12381", &["circuit.r1cs", "circuit.sym", "circuit.zkey"]),
+        ("dev-key", "bn128", &["circuit.r1cs", "circuit.sym"]),
+        ("key-and-names", "bn128", &["circuit.sym", "circuit.zkey"]),
+        ("key-and-wasm", "bn128", &["own.wasm", "circuit.zkey"]),
+    ] {
+        let file = |name: &str| age_check(curve, name);
+        let paths: Vec<_> = files.iter().map(|name| file(name)).collect();
+        succeeded(&mut add_files(client, name, &paths));
+        let shown = succeeded(&mut command(client, &["circuit", "show", name]));
+        let constraints = if files.contains(&"circuit.r1cs") { "r1cs" } else { "zkey" };
+        assert!(shown.contains(&digest(&file(&format!("circuit.{constraints}")))), "{shown}");
+
+        let [witnesses, proofs] = programs.runs();
+        assert_signals(&proved(client, &submit(client, name, &file("input.json"))), curve);
+        assert_eq!(programs.runs(), [witnesses + 1, proofs + 1], "{name}");
+        assert_signals(&proved(client, &submit(client, name, &file("circuit.wtns"))), curve);
+        assert_eq!(programs.runs(), [witnesses + 1, proofs + 2], "{name}");
+        if !files.contains(&"own.wasm") {
+            let failed = ended(client, &submit(client, name, &file("bad_input.json")));
+            assert_eq!(failed["error_code"], "witness_unsatisfied", "{failed}");
+            assert!(failed["error"].as_str().unwrap().contains("an assertion failed"), "{failed}");
+            assert_eq!(programs.runs(), [witnesses + 2, proofs + 2], "{name} is not tried again");
+        }
+    }
+    // The prover program fails, and the worker finds out that it is not at fault.
+    let failed = ended(client, &submit(client, "key-and-names", &age("bad.wtns")));
+    assert_eq!(failed["error_code"], "witness_or_key_wrong", "{failed}");
+
+    let (inputs, runs) = (folder.path().join("inputs.json"), programs.runs());
+    for (json, reason) in [
+        (r#"{"birth":[1,2],"salt":1,"today":1,"years":1}"#, "`birth` has 2 values"),
+        (r#"{"birth":[1,2,3],"salt":1,"today":1}"#, "`years` is missing"),
+        (r#"{"birth":[1,2,3],"salt":"$(id)","today":1,"years":1}"#, "`salt` is not an integer"),
+        (r#"{"birth":[1,2,3],"salt":1,"today":1,"years":1,"x":1}"#, "has no input `x`"),
+    ] {
+        fs::write(&inputs, json).unwrap();
+        for name in ["no-wasm", "key-and-names"] {
+            let said = said_with(1, &prove(client, name, &inputs));
+            assert!(said.contains(reason) && said.contains("422"), "{said}");
+        }
+    }
+    // Nothing tells the positions of this circuit's public inputs.
+    succeeded(&mut add_files(client, "key", &[age("circuit.zkey")]));
+    let said = said_with(1, &prove(client, "key", &age("input.json")));
+    assert!(said.contains("no witness generator"), "{said}");
+    assert_eq!(programs.runs(), runs);
+    let log = node.said();
+    assert!(!log.contains("is paused") && !log.contains(SECRET), "{log}");
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
+#[cfg_attr(target_os = "linux", ignore = "is slow")]
+fn a_prepared_circuit_keeps_its_programs() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut programs = Programs::new(&folder.path().join("programs"), &executable());
+    programs.bind("default", &age("circuit.zkey"), Some(&age("own.wasm")));
+    let node = node_with(folder.path(), &programs);
+    let client = &node.client;
+    succeeded(&mut add_files(client, "age", &[age("circuit.zkey"), age("circuit.sym")]));
+    succeeded(&mut command(client, &["circuit", "prepare", "age", "--wait"]));
+    proved(client, &submit(client, "age", &age("input.json")));
+    assert_eq!(programs.runs(), [1, 1]);
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
+fn a_large_generator_only_describes_the_inputs_for_a_witness_program() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut programs = Programs::new(&folder.path().join("programs"), &executable());
+    programs.bind("default", &age("circuit.zkey"), Some(&age("own.wasm")));
+    let node = node_with(folder.path(), &programs);
+    // A custom section of 8 MiB without a name. Of such a module, only the outline is compiled.
+    let mut module = [fs::read(age("own.wasm")).unwrap(), vec![0, 0x80, 0x80, 0x80, 4]].concat();
+    module.resize(module.len() + (8 << 20), 0);
+    let wasm = folder.path().join("large.wasm");
+    fs::write(&wasm, module).unwrap();
+    succeeded(&mut add_files(&node.client, "age", &[age("circuit.zkey"), wasm]));
+    let task = submit(&node.client, "age", &age("input.json"));
+    assert_signals(&proved(&node.client, &task), "bn128");
+    assert_eq!(programs.runs(), [1, 1]);
+}
+
+/// A client of a new tenant that has `age_check` without its generator.
+struct Tenant {
+    client: Client,
+    key: String,
+}
+
+impl Tenant {
+    fn new(lab: &Lab, client: &Client, name: &str) -> Self {
+        let operate = |args: &[&str]| {
+            command(client, args)
+                .arg("--token-file")
+                .arg(lab.path("token"))
+                .bounded_output()
+                .unwrap()
+        };
+        poll_until("the tenant", || {
+            operate(&["tenant", "add", name]).status.success().then_some(())
+        });
+        let create = ["keys", "create", "a", "--role", "admin", "--tenant", name];
+        let key = task(&operate(&[&create[..], &["--output", "json"]].concat()))["key"].take();
+        let tenant = Self { client: client.clone(), key: key.as_str().unwrap().to_owned() };
+        let files = ["circuit.r1cs", "circuit.sym", "circuit.zkey"].map(age);
+        succeeded(add_files(client, "age", &files).env("ZKPNET_API_KEY", &tenant.key));
+        tenant
+    }
+
+    fn ask(&self, args: &[&str]) -> Value {
+        let mut command = command(&self.client, args);
+        task(
+            &command
+                .args(["--output", "json"])
+                .env("ZKPNET_API_KEY", &self.key)
+                .bounded_output()
+                .unwrap(),
+        )
+    }
+
+    fn submit(&self, inputs: &str) -> String {
+        let task = self.ask(&["task", "prove", "age", age(inputs).to_str().unwrap()]);
+        task["task_id"].as_str().unwrap().to_owned()
+    }
+
+    /// Waits for a task's proof, and returns the name of its worker.
+    fn prover_of(&self, task: &str) -> Value {
+        self.ask(&["task", "get", task, "--wait", "120s"])["worker_id"].take()
+    }
+
+    fn assert_waits_for_program(&self, task: &str) {
+        let waits = self.ask(&["task", "explain", task])["waiting_for"].take();
+        assert_eq!(waits["reason"], "worker_program", "{waits}");
+        assert!(waits["detail"].as_str().unwrap().contains("a witness program for circuit age"));
+    }
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
+fn a_task_waits_for_a_worker_that_has_the_program_of_its_own_tenant() {
+    let lab = Lab::new();
+    let places = lab.places(1, "coordinator");
+    let settings = [("ZKPNET_TASKS__LEASE_DURATION", "60s".to_owned())];
+    let _coordinator = lab.coordinator_with(&places[0], &Entrance::Founds(&places), &settings);
+    lab.ready(&places[0]);
+    let client = places[0].client();
+    let [shop, other] = ["shop", "other"].map(|name| Tenant::new(&lab, &client, name));
+    let plain = lab.worker_with("a-plain", &places, &[]).0;
+    let mut early = command(&client, &["task", "prove", "age"]);
+    early.arg(age("input.json")).env("ZKPNET_API_KEY", &shop.key);
+    assert!(said_with(1, &early.bounded_output().unwrap()).contains("no witness generator"));
+    // A worker that has had the programs is turned off.
+    let mut of_both = Programs::new(&lab.path("of-both"), &executable());
+    for tenant in ["shop", "other"] {
+        of_both.bind(tenant, &age("circuit.r1cs"), Some(&age("own.wasm")));
+    }
+    let file = [("ZKPNET_CONFIG", of_both.write_configuration().display().to_string())];
+    let (mut off, pages) = lab.worker_with("c-off", &places, &file);
+    off.until_ready(&pages);
+    off.stop();
+    let waiting = [&shop, &other].map(|tenant| tenant.submit("input.json"));
+    // A finished witness does not wait behind them.
+    assert_eq!(shop.prover_of(&shop.submit("circuit.wtns")), "a-plain");
+    shop.assert_waits_for_program(&waiting[0]);
+    let health = client.get("/health").unwrap().text;
+    assert!(health.contains("no_worker"), "{health}");
+
+    let mut programs = Programs::new(&lab.path("programs"), &executable());
+    programs.bind("shop", &age("circuit.r1cs"), Some(&age("own.wasm")));
+    let file = [("ZKPNET_CONFIG", programs.write_configuration().display().to_string())];
+    let _equipped = lab.worker_with("b-equipped", &places, &file).0;
+    assert_eq!(shop.prover_of(&waiting[0]), "b-equipped");
+    assert_eq!(shop.prover_of(&shop.submit("input.json")), "b-equipped");
+    assert_eq!(programs.runs(), [2, 2]);
+
+    // The other tenant has the same files under the same name.
+    plain.stop();
+    assert_eq!(other.prover_of(&other.submit("circuit.wtns")), "b-equipped");
+    other.assert_waits_for_program(&waiting[1]);
+    assert_eq!(programs.runs(), [2, 2]);
+}
+
+#[test]
+#[ignore = "needs circom"]
+fn a_generator_in_cpp_computes_witnesses_with_circom() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = |name: &str| folder.path().join(name);
+    let source = "pragma circom 2.0.0;
+        template Split() {
+            signal input sum, parts[2], place;
+            signal output product, share;
+            signal pick <-- parts[place];
+            sum === parts[0] + parts[1];
+            product <== parts[0] * parts[1];
+            share <-- sum \\ parts[0];
+        }
+        component main {public [sum]} = Split();";
+    fs::write(file("split.circom"), source).unwrap();
+    let mut circom = Command::new("circom");
+    circom.args(["split.circom", "--r1cs", "--sym", "--c", "--no_asm"]);
+    succeeded(circom.current_dir(folder.path()));
+    succeeded(Command::new("make").arg("CFLAGS=-std=c++11 -I.").current_dir(file("split_cpp")));
+    let (digest, program) = (digest(&file("split.r1cs")), file("split_cpp/split"));
+    let setting = format!("digest={digest};witness={}", program.display());
+    let node = DevNode::start(&file("data"), &[("ZKPNET_WORKER__PROGRAMS", &setting)]);
+    let client = &node.client;
+    succeeded(&mut add_files(client, "split", &[file("split.r1cs"), file("split.sym")]));
+    let result = |inputs: &str| {
+        fs::write(file("input.json"), inputs).unwrap();
+        ended(client, &submit(client, "split", &file("input.json")))
+    };
+    // The generator itself would round the first number, and refuse the second.
+    let task =
+        result(r#"{"sum": 9007199254740992, "parts": [9007199254740993, "-1"], "place": 0}"#);
+    assert_eq!(task["snarkjs"]["publicSignals"][2], "9007199254740992", "{task}");
+    for (parts, place, code, reason) in [
+        ([1, 2], 0, "witness_unsatisfied", "an assertion failed"),
+        ([0, 2], 0, "witness_unsatisfied", "a division by zero"),
+        ([1, 1], 2_000_000_000, "generator_failed", "signal 11"),
+    ] {
+        let task = result(&json!({"sum": 2, "parts": parts, "place": place}).to_string());
+        assert_eq!(task["error_code"], code, "{task}");
+        assert!(task["error"].as_str().unwrap().contains(reason), "{task}");
+    }
+}

@@ -1,0 +1,61 @@
+//! What a prover keeps across a restart, and which instructions it uses.
+
+use crate::circuits::{CURVES, DevNode, add, age_check, prove, succeeded, task};
+use std::fs;
+use std::path::Path;
+use zkpnet_test_support::Bounded as _;
+use zkpnet_test_support::system::is_kept;
+use zkpnet_test_support::{said_with, zkpnet};
+
+/// Starts a node, and proves `age_check` from its inputs.
+fn proving(folder: &Path, settings: &[(&str, &str)]) -> DevNode {
+    let node = DevNode::start(folder, settings);
+    succeeded(&mut add(&node.client, "age", "bn128", Some(&age_check("bn128", "circuit.zkey"))));
+    task(&prove(&node.client, "age", &age_check("bn128", "input.json")));
+    node
+}
+
+#[test]
+fn a_restart_uses_the_compiled_generator_unless_it_was_changed() {
+    let folder = tempfile::tempdir().unwrap();
+    let cache = folder.path().join("generator-cache");
+    proving(folder.path(), &[("ZKPNET_PROVER__GENERATOR_CACHE_BYTES_MAX", "0B")]).kill();
+    assert!(!cache.exists());
+    proving(folder.path(), &[]).kill();
+    let mut paths = fs::read_dir(&cache).unwrap().map(|entry| entry.unwrap().path());
+    let entry = paths.find(|path| !path.ends_with("secret")).unwrap();
+    let restart = || proving(folder.path(), &[]).kill();
+    assert!(is_kept(&entry, restart));
+    fs::write(&entry, [0; 4096]).unwrap();
+    assert!(!is_kept(&entry, restart));
+}
+
+#[test]
+fn a_setting_turns_the_vector_instructions_off() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = proving(folder.path(), &[("ZKPNET_PROVER__INSTRUCTIONS", "portable")]);
+    let log = node.said();
+    assert!(log.contains("no vector instructions") && !log.contains("wrong results"), "{log}");
+    for (curve, _) in CURVES {
+        let offline = |instructions: &str| {
+            let mut command = zkpnet();
+            command.current_dir(folder.path()).env("ZKPNET_PROVER__INSTRUCTIONS", instructions);
+            let files = ["circuit.zkey", "circuit.wtns"].map(|file| age_check(curve, file));
+            command.args(["groth16", "prove"]).args(files).bounded_output().unwrap()
+        };
+        for instructions in ["auto", "avx2", "portable"] {
+            assert!(!said_with(0, &offline(instructions)).contains("wrong results"));
+        }
+        assert!(said_with(1, &offline("neon")).contains("auto, avx2 or portable"));
+    }
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: /proc")]
+fn the_check_of_the_instructions_leaves_the_threads_to_their_setting() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = proving(folder.path(), &[("ZKPNET_PROVER__THREADS", "3")]);
+    let threads = fs::read_dir(format!("/proc/{}/task", node.id())).unwrap().flatten();
+    let names = threads.filter_map(|it| fs::read_to_string(it.path().join("comm")).ok());
+    assert_eq!(names.filter(|name| name == "keys-2\n").count(), 1);
+}

@@ -1,0 +1,15 @@
+//! Tests of what operators watch a cluster with: the metrics of running processes, and the alerts
+//! and the dashboard that use them.
+
+mod alerts;
+mod cluster;
+mod collectors;
+mod demand;
+mod exposition;
+mod findings;
+mod live;
+mod polling;
+mod redundancy;
+mod traces;
+
+use zkpnet_test_support::{self as support, postgres};

@@ -1,0 +1,155 @@
+//! Archived tasks leave the leader. Its ledger keeps the configured number of finished tasks,
+//! however many it has processed.
+//!
+//! The test submits and cancels tasks, so it needs no prover. It asserts what is exact: the
+//! ledger's records, and their total size in a backup. It only prints how much memory the process
+//! uses, because that also depends on the allocator and on the store's cache.
+//!
+//! `ZKPNET_TEST_TASKS=10000 cargo test --test default operations::archived -- --ignored --nocapture`
+//! processes 100,000 tasks instead of 1,000.
+
+use crate::operations::manual::follow;
+use crate::operations::support::lab::{Entrance, Lab, Place, inspected};
+use crate::operations::support::postgres::{Postgres, PostgresOptions};
+use crate::operations::support::{Client, free_port, manual_steps, metric, poll_until, said_with};
+use serde_json::json;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Instant;
+
+const DATABASE: &str = "zkp_network";
+/// Finished tasks that the ledger keeps.
+const KEPT: u64 = 50;
+const CLIENTS: usize = 32;
+
+/// Tasks in the first part. All parts together have ten times as many.
+fn first_part() -> u64 {
+    std::env::var("ZKPNET_TEST_TASKS").ok().map_or(100, |text| text.parse().unwrap())
+}
+
+/// Submits and cancels the tasks of these numbers. Each has a leaf of its own.
+fn take_through(client: &Client, from: u64, to: u64) {
+    let next = AtomicU64::new(from);
+    std::thread::scope(|scope| {
+        for _ in 0..CLIENTS {
+            scope.spawn(|| {
+                let client = client.clone();
+                loop {
+                    let number = next.fetch_add(1, Ordering::SeqCst);
+                    if number >= to {
+                        return;
+                    }
+                    let body =
+                        json!({"leaves": [format!("0x{:x}", number + 1), "0xfe"], "leaf_index": 0});
+                    // Submissions are refused while the key is generated, and when the archive is
+                    // far behind.
+                    let task = poll_until("a submission to be taken", || {
+                        let answer = client.post("/api/v1/tasks/merkle", &[], &body).unwrap();
+                        (answer.status == 202)
+                            .then(|| answer.body["task_id"].as_str().unwrap().to_owned())
+                    });
+                    let answer = client
+                        .post(&format!("/api/v1/tasks/{task}/cancel"), &[], &json!({}))
+                        .unwrap();
+                    assert_eq!(answer.status, 200, "{answer:?}");
+                }
+            });
+        }
+    });
+}
+
+/// Waits until everything is archived and the ledger has dropped what it need not keep. Returns the
+/// metrics.
+fn settled(client: &Client, tasks: u64) -> String {
+    let mut last = String::new();
+    poll_until("the archive to have everything, and the ledger to forget it", || {
+        last = client.get("/metrics").ok()?.body.as_str()?.to_owned();
+        let is_settled = metric(&last, "zkpnet_archive_lag_items") == 0
+            && metric(&last, "zkpnet_tasks{status=\"cancelled\"}") == KEPT
+            && metric(&last, "zkpnet_tasks_total{outcome=\"forgotten\"}") == tasks - KEPT;
+        is_settled.then(|| last.clone())
+    })
+}
+
+/// Size of a backup, which contains everything that the ledger holds.
+fn backup_bytes(lab: &Lab, place: &Place, name: &str) -> u64 {
+    let file = lab.path(name);
+    let out = file.to_str().unwrap();
+    said_with(0, &lab.operate(place, &["backup", "--without-keys", "--out", out]));
+    std::fs::metadata(&file).unwrap().len()
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn the_leader_keeps_no_more_after_ten_times_as_many_archived_tasks() {
+    let server = Postgres::start_with(PostgresOptions { fsync: false, ..Default::default() });
+    server.create_database(DATABASE);
+    let lab = Lab::new();
+    let place = lab.place("coordinator-1", "data");
+    let mut settings = server.variables(DATABASE);
+    settings.extend([
+        ("ZKPNET_TASKS__RETENTION_COUNT", KEPT.to_string()),
+        ("ZKPNET_TASKS__RETENTION_MIN", "0ms".to_owned()),
+        // Keeps the log short. It also grows up to its limit, which would hide what archived tasks
+        // leave behind.
+        ("ZKPNET_RAFT__SNAPSHOT_ENTRIES", "1000".to_owned()),
+        ("ZKPNET_LOG__LEVEL", "warn".to_owned()),
+    ]);
+    let founder = std::slice::from_ref(&place);
+    let process = lab.coordinator_with(&place, &Entrance::Founds(founder), &settings);
+    lab.ready(&place);
+    let client = place.client();
+    println!("archived tasks, resident MiB, files of Raft MiB, backup bytes, tasks a second");
+    let mut taken = 0;
+    let mut backups = Vec::new();
+    for part in [1, 2, 5, 10] {
+        let (tasks, began) = (first_part() * part, Instant::now());
+        take_through(&client, taken, tasks);
+        let page = settled(&client, tasks);
+        let rate = (tasks - taken) as f64 / began.elapsed().as_secs_f64();
+        taken = tasks;
+        assert_eq!(server.sql(DATABASE, "SELECT count(*) FROM tasks"), tasks.to_string());
+        let bytes = backup_bytes(&lab, &place, &format!("after-{tasks}.zkpbak"));
+        backups.push(bytes);
+        let mebibytes = |series| metric(&page, series) >> 20;
+        let resident = mebibytes("process_resident_memory_bytes");
+        println!(
+            "{tasks:>9} {resident:>6} {:>6} {bytes:>9} {rate:>7.0}",
+            mebibytes("zkpnet_raft_store_bytes")
+        );
+    }
+    // All backups contain the same number of records. Their sizes differ because a number above 250
+    // takes three bytes instead of one, and each task has a dozen numbers that grow with the log.
+    // The limit is less than four bytes for each task that the ledger has dropped since the first
+    // part.
+    let (least, most) = (backups.iter().min().unwrap(), backups.iter().max().unwrap());
+    assert!(most - least < KEPT * 64, "the ledger's records take {backups:?} bytes");
+    process.stop();
+    let tasks = inspected(&place.raft_dir())["tasks"].clone();
+    let all: u64 = tasks.as_object().unwrap().values().map(|count| count.as_u64().unwrap()).sum();
+    assert_eq!((&tasks["cancelled"], all), (&json!(KEPT), KEPT), "{tasks}");
+}
+
+#[test]
+#[cfg_attr(windows, ignore = "needs Unix: bash")]
+fn the_manual_turns_off_an_archive_that_is_gone_and_its_waiting_tasks_stay() {
+    let lab = Lab::new();
+    let places = lab.places(1, "data");
+    let (place, client) = (&places[0], places[0].client());
+    let gone = [
+        ("ZKPNET_DATABASE__HOST", "127.0.0.1".to_owned()),
+        ("ZKPNET_DATABASE__PORT", free_port().to_string()),
+    ];
+    let process = lab.coordinator_with(place, &Entrance::Founds(&places), &gone);
+    lab.ready(place);
+    take_through(&client, 0, 3);
+    process.stop();
+    assert!(inspected(&place.raft_dir())["waiting_for_archive"].as_u64().unwrap() >= 3);
+
+    let process = lab.coordinator(place, &Entrance::Has);
+    lab.ready(place);
+    let [turn_off] = manual_steps("archive.md", "## Turning it off");
+    said_with(0, &follow(&lab, place, &turn_off));
+    process.stop();
+    let found = inspected(&place.raft_dir());
+    assert!(found["waiting_for_archive"] == 0 && found["tasks"]["cancelled"] == 3, "{found}");
+}

@@ -1,0 +1,298 @@
+//! Today's version opens the folders, backups and archives in which releases stored users'
+//! circuits. The README of each `tests/fixtures/formats-RELEASE/` says what they contain.
+
+use crate::operations::old_files::tar;
+use crate::operations::support::http::Seen;
+use crate::operations::support::lab::{Entrance, Lab, Place, inspected};
+use crate::operations::support::postgres::{Postgres, PostgresOptions};
+use crate::operations::support::{
+    Client, Process, Response, metric, poll_for, poll_until, said_with, zkpnet,
+};
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use hmac::{Hmac, KeyInit as _, Mac as _};
+use serde_json::{Value, json};
+use std::io::{BufReader, Write as _};
+use std::net::TcpListener;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use zkpnet_test_support::Bounded as _;
+
+/// The address of the fixture's webhook. Only the test that listens there lets messages out.
+const RECEIVER: &str = "127.0.27.1:7027";
+const DATABASE: &str = "zkp_network";
+
+const RULES_4: Release = Release("50c829e");
+const RULES_7: Release = Release("6b15ca9");
+
+#[derive(Clone, Copy)]
+struct Release(&'static str);
+
+impl Release {
+    fn fixture(self, name: &str) -> PathBuf {
+        Path::new(env!("CARGO_MANIFEST_DIR"))
+            .join(format!("tests/fixtures/formats-{}/{name}", self.0))
+    }
+
+    fn expected(self, part: &str) -> Value {
+        let text = std::fs::read_to_string(self.fixture("expected.json")).unwrap();
+        serde_json::from_str::<Value>(&text).unwrap()[part].take()
+    }
+
+    fn each(self, part: &str) -> Vec<Value> {
+        let all: Vec<Value> = serde_json::from_value(self.expected(part)).unwrap();
+        assert!(!all.is_empty(), "{part}");
+        all
+    }
+
+    /// Unpacks the coordinator's folder. The files keep their dates, however long ago these are.
+    fn old_folder(self, lab: &Lab) -> Place {
+        let place = lab.place("coordinator-1", "old");
+        std::fs::create_dir_all(&place.data).unwrap();
+        tar(&["xzf", self.fixture("coordinator.tar.gz").to_str().unwrap()], &place.data);
+        std::fs::rename(place.data.join("data.key"), lab.path("data.key")).unwrap();
+        place
+    }
+
+    /// Checks the backup, and restores it.
+    fn restored(self, lab: &Lab) -> Place {
+        tar(&["xzf", self.fixture("backup.tar.gz").to_str().unwrap()], &lab.path(""));
+        tar(
+            &["xzf", self.fixture("coordinator.tar.gz").to_str().unwrap(), "./data.key"],
+            &lab.path(""),
+        );
+        let file = lab.path("cluster.zkpbak");
+        said_with(
+            0,
+            &zkpnet().args(["cluster", "backup", "verify"]).arg(&file).bounded_output().unwrap(),
+        );
+        let place = lab.place("coordinator-1", "new");
+        said_with(0, &lab.restore(&file, &place));
+        assert_has(&inspected(&place.raft_dir()), &self.expected("restored"));
+        place
+    }
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_else(|| panic!("{value} is no text"))
+}
+
+/// A later version may have further fields.
+#[track_caller]
+fn assert_has(found: &Value, expected: &Value) {
+    for (name, value) in expected.as_object().unwrap() {
+        assert_eq!(found[name], *value, "{name} of {found}");
+    }
+}
+
+/// A coordinator on the fixture's state.
+struct Node<'a> {
+    release: Release,
+    lab: &'a Lab,
+    place: &'a Place,
+    client: Client,
+    _process: Process,
+}
+
+impl<'a> Node<'a> {
+    fn start(
+        release: Release,
+        lab: &'a Lab,
+        place: &'a Place,
+        settings: &[(&str, String)],
+    ) -> Self {
+        // Tasks in the ledger do not age while no node runs, so its retention needs no setting.
+        let own = [
+            ("ZKPNET_AUTH__REQUIRED", "true".to_owned()),
+            ("ZKPNET_TASKS__LEASE_DURATION", "30s".to_owned()),
+        ];
+        let process = lab.coordinator_with(place, &Entrance::Has, &[&own, settings].concat());
+        lab.ready(place);
+        Self { release, lab, place, client: place.client(), _process: process }
+    }
+
+    /// Sends a request with the fixture's API key of this name, or as the operator.
+    fn send(&self, key: &str, method: &str, path: &str, body: &str) -> Response {
+        let token = || std::fs::read_to_string(self.lab.path("token")).unwrap();
+        let secret =
+            self.release.expected("api_keys")[key].as_str().map_or_else(token, str::to_owned);
+        let bearer = format!("Bearer {}", secret.trim());
+        let headers = [("authorization", bearer.as_str()), ("content-type", "application/json")];
+        let path = format!("/api/v1/{path}");
+        poll_until(&format!("{path} to be available"), || {
+            let answer = self.client.send(method, &path, &headers, body.as_bytes()).unwrap();
+            (answer.status != 503).then_some(answer)
+        })
+    }
+
+    #[track_caller]
+    fn get(&self, key: &str, path: &str) -> Value {
+        let answer = self.send(key, "GET", path, "");
+        assert_eq!(answer.status, 200, "{path}: {}", answer.text);
+        answer.body
+    }
+
+    fn task(&self, task: &Value, suffix: &str) -> Value {
+        self.get(text(&task["key"]), &format!("tasks/{}{suffix}", text(&task["id"])))
+    }
+
+    /// The tasks have their labels, their proofs, their keys, and the names of their signals.
+    fn has_tasks(&self, part: &str) {
+        for task in self.release.each(part) {
+            assert_has(&self.task(&task, ""), &task["task"]);
+            if !task["export"].is_null() {
+                let (found, export) = (self.task(&task, "/proof"), &task["export"]);
+                assert_eq!(found["public_signals"], export["public_signals"]);
+                assert_has(&found["verifying_key"], &export["verifying_key"]);
+            }
+        }
+    }
+
+    fn has_tenants_and_their_api_keys(&self) {
+        let tenants = self.get("operator", "tenants");
+        for tenant in self.release.each("tenants") {
+            let mut all = tenants["tenants"].as_array().unwrap().iter();
+            assert_has(all.find(|it| it["tenant"] == tenant["tenant"]).unwrap(), &tenant);
+        }
+        for (key, status) in [("shop", 200), ("reader", 200), ("bank", 404), ("revoked", 401)] {
+            assert_eq!(self.send(key, "GET", "circuits/age-check", "").status, status, "{key}");
+        }
+        assert_eq!(self.send("reader", "DELETE", "circuits/age-check", "").status, 403);
+        assert_eq!(
+            self.get("shop", "webhooks")["webhooks"][0]["url"],
+            self.release.expected("webhook")["url"]
+        );
+    }
+
+    fn has_circuits(&self) {
+        for circuit in self.release.each("circuits") {
+            let path = format!("circuits/{}", text(&circuit["circuit"]["circuit"]));
+            assert_has(&self.get(text(&circuit["key"]), &path), &circuit["circuit"]);
+        }
+    }
+
+    fn proves_the_queued_tasks(&self) {
+        let _worker = self.lab.worker_with("worker-2", std::slice::from_ref(self.place), &[]);
+        for task in self.release.each("queued") {
+            let ended = poll_until("a queued task to end", || {
+                let found = self.task(&task, "?wait=10s");
+                let is_open =
+                    ["pending", "assigned", "in_progress"].contains(&text(&found["status"]));
+                (!is_open).then_some(found)
+            });
+            assert_has(&ended, &json!({"status": "completed", "meta": {"order": task["name"]}}));
+            assert_eq!(self.task(&task, "/proof")["public_signals"], task["public_signals"]);
+            let claim = json!({
+                "circuit": ended["circuit"],
+                "proof": ended["proof"],
+                "public_inputs": ended["public_inputs"],
+            });
+            let verified =
+                self.send(text(&task["key"]), "POST", "proofs/verify", &claim.to_string());
+            assert_eq!(verified.body["valid"], true, "{verified:?}");
+        }
+    }
+
+    /// All that the fixture of 50c829e has.
+    fn is_whole_and_works(&self) {
+        self.has_tenants_and_their_api_keys();
+        self.has_tasks("finished");
+        self.proves_the_queued_tasks();
+        // The release took this key for the result of a ceremony, but anyone can forge its proofs.
+        poll_for(Duration::from_secs(60), "the key of a beacon alone to become `dev`", || {
+            (self.get("bank", "circuits/beacon")["key_origin"] == "dev").then_some(())
+        });
+        self.has_circuits();
+        assert_eq!(self.send("shop", "GET", "circuits/age-check:old", "").status, 404);
+        self.has_tasks("finished");
+    }
+}
+
+/// Answers the next message, and checks it with the secret that the release gave out.
+fn receives_a_signed_message(receiver: &TcpListener) {
+    receiver.set_nonblocking(true).unwrap();
+    let message = poll_until("a message to the webhook", || {
+        let (mut stream, _) = receiver.accept().ok()?;
+        stream.set_nonblocking(false).unwrap();
+        let message = Seen::read(&mut BufReader::new(&stream))?;
+        // The sender may have given up meanwhile.
+        let _ = stream.write_all(b"HTTP/1.1 204 No Content\r\nconnection: close\r\n\r\n");
+        Some(message)
+    });
+    let header = |name| message.header(name).unwrap();
+    let secret =
+        BASE64_STANDARD.decode(&text(&RULES_4.expected("webhook")["secret"])["whsec_".len()..]);
+    let mut mac = Hmac::<sha2::Sha256>::new_from_slice(&secret.unwrap()).unwrap();
+    mac.update(format!("{}.{}.", header("webhook-id"), header("webhook-timestamp")).as_bytes());
+    mac.update(&message.body);
+    let signature = BASE64_STANDARD.encode(mac.finalize().into_bytes());
+    assert_eq!(header("webhook-signature"), format!("v1,{signature}"));
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: the address 127.0.27.1")]
+fn a_coordinators_folder_of_50c829e_is_opened_and_worked_on() {
+    let lab = Lab::new();
+    let place = RULES_4.old_folder(&lab);
+    let receiver = poll_until("the webhook's port to be free", || TcpListener::bind(RECEIVER).ok());
+    let node =
+        Node::start(RULES_4, &lab, &place, &[("ZKPNET_WEBHOOKS__ALLOW_PRIVATE", "true".into())]);
+    node.is_whole_and_works();
+    receives_a_signed_message(&receiver);
+}
+
+#[test]
+#[cfg_attr(windows, ignore = "needs Unix: tar")]
+fn a_backup_of_50c829e_is_whole_and_is_restored() {
+    let lab = Lab::new();
+    let place = RULES_4.restored(&lab);
+    Node::start(RULES_4, &lab, &place, &[]).is_whole_and_works();
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn tasks_that_50c829e_archived_are_read_and_new_ones_join_them() {
+    let server = Postgres::start_with(PostgresOptions { fsync: false, ..Default::default() });
+    server.create_database(DATABASE);
+    server.sql(DATABASE, &std::fs::read_to_string(RULES_4.fixture("archive.sql")).unwrap());
+    let mut settings = server.variables(DATABASE);
+    // The archive deletes by the calendar.
+    for name in [
+        "ZKPNET_DATABASE__RETENTION_COMPLETED",
+        "ZKPNET_DATABASE__RETENTION_FAILED",
+        "ZKPNET_DATABASE__RETENTION_CANCELLED",
+    ] {
+        settings.push((name, "36500d".to_owned()));
+    }
+    // The ledger then forgets the finished tasks, too, and the archive must answer for them.
+    settings.push(("ZKPNET_TASKS__RETENTION_COUNT", "1".to_owned()));
+    settings.push(("ZKPNET_TASKS__RETENTION_MIN", "0ms".to_owned()));
+    let lab = Lab::new();
+    let place = RULES_4.old_folder(&lab);
+    let node = Node::start(RULES_4, &lab, &place, &settings);
+    node.has_tasks("archived");
+    node.proves_the_queued_tasks();
+    let all = ["archived", "finished", "queued"].iter().flat_map(|part| RULES_4.each(part)).count();
+    poll_until("the archive to have every task, and the ledger only one", || {
+        let metrics = node.client.get("/metrics").ok()?.text;
+        let forgotten = metric(&metrics, "zkpnet_tasks_total{outcome=\"forgotten\"}");
+        let rows = server.sql(DATABASE, "SELECT count(*) FROM tasks");
+        (rows == all.to_string() && forgotten + 1 == all as u64).then_some(())
+    });
+    node.has_tasks("archived");
+    node.has_tasks("finished");
+    node.has_tenants_and_their_api_keys();
+}
+
+#[test]
+#[cfg_attr(windows, ignore = "needs Unix: tar")]
+fn a_folder_and_a_backup_of_6b15ca9_keep_checked_keys_prepared_points_and_tasks() {
+    for open in [Release::old_folder, Release::restored] {
+        let lab = Lab::new();
+        let place = open(RULES_7, &lab);
+        let node = Node::start(RULES_7, &lab, &place, &[]);
+        node.has_circuits();
+        node.has_tasks("finished");
+        assert_eq!(node.get("operator", "workers")["workers"], json!([]), "its worker has retired");
+        node.proves_the_queued_tasks();
+    }
+}

@@ -1,0 +1,261 @@
+//! Users' circuits on a worker: one budget of memory with the built-in ones, and a disk that is a
+//! cache. The files come from real worker ports.
+
+use crate::actors::provers::shared_keys;
+use crate::actors::support::{LONG_LEASE, Rig, Worker, poll_until};
+use crate::workers::remote::{Guards, open_one};
+use metrics_exporter_prometheus::PrometheusBuilder;
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use zkpnet::actors::prover_pool::{FetchError, Groth16Prover, KeySource, ProofMaker, Prove};
+use zkpnet::ledger::{BlobId, CircuitId, Digest, FailureKind, TaskId};
+use zkpnet::proof::files::sha256;
+use zkpnet::proof::{CircuitInput, Digest32, FileStore, KeyStore, Stop, UserInput, catalog};
+use zkpnet::rpc::{ClientOptions, RemoteCoordinator};
+use zkpnet::sealing::InputFile;
+use zkpnet_test_support::metric;
+
+const CURVES: [&str; 2] = ["bn128", "bls12381"];
+
+fn fixture(curve: &str, file: &str) -> PathBuf {
+    let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/circom");
+    fixtures.join(curve).join("age_check").join(file)
+}
+
+/// The constraints and the key of `age_check`.
+fn digests(curve: &str) -> [Digest32; 2] {
+    ["circuit.r1cs", "circuit.zkey"]
+        .map(|it| sha256(File::open(fixture(curve, it)).unwrap()).unwrap())
+}
+
+fn request_with(curve: &str, inputs: Vec<u8>) -> Prove {
+    let [constraints, key] = digests(curve);
+    Prove {
+        circuit: CircuitId::users(curve).unwrap(),
+        proving_key: Digest(*key.as_bytes()),
+        input: CircuitInput::User(UserInput {
+            constraints,
+            generator: None,
+            symbols: None,
+            inputs,
+        }),
+        stop: Stop::new(),
+    }
+}
+
+fn request(curve: &str) -> Prove {
+    request_with(curve, fs::read(fixture(curve, "circuit.wtns")).unwrap())
+}
+
+/// A store with the Merkle key and `age_check` on both curves.
+fn full_store(folder: &Path) -> KeyStore {
+    let (store, shared) = (KeyStore::open(folder).unwrap(), KeyStore::open(shared_keys()).unwrap());
+    store.store(&shared.load(&shared.list().unwrap()[0].proving_key).unwrap()).unwrap();
+    for path in
+        CURVES.iter().flat_map(|it| ["circuit.r1cs", "circuit.zkey"].map(|f| fixture(it, f)))
+    {
+        store.files().store(&mut File::open(path).unwrap()).unwrap();
+    }
+    store
+}
+
+fn held(prover: &Groth16Prover) -> Vec<String> {
+    prover.held_keys().iter().map(|id| id.as_str().to_owned()).collect()
+}
+
+fn flip_a_bit(path: &Path) {
+    let mut bytes = fs::read(path).unwrap();
+    let middle = bytes.len() / 2;
+    bytes[middle] ^= 1;
+    fs::write(path, bytes).unwrap();
+}
+
+#[test]
+fn one_budget_and_the_gauges_cover_both_kinds_of_circuits() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = full_store(folder.path());
+    let load_both = |bytes_max: u64| {
+        let recorder = PrometheusBuilder::new().build_recorder();
+        let prover = metrics::with_local_recorder(&recorder, || Groth16Prover::new(store.clone()));
+        let prover = prover.with_memory_limit(bytes_max);
+        let gauges = || {
+            let page = recorder.handle().render();
+            (metric(&page, "zkpnet_prover_keys"), metric(&page, "zkpnet_prover_key_bytes"))
+        };
+        prover.preload(catalog::find("merkle-poseidon-4").unwrap()).unwrap();
+        let first = gauges();
+        prover.make(&request("bn128")).unwrap();
+        (held(&prover), first, gauges())
+    };
+    let (names, (1, of_merkle), (2, of_both)) = load_both(u64::MAX) else { panic!("other counts") };
+    assert_eq!(names, ["bn128:latest", "merkle-poseidon-4"]);
+    assert!(of_both > of_merkle && of_merkle > 0);
+    let (names, _, gauges) = load_both(of_both - 1);
+    assert_eq!((names, gauges), (vec!["bn128:latest".to_owned()], (1, of_both - of_merkle)));
+}
+
+#[test]
+fn a_circuit_that_needs_more_memory_than_is_allowed_is_not_loaded() {
+    let folder = tempfile::tempdir().unwrap();
+    let needed = zkpnet::proof::circom::memory_of_key(&fixture("bn128", "circuit.zkey")).unwrap();
+    let prover = |bytes| Groth16Prover::new(full_store(folder.path())).with_circuits_up_to(bytes);
+    let cause = prover(needed - 1).make(&request("bn128")).unwrap_err();
+    assert_eq!(cause.kind, FailureKind::KeyUnavailable);
+    assert!(cause.message().contains("MiB of memory"), "{}", cause.message());
+    // The constraints take some kilobytes more than the key alone.
+    prover(needed + (64 << 10)).make(&request("bn128")).unwrap();
+}
+
+#[test]
+fn a_damaged_file_in_a_coordinators_store_fails_the_attempt_and_blames_no_circuit() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = full_store(folder.path());
+    let key = store.files().path(&digests("bn128")[1]);
+    flip_a_bit(&key);
+    let prover = Groth16Prover::new(store);
+    for _ in 0..2 {
+        assert_eq!(prover.make(&request("bn128")).unwrap_err().kind, FailureKind::FileUnavailable);
+    }
+    assert!(key.with_extension("damaged").exists());
+}
+
+/// A coordinator's files, and a worker's disk that takes only so many of them.
+struct Source {
+    all: KeyStore,
+    cache: PathBuf,
+    files_max: usize,
+    /// The files that the worker had when each fetch had begun.
+    seen: Mutex<Vec<BTreeSet<Digest32>>>,
+}
+
+impl Source {
+    fn cached(&self) -> BTreeSet<Digest32> {
+        let entries = fs::read_dir(&self.cache).into_iter().flatten();
+        entries.filter_map(|it| it.unwrap().file_name().to_str()?.parse().ok()).collect()
+    }
+
+    /// A prover whose cache has room for so many bytes.
+    fn prover(folder: &Path, bytes_max: u64, files_max: usize) -> (Groth16Prover, Arc<Self>) {
+        let (all, cache) = (full_store(&folder.join("all")), folder.join("cache"));
+        let prover = Groth16Prover::new(KeyStore::open(folder.join("keys")).unwrap())
+            .with_circuit_files(FileStore::at(&cache), bytes_max);
+        let source = Arc::new(Self { all, cache, files_max, seen: Mutex::default() });
+        (prover.with_source(source.clone()), source)
+    }
+}
+
+impl KeySource for Source {
+    fn fetch(&self, _: &Digest32) -> Result<Vec<u8>, String> {
+        Err("no such key".to_owned())
+    }
+
+    fn fetch_file(&self, digest: &Digest32, files: &FileStore) -> Result<(), String> {
+        let content = fs::read(self.all.files().path(digest)).unwrap();
+        let (total, (first, rest)) = (content.len() as u64, content.split_at(1));
+        files.write(digest, 0, total, first).unwrap();
+        self.seen.lock().unwrap().push(self.cached());
+        files.write(digest, 1, total, rest).unwrap();
+        Ok(())
+    }
+
+    fn fetch_blob(&self, id: BlobId, store: &FileStore) -> Result<(), FetchError> {
+        if self.cached().len() >= self.files_max {
+            store.shrink(0, &BTreeSet::new()).unwrap();
+        }
+        if self.cached().len() >= self.files_max {
+            return Err(FetchError::NoRoom("the disk is full".to_owned()));
+        }
+        self.fetch_file(&Digest32::new(id.digest.0), store).map_err(FetchError::Source)
+    }
+}
+
+#[test]
+fn a_full_cache_evicts_before_it_fetches_and_keeps_the_files_of_loaded_circuits() {
+    let folder = tempfile::tempdir().unwrap();
+    let [first, second] = CURVES.map(digests);
+    let (prover, source) = Source::prover(folder.path(), 0, usize::MAX);
+    prover.make(&request("bn128")).unwrap();
+    prover.make(&request("bls12381")).unwrap();
+    assert_eq!(source.cached().len(), 4, "both circuits are loaded");
+    drop(prover);
+    second.iter().for_each(|file| fs::remove_file(source.cache.join(file.to_string())).unwrap());
+    assert_eq!(source.cached(), BTreeSet::from(first));
+
+    let (prover, source) = Source::prover(folder.path(), 0, usize::MAX);
+    prover.make(&request("bls12381")).unwrap();
+    assert_eq!(*source.seen.lock().unwrap(), [BTreeSet::new(), BTreeSet::from([second[0]])]);
+}
+
+#[test]
+fn a_full_disk_unloads_an_idle_circuit_whose_files_are_in_the_way() {
+    let folder = tempfile::tempdir().unwrap();
+    let (prover, source) = Source::prover(folder.path(), u64::MAX, 2);
+    for curve in CURVES {
+        prover.make(&request(curve)).unwrap();
+        assert_eq!(held(&prover), [format!("{curve}:latest")]);
+        assert_eq!(source.cached(), BTreeSet::from(digests(curve)));
+    }
+    let (prover, _) = Source::prover(&folder.path().join("small"), u64::MAX, 1);
+    let cause = prover.make(&request("bn128")).unwrap_err();
+    assert_eq!((cause.kind, cause.message()), (FailureKind::KeyUnavailable, "the disk is full"));
+}
+
+#[test]
+fn a_large_input_leaves_the_cache_after_its_proof_and_stays_in_a_coordinators_store() {
+    let folder = tempfile::tempdir().unwrap();
+    let (prover, source) = Source::prover(folder.path(), u64::MAX, usize::MAX);
+    let witness = fs::read(fixture("bn128", "circuit.wtns")).unwrap();
+    let (key, content) = InputFile::seal(TaskId(uuid::Uuid::from_u128(1)), &witness).unwrap();
+    let file = source.all.files().store(&mut content.as_slice()).unwrap();
+    let request = request_with("bn128", InputFile::new(file, key).reference());
+    prover.make(&request).unwrap();
+    assert_eq!(source.cached(), BTreeSet::from(digests("bn128")));
+    Groth16Prover::new(source.all.clone()).make(&request).unwrap();
+    assert!(source.all.has(&file));
+}
+
+#[actix_rt::test]
+async fn a_damaged_key_is_replaced_by_the_copy_of_the_first_coordinator_that_has_a_sound_one() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = |name: &str| folder.path().join(name);
+    let rig = Rig::single(&path("rig"), Worker::None, LONG_LEASE).await;
+    let [bad, _, own] = ["bad", "good", "own"].map(|name| full_store(&path(name)));
+    let [constraints, key] = digests("bn128");
+    let (of_bad, of_own) = (bad.files().path(&key), own.files().path(&key));
+    [&of_bad, &of_own].into_iter().for_each(|path| flip_a_bit(path));
+    // The transfer of the constraints was interrupted. It can only be resumed, because the
+    // coordinators' first byte is wrong.
+    let (r1cs, content) =
+        (own.files().path(&constraints), fs::read(fixture("bn128", "circuit.r1cs")));
+    let mut content = content.unwrap();
+    fs::remove_file(&r1cs).unwrap();
+    fs::write(r1cs.with_extension("part"), &content[..100]).unwrap();
+    content[0] ^= 1;
+    let (mut ports, mut coordinators) = (Vec::new(), Vec::new());
+    for name in ["bad", "good"] {
+        fs::write(path(name).join("circuits").join(constraints.to_string()), &content).unwrap();
+        let port = open_one(&rig, &path(name), Guards::default()).await;
+        coordinators.push(port.addr().to_string());
+        ports.push(port);
+    }
+    let source = RemoteCoordinator::new(ClientOptions { coordinators, token: None, tls: None });
+    let cache = own.files().clone();
+    let prover = Groth16Prover::new(own)
+        .with_circuit_files(cache, u64::MAX)
+        .with_source(Arc::new(source.unwrap()));
+    tokio::task::spawn_blocking(move || prover.make(&request("bn128"))).await.unwrap().unwrap();
+    assert_eq!(sha256(File::open(&of_own).unwrap()).unwrap(), key);
+    assert!(!of_own.with_extension("damaged").exists());
+    poll_until("the coordinator sets its copy aside", async || {
+        of_bad.with_extension("damaged").exists().then_some(())
+    })
+    .await;
+    assert!(bad.has(&constraints), "the file was read from its beginning");
+    for port in ports {
+        port.stop(Duration::ZERO).await;
+    }
+    rig.stop().await;
+}

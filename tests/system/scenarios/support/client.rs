@@ -1,0 +1,143 @@
+//! Sends requests to one server, and interprets its answers.
+
+use super::statements;
+use crate::scenarios::history::{Phase, Reply};
+use serde_json::{Value, json};
+use std::io::ErrorKind;
+use std::time::Duration;
+use zkpnet_test_support::{self as shared, Response};
+
+/// Why there is no answer.
+#[derive(Debug)]
+#[expect(dead_code, reason = "the causes are shown when a test fails")]
+pub(crate) enum NoResponse {
+    /// No connection was established, so nothing was sent.
+    NotAsked(String),
+    /// The request was sent, perhaps in part, and no answer arrived in time.
+    Lost(String),
+}
+
+/// A client of one address. It does not retry.
+#[derive(Clone)]
+pub(crate) struct Client(shared::Client);
+
+impl Client {
+    /// Each request fails after `limit`.
+    pub(crate) fn new(address: &str, limit: Duration) -> Self {
+        let connect = Duration::from_millis(500).min(limit);
+        Self(shared::Client::with_limits(address, connect, limit))
+    }
+
+    pub(crate) fn get(&self, path: &str) -> Result<Response, NoResponse> {
+        self.0.get(path).map_err(NoResponse::from)
+    }
+
+    pub(crate) fn post(
+        &self,
+        path: &str,
+        headers: &[(&str, &str)],
+        body: &Value,
+    ) -> Result<Response, NoResponse> {
+        self.0.post(path, headers, body).map_err(NoResponse::from)
+    }
+
+    /// Sends the piece that begins at byte `first` of a file of `total` bytes.
+    pub(crate) fn upload(
+        &self,
+        digest: &str,
+        (first, total): (usize, usize),
+        piece: &[u8],
+    ) -> Result<Response, NoResponse> {
+        let range = format!("bytes {first}-{}/{total}", first + piece.len() - 1);
+        let path = format!("/api/v1/uploads/{digest}");
+        self.0.send("PUT", &path, &[("content-range", &range)], piece).map_err(NoResponse::from)
+    }
+
+    /// Submits the task of this number, which no other submission has, under this key.
+    pub(crate) fn submit(&self, key: &str, number: u64) -> Reply {
+        let request = statements::request(number);
+        // The service caches no results, so only the key connects a repetition with the first
+        // submission.
+        let headers = [("Idempotency-Key", key), ("content-type", request.content_type)];
+        let answer = match self.0.send("POST", &request.path, &headers, &request.body) {
+            Ok(answer) => answer,
+            Err(error) => return NoResponse::from(error).into(),
+        };
+        match answer.status {
+            200 | 202 => Reply::Taken(text(&answer.body["task_id"])),
+            _ => not_done(&answer),
+        }
+    }
+
+    /// Asks for a task's status. `query` is appended to the path.
+    pub(crate) fn look(&self, task: &str, query: &str) -> (Reply, Value) {
+        let answer = match self.get(&format!("/api/v1/tasks/{task}{query}")) {
+            Ok(answer) => answer,
+            Err(none) => return (none.into(), Value::Null),
+        };
+        let reply = match (answer.status, answer.body["status"].as_str()) {
+            (200, Some("pending" | "assigned" | "in_progress")) => {
+                Reply::Seen(task.to_owned(), Phase::Open)
+            }
+            (200, Some("completed")) => {
+                Reply::Seen(task.to_owned(), Phase::Completed(Some(text(&answer.body["proof"]))))
+            }
+            (200, Some("failed")) => Reply::Seen(task.to_owned(), Phase::Failed),
+            (200, Some("cancelled")) => Reply::Seen(task.to_owned(), Phase::Cancelled),
+            (404, _) if answer.body["code"] == "unknown_task" => Reply::NotThere,
+            _ => not_done(&answer),
+        };
+        (reply, answer.body)
+    }
+
+    pub(crate) fn cancel(&self, task: &str) -> Reply {
+        let answer = match self.post(&format!("/api/v1/tasks/{task}/cancel"), &[], &json!({})) {
+            Ok(answer) => answer,
+            Err(none) => return none.into(),
+        };
+        match (answer.status, answer.body["code"].as_str()) {
+            (200 | 202, _) => Reply::Withdrawn,
+            (409, Some("task_finished")) => Reply::TooLate,
+            (404, Some("unknown_task")) => Reply::NotThere,
+            _ => not_done(&answer),
+        }
+    }
+}
+
+/// Interprets an answer that is not a success. It must be one that `docs/api.md` tells clients to
+/// retry. The history then shows whether a refused request has really done nothing.
+fn not_done(answer: &Response) -> Reply {
+    match (answer.status, answer.body["code"].as_str()) {
+        (503, Some("outcome_unknown" | "still_checking")) => Reply::Unknown,
+        (429 | 503, Some(_)) if answer.header("retry-after").is_some() => Reply::Refused,
+        // A node was frozen while the body arrived.
+        (408, Some("request_timeout")) => Reply::Refused,
+        _ => panic!("an error that clients do not retry: {} {}", answer.status, answer.text),
+    }
+}
+
+impl From<NoResponse> for Reply {
+    fn from(none: NoResponse) -> Self {
+        match none {
+            NoResponse::NotAsked(_) => Reply::Refused,
+            NoResponse::Lost(_) => Reply::Unknown,
+        }
+    }
+}
+
+impl From<ureq::Error> for NoResponse {
+    fn from(error: ureq::Error) -> Self {
+        let is_refused = |cause: &std::io::Error| cause.kind() == ErrorKind::ConnectionRefused;
+        match &error {
+            ureq::Error::ConnectionFailed | ureq::Error::Timeout(ureq::Timeout::Connect) => {
+                Self::NotAsked(error.to_string())
+            }
+            ureq::Error::Io(cause) if is_refused(cause) => Self::NotAsked(error.to_string()),
+            _ => Self::Lost(error.to_string()),
+        }
+    }
+}
+
+fn text(value: &Value) -> String {
+    value.as_str().unwrap_or_else(|| panic!("no text: {value}")).to_owned()
+}
