@@ -5,7 +5,7 @@
 
 use std::fmt::Write;
 
-use serde_json::value::RawValue;
+use serde::de::IgnoredAny;
 use zeroize::Zeroizing;
 
 use crate::InputError;
@@ -45,12 +45,12 @@ pub(crate) fn entries(
 ) -> Result<(), InputError> {
     let json = json.strip_prefix('\u{feff}').unwrap_or(json);
     // Errors of `serde_json` could quote a value, so only the place is kept.
-    let object: &RawValue = serde_json::from_str(json)
+    serde_json::from_str::<IgnoredAny>(json)
         .map_err(|error| InputError::NotJson { line: error.line(), column: error.column() })?;
-    if !object.get().starts_with('{') {
+    if !json.trim_start().starts_with('{') {
         return Err(InputError::NotAnObject);
     }
-    Walk { tokens: Tokens(object.get()), name: String::new(), each }.value(name_hash(b""), 0)
+    Walk { tokens: Tokens(json), name: String::new(), each }.value(name_hash(b""), 0)
 }
 
 struct Walk<'a, F> {

@@ -3,8 +3,7 @@
 //! `serde_json::Value` reads `{"$serde_json::private::RawValue": "9"}` as the number 9. It does the
 //! same for `…::Number` if any crate of a build turns on `arbitrary_precision`.
 
-use serde::de::Error as _;
-use serde_json::value::RawValue;
+use serde::de::{Error as _, IgnoredAny};
 use serde_json::{Error, Map, Value};
 
 use crate::json::{Tokens, unquote};
@@ -26,7 +25,9 @@ pub fn parse_json(json: &[u8]) -> Result<Value, Error> {
     if !Tokens(text).any(is_private) {
         return serde_json::from_str(text);
     }
-    let mut tokens = Tokens(serde_json::from_str::<&RawValue>(text)?.get());
+    // A `RawValue` would refuse these keys.
+    serde_json::from_str::<IgnoredAny>(text)?;
+    let mut tokens = Tokens(text);
     value(tokens.next().unwrap_or_default(), &mut tokens, 0)
 }
 

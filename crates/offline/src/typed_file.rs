@@ -5,6 +5,7 @@
 //! it: it may be secret.
 
 use anyhow::{Context as _, anyhow, ensure};
+use serde::de::IgnoredAny;
 use serde_json::Value;
 use serde_json::value::RawValue;
 use std::io::{self, Read as _};
@@ -53,7 +54,7 @@ pub fn read_inputs(file: &Path, bytes_max: u64) -> anyhow::Result<Zeroizing<Vec<
     };
     ensure!(!text.trim().is_empty(), "{} is empty", file.display());
     // Skipping the values allows numbers of any size, but only reading them finds a trailing comma.
-    let Err(skipped) = serde_json::from_str::<&RawValue>(&text) else { return Ok(bytes) };
+    let Err(skipped) = serde_json::from_str::<IgnoredAny>(&text) else { return Ok(bytes) };
     let read = parse_json(text.as_bytes()).err();
     let error = read.filter(|it| it.to_string().starts_with("trailing comma")).unwrap_or(skipped);
     Err(anyhow!("{} is not JSON: {error}", file.display()))

@@ -123,7 +123,8 @@ impl Client {
     ) -> Result<Response, Error> {
         let mut request = Request::builder().method(method).uri(self.uri(path));
         for (name, value) in headers {
-            request = request.header(*name, *value);
+            // As bytes, a value may be other than ASCII.
+            request = request.header(*name, value.as_bytes());
         }
         let request = self.agent.configure_request(request.body(body).unwrap());
         Response::read(self.agent.run(request.allow_non_standard_methods(true).build())?)
