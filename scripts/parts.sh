@@ -215,7 +215,7 @@ rust_for_wasm32() {
 find_sccache() {
     PATH="$sccache/bin:$PATH"
     if ! has sccache && has micromamba; then micromamba create -y -q -p "$sccache" -c conda-forge sccache=0.11 >&2 || return 0; fi
-    # Older versions know neither clippy nor Unix sockets.
+    # Older versions cannot listen on a Unix socket.
     if [[ "$(sccache --version 2> /dev/null)" =~ ^sccache\ (0\.[1-9][0-9]|[1-9]) ]]; then command -v sccache; fi
 }
 

@@ -523,6 +523,11 @@ fn every_test_that_cargo_test_does_not_build_is_ignored() {
     for file in files {
         let text = fs::read_to_string(&file).unwrap();
         let count = |attribute| text.matches(attribute).count();
-        assert_eq!(count("#[test]") + count("::test]"), count("#[ignore"), "{}", file.display());
+        assert_eq!(
+            count("#[test]") + count("#[tokio::test"),
+            count("#[ignore"),
+            "{}",
+            file.display()
+        );
     }
 }

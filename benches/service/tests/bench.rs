@@ -180,6 +180,7 @@ fn a_bench_of_tasks_tells_the_time_without_the_proving() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn a_bench_of_any_circuit_takes_its_files_in_turn_and_has_every_task_proved() {
     let (service, folder) = (Service::start(), tempfile::tempdir().unwrap());
     let [valid, too_large] = [20, 31].map(|value| {

@@ -4,8 +4,8 @@
 //! The lowest words of two numbers decide their next 62 steps. These steps are collected in a
 //! matrix, which is then applied to the whole numbers. The running time depends on the element.
 //!
-//! The fields of `zkpnet-algebra` and the interpreter of `zkpnet-witness` both use them, and neither
-//! crate imports the other. The tests of both check the results.
+//! The fields of `zkpnet-algebra` and the interpreter of `zkpnet-witness` both use them, and
+//! neither crate imports the other. The tests of both check the results.
 
 /// The steps of one matrix, and the bits of a limb.
 const BITS: u32 = 62;

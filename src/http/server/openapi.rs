@@ -1,8 +1,8 @@
 //! `GET /openapi.json`: the description of the API, generated from the handlers. `GET /`: the start
 //! page for people who open the node in a browser.
 //!
-//! `tests/default/api/openapi.json` holds a copy. A change of the API must update that file in the same
-//! commit.
+//! `tests/default/api/openapi.json` holds a copy. A change of the API must update that file in
+//! the same commit.
 
 use crate::access::{Permission, rule};
 use crate::api::{

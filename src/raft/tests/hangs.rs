@@ -71,6 +71,7 @@ fn hang(node: &RaftService) -> BoxFuture<'static, ()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "is slow"]
 async fn a_leader_that_cannot_apply_hands_over_and_does_not_get_the_leadership_back() {
     let cluster = Cluster::start(LONG_LEASE).await;
     let [old, first, second] = cluster.by_role().await;

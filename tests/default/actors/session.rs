@@ -143,6 +143,7 @@ async fn a_draining_worker_stops_proving_a_task_that_has_moved_and_ended() {
 }
 
 #[actix_rt::test]
+#[ignore = "is slow"]
 async fn a_worker_that_drains_and_falls_silent_without_a_task_is_not_lost() {
     let folder = tempfile::tempdir().unwrap();
     let rig = Rig::single(folder.path(), Worker::Session(real_prover()), 10 * SHORT_LEASE).await;

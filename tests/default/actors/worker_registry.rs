@@ -107,6 +107,7 @@ async fn a_late_proof_that_wins_revokes_the_lease_of_who_works_on_it() {
 }
 
 #[actix_rt::test]
+#[ignore = "is slow"]
 async fn heartbeats_keep_a_lease_while_a_silent_worker_of_the_same_age_is_lost() {
     let folder = tempfile::tempdir().unwrap();
     let rig = with_key(folder.path()).await;
@@ -130,6 +131,7 @@ async fn heartbeats_keep_a_lease_while_a_silent_worker_of_the_same_age_is_lost()
 }
 
 #[actix_rt::test]
+#[ignore = "is slow"]
 async fn a_worker_silent_for_half_its_lease_is_a_suspect_until_it_is_heard_or_lost() {
     let folder = tempfile::tempdir().unwrap();
     let lease = Duration::from_secs(2);

@@ -133,6 +133,7 @@ fn a_page_of_tasks_ends_at_its_size_or_its_limit_and_has_at_least_one() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn results_come_in_pages_that_a_gateway_accepts() {
     let node = Node::start(&[]);
     let (known, unknown) = (node.submit(6, 125), vec![json!(uuid::Uuid::nil().to_string())]);

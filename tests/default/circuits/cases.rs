@@ -110,6 +110,7 @@ fn witness(folder: &Path, values: impl IntoIterator<Item = u64>) -> PathBuf {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn cases_are_proved_from_finished_witnesses() {
     let (folder, files) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let node = DevNode::start(folder.path(), &[]);

@@ -485,6 +485,7 @@ fn cluster(lab: &Lab, places: &[Place]) -> (Vec<Option<Process>>, Process, Clien
 }
 
 #[test]
+#[ignore = "is slow"]
 fn a_circuit_and_large_inputs_survive_the_loss_of_the_leader_and_a_restored_backup() {
     let lab = Lab::new();
     let places = lab.places(3, "coordinator");

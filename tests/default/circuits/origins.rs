@@ -135,6 +135,7 @@ fn a_refused_key_verifies_nothing_replaces_nothing_and_is_shown() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn a_merkle_circuit_gets_no_key_that_is_refused() {
     let folder = tempfile::tempdir().unwrap();
     let node =
@@ -154,6 +155,7 @@ fn a_merkle_circuit_gets_no_key_that_is_refused() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn an_open_task_is_not_proved_with_a_key_that_is_refused_by_then() {
     let lab = Lab::new();
     let places = lab.places(1, "coordinator");

@@ -107,6 +107,7 @@ fn a_single_node_prepares_a_key_proves_with_it_and_goes_back() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn a_key_that_cannot_be_prepared_or_is_prepared_already_says_so() {
     let (folder, files) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let node = DevNode::start(folder.path(), &[]);

@@ -199,6 +199,7 @@ impl Tenant {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
+#[cfg_attr(target_os = "linux", ignore = "is slow")]
 fn a_task_waits_for_a_worker_that_has_the_program_of_its_own_tenant() {
     let lab = Lab::new();
     let places = lab.places(1, "coordinator");

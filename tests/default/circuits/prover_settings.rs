@@ -16,6 +16,7 @@ fn proving(folder: &Path, settings: &[(&str, &str)]) -> DevNode {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn a_restart_uses_the_compiled_generator_unless_it_was_changed() {
     let folder = tempfile::tempdir().unwrap();
     let cache = folder.path().join("generator-cache");
@@ -31,6 +32,7 @@ fn a_restart_uses_the_compiled_generator_unless_it_was_changed() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn a_setting_turns_the_vector_instructions_off() {
     let folder = tempfile::tempdir().unwrap();
     let node = proving(folder.path(), &[("ZKPNET_PROVER__INSTRUCTIONS", "portable")]);

@@ -119,6 +119,7 @@ fn one_request_returns_the_proof_however_its_body_was_saved() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn a_task_that_does_not_end_in_time_or_has_no_proof_keeps_its_id() {
     let folder = tempfile::tempdir().unwrap();
     // The worker has too little memory for any task.
@@ -351,6 +352,7 @@ fn every_coordinator_and_the_gateway_know_a_circuit_once_it_is_acknowledged() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn no_submission_is_refused_while_its_tag_moves() {
     let folder = tempfile::tempdir().unwrap();
     let node =

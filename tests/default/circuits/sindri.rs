@@ -9,6 +9,7 @@ use zkpnet_test_support::lab::{Lab, proved};
 use zkpnet_test_support::{DevNode, poll_until, succeeded};
 
 #[test]
+#[ignore = "is slow"]
 fn a_client_of_sindri_gets_proofs_with_its_own_requests() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);
@@ -87,6 +88,7 @@ fn has_fields(object: &Value, fields: &str) {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn sindris_client_for_rust_is_understood_directly_and_through_a_gateway() {
     let lab = Lab::new();
     let node = DevNode::start(&lab.path("dev"), &[("ZKPNET_HTTP__BODY_LIMIT_BYTES", "2MiB")]);

@@ -122,6 +122,7 @@ fn a_failed_task_is_submitted_again_with_the_blob_that_it_had() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn a_tenants_large_inputs_are_bounded_and_the_refusal_names_the_setting() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(

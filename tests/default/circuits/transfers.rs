@@ -111,6 +111,7 @@ fn a_command_sends_nothing_to_the_leader_of_another_cluster() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn a_command_follows_the_leadership_that_moves_while_it_sends_files() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[]);

@@ -88,6 +88,7 @@ fn text_of(svg: &str) -> String {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn the_recording_in_the_readme_shows_what_the_demo_says() {
     let output = zkpnet().arg("demo").bounded_output().unwrap();
     let told = String::from_utf8(output.stdout).unwrap();

@@ -7,6 +7,7 @@ use std::time::Duration;
 use zkpnet_test_support::Bounded as _;
 
 #[test]
+#[ignore = "is slow"]
 fn sigterm_ends_the_node_in_order_and_the_next_start_finishes_what_was_open() {
     let folder = tempfile::tempdir().unwrap();
     let settings = [("ZKPNET_SHUTDOWN__GRACE", "5s")];

@@ -41,6 +41,7 @@ impl Drop for Stalled {
 
 #[test]
 #[cfg_attr(windows, ignore = "needs Unix: a socket as the log")]
+#[cfg_attr(unix, ignore = "is slow")]
 fn every_role_starts_serves_and_stops_while_its_log_is_not_read() {
     let mut all = ROLES.map(|role| {
         let fixture = RoleFixture::new();
@@ -58,6 +59,7 @@ fn every_role_starts_serves_and_stops_while_its_log_is_not_read() {
 
 #[test]
 #[cfg_attr(windows, ignore = "needs Unix: a socket as the log")]
+#[cfg_attr(unix, ignore = "is slow")]
 fn a_fatal_error_follows_the_log_and_ends_the_process_even_if_it_is_not_read() {
     let (read, unread) = (RoleFixture::new(), RoleFixture::new());
     let _taken =

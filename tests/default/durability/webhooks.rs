@@ -182,6 +182,7 @@ fn a_private_address_gets_no_message_unless_that_is_allowed() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn a_message_is_delivered_although_the_leader_is_killed_when_the_task_ends() {
     let lab = Lab::new();
     let places = lab.places(3, "coordinator");

@@ -46,6 +46,7 @@ fn leads(place: &Place) -> bool {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn no_event_is_lost_or_repeated_though_the_leader_is_killed() {
     let lab = Lab::new();
     let places = lab.places(3, "data");

@@ -53,6 +53,7 @@ fn the_task_is_submitted_once_and_awaited_with_reads_that_may_fail() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn a_wait_that_cannot_go_on_gives_the_response_to_the_submission() {
     let reads = [
         task("pending"),

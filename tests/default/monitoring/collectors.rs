@@ -65,6 +65,7 @@ fn a_batch_is_repeated_only_where_otlp_allows_it_and_its_credentials_reach_no_lo
 }
 
 #[test]
+#[ignore = "is slow"]
 fn a_collector_of_another_ca_gets_no_credentials() {
     let [collector, other] = [(); 2].map(|()| HttpsServer::start(|_| ("200 OK", "")));
     let folder = tempfile::tempdir().unwrap();

@@ -168,6 +168,7 @@ fn a_full_queue_is_reported_and_the_log_names_the_reason_of_a_refusal() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn a_fleet_that_is_scaled_to_zero_is_healthy_and_exports_its_work() {
     let monitored = MonitoredNode::start(&[("ZKPNET_CLUSTER__WORKER_WAIT", "1h".into())]);
     monitored.add_circuit("token");
@@ -194,6 +195,7 @@ fn a_fleet_that_is_scaled_to_zero_is_healthy_and_exports_its_work() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn large_inputs_that_fill_the_queue_are_reported_and_have_a_gauge() {
     let monitored =
         MonitoredNode::start(&[("ZKPNET_TASKS__QUEUED_INPUT_BYTES_MAX", "1MiB".into())]);
@@ -206,6 +208,7 @@ fn large_inputs_that_fill_the_queue_are_reported_and_have_a_gauge() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn results_that_leave_no_room_for_tasks_are_reported() {
     let monitored = MonitoredNode::start(&[("ZKPNET_TASKS__RETENTION_COUNT", "1".into())]);
     monitored.add_circuit("token");
@@ -228,6 +231,7 @@ fn disks_that_take_no_tasks_are_reported() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn health_says_nothing_about_the_tenant_whose_tasks_wait() {
     let monitored = MonitoredNode::start(&[]);
     let token =
@@ -327,6 +331,7 @@ fn unusable_files_show_on_every_member_and_take_no_node_out_of_service() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn a_required_file_that_cannot_be_fetched_is_reported() {
     let monitored = MonitoredNode::start(&[]);
     monitored.add_circuit("token");

@@ -5,7 +5,7 @@
 //! ledger's records, and their total size in a backup. It only prints how much memory the process
 //! uses, because that also depends on the allocator and on the store's cache.
 //!
-//! `ZKPNET_TEST_TASKS=10000 cargo test --test default operations::archived -- --ignored --nocapture`
+//! `ZKPNET_TEST_TASKS=10000 cargo test --test default archived:: -- --ignored --nocapture`
 //! processes 100,000 tasks instead of 1,000.
 
 use crate::operations::manual::follow;

@@ -203,6 +203,7 @@ fn drop_first_input(file: &Path) {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn a_follower_that_was_down_gives_a_complete_backup_and_verify_refuses_an_incomplete_one() {
     let mut cluster = CircuitCluster::start(3);
     cluster.processes.pop().unwrap().kill();

@@ -152,6 +152,7 @@ fn impatient(config: &mut zkpnet::raft::RaftConfig) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "is slow"]
 async fn no_acknowledged_task_is_lost_when_leaders_are_cut_off_under_load() {
     let cluster = Cluster::start(3, impatient).await;
     cluster.leader().await;

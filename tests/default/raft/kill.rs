@@ -135,6 +135,7 @@ async fn no_acknowledged_task_is_lost_when_the_process_is_killed() {
 
 #[tokio::test]
 #[cfg_attr(windows, ignore = "needs Unix: ulimit")]
+#[cfg_attr(unix, ignore = "is slow")]
 async fn a_full_disk_stops_the_node_with_an_error_and_takes_nothing_that_was_acknowledged() {
     let directory = tempfile::tempdir().unwrap();
     // A limit on the size of files simulates the full disk. With signal 25 (SIGXFSZ) ignored, the

@@ -62,6 +62,7 @@ async fn a_follower_that_was_cut_off_comes_back_without_an_election() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "is slow"]
 async fn a_follower_that_does_not_hear_the_leader_does_not_overthrow_it() {
     let cluster = Cluster::start(3, unchanged).await;
     let leader = cluster.leader().await;

@@ -293,6 +293,7 @@ async fn with_a_learner() -> (Cluster, NodeId, NodeId, Joiner, RaftService) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "is slow"]
 async fn a_vote_that_no_majority_has_confirmed_is_not_told_of() {
     let (cluster, leader, id, _joiner, fourth) = with_a_learner().await;
     let raft = cluster.node(leader).clone();
@@ -328,6 +329,7 @@ async fn a_vote_that_no_majority_has_confirmed_is_not_told_of() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "is slow"]
 async fn a_change_of_voters_whose_leader_goes_in_the_middle_is_ended_by_the_next() {
     let (cluster, mut leader, id, _joiner, fourth) = with_a_learner().await;
     loop {

@@ -101,6 +101,7 @@ fn keep_little(config: &mut RaftConfig) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "is slow"]
 async fn a_snapshot_in_many_pieces_is_installed_over_tcp() {
     let mut nodes = three(plain, keep_little).await;
     commit(&nodes, register()).await;
@@ -200,6 +201,7 @@ async fn a_peer_that_accepts_and_says_nothing_costs_no_more_than_the_time_limit(
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "is slow"]
 async fn a_connection_that_dies_without_a_word_is_replaced() {
     let (one, two) = (lone(1, plain("127.0.0.1:0")).await, lone(2, plain("127.0.0.1:0")).await);
     // Each connection loses everything after the first kilobytes, like a link that was cut

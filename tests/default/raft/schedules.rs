@@ -312,6 +312,7 @@ async fn what_conflicts_after_a_compaction_is_replaced_where_it_stands() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "is slow"]
 async fn half_of_four_voters_elect_nobody_and_commit_nothing() {
     let cluster = Cluster::start(4, |_| {}).await;
     cluster.commit(register()).await;

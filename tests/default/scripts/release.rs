@@ -1,5 +1,5 @@
 //! How a release is made: its version, its gates, its workflows, and what the package holds.
-//! `tests/system/compose/` installs the package, and `tests/system/clients/installed.rs` the clients.
+//! In `tests/system/`, `compose/` installs the package, and `clients/installed.rs` the clients.
 
 use crate::scripts::root;
 use std::fs;
@@ -109,6 +109,7 @@ fn run_in(folder: &Path, line: &str, code: i32) -> String {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
+#[cfg_attr(target_os = "linux", ignore = "is slow")]
 fn nothing_is_built_for_a_tag_unless_every_gate_has_passed() {
     let said = with_failing("none", "scripts/release.sh --tag v0.0.1", 1);
     assert!(

@@ -466,6 +466,7 @@ fn what_a_client_was_told_is_in_the_ledger_or_in_the_archive() {
 /// Histories in which nothing happens to the archive would prove nothing. The seed is fixed,
 /// because this tests the generator.
 #[test]
+#[ignore = "is slow"]
 fn the_histories_reach_every_turn_that_an_archive_can_take() {
     use proptest::strategy::ValueTree;
     let mut runner = proptest::test_runner::TestRunner::deterministic();

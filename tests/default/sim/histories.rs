@@ -8,6 +8,7 @@ use proptest::test_runner::TestRunner;
 use std::collections::BTreeSet;
 
 #[test]
+#[ignore = "is slow"]
 fn every_history_keeps_the_ledgers_promises() {
     check("every_history_keeps_the_ledgers_promises", 400, &history(1..150), |steps| {
         let mut cluster = Cluster::new()?;

@@ -11,8 +11,8 @@
 //! ZKPNET_SIM_SEED=<seed> cargo test --test default <name of the test>
 //! ```
 //!
-//! proptest also writes the failing case to `tests/default/sim/regressions/<test>.txt`. Commit that file:
-//! from then on its cases are tried first.
+//! proptest also writes the failing case to `tests/default/sim/regressions/<test>.txt`. Commit
+//! that file: from then on its cases are tried first.
 //!
 //! # Longer runs
 //!

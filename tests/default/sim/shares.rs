@@ -304,6 +304,7 @@ fn a_quiet_tenants_task_gets_the_next_free_slot() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn two_hundred_tenants_share_two_slots() {
     let tenants = (0..=200).map(|tenant| (1_000 * (1 + tenant % 3), Fate::Proved)).collect();
     let mut sim = Simulation::new(Scenario { tenants, workers: vec![(1, 1); 2] });

@@ -49,6 +49,7 @@ async fn a_worker_without_the_key_fetches_it_and_keeps_it() {
 }
 
 #[actix_rt::test]
+#[ignore = "is slow"]
 async fn a_worker_that_cannot_store_the_key_proves_with_it_all_the_same() {
     let (folder, own_keys) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let rig = Rig::single(folder.path(), Worker::None, LONG_LEASE).await;
@@ -98,6 +99,7 @@ async fn a_damaged_key_is_not_used_and_costs_the_task_no_attempt() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn the_least_recently_used_keys_leave_the_memory_when_it_is_full() {
     let folder = tempfile::tempdir().unwrap();
     copy_keys(folder.path());

@@ -1,4 +1,4 @@
-//! Runs commands with a time limit. `clippy.toml` forbids the standard library's ways that have none.
+//! Runs commands with a time limit. `clippy.toml` forbids the ways that have none.
 
 use crate::process::kill;
 use crate::{LIMIT, poll_maybe, said, usual_or_long};

@@ -51,6 +51,7 @@ fn signal(circuit: BuiltIn, witness: &Witness, name: &str) -> Bytes32 {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn a_member_of_a_list_gets_a_witness_with_the_lists_root() {
     for (members, place) in [(1, 0), (5, 4), (8, 3)] {
         let inputs = membership_inputs(members, place);

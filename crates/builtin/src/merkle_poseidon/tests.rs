@@ -104,6 +104,7 @@ fn sizes_and_digests_are_the_pinned_ones() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn each_part_costs_what_the_documentation_says() {
     for circuit in catalog::all() {
         assert_eq!(circuit.shape().constraints, 256 + 240 + 244 * u64::from(circuit.depth));

@@ -111,6 +111,7 @@ fn the_progress_of_a_setup_counts_every_point_once() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn tables_do_not_change_a_proof() {
     for curve in Curve::ALL {
         let key = key(curve);

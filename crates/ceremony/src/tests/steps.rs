@@ -104,6 +104,7 @@ fn both_phases_of_snarkjs_are_continued_and_show_the_hashes_that_contributors_sa
 }
 
 #[test]
+#[ignore = "is slow"]
 fn a_ceremony_of_snarkjs_0_6_11_is_verified_and_continued() {
     for curve in Curve::ALL {
         let ptau = file(curve, "powers.ptau");

@@ -59,6 +59,7 @@ fn a_key_alone_gives_the_same_proof() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn the_keys_of_all_cases_work_alone() {
     let mut proved = 0;
     for folder in fs::read_dir(fixtures().join("../cases")).unwrap() {

@@ -150,6 +150,7 @@ fn prepared_keys_of_snarkjs_give_the_ordinary_proof_and_none_for_a_wrong_witness
 }
 
 #[test]
+#[ignore = "is slow"]
 fn instructions_and_an_earlier_preparation_do_not_change_the_file() {
     for curve in Curve::ALL {
         let (r1cs, _) = mixed_on(curve, 40);

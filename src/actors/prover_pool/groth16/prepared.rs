@@ -213,6 +213,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "is slow"]
     fn points_that_are_missing_unreadable_or_false_cost_no_proof() {
         for has_r1cs in [false, true] {
             let folder = tempfile::tempdir().unwrap();

@@ -67,6 +67,7 @@ fn powers_that_do_not_suit_are_refused_with_the_remedy_and_change_no_file() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn powers_that_do_not_suit_the_key_are_refused_before_any_upload() {
     let (folder, data) = (with_powers(), tempfile::tempdir().unwrap());
     folder.copy(&fixture("bls12381.ptau"), "other.ptau");

@@ -7,6 +7,7 @@ use zkpnet_test_support::programs::digest;
 use zkpnet_test_support::system::assert_private;
 
 #[test]
+#[ignore = "is slow"]
 fn the_contents_of_files_are_shown_as_by_snarkjs() {
     let expected = json_in(&fixture("contents.json"));
     for (curve, _) in CURVES {

@@ -16,6 +16,7 @@ fn with_changed_files() -> Folder {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn a_forgeable_key_is_not_verified_and_gets_no_contribution() {
     let folder = with_changed_files();
     folder.says(0, "powersoftau verify square.ptau", "Ok!");

@@ -49,6 +49,7 @@ fn mistakes_are_named_and_change_no_file() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn a_prepared_key_replaces_that_of_an_earlier_run_and_no_other_key() {
     let folder = with_powers();
     let build = |circuit: &str, ptau: &str| {

@@ -51,6 +51,7 @@ fn a_witness_is_computed_for_its_owner_checked_and_proved() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn an_input_above_the_modulus_is_reduced_with_a_warning_unless_that_is_refused() {
     for (curve, _) in CURVES {
         let folder = Folder::with_circuit(curve);

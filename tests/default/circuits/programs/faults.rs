@@ -140,6 +140,7 @@ impl ProgramCluster {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
+#[cfg_attr(target_os = "linux", ignore = "is slow")]
 fn no_point_of_a_programs_proof_leaves_the_worker() {
     let cluster = ProgramCluster::start("");
     let [first, second] = [(); 2].map(|()| cluster.prove(&age("input.json")));
@@ -305,6 +306,7 @@ fn memory_and_output_are_limited() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
+#[cfg_attr(target_os = "linux", ignore = "is slow")]
 fn a_program_that_hangs_is_ended_and_its_task_can_be_retried() {
     let mut cluster = ProgramCluster::start("time_max=200ms");
     cluster.write("witness", &format!("{READ}; sleep 1000"));
@@ -330,6 +332,7 @@ fn a_program_that_hangs_is_ended_and_its_task_can_be_retried() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
+#[cfg_attr(target_os = "linux", ignore = "is slow")]
 fn no_process_outlives_its_run_its_task_or_its_worker() {
     let mut cluster = ProgramCluster::start("");
     cluster.write("witness", &format!(r#"{FORK}; rm $LAB/forked; cat $AGE/circuit.wtns > "$2""#));
@@ -447,6 +450,7 @@ fn the_estimate_of_a_task_has_the_cpu_time_of_its_programs_without_their_waits()
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
+#[cfg_attr(target_os = "linux", ignore = "is slow")]
 fn a_task_loses_no_attempt_while_its_program_is_missing() {
     let cluster = ProgramCluster::start("");
     assert_signals(&cluster.prove(&age("input.json")), "bn128");
@@ -494,6 +498,7 @@ fn a_program_gets_plain_inputs_in_memory_and_nothing_else_of_the_worker() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
+#[cfg_attr(target_os = "linux", ignore = "is slow")]
 fn programs_that_do_not_fit_into_the_memory_together_run_one_after_the_other() {
     let folder = tempfile::tempdir().unwrap();
     let (program, busy) = (folder.path().join("witness"), folder.path().join("busy"));

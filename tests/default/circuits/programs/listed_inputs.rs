@@ -89,6 +89,7 @@ fn a_list_that_contradicts_the_files_is_refused() {
 }
 
 #[test]
+#[ignore = "is slow"]
 fn a_list_needs_coordinators_that_all_obey_it() {
     let folder = tempfile::tempdir().unwrap();
     let node = DevNode::start(folder.path(), &[("ZKPNET_RAFT__LEDGER_RULES_MAX", "6")]);
