@@ -350,6 +350,9 @@ impl Parts {
                     return Ok(Some((made, pin)));
                 }
                 let (made, pin) = make_for_user(store, workshop, circuit, progress)?;
+                // The key of constraints that were damaged after their check would prove nothing.
+                let constraints = store.files().open(BlobId::file(circuit.constraints.digest));
+                constraints.map_err(|error| error.to_string())?;
                 lock(&earlier).insert(circuit.id.clone(), made.clone());
                 Ok(Some((made, pin)))
             }

@@ -6,7 +6,7 @@ use sha2::{Digest as _, Sha256};
 use std::fs::{self, File};
 use std::io::{self, Read as _};
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 use zkpnet_base::common::lock;
 use zkpnet_base::log;
 use zkpnet_base::telemetry::table;
@@ -50,6 +50,7 @@ impl Store {
     #[doc(hidden)]
     pub fn open(&self, id: BlobId) -> Result<Pin, FileError> {
         let mut scrub = self.scrub(id)?;
+        scrub.pin.note_sound();
         while !scrub.step(u64::MAX)? {}
         Ok(scrub.pin)
     }
@@ -69,7 +70,7 @@ impl Store {
     #[doc(hidden)]
     pub fn open_unless_recent(&self, id: BlobId) -> Result<Pin, FileError> {
         let (pin, path) = (self.pin(id.digest), self.content_path(id));
-        let changed = fs::metadata(path).and_then(|about| about.modified()).ok();
+        let changed = modified(&path);
         let is_recent = {
             let mut state = lock(&self.shared.state);
             state.checked.retain(|_, (at, _)| at.elapsed() < RECENT);
@@ -124,6 +125,24 @@ impl Store {
     }
 }
 
+impl Pin {
+    /// Notes that the file is sound as it is now, for [`Self::confirm`].
+    #[doc(hidden)]
+    pub fn note_sound(&mut self) {
+        self.sound = modified(&self.path());
+    }
+
+    /// Checks a file again if it may have changed since its last check. Call this after a read
+    /// whose result is kept, because the file can be damaged between the check and the read.
+    #[doc(hidden)]
+    pub fn confirm(&self) -> Result<(), FileError> {
+        if self.sound.is_some() && self.sound == modified(&self.path()) {
+            return Ok(());
+        }
+        self.store.open(BlobId::file(self.digest())).map(drop)
+    }
+}
+
 impl Scrub {
     /// Reads up to so many more bytes. Returns whether the blob is now known to be sound.
     pub fn step(&mut self, bytes_max: u64) -> Result<bool, FileError> {
@@ -150,6 +169,10 @@ impl Scrub {
             _ => Err(store.set_aside(self.id)),
         }
     }
+}
+
+fn modified(path: &Path) -> Option<SystemTime> {
+    fs::metadata(path).and_then(|about| about.modified()).ok()
 }
 
 /// Whether the path still names this open file.

@@ -112,6 +112,8 @@ struct State {
 pub struct Pin {
     store: Store,
     digest: Digest32,
+    /// The time of modification that the file had when it was known to be sound.
+    sound: Option<std::time::SystemTime>,
 }
 
 impl Pin {
@@ -152,7 +154,7 @@ impl Store {
         state
             .sweeps
             .retain(|sweep| sweep.upgrade().map(|pinned| lock(&pinned).insert(digest)).is_some());
-        Pin { store: self.clone(), digest }
+        Pin { store: self.clone(), digest, sound: None }
     }
 
     /// Keeps all blobs from being deleted as released, until the result is dropped.

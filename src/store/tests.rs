@@ -32,6 +32,22 @@ fn a_damaged_file_is_set_aside_until_a_sound_copy_arrives() {
 }
 
 #[test]
+fn damage_after_the_check_is_found_after_the_read() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = Store::at(folder.path());
+    let id = put(&store, b"constraints");
+    // Otherwise both writes can have the same time.
+    let file = fs::File::options().append(true).open(store.path(&named(id.digest))).unwrap();
+    file.set_modified(std::time::UNIX_EPOCH).unwrap();
+    drop(file);
+    let pin = store.open(id).unwrap();
+    pin.confirm().unwrap();
+    flip_a_bit(&pin.path());
+    assert!(matches!(pin.confirm(), Err(FileError::Damaged(_))));
+    assert_eq!(store.holding(id), Holding::Damaged);
+}
+
+#[test]
 fn a_scrub_in_steps_finds_damage_in_the_last_byte() {
     let folder = tempfile::tempdir().unwrap();
     let store = Store::at(folder.path());

@@ -136,7 +136,12 @@ impl CircuitService {
         log::info!(circuit = %circuit.id, "loads a circuit to check its inputs");
         let (sources, key) = paths(&self.files, &circuit, key.map(|key| key.proving_key));
         let sources = Sources { compiled: self.compiled.clone(), ..sources };
-        self.checks.run(move || Checker::load(sources, circuit, key, details, names)).await?
+        let load = move || {
+            let checker = Checker::load(sources, circuit, key, details, names);
+            pins.iter().try_for_each(zkpnet_store::Pin::confirm)?;
+            checker
+        };
+        self.checks.run(load).await?
     }
 
     /// The names with which a circuit without a generator takes JSON. `None` if it takes none.

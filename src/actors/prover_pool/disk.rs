@@ -104,6 +104,11 @@ pub(super) fn unavailable(reason: impl std::fmt::Display) -> FailureCause {
     FailureCause::new(FailureKind::KeyUnavailable, &reason.to_string())
 }
 
+/// A file that was damaged during a load says nothing about its circuit.
+pub(super) fn confirm(pins: &[Pin]) -> Result<(), FailureCause> {
+    pins.iter().try_for_each(Pin::confirm).map_err(unavailable)
+}
+
 pub(super) struct Disk {
     pub(super) store: Store,
     pub(super) source: Option<Arc<dyn KeySource>>,
@@ -113,7 +118,7 @@ impl Disk {
     /// Checks a blob or fetches it, and pins it. If the disk is full, idle circuits are unloaded so
     /// that their files can be evicted.
     fn provide(&self, id: BlobId, ticket: &Ticket) -> Result<Pin, FetchError> {
-        let pin = self.store.pin(id.digest);
+        let mut pin = self.store.pin(id.digest);
         let missing = match self.store.open(id) {
             Ok(checked) => return Ok(checked),
             Err(error) => error,
@@ -126,6 +131,7 @@ impl Disk {
         loop {
             match source.fetch_blob(id, &self.store) {
                 Ok(()) => {
+                    pin.note_sound();
                     log::info!(file = %id.digest, "fetched a file");
                     return Ok(pin);
                 }
@@ -147,17 +153,18 @@ impl Disk {
         ticket: &Ticket,
     ) -> Result<Vec<Pin>, FailureCause> {
         // Fetching one of them must not evict another.
-        let pins = all.iter().map(|file| self.store.pin(digest_of(file))).collect();
-        for id in all.iter().map(|file| BlobId::file(digest_of(file))) {
-            let Err(error) = self.provide(id, ticket) else { continue };
-            if self.source.is_none() && self.store.holding(id) == Holding::Damaged {
+        let _all: Vec<Pin> = all.iter().map(|file| self.store.pin(digest_of(file))).collect();
+        let provide = |id: BlobId| {
+            self.provide(id, ticket).map_err(|error| {
+                if self.source.is_some() || self.store.holding(id) != Holding::Damaged {
+                    return unavailable(error);
+                }
                 // There is no better copy to fetch, so the task must end at some time.
                 let reason = format!("the file {} is damaged on the coordinator's disk", id.digest);
-                return Err(FailureCause::new(FailureKind::FileUnavailable, &reason));
-            }
-            return Err(unavailable(error));
-        }
-        Ok(pins)
+                FailureCause::new(FailureKind::FileUnavailable, &reason)
+            })
+        };
+        all.iter().map(|file| provide(BlobId::file(digest_of(file)))).collect()
     }
 
     /// Keeps files while their circuit is loaded. In a coordinator's store the ledger decides, so

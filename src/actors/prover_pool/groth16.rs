@@ -6,7 +6,7 @@ mod programs;
 
 use super::admission::{Admission, Limits};
 use super::cache::{Held, Resident};
-use super::disk::{Disk, KeySource, LargeInput, unavailable};
+use super::disk::{Disk, KeySource, LargeInput, confirm, unavailable};
 use super::installed::Installed;
 use super::resources::{Opened, Reservation, Resources, Stopped, Ticket, wait};
 use super::self_test::{SelfTestProof, SelfTester};
@@ -240,10 +240,14 @@ impl Groth16Prover {
         let files: Vec<Digest32> = def.files().chain([def.key]).collect();
         let pins = self.disk.files(&files, ticket)?;
         let path = |file: Digest32| self.disk.store.path(&file);
-        self.reserve(ticket, def.memory(path).map_err(|it| load_failure(&it))?, stop)?;
-        let circuit = LoadedCircuit::from_files(def, path, self.compiled.clone());
-        let circuit = circuit.map_err(|it| load_failure(&it))?;
-        Ok(Resident { circuit, files: self.disk.keep(pins) })
+        let read = || {
+            self.reserve(ticket, def.memory(path).map_err(|it| load_failure(&it))?, stop)?;
+            let circuit = LoadedCircuit::from_files(def, path, self.compiled.clone());
+            circuit.map_err(|it| load_failure(&it))
+        };
+        let circuit = read();
+        confirm(&pins)?;
+        Ok(Resident { circuit: circuit?, files: self.disk.keep(pins) })
     }
 
     /// Reserves free memory for a load. If too little is free, idle circuits leave the memory, and

@@ -2,7 +2,7 @@
 //! a task fail, so the original key always remains as a way out.
 
 use super::super::{Made, Prove};
-use super::{Groth16Prover, stopped};
+use super::{Groth16Prover, confirm, stopped};
 use crate::runtime::on_idle_thread;
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -159,7 +159,7 @@ impl Groth16Prover {
         let ticket = self.resources.ticket();
         drop(ticket.open(&job.circuit, def, None, None, stop).map_err(stopped).map_err(said)?);
         let files: Vec<_> = def.files().chain([key]).collect();
-        let _pins = self.disk.files(&files, &ticket).map_err(said)?;
+        let pins = self.disk.files(&files, &ticket).map_err(said)?;
         let path = |file| self.disk.store.path(&file);
         let (key, r1cs) = (path(key), constraints.map(path));
         let size = r1cs.as_ref().map(|path| path.metadata().map_or(0, |about| about.len()));
@@ -170,7 +170,9 @@ impl Groth16Prover {
         let _making = Making(&self.points);
         drop(ticket);
         let make = || make_points(&key, r1cs.as_deref(), progress, stop);
-        match on_idle_thread("prepare", make).map_err(|error| error.to_string())? {
+        let made = on_idle_thread("prepare", make).map_err(|error| error.to_string())?;
+        confirm(&pins).map_err(said)?;
+        match made {
             // If the job was dropped instead, nobody reads this.
             Err(_) if stop.is_stopped() => Err("proofs needed the worker's memory".to_owned()),
             made => made.map_err(|refusal| refusal.reason),
