@@ -2,6 +2,7 @@
 
 use crate::api::http::{HttpClient, Response};
 use serde_json::{Value, json};
+use std::fs::File;
 use std::ops::Deref;
 use std::path::PathBuf;
 use std::sync::OnceLock;
@@ -134,13 +135,20 @@ pub(crate) fn new_leaf() -> String {
     format!("0x{:x}", NUMBER.fetch_add(1, Ordering::Relaxed))
 }
 
-/// An empty folder for this run. The first call removes the folders of the previous run.
+/// An empty folder for this process. Under nextest each test is a process, so only one that runs
+/// alone removes the folders of earlier ones.
 fn folder(name: &str) -> PathBuf {
-    static ROOT: OnceLock<PathBuf> = OnceLock::new();
-    let root = ROOT.get_or_init(|| {
-        let root = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("api");
-        let _ = std::fs::remove_dir_all(&root);
-        root
+    static ROOT: OnceLock<(PathBuf, File)> = OnceLock::new();
+    let (root, _in_use) = ROOT.get_or_init(|| {
+        let all = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("api");
+        let in_use = File::create(all.with_extension("lock")).unwrap();
+        if in_use.try_lock().is_ok() {
+            let _ = std::fs::remove_dir_all(&all);
+            in_use.unlock().unwrap();
+        }
+        in_use.lock_shared().unwrap();
+        std::fs::create_dir_all(&all).unwrap();
+        (tempfile::tempdir_in(all).unwrap().keep(), in_use)
     });
     let path = root.join(name);
     std::fs::create_dir_all(&path).unwrap();

@@ -8,7 +8,7 @@ use tokio::net::{TcpSocket, TcpStream};
 
 /// The number of clients that read nothing.
 const CLIENTS: usize = 200;
-/// What each client sends if the server reads it. These are about twenty thousand requests, more
+/// What each client sends if the server reads it. These are about fifteen thousand requests, more
 /// than actix-http queues and buffers.
 const SENT_BYTES: usize = 512 << 10;
 /// The limits for what all clients together may cost.
@@ -47,9 +47,9 @@ async fn silent(address: &str) -> TcpStream {
     let stream = socket.connect(address.parse().unwrap()).await.unwrap();
     // The first answers fill the system's buffers. The later requests cost the client almost
     // nothing.
-    let mut requests = "GET /openapi.json HTTP/1.1\r\nHost:\r\n\r\n".repeat(100);
+    let mut requests = "GET /openapi.json HTTP/1.1\r\nHost: localhost\r\n\r\n".repeat(100);
     while requests.len() < SENT_BYTES {
-        requests.push_str("GET / HTTP/1.1\r\nHost:\r\n\r\n");
+        requests.push_str("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n");
     }
     let mut left = requests.as_bytes();
     // If the server reads no more than it answers, some of the requests cannot be sent.

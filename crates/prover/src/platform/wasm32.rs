@@ -42,7 +42,6 @@ impl BuiltIn {
 }
 
 #[derive(Debug, thiserror::Error)]
-#[expect(clippy::exhaustive_enums)]
 pub enum BuiltInError {}
 
 impl BuiltInError {

@@ -27,6 +27,7 @@ pub fn run_main(main: fn() -> ExitCode) -> ExitCode {
     }
 }
 
+#[expect(clippy::disallowed_methods, reason = "the program runs for as long as it needs")]
 pub fn become_program(command: &mut Command) -> io::Error {
     match command.status() {
         Ok(status) => std::process::exit(status.code().unwrap_or(1)),

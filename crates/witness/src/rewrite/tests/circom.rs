@@ -50,10 +50,13 @@ impl Pair {
     pub(super) fn with_narrow(self) -> Self {
         let (parts, mut field) = recognise(&self.wasm).unwrap();
         field.has_wide_arithmetic = false;
-        // The rewriter does not know its own output, so this module runs as it is.
-        let narrow =
-            Generator::compile(&rewrite(&parts, &field).unwrap(), Limits::default()).unwrap();
-        assert!(narrow.runner.first.is_rewritten());
+        let (code, limits) = (rewrite(&parts, &field).unwrap(), Limits::default());
+        let mut compiled = Generator::compile_unchanged(&code, limits, None).unwrap();
+        // Only the original tells where the wires are, so its generator gets the narrow code.
+        let mut narrow = Generator::compile(&self.wasm, limits).unwrap();
+        let [old, new] = [&mut narrow, &mut compiled]
+            .map(|it| &mut std::sync::Arc::get_mut(&mut it.runner.first).unwrap().module);
+        std::mem::swap(old, new);
         *narrow.runner.unchanged.lock().unwrap() = Some(self.unchanged.runner.first.clone());
         Self { narrow: Some(narrow), ..self }
     }
