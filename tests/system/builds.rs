@@ -51,6 +51,6 @@ mod libraries {
     fn the_bindings_work_from_their_archives() {
         passes("nice -n 19 scripts/wasm.sh --clippy || [ $? = 77 ]");
         // The package has time limits for workers and downloads, so its tests must not starve.
-        passes("nice -n 5 scripts/ci/bindings.sh");
+        passes("scripts/ci/bindings.sh");
     }
 }
