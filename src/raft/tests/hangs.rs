@@ -123,9 +123,25 @@ async fn nodes_that_hang_start_an_election_late_but_do_start_one() {
     cluster.by_role().await;
     let _hanging: Vec<_> = cluster.nodes.iter().map(hang).collect();
     wait("all hang", || cluster.nodes.iter().all(|node| node.hanging_members().len() == 3)).await;
-    let [old, first, second] = cluster.by_role().await;
-    let cut_at = Instant::now();
+    // The node that hung first may still be handing over, or load may have caused an election. An
+    // entry that all have applied shows that both are over, and when all last heard of the leader.
+    let began = Instant::now();
+    let (heard_after, [old, first, second]) = loop {
+        assert!(began.elapsed() < Duration::from_secs(90), "no leader stays");
+        let (now, nodes) = (Instant::now(), cluster.by_role().await);
+        if nodes[0].propose(register()).await.is_ok() {
+            let last = nodes[0].status();
+            let is_settled = |node: &&RaftService| {
+                let status = node.status();
+                status.term == last.term && status.applied >= last.last_log
+            };
+            if until(now + lease, || nodes.iter().all(is_settled)).await {
+                break (now, nodes);
+            }
+        }
+        tokio::time::sleep(lease / 4).await;
+    };
     cluster.network.isolate(old.node(), [first.node(), second.node()]);
     wait("another leader", || is_leading(first) || is_leading(second)).await;
-    assert!(cut_at.elapsed() > lease * 3);
+    assert!(heard_after.elapsed() > lease * 3);
 }
