@@ -15,7 +15,8 @@ if [[ "${1:-}" == *rustc ]]; then
     if [ "${CARGO_CRATE_NAME:-}" = build_script_build ]; then exec "$@"; fi
     report="-sanitizer-coverage-level=4 -sanitizer-coverage-inline-8bit-counters"
     report+=" -sanitizer-coverage-pc-table -sanitizer-coverage-trace-compares"
-    exec "$@" -C passes=sancov-module -C llvm-args="$report"
+    # A compiler cache does not see through this script, so it is called again from here.
+    exec ${RUSTC_WRAPPER:+"$RUSTC_WRAPPER"} "$@" -C passes=sancov-module -C llvm-args="$report"
 fi
 
 cd "$(dirname "$0")/.."

@@ -2,7 +2,8 @@
 # the time 0, so the time of a backup is the number of seconds since the test began.
 
 rule_files: [../alerts.yml]
-evaluation_interval: 5m
+# Each evaluation runs the rules of all groups, and the tests span weeks.
+evaluation_interval: 30m
 
 tests:
   # One backup an hour from coordinator-2, up to the tenth. Then none. After half a day,

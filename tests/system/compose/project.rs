@@ -158,13 +158,21 @@ pub(crate) fn service(coordinator: &str, port: u16) -> Service {
 pub(crate) fn images() -> String {
     static MADE: OnceLock<Result<(), String>> = OnceLock::new();
     let made = MADE.get_or_init(|| {
+        // With nextest, each test is a process, and the script takes seconds to find nothing to do.
+        let run = std::env::var("NEXTEST_RUN_ID").ok();
+        let last_run = Path::new(env!("CARGO_TARGET_TMPDIR")).join("image.run");
+        if run.is_some() && run == std::fs::read_to_string(&last_run).ok() {
+            return Ok(());
+        }
         let script: PathBuf = [env!("CARGO_MANIFEST_DIR"), "docker/ci/images.sh"].iter().collect();
         let mut command = Command::new(script);
         command.arg("--binary").arg(zkpnet().get_program()).arg(TAG);
         let output = command.output_within(4 * LIMIT).unwrap();
         print!("{}", String::from_utf8_lossy(&output.stdout));
-        let told = String::from_utf8_lossy(&output.stderr).into_owned();
-        if output.status.success() { Ok(()) } else { Err(told) }
+        if !output.status.success() {
+            return Err(String::from_utf8_lossy(&output.stderr).into_owned());
+        }
+        std::fs::write(last_run, run.unwrap_or_default()).map_err(|error| error.to_string())
     });
     if let Err(error) = made {
         panic!("the images were not built, so nothing can be tested: {error}");
