@@ -15,8 +15,7 @@ if [[ "${1:-}" == *rustc ]]; then
     if [ "${CARGO_CRATE_NAME:-}" = build_script_build ]; then exec "$@"; fi
     report="-sanitizer-coverage-level=4 -sanitizer-coverage-inline-8bit-counters"
     report+=" -sanitizer-coverage-pc-table -sanitizer-coverage-trace-compares"
-    # A compiler cache does not see through this script, so it is called again from here.
-    exec ${RUSTC_WRAPPER:+"$RUSTC_WRAPPER"} "$@" -C passes=sancov-module -C llvm-args="$report"
+    exec "$@" -C passes=sancov-module -C llvm-args="$report"
 fi
 
 cd "$(dirname "$0")/.."
