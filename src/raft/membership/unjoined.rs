@@ -259,21 +259,30 @@ pub async fn become_voter(
     transport: Arc<TcpTransport>,
 ) {
     let request = settings.request(raft.store_id());
-    let own = raft.node();
-    loop {
-        tokio::time::sleep(VOTER_EVERY).await;
-        let is_voter = raft
-            .members()
-            .iter()
-            .any(|member| member.id == own && member.standing == MemberRole::Voter);
-        if is_voter {
-            return;
+    let is = |role| raft.members().iter().any(|it| it.id == raft.node() && it.standing == role);
+    // An operator may take the vote away a moment later. A further request would undo that.
+    let has_vote = async {
+        let mut status = raft.watch_status();
+        while !is(MemberRole::Voter) && status.changed().await.is_ok() {}
+    };
+    let ask = async {
+        loop {
+            tokio::time::sleep(VOTER_EVERY).await;
+            // The leader would take the request of a removed member for that of a new one.
+            if raft.read_barrier().await.is_err() || !is(MemberRole::Learner) {
+                continue;
+            }
+            let Some(leader) = raft.status().leader else { continue };
+            let asked = PeerRequest::Join(request.clone());
+            if let Err(error) = transport.call_address(&leader.address, asked, JOIN_LIMIT).await {
+                log::debug!(%error, "not a voter yet");
+            }
         }
-        let Some(leader) = raft.status().leader else { continue };
-        let asked = PeerRequest::Join(request.clone());
-        if let Err(error) = transport.call_address(&leader.address, asked, JOIN_LIMIT).await {
-            log::debug!(%error, "not a voter yet");
-        }
+    };
+    tokio::select! {
+        biased;
+        () = has_vote => {}
+        () = ask => {}
     }
 }
 
