@@ -176,6 +176,11 @@ tasks:
   # Minimum time that a result is kept. If the ledger is full of newer results, tasks are refused
   # (429), unless their tenant has less than an equal share of `tasks.retention_count`.
   retention_min: 10m
+  # Who checks the inputs of circuits that were added without `--check-inputs`. `coordinator`
+  # computes each witness before it accepts the task. `worker` leaves that to the workers, and
+  # trusts their outputs. `auto` decides by the circuit's size and cost. It should be the same
+  # on every coordinator.
+  check_inputs: auto
 
 # Messages to the servers of tenants when their tasks end.
 webhooks:
@@ -219,10 +224,10 @@ prover:
 
 # Verification of proofs from worker processes, and of those sent to `POST /api/v1/proofs/verify`.
 verifier:
-  # Number of threads that verify proofs.
-  threads: 2
+  # Maximum number of threads that verify proofs. 0 means one per core.
+  threads: 0
   # Maximum number of proofs that wait for verification. Further ones are refused (503).
-  queue: 256
+  queue: 2048
 
 # This worker and its connection to the coordinators.
 worker:

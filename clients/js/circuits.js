@@ -25,10 +25,13 @@ const CHECK_MS_MAX = 3_600_000;
  * @param {import("./index.js").AddOptions} options
  * @returns {Promise<import("./index.js").Circuit>}
  */
-export async function addCircuit(service, name, files, { replace, allowTestKey }) {
+export async function addCircuit(service, name, files, { replace, allowTestKey, checkInputs }) {
   const unknown = Object.keys(files).find((kind) => !KINDS.includes(kind));
   if (unknown) throw new TypeError(`${unknown}: the kinds of files are ${KINDS.join(", ")}`);
-  if (!files.zkey && !files.r1cs) throw new TypeError("a circuit needs `zkey` or `r1cs`");
+  const isChoice = checkInputs && Object.keys(files).length === 0;
+  if (!files.zkey && !files.r1cs && !isChoice) {
+    throw new TypeError("a circuit needs `zkey` or `r1cs`");
+  }
   // A wrong path is reported before gigabytes are sent.
   const opened = new Map();
   for (const [kind, source] of Object.entries(files)) {
@@ -37,6 +40,7 @@ export async function addCircuit(service, name, files, { replace, allowTestKey }
   // Older services refuse options that they do not know, even if these are false.
   /** @type {Record<string, unknown>} */
   const body = { name, replace: replace || undefined, allow_test_key: allowTestKey || undefined };
+  body.check_inputs = checkInputs;
   for (const [kind, file] of opened) body[kind] = await upload(service, kind, file);
   const added = await checked(service, body);
   delete added.success;

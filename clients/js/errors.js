@@ -9,7 +9,7 @@ export class ZkpnetError extends Error {
 export class ApiError extends ZkpnetError {
   /**
    * @param {number} status
-   * @param {Record<string, string | undefined>} problem The body of the response.
+   * @param {Record<string, any>} problem The body of the response.
    * @param {number} retryAfter
    */
   constructor(status, problem, retryAfter = 0) {
@@ -19,6 +19,7 @@ export class ApiError extends ZkpnetError {
     this.code = problem.code;
     this.field = problem.field;
     this.detail = detail;
+    this.errors = problem.errors ?? [];
     this.taskId = problem.task_id;
     this.requestId = problem.request_id;
     this.retryAfter = retryAfter;

@@ -111,6 +111,10 @@ export interface Task {
   task_id: string;
   status: Status;
   circuit: string;
+  /** The `version` of the circuit that the task was submitted to. */
+  circuit_version?: string;
+  /** If false, only the worker vouches that the outputs come from the private inputs. */
+  outputs_checked?: boolean;
   circuit_type?: string;
   /** The public inputs by name. */
   public_inputs: Record<string, string>;
@@ -168,6 +172,7 @@ export interface TaskEvent {
   circuit: string;
   attempts: number;
   time: string;
+  meta?: Record<string, string>;
 }
 
 /** A task has changed. */
@@ -194,6 +199,8 @@ export interface ExportAnswer {
   verifying_key: any;
   /** For `evm`, a call of the contract. */
   calldata?: string;
+  /** For `evm` on BN254, `[a, b, c, signals]` for a contract that snarkjs has made. */
+  snarkjs_arguments?: any;
   /** What users should know about the key or the contract. */
   warnings?: string[];
   success: boolean;
@@ -238,6 +245,12 @@ export interface Circuit {
   files?: string[];
   /** Whether a worker has a witness program for it. */
   has_witness_program?: boolean;
+  /** Names the present version. Its tasks have it as `circuit_version`. */
+  version?: string;
+  /** Who checks the inputs: `auto`, `coordinator` or `worker`. */
+  check_inputs?: string;
+  /** Whether the leader computes the outputs. If false, they rest on trust in the worker. */
+  outputs_checked?: boolean;
   /** What users should know about the circuit or its key. */
   warnings?: string[];
 }
@@ -254,6 +267,8 @@ export interface WebhookMessage {
 export class ZkpnetError extends Error {
   /** The task that the error is about, if there is one. */
   readonly taskId?: string;
+  /** The tasks that `submitBatch` had stored before the error. `tasks[0]` is the one after them. */
+  readonly taskIds?: string[];
 }
 
 /** The service refused a request. */
@@ -266,6 +281,8 @@ export class ApiError extends ZkpnetError {
   readonly field?: string;
   /** What is wrong, for people. */
   readonly detail: string;
+  /** Each wrong task of a batch. */
+  readonly errors: { code: string; field: string; detail: string }[];
   /** The task that `prove` waited for, or that may be stored after `outcome_unknown`. */
   readonly taskId?: string;
   /** The request's id in the logs of the service. */
@@ -307,6 +324,13 @@ export interface WaitOptions {
 export interface SubmitOptions extends WaitOptions {
   /** A repeated submission with the same key returns the same task. */
   idempotencyKey?: string;
+  /** Is called with the id of each task that an earlier request has stored. */
+  onReplay?: (taskId: string) => void;
+}
+
+export interface BatchOptions extends SubmitOptions {
+  /** A key for each task, by which it is found again in any batch. */
+  idempotencyKeys?: string[];
 }
 
 /** The content of a file. In Node.js, also its path or its `file:` URL. */
@@ -331,6 +355,8 @@ export interface AddOptions extends WaitOptions {
   replace?: boolean;
   /** Accepts a key without a contribution. Anyone can forge its proofs. */
   allowTestKey?: boolean;
+  /** Who computes the witnesses. Without files, only this changes. */
+  checkInputs?: "auto" | "coordinator" | "worker";
 }
 
 /**
@@ -344,8 +370,8 @@ export class Client {
   /** Submits a task, and returns its id. From then on, the service does not lose it. */
   submit(task: Submission, options?: SubmitOptions): Promise<string>;
 
-  /** Submits up to 100 tasks, all of them or none, and returns their ids. */
-  submitBatch(tasks: Submission[], options?: SubmitOptions): Promise<string[]>;
+  /** Submits tasks, and returns their ids. Of each 100, all are stored or none. */
+  submitBatch(tasks: Submission[], options?: BatchOptions): Promise<string[]>;
 
   /**
    * Submits a task and waits for its proof. Throws TaskFailed if there is none. Once the task is
@@ -365,7 +391,7 @@ export class Client {
   /** Waits until a task is completed, has failed or was cancelled. Errors are as for `prove`. */
   wait(taskId: string, options?: WaitOptions): Promise<Task>;
 
-  /** Waits until all of up to 100 tasks have ended. */
+  /** Waits until all tasks have ended. */
   waitAll(taskIds: string[], options?: WaitOptions): Promise<ResultsAnswer>;
 
   /** Lists tasks, the newest first. `since` and `until` are about their submission. */
@@ -395,14 +421,30 @@ export class Client {
   /** Removes a circuit that no open task needs. */
   removeCircuit(name: string, options?: WaitOptions): Promise<void>;
 
+  /** Returns a circuit's verifying key, for example for `verifyProof`. */
+  verifyingKey(circuit: string, format?: Format, options?: WaitOptions): Promise<any>;
+
+  /** Adds a webhook for the given ends of tasks, or for all. Its secret is shown only here. */
+  addWebhook(
+    url: string,
+    options?: WaitOptions & { events?: string[]; idempotencyKey?: string },
+  ): Promise<{ id: string; secret: string }>;
+
   /**
-   * Follows all tasks from now on, without end, or one task until it has ended.
+   * Follows all tasks from this call on, without end, or one task until it has ended. `status`,
+   * `circuit` and `meta` select among all tasks, as in `tasks`.
    *
    * After a lost connection, the stream goes on where it was. To continue after a restart of your
    * program, store the `id` of the last event, and pass it as `lastEventId`.
    */
   events(
-    options?: WaitOptions & { taskId?: string; lastEventId?: string },
+    options?: WaitOptions & {
+      taskId?: string;
+      lastEventId?: string;
+      status?: Status;
+      circuit?: string;
+      meta?: Record<string, string>;
+    },
   ): AsyncGenerator<TaskChanged | Reset, void>;
 }
 

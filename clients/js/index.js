@@ -1,6 +1,7 @@
 // Client of zkpnet, a service that makes zero-knowledge proofs. `index.d.ts` describes it.
 
 import { fetchTrusting } from "./authority.js";
+import { batches, submitAll } from "./batches.js";
 import { addCircuit } from "./circuits.js";
 import { ApiError, ConnectionFailed, InvalidMessage, TaskFailed, aboutTask } from "./errors.js";
 import { nodeModule } from "./files.js";
@@ -21,6 +22,7 @@ const [UPLOAD_BYTES_PER_MS, STORING_MAX_MS] = [100, 240_000];
 /** How long a leader's address is used without a check. It may pass to another service. */
 const LEADER_MS = 10_000;
 const BUSY = [408, 429, 502, 503, 504];
+const REPLAYED = "idempotent-replayed";
 const ENDED = ["completed", "failed", "cancelled"];
 /** How old a message to a webhook may be. Older ones may be copies that somebody sends again. */
 const MESSAGE_AGE_MAX_SECONDS = 300;
@@ -33,6 +35,7 @@ export class Client {
   #retryMs;
   #caFile;
   #trusting;
+  #starting = 0;
 
   constructor(options = {}, keyOfAddress = undefined) {
     const isAddress = typeof options === "string" || options instanceof URL;
@@ -54,18 +57,29 @@ export class Client {
     if (protocol === "https:") this.#caFile = caFile || variables.ZKPNET_CA_FILE;
   }
 
-  async submit({ circuit, ...task }, { idempotencyKey, signal } = {}) {
+  async submit({ circuit, ...task }, { idempotencyKey, onReplay, signal } = {}) {
     const path = circuit ? `circuits/${segment(circuit)}/prove` : "tasks/merkle";
-    return (await this.#submit(path, task, idempotencyKey, signal)).task_id;
+    const answer = await this.#submit(path, task, idempotencyKey, signal);
+    if (answer[REPLAYED]) onReplay?.(answer.task_id);
+    return answer.task_id;
   }
 
-  async submitBatch(tasks, { idempotencyKey, signal } = {}) {
-    const body = { tasks: await Promise.all(tasks.map(inBase64)) };
-    return (await this.#submit("tasks/batch", body, idempotencyKey, signal)).task_ids;
+  async submitBatch(tasks, { idempotencyKey, idempotencyKeys, onReplay, signal } = {}) {
+    let items = await Promise.all(tasks.map(inBase64));
+    if (idempotencyKeys) {
+      if (idempotencyKeys.length !== items.length) throw new TypeError("each task needs one key");
+      items = items.map((task, at) => ({ ...task, idempotency_key: idempotencyKeys[at] }));
+    }
+    const post = async (body, key) => {
+      const answer = await this.#submit("tasks/batch", body, key, signal);
+      for (const taskId of answer.replayed_task_ids ?? []) onReplay?.(taskId);
+      return answer.task_ids;
+    };
+    return submitAll(post, items, idempotencyKey);
   }
 
-  async prove(task, { idempotencyKey, signal } = {}) {
-    const taskId = await this.submit(task, { idempotencyKey, signal });
+  async prove(task, { idempotencyKey, onReplay, signal } = {}) {
+    const taskId = await this.submit(task, { idempotencyKey, onReplay, signal });
     const proved = await this.wait(taskId, { signal });
     if (proved.status !== "completed") throw new TaskFailed(proved);
     return proved;
@@ -95,8 +109,14 @@ export class Client {
 
   async waitAll(taskIds, { signal } = {}) {
     const isOver = (answer) => answer.status === "finished";
-    const request = ["POST", "tasks/results", { task_ids: taskIds }, signal];
-    return this.#allPages(await this.#poll(...request, isOver), "tasks", ...request);
+    let all = { status: "finished", tasks: [], unknown: [], success: true, request_id: "" };
+    for (const [, batch] of batches(taskIds)) {
+      const request = ["POST", "tasks/results", { task_ids: batch }, signal];
+      const more = await this.#allPages(await this.#poll(...request, isOver), "tasks", ...request);
+      const [tasks, unknown] = [all.tasks.concat(more.tasks), all.unknown.concat(more.unknown)];
+      all = { ...more, tasks, unknown };
+    }
+    return all;
   }
 
   async *tasks({ meta = {}, since, until, ...filters } = {}) {
@@ -114,9 +134,11 @@ export class Client {
     await this.#call("POST", `tasks/${segment(taskId)}/cancel`);
   }
 
-  async retry(taskId, { idempotencyKey, signal } = {}) {
+  async retry(taskId, { idempotencyKey, onReplay, signal } = {}) {
     const path = `tasks/${segment(taskId)}/retry`;
-    return (await this.#submit(path, undefined, idempotencyKey, signal)).task_id;
+    const answer = await this.#submit(path, undefined, idempotencyKey, signal);
+    if (answer[REPLAYED]) onReplay?.(answer.task_id);
+    return answer.task_id;
   }
 
   proof(taskId, format = "snarkjs", { signal } = {}) {
@@ -148,8 +170,43 @@ export class Client {
     }
   }
 
-  async *events({ taskId, lastEventId, signal } = {}) {
-    const path = taskId ? `tasks/${segment(taskId)}/events` : "events";
+  async verifyingKey(circuit, format = "snarkjs", { signal } = {}) {
+    const path = `circuits/${segment(circuit)}/verifying-key?format=${segment(format)}`;
+    return (await this.#call("GET", path, undefined, signal)).verifying_key;
+  }
+
+  async addWebhook(url, { events, idempotencyKey, signal } = {}) {
+    const { id, secret } = await this.#submit("webhooks", { url, events }, idempotencyKey, signal);
+    return { id, secret };
+  }
+
+  events({ taskId, lastEventId, signal, status, circuit, meta = {} } = {}) {
+    const query = Object.entries({ status, circuit }).filter(([, value]) => value !== undefined);
+    for (const [name, value] of Object.entries(meta)) query.push([`meta.${name}`, value]);
+    let path = taskId ? `tasks/${segment(taskId)}/events` : "events";
+    if (query.length) path += `?${new URLSearchParams(query)}`;
+    const start = taskId || lastEventId ? lastEventId : this.#present(path, signal);
+    this.#starting += 1;
+    // The reader of the stream gets the error.
+    Promise.allSettled([start]).then(() => (this.#starting -= 1));
+    return this.#follow(path, taskId, start, signal);
+  }
+
+  /** The present place among all events. A stream goes on from there when it is read. */
+  async #present(path, signal) {
+    for (const recover = this.#recovery(signal); ; ) {
+      try {
+        const pieces = this.#open("GET", path, this.#with(), undefined, signal);
+        for await (const { id } of readEvents(pieces)) return id;
+        throw new Error("the stream ended before it began");
+      } catch (error) {
+        await recover(error);
+      }
+    }
+  }
+
+  async *#follow(path, taskId, start, signal) {
+    let lastEventId = await start;
     let recover = this.#recovery(signal);
     for (;;) {
       const headers = this.#with(lastEventId && { "Last-Event-ID": lastEventId });
@@ -175,6 +232,8 @@ export class Client {
   }
 
   async #submit(path, body, idempotencyKey, signal) {
+    // A stream that was asked for earlier must show this task.
+    while (this.#starting) await pause(5, signal);
     idempotencyKey ??= await randomKey();
     const post = (path, body, headers) =>
       this.#call("POST", path, body, signal, { "Idempotency-Key": idempotencyKey, ...headers });
@@ -211,7 +270,9 @@ export class Client {
     const recover = this.#recovery(signal);
     for (let taskId; ; path = pathAgain) {
       try {
-        return JSON.parse(await whole(this.#open(method, path, headers, sent, signal)));
+        const mark = {};
+        const text = await whole(this.#open(method, path, headers, sent, signal, mark));
+        return Object.assign(JSON.parse(text), mark);
       } catch (error) {
         // An earlier attempt may have named the task, with `outcome_unknown`.
         taskId = error?.taskId ?? taskId;
@@ -251,22 +312,22 @@ export class Client {
   }
 
   /** Sends a request. If a follower refuses it, this and later ones go to the leader. */
-  async *#open(method, path, headers, body, signal) {
+  async *#open(method, path, headers, body, signal, mark = {}) {
     const send = this.#caFile ? await (this.#trusting ??= fetchTrusting(this.#caFile)) : fetch;
     if (Date.now() > this.#leaderUntil) this.#leader = undefined;
     try {
-      yield* this.#once(send, method, path, headers, body, signal);
+      yield* this.#once(send, method, path, headers, body, signal, mark);
     } catch (error) {
       if (error?.code !== "no_leader") throw error;
       this.#leader = await findLeader(send, this.#server, signal);
       this.#leaderUntil = Date.now() + LEADER_MS;
       if (!this.#leader) throw error;
-      yield* this.#once(send, method, path, headers, body, signal);
+      yield* this.#once(send, method, path, headers, body, signal, mark);
     }
   }
 
   /** Sends a request once, and yields the text of its answer in pieces. */
-  async *#once(send, method, path, headers, body, signal) {
+  async *#once(send, method, path, headers, body, signal, mark) {
     signal?.throwIfAborted();
     const controller = new AbortController();
     const stop = () => controller.abort(signal?.reason);
@@ -277,6 +338,7 @@ export class Client {
       const options = { method, headers, body, signal: controller.signal, redirect: "error" };
       const answer = await send(`${this.#leader ?? this.#server}/api/v1/${path}`, options);
       if (!answer.ok) throw await refusal(answer);
+      if (answer.headers.has(REPLAYED)) mark[REPLAYED] = true;
       const reader = answer.body?.getReader();
       const decoder = new TextDecoder();
       for (let part = await reader?.read(); part && !part.done; part = await reader.read()) {

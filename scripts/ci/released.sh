@@ -8,7 +8,7 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 [ $# -le 1 ] || { echo "usage: $0 [COMMIT]" >&2; exit 2; }
 
-last=6b15ca910b0cba0fe0515119d38968086a04564e
+last=a9b4e5b49044f00009a4c0c0390cd57b3c100181
 release=${1:-$last}
 if ! commit=$(git rev-parse --quiet --verify "$release^{commit}"); then
     echo "the Git history lacks the release $release; in a shallow clone, run: git fetch --unshallow --tags" >&2

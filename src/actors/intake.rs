@@ -1,34 +1,39 @@
 //! Takes submissions whose inputs are not checked yet. `Circuits` checks them, and `Tasks` stores
 //! them for the version that they were checked with. If that version was replaced in between, both
 //! steps run again.
+//!
+//! The idempotency key is looked up first. A retry is compared with the version of the task that
+//! has its key, so nothing that has happened to the circuit since then matters.
 
 use crate::catch_up::CatchUp;
-use crate::circuits::{CircuitError, CircuitService, UserCircuitView, circuit_of};
-use crate::raft_node::RaftNodeHandle;
+use crate::circuits::{
+    Asker, CircuitError, CircuitService, USE_WORKERS, UserCircuitView, circuit_of,
+};
+use crate::raft_node::{RaftNodeHandle, leading_term};
 use crate::request_error::RequestError;
 use crate::runtime::Party;
 use crate::tasks::{
-    Accepted, AcceptedBatch, BatchError, CircuitReplaced, Statement, Stored, Submit, SubmitBatch,
-    TaskError, TaskOptions, TasksHandle,
+    BatchError, Candidate, CircuitReplaced, Receipt, Statement, Stored, TaskError, TaskOptions,
+    TasksHandle,
 };
-use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
+use futures_util::stream::{self, StreamExt as _};
 use std::sync::Arc;
+use std::time::Duration;
 use zeroize::Zeroizing;
 use zkpnet_base::telemetry::trace::TraceContext;
-use zkpnet_ledger::{CircuitId, IdempotencyKey, TenantId};
+use zkpnet_ledger::{CircuitId, IdempotencyKey, KeyId, LogIndex, TaskId, TenantId};
 
 /// How often one request is checked and submitted while its circuit is being replaced.
 const SUBMISSIONS_MAX: usize = 4;
-/// How many inputs of a batch are checked at once. Other requests need the threads too.
-const CHECKS_AT_ONCE: usize = 4;
+/// So many checks of a batch tell how long all of them take.
+const SAMPLE: u32 = 4;
 
 /// JSON as the client wrote it, or a finished witness.
 pub type Inputs = Zeroizing<Vec<u8>>;
 
-/// A request for one proof. Its inputs have not been checked yet.
+/// A request for one proof.
 pub struct Order {
-    pub circuit: CircuitId,
-    pub inputs: Inputs,
+    pub wanted: Wanted,
     pub options: TaskOptions,
     pub idempotency_key: Option<IdempotencyKey>,
 }
@@ -39,16 +44,29 @@ pub enum Wanted {
     Circuit { name: String, inputs: Arc<Inputs> },
 }
 
+/// Orders that are accepted together or not at all.
+pub struct Batch {
+    pub orders: Vec<Order>,
+    /// For all orders without a key of their own.
+    pub idempotency_key: Option<IdempotencyKey>,
+}
+
+pub struct BatchReceipt {
+    /// In the order of the request, each with whether an earlier request has created it.
+    pub tasks: Vec<(TaskId, bool)>,
+    pub commit_index: LogIndex,
+}
+
 /// Why a batch was not accepted.
-pub struct BatchRefusal {
-    /// The submission that is wrong, from 0. `None` if the reason is the batch as a whole.
-    pub place: Option<usize>,
-    pub error: RequestError,
+pub enum BatchRefusal {
+    Whole(RequestError),
+    /// The orders that are refused, from 0. There is at least one.
+    Orders(Vec<(usize, RequestError)>),
 }
 
 impl From<TaskError> for BatchRefusal {
     fn from(error: TaskError) -> Self {
-        Self { place: None, error: error.into() }
+        Self::Whole(error.into())
     }
 }
 
@@ -59,80 +77,227 @@ pub struct Intake<'a> {
     pub circuits: Option<&'a CircuitService>,
     pub raft: Option<&'a RaftNodeHandle>,
     pub catch_up: &'a CatchUp,
+    pub tenant: TenantId,
+    pub api_key: Option<KeyId>,
 }
 
 impl Intake<'_> {
-    /// A circuit that takes inputs, in its current version.
-    pub async fn circuit(self, id: &CircuitId) -> Result<UserCircuitView, RequestError> {
-        let unknown = || RequestError::from(CircuitError::Unknown(id.clone()));
+    /// The tasks of the request that has used an idempotency key.
+    pub async fn earlier(self, key: Option<&IdempotencyKey>) -> Option<Vec<TaskId>> {
+        let (key, raft) = (key?, self.raft?);
+        // A new leader may not have applied its predecessor's last tasks yet.
+        if !self.catch_up.is_current(raft) && leading_term(&raft.leadership()).is_some() {
+            self.catch_up.wait(raft).await;
+        }
+        raft.with_ledger(|ledger| ledger.tasks_of_key(self.tenant, key))
+    }
+
+    /// The version of a circuit that a request is for: that of its earlier task, or the current
+    /// one.
+    pub async fn circuit(
+        self,
+        id: &CircuitId,
+        key: Option<&IdempotencyKey>,
+    ) -> Result<UserCircuitView, RequestError> {
+        let of_task = |all: Vec<TaskId>| self.circuits?.version_of(*all.first()?);
+        if let Some(view) =
+            self.earlier(key).await.and_then(of_task).filter(|it| it.circuit.id == *id)
+        {
+            return Ok(view);
+        }
         let find = || self.circuits?.find(id);
-        self.catch_up.read(self.raft, async || find().ok_or_else(unknown)).await
+        self.catch_up.read(self.raft, async || find().ok_or_else(|| unknown(id))).await
+    }
+
+    /// Fails if the request is no retry, and there is no such circuit.
+    pub async fn require(
+        self,
+        id: &CircuitId,
+        key: Option<&IdempotencyKey>,
+    ) -> Result<(), RequestError> {
+        if self.earlier(key).await.is_some() {
+            return Ok(());
+        }
+        let find = || self.circuits.filter(|it| it.knows(id)).map(drop);
+        self.catch_up.read(self.raft, async || find().ok_or_else(|| unknown(id))).await
     }
 
     /// The answer comes when the task is durable.
-    pub async fn submit(
-        self,
-        tenant: TenantId,
-        order: Order,
-        request_span: TraceContext,
-    ) -> Result<Accepted, RequestError> {
-        let inputs = Arc::new(order.inputs);
+    pub async fn submit(self, order: &Order, span: TraceContext) -> Result<Receipt, RequestError> {
+        let (asker, key) = (self.asker(false), order.idempotency_key.as_ref());
         while_replaced(async || {
-            let submit = Submit {
-                tenant,
-                statement: self.check(tenant, order.circuit.clone(), &inputs).await?,
-                options: order.options.clone(),
-                idempotency_key: order.idempotency_key.clone(),
+            let earlier = self.earlier(key).await.and_then(|all| all.first().copied());
+            let submit = async {
+                let (new, _) = self.candidate(asker, order, earlier).await?;
+                Ok::<_, RequestError>(self.tasks.try_submit(self.tenant, new, span).await?)
             };
-            Ok(self.tasks.try_submit(submit, request_span).await?)
+            match submit.await {
+                // The first request has ended while this one was checked, maybe by another version.
+                Err(_) if earlier.is_none() && self.knows(key) => Ok(Err(CircuitReplaced)),
+                submitted => submitted,
+            }
         })
         .await
+    }
+
+    /// The earlier task of each order.
+    pub async fn earlier_of(self, batch: &Batch) -> Vec<Option<TaskId>> {
+        let of_batch = self.earlier(batch.idempotency_key.as_ref()).await.unwrap_or_default();
+        // A further order only has to reach the ledger, which finds the conflict.
+        let (mut of_batch, mut all) = (of_batch.into_iter().cycle(), Vec::new());
+        for order in &batch.orders {
+            all.push(match &order.idempotency_key {
+                Some(key) => self.earlier(Some(key)).await.and_then(|it| it.first().copied()),
+                None => of_batch.next(),
+            });
+        }
+        all
     }
 
     /// Accepts all tasks, or none.
-    pub async fn submit_batch(
-        self,
-        tenant: TenantId,
-        all: &[(Wanted, TaskOptions)],
-        idempotency_key: Option<IdempotencyKey>,
-    ) -> Result<AcceptedBatch, BatchRefusal> {
+    pub async fn submit_batch(self, batch: &Batch) -> Result<BatchReceipt, BatchRefusal> {
+        let (asker, Batch { orders, idempotency_key }) = (self.asker(true), batch);
+        let has_key = |place: usize| orders[place].idempotency_key.is_some();
+        if !(0..orders.len()).any(|it| !has_key(it)) && self.knows(idempotency_key.as_ref()) {
+            return Err(TaskError::IdempotencyConflict.into());
+        }
         while_replaced(async || {
-            let checked =
-                stream::iter((0..).zip(all)).map(|(place, (wanted, options))| async move {
-                    match self.statement(tenant, wanted).await {
-                        Ok(statement) => Ok((statement, options.clone())),
-                        Err(error) => Err(BatchRefusal { place: Some(place), error }),
-                    }
-                });
-            let tasks = checked.buffered(CHECKS_AT_ONCE).try_collect().await?;
-            let batch = SubmitBatch { tenant, tasks, idempotency_key: idempotency_key.clone() };
-            let refusal = |BatchError { place, error }| BatchRefusal { place, error: error.into() };
-            self.tasks.try_submit_batch(batch).await.map_err(refusal)
+            let all = self.candidates(asker, orders, self.earlier_of(batch).await).await?;
+            // The orders that share the key of the batch come first, and the first one holds it.
+            let mut all: Vec<(usize, Candidate)> = all.into_iter().enumerate().collect();
+            all.sort_by_key(|(place, _)| has_key(*place));
+            if let Some((_, first)) = all.first_mut().filter(|(place, _)| !has_key(*place)) {
+                first.key.clone_from(idempotency_key);
+            }
+            let sent: Vec<(usize, TaskId)> =
+                all.iter().map(|(place, it)| (*place, it.id)).collect();
+            let refusal = |BatchError { place, error }| {
+                let is_own = |it: &usize| error != TaskError::IdempotencyConflict || has_key(*it);
+                match place.map(|it| sent[it].0).filter(is_own) {
+                    Some(place) => BatchRefusal::Orders(vec![(place, error.into())]),
+                    None => error.into(),
+                }
+            };
+            let all = all.into_iter().map(|(_, new)| new).collect();
+            let stored = self.tasks.try_submit_batch(self.tenant, all).await.map_err(refusal)?;
+            Ok(stored.map(|accepted| {
+                let mut tasks: Vec<_> = sent.iter().zip(accepted.tasks).collect();
+                tasks.sort();
+                let tasks = tasks.into_iter().map(|((_, id), task)| (task, task != *id)).collect();
+                BatchReceipt { tasks, commit_index: accepted.commit_index }
+            }))
         })
         .await
     }
 
-    async fn statement(self, tenant: TenantId, wanted: &Wanted) -> Result<Statement, RequestError> {
-        let (name, inputs) = match wanted {
-            Wanted::Merkle(statement) => return Ok(copy(statement)),
-            Wanted::Circuit { name, inputs } => (name, inputs),
-        };
-        let id = circuit_of(tenant, name);
-        let id = id.map_err(|error| RequestError::invalid("circuit", error.to_string()))?;
-        self.circuit(&id).await?;
-        Ok(self.check(tenant, id, inputs).await?)
+    /// Checks all orders, so that the refusal can name every wrong one.
+    async fn candidates(
+        self,
+        asker: Asker,
+        orders: &[Order],
+        earlier: Vec<Option<TaskId>>,
+    ) -> Result<Vec<Candidate>, BatchRefusal> {
+        let threads = self.circuits.map_or(1, CircuitService::checks_at_once);
+        let time = self.circuits.map_or(Duration::MAX, CircuitService::time_for_checks);
+        let checks = stream::iter(orders.iter().zip(earlier));
+        let checks = checks.map(|(order, earlier)| self.candidate(asker, order, earlier));
+        let mut checks = std::pin::pin!(checks.buffered(threads).enumerate());
+        let (mut all, mut wrong, mut used) = (Vec::new(), Vec::new(), Duration::ZERO);
+        while let Some((place, checked)) = checks.next().await {
+            let mut is_late = false;
+            match checked {
+                Ok((new, cpu_time)) => {
+                    used += cpu_time;
+                    all.push(new);
+                }
+                Err(error) if is_of_order(&error) => wrong.push((place, error)),
+                Err(RequestError::Circuit(CircuitError::Overloaded(_))) if !used.is_zero() => {
+                    is_late = true;
+                }
+                Err(error) if wrong.is_empty() => {
+                    return Err(BatchRefusal::Orders(vec![(place, error)]));
+                }
+                Err(_) => break,
+            }
+            // CPU time does not depend on the load, so no retry would fare better.
+            let done = place as u32 + u32::from(!is_late);
+            let fitting = time.div_duration_f64(used / done.max(1)) * threads as f64;
+            let is_too_long = (done >= SAMPLE || is_late) && fitting < orders.len() as f64;
+            if (is_late || is_too_long && (done as usize) < orders.len()) && wrong.is_empty() {
+                return Err(BatchRefusal::Whole(
+                    late(is_too_long.then_some(fitting as usize)).into(),
+                ));
+            }
+            if is_late {
+                break;
+            }
+        }
+        if wrong.is_empty() { Ok(all) } else { Err(BatchRefusal::Orders(wrong)) }
     }
 
-    async fn check(
+    /// Also returns the CPU time that the check had to take.
+    async fn candidate(
         self,
-        tenant: TenantId,
-        circuit: CircuitId,
-        inputs: &Arc<Inputs>,
-    ) -> Result<Statement, CircuitError> {
-        let Some(circuits) = self.circuits else { return Err(CircuitError::Unknown(circuit)) };
-        let (input, public_inputs) =
-            circuits.check_for(Party::Tenant(tenant), &circuit, Arc::clone(inputs)).await?;
-        Ok(Statement::User { circuit, input, public_inputs })
+        asker: Asker,
+        Order { wanted, options, idempotency_key }: &Order,
+        earlier: Option<TaskId>,
+    ) -> Result<(Candidate, Duration), RequestError> {
+        let new = |statement| Candidate::new(statement, options.clone(), idempotency_key.clone());
+        let (name, inputs) = match wanted {
+            Wanted::Merkle(statement) => return Ok((new(copy(statement)), Duration::ZERO)),
+            Wanted::Circuit { name, inputs } => (name, inputs),
+        };
+        let circuit = circuit_of(self.tenant, name);
+        let circuit = circuit.map_err(|it| RequestError::invalid("circuit", it.to_string()))?;
+        let circuits = self.circuits.ok_or_else(|| unknown(&circuit))?;
+        if let Some(earlier) = earlier {
+            let signals = circuits.signals_of_retry(asker, earlier, &circuit, inputs).await?;
+            let signals = signals.ok_or(TaskError::IdempotencyConflict)?;
+            return Ok((new(Statement::repeating(circuit, signals)), Duration::ZERO));
+        }
+        self.require(&circuit, None).await?;
+        let (found, cpu_time) = circuits.check_for(asker, &circuit, inputs).await?;
+        let (input, public_inputs) = (found.input, found.public_inputs);
+        let new = new(Statement::User { circuit, input, public_inputs });
+        Ok((Candidate { checked: Some(found.checked), ..new }, cpu_time))
+    }
+
+    fn knows(self, key: Option<&IdempotencyKey>) -> bool {
+        let read = |(raft, key): (&RaftNodeHandle, _)| {
+            raft.with_ledger(|it| it.tasks_of_key(self.tenant, key))
+        };
+        self.raft.zip(key).and_then(read).is_some()
+    }
+
+    fn asker(self, is_batch: bool) -> Asker {
+        Asker { key: self.api_key, is_batch, ..Asker::new(Party::Tenant(self.tenant)) }
+    }
+}
+
+fn unknown(circuit: &CircuitId) -> RequestError {
+    CircuitError::Unknown(circuit.clone()).into()
+}
+
+/// Whether the order itself is wrong, whatever the others are.
+const fn is_of_order(error: &RequestError) -> bool {
+    matches!(
+        error,
+        RequestError::Circuit(CircuitError::Inputs { .. } | CircuitError::Unknown(_))
+            | RequestError::Task(TaskError::Invalid { .. } | TaskError::IdempotencyConflict)
+    )
+}
+
+/// The error of a batch whose checks take too long. `fitting` is set if they always will.
+fn late(fitting: Option<usize>) -> CircuitError {
+    match fitting {
+        Some(fitting) => CircuitError::Conflict(format!(
+            "the leader can check only about {} of these inputs within one request: send smaller \
+             batches; {USE_WORKERS}",
+            fitting.max(1)
+        )),
+        None => CircuitError::Overloaded(format!(
+            "the leader has no time to check the batch now ({USE_WORKERS})"
+        )),
     }
 }
 

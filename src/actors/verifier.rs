@@ -2,9 +2,9 @@
 //! keep a CPU core busy for milliseconds, so they run on a bounded thread pool.
 //!
 //! Proofs for the same key that wait at the same time are checked together, which takes less than
-//! half as long for each. No proof waits for others to arrive: a free thread takes what is there.
-//! Each proof still has its own job in the pool's queue and its own answer, whatever the results of
-//! the others.
+//! half as long for each. No proof waits for others to arrive. But while one thread works for a
+//! key, another joins it only for a full batch, so the batches grow with the load. Each proof has
+//! its own answer, whatever the results of the others.
 //!
 //! The proofs of workers and those that each tenant sends take turns. Tenants bypass the mailbox,
 //! so they cannot fill it.
@@ -16,6 +16,7 @@ use super::runtime::{
 use actix::{Actor, Context, Handler, Message};
 use metrics::{Counter, Histogram};
 use std::collections::{BTreeMap, VecDeque};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use zkpnet_base::common::lock;
@@ -30,7 +31,7 @@ const CHECK_LIMIT: Duration = Duration::from_secs(20);
 const PREPARED_KEYS_MAX: u64 = 256;
 /// The most proofs that are checked together. Beyond this a proof gains little, and the first waits
 /// for the last.
-const BATCH_MAX: usize = 64;
+const BATCH_MAX: usize = 32;
 
 #[derive(Clone, Debug, Message)]
 #[rtype(result = "Result<Verdict, CheckError>")]
@@ -103,25 +104,42 @@ struct Pending {
 /// The proofs that can be checked together: those of one party for one key.
 type Group = (Party, Digest);
 
-/// The waiting proofs, the oldest first. Each has a job in the pool's queue. The first job that
-/// runs takes its share of the proofs, and a job that finds none has nothing to do.
 #[derive(Default)]
-struct Waiting(BTreeMap<Group, VecDeque<Pending>>);
+struct Waiting(BTreeMap<Group, Queue>);
+
+/// The waiting proofs of a group, the oldest first. Each has a job in the pool's queue, which
+/// bounds them. A job that takes no batch leaves its proof to a thread that works for the group
+/// already.
+#[derive(Default)]
+struct Queue {
+    proofs: VecDeque<Pending>,
+    threads: usize,
+}
 
 impl Waiting {
     fn push(&mut self, party: Party, pending: Pending) {
-        self.0.entry((party, pending.request.key)).or_default().push_back(pending);
+        self.0.entry((party, pending.request.key)).or_default().proofs.push_back(pending);
     }
 
-    /// Takes the share of one of `threads` threads, so that the others have work, too.
-    fn take(&mut self, group: Group, threads: usize) -> Vec<Pending> {
-        let Some(of_group) = self.0.get_mut(&group) else { return Vec::new() };
-        let share = of_group.len().div_ceil(threads.max(1)).min(BATCH_MAX);
-        let taken = of_group.drain(..share).collect();
-        if of_group.is_empty() {
+    /// A thread that gets a batch must call [`Self::end`].
+    fn take(&mut self, group: Group) -> Option<Vec<Pending>> {
+        let queue = self.0.get_mut(&group)?;
+        if queue.proofs.len() < if queue.threads == 0 { 1 } else { BATCH_MAX } {
+            return None;
+        }
+        queue.threads += 1;
+        Some(queue.proofs.drain(..queue.proofs.len().min(BATCH_MAX)).collect())
+    }
+
+    /// Returns whether proofs are left that no thread works for.
+    fn end(&mut self, group: Group) -> bool {
+        let Some(queue) = self.0.get_mut(&group) else { return false };
+        queue.threads -= 1;
+        let (is_idle, is_empty) = (queue.threads == 0, queue.proofs.is_empty());
+        if is_idle && is_empty {
             self.0.remove(&group);
         }
-        taken
+        is_idle && !is_empty
     }
 }
 
@@ -195,7 +213,6 @@ impl Handler<Ask<CheckProof>> for Verifier {
 }
 
 impl Checks {
-    /// If a job panics, its proofs are lost, and their callers see that no answer comes.
     fn queue(&self, party: Party, pending: Pending) {
         let (checks, key) = (self.clone(), pending.request.key);
         // The lock is held until the proof is queued, because the job looks for it there.
@@ -210,9 +227,22 @@ impl Checks {
         }
     }
 
-    /// Checks waiting proofs of a party for one key, and answers each of them.
+    /// Checks waiting proofs of a party for one key. If that panics, their callers see that no
+    /// answer comes.
     fn check(&self, party: Party, key: Digest) {
-        let mut batch = lock(&self.waiting).take((party, key), self.pool.threads());
+        loop {
+            let Some(batch) = lock(&self.waiting).take((party, key)) else { return };
+            drop(catch_unwind(AssertUnwindSafe(|| self.answer(party, key, batch))));
+            let (checks, pool) = (self.clone(), self.pool.acting_for(party));
+            // Other keys get their turn before the rest, unless there is no room for its job.
+            let has_rest = lock(&self.waiting).end((party, key));
+            if !has_rest || pool.queue(move || checks.check(party, key)).is_ok() {
+                return;
+            }
+        }
+    }
+
+    fn answer(&self, party: Party, key: Digest, mut batch: Vec<Pending>) {
         batch.retain(|pending| pending.reply.is_awaited());
         let began = Instant::now();
         let Some(first) = batch.first() else { return };

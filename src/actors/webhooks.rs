@@ -80,6 +80,10 @@ pub struct NewSecret {
     pub sealed: Vec<u8>,
 }
 
+fn text_of(secret: &[u8]) -> Zeroizing<String> {
+    Zeroizing::new(format!("whsec_{}", STANDARD.encode(secret)))
+}
+
 impl WebhooksHandle {
     /// # Errors
     /// Never for a secret of this length.
@@ -87,8 +91,15 @@ impl WebhooksHandle {
         let mut secret = Zeroizing::new([0_u8; SECRET_BYTES]);
         OsRng.fill_bytes(secret.as_mut_slice());
         let sealed = self.data_key.seal(sealing_id(webhook), secret.as_slice(), SECRET_BYTES)?;
-        let text = Zeroizing::new(format!("whsec_{}", STANDARD.encode(secret.as_slice())));
-        Ok(NewSecret { text, sealed })
+        Ok(NewSecret { text: text_of(secret.as_slice()), sealed })
+    }
+
+    pub(crate) fn secret_text(
+        &self,
+        webhook: WebhookId,
+        sealed: &[u8],
+    ) -> Result<Zeroizing<String>, zkpnet_sealing::OpenError> {
+        Ok(text_of(&self.data_key.open(sealing_id(webhook), sealed)?))
     }
 
     /// Checks the URL of a new webhook. The addresses of a host name are checked before each

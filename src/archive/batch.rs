@@ -18,9 +18,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use tokio_postgres::types::ToSql;
 use uuid::Uuid;
-use zkpnet_ledger::{Circuit, Labels, Task, Worker};
+use zkpnet_ledger::{Circuit, Labels, Task, TaskId, Worker};
 
 const OPERATION: &str = "write to the archive";
+
+type Checks = BTreeMap<TaskId, bool>;
 
 /// An entry of the ledger's outbox.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -67,7 +69,11 @@ struct Content {
 
 impl Content {
     /// The rows for `items`, without the tasks in `settled`.
-    fn from_items(items: &[ArchiveItem], settled: &BTreeSet<Uuid>) -> Result<Self, ArchiveError> {
+    fn from_items(
+        items: &[ArchiveItem],
+        checks: &Checks,
+        settled: &BTreeSet<Uuid>,
+    ) -> Result<Self, ArchiveError> {
         let mut content = Self::default();
         let (mut tasks, mut workers, mut circuits) =
             (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
@@ -89,6 +95,9 @@ impl Content {
             content.tasks.add(position, task, proof.as_deref())?;
             task.attempts.iter().for_each(|attempt| content.attempts.add(task.id, attempt));
             labels.iter().for_each(|(name, value)| content.labels.add(task, name, value));
+            if let Some(is_checked) = checks.get(&task.id) {
+                content.labels.add(task, form::OUTPUTS_CHECKED, &is_checked.to_string());
+            }
         }
         workers.into_values().for_each(|(position, worker)| content.workers.add(position, worker));
         circuits
@@ -114,14 +123,26 @@ impl ArchiveStore {
         from: u64,
         items: &[ArchiveItem],
     ) -> Result<Claim, ArchiveError> {
+        self.write_with_checks(claim, from, items, &Checks::new()).await
+    }
+
+    /// As [`Self::write_batch`], and records whether the outputs of these tasks were checked.
+    #[doc(hidden)]
+    pub async fn write_with_checks(
+        &self,
+        claim: &Claim,
+        from: u64,
+        items: &[ArchiveItem],
+        checks: &Checks,
+    ) -> Result<Claim, ArchiveError> {
         if from != claim.position {
             let detail =
                 format!("the batch begins behind {from}, the claim is at {}", claim.position);
             return Err(claim.fenced(detail));
         }
         let to = check_positions(from, items)?;
-        let content = Content::from_items(items, &BTreeSet::new())?;
-        self.connections.bounded(OPERATION, self.write(claim, to, items, content)).await?;
+        let content = Content::from_items(items, checks, &BTreeSet::new())?;
+        self.connections.bounded(OPERATION, self.write(claim, to, items, checks, content)).await?;
         Ok(claim.advanced(to))
     }
 
@@ -130,6 +151,7 @@ impl ArchiveStore {
         claim: &Claim,
         to: u64,
         items: &[ArchiveItem],
+        checks: &Checks,
         mut content: Content,
     ) -> Result<(), ArchiveError> {
         let mut client = self.connections.get(Purpose::Write, OPERATION).await?;
@@ -149,7 +171,7 @@ impl ArchiveStore {
         }
         let settled = settled(&transaction, content.tasks.ids(), claim.epoch).await?;
         if !settled.is_empty() {
-            content = Content::from_items(items, &settled)?;
+            content = Content::from_items(items, checks, &settled)?;
         }
         if !content.tasks.is_empty() {
             write_rows(&transaction, &content.tasks, claim.epoch).await?;

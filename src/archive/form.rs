@@ -151,7 +151,12 @@ pub(super) const PARTS_OF_TASK: &str = "CROSS JOIN LATERAL (SELECT \
     array_agg(failure_message ORDER BY attempt) AS messages \
     FROM attempts WHERE task_id = t.id) AS a \
     CROSS JOIN LATERAL (SELECT array_agg(name ORDER BY name) AS label_names, \
-    array_agg(value ORDER BY name) AS label_values FROM labels WHERE task_id = t.id) AS l";
+    array_agg(value ORDER BY name) AS label_values FROM labels \
+    WHERE task_id = t.id AND name NOT LIKE ':%') AS l";
+
+/// A row of `labels` that no client can make. A new column would need a new version of the schema,
+/// which coordinators of the last release refuse during an upgrade.
+pub(super) const OUTPUTS_CHECKED: &str = ":outputs_checked";
 
 /// What is wrong with a row.
 type Flaw = String;

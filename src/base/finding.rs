@@ -193,6 +193,11 @@ pub const KINDS: &[Kind] = &[
         "`zkpnet task list --status failed` shows which; if they expire, add workers",
     ),
     ("not_registered", Weight::Normal, SEARCH),
+    (
+        "checks_slow",
+        Weight::Normal,
+        "choose `--check-inputs worker` for the busiest circuits, or give the coordinators more cores",
+    ),
     ("queue_full", Weight::Normal, QUEUE),
     ("inputs_full", Weight::Normal, QUEUE),
     ("results_full", Weight::Normal, "raise this setting, or lower tasks.retention_min"),

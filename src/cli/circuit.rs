@@ -110,6 +110,13 @@ struct AddArgs {
     /// Accept a key with which anyone can forge proofs; its origin is then `dev`
     #[arg(long)]
     allow_test_key: bool,
+    /// Who computes each witness before its task is accepted; with --name and no files, only this
+    /// changes
+    #[arg(long, value_name = "WHO", value_parser = ["auto", "coordinator", "worker"])]
+    check_inputs: Option<String>,
+    /// Has no effect, because this command asks no question
+    #[arg(long = "yes", short = 'y', hide = true)]
+    _yes: bool,
     #[command(flatten)]
     service: ServiceArgs,
 }
@@ -271,6 +278,11 @@ pub(super) fn run(args: CircuitArgs) -> Result<Verdict, Failure> {
 
 fn add(args: &AddArgs) -> Result<Verdict, Failure> {
     let named = [&args.r1cs, &args.wasm, &args.sym, &args.zkey, &args.ptau].map(Clone::clone);
+    let has_files = !args.paths.is_empty() || named.iter().any(Option::is_some);
+    if let Some(name) = args.name.as_ref().filter(|_| !has_files && args.check_inputs.is_some()) {
+        let files = CircuitFiles(named);
+        return args.service.at_leader(|client| add_files(args, name, &files, None, client));
+    }
     let files = CircuitFiles(named).with(&args.paths).map_err(Failure::Usage)?;
     if let Some(generator) = files.forgotten_generator() {
         print_note(&format!(
@@ -318,6 +330,7 @@ fn add_files(
         replace: args.replace.then_some(true),
         allow_test_key: args.allow_test_key.then_some(true),
         inputs: (!args.inputs.is_empty()).then(|| inputs.collect()),
+        check_inputs: args.check_inputs.clone(),
     };
     if let Some(replaced) = replaced {
         replaced.warn_before(body.zkey.as_deref());
@@ -376,7 +389,8 @@ fn describe(circuit: CircuitDocument) -> String {
     if count > SIGNALS_SHOWN {
         signals.splice(SIGNALS_SHOWN.., ["…".to_owned()]);
     }
-    let signals = format!("{count} public signals ({})", signals.join(", "));
+    let names = if count == 0 { String::new() } else { format!(" ({})", signals.join(", ")) };
+    let signals = format!("{count} public signals{names}");
     let key = circuit.key_origin.map_or("no key yet".to_owned(), |origin| format!("key {origin}"));
     let mut lines = vec![format!("{name}  {curve}  {constraints} constraints  {signals}  {key}")];
     for input in circuit.inputs.unwrap_or_default() {
@@ -392,10 +406,17 @@ fn describe(circuit: CircuitDocument) -> String {
 fn show_circuit(args: &KeyArgs) -> Result<Verdict, Failure> {
     let circuit = args.service.client()?.get(&circuit_path(&args.circuit), Duration::ZERO)?;
     args.service.printer().show(&circuit, |circuit: CircuitDocument| {
-        match cell(&circuit.constraint_digest) {
-            digest if digest.is_empty() => describe(circuit),
-            digest => format!("{}\n  digest {digest}", describe(circuit)),
-        }
+        let outputs = match circuit.outputs_checked {
+            Some(true) => "the outputs are checked",
+            _ => "the outputs rest on trust in the worker",
+        };
+        let facts = [
+            circuit.check_inputs.as_ref().map(|choice| format!("check-inputs {choice}: {outputs}")),
+            circuit.version.as_ref().map(|version| format!("version {version}")),
+            circuit.constraint_digest.as_ref().map(|digest| format!("digest {digest}")),
+        ];
+        let facts = facts.into_iter().flatten().map(|fact| format!("\n  {}", printable(&fact)));
+        describe(circuit) + &facts.collect::<String>()
     })?;
     Ok(Verdict::Done)
 }

@@ -13,7 +13,6 @@ use super::{Failure, ServiceArgs, Verdict, duration, print_note, printable, sign
 use anyhow::{Context, bail};
 use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 use zkpnet_http::types::{
@@ -85,6 +84,23 @@ struct MerkleArgs {
     /// is standard input
     #[arg(long, value_name = "FILE", conflicts_with = "leaf_index")]
     path_file: Option<PathBuf>,
+    #[command(flatten)]
+    options: OptionArgs,
+    /// Makes repetitions safe: the same key with the same request always gives the same task
+    #[arg(long, value_name = "KEY")]
+    idempotency_key: Option<String>,
+    /// Has no effect: every task gets a proof of its own. Scripts still pass it
+    #[arg(long = "no-cache", hide = true)]
+    _no_cache: bool,
+    /// Wait for the proof for at most this long, such as 30s, and show the task
+    #[arg(long, value_parser = duration, value_name = "TIME")]
+    wait: Option<Duration>,
+    #[command(flatten)]
+    service: ServiceArgs,
+}
+
+#[derive(Debug, clap::Args)]
+struct OptionArgs {
     /// low, normal or high
     #[arg(long)]
     priority: Option<String>,
@@ -100,17 +116,35 @@ struct MerkleArgs {
     /// A label to find the task by, such as order=4711; repeat it for each one
     #[arg(long, value_parser = label, value_name = "NAME=VALUE")]
     meta: Vec<(String, String)>,
-    /// Makes repetitions safe: the same key with the same request always gives the same task
-    #[arg(long, value_name = "KEY")]
-    idempotency_key: Option<String>,
-    /// Has no effect: every task gets a proof of its own. Scripts still pass it
-    #[arg(long = "no-cache", hide = true)]
-    _no_cache: bool,
-    /// Wait for the proof for at most this long, such as 30s, and show the task
-    #[arg(long, value_parser = duration, value_name = "TIME")]
-    wait: Option<Duration>,
-    #[command(flatten)]
-    service: ServiceArgs,
+}
+
+impl OptionArgs {
+    fn options(&self) -> CommonOptions {
+        CommonOptions {
+            priority: self.priority.clone().map(PriorityName),
+            deadline_seconds: self
+                .deadline
+                .map(|it| it.as_secs() + u64::from(it.subsec_nanos() > 0)),
+            max_attempts: self.max_attempts.map(u64::from),
+            summary: self.summary.clone(),
+            meta: (!self.meta.is_empty()).then(|| self.meta.iter().cloned().collect()),
+            ..CommonOptions::default()
+        }
+    }
+
+    /// The same as the parameters of a query.
+    fn parameters(&self) -> Vec<(String, String)> {
+        let CommonOptions { deadline_seconds, max_attempts, summary, .. } = self.options();
+        let all = [
+            ("priority", self.priority.clone()),
+            ("deadline_seconds", deadline_seconds.map(|it| it.to_string())),
+            ("max_attempts", max_attempts.map(|it| it.to_string())),
+            ("summary", summary),
+        ];
+        let given = all.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?)));
+        let labels = self.meta.iter().map(|(name, value)| (format!("meta.{name}"), value.clone()));
+        given.chain(labels).collect()
+    }
 }
 
 /// Arguments of `zkpnet task prove`.
@@ -120,9 +154,8 @@ struct ProveArgs {
     circuit: String,
     /// A JSON file with a value for each input, or a witness (`.wtns`); `-` is standard input
     inputs: PathBuf,
-    /// A label to find the task by, such as order=4711; repeat it for each one
-    #[arg(long, value_parser = label, value_name = "NAME=VALUE")]
-    meta: Vec<(String, String)>,
+    #[command(flatten)]
+    options: OptionArgs,
     /// Makes repetitions safe: the same key with the same request always gives the same task
     #[arg(long, value_name = "KEY")]
     idempotency_key: Option<String>,
@@ -164,11 +197,6 @@ struct RetryArgs {
     wait: Option<Duration>,
     #[command(flatten)]
     service: ServiceArgs,
-}
-
-/// The labels as a member of a request. `None` if there are none.
-fn labels(meta: &[(String, String)]) -> Option<BTreeMap<String, String>> {
-    (!meta.is_empty()).then(|| meta.iter().cloned().collect())
 }
 
 pub(super) fn run(args: TaskArgs) -> Result<Verdict, Failure> {
@@ -247,7 +275,12 @@ fn prove(args: &ProveArgs) -> Result<Verdict, Failure> {
 
 fn prove_witness(args: &ProveArgs, mut witness: WitnessFile) -> Result<Verdict, Failure> {
     let path = format!("{}/prove", circuit_path(&args.circuit));
-    match witness.submit(&args.service, &path, &args.meta, args.idempotency_key.as_deref())? {
+    match witness.submit(
+        &args.service,
+        &path,
+        &args.options.parameters(),
+        args.idempotency_key.as_deref(),
+    )? {
         Some(response) => show_new(&response, args.wait, &args.service),
         None => {
             let witness = Some(witness.in_base64(FILE_BYTES_MAX)?.into());
@@ -256,8 +289,11 @@ fn prove_witness(args: &ProveArgs, mut witness: WitnessFile) -> Result<Verdict, 
     }
 }
 
-fn prove_json(args: &ProveArgs, mut body: ProveRequest) -> Result<Verdict, Failure> {
-    body.meta = labels(&args.meta);
+fn prove_json(args: &ProveArgs, body: ProveRequest) -> Result<Verdict, Failure> {
+    let CommonOptions { deadline_seconds, max_attempts, summary, meta, .. } =
+        args.options.options();
+    let priority = args.options.priority.clone();
+    let body = ProveRequest { priority, deadline_seconds, max_attempts, summary, meta, ..body };
     let path = format!("{}/prove", circuit_path(&args.circuit));
     let response = submit_json(&args.service, args.idempotency_key.as_deref(), &path, &body)?;
     show_new(&response, args.wait, &args.service)
@@ -289,15 +325,7 @@ fn merkle_body(args: &MerkleArgs) -> anyhow::Result<Value> {
             ])
         }
     };
-    let options = CommonOptions {
-        priority: args.priority.clone().map(PriorityName),
-        deadline_seconds: args.deadline.map(|it| it.as_secs() + u64::from(it.subsec_nanos() > 0)),
-        max_attempts: args.max_attempts.map(u64::from),
-        summary: args.summary.clone(),
-        meta: labels(&args.meta),
-        ..CommonOptions::default()
-    };
-    if let Value::Object(options) = json!(options) {
+    if let Value::Object(options) = json!(args.options.options()) {
         body.extend(options);
     }
     Ok(Value::Object(body))
@@ -336,10 +364,14 @@ fn describe(task: TaskDocument) -> String {
     let timings = task.timings_ms.map(|TimingsDocument { queued, proving, verifying }| {
         format!("queued {queued}, proving {proving}, verifying {verifying}")
     });
+    let outputs = task.outputs_checked.filter(|_| task.merkle_root.is_none());
+    let outputs = outputs.map(|it| if it { "checked" } else { "rest on trust in the worker" });
     let facts = [
         ("task_id", Some(task.task_id)),
         ("status", Some(task.status.0)),
         ("circuit", Some(task.circuit)),
+        ("circuit_version", task.circuit_version),
+        ("outputs", outputs.map(str::to_owned)),
         ("merkle_root", task.merkle_root),
         ("proof", task.proof),
         ("verifying_key", task.verifying_key),

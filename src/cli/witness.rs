@@ -45,10 +45,10 @@ impl WitnessFile {
         &mut self,
         service: &ServiceArgs,
         path: &str,
-        labels: &[(String, String)],
+        parameters: &[(String, String)],
         idempotency_key: Option<&str>,
     ) -> Result<Option<Value>, Failure> {
-        let (url, bytes) = (with_labels(path, labels), self.bytes);
+        let (url, bytes) = (with_query(path, parameters), self.bytes);
         let sent = submit(
             service,
             idempotency_key,
@@ -84,13 +84,13 @@ impl WitnessFile {
     }
 }
 
-fn with_labels(path: &str, labels: &[(String, String)]) -> String {
+fn with_query(path: &str, parameters: &[(String, String)]) -> String {
     // As in JSON, the last value of a name counts.
-    let labels: std::collections::BTreeMap<_, _> = labels.iter().cloned().collect();
+    let parameters: std::collections::BTreeMap<_, _> = parameters.iter().cloned().collect();
     let pair = |(name, value): (&String, &String)| {
-        format!("meta.{}={}", percent_encode(name), percent_encode(value))
+        format!("{}={}", percent_encode(name), percent_encode(value))
     };
-    let query = labels.iter().map(pair).collect::<Vec<_>>().join("&");
+    let query = parameters.iter().map(pair).collect::<Vec<_>>().join("&");
     if query.is_empty() { path.to_owned() } else { format!("{path}?{query}") }
 }
 

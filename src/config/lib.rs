@@ -38,9 +38,9 @@ pub use sections::{
 };
 pub use values::parse_duration;
 pub use values::{
-    Address, BucketUrl, ByteSize, CircuitName, CircuitPrograms, Host, HttpUrl, Id, KeyRequirement,
-    LogFormat, LogLevel, Network, Peer, Secret, SecretHeaders, SslMode, SubjectGrant,
-    VectorInstructions, WebOrigin,
+    Address, BucketUrl, ByteSize, CircuitName, CircuitPrograms, Host, HttpUrl, Id, InputChecker,
+    KeyRequirement, LogFormat, LogLevel, Network, Peer, Secret, SecretHeaders, SslMode,
+    SubjectGrant, VectorInstructions, WebOrigin,
 };
 
 use layers::{Layers, Written};

@@ -8,8 +8,8 @@ use super::keys::Limits::{Between, Type};
 use super::keys::{KeySpec, Source, section};
 use super::values::{
     Address, BucketEndpoint, BucketUrl, ByteSize, CircuitName, CircuitPrograms, DatabaseHost, Host,
-    HttpUrl, Id, KeyRequirement, LogFormat, LogLevel, Network, Peer, Secret, SecretHeaders,
-    SslMode, SubjectGrant, VectorInstructions, WebOrigin,
+    HttpUrl, Id, InputChecker, KeyRequirement, LogFormat, LogLevel, Network, Peer, Secret,
+    SecretHeaders, SslMode, SubjectGrant, VectorInstructions, WebOrigin,
 };
 use std::path::PathBuf;
 use std::time::Duration;
@@ -25,7 +25,7 @@ section! {
 
 section! {
     /// The processes of a cluster, and the authentication between them.
-    ClusterConfig = "cluster"
+    ClusterConfig = "cluster" [holding later: Later]
     /// File with the cluster token, at least 16 characters. A process with the token can connect as
     /// a member or a worker, and can use the admin routes. Certificates (`raft.tls_enabled`,
     /// `worker.tls_enabled`) are the alternative.
@@ -280,6 +280,12 @@ section! {
     /// Minimum time that a result is kept. If the ledger is full of newer results, tasks are
     /// refused (429), unless their tenant has less than an equal share of `tasks.retention_count`.
     retention_min: Duration = Same("10m"), Between("0ms", "30d"), Roles::LEDGER;
+    [later LaterTasks]
+    /// Who checks the inputs of circuits that were added without `--check-inputs`. `coordinator`
+    /// computes each witness before it accepts the task. `worker` leaves that to the workers, and
+    /// trusts their outputs. `auto` decides by the circuit's size and cost. It should be the same
+    /// on every coordinator.
+    check_inputs: InputChecker = Same("auto"), Type, Roles::LEDGER;
 }
 
 section! {
@@ -331,10 +337,10 @@ section! {
     /// Verification of proofs from worker processes, and of those sent to
     /// `POST /api/v1/proofs/verify`.
     VerifierConfig = "verifier"
-    /// Number of threads that verify proofs.
-    threads: u32 = Same("2"), Between("1", "256"), Roles::LEDGER;
+    /// Maximum number of threads that verify proofs. 0 means one per core.
+    threads: u32 = Same("0"), Between("0", "256"), Roles::LEDGER;
     /// Maximum number of proofs that wait for verification. Further ones are refused (503).
-    queue: u32 = Same("256"), Between("1", "65536"), Roles::LEDGER;
+    queue: u32 = Same("2048"), Between("1", "65536"), Roles::LEDGER;
 }
 
 section! {
@@ -477,6 +483,28 @@ section! {
     /// Prove on BN254 with the vector instructions NEON, unless `prover.instructions` is
     /// `portable`. If not set, a short timing at start decides.
     neon: Option<bool> = Unset, Type, Roles::KEYS;
+}
+
+/// The keys that the released structs have no field for.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct Later {
+    pub tasks: LaterTasks,
+}
+
+impl Later {
+    fn fill(source: &mut impl Source) -> Option<Self> {
+        Some(Self { tasks: LaterTasks::fill(source)? })
+    }
+}
+
+impl Config {
+    /// The keys that have no field of their own. The section `cluster` holds them, because no
+    /// program can name its type.
+    #[must_use]
+    pub const fn later(&self) -> &Later {
+        &self.cluster.later
+    }
 }
 
 /// Programs can construct a `Config`, so it gets no new field. `Loaded` has the sections after `;`.

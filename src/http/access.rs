@@ -522,6 +522,13 @@ pub(super) fn count_submissions(
         .and_then(|raft| raft.with_ledger(|ledger| ledger.tenant(caller.tenant)));
     let Some(tenant) = tenant else { return Ok(()) };
     let limit = state.access.submissions.count(&tenant, count).map_err(|limit| {
+        if (1..count).contains(&limit.per_minute) {
+            let reason = format!(
+                "at most {} in one batch, because this tenant may submit no more in a minute",
+                limit.per_minute
+            );
+            return Problem::field("tasks", reason);
+        }
         let detail = format!("this tenant may submit {} tasks in a minute", limit.per_minute);
         let problem = Problem::new(ProblemCode::QuotaExceeded, detail);
         Problem { rate_limit: Some(Box::new(limit)), ..problem }

@@ -20,8 +20,8 @@ const METHODS: &str = "GET, HEAD, POST, PUT, DELETE";
 const REQUEST_HEADERS: &str = "authorization, content-range, content-type, idempotency-key, last-event-id, prefer, \
      sindri-client, x-commit-index";
 /// The headers of answers that a page may read, besides those that it may always read.
-const ANSWER_HEADERS: &str =
-    "ratelimit, ratelimit-policy, retry-after, location, x-commit-index, x-request-id";
+const ANSWER_HEADERS: &str = "ratelimit, ratelimit-policy, retry-after, location, x-commit-index, x-request-id, \
+     idempotent-replayed";
 /// For how many seconds a browser may remember the answer to a preflight.
 const REMEMBERED_SECONDS: &str = "3600";
 

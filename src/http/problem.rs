@@ -275,6 +275,8 @@ struct ExtendedBody {
     body: ProblemBody,
     #[serde(skip_serializing_if = "Option::is_none")]
     progress: Option<serde_json::Value>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    errors: Vec<serde_json::Value>,
 }
 
 /// An error, as the client receives it.
@@ -283,7 +285,7 @@ pub struct Problem {
     pub(super) code: ProblemCode,
     pub(super) detail: String,
     pub(super) field: Option<String>,
-    pub(super) task: Option<TaskId>,
+    pub(super) task: Option<Box<TaskId>>,
     /// The methods that the path accepts, for 405.
     pub(super) allow: Option<&'static str>,
     /// For the log only.
@@ -294,6 +296,8 @@ pub struct Problem {
     pub(super) rate_limit: Option<Box<RateLimit>>,
     pub(super) context: Option<Box<Context>>,
     pub(super) progress: Option<AddProgress>,
+    /// Every wrong task of a batch, including this one.
+    pub(super) errors: Option<std::sync::Arc<Vec<Self>>>,
 }
 
 /// Makes a page of an error.
@@ -323,6 +327,7 @@ impl Problem {
             rate_limit: None,
             context: None,
             progress: None,
+            errors: None,
         }
     }
 
@@ -396,11 +401,13 @@ impl Problem {
             error: self.detail.clone(),
             request_id: request_id.clone(),
             field: self.field.clone(),
-            task_id: self.task.map(|task| task.to_string()),
+            task_id: self.task.as_ref().map(|task| task.to_string()),
         };
         let mut response = HttpResponse::build(self.status());
         let reset = self.rate_limit.as_ref().map(|limit| limit.resets_in.as_secs() as u32 + 1);
-        if let Some(seconds) = reset.or_else(|| self.code.retry_after_seconds()) {
+        if let Some(seconds) = reset.or_else(|| {
+            self.code.retry_after_seconds().filter(|_| self.status() != StatusCode::CONFLICT)
+        }) {
             response.insert_header((RETRY_AFTER, seconds));
         }
         for header in self.rate_limit.iter().flat_map(|limit| rate_limit::headers(limit)) {
@@ -422,8 +429,11 @@ impl Problem {
         let progress = self.progress.map(|AddProgress { phase, percent, .. }| {
             serde_json::json!({"phase": phase_name(phase), "percent": percent})
         });
+        let error = |it: &Self| serde_json::json!({"code": it.code, "field": it.field, "detail": it.detail});
+        let errors = self.errors.iter().flat_map(|all| all.iter().map(error)).collect();
         // Strings and numbers always serialise.
-        response.body(serde_json::to_vec(&ExtendedBody { body, progress }).unwrap_or_default())
+        response
+            .body(serde_json::to_vec(&ExtendedBody { body, progress, errors }).unwrap_or_default())
     }
 }
 
@@ -503,7 +513,7 @@ impl From<TaskError> for Problem {
             TaskError::UnknownCircuit(_) => Self::new(ProblemCode::UnknownCircuit, text),
             TaskError::NoKeyYet(_) => Self::new(ProblemCode::NoKeyYet, text),
             TaskError::Finished { task, .. } => {
-                Self { task: Some(task), ..Self::new(ProblemCode::TaskFinished, text) }
+                Self { task: Some(task.into()), ..Self::new(ProblemCode::TaskFinished, text) }
             }
             TaskError::NotRetryable(_) => Self::new(ProblemCode::NotRetryable, text),
             TaskError::KeyNotAccepted(_) => Self::new(ProblemCode::KeyNotAccepted, text),
@@ -524,7 +534,7 @@ impl From<TaskError> for Problem {
                 let detail = format!(
                     "{text}; ask for the task, or repeat the request with the same Idempotency-Key"
                 );
-                Self { task, ..Self::new(ProblemCode::OutcomeUnknown, detail) }
+                Self { task: task.map(Box::new), ..Self::new(ProblemCode::OutcomeUnknown, detail) }
             }
             TaskError::Internal(cause) => Self::internal(cause),
         }
@@ -562,7 +572,12 @@ impl From<Rejection> for Problem {
             Rejection::LimitReached { .. } => ProblemCode::LimitReached,
             _ => ProblemCode::ChangeRefused,
         };
-        Self::new(code, format!("{rejection}{remedy}"))
+        use zkpnet_ledger::LimitedResource::{ApiKeys, Tenants, Webhooks};
+        // No wait makes room for these.
+        let is_final =
+            matches!(rejection, Rejection::LimitReached { what: ApiKeys | Tenants | Webhooks, .. });
+        let status = is_final.then_some(StatusCode::CONFLICT);
+        Self { status, ..Self::new(code, format!("{rejection}{remedy}")) }
     }
 }
 

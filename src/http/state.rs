@@ -14,7 +14,7 @@ use zkpnet_actors::intake::Intake;
 use zkpnet_actors::key_keeper::KeyKeeperHandle;
 use zkpnet_actors::raft_node::RaftNodeHandle;
 use zkpnet_actors::runtime::{CpuPool, Precedence, Shares};
-use zkpnet_actors::tasks::TasksHandle;
+use zkpnet_actors::tasks::{Condition, TaskError, TasksHandle};
 use zkpnet_actors::webhooks::WebhooksHandle;
 use zkpnet_actors::worker_registry::WorkerRegistryHandle;
 use zkpnet_backup::BackupService;
@@ -132,9 +132,28 @@ impl AppState {
         Self { sources: sources.into(), ..self }
     }
 
-    pub(crate) fn intake(&self) -> Intake<'_> {
+    pub(crate) fn intake(
+        &self,
+        tenant: zkpnet_ledger::TenantId,
+        api_key: Option<zkpnet_ledger::KeyId>,
+    ) -> Intake<'_> {
         let (circuits, raft) = (self.circuits.as_ref(), self.raft.as_ref());
-        Intake { tasks: &self.tasks, circuits, raft, catch_up: &self.access.catch_up }
+        Intake {
+            tasks: &self.tasks,
+            circuits,
+            raft,
+            catch_up: &self.access.catch_up,
+            tenant,
+            api_key,
+        }
+    }
+
+    /// The node's condition, with the finding about its checks of inputs.
+    pub(crate) async fn condition(&self) -> Result<Condition, TaskError> {
+        let mut condition = self.tasks.condition().await?;
+        let finding = self.circuits.as_ref().and_then(CircuitService::finding);
+        condition.members.findings.extend(finding.map(|it| it.of(&condition.view.raft.node_id)));
+        Ok(condition)
     }
 
     /// Runs `read` on a current copy of the ledger, if there is a leader.

@@ -6,8 +6,10 @@ use super::ids::{
     Attempt, CircuitId, Incarnation, LogPosition, RulesVersion, TaskId, TenantId, Term, UnixMillis,
     WorkerId,
 };
+use super::later::LaterCommand;
+use super::open::Open;
 use super::outcome::{
-    BodyKey, BodyOp, Decision, Effects, Event, Outcome, Rejection, Reply, check_term,
+    AnyOutcome, BodyKey, BodyOp, Decision, Effects, Event, Outcome, Rejection, Reply, check_term,
 };
 use super::record::{Circuit, OutboxItem, Policy, RecordKey, Worker, WorkerState};
 use super::retry::{Consequence, backoff_ms};
@@ -24,22 +26,48 @@ use zkpnet_planted::{Failpoint, is_another_term, is_failpoint_enabled};
 const RETURNED_ATTEMPTS_KEPT: usize = 4;
 
 impl Ledger {
+    /// As [`Self::apply_any`], for a ledger that has no later records.
+    pub fn apply(&mut self, at: LogPosition, command: &Command) -> Outcome {
+        self.apply_any(at, Open::Released(command)).released
+    }
+
     /// Applies the command at position `at` of the log. It is total and deterministic. A rejected
     /// command changes only the ledger's clock and its applied index.
-    pub fn apply(&mut self, at: LogPosition, command: &Command) -> Outcome {
+    pub fn apply_any(
+        &mut self,
+        at: LogPosition,
+        command: Open<&Command, &LaterCommand>,
+    ) -> AnyOutcome {
         let mut effects = Effects::default();
         self.meta.applied = at.index;
         effects.touched.insert(RecordKey::Meta);
         let latest_gap = self.gaps.last().copied();
-        let reply =
-            self.check_owner(command).and_then(|()| self.decide(at.term, command, &mut effects));
-        if let Some(circuit) = changed_circuit(command).filter(|_| reply.is_ok()) {
+        let reply = match command {
+            Open::Released(command) => {
+                self.check_owner(command).and_then(|()| self.decide(at.term, command, &mut effects))
+            }
+            Open::Later(command) => self.decide_later(command, &mut effects),
+        };
+        if let Some(circuit) =
+            command.released().and_then(changed_circuit).filter(|_| reply.is_ok())
+        {
             self.take_over_blobs(circuit, &mut effects);
         }
         if self.gaps.last().copied() != latest_gap {
             effects.touched.insert(RecordKey::Gaps);
         }
-        Outcome { reply, events: effects.events, touched: effects.touched, bodies: effects.bodies }
+        let Effects { events, touched, later, bodies } = effects;
+        AnyOutcome { released: Outcome { reply, events, touched, bodies }, touched: later }
+    }
+
+    fn decide_later(&mut self, command: &LaterCommand, effects: &mut Effects) -> Decision {
+        self.require_rules(RulesVersion::LATER, "this command needs version 8 of the rules")?;
+        match command {
+            LaterCommand::Submit { groups, fields, inputs } => {
+                self.submit_groups(groups, fields, inputs, effects)
+            }
+            LaterCommand::SetCircuitField(id, field) => self.set_circuit_field(id, field, effects),
+        }
     }
 
     fn decide(&mut self, term: Term, command: &Command, effects: &mut Effects) -> Decision {

@@ -1,12 +1,12 @@
 //! Tasks with labels, and batches. The tasks of a batch are accepted together, or none of them.
 
 use super::command::Submission;
-use super::ids::{RulesVersion, TaskId};
+use super::ids::{IdempotencyKey, RulesVersion, TaskId, TenantId};
 use super::labels::Labels;
 use super::outcome::{Decision, Effects, LimitedResource, Rejection, Reply};
 use super::record::{Policy, RecordKey, TaskExtra};
 use super::state::Ledger;
-use super::submit::{check_form, is_same_in_public};
+use super::submit::check_form;
 use super::task::Task;
 use std::collections::BTreeSet;
 
@@ -14,29 +14,50 @@ impl Ledger {
     pub(super) fn submit_all(&mut self, all: &[Submission], effects: &mut Effects) -> Decision {
         self.require_rules(RulesVersion(4), "labels and batches need version 4 of the rules")?;
         check_batch(all, self.rules)?;
-        let ids = || all.iter().map(|new| new.task.id).collect();
-        if all.iter().any(|new| self.tasks.contains_key(&new.task.id)) {
-            // The same command was proposed twice, because the first reply was lost.
-            let is_known = |new: &Submission| {
-                self.tasks.get(&new.task.id).is_some_and(|task| self.is_same(task, new))
-            };
-            return if all.iter().all(is_known) {
-                Ok(Reply::SubmittedAll(ids()))
-            } else {
-                Err(Rejection::Malformed("a task id is taken".into()))
-            };
-        }
-        if let Some(tasks) = self.repeated(all)? {
+        if let Some(tasks) = self.earlier(all)? {
             return Ok(Reply::SubmittedAll(tasks));
+        }
+        self.check_new(&Vec::from_iter(all))?;
+        self.take_all(all, effects);
+        Ok(Reply::SubmittedAll(all.iter().map(|new| new.task.id).collect()))
+    }
+
+    /// The tasks that an earlier command has created for these submissions.
+    pub(super) fn earlier(&self, all: &[Submission]) -> Result<Option<Vec<TaskId>>, Rejection> {
+        if !all.iter().any(|new| self.tasks.contains_key(&new.task.id)) {
+            return self.repeated(all);
+        }
+        // The same command was proposed twice, because the first reply was lost.
+        let is_known = |new: &Submission| {
+            self.tasks.get(&new.task.id).is_some_and(|task| self.is_same(task, new))
+        };
+        if all.iter().all(is_known) {
+            Ok(Some(all.iter().map(|new| new.task.id).collect()))
+        } else {
+            Err(Rejection::Malformed("a task id is taken".into()))
+        }
+    }
+
+    pub(super) fn check_new(&self, all: &[&Submission]) -> Result<(), Rejection> {
+        if all.is_empty() {
+            return Ok(());
         }
         all.iter().try_for_each(|new| self.check_circuit(&new.task))?;
         self.check_signals(all.iter().map(|new| &new.task))?;
-        self.check_room_for_all(all)?;
-        for new in all {
-            self.take(&new.task, effects);
-        }
+        self.check_room_for_all(all)
+    }
+
+    pub(super) fn take_all(&mut self, all: &[Submission], effects: &mut Effects) {
+        all.iter().for_each(|new| self.take(&new.task, effects));
         self.store_extras(all, effects);
-        Ok(Reply::SubmittedAll(ids()))
+    }
+
+    /// The tasks of the request that has used an idempotency key, in its order.
+    #[must_use]
+    pub fn tasks_of_key(&self, tenant: TenantId, key: &IdempotencyKey) -> Option<Vec<TaskId>> {
+        let first = *self.index.keys.get(&(tenant, key.clone()))?;
+        let batch = self.extras.get(&first).map(|extra| extra.batch.clone());
+        Some(batch.filter(|batch| !batch.is_empty()).unwrap_or_else(|| vec![first]))
     }
 
     /// The answer to a request whose idempotency key is in use: its tasks, or a conflict. Only
@@ -54,10 +75,9 @@ impl Ledger {
 
     /// The tasks that an earlier request with the same idempotency key has created.
     fn repeated(&self, all: &[Submission]) -> Result<Option<Vec<TaskId>>, Rejection> {
-        let first = all.first().and_then(|new| self.task_of_key(&new.task));
-        let Some(first) = first else { return Ok(None) };
-        let batch = self.extras.get(&first.id).map(|extra| extra.batch.clone());
-        let batch = batch.filter(|batch| !batch.is_empty()).unwrap_or_else(|| vec![first.id]);
+        let of_key =
+            |it: &Submission| self.tasks_of_key(it.task.tenant, it.task.idempotency_key.as_ref()?);
+        let Some(batch) = all.first().and_then(of_key) else { return Ok(None) };
         // A task that retention has deleted cannot be compared.
         let is_same = |(id, new): (&TaskId, &Submission)| {
             self.tasks.get(id).is_none_or(|task| self.is_same(task, new))
@@ -71,10 +91,10 @@ impl Ledger {
 
     /// Whether `new` matches everything that the list of tasks shows about `task`.
     fn is_same(&self, task: &Task, new: &Submission) -> bool {
-        is_same_in_public(task, &new.task) && self.labels(task.id) == new.labels
+        self.is_same_in_public(task, &new.task) && self.labels(task.id) == new.labels
     }
 
-    fn check_room_for_all(&self, all: &[Submission]) -> Result<(), Rejection> {
+    fn check_room_for_all(&self, all: &[&Submission]) -> Result<(), Rejection> {
         let Some(tenant) = all.first().map(|new| new.task.tenant) else { return Ok(()) };
         let inputs: u64 = all.iter().map(|new| new.task.sealed_input.len() as u64).sum();
         self.check_room(tenant, all.len() as u64, inputs.into())?;
@@ -121,7 +141,7 @@ impl Ledger {
 }
 
 /// The APIs check all this too. This check stops a faulty proposer from exceeding a limit.
-fn check_batch(all: &[Submission], rules: RulesVersion) -> Result<(), Rejection> {
+pub(super) fn check_batch(all: &[Submission], rules: RulesVersion) -> Result<(), Rejection> {
     all.iter().try_for_each(|new| check_form(&new.task, rules))?;
     let ids: BTreeSet<TaskId> = all.iter().map(|new| new.task.id).collect();
     let tenants: BTreeSet<_> = all.iter().map(|new| new.task.tenant).collect();

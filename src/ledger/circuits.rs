@@ -74,6 +74,7 @@ impl Ledger {
         }
         if self.rules >= RulesVersion(5) {
             self.retire(id, effects);
+            self.forget_circuit_fields(id, effects);
             self.forget_versions(effects);
         } else {
             self.user_circuits.remove(id);

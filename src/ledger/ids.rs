@@ -322,7 +322,7 @@ impl RulesVersion {
     /// The rules of 0.1.0. A ledger without a stored version uses them.
     pub const FIRST: Self = Self(1);
     /// The newest rules that this build knows.
-    pub const NEWEST: Self = Self(7);
+    pub const NEWEST: Self = Self(8);
     /// The first rules that record blobs.
     pub const BLOBS: Self = Self(6);
     /// The first rules that know tasks which need a witness program.
@@ -332,6 +332,8 @@ impl RulesVersion {
     /// The first rules that tell a worker that has stopped from a lost one.
     #[doc(hidden)]
     pub const DEPARTURES: Self = Self(7);
+    /// The first rules with later commands and records. They record who checks inputs.
+    pub const LATER: Self = Self(8);
 }
 
 impl Default for RulesVersion {

@@ -105,6 +105,11 @@ impl Ledger {
         if !self.extras.keys().all(|id| self.tasks.contains_key(id)) {
             return Err(InvariantViolation::Identity("there are labels of an unknown task"));
         }
+        if !self.task_fields.keys().all(|id| self.tasks.contains_key(id))
+            || !self.circuit_fields.keys().all(|id| self.user_circuits.contains_key(id))
+        {
+            return Err(InvariantViolation::Identity("there are fields without an owner"));
+        }
         if !self.blobs.inputs().all(|input| self.task(input.task).is_some_and(Task::is_open)) {
             return Err(InvariantViolation::Identity("an input belongs to no open task"));
         }

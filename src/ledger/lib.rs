@@ -34,15 +34,19 @@ mod deliveries;
 mod departures;
 mod eta;
 mod fair_queue;
+mod fields;
+mod groups;
 mod history;
 mod ids;
 mod index;
 mod invariants;
 mod key_checks;
 mod labels;
+mod later;
 mod loss;
 mod metering;
 mod needed;
+mod open;
 mod outcome;
 mod placement;
 mod preparations;
@@ -91,8 +95,13 @@ pub use ids::{
 pub use index::Usage;
 pub use invariants::InvariantViolation;
 pub use labels::Labels;
+pub use later::{
+    AnyCommand, AnyKey, AnyRecord, CheckInputs, Checked, CircuitField, LaterCommand, LaterKey,
+    LaterRecord, TaskField,
+};
 pub use needed::{Need, NeededBlob};
-pub use outcome::{BodyKey, BodyOp, Event, LimitedResource, Outcome, Rejection, Reply};
+pub use open::Open;
+pub use outcome::{AnyOutcome, BodyKey, BodyOp, Event, LimitedResource, Outcome, Rejection, Reply};
 pub use placement::{Placement, Plan};
 pub use programs::WitnessProgram;
 pub use query::{TaskFilter, TaskPage, WaitingFor};

@@ -3,6 +3,7 @@
 use super::ids::{
     Attempt, CircuitId, Digest, Incarnation, TaskId, TenantId, Term, UnixMillis, WorkerId,
 };
+use super::later::LaterKey;
 use super::record::RecordKey;
 use super::task::{FailureReason, KeyAnswer, TaskStatus};
 use super::webhooks::MessageId;
@@ -21,6 +22,15 @@ pub struct Outcome {
     pub touched: BTreeSet<RecordKey>,
     /// The bodies to write or delete, in this order.
     pub bodies: Vec<BodyOp>,
+}
+
+/// The outcome of any command.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct AnyOutcome {
+    pub released: Outcome,
+    /// As [`Outcome::touched`].
+    pub touched: BTreeSet<LaterKey>,
 }
 
 /// The reply to an accepted command.
@@ -254,6 +264,7 @@ impl fmt::Debug for BodyOp {
 pub(super) struct Effects {
     pub(super) events: Vec<Event>,
     pub(super) touched: BTreeSet<RecordKey>,
+    pub(super) later: BTreeSet<LaterKey>,
     pub(super) bodies: Vec<BodyOp>,
 }
 

@@ -156,7 +156,8 @@ impl Worker {
     /// Whether the worker has the capability [`CircuitId::USERS_AS_SHIPPED`].
     #[must_use]
     pub fn is_newer(&self) -> bool {
-        self.circuits.iter().any(|known| known.as_str() == CircuitId::USERS_AS_SHIPPED)
+        // Each submission asks this of every worker, and workers name it near the end.
+        self.circuits.iter().rev().any(|known| known.as_str() == CircuitId::USERS_AS_SHIPPED)
     }
 
     /// Whether the worker can prove tasks of this circuit.

@@ -4,6 +4,8 @@
 
 use super::ids::RulesVersion;
 use super::invariants::InvariantViolation;
+use super::later::{AnyKey, AnyRecord, LaterKey, LaterRecord};
+use super::open::Open;
 use super::outcome::{Decision, Effects, Reply};
 use super::record::{ArchiveState, OutboxEntry, Record, RecordKey};
 use super::state::Ledger;
@@ -79,7 +81,29 @@ impl Ledger {
         }
     }
 
+    /// As [`Self::record`], for any key.
+    #[must_use]
+    pub fn any_record(&self, key: &AnyKey) -> Option<AnyRecord> {
+        Some(Open::Later(match key {
+            Open::Released(key) => return self.record(key).map(Open::Released),
+            Open::Later(LaterKey::TaskFields(id)) => {
+                LaterRecord::TaskFields(*id, self.task_fields.get(id)?.clone())
+            }
+            Open::Later(LaterKey::CircuitFields(id)) => {
+                LaterRecord::CircuitFields(id.clone(), self.circuit_fields.get(id)?.clone())
+            }
+        }))
+    }
+
     /// All records, in the order of their keys.
+    pub fn all_records(&self) -> impl Iterator<Item = AnyRecord> + '_ {
+        let tasks = self.task_fields.keys().copied().map(LaterKey::TaskFields);
+        let later = tasks.chain(self.circuit_fields.keys().cloned().map(LaterKey::CircuitFields));
+        let later = later.filter_map(|key| self.any_record(&Open::Later(key)));
+        self.records().map(Open::Released).chain(later)
+    }
+
+    /// The records of the released kinds, in the order of their keys.
     pub fn records(&self) -> impl Iterator<Item = Record> + '_ {
         let versions = self.versions.values().flat_map(|versions| versions.values());
         std::iter::once(Record::Meta(self.meta.clone()))
@@ -112,14 +136,37 @@ impl Ledger {
     /// Fails if a record appears twice, if the meta record is missing, if this build does not know
     /// the version of the rules, or if the records break an invariant.
     pub fn restore(records: impl IntoIterator<Item = Record>) -> Result<Self, RestoreError> {
+        Self::restore_all(records.into_iter().map(Open::Released))
+    }
+
+    /// As [`Self::restore`], with later records too.
+    ///
+    /// # Errors
+    /// As [`Self::restore`].
+    pub fn restore_all(records: impl IntoIterator<Item = AnyRecord>) -> Result<Self, RestoreError> {
         Self::restore_from(&mut records.into_iter())
     }
 
+    fn restore_later(&mut self, record: LaterRecord) -> Result<(), InvariantViolation> {
+        let is_new = match record {
+            LaterRecord::TaskFields(id, fields) => self.task_fields.insert(id, fields).is_none(),
+            LaterRecord::CircuitFields(id, it) => self.circuit_fields.insert(id, it).is_none(),
+        };
+        is_new.then_some(()).ok_or(InvariantViolation::Identity("a record appears twice"))
+    }
+
     /// Not generic, so that each caller does not compile the code of all maps again.
-    fn restore_from(records: &mut dyn Iterator<Item = Record>) -> Result<Self, RestoreError> {
+    fn restore_from(records: &mut dyn Iterator<Item = AnyRecord>) -> Result<Self, RestoreError> {
         let mut ledger = Self::default();
         let mut has_meta = false;
         for record in records {
+            let record = match record {
+                Open::Released(record) => record,
+                Open::Later(record) => {
+                    ledger.restore_later(record)?;
+                    continue;
+                }
+            };
             let key = record.key();
             let is_new = match record {
                 Record::Meta(meta) => {
@@ -173,16 +220,21 @@ impl Ledger {
                 return Err(RestoreError::Duplicate(key));
             }
         }
-        if ledger.rules > RulesVersion::NEWEST {
-            return Err(RestoreError::UnknownRules(ledger.rules));
+        ledger.with_indices(has_meta)
+    }
+
+    /// Checks the restored records, and derives the rest from them.
+    fn with_indices(mut self, has_meta: bool) -> Result<Self, RestoreError> {
+        if self.rules > RulesVersion::NEWEST {
+            return Err(RestoreError::UnknownRules(self.rules));
         }
-        if !has_meta && ledger != Self::default() {
+        if !has_meta && self != Self::default() {
             return Err(RestoreError::MetaMissing);
         }
-        ledger.index = ledger.indices_of_records();
-        ledger.check_records()?;
-        ledger.shares = ledger.shares_of_records();
-        Ok(ledger)
+        self.index = self.indices_of_records();
+        self.check_records()?;
+        self.shares = self.shares_of_records();
+        Ok(self)
     }
 }
 

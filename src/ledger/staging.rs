@@ -124,10 +124,28 @@ impl Ledger {
         let first = all.first().ok_or(Rejection::Malformed("there is no task".into()))?;
         self.advance_now(first.task.at);
         let tenant = first.task.tenant;
-        let key = |purpose, digest| StagedKey { purpose, tenant, digest };
         let is_new = !self.tasks.contains_key(&first.task.id) && self.repetition(all).is_none();
+        let taken =
+            self.staged_inputs(tenant, &Vec::from_iter(all), inputs.iter().filter(|_| is_new))?;
+        let reply = match all {
+            [only] if only.labels.is_empty() => self.submit(&only.task, effects)?,
+            _ => self.submit_all(all, effects)?,
+        };
+        self.end_staging(tenant, inputs, effects);
+        taken.into_iter().for_each(|input| self.put_blob(BlobRecord::Input(input), effects));
+        Ok(reply)
+    }
+
+    /// The records with which new tasks take their staged inputs over.
+    pub(super) fn staged_inputs<'a>(
+        &self,
+        tenant: TenantId,
+        all: &[&Submission],
+        inputs: impl Iterator<Item = &'a (TaskId, Digest)>,
+    ) -> Result<Vec<TaskInput>, Rejection> {
+        let key = |purpose, digest| StagedKey { purpose, tenant, digest };
         let mut taken = Vec::new();
-        for &(task, digest) in inputs.iter().filter(|_| is_new) {
+        for &(task, digest) in inputs {
             // Two retries of one failed task share its input, and the first one ends the staging.
             let kept = [Purpose::Input, Purpose::FailedInput].map(|purpose| key(purpose, digest));
             let staged = kept.iter().find_map(|key| self.blobs.staged(*key));
@@ -138,15 +156,19 @@ impl Ledger {
             let blob = Staging { key: key(Purpose::Input, digest), ..staged.blob };
             taken.push(TaskInput { task, circuit: new.task.circuit.clone(), blob });
         }
-        let reply = match all {
-            [only] if only.labels.is_empty() => self.submit(&only.task, effects)?,
-            _ => self.submit_all(all, effects)?,
-        };
-        for (_, digest) in inputs {
-            self.drop_blob(BlobKey::Staged(key(Purpose::Input, *digest)), effects);
+        Ok(taken)
+    }
+
+    pub(super) fn end_staging(
+        &mut self,
+        tenant: TenantId,
+        inputs: &[(TaskId, Digest)],
+        effects: &mut Effects,
+    ) {
+        for &(_, digest) in inputs {
+            let key = StagedKey { purpose: Purpose::Input, tenant, digest };
+            self.drop_blob(BlobKey::Staged(key), effects);
         }
-        taken.into_iter().for_each(|input| self.put_blob(BlobRecord::Input(input), effects));
-        Ok(reply)
     }
 
     /// Records the input of a task that was submitted under earlier rules.

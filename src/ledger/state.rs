@@ -4,6 +4,7 @@ use super::blob_table::BlobTable;
 use super::history::History;
 use super::ids::{CircuitId, Digest, KeyId, RulesVersion, TaskId, TenantId, WebhookId, WorkerId};
 use super::index::Indices;
+use super::later::{CircuitField, TaskField};
 use super::record::{
     ApiKey, Circuit, CircuitVersion, DeletedTenant, Meta, Outbox, SignOuts, TaskExtra, Tenant,
     TimeGap, UserCircuit, Worker,
@@ -37,6 +38,8 @@ pub struct Ledger {
     pub(super) webhooks: BTreeMap<(TenantId, WebhookId), Webhook>,
     pub(super) deliveries: BTreeMap<DeliveryId, Delivery>,
     pub(super) extras: BTreeMap<TaskId, TaskExtra>,
+    pub(super) task_fields: BTreeMap<TaskId, Vec<TaskField>>,
+    pub(super) circuit_fields: BTreeMap<CircuitId, Vec<CircuitField>>,
     pub(super) blobs: BlobTable,
     /// The order of the tasks' latest changes.
     pub(super) history: History,

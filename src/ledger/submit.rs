@@ -133,7 +133,7 @@ impl Ledger {
         if self.rules >= RulesVersion(2) {
             return Digest::ZERO;
         }
-        let first = self.task_of_key(new).filter(|task| is_same_in_public(task, new));
+        let first = self.task_of_key(new).filter(|task| self.is_same_in_public(task, new));
         first.map_or(new.fingerprint, |task| task.fingerprint)
     }
 
@@ -148,7 +148,7 @@ impl Ledger {
             return task.tenant == new.tenant && task.fingerprint == new.fingerprint;
         }
         // A task with labels, or of a batch, comes from another kind of request.
-        is_same_in_public(task, new) && !self.extras.contains_key(&task.id)
+        self.is_same_in_public(task, new) && !self.extras.contains_key(&task.id)
     }
 
     /// The latest task with this fingerprint, if it is open or was completed recently.
@@ -297,17 +297,22 @@ impl Ledger {
         effects.bodies.push(BodyOp::Put(BodyKey::Input(id), sealed.to_vec()));
         Ok(Reply::Done)
     }
-}
 
-/// Whether `new` matches everything that the list of tasks shows about `task`.
-pub(super) fn is_same_in_public(task: &Task, new: &NewTask) -> bool {
-    task.tenant == new.tenant
-        && task.circuit == new.circuit
-        && new.circuit.conventions().signals_match(&task.public_inputs, &new.public_inputs)
-        && task.summary == new.summary
-        && task.priority == new.priority
-        && task.deadline == new.deadline_ms.map(|deadline_ms| task.created_at.plus(deadline_ms))
-        && new.max_attempts.is_none_or(|max_attempts| max_attempts == task.max_attempts)
+    /// Whether `new` matches everything that the list of tasks shows about `task`.
+    pub(super) fn is_same_in_public(&self, task: &Task, new: &NewTask) -> bool {
+        let includes = |all, some| new.circuit.conventions().signals_match(all, some);
+        // The leader may have computed the outputs for only one of the two requests.
+        let knows_more = || {
+            self.rules >= RulesVersion::LATER && includes(&new.public_inputs, &task.public_inputs)
+        };
+        task.tenant == new.tenant
+            && task.circuit == new.circuit
+            && (includes(&task.public_inputs, &new.public_inputs) || knows_more())
+            && task.summary == new.summary
+            && task.priority == new.priority
+            && task.deadline == new.deadline_ms.map(|deadline_ms| task.created_at.plus(deadline_ms))
+            && new.max_attempts.is_none_or(|max_attempts| max_attempts == task.max_attempts)
+    }
 }
 
 /// The APIs check all this too, and name the wrong field. This check stops a faulty proposer from

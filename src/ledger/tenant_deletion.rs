@@ -129,6 +129,7 @@ impl Ledger {
                 }
                 Some(Leftover::Circuit(id)) => {
                     self.take_circuit(&id, effects);
+                    self.forget_circuit_fields(&id, effects);
                     effects.events.push(Event::CircuitRemoved(id));
                     has_freed_files = true;
                 }

@@ -129,6 +129,7 @@ impl Ledger {
                 effects.touched.insert(RecordKey::Forgotten(task.tenant));
             }
             self.forget_extra(&task, effects);
+            self.forget_task_fields(id, effects);
         }
         self.meta.counters.tasks_forgotten += 1;
         effects.touched.insert(RecordKey::Task(id));

@@ -299,6 +299,14 @@ impl Ledger {
         fitting.min_by_key(|(_, own)| !has_it(*own)).map(|(circuit, _)| circuit)
     }
 
+    /// The sequence number after which the tasks of a version begin: that of the task's version, or
+    /// without a task that of the current one.
+    #[must_use]
+    pub fn version_start(&self, id: &CircuitId, task: Option<&Task>) -> u64 {
+        let sequence = task.map_or(u64::MAX, |task| task.sequence);
+        self.version_at(id, sequence).map_or(0, |version| version.after)
+    }
+
     /// The key with which an open task is proved.
     #[must_use]
     pub fn key_of(&self, task: &Task) -> Option<&Circuit> {

@@ -23,6 +23,7 @@ use zkpnet_actors::verifier::Verifier;
 use zkpnet_actors::webhooks::{Webhooks, WebhooksHandle};
 use zkpnet_actors::worker_registry::{WorkerRegistry, WorkerRegistryHandle};
 use zkpnet_backup::BackupService;
+use zkpnet_base::telemetry::memory;
 use zkpnet_base::tls::ClusterToken;
 use zkpnet_config::Config;
 use zkpnet_http::{self as http, Access, AppState, Readiness};
@@ -41,8 +42,7 @@ const REDUCER_QUEUE: usize = 256;
 /// Threads that read, write and check blobs, and the length of their queue.
 const FILE_THREADS: usize = 4;
 const FILE_QUEUE: usize = 256;
-/// Threads that check the inputs of users' circuits, and the length of their queue.
-const INPUT_THREADS: usize = 2;
+/// Maximum number of inputs that wait for their witness.
 const INPUT_QUEUE: usize = 512;
 /// Each tenant has at most one key that waits to be made.
 const KEY_QUEUE: usize = Policy::TENANTS_MAX;
@@ -90,7 +90,14 @@ pub(super) struct Core {
 }
 
 fn verifier_pool(config: &Config) -> CpuPool {
-    CpuPool::fair("verifier", config.verifier.threads as usize, config.verifier.queue as usize)
+    let threads = Some(config.verifier.threads as usize).filter(|threads| *threads > 0);
+    CpuPool::fair("verifier", threads.unwrap_or_else(num_cpus::get), config.verifier.queue as usize)
+}
+
+/// The threads that compute witnesses. One core is left for Raft, and a witness may take 512 MiB.
+fn input_threads() -> usize {
+    let gibibytes = memory().map_or(usize::MAX, |memory| (memory.size_bytes >> 30) as usize);
+    (num_cpus::get() - 1).min(gibibytes).max(2)
 }
 
 /// Starts the key keeper. Keys are made in `workshop` if there is one.
@@ -127,11 +134,11 @@ async fn start_file_services(
         .configured(key_file.keys, config.tasks.tenant_input_bytes_max.bytes());
     let actor =
         files::Files::launch(supervisor, blobs.clone(), config.storage.scrub_interval).await;
-    let checks = CpuPool::fair("inputs", INPUT_THREADS, INPUT_QUEUE);
+    let checks = CpuPool::fair("inputs", input_threads(), INPUT_QUEUE);
     let cache = super::parts::generator_cache(config);
     let circuits =
         CircuitService::launch(supervisor, raft_node.clone(), peers, checks, cache).await;
-    (blobs, actor, circuits)
+    (blobs, actor, circuits.within(config.http.request_timeout))
 }
 
 /// Starts what sends data to other servers while this node leads.
@@ -187,7 +194,8 @@ impl Core {
         let (data_key, logins) = (key_file.keys.clone(), key_file.keys.clone());
         let ((supervisor, given_up), readiness) = (Supervisor::launch(), Readiness::starting());
         let raft_node = RaftNode::launch(&supervisor, raft.clone(), events).await;
-        let raft_node = raft_node.requiring(parts::key_origin_min(config));
+        let (origin, checks) = (parts::key_origin_min(config), parts::check_inputs(config));
+        let raft_node = raft_node.requiring(origin).checking_inputs(checks);
         let verifier = Verifier::launch(&supervisor, verifier_pool(config)).await;
         let (key, times) = (data_key.clone(), parts::lease_times(config));
         let registry =
@@ -219,7 +227,7 @@ impl Core {
             tree_builder: CpuPool::fair("tree-builder", 1, TREE_QUEUE),
             data_key,
             input_files: blobs.clone(),
-            key_origin_min: parts::key_origin_min(config),
+            key_origin_min: origin,
         };
         let tasks = Tasks::launch(&supervisor, parts).await;
         let tasks = tasks.waiting_for_workers(config.cluster.worker_wait);

@@ -20,11 +20,12 @@ use zkpnet_base::common::millis;
 use zkpnet_base::telemetry::{disk_space, memory, table};
 use zkpnet_base::tls::{ClusterToken, TlsFiles, TlsMaterial, random_secret, write_private};
 use zkpnet_config::{
-    AuthConfig, CircuitName, Config, DatabaseConfig, Host, KeyRequirement, SslMode,
+    AuthConfig, CircuitName, Config, DatabaseConfig, Host, InputChecker, KeyRequirement, SslMode,
 };
 use zkpnet_http::{Access, AdminGate, HttpOptions, IdentityProvider, TokenRules};
 use zkpnet_ledger::{
-    ArchivePolicy, CircuitId, KeyRole, Policy, RulesVersion, WORKER_CAPACITY_MAX, WorkerId,
+    ArchivePolicy, CheckInputs, CircuitId, KeyRole, Policy, RulesVersion, WORKER_CAPACITY_MAX,
+    WorkerId,
 };
 use zkpnet_proof::{KeyOrigin, catalog};
 use zkpnet_raft::{NodeId, RaftConfig};
@@ -125,6 +126,14 @@ pub(super) const fn key_origin_min(config: &Config) -> KeyOrigin {
         KeyRequirement::Any => KeyOrigin::Dev,
         KeyRequirement::Imported => KeyOrigin::Imported,
         KeyRequirement::Ceremony => KeyOrigin::Ceremony,
+    }
+}
+
+pub(super) const fn check_inputs(config: &Config) -> CheckInputs {
+    match config.later().tasks.check_inputs {
+        InputChecker::Auto => CheckInputs::Auto,
+        InputChecker::Coordinator => CheckInputs::Coordinator,
+        InputChecker::Worker => CheckInputs::Worker,
     }
 }
 

@@ -26,7 +26,7 @@ use std::io::Write;
 use std::path::Path;
 use std::sync::Arc;
 use zkpnet_base::codec;
-use zkpnet_ledger::{BodyKey, BodyOp, Ledger, Record, RecordKey, RestoreError};
+use zkpnet_ledger::{AnyKey, AnyRecord, BodyKey, BodyOp, Ledger, RestoreError};
 
 /// Records by [`record_key`].
 pub(super) const RECORDS: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("records");
@@ -80,7 +80,7 @@ impl WriteSet {
 }
 
 /// Changed records by key: the new content, encoded, or `None` if the record is to be deleted.
-pub(super) type ChangedRecords = BTreeMap<RecordKey, Option<Vec<u8>>>;
+pub(super) type ChangedRecords = BTreeMap<AnyKey, Option<Vec<u8>>>;
 
 /// Clones share the file.
 #[derive(Clone, Debug)]
@@ -164,7 +164,7 @@ impl LedgerStore {
     pub(super) fn records_in(
         &self,
         view: &ReadTransaction,
-        mut each: impl FnMut(&[u8], &[u8], Record),
+        mut each: impl FnMut(&[u8], &[u8], AnyRecord),
     ) -> Result<(), StoreError> {
         let file = &*self.file;
         let table = view.open_table(RECORDS).map_err(file.failed("reading"))?;
@@ -286,7 +286,7 @@ pub(super) fn load(file: &DatabaseFile) -> Result<(Ledger, Progress), StoreError
     let mut records = Vec::new();
     for item in table.iter().map_err(file.failed("reading"))? {
         let (key, value) = item.map_err(file.failed("reading"))?;
-        let record: Record =
+        let record: AnyRecord =
             codec::decode(value.value()).map_err(damaged(file, "records", key.value()))?;
         if record_key(&record.key()) != key.value() {
             let found = hex::encode(key.value());
@@ -294,7 +294,7 @@ pub(super) fn load(file: &DatabaseFile) -> Result<(Ledger, Progress), StoreError
         }
         records.push(record);
     }
-    let ledger = Ledger::restore(records).map_err(|source| match source {
+    let ledger = Ledger::restore_all(records).map_err(|source| match source {
         RestoreError::UnknownRules(found) => StoreError::NewerRules { found },
         source => StoreError::Restore { file: file.path.clone(), source },
     })?;

@@ -26,6 +26,7 @@
 //! - `thread`: starts and stops all of it.
 
 mod addresses;
+mod batch;
 mod clock;
 mod copies;
 mod elections;

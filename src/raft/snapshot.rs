@@ -26,7 +26,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use zkpnet_base::codec;
 use zkpnet_base::common::lock;
 use zkpnet_base::log;
-use zkpnet_ledger::{BlobKey, BodyKey, DeliveryId, Ledger, Record, RecordKey, StagedKey};
+use zkpnet_ledger::{
+    AnyKey, AnyRecord, BlobKey, BodyKey, DeliveryId, Ledger, Open, RecordKey, StagedKey,
+};
 
 const MAGIC: &[u8; 8] = b"zkpsnap1";
 const KIND_END: u8 = 0;
@@ -224,7 +226,7 @@ impl<R: Read> SnapshotReader<R> {
         while let Some(item) = self.next_item()? {
             each(&item);
             if let Item::Record { key, value } = item {
-                let record: Record = codec::decode(&value).map_err(|error| {
+                let record: AnyRecord = codec::decode(&value).map_err(|error| {
                     self.refused(format!("record {} is damaged: {error}", hex::encode(&key)))
                 })?;
                 if record_key(&record.key()) != key {
@@ -237,7 +239,7 @@ impl<R: Read> SnapshotReader<R> {
                 records.push(record);
             }
         }
-        Ledger::restore(records)
+        Ledger::restore_all(records)
             .map_err(|error| self.refused(format!("its records make no ledger: {error}")))
     }
 
@@ -313,7 +315,14 @@ pub(super) const VERSION_KIND: u8 = 16;
 const BLOB_KIND: u8 = 17;
 
 /// A record's key: one byte for the kind, then the id as it is.
-pub(super) fn record_key(key: &RecordKey) -> Vec<u8> {
+pub(super) fn record_key(key: &AnyKey) -> Vec<u8> {
+    match key {
+        Open::Released(key) => released_key(key),
+        Open::Later(key) => key.to_bytes(),
+    }
+}
+
+fn released_key(key: &RecordKey) -> Vec<u8> {
     let (kind, id): (u8, Vec<u8>) = match key {
         RecordKey::Meta => (0, Vec::new()),
         RecordKey::Circuit(id) => (CIRCUIT_KIND, id.as_str().into()),

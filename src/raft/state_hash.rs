@@ -10,7 +10,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use zkpnet_base::codec::{self, CodecError};
-use zkpnet_ledger::{Digest, Ledger, LogIndex, Record, RecordKey};
+use zkpnet_ledger::{AnyKey, AnyRecord, Digest, Ledger, LogIndex};
 
 /// Number of entries whose hash is remembered. They cover some seconds of a busy log, so that a
 /// replica that lags a little can still be compared.
@@ -20,7 +20,7 @@ const REMEMBERED_MAX: usize = 4096;
 #[derive(Debug, Default)]
 pub(super) struct StateHash {
     sum: Sum,
-    records: BTreeMap<RecordKey, Sum>,
+    records: BTreeMap<AnyKey, Sum>,
     remembered: VecDeque<(LogIndex, Digest)>,
 }
 
@@ -28,7 +28,7 @@ impl StateHash {
     /// The hash of a ledger that was read from disk or from a snapshot, after entry `index`.
     pub(super) fn compute(ledger: &Ledger, index: Option<LogIndex>) -> Result<Self, CodecError> {
         let mut hash = Self::default();
-        for record in ledger.records() {
+        for record in ledger.all_records() {
             let frame = codec::encode(&record)?;
             hash.change(&record.key(), Some(&frame));
         }
@@ -39,7 +39,7 @@ impl StateHash {
     }
 
     /// Updates the hash with a record's new content, encoded, or with its removal.
-    pub(super) fn change(&mut self, key: &RecordKey, frame: Option<&[u8]>) {
+    pub(super) fn change(&mut self, key: &AnyKey, frame: Option<&[u8]>) {
         let before = match frame {
             Some(frame) => {
                 let part = Sum::compute(key, frame);
@@ -88,7 +88,7 @@ impl StreamingStateHash {
 }
 
 /// Encodes a record as it is stored and hashed.
-pub(super) fn frame_of(record: Option<&Record>) -> Result<Option<Vec<u8>>, CodecError> {
+pub(super) fn frame_of(record: Option<&AnyRecord>) -> Result<Option<Vec<u8>>, CodecError> {
     record.map(codec::encode).transpose()
 }
 
@@ -97,7 +97,7 @@ pub(super) fn frame_of(record: Option<&Record>) -> Result<Option<Vec<u8>>, Codec
 struct Sum([u64; 4]);
 
 impl Sum {
-    fn compute(key: &RecordKey, frame: &[u8]) -> Self {
+    fn compute(key: &AnyKey, frame: &[u8]) -> Self {
         Self::from_stored(&super::snapshot::record_key(key), frame)
     }
 
@@ -141,10 +141,10 @@ impl Sum {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use zkpnet_ledger::TaskId;
+    use zkpnet_ledger::{Open, RecordKey, TaskId};
 
-    fn key(number: u128) -> RecordKey {
-        RecordKey::Task(TaskId(uuid::Uuid::from_u128(number)))
+    fn key(number: u128) -> AnyKey {
+        Open::Released(RecordKey::Task(TaskId(uuid::Uuid::from_u128(number))))
     }
 
     #[test]

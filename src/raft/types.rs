@@ -1,14 +1,14 @@
 //! What is replicated, in openraft's terms: the type configuration, the ids of nodes and clusters,
 //! and the log entry. Also the errors of this module.
 
+pub(crate) use crate::batch::AppendMark;
+pub use crate::batch::Batch;
 use openraft::{ErrorSubject, ErrorVerb, StorageIOError};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::path::PathBuf;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use zkpnet_base::codec::CodecError;
-use zkpnet_ledger::{Command, Rejection, Reply, RestoreError, RulesVersion};
+use zkpnet_ledger::{Rejection, Reply, RestoreError, RulesVersion};
 
 openraft::declare_raft_types!(
     /// openraft's types for zkpnet's ledger. Snapshots are files, so that a large ledger is never
@@ -128,51 +128,6 @@ pub enum MemberRole {
     Learner,
     /// It has a vote.
     Voter,
-}
-
-/// The commands of one log entry. An entry costs the leader an fsync, so it contains as many
-/// commands as were waiting.
-#[derive(Clone, Default, Serialize, Deserialize)]
-pub struct Batch {
-    /// The commands, in the order in which they are applied. They are shared, because the log's
-    /// cache, the replication streams and the state machine all hold the entry.
-    pub commands: Arc<Vec<Command>>,
-    /// Whether this node has begun to append the batch. See [`AppendMark`].
-    #[serde(skip)]
-    pub(crate) mark: AppendMark,
-}
-
-impl Batch {
-    #[must_use]
-    pub fn new(commands: Vec<Command>) -> Self {
-        Self { commands: Arc::new(commands), mark: AppendMark::default() }
-    }
-}
-
-impl fmt::Debug for Batch {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Batch").field("commands", &self.commands.len()).finish_non_exhaustive()
-    }
-}
-
-/// Distinguishes a batch that was refused before it reached the log from one that reached the log
-/// and may still be committed.
-///
-/// openraft answers both with `ForwardToLeader`: a proposal to a follower, and a proposal that a
-/// leader had appended when another leader overwrote it. The second one may survive on a third node
-/// and be committed by a later leader. So its proposer must not receive a refusal. The log store
-/// sets the mark before it writes.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct AppendMark(Arc<AtomicBool>);
-
-impl AppendMark {
-    pub(crate) fn set(&self) {
-        self.0.store(true, Ordering::Release);
-    }
-
-    pub(crate) fn is_set(&self) -> bool {
-        self.0.load(Ordering::Acquire)
-    }
 }
 
 /// The result of applying an entry: a reply for each command of its batch, in order.

@@ -101,7 +101,7 @@ class Relay(BaseHTTPRequestHandler):
             text = answer.read()
             if not is_first:
                 self.send_response(answer.status)
-                for name in ("Content-Type", "Retry-After"):
+                for name in ("Content-Type", "Idempotent-Replayed", "Retry-After"):
                     if name in answer.headers:
                         self.send_header(name, answer.headers[name])
                 if answer.status != 204:

@@ -58,6 +58,30 @@ for await (const { id } of client.events({ lastEventId })) {
 assert(later.length > 1 && new Set(later).size === later.length);
 assert.deepEqual(await collect(client.events({ taskId, lastEventId: last.id })), []);
 
+// A stream begins when it is asked for.
+const labelled = { ...merkle, meta: { run: randomUUID() } };
+const stream = client.events({ status: "completed", meta: labelled.meta });
+const first = (await client.prove(labelled, { idempotencyKey: "js-0" })).task_id;
+const { data } = (await stream.next()).value;
+assert.deepEqual([data.task_id, data.meta], [first, labelled.meta]);
+await stream.return();
+
+// Long lists are split, and each task is found again.
+const replays = [];
+await client.submit(labelled, { idempotencyKey: "js-0", onReplay: (id) => replays.push(id) });
+assert.deepEqual(replays, [first]);
+const many = Array(101).fill({ ...merkle, deadline_seconds: 1 });
+const manyIds = await client.submitBatch(many, { idempotencyKey: "js-many" });
+assert.deepEqual((await client.waitAll(manyIds)).tasks.map((it) => it.task_id), manyIds);
+assert.equal(new Set(manyIds).size, 101);
+assert.deepEqual(await client.submitBatch([labelled], { idempotencyKeys: ["js-0"] }), [first]);
+assert.deepEqual((await client.waitAll([])).tasks, []);
+const hook = [`${process.env.ZKPNET_SERVER}/webhook`, { events: ["cancelled"], idempotencyKey: "j" }];
+assert.deepEqual(await client.addWebhook(...hook), await client.addWebhook(...hook));
+assert.deepEqual((await client.verifyingKey("age-check")).IC, key.IC);
+const chosen = await client.addCircuit("age-check", {}, { checkInputs: "coordinator" });
+assert.equal(chosen.check_inputs, "coordinator");
+
 // Circuits are added, replaced and removed.
 const path = (curve, name) => `${process.argv[2]}/${curve}/age_check/${name}`;
 const zkey = path("bn128", "circuit.zkey");

@@ -60,12 +60,41 @@ def tasks_are_proved_once_although_answers_are_lost(client: zkpnet.Client) -> No
     assert not list(client.events(last, last_event_id=later[-1]))
 
 
+def long_lists_are_split_and_each_task_is_found_again(client: zkpnet.Client) -> None:
+    meta = {"run": secrets.token_hex(8)}
+    stream = client.events(status="completed", meta=meta)
+    first = client.submit({**MERKLE, "meta": meta}, idempotency_key="python-0")
+    client.wait(first)
+    event = next(stream)
+    assert event["event"] == "task" and event["data"]["task_id"] == first
+    assert event["data"]["meta"] == meta
+
+    replays: list[str] = []
+    client.submit({**MERKLE, "meta": meta}, idempotency_key="python-0", on_replay=replays.append)
+    assert replays == [first]
+    tasks: list[MerkleLeavesRequest] = [{**MERKLE, "meta": meta, "deadline_seconds": 1}] * 101
+    keys = [f"python-{number}" for number in range(1, 102)]
+    ids = client.submit_batch(tasks, idempotency_keys=keys)
+    assert [task["task_id"] for task in client.wait_all(ids)["tasks"]] == ids
+    assert client.submit_batch(tasks[:2], idempotency_keys=keys[::-100]) == ids[::-100]
+    assert client.wait_all([])["tasks"] == client.submit_batch([]) == []
+    with pytest.raises(zkpnet.ApiError) as refused:
+        client.submit_batch([{"circuit": "age-check", "inputs": {}}] * 2)
+    assert [error["code"] for error in refused.value.errors] == ["invalid_inputs"] * 2
+
+    url = os.environ["ZKPNET_SERVER"] + "/webhook"
+    added = [client.add_webhook(url, events=["task.cancelled"], idempotency_key="p") for _ in "ab"]
+    assert added[0] == added[1] and added[0]["secret"].startswith("whsec_")
+    assert client.verifying_key("age-check")["IC"] == read("bn128", "verification_key")["IC"]
+
+
 def circuits_are_added_replaced_and_removed(client: zkpnet.Client) -> None:
     folder, other = (FIXTURES / curve / "age_check" for curve in ("bn128", "bls12381"))
     # A custom section of 8 MiB makes three pieces of the generator.
     wasm = (folder / "own.wasm").read_bytes() + b"\0\x80\x80\x80\x04" + b"\x01" * (8 << 20)
     added = client.add_circuit("python", wasm=wasm, zkey=folder / "circuit.zkey")
     assert added in client.circuits()
+    assert not client.add_circuit("python", check_inputs="worker")["outputs_checked"]
     proved = client.full_prove(read("bn128", "input"), "python")
     assert proved.keys() == {"proof", "publicSignals"}
     assert proved["proof"].keys() == read("bn128", "proof").keys()
@@ -134,6 +163,10 @@ def messages_to_webhooks_are_checked() -> None:
 
 async def the_same_works_with_asyncio() -> None:
     client = zkpnet.AsyncClient()
+    stream = client.events(meta={"first": "asyncio"})
+    first = await client.prove({**MERKLE, "meta": {"first": "asyncio"}})
+    assert (await anext(stream))["data"]["task_id"] == first["task_id"]
+    await stream.aclose()
     proved = await asyncio.gather(*(client.prove(MERKLE) for _ in range(5)))
     assert len({task["task_id"] for task in proved}) == 5
     events = [event async for event in client.events(await client.submit(MERKLE))]
@@ -145,6 +178,7 @@ async def the_same_works_with_asyncio() -> None:
 
 client = Client()
 tasks_are_proved_once_although_answers_are_lost(client)
+long_lists_are_split_and_each_task_is_found_again(client)
 circuits_are_added_replaced_and_removed(client)
 errors_have_a_code_and_a_field(client)
 messages_to_webhooks_are_checked()

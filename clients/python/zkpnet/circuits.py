@@ -38,14 +38,16 @@ class Uploader:
     sleep: Callable[[float], Awaitable[None]]
 
     async def add(
-        self, name: str, files: Mapping[str, File | None], options: Mapping[str, bool]
+        self, name: str, files: Mapping[str, File | None], options: Mapping[str, object]
     ) -> Circuit:
         """Uploads the files, which are named by their kind, and adds them as a circuit."""
         given = {kind: file for kind, file in files.items() if file is not None}
-        if "r1cs" not in given and "zkey" not in given:
+        is_choice = not given and options.get("check_inputs")
+        if "r1cs" not in given and "zkey" not in given and not is_choice:
             raise TypeError("a circuit needs `zkey` or `r1cs`")
         # Older services refuse options that they do not know, even if these are false.
-        body: dict[str, object] = {"name": name} | {it: True for it in options if options[it]}
+        body: dict[str, object] = {"name": name}
+        body |= {option: value for option, value in options.items() if value}
         with ExitStack() as stack:
             # A wrong path is reported before gigabytes are sent.
             opened = {kind: stack.enter_context(open_file(file)) for kind, file in given.items()}

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import math
 import os
@@ -16,17 +17,31 @@ from itertools import chain, repeat
 from typing import Any, Concatenate, ParamSpec, TypeVar, cast
 from urllib.parse import quote, urlencode
 
+from .batches import BATCH_MAX, submit_all
 from .circuits import Uploader
-from .connections import LOST, Answer, Asyncio, Blocking, Body, Connections, Server, Upload
+from .connections import (
+    LOST,
+    SILENCE_MAX,
+    Answer,
+    Asyncio,
+    Blocking,
+    Body,
+    Connections,
+    Server,
+    Upload,
+)
 from .deadline import seconds_left, within
 from .errors import ApiError, ConnectionFailed, TaskFailed, WaitTimedOut, ZkpnetError
 from .files import File
 from .forms import as_json
 from .leader import find_leader
+from .streams import Start, first_id, read_events
 from .types import (
+    CheckInputs,
     Circuit,
     ExportAnswer,
     Format,
+    NewWebhook,
     Reset,
     ResultsAnswer,
     SnarkjsResult,
@@ -44,6 +59,7 @@ _BUSY = (408, 429, 502, 503, 504)
 _LEADER_SECONDS = 10
 """How long a leader's address is used without a check. It may pass to another service."""
 _ENDED = ("completed", "failed", "cancelled")
+_REPLAYED = "idempotent-replayed"
 _TOO_LATE = "there was no result within the timeout"
 
 
@@ -76,25 +92,54 @@ class AsyncClient:
         # A key that was read from a file may begin with a byte order mark.
         self._api_key = api_key.removeprefix("\ufeff").strip()
         self._retry_seconds = retry_seconds
+        self._starts: set[asyncio.Task[None]] = set()
 
-    async def submit(self, task: Submission, *, idempotency_key: str | None = None) -> str:
+    async def submit(
+        self,
+        task: Submission,
+        *,
+        idempotency_key: str | None = None,
+        on_replay: Callable[[str], object] | None = None,
+    ) -> str:
         """Submits a task, and returns its id. From then on, the service does not lose it.
 
-        A repeated submission with the same `idempotency_key` returns the same task.
+        A repeated submission with the same `idempotency_key` returns the same task, and calls
+        `on_replay` with its id.
         """
         path, body = "tasks/merkle", dict(task)
         if circuit := body.pop("circuit", None):
             path = f"circuits/{quote(str(circuit), safe=':')}/prove"
         answer = await self._submit(path, body, idempotency_key)
+        if on_replay and answer.get(_REPLAYED):
+            on_replay(answer["task_id"])
         return cast(str, answer["task_id"])
 
     async def submit_batch(
-        self, tasks: Sequence[Submission], *, idempotency_key: str | None = None
+        self,
+        tasks: Sequence[Submission],
+        *,
+        idempotency_key: str | None = None,
+        idempotency_keys: Sequence[str] | None = None,
+        on_replay: Callable[[str], object] | None = None,
     ) -> list[str]:
-        """Submits up to 100 tasks, all of them or none, and returns their ids."""
-        body = {"tasks": [in_base64(task) for task in tasks]}
-        answer = await self._submit("tasks/batch", body, idempotency_key)
-        return cast(list[str], answer["task_ids"])
+        """Submits tasks, and returns their ids. Of each 100, all are stored or none.
+
+        With one of `idempotency_keys` for each task, a task is found again in any batch.
+        `on_replay` is called with the id of each task that an earlier request has stored.
+        """
+        items = [in_base64(task) for task in tasks]
+        if idempotency_keys is not None:
+            pairs = zip(items, idempotency_keys, strict=True)
+            items = [{**task, "idempotency_key": key} for task, key in pairs]
+
+        async def post(body: Mapping[str, Any], key: str | None) -> list[str]:
+            answer = await self._submit("tasks/batch", body, key)
+            if on_replay:
+                for task_id in answer.get("replayed_task_ids", []):
+                    on_replay(task_id)
+            return cast(list[str], answer["task_ids"])
+
+        return await submit_all(post, items, idempotency_key)
 
     async def prove(
         self, task: Submission, *, timeout: float | None = None, idempotency_key: str | None = None
@@ -151,14 +196,19 @@ class AsyncClient:
     async def wait_all(
         self, task_ids: Sequence[str], *, timeout: float | None = None
     ) -> ResultsAnswer:
-        """Waits until all of up to 100 tasks have ended."""
-        body = {"task_ids": task_ids}
+        """Waits until all tasks have ended."""
+        every: dict[str, Any] = {"tasks": [], "unknown": []}
+        answer: dict[str, Any] = {"status": "finished", "success": True, "request_id": ""}
         with within(timeout):
-            first = await self._poll(
-                "POST", "tasks/results", body, timeout, lambda it: it["status"] == "finished"
-            )
-            answer = await self._all_pages(first, "tasks", "POST", "tasks/results", body)
-        return cast(ResultsAnswer, answer)
+            for first in range(0, len(task_ids), BATCH_MAX):
+                body = {"task_ids": task_ids[first : first + BATCH_MAX]}
+                page = await self._poll(
+                    "POST", "tasks/results", body, timeout, lambda it: it["status"] == "finished"
+                )
+                answer = await self._all_pages(page, "tasks", "POST", "tasks/results", body)
+                for field, items in every.items():
+                    items += answer[field]
+        return cast(ResultsAnswer, answer | every)
 
     async def tasks(
         self,
@@ -215,14 +265,17 @@ class AsyncClient:
         ptau: File | None = None,
         replace: bool = False,
         allow_test_key: bool = False,
+        check_inputs: CheckInputs | None = None,
     ) -> Circuit:
         """Adds a circuit from its files, which are paths or bytes. It needs `zkey` or `r1cs`.
 
         `replace` moves an existing name to this circuit. `allow_test_key` accepts a key without a
         contribution, whose proofs anyone can forge. A repeated call continues the uploads.
+
+        `check_inputs` chooses who computes the witnesses. Without files, only that changes.
         """
         files = {"wasm": wasm, "zkey": zkey, "r1cs": r1cs, "sym": sym, "ptau": ptau}
-        options = {"replace": replace, "allow_test_key": allow_test_key}
+        options = dict(replace=replace, allow_test_key=allow_test_key, check_inputs=check_inputs)
         return await Uploader(self._call, self._connections.sleep).add(name, files, options)
 
     async def remove_circuit(self, name: str) -> None:
@@ -241,20 +294,59 @@ class AsyncClient:
 
         await self._repeat(remove)
 
-    async def events(
-        self, task_id: str | None = None, *, last_event_id: str | None = None
+    async def verifying_key(self, circuit: str, format: Format = "snarkjs") -> Any:
+        """Returns a circuit's verifying key, for example for `verify_proof`."""
+        path = f"circuits/{quote(circuit, safe=':')}/verifying-key?format={format}"
+        return (await self._call("GET", path))["verifying_key"]
+
+    async def add_webhook(
+        self, url: str, *, events: Sequence[str] | None = None, idempotency_key: str | None = None
+    ) -> NewWebhook:
+        """Adds a webhook for the given ends of tasks, or for all. Its secret is shown only here."""
+        answer = await self._submit("webhooks", {"url": url, "events": events}, idempotency_key)
+        return {"id": answer["id"], "secret": answer["secret"]}
+
+    def events(
+        self,
+        task_id: str | None = None,
+        *,
+        last_event_id: str | None = None,
+        status: Status | None = None,
+        circuit: str | None = None,
+        meta: Mapping[str, str] | None = None,
     ) -> AsyncGenerator[TaskChanged | Reset, None]:
-        """Follows all tasks from now on, without end, or one task until it has ended.
+        """Follows all tasks from this call on, without end, or one task until it has ended.
+
+        `status`, `circuit` and `meta` select among all tasks, as in `tasks`.
 
         After a lost connection, the stream goes on where it was. To continue after a restart of
         your program, store the `id` of the last event, and pass it as `last_event_id`.
         """
         path = f"tasks/{quote(task_id, safe='')}/events" if task_id else "events"
+        query = {name: it for name, it in {"status": status, "circuit": circuit}.items() if it}
+        query |= {f"meta.{name}": value for name, value in (meta or {}).items()}
+        path += f"?{urlencode(query)}" if query else ""
+
+        async def ask() -> str:
+            return await first_id(await self._open("GET", path, self._headers({}), None))
+
+        start = Start(partial(self._repeat, ask))
+        if not (task_id or last_event_id):
+            if isinstance(self._connections, Blocking):
+                _finish(start.find())
+            else:
+                start.find_soon(self._starts)
+        return self._follow(path, task_id, last_event_id, start)
+
+    async def _follow(
+        self, path: str, task_id: str | None, last_event_id: str | None, start: Start
+    ) -> AsyncGenerator[TaskChanged | Reset, None]:
+        last_event_id = last_event_id or await start.place()
         while True:
             headers = self._headers({"Last-Event-ID": last_event_id} if last_event_id else {})
             answer = await self._repeat(partial(self._open, "GET", path, headers, None))
             try:
-                async with aclosing(_events(answer)) as events:
+                async with aclosing(read_events(answer)) as events:
                     async for last_event_id, name, text in events:
                         data = json.loads(text or "{}")
                         if data:
@@ -269,6 +361,9 @@ class AsyncClient:
             await self._connections.sleep(1)
 
     async def _submit(self, path: str, body: Any, key: str | None) -> dict[str, Any]:
+        if self._starts:
+            # A stream that was asked for earlier must show this task.
+            await asyncio.wait(self._starts, timeout=seconds_left(SILENCE_MAX))
         headers = {"Idempotency-Key": key or secrets.token_hex(16)}
         if body and has_binary_witness(body):
             return await submit_witness(partial(self._call, "POST"), path, body, headers)
@@ -324,7 +419,8 @@ class AsyncClient:
 
         async def call() -> dict[str, Any]:
             answer = await self._open(method, next(paths), all_headers, data)
-            return cast(dict[str, Any], json.loads(await answer.read()))
+            mark = {_REPLAYED: True} if _REPLAYED in answer.headers else {}
+            return cast(dict[str, Any], json.loads(await answer.read()) | mark)
 
         return await self._repeat(call)
 
@@ -408,21 +504,6 @@ def _about(task_id: str) -> Iterator[None]:
         raise
 
 
-async def _events(answer: Answer) -> AsyncGenerator[tuple[str, str, str], None]:
-    """Reads server-sent events: the id, the name and the data of each."""
-    rest, fields = b"", {"id": "", "event": "", "data": ""}
-    async with aclosing(answer.body) as body:
-        async for piece in body:
-            *lines, rest = (rest + piece).split(b"\n")
-            for line in lines:
-                name, _, value = line.decode().rstrip("\r").partition(":")
-                if name in fields:
-                    fields[name] = value.removeprefix(" ")
-                elif not name and not value and fields["id"]:
-                    yield fields["id"], fields["event"], fields["data"]
-                    fields |= {"event": "", "data": ""}
-
-
 def _finish(coroutine: Coroutine[Any, Any, T]) -> T:
     """Runs a coroutine that never waits for an event loop."""
     try:
@@ -446,7 +527,9 @@ def _iterate(
     method: Callable[Concatenate[AsyncClient, P], AsyncGenerator[T, None]],
 ) -> Callable[Concatenate[Client, P], Iterator[T]]:
     def iterate(self: Client, /, *args: P.args, **kwargs: P.kwargs) -> Iterator[T]:
-        items = method(self._client, *args, **kwargs)
+        return each(method(self._client, *args, **kwargs))
+
+    def each(items: AsyncGenerator[T, None]) -> Iterator[T]:
         try:
             while True:
                 yield _finish(anext(items))
@@ -487,4 +570,6 @@ class Client:
     circuits = _call(AsyncClient.circuits)
     add_circuit = _call(AsyncClient.add_circuit)
     remove_circuit = _call(AsyncClient.remove_circuit)
+    verifying_key = _call(AsyncClient.verifying_key)
+    add_webhook = _call(AsyncClient.add_webhook)
     events = _iterate(AsyncClient.events)

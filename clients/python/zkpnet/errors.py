@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from .types import Task
@@ -13,6 +13,8 @@ class ZkpnetError(Exception):
 
     task_id: str | None = None
     """The task that the error is about, if there is one."""
+    task_ids: Sequence[str] = ()
+    """The tasks that `submit_batch` had stored before the error."""
 
     def __reduce__(self) -> tuple[Any, ...]:
         # Process pools pickle errors. By default, that calls `__init__` with the message alone.
@@ -37,6 +39,8 @@ class ApiError(ZkpnetError):
         """The field that is wrong, such as `inputs.salt`."""
         self.detail: str = problem.get("detail", f"the answer has the status {status}")
         """What is wrong, for people."""
+        self.errors: list[dict[str, str]] = problem.get("errors", [])
+        """The `code`, `field` and `detail` of each wrong task of a batch."""
         self.task_id: str | None = problem.get("task_id")
         """The task that `prove` waited for, or that may be stored after `outcome_unknown`."""
         self.request_id: str | None = problem.get("request_id")

@@ -6,6 +6,7 @@ from typing import Any, Literal, NotRequired, TypedDict
 Status = Literal["pending", "assigned", "in_progress", "completed", "failed", "cancelled"]
 Priority = Literal["low", "normal", "high"]
 Format = Literal["snarkjs", "arkworks", "gnark", "evm"]
+CheckInputs = Literal["auto", "coordinator", "worker"]
 
 
 class Options(TypedDict, total=False):
@@ -114,6 +115,10 @@ class Task(TypedDict):
     task_id: str
     status: Status
     circuit: str
+    circuit_version: NotRequired[str]
+    """The `version` of the circuit that the task was submitted to."""
+    outputs_checked: NotRequired[bool]
+    """If false, only the worker vouches that the outputs come from the private inputs."""
     circuit_type: NotRequired[str]
     public_inputs: dict[str, str]
     """The public inputs by name."""
@@ -173,6 +178,7 @@ class TaskEvent(TypedDict):
     circuit: str
     attempts: int
     time: str
+    meta: NotRequired[dict[str, str]]
 
 
 class TaskChanged(TypedDict):
@@ -202,6 +208,8 @@ class ExportAnswer(TypedDict):
     """For `evm`, a Solidity contract that checks the circuit's proofs."""
     calldata: NotRequired[str]
     """For `evm`, a call of the contract."""
+    snarkjs_arguments: NotRequired[Any]
+    """For `evm` on BN254, `[a, b, c, signals]` for a contract that snarkjs has made."""
     warnings: NotRequired[list[str]]
     """What users should know about the key or the contract."""
     success: bool
@@ -248,8 +256,22 @@ class Circuit(TypedDict):
     """The kinds of files that a user's circuit has."""
     has_witness_program: NotRequired[bool]
     """Whether a worker has a witness program for it."""
+    version: NotRequired[str]
+    """Names the present version. Its tasks have it as `circuit_version`."""
+    check_inputs: NotRequired[str]
+    """Who checks the inputs: `auto`, `coordinator` or `worker`."""
+    outputs_checked: NotRequired[bool]
+    """Whether the leader computes the outputs. If false, they rest on trust in the worker."""
     warnings: NotRequired[list[str]]
     """What users should know about the circuit or its key."""
+
+
+class NewWebhook(TypedDict):
+    """A webhook that was added."""
+
+    id: str
+    secret: str
+    """For `verify_webhook`."""
 
 
 class WebhookMessage(TypedDict):

@@ -111,6 +111,17 @@ impl WitnessCalculator {
         })
     }
 
+    /// As [`Self::open`], and reads only the header of the constraints.
+    #[doc(hidden)]
+    pub fn for_inputs(
+        sources: Sources,
+        key: Option<&Source>,
+        limits: Limits,
+    ) -> Result<Self, LoadError> {
+        let (header, cache) = (header_of(&sources)?, sources.compiled.clone());
+        Self::with_header(sources, header, key, |path| compile(path, limits, cache.as_ref()))
+    }
+
     /// Takes only finished witnesses.
     pub(super) fn from_key(header: &ZkeyHeader) -> Self {
         let sizes = Sizes::from_key(header);

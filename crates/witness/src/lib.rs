@@ -54,7 +54,7 @@ pub struct Limits {
     pub module: usize,
     /// How long a caller waits until a module is compiled.
     pub compilation: Duration,
-    /// How long one run takes.
+    /// How long one run takes. Compiled code is charged only its CPU time.
     pub time: Duration,
     /// The memory of one run in bytes. WebAssembly itself allows 4 GiB.
     pub memory: usize,

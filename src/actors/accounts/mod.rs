@@ -9,7 +9,7 @@ mod webhooks;
 pub use api_keys::{KeyIdentity, WantedKey};
 pub use key_uses::KeyUses;
 pub use rate_limit::{RateLimit, SubmissionCounts};
-pub use webhooks::TenantWebhooks;
+pub use webhooks::{AddedWebhook, TenantWebhooks};
 
 use crate::catch_up::CatchUp;
 use crate::raft_node::RaftNodeHandle;

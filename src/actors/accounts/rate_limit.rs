@@ -45,12 +45,12 @@ impl SubmissionCounts {
         }
         let resets_in = RateLimit::WINDOW.saturating_sub(window.began.elapsed());
         let submissions = window.submissions.saturating_add(count);
-        if submissions > per_minute {
+        if count > 0 && submissions > per_minute {
             let left = per_minute.saturating_sub(window.submissions);
             return Err(RateLimit { per_minute, left, resets_in });
         }
         window.submissions = submissions;
-        Ok(Some(RateLimit { per_minute, left: per_minute - submissions, resets_in }))
+        Ok(Some(RateLimit { per_minute, left: per_minute.saturating_sub(submissions), resets_in }))
     }
 }
 

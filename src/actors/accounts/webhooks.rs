@@ -6,11 +6,15 @@ use crate::request_error::RequestError;
 use crate::tasks::TaskError;
 use crate::webhooks::{NewSecret, WebhooksHandle};
 use rand_core::{OsRng, RngCore as _};
+use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 use zkpnet_ledger::{
-    Command, DeliveryId, MessageId, Rejection, Reply, SigningSecret, TaskStatus, TenantId, Webhook,
-    WebhookCommand, WebhookId,
+    Command, DeliveryId, IdempotencyKey, MessageId, Rejection, Reply, SigningSecret, TaskStatus,
+    TenantId, Webhook, WebhookCommand, WebhookId,
 };
+
+/// How long a repeated request gets the secret again.
+const REPLAY_MS: u64 = 24 * 3_600_000;
 
 pub struct TenantWebhooks<'a> {
     pub raft: &'a RaftNodeHandle,
@@ -18,15 +22,23 @@ pub struct TenantWebhooks<'a> {
     pub tenant: TenantId,
 }
 
+pub struct AddedWebhook {
+    pub webhook: Webhook,
+    pub secret: Zeroizing<String>,
+    /// An earlier request with the same key has added it.
+    pub is_replay: bool,
+}
+
 impl TenantWebhooks<'_> {
-    /// Returns the webhook and its secret.
+    /// The id follows from `key`, so the ledger refuses a second webhook with the same key.
     pub async fn add(
         &self,
         url: String,
         events: Vec<TaskStatus>,
-    ) -> Result<(Webhook, Zeroizing<String>), RequestError> {
+        key: Option<&IdempotencyKey>,
+    ) -> Result<AddedWebhook, RequestError> {
         self.webhooks.check_url(&url).map_err(|reason| RequestError::invalid("url", reason))?;
-        let id = WebhookId(OsRng.next_u64());
+        let id = WebhookId(key.map_or_else(|| OsRng.next_u64(), |key| self.number_of(key)));
         let NewSecret { text, sealed } = self.new_secret(id)?;
         let webhook = Webhook {
             id,
@@ -38,8 +50,37 @@ impl TenantWebhooks<'_> {
             is_disabled: false,
             dropped: 0,
         };
-        self.change(WebhookCommand::Add(webhook.clone())).await?;
-        Ok((webhook, text))
+        match self.change(WebhookCommand::Add(webhook.clone())).await {
+            Ok(_) => Ok(AddedWebhook { webhook, secret: text, is_replay: false }),
+            Err(error @ RequestError::Rejected(_)) => {
+                let first =
+                    self.raft.with_ledger(|ledger| ledger.webhook(self.tenant, id).cloned());
+                self.replay(first.ok_or(error)?, &webhook)
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    fn number_of(&self, key: &IdempotencyKey) -> u64 {
+        let digest = Sha256::digest(format!("webhook {} {}", self.tenant.0, key.as_str()));
+        digest.iter().take(8).fold(0, |number, byte| number << 8 | u64::from(*byte))
+    }
+
+    fn replay(&self, first: Webhook, again: &Webhook) -> Result<AddedWebhook, RequestError> {
+        if (&first.url, &first.events) != (&again.url, &again.events) {
+            return Err(TaskError::IdempotencyConflict.into());
+        }
+        // A key must not become a way to read the secret for good.
+        let is_recent = again.created_at.0.saturating_sub(first.created_at.0) < REPLAY_MS;
+        let ([secret], true) = (first.secrets.as_slice(), is_recent) else {
+            return Err(RequestError::Conflict(
+                "a request with this Idempotency-Key has added the webhook, and its secret is no \
+                 longer shown; rotate it to get a new one",
+            ));
+        };
+        let secret = self.webhooks.secret_text(first.id, &secret.sealed);
+        let secret = secret.map_err(|error| TaskError::Internal(error.to_string()))?;
+        Ok(AddedWebhook { webhook: first, secret, is_replay: true })
     }
 
     pub async fn remove(&self, webhook: WebhookId) -> Result<(), RequestError> {

@@ -226,7 +226,17 @@ impl Parts {
         let begun = Instant::now();
         let items = stream::iter(entries).map(|(position, content)| self.item(position, content));
         let items: Vec<ArchiveItem> = items.buffered(READS_AT_ONCE).try_collect().await?;
-        let claim = archive.store.write_batch(&claim, claim.position, &items).await?;
+        let checks = self.raft.with_ledger(|ledger| {
+            let check = |item: &ArchiveItem| match &item.content {
+                ItemContent::Task { task, .. } => {
+                    Some((task.id, ledger.checked(task.id)? != zkpnet_ledger::Checked::Form))
+                }
+                _ => None,
+            };
+            items.iter().filter_map(check).collect()
+        });
+        let claim =
+            archive.store.write_with_checks(&claim, claim.position, &items, &checks).await?;
         rounded.end = End::Good;
         table::ARCHIVE_BATCHES.counter(&[]).increment(1);
         table::ARCHIVE_BATCH_DURATION.histogram(&[]).record(begun.elapsed());

@@ -1,7 +1,7 @@
 //! The circuits actor and its messages. It only keeps state: the work runs on other threads.
 
 use super::additions::{Additions, Request, Ticket};
-use super::checks::Checker;
+use super::checker::Checker;
 use super::downloads::Exported;
 use super::{CircuitError, CircuitService, UserCircuitView, owner_of};
 use crate::runtime::{Address, Ask, CpuPool, JobError, ReplyTo, Supervised, Usage};
@@ -163,7 +163,8 @@ impl Handler<Ask<Load>> for Circuits {
         let Load { view, service } = message;
         let id = view.circuit.id.clone();
         let known = self.loaded.borrow().get(&id).cloned();
-        if let Some(checker) = known.filter(|checker| checker.circuit == view.circuit) {
+        if let Some(checker) = known.filter(|it| it.circuit == view.circuit && service.suffices(it))
+        {
             return reply.send(Ok(checker));
         }
         let waiting = self.loading.entry(id.clone()).or_default();

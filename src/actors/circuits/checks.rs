@@ -1,60 +1,58 @@
 //! Checks the inputs of a task before it is accepted, and finds the public inputs that bind its
 //! proof to it.
+//!
+//! Only a fault of the inputs is reported as one. If the leader reaches a limit of its own, it
+//! leaves the witness to the worker, or says what the caller can do.
 
-use super::programs::{has_program, replaces_generator};
-use super::views::{details, has_r1cs};
-use super::{CircuitError, CircuitService, UserCircuitView, big_endian, owner_of, paths};
-use crate::runtime::{Party, Usage};
-use std::path::PathBuf;
+use super::checker::{CheckedInputs, Checker};
+use super::costs::SLOW;
+use super::plan::{Plan, USE_WORKERS};
+use super::views::details;
+use super::{CircuitError, CircuitService, big_endian, owner_of};
+use crate::runtime::{JobError, Party};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use zeroize::Zeroizing;
-use zkpnet_base::log;
-use zkpnet_circom::R1cs;
-use zkpnet_ledger::{
-    BlobId, Circuit, CircuitId, Digest, FileRef, Ledger, RulesVersion, Task, UserCircuit, WorkerId,
-};
+use zkpnet_ledger::{CheckInputs, Checked, CircuitId, Digest, KeyId, Ledger, TaskId};
 use zkpnet_proof::UserInput;
-use zkpnet_proof::circom::{
-    COMPILED_BYTES_MAX, Details, InputNames, LoadError, Sources, WitnessCalculator, WitnessError,
-    is_witness,
-};
-use zkpnet_store::named;
-use zkpnet_witness::Limits;
+use zkpnet_proof::circom::{WitnessError, is_witness};
+use zkpnet_witness::{GeneratorError, metered};
 
-/// The coordinator computes the witnesses of circuits with at most this many constraints before it
-/// accepts a task. For larger circuits, the worker finds out.
-const CHECKED_CONSTRAINTS_MAX: u32 = 1 << 17;
-/// The same for the size of the `.r1cs`, because few constraints can have many terms.
-const CHECKED_R1CS_BYTES_MAX: u64 = 256 << 20;
-/// What a witness generator may use on a coordinator.
-const CHECK_LIMITS: Limits = Limits {
-    module: COMPILED_BYTES_MAX as usize,
-    compilation: Duration::from_secs(20),
-    time: Duration::from_secs(5),
-    memory: 512 << 20,
-    wires: 1 << 20,
-};
-/// The memory that every loaded circuit is assumed to take, and a compiled generator for each byte
-/// of its file.
-const CHECKER_BYTES: u64 = 128 << 10;
-const COMPILED_PER_BYTE: u64 = 4;
-/// Inputs whose check has not begun within this time are refused. Their client may have left.
-const CHECK_WAIT: Duration = Duration::from_secs(8);
+/// The default of `http.request_timeout`.
+pub(super) const REQUEST_TIME: Duration = Duration::from_secs(30);
+/// A request has five more seconds than its timeout, so the checks always get this much.
+const REQUEST_TIME_MIN: Duration = Duration::from_secs(5);
+/// The CPU time after which `auto` leaves a witness to the worker.
+const BRIEF_TIME: Duration = Duration::from_secs(5);
+/// The form of shorter inputs is checked on the caller's thread. Another thread would cost more.
+const QUICK_BYTES_MAX: usize = 16 << 10;
 
-/// Checks the inputs of one version of a circuit.
-pub(super) struct Checker {
-    pub(super) circuit: UserCircuit,
-    pub(super) usage: Usage,
-    details: Details,
-    /// `None` for a large circuit, so only the form of its inputs is checked.
-    calculator: Option<WitnessCalculator>,
-    r1cs: Option<R1cs>,
-    /// The inputs of a circuit without a generator. A worker's witness program gets them.
-    names: Option<InputNames>,
+pub(crate) type Inputs = Arc<Zeroizing<Vec<u8>>>;
+
+/// The request for which inputs are checked.
+#[derive(Clone, Copy)]
+pub(crate) struct Asker {
+    pub(crate) party: Party,
+    pub(crate) key: Option<KeyId>,
+    pub(crate) began: Instant,
+    /// A batch would take as long again if it were refused for lack of time.
+    pub(crate) is_batch: bool,
+}
+
+impl Asker {
+    pub(crate) fn new(party: Party) -> Self {
+        Self { party, key: None, began: Instant::now(), is_batch: false }
+    }
 }
 
 impl CircuitService {
+    /// Applies the setting `http.request_timeout`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn within(self, request_time: Duration) -> Self {
+        Self { request_time: request_time.max(REQUEST_TIME_MIN), ..self }
+    }
+
     /// Checks the inputs of a task: JSON, or a finished witness. Also returns the public inputs, as
     /// far as they are known. The outputs come first and may be missing.
     ///
@@ -65,227 +63,176 @@ impl CircuitService {
         id: &CircuitId,
         inputs: Zeroizing<Vec<u8>>,
     ) -> Result<(UserInput, Vec<Digest>), CircuitError> {
-        self.check_for(owner_of(id), id, Arc::new(inputs)).await
+        let (checked, _) = self.check_for(Asker::new(owner_of(id)), id, &Arc::new(inputs)).await?;
+        Ok((checked.input, checked.public_inputs))
     }
 
-    /// Like [`Self::check`], within a party's share of the threads. Waiting inputs are not copied.
+    /// How many witnesses of one request can be computed at once.
+    pub(crate) fn checks_at_once(&self) -> usize {
+        self.checks.threads().min(num_cpus::get())
+    }
+
+    /// The CPU time that each of those threads has for a request.
+    pub(crate) fn time_for_checks(&self) -> Duration {
+        self.request_time * 2 / 3
+    }
+
+    /// Like [`Self::check`], within a party's share of the threads. Also returns the CPU time that
+    /// no other way of checking could have spared.
     pub(crate) async fn check_for(
         &self,
-        party: Party,
+        asker: Asker,
         id: &CircuitId,
-        inputs: Arc<Zeroizing<Vec<u8>>>,
-    ) -> Result<(UserInput, Vec<Digest>), CircuitError> {
-        let checker = self.checker(party, id).await?;
-        let ask = |ledger: &Ledger| (has_older_workers(ledger), checker.has_program(ledger));
-        let (has_older_workers, has_program) = self.raft.with_ledger(ask);
-        let check = move || {
-            let refused = |error: WitnessError| match error.is_of_system() {
-                true => CircuitError::System(error.to_string()),
-                false => CircuitError::Inputs {
-                    input: error.input().map(str::to_owned),
-                    reason: error.to_string(),
-                },
-            };
-            let rewritten = checker.rewritten(&inputs, has_older_workers).map_err(refused)?;
-            let inputs = rewritten.as_ref().map_or(inputs.as_slice(), |text| text.as_bytes());
-            let public_inputs = checker.check(inputs, has_program).map_err(refused)?;
-            Ok((input_for(&checker.circuit, inputs.to_vec()), public_inputs))
+        inputs: &Inputs,
+    ) -> Result<(CheckedInputs, Duration), CircuitError> {
+        let checker = self.checker(asker.party, id).await?;
+        let (checked, cpu_time) = match self.computed(asker, &checker, inputs).await? {
+            Some(computed) => computed,
+            None => {
+                let workers = self.workers_for(&checker);
+                let check = move |inputs: &[u8]| checker.check(inputs, workers, false);
+                (self.quickly(asker.party, inputs, check).await?.map_err(refused)?, Duration::ZERO)
+            }
         };
-        self.checks.acting_for(party).run_soon(CHECK_WAIT, check).await?
+        let choice = || self.raft.with_ledger(|ledger| self.raft.check_inputs(ledger, id));
+        if checked.checked == Checked::Form && choice() == CheckInputs::Coordinator {
+            return Err(CircuitError::Conflict(format!(
+                "the leader must check the outputs of {}, but cannot compute its witnesses: send a \
+                 finished witness; {USE_WORKERS}",
+                id.name()
+            )));
+        }
+        Ok((checked, cpu_time))
     }
 
-    async fn checker(&self, party: Party, id: &CircuitId) -> Result<Arc<Checker>, CircuitError> {
-        let is_current = |checker: &Arc<Checker>| {
-            self.raft.with_ledger(|ledger| ledger.user_circuit(id) == Some(&checker.circuit))
-        };
-        let known = self.loaded.borrow().get(id).cloned();
-        if let Some(checker) = known.filter(is_current) {
-            checker.usage.note();
-            return Ok(checker);
+    /// `None` if the witness is left to the worker.
+    async fn computed(
+        &self,
+        asker: Asker,
+        checker: &Arc<Checker>,
+        inputs: &Inputs,
+    ) -> Result<Option<(CheckedInputs, Duration)>, CircuitError> {
+        let plan = self.plan_of(checker);
+        let may_skip = asker.is_batch && plan == Plan::Brief;
+        let waited = if may_skip { asker.began.elapsed() } else { Duration::ZERO };
+        let wait = (self.request_time / 3).saturating_sub(waited);
+        if plan == Plan::Form {
+            return Ok(None);
         }
-        let view = match self.added(id) {
-            Some(view) => view,
-            // A built-in circuit is added when its first task comes.
-            None => match self.acting_for(party).store_built_in(id).await? {
-                Some(new) => self.add(new).await?,
-                None => return Err(CircuitError::Unknown(id.clone())),
-            },
+        let (service, own, inputs) = (self.clone(), Arc::clone(checker), Arc::clone(inputs));
+        let queued = Instant::now();
+        let compute = move || {
+            service.pressure.note_wait(queued.elapsed());
+            service.compute(&own, asker.key, &inputs)
         };
-        // Loads of one name take turns, so the first replies may be for other versions.
-        for _ in 0..4 {
-            let checker = self.loaded_version(view.clone()).await?;
-            if checker.circuit == view.circuit || is_current(&checker) {
-                return Ok(checker);
+        let (pool, end) = (self.checks.acting_for(asker.party), self.request_time * 5 / 6);
+        if !wait.is_zero() {
+            let run = pool.run_soon(wait, compute);
+            match tokio::time::timeout_at((asker.began + end).into(), run).await {
+                Ok(Err(JobError::QueueFull(_))) | Err(_) => {}
+                Ok(done) => return done?,
             }
         }
-        Err(CircuitError::TryAgain("the circuit is being replaced".to_owned()))
+        self.pressure.note();
+        if may_skip || self.plan_of(checker) == Plan::Form {
+            return Ok(None);
+        }
+        let reason = format!("the leader has no time to check the inputs now ({USE_WORKERS})");
+        Err(CircuitError::Overloaded(reason))
     }
 
-    /// Only the actor calls this.
-    pub(super) async fn load(&self, view: UserCircuitView) -> Result<Checker, CircuitError> {
-        let UserCircuitView { circuit, key, .. } = view;
-        let details = details(&circuit).ok_or_else(|| CircuitError::Unknown(circuit.id.clone()))?;
-        let names = self.input_names(&circuit, key.as_ref(), &details).await?;
-        if !is_small(&circuit, key.as_ref(), &details) {
-            return Ok(Checker::new(circuit, details, None, None, names));
-        }
-        let mut pins = Vec::new();
-        for file in circuit.files() {
-            pins.push(self.blobs.peers().open(BlobId::file(file.digest)).await?);
-        }
-        log::info!(circuit = %circuit.id, "loads a circuit to check its inputs");
-        let (sources, key) = paths(&self.files, &circuit, key.map(|key| key.proving_key));
-        let sources = Sources { compiled: self.compiled.clone(), ..sources };
-        let load = move || {
-            let checker = Checker::load(sources, circuit, key, details, names);
-            pins.iter().try_for_each(zkpnet_store::Pin::confirm)?;
-            checker
-        };
-        self.checks.run(load).await?
-    }
-
-    /// The names with which a circuit without a generator takes JSON. `None` if it takes none.
-    async fn input_names(
+    /// Blocks.
+    fn compute(
         &self,
-        circuit: &UserCircuit,
-        key: Option<&Circuit>,
-        details: &Details,
-    ) -> Result<Option<InputNames>, CircuitError> {
-        let (None, Some(sym)) = (circuit.generator, circuit.symbols) else { return Ok(None) };
-        let schema = details.description.schema.as_ref();
-        if has_r1cs(circuit, key) || schema.is_some_and(|listed| !listed.inputs.is_empty()) {
-            return Ok(schema.cloned().map(InputNames::Listed));
-        }
-        let pin = self.blobs.peers().open(BlobId::file(sym.digest)).await?;
-        let description = details.description.clone();
-        match self
-            .checks
-            .run(move || InputNames::from_main(&pin.path().into(), &description))
-            .await?
-        {
-            Err(refusal) if refusal.is_of_system() => Err(refusal.into()),
-            // Finished witnesses work without these names.
-            read => Ok(read.ok()),
-        }
-    }
-}
-
-/// Binds inputs to this version of a circuit.
-pub(super) fn input_for(circuit: &UserCircuit, inputs: Vec<u8>) -> UserInput {
-    let digest = |file: FileRef| named(file.digest);
-    let (generator, symbols) = (circuit.generator.map(digest), circuit.symbols.map(digest));
-    UserInput { constraints: digest(circuit.constraints), generator, symbols, inputs }
-}
-
-/// Whether a worker of an earlier release may get the task. It reads fewer spellings of inputs.
-fn has_older_workers(ledger: &Ledger) -> bool {
-    ledger.rules() < RulesVersion(5) || ledger.workers().any(|it| !it.is_newer())
-}
-
-/// Whether the coordinator computes the circuit's witnesses.
-pub(super) fn is_small(circuit: &UserCircuit, key: Option<&Circuit>, details: &Details) -> bool {
-    details.description.constraints <= CHECKED_CONSTRAINTS_MAX
-        && circuit.generator.is_none_or(|wasm| wasm.bytes <= COMPILED_BYTES_MAX)
-        && (circuit.constraints.bytes <= CHECKED_R1CS_BYTES_MAX || !has_r1cs(circuit, key))
-        && details.wires.is_none_or(|wires| wires <= CHECK_LIMITS.wires)
-}
-
-/// Whether a coordinator has checked the witness that this worker should get for the task.
-pub(crate) fn is_witness_checked(ledger: &Ledger, task: &Task, worker: &WorkerId) -> bool {
-    if task.program().is_some() || replaces_generator(ledger, task, worker) {
-        return false;
-    }
-    // Without files there is no generator: the coordinator has built the witness itself.
-    !task.circuit.conventions().has_files
-        || ledger.circuit_of(task).is_some_and(|circuit| {
-            let key = ledger.key_of(task);
-            has_r1cs(circuit, key) && details(circuit).is_some_and(|it| is_small(circuit, key, &it))
-        })
-}
-
-impl Checker {
-    fn new(
-        circuit: UserCircuit,
-        details: Details,
-        calculator: Option<WitnessCalculator>,
-        r1cs: Option<R1cs>,
-        names: Option<InputNames>,
-    ) -> Self {
-        let wasm = circuit.generator.filter(|_| calculator.is_some()).map_or(0, |wasm| wasm.bytes);
-        let constraints = r1cs.as_ref().map_or(0, |r1cs| {
-            let rows = r1cs.matrices.iter().flat_map(|matrix| matrix.rows());
-            let rows: usize = rows.map(|row| size_of::<u32>() + size_of_val(row)).sum();
-            rows + size_of_val(r1cs.coefficients.as_slice())
-        });
-        // The details are here in three forms.
-        let own = constraints + 3 * circuit.details.len();
-        let own = (own + names.as_ref().map_or(0, InputNames::bytes)) as u64;
-        let usage =
-            Usage::new(owner_of(&circuit.id), CHECKER_BYTES + COMPILED_PER_BYTE * wasm + own);
-        Self { circuit, usage, details, calculator, r1cs, names }
-    }
-
-    fn load(
-        sources: Sources,
-        circuit: UserCircuit,
-        key: Option<PathBuf>,
-        details: Details,
-        names: Option<InputNames>,
-    ) -> Result<Self, CircuitError> {
-        let refused = |refusal: LoadError| match refusal.file {
-            _ if refusal.is_of_system() => refusal.into(),
-            // An earlier release took the names on trust.
-            "sym" => CircuitError::Conflict(format!(
-                "{refusal}; add the circuit again with its own .sym, or without one (`--replace`)"
-            )),
-            _ => CircuitError::TryAgain(refusal.to_string()),
-        };
-        let (calculator, r1cs) =
-            WitnessCalculator::open(sources, key.map(Into::into).as_ref(), CHECK_LIMITS)
-                .map_err(refused)?;
-        Ok(Self::new(circuit, details, Some(calculator), r1cs, names))
-    }
-
-    /// The form in which the inputs are stored, if that is not the one in which they came.
-    fn rewritten(
-        &self,
+        checker: &Arc<Checker>,
+        caller: Option<KeyId>,
         inputs: &[u8],
-        has_older_workers: bool,
-    ) -> Result<Option<Zeroizing<String>>, WitnessError> {
-        let reduced = self
-            .calculator
-            .as_ref()
-            .map(|calculator| calculator.reduced(inputs))
-            .transpose()?
-            .flatten();
-        if !has_older_workers || self.circuit.generator.is_none() {
-            return Ok(reduced);
-        }
-        let inputs = reduced.as_ref().map_or(inputs, |reduced| reduced.as_bytes());
-        Ok(self.details.for_any_worker(inputs)?.or(reduced))
-    }
-
-    /// Whether JSON goes to a witness program. Without one, a missing `.wasm` is a mistake.
-    fn has_program(&self, ledger: &Ledger) -> bool {
-        self.names.is_some()
-            && ledger.rules() >= RulesVersion::PROGRAMS
-            && has_program(ledger, &self.circuit)
-    }
-
-    fn check(&self, inputs: &[u8], has_program: bool) -> Result<Vec<Digest>, WitnessError> {
-        let for_program = has_program && !is_witness(inputs);
-        if let Some(names) = self.names.as_ref().filter(|_| for_program) {
-            let known = names.public_inputs(inputs, &self.details.description)?;
-            return Ok(known.iter().map(big_endian).collect());
-        }
-        let Some(calculator) = &self.calculator else {
-            let known = self.details.public_inputs(inputs, self.circuit.generator.is_some())?;
-            return Ok(known.iter().map(big_endian).collect());
+    ) -> Result<Option<(CheckedInputs, Duration)>, CircuitError> {
+        // The circuit may have moved while this waited.
+        let (limit, is_brief) = match self.plan_of(checker) {
+            Plan::Form => return Ok(None),
+            Plan::Brief => (BRIEF_TIME.min(self.time_for_checks()), true),
+            Plan::Always => (self.time_for_checks(), false),
         };
-        let witness = calculator.witness(inputs)?;
-        if let Some(r1cs) = &self.r1cs {
-            calculator.check(r1cs, &witness)?;
+        let workers = self.workers_for(checker);
+        let (result, cpu_time) = metered(limit, || checker.check(inputs, workers, true));
+        let has_run = checker.circuit.generator.is_some() && !is_witness(inputs);
+        if is_brief && has_run && (result.is_ok() || cpu_time > SLOW) {
+            self.note_cost(checker, caller, inputs, cpu_time > SLOW);
         }
-        Ok(self.details.signals(&witness)?.iter().map(big_endian).collect())
+        match result {
+            Ok(checked) => Ok(Some((checked, if is_brief { Duration::ZERO } else { cpu_time }))),
+            Err(WitnessError::Generator(GeneratorError::Limit(_))) if is_brief => Ok(None),
+            Err(error @ WitnessError::Generator(GeneratorError::Limit(_))) => {
+                Err(CircuitError::Conflict(format!("on the leader, {error}; {USE_WORKERS}")))
+            }
+            Err(error) => Err(refused(error)),
+        }
+    }
+
+    /// Runs work whose time depends only on the size of the inputs. It waits for no witness.
+    async fn quickly<T: Send + 'static>(
+        &self,
+        party: Party,
+        inputs: &Inputs,
+        work: impl FnOnce(&[u8]) -> T + Send + 'static,
+    ) -> Result<T, JobError> {
+        if inputs.len() <= QUICK_BYTES_MAX {
+            return Ok(work(inputs));
+        }
+        let (pool, inputs) = (self.pool.acting_for(party), Arc::clone(inputs));
+        pool.run_soon(self.request_time / 3, move || work(&inputs)).await
+    }
+
+    /// The public signals of inputs that should repeat an earlier task, as its own version of the
+    /// circuit reads them. `None` if they do not fit that version.
+    pub(crate) async fn signals_of_retry(
+        &self,
+        asker: Asker,
+        earlier: TaskId,
+        id: &CircuitId,
+        inputs: &Inputs,
+    ) -> Result<Option<Vec<Digest>>, CircuitError> {
+        let read = |ledger: &Ledger| {
+            let circuit =
+                ledger.circuit_of(ledger.task(earlier).filter(|it| it.circuit == *id)?)?;
+            let is_current = ledger.user_circuit(&circuit.id) == Some(circuit);
+            Some((circuit.clone(), is_current, ledger.checked(earlier) != Some(Checked::Form)))
+        };
+        let found = self.raft.with_ledger(read);
+        let Some((details, (circuit, is_current, had_outputs))) =
+            found.and_then(|it| Some((details(&it.0)?, it)))
+        else {
+            return Ok(Some(Vec::new()));
+        };
+        let (all, has_generator) =
+            (details.description.public_signals, circuit.generator.is_some());
+        let form = move |inputs: &[u8]| details.public_inputs(inputs, has_generator);
+        let known = self.quickly(asker.party, inputs, form).await?;
+        // Only the outputs may tell other private inputs apart.
+        let is_enough = known.as_ref().is_ok_and(|it| it.len() >= all as usize || !had_outputs);
+        if is_current && !is_enough {
+            match self.check_for(asker, &circuit.id, inputs).await {
+                Ok((checked, _)) => return Ok(Some(checked.public_inputs)),
+                Err(error @ CircuitError::Inputs { .. }) => return Err(error),
+                Err(_) => {}
+            }
+        }
+        Ok(match known {
+            Ok(known) => Some(known.iter().map(big_endian).collect()),
+            Err(WitnessError::NoGenerator) => Some(Vec::new()),
+            Err(_) => None,
+        })
+    }
+}
+
+fn refused(error: WitnessError) -> CircuitError {
+    let reason = error.to_string();
+    if error.is_of_inputs() {
+        CircuitError::Inputs { input: error.input().map(str::to_owned), reason }
+    } else if error.is_of_system() {
+        CircuitError::System(reason)
+    } else {
+        CircuitError::Conflict(reason)
     }
 }

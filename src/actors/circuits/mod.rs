@@ -9,10 +9,14 @@ mod actor;
 mod adding;
 mod additions;
 mod built_ins;
+mod checker;
 mod checks;
+mod costs;
 mod downloads;
 mod errors;
 mod inspected;
+mod moves;
+mod plan;
 mod preparations;
 mod programs;
 mod recheck;
@@ -24,10 +28,12 @@ mod uploads;
 mod views;
 
 pub use self::additions::{AddOptions, AddPhase, AddProgress, NewKey, Step};
-pub(crate) use self::checks::is_witness_checked;
+pub(crate) use self::checks::Asker;
 pub use self::downloads::CircuitFile;
 pub use self::downloads::Piece;
 pub use self::errors::CircuitError;
+pub use self::plan::Checking;
+pub(crate) use self::plan::{USE_WORKERS, is_witness_checked};
 pub use self::preparations::{PreparationCall, PreparationNews, PreparationReply, PreparationView};
 pub(crate) use self::programs::{check_listed, needs_input_list, replaces_generator};
 pub(crate) use self::streamed::{ExpectedWitness, wrong_witness};
@@ -42,10 +48,11 @@ use super::raft_node::{RaftNodeHandle, leading_term};
 use super::runtime::{Address, CpuPool, Party, SupervisorHandle};
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::watch;
 use zkpnet_ledger::{
-    Circuit, CircuitId, Command, Digest, FileRef, LimitedResource, Rejection, RulesVersion,
-    UserCircuit,
+    AnyCommand, Circuit, CircuitId, Command, Digest, FileRef, LimitedResource, Rejection,
+    RulesVersion, UserCircuit,
 };
 use zkpnet_proof::circom::{CircuitPaths, Sources};
 use zkpnet_proof::{AnyVerifyingKey, Digest32, KeyOrigin, catalog};
@@ -82,6 +89,8 @@ pub struct CircuitService {
     loaded: watch::Receiver<Loaded>,
     attempts: preparations::Attempts,
     compiled: Option<Arc<CodeCache>>,
+    request_time: Duration,
+    pressure: costs::Pressure,
 }
 
 impl CircuitService {
@@ -117,7 +126,20 @@ impl CircuitService {
     ) -> Self {
         let (files, pool) = (peers.store().clone(), peers.pool().clone());
         let (blobs, attempts) = (Blobs::new(raft.clone(), peers), Default::default());
-        Self { blobs, raft, files, pool, checks, actor, loaded, attempts, compiled: None }
+        let (compiled, request_time, pressure) = (None, checks::REQUEST_TIME, Default::default());
+        Self {
+            blobs,
+            raft,
+            files,
+            pool,
+            checks,
+            actor,
+            loaded,
+            attempts,
+            compiled,
+            request_time,
+            pressure,
+        }
     }
 
     /// The same service, whose jobs count against this party's share of the threads.
@@ -164,8 +186,12 @@ impl CircuitService {
         self.propose(Command::RemoveCircuit(id.clone()), &id).await
     }
 
-    async fn propose(&self, command: Command, id: &CircuitId) -> Result<(), CircuitError> {
-        let decided = self.raft.propose(command).await.map_err(|error| match error {
+    async fn propose(
+        &self,
+        command: impl Into<AnyCommand>,
+        id: &CircuitId,
+    ) -> Result<(), CircuitError> {
+        let decided = self.raft.decide(command.into()).await.map_err(|error| match error {
             ProposeError::NotLeader { leader } => {
                 CircuitError::NoLeader { leader_address: leader.map(|leader| leader.address) }
             }

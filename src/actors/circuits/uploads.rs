@@ -88,7 +88,17 @@ impl CircuitService {
             _ => {}
         }
         let checked = self.raft.with_ledger(|ledger| ledger.check_staging(&upload, u64::MAX));
-        checked.map_err(|rejection| CircuitError::Quota(rejection.to_string()))?;
+        checked.map_err(|rejection| match rejection {
+            zkpnet_ledger::Rejection::LimitReached { limit, .. }
+                if (1..upload.bytes).contains(&limit) =>
+            {
+                CircuitError::NoRoom(format!(
+                    "the file has {} bytes, and this tenant may store {limit} in all",
+                    upload.bytes
+                ))
+            }
+            _ => CircuitError::Quota(rejection.to_string()),
+        })?;
         // An upload that has begun has reserved its room.
         if self.files.received(upload.key.digest, upload.key.tenant) == 0 {
             let make_room = move |store: &Store| store.make_room_for_upload(upload.bytes);

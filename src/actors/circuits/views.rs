@@ -3,9 +3,11 @@
 use super::CircuitService;
 use super::built_ins::{built_in_views, exported_by};
 use zkpnet_base::codec;
-use zkpnet_ledger::{Circuit, CircuitId, Digest, IdError, Ledger, Task, TenantId, UserCircuit};
+use zkpnet_ledger::{
+    Circuit, CircuitId, Digest, IdError, Ledger, Task, TaskId, TenantId, UserCircuit,
+};
 use zkpnet_proof::circom::{Description, Details};
-use zkpnet_proof::{KeyOrigin, catalog};
+use zkpnet_proof::{Digest32, KeyOrigin, catalog};
 
 /// A circuit that a user added.
 #[derive(Clone, Debug)]
@@ -36,6 +38,34 @@ impl CircuitService {
     pub fn find(&self, id: &CircuitId) -> Option<UserCircuitView> {
         let is_it = |built_in: &&UserCircuitView| built_in.circuit.id == *id;
         self.added(id).or_else(|| built_in_views().iter().find(is_it).cloned())
+    }
+
+    /// Whether [`Self::find`] would find the circuit.
+    pub(crate) fn knows(&self, id: &CircuitId) -> bool {
+        self.raft.with_ledger(|ledger| ledger.user_circuit(id).is_some())
+            || built_in_views().iter().any(|built_in| built_in.circuit.id == *id)
+    }
+
+    /// The version to which a task was submitted.
+    pub(crate) fn version_of(&self, task: TaskId) -> Option<UserCircuitView> {
+        self.raft.with_ledger(|ledger| {
+            let task = ledger.task(task)?;
+            let key = ledger.key_of(task).cloned();
+            Some(UserCircuitView { key, ..view(ledger, ledger.circuit_of(task)?)? })
+        })
+    }
+
+    /// Names the version of a task, or without one the circuit's current version.
+    #[doc(hidden)]
+    pub fn version_name(&self, id: &CircuitId, task: Option<&Task>) -> Option<String> {
+        let (files, start) = self.raft.with_ledger(|ledger| {
+            let circuit = task.map_or(ledger.user_circuit(id), |task| ledger.circuit_of(task))?;
+            Some((circuit.fingerprint(), ledger.version_start(id, task)))
+        })?;
+        // The start is hashed, because it counts the tasks of all tenants.
+        let mut name = Digest32::of(&[&files.0[..], &start.to_le_bytes()].concat()).to_string();
+        name.truncate(16);
+        Some(name)
     }
 
     /// The names of a task's public signals, as its own version of the circuit has them. `None` if

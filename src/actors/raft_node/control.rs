@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use zkpnet_base::telemetry::table;
-use zkpnet_ledger::{Command, KeyId, UnixMillis};
+use zkpnet_ledger::{AnyCommand, Command, KeyId, LaterCommand, Open, UnixMillis};
 use zkpnet_raft::{AdminError, Deliver, JoinError, MemberRole, NodeId, ProposeError, RaftService};
 
 /// The most control commands that wait for their result. This is a quarter of Raft's queue, so they
@@ -22,7 +22,11 @@ const CHANGES_PENDING_MAX: usize = 64;
 
 /// Whether a command goes through the actor. The others are on the path of every task, where a
 /// second thread would add to the latency.
-const fn is_control(command: &Command) -> bool {
+const fn is_control(command: &AnyCommand) -> bool {
+    let command = match command {
+        Open::Released(command) => command,
+        Open::Later(command) => return !matches!(command, LaterCommand::Submit { .. }),
+    };
     matches!(
         command,
         Command::SetPolicy(_)
@@ -82,7 +86,7 @@ pub(super) type Queued = Arc<AtomicUsize>;
 #[derive(Message)]
 #[rtype(result = "()")]
 struct Propose {
-    commands: Vec<(Command, Deliver)>,
+    commands: Vec<(AnyCommand, Deliver)>,
     queued: Queued,
 }
 
@@ -116,7 +120,7 @@ impl Handler<Propose> for RaftNode {
             Some((command, deliver))
         });
         // The message is dropped after this call. Only then may later commands bypass the actor.
-        self.service.propose_together(admitted.collect());
+        self.service.propose_any(admitted.collect());
     }
 }
 
@@ -191,13 +195,13 @@ impl RaftNodeHandle {
     }
 
     /// Passes commands to Raft, directly or through the actor.
-    pub(super) fn route(&self, commands: Vec<(Command, Deliver)>) {
+    pub(super) fn route(&self, commands: Vec<(AnyCommand, Deliver)>) {
         // A direct call would overtake the proposals in the mailbox, which may be the caller's own.
         // So all commands follow these, for the moment that the actor needs to pass them on.
         let is_direct = self.queued.load(Ordering::SeqCst) == 0
             && !commands.iter().any(|(command, _)| is_control(command));
         if is_direct {
-            return self.service.propose_together(commands);
+            return self.service.propose_any(commands);
         }
         self.queued.fetch_add(1, Ordering::SeqCst);
         // A message that is not accepted is dropped, and so refuses its commands.

@@ -22,8 +22,8 @@ use zkpnet_base::common::lock;
 use zkpnet_base::log;
 use zkpnet_base::telemetry::table;
 use zkpnet_ledger::{
-    BodyKey, Circuit, Command, Digest, Event, Ledger, LogIndex, NewTask, Rejection, Reply,
-    RulesVersion, Term, UnixMillis,
+    AnyCommand, BodyKey, CheckInputs, Circuit, CircuitId, Command, Digest, Event, Ledger, LogIndex,
+    NewTask, Rejection, Reply, RulesVersion, Term, UnixMillis,
 };
 use zkpnet_proof::KeyOrigin;
 use zkpnet_raft::{
@@ -179,6 +179,7 @@ pub struct RaftNodeHandle {
     service: RaftService,
     queued: Queued,
     key_origin_min: KeyOrigin,
+    check_inputs: CheckInputs,
 }
 
 impl RaftNodeHandle {
@@ -187,6 +188,18 @@ impl RaftNodeHandle {
     #[must_use]
     pub fn requiring(self, key_origin_min: KeyOrigin) -> Self {
         Self { key_origin_min, ..self }
+    }
+
+    /// Sets `tasks.check_inputs` for all that accept tasks through this handle.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn checking_inputs(self, check_inputs: CheckInputs) -> Self {
+        Self { check_inputs, ..self }
+    }
+
+    /// The owner's choice for a circuit, or else `tasks.check_inputs`.
+    pub(crate) fn check_inputs(&self, ledger: &Ledger, circuit: &CircuitId) -> CheckInputs {
+        ledger.check_inputs(circuit).unwrap_or(self.check_inputs)
     }
 
     /// Whether `keys.require` allows the key. `None` stands for one that the leader would make.
@@ -199,9 +212,14 @@ impl RaftNodeHandle {
     /// # Errors
     /// After a timeout the outcome is unknown: the command may still be committed.
     pub async fn propose(&self, command: Command) -> Result<Decided, ProposeError> {
+        self.decide(command.into()).await
+    }
+
+    /// As [`Self::propose`], for any command.
+    pub(crate) async fn decide(&self, command: AnyCommand) -> Result<Decided, ProposeError> {
         let (sender, decided) = oneshot::channel();
         // The caller may have given up. The command remains valid.
-        self.propose_together(vec![(command, Box::new(move |result| drop(sender.send(result))))]);
+        self.propose_any(vec![(command, Box::new(move |result| drop(sender.send(result))))]);
         match timeout(PROPOSE_LIMIT, decided).await {
             Ok(Ok(result)) => result,
             Ok(Err(_)) | Err(_) => {
@@ -214,6 +232,10 @@ impl RaftNodeHandle {
     /// decisions, within Raft's own time limits. A refusal may come on this thread or the actor's.
     /// Commands reach the log in the order of the calls.
     pub fn propose_together(&self, commands: Vec<(Command, TakeDecision)>) {
+        self.propose_any(commands.into_iter().map(|(it, take)| (it.into(), take)).collect());
+    }
+
+    pub(crate) fn propose_any(&self, commands: Vec<(AnyCommand, TakeDecision)>) {
         let commands = commands.into_iter().map(|(command, take)| {
             let deliver: Deliver = Box::new(move |committed| {
                 if let Ok(zkpnet_raft::Committed { reply: Err(rejection), .. }) = &committed {
@@ -396,7 +418,15 @@ impl RaftNode {
         };
         let address = supervisor.supervise(factory).await;
         let (queued, key_origin_min) = (Queued::default(), KeyOrigin::Dev);
-        RaftNodeHandle { address, status, service: own_service, queued, key_origin_min }
+        let check_inputs = CheckInputs::Auto;
+        RaftNodeHandle {
+            address,
+            status,
+            service: own_service,
+            queued,
+            key_origin_min,
+            check_inputs,
+        }
     }
 
     fn broadcast(&self, index: LogIndex, events: &Arc<[Event]>, is_after_gap: bool) {

@@ -2,8 +2,9 @@
 //! results of many tasks.
 
 use super::large_inputs::Next;
+use super::room::groups;
 use super::submit::{
-    QUICK_LEAVES_MAX, Raw, Reduced, START_LIMIT, Stored, answered, reduce_all, weight,
+    Candidate, QUICK_LEAVES_MAX, Raw, Reduced, START_LIMIT, Stored, answered, reduce_all, weight,
 };
 use super::{
     AcceptedBatch, AwaitTask, REQUEST_LIMIT, Statement, TaskError, TaskOptions, TaskView,
@@ -15,7 +16,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
-use zkpnet_ledger::{IdempotencyKey, TaskId, TenantId};
+use zkpnet_ledger::{IdempotencyKey, RulesVersion, Submission, TaskId, TenantId};
 use zkpnet_proof::UserInput;
 
 /// Submissions that are accepted together or not at all.
@@ -52,34 +53,42 @@ pub struct GetResults {
 impl TasksHandle {
     /// Submits several tasks. The answer comes when they are durable.
     pub async fn submit_batch(&self, request: SubmitBatch) -> Result<AcceptedBatch, BatchError> {
-        Ok(self.try_submit_batch(request).await?.map_err(TaskError::from)?)
+        let SubmitBatch { tenant, tasks, mut idempotency_key } = request;
+        // The first task holds the key of the batch.
+        let new = |(statement, options)| Candidate::new(statement, options, idempotency_key.take());
+        let tasks = tasks.into_iter().map(new).collect();
+        let stored = self.try_submit_batch(tenant, tasks).await.map_err(|it| match it.error {
+            TaskError::IdempotencyConflict => it.error.into(),
+            _ => it,
+        });
+        Ok(stored?.map_err(TaskError::from)?)
     }
 
     pub(crate) async fn try_submit_batch(
         &self,
-        request: SubmitBatch,
+        tenant: TenantId,
+        tasks: Vec<Candidate>,
     ) -> Result<Stored<AcceptedBatch>, BatchError> {
-        let place = self.submission_slot(Party::Tenant(request.tenant))?;
+        let place = self.submission_slot(Party::Tenant(tenant))?;
         self.require_batches().await?;
-        let SubmitBatch { tenant, tasks, mut idempotency_key } = request;
-        let (ids, options): (Vec<_>, Vec<_>) = tasks
-            .iter()
-            .map(|(_, options)| (TaskId(uuid::Uuid::now_v7()), options.clone()))
-            .unzip();
-        let (reduced, inputs) = self.reduce_batch(tenant, &ids, tasks).await?;
-        let all = ids.iter().zip(reduced.into_values()).zip(options);
-        // The first task holds the key of the batch.
-        let all = all.map(|((id, reduced), options)| {
-            self.submission(*id, tenant, reduced, options, idempotency_key.take())
-        });
+        if tasks.iter().skip(1).any(|task| task.key.is_some()) {
+            self.require_rules(RulesVersion::LATER, "knows a key for each task").await?;
+        }
+        let (ids, checked): (Vec<_>, Vec<_>) = tasks.iter().map(|it| (it.id, it.checked)).unzip();
+        let rest: Vec<_> =
+            tasks.iter().map(|it| (it.id, it.options.clone(), it.key.clone())).collect();
+        let (reduced, inputs) = self.reduce_batch(tenant, tasks).await?;
+        let all = rest.into_iter().zip(reduced.into_values());
+        let all = all.map(|((id, options, key), it)| self.submission(id, tenant, it, options, key));
         let mut all: Vec<_> = all.collect();
+        self.find_conflict(&all)?;
         let next = self.seal_user_inputs(&mut all, inputs).await;
         let staged = match next.map_err(|(place, error)| BatchError { place, error })? {
             Next::Store(staged) => staged,
             Next::Repeat(accepted) => return Ok(Ok(accepted)),
         };
         let (sender, answer) = oneshot::channel();
-        self.propose(all, staged, move |accepted| {
+        self.propose(all, checked, staged, move |accepted| {
             drop(place);
             // The client may have given up. The tasks remain valid.
             let _ = sender.send(accepted);
@@ -87,18 +96,32 @@ impl TasksHandle {
         Ok(answered(answer, ids.first().copied()).await?)
     }
 
+    /// The ledger would find a conflict too, but would not say which key has it.
+    fn find_conflict(&self, all: &[Submission]) -> Result<(), BatchError> {
+        let mut place = 0;
+        for group in groups(all) {
+            if let Some(Err(_)) = self.parts.raft.with_ledger(|ledger| ledger.repetition(group)) {
+                return Err(BatchError {
+                    place: Some(place),
+                    error: TaskError::IdempotencyConflict,
+                });
+            }
+            place += group.len();
+        }
+        Ok(())
+    }
+
     /// Reduces the submissions to what their circuits need, in the order of the submissions. Also
     /// returns the inputs of users' circuits, which are not sealed yet.
     async fn reduce_batch(
         &self,
         tenant: TenantId,
-        ids: &[TaskId],
-        tasks: Vec<(Statement, TaskOptions)>,
+        tasks: Vec<Candidate>,
     ) -> Result<(BTreeMap<usize, Reduced>, Vec<(usize, UserInput)>), BatchError> {
         let (parts, mut inputs) = (&self.parts, Vec::new());
         let wrong = |place| move |error| BatchError { place: Some(place), error };
         let (mut reduced, mut places, mut trees) = (BTreeMap::new(), Vec::new(), Vec::new());
-        for (place, (&id, (statement, options))) in ids.iter().zip(tasks).enumerate() {
+        for (place, Candidate { id, statement, options, .. }) in tasks.into_iter().enumerate() {
             match statement {
                 Statement::User { circuit, input, public_inputs } => {
                     reduced.insert(place, Reduced::unsealed(circuit, &input, public_inputs));

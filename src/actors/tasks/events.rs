@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use zkpnet_base::common::lock;
 use zkpnet_ledger::{
-    Attempt, ChangeId, CircuitId, Ledger, LogIndex, RulesVersion, Task, TaskId, TaskStatus,
+    Attempt, ChangeId, CircuitId, Labels, Ledger, LogIndex, RulesVersion, Task, TaskId, TaskStatus,
     TenantId, UnixMillis,
 };
 
@@ -128,7 +128,7 @@ enum Subject {
         after: Option<ChangeId>,
     },
     /// A task that only the archive has, until it was shown.
-    Archived(Option<TaskChange>),
+    Archived(Option<TaskChange>, Labels),
 }
 
 /// An open stream.
@@ -175,7 +175,7 @@ impl TasksHandle {
             let consistency = Consistency::Stale;
             let view = self.get(GetTask { tenant, task: id, consistency }).await?;
             let is_new = after.is_none_or(|after| after < latest);
-            Subject::Archived(is_new.then(|| TaskChange::new(latest, &view.task)))
+            Subject::Archived(is_new.then(|| TaskChange::new(latest, &view.task)), view.labels)
         };
         Ok(self.open(tenant, subject, place))
     }
@@ -201,7 +201,16 @@ impl Changes {
         match self.subject {
             Subject::AllTasks { after } => Some(after),
             Subject::Task { after, .. } => after,
-            Subject::Archived(_) => None,
+            Subject::Archived(..) => None,
+        }
+    }
+
+    /// The labels of a task whose change was read. They never change.
+    #[must_use]
+    pub fn labels(&self, change: &TaskChange) -> Labels {
+        match &self.subject {
+            Subject::Archived(_, labels) => labels.clone(),
+            _ => self.raft.with_ledger(|ledger| ledger.labels(change.task)),
         }
     }
 
@@ -243,7 +252,7 @@ impl Changes {
                 }
                 if change.status.is_open() { News::Changed(Vec::new()) } else { News::Over }
             }
-            Subject::Archived(change) => {
+            Subject::Archived(change, _) => {
                 change.take().map_or(News::Over, |change| News::Changed(vec![change]))
             }
         }

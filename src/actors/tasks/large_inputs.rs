@@ -2,6 +2,7 @@
 //! such an input is encrypted with a key of its own and stored as a blob. The task's sealed input
 //! has that key.
 
+use super::room::{Room, groups};
 use super::{AcceptedBatch, REQUEST_LIMIT, TaskError, TasksHandle, propose_error, rejection_error};
 use crate::files::{BlobError, KeyedGuard, SpreadError, StagedInput};
 use crate::runtime::Party;
@@ -47,7 +48,7 @@ impl TasksHandle {
         let key = |new: &Submission| -> Option<(TenantId, IdempotencyKey)> {
             Some((new.task.tenant, new.task.idempotency_key.clone()?))
         };
-        let Some(key) = all.first().and_then(key) else {
+        let Some(key) = all.first().and_then(key).filter(|_| groups(all).count() == 1) else {
             return Ok(Next::Store(Staged::default()));
         };
         let guard = tokio::time::timeout(REQUEST_LIMIT, self.storing.lock(key)).await;
@@ -82,7 +83,8 @@ impl TasksHandle {
             return Err(TaskError::KeyNotAccepted(circuit.clone()));
         }
         raft.with_ledger(|ledger| ledger.check_not_lost(circuit)).map_err(rejection_error)?;
-        self.parts.input_files.check_input(tenant, bytes, is_streamed).map_err(rejection_error)
+        let checked = self.parts.input_files.check_input(tenant, bytes, is_streamed);
+        checked.map_err(|rejection| Room { tasks: 1, input_bytes: bytes }.error(rejection))
     }
 
     /// Stores an input on a majority of the coordinators, and replaces it by a reference. An input

@@ -12,8 +12,10 @@ mod events;
 mod key_standing;
 mod large_inputs;
 mod members;
+mod proposal;
 mod read;
 mod retry;
+mod room;
 mod submit;
 mod witness;
 
@@ -45,8 +47,9 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+pub use submit::Receipt;
 use submit::Reducer;
-pub(crate) use submit::{CircuitReplaced, Stored};
+pub(crate) use submit::{Candidate, CircuitReplaced, Stored};
 use witness::Arriving;
 pub use witness::{SubmitWitness, WitnessSource};
 use zkpnet_base::common::{lock, millis};
@@ -524,6 +527,16 @@ pub enum Statement {
         /// The public inputs, as far as they are known.
         public_inputs: Vec<Digest>,
     },
+}
+
+impl Statement {
+    /// What the ledger needs to compare a request with an earlier task. It names no files, so it
+    /// cannot become a task.
+    pub(crate) fn repeating(circuit: CircuitId, public_inputs: Vec<Digest>) -> Self {
+        let (constraints, inputs) = (Digest32::new([0; 32]), Vec::new());
+        let input = UserInput { constraints, generator: None, symbols: None, inputs };
+        Self::User { circuit, input, public_inputs }
+    }
 }
 
 impl fmt::Debug for Statement {

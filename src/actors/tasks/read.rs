@@ -100,6 +100,13 @@ impl TasksHandle {
         self.run(REQUEST_LIMIT, self.page(request)).await
     }
 
+    /// Whether the outputs were checked, for those of these tasks that only the archive has.
+    #[doc(hidden)]
+    pub async fn archived_checks(&self, mut ids: Vec<TaskId>) -> BTreeMap<TaskId, bool> {
+        self.parts.raft.with_ledger(|ledger| ids.retain(|id| ledger.task(*id).is_none()));
+        self.parts.archivist.outputs_checked(&ids).await.into_iter().collect()
+    }
+
     pub(super) async fn ended(
         &self,
         request: AwaitTask,

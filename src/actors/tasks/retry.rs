@@ -5,16 +5,16 @@
 //! deleted at once.
 
 use super::large_inputs::INPUT_GONE;
-use super::submit::fingerprint_of_files;
-use super::{
-    Accepted, GetTask, REQUEST_LIMIT, Statement, Submit, TaskError, TaskOptions, TasksHandle,
-};
+use super::submit::{Candidate, Receipt, fingerprint_of_files};
+use super::{Accepted, GetTask, REQUEST_LIMIT, Statement, TaskError, TaskOptions, TasksHandle};
 use crate::circuits::check_listed;
 use crate::raft_node::Consistency;
 use crate::runtime::Party;
 use std::time::Duration;
 use zkpnet_base::telemetry::trace::TraceContext;
-use zkpnet_ledger::{BodyKey, IdempotencyKey, Ledger, Task, TaskId, TaskStatus, TenantId};
+use zkpnet_ledger::{
+    BodyKey, CheckInputs, Checked, IdempotencyKey, Ledger, Task, TaskId, TaskStatus, TenantId,
+};
 use zkpnet_proof::{Bytes32, CircuitInput, UserInput};
 use zkpnet_sealing::InputFile;
 
@@ -32,11 +32,36 @@ impl TasksHandle {
         request: Retry,
         request_span: TraceContext,
     ) -> Result<Accepted, TaskError> {
+        Ok(self.retry_with_receipt(request, request_span).await?.accepted)
+    }
+
+    #[doc(hidden)]
+    pub async fn retry_with_receipt(
+        &self,
+        request: Retry,
+        request_span: TraceContext,
+    ) -> Result<Receipt, TaskError> {
         let Retry { tenant, task: id, idempotency_key } = request;
         let get = GetTask { tenant, task: id, consistency: Consistency::Linearizable };
         let view = self.get(get).await?;
         let task = view.task;
-        let statement = self.run(REQUEST_LIMIT, self.statement_of(&task)).await?;
+        let raft = &self.parts.raft;
+        let (is_known, checked, choice) = raft.with_ledger(|ledger| {
+            let earlier = idempotency_key.as_ref().and_then(|key| ledger.tasks_of_key(tenant, key));
+            (earlier.is_some(), ledger.checked(id), raft.check_inputs(ledger, &task.circuit))
+        });
+        let statement = if is_known && task.circuit.conventions().has_files {
+            Statement::repeating(task.circuit.clone(), task.public_inputs.clone())
+        } else {
+            self.run(REQUEST_LIMIT, self.statement_of(&task)).await?
+        };
+        let signals = |ledger: &Ledger| Some(ledger.circuit(&task.circuit)?.public_inputs as usize);
+        let lacks_outputs = checked == Some(Checked::Form)
+            || raft.with_ledger(signals).is_some_and(|all| task.public_inputs.len() < all);
+        if !is_known && lacks_outputs && choice == CheckInputs::Coordinator {
+            let reason = "the leader must now check its outputs; submit it anew with its input";
+            return Err(TaskError::NotRetryable(reason.to_owned()));
+        }
         let deadline_ms = task.deadline.map(|at| at.0.saturating_sub(task.created_at.0));
         let options = TaskOptions {
             priority: task.priority,
@@ -45,13 +70,13 @@ impl TasksHandle {
             summary: task.summary,
             labels: view.labels,
         };
-        let submit = Submit { tenant, statement, options, idempotency_key };
-        let accepted = self.submit_traced(submit, request_span).await?;
-        if accepted.task == id {
+        let new = Candidate { checked, ..Candidate::new(statement, options, idempotency_key) };
+        let receipt = self.try_submit(tenant, new, request_span).await??;
+        if receipt.accepted.task == id {
             // The key is that of the failed task's own submission.
             return Err(TaskError::IdempotencyConflict);
         }
-        Ok(accepted)
+        Ok(receipt)
     }
 
     /// What a failed task had to prove.

@@ -13,9 +13,8 @@
 use super::large_inputs::{Next, Staged, log_input_bytes_max};
 use super::{
     Accepted, AcceptedBatch, MerkleRoot, REQUEST_LIMIT, Statement, Submit, TaskError, TaskOptions,
-    TasksHandle, propose_error, rejection_error,
+    TasksHandle,
 };
-use crate::raft_node::{Decided, TakeDecision, leading_term};
 use crate::runtime::{CpuPool, JobError, Party, Share};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use std::collections::{BTreeMap, VecDeque};
@@ -25,17 +24,15 @@ use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 use zeroize::{Zeroize, Zeroizing};
 use zkpnet_base::common::{lock, millis};
-use zkpnet_base::telemetry::table;
 use zkpnet_base::telemetry::trace::{self, Span, SpanKind, TraceContext};
 use zkpnet_ledger::{
-    BlobCommand, CacheUse, CircuitId, Command, Digest, IdempotencyKey, NewTask, Rejection, Reply,
-    RulesVersion, Submission, TaskId, TenantId, UserCircuit, WitnessProgram,
+    CacheUse, Checked, CircuitId, Digest, IdempotencyKey, NewTask, RulesVersion, Submission,
+    TaskId, TenantId, UserCircuit, WitnessProgram,
 };
 use zkpnet_proof::circom::is_witness;
 use zkpnet_proof::{
     Bytes32, CircuitInput, CircuitSpec, Digest32, MerkleError, MerkleTree, MerkleWitness, UserInput,
 };
-use zkpnet_raft::ProposeError;
 use zkpnet_sealing::{DataKey, InputFile};
 use zkpnet_store::named;
 
@@ -59,6 +56,43 @@ pub(crate) type Stored<T> = Result<T, CircuitReplaced>;
 impl From<CircuitReplaced> for TaskError {
     fn from(_: CircuitReplaced) -> Self {
         Self::Unavailable("the circuit has changed; nothing was stored".into())
+    }
+}
+
+/// A task to submit. Its id is chosen first, so that a client that loses the answer can still ask
+/// for the task. An answer with another id is a replay.
+pub(crate) struct Candidate {
+    pub(crate) id: TaskId,
+    pub(crate) statement: Statement,
+    pub(crate) options: TaskOptions,
+    /// In a batch, the key also covers the following tasks that have none.
+    pub(crate) key: Option<IdempotencyKey>,
+    pub(crate) checked: Option<Checked>,
+}
+
+impl Candidate {
+    pub(crate) fn new(
+        statement: Statement,
+        options: TaskOptions,
+        key: Option<IdempotencyKey>,
+    ) -> Self {
+        Self { id: TaskId(uuid::Uuid::now_v7()), statement, options, key, checked: None }
+    }
+}
+
+/// The answer to a submission.
+#[derive(Clone, Copy, Debug)]
+pub struct Receipt {
+    pub accepted: Accepted,
+    /// Whether an earlier request has created the task.
+    pub is_replay: bool,
+}
+
+impl Receipt {
+    /// A client does not learn that a gateway has repeated its request.
+    #[must_use]
+    pub fn for_key(self, key: Option<&IdempotencyKey>) -> Self {
+        Self { is_replay: self.is_replay && key.is_some_and(|it| !it.is_for_repetition()), ..self }
     }
 }
 
@@ -104,7 +138,8 @@ impl TasksHandle {
 
     /// Submits a task. The answer comes when the task is durable.
     pub async fn submit(&self, request: Submit) -> Result<Accepted, TaskError> {
-        Ok(self.submit_as(TaskId(uuid::Uuid::now_v7()), request).await??)
+        let Submit { tenant, statement, options, idempotency_key } = request;
+        Ok(self.submit_as(tenant, Candidate::new(statement, options, idempotency_key)).await??)
     }
 
     /// Submits a task for a request that is part of a trace. The task continues the trace.
@@ -113,23 +148,29 @@ impl TasksHandle {
         request: Submit,
         request_span: TraceContext,
     ) -> Result<Accepted, TaskError> {
-        Ok(self.try_submit(request, request_span).await??)
+        let Submit { tenant, statement, options, idempotency_key } = request;
+        let new = Candidate::new(statement, options, idempotency_key);
+        Ok(self.try_submit(tenant, new, request_span).await??.accepted)
     }
 
     pub(crate) async fn try_submit(
         &self,
-        request: Submit,
+        tenant: TenantId,
+        new: Candidate,
         request_span: TraceContext,
-    ) -> Result<Stored<Accepted>, TaskError> {
-        let id = TaskId(uuid::Uuid::now_v7());
-        traced(id, request_span, self.submit_as(id, request)).await
+    ) -> Result<Stored<Receipt>, TaskError> {
+        let id = new.id;
+        let stored = traced(id, request_span, self.submit_as(tenant, new)).await?;
+        Ok(stored.map(|accepted| Receipt { accepted, is_replay: accepted.task != id }))
     }
 
-    /// The caller chooses the id, so that a client that loses the answer can still ask for the
-    /// task.
-    async fn submit_as(&self, id: TaskId, request: Submit) -> Result<Stored<Accepted>, TaskError> {
-        let place = self.submission_slot(Party::Tenant(request.tenant))?;
-        let Submit { tenant, statement, options, idempotency_key } = request;
+    async fn submit_as(
+        &self,
+        tenant: TenantId,
+        new: Candidate,
+    ) -> Result<Stored<Accepted>, TaskError> {
+        let place = self.submission_slot(Party::Tenant(tenant))?;
+        let Candidate { id, statement, options, key: idempotency_key, checked } = new;
         if !options.labels.is_empty() {
             self.require_batches().await?;
         }
@@ -148,7 +189,9 @@ impl TasksHandle {
                 let reduced = Reduced::unsealed(circuit, &input, public_inputs);
                 let mut all = vec![self.submission(id, tenant, reduced, options, idempotency_key)];
                 match self.seal_user_inputs(&mut all, vec![(0, input)]).await {
-                    Ok(Next::Store(staged)) => self.propose(all, staged, answer_with),
+                    Ok(Next::Store(staged)) => {
+                        self.propose(all, vec![checked], staged, answer_with)
+                    }
                     Ok(Next::Repeat(accepted)) => answer_with(Ok(Ok(accepted))),
                     Err((_, error)) => answer_with(Err(error)),
                 }
@@ -159,7 +202,7 @@ impl TasksHandle {
                     Ok(reduced) => {
                         let new =
                             service.submission(id, tenant, reduced, own_options, idempotency_key);
-                        service.propose(vec![new], Staged::default(), answer_with);
+                        service.propose(vec![new], Vec::new(), Staged::default(), answer_with);
                     }
                     Err(error) => answer_with(Err(error)),
                 };
@@ -236,68 +279,6 @@ impl TasksHandle {
         };
         Submission { task, labels }
     }
-
-    /// Proposes tasks together, and the first one's lease if a worker is free.
-    pub(super) fn propose(
-        &self,
-        mut all: Vec<Submission>,
-        mut staged: Staged,
-        answer: impl FnOnce(Result<Stored<AcceptedBatch>, TaskError>) + Send + 'static,
-    ) {
-        let raft = &self.parts.raft;
-        for Submission { task, .. } in &mut all {
-            task.fingerprint = raft.fingerprint_to_propose(task);
-            if !self.accepts_key_of(&task.circuit) {
-                return answer(Err(TaskError::KeyNotAccepted(task.circuit.clone())));
-            }
-        }
-        let Some(Submission { task: first, .. }) = all.first() else {
-            return answer(Err(TaskError::Internal("there is no task to propose".into())));
-        };
-        if let Some(refusal) = self.refusal_for_room(first) {
-            return answer(Err(refusal));
-        }
-        let (id, circuit) = (first.id, first.circuit.clone());
-        // The worker that is free for the circuit may lack the task's witness program.
-        let is_usual = !circuit.conventions().has_files
-            || raft.with_ledger(|it| it.program_for(first)).is_none();
-        let lease = is_usual.then(|| self.parts.scheduler.lease_for_submission(raft, id, &circuit));
-        let inputs: Vec<_> = staged.inputs.iter().map(|(task, it)| (*task, it.digest())).collect();
-        let take = move |decided| {
-            let accepted = accepted(id, decided);
-            if matches!(accepted, Ok(Ok(_))) {
-                staged.inputs.iter_mut().for_each(|(_, input)| input.note_submitted());
-            }
-            drop(staged);
-            answer(accepted);
-        };
-        let has_blobs = !inputs.is_empty();
-        // If the rules were raised since the inputs were stored, the ledger rejects the tasks.
-        let propose = |names_blobs: bool| {
-            let command = match names_blobs {
-                true => Command::Blob(Box::new(BlobCommand::Submit { all, inputs })),
-                false => command(all),
-            };
-            let mut commands: Vec<(Command, TakeDecision)> = vec![(command, Box::new(take))];
-            commands.extend(lease.flatten());
-            raft.propose_together(commands);
-        };
-        if has_blobs { self.parts.input_files.with_rules_fixed(propose) } else { propose(false) }
-    }
-
-    /// The error if too few disks have room for another task. Repeated submissions are answered all
-    /// the same. Only the leader refuses. Another node would not store the task anyway, and names
-    /// the leader.
-    fn refusal_for_room(&self, new: &NewTask) -> Option<TaskError> {
-        let raft = &self.parts.raft;
-        leading_term(&raft.leadership())?;
-        let low = raft.voters_with_low_disks();
-        if low.is_empty() || raft.is_repetition(new) {
-            return None;
-        }
-        table::STORAGE_REFUSALS.counter(&[]).increment(1);
-        Some(TaskError::StorageLow(low.join(", ")))
-    }
 }
 
 /// Runs the submission of a task within a span, which the task continues.
@@ -325,19 +306,6 @@ pub(super) async fn traced(
     result
 }
 
-/// A single task without labels has a command of its own, which every version of the rules knows.
-fn command(mut all: Vec<Submission>) -> Command {
-    match all.pop() {
-        Some(Submission { task, labels }) if all.is_empty() && labels.is_empty() => {
-            Command::SubmitTask(Box::new(task))
-        }
-        last => {
-            all.extend(last);
-            Command::SubmitTasks(all)
-        }
-    }
-}
-
 /// Waits for the answer to a submission. `task` is the first task that may have been stored.
 pub(super) async fn answered<T>(
     answer: oneshot::Receiver<Result<T, TaskError>>,
@@ -350,25 +318,6 @@ pub(super) async fn answered<T>(
             Err(TaskError::OutcomeUnknown { task, reason })
         }
     }
-}
-
-/// The client's answer after the ledger has decided on its submission.
-fn accepted(
-    id: TaskId,
-    decided: Result<Decided, ProposeError>,
-) -> Result<Stored<AcceptedBatch>, TaskError> {
-    let decided = decided.map_err(|error| propose_error(error, Some(id)))?;
-    if matches!(decided.reply, Err(Rejection::CircuitUnknown)) {
-        return Ok(Err(CircuitReplaced));
-    }
-    let tasks = match decided.reply.map_err(rejection_error)? {
-        Reply::Submitted { task } | Reply::Cached { task } | Reply::Replayed { task, .. } => {
-            vec![task]
-        }
-        Reply::SubmittedAll(tasks) => tasks,
-        _ => return Err(TaskError::Internal("the ledger returned no task id".into())),
-    };
-    Ok(Ok(AcceptedBatch { tasks, commit_index: decided.index }))
 }
 
 pub(super) fn single(stored: Stored<AcceptedBatch>) -> Result<Stored<Accepted>, TaskError> {

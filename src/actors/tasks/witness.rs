@@ -3,10 +3,13 @@
 //! inputs (`large_inputs`).
 
 use super::large_inputs::{Next, Staged};
-use super::submit::{CircuitReplaced, Reduced, Stored, answered, seal_user_input, single, traced};
+use super::submit::{
+    CircuitReplaced, Receipt, Reduced, Stored, answered, seal_user_input, single, traced,
+};
 use super::{Accepted, TaskError, TaskOptions, TasksHandle};
 use crate::circuits::{
-    CircuitError, CircuitService, ExpectedWitness, UserCircuitView, big_endian, wrong_witness,
+    Asker, CircuitError, CircuitService, ExpectedWitness, UserCircuitView, big_endian,
+    wrong_witness,
 };
 use crate::files::BlobError;
 use crate::runtime::{NoShare, Party, Share, Shares};
@@ -16,8 +19,8 @@ use zeroize::Zeroizing;
 use zkpnet_base::log;
 use zkpnet_base::telemetry::trace::TraceContext;
 use zkpnet_ledger::{
-    BlobId, Digest, IdempotencyKey, Ledger, NewTask, RulesVersion, Submission, TaskId, TenantId,
-    UserCircuit, WorkerState,
+    BlobId, Checked, Digest, IdempotencyKey, Ledger, NewTask, RulesVersion, Submission, TaskId,
+    TenantId, UserCircuit, WorkerState,
 };
 use zkpnet_proof::UserInput;
 use zkpnet_proof::circom::WitnessScan;
@@ -62,6 +65,7 @@ struct Reader<'a, S> {
     circuits: &'a CircuitService,
     party: Party,
     to_satisfy: Option<&'a UserCircuit>,
+    checked: Checked,
 }
 
 impl<S: WitnessSource> Reader<'_, S> {
@@ -74,10 +78,12 @@ impl<S: WitnessSource> Reader<'_, S> {
             && let Some((witness, _room)) = self.source.take_kept()
         {
             let witness = Arc::new(Zeroizing::new(witness));
-            let (input, _) = self.circuits.check_for(self.party, &circuit.id, witness).await?;
-            if input.constraints != named(circuit.constraints.digest) {
+            let asker = Asker::new(self.party);
+            let (found, _) = self.circuits.check_for(asker, &circuit.id, &witness).await?;
+            if found.input.constraints != named(circuit.constraints.digest) {
                 return Err(TaskError::from(CircuitReplaced).into());
             }
+            self.checked = found.checked;
         }
         Ok(chunk)
     }
@@ -119,13 +125,16 @@ impl TasksHandle {
         request: SubmitWitness,
         source: &mut S,
         request_span: TraceContext,
-    ) -> Result<Accepted, S::Error> {
+    ) -> Result<Receipt, S::Error> {
         let SubmitWitness { tenant, circuit: view, bytes, options, idempotency_key } = request;
         let ExpectedWitness { mut scan, input, needs_full_check, suits_older_workers } =
-            ExpectedWitness::new(&view, bytes)?;
-        let (party, to_satisfy) =
-            (Party::Tenant(tenant), needs_full_check.then_some(&view.circuit));
-        let mut source = Reader { source, bytes_left: bytes, circuits, party, to_satisfy };
+            ExpectedWitness::new(circuits, &view, bytes)?;
+        let earlier = |key| self.parts.raft.with_ledger(|ledger| ledger.tasks_of_key(tenant, key));
+        // The version of an earlier task may be gone.
+        let is_new = idempotency_key.as_ref().and_then(earlier).is_none();
+        let to_satisfy = (needs_full_check && is_new).then_some(&view.circuit);
+        let (party, checked) = (Party::Tenant(tenant), Checked::Signals);
+        let mut source = Reader { source, bytes_left: bytes, circuits, party, to_satisfy, checked };
         self.require_leader()?;
         let feature = "takes witnesses larger than http.body_limit_bytes";
         self.require_rules(RulesVersion::BLOBS, feature).await?;
@@ -145,13 +154,17 @@ impl TasksHandle {
         let signals = scan.first(&first).map_err(wrong_witness)?;
         new.task.public_inputs = signals.iter().map(big_endian).collect();
         let staged = match self.before_storing(std::slice::from_ref(&new)).await? {
-            Next::Repeat(accepted) => return Ok(single(Ok(accepted))?.map_err(TaskError::from)?),
+            Next::Repeat(accepted) => {
+                let accepted = single(Ok(accepted))?.map_err(TaskError::from)?;
+                return Ok(Receipt { accepted, is_replay: true });
+            }
             Next::Store(staged) => staged,
         };
         admitted?;
-        let file = self.receive_witness(id, bytes, scan, first, source).await?;
-        let stored = traced(id, request_span, self.store_witness(new, input, file, staged)).await?;
-        Ok(stored.map_err(TaskError::from)?)
+        let file = self.receive_witness(id, bytes, scan, first, &mut source).await?;
+        let store = self.store_witness(new, source.checked, input, file, staged);
+        let accepted = traced(id, request_span, store).await?.map_err(TaskError::from)?;
+        Ok(Receipt { accepted, is_replay: accepted.task != id })
     }
 
     /// Makes the refusals that need only the size.
@@ -187,7 +200,7 @@ impl TasksHandle {
         bytes: u64,
         mut scan: WitnessScan,
         mut first: Zeroizing<Vec<u8>>,
-        mut source: Reader<'_, S>,
+        source: &mut Reader<'_, S>,
     ) -> Result<InputWriter<Draft>, S::Error> {
         let peers = self.parts.input_files.peers().acting_for(source.party);
         let not_run = |error| TaskError::from(BlobError::Job(error));
@@ -214,6 +227,7 @@ impl TasksHandle {
     async fn store_witness(
         &self,
         mut new: Submission,
+        checked: Checked,
         mut input: UserInput,
         file: InputWriter<Draft>,
         mut staged: Staged,
@@ -226,7 +240,9 @@ impl TasksHandle {
         // The upload does not count towards the deadline.
         new.task.at = self.parts.raft.now();
         let (sender, answer) = oneshot::channel();
-        self.propose(vec![new], staged, move |result| drop(sender.send(result)));
+        self.propose(vec![new], vec![Some(checked)], staged, move |result| {
+            drop(sender.send(result))
+        });
         answered(answer, Some(id)).await.and_then(single)
     }
 }

@@ -59,7 +59,7 @@ async fn proofs_that_wait_together_are_checked_together_and_each_gets_its_own_an
         let verifier = verifier.clone();
         async move { verifier.check(request).await }
     })));
-    while lock(&waiting).0.values().map(VecDeque::len).sum::<usize>() < count {
+    while lock(&waiting).0.values().map(|queue| queue.proofs.len()).sum::<usize>() < count {
         tokio::task::yield_now().await;
     }
     drop(release);
@@ -99,20 +99,23 @@ async fn a_tenant_with_a_full_queue_holds_up_neither_workers_nor_other_tenants()
 }
 
 #[test]
-fn a_thread_takes_its_share_of_one_key_the_oldest_first_and_never_too_many() {
+fn a_second_thread_joins_a_key_only_for_a_full_batch_and_no_proof_is_left_behind() {
     let group = |key: u8| (Party::Node, Digest([key; 32]));
     let mut waiting = Waiting::default();
-    for (key, number) in (0..200).map(|number| (1, number)).chain([(2, 0)]) {
+    for (key, number) in (0..70).map(|number| (1, number)).chain([(2, 0)]) {
         let request = CheckProof { key: group(key).1, ..request(vec![number], Vec::new()) };
         waiting.push(Party::Node, Pending { request, reply: ReplyTo::to_nobody() });
     }
-    let taken = waiting.take(group(1), 4);
-    assert!(taken.iter().map(|pending| pending.request.proof[0]).eq(0..50));
-    assert_eq!(waiting.take(group(1), 1).len(), BATCH_MAX);
-    assert_eq!(waiting.take(group(1), 2).len(), 43);
-    assert_eq!(waiting.take(group(1), 1).len(), 43);
-    assert!(waiting.take(group(1), 1).is_empty());
-    assert_eq!(waiting.take(group(2), 1).len(), 1);
+    let taken = waiting.take(group(1)).unwrap();
+    assert!(taken.iter().map(|pending| pending.request.proof[0]).eq(0..32));
+    assert_eq!(waiting.take(group(1)).unwrap().len(), BATCH_MAX);
+    assert!(waiting.take(group(1)).is_none(), "six proofs wait for a thread that works already");
+    assert!(!waiting.end(group(1)));
+    assert!(waiting.end(group(1)), "the last thread must not leave them behind");
+    for (key, count) in [(1, 6), (2, 1)] {
+        assert_eq!(waiting.take(group(key)).unwrap().len(), count);
+        assert!(!waiting.end(group(key)));
+    }
     assert!(waiting.0.is_empty());
 }
 

@@ -21,7 +21,8 @@ pub(crate) use network::DatabaseHost;
 pub use network::{Address, Host, HttpUrl, Network, Peer, WebOrigin};
 pub use programs::CircuitPrograms;
 pub use scalars::{
-    CircuitName, Id, KeyRequirement, LogFormat, LogLevel, Secret, SslMode, VectorInstructions,
+    CircuitName, Id, InputChecker, KeyRequirement, LogFormat, LogLevel, Secret, SslMode,
+    VectorInstructions,
 };
 pub use subject::SubjectGrant;
 pub use units::{ByteSize, parse_duration};

@@ -316,6 +316,18 @@ choice!(
 );
 
 choice!(
+    /// Who checks the inputs of a circuit.
+    InputChecker, "auto, coordinator or worker", {
+        /// The leader, unless the circuit is large or costly.
+        Auto = "auto",
+        /// Always the leader.
+        Coordinator = "coordinator",
+        /// The worker that proves the task.
+        Worker = "worker",
+    }
+);
+
+choice!(
     /// Which proving keys a service accepts, by their origin.
     KeyRequirement, "any, imported or ceremony", {
         /// Also keys that one machine made for development.

@@ -4,11 +4,11 @@
 use super::call::{ApiResult, Call};
 use super::page::{Page, requested_bytes};
 use super::prove::ProveRequest;
-use super::tasks::document::TaskDocument;
-use super::tasks::submission::{LEAVES_MAX, decode_merkle};
-use super::tasks::{SubmitStatus, commit_index_header, idempotency_key, task_id};
+use super::tasks::document::{TaskDocument, add_archived_checks};
+use super::tasks::submission::{CommonOptions, LEAVES_MAX, decode_merkle};
+use super::tasks::{REPLAYED, SubmitStatus, commit_index_header, idempotency_key, task_id};
 use crate::access::count_submissions;
-use crate::problem::{FieldError, Problem};
+use crate::problem::{FieldError, Problem, ProblemCode};
 use crate::request::{
     Fields, FromFields as _, Json, Query, offload, parse_verbatim, party_of, read_body, text,
 };
@@ -16,14 +16,14 @@ use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use actix_web::web::Payload;
 use serde::Serialize;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use utoipa::ToSchema;
-use zkpnet_actors::intake::{BatchRefusal, Wanted};
+use zkpnet_actors::intake::{Batch, BatchRefusal, Order, Wanted};
 use zkpnet_actors::tasks::{GetResults, Statement, TaskOptions};
 use zkpnet_config::parse_duration;
-use zkpnet_ledger::{Policy, TaskId};
+use zkpnet_ledger::{IdempotencyKey, Policy, TaskId};
 use zkpnet_macros::{api_request, api_response};
 use zkpnet_proof::catalog;
 
@@ -34,11 +34,9 @@ const RESULTS_MAX: usize = 100;
 #[api_request]
 #[serde(deny_unknown_fields)]
 pub(super) struct BatchRequest {
-    /// 1 to 100 submissions. Each is the body of a single submission: that of
-    /// `/api/v1/circuits/{id}/prove` and `circuit`, the circuit's name, or that of
-    /// `/api/v1/tasks/merkle`.
+    /// 1 to 100 submissions.
     #[schema(
-        value_type = Vec<Object>, min_items = 1, max_items = 100,
+        value_type = Vec<BatchItem>, min_items = 1, max_items = 100,
         example = json!([
             {"circuit": "age-check", "inputs": {"today": 20261217, "years": 18}},
             {"leaves": ["0x1234"], "leaf_index": 0, "meta": {"order": "4711"}},
@@ -47,12 +45,46 @@ pub(super) struct BatchRequest {
     tasks: Vec<Json>,
 }
 
+/// One submission of a batch: `circuit` with `inputs` or `witness`, or the body of
+/// `/api/v1/tasks/merkle`.
+#[derive(ToSchema)]
+#[expect(dead_code, reason = "only describes what `decode_order` reads")]
+struct BatchItem {
+    /// The circuit's name.
+    circuit: Option<String>,
+    /// A value for each input of the circuit, by name.
+    #[schema(value_type = Option<Object>)]
+    inputs: Option<()>,
+    /// A finished witness (`.wtns`) in base64, instead of `inputs`.
+    witness: Option<String>,
+    /// All leaves of a Merkle tree.
+    leaves: Option<Vec<String>>,
+    /// One leaf of a Merkle tree, with `path` and `root`.
+    leaf: Option<String>,
+    /// The index of the leaf to prove, from 0.
+    leaf_index: Option<u64>,
+    /// The siblings of the leaf, from its level upwards.
+    path: Option<Vec<String>>,
+    /// The root to which the path leads.
+    root: Option<String>,
+    /// The task's own key. It finds the task again in any batch, and as the `Idempotency-Key` of a
+    /// single submission.
+    #[schema(min_length = 1, max_length = 128)]
+    idempotency_key: Option<String>,
+    #[serde(flatten)]
+    options: CommonOptions,
+}
+
 /// The answer to an accepted batch.
 #[api_response(as = BatchAnswer)]
 pub(super) struct BatchResponse {
     /// The ids of the new tasks, in the order of the submissions.
     #[schema(format = Uuid)]
     task_ids: Vec<String>,
+    /// Those of them that an earlier request has created. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(format = Uuid)]
+    replayed_task_ids: Vec<String>,
     /// Always `pending`, even if a batch is repeated.
     status: SubmitStatus,
     /// A text for people.
@@ -62,20 +94,26 @@ pub(super) struct BatchResponse {
 /// Submit several tasks
 ///
 /// All tasks are accepted, or none. If a submission is wrong, `field` names it: `tasks[3].leaves`.
+/// `errors` then lists the `code`, `field` and `detail` of every wrong one.
 #[utoipa::path(
     post, path = "/api/v1/tasks/batch", tag = "tasks", operation_id = "submitBatch",
     request_body = BatchRequest,
     params(
         ("Idempotency-Key" = Option<String>, Header,
-            description = "For the whole batch. The same key with the same public request gives \
-                           the same tasks again, with another one 422")
+            description = "For all tasks without a key of their own. The same key with the same \
+                           public request gives the same tasks again, with another one 422")
     ),
     responses(
         (status = 202, description = "All tasks are taken and durable", body = BatchResponse,
-            headers(("X-Commit-Index" = u64, description = "The log entry that took them"))),
+            headers(
+                ("X-Commit-Index" = u64, description = "The log entry that took them"),
+                ("Idempotent-Replayed" = bool,
+                    description = "Present if earlier requests have created all of them")
+            )),
         (status = 400, description = "A field is wrong; nothing is stored"),
         (status = 404, description = "There is no such circuit; nothing is stored"),
-        (status = 409, description = "The key of a circuit is not accepted; nothing is stored"),
+        (status = 409, description = "The key of a circuit is not accepted, or the leader cannot \
+                                      check so many inputs in time; nothing is stored"),
         (status = 422, description = "Inputs are wrong, or the idempotency key was used for \
                                       another request; nothing is stored"),
         (status = 429, description = "A limit or the tenant's quota has no room for all of them; \
@@ -85,46 +123,102 @@ pub(super) struct BatchResponse {
 )]
 pub(crate) async fn submit(call: Call, payload: Payload) -> ApiResult {
     let idempotency_key = idempotency_key(call.request.headers())?;
-    let (wanted, _room) = read_body(&call.request, payload, &call.limits, decode_batch).await?;
-    count_submissions(&call.request, &call.state, &call.caller, wanted.len() as u64)?;
-    let accepted =
-        call.state.intake().submit_batch(call.caller.tenant, &wanted, idempotency_key).await;
-    let accepted = accepted.map_err(|BatchRefusal { place, error }| match place {
-        Some(place) => at(place, error.into()),
-        None => error.into(),
+    let (orders, _room) = read_body(&call.request, payload, &call.limits, decode_batch).await?;
+    if let Some(place) = orders
+        .iter()
+        .position(|it| it.idempotency_key.is_some() && it.idempotency_key == idempotency_key)
+    {
+        return Err(at(place, Problem::field("idempotency_key", "is also the key of the batch")));
+    }
+    let batch = Batch { orders, idempotency_key };
+    let new = call.intake().earlier_of(&batch).await.iter().filter(|it| it.is_none()).count();
+    count_submissions(&call.request, &call.state, &call.caller, new as u64)?;
+    let receipt = call.intake().submit_batch(&batch).await.map_err(|refusal| match refusal {
+        BatchRefusal::Whole(error) => error.into(),
+        BatchRefusal::Orders(all) => together(
+            all.into_iter()
+                .map(|(place, error)| {
+                    let mut problem = Problem::from(error);
+                    if problem.code == ProblemCode::IdempotencyConflict {
+                        let has_key = batch.orders[place].idempotency_key.is_some();
+                        if !has_key {
+                            return problem;
+                        }
+                        problem.field = Some("idempotency_key".to_owned());
+                    }
+                    at(place, problem)
+                })
+                .collect(),
+        ),
     })?;
-    let header = commit_index_header(accepted.commit_index);
-    Ok(HttpResponse::Accepted().insert_header(header).json(BatchResponse {
+    let is_told = |order: &Order| {
+        let key = order.idempotency_key.as_ref().or(batch.idempotency_key.as_ref());
+        key.is_some_and(|key| !key.is_for_repetition())
+    };
+    let replayed = receipt.tasks.iter().zip(&batch.orders);
+    let replayed = replayed.filter(|((_, is_replay), order)| *is_replay && is_told(order));
+    let replayed_task_ids: Vec<_> = replayed.map(|((id, _), _)| id.to_string()).collect();
+    let mut response = HttpResponse::Accepted();
+    if replayed_task_ids.len() == receipt.tasks.len() {
+        response.insert_header(REPLAYED);
+    }
+    Ok(response.insert_header(commit_index_header(receipt.commit_index)).json(BatchResponse {
         success: true,
-        task_ids: accepted.tasks.iter().map(TaskId::to_string).collect(),
+        task_ids: receipt.tasks.iter().map(|(id, _)| id.to_string()).collect(),
+        replayed_task_ids,
         status: SubmitStatus::Pending,
         message: "the tasks are stored and wait for workers",
         request_id: call.id.0,
     }))
 }
 
-fn leaves_of(wanted: &Wanted) -> usize {
-    match wanted {
+fn leaves_of(order: &Order) -> usize {
+    match &order.wanted {
         Wanted::Merkle(Statement::MerkleLeaves { leaves, .. }) => leaves.len(),
         _ => 0,
     }
 }
 
-fn decode_batch(body: &[u8]) -> Result<Vec<(Wanted, TaskOptions)>, Problem> {
+fn decode_batch(body: &[u8]) -> Result<Vec<Order>, Problem> {
     // A submission is inside the body and its list.
     let BatchRequest { tasks } = BatchRequest::from_body(parse_verbatim(body, "inputs", 2)?)?;
     if !(1..=Policy::BATCH_MAX).contains(&tasks.len()) {
         let reason = format!("must have 1 to {} elements, got {}", Policy::BATCH_MAX, tasks.len());
         return Err(Problem::field("tasks", reason));
     }
-    let decode = |(place, json)| decode_submission(json).map_err(|problem| at(place, problem));
-    let wanted: Vec<_> = tasks.into_iter().enumerate().map(decode).collect::<Result<_, _>>()?;
-    let leaves: usize = wanted.iter().map(|(wanted, _)| leaves_of(wanted)).sum();
+    let (mut orders, mut wrong, mut keys) = (Vec::new(), Vec::new(), BTreeSet::new());
+    for (place, json) in tasks.into_iter().enumerate() {
+        match decode_order(json) {
+            Ok(order) if order.idempotency_key.clone().is_some_and(|key| !keys.insert(key)) => {
+                wrong.push(at(place, Problem::field("idempotency_key", "occurs twice")));
+            }
+            Ok(order) => orders.push(order),
+            Err(problem) => wrong.push(at(place, problem)),
+        }
+    }
+    if !wrong.is_empty() {
+        return Err(together(wrong));
+    }
+    let leaves: usize = orders.iter().map(leaves_of).sum();
     if leaves > LEAVES_MAX {
         let reason = format!("must have at most {LEAVES_MAX} leaves together, got {leaves}");
         return Err(Problem::field("tasks", reason));
     }
-    Ok(wanted)
+    Ok(orders)
+}
+
+fn decode_order(mut json: Json) -> Result<Order, Problem> {
+    const KEY: &str = "idempotency_key";
+    let key = match &mut json {
+        Json::Object(fields) => fields.remove(KEY).filter(|it| !matches!(it, Json::Null)),
+        _ => None,
+    };
+    let decode = |json| {
+        IdempotencyKey::new(&text(KEY, json)?).map_err(|it| FieldError::new(KEY, it.to_string()))
+    };
+    let idempotency_key = key.map(decode).transpose()?;
+    let (wanted, options) = decode_submission(json)?;
+    Ok(Order { wanted, options, idempotency_key })
 }
 
 fn decode_submission(json: Json) -> Result<(Wanted, TaskOptions), Problem> {
@@ -145,6 +239,13 @@ fn decode_submission(json: Json) -> Result<(Wanted, TaskOptions), Problem> {
     let (inputs, options) = ProveRequest::from_fields(&mut fields)?.validate()?;
     let name = fields.required("circuit", text)?;
     Ok((Wanted::Circuit { name, inputs: Arc::new(inputs) }, options))
+}
+
+/// The first problem, with a list of all that name a wrong task.
+fn together(mut all: Vec<Problem>) -> Problem {
+    let Some(first) = all.first().cloned() else { return Problem::internal("no task is wrong") };
+    all.retain(|it| it.field.as_ref().is_some_and(|field| field.starts_with("tasks[")));
+    Problem { errors: Some(Arc::new(all)), ..first }
 }
 
 /// Adds to a refusal which submission of the batch is wrong.
@@ -226,7 +327,7 @@ pub(crate) async fn results(call: Call, payload: Payload) -> ApiResult {
         let place = text.parse().ok().filter(|place| *place < tasks.len());
         place.ok_or("is not a cursor of these ids; begin again without one")
     })?;
-    let (tenant, state) = (call.caller.tenant, call.state);
+    let (tenant, state) = (call.caller.tenant, call.state.clone());
     let get = |limit| GetResults { tenant, tasks: tasks.clone(), limit };
     let views = tokio::select! {
         biased;
@@ -248,7 +349,8 @@ pub(crate) async fn results(call: Call, payload: Payload) -> ApiResult {
         let next = page.fill(rest.filter_map(document));
         (page.items, next)
     };
-    let (documents, next) = offload(&call.limits, party_of(&call.request), show).await?;
+    let (mut documents, next) = offload(&call.limits, party_of(&call.request), show).await?;
+    add_archived_checks(&call.state, &mut documents).await;
     Ok(HttpResponse::Ok().json(ResultsResponse {
         success: true,
         status: if has_open { ResultsStatus::InProgress } else { ResultsStatus::Finished },
@@ -314,7 +416,7 @@ mod tests {
     fn the_inputs_of_a_circuit_stay_as_they_were_written() {
         let body =
             r#"{"tasks": [{"circuit": "a", "inputs": {"n": 123456789012345678901234567890}}]}"#;
-        let (wanted, _) = decode_batch(body.as_bytes()).ok().unwrap().pop().unwrap();
+        let Order { wanted, .. } = decode_batch(body.as_bytes()).ok().unwrap().pop().unwrap();
         let Wanted::Circuit { inputs, .. } = wanted else { unreachable!() };
         assert_eq!(**inputs, br#"{"n": 123456789012345678901234567890}"#);
     }

@@ -1,12 +1,15 @@
 //! What the handler of an authenticated request gets, apart from the path and the body.
 
-use crate::access::Caller;
+use crate::access::{Caller, count_submissions};
 use crate::problem::{FieldError, Problem};
-use crate::request::{Json, RequestId, read_json};
+use crate::request::{Json, RequestId, read_json, span_of};
 use crate::state::{AppState, Limits};
 use actix_web::web::{Data, Payload};
 use actix_web::{FromRequest, HttpRequest, HttpResponse, dev};
 use std::future::{Ready, ready};
+use zkpnet_actors::intake::{Intake, Order};
+use zkpnet_actors::tasks::Receipt;
+use zkpnet_ledger::IdempotencyKey;
 
 pub(crate) type ApiResult = Result<HttpResponse, Problem>;
 
@@ -28,6 +31,23 @@ impl Call {
             state: request.app_data().cloned().ok_or_else(missing)?,
             limits: request.app_data().cloned().ok_or_else(missing)?,
         })
+    }
+
+    pub(super) fn intake(&self) -> Intake<'_> {
+        self.state.intake(self.caller.tenant, self.caller.key)
+    }
+
+    /// Counts a submission against the tenant's rate, unless it is a retry.
+    pub(super) async fn count(&self, key: Option<&IdempotencyKey>) -> Result<(), Problem> {
+        let is_new = self.intake().earlier(key).await.is_none();
+        count_submissions(&self.request, &self.state, &self.caller, u64::from(is_new))
+    }
+
+    /// Counts a submission, and hands it over.
+    pub(super) async fn submit(&self, order: Order) -> Result<Receipt, Problem> {
+        self.count(order.idempotency_key.as_ref()).await?;
+        let receipt = self.intake().submit(&order, span_of(&self.request)).await?;
+        Ok(receipt.for_key(order.idempotency_key.as_ref()))
     }
 
     pub(super) async fn read_json<T: Send + 'static>(

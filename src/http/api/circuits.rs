@@ -5,19 +5,22 @@ use super::formats::{Format, key_warning};
 use super::page::{Page, requested_bytes};
 use super::snarkjs::SnarkjsKey;
 use crate::access::Caller;
+use crate::api::tasks::open_enums::KeyFormat;
 use crate::problem::{FieldError, Problem, ProblemCode};
 use crate::request::{Query, RequestId, offload};
 use crate::state::AppState;
 use actix_web::HttpResponse;
 use actix_web::web::Path;
 use std::sync::Arc;
-use zkpnet_actors::circuits::{PreparationView, UserCircuitView, is_visible, owner_of};
+use zkpnet_actors::circuits::{
+    Checking, CircuitService, PreparationView, UserCircuitView, is_visible, owner_of,
+};
 use zkpnet_actors::runtime::{Cache, Party};
 use zkpnet_actors::tasks::{CircuitView, TaskError};
 use zkpnet_builtin::built_in::BuiltIn;
 use zkpnet_circom::{Curve, Signal};
 use zkpnet_groth16::circom::Verifier;
-use zkpnet_ledger::{Circuit, CircuitId, Digest};
+use zkpnet_ledger::{CheckInputs, Circuit, CircuitId, Digest};
 use zkpnet_macros::{api_object, api_response};
 use zkpnet_proof::{AnyVerifyingKey, Digest32, catalog};
 
@@ -51,6 +54,15 @@ pub struct CircuitDocument {
     /// True if a worker has a witness program for the circuit, and otherwise absent.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_witness_program: bool,
+    /// Names the present version of a user's circuit. Its tasks have it as `circuit_version`.
+    #[schema(example = "3fa1c05b6d7e8f90")]
+    pub version: Option<String>,
+    /// Who checks the inputs: `auto`, `coordinator` or `worker`.
+    #[schema(example = "auto")]
+    pub check_inputs: Option<String>,
+    /// Whether the leader computes the outputs of JSON inputs. If false, they rest on trust in the
+    /// worker. Each task has its own `outputs_checked`.
+    pub outputs_checked: Option<bool>,
     /// What users should know about the circuit or its key.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
@@ -93,7 +105,20 @@ impl CircuitDocument {
         let key = view.key.clone();
         let has_witness_program =
             state.circuits.as_ref().is_some_and(|it| it.has_witness_program(&view.circuit));
-        let mut own = Self { has_witness_program, ..Self::from(view) };
+        let circuits = state.circuits.as_ref();
+        let checking = circuits.and_then(|it| it.checking(&view.circuit, key.as_ref()));
+        // The view may be that of a former key.
+        let is_current = |it: &&CircuitService| {
+            it.find(&view.circuit.id).is_some_and(|it| it.circuit == view.circuit)
+        };
+        let version =
+            circuits.filter(is_current).and_then(|it| it.version_name(&view.circuit.id, None));
+        let mut own = Self { has_witness_program, version, ..Self::from(view) };
+        if let Some(checking) = checking {
+            own.check_inputs = Some(checking.choice.as_str().to_owned());
+            own.outputs_checked = Some(checking.are_outputs_checked);
+            own.warnings.extend(warning_of(checking).map(str::to_owned));
+        }
         if let Some(PreparationView { state, percent, failure }) = preparation {
             own.preparation = Some(state.to_owned());
             (own.preparation_progress, own.preparation_error) = (percent, failure);
@@ -129,6 +154,21 @@ impl CircuitDocument {
         }
         self
     }
+}
+
+fn warning_of(
+    Checking { choice, are_outputs_checked, is_moved }: Checking,
+) -> Option<&'static str> {
+    if is_moved {
+        return Some(
+            "the witnesses take the leader more than a second, so only workers compute them now; \
+             `zkpnet circuit add --name NAME --check-inputs coordinator` undoes that",
+        );
+    }
+    (choice == CheckInputs::Coordinator && !are_outputs_checked).then_some(
+        "the leader cannot compute these witnesses, so `--check-inputs coordinator` accepts only \
+         finished ones",
+    )
 }
 
 /// An input of a user's circuit.
@@ -306,7 +346,7 @@ pub(crate) async fn one(
     params(
         ("id" = String, Path,
             description = "The circuit's name, or the digest of its verifying key"),
-        ("format" = Option<String>, Query,
+        ("format" = inline(Option<KeyFormat>), Query,
             description = "`json` (the default), or that of another program: `snarkjs`, `arkworks`, \
                            `gnark` or `evm` (a Solidity contract)")
     ),

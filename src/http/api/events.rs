@@ -9,7 +9,9 @@
 //! again.
 
 use super::call::{ApiResult, Call};
+use super::tasks::document::meta;
 use super::tasks::open_enums::StatusName;
+use super::tasks::read::take_filter;
 use super::tasks::task_id;
 use crate::access::{self, Caller};
 use crate::event_source::EVENT_STREAM;
@@ -22,11 +24,12 @@ use actix_web::web::Path;
 use actix_web::{HttpRequest, HttpResponse, web};
 use bytes::Bytes;
 use serde::Serialize;
+use std::collections::BTreeMap;
 use std::io;
 use std::time::{Duration, Instant};
 use zkpnet_actors::raft_node::RaftNodeHandle;
 use zkpnet_actors::tasks::{Changes, News, TaskChange};
-use zkpnet_ledger::{ChangeId, LogIndex, TaskStatus};
+use zkpnet_ledger::{ChangeId, LogIndex, TaskFilter, TaskStatus};
 use zkpnet_macros::api_object;
 
 const LAST_EVENT_ID: &str = "Last-Event-ID";
@@ -67,6 +70,9 @@ pub struct EventDocument {
     /// When it happened.
     #[schema(format = DateTime)]
     pub time: String,
+    /// The labels from the submission.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub meta: BTreeMap<String, String>,
 }
 
 impl From<&TaskChange> for EventDocument {
@@ -84,6 +90,7 @@ impl From<&TaskChange> for EventDocument {
             circuit: change.circuit.name().to_owned(),
             attempts: change.attempt.0,
             time: rfc3339(change.at),
+            meta: BTreeMap::new(),
         }
     }
 }
@@ -99,6 +106,11 @@ impl From<&TaskChange> for EventDocument {
 #[utoipa::path(
     get, path = "/api/v1/events", tag = "tasks", operation_id = "followTasks",
     params(
+        ("status" = Option<StatusName>, Query, description = "Only tasks that have this status now"),
+        ("circuit" = Option<String>, Query, description = "Only tasks of this circuit"),
+        ("meta.NAME" = Option<String>, Query,
+            description = "The value of a label: `meta.order=4711`. Repeat it for other labels; \
+                           all of them must match"),
         ("Last-Event-ID" = Option<String>, Header,
             description = "The id of the last event that the client received, from any coordinator")
     ),
@@ -110,11 +122,13 @@ impl From<&TaskChange> for EventDocument {
     )
 )]
 pub(crate) async fn follow_tasks(call: Call) -> ApiResult {
-    Query::of(&call.request, &[])?;
+    let mut query = Query::of(&call.request, &["status", "circuit", "meta.*"])?;
+    let filter = take_filter(&mut query, &call.caller)?;
     let cluster = cluster(&call.state);
     let after = last_event_id(&call.request, &cluster)?;
     let changes = call.state.tasks.changes(call.caller.tenant, after).await?;
-    Ok(respond(&call.request, Stream::new(changes, call.caller, call.state, cluster)))
+    let stream = Stream::new(changes, call.caller, call.state, cluster);
+    Ok(respond(&call.request, Stream { filter, ..stream }))
 }
 
 /// Follow a task
@@ -199,6 +213,7 @@ fn respond(request: &HttpRequest, mut stream: Stream) -> HttpResponse {
 /// An open stream.
 struct Stream {
     changes: Changes,
+    filter: TaskFilter,
     caller: Caller,
     state: web::Data<AppState>,
     cluster: String,
@@ -212,8 +227,18 @@ struct Stream {
 
 impl Stream {
     fn new(changes: Changes, caller: Caller, state: web::Data<AppState>, cluster: String) -> Self {
-        let (now, text) = (Instant::now(), String::new());
-        Self { changes, caller, state, cluster, opened_at: now, led_at: now, sent_at: now, text }
+        let (now, text, filter) = (Instant::now(), String::new(), TaskFilter::default());
+        Self {
+            changes,
+            filter,
+            caller,
+            state,
+            cluster,
+            opened_at: now,
+            led_at: now,
+            sent_at: now,
+            text,
+        }
     }
 
     /// Prepares the first piece. Returns false if there will be no event.
@@ -231,8 +256,13 @@ impl Stream {
     fn read(&mut self) -> bool {
         match self.changes.read() {
             News::Changed(changes) => {
+                let mut skipped = None;
                 for change in &changes {
-                    self.add(change.id, "task", &EventDocument::from(change));
+                    skipped = (!self.show(change)).then_some(change.id);
+                }
+                // A client that connects again must not go back to what its filter has left out.
+                if let Some(id) = skipped {
+                    self.text.push_str(&format!("id: {}\n\n", id_text(&self.cluster, id)));
                 }
             }
             News::Missed(now) => {
@@ -243,6 +273,18 @@ impl Stream {
             News::Over => return false,
         }
         true
+    }
+
+    /// Returns false if the filter leaves the change out.
+    fn show(&mut self, change: &TaskChange) -> bool {
+        let (filter, labels) = (&self.filter, self.changes.labels(change));
+        let is_wanted = filter.status.is_none_or(|it| it == change.status)
+            && filter.circuit.as_ref().is_none_or(|it| *it == change.circuit)
+            && labels.include(&filter.labels);
+        if is_wanted {
+            self.add(change.id, "task", &EventDocument { meta: meta(&labels), ..change.into() });
+        }
+        is_wanted
     }
 
     fn add(&mut self, id: ChangeId, event: &str, data: &impl Serialize) {

@@ -21,7 +21,7 @@ use actix_web::http::header::ContentType;
 use actix_web::web::Payload;
 use serde_json::Value;
 use std::time::Duration;
-use zkpnet_actors::intake::{Inputs, Order};
+use zkpnet_actors::intake::Inputs;
 use zkpnet_actors::tasks::{TaskError, TaskOptions, VerifyProof};
 use zkpnet_ledger::{CircuitId, TaskId};
 use zkpnet_macros::{api_object, api_request};
@@ -99,19 +99,20 @@ pub(crate) async fn generate(call: Call, payload: Payload) -> ApiResult {
     let idempotency_key = idempotency_key(call.request.headers())?;
     let decode = move |body: &[u8]| decode_generation(&call.caller, body);
     let ((circuit, inputs), room) = read_body(&call.request, payload, &call.limits, decode).await?;
-    call.state.intake().circuit(&circuit).await.map_err(unknown_is_400)?;
-    let order = Order { circuit, inputs, options: TaskOptions::default(), idempotency_key };
-    let accepted = prove::submit(&call, order).await.map_err(unknown_is_400)?;
+    call.intake().require(&circuit, idempotency_key.as_ref()).await.map_err(unknown_is_400)?;
+    let order = prove::order(&circuit, (inputs, TaskOptions::default()), idempotency_key);
+    let receipt = call.submit(order).await.map_err(unknown_is_400)?;
+    let accepted = receipt.accepted;
     drop(room);
     let Some(view) = ended(&call, &accepted, wait).await else {
         return requested
-            .map(|_| respond_accepted(&accepted, call.id))
+            .map(|_| respond_accepted(&receipt, call.id))
             .ok_or_else(|| unfinished(accepted.task));
     };
     let task =
         serde_json::to_value(TaskDocument::from_result(&call.state, &view)).unwrap_or_default();
     let body = generated(accepted.task, task)?;
-    Ok(accepted_with(StatusCode::OK, &accepted).content_type(ContentType::json()).body(body))
+    Ok(accepted_with(StatusCode::OK, &receipt).content_type(ContentType::json()).body(body))
 }
 
 /// The body of the response for a task that has ended. It takes the task's document, because
@@ -123,7 +124,10 @@ pub fn generated(id: TaskId, mut task: Value) -> Result<String, Problem> {
             Some(error) => format!("the task has failed: {error}"),
             None => "the task was cancelled".to_owned(),
         };
-        return Err(Problem { task: Some(id), ..Problem::new(ProblemCode::NoProof, detail) });
+        return Err(Problem {
+            task: Some(id.into()),
+            ..Problem::new(ProblemCode::NoProof, detail)
+        });
     }
     // A coordinator that is not upgraded yet shows the task without this field.
     let SnarkjsResult { proof, public_signals } =
@@ -135,7 +139,7 @@ pub fn generated(id: TaskId, mut task: Value) -> Result<String, Problem> {
 /// These clients take every success for a proof, so a wait that is over must be an error.
 pub fn unfinished(task: TaskId) -> Problem {
     let detail = format!("the task is stored, but has no proof yet; ask for /api/v1/tasks/{task}");
-    Problem { task: Some(task), ..Problem::new(ProblemCode::OutcomeUnknown, detail) }
+    Problem { task: Some(task.into()), ..Problem::new(ProblemCode::OutcomeUnknown, detail) }
 }
 
 /// The name is a field here, and prover-server answers an unknown one with 400.

@@ -4,6 +4,7 @@ use super::call::{ApiResult, Call};
 use super::circuits::read_key;
 use super::formats::{Format, json};
 use super::snarkjs::little_endian;
+use super::tasks::open_enums::ProofFormat;
 use super::tasks::task_id;
 use crate::problem::{Problem, ProblemCode};
 use crate::request::Query;
@@ -13,7 +14,7 @@ use actix_web::web::Path;
 use std::sync::Arc;
 use zkpnet_actors::raft_node::Consistency;
 use zkpnet_actors::tasks::{GetTask, TaskView};
-use zkpnet_circom::ProofPoints;
+use zkpnet_circom::{Curve, ProofPoints};
 use zkpnet_export::{arkworks, evm, gnark, snarkjs};
 use zkpnet_groth16::circom::{Proof, Verifier};
 use zkpnet_ledger::{Circuit, Task, TaskState};
@@ -35,6 +36,9 @@ pub struct ExportResponse {
     pub verifying_key: serde_json::Value,
     /// A call of the contract's `verifyProof`. Only for `evm`.
     pub calldata: Option<String>,
+    /// The arguments `[a, b, c, signals]` of `verifyProof` in a contract that snarkjs has made.
+    /// Only for `evm` on BN254.
+    pub snarkjs_arguments: Option<serde_json::Value>,
     /// What users should know about the key, or about its contract.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
@@ -74,7 +78,7 @@ pub(crate) fn key_of_task(state: &AppState, task: &Task) -> Result<Option<Circui
     get, path = "/api/v1/tasks/{id}/proof", tag = "tasks", operation_id = "exportProof",
     params(
         ("id" = String, Path, description = "The task's id"),
-        ("format" = Option<String>, Query,
+        ("format" = inline(Option<ProofFormat>), Query,
             description = "`snarkjs` (the default), `arkworks`, `gnark` or `evm`")
     ),
     responses(
@@ -99,6 +103,8 @@ pub(crate) async fn export_proof(call: Call, path: Path<String>) -> ApiResult {
         let detail = format!("the task has no proof: it is {status}");
         return Err(Problem::new(ProblemCode::NoProof, detail));
     };
+    let snarkjs_arguments = (matches!(format, Format::Evm) && key.curve() == Curve::Bn254)
+        .then(|| json(&format!("[{}]", snarkjs::solidity_calldata(&proof, &signals))));
     let form = arkworks::Form::Compressed;
     let signals_json = || json(&snarkjs::public_json(&signals));
     let (proof, public_signals, calldata) = match format {
@@ -127,6 +133,7 @@ pub(crate) async fn export_proof(call: Call, path: Path<String>) -> ApiResult {
         public_signals,
         verifying_key,
         calldata,
+        snarkjs_arguments,
         warnings: format.warnings(key.points(), &registered),
         request_id: call.id.0,
     }))

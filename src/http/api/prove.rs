@@ -7,19 +7,18 @@ use super::tasks::submission::{CommonOptions, with_task_options};
 use super::tasks::wait::{Wait, respond_after};
 use super::user_circuits::circuit;
 use super::witness;
-use crate::access::count_submissions;
 use crate::problem::{FieldError, Problem, ProblemCode};
 use crate::request::{
-    FromFields as _, Json, RawJson, is_binary, parse_verbatim, read_body, span_of, streamed_bytes,
-    text,
+    FromFields as _, Json, RawJson, is_binary, parse_verbatim, read_body, streamed_bytes, text,
 };
 use actix_web::web::{Path, Payload};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::{Serialize as _, Serializer};
 use zeroize::Zeroizing;
-use zkpnet_actors::intake::{Inputs, Order};
-use zkpnet_actors::tasks::{Accepted, TaskOptions};
+use zkpnet_actors::intake::{Inputs, Order, Wanted};
+use zkpnet_actors::tasks::TaskOptions;
+use zkpnet_ledger::{CircuitId, IdempotencyKey};
 use zkpnet_macros::api_request;
 
 pub const PROVE_PATH: &str = "/api/v1/circuits/{id}/prove";
@@ -46,8 +45,8 @@ with_task_options! {
 
 /// Prove with a circuit that a user added
 ///
-/// The answer is sent after the task is durable, or with `wait` after it has ended. The inputs are
-/// checked before, except for very large circuits.
+/// The answer is sent after the task is durable, or with `wait` after it has ended. The circuit's
+/// `check_inputs` says how far the inputs are checked before.
 ///
 /// With `Content-Type: application/octet-stream`, the body is a finished witness (`.wtns`) of up to
 /// `http.witness_bytes_max`, and the task's options are in the query.
@@ -76,11 +75,14 @@ with_task_options! {
                                       failed or was cancelled",
             body = super::tasks::wait::EndedResponse),
         (status = 202, description = "The task is taken and durable",
-            body = super::tasks::SubmitResponse),
+            body = super::tasks::SubmitResponse,
+            headers(("Idempotent-Replayed" = bool,
+                description = "Present if an earlier request has created the task"))),
         (status = 400, description = "A field is wrong; nothing is stored"),
         (status = 404, description = "There is no such circuit"),
         (status = 408, description = "The body arrives too slowly; nothing is stored"),
-        (status = 409, description = "The circuit's key is not accepted"),
+        (status = 409, description = "The circuit's key is not accepted, or the leader cannot \
+                                      compute the witness"),
         (status = 411, description = "A binary witness has no `Content-Length`"),
         (status = 422, description = "The inputs are wrong, or do not satisfy the circuit; nothing \
                                       is stored"),
@@ -110,23 +112,32 @@ pub(crate) async fn prove(call: Call, payload: Payload, path: Path<String>) -> A
     };
     let read = read_body(&call.request, payload, &call.limits, decode).await;
     let (decoded, room) = read.map_err(|problem| witness::explained(&call.request, problem))?;
-    call.state.intake().circuit(&circuit).await?;
-    let (inputs, options) = decoded?;
-    let order = Order { circuit, inputs, options, idempotency_key };
-    let accepted = submit(&call, order).await?;
+    call.intake().require(&circuit, idempotency_key.as_ref()).await?;
+    let receipt = call.submit(order(&circuit, decoded?, idempotency_key)).await?;
     drop(room);
-    Ok(respond_after(wait, call, &accepted).await)
+    Ok(respond_after(wait, call, &receipt).await)
 }
 
-/// Counts the submission for the response's headers, and hands it over.
-pub(super) async fn submit(call: &Call, order: Order) -> Result<Accepted, Problem> {
-    let Call { request, state, caller, .. } = call;
-    count_submissions(request, state, caller, 1)?;
-    Ok(state.intake().submit(caller.tenant, order, span_of(request)).await?)
+pub(super) fn order(
+    circuit: &CircuitId,
+    (inputs, options): (Inputs, TaskOptions),
+    idempotency_key: Option<IdempotencyKey>,
+) -> Order {
+    let wanted = Wanted::Circuit { name: circuit.name().to_owned(), inputs: inputs.into() };
+    Order { wanted, options, idempotency_key }
 }
 
 fn decode_task(body: &[u8]) -> Result<(Inputs, TaskOptions), Problem> {
-    Ok(ProveRequest::from_body(parse_verbatim(body, "inputs", 0)?)?.validate()?)
+    let body = parse_verbatim(body, "inputs", 0)?;
+    let lacks_inputs = matches!(&body, Json::Object(fields)
+        if !fields.contains_key("inputs") && !fields.contains_key("witness"));
+    let request = ProveRequest::from_body(body).map_err(|mut error| {
+        if lacks_inputs && error.reason.ends_with("is not a known field") {
+            error.reason += r#"; the circuit's inputs belong in `inputs`: {"inputs": {…}}"#;
+        }
+        error
+    });
+    Ok(request?.validate()?)
 }
 
 fn exposed<S: Serializer>(text: &Option<Zeroizing<String>>, to: S) -> Result<S::Ok, S::Error> {

@@ -17,7 +17,7 @@ use zkpnet_actors::circuits::{
 use zkpnet_actors::runtime::Party;
 use zkpnet_base::log;
 use zkpnet_builtin::built_in::BuiltIn;
-use zkpnet_ledger::{CircuitId, TenantId};
+use zkpnet_ledger::{CheckInputs, CircuitId, TenantId};
 use zkpnet_macros::api_request;
 use zkpnet_proof::circom::InputList;
 use zkpnet_store::FileError;
@@ -77,6 +77,11 @@ pub struct AddCircuitRequest {
     /// All inputs of a circuit that has only a `zkey` and a `sym`, such as `salt` or `birth[3]`.
     /// Without them, a witness program may take a missing input for zero.
     pub inputs: Option<Vec<String>>,
+    /// Who computes each witness before its task is accepted: the `coordinator`, only the `worker`,
+    /// or with `auto` the coordinator if that is cheap. The choice stays with the name, and makes
+    /// no new version. With `name` alone, it is all that changes.
+    #[schema(pattern = "^(auto|coordinator|worker)$")]
+    pub check_inputs: Option<String>,
 }
 
 /// Add a circuit
@@ -96,22 +101,53 @@ pub struct AddCircuitRequest {
     responses(
         (status = 201, description = "The circuit can be used", body = CircuitResponse),
         (status = 400, description = "A file or a field is wrong"),
+        (status = 404, description = "The request names no files, and there is no such circuit"),
         (status = 409, description = "The name is taken, or `keys.require` refuses the change"),
         (status = 503, description = "Ask the leader, or repeat the request")
     )
 )]
 pub(crate) async fn add(call: Call, payload: Payload) -> ApiResult {
     let decode = move |body| decode_circuit(call.caller.tenant, body);
-    let (new, options) = call.read_json(payload, decode).await?;
-    let wait = wait_for_check(&call.request, &call.limits);
-    let circuit = checked(service(&call.state)?.add_within(new, options, wait).await?)?;
+    let Addition { id, files, choice } = call.read_json(payload, decode).await?;
+    let (service, wait) = (service(&call.state)?, wait_for_check(&call.request, &call.limits));
+    if choice.is_some() {
+        service.require_choices().await?;
+    }
+    let circuit = match files {
+        Some((new, options)) => checked(service.add_within(new, options, wait).await?)?,
+        None => call.intake().circuit(&id, None).await?,
+    };
+    if let Some(choice) = choice {
+        service.choose_checks(&id, choice).await?;
+    }
     let circuit = CircuitDocument::from_user_circuit(circuit, None, &call.state);
     Ok(HttpResponse::Created().json(CircuitResponse::of(circuit, call.id)))
 }
 
-fn decode_circuit(tenant: TenantId, body: Json) -> Result<(NewCircuit, AddOptions), FieldError> {
-    let AddCircuitRequest { name, r1cs, wasm, sym, zkey, ptau, replace, allow_test_key, inputs } =
-        AddCircuitRequest::from_body(body)?;
+struct Addition {
+    id: CircuitId,
+    /// `None` if only the choice changes.
+    files: Option<(NewCircuit, AddOptions)>,
+    choice: Option<CheckInputs>,
+}
+
+fn decode_circuit(tenant: TenantId, body: Json) -> Result<Addition, FieldError> {
+    let request = AddCircuitRequest::from_body(body)?;
+    let wrong = || FieldError::new("check_inputs", "must be auto, coordinator or worker");
+    let choice =
+        request.check_inputs.map(|it| CheckInputs::parse(&it).ok_or_else(wrong)).transpose()?;
+    let AddCircuitRequest {
+        name,
+        r1cs,
+        wasm,
+        sym,
+        zkey,
+        ptau,
+        replace,
+        allow_test_key,
+        inputs,
+        ..
+    } = request;
     let options = AddOptions {
         replace: replace == Some(true),
         allow_test_key: allow_test_key == Some(true),
@@ -128,6 +164,9 @@ fn decode_circuit(tenant: TenantId, body: Json) -> Result<(NewCircuit, AddOption
         return Err(FieldError::new("ptau", "needs a `zkey`"));
     }
     let r1cs = digest("r1cs", r1cs)?.or(zkey);
+    if choice.is_some() && r1cs.or(wasm).or(sym).is_none() && options.inputs.is_none() {
+        return Ok(Addition { id, files: None, choice });
+    }
     let r1cs = r1cs.ok_or_else(|| FieldError::new("r1cs", "is missing, and so is `zkey`"))?;
     if options.inputs.is_some() && (wasm.is_some() || zkey != Some(r1cs)) {
         return Err(FieldError::new(
@@ -138,7 +177,8 @@ fn decode_circuit(tenant: TenantId, body: Json) -> Result<(NewCircuit, AddOption
     if options.inputs.is_some() && sym.is_none() {
         return Err(FieldError::new("inputs", "needs a `sym`"));
     }
-    Ok((NewCircuit { id, r1cs, wasm, sym, zkey, ptau }, options))
+    let new = NewCircuit { id: id.clone(), r1cs, wasm, sym, zkey, ptau };
+    Ok(Addition { id, files: Some((new, options)), choice })
 }
 
 fn check_inputs(names: Vec<String>) -> Result<InputList, FieldError> {

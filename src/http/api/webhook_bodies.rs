@@ -1,6 +1,7 @@
 //! The bodies of the messages to webhooks.
 
 use super::tasks::document::ended_task;
+use super::tasks::open_enums::MessageType;
 use crate::request::rfc3339;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -10,6 +11,21 @@ use zkpnet_ledger::Delivery;
 
 /// Bodies are smaller than this, as Standard Webhooks 1.0.0 recommends.
 const BODY_BYTES_MAX: usize = 20_000;
+
+/// The body of a message to a webhook.
+#[derive(serde::Serialize, utoipa::ToSchema)]
+pub(crate) struct WebhookMessage<'a> {
+    /// The fields of a `Task`. A large or deleted task has only `task_id`, `status` and `circuit`,
+    /// and a test message has none.
+    #[schema(value_type = Object)]
+    data: &'a Value,
+    /// When the task ended.
+    #[schema(format = DateTime)]
+    timestamp: String,
+    #[serde(rename = "type")]
+    #[schema(value_type = MessageType)]
+    kind: String,
+}
 
 pub(super) fn kind(delivery: &Delivery) -> String {
     let end = delivery.about.as_ref();
@@ -37,7 +53,7 @@ pub fn message_writer(circuits: CircuitService) -> Arc<WriteBody> {
 
 fn message(delivery: &Delivery, data: &Value) -> String {
     let timestamp = rfc3339(delivery.created_at);
-    json!({"type": kind(delivery), "timestamp": timestamp, "data": data}).to_string()
+    json!(WebhookMessage { data, timestamp, kind: kind(delivery) }).to_string()
 }
 
 /// What the delivery itself has.

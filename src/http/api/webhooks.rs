@@ -1,6 +1,8 @@
 //! Webhooks: `/api/v1/webhooks`.
 
 use super::call::{ApiResult, Call};
+use super::tasks::open_enums::{DeliveryStatus, EndName};
+use super::tasks::{REPLAYED, idempotency_key};
 use super::webhook_bodies::kind;
 use crate::access::{Caller, parse_id};
 use crate::problem::{FieldError, Problem, ProblemCode};
@@ -87,9 +89,13 @@ fn webhooks_of(caller: Caller, state: &AppState) -> Result<TenantWebhooks<'_>, P
     Ok(TenantWebhooks { raft, webhooks, tenant: caller.tenant })
 }
 
-fn created(webhook: &Webhook, secret: &str, RequestId(request_id): RequestId) -> HttpResponse {
+fn with_secret(
+    webhook: &Webhook,
+    secret: &str,
+    RequestId(request_id): RequestId,
+) -> NewWebhookResponse {
     let (secret, document) = (secret.to_owned(), WebhookDocument::new(webhook));
-    HttpResponse::Created().json(NewWebhookResponse { success: true, secret, document, request_id })
+    NewWebhookResponse { success: true, secret, document, request_id }
 }
 
 /// List the webhooks
@@ -123,6 +129,7 @@ pub struct NewWebhookRequest {
     #[schema(max_length = 2000, example = "https://example.com/hook")]
     pub url: String,
     /// The ends of tasks that cause a message; all when absent.
+    #[schema(value_type = Option<Vec<EndName>>)]
     pub events: Option<Vec<String>>,
 }
 
@@ -131,7 +138,9 @@ fn decode_webhook(body: Json) -> Result<(String, Vec<TaskStatus>), FieldError> {
     let Some(names) = events else { return Ok((url, EVENTS.to_vec())) };
     let wrong = || FieldError::new("events", "must have some of completed, failed and cancelled");
     let mut events = Vec::new();
-    for name in names {
+    for name in &names {
+        // Messages name their type in this form.
+        let name = name.strip_prefix("task.").unwrap_or(name);
         let event = EVENTS.into_iter().find(|event| event.as_str() == name).ok_or_else(wrong)?;
         if !events.contains(&event) {
             events.push(event);
@@ -143,21 +152,32 @@ fn decode_webhook(body: Json) -> Result<(String, Vec<TaskStatus>), FieldError> {
 /// Add a webhook
 ///
 /// From now on, the URL gets a message whenever a task of the tenant ends. The messages follow
-/// Standard Webhooks 1.0.0.
+/// Standard Webhooks 1.0.0. Their body is a `WebhookMessage`.
 #[utoipa::path(
     post, path = "/api/v1/webhooks", tag = "webhooks", operation_id = "addWebhook",
     request_body = NewWebhookRequest,
+    params(
+        ("Idempotency-Key" = Option<String>, Header,
+            description = "The same key adds no second webhook. For 24 hours, the response is \
+                           repeated")
+    ),
     responses(
         (status = 201, description = "The webhook. Its secret is shown only once",
             body = NewWebhookResponse),
-        (status = 409, description = "The cluster does not know webhooks yet"),
-        (status = 429, description = "The tenant has too many webhooks")
+        (status = 409, description = "The tenant has too many webhooks, or the cluster does not \
+                                      know webhooks yet"),
+        (status = 422, description = "The idempotency key was used for another request")
     )
 )]
 pub(crate) async fn add(call: Call, payload: Payload) -> ApiResult {
     let (url, events) = call.read_json(payload, decode_webhook).await?;
-    let (webhook, secret) = webhooks_of(call.caller, &call.state)?.add(url, events).await?;
-    Ok(created(&webhook, &secret, call.id))
+    let key = idempotency_key(call.request.headers())?;
+    let added = webhooks_of(call.caller, &call.state)?.add(url, events, key.as_ref()).await?;
+    let mut response = HttpResponse::Created();
+    if added.is_replay {
+        response.insert_header(REPLAYED);
+    }
+    Ok(response.json(with_secret(&added.webhook, &added.secret, call.id)))
 }
 
 /// Remove a webhook
@@ -195,7 +215,7 @@ pub(crate) async fn rotate(call: Call, payload: Payload, path: Path<String>) -> 
     read_empty_body(&call.request, payload, &call.limits).await?;
     let webhook = webhook_id(&path)?;
     let (webhook, secret) = webhooks_of(call.caller, &call.state)?.rotate(webhook).await?;
-    Ok(created(&webhook, &secret, call.id))
+    Ok(HttpResponse::Created().json(with_secret(&webhook, &secret, call.id)))
 }
 
 /// A message to a webhook.
@@ -268,7 +288,7 @@ fn parse_status(text: &str) -> Result<String, &'static str> {
     operation_id = "listDeliveries",
     params(
         ("id" = String, Path, description = "The webhook's number, with 16 hex digits"),
-        ("status" = Option<String>, Query,
+        ("status" = inline(Option<DeliveryStatus>), Query,
             description = "`pending`, `delivered` or `failed`; all when absent")
     ),
     responses(

@@ -8,7 +8,7 @@ use super::call::Call;
 use super::tasks::open_enums::PriorityName;
 use super::tasks::submission::CommonOptions;
 use super::user_circuits::service;
-use crate::access::{self, Caller, count_submissions};
+use crate::access::{self, Caller};
 use crate::problem::{Problem, ProblemCode};
 use crate::request::{Query, Received, content_length, is_binary, next_chunk, span_of};
 use crate::state::{AppState, Limits};
@@ -18,7 +18,7 @@ use bytes::Bytes;
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 use zkpnet_actors::runtime::{Party, Share};
-use zkpnet_actors::tasks::{Accepted, SubmitWitness, TaskOptions, WitnessSource};
+use zkpnet_actors::tasks::{Receipt, SubmitWitness, TaskOptions, WitnessSource};
 use zkpnet_ledger::{CircuitId, IdempotencyKey};
 
 /// The first bytes of a witness.
@@ -30,15 +30,17 @@ pub(super) async fn stream(
     payload: web::Payload,
     circuit: &CircuitId,
     idempotency_key: Option<IdempotencyKey>,
-) -> Result<Accepted, Problem> {
+) -> Result<Receipt, Problem> {
     let (Call { request, state, limits, .. }, caller) = (call, call.caller);
     let (bytes, options) = head(request, limits)?;
-    let circuit = state.intake().circuit(circuit).await?;
-    count_submissions(request, state, &caller, 1)?;
+    let key = idempotency_key.clone();
+    let circuit = call.intake().circuit(circuit, key.as_ref()).await?;
+    call.count(key.as_ref()).await?;
     let mut body = Body { payload, unread: Bytes::new(), bytes, kept: None, caller, state, limits };
     let tenant = caller.tenant;
     let witness = SubmitWitness { tenant, circuit, bytes, options, idempotency_key };
-    state.tasks.submit_witness(service(state)?, witness, &mut body, span_of(request)).await
+    let submit = state.tasks.submit_witness(service(state)?, witness, &mut body, span_of(request));
+    Ok(submit.await?.for_key(key.as_ref()))
 }
 
 /// What the request's head says about its witness: the size, and the options of its task.

@@ -31,7 +31,7 @@ impl Health {
         state: &AppState,
         history: &History,
     ) -> Result<Self, Problem> {
-        let mut condition = state.tasks.condition().await?;
+        let mut condition = state.condition().await?;
         hide_other_tenants(viewer, &mut condition.view, &history.activity.queues);
         condition.are_tasks_failing &= viewer.sees_cluster() || history.failures().next().is_some();
         let (status, findings) = judge(&condition);

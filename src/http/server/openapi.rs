@@ -100,7 +100,7 @@ use utoipa::{Modify, OpenApi};
         root,
         openapi,
     ),
-    components(schemas(ProblemBody, ProblemCode)),
+    components(schemas(ProblemBody, ProblemCode, crate::api::webhook_bodies::WebhookMessage)),
     modifiers(&Security, &ErrorFormat),
     tags(
         (name = "tasks", description = "Submit tasks, look at them, withdraw them"),

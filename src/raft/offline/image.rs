@@ -77,7 +77,7 @@ impl LedgerImage {
         position(self.applied)
     }
 
-    /// Passes on one record after the other. Returns [`ImageSummary::circuits`]. Blocks.
+    /// Passes on the records of the released kinds. Returns [`ImageSummary::circuits`]. Blocks.
     #[doc(hidden)]
     pub fn scan(
         &self,
@@ -86,7 +86,7 @@ impl LedgerImage {
         let mut seen = Seen::default();
         self.frozen.records(|key, value, record| {
             seen.record(key, value);
-            each(record);
+            record.released().into_iter().for_each(&mut each);
         })?;
         Ok(seen.circuits)
     }

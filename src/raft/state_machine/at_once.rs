@@ -10,7 +10,7 @@ use crate::types::{Applied, Entry, StoreError};
 use openraft::EntryPayload;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Instant;
-use zkpnet_ledger::{BlobCommand, Command};
+use zkpnet_ledger::{BlobCommand, Command, LaterCommand, Open};
 
 /// Maximum number of commands that are applied on the calling thread. Each takes some ten
 /// microseconds, so together they delay no heartbeat.
@@ -69,7 +69,14 @@ const fn is_of_one_task(command: &Command) -> bool {
 fn is_small(entry: &Entry) -> bool {
     match &entry.payload {
         EntryPayload::Normal(batch) => {
-            batch.commands.len() <= COMMANDS_MAX && batch.commands.iter().all(is_of_one_task)
+            let is_small = |command: Open<&Command, &LaterCommand>| match command {
+                Open::Released(command) => is_of_one_task(command),
+                Open::Later(LaterCommand::Submit { groups, .. }) => {
+                    matches!(groups.as_slice(), [only] if only.len() == 1)
+                }
+                Open::Later(_) => false,
+            };
+            batch.len() <= COMMANDS_MAX && batch.all().all(is_small)
         }
         EntryPayload::Blank | EntryPayload::Membership(_) => true,
     }

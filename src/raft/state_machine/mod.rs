@@ -38,7 +38,7 @@ use std::time::Instant;
 use zkpnet_base::common::lock;
 use zkpnet_base::log;
 use zkpnet_base::telemetry::table;
-use zkpnet_ledger::{Ledger, LogIndex, LogPosition, RulesVersion, Term};
+use zkpnet_ledger::{Ledger, LogIndex, LogPosition, Open, RulesVersion, Term};
 
 /// Maximum number of entries that are applied under one lock of the ledger.
 const RUN_ENTRIES_MAX: usize = 512;
@@ -131,7 +131,7 @@ impl FrozenLedger {
     /// See [`LedgerStore::records_in`].
     pub(super) fn records(
         &self,
-        each: impl FnMut(&[u8], &[u8], zkpnet_ledger::Record),
+        each: impl FnMut(&[u8], &[u8], zkpnet_ledger::AnyRecord),
     ) -> Result<(), StoreError> {
         self.core.store.records_in(&self.view, each)
     }
@@ -295,9 +295,11 @@ impl Core {
                     state.progress.membership = applied;
                 }
                 EntryPayload::Normal(batch) => {
-                    for command in batch.commands.iter() {
-                        let outcome = ledger.apply(LogPosition { term, index }, command);
-                        touched.extend(outcome.touched);
+                    for command in batch.all() {
+                        let outcome = ledger.apply_any(LogPosition { term, index }, command);
+                        touched.extend(outcome.touched.into_iter().map(Open::Later));
+                        let outcome = outcome.released;
+                        touched.extend(outcome.touched.into_iter().map(Open::Released));
                         outcome.bodies.into_iter().for_each(|operation| set.body(operation));
                         events.extend(outcome.events);
                         applied.replies.push(outcome.reply);
@@ -307,7 +309,7 @@ impl Core {
             // The encoded record is hashed and stored, so each record is encoded only once.
             let mut hash = lock(&self.hash);
             for key in touched {
-                let frame = frame_of(ledger.record(&key).as_ref())?;
+                let frame = frame_of(ledger.any_record(&key).as_ref())?;
                 hash.change(&key, frame.as_deref());
                 state.unwritten.insert(key, frame);
             }

@@ -119,6 +119,7 @@ impl LedgerReader {
 
     /// Makes the hash differ, as if there were a record that no other replica has.
     pub(crate) fn disturb(&self) {
-        lock(&self.hash).change(&zkpnet_ledger::RecordKey::Outbox(u64::MAX), Some(b"wrong"));
+        let key = zkpnet_ledger::RecordKey::Outbox(u64::MAX);
+        lock(&self.hash).change(&zkpnet_ledger::Open::Released(key), Some(b"wrong"));
     }
 }

@@ -82,8 +82,8 @@ fn a_quota_refuses_the_whole_batch_and_tenants_see_only_their_own_tasks() {
     let bank = tenant(&service, "bank", &json!({"open_tasks_max": 2}));
     let (shop, bank) = ([("authorization", &*shop)], [("authorization", &*bank)]);
     let three = json!([tree("0x1"), tree("0x2"), tree("0x3")]);
-    let refused = submit(&service, &bank, &three);
-    assert_eq!((refused.status, refused.problem_code()), (429, "quota_exceeded".to_owned()));
+    let never = submit(&service, &bank, &three);
+    assert!(never.status == 400 && never.text.contains("at most 2"), "{}", never.text);
     let taken = submit(&service, &shop, &three);
     assert_eq!(taken.status, 202, "{}", taken.text);
     let refused = submit(&service, &shop, &three);
@@ -173,4 +173,44 @@ fn a_failed_task_can_be_submitted_again_with_its_input_and_others_say_why_not() 
     assert!(refusal(&waiting).contains("it has not ended"));
     service.post(&format!("/api/v1/tasks/{waiting}/cancel"), &[], "");
     assert!(refusal(&waiting).contains("submit it anew"));
+}
+
+#[test]
+fn a_task_with_its_own_key_is_found_in_any_batch_and_a_replay_needs_no_quota() {
+    let service = Service::fresh();
+    let bearer = tenant(&service, "shop", &json!({"submissions_per_minute_max": 3}));
+    let headers = [("authorization", bearer.as_str())];
+    let order = |number: u8| {
+        let mut task = tree(&format!("0x{number}"));
+        task["idempotency_key"] = json!(format!("order-{number}"));
+        task
+    };
+    let send =
+        |numbers: &[u8]| submit(&service, &headers, &numbers.iter().copied().map(order).collect());
+    let never = send(&[1, 2, 3, 4]);
+    assert!(never.status == 400 && never.text.contains("at most 3"), "{}", never.text);
+    let first = send(&[1, 2]).json()["task_ids"].take();
+    let mixed = send(&[3, 1]);
+    assert_eq!(mixed.header("idempotent-replayed"), None);
+    assert_eq!(mixed.body["task_ids"][1], first[0]);
+    assert_eq!(mixed.body["replayed_task_ids"], json!([first[0]]));
+    let again = send(&[2, 1]);
+    assert_eq!(again.body["task_ids"], json!([first[1], first[0]]), "{}", again.text);
+    assert_eq!(again.header("idempotent-replayed"), Some("true"));
+    let alone = [headers[0], ("idempotency-key", "order-2")];
+    let alone = service.post("/api/v1/tasks/merkle", &alone, &tree("0x2").to_string());
+    assert_eq!(alone.body["task_id"], first[1], "{}", alone.text);
+    assert_eq!(send(&[1, 1]).problem()["field"], "tasks[1].idempotency_key");
+    let stored = service.send("GET", "/api/v1/tasks", &headers, b"").json();
+    assert_eq!(stored["tasks"].as_array().unwrap().len(), 3);
+}
+
+#[test]
+fn every_wrong_submission_of_a_batch_is_named() {
+    let service = Service::fresh();
+    let wrong = json!({"circuit": "none", "inputs": {}});
+    let refused = submit(&service, &[], &json!([wrong, tree("0x1"), wrong])).problem();
+    let fields: Vec<_> =
+        refused["errors"].as_array().unwrap().iter().map(|it| &it["field"]).collect();
+    assert_eq!(fields, ["tasks[0]", "tasks[2]"]);
 }

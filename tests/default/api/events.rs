@@ -190,3 +190,17 @@ fn only_an_event_source_gets_a_stream_in_place_of_a_temporary_refusal() {
     assert_eq!(refused("/api/v1/tasks", &source).status, 503);
     assert_eq!(service.send("GET", of_task, &source, b"").status, 404, "this will not change");
 }
+
+#[test]
+fn a_filter_selects_events_and_they_have_their_labels() {
+    let service = Service::fresh();
+    let mut stream =
+        service.events(&format!("{EVENTS}?status=completed&meta.order=2"), &[]).unwrap();
+    let tasks = ["1", "2"].map(|order| {
+        let body = json!({"leaves": ["0x1"], "leaf_index": 0, "meta": {"order": order}});
+        service.post("/api/v1/tasks/merkle?wait=60s", &[], &body.to_string()).json()
+    });
+    let event = stream.next().unwrap().data;
+    assert!(event["task_id"] == tasks[1]["task_id"] && event["status"] == "completed", "{event}");
+    assert_eq!(event["meta"], json!({"order": "2"}));
+}

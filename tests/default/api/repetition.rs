@@ -99,6 +99,8 @@ pub(crate) fn settled() -> Service {
 fn a_shared_idempotency_key_does_not_tell_which_leaf_its_first_request_proved() {
     let service = settled();
     let key = [("idempotency-key", "order-4711")];
+    service.submit(&key, &of_tree(11));
+    // A guess must look like the victim's own retry.
     let victim = service.submit(&key, &of_tree(11));
     let stored = service.stored();
     for guess in 0..16 {

@@ -10,11 +10,11 @@ const MODULE_BYTES_MAX: u64 = 256 << 20;
 const NOP: u8 = 0x01;
 
 /// A number in LEB128, always with five bytes.
-fn number(value: usize) -> [u8; 5] {
+pub(super) fn number(value: usize) -> [u8; 5] {
     [0, 1, 2, 3, 4].map(|it| (value >> (7 * it)) as u8 & 0x7f | if it < 4 { 0x80 } else { 0 })
 }
 
-fn take_number(bytes: &mut &[u8]) -> usize {
+pub(super) fn take_number(bytes: &mut &[u8]) -> usize {
     let (digits, rest) = bytes.split_at(bytes.iter().position(|byte| *byte < 0x80).unwrap() + 1);
     *bytes = rest;
     digits.iter().rev().fold(0, |value, byte| value << 7 | usize::from(byte & 0x7f))

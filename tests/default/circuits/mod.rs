@@ -4,6 +4,7 @@
 mod adding;
 mod as_shipped;
 mod cases;
+mod checks;
 mod failures;
 mod fairness;
 mod given_files;
@@ -16,6 +17,7 @@ mod programs;
 mod prover_settings;
 mod published;
 mod responses;
+mod retries;
 mod sindri;
 mod store;
 mod tenants;
@@ -209,7 +211,12 @@ fn circuits_with_the_same_key_keep_their_own_witness_generators() {
     assert!(said_with(1, &verify(&two_proofs)).contains("`snarkjs.proof` is not its `proof`"));
     // Both circuits have the same key, and each contract has the name of its own circuit.
     let export = format!("/api/v1/tasks/{}/proof?format=evm", without["task_id"].as_str().unwrap());
-    let contract = client.get(&export).unwrap().body["verifying_key"].take();
+    let exported = client.get(&export).unwrap().body;
+    let contract = &exported["verifying_key"];
+    // snarkjs' contracts take the imaginary part of a coordinate first.
+    let imaginary = without["snarkjs"]["proof"]["pi_b"][0][1].as_str().unwrap();
+    let imaginary: num_bigint::BigUint = imaginary.parse().unwrap();
+    assert_eq!(exported["snarkjs_arguments"][1][0][0], format!("0x{imaginary:064x}"));
     assert!(contract.as_str().unwrap().contains("contract Without"), "{contract}");
     let mut changed = proved;
     changed["public_inputs"]["years"] = json!(format!("0x{:064x}", 99));

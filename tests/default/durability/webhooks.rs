@@ -218,3 +218,24 @@ fn a_message_is_delivered_although_the_leader_is_killed_when_the_task_ends() {
     let other = places[usize::from(leader == 0)].client();
     assert_eq!(sent(&other, &webhook, 1)["status"], "delivered");
 }
+
+#[test]
+fn a_repeated_request_adds_no_second_webhook_and_a_full_list_is_a_conflict() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = DevNode::start(folder.path(), &[("ZKPNET_WEBHOOKS__ALLOW_PRIVATE", "true")]);
+    // No task ends, so nothing is sent there.
+    let add = |key: &str, event: &str| {
+        let body = json!({"url": "http://127.0.0.1:9/hook", "events": [event]});
+        node.client.post("/api/v1/webhooks", &[("idempotency-key", key)], &body).unwrap()
+    };
+    let first = add("0", "completed");
+    (1..10).for_each(|key| assert_eq!(add(&key.to_string(), "failed").status, 201));
+    let full = add("10", "failed");
+    assert_eq!((full.status, full.header("retry-after")), (409, None));
+    let again = add("0", "task.completed");
+    assert_eq!(again.header("idempotent-replayed"), Some("true"), "{}", again.text);
+    assert!(["id", "secret"].iter().all(|field| again.body[field] == first.body[field]));
+    assert_eq!(add("0", "failed").problem_code(), "idempotency_conflict");
+    post(&node.client, &format!("/api/v1/webhooks/{}/rotate", first.body["id"].as_str().unwrap()));
+    assert_eq!(add("0", "completed").status, 409);
+}

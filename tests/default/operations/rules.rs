@@ -13,10 +13,11 @@ use std::fmt::Write as _;
 use std::path::Path;
 use zkpnet::codec;
 use zkpnet::ledger::{
-    ApiKey, ArchivePolicy, Attempt, BlobCommand, CacheUse, CheckedKey, Circuit, CircuitId, Command,
-    Digest, FailureCause, FailureKind, FileRef, IdempotencyKey, Incarnation, KeyChange, KeyId,
-    KeyReport, KeyRole, Labels, Ledger, LogIndex, LogPosition, NewTask, Policy, Priority,
-    ProvenResult, Purpose, PutCircuit, Quota, Record, RulesVersion, StagedKey, Staging, Submission,
+    AnyCommand, ApiKey, ArchivePolicy, Attempt, BlobCommand, CacheUse, CheckInputs, Checked,
+    CheckedKey, Circuit, CircuitField, CircuitId, Command, Digest, FailureCause, FailureKind,
+    FileRef, IdempotencyKey, Incarnation, KeyChange, KeyId, KeyReport, KeyRole, Labels,
+    LaterCommand, Ledger, LogIndex, LogPosition, NewTask, Open, Policy, Priority, ProvenResult,
+    Purpose, PutCircuit, Quota, Record, RulesVersion, StagedKey, Staging, Submission, TaskField,
     TaskId, TenantId, TenantName, Term, UnixMillis, UserCircuit, WorkerId,
 };
 
@@ -254,7 +255,39 @@ impl History {
         }
     }
 
-    fn next(&mut self, ledger: &Ledger) -> Command {
+    /// Submissions in groups, some of which repeat earlier ones, and the fields of circuits.
+    fn later(&mut self, ledger: &Ledger) -> LaterCommand {
+        let number = self.below(3) as u8;
+        let id = CircuitId::users(&format!("users-{number}")).unwrap();
+        let files = ledger.user_circuit(&id).map_or(Digest([0; 32]), UserCircuit::fingerprint);
+        if self.below(4) == 0 {
+            let choices = [CheckInputs::Auto, CheckInputs::Coordinator, CheckInputs::Worker];
+            let choice = choices.get(self.below(4) as usize).copied();
+            let field = choice.map_or(CircuitField::Costly(files), CircuitField::CheckInputs);
+            return LaterCommand::SetCircuitField(id, field);
+        }
+        let (mut groups, mut fields) = (Vec::new(), Vec::new());
+        for _ in 0..=self.below(3) {
+            let Command::SubmitTask(mut task) = self.submit() else { unreachable!() };
+            task.tenant = TenantId::DEFAULT;
+            if self.below(3) > 0 {
+                (task.circuit, task.fingerprint) = (id.clone(), files);
+                let checked = [Checked::Form, Checked::Signals, Checked::Witness];
+                fields.push((task.id, TaskField::Checked(checked[self.below(3) as usize])));
+            }
+            groups.push(vec![Submission { task: *task, labels: Labels::default() }]);
+        }
+        LaterCommand::Submit { groups, fields, inputs: Vec::new() }
+    }
+
+    fn next(&mut self, ledger: &Ledger) -> AnyCommand {
+        if self.rules >= RulesVersion::LATER && self.below(8) == 0 {
+            return self.later(ledger).into();
+        }
+        self.released(ledger).into()
+    }
+
+    fn released(&mut self, ledger: &Ledger) -> Command {
         if self.rules > RulesVersion(5) && self.below(30) == 0 {
             return self.about_ends(ledger);
         }
@@ -384,10 +417,12 @@ fn policy() -> Policy {
 
 fn pinned(ledger: &Ledger) -> blake3::Hash {
     let mut hasher = blake3::Hasher::new();
-    for record in ledger.records() {
+    for record in ledger.all_records() {
         let is_of_first = matches!(
             record,
-            Record::Task(_) | Record::ChangedTask(..) | Record::Worker(_) | Record::Circuit(_)
+            Open::Released(
+                Record::Task(_) | Record::ChangedTask(..) | Record::Worker(_) | Record::Circuit(_)
+            )
         );
         if is_of_first || ledger.rules() > RulesVersion::FIRST {
             hasher.update(&codec::encode(&record).unwrap());
@@ -449,9 +484,9 @@ fn compare(rules: RulesVersion, file: &str) {
         "# Written by tests/operations/rules.rs: after entry, answers so far, records\n",
     );
     for index in 1..=ENTRIES {
-        let command = waiting.pop().unwrap_or_else(|| history.next(&ledger));
+        let command = waiting.pop().map_or_else(|| history.next(&ledger), AnyCommand::from);
         let at = LogPosition { term: Term(1), index: LogIndex(index) };
-        let reply = ledger.apply(at, &command).reply;
+        let reply = ledger.apply_any(at, command.as_ref()).released.reply;
         if reply.is_ok() {
             taken += 1
         } else {
@@ -463,7 +498,7 @@ fn compare(rules: RulesVersion, file: &str) {
             writeln!(text, "{index} {} {}", replies.finalize(), pinned(&ledger)).unwrap();
         }
     }
-    assert_eq!(Ledger::restore(ledger.records()).as_ref(), Ok(&ledger));
+    assert_eq!(Ledger::restore_all(ledger.all_records()).as_ref(), Ok(&ledger));
     assert!(
         taken > ENTRIES / 4 && refused > ENTRIES / 20,
         "{taken} taken, {refused} refused: a poor history"

@@ -8,10 +8,11 @@ use std::fmt::Write as _;
 use std::path::Path;
 use zkpnet::codec;
 use zkpnet::ledger::{
-    ApiKey, ArchivePolicy, Attempt, BlobCommand, CacheUse, Circuit, CircuitId, Command, Digest,
-    FailureCause, FailureKind, FileRef, IdempotencyKey, Incarnation, KeyId, KeyRole, Labels,
-    Ledger, LogIndex, LogPosition, NewTask, Policy, Priority, ProvenResult, Purpose, Quota, Record,
-    RecordKey, RulesVersion, StagedKey, Staging, Submission, TaskId, TenantId, TenantName, Term,
+    AnyCommand, AnyRecord, ApiKey, ArchivePolicy, Attempt, BlobCommand, CacheUse, CheckInputs,
+    Checked, Circuit, CircuitField, CircuitId, Command, Digest, FailureCause, FailureKind, FileRef,
+    IdempotencyKey, Incarnation, KeyId, KeyRole, Labels, LaterCommand, Ledger, LogIndex,
+    LogPosition, NewTask, Open, Policy, Priority, ProvenResult, Purpose, Quota, Record, RecordKey,
+    RulesVersion, StagedKey, Staging, Submission, TaskField, TaskId, TenantId, TenantName, Term,
     UnixMillis, UserCircuit, WorkerId,
 };
 
@@ -465,6 +466,7 @@ fn the_bytes_of_commands_and_records_are_those_of_the_file() {
     let worker = ledger.workers().find(|it| it.session == 58).unwrap().id.clone();
     let retire = Command::RetireWorker { worker, session: 58, at: ledger.now() };
     apply(&mut ledger, ("retire worker", retire), &mut text);
+    write_later(&mut ledger, &mut text);
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/formats.txt");
     if std::env::var_os("REGENERATE").is_some() {
         std::fs::write(&file, &text).unwrap();
@@ -474,6 +476,46 @@ fn the_bytes_of_commands_and_records_are_those_of_the_file() {
         pinned == text,
         "the encoding has changed; files written before cannot be read:\n{text}"
     );
+}
+
+/// The commands and records since version 8 of the rules.
+fn write_later(ledger: &mut Ledger, text: &mut String) {
+    apply(ledger, ("raise rules to 8", Command::RaiseRules { to: RulesVersion::LATER }), text);
+    let id = CircuitId::users("later").unwrap();
+    let circuit = UserCircuit {
+        id: id.clone(),
+        constraints: FileRef { digest: Digest([80; 32]), bytes: 7 },
+        generator: None,
+        symbols: None,
+        memory_bytes: 0,
+        details: vec![1],
+    };
+    let files = circuit.fingerprint();
+    apply(ledger, ("add later", Command::AddCircuit { circuit: circuit.into(), key: None }), text);
+    let Command::SubmitTask(mut new) = submit(80, Some("later")) else { unreachable!() };
+    (new.tenant, new.circuit, new.fingerprint) = (TenantId::DEFAULT, id.clone(), files);
+    let fields = vec![(new.id, TaskField::Checked(Checked::Form))];
+    let groups = vec![vec![Submission { task: *new, labels: Labels::default() }]];
+    let field = |field| LaterCommand::SetCircuitField(id.clone(), field);
+    for (name, command) in [
+        ("check inputs", field(CircuitField::CheckInputs(CheckInputs::Worker))),
+        ("costly", field(CircuitField::Costly(files))),
+        ("submit groups", LaterCommand::Submit { groups, fields, inputs: Vec::new() }),
+    ] {
+        let command = AnyCommand::from(command);
+        let at = LogPosition { term: Term(1), index: LogIndex(ledger.applied().0 + 1) };
+        let reply = ledger.apply_any(at, command.as_ref()).released.reply;
+        assert!(reply.is_ok(), "{name}: {reply:?}");
+        let bytes = codec::encode(&command).unwrap();
+        assert_eq!(codec::decode::<AnyCommand>(&bytes).unwrap(), command);
+        writeln!(text, "command {name} {}", hex::encode(bytes)).unwrap();
+    }
+    for record in ledger.all_records() {
+        let Open::Later(key) = record.key() else { continue };
+        let bytes = codec::encode(&record).unwrap();
+        assert_eq!(codec::decode::<AnyRecord>(&bytes).unwrap(), record);
+        writeln!(text, "record {} {}", hex::encode(key.to_bytes()), hex::encode(bytes)).unwrap();
+    }
 }
 
 fn apply(ledger: &mut Ledger, (name, command): (&str, Command), text: &mut String) {

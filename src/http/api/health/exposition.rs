@@ -21,7 +21,7 @@ use zkpnet_base::telemetry::{self, Page, table};
 pub(crate) async fn metrics(state: web::Data<AppState>) -> HttpResponse {
     let recorded = state.metrics.render();
     let backup_taken = state.backups.as_ref().map_or(0, BackupService::latest_unix_seconds);
-    let condition = state.tasks.condition().await;
+    let condition = state.condition().await;
     metrics_page(recorded, move |page| {
         page.value(&table::UP, u64::from(condition.is_ok()));
         page.value(&table::BACKUP_TAKEN, backup_taken);

@@ -227,7 +227,7 @@ impl HealthDocument {
 pub(crate) async fn health(state: web::Data<AppState>) -> HttpResponse {
     // This is read first, so that the findings are not older.
     let checked = state.readiness.files().age_ms();
-    match state.tasks.condition().await {
+    match state.condition().await {
         Ok(condition) => HttpResponse::Ok().json(HealthDocument::new(condition, checked)),
         Err(error) => {
             let (status, error) = (HealthStatus::Unhealthy, error.to_string());

@@ -42,7 +42,7 @@ async fn known_circuit(
     caller: &Caller,
     name: &str,
 ) -> Result<UserCircuitView, Problem> {
-    Ok(state.intake().circuit(&circuit(caller, name)?).await?)
+    Ok(state.intake(caller.tenant, caller.key).circuit(&circuit(caller, name)?, None).await?)
 }
 
 /// Sindri's client for Python writes `True` and `False`.

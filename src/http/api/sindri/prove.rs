@@ -1,10 +1,10 @@
 //! Sindri's path that submits a task, as JSON or as a form.
 
-use super::known_circuit;
+use super::circuit;
 use super::proofs::ProofInfo;
 use super::team::Team;
 use crate::api::call::{ApiResult, Call};
-use crate::api::prove::submit;
+use crate::api::prove::order;
 use crate::api::tasks::idempotency_key;
 use crate::api::tasks::submission::CommonOptions;
 use crate::problem::Problem;
@@ -15,7 +15,7 @@ use actix_web::web::{Path, Payload};
 use actix_web::{HttpResponse, web};
 use std::collections::BTreeMap;
 use zeroize::Zeroizing;
-use zkpnet_actors::intake::{Inputs, Order};
+use zkpnet_actors::intake::Inputs;
 use zkpnet_actors::raft_node::Consistency;
 use zkpnet_actors::tasks::{GetTask, TaskOptions, TaskView};
 use zkpnet_macros::api_request;
@@ -70,15 +70,19 @@ pub(crate) async fn prove(call: Call, payload: Payload, path: Path<String>) -> A
     // An unknown circuit is reported before a wrong field.
     let (decoded, _room) =
         read_compressed_body(&call.request, payload, &call.limits, |body| Ok(decode(body))).await?;
-    let circuit = known_circuit(&call.state, &call.caller, &path).await?.circuit.id;
-    let (inputs, options) = decoded?;
-    let order = Order { circuit, inputs, options, idempotency_key };
-    let accepted = submit(&call, order).await?;
+    let circuit = circuit(&call.caller, &path)?;
+    call.intake().require(&circuit, idempotency_key.as_ref()).await?;
+    let receipt = call.submit(order(&circuit, decoded?, idempotency_key)).await?;
+    let accepted = receipt.accepted;
     let consistency = Consistency::AtLeast(accepted.commit_index);
     let get = GetTask { tenant: call.caller.tenant, task: accepted.task, consistency };
     let TaskView { task, labels, .. } = call.state.tasks.get(get).await?;
     let info = ProofInfo::of(&task, &labels, Team::of(&call.state, &call.caller));
-    Ok(HttpResponse::Created().json(info))
+    let mut response = HttpResponse::Created();
+    if receipt.is_replay {
+        response.insert_header(crate::api::tasks::REPLAYED);
+    }
+    Ok(response.json(info))
 }
 
 fn decode(body: &[u8]) -> Result<(Inputs, TaskOptions), Problem> {

@@ -34,6 +34,13 @@ pub struct TaskDocument {
     /// The circuit's name.
     #[schema(example = "merkle-poseidon-4")]
     pub circuit: String,
+    /// The `version` of a user's circuit that the task was submitted to.
+    #[schema(example = "3fa1c05b6d7e8f90")]
+    pub circuit_version: Option<String>,
+    /// Whether all public signals were fixed before a worker got the task. If false, the proof is
+    /// verified too, but only the worker vouches that its outputs come from these private inputs.
+    /// Absent if an earlier release has not recorded it.
+    pub outputs_checked: Option<bool>,
     /// The Groth16 proof in hexadecimal: A, B and C, 256 bytes on BN254 and 192 on BLS12-381.
     /// Absent in lists.
     pub proof: Option<String>,
@@ -169,6 +176,7 @@ impl TaskDocument {
         let document = |task: &Task| Self {
             meta: list.labels.get(&task.id).map(meta).unwrap_or_default(),
             ..Self::from_record(task, &input_names(state.circuits.as_ref(), task))
+                .with_facts(state.circuits.as_ref(), task)
         };
         list.tasks.iter().map(document)
     }
@@ -197,7 +205,18 @@ impl TaskDocument {
     pub(crate) fn from_result(state: &AppState, view: &TaskView) -> Self {
         let names = input_names(state.circuits.as_ref(), &view.task);
         let document = Self::from_view(view, &names, None, String::new());
-        Self { success: None, request_id: None, ..document }
+        Self {
+            success: None,
+            request_id: None,
+            ..document.with_facts(state.circuits.as_ref(), &view.task)
+        }
+    }
+
+    /// Adds what the ledger knows about a task besides its record.
+    pub(super) fn with_facts(self, circuits: Option<&CircuitService>, task: &Task) -> Self {
+        let Some(circuits) = circuits else { return self };
+        let circuit_version = circuits.version_name(&task.circuit, Some(task));
+        Self { circuit_version, outputs_checked: circuits.are_outputs_checked(task), ..self }
     }
 
     /// The task that a submission has waited for.
@@ -246,6 +265,18 @@ impl TaskDocument {
     }
 }
 
+/// Adds `outputs_checked` to the tasks that only the archive has.
+pub(crate) async fn add_archived_checks(state: &AppState, documents: &mut [TaskDocument]) {
+    let lacking = documents.iter_mut().filter(|it| it.outputs_checked.is_none());
+    let lacking: Vec<_> =
+        lacking.filter_map(|it| Some((super::task_id(&it.task_id).ok()?, it))).collect();
+    if lacking.is_empty() {
+        return;
+    }
+    let found = state.tasks.archived_checks(lacking.iter().map(|(id, _)| *id).collect()).await;
+    lacking.into_iter().for_each(|(id, it)| it.outputs_checked = found.get(&id).copied());
+}
+
 /// An ended task as webhooks show it: with the fields of an answer to a request for it.
 pub(crate) fn ended_task(circuits: &CircuitService, ended: &EndedTask) -> Value {
     let EndedTask { task, labels, proof } = ended;
@@ -254,12 +285,13 @@ pub(crate) fn ended_task(circuits: &CircuitService, ended: &EndedTask) -> Value 
         snarkjs: proof.as_ref().and_then(|proof| SnarkjsResult::of(task, proof)),
         meta: meta(labels),
         ..TaskDocument::from_record(task, &input_names(Some(circuits), task))
+            .with_facts(Some(circuits), task)
     };
     // Texts and numbers always serialise.
     serde_json::to_value(document).unwrap_or_default()
 }
 
-fn meta(labels: &Labels) -> BTreeMap<String, String> {
+pub(crate) fn meta(labels: &Labels) -> BTreeMap<String, String> {
     labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 

@@ -11,7 +11,6 @@ pub(crate) mod scan;
 pub(crate) mod submission;
 pub(crate) mod wait;
 
-use crate::access::count_submissions;
 use crate::api::call::{ApiResult, Call};
 use crate::problem::{Problem, ProblemCode};
 use crate::request::{RequestId, read_empty_body, span_of};
@@ -25,12 +24,15 @@ use std::borrow::Cow;
 use submission::{MerkleRequest, decode_merkle};
 use utoipa::ToSchema;
 use wait::{Wait, respond_after};
-use zkpnet_actors::tasks::{Accepted, Cancel, Retry, Submit};
+use zkpnet_actors::intake::{Order, Wanted};
+use zkpnet_actors::tasks::{Accepted, Cancel, Receipt, Retry};
 use zkpnet_ledger::{IdempotencyKey, LogIndex, TaskId};
 use zkpnet_macros::api_response;
 
 /// The header with the index of the log entry that committed a write.
 pub(super) const X_COMMIT_INDEX: HeaderName = HeaderName::from_static("x-commit-index");
+/// Marks the response to a request whose tasks an earlier request has created.
+pub(crate) const REPLAYED: (&str, &str) = ("idempotent-replayed", "true");
 /// Length of a hyphenated UUID.
 const UUID_LENGTH: usize = 36;
 
@@ -96,7 +98,9 @@ pub(super) enum SubmitStatus {
         (status = 202, description = "The task is taken and durable", body = SubmitResponse,
             headers(
                 ("Location" = String, description = "The task's path"),
-                ("X-Commit-Index" = u64, description = "The log entry that took it")
+                ("X-Commit-Index" = u64, description = "The log entry that took it"),
+                ("Idempotent-Replayed" = bool,
+                    description = "Present if an earlier request has created the task")
             )),
         (status = 400, description = "A field is wrong; nothing is stored"),
         (status = 422, description = "The idempotency key was used for another request"),
@@ -114,10 +118,9 @@ pub(crate) async fn submit_merkle(call: Call, payload: Payload) -> ApiResult {
     let wait = Wait::requested(&call.request, &call.limits);
     let idempotency_key = idempotency_key(call.request.headers())?;
     let (statement, options) = call.read_json(payload, decode_merkle).await?;
-    count_submissions(&call.request, &call.state, &call.caller, 1)?;
-    let submit = Submit { tenant: call.caller.tenant, statement, options, idempotency_key };
-    let accepted = call.state.tasks.submit_traced(submit, span_of(&call.request)).await?;
-    Ok(respond_after(wait, call, &accepted).await)
+    let order = Order { wanted: Wanted::Merkle(statement), options, idempotency_key };
+    let receipt = call.submit(order).await?;
+    Ok(respond_after(wait, call, &receipt).await)
 }
 
 impl SubmitResponse {
@@ -128,13 +131,16 @@ impl SubmitResponse {
     }
 }
 
-pub(super) fn respond_accepted(accepted: &Accepted, id: RequestId) -> HttpResponse {
-    accepted_with(StatusCode::ACCEPTED, accepted).json(SubmitResponse::of(accepted, id))
+pub(super) fn respond_accepted(receipt: &Receipt, id: RequestId) -> HttpResponse {
+    accepted_with(StatusCode::ACCEPTED, receipt).json(SubmitResponse::of(&receipt.accepted, id))
 }
 
 /// Begins a response with the headers of an accepted submission.
-pub(super) fn accepted_with(status: StatusCode, accepted: &Accepted) -> HttpResponseBuilder {
-    let mut response = HttpResponse::build(status);
+pub(super) fn accepted_with(status: StatusCode, receipt: &Receipt) -> HttpResponseBuilder {
+    let (mut response, accepted) = (HttpResponse::build(status), receipt.accepted);
+    if receipt.is_replay {
+        response.insert_header(REPLAYED);
+    }
     response.insert_header((LOCATION, format!("/api/v1/tasks/{}", accepted.task)));
     response.insert_header(commit_index_header(accepted.commit_index));
     response
@@ -233,7 +239,9 @@ pub(crate) async fn cancel(call: Call, payload: Payload, path: Path<String>) -> 
         (status = 202, description = "The new task is taken and durable", body = SubmitResponse,
             headers(
                 ("Location" = String, description = "The new task's path"),
-                ("X-Commit-Index" = u64, description = "The log entry that took it")
+                ("X-Commit-Index" = u64, description = "The log entry that took it"),
+                ("Idempotent-Replayed" = bool,
+                    description = "Present if an earlier request has created the task")
             )),
         (status = 400, description = "The id is not a UUID, or there is a body"),
         (status = 404, description = "There is no such task"),
@@ -247,9 +255,11 @@ pub(crate) async fn retry(call: Call, payload: Payload, path: Path<String>) -> A
     let task = task_id(&path)?;
     let idempotency_key = idempotency_key(call.request.headers())?;
     read_empty_body(&call.request, payload, &call.limits).await?;
-    count_submissions(&call.request, &call.state, &call.caller, 1)?;
-    let retry = Retry { tenant: call.caller.tenant, task, idempotency_key };
-    Ok(respond_accepted(&call.state.tasks.retry(retry, span_of(&call.request)).await?, call.id))
+    call.count(idempotency_key.as_ref()).await?;
+    let retry =
+        Retry { tenant: call.caller.tenant, task, idempotency_key: idempotency_key.clone() };
+    let receipt = call.state.tasks.retry_with_receipt(retry, span_of(&call.request)).await?;
+    Ok(respond_accepted(&receipt.for_key(idempotency_key.as_ref()), call.id))
 }
 
 #[cfg(test)]

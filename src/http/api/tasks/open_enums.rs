@@ -1,5 +1,5 @@
-//! The status and the priority of a task. They are enums in the schema and strings in Rust, so that
-//! a client accepts the values of other releases.
+//! Names such as the status and the priority of a task. They are enums in the schema and strings in
+//! Rust, so that a client accepts the values of other releases.
 
 use crate::problem::FieldError;
 use crate::request::{FromJson, Json, text};
@@ -55,6 +55,31 @@ impl PartialSchema for PriorityName {
     fn schema() -> RefOr<Schema> {
         one_of("The priority of a task.", &["low", "normal", "high"])
     }
+}
+
+/// Declares types that only list the values of a string in the description.
+macro_rules! names {
+    ($($name:ident $description:literal $values:expr;)*) => {$(
+        pub(crate) struct $name;
+
+        impl ToSchema for $name {}
+
+        impl PartialSchema for $name {
+            fn schema() -> RefOr<Schema> {
+                one_of($description, &$values)
+            }
+        }
+    )*};
+}
+
+names! {
+    ProofFormat "A program that checks proofs." ["snarkjs", "arkworks", "gnark", "evm"];
+    KeyFormat "The form of a verifying key." ["json", "snarkjs", "arkworks", "gnark", "evm"];
+    DeliveryStatus "What became of a message." ["pending", "delivered", "failed"];
+    EndName "An end of a task."
+        ["completed", "failed", "cancelled", "task.completed", "task.failed", "task.cancelled"];
+    MessageType "What a message is about."
+        ["task.completed", "task.failed", "task.cancelled", "webhook.test"];
 }
 
 fn one_of(description: &str, values: &[&str]) -> RefOr<Schema> {

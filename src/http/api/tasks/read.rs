@@ -1,7 +1,8 @@
 //! `GET /api/v1/tasks/{id}` and `GET /api/v1/tasks`.
 
 use super::cursor::{decode, encode};
-use super::document::{AsOfDocument, TaskDocument, input_names};
+use super::document::{AsOfDocument, TaskDocument, add_archived_checks, input_names};
+use super::open_enums::StatusName;
 use super::scan::{parse_short_id, scan, short_id};
 use super::{X_COMMIT_INDEX, task_id};
 use crate::access::Caller;
@@ -79,12 +80,11 @@ pub(crate) async fn get(call: Call, path: Path<String>) -> ApiResult {
         }
     };
     let as_of = (consistency == Consistency::Stale).then(|| AsOfDocument::of(&view.as_of));
-    Ok(HttpResponse::Ok().json(TaskDocument::from_view(
-        &view,
-        &input_names(call.state.circuits.as_ref(), &view.task),
-        as_of,
-        call.id.0,
-    )))
+    let circuits = call.state.circuits.as_ref();
+    let task = TaskDocument::from_view(&view, &input_names(circuits, &view.task), as_of, call.id.0);
+    let mut task = task.with_facts(circuits, &view.task);
+    add_archived_checks(&call.state, std::slice::from_mut(&mut task)).await;
+    Ok(HttpResponse::Ok().json(task))
 }
 
 /// Waits until the task has ended or the node shuts down.
@@ -113,8 +113,7 @@ pub fn requested_wait(query: &str) -> Option<Duration> {
 #[utoipa::path(
     get, path = "/api/v1/tasks", tag = "tasks", operation_id = "listTasks",
     params(
-        ("status" = Option<String>, Query,
-            description = "pending, assigned, in_progress, completed, failed or cancelled"),
+        ("status" = Option<StatusName>, Query, description = "Only tasks that have this status"),
         ("circuit" = Option<String>, Query, description = "A circuit's name"),
         ("since" = Option<String>, Query,
             description = "Submitted at or after this time (RFC 3339)"),
@@ -143,13 +142,14 @@ pub fn requested_wait(query: &str) -> Option<Duration> {
 pub(crate) async fn list(call: Call) -> ApiResult {
     let (list, short) = list_request(&call.request, &call.caller)?;
     let filter = list.filter.clone();
-    let (tasks, next, as_of) = match short {
+    let (mut tasks, next, as_of) = match short {
         None => read_page(&call.state, list).await?,
         Some(short) => {
             let found = scan(&call.state, list, |task, _| short_id(task.id) == short).await?;
             (TaskDocument::from_list(&call.state, &found).collect(), found.next_before, found.as_of)
         }
     };
+    add_archived_checks(&call.state, &mut tasks).await;
     Ok(HttpResponse::Ok().json(TaskListResponse {
         success: true,
         tasks,
@@ -206,17 +206,7 @@ fn list_request(
         "consistency",
     ];
     let mut query = Query::of(request, &known)?;
-    let mut labels = Labels::default();
-    for (name, value) in query.take_all("meta.") {
-        labels.insert(&name, &value).map_err(|reason| Problem::field("meta", reason))?;
-    }
-    let filter = TaskFilter {
-        status: query.take_as("status", parse_status)?,
-        circuit: query.take_as("circuit", |name| caller.circuit(name))?,
-        since: query.take_as("since", parse_rfc3339)?,
-        until: query.take_as("until", parse_rfc3339)?,
-        labels,
-    };
+    let filter = take_filter(&mut query, caller)?;
     let before = query.take_as("cursor", |text| decode(text, &filter))?;
     let limit = query.take_as("limit", parse_limit)?.unwrap_or(LIMIT_DEFAULT);
     let asked = query.take_as("consistency", parse_consistency)?;
@@ -227,6 +217,20 @@ fn list_request(
     };
     let short = query.take_as("short_id", parse_short_id)?;
     Ok((ListTasks { tenant: caller.tenant, filter, before, limit, consistency }, short))
+}
+
+pub(crate) fn take_filter(query: &mut Query, caller: &Caller) -> Result<TaskFilter, Problem> {
+    let mut labels = Labels::default();
+    for (name, value) in query.take_all("meta.") {
+        labels.insert(&name, &value).map_err(|reason| Problem::field("meta", reason))?;
+    }
+    Ok(TaskFilter {
+        status: query.take_as("status", parse_status)?,
+        circuit: query.take_as("circuit", |name| caller.circuit(name))?,
+        since: query.take_as("since", parse_rfc3339)?,
+        until: query.take_as("until", parse_rfc3339)?,
+        labels,
+    })
 }
 
 fn at_least(request: &HttpRequest) -> Result<Option<LogIndex>, Problem> {

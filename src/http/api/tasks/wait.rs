@@ -15,7 +15,7 @@ use actix_web::{HttpRequest, HttpResponse};
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 use zkpnet_actors::runtime::wipe_soon;
-use zkpnet_actors::tasks::{Accepted, AwaitTask, TaskView};
+use zkpnet_actors::tasks::{Accepted, AwaitTask, Receipt, TaskView};
 use zkpnet_macros::api_object;
 
 /// The `message` of a response with a task that has ended.
@@ -91,18 +91,18 @@ pub(crate) async fn ended(call: &Call, accepted: &Accepted, wait: Wait) -> Optio
 pub(crate) async fn respond_after(
     wait: Option<Wait>,
     call: Call,
-    accepted: &Accepted,
+    receipt: &Receipt,
 ) -> HttpResponse {
     let view = match wait {
-        Some(wait) => ended(&call, accepted, wait).await,
+        Some(wait) => ended(&call, &receipt.accepted, wait).await,
         None => None,
     };
     match view {
         Some(view) => {
             let task = TaskDocument::from_submission(&call.state, &view, call.id);
             let body = EndedResponse { task, message: ENDED_MESSAGE };
-            accepted_with(StatusCode::OK, accepted).json(body)
+            accepted_with(StatusCode::OK, receipt).json(body)
         }
-        None => respond_accepted(accepted, call.id),
+        None => respond_accepted(receipt, call.id),
     }
 }

@@ -1,14 +1,13 @@
 //! An instance in wasmtime: its limits, its imports, and calls of its functions.
 
 use std::ops::RangeBounds;
-use std::time::Instant;
 
 use wasmtime::{
     AsContextMut, Caller, Engine, Extern, Linker, Memory, ResourceLimiter, Store, StoreContextMut,
     Trap, TypedFunc, UpdateDeadline,
 };
 
-use super::{Compiled, failed, is_system_error, pages};
+use super::{Compiled, failed, is_system_error, meter, pages};
 use crate::engine::{Export, Halt, Import, Instance, Runtime};
 use crate::{GeneratorError, Limits};
 
@@ -58,17 +57,17 @@ pub(super) fn linker(engine: &Engine) -> wasmtime::Result<Linker<Host>> {
     Ok(linker)
 }
 
-/// Calls `work` with a new instance, which stops at the first epoch after `deadline`.
+/// Calls `work` with a new instance, on a new thread. It stops at the first epoch after the thread
+/// has used up its CPU time, so a busy machine stops no run.
 pub(super) fn run(
     Compiled { module, linker }: &Compiled,
     host: Host,
-    deadline: Instant,
     work: &mut dyn FnMut(&mut dyn Instance),
 ) -> Result<(), GeneratorError> {
     let mut store = Store::new(module.engine(), host);
     store.limiter(|host| host);
     store.set_epoch_deadline(1);
-    store.epoch_deadline_callback(move |store| match Instant::now() < deadline {
+    store.epoch_deadline_callback(|store| match meter::cpu_time() < store.data().limits.time {
         true => Ok(UpdateDeadline::Continue(1)),
         false => Err(Halt::out_of_time(store.data().limits.time).into()),
     });

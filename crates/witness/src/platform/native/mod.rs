@@ -5,6 +5,7 @@ mod compile;
 mod instance;
 mod interpreted;
 pub(crate) mod interpreter;
+mod meter;
 mod pages;
 
 use std::sync::{Arc, mpsc};
@@ -15,6 +16,7 @@ pub use self::cache::CodeCache;
 #[cfg(test)]
 pub(crate) use self::compile::config;
 use self::instance::Host;
+pub use self::meter::metered;
 use crate::engine::{Code, Engine, Import, Instance, Module, Runtime};
 use crate::{GeneratorError, Limits};
 
@@ -84,9 +86,11 @@ impl Module for Compiled {
         log: Option<&mut dyn FnMut(&str)>,
         work: &mut (dyn FnMut(&mut dyn Instance) + Send),
     ) -> Result<(), GeneratorError> {
+        let limits = meter::limited(limits);
+        // The CPU time cannot reach the limit before this.
         let deadline = Instant::now() + limits.time;
         run_on_thread(self.module.engine(), runtime, deadline, log, |runtime| {
-            instance::run(self, Host { runtime, limits }, deadline, work)
+            instance::run(self, Host { runtime, limits }, work)
         })
     }
 }
@@ -108,7 +112,7 @@ fn run_on_thread(
         }
         let run = move || {
             let _running = running;
-            run(runtime)
+            (run(runtime), meter::cpu_time())
         };
         let thread = thread::Builder::new()
             .name("witness".into())
@@ -127,8 +131,10 @@ fn run_on_thread(
                 Err(mpsc::RecvTimeoutError::Disconnected) => break,
             }
         }
-        let panicked = |_| Err(GeneratorError::Failed("the sandbox has a defect".into()));
-        thread.join().unwrap_or_else(panicked)
+        let panicked = |_| GeneratorError::Failed("the sandbox has a defect".into());
+        let (result, cpu_time) = thread.join().map_err(panicked)?;
+        meter::charge(cpu_time);
+        result
     })
 }
 

@@ -11,27 +11,30 @@
 //!
 //! The benchmark prints figures. It asserts only what must hold on any machine: no election, and no
 //! refused proof.
+//!
+//! With the folder of a circom circuit as its argument, it runs [`circom`] instead.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, missing_docs)]
 
+mod circom;
+#[path = "../support/mod.rs"]
 mod support;
+mod workers;
 
 use rand_chacha::ChaCha20Rng;
-use rand_core::{RngCore, SeedableRng};
-use std::collections::{BTreeMap, BTreeSet};
+use rand_core::SeedableRng;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
-use tokio::sync::mpsc;
+use workers::{Simulated, Tally};
 use zkpnet::actors::raft_node::RaftNode;
-use zkpnet::actors::runtime::{AskError, CpuPool, Guardian};
+use zkpnet::actors::runtime::{CpuPool, Guardian};
 use zkpnet::actors::scheduler::Scheduler;
 use zkpnet::actors::verifier::Verifier;
-use zkpnet::actors::worker_registry::{
-    Heartbeat, LeaseTimes, News, Order, Register, Report, WorkerRegistry, WorkerRegistryHandle,
-};
+use zkpnet::actors::worker_registry::{LeaseTimes, WorkerRegistry};
 use zkpnet::codec;
-use zkpnet::ledger::{Circuit, CircuitId, Command, Digest, Policy, WorkerId};
+use zkpnet::ledger::{Circuit, CircuitId, Command, Digest, Policy};
 use zkpnet::proof::{Bytes32, CircuitInput, MerkleWitness, ProvingKey, catalog};
 use zkpnet::raft::{InProcessNetwork, Member, NodeId, RaftConfig, RaftService};
 use zkpnet::sealing::DataKey;
@@ -142,92 +145,6 @@ async fn submit_all(raft: &RaftService, statement: &Arc<Statement>, data_key: &D
     }
 }
 
-/// Counters over all workers of one capacity.
-#[derive(Default)]
-struct Tally {
-    finished: AtomicU64,
-    /// Sum of the times from the end of a proof to the arrival of the next task, in microseconds.
-    idle_us: AtomicU64,
-    waits: AtomicU64,
-    refused: AtomicU64,
-}
-
-async fn work(
-    registry: WorkerRegistryHandle,
-    number: u64,
-    proof: Vec<u8>,
-    circuit: CircuitId,
-    capacity: u32,
-    tally: Arc<Tally>,
-) {
-    let worker = WorkerId::new(&format!("worker-{number}")).unwrap();
-    let mut random = ChaCha20Rng::seed_from_u64(number);
-    let (sender, mut orders) = mpsc::channel(64);
-    let push =
-        move |order| sender.try_send(order).map_err(|_| AskError::Full("a simulated worker"));
-    let request = Register {
-        worker: worker.clone(),
-        session: number,
-        capacity,
-        slots: 1,
-        memory_bytes: u64::MAX,
-        circuits: vec![circuit.clone()],
-        version: "bench".into(),
-        held_keys: BTreeSet::from([circuit.clone()]),
-        // Workers of 0.1.0 reported neither the tasks that they hold nor their session.
-        holds: None,
-        link: Arc::new(push),
-    };
-    let registered = registry.register(request).await.unwrap();
-    let heart = {
-        let (registry, worker) = (registry.clone(), worker.clone());
-        actix_rt::spawn(async move {
-            loop {
-                tokio::time::sleep(LEASE / 6).await;
-                let held_keys = BTreeSet::from([circuit.clone()]);
-                let beat = Heartbeat {
-                    worker: worker.clone(),
-                    session: None,
-                    incarnation: registered.incarnation,
-                    holds: BTreeSet::new(),
-                    held_keys,
-                };
-                let _ = registry.heartbeat(beat).await;
-            }
-        })
-    };
-    let mut idle_since = Instant::now();
-    while let Some(order) = orders.recv().await {
-        let Order::Assign(assignment) = order else { continue };
-        tally
-            .idle_us
-            .fetch_add(u64::try_from(idle_since.elapsed().as_micros()).unwrap(), Ordering::Relaxed);
-        tally.waits.fetch_add(1, Ordering::Relaxed);
-        let span = PROVING_MS.end - PROVING_MS.start;
-        let proving = Duration::from_millis(PROVING_MS.start + random.next_u64() % span);
-        let say = |news| Report {
-            worker: worker.clone(),
-            session: None,
-            task: assignment.task,
-            attempt: assignment.attempt,
-            news,
-            trace: None,
-        };
-        let _ = registry.report(say(News::Started)).await;
-        tokio::time::sleep(proving).await;
-        idle_since = Instant::now();
-        let report = say(News::Proven { proof: proof.clone(), proving, checked: None });
-        let (registry, tally) = (registry.clone(), tally.clone());
-        actix_rt::spawn(async move {
-            match registry.report(report).await {
-                Ok(()) => tally.finished.fetch_add(1, Ordering::Relaxed),
-                Err(_) => tally.refused.fetch_add(1, Ordering::Relaxed),
-            };
-        });
-    }
-    heart.abort();
-}
-
 async fn run() {
     let folder = tempfile::tempdir().unwrap();
     let statement = Arc::new(statement());
@@ -266,16 +183,15 @@ async fn run() {
     let tallies = [Arc::new(Tally::default()), Arc::new(Tally::default())];
     let began = Instant::now();
     for number in 0..WORKERS {
-        let (proof, circuit) = (statement.proof.clone(), statement.circuit.id.clone());
-        let (capacity, tally) = (1 + number % 2, &tallies[number as usize % 2]);
-        actix_rt::spawn(work(
-            registry.clone(),
+        let worker = Simulated {
             number,
-            proof,
-            circuit,
-            capacity as u32,
-            tally.clone(),
-        ));
+            capacity: 1 + number as u32 % 2,
+            circuit: statement.circuit.id.clone(),
+            proof: statement.proof.clone(),
+            proving_ms: PROVING_MS,
+            tally: tallies[number as usize % 2].clone(),
+        };
+        actix_rt::spawn(worker.work(Arc::new(registry.clone())));
     }
     let mut silence_max = Duration::ZERO;
     while began.elapsed() < WORK {
@@ -320,6 +236,9 @@ fn main() {
     // measures.
     if std::env::args().all(|argument| argument != "--bench") {
         return;
+    }
+    if let Some(folder) = std::env::args().skip(1).find(|argument| argument != "--bench") {
+        return circom::run(folder.as_ref());
     }
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
     actix_rt::System::with_tokio_rt(move || runtime).block_on(run());

@@ -1,0 +1,156 @@
+//! The CPU time that a task of a circom circuit costs the leader, over what it costs a worker.
+//!
+//! `cargo bench --bench fleet -- FOLDER` takes a folder with a circuit's files and its
+//! `input.json`. It starts three coordinators and a gateway, and needs Linux.
+//!
+//! A real worker first proves a few tasks with AVX2. Then clients fill the queue through the
+//! gateway, one task to a request. At last, simulated workers empty it over gRPC, as fast as the
+//! leader lets them. Every proof is verified. `ZKPNET_TASKS__CHECK_INPUTS` is `worker` unless set.
+
+use crate::workers::{Simulated, Tally};
+use num_bigint::BigUint;
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+use zkpnet::ledger::CircuitId;
+use zkpnet::rpc::{ClientOptions, RemoteCoordinator};
+use zkpnet::tls::ClusterToken;
+use zkpnet_test_support::lab::{Entrance, Lab, Place, proved};
+use zkpnet_test_support::{Client, Process, poll_until, succeeded, zkpnet};
+
+const CLIENTS: u64 = 128;
+const TASKS: u64 = CLIENTS * 80;
+const WORKERS: u64 = 128;
+const WARM_TASKS: u32 = 5;
+
+/// The name and the CPU time in milliseconds of each thread of a process, by the thread's id.
+struct Threads(BTreeMap<String, (String, f64)>);
+
+impl Threads {
+    fn of(process: &Process) -> Self {
+        let threads = std::fs::read_dir(format!("/proc/{}/task", process.id())).unwrap();
+        let read = |thread: std::fs::DirEntry| {
+            let text = |name| std::fs::read_to_string(thread.path().join(name)).ok();
+            let nanos: f64 = text("schedstat")?.split(' ').next()?.parse().ok()?;
+            let id = thread.file_name().into_string().ok()?;
+            Some((id, (text("comm")?.trim().to_owned(), nanos / 1e6)))
+        };
+        Self(threads.flatten().filter_map(read).collect())
+    }
+
+    fn since(mut self, earlier: &Self) -> Self {
+        for (id, (_, ms)) in &mut self.0 {
+            *ms -= earlier.0.get(id).map_or(0.0, |(_, ms)| *ms);
+        }
+        self
+    }
+}
+
+/// The CPU time of a process in milliseconds, with that of threads that have ended.
+fn cpu_ms(process: &Process) -> f64 {
+    let text = std::fs::read_to_string(format!("/proc/{}/stat", process.id())).unwrap();
+    let ticks = text.rsplit_once(") ").unwrap().1.split(' ').skip(11).take(2);
+    ticks.map(|ticks| ticks.parse::<f64>().unwrap() * 10.0).sum()
+}
+
+fn submit(client: &Client, body: &str) -> String {
+    let response = client.send("POST", "/api/v1/circuits/bench/prove", &[], body.as_bytes());
+    let response = response.unwrap();
+    assert_eq!(response.status, 202, "{}", response.text);
+    response.body["task_id"].as_str().unwrap().to_owned()
+}
+
+/// A real worker's CPU time for a warm task, and what it reports: the proof, then the signals.
+fn real_worker(lab: &Lab, places: &[Place], client: &Client, body: &str) -> (f64, Vec<u8>) {
+    let settings = [("ZKPNET_PROVER__INSTRUCTIONS", "avx2".to_owned())];
+    let (worker, _) = lab.worker_with("real", places, &settings);
+    let task = proved(client, &submit(client, body));
+    let cold = cpu_ms(&worker);
+    (0..WARM_TASKS).for_each(|_| drop(proved(client, &submit(client, body))));
+    let warm = (cpu_ms(&worker) - cold) / f64::from(WARM_TASKS);
+    worker.stop();
+    let mut proof = hex::decode(task["proof"].as_str().unwrap().trim_start_matches("0x")).unwrap();
+    for signal in task["snarkjs"]["publicSignals"].as_array().unwrap() {
+        let mut bytes = signal.as_str().unwrap().parse::<BigUint>().unwrap().to_bytes_le();
+        bytes.resize(32, 0);
+        proof.extend(bytes);
+    }
+    (warm, proof)
+}
+
+async fn empty_queue(options: ClientOptions, proof: Vec<u8>) {
+    let tally = Arc::new(Tally::default());
+    for number in 0..WORKERS {
+        let (circuit, proof) = (CircuitId::users("bench").unwrap(), proof.clone());
+        let worker = Simulated {
+            number,
+            capacity: 4,
+            circuit,
+            proof,
+            proving_ms: 0..1,
+            tally: tally.clone(),
+        };
+        actix_rt::spawn(worker.work(Arc::new(RemoteCoordinator::new(options.clone()).unwrap())));
+    }
+    let began = Instant::now();
+    while tally.finished.load(Ordering::Relaxed) < TASKS {
+        assert_eq!(tally.refused.load(Ordering::Relaxed), 0, "proofs were refused");
+        assert!(began.elapsed() < Duration::from_secs(600), "the queue does not get empty");
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+}
+
+pub(crate) fn run(folder: &Path) {
+    let lab = Lab::new();
+    let places = lab.places(3, "coordinator");
+    let choice = std::env::var("ZKPNET_TASKS__CHECK_INPUTS").unwrap_or("worker".to_owned());
+    let settings = [
+        ("ZKPNET_TASKS__CHECK_INPUTS", choice),
+        ("ZKPNET_TASKS__LEASE_DURATION", "30s".to_owned()),
+    ];
+    let start = |place| lab.coordinator_with(place, &Entrance::Founds(&places), &settings);
+    let coordinators: Vec<Process> = places.iter().map(start).collect();
+    let (_gateway, client) = lab.gateway(&places, &[]);
+    poll_until("the gateway", || client.get("/readyz").ok().filter(|it| it.status == 200));
+    let mut add = zkpnet();
+    add.args(["circuit", "add", "--name", "bench", "--server", client.address(), "--token-file"]);
+    succeeded(add.arg(lab.path("token")).arg(folder));
+    let inputs = std::fs::read_to_string(folder.join("input.json")).unwrap();
+    let body = format!("{{\"inputs\":{inputs}}}");
+    let (worker_ms, proof) = real_worker(&lab, &places, &client, &body);
+
+    let raft =
+        |place: &Place| -> Value { place.client().get("/health").unwrap().body["raft"].take() };
+    let at = places.iter().position(|place| raft(place)["is_leader"] == true).unwrap();
+    let (leader, term) = (&coordinators[at], raft(&places[at])["term"].take());
+    println!("a warm task takes a worker {worker_ms:.0} ms; the leader is process {}", leader.id());
+    let show = |what: &str, ms: f64| {
+        let each = ms / TASKS as f64;
+        println!("{what:<32} {each:>7.3} ms a task, {:.4} of a worker's", each / worker_ms);
+    };
+    let (before, threads, began) = (cpu_ms(leader), Threads::of(leader), Instant::now());
+    std::thread::scope(|scope| {
+        for _ in 0..CLIENTS {
+            // Each has a connection of its own.
+            let (own, body) = (Client::new(client.address()), &body);
+            scope.spawn(move || (0..TASKS / CLIENTS).for_each(|_| drop(submit(&own, body))));
+        }
+    });
+    show("accepting", cpu_ms(leader) - before);
+    let token = ClusterToken::from_text(std::fs::read_to_string(lab.path("token")).unwrap().trim());
+    let address = format!("127.0.0.1:{}", places[at].grpc);
+    let options = ClientOptions { coordinators: vec![address], token, tls: None };
+    let (filling, system) = (began.elapsed(), actix_rt::System::new());
+    system.block_on(empty_queue(options, proof));
+    show("everything", cpu_ms(leader) - before);
+    let mut threads: Vec<_> = Threads::of(leader).since(&threads).0.into_values().collect();
+    threads.sort_by(|a, b| b.1.total_cmp(&a.1));
+    threads.iter().take(12).for_each(|(name, ms)| show(&format!("  thread {name}"), *ms));
+    println!("{TASKS} tasks took {filling:.1?} to queue, and {:.1?} in all", began.elapsed());
+    let failed = client.get("/api/v1/tasks?status=failed").unwrap().body["tasks"].take();
+    assert_eq!(failed.as_array().map(Vec::len), Some(0), "{failed}");
+    assert_eq!(raft(&places[at])["term"], term, "there was an election");
+}

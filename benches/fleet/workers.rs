@@ -1,0 +1,103 @@
+//! Simulated workers. They report a proof that was made once.
+
+use rand_chacha::ChaCha20Rng;
+use rand_core::{RngCore, SeedableRng};
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+use tokio::sync::mpsc;
+use zkpnet::actors::runtime::AskError;
+use zkpnet::actors::session::Coordinator;
+use zkpnet::actors::worker_registry::{Heartbeat, News, Order, Register, Report};
+use zkpnet::ledger::{CircuitId, WorkerId};
+
+/// Counters over several workers.
+#[derive(Default)]
+pub(crate) struct Tally {
+    pub(crate) finished: AtomicU64,
+    /// Sum of the times from the end of a proof to the arrival of the next task, in microseconds.
+    pub(crate) idle_us: AtomicU64,
+    pub(crate) waits: AtomicU64,
+    pub(crate) refused: AtomicU64,
+}
+
+/// A worker that proves one task at a time.
+pub(crate) struct Simulated {
+    pub(crate) number: u64,
+    pub(crate) capacity: u32,
+    pub(crate) circuit: CircuitId,
+    pub(crate) proof: Vec<u8>,
+    pub(crate) proving_ms: Range<u64>,
+    pub(crate) tally: Arc<Tally>,
+}
+
+impl Simulated {
+    pub(crate) async fn work(self, coordinator: Arc<dyn Coordinator>) {
+        let Self { number, capacity, circuit, proof, proving_ms, tally } = self;
+        let worker = WorkerId::new(&format!("simulated-{number}")).unwrap();
+        let mut random = ChaCha20Rng::seed_from_u64(number);
+        let (sender, mut orders) = mpsc::channel(64);
+        let push =
+            move |order| sender.try_send(order).map_err(|_| AskError::Full("a simulated worker"));
+        let kinds = [CircuitId::USERS, CircuitId::USERS_AS_SHIPPED, "merkle-poseidon-4"];
+        let request = Register {
+            worker: worker.clone(),
+            session: number,
+            capacity,
+            slots: 1,
+            memory_bytes: u64::MAX,
+            circuits: kinds.map(|name| CircuitId::new(name).unwrap()).to_vec(),
+            version: "bench".into(),
+            held_keys: BTreeSet::from([circuit.clone()]),
+            // Workers of 0.1.0 reported neither the tasks that they hold nor their session.
+            holds: None,
+            link: Arc::new(push),
+        };
+        let registered = coordinator.register(request).await.unwrap();
+        let beat = Heartbeat {
+            worker: worker.clone(),
+            session: None,
+            incarnation: registered.incarnation,
+            holds: BTreeSet::new(),
+            held_keys: BTreeSet::from([circuit]),
+        };
+        let listener = coordinator.clone();
+        let heart = actix_rt::spawn(async move {
+            loop {
+                tokio::time::sleep(registered.lease / 6).await;
+                let _ = listener.heartbeat(beat.clone()).await;
+            }
+        });
+        let mut idle_since = Instant::now();
+        while let Some(order) = orders.recv().await {
+            let Order::Assign(assignment) = order else { continue };
+            let idle_us = u64::try_from(idle_since.elapsed().as_micros()).unwrap();
+            tally.idle_us.fetch_add(idle_us, Ordering::Relaxed);
+            tally.waits.fetch_add(1, Ordering::Relaxed);
+            let span = proving_ms.end - proving_ms.start;
+            let proving = Duration::from_millis(proving_ms.start + random.next_u64() % span);
+            let say = |news| Report {
+                worker: worker.clone(),
+                session: None,
+                task: assignment.task,
+                attempt: assignment.attempt,
+                news,
+                trace: None,
+            };
+            let _ = coordinator.report(say(News::Started)).await;
+            tokio::time::sleep(proving).await;
+            idle_since = Instant::now();
+            let report = say(News::Proven { proof: proof.clone(), proving, checked: None });
+            let (coordinator, tally) = (coordinator.clone(), tally.clone());
+            actix_rt::spawn(async move {
+                match coordinator.report(report).await {
+                    Ok(()) => tally.finished.fetch_add(1, Ordering::Relaxed),
+                    Err(_) => tally.refused.fetch_add(1, Ordering::Relaxed),
+                };
+            });
+        }
+        heart.abort();
+    }
+}

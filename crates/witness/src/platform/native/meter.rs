@@ -1,0 +1,40 @@
+//! The CPU time of runs. Each has a thread of its own, so the caller's clock does not show it.
+
+use std::cell::Cell;
+use std::time::Duration;
+
+use crate::Limits;
+
+thread_local! {
+    /// The limit and the sum of this thread's runs, within [`metered`].
+    static METER: Cell<Option<(Duration, Duration)>> = const { Cell::new(None) };
+}
+
+/// Calls `work`, whose runs may take at most `limit` each. Also returns the CPU time of this thread
+/// and of those runs.
+#[doc(hidden)]
+pub fn metered<T>(limit: Duration, work: impl FnOnce() -> T) -> (T, Duration) {
+    struct Restore(Option<(Duration, Duration)>);
+    impl Drop for Restore {
+        fn drop(&mut self) {
+            METER.set(self.0);
+        }
+    }
+    let (_restore, began) = (Restore(METER.replace(Some((limit, Duration::ZERO)))), cpu_time());
+    let result = work();
+    let runs = METER.get().map_or(Duration::ZERO, |(_, sum)| sum);
+    (result, runs + cpu_time().saturating_sub(began))
+}
+
+pub(super) fn limited(limits: Limits) -> Limits {
+    METER.get().map_or(limits, |(limit, _)| Limits { time: limits.time.min(limit), ..limits })
+}
+
+pub(super) fn charge(time: Duration) {
+    METER.set(METER.get().map(|(limit, sum)| (limit, sum + time)));
+}
+
+/// Of this thread.
+pub(super) fn cpu_time() -> Duration {
+    zkpnet_system::cpu_times()[0]
+}

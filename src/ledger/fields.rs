@@ -1,0 +1,71 @@
+//! The fields of tasks and circuits that their released records have no place for.
+
+use super::ids::{CircuitId, TaskId};
+use super::later::{CheckInputs, Checked, CircuitField, LaterKey, TaskField};
+use super::outcome::{Decision, Effects, Rejection, Reply};
+use super::record::UserCircuit;
+use super::state::Ledger;
+use std::mem::discriminant;
+
+impl Ledger {
+    pub(super) fn set_circuit_field(
+        &mut self,
+        id: &CircuitId,
+        new: &CircuitField,
+        effects: &mut Effects,
+    ) -> Decision {
+        let circuit = self.user_circuits.get(id).ok_or(Rejection::CircuitUnknown)?;
+        if matches!(new, CircuitField::Costly(files) if *files != circuit.fingerprint()) {
+            return Err(Rejection::CircuitConflict);
+        }
+        let fields = self.circuit_fields.entry(id.clone()).or_default();
+        fields.retain(|old| match (old, new) {
+            (CircuitField::Costly(_), CircuitField::CheckInputs(_)) => false,
+            _ => discriminant(old) != discriminant(new),
+        });
+        fields.push(new.clone());
+        effects.later.insert(LaterKey::CircuitFields(id.clone()));
+        Ok(Reply::Done)
+    }
+
+    pub(super) fn forget_circuit_fields(&mut self, id: &CircuitId, effects: &mut Effects) {
+        if self.circuit_fields.remove(id).is_some() {
+            effects.later.insert(LaterKey::CircuitFields(id.clone()));
+        }
+    }
+
+    pub(super) fn add_task_field(&mut self, id: TaskId, field: &TaskField, effects: &mut Effects) {
+        let fields = self.task_fields.entry(id).or_default();
+        fields.retain(|old| discriminant(old) != discriminant(field));
+        fields.reserve_exact(1);
+        fields.push(field.clone());
+        effects.later.insert(LaterKey::TaskFields(id));
+    }
+
+    pub(super) fn forget_task_fields(&mut self, id: TaskId, effects: &mut Effects) {
+        if self.task_fields.remove(&id).is_some() {
+            effects.later.insert(LaterKey::TaskFields(id));
+        }
+    }
+
+    /// `None` for a Merkle task, and for one that was accepted under earlier rules.
+    #[must_use]
+    pub fn checked(&self, id: TaskId) -> Option<Checked> {
+        self.task_fields.get(&id)?.iter().map(|TaskField::Checked(it)| *it).next()
+    }
+
+    /// `None` if the circuit's owner has not chosen.
+    #[must_use]
+    pub fn check_inputs(&self, id: &CircuitId) -> Option<CheckInputs> {
+        self.circuit_fields.get(id)?.iter().find_map(|field| match field {
+            CircuitField::CheckInputs(choice) => Some(*choice),
+            CircuitField::Costly(_) => None,
+        })
+    }
+
+    #[must_use]
+    pub fn is_costly(&self, circuit: &UserCircuit) -> bool {
+        let fields = self.circuit_fields.get(&circuit.id);
+        fields.is_some_and(|it| it.contains(&CircuitField::Costly(circuit.fingerprint())))
+    }
+}

@@ -1,0 +1,132 @@
+//! The commands and records since version 8 of the rules. Their encoding is a file format: add a
+//! variant at the end, with a new version of the rules.
+
+use super::command::{Command, Submission};
+use super::ids::{CircuitId, Digest, TaskId};
+use super::open::Open;
+use super::record::{Record, RecordKey};
+use serde::{Deserialize, Serialize};
+
+pub type AnyCommand = Open<Command, LaterCommand>;
+pub type AnyRecord = Open<Record, LaterRecord>;
+pub type AnyKey = Open<RecordKey, LaterKey>;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum LaterCommand {
+    /// Submits tasks together. The reply has their ids, in the order of the groups.
+    Submit {
+        /// A group is repeated as a whole, by the idempotency key of its first task. The others are
+        /// all accepted, or none of them.
+        groups: Vec<Vec<Submission>>,
+        fields: Vec<(TaskId, TaskField)>,
+        /// The staged inputs, which a majority of the coordinators has.
+        inputs: Vec<(TaskId, Digest)>,
+    },
+    /// Replaces the field of the same kind.
+    SetCircuitField(CircuitId, CircuitField),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum LaterRecord {
+    TaskFields(TaskId, Vec<TaskField>),
+    /// They belong to the name of a user's circuit, and outlast its versions.
+    CircuitFields(CircuitId, Vec<CircuitField>),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[non_exhaustive]
+pub enum LaterKey {
+    TaskFields(TaskId),
+    CircuitFields(CircuitId),
+}
+
+impl LaterKey {
+    /// The key on disk: one byte for the kind, then the id. The released kinds end at 19.
+    #[must_use]
+    pub fn to_bytes(&self) -> Vec<u8> {
+        match self {
+            Self::TaskFields(id) => [&[20], &id.0.as_bytes()[..]].concat(),
+            Self::CircuitFields(id) => [&[21], id.as_str().as_bytes()].concat(),
+        }
+    }
+}
+
+/// What a task has besides the fixed fields of its record.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum TaskField {
+    Checked(Checked),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum CircuitField {
+    /// The owner's choice. Making it again undoes [`Self::Costly`].
+    CheckInputs(CheckInputs),
+    /// The witnesses of the files with this fingerprint take the leader too long.
+    Costly(Digest),
+}
+
+/// How far the leader checked a task's inputs before it accepted the task.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Checked {
+    /// The outputs come from the worker.
+    Form,
+    /// All public signals are known, and the proof must have them.
+    Signals,
+    /// The witness also satisfies the constraints.
+    Witness,
+}
+
+/// Who computes the witnesses with which a circuit's inputs are checked.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum CheckInputs {
+    #[default]
+    Auto,
+    Coordinator,
+    Worker,
+}
+
+impl CheckInputs {
+    /// The name in the API.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Auto => "auto",
+            Self::Coordinator => "coordinator",
+            Self::Worker => "worker",
+        }
+    }
+
+    #[must_use]
+    pub fn parse(name: &str) -> Option<Self> {
+        [Self::Auto, Self::Coordinator, Self::Worker].into_iter().find(|it| it.as_str() == name)
+    }
+}
+
+impl AnyRecord {
+    #[must_use]
+    pub fn key(&self) -> AnyKey {
+        Open::Later(match self {
+            Self::Released(record) => return Open::Released(record.key()),
+            Self::Later(LaterRecord::TaskFields(id, _)) => LaterKey::TaskFields(*id),
+            Self::Later(LaterRecord::CircuitFields(id, _)) => LaterKey::CircuitFields(id.clone()),
+        })
+    }
+}
+
+impl From<Command> for AnyCommand {
+    fn from(command: Command) -> Self {
+        Self::Released(command)
+    }
+}
+
+impl From<LaterCommand> for AnyCommand {
+    fn from(command: LaterCommand) -> Self {
+        Self::Later(command)
+    }
+}
