@@ -178,8 +178,8 @@ tasks:
   retention_min: 10m
   # Who checks the inputs of circuits that were added without `--check-inputs`. `coordinator`
   # computes each witness before it accepts the task. `worker` leaves that to the workers, and
-  # trusts their outputs. `auto` decides by the circuit's size and cost. It should be the same
-  # on every coordinator.
+  # trusts their outputs. `auto` decides by the circuit's size and cost. It should be the same on
+  # every coordinator.
   check_inputs: auto
 
 # Messages to the servers of tenants when their tasks end.
