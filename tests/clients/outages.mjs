@@ -32,4 +32,4 @@ const listed = [];
 for await (const it of at("pages").tasks()) listed.push(it);
 assert.equal(listed.length, 2);
 assert.deepEqual(await at("pages").circuits(), listed);
-assert.deepEqual((await at("pages").waitAll([])).tasks, listed);
+assert.deepEqual((await at("pages").waitAll(["7"])).tasks, listed);

@@ -42,7 +42,8 @@ def check(kind, run):
 check(zkpnet.Client, lambda result: result)
 check(zkpnet.AsyncClient, asyncio.run)
 pages = zkpnet.Client(f"{os.environ['SERVERS']}/pages")
-assert len(list(pages.tasks())) == len(pages.circuits()) == len(pages.wait_all([])["tasks"]) == 2
+assert len(list(pages.tasks())) == len(pages.circuits()) == 2
+assert len(pages.wait_all(["7"])["tasks"]) == 2
 endless_lookup = mock.patch.object(socket, "getaddrinfo", lambda *_: threading.Event().wait())
 with endless_lookup, pytest.raises(zkpnet.WaitTimedOut):
     pages.wait("7", timeout=0.1)

@@ -77,7 +77,7 @@ def long_lists_are_split_and_each_task_is_found_again(client: zkpnet.Client) -> 
     ids = client.submit_batch(tasks, idempotency_keys=keys)
     assert [task["task_id"] for task in client.wait_all(ids)["tasks"]] == ids
     assert client.submit_batch(tasks[:2], idempotency_keys=keys[::-100]) == ids[::-100]
-    assert client.wait_all([])["tasks"] == client.submit_batch([]) == []
+    assert not client.wait_all([])["tasks"] and not client.submit_batch([])
     with pytest.raises(zkpnet.ApiError) as refused:
         client.submit_batch([{"circuit": "age-check", "inputs": {}}] * 2)
     assert [error["code"] for error in refused.value.errors] == ["invalid_inputs"] * 2

@@ -443,6 +443,8 @@ const UNSAFE: &[&str] = &[
     "src/programs/linux/confine.rs",
     // The processes of a local cluster.
     "src/cli/system.rs",
+    // The clocks of CPU time.
+    "crates/system/src/unix/process.rs",
     // Calls of Windows.
     "crates/system/src/windows/mod.rs",
     // Loading compiled witness generators.

@@ -1,7 +1,6 @@
 //! The clocks, limits and settings of this process.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use rustix::time::{ClockId, clock_gettime};
 use std::io;
 use std::os::unix::process::CommandExt as _;
 use std::process::{Command, ExitCode};
@@ -24,9 +23,19 @@ pub fn become_program(command: &mut Command) -> io::Error {
 }
 
 /// The CPU times of this thread and of the process.
+// rustix finds the vDSO by itself, which crashes a library's host under Valgrind.
+#[allow(unsafe_code)]
 pub fn cpu_times() -> [Duration; 2] {
-    [ClockId::ThreadCPUTime, ClockId::ProcessCPUTime]
-        .map(|clock| clock_gettime(clock).try_into().unwrap_or_default())
+    [libc::CLOCK_THREAD_CPUTIME_ID, libc::CLOCK_PROCESS_CPUTIME_ID].map(|clock| {
+        // SAFETY: zeros are a valid `timespec`, and the call writes only to it.
+        let time = unsafe {
+            let mut time: libc::timespec = std::mem::zeroed();
+            libc::clock_gettime(clock, &raw mut time);
+            time
+        };
+        let seconds = time.tv_sec.try_into().unwrap_or_default();
+        Duration::new(seconds, time.tv_nsec.try_into().unwrap_or_default())
+    })
 }
 
 /// `None` without a limit.

@@ -9,10 +9,18 @@ use super::database::Database;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-/// Fields that belong to the answer and not to the task, that repeat another field, or that are
-/// texts for people.
-const NOT_ARCHIVED: [&str; 7] =
-    ["snarkjs", "success", "request_id", "circuit_type", "merkle_root", "as_of", "error"];
+/// Fields that belong to the answer and not to the task, that follow from other fields, or that
+/// are texts for people.
+const NOT_ARCHIVED: [&str; 8] = [
+    "circuit_version",
+    "snarkjs",
+    "success",
+    "request_id",
+    "circuit_type",
+    "merkle_root",
+    "as_of",
+    "error",
+];
 
 const TIME: &str = "CREATE OR REPLACE FUNCTION pg_temp.told(ms bigint) \
     RETURNS text LANGUAGE sql AS $$ \
@@ -27,6 +35,8 @@ const TASKS: &str = "SELECT jsonb_strip_nulls(jsonb_build_object( \
     'max_attempts', t.max_attempts, \
     'attempt_history', a.history, 'worker_id', t.worker, 'priority', t.priority, \
     'summary', t.summary, \
+    'outputs_checked', t.circuit LIKE 'merkle-%' OR (SELECT value::boolean FROM labels \
+        WHERE task_id = t.id AND name = ':outputs_checked'), \
     'error_code', CASE t.failure_reason WHEN 'permanent' THEN t.failure_kind \
         ELSE t.failure_reason END, \
     'created_at', pg_temp.told(t.created_ms), 'started_at', pg_temp.told(a.started_ms), \
