@@ -66,7 +66,7 @@ class Servers(BaseHTTPRequestHandler):
                     cuts[path] += 1
             case ["pages", *_]:
                 page = PAGES[query.partition("cursor=")[2]]
-                self.answer(page | {"circuits": page["tasks"], "status": "finished"})
+                self.answer(page | {"circuits": page["tasks"], "status": "finished", "unknown": []})
             case ["gateway", "health"]:
                 self.answer({"coordinators": []})
             case [cluster, "health"]:
