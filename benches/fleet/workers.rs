@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 use tokio::sync::mpsc;
 use zkpnet::actors::runtime::AskError;
-use zkpnet::actors::session::Coordinator;
+use zkpnet::actors::session::{CallError, Coordinator};
 use zkpnet::actors::worker_registry::{Heartbeat, News, Order, Register, Report};
 use zkpnet::ledger::{CircuitId, WorkerId};
 
@@ -92,7 +92,12 @@ impl Simulated {
             let report = say(News::Proven { proof: proof.clone(), proving, checked: None });
             let (coordinator, tally) = (coordinator.clone(), tally.clone());
             actix_rt::spawn(async move {
-                match coordinator.report(report).await {
+                let mut result = coordinator.report(report.clone()).await;
+                while matches!(result, Err(CallError::Unavailable(_))) {
+                    tokio::time::sleep(Duration::from_millis(100)).await;
+                    result = coordinator.report(report.clone()).await;
+                }
+                match result {
                     Ok(()) => tally.finished.fetch_add(1, Ordering::Relaxed),
                     Err(_) => tally.refused.fetch_add(1, Ordering::Relaxed),
                 };

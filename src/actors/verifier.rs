@@ -109,16 +109,34 @@ struct Waiting(BTreeMap<Group, Queue>);
 
 /// The waiting proofs of a group, the oldest first. Each has a job in the pool's queue, which
 /// bounds them. A job that takes no batch leaves its proof to a thread that works for the group
-/// already.
+/// already. A batch leaves jobs over, which later proofs use. Otherwise they would fill the queue.
 #[derive(Default)]
 struct Queue {
     proofs: VecDeque<Pending>,
     threads: usize,
+    /// The jobs in the pool's queue.
+    jobs: usize,
 }
 
 impl Waiting {
     fn push(&mut self, party: Party, pending: Pending) {
         self.0.entry((party, pending.request.key)).or_default().proofs.push_back(pending);
+    }
+
+    fn has_spare_job(&self, group: Group) -> bool {
+        self.0.get(&group).is_some_and(|queue| queue.jobs > queue.proofs.len())
+    }
+
+    fn add_job(&mut self, group: Group) {
+        self.0.entry(group).or_default().jobs += 1;
+    }
+
+    fn start_job(&mut self, group: Group) {
+        let Some(queue) = self.0.get_mut(&group) else { return };
+        queue.jobs -= 1;
+        if queue.jobs == 0 && queue.threads == 0 && queue.proofs.is_empty() {
+            self.0.remove(&group);
+        }
     }
 
     /// A thread that gets a batch must call [`Self::end`].
@@ -136,7 +154,7 @@ impl Waiting {
         let Some(queue) = self.0.get_mut(&group) else { return false };
         queue.threads -= 1;
         let (is_idle, is_empty) = (queue.threads == 0, queue.proofs.is_empty());
-        if is_idle && is_empty {
+        if is_idle && is_empty && queue.jobs == 0 {
             self.0.remove(&group);
         }
         is_idle && !is_empty
@@ -217,8 +235,18 @@ impl Checks {
         let (checks, key) = (self.clone(), pending.request.key);
         // The lock is held until the proof is queued, because the job looks for it there.
         let mut waiting = lock(&self.waiting);
-        match self.pool.acting_for(party).queue(move || checks.check(party, key)) {
-            Ok(()) => waiting.push(party, pending),
+        if waiting.has_spare_job((party, key)) {
+            return waiting.push(party, pending);
+        }
+        let job = move || {
+            lock(&checks.waiting).start_job((party, key));
+            checks.check(party, key);
+        };
+        match self.pool.acting_for(party).queue(job) {
+            Ok(()) => {
+                waiting.add_job((party, key));
+                waiting.push(party, pending);
+            }
             Err(error) => {
                 drop(waiting);
                 self.meters.not_checked.increment(1);

@@ -82,7 +82,22 @@ async fn proofs_that_wait_together_are_checked_together_and_each_gets_its_own_an
     let shares: std::collections::BTreeSet<Duration> =
         answers.iter().flatten().map(|verdict| verdict.took).collect();
     assert_eq!(shares.len(), 1, "{answers:?}");
-    assert!(lock(&waiting).0.is_empty());
+    assert!(lock(&waiting).0.values().all(|queue| queue.proofs.is_empty()));
+}
+
+#[actix_rt::test]
+async fn the_jobs_that_batches_leave_over_do_not_fill_the_queue() {
+    let (honest, (verifier, waiting, _release)) = (honest(), blocked(Party::Node).await);
+    let group = (Party::Node, honest.key);
+    // The pool's queue has room for two batches.
+    for _ in 0..4 {
+        for _ in 0..BATCH_MAX {
+            let pending = Pending { request: honest.clone(), reply: ReplyTo::to_nobody() };
+            verifier.1.queue(Party::Node, pending);
+        }
+        assert_eq!(lock(&waiting).take(group).map(|batch| batch.len()), Some(BATCH_MAX));
+    }
+    assert_eq!(lock(&waiting).0[&group].jobs, BATCH_MAX);
 }
 
 #[actix_rt::test]
