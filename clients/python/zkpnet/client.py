@@ -220,11 +220,13 @@ class AsyncClient:
         meta: Mapping[str, str] | None = None,
     ) -> AsyncGenerator[Task, None]:
         """Lists tasks, the newest first. `since` and `until` are about their submission."""
-        query: dict[str, Any] = {"status": status, "circuit": circuit}
-        query["since"] = since and since.astimezone().isoformat()
-        query["until"] = until and until.astimezone().isoformat()
-        query |= {f"meta.{name}": value for name, value in (meta or {}).items()}
-        filters = {name: value for name, value in query.items() if value is not None}
+        filters = _filters(
+            meta,
+            status=status,
+            circuit=circuit,
+            since=since.astimezone().isoformat() if since else None,
+            until=until.astimezone().isoformat() if until else None,
+        )
         while True:
             page = await self._call("GET", f"tasks?{urlencode(filters)}")
             for task in page["tasks"]:
@@ -323,8 +325,7 @@ class AsyncClient:
         your program, store the `id` of the last event, and pass it as `last_event_id`.
         """
         path = f"tasks/{quote(task_id, safe='')}/events" if task_id else "events"
-        query = {name: it for name, it in {"status": status, "circuit": circuit}.items() if it}
-        query |= {f"meta.{name}": value for name, value in (meta or {}).items()}
+        query = _filters(meta, status=status, circuit=circuit)
         path += f"?{urlencode(query)}" if query else ""
 
         async def ask() -> str:
@@ -490,6 +491,12 @@ class AsyncClient:
             json.loads(text) if is_problem else {},
             int(retry_after) if retry_after.isdecimal() else 0,
         )
+
+
+def _filters(meta: Mapping[str, str] | None, **others: str | None) -> dict[str, str]:
+    """The query that selects tasks, for a list or a stream."""
+    query = others | {f"meta.{name}": value for name, value in (meta or {}).items()}
+    return {name: value for name, value in query.items() if value is not None}
 
 
 @contextmanager

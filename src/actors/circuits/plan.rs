@@ -1,4 +1,4 @@
-//! Who computes a circuit's witnesses before its tasks are accepted: the leader, or nobody. That
+//! Decides whether the leader computes a circuit's witnesses before it accepts the tasks. That
 //! follows from the owner's choice, the circuit's size and what its witnesses cost.
 
 use super::programs::replaces_generator;
