@@ -134,7 +134,18 @@ pub trait Point: AffineRepr<BaseField: Element> {
     }
 }
 
-impl<P: SWCurveConfig<BaseField: Element>> Point for Affine<P> {
+/// A curve's subgroup of prime order.
+pub trait Subgroup: SWCurveConfig<BaseField: Element> {
+    /// Whether a point of the curve is in it.
+    fn contains(point: &Affine<Self>) -> bool {
+        point.is_in_correct_subgroup_assuming_on_curve()
+    }
+}
+
+impl Subgroup for ark_bls12_381::g1::Config {}
+impl Subgroup for ark_bls12_381::g2::Config {}
+
+impl<P: Subgroup> Point for Affine<P> {
     #[inline(always)]
     fn known(x: P::BaseField, y: P::BaseField) -> Self {
         let infinity = x.is_zero() && y.is_zero();
@@ -146,7 +157,7 @@ impl<P: SWCurveConfig<BaseField: Element>> Point for Affine<P> {
     }
 
     fn is_in_subgroup(&self) -> bool {
-        self.is_in_correct_subgroup_assuming_on_curve()
+        P::contains(self)
     }
 
     fn with_x(x: P::BaseField, greater: bool) -> Option<Self> {

@@ -139,15 +139,6 @@ pub fn integer<F: PrimeField>(scalar: F) -> Integer {
     std::array::from_fn(|i| words.as_ref()[i])
 }
 
-/// A random number of 128 bits. It is never 0, because 0 would leave out what it multiplies.
-pub(crate) fn random_factor<F: PrimeField>(rng: &mut (impl RngCore + CryptoRng)) -> F {
-    let mut bytes = [0; 16];
-    while bytes == [0; 16] {
-        rng.fill_bytes(&mut bytes);
-    }
-    F::from(u128::from_le_bytes(bytes))
-}
-
 /// Whether the second point of G1 is the same multiple of the first as in G2.
 pub fn same_ratio<E: Engine>(in_g1: [E::G1Affine; 2], in_g2: [E::G2Affine; 2]) -> bool {
     let [first, second] = in_g1;

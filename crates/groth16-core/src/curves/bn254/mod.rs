@@ -1,7 +1,12 @@
-//! BN254: the encoding of proofs, and their verification with the pairings of arkworks.
+//! BN254: the encoding of proofs, and their verification. A single proof is checked with the
+//! pairings of arkworks, and a batch with [`miller`].
+
+mod factor;
+mod miller;
+mod twist;
 
 use ark_bn254::{Bn254, Fq, Fq2, Fr, G1Affine, G1Projective, G2Affine, G2Projective};
-use ark_ec::pairing::{Pairing, PairingOutput};
+use ark_ec::pairing::{MillerLoopOutput, Pairing, PairingOutput};
 use ark_ec::scalar_mul::BatchMulPreprocessing;
 use ark_ec::{CurveGroup, PrimeGroup, VariableBaseMSM};
 use ark_ff::{AdditiveGroup, Field, Zero};
@@ -10,10 +15,10 @@ use zkpnet_algebra::curve::bn254::{G1, G2};
 use zkpnet_algebra::curve::{Affine, Curve as _};
 use zkpnet_circom::Curve;
 
-use super::{
-    ArkBridge, Engine, Multiples, PreparedVerifyingKey, Proof, VerifyingKey, random_factor,
-};
-use crate::points::{Point, read_uncompressed, write_uncompressed};
+use self::factor::{Factor, sum_of_multiples};
+use self::miller::miller_loop;
+use super::{ArkBridge, Engine, Multiples, PreparedVerifyingKey, Proof, VerifyingKey};
+use crate::points::{Point, Subgroup, read_uncompressed, write_uncompressed};
 
 impl Engine for Bn254 {
     const CURVE: Curve = Curve::Bn254;
@@ -49,6 +54,14 @@ impl Engine for Bn254 {
             Ok(Proof { a, b, c: read(&mut bytes, "c")? })
         };
         Some(proof())
+    }
+}
+
+impl Subgroup for ark_bn254::g1::Config {}
+
+impl Subgroup for ark_bn254::g2::Config {
+    fn contains(point: &G2Affine) -> bool {
+        twist::is_in_subgroup(point)
     }
 }
 
@@ -163,22 +176,26 @@ impl PreparedKey {
         rng: &mut (impl RngCore + CryptoRng),
     ) -> bool {
         let (mut total, mut signals) = (Fr::ZERO, vec![Fr::ZERO; self.ic.len() - 1]);
-        let (mut left, mut right) = (Vec::new(), Vec::new());
-        let mut c = G1Projective::zero();
+        let (mut pairs, mut terms) = (Vec::new(), Vec::new());
         for (proof, own) in claims {
-            let factor = random_factor::<Fr>(rng);
-            total += factor;
-            signals.iter_mut().zip(own).for_each(|(sum, signal)| *sum += factor * signal);
-            c += proof.c * factor;
-            left.push((proof.a * factor).into_affine());
-            right.push(proof.b.into());
+            let factor = Factor::random(rng);
+            let scalar = factor.scalar();
+            total += scalar;
+            signals.iter_mut().zip(own).for_each(|(sum, signal)| *sum += scalar * signal);
+            pairs.push((sum_of_multiples(&[(proof.a, factor)]), proof.b));
+            terms.push((proof.c, factor));
         }
-        left.extend([
+        let Some(of_proofs) = miller_loop(&pairs) else { return false };
+        let sums = [
             self.prepare_inputs(total, &signals),
-            c.into_affine(),
+            sum_of_multiples(&terms).into_affine(),
             (self.alpha * total).into_affine(),
-        ]);
-        right.extend([self.neg_gamma.clone(), self.neg_delta.clone(), self.neg_beta.clone()]);
-        Bn254::multi_pairing(left, right).is_zero()
+        ];
+        let lines = [self.neg_gamma.clone(), self.neg_delta.clone(), self.neg_beta.clone()];
+        let value = MillerLoopOutput(of_proofs * Bn254::multi_miller_loop(sums, lines).0);
+        Bn254::final_exponentiation(value).is_some_and(|product| product.is_zero())
     }
 }
+
+#[cfg(test)]
+mod tests;

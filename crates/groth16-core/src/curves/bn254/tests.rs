@@ -1,0 +1,69 @@
+//! Compares the arithmetic of batches with that of arkworks.
+
+use super::factor::{Factor, sum_of_multiples};
+use super::miller::miller_loop;
+use super::twist::is_in_subgroup;
+use ark_bn254::{Bn254, Fq2, Fr, G1Affine, G1Projective, G2Affine, G2Projective, g2};
+use ark_ec::pairing::{MillerLoopOutput, Pairing};
+use ark_ec::{AffineRepr, CurveConfig, CurveGroup};
+use ark_ff::{BigInt, BigInteger, PrimeField, UniformRand, Zero};
+use rand_chacha::ChaCha20Rng;
+use rand_core::SeedableRng;
+
+/// The curve's order has no square factor, so ψ multiplies all points of one prime order by the
+/// same number. One point of each order therefore covers the whole curve.
+#[test]
+fn the_subgroup_check_refuses_each_prime_order_of_the_cofactor() {
+    let primes: [BigInt<4>; 4] = [
+        BigInt!("10069"),
+        BigInt!("5864401"),
+        BigInt!("1875725156269"),
+        BigInt!("197620364512881247228717050342013327560683201906968909"),
+    ];
+    let product = primes.iter().fold(BigInt::one(), |product, prime| product.mul_low(prime));
+    assert_eq!(product.0, g2::Config::COFACTOR);
+    let times = |point: G2Affine, factor: &BigInt<4>| point.mul_bigint(factor).into_affine();
+    let on_curve = |x: u64| G2Affine::get_point_from_x_unchecked(Fq2::from(x), true);
+    let outside = times((1..).find_map(on_curve).unwrap(), &Fr::MODULUS);
+    let inside = G2Affine::rand(&mut ChaCha20Rng::seed_from_u64(1));
+    assert!(is_in_subgroup(&inside) && is_in_subgroup(&G2Affine::zero()));
+    for prime in &primes {
+        let point = primes.iter().filter(|other| *other != prime).fold(outside, times);
+        assert!(!point.is_zero() && times(point, prime).is_zero(), "{prime}");
+        assert!(!is_in_subgroup(&point), "{prime}");
+        assert!(!is_in_subgroup(&(point + inside).into_affine()), "{prime}");
+    }
+}
+
+#[test]
+fn the_miller_loops_give_the_product_of_the_pairings() {
+    let mut rng = ChaCha20Rng::seed_from_u64(2);
+    let mut random = || (G1Projective::rand(&mut rng) * Fr::from(3), G2Affine::rand(&mut rng));
+    let (left, right) = random();
+    let odd = [(left, right), (left, right), (left, -right), (G1Projective::zero(), right)];
+    let pairs: Vec<_> = odd.into_iter().chain([(left, G2Affine::zero()), random()]).collect();
+    for count in 0..=pairs.len() {
+        let value = MillerLoopOutput(miller_loop(&pairs[..count]).unwrap());
+        let (g1, g2): (Vec<G1Projective>, Vec<G2Projective>) =
+            pairs[..count].iter().map(|(left, right)| (*left, right.into_group())).unzip();
+        assert_eq!(Bn254::final_exponentiation(value), Some(Bn254::multi_pairing(g1, g2)));
+    }
+    let vertical = G2Affine::new_unchecked(right.x, Fq2::zero());
+    assert_eq!(miller_loop(&[(left, right), (left, vertical)]), None);
+}
+
+#[test]
+fn a_factor_multiplies_a_point_by_its_scalar() {
+    let mut rng = ChaCha20Rng::seed_from_u64(3);
+    let point = G1Affine::rand(&mut rng);
+    let extremes = [(1, 0), (0, 1), (u64::MAX, u64::MAX), (1 << 63, 1)];
+    let mut terms = extremes.map(|(low, high)| (point, Factor { low, high })).to_vec();
+    for point in [-point, G1Affine::zero(), G1Affine::rand(&mut rng)] {
+        terms.push((point, Factor::random(&mut rng)));
+    }
+    let product = |(point, factor): &(G1Affine, Factor)| *point * factor.scalar();
+    for term in &terms {
+        assert_eq!(sum_of_multiples(&[*term]), product(term));
+    }
+    assert_eq!(sum_of_multiples(&terms), terms.iter().map(product).sum::<G1Projective>());
+}

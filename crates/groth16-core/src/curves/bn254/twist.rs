@@ -1,0 +1,44 @@
+//! The endomorphism ψ of the twisted curve, and the subgroup check that is built on it.
+
+use ark_bn254::{Config, Fq2, G2Affine, G2Projective};
+use ark_ec::bn::BnConfig as _;
+use ark_ff::AdditiveGroup as _;
+use zkpnet_algebra::curve::Affine;
+use zkpnet_algebra::field::BaseField as _;
+
+/// Untwists, applies the Frobenius map, and twists again. In G2, this multiplies by p.
+pub(super) fn psi(point: &Affine<Fq2>) -> Affine<Fq2> {
+    Affine {
+        x: conjugate(&point.x).mul(&Config::TWIST_MUL_BY_Q_X),
+        y: conjugate(&point.y).mul(&Config::TWIST_MUL_BY_Q_Y),
+    }
+}
+
+fn projective_psi(point: &G2Projective) -> G2Projective {
+    let Affine { x, y } = psi(&Affine { x: point.x, y: point.y });
+    G2Projective::new_unchecked(x, y, conjugate(&point.z))
+}
+
+fn conjugate(element: &Fq2) -> Fq2 {
+    Fq2::new(element.c0, element.c1.neg())
+}
+
+/// Whether `(u + 1) Q + ψ(u Q) + ψ²(u Q) = ψ³(2u Q)`, with the curve's parameter u. This is the
+/// test of Dai, Lin, Zhao and Zhou (ePrint 2022/348). Its scalar is half as long as arkworks'.
+pub(super) fn is_in_subgroup(point: &G2Affine) -> bool {
+    let (once, negative) = (u128::from(Config::X[0]), -*point);
+    // The bits in which 3u and u differ are the digits of u's non-adjacent form.
+    let (plus, minus) = ((3 * once) & !once, once & !(3 * once));
+    let mut product = G2Projective::ZERO;
+    for bit in (1..=plus.ilog2()).rev() {
+        product.double_in_place();
+        if plus >> bit & 1 == 1 {
+            product += point;
+        } else if minus >> bit & 1 == 1 {
+            product += negative;
+        }
+    }
+    let first = projective_psi(&product);
+    let second = projective_psi(&first);
+    product + point + first + second == projective_psi(&second).double()
+}
