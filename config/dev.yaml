@@ -106,7 +106,8 @@ raft:
   election_timeout_max: 700ms
   # Number of log entries after which a snapshot is made.
   snapshot_entries: 10000
-  # Bytes of log after which a snapshot is made.
+  # Bytes of log after which a snapshot is made. A snapshot larger than this is replaced only when
+  # the log has a quarter of its size.
   snapshot_log_bytes: 64MiB
   # Newest version of the ledger's rules that this coordinator supports. If not set: the newest of
   # its release. An older version keeps the whole cluster on it, which allows a downgrade.

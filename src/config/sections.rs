@@ -164,7 +164,8 @@ section! {
     election_timeout_max: Duration = Same("700ms"), Between("100ms", "10m"), Roles::LEDGER;
     /// Number of log entries after which a snapshot is made.
     snapshot_entries: u64 = Same("10000"), Between("10", "10000000"), Roles::LEDGER;
-    /// Bytes of log after which a snapshot is made.
+    /// Bytes of log after which a snapshot is made. A snapshot larger than this is replaced only
+    /// when the log has a quarter of its size.
     snapshot_log_bytes: ByteSize = Same("64MiB"), Between("1MiB", "16GiB"), Roles::LEDGER;
     /// Newest version of the ledger's rules that this coordinator supports. If not set: the newest
     /// of its release. An older version keeps the whole cluster on it, which allows a downgrade.

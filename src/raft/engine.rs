@@ -303,7 +303,8 @@ pub struct RaftConfig {
     pub log_cache_bytes_max: u64,
     /// A snapshot is built when the log has grown by this many entries since the last one.
     pub snapshot_after_entries: u64,
-    /// A snapshot is also built when the log has grown by this many bytes since the last one.
+    /// A snapshot is also built when the log has grown by this many bytes since the last one. A
+    /// snapshot that is larger than this is replaced only when the log has a quarter of its size.
     pub snapshot_after_bytes: u64,
     /// Number of entries that stay in the log although a snapshot covers them. They serve followers
     /// that lag a little.
@@ -390,7 +391,8 @@ impl RaftConfig {
             // A follower that lags by more entries than the log keeps is served faster by a
             // snapshot.
             replication_lag_threshold: self.snapshot_after_entries + self.log_entries_kept,
-            snapshot_policy: SnapshotPolicy::LogsSinceLast(self.snapshot_after_entries),
+            // The `compaction` module decides that.
+            snapshot_policy: SnapshotPolicy::Never,
             snapshot_max_chunk_size: self.snapshot_chunk_bytes,
             max_in_snapshot_log_to_keep: self.log_entries_kept,
             // The `elections` module decides when a node starts an election.

@@ -15,6 +15,7 @@
 //! - `transport`: the messages between members, and the connections that carry them.
 //! - `addresses`: the transport's exceptions for a member that moves.
 //! - `engine`: what all parts of a running node work with.
+//! - `compaction`: when a snapshot is built and the log is purged.
 //! - `hangs`: which members hang.
 //! - `elections`: what openraft 0.9 lacks, until version 0.10 replaces it.
 //! - `clock` and `local_node`: this node, and what it reports to the others.
@@ -28,6 +29,7 @@
 mod addresses;
 mod batch;
 mod clock;
+mod compaction;
 mod copies;
 mod elections;
 mod engine;

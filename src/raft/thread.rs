@@ -12,7 +12,7 @@ use super::service::{BatchLimits, Batcher, Control, Inner, Outcomes, Proposal, R
 use super::state_machine::{self, EventStream, LedgerReader, StateMachine};
 use super::transport::{PeerEndpoint, PeerTransport};
 use super::types::{AdminError, LogId, NodeId, Raft, StartError, StorageError, StoreError};
-use super::{ledger_upkeep, membership, watchdog};
+use super::{compaction, ledger_upkeep, membership, watchdog};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use openraft::RaftLogReader as _;
@@ -30,8 +30,6 @@ use zkpnet_base::log;
 
 /// One for openraft's core, and one for applying, replication and batching.
 const WORKER_THREADS: usize = 2;
-/// How often the log's size is checked.
-const LOG_SIZE_EVERY: Duration = Duration::from_millis(250);
 /// How often an idle node looks for its files.
 const FILES_CHECK_EVERY: Duration = Duration::from_millis(400);
 /// How often the size of all files is measured.
@@ -239,6 +237,10 @@ impl RaftThread {
         let reporter = local.clone();
         let critical = CriticalLoops { raft: raft.clone(), log: log.progress() };
         let directory = self.config.directory.clone();
+        let snapshots =
+            compaction::build_snapshots(raft.clone(), local.stores.clone(), self.config.clone());
+        let purge =
+            compaction::purge_log(raft.clone(), log.progress(), self.config.snapshot_after_bytes);
         let tasks = vec![
             critical.spawn("quorum check", quorum.follow(raft.metrics())),
             critical.spawn("elections", local.elections.clone().run(move || reporter.report())),
@@ -249,8 +251,8 @@ impl RaftThread {
             critical.spawn("ledger comparison", membership::compare_ledgers(local.clone())),
             critical.spawn("file sizes", measure_files(local.clone(), directory)),
             critical.spawn("file check", check_files(local.clone())),
-            critical
-                .spawn("log size", bound_log(raft.clone(), log.progress(), self.config.clone())),
+            critical.spawn("snapshots", snapshots),
+            critical.spawn("log size", purge),
             critical.spawn("cluster id", membership::learn_cluster(raft.clone(), log.clone())),
         ];
         let started = Started { local, runtime, status, events };
@@ -368,33 +370,6 @@ async fn open(
     tokio::task::spawn_blocking(open)
         .await
         .unwrap_or_else(|error| Err(StartError::Thread(error.into())))
-}
-
-/// Builds a snapshot when the log has grown by too many bytes since the last one. Also purges
-/// entries that a snapshot covers, when those that are kept for followers take too many bytes.
-/// openraft only counts entries, and entries differ in size.
-async fn bound_log(raft: Raft, log: LogView, config: RaftConfig) {
-    let metrics = raft.data_metrics();
-    let mut asked_at_snapshot = None;
-    loop {
-        tokio::time::sleep(LOG_SIZE_EVERY).await;
-        let snapshot = metrics.borrow().snapshot.map(|id| id.index);
-        let is_due = log.bytes_after(snapshot) > config.snapshot_after_bytes
-            && asked_at_snapshot != Some(snapshot);
-        if is_due {
-            asked_at_snapshot = Some(snapshot);
-            if raft.trigger().snapshot().await.is_err() {
-                return;
-            }
-        }
-        let purge =
-            snapshot.and_then(|snapshot| log.purge_point(snapshot, config.snapshot_after_bytes));
-        if let Some(upto) = purge
-            && raft.trigger().purge_log(upto).await.is_err()
-        {
-            return;
-        }
-    }
 }
 
 /// Notices a lost log while nothing is written, and replaces a deleted snapshot.

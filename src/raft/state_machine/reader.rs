@@ -94,6 +94,12 @@ impl LedgerReader {
         self.store.upgrade()?.snapshots.missing()
     }
 
+    /// The size of the current snapshot, or 0. Blocks.
+    pub(crate) fn snapshot_bytes(&self) -> u64 {
+        let current = self.store.upgrade().and_then(|core| core.snapshots.current());
+        current.and_then(|(_, file)| file.metadata().ok()).map_or(0, |file| file.len())
+    }
+
     /// Why applying stopped, if it failed.
     pub(crate) fn failure(&self) -> Option<String> {
         self.failure.get().cloned()
