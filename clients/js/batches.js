@@ -1,8 +1,11 @@
 // Splits long lists of tasks into the batches that the service takes.
 
-import { ZkpnetError } from "./errors.js";
+import { ApiError, ZkpnetError } from "./errors.js";
+import { openFile, sha256 } from "./files.js";
 
 const BATCH_MAX = 100;
+// Of the 128 characters that the service takes, the batch's place needs seven.
+const SPLIT_KEY_MAX = 121;
 
 /**
  * @template T
@@ -27,12 +30,39 @@ export async function submitAll(post, all, key) {
   const taskIds = [];
   const isSplit = key !== undefined && all.length > BATCH_MAX;
   for (const [first, tasks] of batches(all)) {
-    const ownKey = isSplit ? `${key}#${String(first).padStart(6, "0")}` : key;
+    const ownKey = isSplit ? await keyOfBatch(key, first) : key;
     try {
       taskIds.push(...(await post({ tasks }, ownKey)));
     } catch (error) {
+      if (error instanceof ApiError) renumber(error, first);
       throw error instanceof ZkpnetError ? Object.assign(error, { taskIds }) : error;
     }
   }
   return taskIds;
+}
+
+/**
+ * @param {string} key
+ * @param {number} first
+ */
+async function keyOfBatch(key, first) {
+  const place = String(first).padStart(6, "0");
+  if (key.length <= SPLIT_KEY_MAX) return `${key}#${place}`;
+  return `${await sha256(await openFile("key", new TextEncoder().encode(key)))}#${place}`;
+}
+
+/**
+ * Makes an error name the tasks by their places in the whole list.
+ *
+ * @param {ApiError} error
+ * @param {number} first
+ */
+function renumber(error, first) {
+  /** @param {string} text */
+  const moved = (text) => text.replace(/^tasks\[(\d+)\]/, (_, at) => `tasks[${Number(at) + first}]`);
+  error.message = moved(error.message);
+  for (const each of [error, ...error.errors]) {
+    each.field &&= moved(each.field);
+    each.detail = moved(each.detail);
+  }
 }

@@ -267,7 +267,7 @@ export interface WebhookMessage {
 export class ZkpnetError extends Error {
   /** The task that the error is about, if there is one. */
   readonly taskId?: string;
-  /** The tasks that `submitBatch` had stored before the error. `tasks[0]` is the one after them. */
+  /** The tasks that `submitBatch` had stored before the error. */
   readonly taskIds?: string[];
 }
 

@@ -75,6 +75,11 @@ const manyIds = await client.submitBatch(many, { idempotencyKey: "js-many" });
 assert.deepEqual((await client.waitAll(manyIds)).tasks.map((it) => it.task_id), manyIds);
 assert.equal(new Set(manyIds).size, 101);
 assert.deepEqual(await client.submitBatch([labelled], { idempotencyKeys: ["js-0"] }), [first]);
+const withWrong = [...many, { circuit: "age-check", inputs: {} }];
+await assert.rejects(client.submitBatch(withWrong, { idempotencyKey: "j".repeat(128) }), (error) => {
+  const texts = [error.message, error.field, error.errors[0].detail];
+  return error.taskIds.length === 100 && texts.every((it) => it.startsWith("tasks[101]"));
+});
 assert.deepEqual((await client.waitAll([])).tasks, []);
 const hook = [`${process.env.ZKPNET_SERVER}/webhook`, { events: ["cancelled"], idempotencyKey: "j" }];
 assert.deepEqual(await client.addWebhook(...hook), await client.addWebhook(...hook));

@@ -78,9 +78,12 @@ def long_lists_are_split_and_each_task_is_found_again(client: zkpnet.Client) -> 
     assert [task["task_id"] for task in client.wait_all(ids)["tasks"]] == ids
     assert client.submit_batch(tasks[:2], idempotency_keys=keys[::-100]) == ids[::-100]
     assert not client.wait_all([])["tasks"] and not client.submit_batch([])
+    wrong: ProveRequest = {"circuit": "age-check", "inputs": {}}
     with pytest.raises(zkpnet.ApiError) as refused:
-        client.submit_batch([{"circuit": "age-check", "inputs": {}}] * 2)
+        client.submit_batch([*tasks, wrong, wrong], idempotency_key="p" * 128)
     assert [error["code"] for error in refused.value.errors] == ["invalid_inputs"] * 2
+    assert [error["field"][:10] for error in refused.value.errors] == ["tasks[101]", "tasks[102]"]
+    assert str(refused.value).startswith("tasks[101]") and len(refused.value.task_ids) == 100
 
     url = os.environ["ZKPNET_SERVER"] + "/webhook"
     added = [client.add_webhook(url, events=["task.cancelled"], idempotency_key="p") for _ in "ab"]

@@ -129,6 +129,8 @@ class AsyncClient:
         """
         items = [in_base64(task) for task in tasks]
         if idempotency_keys is not None:
+            if len(idempotency_keys) != len(items):
+                raise ValueError("each task needs one key")
             pairs = zip(items, idempotency_keys, strict=True)
             items = [{**task, "idempotency_key": key} for task, key in pairs]
 
