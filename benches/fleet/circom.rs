@@ -5,7 +5,10 @@
 //!
 //! A real worker first proves a few tasks with AVX2. Then clients fill the queue through the
 //! gateway, one task to a request. At last, simulated workers empty it over gRPC, as fast as the
-//! leader lets them. Every proof is verified. `ZKPNET_TASKS__CHECK_INPUTS` is `worker` unless set.
+//! leader lets them, while the clients submit as many tasks again. Every proof is verified.
+//!
+//! The coordinators get `ZKPNET_TASKS__CHECK_INPUTS`, which is `worker` unless set. They also get
+//! `ZKPNET_VERIFIER__THREADS` and `ZKPNET_HTTP__WORKERS`, to have the pools of a larger machine.
 
 use crate::workers::{Simulated, Tally};
 use num_bigint::BigUint;
@@ -22,9 +25,11 @@ use zkpnet_test_support::lab::{Entrance, Lab, Place, proved};
 use zkpnet_test_support::{Client, Process, poll_until, succeeded, zkpnet};
 
 const CLIENTS: u64 = 128;
+/// For each of the two rounds.
 const TASKS: u64 = CLIENTS * 80;
 const WORKERS: u64 = 128;
-const WARM_TASKS: u32 = 5;
+/// CPU time is counted in steps of 10 ms, so the real worker proves for at least this long.
+const WARM_TIME: Duration = Duration::from_secs(8);
 
 /// The name and the CPU time in milliseconds of each thread of a process, by the thread's id.
 struct Threads(BTreeMap<String, (String, f64)>);
@@ -68,9 +73,12 @@ fn real_worker(lab: &Lab, places: &[Place], client: &Client, body: &str) -> (f64
     let settings = [("ZKPNET_PROVER__INSTRUCTIONS", "avx2".to_owned())];
     let (worker, _) = lab.worker_with("real", places, &settings);
     let task = proved(client, &submit(client, body));
-    let cold = cpu_ms(&worker);
-    (0..WARM_TASKS).for_each(|_| drop(proved(client, &submit(client, body))));
-    let warm = (cpu_ms(&worker) - cold) / f64::from(WARM_TASKS);
+    let (cold, began, mut count) = (cpu_ms(&worker), Instant::now(), 0);
+    while count < 3 || began.elapsed() < WARM_TIME {
+        proved(client, &submit(client, body));
+        count += 1;
+    }
+    let warm = (cpu_ms(&worker) - cold) / f64::from(count);
     worker.stop();
     let mut proof = hex::decode(task["proof"].as_str().unwrap().trim_start_matches("0x")).unwrap();
     for signal in task["snarkjs"]["publicSignals"].as_array().unwrap() {
@@ -79,6 +87,16 @@ fn real_worker(lab: &Lab, places: &[Place], client: &Client, body: &str) -> (f64
         proof.extend(bytes);
     }
     (warm, proof)
+}
+
+fn fill_queue(address: &str, body: &str) {
+    std::thread::scope(|scope| {
+        for _ in 0..CLIENTS {
+            // Each has a connection of its own.
+            let own = Client::new(address);
+            scope.spawn(move || (0..TASKS / CLIENTS).for_each(|_| drop(submit(&own, body))));
+        }
+    });
 }
 
 async fn empty_queue(options: ClientOptions, proof: Vec<u8>) {
@@ -96,7 +114,7 @@ async fn empty_queue(options: ClientOptions, proof: Vec<u8>) {
         actix_rt::spawn(worker.work(Arc::new(RemoteCoordinator::new(options.clone()).unwrap())));
     }
     let began = Instant::now();
-    while tally.finished.load(Ordering::Relaxed) < TASKS {
+    while tally.finished.load(Ordering::Relaxed) < 2 * TASKS {
         assert_eq!(tally.refused.load(Ordering::Relaxed), 0, "proofs were refused");
         assert!(began.elapsed() < Duration::from_secs(600), "the queue does not get empty");
         tokio::time::sleep(Duration::from_millis(20)).await;
@@ -107,10 +125,12 @@ pub(crate) fn run(folder: &Path) {
     let lab = Lab::new();
     let places = lab.places(3, "coordinator");
     let choice = std::env::var("ZKPNET_TASKS__CHECK_INPUTS").unwrap_or("worker".to_owned());
-    let settings = [
+    let mut settings = vec![
         ("ZKPNET_TASKS__CHECK_INPUTS", choice),
         ("ZKPNET_TASKS__LEASE_DURATION", "30s".to_owned()),
     ];
+    let pools = ["ZKPNET_VERIFIER__THREADS", "ZKPNET_HTTP__WORKERS"];
+    settings.extend(pools.into_iter().filter_map(|name| Some((name, std::env::var(name).ok()?))));
     let start = |place| lab.coordinator_with(place, &Entrance::Founds(&places), &settings);
     let coordinators: Vec<Process> = places.iter().map(start).collect();
     let (_gateway, client) = lab.gateway(&places, &[]);
@@ -127,29 +147,28 @@ pub(crate) fn run(folder: &Path) {
     let at = places.iter().position(|place| raft(place)["is_leader"] == true).unwrap();
     let (leader, term) = (&coordinators[at], raft(&places[at])["term"].take());
     println!("a warm task takes a worker {worker_ms:.0} ms; the leader is process {}", leader.id());
-    let show = |what: &str, ms: f64| {
-        let each = ms / TASKS as f64;
+    let show = |what: &str, ms: f64, tasks: u64| {
+        let each = ms / tasks as f64;
         println!("{what:<32} {each:>7.3} ms a task, {:.4} of a worker's", each / worker_ms);
     };
     let (before, threads, began) = (cpu_ms(leader), Threads::of(leader), Instant::now());
-    std::thread::scope(|scope| {
-        for _ in 0..CLIENTS {
-            // Each has a connection of its own.
-            let (own, body) = (Client::new(client.address()), &body);
-            scope.spawn(move || (0..TASKS / CLIENTS).for_each(|_| drop(submit(&own, body))));
-        }
-    });
-    show("accepting", cpu_ms(leader) - before);
+    fill_queue(client.address(), &body);
+    show("accepting", cpu_ms(leader) - before, TASKS);
     let token = ClusterToken::from_text(std::fs::read_to_string(lab.path("token")).unwrap().trim());
     let address = format!("127.0.0.1:{}", places[at].grpc);
     let options = ClientOptions { coordinators: vec![address], token, tls: None };
-    let (filling, system) = (began.elapsed(), actix_rt::System::new());
-    system.block_on(empty_queue(options, proof));
-    show("everything", cpu_ms(leader) - before);
+    let (filling, gateway) = (began.elapsed(), client.address());
+    std::thread::scope(|scope| {
+        scope.spawn(|| fill_queue(gateway, &body));
+        actix_rt::System::new().block_on(empty_queue(options, proof));
+    });
+    show("everything", cpu_ms(leader) - before, 2 * TASKS);
     let mut threads: Vec<_> = Threads::of(leader).since(&threads).0.into_values().collect();
     threads.sort_by(|a, b| b.1.total_cmp(&a.1));
-    threads.iter().take(12).for_each(|(name, ms)| show(&format!("  thread {name}"), *ms));
-    println!("{TASKS} tasks took {filling:.1?} to queue, and {:.1?} in all", began.elapsed());
+    for (name, ms) in threads.iter().take(32).filter(|(_, ms)| *ms > threads[0].1 / 20.0) {
+        show(&format!("  thread {name}"), *ms, 2 * TASKS);
+    }
+    println!("{TASKS} tasks took {filling:.1?} to queue, and both rounds {:.1?}", began.elapsed());
     let failed = client.get("/api/v1/tasks?status=failed").unwrap().body["tasks"].take();
     assert_eq!(failed.as_array().map(Vec::len), Some(0), "{failed}");
     assert_eq!(raft(&places[at])["term"], term, "there was an election");

@@ -14,6 +14,8 @@ use crate::problem::{Problem, ProblemCode};
 use actix_web::{Handler, HttpResponse, Resource, Responder, Route, web};
 
 pub(super) fn configure(config: &mut web::ServiceConfig) {
+    // The paths are tried in order, so the busiest come first.
+    config.service(post(prove::PROVE_PATH, prove::prove));
     configure_tasks(config);
     configure_webhooks(config);
     configure_sindri(config);
@@ -28,7 +30,6 @@ pub(super) fn configure(config: &mut web::ServiceConfig) {
                 .route(web::post().to(user_circuits::add))
                 .default_service(allow("GET, HEAD, POST")),
         )
-        .service(post(prove::PROVE_PATH, prove::prove))
         .service(
             get("/api/v1/uploads/{digest}", uploads::received)
                 .route(web::put().to(uploads::upload))
