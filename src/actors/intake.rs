@@ -27,6 +27,8 @@ use zkpnet_ledger::{CircuitId, IdempotencyKey, KeyId, LogIndex, TaskId, TenantId
 const SUBMISSIONS_MAX: usize = 4;
 /// So many checks of a batch tell how long all of them take.
 const SAMPLE: u32 = 4;
+/// They may be wrong by this factor, so a batch that is closer to the limit gets its full time.
+const SAMPLE_ERROR: f64 = 2.0;
 
 /// JSON as the client wrote it, or a finished witness.
 pub type Inputs = Zeroizing<Vec<u8>>;
@@ -222,7 +224,8 @@ impl Intake<'_> {
             // CPU time does not depend on the load, so no retry would fare better.
             let done = place as u32 + u32::from(!is_late);
             let fitting = time.div_duration_f64(used / done.max(1)) * threads as f64;
-            let is_too_long = (done >= SAMPLE || is_late) && fitting < orders.len() as f64;
+            let needed = orders.len() as f64 / if is_late { 1.0 } else { SAMPLE_ERROR };
+            let is_too_long = (done >= SAMPLE || is_late) && fitting < needed;
             if (is_late || is_too_long && (done as usize) < orders.len()) && wrong.is_empty() {
                 return Err(BatchRefusal::Whole(
                     late(is_too_long.then_some(fitting as usize)).into(),

@@ -350,8 +350,19 @@ fn add_files(
         );
         circuit = wait_for_key(client, &circuit_path(name))?;
     }
-    args.service.printer().show(&circuit, describe)?;
+    args.service.printer().show(&circuit, |circuit: CircuitDocument| {
+        let choice = checking(&circuit).filter(|_| args.check_inputs.is_some());
+        describe(circuit) + &choice.map_or_else(String::new, |it| format!("\n  {}", printable(&it)))
+    })?;
     Ok(Verdict::Done)
+}
+
+fn checking(circuit: &CircuitDocument) -> Option<String> {
+    let outputs = match circuit.outputs_checked {
+        Some(true) => "the outputs are checked",
+        _ => "the outputs rest on trust in the worker",
+    };
+    circuit.check_inputs.as_ref().map(|choice| format!("check-inputs {choice}: {outputs}"))
 }
 
 fn wait_for_key(client: &Client, path: &str) -> Result<Value, CallError> {
@@ -406,12 +417,8 @@ fn describe(circuit: CircuitDocument) -> String {
 fn show_circuit(args: &KeyArgs) -> Result<Verdict, Failure> {
     let circuit = args.service.client()?.get(&circuit_path(&args.circuit), Duration::ZERO)?;
     args.service.printer().show(&circuit, |circuit: CircuitDocument| {
-        let outputs = match circuit.outputs_checked {
-            Some(true) => "the outputs are checked",
-            _ => "the outputs rest on trust in the worker",
-        };
         let facts = [
-            circuit.check_inputs.as_ref().map(|choice| format!("check-inputs {choice}: {outputs}")),
+            checking(&circuit),
             circuit.version.as_ref().map(|version| format!("version {version}")),
             circuit.constraint_digest.as_ref().map(|digest| format!("digest {digest}")),
         ];

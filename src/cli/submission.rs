@@ -27,7 +27,7 @@ const SHOWN_STEP_MAX: Duration = Duration::from_secs(1);
 /// The least time between two reads. A server that stops responds without waiting.
 const READ_PAUSE: Pause = Pause::new(Duration::from_millis(100), Duration::from_secs(1));
 
-/// Submits JSON. It is retried only if it may have been stored.
+/// Submits JSON. It is retried only if it may have been stored, or if the leader was busy.
 pub(super) fn submit_json(
     service: &ServiceArgs,
     key: Option<&str>,
@@ -35,12 +35,12 @@ pub(super) fn submit_json(
     body: &impl serde::Serialize,
 ) -> Result<Value, Failure> {
     let (body, began) = (encode(body), Instant::now());
-    let goes_on = |may_be_stored| may_be_stored && began.elapsed() < EXCHANGE_TIMEOUT;
+    let goes_on = |is_unsettled| is_unsettled && began.elapsed() < EXCHANGE_TIMEOUT;
     submit(service, key, goes_on, |client, key, _| Ok(client.submit(path, key, body.clone())))
 }
 
 /// Repeats `send` at the leader or a gateway after errors that may pass, under one idempotency
-/// key. `goes_on` decides, and is told whether the task may be stored.
+/// key. `goes_on` decides, and is told whether the task may be stored or the leader was busy.
 pub(super) fn submit(
     service: &ServiceArgs,
     key: Option<&str>,
@@ -63,7 +63,8 @@ pub(super) fn submit(
         let may_pass =
             is_unknown(&error) || matches!(error, CallError::Problem { status: 408 | 503, .. });
         // A wrong address is reported at once.
-        let is_retried = has_connected && may_pass && goes_on(may_be_stored);
+        let is_retried =
+            has_connected && may_pass && goes_on(may_be_stored || error.has_code("overloaded"));
         let Some(pause) = pauses.next().filter(|_| is_retried) else {
             drop(waiting);
             // A service that cannot parse the request has stored no attempt of it.

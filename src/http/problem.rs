@@ -268,7 +268,17 @@ pub struct ProblemBody {
     pub task_id: Option<String>,
 }
 
-/// A body with the extension that only `still_checking` has.
+/// What is wrong with one task of a batch.
+#[derive(Serialize, ToSchema)]
+pub(super) struct TaskProblem {
+    code: ProblemCode,
+    /// The task and its field.
+    #[schema(example = "tasks[3].leaves")]
+    field: Option<String>,
+    detail: String,
+}
+
+/// A body with the extensions that only `still_checking` and a refused batch have.
 #[derive(Serialize)]
 struct ExtendedBody {
     #[serde(flatten)]
@@ -276,7 +286,7 @@ struct ExtendedBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     progress: Option<serde_json::Value>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    errors: Vec<serde_json::Value>,
+    errors: Vec<TaskProblem>,
 }
 
 /// An error, as the client receives it.
@@ -429,7 +439,11 @@ impl Problem {
         let progress = self.progress.map(|AddProgress { phase, percent, .. }| {
             serde_json::json!({"phase": phase_name(phase), "percent": percent})
         });
-        let error = |it: &Self| serde_json::json!({"code": it.code, "field": it.field, "detail": it.detail});
+        let error = |it: &Self| TaskProblem {
+            code: it.code,
+            field: it.field.clone(),
+            detail: it.detail.clone(),
+        };
         let errors = self.errors.iter().flat_map(|all| all.iter().map(error)).collect();
         // Strings and numbers always serialise.
         response

@@ -27,7 +27,7 @@ const BRIEF_TIME: Duration = Duration::from_secs(5);
 /// The form of shorter inputs is checked on the caller's thread. Another thread would cost more.
 const QUICK_BYTES_MAX: usize = 16 << 10;
 
-pub(crate) type Inputs = Arc<Zeroizing<Vec<u8>>>;
+type SharedInputs = Arc<Zeroizing<Vec<u8>>>;
 
 /// The request for which inputs are checked.
 #[derive(Clone, Copy)]
@@ -83,7 +83,7 @@ impl CircuitService {
         &self,
         asker: Asker,
         id: &CircuitId,
-        inputs: &Inputs,
+        inputs: &SharedInputs,
     ) -> Result<(CheckedInputs, Duration), CircuitError> {
         let checker = self.checker(asker.party, id).await?;
         let (checked, cpu_time) = match self.computed(asker, &checker, inputs).await? {
@@ -110,22 +110,27 @@ impl CircuitService {
         &self,
         asker: Asker,
         checker: &Arc<Checker>,
-        inputs: &Inputs,
+        inputs: &SharedInputs,
     ) -> Result<Option<(CheckedInputs, Duration)>, CircuitError> {
         let plan = self.plan_of(checker);
-        let may_skip = asker.is_batch && plan == Plan::Brief;
-        let waited = if may_skip { asker.began.elapsed() } else { Duration::ZERO };
-        let wait = (self.request_time / 3).saturating_sub(waited);
         if plan == Plan::Form {
             return Ok(None);
         }
+        let may_skip = asker.is_batch && plan == Plan::Brief;
+        let (usual, end) = (self.request_time / 3, self.request_time * 5 / 6);
+        let wait = match plan {
+            _ if may_skip => usual.saturating_sub(asker.began.elapsed()),
+            // The first witnesses of a slow circuit move it, and that ends the others' wait.
+            Plan::Brief => usual.max(end.saturating_sub(asker.began.elapsed() + BRIEF_TIME)),
+            _ => usual,
+        };
         let (service, own, inputs) = (self.clone(), Arc::clone(checker), Arc::clone(inputs));
         let queued = Instant::now();
         let compute = move || {
             service.pressure.note_wait(queued.elapsed());
             service.compute(&own, asker.key, &inputs)
         };
-        let (pool, end) = (self.checks.acting_for(asker.party), self.request_time * 5 / 6);
+        let pool = self.checks.acting_for(asker.party);
         if !wait.is_zero() {
             let run = pool.run_soon(wait, compute);
             match tokio::time::timeout_at((asker.began + end).into(), run).await {
@@ -174,7 +179,7 @@ impl CircuitService {
     async fn quickly<T: Send + 'static>(
         &self,
         party: Party,
-        inputs: &Inputs,
+        inputs: &SharedInputs,
         work: impl FnOnce(&[u8]) -> T + Send + 'static,
     ) -> Result<T, JobError> {
         if inputs.len() <= QUICK_BYTES_MAX {
@@ -191,7 +196,7 @@ impl CircuitService {
         asker: Asker,
         earlier: TaskId,
         id: &CircuitId,
-        inputs: &Inputs,
+        inputs: &SharedInputs,
     ) -> Result<Option<Vec<Digest>>, CircuitError> {
         let read = |ledger: &Ledger| {
             let circuit =
@@ -215,6 +220,7 @@ impl CircuitService {
             match self.check_for(asker, &circuit.id, inputs).await {
                 Ok((checked, _)) => return Ok(Some(checked.public_inputs)),
                 Err(error @ CircuitError::Inputs { .. }) => return Err(error),
+                // A retry must find its task even now, so the public inputs alone decide.
                 Err(_) => {}
             }
         }

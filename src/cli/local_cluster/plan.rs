@@ -32,7 +32,8 @@ impl Node {
 // The scripts pass their own folder first, and then the user's options.
 #[command(args_override_self = true)]
 pub(super) struct Plan {
-    /// All ports follow from this number: the gateway has N+80, the coordinators N+90 to N+92
+    /// All ports follow from this number: the gateway has N+80, the coordinators N+90 to N+92,
+    /// and their internal ports begin at N-1000 and N+1090
     #[arg(long, value_name = "N", default_value_t = 8000)]
     #[arg(value_parser = clap::value_parser!(u16).range(2024..=64000))]
     port_base: u16,

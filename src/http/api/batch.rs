@@ -94,7 +94,7 @@ pub(super) struct BatchResponse {
 /// Submit several tasks
 ///
 /// All tasks are accepted, or none. If a submission is wrong, `field` names it: `tasks[3].leaves`.
-/// `errors` then lists the `code`, `field` and `detail` of every wrong one.
+/// `errors` then lists the `code`, `field` and `detail` of all that fail at the same step.
 #[utoipa::path(
     post, path = "/api/v1/tasks/batch", tag = "tasks", operation_id = "submitBatch",
     request_body = BatchRequest,

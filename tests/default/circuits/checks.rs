@@ -14,7 +14,8 @@ fn add_with(client: &Client, wasm: PathBuf) {
 
 fn choose(client: &Client, choice: &str) -> Value {
     let arguments = ["circuit", "add", "--name", "age", "--check-inputs", choice];
-    succeeded(&mut command(client, &arguments));
+    let said = succeeded(&mut command(client, &arguments));
+    assert!(said.contains(&format!("check-inputs {choice}: the outputs are checked")), "{said}");
     circuit(client)
 }
 
@@ -164,5 +165,42 @@ fn a_circuit_whose_witnesses_are_all_slow_moves_to_the_workers_until_its_owner_o
     succeeded(command(client, &arguments).arg("--token-file").arg(&token));
     let refused = submit(client, "", &inputs("input.json"));
     assert!([409, 503].contains(&refused.status), "{}", refused.text);
+    assert!(refused.text.contains("--check-inputs worker"), "{}", refused.text);
+}
+
+#[test]
+#[ignore = "is slow"]
+fn a_batch_whose_checks_take_too_long_is_accepted_or_refused_for_good_and_a_finding_says_why() {
+    let lab = Lab::new();
+    let places = lab.places(1, "coordinator");
+    let settings = [("ZKPNET_HTTP__REQUEST_TIMEOUT", "5s".to_owned())];
+    let _coordinator = lab.coordinator_with(&places[0], &Entrance::Founds(&places), &settings);
+    lab.ready(&places[0]);
+    let (client, token, wasm) = (&places[0].client(), lab.path("token"), lab.path("slow.wasm"));
+    std::fs::write(&wasm, slowed()).unwrap();
+    let files = [age_check("bn128", "circuit.zkey"), wasm];
+    succeeded(add_files(client, "age", &files).arg("--token-file").arg(&token));
+    let mut slow = inputs("input.json");
+    // 2^28 rounds take at least 0.18 seconds. So each core has work for more than four seconds.
+    let cores = std::thread::available_parallelism().unwrap().get();
+    slow["salt"] = json!((BigUint::from(cores.div_ceil(4)) << 244_u32).to_string());
+    let batch = json!({"tasks": vec![json!({"circuit": "age", "inputs": slow}); 100]});
+    let send = || {
+        let response = || client.post("/api/v1/tasks/batch", &[], &batch).unwrap();
+        poll_until("a final response", || Some(response()).filter(|it| it.status != 503))
+    };
+
+    let taken = send();
+    assert_eq!(taken.status, 202, "{}", taken.text);
+    let last = format!("/api/v1/tasks/{}", taken.body["task_ids"][99].as_str().unwrap());
+    assert_eq!(client.get(&last).unwrap().body["outputs_checked"], false);
+    let findings = client.get("/health").unwrap().body["findings"].take();
+    let finding = findings.as_array().unwrap().iter().find(|it| it["code"] == "checks_slow");
+    assert!(finding.unwrap().to_string().contains("--check-inputs worker"), "{findings}");
+
+    let arguments = ["circuit", "add", "--name", "age", "--check-inputs", "coordinator"];
+    succeeded(command(client, &arguments).arg("--token-file").arg(&token));
+    let refused = send();
+    assert_eq!(refused.status, 409, "{}", refused.text);
     assert!(refused.text.contains("--check-inputs worker"), "{}", refused.text);
 }

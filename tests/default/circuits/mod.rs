@@ -22,6 +22,7 @@ mod sindri;
 mod store;
 mod tenants;
 mod transfers;
+mod upgrade;
 mod versions;
 mod witnesses;
 mod workers;

@@ -21,6 +21,7 @@ fn a_retry_finds_its_task_after_the_circuit_was_replaced_or_removed() {
             let response = client.post(&format!("/api/v1/{path}"), &headers, body).unwrap();
             assert_eq!(response.status, 202, "{}", response.text);
             assert_eq!(response.header("idempotent-replayed"), is_replay.then_some("true"));
+            assert_eq!(response.text.contains("an earlier request"), is_replay && *key == "one");
             let id = response.body.get("task_id").unwrap_or(&response.body["task_ids"][0]);
             id.as_str().unwrap().to_owned()
         })

@@ -121,8 +121,10 @@ fn a_streamed_witness_is_stored_once_and_encrypted_and_is_proved_through_a_gatew
         })
     };
     let first = accepted(&submit("a", &witness(9, 3)));
-    assert_eq!(accepted(&submit("a", &witness(9, 3))), first);
-    accepted(&submit("b", &witness(4, 2)));
+    let (again, other) = (submit("a", &witness(9, 3)), submit("b", &witness(4, 2)));
+    assert!(accepted(&again) == first && accepted(&other) != first);
+    let replayed = [&again, &other].map(|response| response.header("idempotent-replayed"));
+    assert_eq!(replayed, [Some("true"), None]);
     // A third witness would pass the tenant's limit, which does not stop a retry.
     let bytes = witness(9, 3).len();
     assert_response(announce(&client, &of_length(bytes)), 429, "tasks.tenant_input_bytes_max");
@@ -265,12 +267,14 @@ fn a_failed_task_is_retried_with_the_file_of_its_streamed_witness() {
     );
 }
 
-#[test]
-fn the_command_repeats_a_witness_under_one_key_and_sends_base64_to_an_earlier_release() {
+/// A server that gives these statuses and codes, and then returns the requests.
+fn responding<const N: usize>(
+    responses: [(u16, &'static str); N],
+) -> (Client, std::thread::JoinHandle<[Seen; N]>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let client = Client::new(&listener.local_addr().unwrap().to_string());
     let server = std::thread::spawn(move || {
-        [(503, "unavailable"), (400, "invalid_json"), (202, "")].map(|(status, code)| {
+        responses.map(|(status, code)| {
             let mut stream = listener.accept().unwrap().0;
             let seen = Seen::read(&mut BufReader::new(&stream)).unwrap();
             let body = json!({"code": code, "task_id": "1", "status": "pending"}).to_string();
@@ -279,6 +283,25 @@ fn the_command_repeats_a_witness_under_one_key_and_sends_base64_to_an_earlier_re
             seen
         })
     });
+    (client, server)
+}
+
+#[test]
+fn the_command_repeats_json_with_its_options_while_the_leader_is_busy() {
+    let (client, server) = responding([(503, "overloaded"), (202, "")]);
+    let mut prove = command(&client, &["task", "prove", "wide", "--priority", "high"]);
+    prove.args(["--deadline", "90s", "--max-attempts", "2", "--summary", "two words"]);
+    succeeded(prove.arg(age_check("bn128", "input.json")));
+    let [first, second] = server.join().unwrap();
+    assert_eq!(first.header("idempotency-key").unwrap(), second.header("idempotency-key").unwrap());
+    let json: Value = serde_json::from_slice(&second.body).unwrap();
+    let options = ["priority", "deadline_seconds", "max_attempts", "summary"].map(|it| &json[it]);
+    assert_eq!(json!(options), json!(["high", 90, 2, "two words"]));
+}
+
+#[test]
+fn the_command_repeats_a_witness_under_one_key_and_sends_base64_to_an_earlier_release() {
+    let (client, server) = responding([(503, "unavailable"), (400, "invalid_json"), (202, "")]);
     let file = age_check("bn128", "circuit.wtns");
     let mut prove = command(&client, &["task", "prove", "wide", "--meta", "order=a&b"]);
     assert!(said_with(0, &prove.arg(&file).bounded_output().unwrap()).contains("1 pending"));

@@ -25,7 +25,7 @@ use submission::{MerkleRequest, decode_merkle};
 use utoipa::ToSchema;
 use wait::{Wait, respond_after};
 use zkpnet_actors::intake::{Order, Wanted};
-use zkpnet_actors::tasks::{Accepted, Cancel, Receipt, Retry};
+use zkpnet_actors::tasks::{Cancel, Receipt, Retry};
 use zkpnet_ledger::{IdempotencyKey, LogIndex, TaskId};
 use zkpnet_macros::api_response;
 
@@ -124,15 +124,18 @@ pub(crate) async fn submit_merkle(call: Call, payload: Payload) -> ApiResult {
 }
 
 impl SubmitResponse {
-    fn of(accepted: &Accepted, RequestId(request_id): RequestId) -> Self {
-        let (status, message) =
-            (SubmitStatus::Pending, "the task is stored and waits for a worker");
-        Self { success: true, task_id: accepted.task.to_string(), status, message, request_id }
+    fn of(receipt: &Receipt, RequestId(request_id): RequestId) -> Self {
+        let message = match receipt.is_replay {
+            true => "an earlier request has stored the task; read it for its status",
+            false => "the task is stored and waits for a worker",
+        };
+        let (task_id, status) = (receipt.accepted.task.to_string(), SubmitStatus::Pending);
+        Self { success: true, task_id, status, message, request_id }
     }
 }
 
 pub(super) fn respond_accepted(receipt: &Receipt, id: RequestId) -> HttpResponse {
-    accepted_with(StatusCode::ACCEPTED, receipt).json(SubmitResponse::of(&receipt.accepted, id))
+    accepted_with(StatusCode::ACCEPTED, receipt).json(SubmitResponse::of(receipt, id))
 }
 
 /// Begins a response with the headers of an accepted submission.

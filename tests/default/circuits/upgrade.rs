@@ -1,0 +1,93 @@
+//! A cluster of the last release is upgraded while its users go on proving.
+
+use super::as_shipped::{add_files, read_json};
+use super::*;
+use std::collections::BTreeSet;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+fn released() -> Command {
+    Command::new(std::env::var_os("ZKPNET_RELEASED").unwrap())
+}
+
+fn wait_until_healthy(place: &Place) {
+    let mut wait = zkpnet();
+    wait.args(["cluster", "wait", "--healthy", "--stable-for", "1s", "--timeout", "2m"]);
+    said_with(0, &wait.args(["--server", &place.server()]).bounded_output().unwrap());
+}
+
+/// Repeats a submission until it is acknowledged. Its number is its idempotency key.
+fn submit(client: &Client, number: usize) -> String {
+    let body = json!({"inputs": read_json(&age_check("bn128", "input.json")), "max_attempts": 9});
+    let key = format!("task-{number}");
+    poll_until("an acknowledgement", || {
+        let path = "/api/v1/circuits/age/prove";
+        let response = client.post(path, &[("idempotency-key", &key)], &body).ok()?;
+        assert!([202, 503].contains(&response.status), "{}", response.text);
+        (response.status == 202).then(|| response.body["task_id"].as_str().unwrap().to_owned())
+    })
+}
+
+#[test]
+#[ignore = "needs ZKPNET_RELEASED"]
+fn with_release_an_upgrade_under_load_loses_no_task_and_brings_the_choice_of_checks() {
+    let lab = Lab::new();
+    let (places, token) = (lab.places(3, "coordinator"), lab.path("token"));
+    let start = |place| lab.coordinator_of(released(), place, &Entrance::Founds(&places), &[]);
+    let old: Vec<Process> = places.iter().map(start).collect();
+    wait_until_healthy(&places[0]);
+    let (old_worker, _) = lab.worker_of(released(), "old-worker", &places, &[]);
+    let (_gateway, client) = lab.gateway(&places, &[]);
+    poll_until("the gateway", || client.get("/readyz").ok().filter(|it| it.status == 200));
+    let files = ["own.wasm", "circuit.zkey", "circuit.r1cs"].map(|it| age_check("bn128", it));
+    succeeded(add_files(&client, "age", &files).arg("--token-file").arg(&token));
+
+    let (tasks, is_over) = (Mutex::new(Vec::<String>::new()), AtomicBool::new(false));
+    let count = || tasks.lock().unwrap().len();
+    let see_progress = || {
+        let next = count() + 3;
+        let task = poll_until("further tasks", || tasks.lock().unwrap().get(next).cloned());
+        proved(&client, &task)
+    };
+    let began = std::time::Instant::now();
+    let _processes = std::thread::scope(|scope| {
+        scope.spawn(|| {
+            while !is_over.load(Ordering::SeqCst) && began.elapsed() < 4 * LIMIT {
+                let task = submit(&client, count());
+                tasks.lock().unwrap().push(task);
+                std::thread::sleep(std::time::Duration::from_millis(50));
+            }
+        });
+        let mut new = Vec::new();
+        for (place, process) in places.iter().zip(old) {
+            see_progress();
+            process.stop();
+            see_progress();
+            new.push(lab.coordinator(place, &Entrance::Has));
+            lab.ready(place);
+            wait_until_healthy(place);
+        }
+        let arguments = ["circuit", "add", "--name", "age", "--check-inputs", "worker"];
+        poll_until("the new rules", || {
+            let output =
+                command(&client, &arguments).arg("--token-file").arg(&token).bounded_output();
+            output.unwrap().status.success().then_some(())
+        });
+        let by_old_worker = see_progress();
+        assert_eq!(by_old_worker["outputs_checked"], false, "{by_old_worker}");
+        new.push(lab.worker(&places));
+        old_worker.stop();
+        see_progress();
+        is_over.store(true, Ordering::SeqCst);
+        new
+    });
+
+    let tasks = tasks.into_inner().unwrap();
+    assert_eq!(tasks.iter().collect::<BTreeSet<_>>().len(), tasks.len());
+    let signals = read_json(&age_check("bn128", "public.json"));
+    for (number, task) in tasks.iter().enumerate() {
+        assert_eq!(proved(&client, task)["snarkjs"]["publicSignals"], signals);
+        assert_eq!(submit(&client, number), *task);
+    }
+    assert_eq!(proved(&client, &tasks[0])["outputs_checked"], true);
+}
