@@ -32,9 +32,10 @@ fn submit(client: &Client, query: &str, inputs: &Value) -> Response {
     client.post(&path, &[], &json!({"inputs": inputs})).unwrap()
 }
 
-/// Submits a task, and returns it at once.
+/// Submits a task, and returns it at once. On a busy machine, the leader may run out of time.
 fn accepted(client: &Client, inputs: &Value) -> Value {
-    let response = submit(client, "", inputs);
+    let response = || Some(submit(client, "", inputs)).filter(|it| it.status != 503);
+    let response = poll_until("a final response", response);
     assert_eq!(response.status, 202, "{}", response.text);
     client.get(response.header("location").unwrap()).unwrap().body
 }
