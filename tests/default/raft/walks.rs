@@ -314,7 +314,9 @@ impl Walk {
             let last = self.leader().await;
             let statuses = members.iter().map(|&id| self.raft(id).status().applied);
             let is_level = statuses.collect::<BTreeSet<_>>().len() == 1;
-            if is_level && rules(&last) == RulesVersion::NEWEST {
+            // The statuses lag, so they may agree about the entry before the last task.
+            let has_last = members.iter().all(|&id| has_task(self.raft(id), self.committed));
+            if is_level && has_last && rules(&last) == RulesVersion::NEWEST {
                 break last;
             }
             assert!(began.elapsed() < CHANGE_LIMIT, "they do not come to agree{}", self.told());
