@@ -18,7 +18,7 @@ shift
 
 fail() { echo "node: $*" >&2; exit 1; }
 [ "$(id -u)" = 0 ] || fail "needs root"
-eval "$("$here/../../../scripts/parts.sh" --environment)"
+eval "$("$here/../../../../scripts/parts.sh" --environment)"
 for program in kube-{apiserver,controller-manager,scheduler,proxy} kubelet kubectl etcd coredns \
     containerd ctr runc catatonit /usr/lib/cni/bridge; do
     command -v "$program" > /dev/null || fail "missing: $program; run ZKPNET_LONG=1 scripts/parts.sh"
