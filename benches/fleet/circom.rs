@@ -73,7 +73,9 @@ fn real_worker(lab: &Lab, places: &[Place], client: &Client, body: &str) -> (f64
     let settings = [("ZKPNET_PROVER__INSTRUCTIONS", "avx2".to_owned())];
     let (worker, _) = lab.worker_with("real", places, &settings);
     let task = proved(client, &submit(client, body));
-    let (cold, began, mut count) = (cpu_ms(&worker), Instant::now(), 0);
+    let cold = cpu_ms(&worker);
+    let began = Instant::now();
+    let mut count = 0;
     while count < 3 || began.elapsed() < WARM_TIME {
         proved(client, &submit(client, body));
         count += 1;
@@ -157,7 +159,8 @@ pub(crate) fn run(folder: &Path) {
     let token = ClusterToken::from_text(std::fs::read_to_string(lab.path("token")).unwrap().trim());
     let address = format!("127.0.0.1:{}", places[at].grpc);
     let options = ClientOptions { coordinators: vec![address], token, tls: None };
-    let (filling, gateway) = (began.elapsed(), client.address());
+    let filling = began.elapsed();
+    let gateway = client.address();
     std::thread::scope(|scope| {
         scope.spawn(|| fill_queue(gateway, &body));
         actix_rt::System::new().block_on(empty_queue(options, proof));

@@ -352,7 +352,8 @@ fn add_files(
     }
     args.service.printer().show(&circuit, |circuit: CircuitDocument| {
         let choice = checking(&circuit).filter(|_| args.check_inputs.is_some());
-        describe(circuit) + &choice.map_or_else(String::new, |it| format!("\n  {}", printable(&it)))
+        let line = choice.map(|choice| format!("\n  {}", printable(&choice)));
+        describe(circuit) + &line.unwrap_or_default()
     })?;
     Ok(Verdict::Done)
 }

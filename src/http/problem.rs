@@ -439,10 +439,10 @@ impl Problem {
         let progress = self.progress.map(|AddProgress { phase, percent, .. }| {
             serde_json::json!({"phase": phase_name(phase), "percent": percent})
         });
-        let error = |it: &Self| TaskProblem {
-            code: it.code,
-            field: it.field.clone(),
-            detail: it.detail.clone(),
+        let error = |problem: &Self| TaskProblem {
+            code: problem.code,
+            field: problem.field.clone(),
+            detail: problem.detail.clone(),
         };
         let errors = self.errors.iter().flat_map(|all| all.iter().map(error)).collect();
         // Strings and numbers always serialise.

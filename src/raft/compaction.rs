@@ -35,9 +35,10 @@ impl Growth {
 pub(super) async fn build_snapshots(raft: Raft, stores: Stores, config: RaftConfig) {
     let mut metrics = raft.data_metrics();
     loop {
-        let (snapshot, ledger) = (metrics.borrow().snapshot, stores.ledger.clone());
-        let size = tokio::task::spawn_blocking(move || ledger.snapshot_bytes());
-        let (size, index) = (size.await.unwrap_or(0), snapshot.map(|id| id.index));
+        let snapshot = metrics.borrow().snapshot;
+        let index = snapshot.map(|id| id.index);
+        let ledger = stores.ledger.clone();
+        let size = tokio::task::spawn_blocking(move || ledger.snapshot_bytes()).await.unwrap_or(0);
         loop {
             let (current, applied) = {
                 let now = metrics.borrow_and_update();

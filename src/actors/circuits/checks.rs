@@ -117,7 +117,8 @@ impl CircuitService {
             return Ok(None);
         }
         let may_skip = asker.is_batch && plan == Plan::Brief;
-        let (usual, end) = (self.request_time / 3, self.request_time * 5 / 6);
+        let usual = self.request_time / 3;
+        let end = self.request_time * 5 / 6;
         let wait = match plan {
             _ if may_skip => usual.saturating_sub(asker.began.elapsed()),
             // The first witnesses of a slow circuit move it, and that ends the others' wait.

@@ -126,7 +126,7 @@ struct ErrorFormat;
 impl Modify for ErrorFormat {
     fn modify(&self, api: &mut utoipa::openapi::OpenApi) {
         // `ProblemBody` is released, and can get no further field.
-        let body = api.components.as_mut().and_then(|it| it.schemas.get_mut("ProblemBody"));
+        let body = api.components.as_mut().and_then(|parts| parts.schemas.get_mut("ProblemBody"));
         if let Some(RefOr::T(Schema::Object(body))) = body {
             let errors = ArrayBuilder::new().items(Ref::from_schema_name("TaskProblem"));
             let errors = errors.description(Some("The wrong tasks of a refused batch."));

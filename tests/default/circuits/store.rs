@@ -1,5 +1,6 @@
 //! The one store: what is kept, what is deleted, and what is repaired.
 
+use super::upgrade::{released, wait_until_healthy};
 use super::{add, age_check, cluster, command, prove, task};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::{Value, json};
@@ -7,11 +8,8 @@ use sha2::{Digest as _, Sha256};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use zkpnet_circom::{Curve, Matrix, R1cs, Term, Witness};
-use zkpnet_test_support::Bounded as _;
 use zkpnet_test_support::lab::{Entrance, Lab, Place, proved};
-use zkpnet_test_support::{
-    Client, DevNode, Response, metric, poll_until, said_with, succeeded, zkpnet,
-};
+use zkpnet_test_support::{Client, DevNode, Response, metric, poll_until, succeeded};
 
 const FILES: [&str; 4] = ["circuit.r1cs", "own.wasm", "circuit.sym", "circuit.zkey"];
 const NO_MEMORY: (&str, &str) = ("ZKPNET_PROVER__CIRCUIT_MEMORY_BYTES_MAX", "1MiB");
@@ -218,18 +216,12 @@ fn wide_circuit(r1cs: &Path) -> Value {
 #[test]
 #[ignore = "needs ZKPNET_RELEASED"]
 fn with_release_a_cluster_with_queued_large_inputs_upgrades_one_member_at_a_time() {
-    let released = || std::process::Command::new(std::env::var_os("ZKPNET_RELEASED").unwrap());
     let lab = Lab::new();
     let places = lab.places(3, "coordinator");
     let founds = Entrance::Founds(&places);
     let mut coordinators: Vec<_> =
         places.iter().map(|it| Some(lab.coordinator_of(released(), it, &founds, &[]))).collect();
-    let wait = |place: &Place| {
-        let mut wait = zkpnet();
-        wait.args(["cluster", "wait", "--healthy", "--stable-for", "1s", "--timeout", "2m"]);
-        said_with(0, &wait.args(["--server", &place.server()]).bounded_output().unwrap());
-    };
-    wait(&places[0]);
+    wait_until_healthy(&places[0]);
     let (_gateway, client) = lab.gateway(&places, &[]);
     poll_until("the gateway", || client.get("/readyz").ok().filter(|it| it.status == 200));
     let request = wide_circuit(&lab.path("wide.r1cs"));
@@ -248,7 +240,7 @@ fn with_release_a_cluster_with_queued_large_inputs_upgrades_one_member_at_a_time
         submit_two();
         *process = Some(lab.coordinator(place, &Entrance::Has));
         lab.ready(place);
-        wait(place);
+        wait_until_healthy(place);
     }
     submit_two();
     // The circuit has its constraints and a key.

@@ -6,11 +6,11 @@ use std::collections::BTreeSet;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-fn released() -> Command {
+pub(super) fn released() -> Command {
     Command::new(std::env::var_os("ZKPNET_RELEASED").unwrap())
 }
 
-fn wait_until_healthy(place: &Place) {
+pub(super) fn wait_until_healthy(place: &Place) {
     let mut wait = zkpnet();
     wait.args(["cluster", "wait", "--healthy", "--stable-for", "1s", "--timeout", "2m"]);
     said_with(0, &wait.args(["--server", &place.server()]).bounded_output().unwrap());

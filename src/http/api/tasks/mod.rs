@@ -129,7 +129,8 @@ impl SubmitResponse {
             true => "an earlier request has stored the task; read it for its status",
             false => "the task is stored and waits for a worker",
         };
-        let (task_id, status) = (receipt.accepted.task.to_string(), SubmitStatus::Pending);
+        let task_id = receipt.accepted.task.to_string();
+        let status = SubmitStatus::Pending;
         Self { success: true, task_id, status, message, request_id }
     }
 }

@@ -16,11 +16,12 @@ pub(super) struct Factor {
 impl Factor {
     /// It is never 0, because 0 would leave out what it multiplies.
     pub(super) fn random(rng: &mut (impl RngCore + CryptoRng)) -> Self {
-        let (mut low, mut high) = (0, 0);
-        while low | high == 0 {
-            (low, high) = (rng.next_u64(), rng.next_u64());
+        loop {
+            let factor = Self { low: rng.next_u64(), high: rng.next_u64() };
+            if factor.low | factor.high != 0 {
+                return factor;
+            }
         }
-        Self { low, high }
     }
 
     pub(super) fn scalar(self) -> Fr {

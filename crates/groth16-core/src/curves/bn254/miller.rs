@@ -32,8 +32,10 @@ pub(super) fn miller_loop(pairs: &[(G1Projective, G2Affine)]) -> Option<Fq12> {
     let inverses = inverses(finite.iter().map(|(left, _)| left.y).collect())?;
     let start = |(&&(left, right), inverse): (&&(G1Projective, G2Affine), Fq)| {
         // The coordinates are Jacobian.
-        let (factor, base) = (left.z.mul(&inverse), G2::coordinates(&right));
-        let (ratio, reciprocal) = (left.x.mul(&factor).neg(), left.z.square().mul(&factor));
+        let factor = left.z.mul(&inverse);
+        let base = G2::coordinates(&right);
+        let ratio = left.x.mul(&factor).neg();
+        let reciprocal = left.z.square().mul(&factor);
         Pair { ratio, reciprocal, base, multiple: base }
     };
     let mut pairs: Vec<Pair> = finite.iter().zip(inverses).map(start).collect();
@@ -86,9 +88,10 @@ fn step(value: &mut Fq12, pairs: &mut [Pair], line: &dyn Fn(&Pair) -> Line) -> O
     Some(())
 }
 
-/// The inverse of each element. `None` if one is zero.
+/// The inverse of each element. `None` if one is zero, which arkworks' batch inversion would skip.
 fn inverses(mut elements: Vec<Fq>) -> Option<Vec<Fq>> {
-    let (mut earlier, mut product) = (Vec::with_capacity(elements.len()), <Fq as BaseField>::ONE);
+    let mut earlier = Vec::with_capacity(elements.len());
+    let mut product = <Fq as BaseField>::ONE;
     for element in &elements {
         earlier.push(product);
         product = product.mul(element);
@@ -106,8 +109,10 @@ fn scaled(element: &Fq2, factor: &Fq) -> Fq2 {
 
 /// Multiplies by `1 + (a + b v) w`, where `w² = v` and `v³ = ξ`.
 fn multiply(value: &mut Fq12, a: &Fq2, b: &Fq2) {
-    let (even, odd) = (value.c0, value.c1);
-    let ([e0, e1, e2], [o0, o1, o2]) = (times_linear(&even, a, b), times_linear(&odd, a, b));
+    let even = value.c0;
+    let odd = value.c1;
+    let [e0, e1, e2] = times_linear(&even, a, b);
+    let [o0, o1, o2] = times_linear(&odd, a, b);
     value.c0 = Fq6::new(even.c0.add(&times_xi(&o2)), even.c1.add(&o0), even.c2.add(&o1));
     value.c1 = Fq6::new(odd.c0.add(&e0), odd.c1.add(&e1), odd.c2.add(&e2));
 }
@@ -116,7 +121,8 @@ fn multiply(value: &mut Fq12, a: &Fq2, b: &Fq2) {
 #[inline(never)]
 fn times_linear(element: &Fq6, a: &Fq2, b: &Fq2) -> [Fq2; 3] {
     let Fq6 { c0, c1, c2 } = element;
-    let (low, high) = (c0.mul(a), c1.mul(b));
+    let low = c0.mul(a);
+    let high = c1.mul(b);
     let middle = c0.add(c1).mul(&a.add(b)).sub(&low).sub(&high);
     [low.add(&times_xi(&c2.mul(b))), middle, high.add(&c2.mul(a))]
 }

@@ -176,7 +176,8 @@ impl PreparedKey {
         rng: &mut (impl RngCore + CryptoRng),
     ) -> bool {
         let (mut total, mut signals) = (Fr::ZERO, vec![Fr::ZERO; self.ic.len() - 1]);
-        let (mut pairs, mut terms) = (Vec::new(), Vec::new());
+        let mut pairs = Vec::new();
+        let mut terms = Vec::new();
         for (proof, own) in claims {
             let factor = Factor::random(rng);
             let scalar = factor.scalar();

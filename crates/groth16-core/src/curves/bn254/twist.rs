@@ -26,9 +26,11 @@ fn conjugate(element: &Fq2) -> Fq2 {
 /// Whether `(u + 1) Q + ψ(u Q) + ψ²(u Q) = ψ³(2u Q)`, with the curve's parameter u. This is the
 /// test of Dai, Lin, Zhao and Zhou (ePrint 2022/348). Its scalar is half as long as arkworks'.
 pub(super) fn is_in_subgroup(point: &G2Affine) -> bool {
-    let (once, negative) = (u128::from(Config::X[0]), -*point);
+    let once = u128::from(Config::X[0]);
+    let negative = -*point;
     // The bits in which 3u and u differ are the digits of u's non-adjacent form.
-    let (plus, minus) = ((3 * once) & !once, once & !(3 * once));
+    let plus = (3 * once) & !once;
+    let minus = once & !(3 * once);
     let mut product = G2Projective::ZERO;
     for bit in (1..=plus.ilog2()).rev() {
         product.double_in_place();
