@@ -64,7 +64,8 @@ http:
   # credentials. If not set, no other origin can read a response.
   # cors_origins:
   # Proxies whose `X-Forwarded-For` is trusted for the client address in the logs, and whose
-  # `X-Forwarded-Prefix` is added to `Location`. On a coordinator, list the gateways.
+  # `X-Forwarded-Prefix` is added to `Location`. On a coordinator, list the gateways: a leader that
+  # most of them cannot reach then hands over.
   # trusted_proxies:
   # Additional host names that a development node accepts, such as `host.docker.internal`. It
   # refuses other names, to prevent DNS rebinding. IP addresses and `localhost` are always accepted.
@@ -155,8 +156,9 @@ tasks:
   retry_backoff_max: 1m
   # How long a worker can hold a task without a heartbeat.
   lease_duration: 30s
-  # How long a worker can prove a task before another worker gets it. Waiting inside the worker does
-  # not count. It should be far longer than the slowest proof takes.
+  # How long a worker can prove a task before another worker gets it, if it does not report its
+  # progress: it runs a program, is older, or is not on Linux. Waiting inside the worker does not
+  # count. It should be far longer than the slowest proof takes.
   attempt_time_max: 10m
   # Maximum number of open tasks: those that wait or are being proved. Further tasks are refused
   # (429), unless their tenant uses less than an equal share of the limit.

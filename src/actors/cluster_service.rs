@@ -11,10 +11,12 @@
 use super::files::{AcceptedLoss, BlobError, Blobs, Census};
 use super::raft_node::{Administer, RaftNodeHandle};
 use super::runtime::{AskError, RequestLimit};
+use super::visitors::Visitors;
 use futures_util::future::join_all;
 use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::time::Duration;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+use zkpnet_base::common::lock;
 use zkpnet_base::log;
 use zkpnet_ledger::{Command, Digest, Ledger, LogIndex, RulesVersion};
 use zkpnet_raft::{
@@ -155,7 +157,13 @@ pub struct ClusterService {
     /// Held from a census to the change that relies on it. Two removals must not each count on the
     /// other member's copy.
     deciding: Arc<tokio::sync::Mutex<()>>,
+    gateways: Arc<Mutex<Visitors<u64>>>,
 }
+
+/// A gateway calls every member each second. One that has not called for this long is cut off, if
+/// it has called another member for as long, and still does.
+const GATEWAY_GAP_MAX: Duration = Duration::from_secs(5);
+const GATEWAY_STEADY_GAP_MAX: Duration = Duration::from_millis(2_500);
 
 /// The removal of a member, with the files that went with it.
 pub struct Removal {
@@ -169,7 +177,22 @@ impl ClusterService {
     #[must_use]
     pub fn new(raft: RaftService) -> Self {
         let requests = RequestLimit::new("cluster service", REQUESTS_MAX);
-        Self { raft, node: None, requests, blobs: None, deciding: Arc::default() }
+        let gateways = Arc::new(Mutex::new(Visitors::new(GATEWAY_GAP_MAX)));
+        let told = Arc::clone(&gateways);
+        let started = Instant::now();
+        raft.add_facts(move |facts| {
+            let count = |span, within| lock(&told).count(span, within, Instant::now());
+            let could_know = started.elapsed() >= GATEWAY_GAP_MAX;
+            facts.reach.gateways = could_know.then(|| count(Duration::ZERO, GATEWAY_GAP_MAX));
+            facts.reach.steady_gateways = count(GATEWAY_GAP_MAX, GATEWAY_STEADY_GAP_MAX);
+        });
+        Self { raft, node: None, requests, blobs: None, deciding: Arc::default(), gateways }
+    }
+
+    /// An admitted gateway has called. It has drawn this number at its start.
+    #[doc(hidden)]
+    pub fn note_gateway(&self, number: u64) {
+        lock(&self.gateways).note(number, Instant::now());
     }
 
     #[doc(hidden)]

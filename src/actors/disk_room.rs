@@ -15,7 +15,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use zkpnet_base::log;
-use zkpnet_raft::{MemberRole, NodeId, RaftService};
 
 /// How often the free space is checked. In this time a fast disk writes some hundred megabytes, and
 /// a log far less.
@@ -102,54 +101,6 @@ impl DiskRoom {
         (free_bytes != ENOUGH)
             .then_some(Shortage { free_bytes, free_bytes_min: self.0.free_bytes_min })
     }
-}
-
-/// Transfers the leadership to a voter with enough disk space when this node leads and its own disk
-/// is nearly full. A full disk stops a node. For a follower that costs nothing, for the leader it
-/// costs an election. A leader also hands over if it alone cannot use the bucket. This runs until
-/// it is aborted.
-pub async fn hand_over_when_low(raft: RaftService, every: Duration) {
-    loop {
-        tokio::time::sleep(every).await;
-        let Some(own) = raft.status().is_leading().then(|| raft.report().facts) else { continue };
-        // If no majority has room, no task is accepted, and another leader would not change that.
-        let is_low = own.disk_is_low && raft.voters_with_low_disks().is_empty();
-        let reason = match (is_low, own.bucket_stays_down) {
-            (true, _) => "this node's disk is nearly full",
-            (false, true) => "this node cannot use the bucket",
-            (false, false) => continue,
-        };
-        let Some(successor) = voter_with_room(&raft, !is_low) else { continue };
-        match raft.transfer_leadership(Some(successor)).await {
-            Ok(leader) => log::warn!(%leader, "{reason}: another member leads"),
-            Err(error) => {
-                log::warn!(%error, "{reason}, and no other member can lead yet");
-                tokio::time::sleep(every * RETRY_AFTER).await;
-            }
-        }
-    }
-}
-
-/// After a failed transfer, so many checks are skipped.
-const RETRY_AFTER: u32 = 10;
-
-/// The most advanced other voter that is reachable and has room. If this node has a database for
-/// the archive, the voter must have one, too. Otherwise it would return the leadership to a node
-/// with a database, and so on without end.
-fn voter_with_room(raft: &RaftService, needs_bucket: bool) -> Option<NodeId> {
-    let has_archive = raft.report().facts.has_archive;
-    let reports = raft.peer_reports();
-    let voters = raft.members().into_iter().filter(|member| member.standing == MemberRole::Voter);
-    let candidates = voters.filter_map(|member| {
-        let (report, age) = reports.get(&member.id)?;
-        let is_good = *age <= RaftService::REPORT_AGE_MAX
-            && !report.facts.disk_is_low
-            && (!report.facts.bucket_is_down || !needs_bucket)
-            && !raft.has_hung_recently(member.id)
-            && (report.facts.has_archive || !has_archive);
-        is_good.then_some((report.applied, member.id))
-    });
-    candidates.max().map(|(_, id)| id)
 }
 
 fn look_on(

@@ -23,7 +23,8 @@
 //! - `Files` fetches and deletes blobs by what the ledger names. No request waits for it.
 //! - `Archivist` writes to PostgreSQL. `Tasks` reads from it, too.
 //! - `Webhooks` sends messages to the servers of tenants.
-//! - `Tasks` runs requests on their callers' threads. Its actor wakes those that wait for a task.
+//! - `Tasks` runs requests on their callers' threads. Its actor wakes those that wait for a task,
+//!   and watches whether waiting work advances.
 //! - `WorkerRegistry` pushes orders into a session's bounded queue and does not wait for an answer.
 //!   Its decisions are in `Fleet`, which has no clock and no runtime.
 //! - `RaftNode` takes control commands as `Propose`, and transfers of leadership and changes of
@@ -44,6 +45,7 @@ pub mod circuits;
 pub mod cluster_service;
 pub mod disk_room;
 pub mod files;
+pub mod handover;
 pub mod input_files;
 pub mod intake;
 mod key_audit;
@@ -60,5 +62,6 @@ pub mod scheduler;
 pub mod session;
 pub mod tasks;
 pub mod verifier;
+mod visitors;
 pub mod webhooks;
 pub mod worker_registry;

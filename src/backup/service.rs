@@ -13,11 +13,11 @@ use super::write::{Listed, OnDamage, OnLoss, Sources, lacking, write};
 use futures_util::future::BoxFuture;
 use std::io::{self, Write};
 use std::path::Path;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use zkpnet_base::common::{lock, millis};
 use zkpnet_base::log;
 use zkpnet_ledger::{BlobId, CircuitId, Digest, Ledger};
 use zkpnet_raft::{ImageError, LedgerImage, RaftService};
@@ -88,14 +88,22 @@ pub struct BackupService {
     latest: Latest,
 }
 
-/// When the latest backup was delivered completely, in seconds since 1970. 0 before the first one.
+/// When the latest backup was delivered completely.
 #[derive(Clone, Debug, Default)]
-struct Latest(Arc<AtomicU64>);
+struct Latest(Arc<Mutex<Option<(SystemTime, Instant)>>>);
 
 impl Latest {
     fn is_now(&self) {
-        let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        self.0.store(since_epoch.as_secs(), Ordering::Relaxed);
+        *lock(&self.0) = Some((SystemTime::now(), Instant::now()));
+    }
+
+    fn age_ms(&self) -> Option<u64> {
+        lock(&self.0).map(|(_, at)| millis(at.elapsed()))
+    }
+
+    fn unix_seconds(&self) -> u64 {
+        let since_epoch = lock(&self.0).and_then(|(at, _)| at.duration_since(UNIX_EPOCH).ok());
+        since_epoch.unwrap_or_default().as_secs()
     }
 }
 
@@ -146,6 +154,11 @@ impl BackupService {
     /// data key.
     #[must_use]
     pub fn new(raft: RaftService, store: KeyStore, data_key_print: String) -> Self {
+        let latest = Latest::default();
+        let told = latest.clone();
+        raft.add_facts(move |facts| {
+            facts.backup_age_ms = told.age_ms().into_iter().chain(facts.backup_age_ms).min();
+        });
         Self {
             raft,
             store,
@@ -154,7 +167,7 @@ impl BackupService {
             fetch: None,
             bucket: None,
             room: Arc::new(Semaphore::new(1)),
-            latest: Latest::default(),
+            latest,
         }
     }
 
@@ -187,7 +200,7 @@ impl BackupService {
     /// before the first one since the process started.
     #[must_use]
     pub fn latest_unix_seconds(&self) -> u64 {
-        self.latest.0.load(Ordering::Relaxed)
+        self.latest.unix_seconds()
     }
 
     /// Starts a backup of everything that was acknowledged until now.

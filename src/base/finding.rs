@@ -29,6 +29,8 @@ impl Finding {
     /// Stand for waiting tasks whose number and circuit the reader must not learn.
     pub const SOME_LACK_A_WORKER: &str = "some tasks wait, and no worker can prove them";
     pub const SOME_LACK_MEMORY: &str = "some tasks wait for a worker with more memory";
+    pub const SOME_ARE_STALLED: &str =
+        "some tasks wait and are not proved, although there are workers";
 
     /// A finding that affects clients.
     pub fn fault(code: &str, detail: impl Into<String>) -> Self {
@@ -89,6 +91,29 @@ impl Finding {
         problems.iter().map(of_sentence).collect()
     }
 
+    /// Removes the findings that only show an effect of another one, so that each cause has one.
+    pub fn keep_causes(findings: &mut Vec<Self>) {
+        let all = findings.clone();
+        findings.retain(|effect| !all.iter().any(|cause| cause.explains(effect)));
+    }
+
+    fn explains(&self, effect: &Self) -> bool {
+        let is_same_member = self.member == effect.member;
+        match (self.code.as_str(), effect.code.as_str()) {
+            ("disk_unwritable", "disk_low" | "member_hangs" | "files_missing")
+            | ("log_lost", "disk_unwritable")
+            | (
+                "disk_unwritable" | "log_lost" | "member_hangs" | "raft_stopped" | "no_leader",
+                "member_stalled",
+            ) => is_same_member,
+            ("leader_hangs" | "workers_paused" | "tasks_failing", "queue_stalled") => {
+                self.affects_clients
+            }
+            ("leader_hangs", "leader_isolated" | "webhooks_stalled") => true,
+            _ => false,
+        }
+    }
+
     /// Joins the findings of several nodes. They see the same things at different moments, so of
     /// each kind only those of the first node count.
     pub fn merge(reports: impl IntoIterator<Item = Vec<Self>>) -> Vec<Self> {
@@ -133,15 +158,16 @@ pub const BUCKET_ADVICE: &str =
     "check the server and the settings in `bucket`; see docs/buckets.md";
 pub const NO_LEADER_ADVICE: &str = "a majority of the coordinators must run: read the logs of \
     those that are down, and see \"No leader\" in docs/troubleshooting.md";
-pub const SILENT_MEMBER_ADVICE: &str = "read the end of its log: if the cluster has lost \
-    acknowledged entries, keep its files and follow \"Lost entries\" in docs/cluster.md; otherwise \
-    check that it runs, and that the members reach each other's Raft port";
+pub const SILENT_MEMBER_ADVICE: &str = "check that it runs, and that the members reach each \
+    other's Raft port; but if its log ends with lost acknowledged entries, keep its files and follow \
+    \"Lost entries\" in docs/cluster.md";
 pub const FILES_ADVICE: &str =
     "`zkpnet cluster files` names them, and says whether a member has a copy";
 const SEARCH: &str = "search docs/troubleshooting.md for it";
 const HANGS: &str = "read its log; if this lasts, restart it";
 const QUEUE: &str = "add workers, cancel tasks, or raise this setting";
-const DISK: &str = "free some space, or move the folder to a larger disk";
+const DISK: &str =
+    "free some space, or keep fewer tasks: see \"A full disk\" in docs/monitoring.md";
 
 /// Every kind of finding.
 pub const KINDS: &[Kind] = &[
@@ -152,6 +178,17 @@ pub const KINDS: &[Kind] = &[
     ),
     ("leader_hangs", Weight::Member, HANGS),
     ("member_hangs", Weight::Member, HANGS),
+    (
+        "member_stalled",
+        Weight::Member,
+        "check that large packets pass between it and the leader (MTU, firewall), then its disk \
+         and its log; stop no other member meanwhile",
+    ),
+    (
+        "disk_unwritable",
+        Weight::Member,
+        "look for a full disk with `df` and `df -i`, then for errors in the kernel's log",
+    ),
     (
         "leader_unreachable",
         Weight::Member,
@@ -180,6 +217,18 @@ pub const KINDS: &[Kind] = &[
     ("no_leader", Weight::Normal, NO_LEADER_ADVICE),
     ("raft_stopped", Weight::Normal, SEARCH),
     ("node_silent", Weight::Normal, SEARCH),
+    (
+        "leader_isolated",
+        Weight::Normal,
+        "open the leader's ports for workers and gateways, and check its grpc.advertise_address \
+         and http.advertise_address",
+    ),
+    (
+        "queue_stalled",
+        Weight::Normal,
+        "check that large packets pass from the leader to the workers (MTU, firewall), then the \
+         workers' disks and logs; `zkpnet task get` shows a waiting task's attempts",
+    ),
     ("no_worker", Weight::Normal, "start a worker that proves the circuit"),
     ("worker_memory", Weight::Normal, "start a worker with more memory"),
     (
@@ -204,7 +253,24 @@ pub const KINDS: &[Kind] = &[
     ("storage_low", Weight::Normal, DISK),
     ("disk_low", Weight::Normal, DISK),
     ("archive_behind", Weight::Normal, SEARCH),
-    ("archive", Weight::Normal, SEARCH),
+    (
+        "archive",
+        Weight::Normal,
+        "check that the leader reaches the database, and see \"The archive\" in \
+         docs/troubleshooting.md",
+    ),
+    (
+        "webhooks_stalled",
+        Weight::Normal,
+        "check the receiver: `zkpnet webhook deliveries` shows its responses; remove a webhook \
+         that is no longer used",
+    ),
+    (
+        "backup_old",
+        Weight::Normal,
+        "read `journalctl -u zkpnet-backup`, or the log of your own backup job; without such a \
+         job, unset cluster.backup_age_max",
+    ),
     ("bucket", Weight::Normal, BUCKET_ADVICE),
     (
         "key_refused",

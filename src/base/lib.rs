@@ -9,5 +9,7 @@ pub mod log;
 pub mod net;
 pub mod preauth;
 pub mod reload;
+pub mod stall;
 pub mod telemetry;
 pub mod tls;
+pub mod write_check;

@@ -8,6 +8,7 @@
 use crate::common::{lock, millis};
 use crate::finding::Finding;
 use crate::log;
+use crate::write_check::WriteCheck;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::fs::File;
@@ -172,7 +173,7 @@ impl Watch {
 
 /// Whether one node would start again with its files as they are now. Clones share the answer.
 #[derive(Clone, Debug, Default)]
-pub struct FileChecks(Arc<Mutex<(Vec<Finding>, Option<Instant>)>>);
+pub struct FileChecks(Arc<Mutex<(Vec<Finding>, Option<Instant>)>>, WriteCheck);
 
 impl FileChecks {
     /// The finding for a file or folder. `/health` is public, so it has neither path nor content.
@@ -208,7 +209,13 @@ impl FileChecks {
     }
 
     pub fn findings(&self) -> Vec<Finding> {
-        lock(&self.0).0.clone()
+        let mut findings = lock(&self.0).0.clone();
+        findings.extend(self.1.finding());
+        findings
+    }
+
+    pub const fn writes(&self) -> &WriteCheck {
+        &self.1
     }
 
     /// Every change of a file that is older than this is in use, or is a finding.

@@ -5,6 +5,7 @@ use super::leader::MemberService;
 use super::output::{cell, table_of};
 use super::{Failure, Verdict, mebibytes, print_error, print_note, printable};
 use serde_json::json;
+use std::collections::VecDeque;
 use std::num::NonZeroUsize;
 use std::time::{Duration, Instant};
 use zkpnet_http::types::{ClusterResponse, MemberDocument};
@@ -110,7 +111,7 @@ const ASK_EVERY: Duration = Duration::from_millis(250);
 #[derive(Debug, clap::Args)]
 #[command(group(clap::ArgGroup::new("condition").required(true).multiple(true)))]
 pub(super) struct WaitArgs {
-    /// Wait until all members answer, follow the same leader, and have nearly all entries and all
+    /// Wait until all members answer, follow the same leader, have caught up with it, and have all
     /// required files
     #[arg(long, group = "condition")]
     healthy: bool,
@@ -138,6 +139,30 @@ fn reasons_to_wait(response: &Examination, wanted: Option<NonZeroUsize>) -> Vec<
     reasons
 }
 
+/// A member has caught up if it has applied what was committed this long ago. Under load it never
+/// has the very last entry.
+const CATCH_UP_TIME: Duration = Duration::from_secs(2);
+
+/// The commit indexes that the polls have shown, from the newest that is old enough.
+#[derive(Default)]
+struct Commits(VecDeque<(Instant, u64)>);
+
+impl Commits {
+    /// Adds a poll, and says which members have not caught up.
+    fn behind(&mut self, page: &ClusterResponse, now: Instant) -> Vec<String> {
+        let committed = page.members.iter().filter_map(|member| member.commit_index).max();
+        self.0.extend(committed.map(|committed| (now, committed)));
+        while self.0.get(1).is_some_and(|(at, _)| now.duration_since(*at) >= CATCH_UP_TIME) {
+            self.0.pop_front();
+        }
+        let due = self.0.front().map_or(0, |(_, committed)| *committed);
+        let is_behind =
+            |member: &&MemberDocument| member.applied_index.is_some_and(|own| own < due);
+        let behind = page.members.iter().filter(is_behind);
+        behind.map(|member| format!("{} has not caught up", printable(&member.name))).collect()
+    }
+}
+
 /// Polls until the cluster has been healthy for long enough, or the time limit is reached.
 pub(super) fn wait(args: &WaitArgs) -> Result<Verdict, Failure> {
     if args.timeout <= args.stable_for {
@@ -148,12 +173,17 @@ pub(super) fn wait(args: &WaitArgs) -> Result<Verdict, Failure> {
     let (began, waiting) = (Instant::now(), Waiting::new("asking the cluster"));
     let mut healthy_since = None;
     let mut told = String::new();
+    let mut commits = Commits::default();
     loop {
         let asked = Instant::now();
         let left = args.timeout.saturating_sub(began.elapsed());
         let response = examine(&place, &client, left.clamp(ASK_EVERY, HEALTH_LIMIT));
         let reason = match &response {
-            Ok(response) => reasons_to_wait(response, args.voters).join("; "),
+            Ok(response) => {
+                let behind = commits.behind(&response.page, asked);
+                let reasons = reasons_to_wait(response, args.voters);
+                if reasons.is_empty() { behind } else { reasons }.join("; ")
+            }
             Err(error) if error.is_refusal() => String::new(),
             // The end of the wait has cut this request short, which is not the reason to report.
             Err(_) if began.elapsed() >= args.timeout && !told.is_empty() => told.clone(),
@@ -196,6 +226,26 @@ pub(super) fn wait(args: &WaitArgs) -> Result<Verdict, Failure> {
 mod tests {
     use super::*;
     use crate::client::decode;
+
+    #[test]
+    fn a_member_has_caught_up_when_it_has_what_was_committed_a_moment_ago() {
+        let start = Instant::now();
+        let mut commits = Commits::default();
+        let polls = [
+            (0, 100, 90),
+            (1, 200, 110),
+            (2, 300, 150),
+            (3, 400, 190),
+            (4, 400, 300),
+            (6, 400, 399),
+        ];
+        let behind = polls.map(|(second, committed, applied)| {
+            let member = json!({"name": "b", "commit_index": committed, "applied_index": applied});
+            let page = decode(&json!({"members": [member]})).unwrap();
+            commits.behind(&page, start + Duration::from_secs(second)) == ["b has not caught up"]
+        });
+        assert_eq!(behind, [true, false, false, true, false, true]);
+    }
 
     #[test]
     fn the_certificate_that_ends_first_is_shown_with_its_day() {

@@ -33,9 +33,13 @@ section! {
     token_file: Option<PathBuf> = Unset, Type, Roles::ALL;
     /// Start even if others on the network can reach this process without a token or certificate.
     insecure: bool = Same("false"), Type, Roles::ALL;
-    /// How long a task may wait while no worker is active, before `/health` reports `no_worker`.
-    /// An autoscaler starts one in this time. After the loss of a worker, it is reported at once.
+    /// How long waiting tasks, webhooks and the archive may make no progress before `/health`
+    /// reports it. An autoscaler starts a worker in this time. A worker that makes no progress for
+    /// half of it, and for `tasks.lease_duration`, loses its tasks.
     worker_wait: Duration = Same("5m"), Between("0ms", "24h"), Roles::CLUSTER;
+    /// `/health` reports `backup_old` if no coordinator has sent a backup for this long. Set it if
+    /// a job takes backups.
+    backup_age_max: Option<Duration> = Unset, Between("1s", "365d"), Roles::CLUSTER;
 }
 
 section! {
@@ -91,7 +95,8 @@ section! {
     /// browser's credentials. If not set, no other origin can read a response.
     cors_origins: Vec<WebOrigin> = Unset, Type, Roles::API;
     /// Proxies whose `X-Forwarded-For` is trusted for the client address in the logs, and whose
-    /// `X-Forwarded-Prefix` is added to `Location`. On a coordinator, list the gateways.
+    /// `X-Forwarded-Prefix` is added to `Location`. On a coordinator, list the gateways: a leader
+    /// that most of them cannot reach then hands over.
     trusted_proxies: Vec<Network> = Unset, Type, Roles::API;
     /// Additional host names that a development node accepts, such as `host.docker.internal`. It
     /// refuses other names, to prevent DNS rebinding. IP addresses and `localhost` are always
@@ -259,8 +264,9 @@ section! {
     retry_backoff_max: Duration = Same("1m"), Between("1ms", "24h"), Roles::LEDGER;
     /// How long a worker can hold a task without a heartbeat.
     lease_duration: Duration = Same("30s"), Between("1s", "1h"), Roles::LEDGER;
-    /// How long a worker can prove a task before another worker gets it. Waiting inside the worker
-    /// does not count. It should be far longer than the slowest proof takes.
+    /// How long a worker can prove a task before another worker gets it, if it does not report its
+    /// progress: it runs a program, is older, or is not on Linux. Waiting inside the worker does
+    /// not count. It should be far longer than the slowest proof takes.
     attempt_time_max: Duration = Same("10m"), Between("1s", "7d"), Roles::LEDGER;
     /// Maximum number of open tasks: those that wait or are being proved. Further tasks are refused
     /// (429), unless their tenant uses less than an equal share of the limit.

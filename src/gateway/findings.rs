@@ -14,6 +14,7 @@ pub(super) fn findings(view: &View, files: &FileChecks) -> Vec<Finding> {
     probes.sort_by_key(|it| !view.leader.as_ref().is_some_and(|of| Arc::ptr_eq(of, &it.of)));
     let reports = probes.into_iter().map(|probe| coordinator_findings(view, probe));
     let mut all = Finding::merge(std::iter::once(no_leader).chain(reports));
+    Finding::keep_causes(&mut all);
     // Requests avoid a coordinator that has lost touch with the leader.
     for finding in all.iter_mut().filter(|it| it.code == "no_leader") {
         finding.affects_clients = view.leader.is_none();

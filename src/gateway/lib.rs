@@ -106,7 +106,8 @@ pub fn start_trusting(
     readiness: Readiness,
     metrics: PrometheusHandle,
 ) -> Result<RunningServer, GatewayError> {
-    let coordinators = Coordinators::new(&options.coordinators, authorities)?;
+    let coordinators = Arc::new(Coordinators::new(&options.coordinators, authorities)?);
+    tokio::spawn(Coordinators::keep_calling(Arc::downgrade(&coordinators)));
     for kind in ["write", "read", "wait"] {
         // Creates the counters with 0, so that the first retry is visible as an increase.
         table::GATEWAY_REPETITIONS.counter(&[kind]).increment(0);
@@ -115,7 +116,7 @@ pub fn start_trusting(
         options.http.threads.max(1).saturating_mul(options.http.connections_per_thread_max);
     let waits = connections.min(READS_IN_HAND_MAX) / 2;
     let state = web::Data::new(GatewayState {
-        coordinators: Arc::new(coordinators),
+        coordinators,
         writes: Shares::with_reserve(WRITES_IN_HAND_MAX),
         reads: Shares::with_reserve(READS_IN_HAND_MAX),
         waits: Shares::new(waits + waits / 2, waits),

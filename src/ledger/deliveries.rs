@@ -326,6 +326,23 @@ impl Ledger {
         self.deliveries.range(all).rev().map(|(_, delivery)| delivery)
     }
 
+    /// The enabled webhooks whose newest message waits, each with its latest known success.
+    #[doc(hidden)]
+    pub fn waiting_webhooks(&self) -> impl Iterator<Item = (&Webhook, Option<UnixMillis>)> {
+        let deliveries = &self.index.deliveries;
+        deliveries.pending.keys().filter_map(|key| {
+            let webhook = self.webhooks.get(key).filter(|webhook| !webhook.is_disabled)?;
+            // An older message may keep failing while the receiver works.
+            self.deliveries_of(key.0, key.1).next()?.next_at?;
+            let is_success = |id: &DeliveryId| {
+                id.webhook == webhook.id
+                    && self.deliveries.get(id).is_some_and(|ended| ended.status() == "delivered")
+            };
+            let mut ended = deliveries.ended.get(&webhook.tenant).into_iter().flatten().rev();
+            Some((webhook, ended.find(|(_, id)| is_success(id)).map(|(at, _)| *at)))
+        })
+    }
+
     /// How many messages wait, for all tenants together.
     #[must_use]
     pub const fn pending_deliveries(&self) -> u64 {

@@ -10,7 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
-use zkpnet_actors::disk_room::{LOOK_EVERY, hand_over_when_low};
+use zkpnet_actors::disk_room::LOOK_EVERY;
+use zkpnet_actors::handover::hand_over_when_low;
 use zkpnet_actors::runtime::Loops;
 use zkpnet_base::tls::{ClusterToken, Purpose, TlsFiles, TlsMaterial};
 use zkpnet_config::{Config, Loaded, Peer};
@@ -177,7 +178,7 @@ fn start_membership(
     let (_, raft, port) = parts();
     loops.spawn("record of storages", move || record_stores(raft, port));
     let raft = core.raft.clone();
-    loops.spawn("transfer on a low disk", move || hand_over_when_low(raft, LOOK_EVERY));
+    loops.spawn("transfer of leadership", move || hand_over_when_low(raft, LOOK_EVERY));
     loops
 }
 

@@ -19,7 +19,7 @@ use zkpnet_actors::raft_node::{RaftNode, RaftNodeHandle};
 use zkpnet_actors::runtime::{Address, CpuPool, GivenUp, Loops, Supervisor, SupervisorHandle};
 use zkpnet_actors::scheduler::Scheduler;
 use zkpnet_actors::tasks::{Tasks, TasksHandle, TasksParts};
-use zkpnet_actors::verifier::Verifier;
+use zkpnet_actors::verifier::{Verifier, VerifierHandle};
 use zkpnet_actors::webhooks::{Webhooks, WebhooksHandle};
 use zkpnet_actors::worker_registry::{WorkerRegistry, WorkerRegistryHandle};
 use zkpnet_backup::BackupService;
@@ -98,6 +98,24 @@ fn verifier_pool(config: &Config) -> CpuPool {
 fn input_threads() -> usize {
     let gibibytes = memory().map_or(usize::MAX, |memory| (memory.size_bytes >> 30) as usize);
     (num_cpus::get() - 1).min(gibibytes).max(2)
+}
+
+async fn start_registry(
+    config: &Config,
+    supervisor: &SupervisorHandle,
+    raft_node: &RaftNodeHandle,
+    verifier: &VerifierHandle,
+    data_key: &DataKey,
+) -> WorkerRegistryHandle {
+    WorkerRegistry::launch_watching(
+        supervisor,
+        raft_node.clone(),
+        verifier.clone(),
+        data_key.clone(),
+        parts::lease_times(config),
+        parts::patience(config).stall_max(),
+    )
+    .await
 }
 
 /// Starts the key keeper. Keys are made in `workshop` if there is one.
@@ -197,10 +215,7 @@ impl Core {
         let (origin, checks) = (parts::key_origin_min(config), parts::check_inputs(config));
         let raft_node = raft_node.requiring(origin).checking_inputs(checks);
         let verifier = Verifier::launch(&supervisor, verifier_pool(config)).await;
-        let (key, times) = (data_key.clone(), parts::lease_times(config));
-        let registry =
-            WorkerRegistry::launch(&supervisor, raft_node.clone(), verifier.clone(), key, times)
-                .await;
+        let registry = start_registry(config, &supervisor, &raft_node, &verifier, &data_key).await;
         let policy = parts::policy(config);
         let scheduler =
             Scheduler::launch(&supervisor, raft_node.clone(), registry.clone(), policy).await;
@@ -230,7 +245,7 @@ impl Core {
             key_origin_min: origin,
         };
         let tasks = Tasks::launch(&supervisor, parts).await;
-        let tasks = tasks.waiting_for_workers(config.cluster.worker_wait);
+        let tasks = tasks.watching(parts::patience(config));
         tasks.announce(&config.raft, readiness.files().clone());
         Ok(Self {
             keys: start_key_keeper(config, &supervisor, &raft_node, &store, &blobs, workshop).await,

@@ -73,6 +73,11 @@ impl NodeFiles {
     ) {
         let (checks, certificates) = (checks.clone(), Vec::from_iter(certificates));
         process::watch_certificates(loops, certificates.clone());
+        let folders = self.written_folders();
+        if !folders.is_empty() {
+            let writes = checks.writes().clone();
+            loops.spawn_thread("write check", move |goes_on| writes.run(&folders, goes_on));
+        }
         loops.spawn_thread("file check", move |goes_on| {
             let (settings, mut logged) = (reloaded_files(&self.config), Causes::new());
             while goes_on() {
@@ -95,6 +100,19 @@ impl NodeFiles {
             }
             Ok(())
         });
+    }
+
+    /// The folders that this node writes to, with their settings.
+    fn written_folders(&self) -> Vec<(&'static str, PathBuf)> {
+        let Config { storage, raft, .. } = &self.config;
+        match self.role {
+            Role::Gateway => Vec::new(),
+            Role::Worker => vec![("storage.data_dir", storage.data_dir.clone())],
+            _ => vec![
+                ("raft.data_dir", raft.data_dir.clone()),
+                ("storage.keys_dir", storage.keys_dir.clone()),
+            ],
+        }
     }
 
     fn look(&mut self) -> Causes {

@@ -12,6 +12,7 @@ use zkpnet_actors::raft_node::RaftNodeHandle;
 use zkpnet_actors::runtime::Loops;
 use zkpnet_actors::runtime::SupervisorHandle;
 use zkpnet_actors::session::WorkerProfile;
+use zkpnet_actors::tasks::Patience;
 use zkpnet_actors::worker_registry::LeaseTimes;
 use zkpnet_archive::{
     ArchiveSettings, ArchiveSslMode, ArchiveStore, RetentionRule, RetentionRules,
@@ -139,6 +140,14 @@ pub(super) const fn check_inputs(config: &Config) -> CheckInputs {
 
 pub(super) fn lease_times(config: &Config) -> LeaseTimes {
     LeaseTimes { lease: config.tasks.lease_duration, attempt_max: config.tasks.attempt_time_max }
+}
+
+pub(super) const fn patience(config: &Config) -> Patience {
+    Patience {
+        wait: config.cluster.worker_wait,
+        lease: config.tasks.lease_duration,
+        backup_age_max: config.cluster.backup_age_max,
+    }
 }
 
 /// Starts to monitor the free space on the disk with Raft's files.

@@ -38,9 +38,8 @@ pub mod actors {
     }
 
     pub mod disk_room {
-        pub use zkpnet_actors::disk_room::{
-            DiskRoom, LOOK_EVERY, Probe, Shortage, hand_over_when_low,
-        };
+        pub use zkpnet_actors::disk_room::{DiskRoom, LOOK_EVERY, Probe, Shortage};
+        pub use zkpnet_actors::handover::hand_over_when_low;
     }
 
     pub mod input_files {

@@ -4,8 +4,8 @@
 use super::open_file::OpenFile;
 use super::types::StoreError;
 use redb::{
-    Database, DatabaseError, Durability, ReadOnlyDatabase, ReadTransaction, ReadableDatabase as _,
-    WriteTransaction,
+    CompactionError, Database, DatabaseError, Durability, ReadOnlyDatabase, ReadTransaction,
+    ReadableDatabase as _, ReadableTableMetadata as _, WriteTransaction,
 };
 use std::any::Any;
 use std::fmt;
@@ -13,13 +13,18 @@ use std::fs::File;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
+use std::sync::{PoisonError, RwLock};
+use std::time::{Duration, Instant};
 use zkpnet_base::log;
+
+/// How long a compaction waits for the transactions in progress. New ones wait meanwhile.
+const TRANSACTIONS_LIMIT: Duration = Duration::from_millis(200);
 
 /// A database with the path that its errors name.
 #[derive(Debug)]
 pub(super) struct DatabaseFile {
-    /// `None` only while this is being dropped.
-    database: Option<Opened>,
+    /// `None` only while this is being dropped. Only a compaction locks it for writing.
+    database: RwLock<Option<Opened>>,
     pub(super) path: PathBuf,
     /// `None` unless the database is a file that is open for writing.
     pub(super) open_file: Option<OpenFile>,
@@ -42,7 +47,7 @@ impl fmt::Debug for Opened {
 impl Drop for DatabaseFile {
     fn drop(&mut self) {
         // Closing writes the allocator's state. That can panic if the file is damaged.
-        let database = self.database.take();
+        let database = self.database.get_mut().unwrap_or_else(PoisonError::into_inner).take();
         let closed = guarded(&self.path, || {
             drop(database);
             Ok(())
@@ -72,13 +77,17 @@ impl DatabaseFile {
             Ok(Database::builder().set_cache_size(cache_bytes).create_with_backend(file.clone()))
         })?;
         let database = Opened::ForWriting(opened.map_err(|error| not_opened(path, error))?);
-        Ok(Self { database: Some(database), path: path.to_owned(), open_file: Some(file) })
+        Ok(Self {
+            database: RwLock::new(Some(database)),
+            path: path.to_owned(),
+            open_file: Some(file),
+        })
     }
 
     #[cfg(test)]
     pub(super) fn new(database: Database, path: &Path) -> Self {
         Self {
-            database: Some(Opened::ForWriting(database)),
+            database: RwLock::new(Some(Opened::ForWriting(database))),
             path: path.to_owned(),
             open_file: None,
         }
@@ -101,15 +110,15 @@ impl DatabaseFile {
             other => not_opened(path, other),
         })?;
         Ok(Self {
-            database: Some(Opened::ForReading(database)),
+            database: RwLock::new(Some(Opened::ForReading(database))),
             path: path.to_owned(),
             open_file: None,
         })
     }
 
     pub(super) fn begin_read(&self) -> Result<ReadTransaction, StoreError> {
-        let database = self.database.as_ref().ok_or_else(|| self.closed())?;
-        let begun = match database {
+        let database = self.database.read().unwrap_or_else(PoisonError::into_inner);
+        let begun = match database.as_ref().ok_or_else(|| self.closed())? {
             Opened::ForWriting(database) => database.begin_read(),
             Opened::ForReading(database) => database.begin_read(),
         };
@@ -121,10 +130,42 @@ impl DatabaseFile {
         &self,
         durability: Durability,
     ) -> Result<WriteTransaction, StoreError> {
-        let Some(Opened::ForWriting(database)) = &self.database else { return Err(self.closed()) };
+        let database = self.database.read().unwrap_or_else(PoisonError::into_inner);
+        let Some(Opened::ForWriting(database)) = &*database else { return Err(self.closed()) };
         let mut transaction = database.begin_write().map_err(self.failed("writing"))?;
         transaction.set_durability(durability).map_err(self.failed("writing"))?;
         Ok(transaction)
+    }
+
+    /// The size of the pages that the tables use. This reads all of them. Blocks.
+    pub(super) fn used_bytes(&self) -> Result<u64, StoreError> {
+        let sum = |view: &ReadTransaction| -> Result<u64, redb::Error> {
+            let mut bytes = 0;
+            for table in view.list_tables()? {
+                let stats = view.open_untyped_table(table)?.stats()?;
+                bytes += stats.stored_bytes() + stats.metadata_bytes() + stats.fragmented_bytes();
+            }
+            Ok(bytes)
+        };
+        guarded(&self.path, || sum(&self.begin_read()?).map_err(self.failed("measuring")))
+    }
+
+    /// Moves the used pages to the front, and cuts off the rest. That needs no free space. Returns
+    /// `false` if a long transaction, such as that of a backup, prevents it. Blocks.
+    pub(super) fn compact(&self) -> Result<bool, StoreError> {
+        let mut database = self.database.write().unwrap_or_else(PoisonError::into_inner);
+        let Some(Opened::ForWriting(database)) = &mut *database else { return Err(self.closed()) };
+        let began = Instant::now();
+        guarded(&self.path, || {
+            while began.elapsed() < TRANSACTIONS_LIMIT {
+                match database.compact() {
+                    Err(CompactionError::TransactionInProgress) => {}
+                    ended => return ended.map(|_| true).map_err(self.failed("compacting")),
+                }
+                std::thread::sleep(Duration::from_millis(1));
+            }
+            Ok(false)
+        })
     }
 
     /// Adds the file and the failed operation to an error of redb.

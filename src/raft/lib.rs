@@ -16,13 +16,14 @@
 //! - `addresses`: the transport's exceptions for a member that moves.
 //! - `engine`: what all parts of a running node work with.
 //! - `compaction`: when a snapshot is built and the log is purged.
-//! - `hangs`: which members hang.
+//! - `hangs`: which members hang. `lag`: whether this node's log keeps up.
 //! - `elections`: what openraft 0.9 lacks, until version 0.10 replaces it.
 //! - `clock` and `local_node`: this node, and what it reports to the others.
 //! - `service`: the API for the rest of zkpnet.
 //! - `membership`: the life of a member.
 //! - `ledger_upkeep`: the ledger's clock and the version of its rules.
 //! - `watchdog`: finds out whether this node hangs, and then transfers its leadership.
+//! - `reclaim`: gives the space of deleted tasks back to the file system.
 //! - `network`: connects openraft to the transport, in both directions.
 //! - `thread`: starts and stops all of it.
 
@@ -35,6 +36,7 @@ mod elections;
 mod engine;
 mod files;
 mod hangs;
+mod lag;
 mod ledger_store;
 mod ledger_upkeep;
 mod local_node;
@@ -44,6 +46,7 @@ mod network;
 mod offline;
 mod old_names;
 mod open_file;
+mod reclaim;
 mod service;
 mod snapshot;
 mod state_hash;
@@ -73,6 +76,7 @@ pub use offline::{
 pub use old_names::{AdmitReply, AdmitRequest, Aim, EnlistError, Enrolment, Refounding, Standing};
 pub use service::{Committed, Deliver, RaftService};
 pub use state_machine::{AppliedEvents, AppliedNotice, EventStream};
+pub use transport::ReachFacts;
 pub use transport::{
     AddressError, BindError, FleetFacts, Identity, InProcessNetwork, JoinReply, JoinRequest,
     KeyReply, KeyRequest, KeyRequestHandler, NodeAssignment, PausedWorker, PeerEndpoint, PeerFacts,

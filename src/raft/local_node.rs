@@ -9,12 +9,13 @@ pub(super) use status::{publish, status};
 use super::clock::Clock;
 use super::elections::{Elections, Mute};
 use super::engine::{Engine, RaftConfig};
+use super::lag::Lag;
 use super::transport::{FleetFacts, KeyRequestHandler, PeerFacts, PeerReport};
 use super::types::{NodeId, TypeConfig};
 use openraft::network::snapshot_transport::Streaming;
 use std::collections::BTreeSet;
 use std::ops::Deref;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use zkpnet_base::common::lock;
 use zkpnet_ledger::{Digest, LogIndex, RulesVersion};
@@ -45,6 +46,8 @@ pub(super) struct LocalNode {
     pub(super) about: Mutex<NodeAbout>,
     pub(super) fleet: Mutex<FleetFacts>,
     pub(super) store_bytes: AtomicU64,
+    pub(super) lag: Mutex<Lag>,
+    pub(super) is_compacting: AtomicBool,
     pub(super) snapshot_bytes_max: u64,
     /// Only one process start of another member is recorded at a time.
     pub(super) recording_start: tokio::sync::Mutex<()>,
@@ -81,6 +84,8 @@ impl LocalNode {
             about: Mutex::default(),
             fleet: Mutex::default(),
             store_bytes: AtomicU64::new(0),
+            lag: Mutex::default(),
+            is_compacting: AtomicBool::new(false),
             snapshot_bytes_max: config.snapshot_bytes_max,
             recording_start: tokio::sync::Mutex::default(),
             receiving: tokio::sync::Mutex::default(),
@@ -138,6 +143,8 @@ impl LocalNode {
             time: self.clock.known(),
             wall_clock: Some(self.clock.wall()),
             fleet: lock(&self.fleet).clone(),
+            findings: Vec::from_iter(lock(&self.lag).finding()),
+            is_compacting: self.is_compacting.load(Ordering::Relaxed),
             ..PeerFacts::default()
         };
         self.add_facts(&mut facts);
@@ -146,6 +153,12 @@ impl LocalNode {
 
     fn add_facts(&self, facts: &mut PeerFacts) {
         lock(&self.fact_sources).iter().for_each(|source| source(facts));
+    }
+
+    /// Whether entries wait for the installation of a snapshot or for a compaction. Both take as
+    /// long as the ledger's size needs.
+    pub(super) fn is_rewriting_ledger(&self) -> bool {
+        self.receiving.try_lock().is_err() || self.is_compacting.load(Ordering::Relaxed)
     }
 
     /// Whether this node's disk is nearly full. This is called with every submission, so it skips

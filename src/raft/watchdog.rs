@@ -8,18 +8,23 @@
 //! progress, and a thread that computes gets more time. The watchdog counts its looks instead of
 //! reading a clock. Time in which the whole process did not run is therefore not counted.
 //!
+//! It also compares this node's log with the leader's ([`super::lag`]).
+//!
 //! If Raft's own runtime hangs, heartbeats stop, and the others elect a leader by themselves.
 
 use super::elections::SUCCESSOR_LAG_MAX;
+use super::engine::PeerReports;
 use super::hangs::Watch;
+use super::lag::Position;
 use super::local_node::LocalNode;
 use super::transport::PeerReport;
 use super::types::NodeId;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use zkpnet_base::common::Pause;
+use zkpnet_base::common::{Pause, lock};
 use zkpnet_base::log;
+use zkpnet_base::stall::Steps;
 use zkpnet_base::telemetry::liveness::{Liveness, Reading};
 
 /// The number of looks within the patience.
@@ -29,6 +34,36 @@ const BUSY_FACTOR: u32 = 6;
 /// The pauses after failed transfers. Each attempt refuses proposals while it lasts.
 const RETRY_MIN: Duration = Duration::from_secs(2);
 const RETRY_MAX: Duration = Duration::from_secs(60);
+
+/// How often this node's log is compared with the leader's.
+const COMPARE_EVERY: Duration = Duration::from_millis(250);
+
+/// Keeps [`LocalNode::lag`] up to date. Runs until it is aborted.
+pub(super) async fn follow_lag(local: Arc<LocalNode>) {
+    let mut steps = Steps::default();
+    let mut target = Position::default();
+    loop {
+        tokio::time::sleep(COMPARE_EVERY).await;
+        let own = Position {
+            applied: local.stores.ledger.state_hash().map_or(0, |(index, _)| index.0),
+            stored: local.stores.log.last().map_or(0, |id| id.index),
+        };
+        let of_peers = local.peers.map_reachable(PeerReports::AGE_MAX, |report| Position {
+            applied: report.committed.0,
+            // A leader that reaches no follower with its entries commits none.
+            stored: report
+                .facts
+                .last_log
+                .filter(|_| report.leader == Some(report.node))
+                .map_or(0, |id| id.index),
+        });
+        // A bad link also delays the reports, and that must not end the finding.
+        let last = Position { stored: 0, ..target };
+        target = of_peers.into_values().fold(last, Position::max);
+        let is_excused = local.is_rewriting_ledger() || local.is_openraft_leader();
+        lock(&local.lag).note(own, if is_excused { own } else { target }, steps.take());
+    }
+}
 
 /// Runs until it is aborted.
 pub(super) async fn run(local: Arc<LocalNode>) {
@@ -70,10 +105,8 @@ async fn judge(local: &LocalNode, watch: &Watch) {
 fn applied_if_behind(local: &LocalNode) -> Option<u64> {
     let committed = local.stores.log.committed();
     let is_behind = committed > local.metrics.borrow().last_applied;
-    // Entries wait while a snapshot is installed, which takes as long as its size needs.
-    let is_installing = local.receiving.try_lock().is_err();
     let applied = local.stores.ledger.state_hash().map_or(0, |(index, _)| index.0);
-    (is_behind && !is_installing).then_some(applied)
+    (is_behind && !local.is_rewriting_ledger()).then_some(applied)
 }
 
 /// How far a part had come at the last look, if it had work left.
@@ -146,7 +179,8 @@ fn healthy_voter(local: &LocalNode) -> Option<NodeId> {
     let rank = |report: &PeerReport| {
         let has_caught_up = report.applied.0.saturating_add(SUCCESSOR_LAG_MAX) >= applied;
         let facts = &report.facts;
-        has_caught_up.then_some((facts.has_archive, !facts.disk_is_low, report.applied))
+        let rank = (report.is_fit(), facts.has_archive, !facts.disk_is_low, report.applied);
+        has_caught_up.then_some(rank)
     };
     let reachable = local.peers.map_reachable(local.timing.election_timeout_max, rank);
     let healthy = reachable.into_iter().filter(|(id, _)| {

@@ -30,7 +30,7 @@ use zkpnet_actors::preparer::PreparationLink;
 use zkpnet_actors::prover_pool::{CurrentCircuit, FetchError, Held, KeySource};
 use zkpnet_actors::session::{CallError, Coordinator};
 use zkpnet_actors::worker_registry::{
-    Depart, Drain, Heartbeat, Notice, Order, Register, Registered, Report, WorkerLink,
+    Depart, Drain, Heartbeat, IdleTimes, Notice, Order, Register, Registered, Report, WorkerLink,
     WorkerStanding,
 };
 use zkpnet_base::client::Addresses;
@@ -499,13 +499,23 @@ impl Coordinator for RemoteCoordinator {
     }
 
     fn heartbeat(&self, heartbeat: Heartbeat) -> BoxFuture<'_, Result<WorkerStanding, CallError>> {
+        self.heartbeat_measured(heartbeat, IdleTimes::new())
+    }
+
+    fn heartbeat_measured(
+        &self,
+        heartbeat: Heartbeat,
+        idle: IdleTimes,
+    ) -> BoxFuture<'_, Result<WorkerStanding, CallError>> {
         Box::pin(async move {
             if self.0.registered_with.borrow().is_none() {
                 return Err(CallError::UnknownWorker);
             }
             let asked = self.0.cluster_id();
-            let message =
-                self.0.request(wire::heartbeat_message(&heartbeat, self.0.held_digests()));
+            let message = self.0.request(proto::HeartbeatRequest {
+                progress: wire::progress_messages(idle),
+                ..wire::heartbeat_message(&heartbeat, self.0.held_digests())
+            });
             let call = async |mut client: WorkerClient<Channel>| client.heartbeat(message).await;
             let (_, reply) = self.0.call(HEARTBEAT_LIMIT, call).await?;
             let reply = reply.into_inner();

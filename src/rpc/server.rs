@@ -294,10 +294,11 @@ impl Worker for Service {
     ) -> Result<Response<proto::HeartbeatReply>, Status> {
         let mut request = self.admit(request)?;
         let digests = std::mem::take(&mut request.held_digests);
+        let idle = wire::idle_times(&request.progress)?;
         let mut heartbeat = wire::heartbeat(request)?;
         self.keep_current(&mut heartbeat.held_keys, &digests)?;
-        let standing =
-            self.registry.heartbeat(heartbeat).await.map_err(|error| self.worker_status(error))?;
+        let standing = self.registry.heartbeat_measured(heartbeat, idle).await;
+        let standing = standing.map_err(|error| self.worker_status(error))?;
         let standing = wire::standing_message(standing).into();
         Ok(Response::new(proto::HeartbeatReply {
             coordinators: (self.topology)().all_grpc,

@@ -10,7 +10,8 @@ use std::time::Duration;
 use tonic::Status;
 use zkpnet_actors::prover_pool::{CurrentCircuit, SelfTestProof};
 use zkpnet_actors::worker_registry::{
-    Assignment, Heartbeat, LeaseName, News, Order, Register, Report, WorkerLink, WorkerStanding,
+    Assignment, Heartbeat, IdleTimes, LeaseName, News, Order, Register, Report, WorkerLink,
+    WorkerStanding,
 };
 use zkpnet_base::telemetry::trace::TraceContext;
 use zkpnet_ledger::{
@@ -218,7 +219,26 @@ pub(super) fn heartbeat_message(
         holds: held_messages(&heartbeat.holds),
         held_keys: names(&heartbeat.held_keys),
         held_digests,
+        progress: Vec::new(),
     }
+}
+
+pub(super) fn idle_times(progress: &[proto::LeaseProgress]) -> Result<IdleTimes, Status> {
+    if progress.len() > NAMES_MAX {
+        return Err(malformed("progress"));
+    }
+    let read = |one: &proto::LeaseProgress| {
+        Ok((lease(one.lease.as_ref())?, Duration::from_millis(one.idle_ms)))
+    };
+    progress.iter().map(read).collect()
+}
+
+pub(super) fn progress_messages(idle: IdleTimes) -> Vec<proto::LeaseProgress> {
+    let message = |((task, attempt), idle)| proto::LeaseProgress {
+        lease: Some(lease_message(task, attempt)),
+        idle_ms: zkpnet_base::common::millis(idle),
+    };
+    idle.into_iter().map(message).collect()
 }
 
 pub(super) fn report(request: proto::ReportRequest) -> Result<Report, Status> {

@@ -108,7 +108,7 @@ impl CircuitService {
         }
         if self.blobs.are_recorded() {
             let room = self.blobs.peers().check_room(BlobId::file(upload.key.digest), upload.bytes);
-            room.await.map_err(CircuitError::NoRoom)?;
+            room.await.map_err(|error| CircuitError::NoRoom(error.to_string()))?;
         }
         Ok(self.blobs.stage(upload).await?)
     }

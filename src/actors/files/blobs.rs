@@ -1,9 +1,10 @@
 //! How a blob enters the cluster: it is staged in the ledger, and then copied to a majority or
 //! to the bucket. Only then may a task or a circuit name it.
 
-use super::peers::{Peers, SpreadError};
+use super::errors::{BlobError, SpreadError};
+use super::peers::Peers;
 use crate::raft_node::RaftNodeHandle;
-use crate::runtime::{JobError, Party};
+use crate::runtime::Party;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use zkpnet_base::common::lock;
@@ -12,28 +13,11 @@ use zkpnet_ledger::{
     StagedKey, Staging, TaskId, TenantId,
 };
 use zkpnet_planted::{Failpoint, is_failpoint_enabled};
-use zkpnet_raft::ProposeError;
 use zkpnet_sealing::DataKey;
-use zkpnet_store::{Draft, FileError, Pin};
+use zkpnet_store::{Draft, Pin};
 
 /// So many bytes reach another member within one attempt, even at about 1 MB/s.
 const BYTES_PER_ATTEMPT: u64 = 128 << 20;
-
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum BlobError {
-    /// *Refused*: a limit is reached.
-    #[error(transparent)]
-    Rejected(#[from] Rejection),
-    /// *Unavailable*. If the command was committed all the same, repeating it does no harm.
-    #[error(transparent)]
-    Propose(#[from] ProposeError),
-    #[error(transparent)]
-    File(#[from] FileError),
-    #[error(transparent)]
-    Spread(#[from] SpreadError),
-    #[error(transparent)]
-    Job(#[from] JobError),
-}
 
 /// For each task that was examined, the input that only its sealed bytes name (`legacy.rs`).
 pub(super) type Hidden = BTreeMap<TaskId, Option<Staging>>;

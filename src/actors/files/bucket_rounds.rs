@@ -3,6 +3,7 @@
 
 use super::blobs::Blobs;
 use super::bucket::{BucketLink, Home};
+use super::errors::{BlobError, Hindrance};
 use crate::raft_node::{Consistency, leading_term};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -49,6 +50,7 @@ impl Blobs {
                 Home::Disks(_) => self.leave(link).await.err(),
                 Home::Unknown => None,
             };
+            let failure = failure.map(|error| error.to_string());
             if let Some(error) =
                 failure.as_ref().filter(|_| failure != hindrance && !link.is_down())
             {
@@ -70,38 +72,36 @@ impl Blobs {
         &self,
         link: &BucketLink,
         mut leader_state: Option<&mut LeaderState>,
-    ) -> Result<(), String> {
-        let stamp = link.call(|prefix| async move { link.stamp(&prefix).await }).await;
-        let stamp = stamp.map_err(|error| error.to_string())?;
+    ) -> Result<(), BlobError> {
+        let stamp = link.call(|prefix| async move { link.stamp(&prefix).await }).await?;
         match leader_state.as_deref_mut() {
             Some(leader_state) if stamp.as_ref() != Some(&leader_state.stamp) => {
                 self.restamp(link, leader_state).await?
             }
-            None if stamp.is_none() => return Err("the leader has not marked it".to_owned()),
+            None if stamp.is_none() => return Err(Hindrance::UnmarkedBucket.into()),
             _ => {}
         }
         self.write_note(link).await?;
-        link.list().await.map_err(|error| error.to_string())?;
+        link.list().await?;
         let copies = {
             let knowledge = link.knowledge();
             if knowledge.is_alone { knowledge.trusted() } else { BTreeMap::new() }
         };
         let (bytes_max, idle) = (link.parts.cache_bytes_max, link.parts.round_pause());
         let trim = self.peers.with_store(move |store| store.trim_copies(copies, bytes_max, idle));
-        trim.await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
+        trim.await??;
         match leader_state {
             Some(leader_state) => self.delete_released_objects(link, leader_state).await,
             None => Ok(()),
         }
     }
 
-    async fn write_note(&self, link: &BucketLink) -> Result<(), String> {
+    async fn write_note(&self, link: &BucketLink) -> Result<(), BlobError> {
         if link.knowledge().is_noted {
             return Ok(());
         }
         let parts = link.parts.clone();
-        let written = self.peers.pool().run(move || parts.note.write(parts.bucket.url())).await;
-        written.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
+        self.peers.pool().run(move || parts.note.write(parts.bucket.url())).await??;
         link.knowledge().is_noted = true;
         log::info!(bucket = %link.parts.bucket.url(), "the cluster keeps its files in the bucket");
         Ok(())
@@ -113,12 +113,11 @@ impl Blobs {
         &self,
         link: &BucketLink,
         leader_state: &mut LeaderState,
-    ) -> Result<(), String> {
+    ) -> Result<(), BlobError> {
         // A leader that was frozen finds its successor's stamp before it learns of the election.
-        let current = self.raft.query(|_| (), Consistency::Linearizable).await;
-        current.map_err(|error| error.to_string())?;
+        self.raft.query(|_| (), Consistency::Linearizable).await?;
         if leading_term(&self.raft.leadership()) != Some(leader_state.term) {
-            return Err("this node no longer leads".to_owned());
+            return Err(Hindrance::NotLeading.into());
         }
         if leader_state.has_stamped {
             log::warn!(
@@ -128,8 +127,7 @@ impl Blobs {
         }
         leader_state.released.clear();
         let stamp = leader_state.stamp.clone();
-        let marked = link.call(|prefix| async move { prefix.mark(&stamp).await }).await;
-        marked.map_err(|error| error.to_string())?;
+        link.call(|prefix| async move { prefix.mark(&stamp).await }).await?;
         (leader_state.has_stamped, link.knowledge().is_marked) = (true, true);
         Ok(())
     }
@@ -138,7 +136,7 @@ impl Blobs {
         &self,
         link: &BucketLink,
         leader_state: &mut LeaderState,
-    ) -> Result<(), String> {
+    ) -> Result<(), BlobError> {
         let listed = link.knowledge().listed();
         let needed = self.needed_now().await?;
         let earlier = std::mem::take(&mut leader_state.released);
@@ -165,7 +163,7 @@ impl Blobs {
                 some.iter().copied().filter(|it| !needed.contains(it)).collect();
             link.knowledge().note_deleted(&gone);
             // A bucket that refuses deletions still works, so this does not count as an outage.
-            if let Err(error) = link.prefix().map_err(|it| it.to_string())?.delete(&gone).await {
+            if let Err(error) = link.prefix()?.delete(&gone).await {
                 log::warn!(%error, "released files cannot be deleted in the bucket");
                 break;
             }
@@ -174,15 +172,14 @@ impl Blobs {
     }
 
     /// What a current ledger needs.
-    async fn needed_now(&self) -> Result<BTreeSet<Digest>, String> {
-        let current = self.raft.query(|_| (), Consistency::Linearizable).await;
-        current.map_err(|error| error.to_string())?;
+    async fn needed_now(&self) -> Result<BTreeSet<Digest>, BlobError> {
+        self.raft.query(|_| (), Consistency::Linearizable).await?;
         Ok(self.needed().await?.into_keys().collect())
     }
 
     /// Deletes the note once this node has every needed blob that the bucket has. The survey
     /// fetches them.
-    async fn leave(&self, link: &BucketLink) -> Result<(), String> {
+    async fn leave(&self, link: &BucketLink) -> Result<(), BlobError> {
         self.peers.store().forget_copies();
         if !link.knowledge().is_noted {
             // No further request will end an outage.
@@ -196,16 +193,15 @@ impl Blobs {
             wanted.retain(|blob| !matches!(store.holding(blob.id), Holding::Here(_)));
             wanted.iter().map(|blob| blob.id.digest).collect::<Vec<_>>()
         });
-        let lacked = lacked.await.map_err(|error| error.to_string())?;
+        let lacked = lacked.await?;
         if !lacked.is_empty() {
             let count = lacked.len();
-            if link.lacking(lacked).await.map_err(|error| error.to_string())?.len() < count {
+            if link.lacking(lacked).await?.len() < count {
                 return Ok(());
             }
         }
         let parts = link.parts.clone();
-        let deleted = self.peers.pool().run(move || parts.note.delete()).await;
-        deleted.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
+        self.peers.pool().run(move || parts.note.delete()).await??;
         link.knowledge().is_noted = false;
         log::info!("this node has all files of the bucket on its disk");
         Ok(())

@@ -3,6 +3,7 @@
 
 use super::blobs::Blobs;
 use super::bucket::{BucketLink, Home};
+use super::errors::{BlobError, Hindrance};
 use super::peers::Stock;
 use crate::raft_node::Consistency;
 use futures_util::future::join_all;
@@ -87,7 +88,7 @@ impl Census {
 }
 
 /// What a member lacks, or why that is unknown.
-type StockResponse = Result<Stock, String>;
+type StockResponse = Result<Stock, BlobError>;
 
 fn lacked(answer: &StockResponse) -> Vec<BlobId> {
     answer.iter().flat_map(|stock| stock.missing.iter().chain(&stock.damaged)).copied().collect()
@@ -101,7 +102,7 @@ impl Blobs {
     pub(crate) async fn census(
         &self,
         members: Vec<(NodeId, String, bool)>,
-    ) -> Result<Census, String> {
+    ) -> Result<Census, BlobError> {
         let required = self.required().await?;
         let of_bucket = async {
             let Some(link) = self.peers.bucket() else { return Ok(None) };
@@ -116,8 +117,8 @@ impl Blobs {
         &self,
         link: &BucketLink,
         required: &BTreeSet<BlobId>,
-    ) -> Result<BucketFiles, String> {
-        let url = link.prefix().map_err(|error| error.to_string())?.url();
+    ) -> Result<BucketFiles, BlobError> {
+        let url = link.prefix()?.url();
         let mut files = BucketFiles { url, ..BucketFiles::default() };
         match link.home() {
             Home::Bucket => {
@@ -128,7 +129,7 @@ impl Blobs {
                         files.missing = self.users(&lacking).await?.into_values().collect()
                     }
                     Ok(Err(error)) => files.error = Some(error.to_string()),
-                    Err(_) => files.error = Some("it did not list its files in time".to_owned()),
+                    Err(_) => files.error = Some(Hindrance::SlowList.to_string()),
                 }
             }
             Home::Disks(reason) => files.unused = Some(reason),
@@ -143,11 +144,11 @@ impl Blobs {
         &self,
         members: Vec<(NodeId, String, bool)>,
         mut required: BTreeSet<BlobId>,
-    ) -> Result<Census, String> {
+    ) -> Result<Census, BlobError> {
         // Until a member has answered, it counts as lacking everything.
         let unasked = |is_reachable: bool| match is_reachable {
             true => Ok(Stock { missing: required.iter().copied().collect(), damaged: Vec::new() }),
-            false => Err("it does not answer".to_owned()),
+            false => Err(Hindrance::Silent.into()),
         };
         let mut answers: Vec<StockResponse> =
             members.iter().map(|member| unasked(member.2)).collect();
@@ -177,7 +178,7 @@ impl Blobs {
             ids.iter().filter_map(|id| users.get(&id.digest).cloned()).collect()
         };
         let members = members.into_iter().zip(answers).map(|((node, name, _), answer)| {
-            let error = answer.as_ref().err().cloned();
+            let error = answer.as_ref().err().map(ToString::to_string);
             let Stock { missing, damaged } = answer.unwrap_or_default();
             MemberFiles { node, name, error, missing: used(missing), damaged: used(damaged) }
         });
@@ -186,9 +187,8 @@ impl Blobs {
     }
 
     /// The required blobs of a current ledger.
-    async fn required(&self) -> Result<BTreeSet<BlobId>, String> {
-        let current = self.raft.query(|_| (), Consistency::Linearizable).await;
-        current.map_err(|error| error.to_string())?;
+    async fn required(&self) -> Result<BTreeSet<BlobId>, BlobError> {
+        self.raft.query(|_| (), Consistency::Linearizable).await?;
         let needed = self.needed().await?.into_values();
         Ok(needed.filter(|blob| blob.need == Need::Required).map(|blob| blob.id).collect())
     }
@@ -200,11 +200,14 @@ impl Blobs {
             return last;
         }
         let answer = tokio::time::timeout(STOCK_LIMIT, self.peers.stock(member, &blobs)).await;
-        answer.unwrap_or_else(|_| Err("it did not list its files in time".to_owned()))
+        answer.unwrap_or_else(|_| Err(Hindrance::SlowList.into()))
     }
 
     /// A user of each of these blobs, also under earlier rules.
-    async fn users(&self, blobs: &BTreeSet<Digest>) -> Result<BTreeMap<Digest, UsedBlob>, String> {
+    async fn users(
+        &self,
+        blobs: &BTreeSet<Digest>,
+    ) -> Result<BTreeMap<Digest, UsedBlob>, BlobError> {
         if blobs.is_empty() {
             return Ok(BTreeMap::new());
         }

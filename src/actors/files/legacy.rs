@@ -5,6 +5,7 @@
 //! needs. Afterwards the leader notes all this in the ledger, once.
 
 use super::blobs::{Blobs, staging};
+use super::errors::{BlobError, Hindrance};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use zeroize::Zeroizing;
@@ -15,7 +16,7 @@ use zkpnet_ledger::{
 };
 use zkpnet_proof::circom::POINTS_HEAD;
 use zkpnet_sealing::{InputFile, OpenError};
-use zkpnet_store::{Holding, Listing, Name, Store, digest_of, named};
+use zkpnet_store::{FileError, Holding, Listing, Name, Store, digest_of, named};
 
 /// How many blobs one command notes.
 const NOTES_MAX: usize = 256;
@@ -48,7 +49,7 @@ impl Blobs {
     ///
     /// # Errors
     /// Fails if the input of such a task cannot be opened, so that the list would be incomplete.
-    pub(crate) async fn needed(&self) -> Result<BTreeMap<Digest, NeededBlob>, String> {
+    pub(crate) async fn needed(&self) -> Result<BTreeMap<Digest, NeededBlob>, BlobError> {
         let (needed, error) = self.needed_as_far_as_known().await;
         error.map_or(Ok(needed), Err)
     }
@@ -56,7 +57,7 @@ impl Blobs {
     /// Also returns the first reason why the list is incomplete.
     pub(super) async fn needed_as_far_as_known(
         &self,
-    ) -> (BTreeMap<Digest, NeededBlob>, Option<String>) {
+    ) -> (BTreeMap<Digest, NeededBlob>, Option<BlobError>) {
         let (hidden, error) = self.open_hidden().await;
         let hidden = hidden.into_iter().map(|(_, blob)| {
             let need =
@@ -76,12 +77,12 @@ impl Blobs {
 
     /// The inputs that only the sealed bytes of their tasks name. That of a failed task has the
     /// purpose [`Purpose::FailedInput`]. Each task is opened once.
-    pub(crate) async fn hidden_inputs(&self) -> Result<Vec<(TaskId, Staging)>, String> {
+    pub(crate) async fn hidden_inputs(&self) -> Result<Vec<(TaskId, Staging)>, BlobError> {
         let (inputs, error) = self.open_hidden().await;
         error.map_or(Ok(inputs), Err)
     }
 
-    async fn open_hidden(&self) -> (Vec<(TaskId, Staging)>, Option<String>) {
+    async fn open_hidden(&self) -> (Vec<(TaskId, Staging)>, Option<BlobError>) {
         let tasks: BTreeMap<TaskId, (TenantId, Purpose)> = self.raft.with_ledger(|ledger| {
             let may_hide = |task: &&Task| {
                 task.input_bytes <= InputFile::SEALED_REFERENCE_BYTES_MAX && is_needed(ledger, task)
@@ -121,28 +122,31 @@ impl Blobs {
         &self,
         task: TaskId,
         purpose: Purpose,
-    ) -> Result<Option<Digest>, String> {
-        let data_key = self.data_key.as_ref().ok_or("this node has no data key")?;
-        let sealed = self.raft.body(BodyKey::Input(task)).await.map_err(|it| it.to_string())?;
+    ) -> Result<Option<Digest>, BlobError> {
+        let data_key = self.data_key.as_ref().ok_or(Hindrance::NoDataKey)?;
+        let sealed = self.raft.body(BodyKey::Input(task)).await?;
         match sealed.map(|sealed| data_key.hidden_input(task, &sealed)) {
             // Only open tasks are sealed again when the data key is replaced.
             Some(Err(error @ OpenError::UnknownKey)) if purpose == Purpose::Input => {
-                Err(format!("task {task}: {error}"))
+                Err(BlobError::InputOfTask(task, error))
             }
             found => Ok(found.and_then(Result::ok).flatten()),
         }
     }
 
     /// Decrypts an input that was stored under earlier rules.
-    pub(crate) async fn read_input(&self, file: InputFile) -> Result<Zeroizing<Vec<u8>>, String> {
-        let pin = self.peers.open(BlobId::file(digest_of(file.digest()))).await;
-        let pin = pin.map_err(|error| error.to_string())?;
+    pub(crate) async fn read_input(
+        &self,
+        file: InputFile,
+    ) -> Result<Zeroizing<Vec<u8>>, BlobError> {
+        let pin = self.peers.open(BlobId::file(digest_of(file.digest()))).await?;
         let read = move || {
-            let content = std::fs::File::open(pin.path()).map_err(|error| error.to_string())?;
-            let bytes = content.metadata().map_err(|error| error.to_string())?.len();
-            file.read(content, bytes).map_err(|error| error.to_string())
+            let failed = |source| FileError::Io { operation: "read", path: pin.path(), source };
+            let content = std::fs::File::open(pin.path()).map_err(failed)?;
+            let bytes = content.metadata().map_err(failed)?.len();
+            Ok(file.read(content, bytes)?)
         };
-        self.peers.pool().run(read).await.map_err(|error| error.to_string())?
+        self.peers.pool().run(read).await?
     }
 
     /// Lists the store. Call it before this process accepts any file.
@@ -154,10 +158,10 @@ impl Blobs {
     }
 
     /// Notes in the ledger every blob that earlier rules did not record. Only the leader can.
-    pub(super) async fn note_earlier(&self, inherited: FilesAtStart) -> Result<(), String> {
+    pub(super) async fn note_earlier(&self, inherited: FilesAtStart) -> Result<(), BlobError> {
         let note = async |inputs, keys, others| {
             let note = BlobCommand::Note { inputs, keys, others, at: self.raft.now() };
-            self.propose(note).await.map_err(|error| error.to_string())
+            self.propose(note).await
         };
         // Submissions that were prepared under the earlier rules are in the log before this.
         self.with_rules_fixed(drop);
@@ -179,7 +183,7 @@ impl Blobs {
         let found = self
             .peers
             .with_store(move |store| unnamed(store, &inherited, |it| needed.contains_key(it)));
-        let mut found = found.await.map_err(|error| error.to_string())??;
+        let mut found = found.await??;
         let files: Vec<Digest> = found.iter().map(|blob| blob.key.digest).collect();
         let ended = self.inputs_of_ended_tasks(files).await?;
         // A submission may have ended since the ledger was read. Its input must not stay for a day.
@@ -189,7 +193,7 @@ impl Blobs {
         for others in found.chunks(NOTES_MAX) {
             note(Vec::new(), Vec::new(), others.to_vec()).await?;
         }
-        self.propose(BlobCommand::Complete).await.map_err(|error| error.to_string())
+        self.propose(BlobCommand::Complete).await
     }
 
     /// Those of the files that are inputs of tasks which no longer need them. An input begins with
@@ -197,7 +201,7 @@ impl Blobs {
     pub(super) async fn inputs_of_ended_tasks(
         &self,
         files: Vec<Digest>,
-    ) -> Result<BTreeSet<Digest>, String> {
+    ) -> Result<BTreeSet<Digest>, BlobError> {
         let inputs = self.tasks_of_inputs(files).await?;
         Ok(self.raft.with_ledger(|ledger| {
             let has_ended = |task| ledger.task(task).is_some_and(|task| !is_needed(ledger, task));
@@ -209,18 +213,18 @@ impl Blobs {
     pub(super) async fn inputs_and_points(
         &self,
         files: Vec<Digest>,
-    ) -> Result<BTreeSet<Digest>, String> {
+    ) -> Result<BTreeSet<Digest>, BlobError> {
         let read_heads = move |store: &Store| {
             files.into_iter().filter(|it| is_input_or_points(store, *it)).collect()
         };
-        self.peers.with_store(read_heads).await.map_err(|error| error.to_string())
+        self.peers.with_store(read_heads).await.map_err(BlobError::from)
     }
 
     /// Those of the files that are inputs, each with the task for which it was written.
     async fn tasks_of_inputs(
         &self,
         files: Vec<Digest>,
-    ) -> Result<BTreeMap<Digest, TaskId>, String> {
+    ) -> Result<BTreeMap<Digest, TaskId>, BlobError> {
         let read_heads = move |store: &Store| {
             let task_of = |digest: Digest| {
                 let (head, _) = store.read(&named(digest), 0, InputFile::HEAD_BYTES).ok()?;
@@ -228,7 +232,7 @@ impl Blobs {
             };
             files.into_iter().filter_map(task_of).collect()
         };
-        self.peers.with_store(read_heads).await.map_err(|error| error.to_string())
+        self.peers.with_store(read_heads).await.map_err(BlobError::from)
     }
 }
 
@@ -263,9 +267,9 @@ fn unnamed(
     store: &Store,
     inherited: &FilesAtStart,
     is_named: impl Fn(&Digest) -> bool,
-) -> Result<Vec<Staging>, String> {
+) -> Result<Vec<Staging>, BlobError> {
     let mut found = Vec::new();
-    for entry in store.list().map_err(|error| error.to_string())?.entries {
+    for entry in store.list()?.entries {
         let Name::Complete(file) = entry.name else { continue };
         if is_named(&file) || !inherited.has(file) && is_input_or_points(store, file) {
             continue;

@@ -1,7 +1,8 @@
 //! Records that blobs are lost, and fails the tasks that need them. An operator decides this: by a
 //! command, or by restoring a backup that lacks them.
 
-use super::blobs::{BlobError, Blobs};
+use super::blobs::Blobs;
+use super::errors::BlobError;
 use std::collections::BTreeSet;
 use zkpnet_base::log;
 use zkpnet_ledger::{BlobCommand, Digest, TaskId};
@@ -47,11 +48,10 @@ impl Blobs {
     }
 
     /// Accepts the loss of what a restore has listed, unless a copy has come back since.
-    pub(super) async fn accept_losses_of_restore(&self) -> Result<(), String> {
+    pub(super) async fn accept_losses_of_restore(&self) -> Result<(), BlobError> {
         let Some(cluster) = self.raft.cluster_id().map(|id| id.to_string()) else { return Ok(()) };
         let listed = self.peers.with_store(move |store| store.listed_as_lost(&cluster)).await;
-        let listed = listed.map_err(|error| error.to_string())?;
-        let Some(listed) = listed.map_err(|error| error.to_string())? else { return Ok(()) };
+        let Some(listed) = listed?? else { return Ok(()) };
         let mut blobs =
             self.raft.with_ledger(|ledger| UsedBlob::among(ledger, |it| listed.contains(&it)));
         for blob in &blobs {
@@ -62,9 +62,8 @@ impl Blobs {
             blobs.retain(|blob| !matches!(store.holding(blob.id), Holding::Here(_)));
             blobs
         };
-        let gone = self.peers.with_store(still_gone).await.map_err(|error| error.to_string())?;
-        self.accept_loss(gone).await.map_err(|error| error.to_string())?;
-        let forgotten = self.peers.with_store(Store::forget_lost).await;
-        forgotten.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
+        let gone = self.peers.with_store(still_gone).await?;
+        self.accept_loss(gone).await?;
+        Ok(self.peers.with_store(Store::forget_lost).await??)
     }
 }

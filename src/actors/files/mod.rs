@@ -12,6 +12,7 @@ mod bucket;
 mod bucket_repair;
 mod bucket_rounds;
 mod census;
+mod errors;
 mod keyed_mutex;
 mod legacy;
 mod loss;
@@ -20,13 +21,15 @@ mod scrub;
 mod survey;
 
 pub use self::blobs::Blobs;
-pub(crate) use self::blobs::{BlobError, StagedInput, staging};
+pub(crate) use self::blobs::{StagedInput, staging};
 pub use self::bucket::{BucketLink, BucketParts};
 pub use self::census::{BucketFiles, Census, MemberFiles};
+pub(crate) use self::errors::BlobError;
+pub use self::errors::SpreadError;
 pub use self::keyed_mutex::{KeyedGuard, KeyedMutex};
 pub(crate) use self::legacy::is_needed;
 pub use self::loss::AcceptedLoss;
-pub use self::peers::{Peers, SpreadError};
+pub use self::peers::Peers;
 
 use self::legacy::FilesAtStart;
 use self::survey::{MissingBlob, Survey};
@@ -35,9 +38,9 @@ use actix::fut::wrap_future;
 use actix::{Actor, ActorContext as _, ActorFutureExt, AsyncContext, Context, Handler, Message};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
+use zkpnet_base::common::lock;
 use zkpnet_base::finding::Finding;
 use zkpnet_base::log;
 use zkpnet_base::telemetry::table;
@@ -67,10 +70,10 @@ pub struct Files {
     /// The lacks to fetch, the most urgent last.
     queue: Vec<Digest>,
     fetching: BTreeSet<Digest>,
-    /// When each blob could not be fetched.
-    failed: BTreeMap<Digest, Instant>,
-    /// Whether a required blob is among them. One that is only on its way is no finding.
-    is_incomplete: Arc<AtomicBool>,
+    /// When and why each blob could not be fetched.
+    failed: BTreeMap<Digest, (Instant, BlobError)>,
+    /// Set if a required blob is among them. One that is only on its way is no finding.
+    finding: Arc<Mutex<Option<Finding>>>,
     /// The latest reason why the store could not be looked after. Each is logged once.
     hindrance: Option<String>,
 }
@@ -89,14 +92,9 @@ impl Files {
         table::FILES_DAMAGED.counter(&[]).increment(0);
         table::FILES_REPAIRED.counter(&[]).increment(0);
         let inherited = blobs.files_at_start().await;
-        let is_incomplete = Arc::new(AtomicBool::new(false));
-        let flag = Arc::clone(&is_incomplete);
-        blobs.raft.service().add_facts(move |facts| {
-            if flag.load(Ordering::Relaxed) {
-                let detail = "required files are missing or damaged, and cannot be fetched";
-                facts.findings.push(Finding::warning("files_missing", detail));
-            }
-        });
+        let finding = Arc::<Mutex<Option<Finding>>>::default();
+        let told = Arc::clone(&finding);
+        blobs.raft.service().add_facts(move |facts| facts.findings.extend(lock(&told).clone()));
         let factory = move || Self {
             blobs: blobs.clone(),
             scrub_interval,
@@ -107,7 +105,7 @@ impl Files {
             queue: Vec::new(),
             fetching: BTreeSet::new(),
             failed: BTreeMap::new(),
-            is_incomplete: Arc::clone(&is_incomplete),
+            finding: Arc::clone(&finding),
             hindrance: None,
         };
         supervisor.supervise(factory).await
@@ -120,6 +118,7 @@ impl Files {
         let work = async move { (blobs.survey(presence).await, blobs.lead(inherited).await) };
         context.spawn(wrap_future(work).map(move |(survey, led), files: &mut Self, context| {
             let hindrance = survey.and_then(|survey| files.take(survey, context)).and(led).err();
+            let hindrance = hindrance.map(|error| error.to_string());
             if let Some(error) = hindrance.as_ref().filter(|_| hindrance != files.hindrance) {
                 log::warn!(error, "the files are not compared with the ledger now");
             }
@@ -129,7 +128,7 @@ impl Files {
         }));
     }
 
-    fn take(&mut self, survey: Survey, context: &mut Context<Self>) -> Result<(), String> {
+    fn take(&mut self, survey: Survey, context: &mut Context<Self>) -> Result<(), BlobError> {
         let Survey { required, lost, is_alone, hindrance, mut lacks } = survey;
         if std::mem::replace(&mut self.is_alone, is_alone) && !is_alone {
             log::warn!("another coordinator uses storage.keys_dir, so no file is deleted there");
@@ -149,13 +148,14 @@ impl Files {
     fn fetch_more(&mut self, context: &mut Context<Self>) {
         while self.fetching.len() < FETCHES_MAX {
             let Some(digest) = self.queue.pop() else { break };
-            let is_paused = self.failed.get(&digest).is_some_and(|at| at.elapsed() < RETRY_PAUSE);
+            let is_paused =
+                self.failed.get(&digest).is_some_and(|(at, _)| at.elapsed() < RETRY_PAUSE);
             let Some(lack) = self.lacks.get(&digest).filter(|_| !is_paused) else { continue };
             if !self.fetching.insert(digest) {
                 continue;
             }
             let (peers, id) = (self.blobs.peers().clone(), lack.blob.id);
-            let fetch = wrap_future(async move { peers.obtain(id).await.map(drop) });
+            let fetch = wrap_future(async move { peers.try_obtain(id).await.map(drop) });
             context.spawn(fetch.map(move |result, files: &mut Self, context| {
                 files.note_fetch(digest, result);
                 files.fetch_more(context);
@@ -166,7 +166,7 @@ impl Files {
         }
     }
 
-    fn note_fetch(&mut self, digest: Digest, result: Result<(), SpreadError>) {
+    fn note_fetch(&mut self, digest: Digest, result: Result<(), BlobError>) {
         self.fetching.remove(&digest);
         let Err(error) = result else {
             self.lacks.remove(&digest);
@@ -174,16 +174,23 @@ impl Files {
             return;
         };
         let is_required = self.lacks.get(&digest).is_some_and(|it| it.blob.need == Need::Required);
-        let is_first = self.failed.insert(digest, Instant::now()).is_none();
-        if is_required && is_first && self.failed.len() <= LOGGED_MAX {
-            log::warn!(%error, "a needed file is not in this node's folder; tries again");
+        if is_required && !self.failed.contains_key(&digest) && self.failed.len() < LOGGED_MAX {
+            log::warn!(file = %digest, %error, "a needed file is not in this node's folder; tries again");
         }
+        self.failed.insert(digest, (Instant::now(), error));
     }
 
     fn publish(&self) {
         let required = || self.lacks.values().filter(|lack| lack.blob.need == Need::Required);
-        let is_incomplete = required().any(|lack| self.failed.contains_key(&lack.blob.id.digest));
-        self.is_incomplete.store(is_incomplete, Ordering::Relaxed);
+        let failures = required().filter_map(|lack| self.failed.get(&lack.blob.id.digest));
+        *lock(&self.finding) =
+            failures.map(|(_, error)| error.is_disk_full()).max().map(|is_full| {
+                let detail = match is_full {
+                    true => "required files are missing, and its disk has no room for them",
+                    false => "required files are missing or damaged, and cannot be fetched",
+                };
+                Finding::warning("files_missing", detail)
+            });
         for (state, is_damaged) in [("missing", false), ("damaged", true)] {
             let count = required().filter(|lack| lack.is_damaged == is_damaged).count();
             table::FILES.gauge(&[state]).set(count as f64);

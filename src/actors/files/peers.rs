@@ -2,6 +2,7 @@
 //! member always pulls, and checks what it gets against the digest.
 
 use super::bucket::{BucketLink, Home};
+use super::errors::{BlobError, Hindrance, NoRoomElsewhere, SpreadError};
 use super::keyed_mutex::KeyedMutex;
 use crate::runtime::{CpuPool, JobError, Party};
 use futures_util::future::BoxFuture;
@@ -34,50 +35,6 @@ const ROOM_LIMIT: Duration = Duration::from_secs(2);
 const STOCK_BLOBS_MAX: usize = 2_048;
 /// How many blobs a member of an earlier release is asked for at once.
 const PROBES_AT_ONCE: usize = 8;
-const NO_SUCH_FILE: &str = "it does not have the file";
-const OTHER_REPLY: &str = "it answered another kind of request";
-
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum SpreadError {
-    /// *Unavailable*: too few coordinators hold the blob.
-    #[error(
-        "{holders} of {voters} coordinators hold the file, a majority is needed; the last answer: \
-         {last}"
-    )]
-    NoMajority {
-        /// How many coordinators hold the blob, including this one.
-        holders: usize,
-        /// How many coordinators vote.
-        voters: usize,
-        /// The last error of another coordinator.
-        last: String,
-    },
-    /// *Unavailable*: this coordinator has no sound copy, and no other one could send the blob.
-    #[error("no coordinator gave the file {digest}; the last answer: {last}")]
-    Nowhere {
-        digest: Digest,
-        /// The last error of another coordinator.
-        last: String,
-    },
-    /// *Unavailable*: the threads for files did not take the work. The blob may be sound.
-    #[error(transparent)]
-    Job(#[from] JobError),
-    /// *Unavailable*. Tenants see this text, so the cause is only in the log.
-    #[error("the cluster's bucket is unavailable")]
-    Bucket,
-    /// *Unavailable*: the upload continues.
-    #[error("the file is still being copied to the cluster's bucket")]
-    Uploading,
-}
-
-impl SpreadError {
-    fn into_cause(self) -> String {
-        match self {
-            Self::NoMajority { last, .. } | Self::Nowhere { last, .. } => last,
-            other => other.to_string(),
-        }
-    }
-}
 
 /// Where a blob is fetched from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::Display)]
@@ -85,6 +42,13 @@ enum Source {
     Member(NodeId),
     #[display("bucket")]
     Bucket,
+}
+
+/// Too few voters have agreed.
+struct Minority {
+    holders: usize,
+    voters: usize,
+    last: BlobError,
 }
 
 /// How a copy that is here is checked.
@@ -203,11 +167,15 @@ impl Peers {
         let holds = |voter| {
             let reply = self.call(voter, hold.clone(), HOLD_LIMIT);
             async move {
-                matches!(reply.await?, KeyReply::Held).then_some(()).ok_or(OTHER_REPLY.to_owned())
+                matches!(reply.await?, KeyReply::Held)
+                    .then_some(())
+                    .ok_or(Hindrance::OtherReply.into())
             }
         };
         // Slower voters continue to fetch the blob by themselves.
-        self.majority(holds).await
+        self.majority(holds).await.map_err(|Minority { holders, voters, last }| {
+            SpreadError::NoMajority { holders, voters, last: last.to_string() }
+        })
     }
 
     pub(super) fn keep_in_bucket<'a>(
@@ -229,7 +197,7 @@ impl Peers {
     }
 
     /// Fails if too many voters say that they have no room for a blob. This node is not asked.
-    pub(crate) async fn check_room(&self, id: BlobId, bytes: u64) -> Result<(), String> {
+    pub(crate) async fn check_room(&self, id: BlobId, bytes: u64) -> Result<(), NoRoomElsewhere> {
         if self.home_of(id).is_some() {
             return Ok(());
         }
@@ -238,21 +206,19 @@ impl Peers {
             match self.call(voter, stock, ROOM_LIMIT).await {
                 // A refusal must not tell a tenant whether another one has stored the same file.
                 Ok(KeyReply::Stock { room_bytes, .. }) if room_bytes < bytes => {
-                    Err(FileError::NoRoom { bytes, room_bytes, keeps_reserve: true }.to_string())
+                    Err(FileError::NoRoom { bytes, room_bytes, keeps_reserve: true }.into())
                 }
                 _ => Ok(()),
             }
         };
-        self.majority(has_room)
-            .await
-            .map_err(|error| format!("on another coordinator, {}", error.into_cause()))
+        self.majority(has_room).await.map_err(|minority| NoRoomElsewhere(minority.last))
     }
 
     /// Asks the other voters, until a majority has agreed. This node counts as agreeing.
-    async fn majority<F: Future<Output = Result<(), String>>>(
+    async fn majority<F: Future<Output = Result<(), BlobError>>>(
         &self,
         ask: impl Fn(NodeId) -> F,
-    ) -> Result<(), SpreadError> {
+    ) -> Result<(), Minority> {
         let own = self.raft.node();
         let members = self.raft.members().into_iter();
         let voters: Vec<NodeId> =
@@ -262,13 +228,13 @@ impl Peers {
         for voter in voters.iter().copied().filter(|voter| *voter != own) {
             answers.push(ask(voter));
         }
-        let mut last = "none".to_owned();
+        let mut last = Hindrance::Alone.into();
         while holders <= voters.len() / 2 {
             match answers.next().await {
                 Some(Ok(())) => holders += 1,
                 Some(Err(reason)) => last = reason,
                 None => {
-                    return Err(SpreadError::NoMajority { holders, voters: voters.len(), last });
+                    return Err(Minority { holders, voters: voters.len(), last });
                 }
             }
         }
@@ -278,11 +244,17 @@ impl Peers {
     /// Pins a blob whose digest is right. One that is missing or damaged here is fetched.
     #[doc(hidden)]
     pub async fn open(&self, id: BlobId) -> Result<Pin, SpreadError> {
-        self.provide(id, Some(Store::open), self.sources(id)).await
+        let opened = self.provide(id, Some(Store::open), self.sources(id)).await;
+        opened.map_err(|error| error.into_spread(id.digest))
     }
 
     /// Like [`Self::open`], but a copy that is here is not read.
     pub(crate) async fn obtain(&self, id: BlobId) -> Result<Pin, SpreadError> {
+        self.try_obtain(id).await.map_err(|error| error.into_spread(id.digest))
+    }
+
+    /// Like [`Self::obtain`], with the exact cause of a failure.
+    pub(super) async fn try_obtain(&self, id: BlobId) -> Result<Pin, BlobError> {
         self.provide(id, None, self.sources(id)).await
     }
 
@@ -293,12 +265,9 @@ impl Peers {
         id: BlobId,
         fetches: bool,
     ) -> Result<Pin, SpreadError> {
-        self.provide(
-            id,
-            Some(Store::open_unless_recent),
-            if fetches { self.sources(id) } else { Vec::new() },
-        )
-        .await
+        let sources = if fetches { self.sources(id) } else { Vec::new() };
+        let opened = self.provide(id, Some(Store::open_unless_recent), sources).await;
+        opened.map_err(|error| error.into_spread(id.digest))
     }
 
     /// The other members. Those that have not been heard recently come last.
@@ -328,9 +297,8 @@ impl Peers {
         id: BlobId,
         check: Option<Check>,
         sources: Vec<Source>,
-    ) -> BoxFuture<'_, Result<Pin, SpreadError>> {
+    ) -> BoxFuture<'_, Result<Pin, BlobError>> {
         Box::pin(async move {
-            let nowhere = |last: String| SpreadError::Nowhere { digest: id.digest, last };
             let pin = self.store.pin(id.digest);
             let bytes = match self.with_store(move |store| store.holding(id)).await? {
                 // Downloads take no turn, because another tenant may need the same file.
@@ -343,18 +311,18 @@ impl Peers {
                 (Holding::Here(bytes), Some(check)) => match check(store, id) {
                     Ok(_) => Ok(Holding::Here(bytes)),
                     Err(FileError::Damaged(_) | FileError::NotFound(_)) => Ok(store.holding(id)),
-                    Err(error) => Err(error.to_string()),
+                    Err(error) => Err(error),
                 },
                 (other, _) => Ok(other),
             };
             // The job keeps the turn, because it continues when the client leaves.
             let look = move |store: &Store| (look(store), guard);
             let (holding, _guard) = self.for_size(bytes).with_store(look).await?;
-            let holding = holding.map_err(nowhere)?;
+            let holding = holding?;
             if let Holding::Here(_) = holding {
                 return Ok(pin);
             }
-            let mut failure = nowhere("there is no other member".to_owned());
+            let mut failure = BlobError::from(Hindrance::Alone);
             for source in sources {
                 match self.fetch_from(source, id).await {
                     Ok(()) if holding == Holding::Damaged => {
@@ -363,8 +331,13 @@ impl Peers {
                         return Ok(pin);
                     }
                     Ok(()) => return Ok(pin),
-                    // The bucket may have the blob, whatever the members say.
-                    Err(_) if failure == SpreadError::Bucket => {}
+                    // The bucket may have the blob, whatever the members say. Nor must they hide
+                    // this node's own trouble.
+                    Err(_)
+                        if matches!(
+                            failure,
+                            BlobError::Spread(SpreadError::Bucket) | BlobError::Job(_)
+                        ) || failure.is_disk_full() => {}
                     Err(error) => failure = error,
                 }
             }
@@ -377,26 +350,23 @@ impl Peers {
     }
 
     /// Continues the blob where an earlier transfer stopped.
-    async fn fetch_from(&self, source: Source, id: BlobId) -> Result<(), SpreadError> {
-        let nowhere = |last: String| SpreadError::Nowhere { digest: id.digest, last };
+    async fn fetch_from(&self, source: Source, id: BlobId) -> Result<(), BlobError> {
         let mut offset = self.store.received(id.digest, TenantId::DEFAULT);
         let is_whole = offset == 0;
         loop {
             let (bytes, total) = match source {
-                Source::Member(member) => {
-                    self.read_from(member, id.digest, offset).await.map_err(nowhere)?
-                }
+                Source::Member(member) => self.read_from(member, id.digest, offset).await?,
                 Source::Bucket => self.read_bucket(id.digest, offset, PIECE_BYTES_MAX).await?,
             };
             if bytes.is_empty() && offset < total {
-                return Err(nowhere("the file is incomplete".to_owned()));
+                return Err(Hindrance::Incomplete.into());
             }
             // A damaged copy may have been longer than this one. The store then begins again.
             let start = offset.min(total);
             let write =
                 move |store: &Store| store.receive(id, TenantId::DEFAULT, start, total, &bytes);
             let written = self.for_size(total).with_store(write).await;
-            offset = match written.map_err(|error| nowhere(error.to_string()))? {
+            offset = match written? {
                 Ok(Progress::Complete(_)) => break,
                 Ok(Progress::Partial(received)) => received,
                 Err(error) => {
@@ -407,7 +377,7 @@ impl Peers {
                     {
                         link.suspect(id.digest);
                     }
-                    return Err(nowhere(error.to_string()));
+                    return Err(error.into());
                 }
             };
         }
@@ -425,8 +395,8 @@ impl Peers {
         digest: Digest,
         offset: u64,
         bytes_max: usize,
-    ) -> Result<(Vec<u8>, u64), SpreadError> {
-        let missing = || SpreadError::Nowhere { digest, last: NO_SUCH_FILE.to_owned() };
+    ) -> Result<(Vec<u8>, u64), BlobError> {
+        let missing = || BlobError::from(Hindrance::NoSuchFile);
         let read = self.bucket().ok_or_else(missing)?.read(digest, offset, bytes_max).await;
         read.map_err(|_| SpreadError::Bucket)?.ok_or_else(missing)
     }
@@ -437,10 +407,10 @@ impl Peers {
         member: NodeId,
         digest: Digest,
         offset: u64,
-    ) -> Result<(Vec<u8>, u64), String> {
+    ) -> Result<(Vec<u8>, u64), BlobError> {
         match self.call(member, KeyRequest::Read { digest, offset }, PIECE_LIMIT).await? {
             KeyReply::Piece { bytes, bytes_total } => Ok((bytes, bytes_total)),
-            _ => Err(OTHER_REPLY.to_owned()),
+            _ => Err(Hindrance::OtherReply.into()),
         }
     }
 
@@ -473,10 +443,10 @@ impl Peers {
     }
 
     /// Which of the blobs a member lacks. The member may be this one. No content is read.
-    pub(crate) async fn stock(&self, member: NodeId, blobs: &[BlobId]) -> Result<Stock, String> {
+    pub(crate) async fn stock(&self, member: NodeId, blobs: &[BlobId]) -> Result<Stock, BlobError> {
         let is_own = member == self.raft.node();
         let rules = self.raft.peer_reports().get(&member).map(|(report, _)| report.facts.rules);
-        if !is_own && rules.ok_or("it has not been reached yet")? < RulesVersion::BLOBS {
+        if !is_own && rules.ok_or(Hindrance::NotReached)? < RulesVersion::BLOBS {
             return self.probe(member, blobs).await;
         }
         let mut stock = Stock::default();
@@ -486,7 +456,7 @@ impl Peers {
                 false => self.call(member, KeyRequest::Stock { blobs }, PIECE_LIMIT).await?,
             };
             let KeyReply::Stock { missing, damaged, .. } = reply else {
-                return Err(OTHER_REPLY.to_owned());
+                return Err(Hindrance::OtherReply.into());
             };
             stock.missing.extend(missing);
             stock.damaged.extend(damaged);
@@ -495,13 +465,13 @@ impl Peers {
     }
 
     /// The stock of a member of an earlier release, which only answers reads.
-    async fn probe(&self, member: NodeId, blobs: &[BlobId]) -> Result<Stock, String> {
+    async fn probe(&self, member: NodeId, blobs: &[BlobId]) -> Result<Stock, BlobError> {
         let lacking = |id: BlobId| async move {
             let read = KeyRequest::Read { digest: id.digest, offset: PAST_EVERY_END };
             match self.raft.call(member, PeerRequest::Key(read), PIECE_LIMIT).await {
                 Ok(PeerReply::Key(KeyReply::Piece { .. })) => Ok(None),
                 Ok(_) => Ok(Some(id)),
-                Err(error) => Err(error.to_string()),
+                Err(error) => Err(error),
             }
         };
         let probes: Vec<_> = blobs.iter().copied().map(lacking).collect();
@@ -511,7 +481,7 @@ impl Peers {
     }
 
     /// A blob that this node can read from the cluster's bucket counts as present.
-    async fn own_stock(&self, blobs: Vec<BlobId>) -> Result<KeyReply, String> {
+    async fn own_stock(&self, blobs: Vec<BlobId>) -> Result<KeyReply, BlobError> {
         let count = move |store: &Store| {
             let mut stock = Stock::default();
             for id in blobs.into_iter().take(STOCK_BLOBS_MAX) {
@@ -523,19 +493,17 @@ impl Peers {
             }
             (stock, store.upload_room_bytes())
         };
-        let counted = self.with_store(count).await.map_err(|error| error.to_string())?;
+        let counted = self.with_store(count).await?;
         let (Stock { mut missing, mut damaged }, room_bytes) = counted;
         if let Some(link) = self.bucket().filter(|it| it.is_relied_on()) {
             // An error keeps the cluster from being healthy, and these blobs from counting as lost.
             if link.parts.leaves {
-                return Err("it is still copying files from the bucket".to_owned());
+                return Err(Hindrance::LeavesBucket.into());
             }
             let files = missing.iter().chain(&damaged).filter(|id| id.kind == BlobKind::File);
             let files: Vec<Digest> = files.map(|id| id.digest).collect();
             if !files.is_empty() {
-                let lacking = link.lacking(files).await;
-                let lacking =
-                    lacking.map_err(|error| format!("its bucket is unavailable: {error}"))?;
+                let lacking = link.lacking(files).await.map_err(BlobError::Uncounted)?;
                 for ids in [&mut missing, &mut damaged] {
                     ids.retain(|id| id.kind != BlobKind::File || lacking.contains(&id.digest));
                 }
@@ -549,16 +517,16 @@ impl Peers {
         member: NodeId,
         request: KeyRequest,
         limit: Duration,
-    ) -> Result<KeyReply, String> {
+    ) -> Result<KeyReply, BlobError> {
         match self.raft.call(member, PeerRequest::Key(request), limit).await {
-            Ok(PeerReply::Key(KeyReply::Unavailable(reason))) => Err(reason),
+            Ok(PeerReply::Key(KeyReply::Unavailable(reason))) => Err(BlobError::OfMember(reason)),
             Ok(PeerReply::Key(reply)) => Ok(reply),
-            Ok(_) => Err(OTHER_REPLY.to_owned()),
-            Err(error) => Err(error.to_string()),
+            Ok(_) => Err(Hindrance::OtherReply.into()),
+            Err(error) => Err(error.into()),
         }
     }
 
-    async fn reply_to(self, from: NodeId, request: KeyRequest) -> Result<KeyReply, String> {
+    async fn reply_to(self, from: NodeId, request: KeyRequest) -> Result<KeyReply, BlobError> {
         let id = match request {
             KeyRequest::Hold { digest, .. } => BlobId { digest, kind: BlobKind::BellmanKey },
             KeyRequest::HoldFile { digest } => BlobId::file(digest),
@@ -567,24 +535,23 @@ impl Peers {
                 let read = move |store: &Store| {
                     store.keys().read_piece(&named(digest), offset, PIECE_BYTES)
                 };
-                let read = self.with_store(read).await.map_err(|error| error.to_string())?;
+                let read = self.with_store(read).await?;
                 let reads_bucket = self.bucket().is_some_and(|it| it.is_shared_with(from));
                 let (bytes, bytes_total) = match read {
                     Ok(piece) => piece,
                     Err(KeyError::NotFound { .. }) if reads_bucket => {
-                        return Err(NO_SUCH_FILE.to_owned());
+                        return Err(Hindrance::NoSuchFile.into());
                     }
                     Err(KeyError::NotFound { .. }) => {
-                        let read = self.read_bucket(digest, offset, PIECE_BYTES).await;
-                        read.map_err(SpreadError::into_cause)?
+                        self.read_bucket(digest, offset, PIECE_BYTES).await?
                     }
-                    Err(error) => return Err(error.to_string()),
+                    Err(error) => return Err(error.into()),
                 };
                 return Ok(KeyReply::Piece { bytes, bytes_total });
             }
         };
         let held = self.provide(id, Some(Store::open), vec![Source::Member(from)]).await;
-        held.map(|_| KeyReply::Held).map_err(SpreadError::into_cause)
+        held.map(|_| KeyReply::Held)
     }
 }
 
@@ -594,6 +561,7 @@ const PAST_EVERY_END: u64 = 1 << 62;
 impl KeyRequestHandler for Peers {
     fn answer(&self, from: NodeId, request: KeyRequest) -> BoxFuture<'static, KeyReply> {
         let reply = self.clone().reply_to(from, request);
-        Box::pin(async move { reply.await.unwrap_or_else(KeyReply::Unavailable) })
+        let refusal = |error: BlobError| KeyReply::Unavailable(error.to_string());
+        Box::pin(async move { reply.await.unwrap_or_else(refusal) })
     }
 }

@@ -2,6 +2,7 @@
 
 use super::blobs::Blobs;
 use super::bucket::Home;
+use super::errors::BlobError;
 use super::legacy::{FIRST_DAY, FilesAtStart};
 use crate::raft_node::{Consistency, leading_term};
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,20 +29,19 @@ pub(super) struct Survey {
     /// Whether no other coordinator uses the folder.
     pub(super) is_alone: bool,
     /// Why further blobs may be needed, and none is deleted.
-    pub(super) hindrance: Option<String>,
+    pub(super) hindrance: Option<BlobError>,
     pub(super) lacks: Vec<MissingBlob>,
 }
 
 impl Blobs {
     /// Finds what this node lacks, and deletes what the ledger has released.
-    pub(super) async fn survey(&self, presence: Arc<Presence>) -> Result<Survey, String> {
+    pub(super) async fn survey(&self, presence: Arc<Presence>) -> Result<Survey, BlobError> {
         let list = move |store: &Store| {
             // An unfinished upload must not keep the disk too full for tasks.
             let _ = store.make_room_for_upload(1);
             store.list().map(|listing| (listing, presence.is_alone()))
         };
-        let listing = self.peers.with_store(list).await.map_err(|error| error.to_string())?;
-        let (listing, is_alone) = listing.map_err(|error| error.to_string())?;
+        let (listing, is_alone) = self.peers.with_store(list).await??;
         if let Some(link) = self.peers.bucket() {
             link.knowledge().is_alone = is_alone;
         }
@@ -56,13 +56,17 @@ impl Blobs {
         if is_alone && listing.entries.iter().any(|entry| is_left_over(entry, &needed)) {
             // Without a leader this waits until there is one.
             if let Err(error) = self.delete_released(listing).await {
-                log::debug!(error, "released files are not deleted now");
+                log::debug!(%error, "released files are not deleted now");
             }
         }
         Ok(survey)
     }
 
-    async fn lacks(&self, entries: &[Entry], needed: &Needed) -> Result<Vec<MissingBlob>, String> {
+    async fn lacks(
+        &self,
+        entries: &[Entry],
+        needed: &Needed,
+    ) -> Result<Vec<MissingBlob>, BlobError> {
         let complete = entries.iter().filter(|entry| matches!(entry.name, Name::Complete(_)));
         let here: BTreeSet<Digest> = complete.filter_map(|entry| entry.name.digest()).collect();
         let is_cache = self.peers.bucket().is_some_and(|it| !matches!(it.home(), Home::Disks(_)));
@@ -79,15 +83,15 @@ impl Blobs {
             };
             unseen.into_iter().filter_map(lack).collect()
         };
-        self.peers.with_store(look).await.map_err(|error| error.to_string())
+        self.peers.with_store(look).await.map_err(BlobError::from)
     }
 
-    async fn delete_released(&self, listing: Listing) -> Result<(), String> {
+    async fn delete_released(&self, listing: Listing) -> Result<(), BlobError> {
         let Listing { sweep, mut entries } = listing;
         // Every listed blob was staged before it came here. A current ledger has that staging, so a
         // blob that it does not name was released by a committed command.
         let knows_all = self.raft.query(Ledger::knows_all_blobs, Consistency::Linearizable).await;
-        let knows_all = knows_all.map_err(|error| error.to_string())?.value;
+        let knows_all = knows_all?.value;
         let needed = self.needed().await?;
         entries.retain(|entry| is_left_over(entry, &needed));
         if !knows_all {
@@ -108,12 +112,12 @@ impl Blobs {
                 }
             }
         };
-        self.peers.pool().run(delete).await.map_err(|error| error.to_string())
+        self.peers.pool().run(delete).await.map_err(BlobError::from)
     }
 
     /// Does what only the leader can: it notes the blobs of earlier rules, releases the inputs of
     /// submissions that ended with an earlier leader, and reports lost blobs that are back.
-    pub(super) async fn lead(&self, inherited: FilesAtStart) -> Result<(), String> {
+    pub(super) async fn lead(&self, inherited: FilesAtStart) -> Result<(), BlobError> {
         let term = leading_term(&self.raft.leadership());
         let Some(term) = term.filter(|_| self.are_recorded()) else { return Ok(()) };
         if !self.raft.with_ledger(Ledger::knows_all_blobs) {
@@ -125,7 +129,7 @@ impl Blobs {
             (ledger.abandoned_inputs(term), of_circuits.map(|it| it.id).collect::<Vec<BlobId>>())
         });
         if !abandoned.is_empty() {
-            self.propose(BlobCommand::Release(abandoned)).await.map_err(|it| it.to_string())?;
+            self.propose(BlobCommand::Release(abandoned)).await?;
         }
         for id in lost {
             if self.peers.size_in_bucket(id.digest).is_some() {
@@ -134,8 +138,8 @@ impl Blobs {
             }
             let is_here = self.peers.with_store(move |store| store.open(id).is_ok()).await;
             if is_here == Ok(true) {
-                self.peers.replicate(id).await.map_err(|error| error.to_string())?;
-                self.propose(BlobCommand::Regain(id.digest)).await.map_err(|it| it.to_string())?;
+                self.peers.replicate(id).await?;
+                self.propose(BlobCommand::Regain(id.digest)).await?;
             }
         }
         Ok(())

@@ -10,6 +10,7 @@ mod disk;
 mod groth16;
 mod installed;
 mod preload;
+mod progress;
 mod resources;
 pub(super) mod self_test;
 mod threads;
@@ -20,6 +21,7 @@ pub use disk::{FetchError, KeySource};
 pub use groth16::Groth16Prover;
 pub use installed::{Binding, Installed};
 pub use preload::{CurrentCircuit, Preloader};
+pub(crate) use progress::Progress;
 #[doc(hidden)]
 pub use resources::Resources;
 pub use self_test::SelfTestProof;
@@ -42,7 +44,7 @@ use zkpnet_ledger::{CircuitId, Digest, FailureCause, FailureKind};
 use zkpnet_programs::cpu_time;
 use zkpnet_proof::{CheckedProof, CircuitInput, PhaseTimes, ProofBytes, Stop, catalog};
 
-/// How long a proof may take from its start. This is far more than the deepest circuit takes.
+/// How long a proof may take from its start, or from its last progress if that is measured.
 const PROVE_LIMIT: Duration = Duration::from_secs(3600);
 /// How long a proof may take with its wait for files, threads and memory. A wait behind many long
 /// proofs is no failure, and the leader takes back a task that does not start.
@@ -172,6 +174,7 @@ struct MakeProof {
     started: Arc<Notify>,
     /// Gets the CPU time since the start.
     cpu: Arc<OnceLock<Duration>>,
+    progress: Progress,
 }
 
 #[derive(Message)]
@@ -187,7 +190,9 @@ pub struct ProverPoolHandle {
 
 impl ProverPoolHandle {
     pub async fn prove(&self, request: Prove) -> Result<Proven, NoProof> {
-        self.prove_noting_start(request, None, || {}).await.map(|(proven, _)| proven)
+        self.prove_noting_start(request, None, &Progress::default(), || {})
+            .await
+            .map(|(proven, _)| proven)
     }
 
     /// Like [`Self::prove`]. Calls `on_start` if the proof starts, before it returns. Also
@@ -196,11 +201,17 @@ impl ProverPoolHandle {
         &self,
         request: Prove,
         points: Option<Digest>,
+        progress: &Progress,
         on_start: impl FnOnce(),
     ) -> Result<(Proven, Option<Duration>), NoProof> {
         let (started, cpu) = (Arc::new(Notify::new()), Arc::new(OnceLock::new()));
-        let message =
-            MakeProof { request, points, started: Arc::clone(&started), cpu: Arc::clone(&cpu) };
+        let message = MakeProof {
+            request,
+            points,
+            started: Arc::clone(&started),
+            cpu: Arc::clone(&cpu),
+            progress: progress.clone(),
+        };
         let mut answer = pin!(self.address.ask(message, WAIT_LIMIT));
         let early = tokio::select! {
             biased;
@@ -211,13 +222,14 @@ impl ProverPoolHandle {
         if early.is_none() || started.notified().now_or_never().is_some() {
             on_start();
         }
-        let answer = match early {
-            Some(answer) => answer,
-            None => {
-                let answer = tokio::time::timeout(PROVE_LIMIT, answer).await;
-                answer.unwrap_or(Err(AskError::NoReply(ProverPool::NAME)))
-            }
-        };
+        let began = Instant::now();
+        let mut answer_so_far = early;
+        while answer_so_far.is_none()
+            && let Some(left) = PROVE_LIMIT.checked_sub(progress.idle().min(began.elapsed()))
+        {
+            answer_so_far = tokio::time::timeout(left, &mut answer).await.ok();
+        }
+        let answer = answer_so_far.unwrap_or(Err(AskError::NoReply(ProverPool::NAME)));
         let proven = answer.unwrap_or_else(|error| {
             Err(match error {
                 AskError::Full(_) | AskError::Stopped(_) => NoProof::NotTried(error.to_string()),
@@ -313,8 +325,8 @@ impl Handler<Ask<Prove>> for ProverPool {
     type Result = ();
 
     fn handle(&mut self, Ask { message, reply }: Ask<Prove>, context: &mut Self::Context) {
-        let (points, started, cpu) = Default::default();
-        let message = MakeProof { request: message, points, started, cpu };
+        let (points, started, cpu, progress) = Default::default();
+        let message = MakeProof { request: message, points, started, cpu, progress };
         <Self as Handler<Ask<MakeProof>>>::handle(self, Ask { message, reply }, context);
     }
 }
@@ -326,12 +338,14 @@ impl Handler<Ask<MakeProof>> for ProverPool {
         let (pool, maker, running) =
             (self.pool.clone(), Arc::clone(&self.maker), self.running.clone());
         actix_rt::spawn(async move {
-            let Ask { message: MakeProof { request: message, points, started, cpu }, reply } = ask;
+            let Ask { message, reply } = ask;
+            let MakeProof { request: message, points, started, cpu, progress } = message;
             let stop = message.stop.clone();
             let circuit = circuit_label(&message.circuit);
             let job = move || {
                 let began = Instant::now();
                 let _running = Running::enter(&running);
+                let _entered = progress.enter();
                 let started = || {
                     // The load of the circuit does not count.
                     cpu_time::take();

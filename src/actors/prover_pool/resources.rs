@@ -8,6 +8,7 @@
 
 use super::admission::{Admission, Limits, TicketId};
 use super::cache::{Cache, Evicted, Held, Resident};
+use super::progress::{self, Phase};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
@@ -354,6 +355,7 @@ impl Drop for Ticket {
 }
 
 pub(super) fn wait<T>(answer: &Receiver<T>, stop: &Stop) -> Result<T, Stopped> {
+    let _waiting = progress::during(Phase::Waiting);
     loop {
         match answer.recv_timeout(STOP_CHECK) {
             Ok(answer) if !stop.is_stopped() => return Ok(answer),

@@ -1,5 +1,6 @@
 //! The threads on which a proof runs once it is admitted.
 
+use super::progress::{self, Phase};
 use rayon::{ThreadPool, ThreadPoolBuildError, ThreadPoolBuilder};
 use std::sync::Mutex;
 use zkpnet_base::common::lock;
@@ -29,6 +30,7 @@ impl Threads {
         work: impl FnOnce() -> R + Send,
     ) -> Result<R, ThreadPoolBuildError> {
         let pool = self.take(threads)?;
+        let _proving = progress::during(Phase::Proving);
         let result = pool.install(work);
         let times = pool.broadcast(|_| {
             wipe_stack();

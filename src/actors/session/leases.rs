@@ -4,8 +4,8 @@
 use super::spool::UnreportedProof;
 use super::{CallError, Coordinator, RETRY_PAUSE};
 use crate::prover_pool::self_test::challenge;
-use crate::prover_pool::{NoProof, Prove, Proven, ProverPoolHandle};
-use crate::worker_registry::{Assignment, LeaseName, News, Report};
+use crate::prover_pool::{NoProof, Progress, Prove, Proven, ProverPoolHandle};
+use crate::worker_registry::{Assignment, IdleTimes, LeaseName, News, Report};
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 use std::sync::{Arc, Mutex};
@@ -14,6 +14,7 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, watch};
 use tokio::task::JoinHandle;
 use zkpnet_base::common::{lock, nearest_millis};
 use zkpnet_base::log;
+use zkpnet_base::telemetry::liveness::ThreadTimes;
 use zkpnet_base::telemetry::trace::{self, Span, SpanKind, TraceContext};
 use zkpnet_ledger::{Digest, WorkerId};
 use zkpnet_planted::{Failpoint, is_failpoint_enabled};
@@ -74,7 +75,8 @@ impl ProofJob {
         let trace = Some(span.context());
         let mut notes_start = None;
         let on_start = || notes_start = Some(self.note_start(trace));
-        let proven = prove(&pool, assignment, points, &revoked, on_start).await;
+        let progress = self.held.progress(self.lease);
+        let proven = prove(&pool, assignment, points, &revoked, &progress, on_start).await;
         let self_test = match &proven {
             Err(NoProof::Failed(cause)) if cause.kind.is_verdict() => {
                 pool.self_test(challenge(task, attempt)).await
@@ -171,12 +173,13 @@ async fn prove(
     assignment: Assignment,
     points: Option<Digest>,
     revoked: &Notify,
+    progress: &Progress,
     on_start: impl FnOnce(),
 ) -> Result<(Proven, Option<Duration>), NoProof> {
     let Assignment { circuit, proving_key, input, .. } = assignment;
     let stop = Stop::new();
     let request = Prove { circuit, proving_key, input, stop: stop.clone() };
-    let mut proving = pin!(pool.prove_noting_start(request, points, on_start));
+    let mut proving = pin!(pool.prove_noting_start(request, points, progress, on_start));
     tokio::select! {
         biased;
         proven = &mut proving => proven,
@@ -192,6 +195,7 @@ struct Entry {
     revoked: Arc<Notify>,
     /// The proof and the time it took, once it is made.
     finished: Option<(Vec<u8>, Duration)>,
+    progress: Progress,
 }
 
 /// The leases that a worker holds: those that are being proved, those that wait for a free thread,
@@ -203,6 +207,7 @@ struct Entry {
 pub(super) struct Held {
     leases: Arc<Mutex<BTreeMap<LeaseName, Entry>>>,
     count: Arc<watch::Sender<usize>>,
+    threads: Arc<Mutex<ThreadTimes>>,
 }
 
 impl Held {
@@ -214,6 +219,22 @@ impl Held {
         lock(&self.leases).len()
     }
 
+    fn progress(&self, lease: LeaseName) -> Progress {
+        lock(&self.leases).get(&lease).map(|entry| entry.progress.clone()).unwrap_or_default()
+    }
+
+    /// For how long each lease has stood still, as far as that can be measured.
+    pub(super) async fn idle_times(&self) -> IdleTimes {
+        let of_entry = |(lease, entry): (&LeaseName, &Entry)| (*lease, entry.progress.clone());
+        let leases: Vec<_> = lock(&self.leases).iter().map(of_entry).collect();
+        if leases.is_empty() {
+            return IdleTimes::new();
+        }
+        let threads = Arc::clone(&self.threads);
+        let measure = move || Some(Progress::idle_times(leases, &lock(&threads).busy_threads()?));
+        tokio::task::spawn_blocking(measure).await.ok().flatten().unwrap_or_default()
+    }
+
     /// Adds a lease, unless the worker already holds it. The result is notified when the lease is
     /// revoked.
     pub(super) fn add(&self, lease: LeaseName) -> Option<Arc<Notify>> {
@@ -222,7 +243,8 @@ impl Held {
             return None;
         }
         let revoked = Arc::new(Notify::new());
-        leases.insert(lease, Entry { revoked: Arc::clone(&revoked), finished: None });
+        let progress = Progress::default();
+        leases.insert(lease, Entry { revoked: Arc::clone(&revoked), finished: None, progress });
         self.count.send_replace(leases.len());
         Some(revoked)
     }

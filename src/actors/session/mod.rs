@@ -15,8 +15,8 @@ pub use spool::{Spool, SpoolError, UnreportedProof};
 use super::prover_pool::ProverPoolHandle;
 use super::runtime::{Address, Supervised, SupervisorHandle, Thread};
 use super::worker_registry::{
-    Assignment, Depart, Drain, Heartbeat, LeaseName, Order, Register, Registered, Report,
-    WorkerError, WorkerLink, WorkerRegistryHandle, WorkerStanding,
+    Assignment, Depart, Drain, Heartbeat, IdleTimes, LeaseName, Order, Register, Registered,
+    Report, WorkerError, WorkerLink, WorkerRegistryHandle, WorkerStanding,
 };
 use actix::{Actor, ActorFutureExt, AsyncContext, Context, Handler, Message, SpawnHandle};
 use departure::Departure;
@@ -267,6 +267,7 @@ impl Session {
             let mut standing = WorkerStanding::Active;
             loop {
                 tokio::time::sleep(interval).await;
+                let idle = held.idle_times().await;
                 let heartbeat = Heartbeat {
                     worker: worker.clone(),
                     session: Some(session),
@@ -274,7 +275,7 @@ impl Session {
                     holds: held.leases(),
                     held_keys: pool.held_keys(),
                 };
-                match coordinator.heartbeat(heartbeat).await {
+                match coordinator.heartbeat_measured(heartbeat, idle).await {
                     Err(CallError::UnknownWorker) => return,
                     Err(error) => log::debug!(%error, "a heartbeat was not taken"),
                     Ok(WorkerStanding::Draining) if !departure.has_begun() => {
@@ -411,6 +412,15 @@ pub trait Coordinator: Send + Sync + 'static {
     fn register(&self, request: Register) -> BoxFuture<'_, Result<Registered, CallError>>;
     /// Sends a heartbeat. Returns how the coordinator treats the worker.
     fn heartbeat(&self, heartbeat: Heartbeat) -> BoxFuture<'_, Result<WorkerStanding, CallError>>;
+    /// Like [`Self::heartbeat`], with the progress of the leases.
+    #[doc(hidden)]
+    fn heartbeat_measured(
+        &self,
+        heartbeat: Heartbeat,
+        _idle: IdleTimes,
+    ) -> BoxFuture<'_, Result<WorkerStanding, CallError>> {
+        self.heartbeat(heartbeat)
+    }
     /// Reports the progress or the result of a lease.
     fn report(&self, report: Report) -> BoxFuture<'_, Result<(), CallError>>;
     /// Like [`Self::report`], with the CPU time of a proof.
@@ -468,6 +478,14 @@ impl Coordinator for WorkerRegistryHandle {
 
     fn heartbeat(&self, heartbeat: Heartbeat) -> BoxFuture<'_, Result<WorkerStanding, CallError>> {
         Box::pin(async move { Ok(Self::heartbeat(self, heartbeat).await?) })
+    }
+
+    fn heartbeat_measured(
+        &self,
+        heartbeat: Heartbeat,
+        idle: IdleTimes,
+    ) -> BoxFuture<'_, Result<WorkerStanding, CallError>> {
+        Box::pin(async move { Ok(Self::heartbeat_measured(self, heartbeat, idle).await?) })
     }
 
     fn report(&self, report: Report) -> BoxFuture<'_, Result<(), CallError>> {

@@ -1,7 +1,7 @@
 //! What keeps the cluster from accepting tasks or from proving them. `/health` and the explanation
 //! of a task both read it here.
 
-use super::{HealthView, Members, TaskError, TasksHandle};
+use super::{HealthView, Members, Stalls, TaskError, TasksHandle};
 use zkpnet_base::common::lock;
 use zkpnet_base::finding::Finding;
 use zkpnet_ledger::{
@@ -23,6 +23,7 @@ pub struct Condition {
     pub pauses: Pauses,
     /// Whether all tasks of some circuit fail, although it has workers.
     pub are_tasks_failing: bool,
+    pub stalls: Stalls,
     /// The findings about keys, without the names of their circuits.
     pub keys: Vec<Finding>,
     pub members: Members,
@@ -55,6 +56,8 @@ pub struct Pauses {
     pub has_returned: bool,
     /// Whether the attempts of one of them have failed.
     pub has_failed: bool,
+    /// Whether one of them has made no progress, or has not received its tasks.
+    pub has_stalled: bool,
     /// Whether tasks wait that only paused workers can prove.
     pub stalls_tasks: bool,
     /// The leases that the other active workers can still take.
@@ -103,6 +106,7 @@ impl TasksHandle {
             refusals,
             pauses,
             are_tasks_failing,
+            stalls: self.watch.found(),
             keys: self.key_findings(false),
             members,
             hanging,
@@ -186,6 +190,9 @@ impl Reported {
             pauses.workers += 1;
             match self.pause_of(worker) {
                 Some(paused) if paused.reason == "given_back" => pauses.has_returned = true,
+                Some(paused) if matches!(&*paused.reason, "no_progress" | "order_lost") => {
+                    pauses.has_stalled = true;
+                }
                 Some(_) => pauses.has_failed = true,
                 None => {}
             }

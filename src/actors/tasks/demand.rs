@@ -54,6 +54,11 @@ enum Outcome {
     Cancelled,
 }
 
+/// Whether a worker has proved the task, or has found its input or circuit wrong.
+pub(super) fn is_served(task: &Task) -> bool {
+    !task.is_open() && outcome(task) == Some(Outcome::Served)
+}
+
 /// `None` if the end says nothing.
 fn outcome(task: &Task) -> Option<Outcome> {
     let is_verdict = |attempt: &AttemptRecord| match &attempt.end {

@@ -141,7 +141,7 @@ impl From<BlobError> for TaskError {
             BlobError::Job(error) | BlobError::Spread(SpreadError::Job(error)) => {
                 Self::Overloaded(error.to_string())
             }
-            BlobError::File(_) | BlobError::Spread(_) => Self::Unavailable(error.to_string()),
+            _ => Self::Unavailable(error.to_string()),
         }
     }
 }

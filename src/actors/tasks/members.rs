@@ -1,6 +1,7 @@
 //! What the members tell each other about their health, so that each of them can report on all.
 
 use super::TasksHandle;
+use crate::handover::Isolation;
 use zkpnet_base::finding::Finding;
 use zkpnet_base::reload::FileChecks;
 use zkpnet_config::RaftConfig;
@@ -20,6 +21,16 @@ pub struct Members {
     pub listed: Vec<usize>,
     /// What they have found out about themselves.
     pub findings: Vec<Finding>,
+    pub isolation: Isolation,
+    pub lags: Vec<MemberLag>,
+}
+
+/// How far a member is behind.
+#[derive(Clone, Debug)]
+pub struct MemberLag {
+    pub name: String,
+    /// The committed entries that it has not applied. `None` if it does not answer.
+    pub entries: Option<u64>,
 }
 
 impl Members {
@@ -27,7 +38,14 @@ impl Members {
         let mut all = Self { without_log: raft.members_without_log(), ..Self::default() };
         let mut reports = raft.reports();
         reports.retain(|_, (_, age)| *age <= RaftService::REPORT_AGE_MAX);
+        if let Some(leader) = raft.status().leader {
+            all.isolation = Isolation::from_reports(leader.id, &reports);
+        }
+        let committed = reports.values().map(|(report, _)| report.committed.0).max().unwrap_or(0);
         for member in raft.members() {
+            let applied = reports.get(&member.id).map(|(report, _)| report.applied.0);
+            let entries = applied.map(|applied| committed.saturating_sub(applied));
+            all.lags.push(MemberLag { name: member.name.clone(), entries });
             match member.standing {
                 MemberRole::Voter => all.voters += 1,
                 MemberRole::Learner => all.learners.push(member.name.clone()),
@@ -59,6 +77,8 @@ impl TasksHandle {
         self.parts.raft.service().add_facts(move |facts| {
             facts.listed_coordinators = Some(listed);
             facts.findings.extend(files.findings());
+            // Such a node stops at its next snapshot, as one does whose disk fills up.
+            facts.disk_is_low |= files.writes().fails();
         });
     }
 }

@@ -16,6 +16,7 @@ mod proposal;
 mod read;
 mod retry;
 mod room;
+mod stalls;
 mod submit;
 mod witness;
 
@@ -33,16 +34,18 @@ use super::runtime::{
 use super::scheduler::SchedulerHandle;
 use super::verifier::{CheckError, CheckProof, VerifierHandle, VerifyRefused};
 pub use activity::Activity;
-use actix::{Actor, Context, Handler};
+use actix::{Actor, AsyncContext as _, Context, Handler};
 pub use batch::{BatchError, GetResults, SubmitBatch};
 pub use condition::{Condition, Obstacle, Pauses, Refusal};
 use demand::{Demand, ended};
 use events::Streams;
 pub use events::{Changes, News, TaskChange};
-pub use members::Members;
+pub use members::{MemberLag, Members};
 use read::Waiters;
 pub use read::{Explanation, read_error};
 pub use retry::Retry;
+use stalls::Watch;
+pub use stalls::{Patience, Stalls};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, Mutex};
@@ -75,6 +78,7 @@ const SUBMISSIONS_MAX: usize = 512;
 /// Wakes the requests that wait for a task, and notes which tasks end unserved.
 pub struct Tasks {
     note_demand: Box<dyn Fn(&Committed) + Send>,
+    look_for_stalls: Box<dyn Fn() + Send>,
     waiters: Waiters,
 }
 
@@ -93,6 +97,7 @@ pub struct TasksHandle {
     arriving: Arriving,
     /// If both are needed, lock the ledger first.
     demand: Arc<Mutex<Demand>>,
+    watch: Watch,
 }
 
 pub struct TasksParts {
@@ -128,11 +133,15 @@ impl Tasks {
         parts.raft.tell_of_disk(parts.room.clone());
         let (waiters, demand) = (Waiters::default(), Arc::<Mutex<Demand>>::default());
         let own = (parts.raft.clone(), Arc::clone(&demand), waiters.clone());
+        let watch = Watch::new(parts.raft.clone());
+        let watched = watch.clone();
         let factory = move || {
             let (raft, demand, waiters) = own.clone();
+            let watch = watched.clone();
             Self {
                 note_demand: Box::new(move |entry| demand::note(&demand, &raft, entry)),
                 waiters,
+                look_for_stalls: Box::new(move || watch.look()),
             }
         };
         let address = supervisor.supervise(factory).await;
@@ -156,6 +165,7 @@ impl Tasks {
             storing: KeyedMutex::default(),
             arriving: Arriving::default(),
             demand,
+            watch,
             parts: Arc::new(parts),
         }
     }
@@ -169,7 +179,8 @@ impl Supervised for Tasks {
 impl Actor for Tasks {
     type Context = Context<Self>;
 
-    fn started(&mut self, _: &mut Self::Context) {
+    fn started(&mut self, context: &mut Self::Context) {
+        context.run_interval(stalls::LOOK_EVERY, |tasks, _| (tasks.look_for_stalls)());
         // The waiters survive a failed predecessor, but the events in its mailbox are lost. So all
         // waiters check their tasks again.
         self.waiters.wake_all();
@@ -327,6 +338,13 @@ impl TasksHandle {
     pub fn waiting_for_workers(self, worker_wait: Duration) -> Self {
         lock(&self.demand).wait_ms = millis(worker_wait);
         self
+    }
+
+    /// The same, and begins to watch whether waiting work advances.
+    #[doc(hidden)]
+    pub fn watching(self, patience: Patience) -> Self {
+        self.watch.begin(patience);
+        self.waiting_for_workers(patience.wait)
     }
 
     /// The node's health. This is answered without a leader, too.

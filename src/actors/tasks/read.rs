@@ -467,8 +467,11 @@ mod tests {
         let [first, second] = [trapped, task].map(|it| waiters.enter(TenantId(1), it).unwrap());
         // The first actor wakes all, too. It starts on its own thread, after a while.
         let started = second.woken();
-        let tasks =
-            move || Tasks { note_demand: Box::new(|_| {}), waiters: actors_waiters.clone() };
+        let tasks = move || Tasks {
+            look_for_stalls: Box::new(|| {}),
+            note_demand: Box::new(|_| {}),
+            waiters: actors_waiters.clone(),
+        };
         let address = supervisor.supervise(tasks).await;
         started.await;
 

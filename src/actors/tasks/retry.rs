@@ -8,6 +8,7 @@ use super::large_inputs::INPUT_GONE;
 use super::submit::{Candidate, Receipt, fingerprint_of_files};
 use super::{Accepted, GetTask, REQUEST_LIMIT, Statement, TaskError, TaskOptions, TasksHandle};
 use crate::circuits::check_listed;
+use crate::files::{BlobError, SpreadError};
 use crate::raft_node::Consistency;
 use crate::runtime::Party;
 use std::time::Duration;
@@ -128,9 +129,13 @@ impl TasksHandle {
         if (!self.parts.raft.with_ledger(Ledger::knows_all_blobs) || task.program().is_some())
             && let Some(file) = InputFile::referred_to(&input.inputs)
         {
-            let read = self.parts.input_files.read_input(file).await.map_err(|error| {
-                TaskError::NotRetryable(format!("its input cannot be read any more: {error}"))
-            })?;
+            let read =
+                self.parts.input_files.read_input(file).await.map_err(|error| match error {
+                    BlobError::Job(_) | BlobError::Spread(SpreadError::Job(_)) => error.into(),
+                    _ => TaskError::NotRetryable(format!(
+                        "its input cannot be read any more: {error}"
+                    )),
+                })?;
             input.inputs = read.to_vec();
         }
         if task.program().is_some() {

@@ -4,11 +4,16 @@
 //! and return the [`Action`]s that the registry must carry out. The ledger checks every command
 //! that follows.
 
+mod leases;
 mod pauses;
 
-pub(super) use pauses::{Ended, GIVEN_BACK};
+pub(super) use leases::Stage;
+pub(super) use pauses::{Ended, GIVEN_BACK, ORDER_LOST};
 
-use super::messages::{Heartbeat, LeaseName, LeaseTimes, WorkerError, WorkerLink, WorkerStanding};
+use super::messages::{
+    Heartbeat, IdleTimes, LeaseName, LeaseTimes, WorkerError, WorkerLink, WorkerStanding,
+};
+use leases::{Leases, Told};
 use pauses::{Eligibility, FailureTracker, Failures};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -48,6 +53,8 @@ pub(super) enum Sender {
 
 pub(super) struct Fleet<L = WorkerLink> {
     times: LeaseTimes,
+    /// A lease that makes no progress for this long ends.
+    stall_max: Duration,
     term: Option<Term>,
     live: BTreeMap<WorkerId, Live<L>>,
     /// Workers in the ledger from which this leader has not heard, and since when it waits for
@@ -84,6 +91,7 @@ impl<L: Clone> Fleet<L> {
     pub(super) fn new(times: LeaseTimes, term: Option<Term>, now: Instant) -> Self {
         Self {
             times,
+            stall_max: times.attempt_max,
             term,
             live: BTreeMap::new(),
             awaited: BTreeMap::new(),
@@ -91,6 +99,10 @@ impl<L: Clone> Fleet<L> {
             is_losing: false,
             ticked: now,
         }
+    }
+
+    pub(super) fn ending_stalls_after(self, time: Duration) -> Self {
+        Self { stall_max: time.min(self.times.attempt_max), ..self }
     }
 
     /// Follows a change of leadership. `term` is the term that this node leads.
@@ -188,11 +200,12 @@ impl<L: Clone> Fleet<L> {
     /// Handles a heartbeat. `leases` are the worker's leases in the ledger, and `is_draining` is
     /// its state there.
     ///
-    /// Leases end that the worker has not mentioned for a lease's time, or that take too long. If
-    /// it still holds an ended lease, its prover hangs, and it is paused.
+    /// Leases end that the worker has not mentioned for a lease's time, that stand still, or that
+    /// take too long. If it still holds such a lease, its prover hangs, and it is paused.
     pub(super) fn heartbeat(
         &mut self,
         message: Heartbeat,
+        idle: &IdleTimes,
         leases: &BTreeMap<LeaseName, Stage>,
         is_draining: bool,
         now: Instant,
@@ -212,21 +225,17 @@ impl<L: Clone> Fleet<L> {
         (live.seen, live.process.held_keys) = (now, held_keys);
         // The worker may have asked for it while the ledger had not decided yet.
         live.is_draining |= is_draining;
-        let over = live.leases.compare(leases, &holds, self.times, now);
-        let mut actions = Vec::from_iter(has_other_keys.then_some(Action::FleetChanged));
-        let eligibility = self.failures.eligibility(&worker, now);
-        if !live.leases.overdue.is_empty() {
-            self.failures.pause(
-                &worker,
-                live.process.session,
-                "attempt_too_long",
-                now,
-                self.times.lease,
-            );
-            if eligibility != Eligibility::Paused {
-                actions.push(Action::FleetChanged);
-            }
+        let told = Told { holds: &holds, idle };
+        let over = live.leases.compare(leases, &told, self.times, self.stall_max, now);
+        let session = live.process.session;
+        let before = self.failures.eligibility(&worker, now);
+        if let Some(reason) = live.leases.hindrance() {
+            self.failures.pause(&worker, session, reason, now, self.times.lease);
+        } else if over.has_lost_order {
+            self.failures.fail(&worker, session, ORDER_LOST, now);
         }
+        let has_changed = has_other_keys || self.failures.eligibility(&worker, now) != before;
+        let mut actions = Vec::from_iter(has_changed.then_some(Action::FleetChanged));
         let standing = if live.is_draining {
             WorkerStanding::Draining
         } else if self.failures.eligibility(&worker, now) == Eligibility::Paused {
@@ -234,8 +243,8 @@ impl<L: Clone> Fleet<L> {
         } else {
             WorkerStanding::Active
         };
-        if !over.is_empty() {
-            actions.push(Action::Expire(term, worker, over));
+        if !over.leases.is_empty() {
+            actions.push(Action::Expire(term, worker, over.leases));
         }
         Ok((standing, actions))
     }
@@ -423,6 +432,12 @@ impl<L: Clone> Fleet<L> {
         self.live.get(worker).map_or(1, |live| live.process.slots)
     }
 
+    /// How many workers are connected, and have been heard recently.
+    pub(super) fn connected(&self, is_open: impl Fn(&L) -> bool, now: Instant) -> usize {
+        let is_heard = |live: &&Live<L>| now.duration_since(live.seen) <= self.times.lease / 2;
+        self.live.values().filter(is_heard).filter(|live| is_open(&live.process.link)).count()
+    }
+
     /// How many workers have been silent for more than half their lease. Only the leader receives
     /// heartbeats.
     pub(super) fn suspects(&self, now: Instant) -> u64 {
@@ -442,101 +457,13 @@ impl<L: Clone> Fleet<L> {
         self.failures.paused(now).filter(|_| self.term.is_some())
     }
 
-    /// The workers that were paused for returning tasks, and whose trial has just begun. They are
+    /// The workers that were paused briefly, and whose trial has just begun. They are
     /// reported with an ended pause. Otherwise the cluster would look healthy during each trial.
     pub(super) fn returning(
         &self,
         now: Instant,
     ) -> impl Iterator<Item = (&WorkerId, &Failures, Duration)> {
         self.failures.returning(now)
-    }
-}
-
-/// How long a worker may need to start a task that waits for no earlier one. It fetches and loads
-/// the circuit in this time, and compiling a generator alone may take 30 minutes.
-const START_TIME_MAX: Duration = Duration::from_secs(3600);
-
-/// How far a lease is, according to the ledger.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Stage {
-    /// It waits in the worker: for a slot, for files, or for threads and memory.
-    Waiting,
-    Proving,
-}
-
-/// A lease that a worker's heartbeats mention.
-struct Held {
-    /// When it was first mentioned.
-    arrived: Instant,
-    stage: Stage,
-    /// Since when the time limit of this stage runs.
-    since: Instant,
-}
-
-/// The leases that a worker has in the ledger, compared with its heartbeats. This finds orders that
-/// never reached the worker, and attempts that take too long.
-#[derive(Default)]
-struct Leases {
-    /// Leases that its heartbeats do not mention, and since when. Their order was lost on the way.
-    unspoken: BTreeMap<LeaseName, Instant>,
-    held: BTreeMap<LeaseName, Held>,
-    /// Leases that were taken from it because they took too long, while it still holds them.
-    overdue: BTreeSet<LeaseName>,
-}
-
-impl Leases {
-    /// Applies `change` to all recorded times.
-    fn adjust(&mut self, change: impl FnMut(&mut Instant)) {
-        let held = self.held.values_mut().flat_map(|held| [&mut held.arrived, &mut held.since]);
-        self.unspoken.values_mut().chain(held).for_each(change);
-    }
-
-    /// Records a heartbeat. Returns the leases that must end now.
-    ///
-    /// The time of an attempt runs from the start of its proof. A wait does not count while the
-    /// worker proves leases that it got earlier. These are few, so every wait ends.
-    fn compare(
-        &mut self,
-        leases: &BTreeMap<LeaseName, Stage>,
-        holds: &BTreeSet<LeaseName>,
-        times: LeaseTimes,
-        now: Instant,
-    ) -> Vec<LeaseName> {
-        let is_waiting = |lease: &LeaseName| leases.get(lease) == Some(&Stage::Waiting);
-        let moved = self.held.iter().filter(|(lease, _)| !is_waiting(lease));
-        let first_moved = moved.map(|(_, held)| held.arrived).min();
-        self.unspoken.retain(|lease, _| leases.contains_key(lease) && !holds.contains(lease));
-        self.held.retain(|lease, _| leases.contains_key(lease) && holds.contains(lease));
-        self.overdue.retain(|lease| holds.contains(lease));
-        let mut over = Vec::new();
-        for (&lease, &stage) in leases {
-            if !holds.contains(&lease) {
-                let since = self.unspoken.entry(lease).or_insert(now);
-                over.extend((now.duration_since(*since) > times.lease).then_some(lease));
-                continue;
-            }
-            let held = self.held.entry(lease).or_insert(Held { arrived: now, stage, since: now });
-            let is_behind = first_moved.is_some_and(|first| first <= held.arrived);
-            if held.stage != stage || (stage == Stage::Waiting && is_behind) {
-                (held.stage, held.since) = (stage, now);
-            }
-            let limit = match stage {
-                Stage::Waiting => times.attempt_max.max(START_TIME_MAX),
-                Stage::Proving => times.attempt_max,
-            };
-            if now.duration_since(held.since) > limit {
-                over.push(lease);
-                self.overdue.insert(lease);
-            }
-        }
-        if !self.overdue.is_empty() {
-            // The prover hangs, so the leases behind it may never start. They lose no attempt.
-            let behind = self.held.iter().filter(|(lease, held)| {
-                held.stage == Stage::Waiting && !self.overdue.contains(*lease)
-            });
-            over.extend(behind.map(|(lease, _)| *lease));
-        }
-        over
     }
 }
 

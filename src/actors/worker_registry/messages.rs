@@ -3,7 +3,7 @@
 use crate::prover_pool::SelfTestProof;
 use crate::runtime::AskError;
 use actix::Message;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use zkpnet_base::telemetry::trace::TraceContext;
@@ -114,6 +114,13 @@ pub struct Heartbeat {
     /// The circuits whose key it has in memory.
     pub held_keys: BTreeSet<CircuitId>,
 }
+
+/// For how long each lease has made no progress. It lacks those that the worker cannot measure.
+pub type IdleTimes = BTreeMap<LeaseName, Duration>;
+
+#[derive(Message)]
+#[rtype(result = "Result<WorkerStanding, WorkerError>")]
+pub(super) struct MeasuredHeartbeat(pub(super) Heartbeat, pub(super) IdleTimes);
 
 /// A worker's report about a lease.
 #[derive(Clone, Debug, Message)]
@@ -226,7 +233,7 @@ pub struct Dispatch(pub Placement);
 pub struct LeaseTimes {
     /// A worker that is silent for this long loses its leases.
     pub lease: Duration,
-    /// A worker that proves a task for longer than this loses it, even if it sends heartbeats.
+    /// A worker that proves a task for longer than this loses it, unless it reports progress.
     pub attempt_max: Duration,
 }
 

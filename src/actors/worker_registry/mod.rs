@@ -14,8 +14,9 @@ mod results;
 mod workload;
 
 pub use messages::{
-    Assignment, Depart, Dispatch, Drain, GetFleet, Heartbeat, LeaseName, LeaseTimes, News, Notice,
-    Order, OrderSink, Register, Registered, Report, WorkerError, WorkerLink, WorkerStanding,
+    Assignment, Depart, Dispatch, Drain, GetFleet, Heartbeat, IdleTimes, LeaseName, LeaseTimes,
+    News, Notice, Order, OrderSink, Register, Registered, Report, WorkerError, WorkerLink,
+    WorkerStanding,
 };
 
 use super::raft_node::{
@@ -24,22 +25,24 @@ use super::raft_node::{
 };
 use super::runtime::{Address, Ask, AskError, Supervised, SupervisorHandle, Thread};
 use super::verifier::VerifierHandle;
+use super::visitors::Visitors;
 use actix::{Actor, ActorFutureExt, AsyncContext, Context, Handler, Message};
-use fleet::{Action, Ended, Fleet, Life, Process, Sender, Stage};
+use fleet::{Action, Ended, Fleet, Life, ORDER_LOST, Process, Sender, Stage};
 use futures_util::future::join_all;
+use messages::MeasuredHeartbeat;
 use results::Meters;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tokio::sync::{oneshot, watch};
 use workload::Workload;
-use zkpnet_base::common::millis;
+use zkpnet_base::common::{lock, millis};
 use zkpnet_base::log;
 use zkpnet_base::telemetry::Source;
 use zkpnet_ledger::{
     Command, Event, FleetMember, Incarnation, Ledger, Placement, Rejection, WorkerId, WorkerState,
 };
-use zkpnet_raft::{FleetFacts, PausedWorker, ProposeError, ReadError};
+use zkpnet_raft::{FleetFacts, PausedWorker, ProposeError, ReachFacts, ReadError};
 use zkpnet_sealing::DataKey;
 
 /// How long a worker's request may take, including a proposal's quorum and the check of a proof.
@@ -47,6 +50,10 @@ const REQUEST_LIMIT: Duration = Duration::from_secs(40);
 /// The most paused workers that are reported to the other members. The report is sent ten times a
 /// second.
 const PAUSED_TOLD_MAX: usize = 32;
+/// A worker that keeps coming to a follower for this long does not reach the leader.
+const RETURNING_MIN: Duration = Duration::from_secs(3);
+/// Such a worker is back within this time, because it waits five seconds for a leader at most.
+const RETURNING_GAP_MAX: Duration = Duration::from_secs(7);
 
 #[derive(Clone)]
 pub struct WorkerRegistryHandle {
@@ -65,6 +72,16 @@ impl WorkerRegistryHandle {
     /// Records a heartbeat. Returns how the worker is treated.
     pub async fn heartbeat(&self, request: Heartbeat) -> Result<WorkerStanding, WorkerError> {
         self.address.ask(request, REQUEST_LIMIT).await?
+    }
+
+    /// Like [`Self::heartbeat`], with the progress of the worker's leases.
+    #[doc(hidden)]
+    pub async fn heartbeat_measured(
+        &self,
+        request: Heartbeat,
+        idle: IdleTimes,
+    ) -> Result<WorkerStanding, WorkerError> {
+        self.address.ask(MeasuredHeartbeat(request, idle), REQUEST_LIMIT).await?
     }
 
     /// Handles a worker's report about a lease.
@@ -152,6 +169,10 @@ pub struct WorkerRegistry {
     suspects: Arc<watch::Sender<u64>>,
     /// Closes when the latest order has been sent.
     latest_dispatch: Option<oneshot::Receiver<()>>,
+    /// The workers that this node has sent to the current leader.
+    redirected: Visitors<WorkerId>,
+    /// Their number, and that of the connected workers, for the other members.
+    reach: Arc<Mutex<ReachFacts>>,
 }
 
 #[derive(Clone)]
@@ -172,6 +193,26 @@ impl WorkerRegistry {
         data_key: DataKey,
         times: LeaseTimes,
     ) -> WorkerRegistryHandle {
+        Self::launch_watching(supervisor, raft, verifier, data_key, times, times.attempt_max).await
+    }
+
+    /// The same, and a worker loses a lease that makes no progress for `stall_max`.
+    #[doc(hidden)]
+    pub async fn launch_watching(
+        supervisor: &SupervisorHandle,
+        raft: RaftNodeHandle,
+        verifier: VerifierHandle,
+        data_key: DataKey,
+        times: LeaseTimes,
+        stall_max: Duration,
+    ) -> WorkerRegistryHandle {
+        let reach = Arc::<Mutex<ReachFacts>>::default();
+        let told = Arc::clone(&reach);
+        raft.service().add_facts(move |facts| {
+            let told = lock(&told);
+            facts.reach.workers = told.workers;
+            facts.reach.returning_workers = told.returning_workers;
+        });
         let (meters, workload) = (Meters::new(), Workload::new(raft.clone()));
         let parts = Parts { raft: raft.clone(), verifier, data_key, times, meters, workload };
         let workload = parts.workload.clone();
@@ -180,10 +221,13 @@ impl WorkerRegistry {
         let (fleet_changes, suspect_count) = (changes.subscribe(), suspects.subscribe());
         let factory = move || Self {
             parts: parts.clone(),
-            fleet: Fleet::new(times, leading_term(&parts.raft.leadership()), Instant::now()),
+            fleet: Fleet::new(times, leading_term(&parts.raft.leadership()), Instant::now())
+                .ending_stalls_after(stall_max),
             changes: Arc::clone(&changes),
             suspects: Arc::clone(&suspects),
             latest_dispatch: None,
+            redirected: Visitors::new(RETURNING_GAP_MAX),
+            reach: Arc::clone(&reach),
         };
         let address = supervisor.supervise(factory).await;
         let concerns_workers = |event: &Event| {
@@ -214,6 +258,7 @@ impl WorkerRegistry {
     }
 
     fn set_term(&mut self, leadership: &LeadershipChanged, context: &mut Context<Self>) {
+        self.redirected.clear();
         let actions = self.fleet.set_term(leading_term(leadership), Instant::now());
         self.perform(actions, context);
         self.publish();
@@ -247,7 +292,7 @@ impl WorkerRegistry {
                                 %task,
                                 attempt = attempt.0,
                                 %worker,
-                                "a lease was lost on its way, or takes too long"
+                                "a lease was lost on its way, stands still, or takes too long"
                             );
                             let expire =
                                 Command::ExpireLease { term, task, attempt, at: raft.now() };
@@ -278,6 +323,11 @@ impl WorkerRegistry {
         let now = Instant::now();
         let count = self.fleet.suspects(now);
         self.suspects.send_if_modified(|noted| std::mem::replace(noted, count) != count);
+        *lock(&self.reach) = ReachFacts {
+            workers: Some(self.fleet.connected(|link| link.is_open(), now)),
+            returning_workers: self.redirected.count(RETURNING_MIN, RETURNING_GAP_MAX, now),
+            ..ReachFacts::default()
+        };
         let at = self.parts.raft.now();
         let paused = self.fleet.paused(now).chain(self.fleet.returning(now)).take(PAUSED_TOLD_MAX);
         let paused = paused.map(|(worker, failures, rest)| PausedWorker {
@@ -345,13 +395,23 @@ impl Handler<Ask<Register>> for WorkerRegistry {
         let raft = self.parts.raft.clone();
         let work = async move {
             let registered = register(&raft, &message).await;
-            if let Some(holds) = message.holds.as_ref().filter(|_| registered.is_ok()) {
-                return_unheld(&raft, &message.worker, holds).await;
-            }
-            (registered, message)
+            let has_lost_order = match message.holds.as_ref().filter(|_| registered.is_ok()) {
+                Some(holds) => return_unheld(&raft, &message.worker, holds).await,
+                None => false,
+            };
+            (registered, has_lost_order, message)
         };
         let work = actix::fut::wrap_future::<_, Self>(work);
-        context.spawn(work.map(|(registered, message), registry, context| {
+        context.spawn(work.map(|(registered, has_lost_order, message), registry, context| {
+            let now = Instant::now();
+            if let Err(WorkerError::NotLeader { leader_address: Some(_) }) = &registered {
+                registry.redirected.note(message.worker.clone(), now);
+            }
+            if has_lost_order {
+                // The registration below tells the scheduler of a pause.
+                let ended = Ended::Badly(ORDER_LOST);
+                registry.fleet.attempt_ended(&message.worker, message.session, ended, now);
+            }
             let lease = registry.parts.times.lease;
             reply.send(registered.map(|incarnation| {
                 let Register {
@@ -367,7 +427,7 @@ impl Handler<Ask<Register>> for WorkerRegistry {
                     link,
                     held_keys,
                 };
-                let actions = registry.fleet.registered(worker, process, Instant::now());
+                let actions = registry.fleet.registered(worker, process, now);
                 registry.perform(actions, context);
                 Registered { incarnation, lease }
             }));
@@ -379,6 +439,16 @@ impl Handler<Ask<Heartbeat>> for WorkerRegistry {
     type Result = ();
 
     fn handle(&mut self, Ask { message, reply }: Ask<Heartbeat>, context: &mut Self::Context) {
+        let message = MeasuredHeartbeat(message, IdleTimes::new());
+        <Self as Handler<Ask<MeasuredHeartbeat>>>::handle(self, Ask { message, reply }, context);
+    }
+}
+
+impl Handler<Ask<MeasuredHeartbeat>> for WorkerRegistry {
+    type Result = ();
+
+    fn handle(&mut self, ask: Ask<MeasuredHeartbeat>, context: &mut Self::Context) {
+        let Ask { message: MeasuredHeartbeat(message, idle), reply } = ask;
         let (leases, is_draining) = self.parts.raft.with_ledger(|ledger| {
             let state = ledger.worker(&message.worker).map(|worker| worker.state);
             (leases_of(ledger, &message.worker), state == Some(WorkerState::Draining))
@@ -393,7 +463,7 @@ impl Handler<Ask<Heartbeat>> for WorkerRegistry {
             let actions: Vec<_> = ended.into_iter().filter_map(revoke).collect();
             self.perform(actions, context);
         }
-        let heard = self.fleet.heartbeat(message, &leases, is_draining, Instant::now());
+        let heard = self.fleet.heartbeat(message, &idle, &leases, is_draining, Instant::now());
         reply.send(heard.map(|(standing, actions)| {
             self.perform(actions, context);
             standing
@@ -460,11 +530,17 @@ async fn propose(raft: &RaftNodeHandle, command: Command) -> Result<(), WorkerEr
 
 /// Returns the ledger's leases that a worker does not hold when it registers. At that moment no
 /// order can be on its way to the worker. Without this, a task whose order was lost with the last
-/// leader would wait until its lease expires.
-async fn return_unheld(raft: &RaftNodeHandle, worker: &WorkerId, holds: &BTreeSet<LeaseName>) {
+/// leader would wait until its lease expires. Returns whether there were any.
+async fn return_unheld(
+    raft: &RaftNodeHandle,
+    worker: &WorkerId,
+    holds: &BTreeSet<LeaseName>,
+) -> bool {
     let leases = raft.with_ledger(|ledger| leases_of(ledger, worker));
-    let unheld = leases.into_keys().filter(|lease| !holds.contains(lease)).collect();
+    let unheld: Vec<_> = leases.into_keys().filter(|lease| !holds.contains(lease)).collect();
+    let has_any = !unheld.is_empty();
     return_leases(raft, worker, unheld, "an order never reached its worker").await;
+    has_any
 }
 
 async fn return_leases(

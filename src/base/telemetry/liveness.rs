@@ -1,7 +1,9 @@
 //! Liveness probes for the threads that serve requests. Each runs a task that responds when it is
-//! asked. Raft's watchdog asks, and decides whether the node hangs.
+//! asked. Raft's watchdog asks, and decides whether the node hangs. A worker looks at all its
+//! threads instead, to tell whether its proofs advance.
 
 use crate::common::lock;
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -119,6 +121,40 @@ impl LivenessProbe {
         };
         let has_run = self.cpu_ticks.swap(ticks, Ordering::Relaxed) != ticks;
         if is_runnable || has_run { Liveness::Busy } else { Liveness::Blocked }
+    }
+}
+
+/// The system's number for this thread, if it has `/proc`.
+#[must_use]
+pub fn thread_number() -> Option<u32> {
+    fs::read_link("/proc/thread-self").ok()?.file_name()?.to_str()?.parse().ok()
+}
+
+/// The CPU time of each thread of this process at the last look.
+#[derive(Debug, Default)]
+pub struct ThreadTimes(BTreeMap<u32, u64>);
+
+impl ThreadTimes {
+    /// The threads that have run since the last call or wait for a CPU, with their names. `None` if
+    /// the system does not tell. Blocks.
+    pub fn busy_threads(&mut self) -> Option<BTreeMap<u32, String>> {
+        let read = |thread: fs::DirEntry| {
+            let number: u32 = thread.file_name().to_str()?.parse().ok()?;
+            Some((number, fs::read_to_string(thread.path().join("stat")).ok()?))
+        };
+        let threads = fs::read_dir("/proc/self/task").ok()?.flatten().filter_map(read);
+        let before = std::mem::take(&mut self.0);
+        let mut busy = BTreeMap::new();
+        for (number, stat) in threads {
+            let Some((is_runnable, ticks)) = activity(&stat) else { continue };
+            self.0.insert(number, ticks);
+            if is_runnable || ticks != before.get(&number).copied().unwrap_or(0) {
+                let name = stat.split_once('(').and_then(|(_, rest)| rest.rsplit_once(')'));
+                busy.insert(number, name.unwrap_or_default().0.to_owned());
+            }
+        }
+        // This thread runs, so a system that shows none cannot be trusted.
+        Some(busy).filter(|busy| !busy.is_empty())
     }
 }
 

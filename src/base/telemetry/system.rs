@@ -100,6 +100,16 @@ pub fn disk_space(folder: &Path) -> Option<DiskSpace> {
     Some(DiskSpace { free_bytes, size_bytes })
 }
 
+/// The space that a file takes on its disk, without its holes. 0 if it is missing. Blocks.
+#[must_use]
+pub fn occupied_bytes(file: &Path) -> u64 {
+    let Ok(about) = file.metadata() else { return 0 };
+    #[cfg(unix)]
+    return std::os::unix::fs::MetadataExt::blocks(&about).saturating_mul(512).min(about.len());
+    #[cfg(not(unix))]
+    about.len()
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Memory {
     /// Bytes that this process may still take.

@@ -104,7 +104,7 @@ fn coordinator(bundle: &Bundle, node: &Node, layout: &Layout) -> String {
     };
     format!(
         "coordinator:\n  id: {id}\n\n\
-         cluster:\n  token_file: {token}\n\n\
+         cluster:\n  token_file: {token}\n  backup_age_max: 3h\n\n\
          auth:\n  required: true\n\n\
          {https}{proxies}\n\
          raft:\n  advertise_address: {address}\n{membership}{tls}\n\

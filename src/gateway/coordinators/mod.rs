@@ -1,8 +1,10 @@
 //! The gateway's knowledge of the coordinators: which one leads, and which ones answer.
 //!
-//! The gateway asks the coordinators only when necessary. It requests `/health` from all of them in
-//! three cases: a request needs a leader and none is known, a coordinator failed, or an answer is
-//! late. Each coordinator gets one such request at a time, however many client requests there are.
+//! The gateway requests `/health` from all of them each second, so that they know who reaches whom.
+//! It asks at once if a request needs a leader and none is known, a coordinator failed, or an
+//! answer is late. Each coordinator gets one such request at a time, however many clients there
+//! are.
+//!
 //! The answers are independent, so a coordinator that hangs does not delay the search for the new
 //! leader. From time to time the gateway also asks one coordinator for the cluster's members,
 //! because a coordinator that joined later may lead.
@@ -21,8 +23,9 @@ use hyper::{Method, Request, Response, StatusCode, Uri};
 pub(super) use members::Coordinator;
 use members::{after_page, on_page};
 use std::cmp::Reverse;
-use std::sync::Arc;
+use std::hash::{BuildHasher as _, RandomState};
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::{Mutex, watch};
 use tokio::time::{Instant, timeout_at};
@@ -31,7 +34,7 @@ use zkpnet_base::client::{BodySource, ExchangeError, HttpClient, HttpOptions};
 use zkpnet_base::common::lock;
 use zkpnet_base::log;
 use zkpnet_base::tls::Authorities;
-use zkpnet_http::CLUSTER_HEADER;
+use zkpnet_http::{CLUSTER_HEADER, GATEWAY_HEADER, padded};
 
 /// A live coordinator answers `/health` well within this time.
 const PROBE_LIMIT: Duration = Duration::from_millis(1_000);
@@ -115,6 +118,8 @@ pub(super) struct Coordinators {
     /// Locked while the members are requested. Holds the time when the last request ended.
     learning: Mutex<Option<Instant>>,
     next: AtomicUsize,
+    /// Tells the coordinators which gateway asks for a page.
+    own_header: HeaderMap,
 }
 
 impl Coordinators {
@@ -131,6 +136,8 @@ impl Coordinators {
         };
         let known = addresses.iter().map(configured).collect::<Result<Vec<_>, GatewayError>>()?;
         let scheme = if authorities.is_some() { Scheme::HTTPS } else { Scheme::HTTP };
+        let number = RandomState::new().hash_one(());
+        let own = HeaderValue::try_from(padded(number)).into_iter();
         Ok(Self {
             http: HttpClient::following(authorities, &HTTP)?,
             scheme,
@@ -138,7 +145,18 @@ impl Coordinators {
             asked: std::sync::Mutex::default(),
             learning: Mutex::new(None),
             next: AtomicUsize::new(0),
+            own_header: own.map(|value| (HeaderName::from_static(GATEWAY_HEADER), value)).collect(),
         })
+    }
+
+    /// Calls all coordinators regularly, even without clients, until they are dropped. A leader
+    /// that most gateways do not reach then hands over.
+    pub(super) async fn keep_calling(this: Weak<Self>) {
+        loop {
+            tokio::time::sleep(REPROBE_INTERVAL).await;
+            let Some(this) = this.upgrade() else { return };
+            this.probe_all(false);
+        }
     }
 
     /// Returns the leader. Searches for it for a short time if none is known.
@@ -212,6 +230,10 @@ impl Coordinators {
             }
             *asked = Some(Instant::now());
         }
+        self.probe_all(true);
+    }
+
+    fn probe_all(self: &Arc<Self>, learns_members: bool) {
         let known: Vec<_> =
             self.view.borrow().probes.iter().map(|answer| answer.of.clone()).collect();
         for coordinator in known {
@@ -223,7 +245,7 @@ impl Coordinators {
                 // again.
                 drop(question);
                 this.view.send_modify(|view| view.note(&coordinator, report));
-                if !this.is_asking() {
+                if learns_members && !this.is_asking() {
                     this.learn_sometimes().await;
                 }
             });
@@ -274,7 +296,7 @@ impl Coordinators {
         let outgoing = Outgoing {
             method: Method::GET,
             target: PathAndQuery::from_static(path),
-            headers: HeaderMap::new(),
+            headers: self.own_header.clone(),
             body: Bytes::new(),
         };
         let reply = self.send(of, &outgoing, None, limit).await;

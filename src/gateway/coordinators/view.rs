@@ -60,6 +60,7 @@ impl HealthReport {
             let public = match finding.code.as_str() {
                 "no_worker" => Finding::SOME_LACK_A_WORKER,
                 "worker_memory" => Finding::SOME_LACK_MEMORY,
+                "queue_stalled" => Finding::SOME_ARE_STALLED,
                 _ => continue,
             };
             let private = std::mem::replace(&mut finding.detail, public.to_owned());

@@ -39,8 +39,8 @@ pub struct PausedDocument {
     pub until: String,
     /// Failures since the worker's last valid proof.
     pub failures: u32,
-    /// The latest failure: a `cause` as in a task's attempts, `given_back`, `self_test_failed` or
-    /// `attempt_too_long`.
+    /// The latest failure: a `cause` as in a task's attempts, `given_back`, `self_test_failed`,
+    /// `no_progress`, `order_lost` or `attempt_too_long`.
     pub reason: String,
 }
 

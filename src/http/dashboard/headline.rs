@@ -9,11 +9,11 @@ use crate::api::health::{HealthStatus, judge};
 use crate::problem::Problem;
 use crate::state::AppState;
 use maud::{Markup, html};
-use zkpnet_actors::tasks::HealthView;
+use zkpnet_actors::tasks::{HealthView, Members};
 use zkpnet_base::finding::Finding;
-use zkpnet_ledger::{CircuitId, Queue, WaitingFor};
+use zkpnet_ledger::{CircuitId, Queue, TaskStatus, WaitingFor};
 
-/// The most problems that are listed. Each circuit can have one.
+/// The most problems that are listed.
 const PROBLEMS_MAX: usize = 12;
 const MEMBERS_MISSING: &str = "members_missing";
 const NO_LEADER: &str = "no_leader";
@@ -21,6 +21,7 @@ const NO_LEADER: &str = "no_leader";
 /// What `/health` says.
 pub(super) struct Health {
     pub(super) view: HealthView,
+    pub(super) members: Members,
     status: HealthStatus,
     findings: Vec<Finding>,
 }
@@ -34,8 +35,14 @@ impl Health {
         let mut condition = state.condition().await?;
         hide_other_tenants(viewer, &mut condition.view, &history.activity.queues);
         condition.are_tasks_failing &= viewer.sees_cluster() || history.failures().next().is_some();
+        let has_tasks = |circuit: &CircuitId| {
+            let is_theirs = is_own(circuit) && circuit.tenant() == viewer.caller.tenant;
+            is_theirs || history.activity.queues.iter().any(|queue| queue.circuit == *circuit)
+        };
+        condition.stalls.queues.retain(|circuit| viewer.sees_cluster() || has_tasks(circuit));
         let (status, findings) = judge(&condition);
-        Ok(Self { findings: shown(viewer, findings), view: condition.view, status })
+        let findings = shown(viewer, findings);
+        Ok(Self { findings, view: condition.view, members: condition.members, status })
     }
 }
 
@@ -139,10 +146,15 @@ fn progress(history: &History, view: &HealthView, waiting: u64) -> (String, Stri
         return ("No worker is connected.".into(), "Tasks wait until there is one.".into());
     }
     let activity = &history.activity;
-    let state = if activity.usage.running == 0 && waiting > 0 {
+    // A task that is only assigned may never start.
+    let has_started = view.tasks.iter().any(|tasks| matches!(tasks, (TaskStatus::InProgress, 1..)));
+    let is_running = activity.usage.running > 0;
+    let state = if !is_running && waiting > 0 {
         "Tasks are waiting."
-    } else if activity.usage.running > 0 || history.proofs_of_last_minute() > 0 {
+    } else if is_running && has_started || history.proofs_of_last_minute() > 0 {
         "Proofs are being made."
+    } else if is_running {
+        "Workers have tasks, and have started none yet."
     } else {
         "Ready for the next proof."
     };
@@ -163,7 +175,12 @@ mod tests {
     fn headline(change: impl FnOnce(&mut History, &mut HealthView)) -> String {
         let (mut history, mut view) = (hour_with(vec![proof("a:b", 600_000, 1_500)]), healthy());
         change(&mut history, &mut view);
-        let health = Health { view, status: HealthStatus::Healthy, findings: Vec::new() };
+        let health = Health {
+            members: Members::default(),
+            view,
+            status: HealthStatus::Healthy,
+            findings: Vec::new(),
+        };
         let page = section(&viewer(true), &history, &health).into_string();
         assert!(page.contains(r#"class="first""#), "only a finding is trouble: {page}");
         let sentence = page.split("<h1>").nth(1).unwrap().split("</h1>").next().unwrap();
@@ -181,6 +198,11 @@ mod tests {
             history.activity.queue_ends_in_ms = Some(4_100);
         });
         assert_eq!(busy, "Proofs are being made. The queue takes about 4.1 s.");
+        let assigned = headline(|history, health| {
+            history.activity.usage = Usage { open_tasks: 1, running: 1, input_bytes: 0 };
+            health.tasks.clear();
+        });
+        assert_eq!(assigned, "Workers have tasks, and have started none yet.");
         assert_eq!(headline(|_, _| {}), "Ready for the next proof.");
         let recent = headline(|history, _| history.activity.ended.push(proof("a:b", 9, 9)));
         assert_eq!(recent, "Proofs are being made.");
@@ -194,7 +216,7 @@ mod tests {
     fn problems_are_shown_as_text_and_replace_a_good_headline() {
         let page = |status, problems: usize| {
             let findings = vec![Finding::fault("other", "no <b>room</b>"); problems];
-            let health = Health { view: healthy(), status, findings };
+            let health = Health { members: Members::default(), view: healthy(), status, findings };
             section(&viewer(true), &hour_with(vec![proof("a:b", 9, 9)]), &health).into_string()
         };
         let one = page(HealthStatus::Degraded, 1);
@@ -219,7 +241,12 @@ mod tests {
             let missing = Finding::warning(MEMBERS_MISSING, "c2 does not answer").of("c1");
             let findings = vec![Finding::fault("no_leader", "no leader is known"), missing];
             let findings = shown(&viewer(is_operator), findings);
-            let health = Health { view: healthy(), status: HealthStatus::Unhealthy, findings };
+            let health = Health {
+                members: Members::default(),
+                view: healthy(),
+                status: HealthStatus::Unhealthy,
+                findings,
+            };
             section(&viewer(is_operator), &hour_with(Vec::new()), &health).into_string()
         };
         let [operators, tenants] = [true, false].map(page);

@@ -15,6 +15,7 @@
 mod circuit_forms;
 mod circuit_names;
 mod circuit_pages;
+mod coordinators;
 mod headline;
 mod history;
 mod login;

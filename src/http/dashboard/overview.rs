@@ -6,7 +6,7 @@ use super::headline::{self, Health, needs_help};
 use super::history::History;
 use super::time_range::TimeRange;
 use super::words::{ago, count, duration, failure_text, number, sentence};
-use super::{Viewer, times};
+use super::{Viewer, coordinators, times};
 use crate::api::tasks::document::waiting_for_text;
 use crate::problem::Problem;
 use crate::state::AppState;
@@ -50,7 +50,9 @@ pub(super) async fn main(
         let leader = state.raft.as_ref().and_then(|raft| raft.status().leader);
         let leader = leader.filter(|_| health.view.raft.leader_address.is_some());
         let members = state.cluster.member_count() as u64;
-        last = members_line(members, leader.map(|leader| leader.name), &health.view);
+        let leader = leader.map(|leader| leader.name);
+        workers = html! { (workers) (coordinators::section(&health.members, leader.as_deref())) };
+        last = members_line(members, leader, &health.view);
     }
     let names = CircuitNames::read(state, viewer.caller.tenant);
     Ok(html! {

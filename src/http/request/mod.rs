@@ -1,7 +1,8 @@
-//! What handlers read from a request: the JSON body, the query, times, and the request's id.
+//! What handlers read from a request: the JSON body, the query, times, its id and its client.
 
 mod body;
 mod fields;
+pub(crate) mod forwarded;
 mod id;
 mod json;
 mod party;

@@ -1,11 +1,9 @@
 //! The HTTP server: its sockets and limits, its start and its shutdown.
 //!
 //! `routes` has the paths, and `openapi` describes them. `connection` limits what a connection may
-//! cost, `observe` is the middleware around every request, and `forwarded` finds clients behind
-//! proxies. `hosts` refuses other sites' pages, and `request_metrics` counts the requests.
+//! cost, and `observe` is the middleware around every request.
 
 mod connection;
-mod forwarded;
 mod hosts;
 mod observe;
 mod openapi;
@@ -14,13 +12,14 @@ mod routes;
 
 pub use openapi::openapi_json;
 
-pub use forwarded::client_address;
+pub use crate::request::forwarded::client_address;
 pub use observe::CLUSTER_HEADER;
 pub use openapi::root;
 pub use routes::{get, post, unknown_path};
 
 use super::cors::Cors;
 use super::state::{AppState, Limits, WITNESS_BYTES_MAX};
+use crate::request::forwarded::TrustedProxies;
 use actix_http::HttpServiceBuilder;
 use actix_http::error::DispatchError;
 use actix_server::GracefulShutdownSignal;
@@ -31,7 +30,6 @@ use actix_web::dev::{AppConfig, Server, ServerHandle};
 use actix_web::http::KeepAlive;
 use actix_web::{App, middleware, web};
 use connection::{ConnectionSlots, LimitedStream};
-use forwarded::TrustedProxies;
 use futures_util::FutureExt as _;
 use hosts::HostNames;
 use metrics_exporter_prometheus::PrometheusHandle;

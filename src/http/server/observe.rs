@@ -9,7 +9,6 @@
 //! Bodies and query strings are never logged.
 
 use super::connection::Serving;
-use super::forwarded::{client_address, prefix_location};
 use super::hosts::HostNames;
 use super::request_metrics::{InFlight, record};
 use crate::access::{self, Caller, Subject, id_text, is_administrative};
@@ -19,6 +18,7 @@ use crate::api::tasks::read::requested_wait;
 use crate::auth::browser;
 use crate::cors::{self, Cors};
 use crate::problem::{Context, Problem, ProblemCode, ProblemPage, X_REQUEST_ID};
+use crate::request::forwarded::{client_address, prefix_location};
 use crate::request::{
     RequestId, Slots, content_length, context_of, note_response, streamed_bytes, take_slots,
 };

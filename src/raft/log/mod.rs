@@ -353,6 +353,11 @@ impl LogView {
         }
     }
 
+    /// `raft.redb`, unless the store is closed.
+    pub(super) fn database(&self) -> Option<Arc<DatabaseFile>> {
+        Some(self.log.upgrade()?.file.clone())
+    }
+
     /// Allows the journal. An older release does not know it, and would lack its entries.
     pub(super) fn use_journal(&self) {
         lock(&self.keep).may_use_journal = true;

@@ -47,6 +47,10 @@ impl PeerHandler for LocalNode {
         Box::pin(self.answer(from, request))
     }
 
+    fn note_arrival(&self, bytes: usize) {
+        lock(&self.lag).note_arrival(bytes as u64);
+    }
+
     fn shown(&self) -> StorageClaim {
         self.stores.log.shown()
     }
@@ -208,6 +212,7 @@ impl LocalNode {
             Err(RaftError::APIError(error)) => return Ok(PeerReply::InstallSnapshot(Err(error))),
             Err(error @ RaftError::Fatal(_)) => return Err(self.stopped(&error)),
         };
+        lock(&self.lag).note_chunk(end);
         let Some(Snapshot { meta, snapshot }) = received else { return reply(own) };
         // openraft drops the log that a snapshot replaces as soon as it learns of the snapshot,
         // while the installation is still running. So the snapshot is written to disk first.

@@ -77,6 +77,21 @@ impl RaftService {
         hanging.map(|member| member.name).collect()
     }
 
+    /// For how long this node has lacked log entries without catching up.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn log_stall(&self) -> Duration {
+        lock(&self.inner.local.lag).stall()
+    }
+
+    /// Whether a member has nearly all that this node has applied, and could lead at once.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_caught_up(&self, report: &PeerReport) -> bool {
+        let applied = self.status().applied.map_or(0, |index| index.0);
+        report.applied.0.saturating_add(SUCCESSOR_LAG_MAX) >= applied && report.is_fit()
+    }
+
     /// Whether another member hangs, or did so too recently to get the leadership without need.
     #[doc(hidden)]
     pub fn has_hung_recently(&self, id: NodeId) -> bool {
@@ -87,14 +102,14 @@ impl RaftService {
     /// has not hung recently.
     #[must_use]
     pub fn voter_with_archive(&self) -> Option<NodeId> {
-        let (applied, reports) = (self.report().applied.0, self.peer_reports());
+        let reports = self.peer_reports();
         let could_lead = |member: &MemberStatus| {
             member.standing == MemberRole::Voter
                 && !self.has_hung_recently(member.id)
                 && reports.get(&member.id).is_some_and(|(report, age)| {
                     *age <= Self::REPORT_AGE_MAX
                         && report.facts.has_archive
-                        && report.applied.0.saturating_add(SUCCESSOR_LAG_MAX) >= applied
+                        && self.has_caught_up(report)
                 })
         };
         self.members().into_iter().find(could_lead).map(|member| member.id)

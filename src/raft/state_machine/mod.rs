@@ -52,6 +52,12 @@ const WRITE_AFTER_ENTRIES: usize = 64;
 /// restart applies again, and how much redb keeps in memory. It is rare enough to cost nothing.
 const DURABLE_AFTER_ENTRIES: usize = 4096;
 const DURABLE_AFTER_BYTES: usize = 32 << 20;
+/// redb reuses a changed page only after a durable commit, so even deletions make the file grow
+/// until then. On a disk that is nearly full, this limit holds instead.
+const DURABLE_AFTER_BYTES_IF_LOW: usize = 1 << 20;
+/// What a changed record counts as, and how many of them fill a transaction.
+const RECORD_BYTES: usize = 512;
+const RUN_RECORDS_MAX: usize = 2048;
 
 /// The state machine. Clones share everything.
 #[derive(Clone, Debug)]
@@ -74,6 +80,7 @@ struct Core {
     state: Mutex<State>,
     events: EventSink,
     has_failed: AtomicBool,
+    is_disk_low: AtomicBool,
     /// The first error that was returned to openraft. openraft stops at it, and may later report
     /// only a consequence of it.
     failure: Arc<OnceLock<String>>,
@@ -184,6 +191,7 @@ impl StateMachine {
                 state: Mutex::new(State { progress, ..State::default() }),
                 events,
                 has_failed: AtomicBool::new(false),
+                is_disk_low: AtomicBool::new(false),
                 failure: Arc::default(),
                 times: Times::new(),
             }),
@@ -255,6 +263,7 @@ impl Core {
             rest = rest.get(applied.len()..).unwrap_or_default();
             replies.extend(applied);
             if state.unwritten_entries >= WRITE_AFTER_ENTRIES
+                || state.unwritten.len() >= RUN_RECORDS_MAX
                 || self.pending_bytes() >= RUN_BYTES_MAX
             {
                 self.write_out(&mut state)?;
@@ -321,7 +330,7 @@ impl Core {
             if !events.is_empty() {
                 all_events.push(AppliedEvents { index, term, events });
             }
-            if set.bytes() >= RUN_BYTES_MAX {
+            if set.bytes() >= RUN_BYTES_MAX || state.unwritten.len() >= RUN_RECORDS_MAX {
                 break;
             }
         }
@@ -374,8 +383,11 @@ impl Core {
         let sets = lock(&self.pending).clone();
         state.entries_since_durable += state.unwritten_entries;
         state.bytes_since_durable += sets.iter().map(|set| set.bytes()).sum::<usize>();
+        state.bytes_since_durable += state.unwritten.len() * RECORD_BYTES;
+        let is_low = self.is_disk_low.load(Ordering::Relaxed);
+        let bytes_max = if is_low { DURABLE_AFTER_BYTES_IF_LOW } else { DURABLE_AFTER_BYTES };
         let is_due = state.entries_since_durable >= DURABLE_AFTER_ENTRIES
-            || state.bytes_since_durable >= DURABLE_AFTER_BYTES;
+            || state.bytes_since_durable >= bytes_max;
         let durability = if is_due { Durability::Immediate } else { Durability::None };
         self.store.write(&state.unwritten, &sets, &state.progress, durability)?;
         if is_due {

@@ -7,6 +7,7 @@ use crate::snapshot::file_error;
 use crate::state_hash::StateHash;
 use crate::types::{SnapshotMeta, StoreError, StoredMembership};
 use std::fs::File;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock, Weak};
 use zkpnet_base::common::lock;
 use zkpnet_ledger::{BodyKey, Digest, Ledger, LogIndex};
@@ -98,6 +99,27 @@ impl LedgerReader {
     pub(crate) fn snapshot_bytes(&self) -> u64 {
         let current = self.store.upgrade().and_then(|core| core.snapshots.current());
         current.and_then(|(_, file)| file.metadata().ok()).map_or(0, |file| file.len())
+    }
+
+    /// Makes the file grow less, at the cost of more fsyncs.
+    pub(crate) fn set_disk_low(&self, is_low: bool) {
+        self.store.upgrade().inspect(|core| core.is_disk_low.store(is_low, Ordering::Relaxed));
+    }
+
+    /// The part of the file that everything applied uses. Blocks.
+    pub(crate) fn used_bytes(&self) -> Result<u64, StoreError> {
+        let core = self.store.upgrade().ok_or_else(|| self.closed())?;
+        core.catch_up()?;
+        core.store.file.used_bytes()
+    }
+
+    /// Shrinks the file to that part. Returns whether it could. Blocks.
+    pub(crate) fn compact(&self) -> Result<bool, StoreError> {
+        let core = self.store.upgrade().ok_or_else(|| self.closed())?;
+        let is_done = core.store.file.compact()?;
+        // This saves the allocator's state again.
+        core.store.flush()?;
+        Ok(is_done)
     }
 
     /// Why applying stopped, if it failed.

@@ -110,6 +110,15 @@ pub struct PeerReport {
     pub facts: PeerFacts,
 }
 
+impl PeerReport {
+    /// Whether it can store and apply entries now.
+    pub(crate) fn is_fit(&self) -> bool {
+        let is_stuck = |code: &str| matches!(code, "member_stalled" | "disk_unwritable");
+        !self.facts.is_compacting
+            && !self.facts.findings.iter().any(|finding| is_stuck(&finding.code))
+    }
+}
+
 /// The part of a [`PeerReport`] that can be extended. A node ignores facts that it does not know,
 /// and uses the default for facts that an older node does not send. Add fields, but never change
 /// the meaning of one.
@@ -153,9 +162,34 @@ pub struct PeerFacts {
     /// How many coordinators its configuration lists.
     #[doc(hidden)]
     pub listed_coordinators: Option<usize>,
+    #[doc(hidden)]
+    pub reach: ReachFacts,
+    /// Whether it compacts its files. The members take turns.
+    #[doc(hidden)]
+    pub is_compacting: bool,
+    /// The age of the newest backup that it knows of.
+    #[doc(hidden)]
+    pub backup_age_ms: Option<u64>,
     /// What it knows about the workers, if it is the leader.
     #[serde(flatten)]
     pub fleet: FleetFacts,
+}
+
+/// How many workers and gateways reach a member. Only those that the cluster admits count.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ReachFacts {
+    /// The workers that are connected to it as the leader. Earlier releases do not tell.
+    pub workers: Option<usize>,
+    /// The workers that keep coming back, although it sends them to the leader.
+    pub returning_workers: usize,
+    /// The gateways that it has heard recently. Earlier releases do not tell.
+    pub gateways: Option<usize>,
+    /// Those of them that every member should have heard.
+    pub steady_gateways: usize,
+    /// When it last handed over because it was out of reach, and how many such transfers there had
+    /// been in a row.
+    pub handover: Option<(UnixMillis, u32)>,
 }
 
 /// What the leader tells the other members about the workers.
@@ -432,6 +466,9 @@ pub(super) trait PeerHandler: Send + Sync {
         from: Option<NodeId>,
         request: PeerRequest,
     ) -> BoxFuture<'_, Result<PeerReply, TransportError>>;
+
+    /// So many bytes of a member's long request have arrived.
+    fn note_arrival(&self, bytes: usize);
 
     /// The process start and the progress that this node presents to other members.
     fn shown(&self) -> StorageClaim;

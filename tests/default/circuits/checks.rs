@@ -125,7 +125,13 @@ fn the_owner_chooses_who_checks_inputs_and_each_task_says_so() {
 #[ignore = "is slow"]
 fn valid_inputs_with_a_slow_witness_are_proved_and_do_not_move_the_circuit() {
     let (folder, data) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let node = DevNode::start(data.path(), &[]);
+    // The only attempt takes longer than its limit, and keeps the task because it advances.
+    let limits = [
+        ("ZKPNET_TASKS__MAX_ATTEMPTS", "1"),
+        ("ZKPNET_TASKS__LEASE_DURATION", "5s"),
+        ("ZKPNET_TASKS__ATTEMPT_TIME_MAX", if cfg!(target_os = "linux") { "3s" } else { "10m" }),
+    ];
+    let node = DevNode::start(data.path(), &limits);
     let (client, wasm) = (&node.client, folder.path().join("slow.wasm"));
     std::fs::write(&wasm, slowed()).unwrap();
     add_with(client, wasm);

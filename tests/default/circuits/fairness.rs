@@ -38,7 +38,11 @@ impl Tenant {
         let [r1cs, sym, zkey] = ["circuit.r1cs", "circuit.sym", "circuit.zkey"]
             .map(|file| self.upload(&age_check("bn128", file)));
         let wasm = self.upload(generator);
-        let files = json!({"name": "age", "r1cs": r1cs, "sym": sym, "zkey": zkey, "wasm": wasm});
+        // With `auto`, a slow circuit moves to the workers, and its queue may never fill.
+        let files = json!({
+            "name": "age", "r1cs": r1cs, "sym": sym, "zkey": zkey, "wasm": wasm,
+            "check_inputs": "coordinator",
+        });
         self.create("/api/v1/circuits", &files);
     }
 

@@ -18,4 +18,4 @@ mod sign_out;
 mod signals;
 mod stalled_log;
 mod unread;
-mod webhooks;
+pub(crate) mod webhooks;

@@ -9,6 +9,7 @@ mod exposition;
 mod findings;
 mod live;
 mod polling;
+mod progress;
 mod redundancy;
 mod traces;
 

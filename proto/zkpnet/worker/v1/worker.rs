@@ -164,6 +164,18 @@ pub struct HeartbeatRequest {
     /// As in WorkRequest.
     #[prost(bytes = "vec", repeated, tag = "6")]
     pub held_digests: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
+    /// Those of `holds` whose progress it measures. They end when they stand still. The others end
+    /// after a fixed time.
+    #[prost(message, repeated, tag = "7")]
+    pub progress: ::prost::alloc::vec::Vec<LeaseProgress>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LeaseProgress {
+    #[prost(message, optional, tag = "1")]
+    pub lease: ::core::option::Option<Lease>,
+    /// The time since the work on it has last advanced, or the work that it waits for.
+    #[prost(uint64, tag = "2")]
+    pub idle_ms: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct HeartbeatReply {

@@ -1,5 +1,6 @@
 //! Proofs with the operator's programs, and whose fault it is if one fails.
 
+use super::super::progress::{self, Phase};
 use super::super::{Made, Prove};
 use super::{Groth16Prover, definition};
 use zkpnet_base::log;
@@ -34,7 +35,14 @@ impl Groth16Prover {
         let def = definition(request)?;
         let programs = self.installed.programs_for(&request.circuit, &def);
         let has_programs = programs.witness.is_some() || programs.prover.is_some();
-        self.prove_with(request, def, programs, points, started).inspect_err(|cause| {
+        progress::set(Phase::Loading);
+        let started = || {
+            if has_programs {
+                progress::set(Phase::Unmeasured);
+            }
+            started();
+        };
+        self.prove_with(request, def, programs, points, &started).inspect_err(|cause| {
             if has_programs && matches!(cause.kind, FailureKind::ProverError | FailureKind::GeneratorFailed) {
                 log::warn!(circuit = %request.circuit, reason = cause.message(), "an attempt failed");
             }

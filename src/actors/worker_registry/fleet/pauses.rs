@@ -19,6 +19,17 @@ const FORGET_AFTER: Duration = Duration::from_secs(3600);
 
 /// The reason that is recorded when a worker returns a lease.
 pub(in crate::worker_registry) const GIVEN_BACK: &str = "given_back";
+/// The same when an order has not reached it, when a lease stands still, and when one that it does
+/// not measure takes too long.
+pub(in crate::worker_registry) const ORDER_LOST: &str = "order_lost";
+pub(super) const NO_PROGRESS: &str = "no_progress";
+pub(super) const TOO_LONG: &str = "attempt_too_long";
+
+/// Whether such a failure costs the task no attempt. One circuit's missing key, or a link that is
+/// repaired, must then not keep the worker's other tasks waiting for minutes.
+fn is_cheap(reason: &str) -> bool {
+    [GIVEN_BACK, ORDER_LOST].contains(&reason)
+}
 
 /// How an attempt has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -77,9 +88,7 @@ impl FailureTracker {
         let failures = self.note(worker, session, reason, now);
         if !failures.is_paused(now) && (failures.count >= FAILURES_MAX || failures.pauses > 0) {
             failures.pause(now);
-            if reason == GIVEN_BACK {
-                // A returned task has not lost an attempt. One circuit's missing key must not keep
-                // the worker's other tasks waiting for minutes.
+            if is_cheap(reason) {
                 failures.paused_until = Some(now + PAUSE_MIN);
             }
             let (count, until) = (failures.count, failures.paused_until.map(|until| until - now));
@@ -175,13 +184,13 @@ impl FailureTracker {
         })
     }
 
-    /// The workers whose pause for returned tasks has just ended.
+    /// The workers whose brief pause has just ended.
     pub(super) fn returning(
         &self,
         now: Instant,
     ) -> impl Iterator<Item = (&WorkerId, &Failures, Duration)> {
         let returning = self.0.iter().filter(move |(worker, failures)| {
-            failures.latest == GIVEN_BACK
+            is_cheap(failures.latest)
                 && self.eligibility(worker, now) == Eligibility::OnTrial
                 && now.duration_since(failures.latest_at) < PAUSE_MIN * 2
         });

@@ -1,10 +1,12 @@
 //! Tests of `actors::worker_registry::fleet`.
 
+use super::leases::START_TIME_MAX;
 use super::*;
 use zkpnet_ledger::Attempt;
 
 const LEASE: Duration = Duration::from_secs(10);
 const TIMES: LeaseTimes = LeaseTimes { lease: LEASE, attempt_max: Duration::from_secs(60) };
+const STALL_MAX: Duration = Duration::from_secs(20);
 const FIRST: Incarnation = Incarnation(1);
 const MEMORY: u64 = 8 << 30;
 /// The leader's term.
@@ -14,6 +16,8 @@ const TERM: Term = Term(7);
 struct World {
     fleet: Fleet<u64>,
     now: Instant,
+    /// What the next heartbeats say.
+    idle: IdleTimes,
 }
 
 fn worker() -> WorkerId {
@@ -31,7 +35,8 @@ fn lease(number: u128) -> LeaseName {
 impl World {
     fn new() -> Self {
         let now = Instant::now();
-        Self { fleet: Fleet::new(TIMES, Some(TERM), now), now }
+        let fleet = Fleet::new(TIMES, Some(TERM), now).ending_stalls_after(STALL_MAX);
+        Self { fleet, now, idle: IdleTimes::new() }
     }
 
     fn with_worker() -> Self {
@@ -97,7 +102,7 @@ impl World {
             holds: holds.iter().copied().collect(),
             held_keys: BTreeSet::new(),
         };
-        self.fleet.heartbeat(message, &leases, false, self.now)
+        self.fleet.heartbeat(message, &self.idle, &leases, false, self.now)
     }
 }
 
@@ -154,6 +159,37 @@ fn a_lease_ends_that_its_worker_never_mentions() {
         world.pass(LEASE / 10, &[life()]);
     }
     assert_eq!(ended, [Action::Expire(TERM, worker(), vec![lease(1)])]);
+}
+
+#[test]
+fn a_lease_that_stands_still_ends_and_one_that_advances_never_does() {
+    let mut world = World::with_worker();
+    let all = [lease(1), lease(2), lease(3)];
+    let mut beat = |after, idle_of_second, waiting: &[LeaseName]| {
+        world.now += after;
+        world.idle =
+            all.into_iter().zip([Duration::ZERO, idle_of_second, Duration::ZERO]).collect();
+        world.heartbeat_with(&all[..1], waiting, &all).unwrap()
+    };
+    let active = (WorkerStanding::Active, vec![]);
+    assert_eq!(beat(Duration::ZERO, STALL_MAX * 9, &all[1..]), active, "it waited for a leader");
+    assert_eq!(beat(TIMES.attempt_max * 1_000, STALL_MAX, &all[1..]), active);
+    let expire = Action::Expire(TERM, worker(), vec![lease(2)]);
+    let paused = (WorkerStanding::Paused, vec![Action::FleetChanged, expire]);
+    assert_eq!(beat(LEASE, STALL_MAX + LEASE, &all[1..]), paused);
+    assert_eq!(beat(LEASE / 2, STALL_MAX * 2, &all[2..]).0, WorkerStanding::Paused);
+    assert_eq!(beat(LEASE, Duration::ZERO, &all[2..]), active, "its disk is back");
+}
+
+#[test]
+fn a_worker_that_loses_order_after_order_is_paused() {
+    let mut world = World::with_worker();
+    let standings = [1, 2, 3].map(|number| {
+        world.heartbeat(&[lease(number)], &[]).unwrap();
+        world.now += LEASE * 2;
+        world.heartbeat(&[lease(number)], &[]).unwrap().0
+    });
+    assert_eq!(standings, [WorkerStanding::Active, WorkerStanding::Active, WorkerStanding::Paused]);
 }
 
 #[test]

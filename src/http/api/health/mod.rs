@@ -19,8 +19,9 @@ use serde::{Deserialize, Serialize};
 use zkpnet_base::finding::Finding;
 use zkpnet_macros::api_object;
 
+use crate::request::forwarded::is_from_proxy_itself;
 use crate::state::AppState;
-use actix_web::{HttpResponse, web};
+use actix_web::{HttpRequest, HttpResponse, web};
 use zkpnet_actors::tasks::Condition;
 
 /// The health of a coordinator.
@@ -224,15 +225,23 @@ impl HealthDocument {
     get, path = "/health", tag = "node", operation_id = "getHealth",
     responses((status = 200, description = "How the node does", body = HealthDocument))
 )]
-pub(crate) async fn health(state: web::Data<AppState>) -> HttpResponse {
+pub(crate) async fn health(request: HttpRequest, state: web::Data<AppState>) -> HttpResponse {
+    let mut response = HttpResponse::Ok();
+    if let Some(number) = gateway::number_of(&request) {
+        response.insert_header((gateway::GATEWAY_HEADER, gateway::padded(number)));
+        // Without a token, everyone who reaches this port may transfer the leadership anyway.
+        if !state.admin.has_token() || is_from_proxy_itself(&request) {
+            state.cluster.note_gateway(number);
+        }
+    }
     // This is read first, so that the findings are not older.
     let checked = state.readiness.files().age_ms();
     match state.condition().await {
-        Ok(condition) => HttpResponse::Ok().json(HealthDocument::new(condition, checked)),
+        Ok(condition) => response.json(HealthDocument::new(condition, checked)),
         Err(error) => {
             let (status, error) = (HealthStatus::Unhealthy, error.to_string());
             let findings = [Finding::fault("node_silent", error.as_str())];
-            HttpResponse::Ok().json(Silent { status, error, findings })
+            response.json(Silent { status, error, findings })
         }
     }
 }

@@ -6,9 +6,12 @@
 use crate::api::tasks::document::waiting_for_text;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-use zkpnet_actors::tasks::{Condition, HealthView, Members, Refusal, TaskError};
+use zkpnet_actors::tasks::{Condition, HealthView, Members, Pauses, Refusal, Stalls, TaskError};
 use zkpnet_base::finding::{Finding, Weight};
-use zkpnet_ledger::{TenantId, WaitingFor};
+use zkpnet_ledger::{CircuitId, TenantId, WaitingFor};
+
+/// The most circuits that one finding names.
+const NAMED_MAX: usize = 3;
 
 const LOG_LOST: &str = "the Raft log in raft.data_dir was deleted, moved or replaced, so the \
     member acknowledges nothing; do not restart it before you have run `zkpnet cluster backup` on \
@@ -36,13 +39,17 @@ pub(crate) fn judge(condition: &Condition) -> (HealthStatus, Vec<Finding>) {
     // Without a leader, this node's copy of the ledger may be old.
     if view.raft.leader_address.is_some() {
         findings.extend(condition.refusals.iter().map(refusal));
-        findings.extend(unserved(view));
+        let isolation = &condition.members.isolation;
+        let of_leader = |finding: Finding| Finding { member: condition.leader.clone(), ..finding };
+        findings.extend(isolation.finding().map(of_leader));
+        findings.extend(unserved(view).into_iter().filter(|_| !isolation.hides_workers()));
         findings.extend(paused(condition));
         let failing =
             "all recent tasks of a circuit have expired or failed, although it has workers";
         findings
             .extend(condition.are_tasks_failing.then(|| Finding::fault("tasks_failing", failing)));
         findings.extend(condition.keys.iter().filter(|it| it.weight() > Weight::Advice).cloned());
+        findings.extend(stalls(&condition.stalls));
     }
     let misplaced = |advice: &String| Finding::warning("misplaced", advice).of(&view.raft.node_id);
     findings.extend(condition.advice_to_move.as_ref().map(misplaced));
@@ -50,7 +57,8 @@ pub(crate) fn judge(condition: &Condition) -> (HealthStatus, Vec<Finding>) {
     findings.extend(redundancy(&condition.members).filter(|_| view.raft.leader_address.is_some()));
     findings.extend(condition.members.findings.iter().cloned());
     findings.extend(bucket_finding(condition));
-    findings.extend(archive_findings(view));
+    findings.extend(archive_findings(condition));
+    Finding::keep_causes(&mut findings);
     let status = match (is_severe, findings.is_empty()) {
         (true, _) => HealthStatus::Unhealthy,
         (false, false) => HealthStatus::Degraded,
@@ -104,39 +112,82 @@ fn refusal(refusal: &Refusal) -> Finding {
     Finding::fault(code, format!("submissions are refused: {reason}"))
 }
 
-/// The tasks that no worker can prove.
+/// Names a few circuits of the default tenant, and counts its others. `None` if it has none.
+fn named<'a>(circuits: impl Iterator<Item = &'a CircuitId>) -> Option<String> {
+    let public: Vec<_> = circuits.filter(|circuit| circuit.tenant() == TenantId::DEFAULT).collect();
+    let names = public.iter().take(NAMED_MAX).map(ToString::to_string);
+    let names = names.reduce(|first, next| format!("{first}, {next}"))?;
+    Some(match public.len().saturating_sub(NAMED_MAX) {
+        0 => names,
+        more => format!("{names} and {more} more"),
+    })
+}
+
+/// The tasks that no worker can prove, in one finding for each cause.
 fn unserved(view: &HealthView) -> Vec<Finding> {
-    let mut findings = Vec::new();
+    let mut lacking: [Vec<(&CircuitId, &WaitingFor, u64)>; 3] = Default::default();
+    let [worker, program, memory] = &mut lacking;
     for (missing, tasks) in &view.unserved {
-        let wait = match tasks {
-            0 => "tasks have failed while waiting".into(),
-            1 => "1 task waits".into(),
-            _ => format!("{tasks} tasks wait"),
-        };
-        let finding = match missing {
-            WaitingFor::WorkerForCircuit(circuit) if circuit.tenant() == TenantId::DEFAULT => {
-                Finding::fault(
-                    "no_worker",
-                    format!("{wait}, and no active worker proves {circuit}"),
-                )
-            }
-            WaitingFor::WorkerWithProgram(circuit) if circuit.tenant() == TenantId::DEFAULT => {
-                Finding::fault("no_worker", format!("{wait} for {}", waiting_for_text(missing)))
-            }
-            WaitingFor::WorkerWithMemory { circuit, .. } => {
-                let detail = match circuit.tenant() == TenantId::DEFAULT {
-                    true => format!("{wait} for {}", waiting_for_text(missing)),
-                    false => Finding::SOME_LACK_MEMORY.to_owned(),
-                };
-                Finding::fault("worker_memory", detail)
-            }
-            _ => Finding::fault("no_worker", Finding::SOME_LACK_A_WORKER),
-        };
-        if !findings.contains(&finding) {
-            findings.push(finding);
+        match missing {
+            WaitingFor::WorkerForCircuit(circuit) => worker.push((circuit, missing, *tasks)),
+            WaitingFor::WorkerWithProgram(circuit) => program.push((circuit, missing, *tasks)),
+            WaitingFor::WorkerWithMemory { circuit, .. } => memory.push((circuit, missing, *tasks)),
+            _ => {}
         }
     }
+    let mut findings: Vec<_> = lacking.iter().filter_map(|group| lack(group)).collect();
+    findings.dedup();
     findings
+}
+
+/// The finding for circuits that lack the same thing, each with its waiting tasks.
+fn lack(group: &[(&CircuitId, &WaitingFor, u64)]) -> Option<Finding> {
+    let (code, unnamed) = match group.first()?.1 {
+        WaitingFor::WorkerWithMemory { .. } => ("worker_memory", Finding::SOME_LACK_MEMORY),
+        _ => ("no_worker", Finding::SOME_LACK_A_WORKER),
+    };
+    let mut public = group.to_vec();
+    public.retain(|(circuit, ..)| circuit.tenant() == TenantId::DEFAULT);
+    let wait = match public.iter().map(|(.., tasks)| tasks).sum() {
+        0_u64 => "tasks have failed while waiting".into(),
+        1 => "1 task waits".into(),
+        tasks => format!("{tasks} tasks wait"),
+    };
+    let names = |from: usize| named(public.iter().skip(from).map(|(circuit, ..)| *circuit));
+    let detail = match public.first() {
+        None => unnamed.to_owned(),
+        Some((_, WaitingFor::WorkerForCircuit(_), _)) => {
+            format!("{wait}, and no active worker proves {}", names(0)?)
+        }
+        Some((_, missing, _)) => {
+            let others = names(1).map(|names| format!("; likewise {names}")).unwrap_or_default();
+            format!("{wait} for {}{others}", waiting_for_text(missing))
+        }
+    };
+    Some(Finding::fault(code, detail))
+}
+
+/// The work that waits and does not advance. The archive's has its place among its other findings.
+fn stalls(stalls: &Stalls) -> Vec<Finding> {
+    let queues = (!stalls.queues.is_empty()).then(|| {
+        let detail = named(stalls.queues.iter()).map_or_else(
+            || Finding::SOME_ARE_STALLED.to_owned(),
+            |names| format!("tasks of {names} wait and are not proved, although there are workers"),
+        );
+        Finding::fault("queue_stalled", detail)
+    });
+    let webhooks = match stalls.webhooks {
+        0 => None,
+        1 => Some("1 webhook".to_owned()),
+        count => Some(format!("{count} webhooks")),
+    };
+    let webhooks = webhooks.map(|webhooks| {
+        let detail = format!("messages wait for {webhooks}, and none is delivered");
+        Finding::warning("webhooks_stalled", detail)
+    });
+    let old = "no backup was taken within cluster.backup_age_max";
+    let backup = stalls.is_backup_old.then(|| Finding::warning("backup_old", old));
+    [queues, webhooks, backup].into_iter().flatten().collect()
 }
 
 fn paused(Condition { view, pauses, .. }: &Condition) -> Option<Finding> {
@@ -149,12 +200,15 @@ fn paused(Condition { view, pauses, .. }: &Condition) -> Option<Finding> {
         1 => format!("1 of {active} workers is"),
         _ => format!("{paused} of {active} workers are"),
     };
-    let cause = match (pauses.has_returned, pauses.has_failed) {
-        (true, false) => {
+    let cause = match pauses {
+        Pauses { has_stalled: true, .. } => {
+            "making no progress, as with a disk that hangs or a link that loses large packets"
+        }
+        Pauses { has_returned: true, has_failed: false, .. } => {
             "returning tasks, as with a full disk, too little memory or a file that it cannot fetch"
         }
-        (true, true) => "failing or returning tasks",
-        (false, _) => "failed attempts",
+        Pauses { has_returned: true, .. } => "failing or returning tasks",
+        _ => "failed attempts",
     };
     let (code, detail) = ("workers_paused", format!("{workers} paused after {cause}"));
     Some(match (are_all, pauses.stalls_tasks) {
@@ -219,12 +273,15 @@ fn bucket_finding(Condition { view, is_bucket_down, .. }: &Condition) -> Option<
     is_bucket_down.then_some(Finding { affects_clients: view.raft.is_leader, ..finding })
 }
 
-fn archive_findings(HealthView { archive, raft, .. }: &HealthView) -> Vec<Finding> {
+fn archive_findings(Condition { view, stalls, .. }: &Condition) -> Vec<Finding> {
+    let HealthView { archive, raft, .. } = view;
     let is_late = archive.is_configured && archive.lag > archive.lag_max / 2;
     let late = is_late.then(|| {
         let wait = if archive.lag == 1 { "item waits" } else { "items wait" };
         format!("{} {wait}, and the limit is {}", archive.lag, archive.lag_max)
     });
-    let all = [&archive.error, &archive.upkeep_error, &late].into_iter().flatten();
+    let is_unexplained = stalls.is_archive_stalled && archive.error.is_none() && !is_late;
+    let stalled = is_unexplained.then(|| "finished tasks wait, and none is archived".to_owned());
+    let all = [&archive.error, &archive.upkeep_error, &late, &stalled].into_iter().flatten();
     all.map(|it| Finding::warning("archive", format!("archive: {it}")).of(&raft.node_id)).collect()
 }

@@ -5,7 +5,7 @@ use super::*;
 use serde_json::{Value, json};
 use zkpnet_actors::disk_room::Shortage;
 use zkpnet_actors::tasks::{
-    ArchiveView, CapacityView, HealthView, Members, Pauses, RaftView, Refusal, WorkersView,
+    ArchiveView, CapacityView, HealthView, Members, Pauses, RaftView, Refusal, Stalls, WorkersView,
 };
 use zkpnet_ledger::{CircuitId, Counters, TaskStatus, TenantId, WaitingFor};
 
@@ -48,6 +48,7 @@ pub(crate) fn untroubled() -> Condition {
         refusals: Vec::new(),
         pauses: Pauses { usable_leases: 7, ..Pauses::default() },
         are_tasks_failing: false,
+        stalls: Stalls::default(),
         keys: Vec::new(),
         members: Members::default(),
         hanging: Vec::new(),
@@ -158,10 +159,62 @@ fn tasks_without_a_worker_are_reported_without_their_tenants() {
         "7 tasks wait, and no active worker proves merkle-poseidon-4",
         "1 task waits for a worker with 9216 MiB of memory for circuit rollup:latest; the largest \
          worker has 8191 MiB",
-        "some tasks wait, and no worker can prove them",
-        "some tasks wait for a worker with more memory",
     ];
     assert_eq!(health["problems"], json!(expected));
+    let of_tenants = health_after(|it| {
+        let lacking = WaitingFor::WorkerForCircuit(of_tenant(7));
+        it.view.unserved = vec![(lacking, 1), (too_large(of_tenant(9)), 3)];
+    });
+    let expected = [Finding::SOME_LACK_A_WORKER, Finding::SOME_LACK_MEMORY];
+    assert_eq!(of_tenants["problems"], json!(expected));
+}
+
+#[test]
+fn a_thousand_circuits_with_one_cause_make_one_finding() {
+    let circuits = || (0..996).map(|number| CircuitId::users(&format!("c{number}")).unwrap());
+    let names = "c0:latest, c1:latest, c2:latest and 993 more";
+    let lacking = health_after(|condition| {
+        condition.view.unserved =
+            circuits().map(|id| (WaitingFor::WorkerForCircuit(id), 2)).collect();
+    });
+    let expected = format!("1992 tasks wait, and no active worker proves {names}");
+    assert_eq!(lacking["problems"], json!([expected]));
+    let stalled = health_after(|condition| condition.stalls.queues = circuits().collect());
+    let expected = format!("tasks of {names} wait and are not proved, although there are workers");
+    assert_eq!(stalled["problems"], json!([expected]));
+}
+
+#[test]
+fn an_effect_is_not_reported_beside_its_cause() {
+    let health = health_after(|condition| {
+        let of = |code, member| Finding::warning(code, "").of(member);
+        condition.members.findings = vec![
+            of("member_stalled", "c2"),
+            of("disk_unwritable", "c2"),
+            of("member_stalled", "c3"),
+        ];
+        condition.hanging = vec!["c2".into()];
+        condition.stalls.queues = vec![CircuitId::users("age").unwrap()];
+        condition.pauses = Pauses { workers: 2, has_stalled: true, ..Pauses::default() };
+    });
+    let codes =
+        Vec::from_iter(health["findings"].as_array().unwrap().iter().map(|one| &one["code"]));
+    assert_eq!(codes, ["workers_paused", "disk_unwritable", "member_stalled"]);
+}
+
+#[test]
+fn stalled_webhooks_archives_and_backups_hold_up_no_restart() {
+    let mut condition = untroubled();
+    condition.stalls =
+        Stalls { webhooks: 2, is_archive_stalled: true, is_backup_old: true, queues: Vec::new() };
+    let (status, findings) = judge(&condition);
+    let codes = Vec::from_iter(findings.iter().map(|finding| finding.code.as_str()));
+    assert_eq!(
+        (status, codes),
+        (HealthStatus::Degraded, vec!["webhooks_stalled", "backup_old", "archive"])
+    );
+    assert!(!findings.iter().any(Finding::fails_strict_check));
+    assert!(view_checks(&condition.view).iter().all(|check| check.failure.is_none()));
 }
 
 #[test]

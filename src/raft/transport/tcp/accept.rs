@@ -254,8 +254,14 @@ async fn answer(
     let bytes_max = shared.options.frame_bytes_max;
     let room = Arc::new(Semaphore::new(IN_FLIGHT_MAX));
     let mut handlers = JoinSet::new();
+    let on_part = |bytes| {
+        if let Some(endpoint) = shared.endpoint().filter(|_| who.member.is_some()) {
+            endpoint.handler().note_arrival(bytes);
+        }
+    };
     loop {
-        let message = match timeout(IDLE_MAX, frames::read(&mut reader, bytes_max)).await {
+        let read = frames::read_in_parts(&mut reader, bytes_max, &on_part);
+        let message = match timeout(IDLE_MAX, read).await {
             Ok(Ok(message)) => message,
             Ok(Err(error)) => return error,
             Err(_) => return WireError::Io(std::io::ErrorKind::TimedOut.into()),

@@ -103,6 +103,15 @@ pub(super) async fn read<T: DeserializeOwned>(
     reader: &mut (impl AsyncRead + Unpin),
     bytes_max: u32,
 ) -> Result<T, WireError> {
+    read_in_parts(reader, bytes_max, &|_| {}).await
+}
+
+/// Like [`read`]. After each part but the last, `on_part` gets the number of bytes so far.
+pub(super) async fn read_in_parts<T: DeserializeOwned>(
+    reader: &mut (impl AsyncRead + Unpin),
+    bytes_max: u32,
+    on_part: &(dyn Fn(usize) + Sync),
+) -> Result<T, WireError> {
     let mut length = [0; 4];
     reader.read_exact(&mut length).await.map_err(|error| match error.kind() {
         std::io::ErrorKind::UnexpectedEof => WireError::Closed,
@@ -114,11 +123,16 @@ pub(super) async fn read<T: DeserializeOwned>(
     }
     let mut frame =
         Vec::with_capacity(usize::try_from(length).unwrap_or(READ_BYTES).min(READ_BYTES));
-    reader.take(u64::from(length)).read_to_end(&mut frame).await?;
-    if frame.len() as u64 != u64::from(length) {
-        return Err(WireError::Closed);
+    loop {
+        let part = (u64::from(length) - frame.len() as u64).min(READ_BYTES as u64);
+        if reader.take(part).read_to_end(&mut frame).await? as u64 != part {
+            return Err(WireError::Closed);
+        }
+        if frame.len() as u64 == u64::from(length) {
+            return Ok(codec::decode(&frame)?);
+        }
+        on_part(frame.len());
     }
-    Ok(codec::decode(&frame)?)
 }
 
 #[cfg(test)]

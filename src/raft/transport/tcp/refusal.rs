@@ -62,8 +62,8 @@ pub enum Refusal {
     #[error(
         "node {node} ({}) is recorded with storage {recorded}, and storage {found} speaks in its \
          name: its disk was wiped, or two nodes use one id. A disk that has lost its votes must \
-         not vote again: use a new node id (empty raft.data_dir, new coordinator.id), join as \
-         learner with raft.join, and remove the old member: `zkpnet cluster remove {node}`",
+         not vote again: run `zkpnet cluster remove {node}`, then start it with an empty \
+         raft.data_dir and raft.join, as in \"Replace a lost member\" in docs/cluster.md",
         name.escape_debug()
     )]
     Store {

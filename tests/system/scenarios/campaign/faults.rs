@@ -1,7 +1,7 @@
 //! The kinds of faults, their targets, and how each is repaired.
 
 use super::repair::{Repair, Step};
-use crate::scenarios::support::shim::Setting;
+use crate::scenarios::support::shim::{HungDisk, Setting};
 use crate::scenarios::support::{Cluster, blobs, bucket};
 use rand_chacha::ChaCha8Rng;
 use rand_core::RngCore as _;
@@ -17,6 +17,7 @@ enum Target {
     Majority,
     Coordinators,
     Worker,
+    Workers,
     Gateway,
     Bucket,
 }
@@ -68,6 +69,14 @@ enum Harm {
     KillBucket,
     /// No packet passes between the host and the S3 server.
     CutOffBucket,
+    /// Packets of more than 1,400 bytes do not pass the host's link.
+    LoseLarge,
+    /// Nothing reaches this port of the host.
+    ClosePort(u16),
+    /// Nothing that the host sends reaches the leader.
+    MuteToLeader,
+    /// No write returns.
+    HangDisk,
 }
 
 const DELETE: Harm = Harm::Blobs(blobs::Harm::Delete);
@@ -157,11 +166,41 @@ const OF_BUCKET: &[Kind] = &[
     kind("worker cut off from the S3 server", 6, Target::Worker, Harm::CutOffBucket, 200..4000),
 ];
 
+/// How long a silent fault lasts at least. It goes on until it is reported or harmless.
+const BRIEF: Range<u64> = 1000..3000;
+
+/// Faults that end no process and break no connection. They come one at a time.
+const SILENT: &[Kind] = &[
+    kind("leader loses large packets", 3, Target::Leader, Harm::LoseLarge, BRIEF),
+    kind("follower loses large packets", 2, Target::Follower, Harm::LoseLarge, BRIEF),
+    kind("worker loses large packets", 2, Target::Worker, Harm::LoseLarge, BRIEF),
+    kind("all workers lose large packets", 2, Target::Workers, Harm::LoseLarge, BRIEF),
+    kind("gateway loses large packets", 2, Target::Gateway, Harm::LoseLarge, BRIEF),
+    kind("leader's port for workers closed", 2, Target::Leader, Harm::ClosePort(9090), BRIEF),
+    kind("leader's HTTP port closed", 2, Target::Leader, Harm::ClosePort(8090), BRIEF),
+    kind("leader's Raft port closed", 2, Target::Leader, Harm::ClosePort(7000), BRIEF),
+    kind("follower's Raft port closed", 2, Target::Follower, Harm::ClosePort(7000), BRIEF),
+    kind("leader not heard by one", 2, Target::Leader, Harm::Mute, BRIEF),
+    kind("follower not heard by the leader", 2, Target::Follower, Harm::MuteToLeader, BRIEF),
+    kind("workers not heard by the leader", 2, Target::Workers, Harm::MuteToLeader, BRIEF),
+    kind("gateway not heard by the leader", 2, Target::Gateway, Harm::MuteToLeader, BRIEF),
+    kind("leader's disk hangs", 2, Target::Leader, Harm::HangDisk, BRIEF),
+    kind("follower's disk hangs", 2, Target::Follower, Harm::HangDisk, BRIEF),
+    kind("worker's disk hangs", 2, Target::Worker, Harm::HangDisk, BRIEF),
+    kind("all workers' disks hang", 2, Target::Workers, Harm::HangDisk, BRIEF),
+    kind("leader frozen", 2, Target::Leader, Harm::Freeze, BRIEF),
+    kind("follower frozen", 2, Target::Follower, Harm::Freeze, BRIEF),
+    kind("worker frozen", 2, Target::Worker, Harm::Freeze, BRIEF),
+    kind("all workers frozen", 2, Target::Workers, Harm::Freeze, BRIEF),
+    kind("gateway frozen", 1, Target::Gateway, Harm::Freeze, BRIEF),
+];
+
 /// Which processes a sequence of faults affects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Lane {
     Coordinators,
     Others,
+    Silent,
 }
 
 #[derive(Debug)]
@@ -172,6 +211,9 @@ pub(super) struct Fault {
     rng: ChaCha8Rng,
     /// The host of the copy that this fault started.
     twin: Option<String>,
+    /// The leader when the fault struck, if that matters.
+    leader: String,
+    hung: Vec<HungDisk>,
 }
 
 impl Fault {
@@ -181,6 +223,7 @@ impl Fault {
             Lane::Coordinators => OF_COORDINATORS.iter().collect(),
             Lane::Others if cluster.bucket.is_some() => OF_OTHERS.iter().chain(OF_BUCKET).collect(),
             Lane::Others => OF_OTHERS.iter().collect(),
+            Lane::Silent => SILENT.iter().collect(),
         };
         let mut place = rng.next_u64() % kinds.iter().map(|kind| kind.weight).sum::<u64>();
         let kind = kinds.into_iter().find(|kind| {
@@ -193,6 +236,7 @@ impl Fault {
         let choice = rng.next_u64() as usize;
         let hosts = match kind.target {
             Target::Worker => vec![format!("worker-{}", 1 + choice % 2)],
+            Target::Workers => cluster.running_workers(),
             Target::Bucket => vec![bucket::HOST.to_owned()],
             Target::Gateway => vec!["gateway".to_owned()],
             Target::Coordinators => cluster.coordinators.clone(),
@@ -206,7 +250,15 @@ impl Fault {
                 all
             }
         };
-        Self { kind, hosts, lasts: Duration::from_millis(lasts), rng, twin: None }
+        Self {
+            kind,
+            hosts,
+            lasts: Duration::from_millis(lasts),
+            rng,
+            twin: None,
+            leader: String::new(),
+            hung: Vec::new(),
+        }
     }
 
     pub(super) fn name(&self) -> &'static str {
@@ -218,13 +270,42 @@ impl Fault {
         matches!(self.kind.harm, Harm::FullDisk | Harm::FailFsync)
     }
 
+    /// Whether tasks can be proved in spite of it, once the cluster has reacted.
+    pub(super) fn can_be_healed(&self) -> bool {
+        matches!(self.kind.harm, Harm::MuteToLeader)
+            || !matches!(self.kind.target, Target::Workers | Target::Gateway)
+    }
+
+    /// Begins or ends a silent fault.
+    fn set_silent(&mut self, cluster: &mut Cluster, is_on: bool) {
+        self.hung.clear();
+        if is_on && matches!(self.kind.harm, Harm::MuteToLeader) {
+            self.leader = cluster.leader();
+        }
+        for host in &self.hosts {
+            match self.kind.harm {
+                Harm::Freeze => cluster.process(host).signal(if is_on { "STOP" } else { "CONT" }),
+                Harm::LoseLarge => cluster.lab.lose_large(host, is_on),
+                Harm::ClosePort(port) => cluster.lab.close_port(host, port, is_on),
+                Harm::MuteToLeader if is_on => cluster.lab.cut_from(host, &self.leader),
+                Harm::MuteToLeader => cluster.lab.heal_from(host, &self.leader),
+                Harm::HangDisk => self.hung.extend(is_on.then(|| cluster.machine(host).hang())),
+                harm => unreachable!("{harm:?} is not silent"),
+            }
+        }
+    }
+
     pub(super) fn strike(&mut self, cluster: &mut Cluster) {
         let one = self.hosts[0].clone();
         match self.kind.harm {
             Harm::Kill => self.hosts.iter().for_each(|host| cluster.kill(host)),
             Harm::LosePower => drop(cluster.lose_power(&self.hosts, &mut self.rng)),
             Harm::Stop => cluster.process(&one).signal("TERM"),
-            Harm::Freeze => cluster.process(&one).signal("STOP"),
+            Harm::Freeze
+            | Harm::LoseLarge
+            | Harm::ClosePort(_)
+            | Harm::MuteToLeader
+            | Harm::HangDisk => self.set_silent(cluster, true),
             Harm::CutOff => cluster.cut(&one, &cluster.coordinators),
             Harm::Mute => cluster.lab.cut_from(&one, &cluster.others(&one)[0]),
             Harm::Narrow => cluster.lab.narrow(&one, 2_000),
@@ -273,7 +354,11 @@ impl Fault {
                 cluster.process(&one).wait(Duration::from_secs(30));
                 cluster.start_host(&one);
             }
-            Harm::Freeze => cluster.process(&one).signal("CONT"),
+            Harm::Freeze
+            | Harm::LoseLarge
+            | Harm::ClosePort(_)
+            | Harm::MuteToLeader
+            | Harm::HangDisk => self.set_silent(cluster, false),
             Harm::CutOff => cluster.heal(&one, &cluster.coordinators),
             Harm::Mute => cluster.lab.heal_from(&one, &cluster.others(&one)[0]),
             Harm::Narrow => cluster.lab.widen(&one),

@@ -1,11 +1,12 @@
 //! Random faults of all kinds, two at a time, while clients submit through the gateway. Then the
-//! checks of every scenario follow.
+//! checks of every scenario follow. `silent` checks health itself.
 //!
 //! `scripts/campaign.sh 1000` runs a long campaign. `ZKPNET_TEST_SEED` replays the choices, but not
 //! their timing. `ZKPNET_CAMPAIGN_FIRST` starts with a later fault of that sequence.
 
 mod faults;
 mod repair;
+mod silent;
 
 use crate::scenarios::support::disk::SmallDisk;
 use crate::scenarios::support::{Cluster, Load, Plan, checks, hold_for, poll_until, rounds};
@@ -166,12 +167,28 @@ fn the_same_holds_with_programs_and_a_bucket() {
     run(true);
 }
 
+/// Which faults a run injects.
+struct Choice {
+    seed: u64,
+    count: u64,
+    first: u64,
+}
+
+impl Choice {
+    fn from_environment(usual_count: usize) -> Self {
+        let number = |name| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
+        let seed = number("ZKPNET_TEST_SEED").unwrap_or_else(|| rand_core::OsRng.next_u64());
+        println!("replay the faults with ZKPNET_TEST_SEED={seed}");
+        Self {
+            seed,
+            count: number("ZKPNET_CAMPAIGN_FAULTS").unwrap_or(usual_count as u64),
+            first: number("ZKPNET_CAMPAIGN_FIRST").unwrap_or(0),
+        }
+    }
+}
+
 fn run(has_extras: bool) {
-    let number = |name| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
-    let seed = number("ZKPNET_TEST_SEED").unwrap_or_else(|| rand_core::OsRng.next_u64());
-    let count = number("ZKPNET_CAMPAIGN_FAULTS").unwrap_or(rounds(FAULTS.0, FAULTS.1) as u64);
-    let first = number("ZKPNET_CAMPAIGN_FIRST").unwrap_or(0);
-    println!("replay the faults with ZKPNET_TEST_SEED={seed}");
+    let Choice { seed, count, first } = Choice::from_environment(rounds(FAULTS.0, FAULTS.1));
     let mut campaign = Campaign {
         cluster: start_cluster(has_extras),
         seed,

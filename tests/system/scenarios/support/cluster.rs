@@ -35,6 +35,8 @@ pub(crate) struct Plan {
     /// Whether the test can break the disks and clocks of the coordinators: see
     /// [`Cluster::machine`].
     pub(crate) has_machines: bool,
+    /// The same for the workers. It needs `has_machines`.
+    pub(crate) has_worker_machines: bool,
     /// Whether the cluster archives to a PostgreSQL.
     pub(crate) is_archived: bool,
     /// Whether the cluster keeps its files in a bucket, and its workers prove with programs.
@@ -53,6 +55,7 @@ impl Default for Plan {
             lease: "10s",
             coordinator_variables: Vec::new(),
             has_machines: false,
+            has_worker_machines: false,
             is_archived: std::env::var_os("ZKPNET_SCENARIO_ARCHIVE")
                 .is_some_and(|value| value == "1"),
             has_extras: std::env::var_os("ZKPNET_SCENARIO_EXTRAS")
@@ -75,6 +78,14 @@ impl Plan {
     /// because making and checking their key takes a sixth of a short scenario's CPU time.
     pub(crate) fn light() -> Self {
         Self { has_merkle: rounds(false, true), ..Self::default() }
+    }
+
+    /// Health and healing wait for seconds, and not for minutes.
+    pub(crate) fn impatient() -> Self {
+        let wait = ("ZKPNET_CLUSTER__WORKER_WAIT", "4s".to_owned());
+        let mut plan = Self { lease: "2s", has_merkle: false, ..Self::for_many_tasks() };
+        plan.coordinator_variables.push(wait);
+        plan
     }
 
     pub(crate) fn archived() -> Self {
@@ -183,7 +194,11 @@ impl Cluster {
         }
         for host in &workers {
             let config = cluster.configs().worker(host);
-            cluster.add("worker", host, &config, &[]);
+            let variables = plan.has_worker_machines.then(|| {
+                drop(cluster.machine(host));
+                shim::variables()
+            });
+            cluster.add("worker", host, &config, &variables.unwrap_or_default());
         }
         let config = cluster.configs().gateway("gateway", &cluster.coordinators);
         cluster.add("gateway", "gateway", &config, &[]);

@@ -7,6 +7,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use zkpnet_test_support::Bounded as _;
 
+const INODES: u32 = 500;
+
 /// A mounted disk, unmounted when dropped. The process that uses it must have ended before.
 pub(crate) struct SmallDisk(PathBuf);
 
@@ -41,6 +43,24 @@ impl SmallDisk {
         assert!(free > mebibytes, "only {free} MiB are free");
         let ballast = format!("of={}", self.ballast().display());
         run("dd", &["if=/dev/zero", &ballast, "bs=1M", &format!("count={}", free - mebibytes)]);
+    }
+
+    /// Leaves no inode for a new file, or enough of them. The bytes stay free.
+    pub(crate) fn limit_inodes(&self, are_used_up: bool) {
+        let folder = self.0.display().to_string();
+        run("mount", &["-o", &format!("remount,nr_inodes={INODES}"), &folder]);
+        let ballast = self.0.join("inodes");
+        if !are_used_up {
+            return std::fs::remove_dir_all(ballast).unwrap();
+        }
+        std::fs::create_dir_all(&ballast).unwrap();
+        let create = |number: u32| File::create(ballast.join(number.to_string())).err();
+        assert_eq!((0..).find_map(create).unwrap().kind(), io::ErrorKind::StorageFull);
+    }
+
+    pub(crate) fn used_mebibytes(&self) -> u64 {
+        let (free, all) = zkpnet_system::free_and_total_bytes(&self.0).unwrap();
+        (all - free) >> 20
     }
 
     /// Frees the space again.

@@ -160,10 +160,8 @@ impl Lab {
     }
 
     fn lossy(&self, action: &str, host: &str, share: f32) {
-        let (space, share) = (self.namespace(host), share.to_string());
-        let filter = ["-m", "statistic", "--mode", "random", "--probability", &share, "-j", "DROP"];
-        let command = ["netns", "exec", &space, "iptables", "-w", action, "INPUT", "-i", "eth0"];
-        run("ip", &[&command[..], &filter[..]].concat());
+        let random = ["-m", "statistic", "--mode", "random", "--probability", &share.to_string()];
+        self.rule(action, host, &[&["-i", "eth0"], &random[..]].concat());
     }
 
     /// Undoes [`cut`](Self::cut).
@@ -172,15 +170,32 @@ impl Lab {
         self.heal_from(other, one);
     }
 
+    /// Drops the large packets between a host and all others, as a wrong MTU does.
+    pub(crate) fn lose_large(&self, host: &str, is_lost: bool) {
+        let action = if is_lost { "-A" } else { "-D" };
+        for other in self.hosts.iter().filter(|other| *other != host) {
+            for [here, there] in [[host, other], [other, host]] {
+                let sender = self.address(there);
+                self.rule(action, here, &["-s", &sender, "-m", "length", "--length", "1401:"]);
+            }
+        }
+    }
+
+    /// Drops the packets to one port of a host, except those of the test.
+    pub(crate) fn close_port(&self, host: &str, port: u16, is_closed: bool) {
+        let test = format!("10.231.{}.1", self.number);
+        let filter = ["-i", "eth0", "!", "-s", &test, "-p", "tcp", "--dport", &port.to_string()];
+        self.rule(if is_closed { "-A" } else { "-D" }, host, &filter);
+    }
+
     fn firewall(&self, action: &str, here: &str, there: &str) {
-        let (space, address) = (self.namespace(here), self.address(there));
-        run(
-            "ip",
-            &[
-                "netns", "exec", &space, "iptables", "-w", action, "INPUT", "-s", &address, "-j",
-                "DROP",
-            ],
-        );
+        self.rule(action, here, &["-s", &self.address(there)]);
+    }
+
+    /// Adds or deletes a rule that drops some of the packets to a host.
+    fn rule(&self, action: &str, host: &str, filter: &[&str]) {
+        let command = ["netns", "exec", &self.namespace(host), "iptables", "-w", action, "INPUT"];
+        run("ip", &[&command[..], filter, &["-j", "DROP"]].concat());
     }
 
     fn build_switch(&self) {

@@ -11,6 +11,7 @@ pub(crate) mod cluster;
 pub(crate) mod configs;
 pub(crate) mod database;
 pub(crate) mod disk;
+mod health;
 pub(crate) mod lab;
 pub(crate) mod load;
 mod operator;

@@ -1,4 +1,4 @@
-// Stands between a coordinator and the C library. It can make the disk slow, full or faulty, kill the process at a chosen call,
+// Stands between a coordinator and the C library. It can make the disk slow, full, faulty or hang, kill the process at a chosen call,
 // move the clock, and it remembers what a loss of power would take away: every page that was written and not yet synced, and
 // every rename whose directory was not yet synced. support/shim.rs tells it what to do, and takes the pages away.
 //
@@ -14,6 +14,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/mman.h>
 #include <sys/sendfile.h>
 #include <sys/stat.h>
@@ -33,7 +34,7 @@ enum { CLEAN, DIRTY, LOST };
 
 // The file that the test and the process share; the order is that of `Setting` in shim.rs.
 struct control {
-    int64_t clock_seconds, fsync_millis, fsync_errors, calls_left, is_full, writes, syncs, delays, failures;
+    int64_t clock_seconds, fsync_millis, fsync_errors, calls_left, is_full, writes, syncs, delays, failures, hangs;
 };
 static struct control *control;
 static const char *journal, *data;
@@ -57,6 +58,21 @@ static int is_in_data(const char *path) {
     return strncmp(path, data, length) == 0 && (path[length] == '/' || path[length] == 0);
 }
 
+// Whether the file that `is_ours` has last seen on this thread is the node's check of its disk. That must not use up a fault which
+// is meant for the data.
+static __thread int is_write_check;
+
+// Sleeps while the test holds the lock. Polling would look like progress.
+static void hang(void) {
+    char path[PATH];
+    if (!control->hangs) return;
+    snprintf(path, sizeof path, "%s/control", journal);
+    int file = open(path, O_RDONLY | O_CLOEXEC);
+    if (file < 0) abort();
+    while (flock(file, LOCK_SH) && errno == EINTR) continue;
+    close(file);
+}
+
 // Whether this is a file or a folder of the coordinator's data, and which.
 static int is_ours(int fd, struct statx *about) {
     char link[64], path[PATH];
@@ -66,6 +82,7 @@ static int is_ours(int fd, struct statx *about) {
     ssize_t length = readlink(link, path, sizeof path - 1);
     if (length < 0) return 0;
     path[length] = 0;
+    is_write_check = strstr(path, "/.write-check") != NULL;
     return is_in_data(path);
 }
 
@@ -199,12 +216,14 @@ static void read_again(int fd, const struct statx *about) {
 
 // Whether the write may go on; the mutex is then held until `end_write`.
 static int begin_write(int fd, struct statx *about, off_t from, off_t to) {
-    count_down();
+    hang();
+    if (!is_write_check) count_down();
     if (control->is_full) {
         errno = ENOSPC;
         return 0;
     }
     pthread_mutex_lock(&mutex);
+    if (is_write_check) return 1;
     control->writes++;
     remember(fd, about, from, to);
     return 1;
@@ -310,7 +329,8 @@ static void settle_renames(uint64_t folder) {
 
 static int sync_with(int fd, int (*sync)(int)) {
     struct statx about;
-    int ours = is_ours(fd, &about);
+    int ours = is_ours(fd, &about) && !is_write_check;
+    if (ours) hang();
     if (ours && control->fsync_millis > 0) {
         __atomic_add_fetch(&control->delays, 1, __ATOMIC_SEQ_CST);
         usleep((useconds_t)control->fsync_millis * 1000);

@@ -37,9 +37,11 @@ pub(crate) enum Setting {
     Delays,
     /// Fsyncs that failed.
     Failures,
+    /// Whether writes wait for the lock on this file.
+    Hangs,
 }
 
-const SETTINGS: u64 = 9;
+const SETTINGS: u64 = 10;
 
 /// Compiles the library into the cluster's folder.
 pub(crate) fn build(folder: &Path) {
@@ -59,11 +61,22 @@ pub(crate) fn variables() -> Vec<(&'static str, String)> {
     ]
 }
 
-/// The simulated machine of one coordinator.
+/// The simulated machine of one node.
+#[derive(Debug)]
 pub(crate) struct Machine {
     journal: PathBuf,
     data: PathBuf,
     control: File,
+}
+
+#[derive(Debug)]
+pub(crate) struct HungDisk(Machine);
+
+impl Drop for HungDisk {
+    fn drop(&mut self) {
+        self.0.set(Setting::Hangs, 0);
+        self.0.control.unlock().unwrap();
+    }
 }
 
 /// What a power failure destroyed.
@@ -92,6 +105,13 @@ impl Machine {
         let mut value = [0; 8];
         read_at(&self.control, &mut value, setting as u64 * 8).unwrap();
         i64::from_ne_bytes(value)
+    }
+
+    /// Makes every write wait until the result is dropped.
+    pub(crate) fn hang(self) -> HungDisk {
+        self.control.lock().unwrap();
+        self.set(Setting::Hangs, 1);
+        HungDisk(self)
     }
 
     /// Changes the data to what a power failure would have left. Each page that was written but not

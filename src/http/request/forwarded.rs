@@ -13,7 +13,7 @@ use zkpnet_config::Network;
 const X_FORWARDED_FOR: &str = "x-forwarded-for";
 const X_FORWARDED_PREFIX: &str = "x-forwarded-prefix";
 
-pub(super) struct TrustedProxies(pub(super) Vec<Network>);
+pub(crate) struct TrustedProxies(pub(crate) Vec<Network>);
 
 impl TrustedProxies {
     fn include(&self, address: IpAddr) -> bool {
@@ -37,9 +37,17 @@ pub fn client_address(request: &HttpRequest) -> Option<IpAddr> {
     Some(client)
 }
 
+/// Whether a trusted proxy has sent the request for itself, and not for a client.
+pub(crate) fn is_from_proxy_itself(request: &HttpRequest) -> bool {
+    let proxies = request.app_data::<web::Data<TrustedProxies>>();
+    let sender = request.peer_addr().map(|address| address.ip().to_canonical());
+    proxies.zip(sender).is_some_and(|(proxies, sender)| proxies.include(sender))
+        && !request.headers().contains_key(X_FORWARDED_FOR)
+}
+
 /// Adds the prefix that a proxy has stripped to a `Location` in the API. A gateway does not forward
 /// the header, so the prefix is added once.
-pub(super) fn prefix_location(response: &mut ServiceResponse) {
+pub(crate) fn prefix_location(response: &mut ServiceResponse) {
     let path = response.headers().get(LOCATION).and_then(|path| path.to_str().ok());
     let Some(path) = path.filter(|path| path.starts_with("/api/")) else { return };
     if let Some(prefix) = path_prefix(response.request())

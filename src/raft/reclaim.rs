@@ -1,0 +1,249 @@
+//! Gives the space of deleted tasks back to the file system.
+//!
+//! A task stays in three places: as free pages of `ledger.redb`, in the snapshot, and in the log.
+//! So this compacts the ledger's file, builds a snapshot, purges the log, and compacts that, too.
+//! Only the snapshot needs free space, and it waits until there is enough.
+//!
+//! Entries are not applied during a compaction, which takes longer the more is left. So the members
+//! take turns, and the leader of a large ledger hands over first.
+
+use super::engine::{PeerReports, until};
+use super::local_node::LocalNode;
+use super::types::StoreError;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+use zkpnet_base::log;
+use zkpnet_base::telemetry::{disk_space, occupied_bytes};
+
+const LOOK_EVERY: Duration = Duration::from_millis(250);
+/// The shortest time between two measurements. Each reads the whole ledger, so together they get
+/// one part in so many of the time.
+const MEASURE_EVERY: Duration = Duration::from_secs(1);
+const MEASURE_SHARE: u32 = 200;
+const MEASURE_SHARE_IF_LOW: u32 = 20;
+/// The least gain that is worth the work.
+const GAIN_MIN: u64 = 8 << 20;
+const GAIN_MIN_IF_LOW: u64 = 1 << 20;
+/// While the disk has room, the ledger must stay small for this long. A queue may fill again.
+const PATIENCE: Duration = Duration::from_secs(10);
+/// The most that is compacted while clients wait for it.
+const QUICK_BYTES_MAX: u64 = 128 << 20;
+/// How long a snapshot or a purge may take, until the next attempt.
+const STEP_LIMIT: Duration = Duration::from_secs(60);
+
+#[derive(Clone, Copy, Debug)]
+struct Sizes {
+    /// What the ledger needs. A snapshot is no larger.
+    used: u64,
+    ledger_file: u64,
+    log_and_snapshot: u64,
+}
+
+impl Sizes {
+    /// What the compaction of the ledger may gain, and what that of the log may.
+    const fn gains(self) -> Gains {
+        Gains {
+            of_ledger: self.ledger_file.saturating_sub(self.used),
+            of_log: self.log_and_snapshot.saturating_sub(self.used),
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Gains {
+    of_ledger: u64,
+    of_log: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Plan {
+    ledger: bool,
+    log: bool,
+}
+
+/// Decides when the work is worth it.
+#[derive(Debug, Default)]
+struct Planner {
+    /// The most that the ledger has needed since its last compaction.
+    peak: Option<u64>,
+    /// What the last attempt could not gain.
+    left: Gains,
+    due_since: Option<Instant>,
+}
+
+impl Planner {
+    fn plan(&mut self, sizes: Sizes, is_low: bool, now: Instant) -> Option<Plan> {
+        let gains = sizes.gains();
+        self.left.of_ledger = self.left.of_ledger.min(gains.of_ledger);
+        self.left.of_log = self.left.of_log.min(gains.of_log);
+        let of_ledger = gains.of_ledger - self.left.of_ledger;
+        let of_log = gains.of_log - self.left.of_log;
+        let peak = self.peak.unwrap_or(sizes.ledger_file).max(sizes.used);
+        self.peak = Some(peak);
+        if is_low {
+            let least = (sizes.used / 8).max(GAIN_MIN_IF_LOW);
+            let plan = Plan { ledger: of_ledger >= least, log: of_log >= least };
+            return (plan.ledger || plan.log).then_some(plan);
+        }
+        // A busy ledger always has free pages and a long log, and soon needs them again.
+        let has_shrunk = of_ledger.min(peak - sizes.used) >= sizes.used.max(GAIN_MIN);
+        self.due_since = has_shrunk.then(|| self.due_since.unwrap_or(now));
+        let is_due = now.duration_since(self.due_since?) >= PATIENCE;
+        is_due.then_some(Plan { ledger: true, log: of_log >= GAIN_MIN })
+    }
+
+    fn note_done(&mut self, sizes: Sizes) {
+        *self = Self { peak: Some(sizes.used), left: sizes.gains(), due_since: None };
+    }
+}
+
+/// Runs until it is aborted.
+pub(super) async fn run(local: Arc<LocalNode>, directory: PathBuf) {
+    let files = Files { local, directory };
+    let local = &files.local;
+    let mut planner = Planner::default();
+    let mut settled = None;
+    let mut measured = Instant::now();
+    let mut took = Duration::ZERO;
+    loop {
+        tokio::time::sleep(LOOK_EVERY).await;
+        let is_low = local.disk_is_low();
+        local.stores.ledger.set_disk_low(is_low);
+        let share = if is_low { MEASURE_SHARE_IF_LOW } else { MEASURE_SHARE };
+        let state = Some((local.status().applied, is_low));
+        let is_early = measured.elapsed() < (took * share).max(MEASURE_EVERY);
+        if is_early || state == settled || local.stores.log.is_lost() {
+            continue;
+        }
+        let began = Instant::now();
+        let sizes = files.measure(is_low).await;
+        took = began.elapsed();
+        let plan = sizes.and_then(|sizes| Some((planner.plan(sizes, is_low, began)?, sizes)));
+        settled = state.filter(|_| plan.is_none() && planner.due_since.is_none());
+        if let Some((plan, before)) = plan
+            && files.carry_out(plan, before).await
+            && let Some(after) = files.measure(true).await
+        {
+            let all = |sizes: Sizes| sizes.ledger_file + sizes.log_and_snapshot;
+            let ms = began.elapsed().as_millis();
+            log::info!(from_bytes = all(before), to_bytes = all(after), ms, "compacted the files");
+            planner.note_done(after);
+        }
+        measured = Instant::now();
+    }
+}
+
+#[derive(Clone)]
+struct Files {
+    local: Arc<LocalNode>,
+    directory: PathBuf,
+}
+
+impl Files {
+    /// An error is only logged. If it lasts, the next write meets it, and stops the node.
+    async fn blocking<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Self) -> Result<T, StoreError> + Send + 'static,
+    ) -> Option<T> {
+        let files = self.clone();
+        let result = tokio::task::spawn_blocking(move || work(&files)).await.ok()?;
+        result.inspect_err(|error| log::warn!(%error, "no space is given back now")).ok()
+    }
+
+    /// `None` also if the ledger's file is too small to matter.
+    async fn measure(&self, is_any_size: bool) -> Option<Sizes> {
+        let measure = move |Self { local, directory }: &Self| {
+            let size = |name| occupied_bytes(&directory.join(name));
+            if !is_any_size && size("ledger.redb") < GAIN_MIN {
+                return Ok(None);
+            }
+            let ledger = &local.stores.ledger;
+            let used = ledger.used_bytes()?;
+            let log_and_snapshot = size("raft.redb") + ledger.snapshot_bytes();
+            Ok(Some(Sizes { used, ledger_file: size("ledger.redb"), log_and_snapshot }))
+        };
+        self.blocking(measure).await?
+    }
+
+    /// Returns whether all of the plan was carried out.
+    async fn carry_out(&self, plan: Plan, sizes: Sizes) -> bool {
+        (!plan.ledger || self.compact_ledger(sizes.used).await)
+            && (!plan.log || self.compact_log(sizes.used).await == Some(true))
+    }
+
+    async fn compact_ledger(&self, used: u64) -> bool {
+        let local = &self.local;
+        if used > QUICK_BYTES_MAX && local.status().is_leading() {
+            // Without another voter, clients have to wait.
+            let _ = local.elections.transfer(None, local.timing.proposal_time_limit).await;
+        }
+        let others =
+            local.peers.map_reachable(PeerReports::AGE_MAX, |peer| peer.facts.is_compacting);
+        if local.is_rewriting_ledger() || others.into_values().any(|is_compacting| is_compacting) {
+            return false;
+        }
+        local.is_compacting.store(true, Ordering::Relaxed);
+        let is_done = self.blocking(|files| files.local.stores.ledger.compact()).await;
+        local.is_compacting.store(false, Ordering::Relaxed);
+        is_done == Some(true)
+    }
+
+    async fn compact_log(&self, used: u64) -> Option<bool> {
+        let local = &self.local;
+        let applied = local.metrics.borrow().last_applied?;
+        let has_snapshot = || local.metrics.borrow().snapshot >= Some(applied);
+        if !has_snapshot() {
+            // A snapshot that does not fit stops the node.
+            let space = self.blocking(|files| Ok(disk_space(&files.directory))).await??;
+            if space.free_bytes < 2 * used + GAIN_MIN {
+                return None;
+            }
+            local.raft.trigger().snapshot().await.ok()?;
+            until(Instant::now() + STEP_LIMIT, has_snapshot).await.then_some(())?;
+        }
+        local.raft.trigger().purge_log(applied.index).await.ok()?;
+        let log = &local.stores.log;
+        until(Instant::now() + STEP_LIMIT, || log.purged() >= Some(applied)).await.then_some(())?;
+        let file = log.database().filter(|_| log.bytes_after(None) <= QUICK_BYTES_MAX / 8)?;
+        self.blocking(move |_| file.compact()).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const BOTH: Option<Plan> = Some(Plan { ledger: true, log: true });
+
+    const fn mebibytes(used: u64, ledger_file: u64, log_and_snapshot: u64) -> Sizes {
+        Sizes {
+            used: used << 20,
+            ledger_file: ledger_file << 20,
+            log_and_snapshot: log_and_snapshot << 20,
+        }
+    }
+
+    #[test]
+    fn with_room_only_a_ledger_that_has_halved_for_a_while_is_compacted() {
+        let mut planner = Planner::default();
+        let start = Instant::now();
+        let mut plan =
+            |sizes, seconds| planner.plan(sizes, false, start + Duration::from_secs(seconds));
+        assert_eq!(plan(mebibytes(8, 9, 9), 0), None);
+        assert_eq!([1, 20].map(|at| plan(mebibytes(10, 40, 120), at)), [None; 2], "it is busy");
+        assert_eq!(plan(mebibytes(100, 130, 120), 21), None);
+        assert_eq!([22, 40].map(|at| plan(mebibytes(60, 130, 120), at)), [None; 2]);
+        assert_eq!([41, 50, 51].map(|at| plan(mebibytes(2, 130, 120), at)), [None, None, BOTH]);
+    }
+
+    #[test]
+    fn a_low_disk_takes_small_gains_at_once_but_not_those_that_have_failed() {
+        let mut planner = Planner::default();
+        assert_eq!(planner.plan(mebibytes(8, 12, 12), true, Instant::now()), BOTH);
+        planner.note_done(mebibytes(8, 10, 10));
+        assert_eq!(planner.plan(mebibytes(8, 10, 10), true, Instant::now()), None);
+        assert_eq!(planner.plan(mebibytes(1, 10, 10), true, Instant::now()), BOTH);
+    }
+}
