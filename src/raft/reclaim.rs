@@ -24,7 +24,7 @@ const MEASURE_EVERY: Duration = Duration::from_secs(1);
 const MEASURE_SHARE: u32 = 200;
 const MEASURE_SHARE_IF_LOW: u32 = 20;
 /// The least gain that is worth the work.
-const GAIN_MIN: u64 = 8 << 20;
+const GAIN_MIN: u64 = 4 << 20;
 const GAIN_MIN_IF_LOW: u64 = 1 << 20;
 /// While the disk has room, the ledger must stay small for this long. A queue may fill again.
 const PATIENCE: Duration = Duration::from_secs(10);

@@ -15,9 +15,13 @@ fn webhooks_and_backups_that_do_not_advance_are_warnings_until_they_do() {
     ]);
     let client = node.client();
     let receiver = Receiver::start(|number| Some(if number < 2 { "500 Broken" } else { "200 OK" }));
-    let added = client.post("/api/v1/webhooks", &[], &json!({"url": receiver.url()})).unwrap();
+    let token = std::fs::read_to_string(node.lab.path("token")).unwrap();
+    let bearer = format!("Bearer {}", token.trim());
+    let admin = [("authorization", bearer.as_str())];
+    let added = client.post("/api/v1/webhooks", &admin, &json!({"url": receiver.url()})).unwrap();
+    assert_eq!(added.status, 201, "{added:?}");
     let test = format!("/api/v1/webhooks/{}/test", added.body["id"].as_str().unwrap());
-    let send = || assert_eq!(client.post(&test, &[], &json!({})).unwrap().status, 202);
+    let send = || assert_eq!(client.post(&test, &admin, &json!({})).unwrap().status, 202);
     send();
     poll_until("the second attempt", || (receiver.seen().len() == 2).then_some(()));
     for code in ["webhooks_stalled", "backup_old"] {

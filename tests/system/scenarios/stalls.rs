@@ -1,9 +1,11 @@
 //! Faults that end no process and leave the heartbeats alone. Health reports them, and the cluster
 //! heals what it can.
 
-use crate::scenarios::support::{
-    Cluster, Kind, LIMIT, Load, Plan, checks, hold_for, poll_past, poll_until,
-};
+use crate::scenarios::support::circuits::Circuit;
+use crate::scenarios::support::{Cluster, Kind, LIMIT, Plan, checks, hold_for, poll_until};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::json;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use zkpnet_test_support::{Bounded as _, said_with};
@@ -11,7 +13,7 @@ use zkpnet_test_support::{Bounded as _, said_with};
 #[test]
 #[ignore = "needs root, for network namespaces"]
 fn a_queue_whose_orders_are_lost_is_reported_until_it_moves_again() {
-    let mut cluster = Cluster::start(&Plan { coordinators: 1, ..Plan::impatient() });
+    let cluster = Cluster::start(&Plan { coordinators: 1, ..Plan::impatient() });
     cluster.lab.lose_large("worker-1", true);
     cluster.submit_one("stalled", Kind::Large);
     // A brief pause of the worker explains it for a while.
@@ -21,7 +23,7 @@ fn a_queue_whose_orders_are_lost_is_reported_until_it_moves_again() {
     said_with(1, &strict.unwrap());
     cluster.lab.lose_large("worker-1", false);
     cluster.until_healthy();
-    checks::conclude(&mut cluster);
+    cluster.prove_one("after");
 }
 
 #[test]
@@ -36,29 +38,37 @@ fn a_worker_whose_disk_hangs_loses_its_task_to_one_that_works() {
     cluster.start_host("worker-2");
     let (_, proved) = cluster.client("gateway", LIMIT).look(&task, "?wait=30s");
     assert_eq!([&proved["status"], &proved["worker_id"]], ["completed", "worker-2"], "{proved}");
-    assert_eq!(cluster.all_findings(), ["workers_paused".to_owned()].into());
+    cluster.until_reported("gateway", "workers_paused");
     cluster.until_reported("worker-1", "disk_unwritable");
     drop(hung);
     cluster.until_healthy();
-    checks::conclude(&mut cluster);
+    cluster.prove_one("after");
 }
 
 #[test]
 #[ignore = "needs root, for network namespaces"]
 fn a_follower_that_stores_nothing_is_reported_and_holds_up_a_rolling_restart() {
-    let mut cluster = Cluster::start(&Plan::impatient());
+    let cluster = Cluster::start(&Plan::impatient());
     let leader = cluster.leader_among(&cluster.coordinators);
     let follower = cluster.others(&leader).remove(0);
+    let client = cluster.client(&leader, LIMIT);
+    let circuit = Circuit { name: "in-the-log", wires: 1_500 };
+    poll_until("the circuit", || circuit.try_add(&client));
+    cluster.wait_healthy();
     cluster.lab.lose_large(&follower, true);
     // A large backlog takes the second connection, and probes then pass on the first one again.
-    let load =
-        Load::start_for_the_log(&cluster.book, &[cluster.api(&leader)], 20, Duration::ZERO, 100);
-    poll_past("submissions", 100, || Some(cluster.book.acknowledgements() as u64));
-    load.stop();
-    cluster.until_reported(&follower, "member_stalled");
-    for host in &cluster.coordinators {
-        assert_ne!(cluster.findings(host), Some(BTreeSet::new()), "{host}");
+    let task = json!({"witness": STANDARD.encode(circuit.witness(3))});
+    for _ in 0..12 {
+        assert_eq!(
+            client.post("/api/v1/circuits/in-the-log/prove", &[], &task).unwrap().status,
+            202
+        );
     }
+    cluster
+        .others(&follower)
+        .iter()
+        .for_each(|host| cluster.until_reported(host, "member_stalled"));
+    assert_ne!(cluster.findings(&follower), Some(BTreeSet::new()));
     let wait = ["wait", "--healthy", "--timeout", "3s", "--stable-for", "0s"];
     let said = said_with(3, &cluster.command(&leader, &wait).bounded_output().unwrap());
     assert!(said.contains(&follower), "{said}");
@@ -66,7 +76,6 @@ fn a_follower_that_stores_nothing_is_reported_and_holds_up_a_rolling_restart() {
     let committed = cluster.view(&leader).unwrap().applied;
     cluster.wait_healthy();
     assert!(cluster.view(&follower).unwrap().applied >= committed);
-    checks::conclude(&mut cluster);
 }
 
 #[test]

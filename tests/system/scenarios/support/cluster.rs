@@ -379,7 +379,11 @@ impl Cluster {
 
     /// The address of a host's API.
     pub(crate) fn api(&self, host: &str) -> String {
-        let port = if host == "gateway" { 8080 } else { 8090 };
+        let port = match host {
+            "gateway" => 8080,
+            _ if host.starts_with("worker") => 8070,
+            _ => 8090,
+        };
         format!("{}:{port}", self.lab.address(host))
     }
 

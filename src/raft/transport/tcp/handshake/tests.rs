@@ -60,7 +60,10 @@ fn each_way_of_not_belonging_here_has_its_refusal() {
     let wiped = refused(Claim { recorded: Some(recorded), ..good });
     assert_eq!(wiped, Refusal::Store { node: NodeId(2), name: "two".into(), recorded, found });
     assert!(wiped.to_string().contains("zkpnet cluster remove 2"), "{wiped}");
-    assert!(wiped.to_string().contains("join as learner"), "{wiped}");
+    assert!(
+        wiped.to_string().contains("cluster remove 2`, then start it with an empty"),
+        "{wiped}"
+    );
     // If there are several causes, the refusal names the one that explains the others.
     let stranger = Claim {
         cluster: Some(theirs),
