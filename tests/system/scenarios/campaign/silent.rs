@@ -16,11 +16,10 @@ use std::time::{Duration, Instant};
 
 /// The bound in docs/monitoring.md, for the waits of [`Plan::impatient`].
 const GREEN_MAX: Duration = Duration::from_secs(4 * 3 / 2 + 2 * 2 + 15);
-/// For healing, which may wait for the pause between two transfers of leadership.
-const HEALING_LIMIT: Duration = Duration::from_secs(120);
+const HEALING_LIMIT: Duration = Duration::from_secs(60);
 const RECOVERY_LIMIT: Duration = Duration::from_secs(60);
-/// One fault in so many lasts until the cluster has healed it, if it can.
-const HEALED_ONE_IN: u64 = 3;
+/// One fault in so many is long: it goes on after its first finding, which may not last.
+const LONG_ONE_IN: u64 = 3;
 
 /// Proves one task after the other through the gateway.
 struct Probe {
@@ -93,7 +92,7 @@ impl Observer {
         &mut self,
         cluster: &Cluster,
         fault: &Fault,
-        must_heal: bool,
+        is_long: bool,
     ) -> Option<(Duration, BTreeSet<String>)> {
         let struck = Instant::now();
         let mut first = None;
@@ -104,7 +103,13 @@ impl Observer {
             }
             // One proof may have come from a worker that the fault has spared.
             let is_harmless = self.proved > struck + fault.lasts;
-            if is_harmless || !must_heal && !findings.is_empty() && struck.elapsed() > fault.lasts {
+            // Faults that follow each other lengthen the pause between transfers of leadership.
+            let may_stay = !fault.can_be_healed() || findings.contains("leader_isolated");
+            let is_enough = match is_long {
+                true => may_stay && struck.elapsed() > GREEN_MAX + fault.lasts,
+                false => !findings.is_empty() && struck.elapsed() > fault.lasts,
+            };
+            if is_harmless || is_enough {
                 return first;
             }
             assert!(struck.elapsed() < HEALING_LIMIT, "the fault is not healed: {findings:?}");
@@ -154,13 +159,12 @@ fn no_stall_stays_green_and_no_repair_stays_red() {
     for number in first..first + count {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         rng.set_stream(number);
-        let lasts_until_healed = rng.next_u64().is_multiple_of(HEALED_ONE_IN);
+        let is_long = rng.next_u64().is_multiple_of(LONG_ONE_IN);
         let mut fault = Fault::draw(Lane::Silent, rng, &cluster);
-        let must_heal = lasts_until_healed && fault.can_be_healed();
-        println!("{number:>5} {} {:?}, until it is healed: {must_heal}", fault.name(), fault.hosts);
+        println!("{number:>5} {} {:?}, long: {is_long}", fault.name(), fault.hosts);
         fault.strike(&mut cluster);
         let struck = Instant::now();
-        let found = observer.endure(&cluster, &fault, must_heal);
+        let found = observer.endure(&cluster, &fault, is_long);
         let lasted = struck.elapsed();
         fault.mend(&mut cluster);
         let recovery = observer.recover(&cluster);
