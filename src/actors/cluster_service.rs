@@ -179,10 +179,17 @@ impl ClusterService {
         let requests = RequestLimit::new("cluster service", REQUESTS_MAX);
         let gateways = Arc::new(Mutex::new(Visitors::new(GATEWAY_GAP_MAX)));
         let told = Arc::clone(&gateways);
-        let started = Instant::now();
+        let status = raft.watch_status();
+        let role = Mutex::new((false, Instant::now()));
         raft.add_facts(move |facts| {
             let count = |span, within| lock(&told).count(span, within, Instant::now());
-            let could_know = started.elapsed() >= GATEWAY_GAP_MAX;
+            // An idle gateway may not have known this member until it started or began to lead.
+            let is_leading = status.borrow().is_leading();
+            let (was_leading, since) = &mut *lock(&role);
+            if !std::mem::replace(was_leading, is_leading) && is_leading {
+                *since = Instant::now();
+            }
+            let could_know = since.elapsed() >= GATEWAY_GAP_MAX;
             facts.reach.gateways = could_know.then(|| count(Duration::ZERO, GATEWAY_GAP_MAX));
             facts.reach.steady_gateways = count(GATEWAY_GAP_MAX, GATEWAY_STEADY_GAP_MAX);
         });

@@ -73,10 +73,10 @@ impl Isolation {
         worst
     }
 
-    /// Whether there are workers, although the leader may know of none.
+    /// Whether this explains why the leader lacks workers.
     #[must_use]
     pub const fn hides_workers(&self) -> bool {
-        self.workers.cut_off > 0
+        self.workers.are_most_cut_off()
     }
 
     #[must_use]

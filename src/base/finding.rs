@@ -262,8 +262,8 @@ pub const KINDS: &[Kind] = &[
     (
         "webhooks_stalled",
         Weight::Normal,
-        "check the receiver: `zkpnet webhook deliveries` shows its responses; remove a webhook \
-         that is no longer used",
+        "repair the receiver and run `zkpnet webhook test`, or remove the webhook; the \
+         coordinators' logs say which one it is",
     ),
     (
         "backup_old",

@@ -39,9 +39,14 @@ impl WriteCheck {
         folders: &[(&'static str, PathBuf)],
         goes_on: &dyn Fn() -> bool,
     ) -> io::Result<()> {
+        let mut folders = folders.to_vec();
+        // A volume that is read-only from the start, such as one with keys, was mounted that way.
+        folders.retain(|(setting, folder)| {
+            !matches!(self.check(setting, folder.clone()), Ok(Some(ErrorKind::ReadOnlyFilesystem)))
+        });
         while goes_on() {
             let mut found = None;
-            for (setting, folder) in folders {
+            for (setting, folder) in &folders {
                 let failure = self.check(setting, folder.clone())?;
                 found = found.or(failure.map(|kind| (*setting, Trouble::Fails(kind))));
             }
@@ -77,10 +82,10 @@ impl WriteCheck {
         }
     }
 
-    /// Whether writes fail, as opposed to hanging.
+    /// Whether writes to the folder of this setting fail, as opposed to hanging.
     #[must_use]
-    pub fn fails(&self) -> bool {
-        matches!(*lock(&self.0), Some((_, Trouble::Fails(_))))
+    pub fn fails(&self, setting: &str) -> bool {
+        matches!(*lock(&self.0), Some((found, Trouble::Fails(_))) if found == setting)
     }
 
     #[must_use]
@@ -137,6 +142,6 @@ mod tests {
         let expected =
             "the disk of raft.data_dir takes no writes: it has no space or no inode left";
         assert_eq!(check.finding().unwrap().detail, expected);
-        assert!(check.fails());
+        assert!(check.fails("raft.data_dir") && !check.fails("storage.keys_dir"));
     }
 }

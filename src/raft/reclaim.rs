@@ -83,6 +83,7 @@ impl Planner {
         let peak = self.peak.unwrap_or(sizes.ledger_file).max(sizes.used);
         self.peak = Some(peak);
         if is_low {
+            self.due_since = None;
             let least = (sizes.used / 8).max(GAIN_MIN_IF_LOW);
             let plan = Plan { ledger: of_ledger >= least, log: of_log >= least };
             return (plan.ledger || plan.log).then_some(plan);
@@ -175,14 +176,14 @@ impl Files {
 
     async fn compact_ledger(&self, used: u64) -> bool {
         let local = &self.local;
-        if used > QUICK_BYTES_MAX && local.status().is_leading() {
-            // Without another voter, clients have to wait.
-            let _ = local.elections.transfer(None, local.timing.proposal_time_limit).await;
-        }
         let others =
             local.peers.map_reachable(PeerReports::AGE_MAX, |peer| peer.facts.is_compacting);
         if local.is_rewriting_ledger() || others.into_values().any(|is_compacting| is_compacting) {
             return false;
+        }
+        if used > QUICK_BYTES_MAX && local.status().is_leading() {
+            // Without another voter, clients have to wait.
+            let _ = local.elections.transfer(None, local.timing.proposal_time_limit).await;
         }
         local.is_compacting.store(true, Ordering::Relaxed);
         let is_done = self.blocking(|files| files.local.stores.ledger.compact()).await;

@@ -78,7 +78,7 @@ impl TasksHandle {
             facts.listed_coordinators = Some(listed);
             facts.findings.extend(files.findings());
             // Such a node stops at its next snapshot, as one does whose disk fills up.
-            facts.disk_is_low |= files.writes().fails();
+            facts.disk_is_low |= files.writes().fails("raft.data_dir");
         });
     }
 }

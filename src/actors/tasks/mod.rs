@@ -138,8 +138,12 @@ impl Tasks {
         let factory = move || {
             let (raft, demand, waiters) = own.clone();
             let watch = watched.clone();
+            let told = watched.clone();
             Self {
-                note_demand: Box::new(move |entry| demand::note(&demand, &raft, entry)),
+                note_demand: Box::new(move |entry| {
+                    demand::note(&demand, &raft, entry);
+                    told.note(entry);
+                }),
                 waiters,
                 look_for_stalls: Box::new(move || watch.look()),
             }

@@ -5,12 +5,14 @@
 
 mod queues;
 
-use crate::raft_node::RaftNodeHandle;
+use super::demand::ended;
+use crate::raft_node::{Committed, Completeness, RaftNodeHandle};
 use queues::{Limits, Queues};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use zkpnet_base::common::{lock, millis};
+use zkpnet_base::log;
 use zkpnet_base::stall::{Stall, Steps};
 use zkpnet_ledger::{CircuitId, Ledger, TenantId, UnixMillis, WebhookId};
 
@@ -96,6 +98,22 @@ impl Watch {
         lock(&self.state).found.clone()
     }
 
+    /// Takes in the events of a log entry.
+    pub(super) fn note(&self, entry: &Committed) {
+        if entry.completeness == Completeness::AfterGap {
+            // A missed event may have been progress.
+            lock(&self.state).queues = Queues::default();
+        }
+        if lock(&self.state).queues.is_empty() {
+            return;
+        }
+        self.raft.with_ledger(|ledger| {
+            let mut state = lock(&self.state);
+            let tasks = entry.events.iter().filter_map(|event| ledger.task(ended(event)?));
+            tasks.for_each(|task| state.queues.note_end(task));
+        });
+    }
+
     pub(super) fn look(&self) {
         let raft = &self.raft;
         let Some(patience) = lock(&self.state).patience else { return };
@@ -140,7 +158,12 @@ impl State {
         for (webhook, delivered_at) in ledger.waiting_webhooks() {
             let key = (webhook.tenant, webhook.id);
             let mut stall = before.remove(&key).unwrap_or_default();
+            let was_stalled = stall.time() >= wait;
             stall.note(Some(delivered_at), step);
+            if !was_stalled && stall.time() >= wait {
+                // The finding is public, and cannot say which one it is.
+                log::warn!(tenant = webhook.tenant.0, webhook = %webhook.id, "a webhook delivers nothing");
+            }
             self.webhooks.insert(key, stall);
         }
         self.webhooks.values().filter(|stall| stall.time() >= wait).count()

@@ -53,6 +53,8 @@ const REPROBE_INTERVAL: Duration = Duration::from_secs(1);
 const MEMBERS_LIMIT: Duration = Duration::from_secs(2);
 /// The shortest time between two requests for the members.
 const MEMBERS_INTERVAL: Duration = Duration::from_secs(2);
+/// An idle gateway requests the members with one in so many of its regular calls.
+const CALLS_PER_MEMBERS_PAGE: u32 = 30;
 
 const HTTP: HttpOptions = HttpOptions {
     // A live coordinator accepts a connection well within this time.
@@ -152,10 +154,12 @@ impl Coordinators {
     /// Calls all coordinators regularly, even without clients, until they are dropped. A leader
     /// that most gateways do not reach then hands over.
     pub(super) async fn keep_calling(this: Weak<Self>) {
-        loop {
+        for call in (0..CALLS_PER_MEMBERS_PAGE).cycle() {
             tokio::time::sleep(REPROBE_INTERVAL).await;
             let Some(this) = this.upgrade() else { return };
-            this.probe_all(false);
+            // A member that the gateway does not know would look out of its reach.
+            let lacks_leader = this.view.borrow().leader.is_none();
+            this.probe_all(call == 0 || lacks_leader);
         }
     }
 

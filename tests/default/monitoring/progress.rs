@@ -68,3 +68,18 @@ fn only_a_gateway_that_the_cluster_admits_can_move_the_leadership() {
         (call(1, &[("x-zkpnet-gateway", "4")])["raft"]["is_leader"] == true).then_some(())
     });
 }
+
+#[test]
+#[ignore = "is slow"]
+fn an_idle_gateway_calls_the_members_that_it_does_not_list() {
+    let lab = Lab::new();
+    let places = lab.places(3, "coordinator");
+    let start = |place| lab.coordinator(place, &Entrance::Founds(&places));
+    let _all: Vec<_> = places.iter().map(start).collect();
+    lab.has_three_voters(&places[0]);
+    let (gateway, _) = lab.gateway(&places[2..], &[]);
+    // Otherwise they would look out of its reach, and the leadership would move.
+    poll_until("two more", || {
+        (gateway.said().matches("discovered a coordinator").count() == 2).then_some(())
+    });
+}

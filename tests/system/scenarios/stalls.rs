@@ -2,7 +2,9 @@
 //! heals what it can.
 
 use crate::scenarios::support::circuits::Circuit;
-use crate::scenarios::support::{Cluster, Kind, LIMIT, Plan, checks, hold_for, poll_until};
+use crate::scenarios::support::{
+    Cluster, Kind, LIMIT, Plan, checks, hold_for, poll_maybe, poll_until,
+};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::json;
@@ -15,6 +17,16 @@ use zkpnet_test_support::{Bounded as _, said_with};
 fn a_queue_whose_orders_are_lost_is_reported_until_it_moves_again() {
     let cluster = Cluster::start(&Plan { coordinators: 1, ..Plan::impatient() });
     cluster.lab.lose_large("worker-1", true);
+    // No single task waits long enough, because its client gives up.
+    let client = cluster.client("coordinator-1", LIMIT);
+    poll_until("a finding", || {
+        let task = cluster.submit_one("given-up", Kind::Large);
+        let has_finding = || (!cluster.all_findings().is_empty()).then_some(());
+        let finding = poll_maybe(Duration::from_millis(1_500), has_finding);
+        client.cancel(&task);
+        hold_for(Duration::from_millis(600), || {});
+        finding
+    });
     cluster.submit_one("stalled", Kind::Large);
     // A brief pause of the worker explains it for a while.
     cluster.until_reported("gateway", "queue_stalled");

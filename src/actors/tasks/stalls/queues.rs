@@ -1,9 +1,9 @@
 //! Whether each circuit's queue advances, as the ledger shows it.
 //!
 //! A queue advances when a worker proves one of its tasks, or finds its input wrong. Until then its
-//! time runs, also while leases come and go. The time stands still while the tasks wait for a
-//! reason that is either sound or reported elsewhere: busy workers, a quota, a back-off, a key or a
-//! missing worker.
+//! time runs, also while leases come and go, and while clients give up and try again. The time
+//! stands still while the tasks wait for a reason that is either sound or reported elsewhere: busy
+//! workers, a quota, a back-off, a key or a missing worker.
 //!
 //! A long proof needs no estimate here. The worker registry ends every lease that makes no
 //! progress, so one that lasts is advancing.
@@ -12,7 +12,9 @@ use super::super::demand::is_served;
 use crate::worker_registry::LeaseName;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use zkpnet_ledger::{CircuitId, Ledger, Task, TaskId, UnixMillis, WaitingFor, WorkerState};
+use zkpnet_ledger::{
+    AttemptEnd, CircuitId, Ledger, Task, TaskId, UnixMillis, WaitingFor, WorkerState,
+};
 
 /// What one look shows of a circuit.
 #[derive(Debug, Default)]
@@ -66,6 +68,8 @@ pub(super) struct Limits {
 struct Queue {
     /// The time without a result.
     time: Duration,
+    /// The time since it was last seen with tasks.
+    empty: Duration,
     tasks: BTreeSet<TaskId>,
     leases: BTreeMap<LeaseName, Lease>,
 }
@@ -85,6 +89,7 @@ impl Queue {
         let known = |name: LeaseName| (name, self.leases.get(&name).map_or(new, older));
         self.leases = seen.leases.into_iter().map(known).collect();
         self.tasks = seen.tasks;
+        self.empty = Duration::ZERO;
         if self.leases.values().any(|lease| lease.age >= limits.lease_age) {
             self.time = Duration::ZERO;
             self.leases.values_mut().for_each(|lease| lease.is_trusted = true);
@@ -102,6 +107,20 @@ impl Queue {
 pub(super) struct Queues(BTreeMap<CircuitId, Queue>);
 
 impl Queues {
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Takes in a task that has ended. A proof that its client has cut short was under way, too.
+    pub(super) fn note_end(&mut self, task: &Task) {
+        let was_being_proved = task.attempts.last().is_some_and(|attempt| {
+            attempt.started_at.is_some() && matches!(attempt.end, Some((_, AttemptEnd::Superseded)))
+        });
+        if was_being_proved || is_served(task) {
+            self.0.remove(&task.circuit);
+        }
+    }
+
     /// Adds a look, and returns the circuits whose queues are stalled.
     pub(super) fn note(
         &mut self,
@@ -110,19 +129,19 @@ impl Queues {
         step: Duration,
         limits: Limits,
     ) -> Vec<CircuitId> {
-        self.0.retain(|circuit, queue| {
-            let tasks = || queue.tasks.iter().map(|id| ledger.task(*id));
-            // A busy ledger deletes finished tasks soon.
-            let has_advanced = tasks().any(|task| task.is_none_or(is_served));
-            !has_advanced && (seen.contains_key(circuit) || tasks().flatten().any(Task::is_open))
-        });
-        for (_, delayed) in self.0.iter_mut().filter(|(circuit, _)| !seen.contains_key(*circuit)) {
-            delayed.leases.clear();
+        // Tasks in a back-off are not seen.
+        let has_tasks =
+            |queue: &Queue| queue.tasks.iter().filter_map(|id| ledger.task(*id)).any(Task::is_open);
+        for (_, queue) in self.0.iter_mut().filter(|(circuit, _)| !seen.contains_key(*circuit)) {
+            queue.leases.clear();
+            queue.empty += step * u32::from(!has_tasks(queue));
         }
+        self.0.retain(|_, queue| queue.empty < limits.wait);
         for (circuit, seen) in seen {
             self.0.entry(circuit).or_default().note(seen, step, limits);
         }
-        let stalled = self.0.iter().filter(|(_, queue)| queue.is_stalled(limits));
+        let stalled =
+            self.0.iter().filter(|(_, queue)| queue.is_stalled(limits) && has_tasks(queue));
         stalled.map(|(circuit, _)| circuit.clone()).collect()
     }
 }

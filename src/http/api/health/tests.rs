@@ -161,9 +161,9 @@ fn tasks_without_a_worker_are_reported_without_their_tenants() {
          worker has 8191 MiB",
     ];
     assert_eq!(health["problems"], json!(expected));
-    let of_tenants = health_after(|it| {
+    let of_tenants = health_after(|condition| {
         let lacking = WaitingFor::WorkerForCircuit(of_tenant(7));
-        it.view.unserved = vec![(lacking, 1), (too_large(of_tenant(9)), 3)];
+        condition.view.unserved = vec![(lacking, 1), (too_large(of_tenant(9)), 3)];
     });
     let expected = [Finding::SOME_LACK_A_WORKER, Finding::SOME_LACK_MEMORY];
     assert_eq!(of_tenants["problems"], json!(expected));

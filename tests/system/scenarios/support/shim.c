@@ -1,6 +1,6 @@
-// Stands between a coordinator and the C library. It can make the disk slow, full, faulty or hang, kill the process at a chosen call,
-// move the clock, and it remembers what a loss of power would take away: every page that was written and not yet synced, and
-// every rename whose directory was not yet synced. support/shim.rs tells it what to do, and takes the pages away.
+// Stands between a coordinator and the C library. It can make the disk slow, full, faulty or hang, kill the process at a chosen
+// call, move the clock, and it remembers what a loss of power would take away: every page that was written and not yet synced,
+// and every rename whose directory was not yet synced. support/shim.rs tells it what to do, and takes the pages away.
 //
 // Not seen: writev, and files that appear or vanish (the directory entries of new and removed files count as durable).
 
@@ -58,8 +58,8 @@ static int is_in_data(const char *path) {
     return strncmp(path, data, length) == 0 && (path[length] == '/' || path[length] == 0);
 }
 
-// Whether the file that `is_ours` has last seen on this thread is the node's check of its disk. That must not use up a fault which
-// is meant for the data.
+// Whether the file that `is_ours` has last seen on this thread is the node's check of its disk. That must not use up a fault
+// which is meant for the data.
 static __thread int is_write_check;
 
 // Sleeps while the test holds the lock. Polling would look like progress.
