@@ -1,5 +1,5 @@
-//! Transfers the leadership when another voter would serve better: this node's disk is nearly full,
-//! it alone cannot use the bucket, or most workers or most gateways cannot reach it.
+//! Transfers the leadership when another voter would serve better: this node's disk is nearly full
+//! or takes no writes, it alone cannot use the bucket, or most workers or gateways cannot reach it.
 //!
 //! A leader that hangs hands over in Raft's watchdog, which depends on no other thread.
 
@@ -125,9 +125,12 @@ pub async fn hand_over_when_low(raft: RaftService, every: Duration) {
         let in_row = next_in_row(last, raft.now());
         // If no majority has room, no task is accepted, and another leader would not change that.
         let is_low = own.facts.disk_is_low && raft.voters_with_low_disks().is_empty();
+        // Large inputs are written before their log entries, so the watchdog may see no hang.
+        let is_low =
+            is_low || own.facts.findings.iter().any(|found| found.code == "disk_unwritable");
         let is_for_reach = !is_low && !own.facts.bucket_stays_down;
         let reason = match (is_low, is_for_reach) {
-            (true, _) => "this node's disk is nearly full",
+            (true, _) => "this node's disk is nearly full, or takes no writes",
             (false, false) => "this node cannot use the bucket",
             (false, true) if in_row.is_some() => "most workers or gateways cannot reach this node",
             (false, true) => continue,

@@ -91,6 +91,20 @@ fn a_follower_that_stores_nothing_is_reported_and_holds_up_a_rolling_restart() {
 
 #[test]
 #[ignore = "needs root, for network namespaces"]
+fn a_leader_whose_disk_hangs_hands_over_although_it_has_no_entry_to_write() {
+    let cluster = Cluster::start(&Plan { has_machines: true, ..Plan::impatient() });
+    let leader = cluster.leader_among(&cluster.coordinators);
+    cluster.caught_up(&leader);
+    let hung = cluster.machine(&leader).hang();
+    let others = cluster.others(&leader);
+    poll_until("another leader", || cluster.leader_now(&others));
+    cluster.prove_one("meanwhile");
+    drop(hung);
+    cluster.until_healthy();
+}
+
+#[test]
+#[ignore = "needs root, for network namespaces"]
 fn a_leader_that_the_workers_or_the_gateways_cannot_reach_hands_over() {
     let mut cluster = Cluster::start(&Plan::impatient());
     for port in [9090, 8090] {

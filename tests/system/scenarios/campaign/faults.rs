@@ -272,8 +272,14 @@ impl Fault {
 
     /// Whether tasks can be proved in spite of it, once the cluster has reacted.
     pub(super) fn can_be_healed(&self) -> bool {
-        matches!(self.kind.harm, Harm::MuteToLeader)
-            || !matches!(self.kind.target, Target::Workers | Target::Gateway)
+        match (self.kind.target, self.kind.harm) {
+            (_, Harm::MuteToLeader) => true,
+            // The followers fetch large inputs from that port.
+            (Target::Leader, Harm::ClosePort(7000)) | (Target::Workers | Target::Gateway, _) => {
+                false
+            }
+            _ => true,
+        }
     }
 
     /// Begins or ends a silent fault.
