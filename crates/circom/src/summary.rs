@@ -55,6 +55,18 @@ impl Schema {
         })
     }
 
+    /// A schema of bounded size. `None` if the public names alone are too many.
+    #[doc(hidden)]
+    pub fn summarised(
+        mut outputs: impl Iterator<Item = Signal>,
+        mut inputs: impl Iterator<Item = Signal>,
+    ) -> Option<Self> {
+        let mut summary = Summary::default();
+        let has_room = outputs.all(|output| summary.add(output, true))
+            && inputs.all(|input| summary.add(input, false));
+        has_room.then_some(summary.schema)
+    }
+
     /// Each input with the slot that it has in the circuit's witness generator.
     pub fn input_slots(&self) -> impl Iterator<Item = (&Signal, InputSlot)> {
         let size = |signal: &Signal| u32::try_from(signal.size()).unwrap_or(u32::MAX);

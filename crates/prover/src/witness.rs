@@ -1,6 +1,6 @@
 //! Checks that the files of a circuit belong together, and turns a client's inputs into a witness.
 
-use std::io::{BufRead as _, BufReader, ErrorKind, Read as _};
+use std::io::{BufRead as _, BufReader, ErrorKind, Read as _, Seek as _};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use zeroize::Zeroizing;
 use zkpnet_circom::{
     Curve, InputLayout, Inputs, R1cs, R1csHeader, Schema, Shape, Symbols, Witness, ZkeyHeader,
 };
-use zkpnet_witness::{CodeCache, Generator, GeneratorError, Limits};
+use zkpnet_witness::{CodeCache, Generator, GeneratorError, Limits, is_graph};
 
 use super::description::{Description, Details, Given, WitnessError};
 use super::files::{
@@ -268,10 +268,17 @@ impl WitnessCalculator {
         let symbols = sources.sym.as_ref().map(|path| read_symbols(path, sizes, r1cs, circom));
         let symbols = symbols.transpose()?;
         let constraints = r1cs.map_or(0, |r1cs| r1cs.constraints as usize);
-        let description = Description::new(sizes.curve, constraints, sizes.public_signals, symbols);
+        let mut description =
+            Description::new(sizes.curve, constraints, sizes.public_signals, symbols);
         // Earlier releases stored circuits without this comparison, so every load makes it.
         let layout = match (circom, &description.schema) {
             (Some(generator), Some(schema)) => layout_by_names(generator, sizes, schema)?,
+            (Some(graph), None) if graph.is_graph() => {
+                let layout = layout(graph, sizes).ok();
+                let names = |layout| graph.schema(layout, sizes.public_signals);
+                description.schema = layout.as_ref().and_then(names);
+                layout
+            }
             _ => None,
         };
         let details = Details { wires: Some(sizes.wires), layout, ..description.into() };
@@ -294,7 +301,7 @@ impl WitnessCalculator {
         let Description { schema, public_signals, constraints, .. } = self.description();
         let circom = self.generator.as_ref().and_then(WitnessGenerator::circom);
         let layout = match (circom, schema) {
-            (Some(generator), None) => Some(layout(generator, *public_signals)?),
+            (Some(generator), None) => Some(layout(generator, self.sizes)?),
             _ => self.details.layout.clone(),
         };
         if layout.as_ref().zip(self.sizes.outputs).is_some_and(|(it, count)| it.outputs() != count)
@@ -487,10 +494,19 @@ fn open_generator(path: &Source, limits: Limits) -> Result<(Reader, u64), LoadEr
 
 /// The result describes the circuit, and computes no witness.
 fn compile_outline(
-    file: Reader,
+    mut file: Reader,
     bytes: u64,
     limits: Limits,
 ) -> Result<WitnessGenerator, LoadError> {
+    let mut head = [0; 16];
+    let read = file.read_exact(&mut head).and_then(|()| file.rewind());
+    read.map_err(|error| LoadError::from_system("wasm", error))?;
+    if is_graph(&head) {
+        let graph = Generator::outline_of_graph(file, limits);
+        return graph
+            .map(WitnessGenerator::Circom)
+            .map_err(|error| LoadError::from_generator(&error));
+    }
     let module = outline(file, bytes).map_err(|error| match error.kind() {
         ErrorKind::InvalidData | ErrorKind::UnexpectedEof => {
             LoadError::from_generator(&GeneratorError::NotCircom(error.to_string()))
@@ -532,8 +548,9 @@ pub(super) fn load_generator(
     generator.map(WitnessGenerator::Circom).map_err(|error| LoadError::from_generator(&error))
 }
 
-fn layout(generator: &Generator, public_signals: u32) -> Result<InputLayout, LoadError> {
-    generator.layout(public_signals, None).map_err(|error| LoadError::from_generator(&error))
+fn layout(generator: &Generator, sizes: Sizes) -> Result<InputLayout, LoadError> {
+    let layout = generator.layout_with(sizes.public_signals, sizes.outputs, None);
+    layout.map_err(|error| LoadError::from_generator(&error))
 }
 
 /// Compares the names with the generator. `None` for a generator that does not show the positions
@@ -543,9 +560,12 @@ fn layout_by_names(
     sizes: Sizes,
     schema: &Schema,
 ) -> Result<Option<InputLayout>, LoadError> {
-    match generator.layout(sizes.public_signals, Some(schema)) {
+    let is_of_files = |error: &GeneratorError| {
+        generator.is_graph() || matches!(error, GeneratorError::OtherSymbols(_))
+    };
+    match generator.layout_with(sizes.public_signals, sizes.outputs, Some(schema)) {
         Ok(layout) => Ok(Some(layout)),
-        Err(error) if error.is_of_system() || matches!(error, GeneratorError::OtherSymbols(_)) => {
+        Err(error) if error.is_of_system() || is_of_files(&error) => {
             Err(LoadError::from_generator(&error))
         }
         Err(_) => Ok(None),
@@ -568,7 +588,7 @@ fn read_symbols(
             )
         }
         (None, Some(generator)) => {
-            let outputs = layout(generator, public_signals)?.outputs();
+            let outputs = layout(generator, sizes)?.outputs();
             let public_inputs = public_signals - outputs;
             let private_inputs =
                 generator.input_values().unwrap_or(0).saturating_sub(public_inputs);

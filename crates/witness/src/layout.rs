@@ -3,7 +3,7 @@
 //! A module stores each input at once, and computes nothing until it has the last one. So each
 //! value but one gets a marker, and the public wires show where the markers went.
 
-use zkpnet_circom::{InputLayout, InputSlot, InputTable, Schema};
+use zkpnet_circom::{InputLayout, InputSlot, InputTable, Schema, Signal};
 
 use crate::{Generator, GeneratorError, table};
 
@@ -23,6 +23,18 @@ impl Generator {
         public_signals: u32,
         schema: Option<&Schema>,
     ) -> Result<InputLayout, GeneratorError> {
+        self.layout_with(public_signals, None, schema)
+    }
+
+    /// As [`Self::layout`]. A graph cannot always tell the number of outputs, so it takes that from
+    /// `outputs` or `schema`.
+    #[doc(hidden)]
+    pub fn layout_with(
+        &self,
+        public_signals: u32,
+        outputs: Option<u32>,
+        schema: Option<&Schema>,
+    ) -> Result<InputLayout, GeneratorError> {
         let other_circuit = || {
             GeneratorError::NoLayout(format!(
                 "its outputs and first inputs are not {public_signals} public signals, so it may be \
@@ -32,13 +44,18 @@ impl Generator {
         if public_signals >= self.wires {
             return Err(other_circuit());
         }
-        let table = match &self.table {
-            Some(table) => table,
-            None => &self.table_by_markers(public_signals, schema)?,
+        let table = match (self.graph(), &self.table) {
+            (Some(graph), _) => {
+                let has_no_public_input = |schema: &Schema| !schema.inputs.iter().any(|s| s.public);
+                let all = schema.is_some_and(has_no_public_input).then_some(public_signals);
+                &graph.signals(public_signals, outputs.or(all)).ok_or_else(other_circuit)?
+            }
+            (None, Some(table)) => table,
+            (None, None) => &self.table_by_markers(public_signals, schema)?,
         };
         let layout = InputLayout::new(table, public_signals).ok_or_else(other_circuit)?;
         // A single value cannot be set without running the circuit. Then the table is trusted.
-        if self.values > 1 {
+        if self.values > 1 && !self.is_graph() {
             let expected = (0..=public_signals).map(|it| (it > layout.outputs()).then_some(it));
             if !self.signals_of_wires(table, public_signals)?.into_iter().eq(expected) {
                 return Err(no_layout("its inputs are on other wires than circom puts them"));
@@ -49,6 +66,22 @@ impl Generator {
                 .map_err(GeneratorError::OtherSymbols)?;
         }
         Ok(layout)
+    }
+
+    /// The names that a graph has for its inputs. It has none for outputs, so those are numbered.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn schema(&self, layout: &InputLayout, public_signals: u32) -> Option<Schema> {
+        let output = |number: u32| Signal {
+            name: format!("signal_{number}"),
+            dimensions: Vec::new(),
+            public: true,
+        };
+        let inputs = self.graph()?.names.input_slots().map(|(input, slot)| Signal {
+            public: layout.outputs().saturating_add(slot.start) <= public_signals,
+            ..input.clone()
+        });
+        Schema::summarised((0..layout.outputs()).map(output), inputs)
     }
 
     /// The table of a module that keeps none. Private inputs get the signals after the public ones.

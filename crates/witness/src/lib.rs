@@ -1,5 +1,6 @@
 //! Runs the witness generators that circom makes: WebAssembly modules that compute the value of
-//! every wire from the inputs.
+//! every wire from the inputs. The witness graphs of iden3's circom-witnesscalc are accepted
+//! wherever a module is. They have no assertions, so they also give witnesses for wrong inputs.
 //!
 //! To make proofs, use the crate `zkpnet-prover`, which calls this one. For witnesses alone, start
 //! with [`Generator::compile`] and [`Generator::witness_of`].
@@ -10,7 +11,7 @@
 //! What is wiped after a run: the whole memory of the module, and the buffers of this crate. The
 //! module's code also keeps parts of values in processor registers and on its stack. Each run has a
 //! thread of its own, whose stack goes back to the operating system when the run ends, but is not
-//! overwritten before.
+//! overwritten before. A graph runs on the caller's thread.
 //!
 //! The sandbox is wasmtime, or an interpreter in safe Rust. On `wasm32` this crate has no engine,
 //! so compiling fails with [`GeneratorError::System`] unless a binding has supplied one.
@@ -24,13 +25,16 @@ mod check;
 // zkpnet's bindings can implement this. It is no public interface.
 #[doc(hidden)]
 pub mod engine;
+mod graph;
 mod layout;
+mod numbers;
 mod platform;
 mod rewrite;
 mod run;
 mod sandbox;
 mod table;
 
+use std::io::{Cursor, Read, Seek};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -38,6 +42,9 @@ use zkpnet_circom::{Curve, InputError, InputTable, Inputs, Schema, Witness};
 
 use self::abi::{Export, Import};
 use self::engine::{Code, Form};
+use self::graph::Graph;
+#[doc(hidden)]
+pub use self::graph::{is_graph, memory_of_graph};
 pub use self::platform::*;
 use self::run::Runner;
 use self::sandbox::Sandbox;
@@ -139,6 +146,9 @@ pub enum GeneratorError {
         hint = SYSTEM_HINT
     )]
     System(String),
+    /// The file is a witness graph that is damaged, or of an unknown kind.
+    #[error("the witness graph cannot be used: {0}")]
+    Graph(String),
 }
 
 /// How the reason of [`GeneratorError::Failed`] begins if the values caused it.
@@ -183,7 +193,7 @@ fn places(places: &[Place]) -> String {
 
 /// A compiled witness generator. Threads can share it: each run has memory of its own.
 pub struct Generator {
-    runner: Runner,
+    kind: Kind,
     limits: Limits,
     curve: Curve,
     wires: u32,
@@ -191,6 +201,11 @@ pub struct Generator {
     values: u32,
     /// The module's table of inputs. A module that circom did not make may keep none.
     table: Option<InputTable>,
+}
+
+enum Kind {
+    Module(Runner),
+    Graph(Box<Graph>),
 }
 
 impl Generator {
@@ -260,13 +275,57 @@ impl Generator {
                 "its module has {size} bytes, and {most} are allowed"
             )));
         }
+        if is_graph(wasm) {
+            return Ok(Self::from_graph(Graph::read(Cursor::new(wasm), limits, true)?, limits));
+        }
         let runner = Runner::new(Code { original: wasm.into(), form }, limits, cache)?;
         // The module only has to return constants, so a short limit is enough.
         let brief = Limits { time: limits.time.min(DESCRIPTION), ..limits };
         let ((curve, wires), (values, table)) = runner.run(brief, None, |sandbox| {
             Ok((sandbox.describe(limits.wires)?, table::read(sandbox)?))
         })?;
-        Ok(Generator { runner, limits, curve, wires, values, table })
+        Ok(Generator { kind: Kind::Module(runner), limits, curve, wires, values, table })
+    }
+
+    fn from_graph(graph: Graph, limits: Limits) -> Generator {
+        Generator {
+            limits,
+            curve: graph.curve,
+            wires: graph.wires,
+            values: graph.table.values(),
+            table: Some(graph.table.clone()),
+            kind: Kind::Graph(Box::new(graph)),
+        }
+    }
+
+    /// Checks a witness graph in little memory. The result describes the circuit, and computes no
+    /// witness.
+    #[doc(hidden)]
+    pub fn outline_of_graph(
+        file: impl Read + Seek,
+        limits: Limits,
+    ) -> Result<Generator, GeneratorError> {
+        Ok(Self::from_graph(Graph::read(file, limits, false)?, limits))
+    }
+
+    /// Whether this is a witness graph, which checks no assertions.
+    #[must_use]
+    pub const fn is_graph(&self) -> bool {
+        matches!(self.kind, Kind::Graph(_))
+    }
+
+    fn runner(&self) -> Option<&Runner> {
+        match &self.kind {
+            Kind::Module(runner) => Some(runner),
+            Kind::Graph(_) => None,
+        }
+    }
+
+    fn graph(&self) -> Option<&Graph> {
+        match &self.kind {
+            Kind::Module(_) => None,
+            Kind::Graph(graph) => Some(graph),
+        }
     }
 
     /// The curve of the circuit.
@@ -284,14 +343,17 @@ impl Generator {
     /// The memory with which each run begins, in bytes. It may grow up to its limit.
     #[must_use]
     pub fn memory_bytes(&self) -> u64 {
-        self.runner.first.module.memory_bytes()
+        match &self.kind {
+            Kind::Module(runner) => runner.first.module.memory_bytes(),
+            Kind::Graph(graph) => graph.memory_bytes(),
+        }
     }
 
     /// The module's size, as long as a later run may have to compile it.
     #[doc(hidden)]
     #[must_use]
     pub fn uncompiled_bytes(&self) -> Option<u64> {
-        self.runner.uncompiled_bytes()
+        self.runner()?.uncompiled_bytes()
     }
 
     /// The number of all input values, public and private. Every generator that compiles has one.
@@ -304,7 +366,7 @@ impl Generator {
     /// and 2.2.0.
     #[must_use]
     pub fn fits_release(&self) -> bool {
-        let module = &self.runner.first.module;
+        let Some(module) = self.runner().map(|runner| &runner.first.module) else { return false };
         module.has_export(Export::InputSize.name()) && !module.has_import(Import::Debug)
     }
 
@@ -330,6 +392,7 @@ impl Generator {
     /// # Errors
     /// Fails if the inputs do not fit, or if the module does not work.
     pub fn inputs_of(&self, json: &str, schema: Option<&Schema>) -> Result<Inputs, GeneratorError> {
+        let schema = schema.or(self.graph().map(|graph| &graph.names));
         Ok(match &self.table {
             Some(table) => table.read(json, schema, self.curve)?,
             None => {
@@ -359,17 +422,16 @@ impl Generator {
         json: Option<&str>,
         log: Option<&mut (dyn FnMut(&str) + Send)>,
     ) -> Result<Witness, GeneratorError> {
-        let values = self.runner.run(self.limits, log, |sandbox| {
-            // Only code without guards can see which input came last.
-            let order = json.filter(|_| !sandbox.is_rewritten()).map(InputTable::hashes_in);
-            sandbox.set(
-                inputs,
-                &order.transpose()?.unwrap_or_default(),
-                self.table.as_ref(),
-                self.values,
-            )?;
-            sandbox.values(self.wires)
-        })?;
+        let values = match &self.kind {
+            Kind::Graph(graph) => graph.run(inputs, self.limits)?,
+            Kind::Module(runner) => runner.run(self.limits, log, |sandbox| {
+                // Only code without guards can see which input came last.
+                let order = json.filter(|_| !sandbox.is_rewritten()).map(InputTable::hashes_in);
+                let order = order.transpose()?.unwrap_or_default();
+                sandbox.set(inputs, &order, self.table.as_ref(), self.values)?;
+                sandbox.values(self.wires)
+            })?,
+        };
         Witness::new(self.curve, values)
             .map_err(|error| GeneratorError::Failed(format!("its witness {error}")))
     }
@@ -378,7 +440,8 @@ impl Generator {
         &self,
         work: impl Fn(&mut Sandbox<'_>) -> Result<T, GeneratorError> + Sync,
     ) -> Result<T, GeneratorError> {
-        self.runner.run(self.limits, None, work)
+        let no_module = || GeneratorError::Failed("it has no module".to_owned());
+        self.runner().ok_or_else(no_module)?.run(self.limits, None, work)
     }
 }
 

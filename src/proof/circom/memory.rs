@@ -12,6 +12,7 @@ use super::points::open_with_points;
 use zkpnet_groth16::circom::{memory_to_prove, memory_to_prove_with};
 use zkpnet_prover::files::{FileRefused, LoadError, Sources, open, open_key, open_r1cs};
 use zkpnet_prover::witness::GENERATOR_LIMITS;
+use zkpnet_witness::memory_of_graph;
 
 /// The constraints and wires of the largest circuit that gets a key from the service.
 const MADE_KEY_SIZE_MAX: usize = 1 << 22;
@@ -119,6 +120,9 @@ fn of_generator(wasm: &Source) -> Result<(u64, u64), LoadError> {
     let bytes = file.length;
     let read = file.take(HEAD_BYTES).read_to_end(&mut head);
     read.map_err(|error| LoadError::from_system("wasm", error))?;
+    if let Some((loaded, run)) = memory_of_graph(&head, bytes) {
+        return Ok((loaded, run.min(GENERATOR_LIMITS.memory as u64)));
+    }
     let pages = Parser::new(0).parse_all(&head).map_while(Result::ok).find_map(|it| match it {
         Payload::MemorySection(memories) => Some(memories.into_iter().next()?.ok()?.initial),
         _ => None,

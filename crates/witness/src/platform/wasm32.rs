@@ -3,8 +3,8 @@
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use crate::GeneratorError;
 use crate::engine::Engine;
+use crate::{GeneratorError, Limits};
 
 /// The host's engine gives its own advice in [`GeneratorError::System`].
 pub(crate) const SYSTEM_HINT: &str = "";
@@ -31,4 +31,10 @@ pub(crate) fn stopwatch() -> impl Fn() -> Duration {
     let now = || ENGINE.get().map_or(Duration::ZERO, |engine| engine.now());
     let began = now();
     move || now().saturating_sub(began)
+}
+
+/// Returns the limit on time once the caller has reached it.
+pub(crate) fn timer(limits: Limits) -> impl Fn() -> Option<Duration> {
+    let elapsed = stopwatch();
+    move || (elapsed() > limits.time).then_some(limits.time)
 }

@@ -21,7 +21,7 @@ pub(crate) struct Constants {
 }
 
 impl Constants {
-    pub(super) fn new(curve: Curve, regions: Regions) -> Self {
+    pub(crate) fn new(curve: Curve, regions: Regions) -> Self {
         let mut modulus = [0; 4];
         for (limb, bytes) in modulus.iter_mut().zip(curve.scalar_modulus().as_chunks().0) {
             *limb = u64::from_le_bytes(*bytes);

@@ -30,6 +30,13 @@ pub(super) fn limited(limits: Limits) -> Limits {
     METER.get().map_or(limits, |(limit, _)| Limits { time: limits.time.min(limit), ..limits })
 }
 
+/// Returns the limit on time once this thread has used that much more CPU time.
+pub(crate) fn timer(limits: Limits) -> impl Fn() -> Option<Duration> {
+    let limit = limited(limits).time;
+    let began = cpu_time();
+    move || (cpu_time().saturating_sub(began) > limit).then_some(limit)
+}
+
 pub(super) fn charge(time: Duration) {
     METER.set(METER.get().map(|(limit, sum)| (limit, sum + time)));
 }

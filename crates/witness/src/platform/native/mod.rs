@@ -17,6 +17,7 @@ pub use self::cache::CodeCache;
 pub(crate) use self::compile::config;
 use self::instance::Host;
 pub use self::meter::metered;
+pub(crate) use self::meter::timer;
 use crate::engine::{Code, Engine, Import, Instance, Module, Runtime};
 use crate::{GeneratorError, Limits};
 

@@ -35,8 +35,11 @@ impl Pair {
     pub(super) fn new(wasm: &[u8]) -> Self {
         let rewritten = Generator::compile(wasm, Limits::default()).unwrap();
         let unchanged = Generator::compile_unchanged(wasm, Limits::default(), None).unwrap();
-        assert!(rewritten.runner.first.is_rewritten(), "the rewriter does not know the module");
-        assert!(!unchanged.runner.first.is_rewritten());
+        assert!(
+            rewritten.runner().unwrap().first.is_rewritten(),
+            "the rewriter does not know the module"
+        );
+        assert!(!unchanged.runner().unwrap().first.is_rewritten());
         Self {
             regions: Regions::from_parts(&known(wasm).unwrap().0).unwrap(),
             wasm: wasm.into(),
@@ -55,16 +58,17 @@ impl Pair {
         // Only the original tells where the wires are, so its generator gets the narrow code.
         let mut narrow = Generator::compile(&self.wasm, limits).unwrap();
         let [old, new] = [&mut narrow, &mut compiled]
-            .map(|it| &mut std::sync::Arc::get_mut(&mut it.runner.first).unwrap().module);
+            .map(|it| &mut std::sync::Arc::get_mut(&mut runner_mut(it).first).unwrap().module);
         std::mem::swap(old, new);
-        *narrow.runner.unchanged.lock().unwrap() = Some(self.unchanged.runner.first.clone());
+        *narrow.runner().unwrap().unchanged.lock().unwrap() =
+            Some(self.unchanged.runner().unwrap().first.clone());
         Self { narrow: Some(narrow), ..self }
     }
 
     /// Saves the compilation for a second run.
     pub(super) fn sharing(self) -> Self {
-        *self.rewritten.runner.unchanged.lock().unwrap() =
-            Some(self.unchanged.runner.first.clone());
+        *self.rewritten.runner().unwrap().unchanged.lock().unwrap() =
+            Some(self.unchanged.runner().unwrap().first.clone());
         self
     }
 
@@ -111,7 +115,7 @@ fn run(generator: &Generator, json: &str) -> Run {
     let (inputs, end) = (generator.inputs_of(json, None).unwrap(), Mutex::default());
     let mut lines = Vec::new();
     let log = &mut |line: &str| lines.push(line.to_owned());
-    let wires = generator.runner.run(generator.limits, Some(log), |sandbox| {
+    let wires = generator.runner().unwrap().run(generator.limits, Some(log), |sandbox| {
         let ended = sandbox.set(&inputs, &[], generator.table.as_ref(), generator.values);
         *end.lock().unwrap() = (sandbox.is_rewritten(), sandbox.instance.mapped_memory().to_vec());
         ended.and_then(|()| sandbox.values(generator.wires))
@@ -185,7 +189,7 @@ fn a_deferred_rewrite_comes_after_the_first_runs() {
     let expected = run(&generator, json).wires.unwrap();
     let code = engine::Code { original: wasm.into(), form: Form::Interpreted };
     for (deferral, ends) in [(Duration::from_nanos(1), true), (Duration::MAX, false)] {
-        generator.runner =
+        *runner_mut(&mut generator) =
             Runner::with_deferral(Some(deferral), code.clone(), limits, None).unwrap();
         for is_rewritten in [false, ends, ends] {
             let run = run(&generator, json);
@@ -234,4 +238,9 @@ fn a_wrong_index_has_the_effect_that_it_has_in_the_original() {
         assert_eq!(run.is_rewritten, is_harmless, "{distance}");
         assert!(run.wires.is_err_and(|error| error.is_of_inputs()), "{distance}");
     }
+}
+
+fn runner_mut(generator: &mut Generator) -> &mut crate::Runner {
+    let crate::Kind::Module(runner) = &mut generator.kind else { panic!("this is a graph") };
+    runner
 }

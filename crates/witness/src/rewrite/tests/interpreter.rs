@@ -182,7 +182,7 @@ fn a_generator_is_compiled_after_some_runs_also_if_each_has_its_own_process() {
     let cache = Arc::new(CodeCache::open(&folder.path().join("cache"), u64::MAX, [1; 32]).unwrap());
     let load = || Generator::compile_lazily(&wasm, limits, Some(&cache)).unwrap();
     assert_eq!((0..50).position(|_| compiles(&load())), runs);
-    assert!(!load().runner.first.module.is_interpreted());
+    assert!(!load().runner().unwrap().first.module.is_interpreted());
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::array::from_fn;
 
-use super::numbers::{
+use crate::numbers::{
     Number, ONE, ZERO, add, divide, invert, length, product, shift_right, subtract, subtract_modulo,
 };
 use crate::rewrite::constants::Constants;

@@ -7,7 +7,6 @@
 mod elements;
 pub(crate) mod machine;
 pub(crate) mod memory;
-mod numbers;
 mod script;
 mod steps;
 mod translate;

@@ -5,14 +5,14 @@ use std::array::from_fn;
 use crate::rewrite::constants::Constants;
 
 /// The lowest 64 bits are the first.
-pub(super) type Number = [u64; 4];
+pub(crate) type Number = [u64; 4];
 
-pub(super) const ZERO: Number = [0; 4];
-pub(super) const ONE: Number = [1, 0, 0, 0];
+pub(crate) const ZERO: Number = [0; 4];
+pub(crate) const ONE: Number = [1, 0, 0, 0];
 
 /// The sum modulo 2^256.
 #[inline]
-pub(super) fn add(mut a: Number, b: Number) -> Number {
+pub(crate) fn add(mut a: Number, b: Number) -> Number {
     let mut carry = false;
     (0..4).for_each(|limb| (a[limb], carry) = a[limb].carrying_add(b[limb], carry));
     a
@@ -20,14 +20,14 @@ pub(super) fn add(mut a: Number, b: Number) -> Number {
 
 /// The difference modulo 2^256, and whether it is negative.
 #[inline]
-pub(super) fn subtract(mut a: Number, b: Number) -> (Number, bool) {
+pub(crate) fn subtract(mut a: Number, b: Number) -> (Number, bool) {
     let mut borrow = false;
     (0..4).for_each(|limb| (a[limb], borrow) = a[limb].borrowing_sub(b[limb], borrow));
     (a, borrow)
 }
 
 #[inline]
-pub(super) fn subtract_modulo(a: Number, b: Number, field: &Constants) -> Number {
+pub(crate) fn subtract_modulo(a: Number, b: Number, field: &Constants) -> Number {
     let (difference, is_negative) = subtract(a, b);
     add(difference, field.modulus.map(|limb| limb & u64::from(is_negative).wrapping_neg()))
 }
@@ -41,7 +41,7 @@ fn row(mut sum: Number, number: Number, factor: u64) -> (Number, u64) {
 }
 
 /// Montgomery's product: `a * b / 2^256` modulo the prime.
-pub(super) fn product(a: Number, b: Number, field: &Constants) -> Number {
+pub(crate) fn product(a: Number, b: Number, field: &Constants) -> Number {
     let mut sum = ZERO;
     for limb in b {
         let (low, high) = row(sum, a, limb);
@@ -52,20 +52,20 @@ pub(super) fn product(a: Number, b: Number, field: &Constants) -> Number {
 }
 
 /// The number of bits.
-pub(super) fn length(number: Number) -> i32 {
+pub(crate) fn length(number: Number) -> i32 {
     let last = number.iter().rposition(|limb| *limb != 0);
     last.map_or(0, |last| 64 * (last as i32 + 1) - number[last].leading_zeros() as i32)
 }
 
 /// Shifts to the right, or to the left by a negative distance.
-pub(super) fn shift_right(number: Number, distance: i32) -> Number {
+pub(crate) fn shift_right(number: Number, distance: i32) -> Number {
     let limb =
         |index: i32| u128::from(*number.get((index + (distance >> 6)) as usize).unwrap_or(&0));
     from_fn(|it| ((limb(it as i32 + 1) << 64 | limb(it as i32)) >> (distance & 63)) as u64)
 }
 
 /// The quotient and the remainder. The divisor is not zero.
-pub(super) fn divide(mut rest: Number, divisor: Number) -> (Number, Number) {
+pub(crate) fn divide(mut rest: Number, divisor: Number) -> (Number, Number) {
     let (mut quotient, bits) = (ZERO, length(divisor));
     // This is rounded up, so that no step takes too much.
     let high = u128::from(shift_right(divisor, bits - 64)[0]) + 1;
@@ -80,6 +80,6 @@ pub(super) fn divide(mut rest: Number, divisor: Number) -> (Number, Number) {
 }
 
 /// The inverse modulo the prime, or 0 for 0.
-pub(super) fn invert(number: Number, field: &Constants) -> Number {
+pub(crate) fn invert(number: Number, field: &Constants) -> Number {
     zkpnet_inverse::divide(&ONE, &number, &field.modulus)
 }

@@ -1,0 +1,156 @@
+//! Turns the nodes of a graph into steps over a few places in memory, and runs them.
+//!
+//! The first places are the wires, so the witness is never copied. The other nodes share the rest:
+//! a place is free again after the last use of its value.
+
+use std::array::from_fn;
+
+use zeroize::Zeroizing;
+
+use super::operators::{Operator, multiply, reduced};
+use crate::GeneratorError;
+use crate::numbers::{Number, ONE, ZERO, add, product};
+use crate::rewrite::constants::Constants;
+
+/// The place of a node that no wire depends on.
+const UNUSED: u32 = u32::MAX;
+/// How many steps run between two looks at the clock. The slowest ones take half a second together.
+const STEPS_PER_LOOK: usize = 1 << 13;
+
+/// Before [`Steps::new`], the operands are nodes instead of places.
+#[derive(Clone, Copy)]
+pub(super) struct Step {
+    operator: Operator,
+    operands: [u32; 3],
+    result: u32,
+}
+
+/// The nodes that were read so far.
+#[derive(Default)]
+pub(super) struct Nodes {
+    steps: Vec<Step>,
+    /// In Montgomery form.
+    constants: Vec<Number>,
+}
+
+impl Nodes {
+    /// The memory for each node while a graph loads.
+    pub(super) const BYTES_EACH: u64 = (size_of::<Step>() + size_of::<u32>()) as u64;
+
+    pub(super) fn with_capacity(count: usize) -> Self {
+        Self { steps: Vec::with_capacity(count), constants: Vec::new() }
+    }
+
+    /// The operands are earlier nodes, or the number of an input value.
+    pub(super) fn push(&mut self, operator: Operator, operands: [u32; 3]) {
+        let constant = |node: u32| {
+            let step = self.steps.get(node as usize)?;
+            (step.operator == Operator::Constant).then_some(step.operands[0])
+        };
+        let [a, b, _] = operands;
+        let scaled =
+            |value: u32, factor: u32| Some((Operator::Scale, [value, constant(factor)?, 0]));
+        let special = (operator == Operator::Multiply).then(|| scaled(a, b).or(scaled(b, a)));
+        let (operator, operands) = special.flatten().unwrap_or((operator, operands));
+        self.steps.push(Step { operator, operands, result: UNUSED });
+    }
+
+    pub(super) fn push_constant(&mut self, montgomery: Number) {
+        self.push(Operator::Constant, [self.constants.len() as u32, 0, 0]);
+        self.constants.push(montgomery);
+    }
+}
+
+pub(super) struct Steps {
+    steps: Vec<Step>,
+    constants: Vec<Number>,
+    /// Pairs of a wire and an earlier one with the same node.
+    repeated: Vec<(u32, u32)>,
+    wires: usize,
+    pub(super) places: usize,
+}
+
+impl Steps {
+    /// `wires` has the node of each wire.
+    pub(super) fn new(Nodes { mut steps, constants }: Nodes, wires: &[u32]) -> Self {
+        let mut place_of = vec![UNUSED; steps.len()];
+        let mut repeated = Vec::new();
+        for (wire, node) in (0..).zip(wires) {
+            match &mut place_of[*node as usize] {
+                place @ &mut UNUSED => *place = wire,
+                earlier => repeated.push((wire, *earlier)),
+            }
+        }
+        let mut places = wires.len() as u32;
+        let mut free = Vec::new();
+        // Backwards, a value's first use is its last one.
+        for (node, step) in steps.iter_mut().enumerate().rev() {
+            step.result = place_of[node];
+            if step.result == UNUSED {
+                continue;
+            }
+            free.extend((step.result as usize >= wires.len()).then_some(step.result));
+            for operand in &mut step.operands[..step.operator.arity()] {
+                let place = &mut place_of[*operand as usize];
+                if *place == UNUSED {
+                    *place = free.pop().unwrap_or(places);
+                    places = places.max(*place + 1);
+                }
+                *operand = *place;
+            }
+        }
+        steps.retain(|step| step.result != UNUSED);
+        Self { steps, constants, repeated, wires: wires.len(), places: places as usize }
+    }
+
+    /// The value of each wire. `inputs` begins with the constant 1.
+    pub(super) fn run(
+        &self,
+        inputs: &[[u8; 32]],
+        field: &Constants,
+        check_time: impl Fn() -> Result<(), GeneratorError>,
+    ) -> Result<Vec<[u8; 32]>, GeneratorError> {
+        let mut places = Zeroizing::new(vec![[0; 32]; self.places]);
+        for steps in self.steps.chunks(STEPS_PER_LOOK) {
+            check_time()?;
+            self.run_part(steps, inputs, &mut places, field);
+        }
+        for (wire, earlier) in &self.repeated {
+            places[*wire as usize] = places[*earlier as usize];
+        }
+        // A witness wipes its whole capacity, and much faster.
+        let mut wires = std::mem::take(&mut *places);
+        wires.truncate(self.wires);
+        Ok(wires)
+    }
+
+    fn run_part(
+        &self,
+        steps: &[Step],
+        inputs: &[[u8; 32]],
+        places: &mut [[u8; 32]],
+        field: &Constants,
+    ) {
+        for &Step { operator, operands: [a, b, c], result } in steps {
+            let at = |place: u32| number(&places[place as usize]);
+            let value = match operator {
+                Operator::Input => number(&inputs[a as usize]),
+                Operator::Constant => product(self.constants[a as usize], ONE, field),
+                Operator::Scale => product(at(a), self.constants[b as usize], field),
+                Operator::Select => at(if at(a) == ZERO { c } else { b }),
+                Operator::Multiply => multiply(at(a), at(b), field),
+                Operator::Add => reduced(add(at(a), at(b)), field),
+                // The second operand of a unary operator is the place 0.
+                _ => operator.apply(at(a), at(b), field),
+            };
+            for (bytes, limb) in places[result as usize].as_chunks_mut().0.iter_mut().zip(value) {
+                *bytes = limb.to_le_bytes();
+            }
+        }
+    }
+}
+
+#[inline]
+pub(super) fn number(bytes: &[u8; 32]) -> Number {
+    from_fn(|limb| u64::from_le_bytes(bytes.as_chunks().0[limb]))
+}
