@@ -33,6 +33,7 @@ declare -A seeds=(
     [inputs]="tests/fixtures/circom/bn128/*/input.json crates/fuzz/seeds/buses.json"
     [wasm]="crates/fuzz/seeds/witness.wasm"
     [interpreter]="$CIRCOM_MODULES/mycircuit.wasm $CIRCOM_MODULES/circuit2.wasm"
+    [graph]="crates/fuzz/seeds/*.graph"
 )
 time="${1:-4}"
 targets=("${@:2}")

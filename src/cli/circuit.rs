@@ -89,7 +89,8 @@ struct AddArgs {
     /// of the file
     #[arg(long)]
     name: Option<String>,
-    /// The witness generator; without it, tasks need finished witnesses or a witness program
+    /// The witness generator or a witness graph; without it, tasks need finished witnesses or a
+    /// witness program
     #[arg(long, value_name = "FILE")]
     wasm: Option<PathBuf>,
     /// The names of the signals (`circom --sym`); without them, public signals are numbered

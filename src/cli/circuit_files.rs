@@ -6,10 +6,12 @@ use std::fs::File;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use zkpnet_circom::foreign_kind;
-use zkpnet_proof::circom::compare_ceremony_headers;
+use zkpnet_proof::circom::{compare_ceremony_headers, is_graph};
 
 /// The kinds of files, as the API and their extensions name them.
 const KINDS: [&str; 5] = ["r1cs", "wasm", "sym", "zkey", "ptau"];
+/// The kind that a witness graph has too.
+const GENERATOR: usize = 1;
 
 /// At most one file of each kind, in the order of [`KINDS`].
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -31,7 +33,7 @@ impl CircuitFiles {
             // A .ptau beside the files need not be that of the key, and checking it takes long.
             for (kind, slot) in self.0.iter_mut().enumerate().take(4).filter(|(_, it)| it.is_none())
             {
-                let mut of_kind = found.iter().filter(|file| kind_of(file) == Some(kind));
+                let mut of_kind = of_kind(&found, kind).into_iter();
                 *slot = of_kind.next().cloned();
                 if let Some((first, second)) = slot.as_ref().zip(of_kind.next()) {
                     let shown = |file: &Path| super::printable(&file.to_string_lossy());
@@ -59,7 +61,9 @@ impl CircuitFiles {
 
     /// The name that circom gave to the files.
     pub(super) fn name(&self) -> String {
-        let stem = self.named().next().and_then(|(_, file)| file.file_stem());
+        // Graphs often have names such as `graph.bin`.
+        let is_telling = |(kind, file): &(&str, &Path)| *kind != "wasm" || kind_of(file).is_some();
+        let stem = self.named().find(is_telling).and_then(|(_, file)| file.file_stem());
         stem.unwrap_or_default().to_string_lossy().into_owned()
     }
 
@@ -83,19 +87,38 @@ pub(super) fn check_powers(ptau: &Path, key: &Path) -> Result<(), Failure> {
     })
 }
 
+/// A graph has no fixed extension, and counts only if there is no `.wasm`, which checks assertions.
+fn of_kind(files: &[PathBuf], kind: usize) -> Vec<&PathBuf> {
+    let named: Vec<_> = files.iter().filter(|file| kind_of(file) == Some(kind)).collect();
+    if kind != GENERATOR || !named.is_empty() {
+        return named;
+    }
+    let has_graph = |file: &&PathBuf| head_of(file).is_ok_and(|head| is_graph(&head));
+    files.iter().filter(has_graph).collect()
+}
+
+fn head_of(file: &Path) -> std::io::Result<Vec<u8>> {
+    let mut head = Vec::new();
+    File::open(file)?.take(256).read_to_end(&mut head)?;
+    Ok(head)
+}
+
 fn kind_of(file: &Path) -> Option<usize> {
     let extension = file.extension()?;
     KINDS.iter().position(|kind| extension.eq_ignore_ascii_case(kind))
 }
 
 fn kind_of_content(file: &Path) -> anyhow::Result<usize> {
-    let (mut head, shown) = (Vec::new(), file.display());
+    let shown = file.display();
     let unreadable = || format!("cannot read {shown}");
     // A pipe can be read only once, so it is taken for the constraints.
     if !file.metadata().with_context(unreadable)?.is_file() {
         return Ok(0);
     }
-    File::open(file).and_then(|it| it.take(256).read_to_end(&mut head)).with_context(unreadable)?;
+    let head = head_of(file).with_context(unreadable)?;
+    if is_graph(&head) {
+        return Ok(GENERATOR);
+    }
     let content = foreign_kind(&head).unwrap_or("of an unknown kind");
     KINDS.iter().position(|kind| content.ends_with(&format!("(.{kind})"))).with_context(|| {
         format!(

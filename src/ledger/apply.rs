@@ -43,16 +43,9 @@ impl Ledger {
         effects.touched.insert(RecordKey::Meta);
         let latest_gap = self.gaps.last().copied();
         let reply = match command {
-            Open::Released(command) => {
-                self.check_owner(command).and_then(|()| self.decide(at.term, command, &mut effects))
-            }
-            Open::Later(command) => self.decide_later(command, &mut effects),
+            Open::Released(command) => self.decide_released(at.term, command, &mut effects),
+            Open::Later(command) => self.decide_later(at.term, command, &mut effects),
         };
-        if let Some(circuit) =
-            command.released().and_then(changed_circuit).filter(|_| reply.is_ok())
-        {
-            self.take_over_blobs(circuit, &mut effects);
-        }
         if self.gaps.last().copied() != latest_gap {
             effects.touched.insert(RecordKey::Gaps);
         }
@@ -60,13 +53,40 @@ impl Ledger {
         AnyOutcome { released: Outcome { reply, events, touched, bodies }, touched: later }
     }
 
-    fn decide_later(&mut self, command: &LaterCommand, effects: &mut Effects) -> Decision {
+    fn decide_released(
+        &mut self,
+        term: Term,
+        command: &Command,
+        effects: &mut Effects,
+    ) -> Decision {
+        self.check_owner(command)?;
+        let reply = self.decide(term, command, effects)?;
+        if let Some(circuit) = changed_circuit(command) {
+            self.take_over_blobs(circuit, effects);
+        }
+        Ok(reply)
+    }
+
+    fn decide_later(
+        &mut self,
+        term: Term,
+        command: &LaterCommand,
+        effects: &mut Effects,
+    ) -> Decision {
         self.require_rules(RulesVersion::LATER, "this command needs version 8 of the rules")?;
         match command {
             LaterCommand::Submit { groups, fields, inputs } => {
                 self.submit_groups(groups, fields, inputs, effects)
             }
             LaterCommand::SetCircuitField(id, field) => self.set_circuit_field(id, field, effects),
+            LaterCommand::Extend(command) => {
+                let circuit = changed_circuit(command).filter(|id| id.conventions().has_files);
+                let circuit = circuit.ok_or(Rejection::CircuitUnknown)?;
+                let reply = self.decide_released(term, command, effects)?;
+                // Only a removed circuit takes no field.
+                let _ = self.set_circuit_field(circuit, &CircuitField::Extended, effects);
+                Ok(reply)
+            }
         }
     }
 

@@ -59,13 +59,16 @@ impl Ledger {
     pub fn check_inputs(&self, id: &CircuitId) -> Option<CheckInputs> {
         self.circuit_fields.get(id)?.iter().find_map(|field| match field {
             CircuitField::CheckInputs(choice) => Some(*choice),
-            CircuitField::Costly(_) => None,
+            _ => None,
         })
     }
 
     #[must_use]
     pub fn is_costly(&self, circuit: &UserCircuit) -> bool {
-        let fields = self.circuit_fields.get(&circuit.id);
-        fields.is_some_and(|it| it.contains(&CircuitField::Costly(circuit.fingerprint())))
+        self.has_circuit_field(&circuit.id, &CircuitField::Costly(circuit.fingerprint()))
+    }
+
+    pub(super) fn has_circuit_field(&self, id: &CircuitId, field: &CircuitField) -> bool {
+        self.circuit_fields.get(id).is_some_and(|fields| fields.contains(field))
     }
 }

@@ -209,6 +209,9 @@ impl CircuitId {
     /// The name with which a worker says that it also proves circuits without `.r1cs` or `.sym`,
     /// with generators of every circom 2, with test keys, and from streamed witnesses.
     pub const USERS_AS_SHIPPED: &str = "circom-2";
+    /// The name with which a worker says that it also takes witness graphs, inputs for a program
+    /// without a `.sym`, and circuits beyond the default limits.
+    pub const USERS_EXTENDED: &str = "circom-3";
 
     /// Whether the id has a tag. That is so for every circuit that a user adds, and for the
     /// built-in circuits that have files, such as `range:latest`.

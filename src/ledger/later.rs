@@ -25,6 +25,9 @@ pub enum LaterCommand {
     },
     /// Replaces the field of the same kind.
     SetCircuitField(CircuitId, CircuitField),
+    /// Applies a command that changes a circuit's files or key. If that succeeds, the circuit also
+    /// gets [`CircuitField::Extended`].
+    Extend(Box<Command>),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -67,6 +70,9 @@ pub enum CircuitField {
     CheckInputs(CheckInputs),
     /// The witnesses of the files with this fingerprint take the leader too long.
     Costly(Digest),
+    /// A version has had files that only workers with the capability
+    /// [`CircuitId::USERS_EXTENDED`] read.
+    Extended,
 }
 
 /// How far the leader checked a task's inputs before it accepted the task.

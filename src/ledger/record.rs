@@ -160,6 +160,12 @@ impl Worker {
         self.circuits.iter().rev().any(|known| known.as_str() == CircuitId::USERS_AS_SHIPPED)
     }
 
+    /// Whether the worker has the capability [`CircuitId::USERS_EXTENDED`].
+    #[must_use]
+    pub fn is_extended(&self) -> bool {
+        self.circuits.iter().rev().any(|known| known.as_str() == CircuitId::USERS_EXTENDED)
+    }
+
     /// Whether the worker can prove tasks of this circuit.
     #[must_use]
     pub fn can_prove(&self, circuit: &CircuitId) -> bool {

@@ -6,6 +6,7 @@
 
 use super::command::PutCircuit;
 use super::ids::{CircuitId, RulesVersion};
+use super::later::CircuitField;
 use super::outcome::{Decision, Effects, Event, LimitedResource, Rejection, Reply};
 use super::programs::WitnessProgram;
 use super::record::{
@@ -334,7 +335,8 @@ impl Ledger {
     pub fn needs_of(&self, id: &CircuitId) -> Needs {
         let memory_bytes = self.user_circuits.get(id).map_or(0, |circuit| circuit.memory_bytes);
         let newer_worker = self.blobs.has_streamed_input(id);
-        let mut needs = Needs { memory_bytes, newer_worker, program: None };
+        let extended_worker = self.has_circuit_field(id, &CircuitField::Extended);
+        let mut needs = Needs { memory_bytes, newer_worker, extended_worker, program: None };
         for version in self.versions_in_use(id) {
             let former = version.former.as_ref().map_or(0, |former| former.circuit.memory_bytes);
             needs.memory_bytes = needs.memory_bytes.max(former);
@@ -358,6 +360,8 @@ pub struct Needs {
     pub memory_bytes: u64,
     /// Whether it must have the capability [`CircuitId::USERS_AS_SHIPPED`].
     pub newer_worker: bool,
+    /// Whether it must have the capability [`CircuitId::USERS_EXTENDED`].
+    pub extended_worker: bool,
     pub program: Option<WitnessProgram>,
 }
 
@@ -367,6 +371,7 @@ impl Needs {
     pub fn suit(self, worker: &Worker, circuit: &CircuitId) -> bool {
         worker.can_prove(circuit)
             && (!self.newer_worker || worker.is_newer())
+            && (!self.extended_worker || worker.is_extended())
             && self.program.is_none_or(|program| program.is_on(worker))
     }
 }

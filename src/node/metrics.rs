@@ -100,7 +100,11 @@ impl Queues {
             if needs.program.is_some() {
                 return count();
             }
-            let need = (circuit.conventions().capability.to_owned(), needs.newer_worker);
+            let need = (
+                circuit.conventions().capability.to_owned(),
+                needs.newer_worker,
+                needs.extended_worker,
+            );
             *counted.entry(need).or_insert_with(count)
         };
         for (circuit, waiting, first) in ledger.queues() {

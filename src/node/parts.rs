@@ -249,10 +249,11 @@ pub(super) fn profile(config: &Config) -> Result<WorkerProfile, NodeError> {
         .map_err(|error| NodeError::Config(format!("worker.id {error}")))?;
     let slots = u32::try_from(slots(config)).unwrap_or(u32::MAX);
     let usual = slots.saturating_mul(LEASES_PER_SLOT).min(WORKER_CAPACITY_MAX);
-    let circuits = catalog::all()
-        .iter()
-        .map(|spec| spec.name)
-        .chain([CircuitId::USERS, CircuitId::USERS_AS_SHIPPED]);
+    let circuits = catalog::all().iter().map(|spec| spec.name).chain([
+        CircuitId::USERS,
+        CircuitId::USERS_AS_SHIPPED,
+        CircuitId::USERS_EXTENDED,
+    ]);
     let circuits = circuits.filter_map(|name| CircuitId::new(name).ok());
     let circuits = circuits.chain(super::programs::capabilities(config)).collect();
     let capacity = config.worker.capacity.unwrap_or(usual);

@@ -13,7 +13,7 @@ use zkpnet_circom::{
     Curve, InputLayout, InputSlot, InputTable, Inputs, Part, Powers, Ptau, R1cs, Schema, Signal,
     Symbols, Term, Witness, Zkey, ZkeyWriter, decode_text, foreign_kind, name_hash, plain_inputs,
 };
-use zkpnet_witness::{Generator, Limits};
+use zkpnet_witness::{Generator, Limits, is_graph};
 
 /// A decoder that is fuzzed.
 pub struct Target {
@@ -36,6 +36,8 @@ pub const TARGETS: &[Target] = &[
     // The compiler's tables.
     Target { name: "wasm", read: wasm, memory: 64 << 20 },
     Target { name: "interpreter", read: interpreter, memory: 64 << 20 },
+    // The names of buses' fields.
+    Target { name: "graph", read: graph, memory: 64 << 20 },
 ];
 
 /// The constraints of a circuit.
@@ -196,6 +198,28 @@ fn wasm(data: &[u8]) {
             assert_eq!(layout.outputs() as usize + values.len(), 2);
         }
     }
+}
+
+/// A witness graph.
+fn graph(data: &[u8]) {
+    let outline = Generator::outline_of_graph(Cursor::new(data), small_limits());
+    let Some(Ok(graph)) = is_graph(data).then(|| Generator::compile(data, small_limits())) else {
+        return;
+    };
+    let public_signals = (graph.wires() - 1).min(3);
+    let layout = graph.layout(public_signals, None);
+    assert_eq!(layout, outline.unwrap().layout(public_signals, None));
+    let Ok(layout) = layout else { return };
+    let Some(schema) = graph.schema(&layout, public_signals) else { return };
+    let input = |input: &Signal| {
+        let values = (0..input.size()).map(|place| (2 - 3 * place as i64).to_string());
+        format!("\"{}\": [{}]", input.name, values.collect::<Vec<_>>().join(","))
+    };
+    let json = format!("{{{}}}", schema.inputs.iter().map(input).collect::<Vec<_>>().join(","));
+    let Ok(witness) = graph.witness_of(&json, None, None) else { return };
+    // The layout binds a proof to its task, so it must tell the truth.
+    let public = layout.public_inputs(&json, None, graph.curve()).unwrap();
+    assert!(witness.values()[..=public_signals as usize].ends_with(&public));
 }
 
 /// The inputs of the generators with which `scripts/fuzz.sh` begins.

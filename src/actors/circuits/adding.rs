@@ -14,8 +14,8 @@ use std::time::Duration;
 use zkpnet_base::log;
 use zkpnet_groth16::{KeygenProgress, Stop};
 use zkpnet_ledger::{
-    BlobId, Circuit, CircuitId, Command, Digest, FileRef, KeyReport, RulesVersion, TenantId,
-    UserCircuit, Worker, WorkerState,
+    AnyCommand, BlobId, Circuit, CircuitId, Command, Digest, FileRef, KeyReport, LaterCommand,
+    RulesVersion, TenantId, UserCircuit, Worker, WorkerState,
 };
 use zkpnet_proof::KeyOrigin;
 use zkpnet_proof::circom::{self, GENERATOR_LIMITS};
@@ -183,7 +183,9 @@ impl CircuitService {
                     self.prepare_circuit(new, options, false, job).await
                 }
                 Request::Key(new) => self.prepare_key(new, job).await,
-                Request::Check(key) => self.prepare_check(key, job).await,
+                Request::Check(key) => {
+                    self.prepare_check(key, job).await.map(|(check, pins)| (check.into(), pins))
+                }
             }
         };
         let (command, _pins) = tokio::select! {
@@ -213,7 +215,7 @@ impl CircuitService {
         options: &AddOptions,
         needs_accepted_key: bool,
         job: &Job,
-    ) -> Result<(Command, Vec<Pin>), CircuitError> {
+    ) -> Result<(AnyCommand, Vec<Pin>), CircuitError> {
         let uploaded = [
             ("wasm", new.wasm),
             ("zkey", new.zkey),
@@ -237,6 +239,7 @@ impl CircuitService {
             self.require_worker_for(&inspected)?;
         }
         let report = inspected.report.clone();
+        let is_extended = inspected.is_extended;
         // A prepared key can need more memory than the record of an existing version says.
         let lacks_only_key = known.filter(|_| !report.is_prepared).is_some_and(|known| {
             known.key.is_none() && known.circuit.fingerprint() == inspected.circuit.fingerprint()
@@ -250,14 +253,14 @@ impl CircuitService {
             }
             None => inspected.add_under_earlier_rules(replace)?,
         };
-        Ok((self.recorded(command, report).await, pins))
+        Ok((self.recorded(command, report, is_extended).await?, pins))
     }
 
     async fn prepare_key(
         &self,
         NewKey { id, replaces, zkey, ptau }: &NewKey,
         job: &Job,
-    ) -> Result<(Command, Vec<Pin>), CircuitError> {
+    ) -> Result<(AnyCommand, Vec<Pin>), CircuitError> {
         let unknown = || CircuitError::Unknown(id.clone());
         let view = self.find(id).ok_or_else(unknown)?;
         if !has_r1cs(&view.circuit, view.key.as_ref()) {
@@ -298,7 +301,7 @@ impl CircuitService {
         let circuit = Box::new(inspected.key.ok_or_else(unknown)?);
         self.replicate(*zkey).await?;
         let command = Command::ReplaceKey { replaced, circuit };
-        Ok((self.recorded(command, inspected.report).await, pins))
+        Ok((self.recorded(command, inspected.report, inspected.is_extended).await?, pins))
     }
 
     fn require_accepted(&self, new: &Inspected) -> Result<(), CircuitError> {
@@ -310,14 +313,24 @@ impl CircuitService {
     }
 
     /// During an upgrade, a key is added without the record of its check.
-    async fn recorded(&self, command: Command, report: KeyReport) -> Command {
+    async fn recorded(
+        &self,
+        command: Command,
+        report: KeyReport,
+        is_extended: bool,
+    ) -> Result<AnyCommand, CircuitError> {
         if let Some(reason) = report.remark.as_deref() {
             log::warn!(reason, "a key does not get the origin ceremony");
         }
-        match self.raft.follows_rules(RulesVersion::KEY_CHECKS).await {
+        let command = match self.raft.follows_rules(RulesVersion::KEY_CHECKS).await {
             true => with_report(command, report),
             false => command,
+        };
+        if !is_extended {
+            return Ok(command.into());
         }
+        self.require_later_rules("can use these files").await?;
+        Ok(LaterCommand::Extend(Box::new(command)).into())
     }
 
     async fn inspected(
@@ -411,11 +424,12 @@ impl CircuitService {
         let (id, memory_max) = (&new.circuit.id, self.raft.fleet().worker_memory_max);
         let (is_served, has_newer_worker) = self.raft.with_ledger(|ledger| {
             let mut active = ledger.workers().filter(|it| it.state == WorkerState::Active);
-            (ledger.missing_worker(id, memory_max).is_none(), active.any(Worker::is_newer))
+            let can_read = if new.is_extended { Worker::is_extended } else { Worker::is_newer };
+            (ledger.missing_worker(id, memory_max).is_none(), active.any(can_read))
         });
         let lack = if memory_max.is_some_and(|most| most < new.circuit.memory_bytes) {
             format!("has the {} MiB of memory for", new.circuit.memory_bytes.div_ceil(1 << 20))
-        } else if new.details.needs_newer_worker && !has_newer_worker {
+        } else if (new.details.needs_newer_worker || new.is_extended) && !has_newer_worker {
             "is new enough to read".to_owned()
         } else {
             return Ok(());

@@ -1,6 +1,8 @@
 //! Reads the files of a circuit, and turns what they say into a command of the ledger.
 
 use super::{AddOptions, CircuitError, NewCircuit, paths, registration};
+use std::fs::File;
+use std::io::Read as _;
 use std::path::Path;
 use std::sync::Arc;
 use zkpnet_base::codec;
@@ -13,7 +15,7 @@ use zkpnet_ledger::{
 };
 use zkpnet_proof::circom::{self, Details, Inspection, LoadError, Sources, Standing};
 use zkpnet_store::{FileError, Progress, Store, named};
-use zkpnet_witness::CodeCache;
+use zkpnet_witness::{CodeCache, is_graph};
 
 /// The most public signals before version 5 of the ledger's rules.
 const EARLIER_SIGNALS_MAX: u32 = 128;
@@ -24,6 +26,8 @@ pub(super) struct Inspected {
     pub(super) details: Details,
     pub(super) key: Option<Circuit>,
     pub(super) report: KeyReport,
+    /// Whether nodes without the capability `circom-3` cannot use the files.
+    pub(super) is_extended: bool,
 }
 
 impl Inspected {
@@ -110,7 +114,15 @@ pub(super) fn inspect(
         );
         return Err(LoadError::new(file, reason).into());
     }
-    Ok(Inspected { circuit, details, key, report })
+    let is_extended = new.wasm.map_or(Ok(false), |file| has_graph(files, file))?;
+    Ok(Inspected { circuit, details, key, report, is_extended })
+}
+
+fn has_graph(files: &Store, generator: Digest) -> Result<bool, LoadError> {
+    let mut head = Vec::new();
+    let file = File::open(files.path(&named(generator)));
+    let read = file.and_then(|file| file.take(16).read_to_end(&mut head));
+    read.map(|_| is_graph(&head)).map_err(|error| LoadError::from_system("wasm", error))
 }
 
 pub(super) fn require_memory_to_check(key: &Path) -> Result<(), LoadError> {

@@ -113,15 +113,14 @@ impl CircuitService {
         }))
     }
 
-    /// Fails unless [`Self::choose_checks`] can succeed on this node.
+    /// Fails unless this node leads under version 8 of the rules. `feature` completes the error.
     #[doc(hidden)]
-    pub async fn require_choices(&self) -> Result<(), CircuitError> {
+    pub async fn require_later_rules(&self, feature: &str) -> Result<(), CircuitError> {
         self.require_leader().await?;
         if self.raft.follows_rules(RulesVersion::LATER).await {
             return Ok(());
         }
-        let reason = "not all coordinators run a version that knows `--check-inputs`";
-        Err(CircuitError::Conflict(reason.to_owned()))
+        Err(CircuitError::Conflict(format!("not all coordinators run a version that {feature}")))
     }
 
     /// Records the owner's choice. This also brings back a circuit that `auto` has moved.

@@ -60,7 +60,8 @@ pub struct AddCircuitRequest {
     /// The constraints (`.r1cs`). Needed without `zkey`, and with `ptau`. With them, a wrong
     /// witness is told from a wrong key.
     pub r1cs: Option<String>,
-    /// The witness generator (`.wasm`). Without it, clients must send finished witnesses.
+    /// The witness generator: a `.wasm`, or a witness graph of circom-witnesscalc. Without it,
+    /// clients must send finished witnesses.
     pub wasm: Option<String>,
     /// The names of the signals (`.sym`). Without them, public signals are numbered.
     pub sym: Option<String>,
@@ -111,7 +112,7 @@ pub(crate) async fn add(call: Call, payload: Payload) -> ApiResult {
     let Addition { id, files, choice } = call.read_json(payload, decode).await?;
     let (service, wait) = (service(&call.state)?, wait_for_check(&call.request, &call.limits));
     if choice.is_some() {
-        service.require_choices().await?;
+        service.require_later_rules("knows `--check-inputs`").await?;
     }
     let circuit = match files {
         Some((new, options)) => checked(service.add_within(new, options, wait).await?)?,

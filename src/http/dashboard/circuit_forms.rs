@@ -19,7 +19,7 @@ pub(super) fn add() -> Markup {
                 }
                 label.field {
                     (caption("Files", "choose several times if they are in different folders"))
-                    input type="file" name="files" multiple accept=".wasm,.zkey,.r1cs,.sym,.ptau";
+                    input type="file" name="files" multiple accept=".wasm,.wcd,.bin,.zkey,.r1cs,.sym,.ptau";
                 }
                 ul.upload {}
                 p.quiet {

@@ -371,7 +371,8 @@ function collectFiles(input) {
     const kind = file.name.split(".").pop().toLowerCase();
     if (!input.accept.split(",").includes(`.${kind}`)) refused.push(`${file.name} is not needed.`);
     else if (file.size === 0) refused.push(`${file.name} is empty.`);
-    else circuitFiles.set(kind, file);
+    // A witness graph takes the place of the .wasm.
+    else circuitFiles.set(["wcd", "bin"].includes(kind) ? "wasm" : kind, file);
   }
   input.value = "";
   say(find(".said", input.form), refused.join(" "), "bad");

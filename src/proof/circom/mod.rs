@@ -35,3 +35,4 @@ pub use zkpnet_prover::files::{CircuitPaths, FileRefused, LoadError, Sources, re
 pub use zkpnet_prover::input_names::InputNames;
 pub use zkpnet_prover::witness::{COMPILED_BYTES_MAX, GENERATOR_LIMITS, check_generator_size};
 pub use zkpnet_prover::witness::{WitnessCalculator, WitnessCalculator as WitnessMaker};
+pub use zkpnet_witness::is_graph;

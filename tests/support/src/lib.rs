@@ -7,6 +7,7 @@
 
 mod bounded;
 pub mod files;
+pub mod graphs;
 pub mod http;
 pub mod lab;
 pub mod postgres;
