@@ -66,12 +66,20 @@ impl Ledger {
     /// What [`Task::program`] will say about the task of this submission.
     #[must_use]
     pub fn program_for(&self, new: &NewTask) -> Option<Digest> {
-        let circuit = self.user_circuit(&new.circuit).filter(|it| it.generator.is_none())?;
-        let (constraints, symbols) = (circuit.constraints.digest, circuit.symbols?.digest);
-        let generator = Some(WitnessProgram::GENERATOR);
-        let is_it =
-            new.fingerprint == UserCircuit::fingerprint_of(constraints, generator, Some(symbols));
-        (is_it && self.rules >= RulesVersion::PROGRAMS).then_some(constraints)
+        let circuit = self.user_circuit(&new.circuit).filter(|it| self.can_need_program(it))?;
+        let constraints = circuit.constraints.digest;
+        let symbols = circuit.symbols.map(|file| file.digest);
+        let own =
+            UserCircuit::fingerprint_of(constraints, Some(WitnessProgram::GENERATOR), symbols);
+        (new.fingerprint == own).then_some(constraints)
+    }
+
+    /// Whether these rules let tasks of the circuit need a witness program.
+    #[must_use]
+    pub fn can_need_program(&self, circuit: &UserCircuit) -> bool {
+        let has_names = circuit.symbols.is_some();
+        circuit.generator.is_none()
+            && self.rules >= if has_names { RulesVersion::PROGRAMS } else { RulesVersion::LATER }
     }
 
     /// `None` for a deleted tenant, whose tasks no worker gets.

@@ -348,7 +348,11 @@ impl Ledger {
     /// What a worker needs for this task.
     #[must_use]
     pub fn needs_of_task(&self, task: &Task) -> Needs {
-        Needs { program: self.witness_program(task), ..self.needs_of(&task.circuit) }
+        let mut needs =
+            Needs { program: self.witness_program(task), ..self.needs_of(&task.circuit) };
+        let lacks_names = || self.circuit_of(task).is_some_and(|circuit| circuit.symbols.is_none());
+        needs.extended_worker |= needs.program.is_some() && lacks_names();
+        needs
     }
 }
 

@@ -97,6 +97,9 @@ pub enum InputError {
         /// How many the circuit has.
         expected: usize,
     },
+    /// The names of the inputs take too much memory.
+    #[error("the inputs have too many or too long names: write each bus as a flat list")]
+    TooManyNames,
 }
 
 impl InputError {
@@ -115,6 +118,7 @@ impl InputError {
             | Self::NotAnObject
             | Self::Unknown { .. }
             | Self::Count { .. }
+            | Self::TooManyNames
             | Self::PublicCount { .. } => None,
         }
     }
@@ -205,6 +209,12 @@ impl Inputs {
             (signal.input_name().to_owned(), values)
         });
         Ok(Inputs { curve, signals: signals.collect() })
+    }
+
+    /// As [`Self::parse`], for a circuit whose inputs are unknown. Only the values are checked.
+    #[doc(hidden)]
+    pub fn parse_any(json: &str, curve: Curve) -> Result<Inputs, InputError> {
+        crate::table::read_any(json, curve)
     }
 
     fn write(&self, json: &mut dyn fmt::Write) -> fmt::Result {
@@ -396,6 +406,21 @@ mod tests {
             assert!(error(json).starts_with(expected), "{json}: {}", error(json));
         }
         assert!(error(r#"{"birth": [1, 2, 3]}"#).ends_with("birth[3], salt, m[2][2]"));
+    }
+
+    #[test]
+    fn unknown_inputs_are_taken_by_any_names_within_a_bound() {
+        let read = |json: &str| {
+            let inputs = Inputs::parse_any(json, Curve::Bn254)?;
+            let signals = inputs.signals().map(|(name, values)| (name.to_owned(), values.to_vec()));
+            Ok(signals.collect::<Vec<_>>())
+        };
+        let expected = [("m".to_owned(), vec![small(1), small(2)]), ("p.x".into(), vec![small(3)])];
+        assert_eq!(read(r#"{"p": {"x": "3"}, "m": [[1], [2]], "none": []}"#), Ok(expected.into()));
+        assert_eq!(read(r#"{"a": 1, "a": 2}"#), Err(InputError::Twice("a".into())));
+        assert_eq!(read(r#"{"a": "x"}"#), Err(InputError::NotAnInteger("a".into())));
+        let long = format!(r#"{{"{}": [{}]}}"#, "b".repeat(1 << 20), [r#"{"x":1}"#; 17].join(","));
+        assert_eq!(read(&long), Err(InputError::TooManyNames));
     }
 
     #[test]

@@ -46,6 +46,9 @@ pub struct InputTable {
     is_whole: bool,
 }
 
+/// The memory for names that no table limits.
+const NAME_BYTES_MAX: usize = 16 << 20;
+
 /// The values that a client gave, by their first signal.
 pub(crate) type Given = BTreeMap<u32, (String, Values)>;
 
@@ -198,6 +201,24 @@ impl InputTable {
         let (signal, _) = schema.input_slots().find(|(_, slot)| is_missing(slot.hash))?;
         Some(InputError::missing(signal, schema))
     }
+}
+
+/// Reads a client's JSON for a circuit whose inputs are unknown. Each name can be there once.
+pub(crate) fn read_any(json: &str, curve: Curve) -> Result<Inputs, InputError> {
+    let mut given = BTreeMap::new();
+    let mut name_bytes = 0;
+    json::entries(json, |entry| {
+        // A field has the names of all its buses, so names can be far longer than the text.
+        name_bytes += entry.name.len() + size_of::<(String, Values)>();
+        if name_bytes > NAME_BYTES_MAX {
+            return Err(InputError::TooManyNames);
+        }
+        match given.insert(entry.name.to_owned(), read_values(&entry, None, curve)?) {
+            Some(_) => Err(InputError::Twice(printable(entry.name))),
+            None => Ok(()),
+        }
+    })?;
+    Ok(Inputs::new(curve, given.into_iter().filter(|(_, values)| !values.is_empty()).collect()))
 }
 
 fn overlaps(given: &Given, slot: InputSlot) -> bool {

@@ -186,8 +186,8 @@ pub enum WitnessError {
     NotText,
     #[error(
         "this circuit has no witness generator: send a finished witness, replace the circuit with \
-         one that has its .wasm, or give it a .sym and a worker with a witness program for the \
-         digest that `zkpnet circuit show` prints"
+         one that has its .wasm or a witness graph, or start a worker with a witness program for \
+         the digest that `zkpnet circuit show` prints"
     )]
     NoGenerator,
     #[error("the witness is for another circuit")]

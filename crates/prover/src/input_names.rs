@@ -28,6 +28,8 @@ pub enum InputNames {
     /// All signals of the main component, in their order. A key and a `.sym` do not tell where the
     /// outputs end, nor where the inputs end. The names that a client gives decide that.
     OfMain(Vec<Signal>),
+    /// No file has names, so nothing tells which inputs there are, or which are public.
+    Unknown,
 }
 
 impl InputNames {
@@ -60,8 +62,15 @@ impl InputNames {
 
     /// About the memory that the names take.
     pub fn bytes(&self) -> usize {
-        let (Self::Listed(Schema { inputs: signals, .. }) | Self::OfMain(signals)) = self;
-        signals.iter().map(|signal| 2 * size_of::<Signal>() + signal.name.len()).sum()
+        self.signals().iter().map(|signal| 2 * size_of::<Signal>() + signal.name.len()).sum()
+    }
+
+    /// The signals that may be inputs.
+    pub fn signals(&self) -> &[Signal] {
+        match self {
+            Self::Listed(Schema { inputs: signals, .. }) | Self::OfMain(signals) => signals,
+            Self::Unknown => &[],
+        }
     }
 
     /// Reads the inputs. Also returns how many values of outputs come before them.
@@ -69,6 +78,8 @@ impl InputNames {
         let schema = match self {
             Self::Listed(schema) => schema,
             Self::OfMain(signals) => &schema_for(signals, json)?,
+            // Every public signal may be an output.
+            Self::Unknown => return Ok((usize::MAX, Inputs::parse_any(json, curve)?)),
         };
         let outputs = schema.outputs.iter().map(Signal::size).sum();
         Ok((outputs, Inputs::parse(json, schema, curve)?))

@@ -161,7 +161,8 @@ impl WitnessCalculator {
 
     fn program_inputs(&self) -> Result<ProgramInputs, LoadError> {
         let (Some(sym), Some(schema)) = (&self.sources.sym, &self.description().schema) else {
-            return Ok(ProgramInputs { names: None, wires: Vec::new() });
+            let names = self.generator.is_none().then_some(InputNames::Unknown);
+            return Ok(ProgramInputs { names, wires: Vec::new() });
         };
         let names = match &self.generator {
             None if !self.has_constraints() => {
@@ -221,7 +222,7 @@ impl WitnessCalculator {
     /// Whether a file tells which signals are inputs.
     #[doc(hidden)]
     pub const fn knows_its_inputs(&self) -> bool {
-        self.has_constraints() || self.generator.is_some()
+        (self.has_constraints() && self.sources.sym.is_some()) || self.generator.is_some()
     }
 
     /// Checks that the files belong together, and returns what the ledger stores about them. The

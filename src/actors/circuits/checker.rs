@@ -109,7 +109,7 @@ impl CircuitService {
         self.raft.with_ledger(|ledger| Workers {
             has_older: checker.circuit.generator.is_some() && has_older_workers(ledger),
             has_program: checker.names.is_some()
-                && ledger.rules() >= RulesVersion::PROGRAMS
+                && ledger.can_need_program(&checker.circuit)
                 && has_program(ledger, &checker.circuit),
         })
     }
@@ -150,7 +150,11 @@ impl CircuitService {
         key: Option<&Circuit>,
         details: &Details,
     ) -> Result<Option<InputNames>, CircuitError> {
-        let (None, Some(sym)) = (circuit.generator, circuit.symbols) else { return Ok(None) };
+        let sym = match (circuit.generator, circuit.symbols) {
+            (Some(_), _) => return Ok(None),
+            (None, None) => return Ok(Some(InputNames::Unknown)),
+            (None, Some(sym)) => sym,
+        };
         let schema = details.description.schema.as_ref();
         if has_r1cs(circuit, key) || schema.is_some_and(|listed| !listed.inputs.is_empty()) {
             return Ok(schema.cloned().map(InputNames::Listed));

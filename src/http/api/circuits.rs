@@ -28,6 +28,10 @@ use zkpnet_proof::{AnyVerifyingKey, Digest32, catalog};
 /// and G2) as uncompressed points, a big-endian count, and the points of the public inputs.
 const KEY_ENCODING: &str = "groth16-bls12-381-bellman";
 
+/// What a circuit with a witness program lacks without a `.sym`.
+const UNCHECKED: &str = "without a .sym, the service cannot check the names and sizes of inputs, or \
+    that a proof has the task's public inputs; compare the public signals yourself";
+
 /// A circuit that this version supports.
 #[api_object(as = Circuit)]
 pub struct CircuitDocument {
@@ -113,7 +117,9 @@ impl CircuitDocument {
         };
         let version =
             circuits.filter(is_current).and_then(|it| it.version_name(&view.circuit.id, None));
+        let lacks_names = view.circuit.generator.is_none() && view.circuit.symbols.is_none();
         let mut own = Self { has_witness_program, version, ..Self::from(view) };
+        own.warnings.extend((has_witness_program && lacks_names).then(|| UNCHECKED.to_owned()));
         if let Some(checking) = checking {
             own.check_inputs = Some(checking.choice.as_str().to_owned());
             own.outputs_checked = Some(checking.are_outputs_checked);

@@ -16,9 +16,8 @@ pub struct InputList(pub BTreeSet<String>);
 impl InputList {
     /// Divides the signals of the main component into outputs and the listed inputs.
     pub fn schema(&self, sym: &Path, description: &Description) -> Result<Schema, LoadError> {
-        let (InputNames::OfMain(signals) | InputNames::Listed(Schema { inputs: signals, .. })) =
-            InputNames::from_main(&sym.into(), description)?;
-        self.divide(&signals).map_err(|reason| LoadError::new("inputs", reason))
+        let names = InputNames::from_main(&sym.into(), description)?;
+        self.divide(names.signals()).map_err(|reason| LoadError::new("inputs", reason))
     }
 
     /// Whether the schema has exactly these inputs.
