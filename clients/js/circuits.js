@@ -25,10 +25,11 @@ const CHECK_MS_MAX = 3_600_000;
  * @param {import("./index.js").AddOptions} options
  * @returns {Promise<import("./index.js").Circuit>}
  */
-export async function addCircuit(service, name, files, { replace, allowTestKey, checkInputs }) {
+export async function addCircuit(service, name, files, options) {
+  const { replace, allowTestKey, checkInputs, keepInputs } = options;
   const unknown = Object.keys(files).find((kind) => !KINDS.includes(kind));
   if (unknown) throw new TypeError(`${unknown}: the kinds of files are ${KINDS.join(", ")}`);
-  const isChoice = checkInputs && Object.keys(files).length === 0;
+  const isChoice = (checkInputs || keepInputs !== undefined) && Object.keys(files).length === 0;
   if (!files.zkey && !files.r1cs && !isChoice) {
     throw new TypeError("a circuit needs `zkey` or `r1cs`");
   }
@@ -41,6 +42,7 @@ export async function addCircuit(service, name, files, { replace, allowTestKey, 
   /** @type {Record<string, unknown>} */
   const body = { name, replace: replace || undefined, allow_test_key: allowTestKey || undefined };
   body.check_inputs = checkInputs;
+  body.keep_inputs = keepInputs;
   for (const [kind, file] of opened) body[kind] = await upload(service, kind, file);
   const added = await checked(service, body);
   delete added.success;

@@ -34,6 +34,11 @@ export interface ProveRequest extends Options {
    * Text is base64, and not a path.
    */
   witness?: FileSource;
+  /**
+   * If false, no disk of the service gets the inputs in a form that can be read later. `prove` sends
+   * the task again, up to three times, if it fails with `inputs_lost`.
+   */
+  keep_inputs?: boolean;
 }
 
 /** Proves knowledge of one leaf of a Merkle tree. The service builds the tree. */
@@ -115,6 +120,8 @@ export interface Task {
   circuit_version?: string;
   /** If false, only the worker vouches that the outputs come from the private inputs. */
   outputs_checked?: boolean;
+  /** False if the task's inputs are not kept. */
+  keep_inputs?: boolean;
   circuit_type?: string;
   /** The public inputs by name. */
   public_inputs: Record<string, string>;
@@ -249,6 +256,8 @@ export interface Circuit {
   version?: string;
   /** Who checks the inputs: `auto`, `coordinator` or `worker`. */
   check_inputs?: string;
+  /** False if no task of the circuit keeps its inputs. */
+  keep_inputs?: boolean;
   /** Whether the leader computes the outputs. If false, they rest on trust in the worker. */
   outputs_checked?: boolean;
   /** What users should know about the circuit or its key. */
@@ -357,6 +366,8 @@ export interface AddOptions extends WaitOptions {
   allowTestKey?: boolean;
   /** Who computes the witnesses. Without files, only this changes. */
   checkInputs?: "auto" | "coordinator" | "worker";
+  /** Whether the circuit's tasks may keep their inputs. Without files, only this changes. */
+  keepInputs?: boolean;
 }
 
 /**
@@ -383,7 +394,11 @@ export class Client {
    * Proves like `prove`, and returns what `groth16.fullProve` of snarkjs does. Like that function,
    * it reduces inputs at or above the modulus, unless `ZKPNET_STRICT_INPUTS` is 1.
    */
-  fullProve(inputs: Inputs, circuit: string, options?: SubmitOptions): Promise<SnarkjsResult>;
+  fullProve(
+    inputs: Inputs,
+    circuit: string,
+    options?: SubmitOptions & { keepInputs?: boolean },
+  ): Promise<SnarkjsResult>;
 
   /** Returns a task as it is now. */
   task(taskId: string): Promise<Task>;

@@ -22,6 +22,8 @@ const [UPLOAD_BYTES_PER_MS, STORING_MAX_MS] = [100, 240_000];
 /** How long a leader's address is used without a check. It may pass to another service. */
 const LEADER_MS = 10_000;
 const BUSY = [408, 429, 502, 503, 504];
+/** How often a task whose inputs were lost with a leader is sent again. */
+const RESENDS_MAX = 3;
 const REPLAYED = "idempotent-replayed";
 const ENDED = ["completed", "failed", "cancelled"];
 /** How old a message to a webhook may be. Older ones may be copies that somebody sends again. */
@@ -79,10 +81,14 @@ export class Client {
   }
 
   async prove(task, { idempotencyKey, onReplay, signal } = {}) {
-    const taskId = await this.submit(task, { idempotencyKey, onReplay, signal });
-    const proved = await this.wait(taskId, { signal });
-    if (proved.status !== "completed") throw new TaskFailed(proved);
-    return proved;
+    for (let resends = 0; ; resends += 1) {
+      const taskId = await this.submit(task, { idempotencyKey, onReplay, signal });
+      const proved = await this.wait(taskId, { signal });
+      if (proved.status === "completed") return proved;
+      if (proved.error_code !== "inputs_lost" || resends === RESENDS_MAX) throw new TaskFailed(proved);
+      // A repeated call finds the same successor.
+      idempotencyKey = `after-${taskId}`;
+    }
   }
 
   async fullProve(inputs, circuit, options = {}) {
@@ -91,7 +97,8 @@ export class Client {
     }
     const describe = () => this.#call("GET", `circuits/${segment(circuit)}`, undefined, options.signal);
     inputs &&= await reduced(JSON.parse(JSON.stringify(inputs, exact)), describe);
-    const { task_id: taskId, snarkjs } = await this.prove({ circuit, inputs }, options);
+    const task = { circuit, inputs, keep_inputs: options.keepInputs };
+    const { task_id: taskId, snarkjs } = await this.prove(task, options);
     if (snarkjs) return snarkjs;
     // Older services have this form only as an export.
     const exported = await aboutTask(taskId, this.proof(taskId, "snarkjs", options));

@@ -43,7 +43,7 @@ pub struct Order {
 /// What to prove. The inputs of a circuit have not been checked yet.
 pub enum Wanted {
     Merkle(Statement),
-    Circuit { name: String, inputs: Arc<Inputs> },
+    Circuit { name: String, inputs: Arc<Inputs>, keeps_inputs: bool },
 }
 
 /// Orders that are accepted together or not at all.
@@ -246,9 +246,9 @@ impl Intake<'_> {
         earlier: Option<TaskId>,
     ) -> Result<(Candidate, Duration), RequestError> {
         let new = |statement| Candidate::new(statement, options.clone(), idempotency_key.clone());
-        let (name, inputs) = match wanted {
+        let (name, inputs, keeps_inputs) = match wanted {
             Wanted::Merkle(statement) => return Ok((new(copy(statement)), Duration::ZERO)),
-            Wanted::Circuit { name, inputs } => (name, inputs),
+            Wanted::Circuit { name, inputs, keeps_inputs } => (name, inputs, *keeps_inputs),
         };
         let circuit = circuit_of(self.tenant, name);
         let circuit = circuit.map_err(|it| RequestError::invalid("circuit", it.to_string()))?;
@@ -260,9 +260,22 @@ impl Intake<'_> {
         }
         self.require(&circuit, None).await?;
         let (found, cpu_time) = circuits.check_for(asker, &circuit, inputs).await?;
+        self.require_current().await?;
         let (input, public_inputs) = (found.input, found.public_inputs);
         let new = new(Statement::User { circuit, input, public_inputs });
-        Ok((Candidate { checked: Some(found.checked), ..new }, cpu_time))
+        Ok((Candidate { checked: Some(found.checked), keeps_inputs, ..new }, cpu_time))
+    }
+
+    /// An outdated ledger may not tell that a circuit keeps no inputs, and the log would get them.
+    async fn require_current(self) -> Result<(), RequestError> {
+        let Some(raft) = self.raft.filter(|raft| !self.catch_up.is_current(raft)) else {
+            return Ok(());
+        };
+        self.tasks.require_leader()?;
+        match self.catch_up.wait(raft).await {
+            true => Ok(()),
+            false => Err(TaskError::Unavailable("the leader has not caught up".to_owned()).into()),
+        }
     }
 
     fn knows(self, key: Option<&IdempotencyKey>) -> bool {

@@ -46,6 +46,7 @@ pub mod cluster_service;
 pub mod disk_room;
 pub mod files;
 pub mod handover;
+pub mod held_inputs;
 pub mod input_files;
 pub mod intake;
 mod key_audit;

@@ -91,7 +91,11 @@ pub async fn is_still_needed(
     old: &DataKey,
     new: &DataKey,
 ) -> Result<bool, String> {
-    let is_lost = |id, sealed: &[u8]| new.open(id, sealed).is_err() && old.open(id, sealed).is_ok();
+    let is_lost = |id, sealed: &[u8]| {
+        !DataKey::is_not_kept(sealed)
+            && new.open(id, sealed).is_err()
+            && old.open(id, sealed).is_ok()
+    };
     let mut after = None;
     loop {
         let (tasks, last) = raft.with_ledger(|it| it.open_tasks_after(after, TASKS_AT_ONCE));

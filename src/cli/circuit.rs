@@ -115,6 +115,10 @@ struct AddArgs {
     /// changes
     #[arg(long, value_name = "WHO", value_parser = ["auto", "coordinator", "worker"])]
     check_inputs: Option<String>,
+    /// With `false`, no disk gets the inputs of the circuit's tasks in a form that can be read
+    /// later; with --name and no files, only this changes
+    #[arg(long, value_name = "BOOL")]
+    keep_inputs: Option<bool>,
     /// Has no effect, because this command asks no question
     #[arg(long = "yes", short = 'y', hide = true)]
     _yes: bool,
@@ -280,7 +284,8 @@ pub(super) fn run(args: CircuitArgs) -> Result<Verdict, Failure> {
 fn add(args: &AddArgs) -> Result<Verdict, Failure> {
     let named = [&args.r1cs, &args.wasm, &args.sym, &args.zkey, &args.ptau].map(Clone::clone);
     let has_files = !args.paths.is_empty() || named.iter().any(Option::is_some);
-    if let Some(name) = args.name.as_ref().filter(|_| !has_files && args.check_inputs.is_some()) {
+    let has_choice = args.check_inputs.is_some() || args.keep_inputs.is_some();
+    if let Some(name) = args.name.as_ref().filter(|_| !has_files && has_choice) {
         let files = CircuitFiles(named);
         return args.service.at_leader(|client| add_files(args, name, &files, None, client));
     }
@@ -332,6 +337,7 @@ fn add_files(
         allow_test_key: args.allow_test_key.then_some(true),
         inputs: (!args.inputs.is_empty()).then(|| inputs.collect()),
         check_inputs: args.check_inputs.clone(),
+        keep_inputs: args.keep_inputs,
     };
     if let Some(replaced) = replaced {
         replaced.warn_before(body.zkey.as_deref());
@@ -410,6 +416,9 @@ fn describe(circuit: CircuitDocument) -> String {
         let length: String = input.dimensions.iter().map(|length| format!("[{length}]")).collect();
         let public = if input.public { "public" } else { "private" };
         lines.push(format!("  input {}{length}  {public}", input.name));
+    }
+    if circuit.keep_inputs == Some(false) {
+        lines.push("  the inputs of its tasks are not kept".to_owned());
     }
     lines.extend(preparation.map(|text| format!("  {text}")));
     lines.extend(circuit.warnings.iter().map(|warning| format!("  warning: {warning}")));

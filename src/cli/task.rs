@@ -154,6 +154,10 @@ struct ProveArgs {
     circuit: String,
     /// A JSON file with a value for each input, or a witness (`.wtns`); `-` is standard input
     inputs: PathBuf,
+    /// With `false`, no disk gets the inputs in a form that can be read later; the task fails with
+    /// `inputs_lost` if the leader changes first
+    #[arg(long, value_name = "BOOL")]
+    keep_inputs: Option<bool>,
     #[command(flatten)]
     options: OptionArgs,
     /// Makes repetitions safe: the same key with the same request always gives the same task
@@ -275,12 +279,9 @@ fn prove(args: &ProveArgs) -> Result<Verdict, Failure> {
 
 fn prove_witness(args: &ProveArgs, mut witness: WitnessFile) -> Result<Verdict, Failure> {
     let path = format!("{}/prove", circuit_path(&args.circuit));
-    match witness.submit(
-        &args.service,
-        &path,
-        &args.options.parameters(),
-        args.idempotency_key.as_deref(),
-    )? {
+    let mut parameters = args.options.parameters();
+    parameters.extend(args.keep_inputs.map(|keeps| ("keep_inputs".to_owned(), keeps.to_string())));
+    match witness.submit(&args.service, &path, &parameters, args.idempotency_key.as_deref())? {
         Some(response) => show_new(&response, args.wait, &args.service),
         None => {
             let witness = Some(witness.in_base64(FILE_BYTES_MAX)?.into());
@@ -293,7 +294,16 @@ fn prove_json(args: &ProveArgs, body: ProveRequest) -> Result<Verdict, Failure> 
     let CommonOptions { deadline_seconds, max_attempts, summary, meta, .. } =
         args.options.options();
     let priority = args.options.priority.clone();
-    let body = ProveRequest { priority, deadline_seconds, max_attempts, summary, meta, ..body };
+    let keep_inputs = args.keep_inputs;
+    let body = ProveRequest {
+        keep_inputs,
+        priority,
+        deadline_seconds,
+        max_attempts,
+        summary,
+        meta,
+        ..body
+    };
     let path = format!("{}/prove", circuit_path(&args.circuit));
     let response = submit_json(&args.service, args.idempotency_key.as_deref(), &path, &body)?;
     show_new(&response, args.wait, &args.service)

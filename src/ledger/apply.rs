@@ -87,6 +87,11 @@ impl Ledger {
                 let _ = self.set_circuit_field(circuit, &CircuitField::Extended, effects);
                 Ok(reply)
             }
+            LaterCommand::LoseInputs { tasks, at } => {
+                self.advance_now(*at);
+                tasks.iter().for_each(|task| self.lose_inputs(*task, effects));
+                Ok(Reply::Done)
+            }
         }
     }
 

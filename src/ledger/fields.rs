@@ -5,6 +5,7 @@ use super::later::{CheckInputs, Checked, CircuitField, LaterKey, TaskField};
 use super::outcome::{Decision, Effects, Rejection, Reply};
 use super::record::UserCircuit;
 use super::state::Ledger;
+use super::task::{FailureCause, FailureReason, TaskStatus};
 use std::mem::discriminant;
 
 impl Ledger {
@@ -51,7 +52,30 @@ impl Ledger {
     /// `None` for a Merkle task, and for one that was accepted under earlier rules.
     #[must_use]
     pub fn checked(&self, id: TaskId) -> Option<Checked> {
-        self.task_fields.get(&id)?.iter().map(|TaskField::Checked(it)| *it).next()
+        self.task_fields.get(&id)?.iter().find_map(|field| match field {
+            TaskField::Checked(checked) => Some(*checked),
+            TaskField::InputsNotKept => None,
+        })
+    }
+
+    /// Whether every coordinator can open the task's input.
+    #[must_use]
+    pub fn are_inputs_kept(&self, id: TaskId) -> bool {
+        self.task_fields.get(&id).is_none_or(|fields| !fields.contains(&TaskField::InputsNotKept))
+    }
+
+    /// Whether the owner lets the inputs of the circuit's tasks be kept.
+    #[must_use]
+    pub fn keeps_inputs_of(&self, id: &CircuitId) -> bool {
+        !self.has_circuit_field(id, &CircuitField::KeepInputs(false))
+    }
+
+    /// A task that a worker holds may still get its proof.
+    pub(super) fn lose_inputs(&mut self, id: TaskId, effects: &mut Effects) {
+        let waits = self.task(id).is_some_and(|task| task.status() == TaskStatus::Pending);
+        if waits && !self.are_inputs_kept(id) {
+            self.fail_task(id, FailureReason::Permanent(FailureCause::inputs_lost()), effects);
+        }
     }
 
     /// `None` if the circuit's owner has not chosen.

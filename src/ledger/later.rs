@@ -2,7 +2,7 @@
 //! variant at the end, with a new version of the rules.
 
 use super::command::{Command, Submission};
-use super::ids::{CircuitId, Digest, TaskId};
+use super::ids::{CircuitId, Digest, TaskId, UnixMillis};
 use super::open::Open;
 use super::record::{Record, RecordKey};
 use serde::{Deserialize, Serialize};
@@ -28,6 +28,9 @@ pub enum LaterCommand {
     /// Applies a command that changes a circuit's files or key. If that succeeds, the circuit also
     /// gets [`CircuitField::Extended`].
     Extend(Box<Command>),
+    /// Fails those of the tasks that wait and have [`TaskField::InputsNotKept`]. A new leader
+    /// cannot open their inputs.
+    LoseInputs { tasks: Vec<TaskId>, at: UnixMillis },
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -61,6 +64,8 @@ impl LaterKey {
 #[non_exhaustive]
 pub enum TaskField {
     Checked(Checked),
+    /// Only the leader that accepted the task can open its input.
+    InputsNotKept,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -73,6 +78,8 @@ pub enum CircuitField {
     /// A version has had files that only workers with the capability
     /// [`CircuitId::USERS_EXTENDED`] read.
     Extended,
+    /// The owner's choice. With `false`, all new tasks get [`TaskField::InputsNotKept`].
+    KeepInputs(bool),
 }
 
 /// How far the leader checked a task's inputs before it accepted the task.

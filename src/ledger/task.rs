@@ -356,6 +356,20 @@ impl FailureCause {
         Self { kind, message: message.get(..end).unwrap_or_default().into() }
     }
 
+    /// The cause with which a task fails if no leader holds the key of its inputs any more. Stored
+    /// tasks have this text, and [`Self::code`] knows them by it, so it must not change.
+    #[must_use]
+    pub fn inputs_lost() -> Self {
+        let message = "the inputs were not kept, and the leader has changed; send the task again";
+        Self::new(FailureKind::InputUnreadable, message)
+    }
+
+    /// The name in the API. Released programs know all kinds, so later causes share theirs.
+    #[must_use]
+    pub fn code(&self) -> &'static str {
+        if *self == Self::inputs_lost() { "inputs_lost" } else { self.kind.as_str() }
+    }
+
     #[must_use]
     pub fn message(&self) -> &str {
         &self.message

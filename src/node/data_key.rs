@@ -5,8 +5,8 @@ use super::process::blocking;
 use anyhow::Context as _;
 use std::path::PathBuf;
 use zkpnet_actors::raft_node::RaftNodeHandle;
-use zkpnet_actors::resealer;
 use zkpnet_actors::runtime::Loops;
+use zkpnet_actors::{held_inputs, resealer};
 use zkpnet_base::reload::{LOOK_EVERY, Watch};
 use zkpnet_config::Config;
 use zkpnet_raft::RaftService;
@@ -55,6 +55,9 @@ impl KeyFile {
                 tokio::time::sleep(LOOK_EVERY).await;
             }
         });
+        let own_node = node.clone();
+        let keys = self.keys.clone();
+        loops.spawn("held inputs", move || held_inputs::run(own_node, keys));
         let (node, raft) = (node.clone(), raft.clone());
         loops.spawn("data key reload", move || self.follow(raft, node));
     }

@@ -11,10 +11,13 @@
 //! a length to which inputs are padded, because the length could reveal something about the input.
 //! Version 0.1.0 wrote neither key numbers nor padding. Its inputs can still be decrypted.
 //!
-//! A large input is in a file of its own (`input_file`).
+//! A large input is in a file of its own (`input_file`). An input that is not kept has a key of its
+//! own (`held`).
 
+mod held;
 mod input_file;
 
+use self::held::HeldKeys;
 pub use self::input_file::InputFile;
 pub use self::input_file::InputWriter;
 use rand_core::{OsRng, RngCore};
@@ -38,7 +41,7 @@ const KEYS_MAX: usize = 8;
 /// The cluster's data key, and earlier keys that may still be needed for waiting inputs. All
 /// coordinators have the same keys. Clones share them.
 #[derive(Clone)]
-pub struct DataKey(Reloaded<Keys>);
+pub struct DataKey(Reloaded<Keys>, HeldKeys);
 
 #[derive(Clone)]
 struct Keys {
@@ -146,9 +149,13 @@ pub enum OpenInputError {
 pub struct SealError;
 
 impl DataKey {
+    fn new(keys: Keys) -> Self {
+        Self(keys.into(), HeldKeys::default())
+    }
+
     #[must_use]
     pub fn from_bytes(bytes: &[u8; KEY_BYTES]) -> Self {
-        Self(Keys { first: OneKey::new(bytes), earlier: Vec::new() }.into())
+        Self::new(Keys { first: OneKey::new(bytes), earlier: Vec::new() })
     }
 
     /// Reads the keys from a file with 64 hexadecimal digits on each line. The first line is the
@@ -190,7 +197,7 @@ impl DataKey {
                     return Err(malformed());
                 }
                 let first = keys.remove(0);
-                Ok(Some(Self(Keys { first, earlier: keys }.into())))
+                Ok(Some(Self::new(Keys { first, earlier: keys })))
             }
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
             Err(source) => Err(DataKeyError::Io { path: path.into(), source }),
@@ -229,7 +236,7 @@ impl DataKey {
     /// The current key without the earlier ones.
     #[doc(hidden)]
     pub fn first_alone(&self) -> Self {
-        Self(Keys { first: self.0.get().first.clone(), earlier: Vec::new() }.into())
+        Self::new(Keys { first: self.0.get().first.clone(), earlier: Vec::new() })
     }
 
     /// Gives all clones the keys of `new`, after the store's `marker` names its first one. Blocks.
@@ -247,13 +254,28 @@ impl DataKey {
     /// # Errors
     /// Fails only for inputs of 4 GiB or more.
     pub fn seal(&self, task: TaskId, input: &[u8], room: usize) -> Result<Vec<u8>, SealError> {
+        self.seal_with(task, input, room, true)
+    }
+
+    /// As [`Self::seal`]. An input that is not kept gets a key that only this process holds.
+    #[doc(hidden)]
+    pub fn seal_with(
+        &self,
+        task: TaskId,
+        input: &[u8],
+        room: usize,
+        is_kept: bool,
+    ) -> Result<Vec<u8>, SealError> {
         let length = u32::try_from(input.len()).map_err(|_| SealError)?.to_le_bytes();
         let size = length.len() + room.max(input.len());
         let mut filled = Zeroizing::new(Vec::with_capacity(size));
         filled.extend_from_slice(&length);
         filled.extend_from_slice(input);
         filled.resize(size, 0);
-        self.0.get().first.encrypt(task, &filled)
+        match is_kept {
+            true => self.0.get().first.encrypt(task, &filled),
+            false => self.1.make(task).encrypt(task, &filled),
+        }
     }
 
     /// Decrypts the input of a task.
@@ -284,6 +306,8 @@ impl DataKey {
     #[doc(hidden)]
     pub fn hidden_input(&self, task: TaskId, sealed: &[u8]) -> Result<Option<Digest>, OpenError> {
         match &self.open_input(task, sealed) {
+            // The ledger lists the blobs of such tasks.
+            _ if Self::is_not_kept(sealed) => Ok(None),
             Ok(CircuitInput::User(input)) => {
                 Ok(InputFile::referred_to(&input.inputs).map(|it| Digest(*it.digest().as_bytes())))
             }
@@ -292,12 +316,15 @@ impl DataKey {
         }
     }
 
-    /// Encrypts an input again with the current key. Returns `None` if it already uses that key.
+    /// Encrypts an input again with the current key. Returns `None` if it already uses that key,
+    /// or is not kept.
     ///
     /// # Errors
     /// Like [`Self::open`].
     pub fn reseal(&self, task: TaskId, sealed: &[u8]) -> Result<Option<Vec<u8>>, OpenError> {
-        if number_of(sealed).is_some_and(|(number, _)| *number == self.0.get().first.number) {
+        let is_current =
+            |(number, _): (&[u8; NUMBER_BYTES], _)| *number == self.0.get().first.number;
+        if Self::is_not_kept(sealed) || number_of(sealed).is_some_and(is_current) {
             return Ok(None);
         }
         let resealed = match self.decrypt(task, sealed)? {
@@ -308,9 +335,13 @@ impl DataKey {
     }
 
     fn decrypt(&self, task: TaskId, sealed: &[u8]) -> Result<Opened, OpenError> {
+        let numbered = number_of(sealed);
+        if let Some((_, rest)) = numbered.filter(|_| Self::is_not_kept(sealed)) {
+            let filled = self.1.of(task).and_then(|key| key.decrypt(task, rest));
+            return filled.map(Opened::Filled).ok_or(OpenError::Unreadable);
+        }
         let all = self.0.get();
         let keys = || std::iter::once(&all.first).chain(&all.earlier);
-        let numbered = number_of(sealed);
         let named = numbered
             .and_then(|(number, rest)| Some((keys().find(|key| key.number == *number)?, rest)));
         if let Some(filled) = named.and_then(|(key, rest)| key.decrypt(task, rest)) {

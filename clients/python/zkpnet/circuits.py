@@ -42,12 +42,11 @@ class Uploader:
     ) -> Circuit:
         """Uploads the files, which are named by their kind, and adds them as a circuit."""
         given = {kind: file for kind, file in files.items() if file is not None}
-        is_choice = not given and options.get("check_inputs")
+        chosen = {option: value for option, value in options.items() if value is not None}
+        is_choice = not given and ("check_inputs" in chosen or "keep_inputs" in chosen)
         if "r1cs" not in given and "zkey" not in given and not is_choice:
             raise TypeError("a circuit needs `zkey` or `r1cs`")
-        # Older services refuse options that they do not know, even if these are false.
-        body: dict[str, object] = {"name": name}
-        body |= {option: value for option, value in options.items() if value}
+        body: dict[str, object] = {"name": name, **chosen}
         with ExitStack() as stack:
             # A wrong path is reported before gigabytes are sent.
             opened = {kind: stack.enter_context(open_file(file)) for kind, file in given.items()}

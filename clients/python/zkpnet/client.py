@@ -42,6 +42,7 @@ from .types import (
     ExportAnswer,
     Format,
     NewWebhook,
+    ProveRequest,
     Reset,
     ResultsAnswer,
     SnarkjsResult,
@@ -59,6 +60,8 @@ _BUSY = (408, 429, 502, 503, 504)
 _LEADER_SECONDS = 10
 """How long a leader's address is used without a check. It may pass to another service."""
 _ENDED = ("completed", "failed", "cancelled")
+_RESENDS_MAX = 3
+"""How often a task whose inputs were lost with a leader is sent again."""
 _REPLAYED = "idempotent-replayed"
 _TOO_LATE = "there was no result within the timeout"
 
@@ -150,14 +153,21 @@ class AsyncClient:
 
         A repeated call with the same `idempotency_key` waits for the same task. Once the task is
         stored, errors have its id as `task_id`. `timeout` includes the submission.
+
+        A task that fails with `inputs_lost` is sent again, up to three times.
         """
         with within(timeout):
-            try:
-                task_id = await self.submit(task, idempotency_key=idempotency_key)
-            except WaitTimedOut as late:
-                late.add_note("the submission was not confirmed, and may have been stored")
-                raise
-            proved = await self.wait(task_id, timeout=timeout)
+            for _ in range(1 + _RESENDS_MAX):
+                try:
+                    task_id = await self.submit(task, idempotency_key=idempotency_key)
+                except WaitTimedOut as late:
+                    late.add_note("the submission was not confirmed, and may have been stored")
+                    raise
+                proved = await self.wait(task_id, timeout=timeout)
+                if proved.get("error_code") != "inputs_lost":
+                    break
+                # A repeated call finds the same successor.
+                idempotency_key = f"after-{task_id}"
         if proved["status"] != "completed":
             raise TaskFailed(proved)
         return proved
@@ -169,9 +179,12 @@ class AsyncClient:
         *,
         timeout: float | None = None,
         idempotency_key: str | None = None,
+        keep_inputs: bool = True,
     ) -> SnarkjsResult:
         """Proves like `prove`, and returns what `groth16.fullProve` of snarkjs does."""
-        request: Submission = {"circuit": circuit, "inputs": dict(inputs)}
+        request: ProveRequest = {"circuit": circuit, "inputs": dict(inputs)}
+        if not keep_inputs:
+            request["keep_inputs"] = False
         with within(timeout):
             task = await self.prove(request, timeout=timeout, idempotency_key=idempotency_key)
             if "snarkjs" in task:
@@ -270,16 +283,24 @@ class AsyncClient:
         replace: bool = False,
         allow_test_key: bool = False,
         check_inputs: CheckInputs | None = None,
+        keep_inputs: bool | None = None,
     ) -> Circuit:
         """Adds a circuit from its files, which are paths or bytes. It needs `zkey` or `r1cs`.
 
         `replace` moves an existing name to this circuit. `allow_test_key` accepts a key without a
         contribution, whose proofs anyone can forge. A repeated call continues the uploads.
 
-        `check_inputs` chooses who computes the witnesses. Without files, only that changes.
+        `check_inputs` chooses who computes the witnesses, and `keep_inputs` whether tasks may keep
+        their inputs. Without files, only these change.
         """
         files = {"wasm": wasm, "zkey": zkey, "r1cs": r1cs, "sym": sym, "ptau": ptau}
-        options = dict(replace=replace, allow_test_key=allow_test_key, check_inputs=check_inputs)
+        # Older services refuse options that they do not know, even if these are false.
+        options = {
+            "replace": replace or None,
+            "allow_test_key": allow_test_key or None,
+            "check_inputs": check_inputs or None,
+            "keep_inputs": keep_inputs,
+        }
         return await Uploader(self._call, self._connections.sleep).add(name, files, options)
 
     async def remove_circuit(self, name: str) -> None:

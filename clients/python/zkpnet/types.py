@@ -31,6 +31,8 @@ class ProveRequest(Options):
     """A value for each input of the circuit, by name."""
     witness: NotRequired[str | bytes | PathLike[str]]
     """A finished witness (`.wtns`) instead of `inputs`: its bytes, a `Path`, or text in base64."""
+    keep_inputs: NotRequired[bool]
+    """If false, no disk of the service gets the inputs in a form that can be read later."""
 
 
 class MerkleLeavesRequest(Options):
@@ -119,6 +121,8 @@ class Task(TypedDict):
     """The `version` of the circuit that the task was submitted to."""
     outputs_checked: NotRequired[bool]
     """If false, only the worker vouches that the outputs come from the private inputs."""
+    keep_inputs: NotRequired[bool]
+    """False if the task's inputs are not kept."""
     circuit_type: NotRequired[str]
     public_inputs: dict[str, str]
     """The public inputs by name."""
@@ -258,6 +262,8 @@ class Circuit(TypedDict):
     """Whether a worker has a witness program for it."""
     version: NotRequired[str]
     """Names the present version. Its tasks have it as `circuit_version`."""
+    keep_inputs: NotRequired[bool]
+    """False if no task of the circuit keeps its inputs."""
     check_inputs: NotRequired[str]
     """Who checks the inputs: `auto`, `coordinator` or `worker`."""
     outputs_checked: NotRequired[bool]

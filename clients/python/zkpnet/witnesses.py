@@ -36,6 +36,7 @@ async def submit_witness(
     query = {name: it for name, it in task.items() if name != "witness" and it is not None}
     if "inputs" in query:
         raise TypeError("`witness` does not go with `inputs`")
+    query |= {name: str(value).lower() for name, value in query.items() if isinstance(value, bool)}
     labels = query.pop("meta", {})
     query |= {f"meta.{name}": value for name, value in labels.items()}
     binary = {**headers, "Content-Type": "application/octet-stream"}

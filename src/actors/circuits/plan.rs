@@ -123,15 +123,20 @@ impl CircuitService {
         Err(CircuitError::Conflict(format!("not all coordinators run a version that {feature}")))
     }
 
-    /// Records the owner's choice. This also brings back a circuit that `auto` has moved.
+    /// Records a choice of the owner. That of who checks also brings back a circuit that `auto` has
+    /// moved.
     #[doc(hidden)]
-    pub async fn choose_checks(
-        &self,
-        id: &CircuitId,
-        choice: CheckInputs,
-    ) -> Result<(), CircuitError> {
-        let command = LaterCommand::SetCircuitField(id.clone(), CircuitField::CheckInputs(choice));
-        self.propose(command, id).await
+    pub async fn choose(&self, id: &CircuitId, choice: CircuitField) -> Result<(), CircuitError> {
+        self.propose(LaterCommand::SetCircuitField(id.clone(), choice), id).await
+    }
+
+    /// Whether the inputs of this task are kept, or without a task those of the circuit.
+    #[doc(hidden)]
+    pub fn keeps_inputs(&self, id: &CircuitId, task: Option<&Task>) -> bool {
+        self.raft.with_ledger(|ledger| match task {
+            Some(task) => ledger.are_inputs_kept(task.id),
+            None => ledger.keeps_inputs_of(id),
+        })
     }
 
     /// Whether all of a task's public signals were fixed before a worker got it. `None` if this

@@ -117,15 +117,17 @@ impl TasksHandle {
         &self,
         tenant: TenantId,
         tasks: Vec<Candidate>,
-    ) -> Result<(BTreeMap<usize, Reduced>, Vec<(usize, UserInput)>), BatchError> {
+    ) -> Result<(BTreeMap<usize, Reduced>, Vec<(usize, UserInput, bool)>), BatchError> {
         let (parts, mut inputs) = (&self.parts, Vec::new());
         let wrong = |place| move |error| BatchError { place: Some(place), error };
         let (mut reduced, mut places, mut trees) = (BTreeMap::new(), Vec::new(), Vec::new());
-        for (place, Candidate { id, statement, options, .. }) in tasks.into_iter().enumerate() {
+        for (place, Candidate { id, statement, options, keeps_inputs, .. }) in
+            tasks.into_iter().enumerate()
+        {
             match statement {
                 Statement::User { circuit, input, public_inputs } => {
                     reduced.insert(place, Reduced::unsealed(circuit, &input, public_inputs));
-                    inputs.push((place, input));
+                    inputs.push((place, input, keeps_inputs));
                 }
                 statement => {
                     places.push(place);

@@ -382,7 +382,7 @@ impl TasksHandle {
         .await
     }
 
-    fn require_leader(&self) -> Result<(), TaskError> {
+    pub(crate) fn require_leader(&self) -> Result<(), TaskError> {
         let raft = &self.parts.raft;
         if leading_term(&raft.leadership()).is_none() {
             let leader = raft.status().leader;

@@ -11,6 +11,7 @@ use zkpnet_ledger::{
     RulesVersion, Submission, TaskField, TaskId,
 };
 use zkpnet_raft::ProposeError;
+use zkpnet_sealing::DataKey;
 
 impl TasksHandle {
     /// Proposes tasks together, and the first one's lease if a worker is free. `checked` says in
@@ -41,7 +42,9 @@ impl TasksHandle {
         let inputs: Vec<_> = staged.inputs.iter().map(|(task, it)| (*task, it.digest())).collect();
         let field =
             |(new, it): (&Submission, Option<_>)| Some((new.task.id, TaskField::Checked(it?)));
-        let fields = all.iter().zip(checked).filter_map(field);
+        let not_kept = all.iter().filter(|new| DataKey::is_not_kept(&new.task.sealed_input));
+        let not_kept = not_kept.map(|new| (new.task.id, TaskField::InputsNotKept));
+        let fields = all.iter().zip(checked).filter_map(field).chain(not_kept);
         let fields = fields.filter(|_| rules >= RulesVersion::LATER).collect();
         let take = move |decided| {
             let accepted = accepted(id, room, decided);

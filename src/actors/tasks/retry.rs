@@ -95,6 +95,9 @@ impl TasksHandle {
                 return Err(refused("it has not ended"));
             }
         }
+        if !self.parts.raft.with_ledger(|ledger| ledger.are_inputs_kept(task.id)) {
+            return Err(refused("its inputs were not kept; submit it anew with its input"));
+        }
         let gone = || refused(INPUT_GONE);
         let sealed = self.parts.raft.body(BodyKey::Input(task.id)).await;
         let sealed = sealed.map_err(|error| TaskError::Unavailable(error.to_string()))?;

@@ -68,6 +68,8 @@ pub(crate) struct Candidate {
     /// In a batch, the key also covers the following tasks that have none.
     pub(crate) key: Option<IdempotencyKey>,
     pub(crate) checked: Option<Checked>,
+    /// The request's wish. Its circuit may keep no inputs anyway.
+    pub(crate) keeps_inputs: bool,
 }
 
 impl Candidate {
@@ -76,7 +78,8 @@ impl Candidate {
         options: TaskOptions,
         key: Option<IdempotencyKey>,
     ) -> Self {
-        Self { id: TaskId(uuid::Uuid::now_v7()), statement, options, key, checked: None }
+        let id = TaskId(uuid::Uuid::now_v7());
+        Self { id, statement, options, key, checked: None, keeps_inputs: true }
     }
 }
 
@@ -170,7 +173,7 @@ impl TasksHandle {
         new: Candidate,
     ) -> Result<Stored<Accepted>, TaskError> {
         let place = self.submission_slot(Party::Tenant(tenant))?;
-        let Candidate { id, statement, options, key: idempotency_key, checked } = new;
+        let Candidate { id, statement, options, key: idempotency_key, checked, keeps_inputs } = new;
         if !options.labels.is_empty() {
             self.require_batches().await?;
         }
@@ -188,7 +191,7 @@ impl TasksHandle {
             Statement::User { circuit, input, public_inputs } => {
                 let reduced = Reduced::unsealed(circuit, &input, public_inputs);
                 let mut all = vec![self.submission(id, tenant, reduced, options, idempotency_key)];
-                match self.seal_user_inputs(&mut all, vec![(0, input)]).await {
+                match self.seal_user_inputs(&mut all, vec![(0, input, keeps_inputs)]).await {
                     Ok(Next::Store(staged)) => {
                         self.propose(all, vec![checked], staged, answer_with)
                     }
@@ -219,24 +222,25 @@ impl TasksHandle {
     }
 
     /// Seals the inputs of users' circuits into their submissions. Each comes with its place in
-    /// `all`. Large ones are stored as blobs first. An error names the place that it concerns.
+    /// `all`, and with its request's wish to keep it. Large ones are stored as blobs first. An error
+    /// names the place that it concerns.
     pub(super) async fn seal_user_inputs(
         &self,
         all: &mut [Submission],
-        mut inputs: Vec<(usize, UserInput)>,
+        mut inputs: Vec<(usize, UserInput, bool)>,
     ) -> Result<Next, (Option<usize>, TaskError)> {
         let room = log_input_bytes_max(all.len());
         let is_large = |input: &UserInput| {
             input.inputs.len() > room || InputFile::referred_to(&input.inputs).is_some()
         };
         let mut staged = Staged::default();
-        if inputs.iter().any(|(_, input)| is_large(input)) {
+        if inputs.iter().any(|(_, input, _)| is_large(input)) {
             staged = match self.before_storing(all).await.map_err(|error| (None, error))? {
                 Next::Store(staged) => staged,
                 repeat @ Next::Repeat(_) => return Ok(repeat),
             };
             let mut stores = Vec::new();
-            for (place, input) in inputs.iter_mut().filter(|(_, input)| is_large(input)) {
+            for (place, input, _) in inputs.iter_mut().filter(|(_, input, _)| is_large(input)) {
                 let (place, task) = (*place, &all[*place].task);
                 stores.push(async move {
                     let stored = self.replace_by_reference(task, &mut input.inputs).await;
@@ -245,11 +249,31 @@ impl TasksHandle {
             }
             staged.inputs = stream::iter(stores).buffered(STORED_AT_ONCE).try_collect().await?;
         }
-        for (place, input) in inputs {
-            let sealed = seal_user_input(&self.parts.data_key, all[place].task.id, input);
+        for (place, input, keeps_inputs) in inputs {
+            let sealed = self.seal_user_input(&all[place].task, input, keeps_inputs).await;
             all[place].task.sealed_input = sealed.map_err(|error| (Some(place), error))?;
         }
         Ok(Next::Store(staged))
+    }
+
+    /// Seals the input of a user's circuit. Its length is rounded up, because it could tell
+    /// something about the values.
+    pub(super) async fn seal_user_input(
+        &self,
+        task: &NewTask,
+        input: UserInput,
+        keeps_inputs: bool,
+    ) -> Result<Vec<u8>, TaskError> {
+        let is_kept = keeps_inputs
+            && self.parts.raft.with_ledger(|ledger| ledger.keeps_inputs_of(&task.circuit));
+        if !is_kept {
+            self.require_leader()?;
+            self.require_rules(RulesVersion::LATER, "knows `keep_inputs`").await?;
+        }
+        let encoded = zkpnet_base::codec::encode(&CircuitInput::User(input));
+        let encoded = Zeroizing::new(encoded.map_err(internal)?);
+        let room = encoded.len().next_power_of_two().max(1024);
+        self.parts.data_key.seal_with(task.id, &encoded, room, is_kept).map_err(internal)
     }
 
     pub(super) fn submission(
@@ -524,19 +548,6 @@ fn fingerprint_with(input: &UserInput, generator: Option<Digest32>) -> Digest {
     let digest = |file: Digest32| Digest(*file.as_bytes());
     let (generator, symbols) = (generator.map(digest), input.symbols.map(digest));
     UserCircuit::fingerprint_of(digest(input.constraints), generator, symbols)
-}
-
-/// Seals the input of a user's circuit. Its length is rounded up, because it could tell something
-/// about the values.
-pub(super) fn seal_user_input(
-    data_key: &DataKey,
-    id: TaskId,
-    input: UserInput,
-) -> Result<Vec<u8>, TaskError> {
-    let encoded = zkpnet_base::codec::encode(&CircuitInput::User(input));
-    let encoded = Zeroizing::new(encoded.map_err(internal)?);
-    let room = encoded.len().next_power_of_two().max(1024);
-    data_key.seal(id, &encoded, room).map_err(internal)
 }
 
 /// The witnesses, and the roots to which they lead.

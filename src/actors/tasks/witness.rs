@@ -3,9 +3,7 @@
 //! inputs (`large_inputs`).
 
 use super::large_inputs::{Next, Staged};
-use super::submit::{
-    CircuitReplaced, Receipt, Reduced, Stored, answered, seal_user_input, single, traced,
-};
+use super::submit::{CircuitReplaced, Receipt, Reduced, Stored, answered, single, traced};
 use super::{Accepted, TaskError, TaskOptions, TasksHandle};
 use crate::circuits::{
     Asker, CircuitError, CircuitService, ExpectedWitness, UserCircuitView, big_endian,
@@ -38,6 +36,7 @@ pub struct SubmitWitness {
     /// The announced size.
     pub bytes: u64,
     pub options: TaskOptions,
+    pub keeps_inputs: bool,
     pub idempotency_key: Option<IdempotencyKey>,
 }
 
@@ -126,7 +125,8 @@ impl TasksHandle {
         source: &mut S,
         request_span: TraceContext,
     ) -> Result<Receipt, S::Error> {
-        let SubmitWitness { tenant, circuit: view, bytes, options, idempotency_key } = request;
+        let SubmitWitness { tenant, circuit: view, bytes, options, keeps_inputs, idempotency_key } =
+            request;
         let ExpectedWitness { mut scan, input, needs_full_check, suits_older_workers } =
             ExpectedWitness::new(circuits, &view, bytes)?;
         let earlier = |key| self.parts.raft.with_ledger(|ledger| ledger.tasks_of_key(tenant, key));
@@ -162,7 +162,7 @@ impl TasksHandle {
         };
         admitted?;
         let file = self.receive_witness(id, bytes, scan, first, &mut source).await?;
-        let store = self.store_witness(new, source.checked, input, file, staged);
+        let store = self.store_witness(new, source.checked, (input, keeps_inputs), file, staged);
         let accepted = traced(id, request_span, store).await?.map_err(TaskError::from)?;
         Ok(Receipt { accepted, is_replay: accepted.task != id })
     }
@@ -228,7 +228,7 @@ impl TasksHandle {
         &self,
         mut new: Submission,
         checked: Checked,
-        mut input: UserInput,
+        (mut input, keeps_inputs): (UserInput, bool),
         file: InputWriter<Draft>,
         mut staged: Staged,
     ) -> Result<Stored<Accepted>, TaskError> {
@@ -236,7 +236,7 @@ impl TasksHandle {
         let blob = self.parts.input_files.store_input(new.task.tenant, id, draft, true).await?;
         input.inputs = InputFile::new(named(blob.digest()), key).reference();
         staged.inputs.push((id, blob));
-        new.task.sealed_input = seal_user_input(&self.parts.data_key, id, input)?;
+        new.task.sealed_input = self.seal_user_input(&new.task, input, keeps_inputs).await?;
         // The upload does not count towards the deadline.
         new.task.at = self.parts.raft.now();
         let (sender, answer) = oneshot::channel();

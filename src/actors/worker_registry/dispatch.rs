@@ -11,7 +11,7 @@ use zkpnet_base::telemetry::trace::{self, Span, SpanKind, TraceContext};
 use zkpnet_ledger::{
     Attempt, BodyKey, Command, FailureCause, FailureKind, Ledger, Placement, RulesVersion, TaskId,
 };
-use zkpnet_sealing::{OpenError, OpenInputError};
+use zkpnet_sealing::{DataKey, OpenError, OpenInputError};
 
 /// The pause before a task whose input could not be read now returns to the queue.
 const DISPATCH_PAUSE: Duration = Duration::from_secs(1);
@@ -104,8 +104,7 @@ async fn dispatch(
         }
         // The task has ended in the meantime.
         Ok(None) => return,
-        Err(DispatchError::Unreadable(reason)) => {
-            let cause = FailureCause::new(FailureKind::InputUnreadable, &reason);
+        Err(DispatchError::Unreadable(cause)) => {
             Command::FailAttempt { task, attempt, worker, cause, at: parts.raft.now() }
         }
         Err(DispatchError::KeyNotAccepted) => {
@@ -126,7 +125,7 @@ async fn dispatch(
 }
 
 enum DispatchError {
-    Unreadable(String),
+    Unreadable(FailureCause),
     /// The key or the setting has changed since the submission.
     KeyNotAccepted,
     NotNow(String),
@@ -159,7 +158,13 @@ async fn order(
         // Another coordinator has the data key, or this one will get it. The task must not fail
         // because of that.
         OpenInputError::Sealed(OpenError::UnknownKey) => not_now(&error),
-        _ => DispatchError::Unreadable(error.to_string()),
+        _ if DataKey::is_not_kept(&sealed) => {
+            DispatchError::Unreadable(FailureCause::inputs_lost())
+        }
+        _ => DispatchError::Unreadable(FailureCause::new(
+            FailureKind::InputUnreadable,
+            &error.to_string(),
+        )),
     })?;
     let assignment =
         Box::new(Assignment { task, attempt, circuit, proving_key, input, trace: Some(span) });

@@ -3,7 +3,7 @@
 
 use super::call::{ApiResult, Call};
 use super::page::{Page, requested_bytes};
-use super::prove::ProveRequest;
+use super::prove::{Manner, ProveRequest};
 use super::tasks::document::{TaskDocument, add_archived_checks};
 use super::tasks::submission::{CommonOptions, LEAVES_MAX, decode_merkle};
 use super::tasks::{REPLAYED, SubmitStatus, commit_index_header, idempotency_key, task_id};
@@ -57,6 +57,8 @@ struct BatchItem {
     inputs: Option<()>,
     /// A finished witness (`.wtns`) in base64, instead of `inputs`.
     witness: Option<String>,
+    /// With `false`, the inputs or the witness are not kept.
+    keep_inputs: Option<bool>,
     /// All leaves of a Merkle tree.
     leaves: Option<Vec<String>>,
     /// One leaf of a Merkle tree, with `path` and `root`.
@@ -236,9 +238,10 @@ fn decode_submission(json: Json) -> Result<(Wanted, TaskOptions), Problem> {
         return Ok((Wanted::Merkle(statement), options));
     }
     let mut fields = Fields::from_body(json, &[&["circuit"], &ProveRequest::names()])?;
-    let (inputs, options) = ProveRequest::from_fields(&mut fields)?.validate()?;
+    let (inputs, Manner { options, keeps_inputs }) =
+        ProveRequest::from_fields(&mut fields)?.validate()?;
     let name = fields.required("circuit", text)?;
-    Ok((Wanted::Circuit { name, inputs: Arc::new(inputs) }, options))
+    Ok((Wanted::Circuit { name, inputs: Arc::new(inputs), keeps_inputs }, options))
 }
 
 /// The first problem, with a list of all that name a wrong task.

@@ -67,6 +67,8 @@ pub struct CircuitDocument {
     /// Whether the leader computes the outputs of JSON inputs. If false, they rest on trust in the
     /// worker. Each task has its own `outputs_checked`.
     pub outputs_checked: Option<bool>,
+    /// False if no task of the circuit keeps its inputs, and otherwise absent.
+    pub keep_inputs: Option<bool>,
     /// What users should know about the circuit or its key.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
@@ -118,7 +120,9 @@ impl CircuitDocument {
         let version =
             circuits.filter(is_current).and_then(|it| it.version_name(&view.circuit.id, None));
         let lacks_names = view.circuit.generator.is_none() && view.circuit.symbols.is_none();
-        let mut own = Self { has_witness_program, version, ..Self::from(view) };
+        let keep_inputs = circuits.map(|all| all.keeps_inputs(&view.circuit.id, None));
+        let keep_inputs = keep_inputs.filter(|keeps| !keeps);
+        let mut own = Self { has_witness_program, version, keep_inputs, ..Self::from(view) };
         own.warnings.extend((has_witness_program && lacks_names).then(|| UNCHECKED.to_owned()));
         if let Some(checking) = checking {
             own.check_inputs = Some(checking.choice.as_str().to_owned());

@@ -100,7 +100,7 @@ pub(crate) async fn generate(call: Call, payload: Payload) -> ApiResult {
     let decode = move |body: &[u8]| decode_generation(&call.caller, body);
     let ((circuit, inputs), room) = read_body(&call.request, payload, &call.limits, decode).await?;
     call.intake().require(&circuit, idempotency_key.as_ref()).await.map_err(unknown_is_400)?;
-    let order = prove::order(&circuit, (inputs, TaskOptions::default()), idempotency_key);
+    let order = prove::order(&circuit, (inputs, TaskOptions::default().into()), idempotency_key);
     let receipt = call.submit(order).await.map_err(unknown_is_400)?;
     let accepted = receipt.accepted;
     drop(room);

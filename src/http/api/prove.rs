@@ -37,6 +37,9 @@ with_task_options! {
         #[serde(serialize_with = "exposed")]
         #[schema(value_type = String)]
         pub witness: Option<Zeroizing<String>>,
+        /// With `false`, no disk gets the inputs in a form that can be read later. If the leader
+        /// changes first, the task fails with `inputs_lost`, and must be sent again.
+        pub keep_inputs: Option<bool>,
         /// The task's priority.
         #[schema(example = "normal")]
         pub priority: Option<String>,
@@ -66,6 +69,7 @@ with_task_options! {
         ("deadline_seconds" = Option<String>, Query, description = "Only with a binary witness"),
         ("max_attempts" = Option<String>, Query, description = "Only with a binary witness"),
         ("summary" = Option<String>, Query, description = "Only with a binary witness"),
+        ("keep_inputs" = Option<String>, Query, description = "Only with a binary witness"),
         ("meta.NAME" = Option<String>, Query, description = "A label; only with a binary witness"),
         ("Idempotency-Key" = Option<String>, Header,
             description = "The same key with the same public request gives the first answer again")
@@ -107,7 +111,7 @@ pub(crate) async fn prove(call: Call, payload: Payload, path: Path<String>) -> A
         is_binary(call.request.headers()).then(|| witness::head(&call.request, &call.limits));
     // An unknown circuit is reported before a wrong field. JSON may have any `Content-Type`.
     let decode = |body: &[u8]| match of_witness.filter(|_| body.starts_with(witness::MAGIC)) {
-        Some(head) => Ok(head.map(|(_, options)| (Zeroizing::new(body.to_vec()), options))),
+        Some(head) => Ok(head.map(|(_, manner)| (Zeroizing::new(body.to_vec()), manner))),
         None => Ok(decode_task(body)),
     };
     let read = read_body(&call.request, payload, &call.limits, decode).await;
@@ -118,16 +122,29 @@ pub(crate) async fn prove(call: Call, payload: Payload, path: Path<String>) -> A
     Ok(respond_after(wait, call, &receipt).await)
 }
 
+/// What a request says besides its inputs.
+pub(super) struct Manner {
+    pub(super) options: TaskOptions,
+    pub(super) keeps_inputs: bool,
+}
+
+impl From<TaskOptions> for Manner {
+    fn from(options: TaskOptions) -> Self {
+        Self { options, keeps_inputs: true }
+    }
+}
+
 pub(super) fn order(
     circuit: &CircuitId,
-    (inputs, options): (Inputs, TaskOptions),
+    (inputs, Manner { options, keeps_inputs }): (Inputs, Manner),
     idempotency_key: Option<IdempotencyKey>,
 ) -> Order {
-    let wanted = Wanted::Circuit { name: circuit.name().to_owned(), inputs: inputs.into() };
+    let name = circuit.name().to_owned();
+    let wanted = Wanted::Circuit { name, inputs: inputs.into(), keeps_inputs };
     Order { wanted, options, idempotency_key }
 }
 
-fn decode_task(body: &[u8]) -> Result<(Inputs, TaskOptions), Problem> {
+fn decode_task(body: &[u8]) -> Result<(Inputs, Manner), Problem> {
     let body = parse_verbatim(body, "inputs", 0)?;
     let lacks_inputs = matches!(&body, Json::Object(fields)
         if !fields.contains_key("inputs") && !fields.contains_key("witness"));
@@ -149,7 +166,7 @@ fn base64_text(field: &str, json: Json) -> Result<Zeroizing<String>, FieldError>
 }
 
 impl ProveRequest {
-    pub(super) fn validate(self) -> Result<(Inputs, TaskOptions), FieldError> {
+    pub(super) fn validate(self) -> Result<(Inputs, Manner), FieldError> {
         let inputs = match (self.inputs, self.witness) {
             (Some(RawJson(inputs)), None) => Ok(inputs),
             (None, Some(text)) => STANDARD
@@ -167,7 +184,8 @@ impl ProveRequest {
             meta: self.meta,
             ..CommonOptions::default()
         };
-        Ok((inputs?, options.validate()?))
+        let keeps_inputs = self.keep_inputs != Some(false);
+        Ok((inputs?, Manner { options: options.validate()?, keeps_inputs }))
     }
 }
 
@@ -183,7 +201,7 @@ mod tests {
         for value in ["120.0", "1e3", "1e999", &huge, &deep, &format!("[{buses}]")] {
             let inputs = format!(r#"{{"a": {value}}}"#);
             let body = format!(r#"{{"meta": {{"inputs": "a label"}}, "inputs": {inputs}}}"#);
-            let (kept, options) = decode_task(body.as_bytes()).unwrap();
+            let (kept, Manner { options, .. }) = decode_task(body.as_bytes()).unwrap();
             assert!(*kept == inputs.as_bytes());
             assert_eq!(options.labels.iter().collect::<Vec<_>>(), [("inputs", "a label")]);
         }

@@ -17,7 +17,7 @@ use zkpnet_actors::circuits::{
 use zkpnet_actors::runtime::Party;
 use zkpnet_base::log;
 use zkpnet_builtin::built_in::BuiltIn;
-use zkpnet_ledger::{CheckInputs, CircuitId, TenantId};
+use zkpnet_ledger::{CheckInputs, CircuitField, CircuitId, TenantId};
 use zkpnet_macros::api_request;
 use zkpnet_proof::circom::InputList;
 use zkpnet_store::FileError;
@@ -83,6 +83,9 @@ pub struct AddCircuitRequest {
     /// no new version. With `name` alone, it is all that changes.
     #[schema(pattern = "^(auto|coordinator|worker)$")]
     pub check_inputs: Option<String>,
+    /// With `false`, no task of the circuit keeps its inputs, whatever its request says. This choice
+    /// stays with the name too.
+    pub keep_inputs: Option<bool>,
 }
 
 /// Add a circuit
@@ -109,17 +112,17 @@ pub struct AddCircuitRequest {
 )]
 pub(crate) async fn add(call: Call, payload: Payload) -> ApiResult {
     let decode = move |body| decode_circuit(call.caller.tenant, body);
-    let Addition { id, files, choice } = call.read_json(payload, decode).await?;
+    let Addition { id, files, choices } = call.read_json(payload, decode).await?;
     let (service, wait) = (service(&call.state)?, wait_for_check(&call.request, &call.limits));
-    if choice.is_some() {
-        service.require_later_rules("knows `--check-inputs`").await?;
+    if !choices.is_empty() {
+        service.require_later_rules("knows `--check-inputs` and `--keep-inputs`").await?;
     }
     let circuit = match files {
         Some((new, options)) => checked(service.add_within(new, options, wait).await?)?,
         None => call.intake().circuit(&id, None).await?,
     };
-    if let Some(choice) = choice {
-        service.choose_checks(&id, choice).await?;
+    for choice in choices {
+        service.choose(&id, choice).await?;
     }
     let circuit = CircuitDocument::from_user_circuit(circuit, None, &call.state);
     Ok(HttpResponse::Created().json(CircuitResponse::of(circuit, call.id)))
@@ -127,9 +130,9 @@ pub(crate) async fn add(call: Call, payload: Payload) -> ApiResult {
 
 struct Addition {
     id: CircuitId,
-    /// `None` if only the choice changes.
+    /// `None` if only the choices change.
     files: Option<(NewCircuit, AddOptions)>,
-    choice: Option<CheckInputs>,
+    choices: Vec<CircuitField>,
 }
 
 fn decode_circuit(tenant: TenantId, body: Json) -> Result<Addition, FieldError> {
@@ -137,6 +140,9 @@ fn decode_circuit(tenant: TenantId, body: Json) -> Result<Addition, FieldError> 
     let wrong = || FieldError::new("check_inputs", "must be auto, coordinator or worker");
     let choice =
         request.check_inputs.map(|it| CheckInputs::parse(&it).ok_or_else(wrong)).transpose()?;
+    let choices =
+        [choice.map(CircuitField::CheckInputs), request.keep_inputs.map(CircuitField::KeepInputs)];
+    let choices: Vec<_> = choices.into_iter().flatten().collect();
     let AddCircuitRequest {
         name,
         r1cs,
@@ -165,8 +171,8 @@ fn decode_circuit(tenant: TenantId, body: Json) -> Result<Addition, FieldError> 
         return Err(FieldError::new("ptau", "needs a `zkey`"));
     }
     let r1cs = digest("r1cs", r1cs)?.or(zkey);
-    if choice.is_some() && r1cs.or(wasm).or(sym).is_none() && options.inputs.is_none() {
-        return Ok(Addition { id, files: None, choice });
+    if !choices.is_empty() && r1cs.or(wasm).or(sym).is_none() && options.inputs.is_none() {
+        return Ok(Addition { id, files: None, choices });
     }
     let r1cs = r1cs.ok_or_else(|| FieldError::new("r1cs", "is missing, and so is `zkey`"))?;
     if options.inputs.is_some() && (wasm.is_some() || zkey != Some(r1cs)) {
@@ -179,7 +185,7 @@ fn decode_circuit(tenant: TenantId, body: Json) -> Result<Addition, FieldError> 
         return Err(FieldError::new("inputs", "needs a `sym`"));
     }
     let new = NewCircuit { id: id.clone(), r1cs, wasm, sym, zkey, ptau };
-    Ok(Addition { id, files: Some((new, options)), choice })
+    Ok(Addition { id, files: Some((new, options)), choices })
 }
 
 fn check_inputs(names: Vec<String>) -> Result<InputList, FieldError> {

@@ -5,6 +5,7 @@
 //! passed to the task service in chunks.
 
 use super::call::Call;
+use super::prove::Manner;
 use super::tasks::open_enums::PriorityName;
 use super::tasks::submission::CommonOptions;
 use super::user_circuits::service;
@@ -18,7 +19,7 @@ use bytes::Bytes;
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 use zkpnet_actors::runtime::{Party, Share};
-use zkpnet_actors::tasks::{Receipt, SubmitWitness, TaskOptions, WitnessSource};
+use zkpnet_actors::tasks::{Receipt, SubmitWitness, WitnessSource};
 use zkpnet_ledger::{CircuitId, IdempotencyKey};
 
 /// The first bytes of a witness.
@@ -32,19 +33,19 @@ pub(super) async fn stream(
     idempotency_key: Option<IdempotencyKey>,
 ) -> Result<Receipt, Problem> {
     let (Call { request, state, limits, .. }, caller) = (call, call.caller);
-    let (bytes, options) = head(request, limits)?;
+    let (bytes, Manner { options, keeps_inputs }) = head(request, limits)?;
     let key = idempotency_key.clone();
     let circuit = call.intake().circuit(circuit, key.as_ref()).await?;
     call.count(key.as_ref()).await?;
     let mut body = Body { payload, unread: Bytes::new(), bytes, kept: None, caller, state, limits };
     let tenant = caller.tenant;
-    let witness = SubmitWitness { tenant, circuit, bytes, options, idempotency_key };
+    let witness = SubmitWitness { tenant, circuit, bytes, options, keeps_inputs, idempotency_key };
     let submit = state.tasks.submit_witness(service(state)?, witness, &mut body, span_of(request));
     Ok(submit.await?.for_key(key.as_ref()))
 }
 
 /// What the request's head says about its witness: the size, and the options of its task.
-pub(super) fn head(request: &HttpRequest, limits: &Limits) -> Result<(u64, TaskOptions), Problem> {
+pub(super) fn head(request: &HttpRequest, limits: &Limits) -> Result<(u64, Manner), Problem> {
     let bytes = content_length(request.headers()).ok_or_else(length_required)?;
     let max = limits.witness_bytes_max;
     if bytes > max {
@@ -66,8 +67,16 @@ fn length_required() -> Problem {
 }
 
 /// Reads the options from the query, by the rules for those in a body.
-fn options(request: &HttpRequest) -> Result<TaskOptions, Problem> {
-    let known = ["priority", "summary", "deadline_seconds", "max_attempts", "meta.*", "wait"];
+fn options(request: &HttpRequest) -> Result<Manner, Problem> {
+    let known = [
+        "priority",
+        "summary",
+        "deadline_seconds",
+        "max_attempts",
+        "keep_inputs",
+        "meta.*",
+        "wait",
+    ];
     let mut query = Query::of(request, &known)?;
     let number = |text: &str| text.parse::<u64>().map_err(|_| "must be a whole number");
     let options = CommonOptions {
@@ -78,7 +87,9 @@ fn options(request: &HttpRequest) -> Result<TaskOptions, Problem> {
         meta: Some(query.take_all("meta.").into_iter().collect()),
         ..CommonOptions::default()
     };
-    Ok(options.validate()?)
+    let truth = |text: &str| text.parse::<bool>().map_err(|_| "must be true or false");
+    let keeps_inputs = query.take_as("keep_inputs", truth)?.unwrap_or(true);
+    Ok(Manner { options: options.validate()?, keeps_inputs })
 }
 
 /// A large witness that is arriving.

@@ -105,7 +105,7 @@ pub(super) fn attempt_end(attempt: &AttemptRecord) -> (String, &'static str) {
         AttemptEnd::Completed => ("Made the proof".to_owned(), "good"),
         AttemptEnd::Failed(cause) => {
             let message = cause.message();
-            let text = failure_text(cause.kind.as_str());
+            let text = failure_text(cause.code());
             let text = if message.is_empty() { text.into() } else { format!("{text}: {message}") };
             (text, "bad")
         }
@@ -125,6 +125,7 @@ pub(super) fn failure_text(cause: &str) -> &str {
         "invalid_proof" => "The proof was not valid",
         "key_unavailable" => "A worker could not load the key",
         "input_unreadable" => "The stored inputs could not be read",
+        "inputs_lost" => "The inputs were lost with the leader",
         "witness_unsatisfied" => "The inputs do not satisfy the circuit",
         "generator_failed" => "The witness generator failed",
         "circuit_unusable" => "The circuit's files do not work together",

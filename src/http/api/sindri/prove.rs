@@ -72,7 +72,8 @@ pub(crate) async fn prove(call: Call, payload: Payload, path: Path<String>) -> A
         read_compressed_body(&call.request, payload, &call.limits, |body| Ok(decode(body))).await?;
     let circuit = circuit(&call.caller, &path)?;
     call.intake().require(&circuit, idempotency_key.as_ref()).await?;
-    let receipt = call.submit(order(&circuit, decoded?, idempotency_key)).await?;
+    let (inputs, options) = decoded?;
+    let receipt = call.submit(order(&circuit, (inputs, options.into()), idempotency_key)).await?;
     let accepted = receipt.accepted;
     let consistency = Consistency::AtLeast(accepted.commit_index);
     let get = GetTask { tenant: call.caller.tenant, task: accepted.task, consistency };

@@ -41,6 +41,9 @@ pub struct TaskDocument {
     /// verified too, but only the worker vouches that its outputs come from these private inputs.
     /// Absent if an earlier release has not recorded it.
     pub outputs_checked: Option<bool>,
+    /// False if the task's inputs are not kept. Otherwise absent, as for a task that only the
+    /// archive has.
+    pub keep_inputs: Option<bool>,
     /// The Groth16 proof in hexadecimal: A, B and C, 256 bytes on BN254 and 192 on BLS12-381.
     /// Absent in lists.
     pub proof: Option<String>,
@@ -216,7 +219,9 @@ impl TaskDocument {
     pub(super) fn with_facts(self, circuits: Option<&CircuitService>, task: &Task) -> Self {
         let Some(circuits) = circuits else { return self };
         let circuit_version = circuits.version_name(&task.circuit, Some(task));
-        Self { circuit_version, outputs_checked: circuits.are_outputs_checked(task), ..self }
+        let outputs_checked = circuits.are_outputs_checked(task);
+        let keep_inputs = (!circuits.keeps_inputs(&task.circuit, Some(task))).then_some(false);
+        Self { circuit_version, outputs_checked, keep_inputs, ..self }
     }
 
     /// The task that a submission has waited for.
@@ -332,7 +337,7 @@ pub(crate) fn failure(task: &Task) -> Option<(String, &'static str)> {
             "attempts_exhausted",
         ),
         FailureReason::DeadlinePassed => ("the deadline passed".to_owned(), "deadline_passed"),
-        FailureReason::Permanent(cause) => (cause.message().to_owned(), cause.kind.as_str()),
+        FailureReason::Permanent(cause) => (cause.message().to_owned(), cause.code()),
     })
 }
 
@@ -371,7 +376,7 @@ pub(super) fn attempt(record: &AttemptRecord) -> AttemptDocument {
         started_at: record.started_at.map(rfc3339),
         ended_at: ended_at.map(rfc3339),
         outcome: outcome.to_owned(),
-        cause: cause.map(|cause| cause.kind.as_str().to_owned()),
+        cause: cause.map(|cause| cause.code().to_owned()),
         message: cause.map(|cause| cause.message().to_owned()),
     }
 }

@@ -1,0 +1,67 @@
+//! Looks after tasks whose inputs are not kept. Their keys are wiped when they end, and a new leader
+//! fails those that it cannot open, so that their callers need not wait for a free worker.
+
+use super::raft_node::{Consistency, RaftNodeHandle, leading_term};
+use std::time::Duration;
+use zkpnet_base::log;
+use zkpnet_ledger::{LaterCommand, Ledger, TaskId, TaskStatus};
+use zkpnet_sealing::DataKey;
+
+const LOOK_EVERY: Duration = Duration::from_millis(250);
+/// How long a key waits for the ledger to accept its task. A later one fails with `inputs_lost`.
+const UNKNOWN_HELD: Duration = Duration::from_secs(60);
+/// How many tasks are looked at while the ledger is locked.
+const TASKS_AT_ONCE: usize = 512;
+
+/// Runs until it is aborted.
+pub async fn run(raft: RaftNodeHandle, data_key: DataKey) {
+    let mut cleared = None;
+    loop {
+        tokio::time::sleep(LOOK_EVERY).await;
+        release_ended(&raft, &data_key).await;
+        let term = leading_term(&raft.leadership());
+        if term.is_some() && term != cleared && fail_lost(&raft, &data_key).await.is_some() {
+            cleared = term;
+        }
+    }
+}
+
+async fn release_ended(raft: &RaftNodeHandle, data_key: &DataKey) {
+    for held in data_key.held().chunks(TASKS_AT_ONCE) {
+        raft.with_ledger(|ledger| {
+            for (id, age) in held {
+                if ledger.task(*id).map_or(*age > UNKNOWN_HELD, |task| !task.is_open()) {
+                    data_key.release(*id);
+                }
+            }
+        });
+        tokio::task::yield_now().await;
+    }
+}
+
+/// `None` if the pass could not finish. A task that a worker returns later fails at its next lease.
+async fn fail_lost(raft: &RaftNodeHandle, data_key: &DataKey) -> Option<()> {
+    raft.query(|_| (), Consistency::Linearizable).await.ok()?;
+    let is_lost = |ledger: &Ledger, id: TaskId| {
+        !ledger.are_inputs_kept(id)
+            && ledger.task(id).is_some_and(|task| task.status() == TaskStatus::Pending)
+            && !data_key.holds(id)
+    };
+    let mut after = None;
+    loop {
+        let tasks = raft.with_ledger(|ledger| {
+            let mut open;
+            (open, after) = ledger.open_tasks_after(after, TASKS_AT_ONCE);
+            open.retain(|id| is_lost(ledger, *id));
+            open
+        });
+        if !tasks.is_empty() {
+            log::info!(tasks = tasks.len(), "fails tasks whose inputs an earlier leader held");
+            raft.decide(LaterCommand::LoseInputs { tasks, at: raft.now() }.into()).await.ok()?;
+        }
+        if after.is_none() {
+            return Some(());
+        }
+        tokio::task::yield_now().await;
+    }
+}

@@ -1,0 +1,82 @@
+//! The keys of inputs that are not kept. Each task has its own, which exists only in the memory of
+//! the leader that accepted the task.
+//!
+//! The ciphertext takes the path of every other input, through the log, blobs and backups. It has
+//! nothing to do with the data key, so nobody can open it once its own key is gone.
+
+use super::{DataKey, NUMBER_BYTES, OneKey, number_of};
+use rand_core::{OsRng, RngCore as _};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+use zeroize::Zeroizing;
+use zkpnet_base::common::lock;
+use zkpnet_cipher::KEY_BYTES;
+use zkpnet_ledger::TaskId;
+
+/// Stands in the place of a data key's number.
+const NUMBER: [u8; NUMBER_BYTES] = *b"not kept";
+
+/// Each key with the time when it was made. Clones share them.
+#[derive(Clone, Default)]
+pub(super) struct HeldKeys(Arc<Mutex<BTreeMap<TaskId, (Arc<OneKey>, Instant)>>>);
+
+impl HeldKeys {
+    /// Makes and holds the key of a task.
+    pub(super) fn make(&self, task: TaskId) -> Arc<OneKey> {
+        let mut bytes = Zeroizing::new([0; KEY_BYTES]);
+        OsRng.fill_bytes(bytes.as_mut());
+        let key = Arc::new(OneKey { number: NUMBER, ..OneKey::new(&bytes) });
+        lock(&self.0).insert(task, (Arc::clone(&key), Instant::now()));
+        key
+    }
+
+    pub(super) fn of(&self, task: TaskId) -> Option<Arc<OneKey>> {
+        lock(&self.0).get(&task).map(|(key, _)| Arc::clone(key))
+    }
+}
+
+#[doc(hidden)]
+impl DataKey {
+    /// Whether an input was sealed with a key that only one leader has held.
+    pub fn is_not_kept(sealed: &[u8]) -> bool {
+        number_of(sealed).is_some_and(|(number, _)| *number == NUMBER)
+    }
+
+    /// Whether this process holds the key of the task's input.
+    pub fn holds(&self, task: TaskId) -> bool {
+        self.1.of(task).is_some()
+    }
+
+    /// The tasks whose keys are held, each with the key's age.
+    pub fn held(&self) -> Vec<(TaskId, Duration)> {
+        lock(&self.1.0).iter().map(|(task, (_, made))| (*task, made.elapsed())).collect()
+    }
+
+    /// Wipes the key of a task.
+    pub fn release(&self, task: TaskId) {
+        lock(&self.1.0).remove(&task);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::OpenError;
+
+    #[test]
+    fn only_the_process_that_holds_a_tasks_key_opens_its_input() {
+        let task = TaskId(uuid::Uuid::from_u128(1));
+        let leader = DataKey::from_bytes(&[7; KEY_BYTES]);
+        let sealed = leader.seal_with(task, b"secret", 64, false).unwrap();
+        assert_eq!(sealed.len(), leader.seal(task, b"secret", 64).unwrap().len());
+        assert_eq!(**leader.clone().open(task, &sealed).unwrap(), *b"secret");
+        let same_data_key = DataKey::from_bytes(&[7; KEY_BYTES]);
+        assert_eq!(same_data_key.open(task, &sealed), Err(OpenError::Unreadable));
+        // A new data key must not make it readable.
+        assert_eq!(leader.reseal(task, &sealed), Ok(None));
+        leader.release(task);
+        assert_eq!(leader.open(task, &sealed), Err(OpenError::Unreadable));
+        assert!(leader.held().is_empty());
+    }
+}
