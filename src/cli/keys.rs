@@ -45,6 +45,9 @@ struct CreateArgs {
     /// After this time the key expires, such as 24h; by default never
     #[arg(long, value_name = "TIME", value_parser = duration)]
     expires_in: Option<Duration>,
+    /// The key can only prove this circuit, at /api/v1/circuits/NAME/input?key=KEY
+    #[arg(long, value_name = "NAME", conflicts_with = "role")]
+    circuit: Option<String>,
     #[command(flatten)]
     service: MemberService,
 }
@@ -151,6 +154,7 @@ pub(super) fn run(args: &KeysArgs) -> Result<Verdict, Failure> {
                 role: args.role.clone(),
                 tenant: args.tenant.clone(),
                 expires_in_seconds: args.expires_in.map(|time| time.as_secs()),
+                circuit: args.circuit.clone(),
             };
             let response = args.service.change(|client| client.post(KEYS, &[], &body))?;
             args.service.printer().show(&response, |new: NewKeyResponse| new.key)?;
@@ -164,7 +168,8 @@ pub(super) fn run(args: &KeysArgs) -> Result<Verdict, Failure> {
                 let header = ["ID", "NAME", "TENANT", "ROLE", "STATUS", "EXPIRES", "LAST USED"];
                 table_of(header, list.keys, |key| {
                     let (expires, used) = (cell(&key.expires_at), cell(&key.last_used_at));
-                    [key.id, key.name, key.tenant, key.role, key.status, expires, used]
+                    let role = key.circuit.map_or(key.role, |circuit| format!("only:{circuit}"));
+                    [key.id, key.name, key.tenant, role, key.status, expires, used]
                 })
             })?;
         }

@@ -33,6 +33,7 @@ pub(super) fn configure(config: &mut web::ServiceConfig) {
                 .route(web::delete().to(forward::idempotent_write)),
         )
         .service(http::post(http::PROVE_PATH, waiting::submission))
+        .service(http::post(http::INPUT_PATH, forward::blocking_call))
         .service(
             // Only the leader knows how much of a file it has received.
             http::get("/api/v1/uploads/{digest}", forward::idempotent_write)

@@ -8,6 +8,7 @@
 //!
 //! [`PAGES`] is the same for the dashboard. Its users log in with an API key (`browser`).
 
+use super::api::input::INPUT_PATH;
 use super::auth::browser::{self, Login};
 use super::auth::jwt::{self, IdentityProvider};
 use super::problem::{Problem, ProblemCode};
@@ -80,6 +81,7 @@ pub const RULES: &[(&str, &str, Permission)] = &[
     ("GET", "/api/v1/circuits/{id}/verifying-key", READ),
     ("GET", "/api/v1/circuits/{id}/files/{kind}", READ),
     ("POST", "/api/v1/circuits/{id}/prove", PROVE),
+    ("POST", INPUT_PATH, PROVE),
     ("POST", "/api/v1/circuits/{id}/replace-key", ADMIN),
     ("POST", "/api/v1/circuits/{id}/check", ADMIN),
     ("PUT", "/api/v1/circuits/{id}/preparation", ADMIN),
@@ -249,8 +251,18 @@ pub(super) async fn admit(
     }
     let caller = authenticate(state, request, is_from_gateway).await?;
     caller.check(permission)?;
+    if route != INPUT_PATH && circuit_of_key(state, caller).is_some() {
+        let detail = format!("this API key is only for {INPUT_PATH} of its circuit");
+        return Err(Problem::new(ProblemCode::Forbidden, detail));
+    }
     request.extensions_mut().insert(caller);
     Ok(Some(caller))
+}
+
+/// The only circuit that the caller's API key can prove.
+pub(super) fn circuit_of_key(state: &AppState, caller: Caller) -> Option<CircuitId> {
+    let key = caller.key?;
+    state.raft.as_ref()?.with_ledger(|ledger| ledger.circuit_of_api_key(key).cloned())
 }
 
 /// Whether a request changes something that only administrators may change.

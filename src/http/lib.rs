@@ -35,6 +35,7 @@ pub use access::KEY_REQUIRED_HEADER;
 pub use api::health::gateway::{GATEWAY_HEADER, padded};
 pub use api::health::{Check, livez, metrics_page, readiness_response};
 pub use api::iden3;
+pub use api::input::INPUT_PATH;
 pub use api::prove::PROVE_PATH;
 pub use api::tasks::read::requested_wait;
 pub use api::tasks::wait::{ENDED_MESSAGE, Wait};

@@ -87,6 +87,10 @@ impl Ledger {
                 let _ = self.set_circuit_field(circuit, &CircuitField::Extended, effects);
                 Ok(reply)
             }
+            LaterCommand::AddCircuitKey(key, circuit) => {
+                self.advance_now(key.created_at);
+                self.add_circuit_key(key, circuit, effects)
+            }
             LaterCommand::LoseInputs { tasks, at } => {
                 self.advance_now(*at);
                 tasks.iter().for_each(|task| self.lose_inputs(*task, effects));

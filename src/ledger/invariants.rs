@@ -107,6 +107,7 @@ impl Ledger {
         }
         if !self.task_fields.keys().all(|id| self.tasks.contains_key(id))
             || !self.circuit_fields.keys().all(|id| self.user_circuits.contains_key(id))
+            || !self.circuits_of_keys.keys().all(|id| self.api_keys.contains_key(id))
         {
             return Err(InvariantViolation::Identity("there are fields without an owner"));
         }

@@ -2,9 +2,9 @@
 //! variant at the end, with a new version of the rules.
 
 use super::command::{Command, Submission};
-use super::ids::{CircuitId, Digest, TaskId, UnixMillis};
+use super::ids::{CircuitId, Digest, KeyId, TaskId, UnixMillis};
 use super::open::Open;
-use super::record::{Record, RecordKey};
+use super::record::{ApiKey, Record, RecordKey};
 use serde::{Deserialize, Serialize};
 
 pub type AnyCommand = Open<Command, LaterCommand>;
@@ -31,6 +31,8 @@ pub enum LaterCommand {
     /// Fails those of the tasks that wait and have [`TaskField::InputsNotKept`]. A new leader
     /// cannot open their inputs.
     LoseInputs { tasks: Vec<TaskId>, at: UnixMillis },
+    /// Adds an API key that can only prove this circuit.
+    AddCircuitKey(Box<ApiKey>, CircuitId),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,6 +41,8 @@ pub enum LaterRecord {
     TaskFields(TaskId, Vec<TaskField>),
     /// They belong to the name of a user's circuit, and outlast its versions.
     CircuitFields(CircuitId, Vec<CircuitField>),
+    /// The only circuit that an API key can prove. This stays if the circuit is removed.
+    CircuitOfKey(KeyId, CircuitId),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -46,6 +50,7 @@ pub enum LaterRecord {
 pub enum LaterKey {
     TaskFields(TaskId),
     CircuitFields(CircuitId),
+    CircuitOfKey(KeyId),
 }
 
 impl LaterKey {
@@ -55,6 +60,7 @@ impl LaterKey {
         match self {
             Self::TaskFields(id) => [&[20], &id.0.as_bytes()[..]].concat(),
             Self::CircuitFields(id) => [&[21], id.as_str().as_bytes()].concat(),
+            Self::CircuitOfKey(id) => [&[22], &id.0.to_be_bytes()[..]].concat(),
         }
     }
 }
@@ -128,6 +134,7 @@ impl AnyRecord {
             Self::Released(record) => return Open::Released(record.key()),
             Self::Later(LaterRecord::TaskFields(id, _)) => LaterKey::TaskFields(*id),
             Self::Later(LaterRecord::CircuitFields(id, _)) => LaterKey::CircuitFields(id.clone()),
+            Self::Later(LaterRecord::CircuitOfKey(id, _)) => LaterKey::CircuitOfKey(*id),
         })
     }
 }

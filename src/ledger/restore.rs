@@ -92,6 +92,9 @@ impl Ledger {
             Open::Later(LaterKey::CircuitFields(id)) => {
                 LaterRecord::CircuitFields(id.clone(), self.circuit_fields.get(id)?.clone())
             }
+            Open::Later(LaterKey::CircuitOfKey(id)) => {
+                LaterRecord::CircuitOfKey(*id, self.circuits_of_keys.get(id)?.clone())
+            }
         }))
     }
 
@@ -99,6 +102,7 @@ impl Ledger {
     pub fn all_records(&self) -> impl Iterator<Item = AnyRecord> + '_ {
         let tasks = self.task_fields.keys().copied().map(LaterKey::TaskFields);
         let later = tasks.chain(self.circuit_fields.keys().cloned().map(LaterKey::CircuitFields));
+        let later = later.chain(self.circuits_of_keys.keys().copied().map(LaterKey::CircuitOfKey));
         let later = later.filter_map(|key| self.any_record(&Open::Later(key)));
         self.records().map(Open::Released).chain(later)
     }
@@ -151,6 +155,7 @@ impl Ledger {
         let is_new = match record {
             LaterRecord::TaskFields(id, fields) => self.task_fields.insert(id, fields).is_none(),
             LaterRecord::CircuitFields(id, it) => self.circuit_fields.insert(id, it).is_none(),
+            LaterRecord::CircuitOfKey(key, id) => self.circuits_of_keys.insert(key, id).is_none(),
         };
         is_new.then_some(()).ok_or(InvariantViolation::Identity("a record appears twice"))
     }

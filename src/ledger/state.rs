@@ -40,6 +40,7 @@ pub struct Ledger {
     pub(super) extras: BTreeMap<TaskId, TaskExtra>,
     pub(super) task_fields: BTreeMap<TaskId, Vec<TaskField>>,
     pub(super) circuit_fields: BTreeMap<CircuitId, Vec<CircuitField>>,
+    pub(super) circuits_of_keys: BTreeMap<KeyId, CircuitId>,
     pub(super) blobs: BlobTable,
     /// The order of the tasks' latest changes.
     pub(super) history: History,

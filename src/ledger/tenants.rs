@@ -3,8 +3,9 @@
 //! A tenant is a party that must not learn of the others. The first tenant,
 //! [`TenantId::DEFAULT`], always exists. It is that of the operators.
 
-use super::ids::{KeyId, RulesVersion, TenantId, TenantName, UnixMillis};
+use super::ids::{CircuitId, KeyId, RulesVersion, TenantId, TenantName, UnixMillis};
 use super::index::Usage;
+use super::later::LaterKey;
 use super::outcome::{Decision, Effects, LimitedResource, Rejection, Reply, check_limit};
 use super::record::{ApiKey, Policy, Quota, RecordKey, Tenant};
 use super::state::Ledger;
@@ -67,7 +68,31 @@ impl Ledger {
         Ok(Reply::Done)
     }
 
+    pub(super) fn add_circuit_key(
+        &mut self,
+        key: &ApiKey,
+        circuit: &CircuitId,
+        effects: &mut Effects,
+    ) -> Decision {
+        if circuit.tenant() != key.tenant || !self.user_circuits.contains_key(circuit) {
+            return Err(Rejection::CircuitUnknown);
+        }
+        let reply = self.add_key(key, effects)?;
+        self.circuits_of_keys.insert(key.id, circuit.clone());
+        effects.later.insert(LaterKey::CircuitOfKey(key.id));
+        Ok(reply)
+    }
+
+    /// The only circuit that an API key can prove. `None` for a key that only its role limits.
+    #[must_use]
+    pub fn circuit_of_api_key(&self, id: KeyId) -> Option<&CircuitId> {
+        self.circuits_of_keys.get(&id)
+    }
+
     pub(super) fn forget_key(&mut self, id: KeyId, effects: &mut Effects) {
+        if self.circuits_of_keys.remove(&id).is_some() {
+            effects.later.insert(LaterKey::CircuitOfKey(id));
+        }
         self.api_keys.remove(&id);
         effects.touched.insert(RecordKey::ApiKey(id));
         if self.sign_outs.remove(&id).is_some() {

@@ -1,10 +1,14 @@
 //! Lists, creates, revokes and rotates API keys.
 
 use super::{Accounts, propose};
+use crate::circuits::CircuitError;
 use crate::raft_node::Consistency;
 use crate::request_error::RequestError;
-use crate::tasks::read_error;
-use zkpnet_ledger::{ApiKey, Command, Digest, KeyId, KeyRole, Ledger, Rejection, Tenant};
+use crate::tasks::{propose_error, read_error};
+use zkpnet_ledger::{
+    ApiKey, CircuitId, Command, Digest, KeyId, KeyRole, LaterCommand, Ledger, Rejection,
+    RulesVersion, Tenant,
+};
 
 /// How long the old key stays valid during a rotation, if the request does not say it.
 const OVERLAP_SECONDS: u64 = 86_400;
@@ -14,6 +18,8 @@ pub struct WantedKey {
     pub role: KeyRole,
     pub tenant: Option<String>,
     pub expires_in_ms: Option<u64>,
+    /// The name of the only circuit that the key can prove.
+    pub circuit: Option<String>,
 }
 
 /// What the ledger learns of a new key. Its text stays with the code that authenticates.
@@ -53,8 +59,33 @@ impl Accounts<'_> {
             is_revoked: false,
             last_used_at: None,
         };
-        propose(self.raft, Command::AddKey(Box::new(key.clone()))).await?;
+        let circuit = wanted.circuit.map(|name| CircuitId::of_tenant(tenant.id, &name)).transpose();
+        let circuit =
+            circuit.map_err(|error| RequestError::invalid("circuit", error.to_string()))?;
+        self.store(&key, circuit).await?;
         Ok((key, tenant))
+    }
+
+    async fn store(&self, key: &ApiKey, circuit: Option<CircuitId>) -> Result<(), RequestError> {
+        let key = Box::new(key.clone());
+        let Some(circuit) = circuit else {
+            return propose(self.raft, Command::AddKey(key)).await.map(drop);
+        };
+        if !self.raft.follows_rules(RulesVersion::LATER).await {
+            let reason = "not all coordinators run a version that knows keys for one circuit";
+            return Err(RequestError::Conflict(reason));
+        }
+        let decided = self.raft.decide(LaterCommand::AddCircuitKey(key, circuit.clone()).into());
+        match decided.await.map_err(|error| propose_error(error, None))?.reply {
+            Err(Rejection::CircuitUnknown) => Err(CircuitError::Unknown(circuit).into()),
+            reply => Ok(reply.map(drop)?),
+        }
+    }
+
+    /// The only circuit that a key can prove.
+    #[must_use]
+    pub fn circuit_of(&self, key: KeyId) -> Option<CircuitId> {
+        self.raft.with_ledger(|ledger| ledger.circuit_of_api_key(key).cloned())
     }
 
     pub async fn revoke_key(&self, key: KeyId) -> Result<(), RequestError> {
@@ -84,9 +115,10 @@ impl Accounts<'_> {
         }
         let tenant =
             raft.with_ledger(|it| it.tenant(old.tenant)).ok_or(Rejection::UnknownTenant)?;
+        let circuit = self.circuit_of(old.id);
         let key = ApiKey { id, digest, created_at: now, last_used_at: None, ..old };
         // The new key comes first: if the second command fails, both are valid.
-        propose(raft, Command::AddKey(Box::new(key.clone()))).await?;
+        self.store(&key, circuit).await?;
         let at = Some(now.plus(overlap * 1000));
         propose(raft, Command::EndKey { tenant: old.tenant, key: old.id, at }).await?;
         Ok((key, tenant))

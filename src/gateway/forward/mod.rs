@@ -28,6 +28,7 @@ use hyper::http::uri::PathAndQuery;
 use reads::{read, read_waiting, waits};
 use retries::{RetryPolicy, problem_in};
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use writes::{Attempt, attempt, write};
@@ -106,6 +107,20 @@ pub(super) async fn submission(
     answer(put_write(&request, payload, &state, &limits, outgoing).await?)
 }
 
+/// Forwards a submission whose response is the proof. The leader waits for that, and a new leader
+/// needs the body again.
+pub(super) async fn blocking_call(
+    request: HttpRequest,
+    payload: web::Payload,
+    id: RequestId,
+    state: web::Data<GatewayState>,
+    limits: web::Data<Limits>,
+) -> Result<HttpResponse, Problem> {
+    let outgoing = repeatable(&request, &state, &id)?;
+    let received = receive(&request, payload, &limits).await?;
+    answer(write_in_slot(&state, &state.waits, outgoing, received, state.wait_max).await?)
+}
+
 /// A submission with an idempotency key. If the client sent none, the gateway adds one, so that the
 /// request can be repeated.
 pub(super) fn repeatable(
@@ -129,19 +144,28 @@ pub(super) async fn put_write(
     payload: web::Payload,
     state: &web::Data<GatewayState>,
     limits: &Limits,
-    mut outgoing: Outgoing,
+    outgoing: Outgoing,
 ) -> Result<Reply, Problem> {
     if let Some(bytes) = large_witness_bytes(request, limits) {
         return witness::forward(state, &outgoing, payload, bytes, limits).await;
     }
-    let mut received = receive(request, payload, limits).await?;
-    // The slot is taken only now, after the body has arrived. Otherwise slow clients could take all
-    // slots.
-    let room = room(&state.writes, &outgoing)?;
+    let received = receive(request, payload, limits).await?;
+    write_in_slot(state, &state.writes, outgoing, received, Duration::ZERO).await
+}
+
+/// The slot is taken only after the body has arrived. Otherwise slow clients could take all slots.
+async fn write_in_slot(
+    state: &GatewayState,
+    slots: &Shares,
+    mut outgoing: Outgoing,
+    mut received: Received,
+    wait: Duration,
+) -> Result<Reply, Problem> {
+    let room = room(slots, &outgoing)?;
     outgoing.body = Bytes::from(received.take_bytes());
     let coordinators = Arc::clone(&state.coordinators);
-    let (retries, limit) =
-        (RetryPolicy::new(state.failover_wait), state.request_timeout + state.failover_wait);
+    let retries = RetryPolicy::new(state.failover_wait);
+    let limit = state.request_timeout + state.failover_wait + wait;
     let work = state.runtime.spawn(async move {
         let _held = (room, received);
         write(&coordinators, outgoing, retries, limit).await
@@ -227,7 +251,7 @@ async fn put_read<H: Send + 'static>(
                 () = readiness.until_draining() => {}
                 reply = read_waiting(&coordinators, &outgoing, &retries, wait, limit) => return reply,
             }
-            outgoing.target = with_wait(&outgoing.target, std::time::Duration::ZERO)?;
+            outgoing.target = with_wait(&outgoing.target, Duration::ZERO)?;
         }
         read(&coordinators, &outgoing, retries, limit).await
     }));

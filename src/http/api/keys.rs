@@ -6,7 +6,7 @@ use crate::problem::{FieldError, Problem};
 use crate::request::{FromFields as _, Json, Query, RequestId, in_range, rfc3339};
 use actix_web::HttpResponse;
 use actix_web::web::{Path, Payload};
-use zkpnet_actors::accounts::WantedKey;
+use zkpnet_actors::accounts::{Accounts, WantedKey};
 use zkpnet_ledger::{ApiKey, KeyId, KeyRole, Tenant, UnixMillis};
 use zkpnet_macros::{api_object, api_request, api_response};
 
@@ -25,6 +25,8 @@ pub struct KeyDocument {
     pub role: String,
     /// The tenant's name.
     pub tenant: String,
+    /// Present if the key can only call `/api/v1/circuits/{id}/input` of this circuit.
+    pub circuit: Option<String>,
     /// `valid`, `expired` or `revoked`.
     pub status: String,
     #[schema(format = DateTime)]
@@ -37,7 +39,7 @@ pub struct KeyDocument {
 }
 
 impl KeyDocument {
-    fn new(key: &ApiKey, tenant: &Tenant, now: UnixMillis) -> Self {
+    fn new(key: &ApiKey, tenant: &Tenant, now: UnixMillis, accounts: &Accounts<'_>) -> Self {
         let status = match key.is_valid(now) {
             true => "valid",
             false if key.is_revoked => "revoked",
@@ -48,6 +50,7 @@ impl KeyDocument {
             name: key.name.to_string(),
             role: key.role.as_str().to_owned(),
             tenant: tenant.name.to_string(),
+            circuit: accounts.circuit_of(key.id).map(|circuit| circuit.name().to_owned()),
             status: status.to_owned(),
             created_at: rfc3339(key.created_at),
             expires_at: key.expires_at.map(rfc3339),
@@ -93,7 +96,7 @@ pub(crate) async fn list(call: Call) -> ApiResult {
     let accounts = call.caller.accounts(&call.state)?;
     let (keys, tenant) = accounts.keys(name.as_deref()).await?;
     let now = accounts.raft.now();
-    let keys = keys.iter().map(|key| KeyDocument::new(key, &tenant, now)).collect();
+    let keys = keys.iter().map(|key| KeyDocument::new(key, &tenant, now, &accounts)).collect();
     Ok(HttpResponse::Ok().json(KeyListResponse { success: true, keys, request_id: call.id.0 }))
 }
 
@@ -113,6 +116,9 @@ pub struct NewKeyRequest {
     /// After how many seconds the key expires. Without it, the key does not expire.
     #[schema(minimum = 1, maximum = 3_153_600_000_u64)]
     pub expires_in_seconds: Option<u64>,
+    /// The name of one of the tenant's circuits. The key can then only call its
+    /// `/api/v1/circuits/{id}/input`, and needs the role `prove`.
+    pub circuit: Option<String>,
 }
 
 /// Create an API key
@@ -121,7 +127,7 @@ pub struct NewKeyRequest {
     request_body = NewKeyRequest,
     responses(
         (status = 201, description = "The key. It is shown only once", body = NewKeyResponse),
-        (status = 404, description = "There is no such tenant"),
+        (status = 404, description = "There is no such tenant or circuit"),
         (status = 409, description = "The cluster does not know API keys yet"),
         (status = 429, description = "The tenant has too many keys")
     )
@@ -129,17 +135,19 @@ pub struct NewKeyRequest {
 pub(crate) async fn create(call: Call, payload: Payload) -> ApiResult {
     let wanted = call.read_json(payload, decode_key).await?;
     let new = NewKey::random();
-    let (key, tenant) = call.caller.accounts(&call.state)?.add_key(wanted, new.identity).await?;
-    Ok(created(&new, &key, &tenant, call.id))
+    let accounts = call.caller.accounts(&call.state)?;
+    let (key, tenant) = accounts.add_key(wanted, new.identity).await?;
+    Ok(created(&new, KeyDocument::new(&key, &tenant, key.created_at, &accounts), call.id))
 }
 
-fn created(new: &NewKey, key: &ApiKey, tenant: &Tenant, id: RequestId) -> HttpResponse {
-    let (key, document) = (new.text.to_string(), KeyDocument::new(key, tenant, key.created_at));
+fn created(new: &NewKey, document: KeyDocument, id: RequestId) -> HttpResponse {
+    let key = new.text.to_string();
     HttpResponse::Created().json(NewKeyResponse { success: true, key, document, request_id: id.0 })
 }
 
 fn decode_key(body: Json) -> Result<WantedKey, FieldError> {
-    let NewKeyRequest { name, role, tenant, expires_in_seconds } = NewKeyRequest::from_body(body)?;
+    let NewKeyRequest { name, role, tenant, expires_in_seconds, circuit } =
+        NewKeyRequest::from_body(body)?;
     let length = name.chars().count();
     if !(1..=ApiKey::NAME_LENGTH_MAX).contains(&length) || name.chars().any(char::is_control) {
         let reason = format!("must have 1 to {} printable characters", ApiKey::NAME_LENGTH_MAX);
@@ -148,7 +156,11 @@ fn decode_key(body: Json) -> Result<WantedKey, FieldError> {
     let role = KeyRole::ALL.into_iter().find(|known| known.as_str() == role);
     let role = role.ok_or_else(|| FieldError::new("role", "must be read, prove or admin"))?;
     let seconds = in_range("expires_in_seconds", expires_in_seconds, 1, SECONDS_MAX)?;
-    Ok(WantedKey { name: name.into(), role, tenant, expires_in_ms: seconds.map(|s| s * 1000) })
+    if circuit.is_some() && role != KeyRole::Prove {
+        return Err(FieldError::new("role", "must be prove for a key with a `circuit`"));
+    }
+    let expires_in_ms = seconds.map(|s| s * 1000);
+    Ok(WantedKey { name: name.into(), role, tenant, expires_in_ms, circuit })
 }
 
 fn key_id(text: &str) -> Result<KeyId, Problem> {
@@ -186,7 +198,7 @@ pub struct RotateRequest {
 
 /// Replace an API key
 ///
-/// The new key has the same name and role. The old one stays valid for a while, so that programs
+/// The new key has the same name, role and circuit. The old one stays valid for a while, so that programs
 /// can change to the new one without interruption.
 #[utoipa::path(
     post, path = "/api/v1/keys/{id}/rotate", tag = "keys", operation_id = "rotateKey",
@@ -206,5 +218,5 @@ pub(crate) async fn rotate(call: Call, payload: Payload, path: Path<String>) -> 
     let overlap = call.read_json(payload, decode).await?;
     let (accounts, new) = (call.caller.accounts(&call.state)?, NewKey::random());
     let (key, tenant) = accounts.rotate_key(key_id(&path)?, overlap, new.identity).await?;
-    Ok(created(&new, &key, &tenant, call.id))
+    Ok(created(&new, KeyDocument::new(&key, &tenant, key.created_at, &accounts), call.id))
 }

@@ -12,6 +12,7 @@ pub(super) mod files;
 pub(super) mod formats;
 pub(super) mod health;
 pub mod iden3;
+pub(super) mod input;
 pub(super) mod key_check;
 pub(super) mod keys;
 pub(super) mod merkle;

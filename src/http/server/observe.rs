@@ -13,6 +13,7 @@ use super::hosts::HostNames;
 use super::request_metrics::{InFlight, record};
 use crate::access::{self, Caller, Subject, id_text, is_administrative};
 use crate::api::iden3::GENERATE_PATH;
+use crate::api::input::{INPUT_PATH, adopt_key};
 use crate::api::prove::PROVE_PATH;
 use crate::api::tasks::read::requested_wait;
 use crate::auth::browser;
@@ -57,6 +58,7 @@ pub(super) async fn observe<B: MessageBody + 'static>(
 ) -> Result<ServiceResponse<BoxBody>, Error> {
     detach_head(&mut request);
     let mut seen = Seen::of(&request);
+    adopt_key(&mut request, &seen.route);
     browser::adopt_login(&mut request, &seen.route);
     request.extensions_mut().insert(RequestId(seen.context.request_id.clone()));
     request.extensions_mut().insert(seen.span.context());
@@ -146,7 +148,7 @@ fn time_limit(request: &ServiceRequest, route: &str) -> Duration {
     let wait = match route {
         // A large witness takes as long as it needs. Each of its steps has a limit of its own.
         PROVE_PATH if streamed_bytes(request.headers(), limits).is_some() => return Duration::MAX,
-        GENERATE_PATH => limits.wait_max,
+        GENERATE_PATH | INPUT_PATH => limits.wait_max,
         _ => requested_wait(request.query_string()).unwrap_or_default().min(limits.wait_max),
     };
     limits.request_timeout + wait + limits.answer_grace

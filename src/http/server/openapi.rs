@@ -6,7 +6,7 @@
 
 use crate::access::{Permission, rule};
 use crate::api::{
-    backup, batch, circuits, cluster, events, files, health, iden3, key_check, keys, merkle,
+    backup, batch, circuits, cluster, events, files, health, iden3, input, key_check, keys, merkle,
     preparation, proofs, prove, replace_key, sindri, tasks, tenants, uploads, user_circuits,
     verify, webhooks, workers,
 };
@@ -52,6 +52,7 @@ use utoipa::{Modify, OpenApi};
         preparation::request,
         preparation::cancel,
         prove::prove,
+        input::prove,
         proofs::export_proof,
         sindri::team::get_team,
         sindri::circuits::list_circuits,

@@ -5,7 +5,7 @@
 
 use super::openapi::{first_page, openapi};
 use crate::api::{
-    backup, batch, circuits, cluster, events, files, health, iden3, key_check, keys, merkle,
+    backup, batch, circuits, cluster, events, files, health, iden3, input, key_check, keys, merkle,
     preparation, proofs, prove, replace_key, sindri, tasks, tenants, uploads, user_circuits,
     verify, webhooks, workers,
 };
@@ -16,6 +16,7 @@ use actix_web::{Handler, HttpResponse, Resource, Responder, Route, web};
 pub(super) fn configure(config: &mut web::ServiceConfig) {
     // The paths are tried in order, so the busiest come first.
     config.service(post(prove::PROVE_PATH, prove::prove));
+    config.service(post(input::INPUT_PATH, input::prove));
     configure_tasks(config);
     configure_webhooks(config);
     configure_sindri(config);

@@ -1,0 +1,134 @@
+//! `POST /api/v1/circuits/{id}/input`: bare inputs in, a bare proof out. This is the protocol of the
+//! server in MystenLabs' rapidsnark, which Sui's zkLogin front end calls.
+//!
+//! Such callers can set only a URL, so their API key is in the query. They cannot come back for a
+//! task either, so this handler sends it again if its inputs are lost.
+
+use super::call::{ApiResult, Call};
+use super::prove::{Manner, order};
+use super::snarkjs::{SnarkjsProof, SnarkjsResult};
+use super::tasks::document::failure;
+use super::tasks::idempotency_key;
+use super::tasks::wait::{Wait, ended};
+use super::user_circuits::circuit;
+use crate::access::circuit_of_key;
+use crate::problem::{Problem, ProblemCode};
+use crate::request::read_body;
+use actix_web::HttpResponse;
+use actix_web::dev::ServiceRequest;
+use actix_web::http::header::{AUTHORIZATION, HeaderValue};
+use actix_web::http::{StatusCode, Uri};
+use actix_web::web::{Path, Payload};
+use zeroize::Zeroizing;
+use zkpnet_actors::tasks::{TaskOptions, TaskView};
+use zkpnet_ledger::{FailureCause, FailureReason, IdempotencyKey, Owner, TaskState};
+
+pub const INPUT_PATH: &str = "/api/v1/circuits/{id}/input";
+/// How often a task is sent again because its inputs were lost with a leader.
+const RESENDS_MAX: usize = 3;
+
+/// Moves the API key from the query into `Authorization`, so that no later step sees it in a URL.
+pub(crate) fn adopt_key(request: &mut ServiceRequest, route: &str) {
+    if route != INPUT_PATH {
+        return;
+    }
+    let key = request.query_string().split('&').find_map(|pair| pair.strip_prefix("key="));
+    if let Some(Ok(header)) = key.map(|key| HeaderValue::from_str(&format!("Bearer {key}"))) {
+        request.headers_mut().insert(AUTHORIZATION, header);
+    }
+    if let Ok(uri) = Uri::try_from(request.uri().path()) {
+        request.match_info_mut().get_mut().update(&uri);
+        request.head_mut().uri = uri;
+    }
+}
+
+/// Prove and wait, with bare inputs and a bare proof
+///
+/// The body is the circuit's `input.json`, and the response is its `proof.json`. The inputs are not
+/// kept. The request needs an API key that was created for this circuit, and waits for at most
+/// `http.wait_max`.
+#[utoipa::path(
+    post, path = "/api/v1/circuits/{id}/input", tag = "tasks", operation_id = "proveInput",
+    request_body(content = Object, description = "A value for each input of the circuit, by name"),
+    params(
+        ("id" = String, Path, description = "The circuit's name"),
+        ("key" = Option<String>, Query, description = "The API key, instead of `Authorization`")
+    ),
+    responses(
+        (status = 200, description = "The verified proof", body = SnarkjsProof),
+        (status = 400, description = "The inputs are wrong, or do not satisfy the circuit"),
+        (status = 404, description = "The circuit was removed"),
+        (status = 409, description = "The task has failed for another reason, or the circuit's \
+                                      key is not accepted"),
+        (status = 429, description = "A limit is reached"),
+        (status = 503, description = "There is no proof in time; try again")
+    )
+)]
+pub(crate) async fn prove(call: Call, payload: Payload, path: Path<String>) -> ApiResult {
+    let circuit = circuit(&call.caller, &path)?;
+    if circuit_of_key(&call.state, call.caller).as_ref() != Some(&circuit) {
+        let detail = "this path needs a key for this circuit: `zkpnet keys create --circuit`";
+        let code = if call.caller.is_identified {
+            ProblemCode::Forbidden
+        } else {
+            ProblemCode::Unauthorized
+        };
+        return Err(Problem::new(code, detail));
+    }
+    let wait_max = call.limits.wait_max;
+    let wait = Wait::new(wait_max, &call.limits);
+    let mut key = idempotency_key(call.request.headers())?;
+    let copy = |body: &[u8]| Ok(Zeroizing::new(body.to_vec()));
+    let (inputs, _room) = read_body(&call.request, payload, &call.limits, copy).await?;
+    for _ in 0..=RESENDS_MAX {
+        // Nobody can fetch a later proof, so no worker should make it.
+        let options = TaskOptions { deadline: Some(wait_max), ..TaskOptions::default() };
+        let order = order(&circuit, (inputs.clone(), Manner { options, keeps_inputs: false }), key);
+        let receipt = call.submit(order).await.map_err(wrong_is_400)?;
+        let began = std::time::Instant::now();
+        let Some(view) = ended(&call, &receipt.accepted, wait).await else {
+            return Err(if began.elapsed() < wait_max { interrupted() } else { too_late() });
+        };
+        let lost = FailureReason::Permanent(FailureCause::inputs_lost());
+        if !matches!(&view.task.state, TaskState::Failed { reason, .. } if *reason == lost) {
+            return respond(&view);
+        }
+        // A gateway that repeats the request finds the same successor.
+        key = IdempotencyKey::new(&format!("after-{}", view.task.id)).ok();
+    }
+    Err(Problem::new(ProblemCode::Overloaded, "the leader has changed too often; try again"))
+}
+
+fn respond(TaskView { task, proof, .. }: &TaskView) -> ApiResult {
+    if let Some(result) = proof.as_ref().and_then(|proof| SnarkjsResult::of(task, proof)) {
+        return Ok(HttpResponse::Ok().json(result.proof));
+    }
+    let detail = failure(task).map_or("the task was cancelled".to_owned(), |(text, _)| text);
+    let problem = match &task.state {
+        TaskState::Failed { reason: FailureReason::DeadlinePassed, .. } => too_late(),
+        TaskState::Failed { reason: FailureReason::Permanent(cause), .. }
+            if cause.kind.owner(false) == Owner::Input =>
+        {
+            wrong_is_400(Problem::new(ProblemCode::InvalidInputs, detail))
+        }
+        _ => Problem::new(ProblemCode::NoProof, detail),
+    };
+    Err(Problem { task: Some(task.id.into()), ..problem })
+}
+
+fn wrong_is_400(problem: Problem) -> Problem {
+    match problem.code {
+        ProblemCode::InvalidInputs => Problem { status: Some(StatusCode::BAD_REQUEST), ..problem },
+        _ => problem,
+    }
+}
+
+/// A gateway passes this on.
+fn too_late() -> Problem {
+    Problem::new(ProblemCode::Overloaded, "there was no proof within http.wait_max")
+}
+
+/// A gateway repeats the request after this, at the next leader.
+fn interrupted() -> Problem {
+    Problem::new(ProblemCode::OutcomeUnknown, "this node cannot wait for the proof; try again")
+}
