@@ -4,6 +4,8 @@ import { ApiError, ZkpnetError } from "./errors.js";
 import { openFile, sha256 } from "./files.js";
 
 const KINDS = ["wasm", "zkey", "r1cs", "sym", "ptau"];
+/** The service is asked about the size of a larger file, before that is read in vain. */
+const ASKED_BYTES_MIN = 64 << 20;
 /** How many pieces of one file may be sent without progress. */
 const SETBACKS_MAX = 3;
 /** How long the service may take to check a circuit. */
@@ -37,6 +39,10 @@ export async function addCircuit(service, name, files, options) {
   const opened = new Map();
   for (const [kind, source] of Object.entries(files)) {
     if (source !== undefined) opened.set(kind, await openFile(kind, source));
+  }
+  for (const [kind, { size }] of opened) {
+    const path = `uploads/${"0".repeat(64)}?bytes=${size}&kind=${kind}`;
+    if (size > ASKED_BYTES_MIN) await service.call("GET", path);
   }
   // Older services refuse options that they do not know, even if these are false.
   /** @type {Record<string, unknown>} */

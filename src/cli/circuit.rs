@@ -13,7 +13,7 @@ use super::output::{cell, printable_lines};
 use super::submission::whole_id;
 use super::terminal::Consent;
 use super::transfer::{
-    PAUSE, Progress, RETRY_LIMIT, WITH_PROGRESS, download, is_still_checking, retry,
+    PAUSE, Progress, RETRY_LIMIT, WITH_PROGRESS, check_size, download, is_still_checking, retry,
     retry_while_leading, upload,
 };
 use super::{
@@ -32,7 +32,7 @@ use zkpnet_http::types::{
     ReplaceKeyResponse, ReplaceZkeyRequest,
 };
 use zkpnet_offline::waiting::Waiting;
-use zkpnet_proof::circom::{GENERATOR_LIMITS, check_generator_size, verify_ceremony};
+use zkpnet_proof::circom::verify_ceremony;
 
 /// Arguments of `zkpnet circuit`.
 #[derive(Debug, clap::Args)]
@@ -297,12 +297,6 @@ fn add(args: &AddArgs) -> Result<Verdict, Failure> {
             generator.display()
         ));
     }
-    for (_, path) in files.named().filter(|(kind, _)| *kind == "wasm") {
-        // A file that cannot be read fails its upload.
-        let bytes = path.metadata().map_or(0, |about| about.len());
-        check_generator_size(bytes, GENERATOR_LIMITS)
-            .map_err(|refusal| Failure::Usage(anyhow!("{} {}", path.display(), refusal.reason)))?;
-    }
     if let [.., Some(key), Some(ptau)] = &files.0 {
         check_powers(ptau, key)?;
     }
@@ -322,6 +316,7 @@ fn add_files(
     replaced: Option<&Replaced>,
     client: &Client,
 ) -> Result<Verdict, Failure> {
+    files.named().try_for_each(|(kind, path)| check_size(client, kind, path))?;
     let [r1cs, wasm, sym, zkey, ptau] = &files.0;
     let send = |path: &Option<PathBuf>| path.as_ref().map(|path| upload(client, path)).transpose();
     let inputs = args.inputs.iter().map(|name| name.trim().to_owned());

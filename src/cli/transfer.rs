@@ -19,6 +19,8 @@ use zkpnet_store::DOWNLOAD_BYTES_MAX;
 
 /// The bytes of a file in one request. Services accept bodies of 10 MiB by default.
 const CHUNK_BYTES: u64 = 4 << 20;
+/// A smaller file is read faster than the service can be asked about it.
+const ASKED_BYTES_MIN: u64 = 64 << 20;
 /// How long a request is repeated while the service is busy with the circuit.
 pub(super) const RETRY_LIMIT: Duration = Duration::from_secs(3600);
 pub(super) const PAUSE: Duration = Duration::from_secs(1);
@@ -121,9 +123,27 @@ fn retry_if<T>(
     }
 }
 
+/// Asks the service whether it takes a file of this size, before gigabytes are read in vain.
+pub(super) fn check_size(client: &Client, kind: &str, path: &Path) -> Result<(), Failure> {
+    // A file that cannot be read fails its upload.
+    let bytes = path.metadata().map_or(0, |about| about.len());
+    if bytes <= ASKED_BYTES_MIN {
+        return Ok(());
+    }
+    let url = format!("/api/v1/uploads/{:064}?bytes={bytes}&kind={kind}", 0);
+    match client.get_within(&url, EXCHANGE_TIMEOUT) {
+        Err(CallError::Problem { status: 400, detail, .. }) => {
+            let reason = detail.split_once(": ").map_or(&*detail, |(_, reason)| reason);
+            Err(Failure::Usage(anyhow!("{} {}", path.display(), printable(reason))))
+        }
+        asked => Ok(asked.map(drop)?),
+    }
+}
+
 /// Uploads a file in pieces, and returns its digest. Pieces that the service has are not sent
 /// again.
 pub(super) fn upload(client: &Client, path: &Path) -> Result<String, Failure> {
+    check_size(client, "", path)?;
     let usage = |error| file_failure("read", path, error);
     let mut file = File::open(path).map_err(usage)?;
     let mut progress = Progress::new(&format!("reading {}", path.display()), NOTE_EVERY);

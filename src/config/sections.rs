@@ -212,6 +212,10 @@ section! {
     /// How often a coordinator checks its proving keys, circuit files and large inputs against
     /// their digests. It reads at most 16 MiB per second, and fetches damaged files again.
     scrub_interval: Duration = Same("6h"), Between("1s", "365d"), Roles::LEDGER;
+    [later LaterStorage]
+    /// Maximum size of an uploaded file, such as a `.zkey`. It should be the same on every
+    /// coordinator.
+    file_bytes_max: ByteSize = Same("16GiB"), Between("1MiB", "64GiB"), Roles::LEDGER;
 }
 
 section! {
@@ -293,6 +297,9 @@ section! {
     /// trusts their outputs. `auto` decides by the circuit's size and cost. It should be the same
     /// on every coordinator.
     check_inputs: InputChecker = Same("auto"), Type, Roles::LEDGER;
+    /// Maximum number of public signals of a circuit that is added. Each takes 32 bytes of memory
+    /// for each stored task, on every coordinator.
+    public_signals_max: u32 = Same("2048"), Between("1", "8192"), Roles::LEDGER;
 }
 
 section! {
@@ -338,6 +345,16 @@ section! {
     /// Circuits that are loaded at start, or as soon as they exist: a built-in one, `NAME:TAG`, or
     /// `TENANT/NAME:TAG`. Missing proving keys of Merkle circuits are generated first.
     preload: Vec<CircuitName> = Same("merkle-poseidon-4"), Type, Roles::KEYS;
+    [later LaterProver]
+    /// Maximum size of a witness generator: a `.wasm` or a witness graph. This limit and the next two
+    /// should be the same on every coordinator and worker.
+    generator_bytes_max: ByteSize = Same("256MiB"), Between("1MiB", "2GiB"), Roles::KEYS;
+    /// Maximum number of wires that a witness generator computes.
+    generator_wires_max: u32 = Same("16777216"), Between("1", "268435456"), Roles::KEYS;
+    /// Maximum memory for one run of a witness generator. A `.wasm` cannot use more than 4 GiB.
+    generator_memory_bytes_max: ByteSize = Same("2GiB"), Between("16MiB", "1TiB"), Roles::KEYS;
+    /// Maximum CPU time for one run of a witness generator on a worker.
+    generator_time_max: Duration = Same("2m"), Between("1s", "24h"), Roles::KEYS;
 }
 
 section! {
@@ -496,12 +513,18 @@ section! {
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct Later {
+    pub storage: LaterStorage,
     pub tasks: LaterTasks,
+    pub prover: LaterProver,
 }
 
 impl Later {
     fn fill(source: &mut impl Source) -> Option<Self> {
-        Some(Self { tasks: LaterTasks::fill(source)? })
+        Some(Self {
+            storage: LaterStorage::fill(source)?,
+            tasks: LaterTasks::fill(source)?,
+            prover: LaterProver::fill(source)?,
+        })
     }
 }
 

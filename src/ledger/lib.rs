@@ -112,7 +112,7 @@ pub use record::{
 };
 pub use restore::RestoreError;
 pub use state::Ledger;
-pub use submit::{InputBytes, USERS_PUBLIC_INPUTS_MAX};
+pub use submit::{InputBytes, PUBLIC_SIGNALS_CEILING, USERS_PUBLIC_INPUTS_MAX};
 pub use task::{
     AttemptEnd, AttemptRecord, FailureCause, FailureKind, FailureReason, KeyAnswer, KeyUse, Lease,
     Priority, Task, TaskState, TaskStatus, Timings,

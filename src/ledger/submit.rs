@@ -17,8 +17,18 @@ const KEYS_PER_TASK_MAX: usize = 8;
 const SUMMARY_LENGTH_MAX: usize = 200;
 /// A task's public inputs are in its record, which is kept in memory.
 const PUBLIC_INPUTS_MAX: usize = 16;
-/// The same for a user's circuit. Before version 5 of the rules, it is 128.
+/// The same for a user's circuit, in versions 5 to 7 of the rules. Earlier ones allow 128.
 pub const USERS_PUBLIC_INPUTS_MAX: usize = 2048;
+/// The same since version 8. The circuit's verifying key must fit into one entry of the log.
+pub const PUBLIC_SIGNALS_CEILING: usize = 8192;
+
+pub(super) fn public_signals_max(rules: RulesVersion) -> usize {
+    match rules {
+        _ if rules < RulesVersion(5) => USUAL_SIGNALS_MAX,
+        _ if rules < RulesVersion::LATER => USERS_PUBLIC_INPUTS_MAX,
+        _ => PUBLIC_SIGNALS_CEILING,
+    }
+}
 
 /// The size of inputs that are about to be stored, and of those that the ledger does not count
 /// because earlier rules stored them in files.
@@ -318,7 +328,7 @@ impl Ledger {
 /// The APIs check all this too, and name the wrong field. This check stops a faulty proposer from
 /// exceeding a limit.
 pub(super) fn check_form(new: &NewTask, rules: RulesVersion) -> Result<(), Rejection> {
-    let most = if rules < RulesVersion(5) { USUAL_SIGNALS_MAX } else { USERS_PUBLIC_INPUTS_MAX };
+    let most = public_signals_max(rules);
     let public_inputs =
         if new.circuit.conventions().proof_has_signals { 0..=most } else { 1..=PUBLIC_INPUTS_MAX };
     let problem = if !public_inputs.contains(&new.public_inputs.len()) {

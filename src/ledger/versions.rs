@@ -13,7 +13,7 @@ use super::record::{
     Circuit, CircuitVersion, FormerVersion, OutboxItem, Policy, RecordKey, UserCircuit, Worker,
 };
 use super::state::Ledger;
-use super::submit::USERS_PUBLIC_INPUTS_MAX;
+use super::submit::public_signals_max;
 use super::task::{Task, TaskState};
 use std::collections::BTreeMap;
 
@@ -87,7 +87,7 @@ impl Ledger {
             || !circuit.id.conventions().has_files
             || !key.as_ref().is_none_or(is_its_key)
             || circuit.details.len() > PutCircuit::DETAILS_BYTES_MAX
-            || *public_signals as usize > USERS_PUBLIC_INPUTS_MAX
+            || *public_signals as usize > public_signals_max(self.rules)
         {
             return Err(Rejection::Malformed("this is no circuit of a user".into()));
         }

@@ -156,7 +156,11 @@ async fn start_file_services(
     let cache = super::parts::generator_cache(config);
     let circuits =
         CircuitService::launch(supervisor, raft_node.clone(), peers, checks, cache).await;
-    (blobs, actor, circuits.within(config.http.request_timeout))
+    (
+        blobs,
+        actor,
+        circuits.within(config.http.request_timeout).limited(parts::circuit_limits(config)),
+    )
 }
 
 /// Starts what sends data to other servers while this node leads.

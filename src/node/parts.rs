@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use zkpnet_actors::archivist::ArchiveParts;
+use zkpnet_actors::circuits::CircuitLimits;
 use zkpnet_actors::disk_room::DiskRoom;
 use zkpnet_actors::prover_pool::{CurrentCircuit, Groth16Prover, Limits, Preloader};
 use zkpnet_actors::raft_node::RaftNodeHandle;
@@ -20,6 +21,7 @@ use zkpnet_archive::{
 use zkpnet_base::common::millis;
 use zkpnet_base::telemetry::{disk_space, memory, table};
 use zkpnet_base::tls::{ClusterToken, TlsFiles, TlsMaterial, random_secret, write_private};
+use zkpnet_config::ByteSize;
 use zkpnet_config::{
     AuthConfig, CircuitName, Config, DatabaseConfig, Host, InputChecker, KeyRequirement, SslMode,
 };
@@ -28,6 +30,7 @@ use zkpnet_ledger::{
     ArchivePolicy, CheckInputs, CircuitId, KeyRole, Policy, RulesVersion, WORKER_CAPACITY_MAX,
     WorkerId,
 };
+use zkpnet_proof::circom::GENERATOR_LIMITS;
 use zkpnet_proof::{KeyOrigin, catalog};
 use zkpnet_raft::{NodeId, RaftConfig};
 use zkpnet_store::KeyStore;
@@ -216,7 +219,31 @@ pub(super) fn prover(store: KeyStore, config: &Config) -> Groth16Prover {
         .with_tables(config.prover.tables_memory_bytes_max.bytes())
         .with_circuits_up_to(circuit_memory(config))
         .with_generator_cache(generator_cache(config))
+        .with_generator_limits(generator_limits(config))
         .with_limits(Limits { threads: proving_threads(config), memory_bytes_max })
+}
+
+fn generator_limits(config: &Config) -> zkpnet_witness::Limits {
+    let set = &config.later().prover;
+    let size = |size: ByteSize| usize::try_from(size.bytes()).unwrap_or(usize::MAX);
+    let module = size(set.generator_bytes_max);
+    // The time for compiling grows with the size.
+    let times = module.div_ceil(GENERATOR_LIMITS.module) as u32;
+    zkpnet_witness::Limits {
+        module,
+        compilation: GENERATOR_LIMITS.compilation * times,
+        time: set.generator_time_max,
+        memory: size(set.generator_memory_bytes_max),
+        wires: set.generator_wires_max,
+    }
+}
+
+pub(super) fn circuit_limits(config: &Config) -> CircuitLimits {
+    CircuitLimits {
+        file_bytes: config.later().storage.file_bytes_max.bytes(),
+        public_signals: config.later().tasks.public_signals_max,
+        generator: generator_limits(config),
+    }
 }
 
 /// `None` if it is turned off or cannot be used. Generators are then compiled for every load.

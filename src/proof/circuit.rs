@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use zkpnet_circom::Curve;
 use zkpnet_prover::{Circuit, Loader, TestKeys};
-use zkpnet_witness::CodeCache;
+use zkpnet_witness::{CodeCache, Limits};
 
 /// What a prover needs for a circuit. The key states the curve.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -150,10 +150,11 @@ impl LoadedCircuit {
         def: &CircuitDef,
         path: impl Fn(Digest32) -> PathBuf,
         compiled: Option<Arc<CodeCache>>,
+        limits: Limits,
     ) -> Result<Self, LoadError> {
         let (sources, key) = (Sources { compiled, ..def.sources(&path) }, path(def.key));
         let loader = Loader::new(&key).sources(sources).test_keys(TestKeys::Allow);
-        let loader = loader.witness_program(def.external.witness);
+        let loader = loader.limits(limits).witness_program(def.external.witness);
         if def.external.prover {
             return Ok(Self::External(Box::new(ExternalProver::open(loader, &key)?)));
         }

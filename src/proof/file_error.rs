@@ -4,8 +4,10 @@ use crate::Digest32;
 use std::io;
 use std::path::PathBuf;
 
-/// The size of the largest file. The key of a circuit with 2^22 constraints has about 3 GB.
+/// The default of `storage.file_bytes_max`. The key of a circuit with 2^22 constraints has about 3 GB.
 pub const FILE_BYTES_MAX: u64 = 16 << 30;
+/// The most that this setting can allow. A bucket takes a file in at most 10,000 pieces.
+pub const FILE_BYTES_CEILING: u64 = 64 << 30;
 
 /// A problem with a file.
 #[derive(Debug, thiserror::Error)]
@@ -17,7 +19,7 @@ pub enum FileError {
     /// The piece does not continue the file.
     #[error("the piece begins at byte {offset}, but {received} bytes have been received")]
     Gap { offset: u64, received: u64 },
-    #[error("a file has 1 to {FILE_BYTES_MAX} bytes, not {0}")]
+    #[error("a file has 1 to {FILE_BYTES_CEILING} bytes, not {0}")]
     Size(u64),
     /// The content does not match its name. The file is deleted.
     #[error("the content has the SHA-256 digest {found}, not {expected}; send the file again")]

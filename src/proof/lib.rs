@@ -14,7 +14,7 @@ pub mod keys;
 mod tests;
 
 pub use circuits::{CircuitInput, InputError, UserInput};
-pub use file_error::{FILE_BYTES_MAX, FileError};
+pub use file_error::{FILE_BYTES_CEILING, FILE_BYTES_MAX, FileError};
 pub use keys::{
     AnyVerifyingKey, CheckedProof, KeyError, KeyManifest, KeyOrigin, ProveError, ProvingKey,
     TimedProof, VerifyError, VerifyingKey, verify_independently,

@@ -15,8 +15,8 @@ use zkpnet_actors::worker_registry::{
 };
 use zkpnet_base::telemetry::trace::TraceContext;
 use zkpnet_ledger::{
-    Attempt, CircuitId, Digest, FailureCause, FailureKind, Incarnation, RulesVersion, TaskId,
-    USERS_PUBLIC_INPUTS_MAX, WorkerId,
+    Attempt, CircuitId, Digest, FailureCause, FailureKind, Incarnation, PUBLIC_SIGNALS_CEILING,
+    RulesVersion, TaskId, WorkerId,
 };
 use zkpnet_proof::circuit::NamedFiles;
 use zkpnet_proof::{Bytes32, CircuitInput, Digest32, MerkleWitness, UserInput};
@@ -29,7 +29,7 @@ pub(super) mod proto {
 
 /// A proof has at most 256 bytes, and is followed by its public signals. Anything much larger is no
 /// proof.
-const PROOF_BYTES_MAX: usize = 4096 + 32 * USERS_PUBLIC_INPUTS_MAX;
+const PROOF_BYTES_MAX: usize = 4096 + 32 * PUBLIC_SIGNALS_CEILING;
 /// The most bytes of a self-test's keys and proofs. A key has about one thousand.
 const SELF_TEST_BYTES_MAX: usize = 4096;
 /// The most leases, circuits or keys in one message.

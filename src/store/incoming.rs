@@ -3,8 +3,8 @@
 
 use super::bundle::BUNDLE_BYTES_MAX;
 use super::{
-    FILE_BYTES_MAX, FileError, Pin, Progress, Store, damaged_path, digest_of, failed, hash_file,
-    install, length_of, named,
+    FILE_BYTES_CEILING, FileError, Pin, Progress, Store, damaged_path, digest_of, failed,
+    hash_file, install, length_of, named,
 };
 use sha2::{Digest as _, Sha256};
 use std::fs::{self, File, OpenOptions};
@@ -75,7 +75,8 @@ impl Store {
         total: u64,
         piece: &[u8],
     ) -> Result<Progress, FileError> {
-        let bytes_max = if id.kind == BlobKind::File { FILE_BYTES_MAX } else { BUNDLE_BYTES_MAX };
+        let bytes_max =
+            if id.kind == BlobKind::File { FILE_BYTES_CEILING } else { BUNDLE_BYTES_MAX };
         let end = offset.saturating_add(piece.len() as u64);
         if !(1..=bytes_max).contains(&total) || end > total {
             return Err(FileError::Size(total));

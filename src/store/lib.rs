@@ -36,7 +36,7 @@ pub use self::lacking::UsedBlob;
 pub use self::presence::Presence;
 pub use self::released::{FileHead, UNUSED_KEPT};
 pub use self::sweep::{Entry, Listing, Name};
-pub use zkpnet_proof::{FILE_BYTES_MAX, FileError};
+pub use zkpnet_proof::{FILE_BYTES_CEILING, FILE_BYTES_MAX, FileError};
 
 use sha2::{Digest as _, Sha256};
 use std::collections::{BTreeMap, BTreeSet};

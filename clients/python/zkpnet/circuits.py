@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import os
 import time
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import ExitStack
@@ -15,6 +16,8 @@ from .types import Circuit
 
 PIECE_BYTES = 4 << 20
 """Services accept bodies of 10 MiB by default."""
+ASKED_BYTES_MIN = 64 << 20
+"""A smaller file is read faster than the service can be asked about it."""
 SETBACKS_MAX = 3
 """How many pieces of one file may be sent without progress."""
 CHECK_SECONDS_MAX = 3600
@@ -51,10 +54,19 @@ class Uploader:
             # A wrong path is reported before gigabytes are sent.
             opened = {kind: stack.enter_context(open_file(file)) for kind, file in given.items()}
             for kind, file in opened.items():
+                await self._check_size(kind, file)
+            for kind, file in opened.items():
                 body[kind] = await self._upload(kind, file)
         added = await self._checked(body)
         del added["success"], added["request_id"]
         return cast("Circuit", added)
+
+    async def _check_size(self, kind: str, file: BinaryIO) -> None:
+        """Raises ApiError if the service takes no file of this size. The file is not read."""
+        size = file.seek(0, os.SEEK_END)
+        file.seek(0)
+        if size > ASKED_BYTES_MIN:
+            await self.call("GET", f"uploads/{0:064}?bytes={size}&kind={kind}")
 
     async def _upload(self, kind: str, file: BinaryIO) -> str:
         """Sends the part of a file that the service lacks. Returns the file's digest."""

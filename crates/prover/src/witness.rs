@@ -20,7 +20,7 @@ use super::platform::{self, BuiltIn};
 use super::source::{Reader, Source};
 use zkpnet_groth16_core::{ProveError, check_witness};
 
-/// What a witness generator may use in a service. Compiling takes up to 5 µs for each byte.
+/// What a witness generator may use by default. Compiling takes up to 5 µs for each byte.
 pub const GENERATOR_LIMITS: Limits = Limits {
     module: 256 << 20,
     compilation: Duration::from_secs(30 * 60),
@@ -232,8 +232,9 @@ impl WitnessCalculator {
         sources: Sources,
         r1cs: Option<R1csHeader>,
         key: Option<&Source>,
+        limits: Limits,
     ) -> Result<Details, LoadError> {
-        let (mut bytes, limits) = (0, Limits { compilation: INSPECTION_TIME, ..GENERATOR_LIMITS });
+        let (mut bytes, limits) = (0, Limits { compilation: INSPECTION_TIME, ..limits });
         let cache = sources.compiled.clone();
         let calculator = Self::with_header(sources, r1cs, key, |path| {
             let (file, length) = open_generator(path, limits)?;

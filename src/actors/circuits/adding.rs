@@ -18,7 +18,6 @@ use zkpnet_ledger::{
     RulesVersion, TenantId, UserCircuit, Worker, WorkerState,
 };
 use zkpnet_proof::KeyOrigin;
-use zkpnet_proof::circom::{self, GENERATOR_LIMITS};
 use zkpnet_store::{Holding, Pin, Store};
 
 /// How long the actor may take to attach a request to its addition.
@@ -342,8 +341,9 @@ impl CircuitService {
         job: &Job,
     ) -> Result<(Inspected, Vec<Pin>), CircuitError> {
         let (own, options, compiled) = (new.clone(), options.clone(), self.compiled.clone());
+        let limits = self.limits;
         self.checked(&new.id, uploaded, stored, job, move |files, progress, stop| {
-            inspect(files, compiled, &own, &options, progress, stop)
+            inspect(files, compiled, limits, &own, &options, progress, stop)
         })
         .await
     }
@@ -387,8 +387,8 @@ impl CircuitService {
         Ok((inspected, pins))
     }
 
-    /// The size of the files that the tenant has uploaded. This reads none of them, and refuses a
-    /// generator that is too large.
+    /// The size of the files that the tenant has uploaded. This reads none of them, and refuses one
+    /// that is too large.
     async fn measure(&self, tenant: TenantId, files: Fields<'_>) -> Result<u64, CircuitError> {
         let mut total = 0;
         for &(field, digest) in files {
@@ -397,9 +397,7 @@ impl CircuitService {
                 && let Ok(_pin) = self.blobs.peers().obtain(blob).await
                 && let Holding::Here(bytes) = self.files.holding(blob)
             {
-                if field == "wasm" {
-                    circom::check_generator_size(bytes, GENERATOR_LIMITS)?;
-                }
+                self.check_size(field, bytes)?;
                 total += bytes;
             }
         }

@@ -1,6 +1,6 @@
 //! Reads the files of a circuit, and turns what they say into a command of the ledger.
 
-use super::{AddOptions, CircuitError, NewCircuit, paths, registration};
+use super::{AddOptions, CircuitError, CircuitLimits, NewCircuit, paths, registration};
 use std::fs::File;
 use std::io::Read as _;
 use std::path::Path;
@@ -10,8 +10,7 @@ use zkpnet_base::telemetry::memory;
 use zkpnet_groth16::circom::TestKeys;
 use zkpnet_groth16::{KeygenProgress, Stop};
 use zkpnet_ledger::{
-    CheckedKey, Circuit, Command, Digest, FileRef, KeyChange, KeyReport, PutCircuit,
-    USERS_PUBLIC_INPUTS_MAX, UserCircuit,
+    CheckedKey, Circuit, Command, Digest, FileRef, KeyChange, KeyReport, PutCircuit, UserCircuit,
 };
 use zkpnet_proof::circom::{self, Details, Inspection, LoadError, Sources, Standing};
 use zkpnet_store::{FileError, Progress, Store, named};
@@ -73,6 +72,7 @@ fn encoded(details: &impl serde::Serialize, bytes_max: usize) -> Result<Vec<u8>,
 pub(super) fn inspect(
     files: &Store,
     compiled: Option<Arc<CodeCache>>,
+    limits: CircuitLimits,
     new: &NewCircuit,
     options: &AddOptions,
     progress: &KeygenProgress,
@@ -93,11 +93,19 @@ pub(super) fn inspect(
     let (sources, key) = paths(files, &circuit, new.zkey);
     let sources = Sources { compiled, ..sources };
     let file = if sources.r1cs.is_some() { "r1cs" } else { "zkey" };
+    limits.check_signals(file, circom::public_signals_of(&sources, key.as_deref())?)?;
     let ptau = new.ptau.map(|ptau| files.path(&named(ptau)));
     key.as_deref().map_or(Ok(()), require_memory_to_check)?;
     let test_keys = if options.allow_test_key { TestKeys::Allow } else { TestKeys::Refuse };
-    let Inspection { mut details, memory_bytes, key } =
-        circom::inspect(sources, key.as_deref(), ptau.as_deref(), test_keys, progress, stop)?;
+    let Inspection { mut details, memory_bytes, key } = circom::inspect(
+        sources,
+        limits.generator,
+        key.as_deref(),
+        ptau.as_deref(),
+        test_keys,
+        progress,
+        stop,
+    )?;
     if let Some((list, sym)) = options.inputs.as_ref().zip(new.sym) {
         let schema = list.schema(&files.path(&named(sym)), &details.description)?;
         details.description.schema = Some(schema);
@@ -107,14 +115,14 @@ pub(super) fn inspect(
     let key = new.zkey.zip(key).map(|(digest, (verifier, standing))| {
         registration(&new.id, new.r1cs, digest, &verifier, standing.origin)
     });
-    let count = details.description.public_signals;
-    if count as usize > USERS_PUBLIC_INPUTS_MAX {
-        let reason = format!(
-            "has {count} public signals, and at most {USERS_PUBLIC_INPUTS_MAX} are allowed"
-        );
-        return Err(LoadError::new(file, reason).into());
+    let mut sizes = Vec::new();
+    for (kind, digest) in
+        [("r1cs", Some(new.r1cs)), ("wasm", new.wasm), ("sym", new.sym), ("zkey", new.zkey)]
+    {
+        sizes.extend(digest.map(size).transpose()?.map(|file| (kind, file.bytes)));
     }
-    let is_extended = new.wasm.map_or(Ok(false), |file| has_graph(files, file))?;
+    let is_extended = !CircuitLimits::DEFAULT.admit(&details, &sizes)
+        || new.wasm.map_or(Ok(false), |file| has_graph(files, file))?;
     Ok(Inspected { circuit, details, key, report, is_extended })
 }
 

@@ -15,6 +15,7 @@ mod costs;
 mod downloads;
 mod errors;
 mod inspected;
+mod limits;
 mod moves;
 mod plan;
 mod preparations;
@@ -43,6 +44,7 @@ pub(crate) use self::views::{key_bytes, needs_check};
 
 use self::actor::{Circuits, Loaded};
 use self::built_ins::built_in_with;
+pub use self::limits::CircuitLimits;
 use super::files::{Blobs, Peers};
 use super::raft_node::{RaftNodeHandle, leading_term};
 use super::runtime::{Address, CpuPool, Party, SupervisorHandle};
@@ -90,6 +92,7 @@ pub struct CircuitService {
     attempts: preparations::Attempts,
     compiled: Option<Arc<CodeCache>>,
     request_time: Duration,
+    limits: CircuitLimits,
     pressure: costs::Pressure,
 }
 
@@ -138,6 +141,7 @@ impl CircuitService {
             attempts,
             compiled,
             request_time,
+            limits: CircuitLimits::DEFAULT,
             pressure,
         }
     }

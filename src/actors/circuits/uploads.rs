@@ -44,6 +44,11 @@ impl CircuitService {
         piece: Vec<u8>,
     ) -> Result<Progress, CircuitError> {
         self.require_leader().await?;
+        // Clients have learned that an error about `digest` can pass. This one cannot.
+        self.check_size("body", total)?;
+        if total > FILE_BYTES_MAX {
+            self.require_later_rules("takes files of more than 16 GiB").await?;
+        }
         check_form(offset, total, &piece)?;
         let (id, peers) = (BlobId::file(digest_of(&digest)), self.blobs.peers());
         let _pin = self.files.pin(id.digest);
@@ -194,7 +199,7 @@ impl CircuitService {
 }
 
 fn check_form(offset: u64, total: u64, piece: &[u8]) -> Result<(), CircuitError> {
-    if !(1..=FILE_BYTES_MAX).contains(&total) || offset.saturating_add(piece.len() as u64) > total {
+    if total == 0 || offset.saturating_add(piece.len() as u64) > total {
         return Err(FileError::Size(total).into());
     }
     if offset == 0

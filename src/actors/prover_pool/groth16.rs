@@ -47,6 +47,7 @@ pub struct Groth16Prover {
     /// The memory that one circuit may need.
     circuit_bytes_max: u64,
     compiled: Option<Arc<CodeCache>>,
+    generator_limits: zkpnet_witness::Limits,
     tester: SelfTester,
     points: prepared::Points,
     installed: Installed,
@@ -63,6 +64,7 @@ impl Groth16Prover {
             threads: Arc::new(Threads::new(limits.threads)),
             circuit_bytes_max: u64::MAX,
             compiled: None,
+            generator_limits: zkpnet_proof::circom::GENERATOR_LIMITS,
             tester: SelfTester::default(),
             points: prepared::Points::default(),
             installed: Installed::default(),
@@ -92,6 +94,12 @@ impl Groth16Prover {
     #[must_use]
     pub fn with_circuits_up_to(self, memory_bytes: u64) -> Self {
         Self { circuit_bytes_max: memory_bytes, ..self }
+    }
+
+    /// Bounds the witness generators.
+    #[doc(hidden)]
+    pub fn with_generator_limits(self, generator_limits: zkpnet_witness::Limits) -> Self {
+        Self { generator_limits, ..self }
     }
 
     /// Keeps compiled witness generators in this cache.
@@ -242,7 +250,8 @@ impl Groth16Prover {
         let path = |file: Digest32| self.disk.store.path(&file);
         let read = || {
             self.reserve(ticket, def.memory(path).map_err(|it| load_failure(&it))?, stop)?;
-            let circuit = LoadedCircuit::from_files(def, path, self.compiled.clone());
+            let circuit =
+                LoadedCircuit::from_files(def, path, self.compiled.clone(), self.generator_limits);
             circuit.map_err(|it| load_failure(&it))
         };
         let circuit = read();

@@ -42,19 +42,32 @@ fn digest(text: &str) -> Result<Digest32, Problem> {
 }
 
 /// Ask how much of a file was received
+///
+/// With `bytes`, this also tells whether a file is too large. That needs no real digest, so a client
+/// can ask before it reads the file.
 #[utoipa::path(
     get, path = "/api/v1/uploads/{digest}", tag = "circuits", operation_id = "getUpload",
-    params(("digest" = String, Path, description = "The file's SHA-256 digest")),
+    params(
+        ("digest" = String, Path, description = "The file's SHA-256 digest"),
+        ("bytes" = Option<u64>, Query, description = "The file's size"),
+        ("kind" = Option<String>, Query, description = "`wasm` for a witness generator")
+    ),
     responses(
         (status = 200, description = "The file is incomplete", body = UploadResponse),
         (status = 201, description = "The file is complete", body = UploadResponse),
-        (status = 400, description = "The digest is wrong"),
+        (status = 400, description = "The digest is wrong, or the file is too large"),
         (status = 503, description = "Ask the leader")
     )
 )]
 pub(crate) async fn received(call: Call, path: Path<String>) -> ApiResult {
     let digest = digest(&path)?;
     let service = service(&call.state)?.acting_for(Party::Tenant(call.caller.tenant));
+    // Other parameters are ignored, because programs may rely on that.
+    let pairs = || call.request.query_string().split('&');
+    if let Some(bytes) = pairs().find_map(|pair| pair.strip_prefix("bytes=")?.parse().ok()) {
+        let field = if pairs().any(|pair| pair == "kind=wasm") { "wasm" } else { "bytes" };
+        service.check_size(field, bytes)?;
+    }
     Ok(uploaded(digest, service.received(call.caller.tenant, &digest).await?, call.id))
 }
 

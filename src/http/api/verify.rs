@@ -23,14 +23,14 @@ use zkpnet_actors::runtime::Party;
 use zkpnet_actors::tasks::{GetTask, VerifyProof};
 use zkpnet_circom::KeyPoints;
 use zkpnet_groth16::circom::{Proof, Verifier};
-use zkpnet_ledger::{Circuit, Digest, Task, TaskId, USERS_PUBLIC_INPUTS_MAX};
+use zkpnet_ledger::{Circuit, Digest, PUBLIC_SIGNALS_CEILING, Task, TaskId};
 use zkpnet_macros::{api_object, api_request};
 use zkpnet_proof::{Bytes32, ProofBytes};
 
 /// The names of the public signals' field: in a task, in an exported proof, and in snarkjs.
 const SIGNALS: [&str; 3] = ["public_inputs", "public_signals", "publicSignals"];
 /// The most public signals that are read. No circuit has more.
-const SIGNALS_MAX: usize = USERS_PUBLIC_INPUTS_MAX;
+const SIGNALS_MAX: usize = PUBLIC_SIGNALS_CEILING;
 /// Longest name or digest of a circuit, in characters.
 const CIRCUIT_LENGTH_MAX: usize = 64;
 /// How long a request with a key of its own waits for its turn.

@@ -404,6 +404,11 @@ async function add(form) {
   // The files must not change while they are sent.
   [form.elements.files, ...all(".upload button", form)].forEach((it) => { it.disabled = true; });
   try {
+    for (const [kind, { size }] of circuitFiles) {
+      // A file that is too large is refused before it is read.
+      const path = `/api/v1/uploads/${"0".repeat(64)}?bytes=${size}&kind=${kind}`;
+      if (size > 64 << 20) await patiently(() => call("GET", path));
+    }
     for (const [kind, file] of circuitFiles) {
       const [, bar, word] = rows.shift().children;
       circuit[kind] = await upload(file, (share, text) => {

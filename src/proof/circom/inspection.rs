@@ -12,6 +12,7 @@ use zkpnet_groth16::{KeygenProgress, Stop};
 use zkpnet_prover::description::Details;
 use zkpnet_prover::files::{LoadError, Sources, open_key, open_ptau, open_r1cs};
 use zkpnet_prover::witness::WitnessCalculator;
+use zkpnet_witness::Limits;
 
 /// What the checked files of a circuit say.
 pub struct Inspection {
@@ -29,13 +30,14 @@ pub struct Inspection {
 /// A check that `stop` ended gives a refusal that [`LoadError::is_of_system`].
 pub fn inspect(
     sources: Sources,
+    limits: Limits,
     key: Option<&Path>,
     ptau: Option<&Path>,
     test_keys: TestKeys,
     progress: &KeygenProgress,
     stop: &Stop,
 ) -> Result<Inspection, LoadError> {
-    let Some(path) = key else { return inspect_without_key(sources, stop) };
+    let Some(path) = key else { return inspect_without_key(sources, limits, stop) };
     if ptau.is_some() && sources.r1cs.is_none() {
         return Err(LoadError::new("ptau", "needs the circuit's `r1cs`"));
     }
@@ -50,7 +52,7 @@ pub fn inspect(
     if let Some(ptau) = &mut ptau {
         is_dev = is_test_key(check.compare_powers(ptau).map_err(setup_error), test_keys)?;
     }
-    let mut details = WitnessCalculator::inspect(sources, header, Some(&path.into()))?;
+    let mut details = WitnessCalculator::inspect(sources, header, Some(&path.into()), limits)?;
     let checked = check.key(test_keys).map_err(|error| LoadError::from_key(&error))?;
     let (mut origin, mut remark) = (KeyOrigin::Imported, None);
     if let Some(ptau) = ptau.as_mut().filter(|_| !is_dev) {
@@ -66,7 +68,20 @@ pub fn inspect(
     Ok(Inspection { details, memory_bytes, key })
 }
 
-fn inspect_without_key(sources: Sources, stop: &Stop) -> Result<Inspection, LoadError> {
+/// Reads only the header of the constraints, or else that of the key.
+pub fn public_signals_of(sources: &Sources, key: Option<&Path>) -> Result<u32, LoadError> {
+    match (&sources.r1cs, key) {
+        (Some(r1cs), _) => Ok(open_r1cs(r1cs)?.header().public_signals()),
+        (None, Some(key)) => Ok(open_key(key)?.header().public_signals),
+        (None, None) => Err(LoadError::new("zkey", "is missing")),
+    }
+}
+
+fn inspect_without_key(
+    sources: Sources,
+    limits: Limits,
+    stop: &Stop,
+) -> Result<Inspection, LoadError> {
     let path = sources.r1cs.as_ref().ok_or_else(|| LoadError::new("zkey", "is missing"))?;
     let mut r1cs = open_r1cs(path)?;
     let memory_bytes = memory_without_key(r1cs.header(), &sources)?;
@@ -75,7 +90,7 @@ fn inspect_without_key(sources: Sources, stop: &Stop) -> Result<Inspection, Load
     );
     read.unwrap_or_else(|error| Err(circom::LoadError::Constraints(error)))
         .map_err(|error| LoadError::from_key(&error))?;
-    let details = WitnessCalculator::inspect(sources, Some(*r1cs.header()), None)?;
+    let details = WitnessCalculator::inspect(sources, Some(*r1cs.header()), None, limits)?;
     Ok(Inspection { details, memory_bytes, key: None })
 }
 

@@ -11,7 +11,6 @@ use zkpnet_prover::Source;
 use super::points::open_with_points;
 use zkpnet_groth16::circom::{memory_to_prove, memory_to_prove_with};
 use zkpnet_prover::files::{FileRefused, LoadError, Sources, open, open_key, open_r1cs};
-use zkpnet_prover::witness::GENERATOR_LIMITS;
 use zkpnet_witness::memory_of_graph;
 
 /// The constraints and wires of the largest circuit that gets a key from the service.
@@ -28,6 +27,8 @@ const MARGIN_ONE_IN: u64 = 20;
 const CODE_PER_BYTE: u64 = 3;
 /// A generator's memory is declared within this many bytes of its file.
 const HEAD_BYTES: u64 = 4 << 20;
+/// WebAssembly has addresses of 32 bits.
+const MODULE_MEMORY_BYTES_MAX: u64 = 1 << 32;
 /// What a proof takes at least for each element of the domain. It is free while the generator runs.
 const PROOF_BYTES_PER_ROW: u64 = 120;
 
@@ -120,14 +121,14 @@ fn of_generator(wasm: &Source) -> Result<(u64, u64), LoadError> {
     let bytes = file.length;
     let read = file.take(HEAD_BYTES).read_to_end(&mut head);
     read.map_err(|error| LoadError::from_system("wasm", error))?;
-    if let Some((loaded, run)) = memory_of_graph(&head, bytes) {
-        return Ok((loaded, run.min(GENERATOR_LIMITS.memory as u64)));
+    if let Some(of_graph) = memory_of_graph(&head, bytes) {
+        return Ok(of_graph);
     }
     let pages = Parser::new(0).parse_all(&head).map_while(Result::ok).find_map(|it| match it {
         Payload::MemorySection(memories) => Some(memories.into_iter().next()?.ok()?.initial),
         _ => None,
     });
-    let run = pages.unwrap_or(0).saturating_mul(64 << 10).min(GENERATOR_LIMITS.memory as u64);
+    let run = pages.unwrap_or(0).saturating_mul(64 << 10).min(MODULE_MEMORY_BYTES_MAX);
     Ok((CODE_PER_BYTE * bytes, run))
 }
 

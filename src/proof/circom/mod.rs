@@ -15,7 +15,7 @@ mod programs;
 mod scan;
 
 pub use self::input_list::InputList;
-pub use self::inspection::{Inspection, inspect};
+pub use self::inspection::{Inspection, inspect, public_signals_of};
 pub use self::keys::{check_key_secret, compare_ceremony_headers, require_memory_to_check};
 pub use self::keys::{make_key, verifier_of_key, verify_ceremony};
 pub(crate) use self::memory::{memory_beside_program, memory_of_files};

@@ -2,7 +2,7 @@
 
 use super::requests::{QUICK_LIMIT, TRANSFER_LIMIT};
 use super::{Bucket, BucketError};
-use crate::{FILE_BYTES_MAX, PIECE_BYTES_MAX, digest_of};
+use crate::{FILE_BYTES_CEILING, PIECE_BYTES_MAX, digest_of};
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use object_store::path::Path;
@@ -176,7 +176,7 @@ impl Prefix {
         bytes_max: usize,
     ) -> BoxFuture<'_, Result<Option<Piece>, BucketError>> {
         Box::pin(async move {
-            if offset >= FILE_BYTES_MAX {
+            if offset >= FILE_BYTES_CEILING {
                 return Ok(None);
             }
             let (path, end) =

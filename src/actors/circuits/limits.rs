@@ -1,0 +1,74 @@
+//! The operator's limits on the circuits that are added.
+
+use super::{CircuitError, CircuitService};
+use zkpnet_ledger::USERS_PUBLIC_INPUTS_MAX;
+use zkpnet_proof::circom::{Details, GENERATOR_LIMITS, LoadError, check_generator_size};
+use zkpnet_store::FILE_BYTES_MAX;
+use zkpnet_witness::Limits;
+
+#[derive(Clone, Copy, Debug)]
+pub struct CircuitLimits {
+    pub file_bytes: u64,
+    pub public_signals: u32,
+    pub generator: Limits,
+}
+
+impl CircuitLimits {
+    /// Nodes without the capability `circom-3` have exactly these.
+    pub(super) const DEFAULT: Self = Self {
+        file_bytes: FILE_BYTES_MAX,
+        public_signals: USERS_PUBLIC_INPUTS_MAX as u32,
+        generator: GENERATOR_LIMITS,
+    };
+
+    /// `kind` names the file in the error.
+    pub(super) fn check_file(&self, kind: &'static str, bytes: u64) -> Result<(), LoadError> {
+        if kind == "wasm" {
+            check_generator_size(bytes, self.generator).map_err(|refusal| {
+                LoadError::new(
+                    kind,
+                    format!("{}, or raise prover.generator_bytes_max", refusal.reason),
+                )
+            })?;
+        }
+        if bytes <= self.file_bytes {
+            return Ok(());
+        }
+        let most = self.file_bytes;
+        let reason = format!("has {bytes} bytes, and storage.file_bytes_max allows {most}");
+        Err(LoadError::new(kind, reason))
+    }
+
+    /// `kind` names the file that tells their number.
+    pub(super) fn check_signals(&self, kind: &'static str, count: u32) -> Result<(), LoadError> {
+        let most = self.public_signals;
+        if count <= most {
+            return Ok(());
+        }
+        let reason = format!(
+            "has {count} public signals, and at most {most} are allowed (tasks.public_signals_max)"
+        );
+        Err(LoadError::new(kind, reason))
+    }
+
+    /// Whether a circuit with files of these kinds and sizes is within the limits.
+    pub(super) fn admit(&self, details: &Details, files: &[(&'static str, u64)]) -> bool {
+        let has_generator = files.iter().any(|(kind, _)| *kind == "wasm");
+        files.iter().all(|(kind, bytes)| self.check_file(kind, *bytes).is_ok())
+            && details.description.public_signals <= self.public_signals
+            && !(has_generator && details.wires > Some(self.generator.wires))
+    }
+}
+
+#[doc(hidden)]
+impl CircuitService {
+    #[must_use]
+    pub fn limited(self, limits: CircuitLimits) -> Self {
+        Self { limits, ..self }
+    }
+
+    /// Refuses a file by its size. `field` names it in the error, and `wasm` is a generator.
+    pub fn check_size(&self, field: &'static str, bytes: u64) -> Result<(), CircuitError> {
+        Ok(self.limits.check_file(field, bytes)?)
+    }
+}
