@@ -19,7 +19,7 @@ cd "$(dirname "$0")/.."
 cache="${XDG_CACHE_HOME:-$HOME/.cache}/zkpnet"
 node="$cache/node-22" seaweedfs="$cache/seaweedfs-4.18" python="$cache/python"
 helm="$cache/helm-4.2" kubernetes="$cache/kubernetes-1.34" prometheus="$cache/prometheus-2.34"
-generators="$cache/generators-1" cross="$cache/rust-cross-1.96" webpack="$cache/webpack"
+generators="$cache/generators-2" cross="$cache/rust-cross-1.96" webpack="$cache/webpack"
 managers="$cache/package-managers" nextest="$cache/nextest-0.9" sccache="$cache/sccache-0.11"
 PATH="$nextest/bin:$node/bin:$kubernetes/bin:$helm/bin:$PATH:$seaweedfs/bin:$webpack/bin"
 
@@ -153,7 +153,8 @@ install_python() {
     cp tests/clients/requirements.txt "$python/installed"
 }
 
-# Two crates ship witness generators that circom made. cargo only downloads them.
+# Two crates ship witness generators that circom made, and one a graph with a key of arkworks. cargo
+# only downloads them.
 download_generators() {
     if [ -d "$generators" ]; then return; fi
     local crate archives
@@ -163,6 +164,10 @@ download_generators() {
         archives=("${CARGO_HOME:-$HOME/.cargo}"/registry/cache/*/"${crate/@/-}.crate")
         tar -xzf "${archives[0]}" -C "$generators.part" --transform 's|.*/||' --no-same-owner --wildcards '*/test*/*'
     done
+    cargo info --quiet --registry crates-io rln@3.0.0 > /dev/null
+    archives=("${CARGO_HOME:-$HOME/.cargo}"/registry/cache/*/rln-3.0.0.crate)
+    tar -xzf "${archives[0]}" -C "$generators.part" --transform 's|.*/|rln/|' --no-same-owner \
+        rln-3.0.0/resources/tree_depth_20/{graph.bin,rln_final.arkzkey}
     mv "$generators.part" "$generators"
 }
 

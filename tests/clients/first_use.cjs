@@ -106,6 +106,28 @@ async function aWitnessIsAFileOrBytes(client) {
   earlier.close();
 }
 
+async function lostInputsAreSentAgainThreeTimes() {
+  // It loses the inputs of as many tasks as the input `losses` says. Tasks are numbered.
+  const seen = [];
+  const service = require("node:http").createServer(async (request, answer) => {
+    const body = await require("node:stream/consumers").text(request);
+    if (body) seen.push([request.headers["idempotency-key"], JSON.parse(body)]);
+    const task = { task_id: String(seen.length), status: "completed", snarkjs: "proof" };
+    const lost = { ...task, status: "failed", error_code: "inputs_lost", error: "lost" };
+    const isLost = seen.length <= seen.at(-1)[1].inputs.losses;
+    answer.writeHead(200, { Connection: "close" }).end(JSON.stringify(isLost ? lost : task));
+  });
+  await new Promise((listens) => service.listen(0, "127.0.0.1", listens));
+  const client = new Client(`127.0.0.1:${service.address().port}`);
+  const options = { idempotencyKey: "k", keepInputs: false };
+  assert.equal(await client.fullProve({ losses: 3 }, "a", options), "proof");
+  const body = { inputs: { losses: 3 }, keep_inputs: false };
+  assert.deepEqual(seen.splice(0), ["k", "after-1", "after-2", "after-3"].map((key) => [key, body]));
+  await assert.rejects(client.fullProve({ losses: 4 }, "a"), { name: "TaskFailed" });
+  assert.equal(seen.length, 4);
+  service.close();
+}
+
 async function wrongFilesAreRefused(client) {
   const wasm = fixture("circom/bn128/age_check/own.wasm");
   await assert.rejects(client.addCircuit("a", { wasm }), /needs `zkey` or `r1cs`/);
@@ -151,6 +173,7 @@ async function theVariableNamesAPrivateAuthority() {
   await theAddressCanBeTheFirstArgument();
   await aRepeatedProveWaitsForTheSameTask(new Client(server, apiKey));
   await aWitnessIsAFileOrBytes(new Client(server, apiKey));
+  await lostInputsAreSentAgainThreeTimes();
   await wrongFilesAreRefused(new Client(server, apiKey));
   await theVariableNamesAPrivateAuthority();
 })();

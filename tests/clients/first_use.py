@@ -118,6 +118,40 @@ def a_witness_is_a_path_or_bytes(client):
     assert base64.b64decode(earlier.submit({**task, "witness": path})) == path.read_bytes()
 
 
+class LostLeaders(http.server.BaseHTTPRequestHandler):
+    """Loses the inputs of as many tasks as the input `losses` says. Tasks are numbered."""
+
+    def do_POST(self):
+        body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        self.server.seen.append((self.headers["Idempotency-Key"], body))
+        self.answer({"task_id": str(len(self.server.seen))})
+
+    def do_GET(self):
+        seen = self.server.seen
+        task = {"task_id": str(len(seen)), "status": "completed", "snarkjs": "proof"}
+        lost = {"status": "failed", "error_code": "inputs_lost", "error": "lost"}
+        self.answer(task | lost if len(seen) <= seen[-1][1]["inputs"]["losses"] else task)
+
+    def answer(self, body):
+        self.send_response(200)
+        self.end_headers()
+        self.wfile.write(json.dumps(body).encode())
+
+
+def lost_inputs_are_sent_again_three_times():
+    server = http.server.HTTPServer(("127.0.0.1", 0), LostLeaders)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    client = zkpnet.Client(f"127.0.0.1:{server.server_port}")
+    server.seen = []
+    assert client.full_prove({"losses": 3}, "a", idempotency_key="k", keep_inputs=False) == "proof"
+    body = {"inputs": {"losses": 3}, "keep_inputs": False}
+    assert server.seen == [(key, body) for key in ("k", "after-1", "after-2", "after-3")]
+    server.seen = []
+    with pytest.raises(zkpnet.TaskFailed):
+        client.full_prove({"losses": 4}, "a")
+    assert len(server.seen) == 4
+
+
 class NoCircuits(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         self.send_response(200)
@@ -147,6 +181,7 @@ proofs_are_checked_in_the_forms_that_people_have()
 marked_key = "\ufeff" + os.environ["ZKPNET_API_KEY"] + "\r\n"
 a_repeated_prove_waits_for_the_same_task(zkpnet.Client(api_key=marked_key))
 a_witness_is_a_path_or_bytes(zkpnet.Client())
+lost_inputs_are_sent_again_three_times()
 an_error_leaves_a_process_pool()
 wrong_files_are_refused_before_any_upload()
 the_variable_names_a_private_authority()

@@ -108,6 +108,14 @@ impl World {
         outcome
     }
 
+    fn apply_later(&mut self, command: LaterCommand) -> Result<Reply, Rejection> {
+        self.log += 1;
+        let at = LogPosition { term: TERM, index: LogIndex(self.log) };
+        let reply = self.ledger.apply_any(at, Open::Later(&command)).released.reply;
+        self.ledger.check_invariants().unwrap();
+        reply
+    }
+
     /// For ledgers with so many tasks that checking the invariants would take too long.
     fn apply_unchecked(&mut self, command: &Command) -> Outcome {
         self.log += 1;

@@ -171,6 +171,44 @@ fn a_worker_of_an_earlier_release_gets_no_circuit_that_it_cannot_read() {
 }
 
 #[test]
+fn files_that_only_extended_workers_read_go_to_no_other() {
+    let mut world = world();
+    world.done(Command::RaiseRules { to: RulesVersion::LATER });
+    let extend = |version: PutCircuit| LaterCommand::Extend(Box::new(put(version)));
+    let refused = world.apply_later(extend(PutCircuit { replace: false, ..second() }));
+    assert_eq!(refused, Err(Rejection::CircuitConflict));
+    assert!(!world.ledger.needs_of(&id()).extended_worker);
+    assert_eq!(world.apply_later(extend(second())), Ok(Reply::Done));
+    let task = submit(&mut world, &second().circuit);
+    let all = [CircuitId::USERS, CircuitId::USERS_AS_SHIPPED, CircuitId::USERS_EXTENDED];
+    for life in [2, 3] {
+        let mut registration = world.registration(worker(), life, 10 + life, 2);
+        if let Command::RegisterWorker { circuits, .. } = &mut registration {
+            *circuits = all[..life as usize].iter().flat_map(|name| CircuitId::new(name)).collect();
+        }
+        world.done(registration);
+        let reply = world.apply(world.grant_command(task, worker(), life)).reply;
+        assert_eq!(reply.is_ok(), life == 3, "{reply:?}");
+    }
+}
+
+#[test]
+fn a_new_leader_fails_only_waiting_tasks_whose_inputs_are_not_kept() {
+    let mut world = World::with_worker(1);
+    world.done(Command::RaiseRules { to: RulesVersion::LATER });
+    let tasks: Vec<TaskId> = (0..3).map(|_| world.fresh_id()).collect();
+    let new =
+        |id: &TaskId| vec![Submission { task: world.new_task(*id), labels: Labels::default() }];
+    let groups = tasks.iter().map(new).collect();
+    let fields = tasks[..2].iter().map(|id| (*id, TaskField::InputsNotKept)).collect();
+    world.apply_later(LaterCommand::Submit { groups, fields, inputs: Vec::new() }).unwrap();
+    world.grant(tasks[0]);
+    world.apply_later(LaterCommand::LoseInputs { tasks: tasks.clone(), at: world.now }).unwrap();
+    let statuses: Vec<_> = tasks.iter().map(|id| world.task(*id).status()).collect();
+    assert_eq!(statuses, [TaskStatus::Assigned, TaskStatus::Failed, TaskStatus::Pending]);
+}
+
+#[test]
 fn a_demoted_key_has_the_origin_dev_wherever_it_is_kept() {
     let mut world = world();
     let key = Circuit { key_origin: "ceremony".into(), ..second().key.unwrap() };

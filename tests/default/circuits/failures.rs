@@ -1,7 +1,7 @@
 //! Wrong inputs, a stale key and lost or damaged files. Each task ends with its real cause, and no
 //! worker is paused for it.
 
-use crate::circuits::{add, age_check, command, prove, task};
+use crate::circuits::{add, age_check, command, prove, submit, task};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -44,12 +44,6 @@ fn write_large_circuit(path: &Path) {
         coefficients: vec![element(1)],
     };
     r1cs.write(BufWriter::new(File::create(path).unwrap())).unwrap();
-}
-
-/// Submits a task without waiting for it.
-fn submit(client: &Client, circuit: &str, inputs: &Path) -> String {
-    let mut submit = command(client, &["task", "prove", circuit, "--output", "json"]);
-    task(&submit.arg(inputs).bounded_output().unwrap())["task_id"].as_str().unwrap().to_owned()
 }
 
 /// Waits until the task has failed with this cause. Returns the workers of its failed attempts.

@@ -51,11 +51,8 @@ fn a_file_without_its_extension_is_known_by_its_first_bytes() {
         ["square.ptau", "honest.zkey", "square.r1cs"].map(|it| renamed(fixture("trust").join(it)));
     assert!(succeeded(&mut add_files(client, "square", &square)).contains("key ceremony"));
 
-    for (content, kind) in [
-        ("{}", "extra is JSON"),
-        ("wtns.graph.001", "extra is a witness graph"),
-        ("\u{1}\u{2}", "extra is of an unknown kind"),
-    ] {
+    for (content, kind) in [("{}", "extra is JSON"), ("\u{1}\u{2}", "extra is of an unknown kind")]
+    {
         let extra = folder.path().join("extra");
         fs::write(&extra, content).unwrap();
         let line = format!("circuit add square.r1cs honest.zkey {}", word(&extra));

@@ -8,8 +8,12 @@ mod checks;
 mod failures;
 mod fairness;
 mod given_files;
+mod graphs;
+mod input_url;
 mod large_generators;
+mod limits;
 mod main_job;
+mod not_kept;
 mod offline;
 mod origins;
 mod preparation;
@@ -492,6 +496,25 @@ fn cluster(lab: &Lab, places: &[Place]) -> (Vec<Option<Process>>, Process, Clien
     (coordinators, gateway, client)
 }
 
+fn leader_of(places: &[Place]) -> usize {
+    let leads = |place: &Place| {
+        place.client().get("/health").is_ok_and(|health| health.body["raft"]["is_leader"] == true)
+    };
+    poll_until("a leader", || places.iter().position(leads))
+}
+
+fn ended(client: &Client, task: &str) -> Value {
+    poll_until("the task to end", || {
+        let task = client.get(&format!("/api/v1/tasks/{task}?wait=10s")).ok()?.body;
+        ["completed", "failed", "cancelled"].contains(&task["status"].as_str()?).then_some(task)
+    })
+}
+
+fn submit(client: &Client, circuit: &str, inputs: &Path) -> String {
+    let mut submit = command(client, &["task", "prove", circuit, "--output", "json"]);
+    task(&submit.arg(inputs).bounded_output().unwrap())["task_id"].as_str().unwrap().to_owned()
+}
+
 #[test]
 #[ignore = "is slow"]
 fn a_circuit_and_large_inputs_survive_the_loss_of_the_leader_and_a_restored_backup() {
@@ -522,11 +545,7 @@ fn a_circuit_and_large_inputs_survive_the_loss_of_the_leader_and_a_restored_back
     assert!(bytes < 10_000, "{bytes} bytes are in the log");
 
     // The coordinator that took the files is gone for good. No worker has them yet.
-    let leader = |place: &Place| {
-        let cluster = place.client().get("/health").ok()?.body;
-        (cluster["raft"]["is_leader"] == true).then_some(())
-    };
-    let lost = poll_until("a leader", || places.iter().position(|place| leader(place).is_some()));
+    let lost = leader_of(&places);
     coordinators[lost].take().unwrap().kill();
     let worker = lab.worker(&places);
     assert_eq!(proved(&client, &waiting)["circuit"], "age-check:latest");

@@ -21,18 +21,6 @@ fn executable() -> PathBuf {
     zkpnet().get_program().into()
 }
 
-fn submit(client: &Client, circuit: &str, inputs: &Path) -> String {
-    let mut submit = command(client, &["task", "prove", circuit, "--output", "json"]);
-    task(&submit.arg(inputs).bounded_output().unwrap())["task_id"].as_str().unwrap().to_owned()
-}
-
-fn ended(client: &Client, task: &str) -> Value {
-    poll_until("the task to end", || {
-        let task = client.get(&format!("/api/v1/tasks/{task}?wait=10s")).ok()?.body;
-        ["completed", "failed", "cancelled"].contains(&task["status"].as_str()?).then_some(task)
-    })
-}
-
 fn assert_signals(task: &Value, curve: &str) {
     let expected = fs::read(age_check(curve, "public.json")).unwrap();
     let expected: Value = serde_json::from_slice(&expected).unwrap();
@@ -101,13 +89,45 @@ fn programs_prove_a_circuit_with_any_files_and_a_wrong_input_is_the_clients_faul
             assert!(said.contains(reason) && said.contains("422"), "{said}");
         }
     }
-    // Nothing tells the positions of this circuit's public inputs.
-    succeeded(&mut add_files(client, "key", &[age("circuit.zkey")]));
-    let said = said_with(1, &prove(client, "key", &age("input.json")));
-    assert!(said.contains("no witness generator"), "{said}");
     assert_eq!(programs.runs(), runs);
     let log = node.said();
     assert!(!log.contains("is paused") && !log.contains(SECRET), "{log}");
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: workers' programs")]
+fn a_program_needs_no_sym_and_the_circuit_says_what_is_not_checked() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut programs = Programs::new(&folder.path().join("programs"), &executable());
+    for constraints in ["circuit.r1cs", "circuit.zkey"] {
+        programs.bind("default", &age(constraints), Some(&age("own.wasm")));
+    }
+    let node = node_with(folder.path(), &programs);
+    let client = &node.client;
+    let inputs = folder.path().join("inputs.json");
+    for (name, files) in
+        [("key", &["circuit.zkey"][..]), ("both", &["circuit.zkey", "circuit.r1cs"])]
+    {
+        let paths: Vec<_> = files.iter().map(|name| age(name)).collect();
+        let said = succeeded(&mut add_files(client, name, &paths));
+        assert!(said.contains("cannot check the names and sizes of inputs"), "{said}");
+        let done = proved(client, &submit(client, name, &age("input.json")));
+        assert_signals(&done, "bn128");
+        assert_eq!(done["outputs_checked"], false);
+
+        fs::write(&inputs, r#"{"birth":[1,2,3],"today":1,"years":1}"#).unwrap();
+        for wrong in [&inputs, &age("bad_input.json")] {
+            let failed = ended(client, &submit(client, name, wrong));
+            assert_eq!(failed["error_code"], "witness_unsatisfied", "{failed}");
+        }
+        fs::write(&inputs, r#"{"salt":"$(id)"}"#).unwrap();
+        assert!(said_with(1, &prove(client, name, &inputs)).contains("`salt` is not an integer"));
+    }
+    // No worker has a program for this one.
+    succeeded(&mut add_files(client, "other", &[age_check("bls12381", "circuit.zkey")]));
+    let said = said_with(1, &prove(client, "other", &age("input.json")));
+    assert!(said.contains("no witness generator"), "{said}");
+    assert!(!node.said().contains("is paused"));
 }
 
 #[test]

@@ -85,7 +85,7 @@ fn assert_response(mut stream: TcpStream, status: u16, reason: &str) {
 }
 
 /// Every file below a folder, with its content.
-fn files(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
+pub(super) fn files(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     let paths = std::fs::read_dir(folder).unwrap().flatten().map(|entry| entry.path());
     let read = |path: PathBuf| match path.is_dir() {
         true => files(&path),

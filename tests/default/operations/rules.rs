@@ -266,6 +266,15 @@ impl History {
             let field = choice.map_or(CircuitField::Costly(files), CircuitField::CheckInputs);
             return LaterCommand::SetCircuitField(id, field);
         }
+        match self.below(12) {
+            0 => return LaterCommand::SetCircuitField(id, CircuitField::Extended),
+            1 => return LaterCommand::SetCircuitField(id, CircuitField::KeepInputs(number == 0)),
+            2 => {
+                let tasks = ledger.open_tasks_after(None, 64).0;
+                return LaterCommand::LoseInputs { tasks, at: UnixMillis(self.now) };
+            }
+            _ => {}
+        }
         let (mut groups, mut fields) = (Vec::new(), Vec::new());
         for _ in 0..=self.below(3) {
             let Command::SubmitTask(mut task) = self.submit() else { unreachable!() };
@@ -274,6 +283,7 @@ impl History {
                 (task.circuit, task.fingerprint) = (id.clone(), files);
                 let checked = [Checked::Form, Checked::Signals, Checked::Witness];
                 fields.push((task.id, TaskField::Checked(checked[self.below(3) as usize])));
+                fields.extend((self.below(3) == 0).then_some((task.id, TaskField::InputsNotKept)));
             }
             groups.push(vec![Submission { task: *task, labels: Labels::default() }]);
         }

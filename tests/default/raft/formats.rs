@@ -491,16 +491,41 @@ fn write_later(ledger: &mut Ledger, text: &mut String) {
         details: vec![1],
     };
     let files = circuit.fingerprint();
-    apply(ledger, ("add later", Command::AddCircuit { circuit: circuit.into(), key: None }), text);
+    let add = Command::AddCircuit { circuit: circuit.into(), key: None };
+    apply(ledger, ("add later", add.clone()), text);
     let Command::SubmitTask(mut new) = submit(80, Some("later")) else { unreachable!() };
     (new.tenant, new.circuit, new.fingerprint) = (TenantId::DEFAULT, id.clone(), files);
     let fields = vec![(new.id, TaskField::Checked(Checked::Form))];
+    let mut other = Submission { task: NewTask::clone(&new), labels: Labels::default() };
+    (other.task.id, other.task.idempotency_key) = (TaskId(uuid::Uuid::from_u128(81)), None);
+    let lose = LaterCommand::LoseInputs { tasks: vec![other.task.id], at: new.at };
+    let not_kept = LaterCommand::Submit {
+        fields: vec![(other.task.id, TaskField::InputsNotKept)],
+        groups: vec![vec![other]],
+        inputs: Vec::new(),
+    };
+    let key = ApiKey {
+        id: KeyId(82),
+        tenant: TenantId::DEFAULT,
+        name: "url".into(),
+        role: KeyRole::Prove,
+        digest: files,
+        created_at: new.at,
+        expires_at: None,
+        is_revoked: false,
+        last_used_at: None,
+    };
     let groups = vec![vec![Submission { task: *new, labels: Labels::default() }]];
     let field = |field| LaterCommand::SetCircuitField(id.clone(), field);
     for (name, command) in [
         ("check inputs", field(CircuitField::CheckInputs(CheckInputs::Worker))),
         ("costly", field(CircuitField::Costly(files))),
         ("submit groups", LaterCommand::Submit { groups, fields, inputs: Vec::new() }),
+        ("extend", LaterCommand::Extend(Box::new(add))),
+        ("keep inputs", field(CircuitField::KeepInputs(false))),
+        ("submit not kept", not_kept),
+        ("lose inputs", lose),
+        ("circuit key", LaterCommand::AddCircuitKey(Box::new(key), id.clone())),
     ] {
         let command = AnyCommand::from(command);
         let at = LogPosition { term: Term(1), index: LogIndex(ledger.applied().0 + 1) };

@@ -1,0 +1,153 @@
+//! Tasks whose inputs are not kept, against somebody who has every file and the data key.
+
+use super::witnesses::files;
+use super::*;
+use zkpnet::ledger::TaskId;
+use zkpnet::proof::CircuitInput;
+use zkpnet::sealing::{DataKey, InputFile};
+
+/// The salts of tasks.
+const NOT_KEPT: &str = "27182818284590452353602874713526624977";
+const KEPT_SMALL: &str = "16180339887498948482045868343656381177";
+const KEPT_LARGE: &str = "14142135623730950488016887242096980785";
+/// Inputs with so many spaces are too long for the log, and become blobs.
+const LARGE: usize = 100_000;
+
+fn inputs(salt: &str, spaces: usize) -> String {
+    let spaces = " ".repeat(spaces);
+    format!(
+        r#"{{"birth": [2004, 2, 29],{spaces}"salt": "{salt}", "today": 20261217, "years": 18}}"#
+    )
+}
+
+fn post(client: &Client, path: &str, headers: &[(&str, &str)], body: &[u8]) -> Value {
+    poll_until("the request to be taken", || {
+        let response = client.send("POST", &format!("/api/v1/{path}"), headers, body).ok()?;
+        assert!(matches!(response.status, 202 | 503), "{}", response.text);
+        (response.status == 202).then_some(response.body)
+    })
+}
+
+fn send(client: &Client, circuit: &str, inputs: &str, option: &str) -> String {
+    let body = format!(r#"{{{option}"inputs": {inputs}}}"#);
+    let accepted = post(client, &format!("circuits/{circuit}/prove"), &[], body.as_bytes());
+    accepted["task_id"].as_str().unwrap().to_owned()
+}
+
+/// Submits tasks in every way in which their inputs are not kept.
+fn send_all(client: &Client) -> Vec<String> {
+    let mut tasks = Vec::new();
+    for inputs in [inputs(NOT_KEPT, 0), inputs(NOT_KEPT, LARGE)] {
+        tasks.push(send(client, "age", &inputs, r#""keep_inputs": false, "#));
+        // The choice of the circuit wins.
+        tasks.push(send(client, "login", &inputs, r#""keep_inputs": true, "#));
+        let item = format!(r#"{{"circuit": "age", "keep_inputs": false, "inputs": {inputs}}}"#);
+        let batch =
+            post(client, "tasks/batch", &[], format!(r#"{{"tasks": [{item}]}}"#).as_bytes());
+        tasks.push(batch["task_ids"][0].as_str().unwrap().to_owned());
+    }
+    let witness = std::fs::read(age_check("bn128", "circuit.wtns")).unwrap();
+    let binary = [("content-type", "application/octet-stream")];
+    let accepted = post(client, "circuits/age/prove?keep_inputs=false", &binary, &witness);
+    tasks.push(accepted["task_id"].as_str().unwrap().to_owned());
+    tasks
+}
+
+/// All files, and all inputs in them that the data key opens, whichever key they name.
+fn readable(lab: &Lab, tasks: &[String]) -> Vec<Vec<u8>> {
+    let key = DataKey::load(&lab.path("data.key")).unwrap().unwrap();
+    let tasks: Vec<TaskId> = tasks.iter().map(|id| TaskId(id.parse().unwrap())).collect();
+    let sample = key.seal(tasks[0], b"", 0).unwrap();
+    let (mark, head) = (&sample[..4], &sample[..12]);
+    let files: Vec<_> = files(&lab.path("")).into_iter().map(|(_, content)| content).collect();
+    let mut sealed = std::collections::BTreeSet::new();
+    for file in &files {
+        for (start, room) in memchr::memmem::find_iter(file, mark)
+            .flat_map(|start| (10..16).map(move |bits| (start, 1 << bits)))
+        {
+            let rest = file.get(start + head.len()..start + sample.len() + room);
+            sealed.extend(rest.map(|rest| [head, rest].concat()));
+        }
+    }
+    let mut opened = Vec::new();
+    for (task, sealed) in
+        tasks.iter().flat_map(|task| sealed.iter().map(move |sealed| (task, sealed)))
+    {
+        let Ok(CircuitInput::User(input)) = &key.open_input(*task, sealed) else { continue };
+        let blob = InputFile::referred_to(&input.inputs);
+        let content = blob.and_then(|blob| files.iter().find_map(|file| blob.open(file).ok()));
+        opened.push(content.map_or(input.inputs.clone(), |content| content.to_vec()));
+    }
+    [files, opened].concat()
+}
+
+#[test]
+#[cfg_attr(not(unix), ignore = "needs signals")]
+#[cfg_attr(unix, ignore = "is slow")]
+fn no_file_has_their_inputs_whatever_fails_and_only_a_lost_leader_fails_them() {
+    let lab = Lab::new();
+    let places = lab.places(3, "coordinator");
+    let (mut coordinators, _gateway, client) = cluster(&lab, &places);
+    let zkey = age_check("bn128", "circuit.zkey");
+    for (name, keeps) in [("age", "true"), ("login", "false")] {
+        let mut add = add(&client, name, "bn128", Some(&zkey));
+        let said =
+            succeeded(add.args(["--keep-inputs", keeps, "--token-file"]).arg(lab.path("token")));
+        assert_eq!(said.contains("are not kept"), name == "login", "{said}");
+    }
+
+    // A worker hangs with a lease, and dies.
+    let (frozen, _) = lab.worker_with("frozen", &places, &[]);
+    proved(&client, &send(&client, "login", &inputs(NOT_KEPT, 0), ""));
+    frozen.signal("STOP");
+    let survivors = send_all(&client);
+    frozen.kill();
+    let worker = lab.worker(&places);
+    let survived: Vec<_> = survivors.iter().map(|task| proved(&client, task)).collect();
+    assert!(survived.iter().all(|task| task["keep_inputs"] == false), "{survived:?}");
+    worker.stop();
+
+    let kept = [inputs(KEPT_SMALL, 0), inputs(KEPT_LARGE, LARGE)]
+        .map(|json| send(&client, "age", &json, ""));
+    let lost = send_all(&client);
+    let backup = lab.path("backup");
+    poll_until("a backup", || lab.backup(&places[0], &backup).status.success().then_some(()));
+    coordinators[leader_of(&places)].take().unwrap().kill();
+    // No worker is there, so the new leader ends them by itself.
+    for task in &lost {
+        assert_eq!(ended(&client, task)["error_code"], "inputs_lost");
+    }
+    let retried = command(&client, &["task", "retry", &lost[0]]).bounded_output().unwrap();
+    assert!(said_with(1, &retried).contains("its inputs were not kept"));
+    let open = send_all(&client);
+    coordinators.into_iter().flatten().for_each(Process::kill);
+
+    let found = readable(&lab, &[&survivors, &lost, &open, &kept[..]].concat());
+    let has = |part: &[u8]| found.iter().any(|bytes| memchr::memmem::find(bytes, part).is_some());
+    assert!(has(KEPT_SMALL.as_bytes()) && has(KEPT_LARGE.as_bytes()), "the search finds nothing");
+    let witness = Witness::read(File::open(age_check("bn128", "circuit.wtns")).unwrap()).unwrap();
+    assert!(!has(NOT_KEPT.as_bytes()) && !has(&witness.values()[10]), "an input can be read");
+
+    let place = lab.place("coordinator-9", "restored");
+    said_with(0, &lab.restore(&backup, &place));
+    let _coordinator = lab.coordinator(&place, &Entrance::Has);
+    lab.ready(&place);
+    let _worker = lab.worker(std::slice::from_ref(&place));
+    kept.iter().for_each(|task| drop(proved(&place.client(), task)));
+    assert!(lost.iter().all(|task| ended(&place.client(), task)["error_code"] == "inputs_lost"));
+}
+
+#[test]
+fn the_choice_is_refused_while_a_coordinator_may_not_know_it() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = DevNode::start(folder.path(), &[("ZKPNET_RAFT__LEDGER_RULES_MAX", "7")]);
+    let client = &node.client;
+    let mut add = add(client, "age", "bn128", Some(&age_check("bn128", "circuit.zkey")));
+    succeeded(&mut add);
+    let said = said_with(1, &add.args(["--keep-inputs", "false"]).bounded_output().unwrap());
+    assert!(said.contains("not all coordinators"), "{said}");
+    let body = format!(r#"{{"keep_inputs": false, "inputs": {}}}"#, inputs(NOT_KEPT, 0));
+    let refused = client.send("POST", "/api/v1/circuits/age/prove", &[], body.as_bytes()).unwrap();
+    assert!(refused.status == 503 && refused.text.contains("keep_inputs"), "{}", refused.text);
+    assert_eq!(client.get("/api/v1/tasks").unwrap().body["tasks"], json!([]));
+}
