@@ -28,6 +28,7 @@ declare -A seeds=(
     [r1cs]="crates/groth16/fixtures/ceremony/*/circuit.r1cs"
     [wtns]="crates/groth16/fixtures/ceremony/*/circuit.wtns"
     [zkey]="crates/groth16/fixtures/ceremony/*/circuit.zkey"
+    [arkzkey]="crates/fuzz/seeds/*.arkzkey"
     [ptau]="crates/groth16/fixtures/ceremony/*/powers.ptau"
     [sym]="tests/fixtures/circom/bn128/*/circuit.sym"
     [inputs]="tests/fixtures/circom/bn128/*/input.json crates/fuzz/seeds/buses.json"

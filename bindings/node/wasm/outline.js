@@ -18,7 +18,7 @@ const SECTIONS_MAX = 64;
 /** The head of the file has the same size as that of a section. */
 const HEAD = 12;
 /** Enough to name a file of another kind. */
-const FOREIGN = 256;
+const FOREIGN = 1024;
 /** @type {Record<number, number | undefined>} The protocol, header, IC, count of coefficients, and contributions. */
 const KEPT = { 1: 2 ** 10, 2: 2 ** 12, 3: 2 ** 30, 4: 4, 10: 2 ** 30 };
 

@@ -9,6 +9,8 @@
 #![warn(clippy::exhaustive_enums, clippy::exhaustive_structs)]
 #![warn(missing_docs)]
 
+mod arkworks;
+mod arkworks_head;
 mod contribution;
 mod curve;
 mod foreign;
@@ -31,6 +33,8 @@ mod value;
 mod witness;
 mod zkey;
 
+#[doc(hidden)]
+pub use self::arkworks::{ArkworksKey, ArkworksTerm};
 pub use self::contribution::Beacon;
 pub use self::curve::{Curve, UnknownCurve};
 pub use self::foreign::foreign_kind;

@@ -57,6 +57,11 @@ pub struct Sections<R> {
 }
 
 impl<R: Read + Seek> Sections<R> {
+    /// For a file that has no table of its own. All sections are within it.
+    pub(crate) const fn with_table(file: R, table: Vec<(u32, u64, u64)>) -> Self {
+        Self { file, table }
+    }
+
     pub(crate) fn as_any_file(&mut self) -> Sections<&mut dyn AnyFile> {
         Sections { file: &mut self.file, table: self.table.clone() }
     }

@@ -100,6 +100,27 @@ fn every_reader_names_a_wrong_file() {
 }
 
 #[test]
+fn published_forms_are_named_with_their_remedy() {
+    let unversioned_graph = [&[0x9f, 0xfb, 1, 2, 32, 1][..], &[0; 31], &[0, 3, 0, 4]].concat();
+    // Many Brotli files begin with `[`, as JSON does. The points of a key look as random.
+    let key = fixture("circom/bn128/age_check/circuit.zkey");
+    let compressed = [b"[", &key[key.len() - 3000..]].concat();
+    for (file, form, remedy) in [
+        (b"zkyb\x01\0\0\0".to_vec(), "a chunk of a proving key", "join"),
+        (b"CWGR\x04PZ\0".to_vec(), "graph of circom-witness-rs", "circom-witnesscalc"),
+        (unversioned_graph, "graph of circom-witness-rs", "circom-witnesscalc"),
+        (compressed, "Brotli", "brotli -d"),
+    ] {
+        let refusal = Zkey::open(Cursor::new(&file)).err().unwrap().to_string();
+        assert!(refusal.contains(form) && refusal.contains(remedy), "{refusal}");
+    }
+    let raw_witness = &fixture("circom/bn128/age_check/circuit.wtns")[76..];
+    for other in [&[0; 2000], raw_witness, "Zoë's notes\n".repeat(200).as_bytes()] {
+        assert_eq!(foreign_kind(other), None);
+    }
+}
+
+#[test]
 fn the_inputs_of_the_fixtures_have_their_plain_forms() {
     let age = "circom/bn128/age_check";
     let read = |folder: &str, file: &str| {

@@ -10,8 +10,9 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use zkpnet_circom::{
-    Curve, InputLayout, InputSlot, InputTable, Inputs, Part, Powers, Ptau, R1cs, Schema, Signal,
-    Symbols, Term, Witness, Zkey, ZkeyWriter, decode_text, foreign_kind, name_hash, plain_inputs,
+    ArkworksKey, Curve, FormatError, InputLayout, InputSlot, InputTable, Inputs, Part, Powers,
+    Ptau, R1cs, Schema, Signal, Symbols, Term, Witness, Zkey, ZkeyWriter, decode_text,
+    foreign_kind, name_hash, plain_inputs,
 };
 use zkpnet_witness::{Generator, Limits, is_graph};
 
@@ -30,6 +31,7 @@ pub const TARGETS: &[Target] = &[
     Target { name: "r1cs", read: r1cs, memory: 64 << 10 },
     Target { name: "wtns", read: wtns, memory: 64 << 10 },
     Target { name: "zkey", read: zkey, memory: 64 << 10 },
+    Target { name: "arkzkey", read: arkzkey, memory: 64 << 10 },
     Target { name: "ptau", read: ptau, memory: 64 << 10 },
     Target { name: "sym", read: sym, memory: 64 << 10 },
     Target { name: "inputs", read: inputs, memory: 64 << 10 },
@@ -82,6 +84,22 @@ fn parts(zkey: &mut Zkey<impl Read + Seek>) -> [Vec<u8>; 7] {
         section.fill(&mut bytes).unwrap();
         bytes
     })
+}
+
+/// A proving key of arkworks. This does not decode its points.
+fn arkzkey(data: &[u8]) {
+    let Ok(mut key) = ArkworksKey::open(Cursor::new(data)) else { return };
+    let header = key.encoded_header().clone();
+    let point_bytes = header.alpha1.len() as u64;
+    assert_eq!(key.points(Part::A).unwrap().left(), u64::from(header.wires) * point_bytes);
+    assert_eq!(key.points(Part::H).unwrap().left(), u64::from(header.domain) * point_bytes);
+    let mut count = 0;
+    let read = key.terms::<FormatError>(|term| {
+        assert!(term.row < header.domain && term.wire < header.wires);
+        count += 1;
+        Ok(())
+    });
+    assert!(read.is_err() || count == key.term_count());
 }
 
 /// Powers of tau. This does not read the points.

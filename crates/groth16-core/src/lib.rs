@@ -50,4 +50,5 @@ pub use self::proving_key::PhaseTimes;
 pub use self::r1cs::check_witness;
 pub use self::setup::{GenerateError, generate};
 pub use self::verifier::{Claim, Proof, ProofError, Verifier, VerifyError, check_secret};
+pub use self::zkey::from_arkworks::{ConvertError, convert_arkworks};
 pub use self::zkey::{PointChecks, TestKeys};

@@ -259,6 +259,38 @@ fn from_be<A: Point>(bytes: &[u8]) -> Result<A, Defect> {
     if point.is_in_subgroup() { Ok(point) } else { Err(OUTSIDE_SUBGROUP) }
 }
 
+/// Reads a point as arkworks writes it, with both coordinates or only with x. It must be on the
+/// curve. Its subgroup is not checked.
+pub(crate) fn from_arkworks<A: Point>(curve: Curve, encoded: &[u8]) -> Result<A, Defect> {
+    const AT_INFINITY: u8 = 0x40;
+    let size = A::BaseField::BYTES;
+    let mut bytes = encoded.to_vec();
+    // BN254 is little-endian with flags at the end. BLS12-381 is big-endian with flags in front.
+    let (place, all_flags, greater) = match curve {
+        Curve::Bn254 => (bytes.len() - 1, 0xc0, 0x80),
+        Curve::Bls12_381 => {
+            bytes.chunks_mut(size).for_each(<[u8]>::reverse);
+            (size - 1, 0xe0, 0x20)
+        }
+    };
+    let flags = bytes[place] & all_flags;
+    bytes[place] ^= flags;
+    let (x, y) = bytes.split_at(size);
+    let x = A::BaseField::from_le(x).ok_or(NOT_CANONICAL)?;
+    if flags & AT_INFINITY != 0 {
+        return if x.is_zero() {
+            Ok(A::zero())
+        } else {
+            Err("is at infinity, but has coordinates")
+        };
+    }
+    if y.is_empty() {
+        return A::with_x(x, flags & greater != 0).ok_or(OFF_CURVE);
+    }
+    let point = A::known(x, A::BaseField::from_le(y).ok_or(NOT_CANONICAL)?);
+    if point.is_on_curve() { Ok(point) } else { Err(OFF_CURVE) }
+}
+
 /// Names the point in the error.
 pub fn named<A: Point>(name: &str, point: Result<A, Defect>) -> Result<A, LoadError> {
     point.map_err(|defect| LoadError::Point { point: name.into(), defect })

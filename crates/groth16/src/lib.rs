@@ -27,6 +27,8 @@ pub mod circom {
         ProveError, Prover, TestKeys, Verifier, VerifyError, check_secret, check_witness, generate,
         memory_to_check_prepared, memory_to_prove, memory_to_prove_with, prepare,
     };
+    #[doc(hidden)]
+    pub use zkpnet_groth16_core::{ConvertError, convert_arkworks};
 
     /// The steps of a ceremony. [`steps::Step`] describes their order.
     pub mod steps {

@@ -8,6 +8,7 @@
 mod ceremony;
 mod console;
 mod contents;
+mod convert;
 mod files;
 mod groth16;
 mod host;
@@ -212,7 +213,7 @@ struct CheckArgs {
     witness: PathBuf,
 }
 
-/// Contribute to proving keys, verify, prepare and export them
+/// Contribute to proving keys, verify, convert, prepare and export them
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXIT_CODES)]
 pub struct ZkeyArgs {
@@ -241,6 +242,20 @@ Example:
   {}", crate::line("zkey prepare circuit.zkey prepared.zkey --r1cs circuit.r1cs"))
     )]
     Prepare(PrepareArgs),
+    /// Write a proving key of arkworks as a .zkey, with the same verification key
+    #[command(after_help = format!("Example:
+  {}", crate::line("zkey convert circuit.arkzkey circuit.zkey")))]
+    Convert(ConvertArgs),
+}
+
+#[derive(Debug, clap::Args)]
+struct ConvertArgs {
+    /// The proving key with its matrices, compressed or not, as ark-zkey or TACEO's crates write it
+    arkzkey: PathBuf,
+    /// Where to write the .zkey
+    zkey: PathBuf,
+    #[command(flatten)]
+    test_keys: TestKeyOption,
 }
 
 #[derive(Debug, clap::Args)]
@@ -417,6 +432,7 @@ impl ZkeyArgs {
                 ExportCommand::Json(export) => export.run(),
             },
             ZkeyCommand::Prepare(args) => prepare::prepare_key(args, &console),
+            ZkeyCommand::Convert(args) => convert::convert_key(args, &console),
         }
     }
 }

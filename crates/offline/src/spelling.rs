@@ -92,8 +92,8 @@ pub(crate) fn translate(
     }
     let (line, files) = line.split_at(line.iter().take_while(|word| *word != "--").count());
     let words: Vec<&OsString> = line.iter().filter(|word| !is_option(word)).collect();
-    // This command is our own, so clap reads its options as they are.
-    if words.starts_with(&[&"zkey".into(), &"prepare".into()]) {
+    // These commands are our own, so clap reads their options as they are.
+    if ["prepare", "convert"].iter().any(|own| words.starts_with(&[&"zkey".into(), &own.into()])) {
         let (leading, line) = line.split_at(line.iter().take_while(|it| is_option(it)).count());
         let line = line.iter().chain(leading).chain(files);
         return Some(Ok(std::iter::once(program).chain(line).cloned().collect()));
@@ -295,6 +295,7 @@ mod tests {
             ("--allow-test-key verify - -- -a", "groth16 verify - --allow-test-key -- -a"),
             ("verify --allow-test-key=false", "groth16 verify --allow-test-key=false"),
             ("-v zkey prepare --r1cs c a -- b", "zkey prepare --r1cs=c a -v -- b"),
+            ("-v zkey convert a b", "zkey convert a b -v"),
             ("ZKEY contribute a", "zkey contribute a"),
             ("-e=x=y zkc a -n Ann b -v", "zkey contribute a b --entropy=x=y --name=Ann --verbose"),
             ("ptc a b --name -- -n c", "powersoftau contribute a b --name= -- -n c"),

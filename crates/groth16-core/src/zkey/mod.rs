@@ -2,6 +2,8 @@
 
 pub mod check;
 pub mod coefficients;
+pub(crate) mod from_arkworks;
+mod reduction;
 pub mod verifying_key;
 pub mod weak_keys;
 
