@@ -28,7 +28,7 @@ impl CircuitFiles {
                 bail!("{} and {} are both a .{}", other.display(), file.display(), KINDS[kind]);
             }
         }
-        for folder in folders {
+        for folder in &folders {
             let found = files_in(folder)?;
             // A .ptau beside the files need not be that of the key, and checking it takes long.
             for (kind, slot) in self.0.iter_mut().enumerate().take(4).filter(|(_, it)| it.is_none())
@@ -44,6 +44,9 @@ impl CircuitFiles {
                 }
             }
         }
+        for folder in folders {
+            self.report_other_forms(&files_in(folder)?)?;
+        }
         let [r1cs, _, _, zkey, ptau] = &self.0;
         if r1cs.is_none() && zkey.is_none() {
             bail!("a circuit needs a .zkey or an .r1cs");
@@ -52,6 +55,29 @@ impl CircuitFiles {
             bail!("a ceremony is checked with three files: the .ptau, the .zkey and the .r1cs");
         }
         Ok(self)
+    }
+
+    /// Names a key or a generator that is missing only because it is in another form. With an
+    /// `.r1cs` beside such a key, the service would otherwise make a new key.
+    fn report_other_forms(&self, files: &[PathBuf]) -> anyhow::Result<()> {
+        let [_, generator, _, key, _] = &self.0;
+        let first_with = |endings: &[&str]| {
+            let has_ending = |file: &&PathBuf| {
+                let name = file.to_string_lossy().to_ascii_lowercase();
+                endings.iter().any(|ending| name.ends_with(ending))
+            };
+            files.iter().filter(has_ending).find_map(|file| {
+                let form = foreign_kind(&head_of(file).ok()?)?;
+                Some(format!("{} is {form}", super::printable(&file.to_string_lossy())))
+            })
+        };
+        if let (None, Some(form)) = (key, first_with(&[".arkzkey", "zkey.br", ".zkeyb"])) {
+            bail!("there is no .zkey: {form}");
+        }
+        if let (None, Some(form)) = (generator, first_with(&["wasm.br", "graph.bin"])) {
+            super::print_note(&format!("the circuit gets no witness generator: {form}"));
+        }
+        Ok(())
     }
 
     /// Each file with its kind.
@@ -97,12 +123,6 @@ fn of_kind(files: &[PathBuf], kind: usize) -> Vec<&PathBuf> {
     files.iter().filter(has_graph).collect()
 }
 
-fn head_of(file: &Path) -> std::io::Result<Vec<u8>> {
-    let mut head = Vec::new();
-    File::open(file)?.take(256).read_to_end(&mut head)?;
-    Ok(head)
-}
-
 fn kind_of(file: &Path) -> Option<usize> {
     let extension = file.extension()?;
     KINDS.iter().position(|kind| extension.eq_ignore_ascii_case(kind))
@@ -126,6 +146,12 @@ fn kind_of_content(file: &Path) -> anyhow::Result<usize> {
              and --ptau"
         )
     })
+}
+
+/// As many bytes as [`foreign_kind`] needs.
+fn head_of(file: &Path) -> std::io::Result<Vec<u8>> {
+    let mut head = Vec::new();
+    File::open(file)?.take(1024).read_to_end(&mut head).map(|_| head)
 }
 
 /// The files in a folder, and in its folders `NAME_js`, where circom puts generators.
@@ -173,6 +199,28 @@ mod tests {
         let expected = ["pay.r1cs", "pay_js/pay.wasm", "pay.SYM", "1.zkey"].map(path);
         assert!(found.named().map(|(_, file)| file).eq(&expected), "{found:?}");
         assert_eq!((found.name().as_str(), found.forgotten_generator()), ("pay", None));
+    }
+
+    #[test]
+    fn a_key_in_another_form_is_named_unless_there_is_a_zkey() {
+        let random: Vec<u8> = (0..=u8::MAX).rev().collect();
+        let of_arkworks = [&random[..224], &2u64.to_le_bytes()].concat();
+        for (name, content, remedy) in [
+            ("pay.arkzkey", &of_arkworks[..], "zkey convert"),
+            ("zkey.br", &random, "brotli -d"),
+            ("pay.zkeyb", b"zkyb", "join them"),
+        ] {
+            let folder = folder(&["pay.r1cs"]);
+            let path = |file: &str| folder.path().join(file);
+            std::fs::write(path(name), content).unwrap();
+            for given in [path(""), path(name)] {
+                let refused = CircuitFiles::default().with(&[given]).unwrap_err().to_string();
+                assert!(refused.contains(name) && refused.contains(remedy), "{refused}");
+            }
+            std::fs::write(path("pay.zkey"), "x").unwrap();
+            let found = CircuitFiles::default().with(&[path("")]).unwrap();
+            assert_eq!(found.named().last(), Some(("zkey", path("pay.zkey").as_path())));
+        }
     }
 
     #[test]
