@@ -11,12 +11,16 @@ const HEAD: u64 = 1024;
 const ARKWORKS_KEY: &str = "a proving key of arkworks (convert it with `zkpnet zkey convert`)";
 const OTHER_GRAPH: &str = "a witness graph of circom-witness-rs (use the circuit's .wasm, or build \
                            a graph with circom-witnesscalc)";
+const BYTECODE: &str =
+    "bytecode of circom-witnesscalc (use the circuit's .wasm, or build a graph with `build-circuit`)";
 const PACKED: &str =
     "compressed or encrypted data (if it is a Brotli file, .br, unpack it with `brotli -d`)";
 
 /// The first bytes of binary files. A witness graph begins like a witness, so it comes before.
-const BINARY: [(&[u8], &str); 15] = [
+const BINARY: [(&[u8], &str); 17] = [
     (b"wtns.graph", "a witness graph of circom-witnesscalc"),
+    (b"wtns.cvm", BYTECODE),
+    (b"wtns.vm.", BYTECODE),
     (b"wtns", "a witness (.wtns)"),
     (b"r1cs", "a file of constraints (.r1cs)"),
     (b"zkey", "a proving key (.zkey)"),

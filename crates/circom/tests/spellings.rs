@@ -80,6 +80,11 @@ fn every_reader_names_a_wrong_file() {
     let pointer = b"version https://git-lfs.github.com/spec/v1\noid sha256:00\nsize 9\n".to_vec();
     for (file, kind) in [
         (pointer, "a Git LFS pointer (run `git lfs pull`)"),
+        (
+            b"wtns.cvm.001\x20".to_vec(),
+            "bytecode of circom-witnesscalc (use the circuit's .wasm, or build a graph with \
+             `build-circuit`)",
+        ),
         (b"wtns.graph.001\x01\x02".to_vec(), "a witness graph of circom-witnesscalc"),
         (b"\x1f\x8b\x08\x00".to_vec(), "a gzip file (unpack it first)"),
         (fixture("cases/not-wasm/circuit.wasm"), "a web page (download the raw file)"),
