@@ -137,6 +137,8 @@ storage:
   # How often a coordinator checks its proving keys, circuit files and large inputs against their
   # digests. It reads at most 16 MiB per second, and fetches damaged files again.
   scrub_interval: 6h
+  # Maximum size of an uploaded file, such as a `.zkey`. It should be the same on every coordinator.
+  file_bytes_max: 16GiB
 
 # Which proving keys the service accepts.
 keys:
@@ -184,6 +186,9 @@ tasks:
   # trusts their outputs. `auto` decides by the circuit's size and cost. It should be the same on
   # every coordinator.
   check_inputs: auto
+  # Maximum number of public signals of a circuit that is added. Each takes 32 bytes of memory for
+  # each stored task, on every coordinator.
+  public_signals_max: 2048
 
 # Messages to the servers of tenants when their tasks end.
 webhooks:
@@ -224,6 +229,15 @@ prover:
   # Circuits that are loaded at start, or as soon as they exist: a built-in one, `NAME:TAG`, or
   # `TENANT/NAME:TAG`. Missing proving keys of Merkle circuits are generated first.
   preload: [merkle-poseidon-4]
+  # Maximum size of a witness generator: a `.wasm` or a witness graph. This limit and the next two
+  # should be the same on every coordinator and worker.
+  generator_bytes_max: 256MiB
+  # Maximum number of wires that a witness generator computes.
+  generator_wires_max: 16777216
+  # Maximum memory for one run of a witness generator. A `.wasm` cannot use more than 4 GiB.
+  generator_memory_bytes_max: 2GiB
+  # Maximum CPU time for one run of a witness generator on a worker.
+  generator_time_max: 2m
 
 # Verification of proofs from worker processes, and of those sent to `POST /api/v1/proofs/verify`.
 verifier:

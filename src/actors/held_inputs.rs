@@ -1,5 +1,5 @@
-//! Looks after tasks whose inputs are not kept. Their keys are wiped when they end, and a new leader
-//! fails those that it cannot open, so that their callers need not wait for a free worker.
+//! Looks after tasks whose inputs are not kept. Their keys are wiped when they end, and a new
+//! leader fails those that it cannot open, so that their callers need not wait for a free worker.
 
 use super::raft_node::{Consistency, RaftNodeHandle, leading_term};
 use std::time::Duration;

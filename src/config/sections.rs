@@ -346,8 +346,8 @@ section! {
     /// `TENANT/NAME:TAG`. Missing proving keys of Merkle circuits are generated first.
     preload: Vec<CircuitName> = Same("merkle-poseidon-4"), Type, Roles::KEYS;
     [later LaterProver]
-    /// Maximum size of a witness generator: a `.wasm` or a witness graph. This limit and the next two
-    /// should be the same on every coordinator and worker.
+    /// Maximum size of a witness generator: a `.wasm` or a witness graph. This limit and the next
+    /// two should be the same on every coordinator and worker.
     generator_bytes_max: ByteSize = Same("256MiB"), Between("1MiB", "2GiB"), Roles::KEYS;
     /// Maximum number of wires that a witness generator computes.
     generator_wires_max: u32 = Same("16777216"), Between("1", "268435456"), Roles::KEYS;

@@ -8,7 +8,6 @@
 //!
 //! [`PAGES`] is the same for the dashboard. Its users log in with an API key (`browser`).
 
-use super::api::input::INPUT_PATH;
 use super::auth::browser::{self, Login};
 use super::auth::jwt::{self, IdentityProvider};
 use super::problem::{Problem, ProblemCode};
@@ -29,6 +28,9 @@ use zkpnet_base::log;
 use zkpnet_ledger::{
     ApiKey, CircuitId, Digest, IdError, KeyId, KeyRole, Ledger, RulesVersion, TenantId, UnixMillis,
 };
+
+/// The only route that accepts an API key of one circuit.
+pub const INPUT_PATH: &str = "/api/v1/circuits/{id}/input";
 
 /// Gateways send this header if they demand an API key for every request.
 pub const KEY_REQUIRED_HEADER: &str = "x-key-required";

@@ -6,7 +6,7 @@ use super::ids::{
     Attempt, CircuitId, Incarnation, LogPosition, RulesVersion, TaskId, TenantId, Term, UnixMillis,
     WorkerId,
 };
-use super::later::LaterCommand;
+use super::later::{CircuitField, LaterCommand};
 use super::open::Open;
 use super::outcome::{
     AnyOutcome, BodyKey, BodyOp, Decision, Effects, Event, Outcome, Rejection, Reply, check_term,

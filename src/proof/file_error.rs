@@ -4,7 +4,8 @@ use crate::Digest32;
 use std::io;
 use std::path::PathBuf;
 
-/// The default of `storage.file_bytes_max`. The key of a circuit with 2^22 constraints has about 3 GB.
+/// The default of `storage.file_bytes_max`. The key of a circuit with 2^22 constraints has about 3
+/// GB.
 pub const FILE_BYTES_MAX: u64 = 16 << 30;
 /// The most that this setting can allow. A bucket takes a file in at most 10,000 pieces.
 pub const FILE_BYTES_CEILING: u64 = 64 << 30;

@@ -17,9 +17,12 @@ use zkpnet_ledger::TaskId;
 /// Stands in the place of a data key's number.
 const NUMBER: [u8; NUMBER_BYTES] = *b"not kept";
 
-/// Each key with the time when it was made. Clones share them.
+/// A key, and when it was made.
+type Held = (Arc<OneKey>, Instant);
+
+/// Clones share the keys.
 #[derive(Clone, Default)]
-pub(super) struct HeldKeys(Arc<Mutex<BTreeMap<TaskId, (Arc<OneKey>, Instant)>>>);
+pub(super) struct HeldKeys(Arc<Mutex<BTreeMap<TaskId, Held>>>);
 
 impl HeldKeys {
     /// Makes and holds the key of a task.

@@ -11,8 +11,7 @@ const HEAD: u64 = 1024;
 const ARKWORKS_KEY: &str = "a proving key of arkworks (convert it with `zkpnet zkey convert`)";
 const OTHER_GRAPH: &str = "a witness graph of circom-witness-rs (use the circuit's .wasm, or build \
                            a graph with circom-witnesscalc)";
-const BYTECODE: &str =
-    "bytecode of circom-witnesscalc (use the circuit's .wasm, or build a graph with `build-circuit`)";
+const BYTECODE: &str = "bytecode of circom-witnesscalc (use the circuit's .wasm, or build a graph with `build-circuit`)";
 const PACKED: &str =
     "compressed or encrypted data (if it is a Brotli file, .br, unpack it with `brotli -d`)";
 

@@ -211,12 +211,6 @@ impl Inputs {
         Ok(Inputs { curve, signals: signals.collect() })
     }
 
-    /// As [`Self::parse`], for a circuit whose inputs are unknown. Only the values are checked.
-    #[doc(hidden)]
-    pub fn parse_any(json: &str, curve: Curve) -> Result<Inputs, InputError> {
-        crate::table::read_any(json, curve)
-    }
-
     fn write(&self, json: &mut dyn fmt::Write) -> fmt::Result {
         json.write_char('{')?;
         for (place, (name, values)) in self.signals().enumerate() {

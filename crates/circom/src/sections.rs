@@ -74,8 +74,8 @@ impl<R: Read + Seek> Sections<R> {
         let end = file.seek(SeekFrom::End(0))?;
         file.rewind()?;
         let head = read_head(&mut file)?;
-        // A witness graph begins like a witness.
-        if !head.starts_with(&magic) || head[4..].starts_with(b".graph") {
+        // The files of circom-witnesscalc begin with `wtns.`, and a witness with `wtns`.
+        if !head.starts_with(&magic) || head.starts_with(b"wtns.") {
             return Err(FormatError::malformed(is_not(&String::from_utf8_lossy(&magic), &head)));
         }
         file.seek(SeekFrom::Start(4))?;

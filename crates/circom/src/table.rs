@@ -203,22 +203,25 @@ impl InputTable {
     }
 }
 
-/// Reads a client's JSON for a circuit whose inputs are unknown. Each name can be there once.
-pub(crate) fn read_any(json: &str, curve: Curve) -> Result<Inputs, InputError> {
-    let mut given = BTreeMap::new();
-    let mut name_bytes = 0;
-    json::entries(json, |entry| {
-        // A field has the names of all its buses, so names can be far longer than the text.
-        name_bytes += entry.name.len() + size_of::<(String, Values)>();
-        if name_bytes > NAME_BYTES_MAX {
-            return Err(InputError::TooManyNames);
-        }
-        match given.insert(entry.name.to_owned(), read_values(&entry, None, curve)?) {
-            Some(_) => Err(InputError::Twice(printable(entry.name))),
-            None => Ok(()),
-        }
-    })?;
-    Ok(Inputs::new(curve, given.into_iter().filter(|(_, values)| !values.is_empty()).collect()))
+impl Inputs {
+    /// Reads a client's JSON for a circuit whose inputs are unknown. Only the values are checked.
+    #[doc(hidden)]
+    pub fn parse_any(json: &str, curve: Curve) -> Result<Inputs, InputError> {
+        let mut given = BTreeMap::new();
+        let mut name_bytes = 0;
+        json::entries(json, |entry| {
+            // A field has the names of all its buses, so names can be far longer than the text.
+            name_bytes += entry.name.len() + size_of::<(String, Values)>();
+            if name_bytes > NAME_BYTES_MAX {
+                return Err(InputError::TooManyNames);
+            }
+            match given.insert(entry.name.to_owned(), read_values(&entry, None, curve)?) {
+                Some(_) => Err(InputError::Twice(printable(entry.name))),
+                None => Ok(()),
+            }
+        })?;
+        Ok(Inputs::new(curve, given.into_iter().filter(|(_, values)| !values.is_empty()).collect()))
+    }
 }
 
 fn overlaps(given: &Given, slot: InputSlot) -> bool {

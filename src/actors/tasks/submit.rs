@@ -222,8 +222,8 @@ impl TasksHandle {
     }
 
     /// Seals the inputs of users' circuits into their submissions. Each comes with its place in
-    /// `all`, and with its request's wish to keep it. Large ones are stored as blobs first. An error
-    /// names the place that it concerns.
+    /// `all`, and with its request's wish to keep it. Large ones are stored as blobs first. An
+    /// error names the place that it concerns.
     pub(super) async fn seal_user_inputs(
         &self,
         all: &mut [Submission],

@@ -3,10 +3,11 @@
 
 use super::call::{ApiResult, Call};
 use super::page::{Page, requested_bytes};
-use super::prove::{Manner, ProveRequest};
+use super::prove::ProveRequest;
 use super::tasks::document::{TaskDocument, add_archived_checks};
 use super::tasks::submission::{CommonOptions, LEAVES_MAX, decode_merkle};
 use super::tasks::{REPLAYED, SubmitStatus, commit_index_header, idempotency_key, task_id};
+use super::witness::Manner;
 use crate::access::count_submissions;
 use crate::problem::{FieldError, Problem, ProblemCode};
 use crate::request::{

@@ -1,17 +1,18 @@
-//! `POST /api/v1/circuits/{id}/input`: bare inputs in, a bare proof out. This is the protocol of the
-//! server in MystenLabs' rapidsnark, which Sui's zkLogin front end calls.
+//! `POST /api/v1/circuits/{id}/input`: bare inputs in, a bare proof out. This is the protocol of
+//! the server in MystenLabs' rapidsnark, which Sui's zkLogin front end calls.
 //!
 //! Such callers can set only a URL, so their API key is in the query. They cannot come back for a
 //! task either, so this handler sends it again if its inputs are lost.
 
 use super::call::{ApiResult, Call};
-use super::prove::{Manner, order};
+use super::prove::order;
 use super::snarkjs::{SnarkjsProof, SnarkjsResult};
 use super::tasks::document::failure;
 use super::tasks::idempotency_key;
 use super::tasks::wait::{Wait, ended};
 use super::user_circuits::circuit;
-use crate::access::circuit_of_key;
+use super::witness::Manner;
+use crate::access::{INPUT_PATH, circuit_of_key};
 use crate::problem::{Problem, ProblemCode};
 use crate::request::read_body;
 use actix_web::HttpResponse;
@@ -23,7 +24,6 @@ use zeroize::Zeroizing;
 use zkpnet_actors::tasks::{TaskOptions, TaskView};
 use zkpnet_ledger::{FailureCause, FailureReason, IdempotencyKey, Owner, TaskState};
 
-pub const INPUT_PATH: &str = "/api/v1/circuits/{id}/input";
 /// How often a task is sent again because its inputs were lost with a leader.
 const RESENDS_MAX: usize = 3;
 

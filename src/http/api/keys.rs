@@ -198,8 +198,8 @@ pub struct RotateRequest {
 
 /// Replace an API key
 ///
-/// The new key has the same name, role and circuit. The old one stays valid for a while, so that programs
-/// can change to the new one without interruption.
+/// The new key has the same name, role and circuit. The old one stays valid for a while, so that
+/// programs can change to the new one without interruption.
 #[utoipa::path(
     post, path = "/api/v1/keys/{id}/rotate", tag = "keys", operation_id = "rotateKey",
     params(("id" = String, Path, description = "The key's number, with 16 hex digits")),

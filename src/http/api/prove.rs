@@ -6,7 +6,7 @@ use super::tasks::open_enums::PriorityName;
 use super::tasks::submission::{CommonOptions, with_task_options};
 use super::tasks::wait::{Wait, respond_after};
 use super::user_circuits::circuit;
-use super::witness;
+use super::witness::{self, Manner};
 use crate::problem::{FieldError, Problem, ProblemCode};
 use crate::request::{
     FromFields as _, Json, RawJson, is_binary, parse_verbatim, read_body, streamed_bytes, text,
@@ -17,7 +17,6 @@ use base64::engine::general_purpose::STANDARD;
 use serde::{Serialize as _, Serializer};
 use zeroize::Zeroizing;
 use zkpnet_actors::intake::{Inputs, Order, Wanted};
-use zkpnet_actors::tasks::TaskOptions;
 use zkpnet_ledger::{CircuitId, IdempotencyKey};
 use zkpnet_macros::api_request;
 
@@ -120,18 +119,6 @@ pub(crate) async fn prove(call: Call, payload: Payload, path: Path<String>) -> A
     let receipt = call.submit(order(&circuit, decoded?, idempotency_key)).await?;
     drop(room);
     Ok(respond_after(wait, call, &receipt).await)
-}
-
-/// What a request says besides its inputs.
-pub(super) struct Manner {
-    pub(super) options: TaskOptions,
-    pub(super) keeps_inputs: bool,
-}
-
-impl From<TaskOptions> for Manner {
-    fn from(options: TaskOptions) -> Self {
-        Self { options, keeps_inputs: true }
-    }
 }
 
 pub(super) fn order(

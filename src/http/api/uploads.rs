@@ -43,8 +43,8 @@ fn digest(text: &str) -> Result<Digest32, Problem> {
 
 /// Ask how much of a file was received
 ///
-/// With `bytes`, this also tells whether a file is too large. That needs no real digest, so a client
-/// can ask before it reads the file.
+/// With `bytes`, this also tells whether a file is too large. That needs no real digest, so a
+/// client can ask before it reads the file.
 #[utoipa::path(
     get, path = "/api/v1/uploads/{digest}", tag = "circuits", operation_id = "getUpload",
     params(

@@ -83,8 +83,8 @@ pub struct AddCircuitRequest {
     /// no new version. With `name` alone, it is all that changes.
     #[schema(pattern = "^(auto|coordinator|worker)$")]
     pub check_inputs: Option<String>,
-    /// With `false`, no task of the circuit keeps its inputs, whatever its request says. This choice
-    /// stays with the name too.
+    /// With `false`, no task of the circuit keeps its inputs, whatever its request says. This
+    /// choice stays with the name too.
     pub keep_inputs: Option<bool>,
 }
 

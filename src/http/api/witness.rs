@@ -5,7 +5,6 @@
 //! passed to the task service in chunks.
 
 use super::call::Call;
-use super::prove::Manner;
 use super::tasks::open_enums::PriorityName;
 use super::tasks::submission::CommonOptions;
 use super::user_circuits::service;
@@ -19,11 +18,24 @@ use bytes::Bytes;
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 use zkpnet_actors::runtime::{Party, Share};
-use zkpnet_actors::tasks::{Receipt, SubmitWitness, WitnessSource};
+use zkpnet_actors::tasks::{Receipt, SubmitWitness, TaskOptions, WitnessSource};
 use zkpnet_ledger::{CircuitId, IdempotencyKey};
 
 /// The first bytes of a witness.
 pub(super) const MAGIC: &[u8] = b"wtns";
+
+/// What a request says besides its inputs.
+#[derive(Debug)]
+pub(super) struct Manner {
+    pub(super) options: TaskOptions,
+    pub(super) keeps_inputs: bool,
+}
+
+impl From<TaskOptions> for Manner {
+    fn from(options: TaskOptions) -> Self {
+        Self { options, keeps_inputs: true }
+    }
+}
 
 /// Passes a large witness to the task service, which stores its task.
 pub(super) async fn stream(

@@ -11,9 +11,9 @@
 use super::connection::Serving;
 use super::hosts::HostNames;
 use super::request_metrics::{InFlight, record};
-use crate::access::{self, Caller, Subject, id_text, is_administrative};
+use crate::access::{self, Caller, INPUT_PATH, Subject, id_text, is_administrative};
 use crate::api::iden3::GENERATE_PATH;
-use crate::api::input::{INPUT_PATH, adopt_key};
+use crate::api::input::adopt_key;
 use crate::api::prove::PROVE_PATH;
 use crate::api::tasks::read::requested_wait;
 use crate::auth::browser;

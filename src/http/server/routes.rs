@@ -4,6 +4,7 @@
 //! 404.
 
 use super::openapi::{first_page, openapi};
+use crate::access::INPUT_PATH;
 use crate::api::{
     backup, batch, circuits, cluster, events, files, health, iden3, input, key_check, keys, merkle,
     preparation, proofs, prove, replace_key, sindri, tasks, tenants, uploads, user_circuits,
@@ -16,36 +17,17 @@ use actix_web::{Handler, HttpResponse, Resource, Responder, Route, web};
 pub(super) fn configure(config: &mut web::ServiceConfig) {
     // The paths are tried in order, so the busiest come first.
     config.service(post(prove::PROVE_PATH, prove::prove));
-    config.service(post(input::INPUT_PATH, input::prove));
+    config.service(post(INPUT_PATH, input::prove));
     configure_tasks(config);
     configure_webhooks(config);
     configure_sindri(config);
     configure_iden3(config);
     configure_dashboard(config);
+    configure_circuits(config);
     config
         .service(get("/", first_page))
         .service(post("/api/v1/merkle/root", merkle::root))
         .service(post("/api/v1/proofs/verify", verify::verify))
-        .service(
-            get("/api/v1/circuits", circuits::list)
-                .route(web::post().to(user_circuits::add))
-                .default_service(allow("GET, HEAD, POST")),
-        )
-        .service(
-            get("/api/v1/uploads/{digest}", uploads::received)
-                .route(web::put().to(uploads::upload))
-                .default_service(allow("GET, HEAD, PUT")),
-        )
-        .service(
-            get("/api/v1/circuits/{id}", circuits::get)
-                .route(web::delete().to(user_circuits::remove))
-                .default_service(allow("GET, HEAD, DELETE")),
-        )
-        .service(get("/api/v1/circuits/{id}/verifying-key", circuits::verifying_key))
-        .service(get("/api/v1/circuits/{id}/files/{kind}", user_circuits::file))
-        .service(post("/api/v1/circuits/{id}/replace-key", replace_key::replace_zkey))
-        .service(post("/api/v1/circuits/{id}/check", key_check::check))
-        .service(preparation_of_circuit())
         .service(get("/api/v1/usage", tenants::usage))
         .service(
             get("/api/v1/keys", keys::list)
@@ -83,6 +65,30 @@ pub(super) fn configure(config: &mut web::ServiceConfig) {
         .service(get("/metrics", health::metrics))
         .service(get("/openapi.json", openapi))
         .default_service(web::to(unknown_path));
+}
+
+fn configure_circuits(config: &mut web::ServiceConfig) {
+    config
+        .service(
+            get("/api/v1/circuits", circuits::list)
+                .route(web::post().to(user_circuits::add))
+                .default_service(allow("GET, HEAD, POST")),
+        )
+        .service(
+            get("/api/v1/uploads/{digest}", uploads::received)
+                .route(web::put().to(uploads::upload))
+                .default_service(allow("GET, HEAD, PUT")),
+        )
+        .service(
+            get("/api/v1/circuits/{id}", circuits::get)
+                .route(web::delete().to(user_circuits::remove))
+                .default_service(allow("GET, HEAD, DELETE")),
+        )
+        .service(get("/api/v1/circuits/{id}/verifying-key", circuits::verifying_key))
+        .service(get("/api/v1/circuits/{id}/files/{kind}", user_circuits::file))
+        .service(post("/api/v1/circuits/{id}/replace-key", replace_key::replace_zkey))
+        .service(post("/api/v1/circuits/{id}/check", key_check::check))
+        .service(preparation_of_circuit());
 }
 
 fn preparation_of_circuit() -> Resource {

@@ -229,8 +229,12 @@ fn many_public_signals_count_from_the_submission_and_make_room_after_the_minimum
     let signals = USERS_PUBLIC_INPUTS_MAX;
     let key = Circuit { public_inputs: signals as u32, ..second().key.unwrap() };
     let wide = PutCircuit { key: Some(key), public_signals: signals as u32, ..second() };
-    let too_wide = put(PutCircuit { public_signals: signals as u32 + 1, ..wide.clone() });
+    let too_wide =
+        put(PutCircuit { public_signals: PUBLIC_SIGNALS_CEILING as u32 + 1, ..wide.clone() });
     assert!(matches!(world.apply(too_wide).reply, Err(Rejection::Malformed(_))));
+    let wider = put(PutCircuit { public_signals: signals as u32 + 1, ..wide.clone() });
+    let earlier = super::programs::world(RulesVersion(7)).apply(wider).reply;
+    assert!(matches!(earlier, Err(Rejection::Malformed(_))));
     world.done(put(wide.clone()));
     let submit = |world: &mut World| {
         let task = world.fresh_id();

@@ -10,7 +10,7 @@ const CHUNK_BYTES: u64 = 16 << 10;
 /// At least the length of the longest message.
 const OVERLAP_BYTES: usize = 64;
 
-const MESSAGES: [(&str, Diagnostic); 8] = [
+const MESSAGES: [(&str, Diagnostic); 15] = [
     // circom's C++ generators. The early ones have only the message of C's `assert`.
     ("Failed assert in template", Diagnostic::Assertion),
     ("Assertion `Fr_isTrue(", Diagnostic::Assertion),
@@ -21,6 +21,13 @@ const MESSAGES: [(&str, Diagnostic); 8] = [
     // snarkjs, and `zkpnet wtns calculate`.
     ("Assert Failed", Diagnostic::Assertion),
     ("an assertion failed", Diagnostic::Assertion),
+    ("values for input signal", Diagnostic::Names),
+    ("` is missing; expected are", Diagnostic::Names),
+    ("the circuit has no input `", Diagnostic::Names),
+    ("` is an output, which the circuit computes", Diagnostic::Names),
+    (" in all, and the circuit needs", Diagnostic::Names),
+    (" is expected", Diagnostic::Names),
+    (" are expected", Diagnostic::Names),
 ];
 
 /// Reads to the end, and returns the first complaint. Calls `on_flood` if there is too much.

@@ -9,7 +9,6 @@ use std::io::BufWriter;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use zkpnet_circom::{Curve, Matrix, R1cs, Term, Witness};
-use zkpnet_test_support::Bounded as _;
 use zkpnet_test_support::lab::{Entrance, Lab, Place};
 use zkpnet_test_support::{Client, DevNode, Process, poll_until, succeeded, zkpnet};
 

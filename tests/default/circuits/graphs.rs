@@ -123,7 +123,7 @@ fn zerokits_key_and_graph_prove_in_a_cluster_for_the_verifier_of_arkworks() {
     let signals = snarkjs["publicSignals"].as_array().unwrap().iter();
     let signals: Vec<_> = signals.map(|text| text.as_str().unwrap().parse().unwrap()).collect();
     // The file begins with its verifying key.
-    let key = ark_groth16::VerifyingKey::deserialize_uncompressed(File::open(arkzkey).unwrap());
+    let key = ark_groth16::VerifyingKey::deserialize_uncompressed(&*fs::read(arkzkey).unwrap());
     let key = ark_groth16::prepare_verifying_key::<Bn254>(&key.unwrap());
     assert!(ark_groth16::Groth16::<Bn254>::verify_proof(&key, &proof, &signals).unwrap());
     assert_eq!(ended(&client, &message(100))["error_code"], "witness_or_key_wrong");

@@ -138,7 +138,10 @@ impl Description {
         // The first files name no prime.
         let mut read = Self { curve: Curve::Bn254, wires: Vec::new(), names: Names::default() };
         let mut add_wire = |node: u64| match read.wires.len() < limits.wires as usize {
-            true => Ok(read.wires.push(protobuf::index(node)?)),
+            true => {
+                read.wires.push(protobuf::index(node)?);
+                Ok(())
+            }
             false => Err(too_many_wires(limits)),
         };
         while let Some(Field { tag, number, bytes }) = protobuf::field(&mut message)? {

@@ -1,7 +1,8 @@
 //! The names and positions of a graph's inputs.
 //!
 //! Version 001 lists each name with its first value and its length. Version 002 has a block of its
-//! own, which also describes buses. Its numbers have 32 bits, and a text or list follows its length:
+//! own, which also describes buses. Its numbers have 32 bits, and a text or list follows its
+//! length:
 //!
 //! | item | content |
 //! |---|---|
