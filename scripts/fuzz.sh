@@ -41,7 +41,8 @@ targets=("${@:2}")
 if [ ${#targets[@]} = 0 ]; then targets=("${!seeds[@]}"); fi
 
 # `cargo test` selects the same features as the build of the tests, so both share most libraries.
-program="$(RUSTC_WORKSPACE_WRAPPER="$PWD/scripts/fuzz.sh" cargo test --locked --quiet \
+# sccache would start this script as if it were a compiler, and so without end.
+program="$(RUSTC_WRAPPER="" RUSTC_WORKSPACE_WRAPPER="$PWD/scripts/fuzz.sh" cargo test --locked --quiet \
     --features zkpnet-fuzz/libfuzzer --bin zkpnet-fuzz --no-run \
     --message-format json-render-diagnostics | jq -r '.executable // empty')"
 if [ "$time" = 0 ]; then exit; fi

@@ -142,8 +142,8 @@ fn kind_of_content(file: &Path) -> anyhow::Result<usize> {
     let content = foreign_kind(&head).unwrap_or("of an unknown kind");
     KINDS.iter().position(|kind| content.ends_with(&format!("(.{kind})"))).with_context(|| {
         format!(
-            "{shown} is {content}; a circuit takes only the files of --r1cs, --wasm, --sym, --zkey \
-             and --ptau"
+            "{shown} is {content}; a circuit takes only the files of --r1cs, --wasm (or a witness \
+             graph), --sym, --zkey and --ptau"
         )
     })
 }

@@ -70,6 +70,17 @@ impl Ledger {
         !self.has_circuit_field(id, &CircuitField::KeepInputs(false))
     }
 
+    /// Whether this is a new tag of a name whose inputs are not kept under another tag.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_new_tag_of_unkept(&self, id: &CircuitId) -> bool {
+        fn untagged(id: &CircuitId) -> Option<&str> {
+            id.as_str().split(':').next()
+        }
+        let mut tags = self.circuit_fields.keys().filter(|other| untagged(other) == untagged(id));
+        !self.user_circuits.contains_key(id) && tags.any(|other| !self.keeps_inputs_of(other))
+    }
+
     /// A task that a worker holds may still get its proof.
     pub(super) fn lose_inputs(&mut self, id: TaskId, effects: &mut Effects) {
         let waits = self.task(id).is_some_and(|task| task.status() == TaskStatus::Pending);

@@ -28,6 +28,8 @@ struct Counts {
     /// The points of the rows, and those of the products of a prepared key.
     of_rows: [usize; 2],
     terms: u64,
+    /// Whether the matrices come from an `.r1cs`, which stays in memory while the key loads.
+    has_r1cs: bool,
 }
 
 /// An estimate of the memory that loading a key and making a proof with it take, in bytes. It needs
@@ -35,9 +37,16 @@ struct Counts {
 /// occur in the matrices A and B. [`memory_to_prove_with`] is closer, and knows prepared keys.
 #[must_use]
 pub fn memory_to_prove(header: &ZkeyHeader, threads: usize) -> u64 {
+    memory_to_prove_terms(header, 0, threads)
+}
+
+/// As [`memory_to_prove`], for a circuit with at least so many terms.
+#[doc(hidden)]
+#[must_use]
+pub fn memory_to_prove_terms(header: &ZkeyHeader, terms: u64, threads: usize) -> u64 {
     let (of_wires, of_rows) = ([header.wires as usize; 3], [header.domain as usize, 0]);
-    let counts = Counts { of_wires, of_rows, terms: TERMS * u64::from(header.domain) };
-    counts.memory(header, threads)
+    let terms = terms.max(TERMS * u64::from(header.domain));
+    Counts { of_wires, of_rows, terms, has_r1cs: true }.memory(header, threads)
 }
 
 /// As [`memory_to_prove`], from the points and terms that the key really has. This reads about a
@@ -52,8 +61,9 @@ pub fn memory_to_prove_with(
     r1cs: Option<&R1csHeader>,
     threads: usize,
 ) -> Result<u64, LoadError> {
-    let mut counts = count(&mut key.as_any_file())?;
-    counts.terms = r1cs.map_or(counts.terms, |r1cs| r1cs.terms);
+    let of_key = count(&mut key.as_any_file())?;
+    let terms = r1cs.map_or(of_key.terms, |r1cs| r1cs.terms);
+    let counts = Counts { terms, has_r1cs: r1cs.is_some(), ..of_key };
     Ok(counts.memory(key.header(), threads))
 }
 
@@ -78,7 +88,7 @@ fn count_on<E: Engine>(key: &mut KeyFile<'_>) -> Result<Counts, LoadError> {
         }
     }
     let terms = key.part(Part::Coefficients)?.u32()?.into();
-    Ok(Counts { of_wires: [a, b, wires as usize], of_rows, terms })
+    Ok(Counts { of_wires: [a, b, wires as usize], of_rows, terms, has_r1cs: false })
 }
 
 impl Counts {
@@ -109,14 +119,11 @@ impl Counts {
             [a, b, c],
         );
         let proof = phases.map(|phase| phase.on(threads)).into_iter();
-        // During loading, the matrices are in memory once more, with a row for each term.
-        of_a + of_b
-            + of_c
-            + matrices
-            + coefficients
-            + lists
-            + tables
-            + proof.fold(2 * matrices, u64::max)
+        let key = of_a + of_b + of_c + matrices + coefficients + lists + tables;
+        let beside_key = proof.fold(u64::from(self.has_r1cs) * matrices, u64::max);
+        // The matrices are built from a list of 1.5 times their size. It is freed before the points
+        // are read, but the allocator does not reuse all of it at once.
+        (key + beside_key).max(3 * matrices)
     }
 }
 
@@ -124,4 +131,33 @@ impl Counts {
 #[must_use]
 pub fn memory_to_check_prepared(key: &Zkey<impl Read + Seek>) -> u64 {
     u64::from(key.is_prepared()) * u64::from(key.header().domain) * BYTES_PER_ROW
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_with_sixty_terms_in_a_constraint_needs_under_half_of_its_file_size() {
+        let (wires, domain) = (1_600_061, 1 << 21);
+        let point = Vec::new;
+        let header = ZkeyHeader {
+            curve: Curve::Bn254,
+            wires,
+            public_signals: 1,
+            domain,
+            alpha1: point(),
+            beta1: point(),
+            beta2: point(),
+            gamma2: point(),
+            delta1: point(),
+            delta2: point(),
+        };
+        let (of_wires, of_rows) = ([wires as usize; 3], [domain as usize, 0]);
+        let counts = Counts { of_wires, of_rows, terms: 96_000_000, has_r1cs: false };
+        // The file has 4.87 GB, and a worker's heap peaks at 2.16 GB.
+        let estimate = counts.memory(&header, 4);
+        assert!((2_160_000_000..2_430_000_000).contains(&estimate), "{estimate}");
+        assert!(memory_to_prove_terms(&header, counts.terms, 4) >= estimate);
+    }
 }

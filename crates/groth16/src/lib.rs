@@ -25,7 +25,8 @@ pub mod circom {
     pub use zkpnet_groth16_core::{
         Claim, GenerateError, LoadError, PointChecks, PreparedPoints, Proof, ProofError,
         ProveError, Prover, TestKeys, Verifier, VerifyError, check_secret, check_witness, generate,
-        memory_to_check_prepared, memory_to_prove, memory_to_prove_with, prepare,
+        memory_to_check_prepared, memory_to_prove, memory_to_prove_terms, memory_to_prove_with,
+        prepare,
     };
     #[doc(hidden)]
     pub use zkpnet_groth16_core::{ConvertError, convert_arkworks};

@@ -130,6 +130,14 @@ impl CircuitService {
         self.propose(LaterCommand::SetCircuitField(id.clone(), choice), id).await
     }
 
+    /// What a circuit that is about to be added takes from the other tags of its name. A new tag
+    /// usually gets the same kind of inputs, and storing them could not be undone.
+    #[doc(hidden)]
+    pub fn inherited_choice(&self, id: &CircuitId) -> Option<CircuitField> {
+        let inherits = self.raft.with_ledger(|ledger| ledger.is_new_tag_of_unkept(id));
+        inherits.then_some(CircuitField::KeepInputs(false))
+    }
+
     /// Whether the inputs of this task are kept, or without a task those of the circuit.
     #[doc(hidden)]
     pub fn keeps_inputs(&self, id: &CircuitId, task: Option<&Task>) -> bool {

@@ -53,7 +53,9 @@ fn fingerprint(key: &Circuit) -> u64 {
     u64::from_le_bytes(std::array::from_fn(|at| key.proving_key.0[at])) ^ key.id.tenant().0
 }
 
-fn unmeasured_ms(circuit: &str, curve: Option<Curve>, key_bytes: u64) -> u64 {
+fn unmeasured_ms(circuit: &str, curve: Option<Curve>, (file, memory): (u64, Option<u64>)) -> u64 {
+    // A file that exceeds the memory consists mostly of terms, which cost far less than points.
+    let key_bytes = memory.map_or(file, |memory| memory.min(file));
     let by_size = match curve {
         Some(Curve::Bls12_381) => key_bytes / BLS12_381_KEY_BYTES_PER_MS,
         _ => key_bytes / BN254_KEY_BYTES_PER_MS,
@@ -106,7 +108,8 @@ impl Workload {
         let key = ledger.circuit(circuit);
         key.and_then(|key| lock(&self.times).get(fingerprint(key))).unwrap_or_else(|| {
             let curve = key.map(|key| AnyVerifyingKey::curve_of(&key.verifying_key_bytes));
-            unmeasured_ms(circuit.as_str(), curve, ledger.proving_key_bytes(circuit))
+            let memory = ledger.user_circuit(circuit).map(|circuit| circuit.memory_bytes);
+            unmeasured_ms(circuit.as_str(), curve, (ledger.proving_key_bytes(circuit), memory))
         })
     }
 }
@@ -143,9 +146,12 @@ mod tests {
 
     #[test]
     fn an_estimate_without_a_measurement_follows_the_curve_or_the_depth() {
-        let of_key = |curve| unmeasured_ms("a:latest", Some(curve), 100_000_000);
+        let of_key = |curve| unmeasured_ms("a:latest", Some(curve), (100_000_000, Some(1 << 28)));
         assert_eq!([Curve::Bn254, Curve::Bls12_381].map(of_key), [1_050, 1_650]);
-        assert_eq!(unmeasured_ms("merkle-poseidon-20", None, 0), 190);
+        assert_eq!(unmeasured_ms("merkle-poseidon-20", None, (0, None)), 190);
+        // A proof with this key of 60 terms in a constraint takes 16 s.
+        let dense = (4_870_000_000, Some(2_300_000_000));
+        assert_eq!(unmeasured_ms("a:latest", Some(Curve::Bn254), dense), 23_050);
     }
 
     #[test]

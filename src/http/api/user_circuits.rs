@@ -117,11 +117,13 @@ pub(crate) async fn add(call: Call, payload: Payload) -> ApiResult {
     if !choices.is_empty() {
         service.require_later_rules("knows `--check-inputs` and `--keep-inputs`").await?;
     }
+    let inherited = service.inherited_choice(&id);
     let circuit = match files {
         Some((new, options)) => checked(service.add_within(new, options, wait).await?)?,
         None => call.intake().circuit(&id, None).await?,
     };
-    for choice in choices {
+    // The request's own choice comes last, and so wins.
+    for choice in inherited.into_iter().chain(choices) {
         service.choose(&id, choice).await?;
     }
     let circuit = CircuitDocument::from_user_circuit(circuit, None, &call.state);

@@ -10,13 +10,14 @@ const CHUNK_BYTES: u64 = 16 << 10;
 /// At least the length of the longest message.
 const OVERLAP_BYTES: usize = 64;
 
-const MESSAGES: [(&str, Diagnostic); 15] = [
+const MESSAGES: [(&str, Diagnostic); 16] = [
     // circom's C++ generators. The early ones have only the message of C's `assert`.
     ("Failed assert in template", Diagnostic::Assertion),
     ("Assertion `Fr_isTrue(", Diagnostic::Assertion),
     ("Not all inputs have been set", Diagnostic::Names),
     ("Signal not found", Diagnostic::Names),
     ("Signals not found", Diagnostic::Names),
+    ("Error loading signal ", Diagnostic::Names),
     ("No more signals to be assigned", Diagnostic::Names),
     // snarkjs, and `zkpnet wtns calculate`.
     ("Assert Failed", Diagnostic::Assertion),

@@ -9,7 +9,7 @@ use zkpnet_circom::{R1cs, R1csHeader, Zkey, ZkeyHeader};
 use zkpnet_prover::Source;
 
 use super::points::open_with_points;
-use zkpnet_groth16::circom::{memory_to_prove, memory_to_prove_with};
+use zkpnet_groth16::circom::{memory_to_prove_terms, memory_to_prove_with};
 use zkpnet_prover::files::{FileRefused, LoadError, Sources, open, open_key, open_r1cs};
 use zkpnet_witness::memory_of_graph;
 
@@ -89,7 +89,7 @@ pub(super) fn memory_without_key(r1cs: &R1csHeader, sources: &Sources) -> Result
         delta1: point(),
         delta2: point(),
     };
-    with_rest(memory_to_prove(&header, THREADS_ASSUMED), &header, sources)
+    with_rest(memory_to_prove_terms(&header, r1cs.terms, THREADS_ASSUMED), &header, sources)
 }
 
 /// The memory for loading a circuit whose key only a prover program reads. The program's own memory

@@ -178,7 +178,7 @@ fn compute_witness(
             (Ending::Exited(_) | Ending::Killed(_), Some(Diagnostic::Names))
                 if !calculator.knows_its_inputs() =>
             {
-                "an input is missing, or a given signal is no input"
+                "an input is missing, unknown, or of the wrong size"
             }
             (Ending::Exited(_) | Ending::Killed(_), Some(Diagnostic::Names)) => {
                 return Fault::Names("expects other inputs than the circuit's files name");
