@@ -79,7 +79,7 @@ pub(crate) fn divide(mut rest: Number, divisor: Number) -> (Number, Number) {
     (quotient, rest)
 }
 
-/// The inverse modulo the prime, or 0 for 0.
-pub(crate) fn invert(number: Number, field: &Constants) -> Number {
-    zkpnet_inverse::divide(&ONE, &number, &field.modulus)
+/// The quotient modulo the prime, or 0 if the divisor is 0.
+pub(crate) fn divide_modulo(number: Number, divisor: Number, field: &Constants) -> Number {
+    zkpnet_inverse::divide(&number, &divisor, &field.modulus)
 }

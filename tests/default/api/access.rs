@@ -194,6 +194,7 @@ fn every_route_needs_the_permission_that_the_description_names() {
             let needed = PERMISSIONS.iter().position(|permission| *permission == name).unwrap();
             // Gateways read these without a key. Their clients need one.
             let is_inside = RULES.contains(&(method.as_str(), path.as_str(), Permission::Inside));
+            let is_input = path.ends_with("/input");
             for (sender, authorization, permitted) in &senders {
                 for is_from_gateway in [false, true] {
                     let mut headers: Vec<(&str, &str)> =
@@ -204,7 +205,9 @@ fn every_route_needs_the_permission_that_the_description_names() {
                     let answer = operator.service.send(&method, &concrete(path), &headers, b"");
                     let needed = if is_inside && !is_from_gateway { 0 } else { needed };
                     let expected = match *permitted {
-                        _ if *permitted >= needed => None,
+                        // Only an API key that was created for the circuit may make that call.
+                        _ if is_input && *sender == "the node's token" => Some(401),
+                        _ if *permitted >= needed && !is_input => None,
                         0 => Some(401),
                         _ => Some(403),
                     };

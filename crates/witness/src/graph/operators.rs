@@ -5,7 +5,8 @@
 use std::array::from_fn;
 
 use crate::numbers::{
-    Number, ONE, ZERO, add, divide, length, product, shift_right, subtract, subtract_modulo,
+    Number, ONE, ZERO, add, divide, divide_modulo, length, product, shift_right, subtract,
+    subtract_modulo,
 };
 use crate::rewrite::constants::Constants;
 
@@ -99,7 +100,7 @@ impl Operator {
             O::Add => reduced(add(a, b), field),
             O::Subtract => subtract_modulo(a, b, field),
             O::Divide | O::Quotient | O::Remainder if b == ZERO => ZERO,
-            O::Divide => zkpnet_inverse::divide(&a, &b, &field.modulus),
+            O::Divide => divide_modulo(a, b, field),
             O::Quotient => divide(a, b).0,
             O::Remainder => divide(a, b).1,
             O::Power => product(power(montgomery(a, field), b, field), ONE, field),

@@ -3,7 +3,8 @@
 use std::array::from_fn;
 
 use crate::numbers::{
-    Number, ONE, ZERO, add, divide, invert, length, product, shift_right, subtract, subtract_modulo,
+    Number, ONE, ZERO, add, divide, divide_modulo, length, product, shift_right, subtract,
+    subtract_modulo,
 };
 use crate::rewrite::constants::Constants;
 use crate::rewrite::slots::Slot;
@@ -150,8 +151,10 @@ pub(super) fn operate(slot: Slot, a: Element, b: Element, field: &Constants) -> 
         Slot::Sub => return Some(difference(a, b)),
         Slot::Neg => return Some(linear(a, a, field, |a, _| subtract_modulo(ZERO, a, field))),
         Slot::Mul => return Some(multiply(a, b, field)),
-        Slot::Div => product(a.montgomery(field), invert(b.normal(field), field), field),
-        Slot::Inv => invert(a.normal(field), field),
+        Slot::Div => {
+            product(a.montgomery(field), divide_modulo(ONE, b.normal(field), field), field)
+        }
+        Slot::Inv => divide_modulo(ONE, a.normal(field), field),
         Slot::Pow => power(a, b.normal(field), field),
         Slot::IntDiv if b.is_true() => divide(a.normal(field), b.normal(field)).0,
         Slot::Mod if b.is_true() => divide(a.normal(field), b.normal(field)).1,
