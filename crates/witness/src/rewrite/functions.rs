@@ -12,6 +12,7 @@
 use wasm_encoder::{BlockType, Instruction, ValType};
 
 use super::code::{Code, Number, Place, Value, ZERO, after};
+use super::scratch::Scratch;
 use super::slots::Slot;
 
 const LONG: Value = Value::Constant(1 << 63);
@@ -25,10 +26,9 @@ pub(super) const R: Place = Place::Parameter(0);
 pub(super) const A: Place = Place::Parameter(1);
 pub(super) const B: Place = Place::Parameter(2);
 
-/// Places for numbers, in memory that only the field functions use.
-pub(super) const X: Place = Place::Fixed(1024);
-pub(super) const Y: Place = Place::Fixed(1056);
-const FACTOR: Place = Place::Fixed(992);
+pub(super) const X: Place = Scratch::X.place();
+pub(super) const Y: Place = Scratch::Y.place();
+const FACTOR: Place = Scratch::Factor.place();
 
 pub(super) type Write = fn(&mut Code<'_>);
 

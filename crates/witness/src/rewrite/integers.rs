@@ -6,21 +6,18 @@ use super::code::{Code, Number, Place, Value, ZERO, after};
 use super::functions::{
     A, B, LONG_MONTGOMERY, LONG_OR_NEGATIVE, R, Write, X, Y, operands, short, write, write_signed,
 };
+use super::scratch::Scratch;
 use super::slots::Slot;
 
-/// A number between zeros, so that a shift can read at any distance from it.
-const BETWEEN_ZEROS: u32 = 1088 + 40;
-/// The base, the result so far, and the exponent of a power.
-const BASE: Place = Place::Fixed(1200);
-const BASE_NUMBER: Place = Place::Fixed(1208);
-const POWER: Place = Place::Fixed(1240);
-const EXPONENT_ADDRESS: u32 = 1288;
+const BETWEEN_ZEROS: u32 = Scratch::Shifted.address();
+const BASE: Place = Scratch::Base.place();
+const BASE_NUMBER: Place = Place::Fixed(Scratch::Base.number());
+const POWER: Place = Scratch::Power.place();
+const EXPONENT_ELEMENT: Place = Scratch::Exponent.place();
+const EXPONENT_ADDRESS: u32 = Scratch::Exponent.number();
 const EXPONENT: Place = Place::Fixed(EXPONENT_ADDRESS);
-/// The element whose 256 bits are the exponent.
-const EXPONENT_ELEMENT: Place = Place::Fixed(1280);
-/// The results of a division, with zeros after them.
-const REST: u32 = 1328;
-const QUOTIENT: u32 = 1408;
+const REST: u32 = Scratch::Rest.address();
+const QUOTIENT: u32 = Scratch::Quotient.address();
 
 pub(super) const FUNCTIONS: &[(Slot, u32, Write)] = &[
     (Slot::Distance, 1, distance),

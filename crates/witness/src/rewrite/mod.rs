@@ -23,6 +23,7 @@ pub(crate) mod parts;
 pub(crate) mod patterns;
 pub(crate) mod regions;
 pub(crate) mod roles;
+mod scratch;
 mod short;
 pub(crate) mod slots;
 mod statements;

@@ -156,6 +156,17 @@ fn the_original_functions_compute_what_ours_do() {
 
 #[test]
 #[ignore = "needs the generators that scripts/parts.sh downloads"]
+fn the_scratch_space_has_none_of_circoms_data() {
+    let (wasm, scratch) = (published("circuit2.wasm"), scratch::Scratch::all());
+    let (parts, field) = recognise(&wasm).unwrap();
+    assert!(scratch.end <= field.regions.signals);
+    for (first, bytes) in parts.data {
+        assert!(first >= scratch.end || first + bytes.len() as u32 <= scratch.start, "{first}");
+    }
+}
+
+#[test]
+#[ignore = "needs the generators that scripts/parts.sh downloads"]
 fn published_generators_are_rewritten_and_leave_the_same_values() {
     let bits = format!(r#"{{"in": {:?}}}"#, Vec::from_iter((0..256).map(|it| it * it / 7 % 2)));
     let (small, long) = (r#"{"a": 3, "b": 11}"#, r#"{"a": "18446744073709551615", "b": 5}"#);
