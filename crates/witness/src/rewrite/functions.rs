@@ -9,13 +9,14 @@
 //! short form where that is cheap, because it saves much work later. So an element can have another
 //! form than with the original functions, and always has the same value.
 
-use wasm_encoder::{BlockType, Instruction, ValType};
+use wasm_encoder::{BlockType, ValType};
 
-use super::code::{Code, Number, Place, Value, ZERO, after};
+use super::code::{Code, Instruction, Number, Place, Value, ZERO, after};
+use super::patterns::ELEMENT_BYTES;
 use super::scratch::Scratch;
 use super::slots::Slot;
 
-const LONG: Value = Value::Constant(1 << 63);
+pub(super) const LONG: Value = Value::Constant(1 << 63);
 const MONTGOMERY: Value = Value::Constant(1 << 62);
 pub(super) const LONG_MONTGOMERY: Value = Value::Constant(3 << 62);
 /// What a short element that is not negative does not have.
@@ -29,6 +30,10 @@ pub(super) const B: Place = Place::Parameter(2);
 pub(super) const X: Place = Scratch::X.place();
 pub(super) const Y: Place = Scratch::Y.place();
 const FACTOR: Place = Scratch::Factor.place();
+
+/// The numbers of elements that the engine copies. Fewer do not pay for its call, and the bytes of
+/// more could overflow.
+const BULK_COPY: std::ops::Range<i32> = 8..1 << 24;
 
 pub(super) type Write = fn(&mut Code<'_>);
 
@@ -45,24 +50,24 @@ pub(super) const FUNCTIONS: &[(Slot, u32, Write)] = &[
     (Slot::ToInt, 1, to_int),
     (Slot::ToLongNormal, 1, to_long_normal),
     (Slot::Neg, 2, negate),
-    (Slot::Add, 3, |code| short_or(code, &Instruction::I64Add, Slot::LongAdd)),
-    (Slot::Sub, 3, |code| short_or(code, &Instruction::I64Sub, Slot::LongSub)),
+    (Slot::Add, 3, |code| short_or(code, Instruction::I64Add, Slot::LongAdd)),
+    (Slot::Sub, 3, |code| short_or(code, Instruction::I64Sub, Slot::LongSub)),
     (Slot::Mul, 3, product),
     (Slot::EqR, 2, equal),
     (Slot::GtR, 2, greater),
-    (Slot::Eq, 3, |code| compare(code, &Instruction::I32Eq, Slot::EqR, (A, B), true)),
-    (Slot::Neq, 3, |code| compare(code, &Instruction::I32Ne, Slot::EqR, (A, B), false)),
-    (Slot::Gt, 3, |code| compare(code, &Instruction::I32GtS, Slot::GtR, (A, B), true)),
-    (Slot::Geq, 3, |code| compare(code, &Instruction::I32GeS, Slot::GtR, (B, A), false)),
-    (Slot::Lt, 3, |code| compare(code, &Instruction::I32LtS, Slot::GtR, (B, A), true)),
-    (Slot::Leq, 3, |code| compare(code, &Instruction::I32LeS, Slot::GtR, (A, B), false)),
+    (Slot::Eq, 3, |code| compare(code, Instruction::I32Eq, Slot::EqR, (A, B), true)),
+    (Slot::Neq, 3, |code| compare(code, Instruction::I32Ne, Slot::EqR, (A, B), false)),
+    (Slot::Gt, 3, |code| compare(code, Instruction::I32GtS, Slot::GtR, (A, B), true)),
+    (Slot::Geq, 3, |code| compare(code, Instruction::I32GeS, Slot::GtR, (B, A), false)),
+    (Slot::Lt, 3, |code| compare(code, Instruction::I32LtS, Slot::GtR, (B, A), true)),
+    (Slot::Leq, 3, |code| compare(code, Instruction::I32LeS, Slot::GtR, (A, B), false)),
     (Slot::And, 3, and),
-    (Slot::Or, 3, |code| short_bits_or(code, &Instruction::I64Or, Slot::LongOr)),
-    (Slot::Xor, 3, |code| short_bits_or(code, &Instruction::I64Xor, Slot::LongXor)),
+    (Slot::Or, 3, |code| short_bits_or(code, Instruction::I64Or, Slot::LongOr)),
+    (Slot::Xor, 3, |code| short_bits_or(code, Instruction::I64Xor, Slot::LongXor)),
     (Slot::Not, 2, not),
-    (Slot::LogicalAnd, 3, |code| logical(code, &[A, B], &Instruction::I32And)),
-    (Slot::LogicalOr, 3, |code| logical(code, &[A, B], &Instruction::I32Or)),
-    (Slot::LogicalNot, 2, |code| logical(code, &[A], &Instruction::I32Eqz)),
+    (Slot::LogicalAnd, 3, |code| logical(code, &[A, B], Instruction::I32And)),
+    (Slot::LogicalOr, 3, |code| logical(code, &[A, B], Instruction::I32Or)),
+    (Slot::LogicalNot, 2, |code| logical(code, &[A], Instruction::I32Eqz)),
     (Slot::Guard, 2, super::guards::elements),
     (Slot::Set, 2, set),
     (Slot::Normal, 2, normal),
@@ -81,9 +86,9 @@ pub(super) const FUNCTIONS: &[(Slot, u32, Write)] = &[
         let product = code.product(x, y);
         code.store_number(B, 0, product);
     }),
-    (Slot::LongAnd, 3, |code| long_bits(code, &Instruction::I64And)),
-    (Slot::LongOr, 3, |code| long_bits(code, &Instruction::I64Or)),
-    (Slot::LongXor, 3, |code| long_bits(code, &Instruction::I64Xor)),
+    (Slot::LongAnd, 3, |code| long_bits(code, Instruction::I64And)),
+    (Slot::LongOr, 3, |code| long_bits(code, Instruction::I64Or)),
+    (Slot::LongXor, 3, |code| long_bits(code, Instruction::I64Xor)),
 ];
 
 /// The value of a short element.
@@ -98,9 +103,21 @@ pub(super) fn operands(code: &mut Code<'_>) -> (Value, Value, Value) {
     (a, b, code.any(&[a, b]))
 }
 
+/// The 256 bits of an element's value. They pass through `scratch` unless the element has them.
+pub(super) fn normal_number(code: &mut Code<'_>, element: Place, scratch: Place) -> Number {
+    let flags = code.load(element, 0);
+    code.push(flags).push(LONG_MONTGOMERY).op().i64_and();
+    code.push(LONG).op().i64_eq().if_(BlockType::Result(ValType::I32));
+    code.push_place(element).op().i32_const(8).i32_add().else_();
+    code.pass(&[element, scratch]).call(Slot::Normal);
+    code.push_place(scratch).op().end();
+    let address = code.pop_word();
+    code.load_number(Place::After(address, 0), 0)
+}
+
 /// Writes a value that is below the prime, in the short form if it is small.
 pub(super) fn write(code: &mut Code<'_>, to: Place, value: Number) {
-    let high = code.with((value[0], Value::Constant(31)), &Instruction::I64ShrU);
+    let high = code.with((value[0], Value::Constant(31)), Instruction::I64ShrU);
     let rest = code.any(&[high, value[1], value[2], value[3]]);
     code.push(rest).op().i64_eqz().if_(BlockType::Empty);
     code.store(to, 0, value[0]);
@@ -130,7 +147,7 @@ pub(super) fn write_signed(code: &mut Code<'_>, to: Place, value: Value) {
     code.op().end();
 }
 
-fn short_or(code: &mut Code<'_>, operation: &Instruction<'_>, otherwise: Slot) {
+fn short_or(code: &mut Code<'_>, operation: Instruction, otherwise: Slot) {
     let (a, b, both) = operands(code);
     code.push(both).push(ZERO).op().i64_ge_s().if_(BlockType::Empty);
     let numbers = (short(code, a), short(code, b));
@@ -141,7 +158,7 @@ fn short_or(code: &mut Code<'_>, operation: &Instruction<'_>, otherwise: Slot) {
     code.op().end();
 }
 
-fn short_bits_or(code: &mut Code<'_>, operation: &Instruction<'_>, otherwise: Slot) {
+fn short_bits_or(code: &mut Code<'_>, operation: Instruction, otherwise: Slot) {
     let (a, b, both) = operands(code);
     code.push(both).push(LONG_OR_NEGATIVE).op().i64_and().i64_eqz().if_(BlockType::Empty);
     let result = code.with((a, b), operation);
@@ -159,16 +176,16 @@ fn and(code: &mut Code<'_>) {
     code.push(LONG).op().i64_eq();
     code.push(b).push(LONG_OR_NEGATIVE).op().i64_and().i64_eqz().i32_and().if_(BlockType::Empty);
     let numbers = (code.load(A, 8), short(code, b));
-    let result = code.with(numbers, &Instruction::I64And);
+    let result = code.with(numbers, Instruction::I64And);
     code.store(R, 0, result);
     code.op().return_().end();
-    short_bits_or(code, &Instruction::I64And, Slot::LongAnd);
+    short_bits_or(code, Instruction::I64And, Slot::LongAnd);
 }
 
 /// Compares short elements, or asks a function whose answer is `meaning`.
 fn compare(
     code: &mut Code<'_>,
-    operation: &Instruction<'_>,
+    operation: Instruction,
     otherwise: Slot,
     order: (Place, Place),
     meaning: bool,
@@ -194,11 +211,19 @@ pub(super) fn copy(code: &mut Code<'_>, to: Place, from: Place, offsets: &[u64])
     }
 }
 
+/// Copies elements as circom's loop does, from the first to the last.
 fn copy_n(code: &mut Code<'_>) {
+    let (least, bytes) = (BULK_COPY.start, ELEMENT_BYTES.cast_signed());
+    code.op().local_get(2).i32_const(least).i32_sub().i32_const(BULK_COPY.end - least).i32_lt_u();
+    // If the target begins within the source, that loop reads what it has written.
+    code.pass(&[R, A]).op().i32_sub().local_get(2).i32_const(bytes).i32_mul().i32_ge_u();
+    code.op().i32_and().if_(BlockType::Empty);
+    code.pass(&[R, A]).op().local_get(2).i32_const(bytes).i32_mul().memory_copy(0, 0);
+    code.op().return_().end();
     // The third parameter counts down, and the first two move on.
     code.op().block(BlockType::Empty).loop_(BlockType::Empty).local_get(2).i32_eqz().br_if(1);
     copy(code, R, A, &ELEMENT);
-    for (parameter, step) in [(0, 40), (1, 40), (2, -1)] {
+    for (parameter, step) in [(0, bytes), (1, bytes), (2, -1)] {
         code.op().local_get(parameter).i32_const(step).i32_add().local_set(parameter);
     }
     code.op().br(0).end().end();
@@ -213,7 +238,7 @@ fn is_true(code: &mut Code<'_>) {
     code.push(any).push(ZERO).op().i64_ne().end();
 }
 
-fn logical(code: &mut Code<'_>, operands: &[Place], operation: &Instruction<'_>) {
+fn logical(code: &mut Code<'_>, operands: &[Place], operation: Instruction) {
     code.push_place(R);
     for operand in operands {
         code.push_place(*operand).call(Slot::IsTrue);
@@ -231,7 +256,7 @@ fn to_int(code: &mut Code<'_>) {
     let half = code.half();
     let (_, negative) = code.subtract(half, value);
     let prime = Value::Constant(code.field.modulus[0]);
-    let prime = code.with((prime, negative), &Instruction::I64And);
+    let prime = code.with((prime, negative), Instruction::I64And);
     code.push(value[0]).push(prime).op().i64_sub().i32_wrap_i64().end();
 }
 
@@ -246,7 +271,7 @@ fn negate(code: &mut Code<'_>) {
     let element = code.load(A, 0);
     code.push(element).push(ZERO).op().i64_ge_s().if_(BlockType::Empty);
     let number = short(code, element);
-    let number = code.with((ZERO, number), &Instruction::I64Sub);
+    let number = code.with((ZERO, number), Instruction::I64Sub);
     write_signed(code, R, number);
     code.op().else_();
     let number = code.load_number(A, 8);
@@ -274,7 +299,7 @@ fn equal(code: &mut Code<'_>) {
     }
     code.op().end();
     let (left, right) = (code.load_number(R, 0), code.load_number(A, 0));
-    let difference = code.each(left, right, &Instruction::I64Xor);
+    let difference = code.each(left, right, Instruction::I64Xor);
     let difference = code.any(&difference);
     code.push(difference).op().i64_eqz().end();
 }
@@ -288,8 +313,7 @@ fn greater(code: &mut Code<'_>) {
     // Values above half the prime are negative. This addition makes them the smallest ones.
     let half = code.half();
     let [left, right] = [(R, X), (A, Y)].map(|(element, place)| {
-        code.pass(&[element, place]).call(Slot::Normal);
-        let value = code.load_number(place, 0);
+        let value = normal_number(code, element, place);
         let moved = code.add(value, half);
         code.reduce(moved)
     });
@@ -301,16 +325,14 @@ fn not(code: &mut Code<'_>) {
     code.pass(&[A, X]).call(Slot::Normal);
     let value = code.load_number(X, 0);
     let ones = [Value::Constant(u64::MAX); 4];
-    let flipped = code.each(value, ones, &Instruction::I64Xor);
+    let flipped = code.each(value, ones, Instruction::I64Xor);
     let result = code.cut(flipped);
     write(code, R, result);
 }
 
-fn long_bits(code: &mut Code<'_>, operation: &Instruction<'_>) {
-    let [left, right] = [(A, X), (B, Y)].map(|(element, place)| {
-        code.pass(&[element, place]).call(Slot::Normal);
-        code.load_number(place, 0)
-    });
+fn long_bits(code: &mut Code<'_>, operation: Instruction) {
+    let [left, right] =
+        [(A, X), (B, Y)].map(|(element, place)| normal_number(code, element, place));
     let result = code.each(left, right, operation);
     let result = code.cut(result);
     write(code, R, result);
@@ -396,7 +418,7 @@ fn product(code: &mut Code<'_>) {
     let (a, b, both) = operands(code);
     code.push(both).push(ZERO).op().i64_ge_s().if_(BlockType::Empty);
     let numbers = (short(code, a), short(code, b));
-    let result = code.with(numbers, &Instruction::I64Mul);
+    let result = code.with(numbers, Instruction::I64Mul);
     write_signed(code, R, result);
     code.op().return_().end();
     for (element, other) in [(a, B), (b, A)] {
@@ -404,8 +426,8 @@ fn product(code: &mut Code<'_>) {
         let factor = short(code, element);
         code.push(factor).op().i64_const(2).i64_lt_u().if_(BlockType::Empty);
         // Bits are unpredictable, so they take no branch.
-        let (flags, mask) = (code.load(other, 0), code.with((ZERO, factor), &Instruction::I64Sub));
-        let flags = code.with((flags, mask), &Instruction::I64And);
+        let (flags, mask) = (code.load(other, 0), code.with((ZERO, factor), Instruction::I64Sub));
+        let flags = code.with((flags, mask), Instruction::I64And);
         copy(code, R, other, &ELEMENT[1..]);
         code.store(R, 0, flags);
         code.op().else_();
@@ -420,7 +442,7 @@ fn long_product(code: &mut Code<'_>) {
     let (a, b, both) = operands(code);
     let (x, y) = (code.load_number(A, 8), code.load_number(B, 8));
     // Two normal values below 2^128, whose product is often below the prime.
-    let flags = code.with((both, MONTGOMERY), &Instruction::I64And);
+    let flags = code.with((both, MONTGOMERY), Instruction::I64And);
     let high = code.any(&[flags, x[2], x[3], y[2], y[3]]);
     code.push(high).op().i64_eqz().if_(BlockType::Empty);
     let low = code.row(&[ZERO; 2], &x[..2], y[0]);
@@ -438,7 +460,7 @@ fn long_product(code: &mut Code<'_>) {
     code.push(flags).op().i64_eqz().if_(BlockType::Empty);
     write_times_radix_squared(code, product);
     code.op().else_();
-    let form = code.with((a, b), &Instruction::I64And);
+    let form = code.with((a, b), Instruction::I64And);
     write_as(code, form, R, product);
     code.op().end();
 }

@@ -1,10 +1,11 @@
 //! Shifts, divisions and powers.
 
-use wasm_encoder::{BlockType, Instruction};
+use wasm_encoder::BlockType;
 
-use super::code::{Code, Number, Place, Value, ZERO, after};
+use super::code::{Code, Instruction, Number, Place, Value, ZERO, after};
 use super::functions::{
-    A, B, LONG_MONTGOMERY, LONG_OR_NEGATIVE, R, Write, X, Y, operands, short, write, write_signed,
+    A, B, LONG, LONG_MONTGOMERY, LONG_OR_NEGATIVE, R, Write, X, Y, normal_number, operands, short,
+    write, write_signed,
 };
 use super::scratch::Scratch;
 use super::slots::Slot;
@@ -24,8 +25,8 @@ pub(super) const FUNCTIONS: &[(Slot, u32, Write)] = &[
     (Slot::Shift, 3, shift),
     (Slot::Shl, 3, shift_left),
     (Slot::Shr, 3, shift_right),
-    (Slot::IntDiv, 3, |code| divide_short_or(code, &Instruction::I64DivU, QUOTIENT)),
-    (Slot::Mod, 3, |code| divide_short_or(code, &Instruction::I64RemU, REST)),
+    (Slot::IntDiv, 3, |code| divide_short_or(code, Instruction::I64DivU, QUOTIENT)),
+    (Slot::Mod, 3, |code| divide_short_or(code, Instruction::I64RemU, REST)),
     (Slot::Divide, 4, divide),
     (Slot::Pow, 3, power),
     (Slot::Raise, 2, raise),
@@ -45,7 +46,7 @@ fn distance(code: &mut Code<'_>) {
     let value = code.load_number(X, 0);
     let negated = code.subtract_modulo([ZERO; 4], value);
     for (value, sign) in [(value, 1), (negated, -1)] {
-        let high = code.with((value[0], Value::Constant(10)), &Instruction::I64ShrU);
+        let high = code.with((value[0], Value::Constant(10)), Instruction::I64ShrU);
         let rest = code.any(&[high, value[1], value[2], value[3]]);
         code.push(rest).op().i64_eqz().if_(BlockType::Empty);
         code.push(value[0]).op().i32_wrap_i64().i32_const(sign).i32_mul().return_().end();
@@ -71,29 +72,42 @@ fn shift(code: &mut Code<'_>) {
 /// The bits of the number between the zeros, from a position on that may be negative.
 fn bits_from(code: &mut Code<'_>, first: Value) -> Number {
     // Only a load of a whole limb gets its value straight from the store.
-    let limb = code.with((first, Value::Constant(6)), &Instruction::I64ShrS);
-    let byte = code.with((limb, Value::Constant(3)), &Instruction::I64Shl);
-    let bit = code.with((first, Value::Constant(63)), &Instruction::I64And);
-    let other = code.with((bit, Value::Constant(63)), &Instruction::I64Xor);
+    let limb = code.with((first, Value::Constant(6)), Instruction::I64ShrS);
+    let byte = code.with((limb, Value::Constant(3)), Instruction::I64Shl);
+    let bit = code.with((first, Value::Constant(63)), Instruction::I64And);
+    let other = code.with((bit, Value::Constant(63)), Instruction::I64Xor);
     let address = (byte, Value::Constant(BETWEEN_ZEROS.into()));
-    let address = Place::Computed(code.with(address, &Instruction::I64Add));
+    let address = Place::Computed(code.with(address, Instruction::I64Add));
     let limbs = [0, 8, 16, 24, 32].map(|limb| code.load(address, limb));
     [0, 1, 2, 3].map(|limb| {
-        let low = code.with((limbs[limb], bit), &Instruction::I64ShrU);
-        let high = code.with((limbs[limb + 1], other), &Instruction::I64Shl);
-        let high = code.with((high, Value::Constant(1)), &Instruction::I64Shl);
-        code.with((low, high), &Instruction::I64Or)
+        let low = code.with((limbs[limb], bit), Instruction::I64ShrU);
+        let high = code.with((limbs[limb + 1], other), Instruction::I64Shl);
+        let high = code.with((high, Value::Constant(1)), Instruction::I64Shl);
+        code.with((low, high), Instruction::I64Or)
     })
 }
 
-/// Shifts of short numbers that are not negative by less than 32 bits.
 fn shift_left(code: &mut Code<'_>) {
     let (a, b, both) = operands(code);
     code.push(both).push(LONG_OR_NEGATIVE).op().i64_and().i64_eqz();
     code.push(b).op().i32_wrap_i64().i32_const(32).i32_lt_u().i32_and().if_(BlockType::Empty);
     let numbers = (short(code, a), short(code, b));
-    let result = code.with(numbers, &Instruction::I64Shl);
+    let result = code.with(numbers, Instruction::I64Shl);
     write_signed(code, R, result);
+    code.op().return_().end();
+    // Big integers compute `1 << n` for each limb. Within three limbs, that is below the prime.
+    code.push(both).push(LONG_OR_NEGATIVE).op().i64_and().i64_eqz();
+    code.push(b).op().i32_wrap_i64().i32_const(3 * 64).i32_lt_u().i32_and().if_(BlockType::Empty);
+    let (number, distance) = (short(code, a), short(code, b));
+    let bit = code.with((distance, Value::Constant(63)), Instruction::I64And);
+    let (low, high) = (code.with((number, bit), Instruction::I64Shl), next_bits(code, number, bit));
+    code.store_number(R, 8, [ZERO; 4]);
+    code.push_place(R).push(distance).op().i32_wrap_i64().i32_const(6).i32_shr_u();
+    code.op().i32_const(3).i32_shl().i32_add();
+    let limb = Place::After(code.pop_word(), 0);
+    code.store(limb, 8, low);
+    code.store(limb, 16, high);
+    code.store(R, 0, LONG);
     code.op().else_();
     code.pass(&[R, A, B]).call(Slot::Distance);
     code.call(Slot::Shift);
@@ -127,7 +141,7 @@ fn shift_right(code: &mut Code<'_>) {
     code.op().end();
 }
 
-fn divide_short_or(code: &mut Code<'_>, operation: &Instruction<'_>, result: u32) {
+fn divide_short_or(code: &mut Code<'_>, operation: Instruction, result: u32) {
     let (a, b, both) = operands(code);
     code.push(both).push(LONG_OR_NEGATIVE).op().i64_and().i64_eqz().if_(BlockType::Empty);
     let numbers = (short(code, a), short(code, b));
@@ -141,37 +155,36 @@ fn divide_short_or(code: &mut Code<'_>, operation: &Instruction<'_>, result: u32
 
 /// The last parameter tells which result is wanted.
 fn divide(code: &mut Code<'_>) {
-    code.push_place(B).push_place(Y).call(Slot::Normal);
-    let divisor = code.load_number(Y, 0);
+    let (value, divisor) = (normal_number(code, A, X), normal_number(code, B, Y));
     let any = code.any(&divisor);
     code.push(any).op().i64_eqz().if_(BlockType::Empty);
     code.push(ZERO).push(ZERO).op().i64_div_u().drop().end();
 
     // A power of two.
     let (less, _) = code.subtract(divisor, [Value::Constant(1), ZERO, ZERO, ZERO]);
-    let common = code.each(divisor, less, &Instruction::I64And);
+    let common = code.each(divisor, less, Instruction::I64And);
     let common = code.any(&common);
     code.push(common).op().i64_eqz().if_(BlockType::Empty);
     code.op().local_get(3).i32_const(REST.cast_signed()).i32_eq().if_(BlockType::Empty);
-    code.push_place(A).push_place(X).call(Slot::Normal);
-    let value = code.load_number(X, 0);
-    let rest = code.each(value, less, &Instruction::I64And);
+    let rest = code.each(value, less, Instruction::I64And);
     write(code, R, rest);
     code.op().else_();
-    code.pass(&[R, A]).push(ZERO);
+    code.store_number(Place::Fixed(BETWEEN_ZEROS), 0, value);
+    code.push(ZERO);
     for limb in less {
-        code.push(limb).op().i64_popcnt().i64_sub();
+        code.push(limb).op().i64_popcnt().i64_add();
     }
-    code.op().i32_wrap_i64();
-    code.call(Slot::Shift);
+    let distance = code.pop();
+    let quotient = bits_from(code, distance);
+    write(code, R, quotient);
     code.op().end().return_().end();
 
-    code.push_place(A).push_place(Place::Fixed(REST)).call(Slot::Normal);
+    code.store_number(Place::Fixed(REST), 0, value);
     code.store_number(Place::Fixed(QUOTIENT), 0, [ZERO; 4]);
     let (high, exponent) = highest(code, divisor);
-    let high = code.with((high, Value::Constant(32)), &Instruction::I64ShrU);
-    let high = code.with((high, Value::Constant(1)), &Instruction::I64Add);
-    let exponent = code.with((exponent, Value::Constant(32)), &Instruction::I64Add);
+    let high = code.with((high, Value::Constant(32)), Instruction::I64ShrU);
+    let high = code.with((high, Value::Constant(1)), Instruction::I64Add);
+    let exponent = code.with((exponent, Value::Constant(32)), Instruction::I64Add);
     code.op().block(BlockType::Empty).loop_(BlockType::Empty);
     let rest = code.load_number(Place::Fixed(REST), 0);
     let (_, done) = code.subtract(rest, divisor);
@@ -196,38 +209,38 @@ fn highest(code: &mut Code<'_>, number: Number) -> (Value, Value) {
     }
     code.push(high).op().i64_clz();
     let zeros = code.pop();
-    let upper = code.with((high, zeros), &Instruction::I64Shl);
+    let upper = code.with((high, zeros), Instruction::I64Shl);
     let lower = next_bits(code, low, zeros);
-    let bits = code.with((upper, lower), &Instruction::I64Or);
-    (bits, code.with((position, zeros), &Instruction::I64Sub))
+    let bits = code.with((upper, lower), Instruction::I64Or);
+    (bits, code.with((position, zeros), Instruction::I64Sub))
 }
 
 /// What a shift to the left by less than 64 bits moves out of a limb.
 fn next_bits(code: &mut Code<'_>, limb: Value, distance: Value) -> Value {
-    let half = code.with((limb, Value::Constant(1)), &Instruction::I64ShrU);
-    let other = code.with((distance, Value::Constant(63)), &Instruction::I64Xor);
-    code.with((half, other), &Instruction::I64ShrU)
+    let half = code.with((limb, Value::Constant(1)), Instruction::I64ShrU);
+    let other = code.with((distance, Value::Constant(63)), Instruction::I64Xor);
+    code.with((half, other), Instruction::I64ShrU)
 }
 
 /// Takes a multiple of the divisor from the rest: at least one, and almost all for 31 bits of the
 /// quotient. The highest bits of the divisor are rounded up, so it is never too much.
 fn divide_step(code: &mut Code<'_>, rest: Number, divisor: Number, rounded: (Value, Value)) {
     let (high, position) = highest(code, rest);
-    let factor = code.with((high, rounded.0), &Instruction::I64DivU);
-    let distance = code.with((position, rounded.1), &Instruction::I64Sub);
+    let factor = code.with((high, rounded.0), Instruction::I64DivU);
+    let distance = code.with((position, rounded.1), Instruction::I64Sub);
     // A negative distance shifts to the right.
-    let sign = code.with((distance, Value::Constant(63)), &Instruction::I64ShrS);
-    let right = code.with((distance, sign), &Instruction::I64And);
-    let distance = code.with((distance, right), &Instruction::I64Sub);
-    let right = code.with((ZERO, right), &Instruction::I64Sub);
-    let factor = code.with((factor, right), &Instruction::I64ShrU);
+    let sign = code.with((distance, Value::Constant(63)), Instruction::I64ShrS);
+    let right = code.with((distance, sign), Instruction::I64And);
+    let distance = code.with((distance, right), Instruction::I64Sub);
+    let right = code.with((ZERO, right), Instruction::I64Sub);
+    let factor = code.with((factor, right), Instruction::I64ShrU);
     code.push(factor).push(factor).op().i64_eqz().i64_extend_i32_u().i64_add();
     let factor = code.pop();
-    let bit = code.with((distance, Value::Constant(63)), &Instruction::I64And);
-    let low = code.with((factor, bit), &Instruction::I64Shl);
+    let bit = code.with((distance, Value::Constant(63)), Instruction::I64And);
+    let low = code.with((factor, bit), Instruction::I64Shl);
     let high = next_bits(code, factor, bit);
-    let limb = code.with((distance, Value::Constant(6)), &Instruction::I64ShrU);
-    let at = Place::Computed(code.with((limb, Value::Constant(3)), &Instruction::I64Shl));
+    let limb = code.with((distance, Value::Constant(6)), Instruction::I64ShrU);
+    let at = Place::Computed(code.with((limb, Value::Constant(3)), Instruction::I64Shl));
 
     let first = code.row(&[ZERO; 4], &divisor, low);
     let second = code.row(&first[1..], &divisor, high);
@@ -272,15 +285,15 @@ fn raise(code: &mut Code<'_>) {
 
     let exponent = code.load_number(EXPONENT, 0);
     let (_, position) = highest(code, exponent);
-    let left = code.with((position, Value::Constant(64)), &Instruction::I64Add);
+    let left = code.with((position, Value::Constant(64)), Instruction::I64Add);
     code.op().block(BlockType::Empty).loop_(BlockType::Empty);
     code.push(left).op().i64_eqz().br_if(1);
     code.push(left).push(Value::Constant(1)).op().i64_sub();
     code.set(left);
     code.pass(&[POWER, POWER, POWER]).call(Slot::Mul);
-    let byte = code.with((left, Value::Constant(3)), &Instruction::I64ShrU);
+    let byte = code.with((left, Value::Constant(3)), Instruction::I64ShrU);
     let byte = code.load(Place::Computed(byte), EXPONENT_ADDRESS.into());
-    let bit = code.with((left, Value::Constant(7)), &Instruction::I64And);
+    let bit = code.with((left, Value::Constant(7)), Instruction::I64And);
     code.push(byte).push(bit).op().i64_shr_u().i32_wrap_i64().i32_const(1).i32_and();
     code.op().if_(BlockType::Empty);
     code.pass(&[POWER, POWER, BASE]).call(Slot::Mul);

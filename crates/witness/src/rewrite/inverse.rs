@@ -6,9 +6,9 @@
 //! matrix that is then applied to the whole numbers. `d` and `e` tell which multiples of the value
 //! `f` and `g` are. At the end `g` is 0, `f` is 1 or -1, and `d` is the inverse or its negation.
 
-use wasm_encoder::{BlockType, Instruction};
+use wasm_encoder::BlockType;
 
-use super::code::{Code, Number, Value, ZERO};
+use super::code::{Code, Instruction, Number, Value, ZERO};
 use super::functions::{
     A, LONG_MONTGOMERY, R, short, write, write_signed, write_times_radix_squared,
 };
@@ -45,23 +45,23 @@ pub(super) fn invert(code: &mut Code<'_>) {
 /// negation, for the t that leaves no remainder.
 fn short_inverse(code: &mut Code<'_>, number: Value) -> Number {
     let modulus @ [a, b, c, d] = Code::constant(code.field.modulus);
-    let sign = code.with((number, Value::Constant(63)), &Instruction::I64ShrS);
-    let flipped = code.with((number, sign), &Instruction::I64Xor);
-    let size = code.with((flipped, sign), &Instruction::I64Sub);
+    let sign = code.with((number, Value::Constant(63)), Instruction::I64ShrS);
+    let flipped = code.with((number, sign), Instruction::I64Xor);
+    let size = code.with((flipped, sign), Instruction::I64Sub);
     let (_, rest) = divide_short(code, &[a, b, c, d, ZERO], size);
     // Euclid's algorithm. Each remainder is -p times its factor, modulo |n|.
     let remainders = [size, rest].map(|it| code.variable(it));
     let factors = [ZERO, Value::Constant(u64::MAX)].map(|it| code.variable(it));
     code.op().loop_(BlockType::Empty);
-    let quotient = code.with((remainders[0], remainders[1]), &Instruction::I64DivU);
+    let quotient = code.with((remainders[0], remainders[1]), Instruction::I64DivU);
     for [old, new] in [remainders, factors] {
         code.push(new).push(old).push(new).push(quotient).op().i64_mul().i64_sub();
         code.set(new);
         code.set(old);
     }
     code.push(remainders[1]).push(ZERO).op().i64_ne().br_if(0).end();
-    let positive = code.with((factors[0], size), &Instruction::I64Add);
-    let factor = code.with((positive, size), &Instruction::I64RemU);
+    let positive = code.with((factors[0], size), Instruction::I64Add);
+    let factor = code.with((positive, size), Instruction::I64RemU);
     let multiple = code.row(&[Value::Constant(1), ZERO, ZERO, ZERO], &modulus, factor);
     let (inverse, _) = divide_short(code, &multiple, size);
     let (negated, _) = code.subtract(modulus, inverse);
@@ -75,7 +75,7 @@ fn divide_short(code: &mut Code<'_>, limbs: &[Value], divisor: Value) -> (Number
         code.push(limbs[limb]).op().i64_const(shift).i64_shr_u().i32_wrap_i64().i64_extend_i32_u();
         code.push(rest).op().i64_const(32).i64_shl().i64_or();
         let part = code.pop();
-        let digit = code.with((part, divisor), &Instruction::I64DivU);
+        let digit = code.with((part, divisor), Instruction::I64DivU);
         code.push(part).push(digit).push(divisor).op().i64_mul().i64_sub();
         rest = code.pop();
         code.push(quotient[limb]).push(digit).op().i64_const(shift).i64_shl().i64_or();
@@ -111,10 +111,10 @@ fn inverse(code: &mut Code<'_>) -> Number {
 
     // With the sign of f, which is 1 or -1. A negative result then gets the prime.
     let sign = [f[4]; 4];
-    let flipped = code.each([d[0], d[1], d[2], d[3]], sign, &Instruction::I64Xor);
+    let flipped = code.each([d[0], d[1], d[2], d[3]], sign, Instruction::I64Xor);
     let (number, _) = code.subtract(flipped, sign);
-    let negative = code.with((d[4], f[4]), &Instruction::I64Xor);
-    let prime = code.each(Code::constant(code.field.modulus), [negative; 4], &Instruction::I64And);
+    let negative = code.with((d[4], f[4]), Instruction::I64Xor);
+    let prime = code.each(Code::constant(code.field.modulus), [negative; 4], Instruction::I64And);
     code.add(number, prime)
 }
 
@@ -183,9 +183,9 @@ fn combine(code: &mut Code<'_>, row: [Value; 2], x: Signed, y: Signed) -> Signed
     for (factor, number) in row.into_iter().zip([x, y]) {
         sum = code.row(&sum[..5], &number, factor);
         // The factor is signed, and was taken as a number that is 2^64 larger if it is negative.
-        let sign = code.with((factor, Value::Constant(63)), &Instruction::I64ShrS);
+        let sign = code.with((factor, Value::Constant(63)), Instruction::I64ShrS);
         let [a, b, c, d, _] = number;
-        let excess = code.each([a, b, c, d], [sign; 4], &Instruction::I64And);
+        let excess = code.each([a, b, c, d], [sign; 4], Instruction::I64And);
         let (high, _) = code.subtract([sum[1], sum[2], sum[3], sum[4]], excess);
         sum[1..5].copy_from_slice(&high);
     }
@@ -197,11 +197,11 @@ fn divide(code: &mut Code<'_>, number: Signed) -> Signed {
     let steps = Value::Constant(STEPS);
     [0, 1, 2, 3, 4].map(|limb| {
         let Some(next) = number.get(limb + 1) else {
-            return code.with((number[limb], steps), &Instruction::I64ShrS);
+            return code.with((number[limb], steps), Instruction::I64ShrS);
         };
-        let low = code.with((number[limb], steps), &Instruction::I64ShrU);
-        let high = code.with((*next, Value::Constant(64 - STEPS)), &Instruction::I64Shl);
-        code.with((low, high), &Instruction::I64Or)
+        let low = code.with((number[limb], steps), Instruction::I64ShrU);
+        let high = code.with((*next, Value::Constant(64 - STEPS)), Instruction::I64Shl);
+        code.with((low, high), Instruction::I64Or)
     })
 }
 
@@ -210,16 +210,16 @@ fn divide(code: &mut Code<'_>, number: Signed) -> Signed {
 fn divide_modulo(code: &mut Code<'_>, number: Signed) -> Signed {
     let modulus = Code::constant(code.field.modulus);
     let inverse = Value::Constant(code.field.inverse);
-    let factor = code.with((number[0], inverse), &Instruction::I64Mul);
+    let factor = code.with((number[0], inverse), Instruction::I64Mul);
     let mask = Value::Constant((1 << STEPS) - 1);
-    let factor = code.with((factor, mask), &Instruction::I64And);
+    let factor = code.with((factor, mask), Instruction::I64And);
     let sum = code.row(&number[..4], &modulus, factor);
-    let last = code.with((sum[4], number[4]), &Instruction::I64Add);
+    let last = code.with((sum[4], number[4]), Instruction::I64Add);
     let [a, b, c, d, last] = divide(code, [sum[0], sum[1], sum[2], sum[3], last]);
     // Minus the prime, unless it is negative.
-    let sign = code.with((last, Value::Constant(63)), &Instruction::I64ShrS);
-    let other = code.with((sign, Value::Constant(u64::MAX)), &Instruction::I64Xor);
-    let prime = code.each(modulus, [other; 4], &Instruction::I64And);
+    let sign = code.with((last, Value::Constant(63)), Instruction::I64ShrS);
+    let other = code.with((sign, Value::Constant(u64::MAX)), Instruction::I64Xor);
+    let prime = code.each(modulus, [other; 4], Instruction::I64And);
     let ([a, b, c, d], borrow) = code.subtract([a, b, c, d], prime);
-    [a, b, c, d, code.with((last, borrow), &Instruction::I64Add)]
+    [a, b, c, d, code.with((last, borrow), Instruction::I64Add)]
 }

@@ -4,9 +4,9 @@
 //! functions if an operand is long or a result too large. Both ways store every temporary, because
 //! a circuit can read one later, through a short result or a variable without a first value.
 
-use wasm_encoder::{BlockType, Instruction, ValType};
+use wasm_encoder::{BlockType, ValType};
 
-use super::code::{Code, Place, Value, ZERO};
+use super::code::{Code, Instruction, Place, Value, ZERO};
 use super::functions::{ELEMENT, copy, short};
 use super::slots::Slot;
 
@@ -116,7 +116,7 @@ fn attempt(code: &mut Code<'_>, steps: &[Step]) {
             Some(_) if later.iter().any(|it| it.0 == *to) => {}
             Some(to) => {
                 let low = (result.value, Value::Constant(u32::MAX.into()));
-                let element = code.with(low, &Instruction::I64And);
+                let element = code.with(low, Instruction::I64And);
                 code.store(*to, 0, element);
             }
             None => _ = code.push(result.value).op().i32_wrap_i64(),
@@ -153,12 +153,12 @@ fn operate(code: &mut Code<'_>, slot: Slot, [a, b]: [Integer; 2]) -> Integer {
         Slot::Add | Slot::Sub | Slot::Neg | Slot::Mul => {}
         Slot::Shl | Slot::Shr => {
             let most = Value::Constant(if slot == Slot::Shl { SHORT_BITS.into() } else { 63 });
-            let room = code.with((most, b.value), &Instruction::I64Sub);
+            let room = code.with((most, b.value), Instruction::I64Sub);
             leave_if_negative(code, &[a.value, b.value, room]);
         }
         _ => leave_if_negative(code, &[a.value, b.value]),
     }
-    let result = Integer { value: code.with((a.value, b.value), &instruction), bits };
+    let result = Integer { value: code.with((a.value, b.value), instruction), bits };
     let can_grow = matches!(slot, Slot::Add | Slot::Sub | Slot::Neg | Slot::Mul | Slot::Shl);
     if can_grow && bits >= SHORT_BITS {
         let low = short(code, result.value);
@@ -175,7 +175,7 @@ fn decide(code: &mut Code<'_>, slot: Slot, a: Value, b: Value) -> Value {
             code.push(ZERO).op().i64_ne();
         }
     }
-    code.instruction(&match slot {
+    code.instruction(match slot {
         Slot::LogicalAnd => Instruction::I32And,
         Slot::LogicalOr => Instruction::I32Or,
         Slot::Neq | Slot::IsTrue => Instruction::I64Ne,

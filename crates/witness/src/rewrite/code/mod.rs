@@ -3,10 +3,12 @@
 //! Each intermediate value has a variable of its own, so that a function can be written like a
 //! calculation. The compiler finds out which of them it keeps in registers.
 
+mod instruction;
 mod narrow;
 
-use wasm_encoder::{Encode, Function, Instruction, InstructionSink, MemArg, ValType};
+use wasm_encoder::{Function, InstructionSink, MemArg, ValType};
 
+pub(super) use self::instruction::Instruction;
 use super::constants::Constants;
 use super::slots::Slot;
 
@@ -77,8 +79,8 @@ impl<'a> Code<'a> {
         InstructionSink::new(&mut self.instructions)
     }
 
-    pub(super) fn instruction(&mut self, instruction: &Instruction<'_>) -> &mut Self {
-        instruction.encode(&mut self.instructions);
+    pub(super) fn instruction(&mut self, instruction: Instruction) -> &mut Self {
+        instruction.write(&mut self.op());
         self
     }
 
@@ -163,11 +165,7 @@ impl<'a> Code<'a> {
     }
 
     /// Computes one number from two.
-    pub(super) fn with(
-        &mut self,
-        (left, right): (Value, Value),
-        operation: &Instruction<'_>,
-    ) -> Value {
+    pub(super) fn with(&mut self, (left, right): (Value, Value), operation: Instruction) -> Value {
         self.push(left).push(right);
         self.instruction(operation);
         self.pop()
@@ -275,12 +273,7 @@ impl<'a> Code<'a> {
     }
 
     /// Combines two numbers limb by limb.
-    pub(super) fn each(
-        &mut self,
-        left: Number,
-        right: Number,
-        operation: &Instruction<'_>,
-    ) -> Number {
+    pub(super) fn each(&mut self, left: Number, right: Number, operation: Instruction) -> Number {
         [0, 1, 2, 3].map(|limb| self.with((left[limb], right[limb]), operation))
     }
 
@@ -288,7 +281,7 @@ impl<'a> Code<'a> {
     pub(super) fn any(&mut self, values: &[Value]) -> Value {
         let mut all = values[0];
         for value in &values[1..] {
-            all = self.with((all, *value), &Instruction::I64Or);
+            all = self.with((all, *value), Instruction::I64Or);
         }
         all
     }
@@ -320,7 +313,7 @@ impl<'a> Code<'a> {
     pub(super) fn subtract_modulo(&mut self, left: Number, right: Number) -> Number {
         let (difference, negative) = self.subtract(left, right);
         let modulus = Self::constant(self.field.modulus);
-        let prime = modulus.map(|limb| self.with((limb, negative), &Instruction::I64And));
+        let prime = modulus.map(|limb| self.with((limb, negative), Instruction::I64And));
         self.add(difference, prime)
     }
 
@@ -334,16 +327,16 @@ impl<'a> Code<'a> {
     pub(super) fn cut(&mut self, number: Number) -> Number {
         let mask = Value::Constant((1 << (self.field.bits - 192)) - 1);
         let [a, b, c, d] = number;
-        let highest = self.with((d, mask), &Instruction::I64And);
+        let highest = self.with((d, mask), Instruction::I64And);
         self.reduce([a, b, c, highest])
     }
 
     /// One step of Montgomery's reduction: adds a multiple of the prime, and divides by 2^64.
     fn fold(&mut self, sum: &[Value]) -> Number {
         let inverse = Value::Constant(self.field.inverse);
-        let factor = self.with((sum[0], inverse), &Instruction::I64Mul);
+        let factor = self.with((sum[0], inverse), Instruction::I64Mul);
         let multiple = self.row(&sum[..4], &Self::constant(self.field.modulus), factor);
-        let last = self.with((multiple[4], sum[4]), &Instruction::I64Add);
+        let last = self.with((multiple[4], sum[4]), Instruction::I64Add);
         [multiple[1], multiple[2], multiple[3], last]
     }
 
@@ -374,16 +367,15 @@ impl<'a> Code<'a> {
     /// The quotient is estimated from the highest bits, and is at most one too low.
     pub(super) fn scaled(&mut self, number: Number, factor: Value) -> Number {
         let (modulus, high) = (Self::constant(self.field.modulus), self.field.bits - 32 - 192);
-        let sign = self.with((factor, Value::Constant(63)), &Instruction::I64ShrS);
+        let sign = self.with((factor, Value::Constant(63)), Instruction::I64ShrS);
         let (negated, _) = self.subtract(modulus, number);
         let number = self.choose(sign, negated, number);
-        let flipped = self.with((factor, sign), &Instruction::I64Xor);
-        let size = self.with((flipped, sign), &Instruction::I64Sub);
+        let flipped = self.with((factor, sign), Instruction::I64Xor);
+        let size = self.with((flipped, sign), Instruction::I64Sub);
         let row = self.row(&[ZERO; 4], &number, size);
-        let upper =
-            self.with((row[4], Value::Constant(64 - u64::from(high))), &Instruction::I64Shl);
-        let lower = self.with((row[3], Value::Constant(high.into())), &Instruction::I64ShrU);
-        let highest = self.with((upper, lower), &Instruction::I64Or);
+        let upper = self.with((row[4], Value::Constant(64 - u64::from(high))), Instruction::I64Shl);
+        let lower = self.with((row[3], Value::Constant(high.into())), Instruction::I64ShrU);
+        let highest = self.with((upper, lower), Instruction::I64Or);
         let quotient = self.row(&[ZERO], &[highest], Value::Constant(self.field.reciprocal))[1];
         let multiple = self.row(&[ZERO; 4], &modulus, quotient);
         let (rest, _) = self.subtract(
@@ -395,9 +387,9 @@ impl<'a> Code<'a> {
 
     /// A signed number modulo the prime.
     pub(super) fn signed(&mut self, value: Value) -> Number {
-        let sign = self.with((value, Value::Constant(63)), &Instruction::I64ShrS);
+        let sign = self.with((value, Value::Constant(63)), Instruction::I64ShrS);
         let modulus = Self::constant(self.field.modulus);
-        let prime = modulus.map(|limb| self.with((limb, sign), &Instruction::I64And));
+        let prime = modulus.map(|limb| self.with((limb, sign), Instruction::I64And));
         self.add([value, sign, sign, sign], prime)
     }
 }

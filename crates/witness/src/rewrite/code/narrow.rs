@@ -2,8 +2,7 @@
 //!
 //! Each function has the same result as the wide instructions that it stands for.
 
-use wasm_encoder::Instruction::{I64Add, I64And, I64ShrU, I64Sub};
-
+use super::Instruction::{I64Add, I64And, I64ShrU, I64Sub};
 use super::{Code, Number, Value, ZERO};
 
 /// A Montgomery product uses digits of this size, so that a column of 18 products cannot overflow.
@@ -15,16 +14,16 @@ const EXCESS_BITS: i64 = DIGIT_BITS * DIGITS as i64 - 256;
 
 /// Pushes the sum, and its carry of 0 or 1.
 pub(super) fn push_sum(code: &mut Code<'_>, left: Value, right: Value, carry: Value) {
-    let partial = code.with((left, right), &I64Add);
-    let sum = code.with((partial, carry), &I64Add);
+    let partial = code.with((left, right), I64Add);
+    let sum = code.with((partial, carry), I64Add);
     code.push(sum).push(partial).push(left).op().i64_lt_u();
     code.push(sum).push(partial).op().i64_lt_u().i32_or().i64_extend_i32_u();
 }
 
 /// Pushes the difference, and its borrow of 0 or -1.
 pub(super) fn push_difference(code: &mut Code<'_>, left: Value, right: Value, borrow: Value) {
-    let partial = code.with((left, right), &I64Sub);
-    let difference = code.with((partial, borrow), &I64Add);
+    let partial = code.with((left, right), I64Sub);
+    let difference = code.with((partial, borrow), I64Add);
     code.push(difference).push(ZERO).push(left).push(right).op().i64_lt_u();
     code.push(partial).push(difference).op().i64_lt_u().i32_or().i64_extend_i32_u().i64_sub();
 }
@@ -48,8 +47,8 @@ pub(super) fn push_multiply_add(code: &mut Code<'_>, operands: [Value; 4]) {
 }
 
 fn halves(code: &mut Code<'_>, limb: Value) -> [Value; 2] {
-    let low = code.with((limb, Value::Constant(u32::MAX.into())), &I64And);
-    [low, code.with((limb, Value::Constant(32)), &I64ShrU)]
+    let low = code.with((limb, Value::Constant(u32::MAX.into())), I64And);
+    [low, code.with((limb, Value::Constant(32)), I64ShrU)]
 }
 
 /// `left * right / 2^256` modulo the prime, and below twice the prime.

@@ -262,13 +262,19 @@ impl<'a, 'm> Writer<'a, 'm> {
             let operands = vec![self.module.operand(constant)];
             Step { slot: Slot::Copy, to, operands }.call(&mut self.code);
         }
-        if together > 0 {
-            let bytes = ELEMENT_BYTES * constants.len() as u32;
-            let offset = self.module.array(constants);
-            let mut code = self.code.push_place(Place::After(local, first)).op();
-            code.i32_const(offset as i32).i32_const(bytes.cast_signed());
-            code.memory_init(0, 0);
+        if together == 0 {
+            return;
         }
+        let bytes = (ELEMENT_BYTES * constants.len() as u32).cast_signed();
+        let is_zero =
+            |address: &u32| matches!(self.module.operand(*address), Operand::Constant(_, Some(0)));
+        // Each call of a function clears its arrays, and a fill needs no source in the cache.
+        let offset = (!constants.iter().all(is_zero)).then(|| self.module.array(constants));
+        let mut code = self.code.push_place(Place::After(local, first)).op();
+        match offset {
+            Some(offset) => code.i32_const(offset as i32).i32_const(bytes).memory_init(0, 0),
+            None => code.i32_const(0).i32_const(bytes).memory_fill(0),
+        };
     }
 }
 

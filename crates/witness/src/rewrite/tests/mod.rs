@@ -245,6 +245,50 @@ impl Functions {
     }
 }
 
+#[test]
+fn shifts_and_divisions_by_powers_of_two_are_right_at_every_distance() {
+    for curve in Curve::ALL {
+        let mut ours = Functions::ours(curve);
+        let form = |ours: &Functions, value: BigUint, index: usize| {
+            let forms = ours.field.forms(&value);
+            forms[index % forms.len()]
+        };
+        for distance in 0..254 {
+            let by = form(&ours, distance.into(), 0);
+            for number in [0, 1, i32::MAX as u32] {
+                let number = form(&ours, number.into(), 0);
+                ours.compare(Slot::Shl, PLACES, [&number, &by]);
+            }
+            let number = form(&ours, &ours.field.prime - 1234567890123u64, distance);
+            let power = form(&ours, BigUint::from(1u8) << distance, distance / 2);
+            ours.compare(Slot::IntDiv, PLACES, [&number, &power]);
+            ours.compare(Slot::Mod, PLACES, [&number, &power]);
+        }
+    }
+}
+
+#[test]
+fn arrays_are_copied_from_the_first_element_on_however_they_overlap() {
+    let mut ours = Functions::ours(Curve::Bn254);
+    let (first, before) = (4096, Vec::from_iter((0..4000u32).map(|at| (at * at / 7) as u8)));
+    for count in [0, 1, 7, 8, 9, 20] {
+        for target in 0..=60 {
+            let (to, from) = (40 * target, 40 * 30);
+            ours.memory.write(&mut ours.store, first, &before).unwrap();
+            ours.call_once(Slot::CopyN, &[first + to, first + from, count].map(|it| it as i32));
+            let mut expected = before.clone();
+            (0..40 * count).for_each(|at| expected[to + at] = expected[from + at]);
+            let after = &ours.memory.data(&ours.store)[first..][..before.len()];
+            assert!(after == expected, "{count} elements to {target}");
+        }
+    }
+    // A guard has refused an address. 40 times the last counts is 0, modulo 2^32.
+    for count in [1, 8, 1 << 29, i32::MIN] {
+        assert_eq!(ours.call_once(Slot::CopyN, &[-1, 4096, count]), None);
+        assert_eq!(ours.call_once(Slot::CopyN, &[4096, -1, count]), None);
+    }
+}
+
 fn all_functions(curve: Curve) -> CodeSection {
     functions(&Constants::new(curve, Regions::default()), 0, u128::MAX)
 }
