@@ -28,9 +28,12 @@ use crate::zkey::coefficients;
 use crate::zkey::verifying_key::read_admitted_key;
 use crate::{LoadError, PointChecks, TestKeys};
 
-/// The constants of a matrix are folded if one in this many elements of the domain has one. Folding
-/// takes two NTTs, which fewer rows would not pay back.
-const CONSTANT_ONE_IN: usize = 64;
+/// The constants of a matrix are folded if one in this many elements of the domain has a small one.
+/// Folding takes two NTTs, which fewer rows would not pay back.
+const CONSTANT_ONE_IN: usize = 8;
+/// Folding helps the rows that are then often zero. Those constrain bits, and have small constants.
+/// The rows with a hash's round constants are never zero.
+const SMALL_CONSTANT_MAX: u64 = 1 << 16;
 
 /// The points with which a key makes cheaper proofs.
 pub struct PreparedPoints {
@@ -108,7 +111,7 @@ impl Job<'_> {
         let domain = Domain::new(size, self.instructions).ok_or(LoadError::TooLarge)?;
         let constants = [0, 1].map(|matrix| constraints.constants::<E::Fr>(matrix, &domain));
         let has_many = |constants: &Vec<E::Fr>| {
-            constants.iter().filter(|it| it.words() != [0; 4]).count() * CONSTANT_ONE_IN >= size
+            constants.iter().filter(|it| is_small::<E>(it)).count() * CONSTANT_ONE_IN >= size
         };
         let folded = self.constants.unwrap_or(constants.each_ref().map(has_many));
         let preparation = Preparation { constants: folded, has_c: self.r1cs.is_some() };
@@ -137,6 +140,12 @@ impl Job<'_> {
         check_lists(self.r1cs.map(Source::Loaded).as_mut(), key, &vk, watch)?;
         self.r1cs.map_or_else(|| coefficients::read(key), Constraints::from_r1cs)
     }
+}
+
+fn is_small<E: Engine>(constant: &E::Fr) -> bool {
+    let magnitudes =
+        [*constant, <E::Fr as Scalar>::ZERO - *constant].map(|signed| signed.integer());
+    magnitudes.iter().any(|words| matches!(words, [1..=SMALL_CONSTANT_MAX, 0, 0, 0]))
 }
 
 struct Converter<'a, E: Engine> {

@@ -262,6 +262,18 @@ fn the_check_of_files_counts_and_compares_the_prepared_points() {
 }
 
 #[test]
+fn only_small_constants_are_folded() {
+    let (r1cs, _) = mixed_on(Curve::Bn254, 60);
+    // These are 1, -1 and a large one.
+    for (coefficient, is_folded) in [(0, true), (1, true), (4, false)] {
+        let coefficients = vec![r1cs.coefficients[coefficient]; r1cs.coefficients.len()];
+        let r1cs = R1cs { coefficients, ..r1cs.clone() };
+        let key = prepared(None, &own_key(&r1cs), None);
+        assert_eq!(open(&key).preparation().unwrap().unwrap().constants, [is_folded; 2]);
+    }
+}
+
+#[test]
 fn preparing_refuses_what_proving_refuses_and_can_be_cancelled() {
     let (r1cs, _) = mixed_on(Curve::Bn254, 17);
     let (key, stop) = (own_key(&r1cs), Stop::new());
@@ -271,7 +283,7 @@ fn preparing_refuses_what_proving_refuses_and_can_be_cancelled() {
     let mut file = Cursor::new(Vec::new());
     run(&r1cs).unwrap().write(&mut open(&key), &mut file).unwrap();
     let preparation = open(file.get_ref()).preparation().unwrap();
-    assert_eq!(preparation, Some(Preparation { constants: [true; 2], has_c: true }));
+    assert_eq!(preparation, Some(Preparation { constants: [true, false], has_c: true }));
     assert!(matches!(run(&mixed_on(Curve::Bn254, 18).0), Err(LoadError::OtherCircuit { .. })));
     stop.stop();
     assert!(matches!(run(&r1cs), Err(LoadError::Stopped)));
