@@ -332,9 +332,8 @@ section! {
     /// The key of a Merkle circuit takes up to 5 times its size. The least recently used keys are
     /// evicted first. A single larger key is still loaded.
     keys_memory_bytes_max: ByteSize = Same("2GiB"), Between("16MiB", "1TiB"), Roles::PROVING;
-    /// Maximum memory for precomputed MSM tables. Only frequently used Merkle circuits get them,
-    /// and no circom circuit does. It is part of `prover.keys_memory_bytes_max`. 0 turns the tables
-    /// off.
+    /// Maximum memory for precomputed MSM tables. Keys that are used often get them, a `.zkey` up
+    /// to 2^16 constraints. It is part of `prover.keys_memory_bytes_max`. 0 turns the tables off.
     tables_memory_bytes_max: ByteSize = Same("512MiB"), Between("0B", "1TiB"), Roles::PROVING;
     /// Maximum memory for proofs in progress, without proving keys. A proof waits until there is
     /// enough. One that needs more than the maximum runs alone.

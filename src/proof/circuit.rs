@@ -197,34 +197,49 @@ impl LoadedCircuit {
         }
     }
 
-    /// The key, if it gets tables. A `.zkey` gets none: for a real circuit, making them takes the
-    /// time of many proofs, and delays all others meanwhile.
-    fn key_with_tables(&self) -> Option<&ProvingKey> {
+    /// After how many proofs the key is worth its tables. Making those of a `.zkey` costs about as
+    /// much as they save in so many. The built-in circuits are few, and their keys stay loaded.
+    #[doc(hidden)]
+    pub const fn proofs_before_tables(&self) -> u64 {
         match self {
-            Self::Bellman(key) => Some(key),
-            Self::Zkey(_) | Self::External(_) => None,
+            Self::Bellman(_) => 0,
+            Self::Zkey(_) | Self::External(_) => 32,
         }
     }
 
     /// Computes tables of at most `bytes_max` bytes, which make proofs cheaper. Calls `pause` every
     /// few milliseconds.
     pub fn make_tables(&self, bytes_max: u64, pause: &(dyn Fn() + Sync)) {
-        // Only a key that cannot be prepared fails, and such a key is not loaded.
-        drop(self.key_with_tables().map(|key| key.make_tables_in_pieces(bytes_max, pause)));
+        match self {
+            // Only a key that cannot be prepared fails, and such a key is not loaded.
+            Self::Bellman(key) => drop(key.make_tables_in_pieces(bytes_max, pause)),
+            Self::Zkey(circuit) => circuit.prover().make_gaining_tables(bytes_max, pause),
+            Self::External(_) => {}
+        }
     }
 
     /// The size of the tables that [`Self::make_tables`] would make.
     pub fn tables_bytes_for(&self, bytes_max: u64) -> u64 {
-        self.key_with_tables().map_or(0, |key| key.tables_bytes_for(bytes_max))
+        match self {
+            Self::Bellman(key) => key.tables_bytes_for(bytes_max),
+            Self::Zkey(circuit) => circuit.prover().gaining_tables_bytes(bytes_max),
+            Self::External(_) => 0,
+        }
     }
 
     pub fn tables_bytes(&self) -> u64 {
-        self.key_with_tables().map_or(0, ProvingKey::tables_bytes)
+        match self {
+            Self::Bellman(key) => key.tables_bytes(),
+            Self::Zkey(circuit) => circuit.prover().tables_bytes(),
+            Self::External(_) => 0,
+        }
     }
 
     pub fn drop_tables(&self) {
-        if let Some(key) = self.key_with_tables() {
-            key.drop_tables();
+        match self {
+            Self::Bellman(key) => key.drop_tables(),
+            Self::Zkey(circuit) => circuit.prover().drop_tables(),
+            Self::External(_) => {}
         }
     }
 

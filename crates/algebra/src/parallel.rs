@@ -31,11 +31,6 @@ pub fn map<T: Send, R: Send>(
     results.into_iter().flatten()
 }
 
-/// Appends the items with the indices below `len`. These may be cheap.
-pub(crate) fn extend<T: Send>(list: &mut Vec<T>, len: usize, item: &(dyn Fn(usize) -> T + Sync)) {
-    list.par_extend((0..len).into_par_iter().with_min_len(1024).map(item));
-}
-
 #[inline(never)]
 fn each_index(count: usize, work: &(dyn Fn(usize) + Sync)) {
     (0..count).into_par_iter().with_max_len(1).for_each(work);

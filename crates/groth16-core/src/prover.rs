@@ -168,6 +168,21 @@ impl Prover {
         with_key!(self, key => key.tables_bytes_for(bytes_max))
     }
 
+    /// As [`Prover::make_tables`], but only for the MSMs that would have gained in the proofs so
+    /// far. A large key gets none.
+    #[doc(hidden)]
+    #[inline(never)]
+    pub fn make_gaining_tables(&self, bytes_max: u64, pause: &dyn Fn()) {
+        with_key!(self, key => key.make_tables_of(key.gaining_queries(), bytes_max, pause));
+    }
+
+    /// Size in bytes of the tables that [`Prover::make_gaining_tables`] would make.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn gaining_tables_bytes(&self, bytes_max: u64) -> u64 {
+        with_key!(self, key => key.tables_bytes_of(key.gaining_queries(), bytes_max))
+    }
+
     /// The part of [`Prover::key_bytes`] that the tables take.
     #[must_use]
     pub fn tables_bytes(&self) -> u64 {

@@ -28,6 +28,8 @@ use crate::query::Query;
 /// Up to this size of the domain, the MSMs of a proof run at the same time. Each phase of a larger
 /// proof has enough work for all threads, and one phase at a time takes less memory.
 const OVERLAPPING_DOMAIN_MAX: usize = 1 << 16;
+/// The tables of a larger domain lose in cache misses what they save in additions.
+const TABLES_DOMAIN_MAX: usize = 1 << 16;
 
 /// The time of each phase, measured by the caller's clock. With several threads, phases overlap.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -169,24 +171,41 @@ impl<G: Groups, R: QapReduction<Fr = G::Fr>> ProvingKey<G, R> {
     /// Computes tables of multiples of the points, of at most `bytes_max` bytes. Calls `pause`
     /// after every few milliseconds of a thread's work.
     pub fn make_tables(&self, bytes_max: u64, pause: &dyn Fn()) {
-        let [a, b, c] = self.table_shares(bytes_max);
+        self.make_tables_of([true; 3], bytes_max, pause);
+    }
+
+    /// Size in bytes of the tables that [`Self::make_tables`] would make.
+    pub fn tables_bytes_for(&self, bytes_max: u64) -> u64 {
+        self.tables_bytes_of([true; 3], bytes_max)
+    }
+
+    /// Which of the queries A, B and C would gain from tables, judging by the proofs so far.
+    pub(crate) fn gaining_queries(&self) -> [bool; 3] {
+        let (a, b, c) = (&self.a.bases, &self.b.bases, &self.c.bases);
+        let is_small = self.reduction.sizes().1 <= TABLES_DOMAIN_MAX;
+        [a.had_long_scalars(), b.had_long_scalars(), c.had_long_scalars()]
+            .map(|is_long| is_long && is_small)
+    }
+
+    pub(crate) fn make_tables_of(&self, queries: [bool; 3], bytes_max: u64, pause: &dyn Fn()) {
+        let [a, b, c] = self.table_shares(queries, bytes_max);
         self.a.bases.make_tables(self.instructions, a, pause);
         self.c.bases.make_tables(self.instructions, c, pause);
         self.b.bases.make_tables(self.instructions, b, pause);
     }
 
-    /// Size in bytes of the tables that [`Self::make_tables`] would make.
-    pub fn tables_bytes_for(&self, bytes_max: u64) -> u64 {
-        let [a, b, c] = self.table_shares(bytes_max);
+    pub(crate) fn tables_bytes_of(&self, queries: [bool; 3], bytes_max: u64) -> u64 {
+        let [a, b, c] = self.table_shares(queries, bytes_max);
         let of_g1 = self.a.bases.tables_bytes_for(a) + self.c.bases.tables_bytes_for(c);
         of_g1 + self.b.bases.tables_bytes_for(b)
     }
 
-    /// Divides `bytes_max` among the queries in proportion to the bytes of their points, without
-    /// images. A point of G2 takes more memory and more time than one of G1.
-    fn table_shares(&self, bytes_max: u64) -> [u64; 3] {
+    /// Divides `bytes_max` among the chosen queries in proportion to the bytes of their points,
+    /// without images. A point of G2 takes more memory and more time than one of G1.
+    fn table_shares(&self, queries: [bool; 3], bytes_max: u64) -> [u64; 3] {
         let (a, b, c) = (&self.a.bases, &self.b.bases, &self.c.bases);
-        let points = [a.bytes_of_points(), b.bytes_of_points(), c.bytes_of_points()];
+        let bytes = [a.bytes_of_points(), b.bytes_of_points(), c.bytes_of_points()];
+        let points = [0, 1, 2].map(|query| u64::from(queries[query]) * bytes[query]);
         let all = u128::from(points.iter().sum::<u64>().max(1));
         points.map(|points| (u128::from(bytes_max) * u128::from(points) / all) as u64)
     }

@@ -135,6 +135,10 @@ impl Circuit {
         &self.calculator
     }
 
+    pub const fn prover(&self) -> &Prover {
+        &self.prover
+    }
+
     pub const fn verifier(&self) -> &Verifier {
         self.prover.verifier()
     }

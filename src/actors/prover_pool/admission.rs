@@ -65,6 +65,15 @@ impl Admission {
         self.room_bytes = bytes.max(1);
     }
 
+    /// The memory for the proofs that run or wait and one more, as far as the limits admit them.
+    pub(super) fn wanted_with(&self, next: &MemoryBound) -> u64 {
+        let Limits { threads, memory_bytes_max } = self.limits;
+        let running = self.granted.values().map(|grant| grant.bytes);
+        let waiting = self.waiting.iter().take(threads).map(|waiting| waiting.bound.on(1));
+        let others = running.chain(waiting).fold(0, u64::saturating_add);
+        others.saturating_add(next.on(threads)).min(memory_bytes_max).max(next.on(1))
+    }
+
     /// Queues a proof. `reply` gets its number of threads when it is its turn.
     pub(super) fn ask(&mut self, ticket: TicketId, bound: MemoryBound, reply: Sender<usize>) {
         let place = self.waiting.partition_point(|waiting| waiting.ticket < ticket);

@@ -7,8 +7,8 @@
 //! A key gets tables when enough of the latest proofs used it that the tables will pay off. Tables
 //! are made for one key at a time, within what the limits for tables and for keys leave free. The
 //! memory that they will need is reserved while they are made. A key's tables are evicted only for
-//! a key that is used more than twice as often, to avoid thrashing. A key that has lost its tables
-//! must earn new ones.
+//! a key that is used more than twice as often, to avoid thrashing. They also give way when the
+//! machine lacks memory for proofs or loads. A key that has lost its tables must earn new ones.
 
 use super::admission::TicketId;
 use metrics::Gauge;
@@ -23,8 +23,7 @@ use zkpnet_proof::Digest32;
 use zkpnet_proof::circuit::{CircuitDef, LoadedCircuit};
 use zkpnet_store::{Pin, Store, named};
 
-/// How many proofs a key needs before it gets tables. Making tables costs as much as some tens of
-/// proofs.
+/// How many of the latest proofs a key needs before it gets tables.
 const TABLES_AFTER_PROOFS: u64 = 8;
 /// When this many proofs are counted, all counts are halved, so that old proofs lose their weight.
 const COUNTED_PROOFS_MAX: u64 = 128;
@@ -81,6 +80,8 @@ pub(super) struct Cache {
     pub(super) bytes_max: u64,
     /// The most bytes of tables. 0 means no tables.
     pub(super) tables_bytes_max: u64,
+    /// What the machine has beside the proofs that run or wait.
+    room_bytes: u64,
     /// Counts uses. The circuit with the smallest number was used least recently.
     uses: u64,
     /// The ticket that makes tables, and their circuit.
@@ -101,6 +102,8 @@ struct Entry {
     used: u64,
     /// How many of the latest proofs used this circuit.
     proofs: u64,
+    /// How many more proofs it must make, however slowly, to be worth tables.
+    proofs_to_earn: u64,
     /// A size that was too small for any tables. It is not tried again.
     too_few_bytes: u64,
 }
@@ -111,6 +114,7 @@ impl Cache {
             entries: BTreeMap::new(),
             bytes_max: u64::MAX,
             tables_bytes_max: 0,
+            room_bytes: u64::MAX,
             uses: 0,
             being_made: None,
             held,
@@ -145,6 +149,7 @@ impl Cache {
         self.uses += 1;
         let entry = Entry {
             key_bytes: resident.circuit.memory_bytes(),
+            proofs_to_earn: resident.circuit.proofs_before_tables(),
             resident: Arc::new(resident),
             names: VecDeque::new(),
             tables_bytes: 0,
@@ -162,6 +167,20 @@ impl Cache {
             self.remove_oldest(|_| true, evicted);
         }
         self.publish();
+    }
+
+    /// Tells how much memory the machine has for circuits, and evicts the tables that exceed it.
+    pub(super) fn set_room(&mut self, bytes: u64, evicted: &mut Evicted) {
+        self.room_bytes = bytes;
+        while self.bytes() > bytes && self.drop_oldest_tables(|_| true, evicted) {
+            self.publish();
+        }
+    }
+
+    /// Evicts the tables of the least recently used circuit that has any.
+    pub(super) fn evict_tables(&mut self) -> Option<Evicted> {
+        let mut evicted = Evicted::default();
+        self.drop_oldest_tables(|_| true, &mut evicted).then(|| self.publish()).map(|()| evicted)
     }
 
     /// Evicts the least recently used circuit that no proof uses, among those that `which` accepts.
@@ -187,12 +206,15 @@ impl Cache {
         def: &CircuitDef,
         evicted: &mut Evicted,
     ) -> Option<u64> {
-        self.entries.get_mut(def)?.proofs += 1;
+        let used = self.entries.get_mut(def)?;
+        (used.proofs, used.proofs_to_earn) =
+            (used.proofs + 1, used.proofs_to_earn.saturating_sub(1));
         if self.entries.values().map(|entry| entry.proofs).sum::<u64>() >= COUNTED_PROOFS_MAX {
             self.entries.values_mut().for_each(|entry| entry.proofs /= 2);
         }
         let entry = self.entries.get(def)?;
-        let is_due = entry.proofs >= TABLES_AFTER_PROOFS && entry.tables_bytes == 0;
+        let has_earned = entry.proofs >= TABLES_AFTER_PROOFS && entry.proofs_to_earn == 0;
+        let is_due = has_earned && entry.tables_bytes == 0;
         if self.tables_bytes_max == 0 || self.being_made.is_some() || !is_due {
             return None;
         }
@@ -231,7 +253,9 @@ impl Cache {
     /// How many more bytes tables could take.
     fn free_for_tables(&self) -> u64 {
         let of_tables = self.tables_bytes_max.saturating_sub(self.tables_bytes());
-        of_tables.min(self.bytes_max.saturating_sub(self.bytes()))
+        // Tables that filled the machine would be lost with the next burst of proofs.
+        let of_machine = self.room_bytes.saturating_sub(self.bytes()) / 2;
+        of_tables.min(self.bytes_max.saturating_sub(self.bytes())).min(of_machine)
     }
 
     /// Evicts the tables of the least recently used circuit among those that may lose them. Returns
@@ -246,6 +270,7 @@ impl Cache {
             self.oldest(|def, it| it.tables_bytes > 0 && Some(*def) != unfinished && may_lose(it));
         let Some(entry) = oldest.and_then(|def| self.entries.get_mut(&def)) else { return false };
         (entry.tables_bytes, entry.proofs) = (0, 0);
+        entry.proofs_to_earn = entry.resident.circuit.proofs_before_tables();
         evicted.tables_of.push(Arc::clone(&entry.resident));
         true
     }
@@ -281,6 +306,8 @@ impl Cache {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use zkpnet_proof::circom::GENERATOR_LIMITS;
+    use zkpnet_proof::circuit::NamedFiles;
     use zkpnet_proof::{ProvingKey, catalog};
 
     type Key = (CircuitDef, Arc<ProvingKey>);
@@ -401,5 +428,41 @@ mod tests {
         assert_eq!(have(), [false, true]);
         prove(&mut cache, &first, 200);
         assert_eq!(have(), [true, false]);
+    }
+
+    #[test]
+    fn a_zkey_earns_its_tables_and_they_give_way_to_proofs_and_loads() {
+        let folder =
+            zkpnet_test_support::repository().join("tests/fixtures/circom/bn128/age_check");
+        let key = Digest32::of(b"");
+        let files = NamedFiles { constraints: key, generator: None, symbols: None };
+        let def = CircuitDef::new("age", key, Some(files)).unwrap();
+        let path = |_| folder.join("circuit.zkey");
+        let circuit = LoadedCircuit::from_files(&def, path, None, GENERATOR_LIMITS).unwrap();
+        let LoadedCircuit::Zkey(prover) = &circuit else { panic!("another kind of key") };
+        assert_eq!(circuit.tables_bytes_for(u64::MAX), 0, "no proof has shown a gain");
+        prover.prove(std::fs::read(folder.join("circuit.wtns")).unwrap()).unwrap();
+        let mut cache =
+            Cache { tables_bytes_max: u64::MAX, ..Cache::new(watch::Sender::default()) };
+        cache.put(def, Resident { circuit, files: Vec::new() }, &mut Evicted::default());
+        let (resident, bare) = (Arc::clone(&cache.entries[&def].resident), cache.bytes());
+        let earn = |cache: &mut Cache| {
+            let due = (1..100).find_map(|proofs| {
+                Some((proofs, cache.count_proof(1, &def, &mut Evicted::default())?))
+            });
+            due.map(|(proofs, bytes_max)| {
+                resident.circuit.make_tables(bytes_max, &|| {});
+                cache.end_tables(1, true);
+                assert!(cache.bytes() > bare && cache.bytes() == resident.circuit.memory_bytes());
+                proofs
+            })
+        };
+        assert_eq!(earn(&mut cache), Some(32));
+        assert!(cache.evict_tables().is_some() && cache.evict_tables().is_none());
+        assert_eq!(earn(&mut cache), Some(32));
+        cache.set_room(cache.bytes(), &mut Evicted::default());
+        assert!(resident.circuit.tables_bytes() > 0);
+        cache.set_room(bare, &mut Evicted::default());
+        assert_eq!((resident.circuit.tables_bytes(), earn(&mut cache)), (0, None));
     }
 }

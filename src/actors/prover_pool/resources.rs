@@ -73,7 +73,7 @@ pub(super) struct Opened {
 /// The answer to a reservation of memory.
 pub(super) enum Reservation {
     Reserved,
-    /// Another load has ended, or a circuit was evicted. Measure the free memory, and ask again.
+    /// Another load has ended, or something was evicted. Measure the free memory, and ask again.
     Changed(Evicted),
     Lacking,
 }
@@ -137,10 +137,13 @@ impl State {
         let (bound, (admitted, threads)) = (resident.circuit.proof_bound(), channel());
         let mut tables_bytes_max = None;
         if let Some(input_bytes) = open.input_bytes {
+            let with_input =
+                MemoryBound { whole: bound.whole.saturating_add(input_bytes), ..bound };
+            let of_proofs = self.admission.wanted_with(&with_input);
+            self.cache.set_room(self.machine_bytes.saturating_sub(of_proofs), &mut evicted);
             tables_bytes_max = self.cache.count_proof(ticket, &def, &mut evicted);
-            let whole = bound.whole.saturating_add(input_bytes);
             self.admission.set_room(self.machine_bytes.saturating_sub(self.cache.bytes()));
-            self.admission.ask(ticket, MemoryBound { whole, ..bound }, admitted);
+            self.admission.ask(ticket, with_input, admitted);
         }
         let _ =
             open.reply.send(Some(Opened { resident, bound, threads, tables_bytes_max, evicted }));
@@ -162,7 +165,8 @@ impl State {
         } else if of_others > 0 {
             return self.deferred.push((ticket, Request::Reserve { bytes, free_bytes, reply }));
         } else {
-            self.cache.evict_idle(|_| true).map_or(Reservation::Lacking, Reservation::Changed)
+            let evicted = self.cache.evict_tables().or_else(|| self.cache.evict_idle(|_| true));
+            evicted.map_or(Reservation::Lacking, Reservation::Changed)
         };
         let _ = reply.send(room);
     }

@@ -385,7 +385,7 @@ metrics! {
         PROVER_KEYS: GAUGE, "zkpnet_prover_keys", WORKER;
             "Proving keys in memory, of all kinds of circuits."
         PROVER_KEY_BYTES: GAUGE, "zkpnet_prover_key_bytes", WORKER;
-            "Memory of these proving keys, including the precomputed tables of Merkle circuits."
+            "Memory of these proving keys, including their precomputed tables."
     }
     section "Archive" {
         ARCHIVE_UP: GAUGE, "zkpnet_archive_up", COORDINATOR, only with "a database";

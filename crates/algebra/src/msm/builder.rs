@@ -98,6 +98,7 @@ impl<C: MsmCurve> BasesBuilder<C> {
     }
 
     fn bases(self, wants_images: bool) -> Bases<C> {
-        Bases { plain: self.points.finish(wants_images), tables: RwLock::new(None), len: self.len }
+        let (plain, tables) = (self.points.finish(wants_images), RwLock::new(None));
+        Bases { plain, tables, len: self.len, had_long_scalars: false.into() }
     }
 }

@@ -44,6 +44,7 @@ mod windows;
 
 pub use self::accumulate::Term;
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 
 use self::adder::Adder;
@@ -69,7 +70,12 @@ pub struct Bases<C: MsmCurve> {
     /// with which it began.
     tables: RwLock<Option<Arc<dyn PackedBases<C>>>>,
     len: usize,
+    had_long_scalars: AtomicBool,
 }
+
+/// Scalars count as long if their MSM costs at least one in so many parts of the dearest one. The
+/// quotient's scalars are half of C's, and are long even where all wires are bits.
+const LONG_COST_ONE_IN: u64 = 3;
 
 /// Points in the form that one of the adders needs.
 pub trait PackedBases<C: MsmCurve>: Send + Sync {
@@ -166,6 +172,11 @@ impl<C: MsmCurve> Bases<C> {
         self.plain.tables_bytes_for(bytes_max)
     }
 
+    /// Whether an MSM has had many long scalars. Tables save nothing for short ones.
+    pub fn had_long_scalars(&self) -> bool {
+        self.had_long_scalars.load(Ordering::Relaxed)
+    }
+
     /// Drops the tables. Running MSMs keep them until they end.
     pub fn drop_tables(&self) {
         *self.tables.write().unwrap_or_else(PoisonError::into_inner) = None;
@@ -221,7 +232,7 @@ impl<C: MsmCurve> Snapshot<'_, C> {
 
     /// As [`Self::msm`], without a list of the scalars.
     pub fn msm_view(&self, scalars: &ScalarView<'_>) -> C::Affine {
-        let Bases { plain, len, .. } = self.bases;
+        let Bases { plain, len, had_long_scalars, .. } = self.bases;
         assert!(scalars.len() <= *len, "{} scalars for {len} points", scalars.len());
         let scalars = &mut Scalars::new::<C>(scalars, plain.infinite());
         let of_repeated = plain.take_repeated(scalars).unwrap_or(Xyzz::INFINITY);
@@ -229,8 +240,11 @@ impl<C: MsmCurve> Snapshot<'_, C> {
         if lengths.are_all_zero() {
             return C::point(&of_repeated.to_affine());
         }
-        let tables =
-            self.tables.as_deref().filter(|tables| tables.cost(&lengths) < plain.cost(&lengths));
+        let cost = plain.cost(&lengths);
+        if LONG_COST_ONE_IN * cost >= plain.cost(&Lengths::full(*len)) {
+            had_long_scalars.store(true, Ordering::Relaxed);
+        }
+        let tables = self.tables.as_deref().filter(|tables| tables.cost(&lengths) < cost);
         let sum = tables.unwrap_or(plain.as_ref()).msm(&lengths, scalars);
         C::point(&sum.add(&of_repeated).to_affine())
     }

@@ -5,17 +5,15 @@ use std::ops::Range;
 use std::sync::OnceLock;
 
 use super::At;
-use super::adder::{Adder, Operand, SOURCES_MAX};
+use super::adder::{Adder, Operand, Pair, SOURCES_MAX};
 use super::buckets::{self, Layout, Sorted};
 use super::digits::{DIGIT_BITS_MAX, DIGIT_BITS_MIN, Lengths, full_windows};
 use super::endomorphism::{Glv, make_images};
 use super::parts::Parts;
-use super::portable::add_points;
 use super::reduce::{groups, weighted_sums};
 use super::scalars::Scalars;
 use super::sum::{Workspace, Workspaces};
 use crate::curve::{Affine, Xyzz};
-use crate::field::BaseField;
 use crate::wiped::Wiped;
 use crate::{MemoryBound, parallel, pool};
 
@@ -59,10 +57,6 @@ const fn imaged_parts<C: Glv>(bases: usize) -> Parts {
 const WINDOWS_AT_ONCE: u32 = 4;
 /// One thread sums the buckets of a window by rows and columns. So many threads get more windows.
 const THREADS_PER_WINDOW: u32 = 4;
-
-/// Number of points whose multiples one task of a thread computes between two pauses, when tables
-/// are made. This takes some milliseconds in G1.
-const TASK_MULTIPLES: usize = 64;
 
 /// Tables are made only if they save at least one in this many additions of an MSM.
 /// Otherwise they are not worth their memory.
@@ -138,39 +132,23 @@ impl<C: Glv, A: Adder<C>> Tables<C, A> {
         pause: &dyn Fn(),
     ) -> Option<Self> {
         let layout = table_layout(C::PARTS, len, bytes_max / size_of::<A::Point>() as u64)?;
-        let mut tables = Self::empty(adder, len, base, layout);
-        tables.append(len, base, layout.parts, table_count(&layout));
-        let mut shifted: Vec<Affine<C::Field>> = (0..len).map(base).collect();
-        for _ in 1..table_count(&layout) {
-            for chunk in shifted.chunks_mut(TASK_MULTIPLES * pool::current_num_threads()) {
-                parallel::each(chunk.chunks_mut(TASK_MULTIPLES), |bases| shift(bases, &layout));
+        let (parts, tables) = (layout.parts, table_count(&layout));
+        let mut points = Vec::with_capacity((tables * parts.count()) as usize * len);
+        let mut shifted: Vec<_> = (0..len).map(|i| A::pack_any(&base(i))).collect();
+        let infinite = (0..len as u32).filter(|i| A::is_infinity(&shifted[*i as usize])).collect();
+        for table in 0..tables {
+            // The first table has the bases themselves, and each further one `2^(c S)` times more.
+            let doublings = if table == 0 { 0 } else { layout.digit_bits * layout.sets };
+            for chunk in shifted.chunks_mut(A::BATCH * pool::current_num_threads()) {
+                parallel::each(chunk.chunks_mut(A::BATCH), |batch| double(adder, batch, doublings));
                 pause();
             }
-            tables.append(shifted.len(), &|i| shifted[i], layout.parts, 1);
+            for part in 0..parts.count() {
+                append_images(adder, (parts, part), &shifted, &mut points);
+            }
         }
-        Some(tables)
-    }
-
-    fn empty(adder: A, len: usize, base: At<'_, C>, layout: Layout) -> Self {
-        let infinite = (0..len as u32).filter(|i| base(*i as usize).is_infinity());
-        Tables {
-            adder,
-            points: Vec::new(),
-            bases: len,
-            imaged: imaged_parts::<C>(len),
-            infinite: infinite.collect(),
-            layout: Some(layout),
-            bound: OnceLock::new(),
-        }
-    }
-
-    /// Appends a table of `len` points. Reserves memory for `tables` such tables.
-    fn append(&mut self, len: usize, point: At<'_, C>, parts: Parts, tables: u32) {
-        self.points.reserve_exact((tables * parts.count()) as usize * len);
-        for part in 0..parts.count() {
-            let image = |i| A::pack(&C::image_for(parts, part, &point(i)));
-            parallel::extend(&mut self.points, len, &image);
-        }
+        let (imaged, bound) = (imaged_parts::<C>(len), OnceLock::new());
+        Some(Self { adder, points, bases: len, imaged, infinite, layout: Some(layout), bound })
     }
 
     /// Size in bytes of the tables that [`Self::with_tables`] would make of these bases.
@@ -366,15 +344,34 @@ fn table_count(layout: &Layout) -> u32 {
     layout.windows.div_ceil(layout.sets)
 }
 
-/// Multiplies each point by `2^(c S)`.
-fn shift<F: BaseField>(points: &mut [Affine<F>], layout: &Layout) {
-    for _ in 0..layout.digit_bits * layout.sets {
-        let before = points.to_vec();
-        let pairs = (0..before.len() as u32).map(|i| {
-            let point = before[i as usize];
-            (point, point, i)
-        });
-        add_points(before.len(), pairs, |i, sum| points[i as usize] = sum);
+/// Doubles each point of a batch so many times.
+fn double<C: Glv, A: Adder<C>>(adder: A, points: &mut [A::Point], times: u32) {
+    let (mut scratch, mut sums) = (A::scratch(), points.to_vec());
+    let mut pairs = Vec::with_capacity(points.len());
+    for _ in 0..times {
+        let finite = (0..).zip(&*points).filter(|(_, point)| !A::is_infinity(point));
+        pairs.clear();
+        pairs.extend(finite.map(|(out, _)| {
+            let a = Operand::new(out, false);
+            Pair { a, b: a, out }
+        }));
+        adder.double(&mut scratch, points, &pairs, &mut sums);
+        points.copy_from_slice(&sums);
+    }
+}
+
+/// Appends the images of `bases` for one part of the scalars.
+fn append_images<C: Glv, A: Adder<C>>(
+    adder: A,
+    (parts, part): (Parts, u32),
+    bases: &[A::Point],
+    points: &mut Vec<A::Point>,
+) {
+    let first = points.len();
+    points.extend_from_slice(bases);
+    if part > 0 {
+        let tasks = points[first..].chunks_mut(TASK_IMAGES);
+        parallel::each(tasks, |points| make_images(adder, parts, part, points));
     }
 }
 
