@@ -30,7 +30,7 @@ use crate::{LoadError, PointChecks, TestKeys};
 
 /// The constants of a matrix are folded if one in this many elements of the domain has a small one.
 /// Folding takes two NTTs, which fewer rows would not pay back.
-const CONSTANT_ONE_IN: usize = 8;
+const CONSTANT_ONE_IN: usize = 16;
 /// Folding helps the rows that are then often zero. Those constrain bits, and have small constants.
 /// The rows with a hash's round constants are never zero.
 const SMALL_CONSTANT_MAX: u64 = 1 << 16;
