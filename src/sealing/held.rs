@@ -1,8 +1,8 @@
 //! The keys of inputs that are not kept. Each task has its own, which exists only in the memory of
 //! the leader that accepted the task.
 //!
-//! The ciphertext takes the path of every other input, through the log, blobs and backups. It has
-//! nothing to do with the data key, so nobody can open it once its own key is gone.
+//! The ciphertext takes the path of every other input, through the log, blobs and backups. The
+//! data key does not open it. It is unreadable once its own key is gone.
 
 use super::{DataKey, NUMBER_BYTES, OneKey, number_of};
 use rand_core::{OsRng, RngCore as _};

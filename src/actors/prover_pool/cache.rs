@@ -180,7 +180,11 @@ impl Cache {
     /// Evicts the tables of the least recently used circuit that has any.
     pub(super) fn evict_tables(&mut self) -> Option<Evicted> {
         let mut evicted = Evicted::default();
-        self.drop_oldest_tables(|_| true, &mut evicted).then(|| self.publish()).map(|()| evicted)
+        if !self.drop_oldest_tables(|_| true, &mut evicted) {
+            return None;
+        }
+        self.publish();
+        Some(evicted)
     }
 
     /// Evicts the least recently used circuit that no proof uses, among those that `which` accepts.
@@ -207,8 +211,8 @@ impl Cache {
         evicted: &mut Evicted,
     ) -> Option<u64> {
         let used = self.entries.get_mut(def)?;
-        (used.proofs, used.proofs_to_earn) =
-            (used.proofs + 1, used.proofs_to_earn.saturating_sub(1));
+        used.proofs += 1;
+        used.proofs_to_earn = used.proofs_to_earn.saturating_sub(1);
         if self.entries.values().map(|entry| entry.proofs).sum::<u64>() >= COUNTED_PROOFS_MAX {
             self.entries.values_mut().for_each(|entry| entry.proofs /= 2);
         }

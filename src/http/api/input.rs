@@ -81,7 +81,7 @@ pub(crate) async fn prove(call: Call, payload: Payload, path: Path<String>) -> A
     let copy = |body: &[u8]| Ok(Zeroizing::new(body.to_vec()));
     let (inputs, _room) = read_body(&call.request, payload, &call.limits, copy).await?;
     for _ in 0..=RESENDS_MAX {
-        // Nobody can fetch a later proof, so no worker should make it.
+        // The caller cannot fetch a later proof, so the task ends with the wait.
         let options = TaskOptions { deadline: Some(wait_max), ..TaskOptions::default() };
         let order = order(&circuit, (inputs.clone(), Manner { options, keeps_inputs: false }), key);
         let receipt = call.submit(order).await.map_err(wrong_is_400)?;

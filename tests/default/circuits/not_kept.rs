@@ -1,4 +1,4 @@
-//! Tasks whose inputs are not kept, against somebody who has every file and the data key.
+//! Inputs that are not kept cannot be read from any file, even with the data key.
 
 use super::witnesses::files;
 use super::*;
