@@ -25,7 +25,7 @@ use headers::{goes_outward, inward, named_by_connection};
 use hyper::Method;
 use hyper::header::{AUTHORIZATION, CONNECTION, HeaderValue};
 use hyper::http::uri::PathAndQuery;
-use reads::{read, read_waiting, waits};
+use reads::{ATTEMPT_LIMIT, read, read_waiting, waits};
 use retries::{RetryPolicy, problem_in};
 use std::sync::Arc;
 use std::time::Duration;
@@ -182,10 +182,13 @@ pub(super) async fn question(
     limits: web::Data<Limits>,
 ) -> Result<HttpResponse, Problem> {
     let outgoing = outgoing(&request, &state, Method::POST, &id)?;
-    ask(&state, outgoing, receive(&request, payload, &limits).await?).await
+    ask(&state, outgoing, receive(&request, payload, &limits).await?, ATTEMPT_LIMIT).await
 }
 
 /// Forwards a question that keeps a core busy. Those of a busy party take turns.
+///
+/// A coordinator that is alive gets a request's whole time. Another would be no faster, and each
+/// attempt would begin the work again.
 pub(super) async fn computation(
     request: HttpRequest,
     payload: web::Payload,
@@ -196,19 +199,20 @@ pub(super) async fn computation(
     let outgoing = outgoing(&request, &state, Method::POST, &id)?;
     let mut received = receive(&request, payload, &limits).await?;
     received.await_turn(&limits, party_of(&outgoing)).await;
-    ask(&state, outgoing, received).await
+    ask(&state, outgoing, received, state.request_timeout).await
 }
 
 async fn ask(
     state: &web::Data<GatewayState>,
     mut outgoing: Outgoing,
     mut received: Received,
+    attempt_limit: Duration,
 ) -> Result<HttpResponse, Problem> {
     // Questions that wait for tasks must not take the places of writes.
     let is_waiting = waits(&outgoing.target).is_some();
     let room = room(if is_waiting { &state.waits } else { &state.writes }, &outgoing)?;
     outgoing.body = Bytes::from(received.take_bytes());
-    let reply = put_read(state, outgoing, (room, Some(received))).await;
+    let reply = put_read(state, outgoing, attempt_limit, (room, Some(received))).await;
     answer(reply?)
 }
 
@@ -229,12 +233,13 @@ pub(super) async fn read_in_slot(
 ) -> Result<Reply, Problem> {
     let waiting = waits(&outgoing.target).map(|_| room(&state.waits, &outgoing)).transpose()?;
     let room = room(&state.reads, &outgoing)?;
-    put_read(state, outgoing, (room, waiting)).await
+    put_read(state, outgoing, ATTEMPT_LIMIT, (room, waiting)).await
 }
 
 async fn put_read<H: Send + 'static>(
     state: &web::Data<GatewayState>,
     outgoing: Outgoing,
+    attempt_limit: Duration,
     held: H,
 ) -> Result<Reply, Problem> {
     let coordinators = Arc::clone(&state.coordinators);
@@ -253,7 +258,7 @@ async fn put_read<H: Send + 'static>(
             }
             outgoing.target = with_wait(&outgoing.target, Duration::ZERO)?;
         }
-        read(&coordinators, &outgoing, retries, limit).await
+        read(&coordinators, &outgoing, retries, attempt_limit, limit).await
     }));
     (&mut work.0).await.map_err(|error| lost(&error))?
 }

@@ -44,6 +44,8 @@ struct ForwardedRead<'a> {
     outgoing: &'a Outgoing,
     /// When the wait for the task's end is over.
     waits_until: Option<Instant>,
+    /// The time limit of one attempt, in addition to the requested wait.
+    attempt_limit: Duration,
     /// The time limit for the answer.
     deadline: Instant,
 }
@@ -53,9 +55,11 @@ pub(super) async fn read(
     coordinators: &Arc<Coordinators>,
     outgoing: &Outgoing,
     mut retries: RetryPolicy,
+    attempt_limit: Duration,
     limit: Duration,
 ) -> Result<Reply, Problem> {
-    let question = ForwardedRead { outgoing, waits_until: None, deadline: Instant::now() + limit };
+    let deadline = Instant::now() + limit;
+    let question = ForwardedRead { outgoing, waits_until: None, attempt_limit, deadline };
     loop {
         match round(coordinators, &question).await? {
             Round::Answered(Answered { reply, .. }) | Round::Failed(Some(reply)) => {
@@ -79,7 +83,12 @@ pub(super) async fn read_waiting(
     limit: Duration,
 ) -> Result<Reply, Problem> {
     let ends = Instant::now() + wait;
-    let question = ForwardedRead { outgoing, waits_until: Some(ends), deadline: ends + limit };
+    let question = ForwardedRead {
+        outgoing,
+        waits_until: Some(ends),
+        attempt_limit: ATTEMPT_LIMIT,
+        deadline: ends + limit,
+    };
     let (mut trouble, mut latest) = (retries.clone(), None);
     loop {
         match round(coordinators, &question).await? {
@@ -128,11 +137,8 @@ async fn round(
             outgoing.target = with_wait(&outgoing.target, slice)?;
         }
         let slice = slice.unwrap_or_default();
-        let Ok(reply) =
-            coordinators.exchange_read(&by, &outgoing, rest.min(slice + ATTEMPT_LIMIT)).await
-        else {
-            continue;
-        };
+        let limit = rest.min(slice + question.attempt_limit);
+        let Ok(reply) = coordinators.exchange_read(&by, &outgoing, limit).await else { continue };
         if let Some(reply) = refusals.sift(&by, reply) {
             let has_waited = began.elapsed() >= slice.min(WAITED_MIN);
             return Ok(Round::Answered(Answered { reply, by, has_waited }));

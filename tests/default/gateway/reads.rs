@@ -86,6 +86,18 @@ fn a_refusal_is_the_answer() {
     assert_eq!(fakes.iter().map(|fake| fake.seen().len()).sum::<usize>(), 1);
 }
 
+#[test]
+fn a_slow_verification_is_computed_once_and_answered() {
+    let slow = Fake::start(true, |_| {
+        // Longer than a plain read may take.
+        std::thread::sleep(Duration::from_millis(3_300));
+        answer(200, &json!({"valid": true}))
+    });
+    let gateway = TestGateway::before(&[slow.addr]);
+    let response = gateway.post("/api/v1/proofs/verify", &[], "{}");
+    assert_eq!((response.status, slow.seen().len()), (200, 1));
+}
+
 /// How long a request asks to wait, in milliseconds.
 fn asked_wait_ms(target: &str) -> u64 {
     let (_, wait) = target.split_once("wait=").unwrap();
