@@ -31,9 +31,11 @@ pub(super) const X: Place = Scratch::X.place();
 pub(super) const Y: Place = Scratch::Y.place();
 const FACTOR: Place = Scratch::Factor.place();
 
-/// The numbers of elements that the engine copies. Fewer do not pay for its call, and the bytes of
-/// more could overflow.
-const BULK_COPY: std::ops::Range<i32> = 8..1 << 24;
+/// Fewer elements do not pay for the call with which the engine copies them.
+const PIECE_MIN: i32 = 8;
+/// The most elements that the engine copies or clears at once. Above 2 KiB, glibc uses string
+/// instructions, which on AMD's processors take twice as long for these addresses.
+pub(super) const PIECE_MAX: u32 = 50;
 
 pub(super) type Write = fn(&mut Code<'_>);
 
@@ -213,13 +215,21 @@ pub(super) fn copy(code: &mut Code<'_>, to: Place, from: Place, offsets: &[u64])
 
 /// Copies elements as circom's loop does, from the first to the last.
 fn copy_n(code: &mut Code<'_>) {
-    let (least, bytes) = (BULK_COPY.start, ELEMENT_BYTES.cast_signed());
-    code.op().local_get(2).i32_const(least).i32_sub().i32_const(BULK_COPY.end - least).i32_lt_u();
+    let bytes = ELEMENT_BYTES.cast_signed();
+    let most = PIECE_MAX.cast_signed();
+    code.op().block(BlockType::Empty).loop_(BlockType::Empty);
+    code.op().local_get(2).i32_const(PIECE_MIN).i32_lt_u().br_if(1);
+    code.op().local_get(2).i32_const(most).local_get(2).i32_const(most).i32_lt_u().select();
+    let count = code.pop_word();
+    code.op().local_get(count).i32_const(bytes).i32_mul();
+    let piece = code.pop_word();
     // If the target begins within the source, that loop reads what it has written.
-    code.pass(&[R, A]).op().i32_sub().local_get(2).i32_const(bytes).i32_mul().i32_ge_u();
-    code.op().i32_and().if_(BlockType::Empty);
-    code.pass(&[R, A]).op().local_get(2).i32_const(bytes).i32_mul().memory_copy(0, 0);
-    code.op().return_().end();
+    code.pass(&[R, A]).op().i32_sub().local_get(piece).i32_lt_u().br_if(1);
+    code.pass(&[R, A]).op().local_get(piece).memory_copy(0, 0);
+    for parameter in [0, 1] {
+        code.op().local_get(parameter).local_get(piece).i32_add().local_set(parameter);
+    }
+    code.op().local_get(2).local_get(count).i32_sub().local_set(2).br(0).end().end();
     // The third parameter counts down, and the first two move on.
     code.op().block(BlockType::Empty).loop_(BlockType::Empty).local_get(2).i32_eqz().br_if(1);
     copy(code, R, A, &ELEMENT);

@@ -9,6 +9,7 @@ use wasmparser::{Operator, OperatorsReader};
 use super::Rewriter;
 use super::addresses::{Address, Addresses, Region};
 use crate::rewrite::code::{Code, Place};
+use crate::rewrite::functions::PIECE_MAX;
 use crate::rewrite::guards::{self, INVALID};
 use crate::rewrite::patterns::{COPY_LOOP_LEN, ELEMENT_BYTES, Frame, copy_loop};
 use crate::rewrite::short::{self, Operand, Step};
@@ -16,6 +17,8 @@ use crate::rewrite::slots::Slot;
 
 /// Fewer constants than this are assigned one by one.
 const ARRAY_MIN: usize = 8;
+/// A longer array is cleared at once.
+const PIECES_MAX: u32 = 4;
 /// The most operators in a batch, and the most indices that are remembered.
 const PENDING_MAX: usize = 64;
 
@@ -269,12 +272,26 @@ impl<'a, 'm> Writer<'a, 'm> {
         let is_zero =
             |address: &u32| matches!(self.module.operand(*address), Operand::Constant(_, Some(0)));
         // Each call of a function clears its arrays, and a fill needs no source in the cache.
-        let offset = (!constants.iter().all(is_zero)).then(|| self.module.array(constants));
+        if constants.iter().all(is_zero) {
+            return self.clear(local, first, constants.len() as u32);
+        }
+        let offset = self.module.array(constants);
         let mut code = self.code.push_place(Place::After(local, first)).op();
-        match offset {
-            Some(offset) => code.i32_const(offset as i32).i32_const(bytes).memory_init(0, 0),
-            None => code.i32_const(0).i32_const(bytes).memory_fill(0),
-        };
+        code.i32_const(offset as i32).i32_const(bytes).memory_init(0, 0);
+    }
+
+    fn clear(&mut self, local: u32, first: u32, count: u32) {
+        let piece = if count <= PIECES_MAX * PIECE_MAX { PIECE_MAX } else { count };
+        for done in (0..count).step_by(piece as usize) {
+            let bytes = ELEMENT_BYTES * piece.min(count - done);
+            let place = Place::After(local, first + ELEMENT_BYTES * done);
+            self.code
+                .push_place(place)
+                .op()
+                .i32_const(0)
+                .i32_const(bytes.cast_signed())
+                .memory_fill(0);
+        }
     }
 }
 

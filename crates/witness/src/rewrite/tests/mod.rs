@@ -270,10 +270,10 @@ fn shifts_and_divisions_by_powers_of_two_are_right_at_every_distance() {
 #[test]
 fn arrays_are_copied_from_the_first_element_on_however_they_overlap() {
     let mut ours = Functions::ours(Curve::Bn254);
-    let (first, before) = (4096, Vec::from_iter((0..4000u32).map(|at| (at * at / 7) as u8)));
-    for count in [0, 1, 7, 8, 9, 20] {
-        for target in 0..=60 {
-            let (to, from) = (40 * target, 40 * 30);
+    let (first, before) = (4096, Vec::from_iter((0..10_000u32).map(|at| (at * at / 7) as u8)));
+    for count in [0, 1, 7, 8, 9, 20, 50, 51, 58, 120] {
+        for target in 0..=130 {
+            let (to, from) = (40 * target, 40 * 60);
             ours.memory.write(&mut ours.store, first, &before).unwrap();
             ours.call_once(Slot::CopyN, &[first + to, first + from, count].map(|it| it as i32));
             let mut expected = before.clone();

@@ -166,3 +166,22 @@ fn large_arguments_are_not_the_fault_of_the_inputs_with_circom() {
     let error = Pair::new(&compiled(source, &[])).compare(r#"{"x": 1}"#).wires.unwrap_err();
     assert!(!error.is_of_inputs() && error.to_string().contains("its stack"), "{error}");
 }
+
+#[test]
+#[ignore = "needs circom"]
+fn arrays_of_several_pieces_are_cleared_and_copied_whole_with_circom() {
+    for len in [49, 50, 51, 120, 200, 201] {
+        // Each call finds the values of the call before it on the stack.
+        let source = format!(
+            "pragma circom 2.0.0;
+            function filled(x) {{ var a[{len}]; for (var i = 0; i < {len}; i++) {{ a[i] += x + i; }} return a; }}
+            template Main() {{
+                signal input x; signal output y[2][{len}];
+                y[0] <-- filled(x); y[1] <-- filled(x * x);
+            }}
+            component main = Main();"
+        );
+        let run = Pair::new(&compiled(&source, &[])).compare(r#"{"x": 3}"#);
+        assert!(run.is_rewritten && run.wires.is_ok(), "{len}");
+    }
+}
