@@ -40,3 +40,20 @@ jobs:
           path: target/released
           key: released-${{ hashFiles('scripts/ci/released.sh') }}
       - run: scripts/ci/on-github.sh scripts/test.sh --long ${{ matrix.part }}
+
+  # Runners have processors that no developer may have, such as those with AVX-512 IFMA.
+  speed:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: scripts/ci/on-github.sh cargo build --release --locked
+      - run: scripts/ci/speed.sh target/release/zkpnet | tee -a "$GITHUB_STEP_SUMMARY"
+        shell: bash

@@ -88,9 +88,10 @@ class Cluster:
         time.sleep(POLL_SECONDS)
         return self.seconds() - before < IDLE_SHARE * POLL_SECONDS
 
-    def add(self, files: list[Path]) -> int:
+    def add(self, files: list[Path], check_inputs: str | None) -> int:
         """Adds the circuit, and returns the number of its constraints."""
-        return int(self.ask("circuit", "add", "--name", CIRCUIT, "--allow-test-key", *files)["constraints"])
+        options = ["--allow-test-key", *(["--check-inputs", check_inputs] if check_inputs else [])]
+        return int(self.ask("circuit", "add", "--name", CIRCUIT, *options, *files)["constraints"])
 
     def estimate_and_prove(self, inputs: Path) -> int:
         """Starts the worker with its first task, and returns the scheduler's memory estimate in MiB."""
@@ -111,6 +112,12 @@ class Cluster:
         self.start_coordinator()
         self.start_worker()
         # What is left of the start must not count towards the next task.
+        self.wait_for("the cluster to become idle", self.is_idle)
+
+    def warm_up(self, inputs: Path, tasks: int) -> None:
+        """Runs so many tasks, and waits until the worker has made the tables that they earn."""
+        for _ in range(tasks):
+            self.ask("task", "prove", CIRCUIT, inputs, "--wait", "1h")
         self.wait_for("the cluster to become idle", self.is_idle)
 
     def task(self, inputs: Path, folder: Path) -> Cost:

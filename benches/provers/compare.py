@@ -46,7 +46,7 @@ import tempfile
 from pathlib import Path
 
 from circuits import CARGO_KEY_MAKER, ROOT, ensure_key, ensure_prepared_key, generate, has_generator, lack
-from measure import NODE, Peers, measure
+from measure import NODE, Peers, Plan, measure
 from picture import picture
 from programs import GNU_TIME, INSTRUCTIONS, run
 from results import OLDER, Results, joined, load, save
@@ -99,6 +99,8 @@ def command_line() -> argparse.Namespace:
     add("--older", type=installed, metavar="PROGRAM", help="an older zkpnet, to measure in the same rounds")
     add("--rounds", type=int, default=9)
     add("--restarts", type=int, default=3, help="how often to time the first task after a restart (default: 3)")
+    add("--warm-up", type=int, default=32, metavar="TASKS", help="tasks that earn a worker its tables (default: 32)")
+    add("--check-inputs", choices=("auto", "coordinator", "worker"), help="as in `circuit add`; --older is not given it")
     add("--sizes", type=sizes, metavar="SHAPE:N,…", help=f"the circuits to generate (default: {SIZES})")
     add("--keep", type=Path, metavar="FOLDER", help="keep generated circuits and their keys here, and reuse them")
     add("--key-maker", type=installed, metavar="PROGRAM", help="zkpnet-groth16's example `circom`, if it is built")
@@ -159,12 +161,13 @@ def compare(options: argparse.Namespace, scratch: Path) -> Results:
     results = Results(next(iter(peers)), setup(options.zkpnet, older | peers), {})
     if NODE and any(map(has_generator, circuits)):
         results.setup.append(f"Node {run([NODE, '--version'], ROOT).strip()}")
+    plan = Plan(options.rounds, options.restarts, options.warm_up, options.check_inputs)
     for circuit in circuits:
         ensure_key(circuit, [options.key_maker] if options.key_maker else CARGO_KEY_MAKER)
         if options.prepare:
             ensure_prepared_key(circuit, options.zkpnet)
         print(f"measuring {circuit.name}", file=sys.stderr)
-        measured = measure(circuit, options.zkpnet, options.older, peers, options.rounds, options.restarts)
+        measured = measure(circuit, options.zkpnet, options.older, peers, plan)
         results.circuits[circuit.name] = measured
         # A failure on a later circuit then loses nothing.
         if options.json:

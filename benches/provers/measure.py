@@ -6,6 +6,7 @@ import shutil
 import tempfile
 from collections.abc import Callable
 from contextlib import ExitStack
+from dataclasses import dataclass
 from functools import partial
 from itertools import product
 from pathlib import Path
@@ -18,9 +19,21 @@ from results import FIRST_FULLPROVE, OLDER, SECOND_FULLPROVE, Cost, Measured, St
 
 KEYS = {"key as imported": "circuit.zkey", "prepared key": "prepared.zkey"}
 NODE = shutil.which("node")
+TABLES_CONSTRAINTS_MAX = 1 << 16
+"""Larger circuits get no tables, and so gain nothing from a warm-up."""
 
 Peers = dict[str, list[str]]
 Turn = Callable[[], Cost]
+
+
+@dataclass(frozen=True)
+class Plan:
+    """How each circuit is measured."""
+
+    rounds: int
+    restarts: int
+    warm_up_tasks: int
+    check_inputs: str | None
 
 
 def take_turns(turns: dict[str, Turn], rounds: int) -> dict[str, list[Cost]]:
@@ -66,7 +79,7 @@ def from_inputs(circuit: Path, versions: dict[str, str], peers: Peers, folder: P
     return turns
 
 
-def measure(circuit: Path, zkpnet: str, older: str | None, peers: Peers, rounds: int, restarts: int) -> Measured:
+def measure(circuit: Path, zkpnet: str, older: str | None, peers: Peers, plan: Plan) -> Measured:
     versions = {"": zkpnet, OLDER: older} if older else {"": zkpnet}
     keys = {kind: circuit / name for kind, name in KEYS.items() if (circuit / name).exists()}
     with ExitStack() as stack:
@@ -99,18 +112,20 @@ def measure(circuit: Path, zkpnet: str, older: str | None, peers: Peers, rounds:
             if not fits_service:
                 continue
             service = stack.enter_context(cluster(program, folder / (prefix + key.stem)))
-            constraints = service.add([key, *others])
+            constraints = service.add([key, *others], plan.check_inputs if prefix != OLDER else None)
             estimate_mib = service.estimate_and_prove(inputs)
             task = partial(verified, partial(service.task, inputs, folder))
             first_tasks = []
             # The older version restarts too, because a restart resets the worker's peak.
-            for _ in range(restarts):
+            for _ in range(plan.restarts):
                 service.restart()
                 first_tasks.append(task().seconds)
+            if constraints <= TABLES_CONSTRAINTS_MAX:
+                service.warm_up(inputs, plan.warm_up_tasks)
             if prefix != OLDER:
                 starts[kind] = Start(median(first_tasks) if first_tasks else None, estimate_mib)
             turns[prefix + task_with(kind)] = task
         if has_generator(circuit):
             for name, turn in from_inputs(circuit, versions, peers, folder).items():
                 turns[name] = partial(verified, turn)
-        return Measured(constraints, inputs.name, take_turns(turns, rounds), starts)
+        return Measured(constraints, inputs.name, take_turns(turns, plan.rounds), starts)

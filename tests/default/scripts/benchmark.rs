@@ -21,7 +21,7 @@ fn script(name: &str, folder: &Path, arguments: &[&str]) -> Output {
 
 fn compare(folder: &Path, peer: &str, arguments: &str) -> Output {
     let program = program();
-    let mut words = vec!["--zkpnet", program.as_str(), "--peer", peer];
+    let mut words = vec!["--zkpnet", program.as_str(), "--peer", peer, "--warm-up", "1"];
     words.extend(arguments.split(' '));
     script("provers/compare.py", folder, &words)
 }
@@ -51,7 +51,7 @@ fn the_comparison_of_provers_fills_its_table_and_verifies_the_proofs_of_peers() 
     // The peer is zkpnet itself, followed by another shell command.
     let followed_by = |then: &str| {
         let peer = format!(r#"other 1.0=sh -c '"$0" groth16 prove "$@"; {then}' '{}'"#, program());
-        compare(folder.path(), &peer, ". --rounds 2 --prepare")
+        compare(folder.path(), &peer, ". --rounds 2 --prepare --check-inputs worker")
     };
     let refusal = said_with(1, &followed_by("true"));
     assert!(refusal.contains("needs witness.wtns, or circuit.wasm and input.json"), "{refusal}");

@@ -374,6 +374,8 @@ fn the_workflows_only_call_cargo_gh_and_our_scripts_and_publish_last() {
         [
             "scripts/ci/on-github.sh scripts/test.sh",
             "scripts/ci/on-github.sh scripts/test.sh --long ${{ matrix.part }}",
+            "scripts/ci/on-github.sh cargo build --release --locked",
+            "scripts/ci/speed.sh target/release/zkpnet | tee -a \"$GITHUB_STEP_SUMMARY\"",
             "scripts/ci/on-github.sh cargo --version",
             "cargo run -- demo",
             "cargo test",

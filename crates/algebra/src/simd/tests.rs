@@ -1,7 +1,8 @@
 //! Compares the operations on eight elements with arkworks, element by element.
 //!
 //! A test cannot skip itself while it runs. So each kernel's tests are ignored, and
-//! `scripts/test.sh` runs those whose instructions the processor has.
+//! `scripts/test.sh` runs those whose instructions the processor has. One default test calls those
+//! of the kernels that proofs use here.
 
 use std::array::from_fn;
 
@@ -289,6 +290,14 @@ macro_rules! kernel_tests {
             fn zero_has_no_inverse_whether_it_is_written_as_zero_or_as_the_modulus() {
                 assert_zero_has_no_inverse::<$bits, _>(simd());
             }
+
+            pub(super) fn all() {
+                fields_of_381_bits_compute_what_arkworks_does();
+                fields_of_254_and_255_bits_compute_what_arkworks_does();
+                multiples_of_the_modulus_are_taken_away_wherever_a_quotient_changes();
+                full_limbs_multiply_as_in_blst();
+                zero_has_no_inverse_whether_it_is_written_as_zero_or_as_the_modulus();
+            }
         }
     };
 }
@@ -297,3 +306,15 @@ macro_rules! kernel_tests {
 kernel_tests!(with_avx2, fma::Fma, fma254::Fma254<_>, 51, "needs AVX2 and FMA");
 #[cfg(target_arch = "x86_64")]
 kernel_tests!(with_ifma, ifma::Ifma, ifma254::Ifma254<_>, 52, "needs AVX-512 IFMA");
+
+#[test]
+#[cfg(target_arch = "x86_64")]
+fn the_fastest_kernels_of_this_processor_pass_their_tests() {
+    if ifma::Ifma::detect().is_some() {
+        with_ifma::all();
+    } else if fma::Fma::detect().is_some() {
+        with_avx2::all();
+    } else {
+        assert!(fma254::Fma254::<ark_bn254::Fq>::detect().is_none());
+    }
+}
